@@ -224,24 +224,39 @@ func (p *pool) first() (name string, up bool) {
 
 // complaint asks gRPC why there is no connection, in the order of the endpoints. It sends nothing to an endpoint that is down.
 func (p *pool) complaint() (name string, err error) {
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Millisecond)
-	defer cancel()
 	p.mu.Lock()
 	order := slices.Clone(p.order)
 	p.mu.Unlock()
 	if len(order) == 0 {
 		return p.srv.complaint()
 	}
-	ask := unary(func(ctx context.Context, over *line) (*clientv3.AuthStatusResponse, error) {
-		return over.auth().AuthStatus(ctx)
-	})
 	for _, ep := range order {
-		if ep.conn.GetState() != connectivity.TransientFailure {
-			continue
-		}
-		if _, _, err := ask(ctx, ep.conn); err != nil {
+		if err := ep.failure(); err != nil {
 			return ep.name, err
 		}
 	}
 	return "", nil
+}
+
+// failure is why the endpoint has no connection; nil if that is unknown. gRPC tells it only as the error of a request, which fails at
+// once. If the connection comes up meanwhile, the request is cancelled: the caller's time is over.
+func (ep *endpoint) failure() error {
+	if ep.conn.GetState() != connectivity.TransientFailure {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), patience) // an embedder's interceptor may block
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	defer cancel()
+	watcher.Go(func() {
+		ep.conn.WaitForStateChange(ctx, connectivity.TransientFailure)
+		cancel()
+	})
+	_, _, err := unary(func(ctx context.Context, over *line) (*clientv3.AuthStatusResponse, error) {
+		return over.auth().AuthStatus(ctx)
+	})(ctx, ep.conn)
+	if ctx.Err() != nil {
+		return nil
+	}
+	return err
 }
