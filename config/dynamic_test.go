@@ -102,7 +102,7 @@ func TestValuesThatCannotBeUsedGiveWayToDefaults(t *testing.T) {
 		"port: ignored, as it is set by the agent",
 		"wal_level: \"minimal\" is not one of hot_standby, replica, logical; the default replica is used",
 		"hot_standby: \"off\" cannot be used here; the default on is used",
-		"max_connections: \"10\" is below the least value 25; the default 100 is used",
+		"max_connections: \"10\" is below the minimum 25; the default 100 is used",
 		"postgresql.pg_hba: a part of it cannot be used, so none is: the rules before stay in force",
 		"postgresql.basebackup: compress is used only with compression on the server (server-gzip and so on)",
 		"dynamic configuration: maximum_lag_on_failover: must be a whole number, and is the text \"1MB\"; the default is used",

@@ -37,7 +37,7 @@ func TestDiskFullWhileCloning(t *testing.T) {
 			return strings.Contains(said, why), said
 		})
 	}
-	says("there is no room for a copy of " + leader.Name)
+	says("there is not enough space for a copy of " + leader.Name)
 	_, err = n.MountSmall("disk", 30) // for the databases, and not for the log
 	c.must(err)
 	says("No space left on device")

@@ -1,28 +1,28 @@
 package postgres
 
-// Ailment is something that is wrong with a server, or with its disks, and with which it may run all the same.
+// Ailment is a problem with a server or its disks. The server may still be running.
 type Ailment struct {
 	Kind  AilmentKind `json:"kind"`
-	Cause string      `json:"cause"` // for people; it stays the same while nothing changes
+	Cause string      `json:"cause"` // human-readable; it stays the same while nothing changes
 }
 
 // AilmentKind is a stable name, for metrics.
 type AilmentKind string
 
-// What a server can suffer from.
+// The kinds of ailment.
 const (
-	DiskFull        AilmentKind = "disk-full"         // there is no room for another file of the log
-	DiskReadOnly    AilmentKind = "disk-read-only"    // the file system takes no writes
+	DiskFull        AilmentKind = "disk-full"         // there is no room for another WAL file
+	DiskReadOnly    AilmentKind = "disk-read-only"    // the file system is read-only
 	DiskFails       AilmentKind = "disk-fails"        // a write fails for another reason
-	DiskHangs       AilmentKind = "disk-hangs"        // a write does not end
+	DiskHangs       AilmentKind = "disk-hangs"        // a write hangs
 	ServerHangs     AilmentKind = "server-hangs"      // the postmaster answers no new client
 	NoNewSessions   AilmentKind = "no-new-sessions"   // it cannot start a process for a new client
 	ConnectionsFull AilmentKind = "connections-full"  // ordinary clients are refused
-	ArchiveFails    AilmentKind = "archive-fails"     // the log is not archived, and piles up
+	ArchiveFails    AilmentKind = "archive-fails"     // WAL is not archived and accumulates
 	ChecksumFailed  AilmentKind = "checksum-failures" // pages on the disk are damaged
-	ReplayPaused    AilmentKind = "replay-paused"     // a standby receives, and shows old data
-	LogGone         AilmentKind = "log-gone"          // a standby needs log that its upstream has no more
-	SlotLost        AilmentKind = "slot-lost"         // the consumer of a replication slot has to begin anew
+	ReplayPaused    AilmentKind = "replay-paused"     // a standby receives WAL but does not replay it
+	LogGone         AilmentKind = "log-gone"          // a standby needs WAL that its upstream no longer has
+	SlotLost        AilmentKind = "slot-lost"         // the consumer of a replication slot must be reinitialized
 )
 
 // Disk reports whether it is about a disk: such a server cannot be promoted, and should not lead.

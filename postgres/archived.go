@@ -2,9 +2,8 @@ package postgres
 
 import "strings"
 
-// Holds reports whether a file that a server hands to its archive, by its name, belongs to the log of l: a segment, also one with ".partial", the
-// label of a backup, or the history of a timeline. What lies on a branch that l left does not: in an archive it would be taken for the log
-// that follows.
+// Holds reports whether the named archive file belongs to the WAL of l. The file is a segment (also with ".partial"), a backup label or a
+// timeline history. Files of a branch that l abandoned do not belong: in an archive they would be mistaken for the WAL that follows.
 func (l Lineage) Holds(name string, segmentSize int) bool {
 	segment, suffix, _ := strings.Cut(name, ".")
 	timeline, start, err := ParseWALFileName(segment, segmentSize)

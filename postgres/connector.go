@@ -6,11 +6,11 @@ import (
 	"strings"
 )
 
-// Connector opens SQL and replication connections. postgres/pgxdriver implements it; a stranger's driver needs nothing
-// but the simple query protocol.
+// Connector opens SQL and replication connections. postgres/pgxdriver implements it; a third-party driver needs only
+// the simple query protocol.
 type Connector interface {
-	// Connect opens one connection within the context's deadline (and connect_timeout, if set, for each host). An answer
-	// of the server that it does not let us in, or is starting up, is an error that wraps a *ServerError.
+	// Connect opens one connection within the context's deadline (and connect_timeout, if set, for each host). If the
+	// server rejects the login or is starting up, the error wraps a *ServerError.
 	Connect(ctx context.Context, p ConnectParams) (Conn, error)
 }
 
@@ -31,11 +31,11 @@ type ConnectParams struct {
 type Conn interface {
 	// Query sends sql as one simple query and returns the rows of its last statement as text; nil is NULL. Several
 	// statements separated by semicolons run in one transaction unless they say otherwise. An error that the server
-	// reports wraps a *ServerError. The values are the caller's.
+	// reports wraps a *ServerError. The caller owns the values.
 	Query(ctx context.Context, sql string) ([][]*string, error)
-	// Exec is Query for statements whose rows nobody wants.
+	// Exec is Query for statements whose rows are not needed.
 	Exec(ctx context.Context, sql string) error
-	// Close ends the connection, politely within the context's deadline, else at once. It may be called twice.
+	// Close ends the connection, gracefully within the context's deadline, otherwise immediately. It may be called twice.
 	Close(ctx context.Context) error
 }
 
@@ -66,7 +66,7 @@ const (
 	CodeUndefinedFile         = "58P01" // a library, among others
 )
 
-// Error is the server's sentence with its code.
+// Error returns the server's message with its code.
 func (e *ServerError) Error() string {
 	s := fmt.Sprintf("%s: %s (SQLSTATE %s)", e.Severity, e.Message, e.Code)
 	if e.Detail != "" {

@@ -31,8 +31,8 @@ func (c Conninfo) String() string {
 // GoString hides secrets from %#v, too.
 func (c Conninfo) GoString() string { return "postgres.Conninfo{" + c.String() + "}" }
 
-// Format is the connection string for libpq, secrets included. Keywords stand in a fixed order: host, port, user, dbname,
-// then the others by name. Keywords with empty values are left out, which libpq takes for the same.
+// Format is the connection string for libpq, secrets included. Keywords are in a fixed order: host, port, user, dbname,
+// then the others by name. Keywords with empty values are left out, which libpq treats as equivalent.
 func (c Conninfo) Format() string {
 	var parts []string
 	for _, k := range c.keywords() {

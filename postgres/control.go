@@ -6,7 +6,7 @@ type Control struct {
 	State                                                                                ControlState
 	Timeline                                                                             Timeline // of the latest checkpoint
 	Checkpoint                                                                           LSN      // where the latest checkpoint record starts
-	CheckpointEnd                                                                        LSN      `json:",omitempty"` // where that record ends, when it is a shutdown checkpoint; see func CheckpointEnd. Not in pg_control: added by who can read the log
+	CheckpointEnd                                                                        LSN      `json:",omitempty"` // where that record ends, when it is a shutdown checkpoint; see func CheckpointEnd. Not in pg_control: added by code that can read the WAL
 	MinRecoveryEnd                                                                       LSN      `json:",omitempty"`
 	MinRecoveryTimeline                                                                  Timeline `json:",omitempty"`
 	BackupStart, BackupEnd                                                               LSN      `json:",omitempty"` // of a backup whose recovery has not become consistent yet
@@ -15,7 +15,7 @@ type Control struct {
 	WALLogHints                                                                          bool
 	MaxConnections, MaxWorkerProcesses, MaxWALSenders, MaxPreparedXacts, MaxLocksPerXact int
 	CatalogVersion                                                                       uint32
-	WALSegmentSize                                                                       int `json:",omitempty"` // bytes in a file of the log
+	WALSegmentSize                                                                       int `json:",omitempty"` // bytes in a WAL segment
 }
 
 // ControlState is the cluster state that pg_control records.
@@ -32,7 +32,7 @@ const (
 	ControlInProduction       ControlState = "in production"
 )
 
-// SharedMemory lists the settings that a standby must not have less of than the primary whose log it replays, as pg_control has them.
+// SharedMemory lists the settings, as pg_control records them, that must not be lower on a standby than on its primary.
 func (c *Control) SharedMemory() map[string]int {
 	if c == nil {
 		return nil

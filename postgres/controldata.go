@@ -7,13 +7,12 @@ import (
 	"strings"
 )
 
-// WALPageSize is the size of a page of the log in bytes: PostgreSQL's default, which packages never change.
+// WALPageSize is the size of a WAL page in bytes: PostgreSQL's default, which packages never change.
 const WALPageSize = 8192
 
 // ParseControlData reads what pg_controldata prints under LC_ALL=C, of majors 14 to 18. Give it standard output and
-// standard error together: a control file with a wrong checksum is printed all the same, under a warning, and is an
-// error here. Fields that it does not know are passed over; of those it needs, all that are missing or malformed are
-// reported at once.
+// standard error together: a control file with a wrong checksum is still printed, with a warning, and is an error
+// here. Unknown fields are ignored. All required fields that are missing or malformed are reported together.
 func ParseControlData(output string) (Control, error) {
 	p := controlParser{fields: map[string]string{}}
 	for line := range strings.Lines(output) {

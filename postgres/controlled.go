@@ -11,7 +11,7 @@ import (
 )
 
 // Controlled is a setting that must be the same on all members, so that each can take any other's place: a standby does
-// not start with less than its primary has. It is given on the command line, where no file can override it, and is
+// not start with a lower value than its primary. It is given on the command line, where no file can override it, and is
 // changed in the dynamic configuration only.
 type Controlled struct {
 	Name    string
@@ -36,7 +36,7 @@ const (
 	GUCString GUCKind = "string"
 	GUCInt    GUCKind = "integer"
 	GUCBool   GUCKind = "bool"
-	GUCOnly   GUCKind = "always on" // only true values are taken
+	GUCOnly   GUCKind = "always on" // only true values are accepted
 	GUCEnum   GUCKind = "enum"      // wal_level
 )
 
@@ -69,7 +69,7 @@ func ControlledParameters() []Controlled {
 	}
 }
 
-// IsControlled reports whether name, in any case, is a controlled setting. wal_keep_segments is one, by its successor.
+// IsControlled reports whether name, in any case, is a controlled setting. wal_keep_segments counts as one because its successor does.
 func IsControlled(name string) bool {
 	name = strings.ToLower(name)
 	return name == "wal_keep_segments" || slices.ContainsFunc(ControlledParameters(), func(c Controlled) bool { return c.Name == name })
@@ -85,10 +85,10 @@ func (c Controlled) Check(value string) (string, error) {
 			return "", fmt.Errorf("%s: %q is not an integer, or its unit does not fit", c.Name, value)
 		}
 		if n < c.Min {
-			return "", fmt.Errorf("%s: %q is below the least value %d%s", c.Name, value, c.Min, c.Unit)
+			return "", fmt.Errorf("%s: %q is below the minimum %d%s", c.Name, value, c.Min, c.Unit)
 		}
 		if c.Max > 0 && n > c.Max {
-			return "", fmt.Errorf("%s: %q is above the greatest value %d%s", c.Name, value, c.Max, c.Unit)
+			return "", fmt.Errorf("%s: %q is above the maximum %d%s", c.Name, value, c.Max, c.Unit)
 		}
 		return strconv.FormatInt(n, 10) + c.Unit, nil
 	case GUCBool, GUCOnly:
@@ -113,8 +113,8 @@ func (c Controlled) Check(value string) (string, error) {
 }
 
 // ControlledValues merges the user's settings with the defaults: all controlled settings that the agent does not supply
-// itself, those of InFile included. Settings of params that are not controlled are passed over; names are taken in any
-// case. The error joins what could not be used, one for each setting, as warnings: the values are good all the same.
+// itself, those of InFile included. Settings of params that are not controlled are ignored; names are case-insensitive.
+// The error joins one warning for each unusable setting: the returned values are still valid.
 func ControlledValues(params map[string]string) (map[string]string, error) {
 	given := map[string]string{}
 	for _, name := range slices.Sorted(maps.Keys(params)) { // sorted, so that two spellings of a name give one result

@@ -1,7 +1,7 @@
 package postgres
 
-// Leaves tells from which position on the log of a server that stands at local is no part of up's. That part is lost when the server
-// becomes a standby of up. False: it cannot be told.
+// Leaves returns the position at which the WAL of a server at local diverges from that of up. The WAL after it is lost when the
+// server becomes a standby of up. The result is false if the position cannot be determined.
 func Leaves(local Standing, up Lineage) (LSN, bool) {
 	if point, ok := contradiction(local, up.History); ok {
 		return point, true

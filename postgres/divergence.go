@@ -7,41 +7,41 @@ type Divergence string
 
 // The answers.
 const (
-	// DivergenceNone: the local log is a part of the upstream's: it may follow as it is.
+	// DivergenceNone: the local WAL is a part of the upstream's: it may follow as it is.
 	DivergenceNone Divergence = "none"
-	// DivergenceRewind: the local log holds what the upstream's does not: pg_rewind, or a new clone.
+	// DivergenceRewind: the local WAL contains records that the upstream's does not: pg_rewind, or a new clone.
 	DivergenceRewind Divergence = "rewind"
-	// DivergenceClone: as Rewind, but both call their branch by the same number, where pg_rewind sees no difference: only a
-	// new clone helps.
+	// DivergenceClone: like Rewind, but both branches have the same timeline number, so pg_rewind sees no difference: only
+	// a new clone helps.
 	DivergenceClone Divergence = "clone"
 	// DivergenceUnrelated: the upstream is another cluster. Nothing local may be touched.
 	DivergenceUnrelated Divergence = "unrelated"
-	// DivergenceUnknown: it cannot be told yet; the sentence says what is missing.
+	// DivergenceUnknown: not known yet; the reason says what is missing.
 	DivergenceUnknown Divergence = "unknown"
 )
 
-// Verdict is a Divergence with its reason, a sentence for people.
+// Verdict is a Divergence with a human-readable reason.
 type Verdict struct {
 	Divergence Divergence
 	Reason     string
 }
 
-// Standing is where the local server's log stands, for Diverged.
+// Standing is the WAL position of the local server, for Diverged.
 type Standing struct {
 	SystemID string
 	Position Position
-	// Wrote says that the server wrote the last of its log itself, as a primary that was shut down. Position.LSN is then
-	// the start of its shutdown checkpoint record, and End that record's end (0: could not be found out).
+	// Wrote means that the server wrote the end of its WAL itself, as a primary that was shut down. Position.LSN is then
+	// the start of its shutdown checkpoint record, and End that record's end (0: unknown).
 	Wrote bool
 	End   LSN
 	// History is that of Position.Timeline. Nil is "unknown" beyond timeline 1: then a branch that has the number of one of
-	// the upstream's ancestors is taken for that ancestor.
+	// the upstream's ancestors is assumed to be that ancestor.
 	History History
 }
 
-// StandingOf tells where the observed server stands; false, with a reason, if that can only be told after it was stopped
-// or has recovered. On a running standby only what it replayed counts: WAL that it received beyond a switch point is
-// passed over when it replays the new timeline instead.
+// StandingOf returns the Standing of the observed server, or false and a reason if that is known only after it was
+// stopped or has recovered. On a running standby only what it replayed counts: WAL that it received beyond a switch
+// point is skipped when it replays the new timeline instead.
 func StandingOf(o Observation) (Standing, string, bool) {
 	if o.Control == nil {
 		return Standing{}, "the control file cannot be read", false
@@ -86,20 +86,20 @@ func (c Control) stopped() (p Position, wrote, ok bool) {
 	return Position{}, false, false
 }
 
-// Diverged judges whether a server that stands at local may stream from the one that told lineage of itself. It follows
-// the rules by which PostgreSQL decides the same, and is stricter where a number alone would deceive: two servers that
-// were promoted apart call different branches by one number.
+// Diverged decides whether a server at local may stream from the upstream that reported lineage. It follows
+// PostgreSQL's own rules, and is stricter where the timeline number alone is misleading: two servers that were promoted
+// independently use the same number for different branches.
 func Diverged(local Standing, up Lineage) Verdict {
 	tl := local.Position.Timeline
 	switch {
 	case local.SystemID != up.SystemID:
-		return verdict(DivergenceUnrelated, "system identifier %s here, %s there", local.SystemID, up.SystemID)
+		return verdict(DivergenceUnrelated, "system identifier is %s here and %s on the upstream", local.SystemID, up.SystemID)
 	case up.InRecovery:
 		return verdict(DivergenceUnknown, "the upstream is still in recovery on timeline %d", up.Timeline)
 	case tl == 0 || up.Timeline == 0:
-		return verdict(DivergenceUnknown, "timeline %d here, %d there; zero is unknown", tl, up.Timeline)
+		return verdict(DivergenceUnknown, "timeline is %d here and %d on the upstream (0 means unknown)", tl, up.Timeline)
 	case tl > up.Timeline:
-		return verdict(DivergenceRewind, "timeline %d here is newer than %d there", tl, up.Timeline)
+		return verdict(DivergenceRewind, "timeline %d here is newer than %d on the upstream", tl, up.Timeline)
 	case up.Timeline > 1 && len(up.History) == 0:
 		return verdict(DivergenceUnknown, "the history of the upstream's timeline %d is missing", up.Timeline)
 	case tl == up.Timeline:
@@ -112,7 +112,7 @@ func Diverged(local Standing, up Lineage) Verdict {
 func sameNumber(local Standing, up Lineage) Verdict {
 	tl := local.Position.Timeline
 	if point, ok := contradiction(local, up.History); ok {
-		return verdict(DivergenceClone, "both are on a timeline %d, but these branched apart at %s", tl, point)
+		return verdict(DivergenceClone, "both timelines have the number %d, but they diverged at %s", tl, point)
 	}
 	if end := max(local.Position.LSN, local.End); local.Wrote && up.LSN != 0 && end > up.LSN {
 		return verdict(DivergenceClone, "it wrote timeline %d up to %s, the upstream has it up to %s only", tl, end, up.LSN)
@@ -125,10 +125,10 @@ func olderTimeline(local Standing, up Lineage) Verdict {
 	tl, lsn := local.Position.Timeline, local.Position.LSN
 	point, passed := up.History.SwitchPoint(tl)
 	if !passed {
-		return verdict(DivergenceRewind, "timeline %d here is no ancestor of %d there", tl, up.Timeline)
+		return verdict(DivergenceRewind, "timeline %d here is not an ancestor of the upstream's timeline %d", tl, up.Timeline)
 	}
 	if fork, ok := contradiction(local, up.History); ok {
-		return verdict(DivergenceRewind, "timeline %d here and the upstream's timeline %d branched apart at %s", tl, tl, fork)
+		return verdict(DivergenceRewind, "timeline %d here and the upstream's timeline %d diverged at %s", tl, tl, fork)
 	}
 	left := fmt.Sprintf("the upstream left timeline %d at %s", tl, point)
 	switch {
@@ -139,7 +139,7 @@ func olderTimeline(local Standing, up Lineage) Verdict {
 	case lsn >= point:
 		return verdict(DivergenceRewind, "%s, its shutdown checkpoint is at %s", left, lsn)
 	case local.End == 0:
-		return verdict(DivergenceRewind, "%s, and where its shutdown checkpoint at %s ends is unknown", left, lsn)
+		return verdict(DivergenceRewind, "%s, and the end of its shutdown checkpoint at %s is unknown", left, lsn)
 	case local.End != point:
 		return verdict(DivergenceRewind, "%s, its shutdown checkpoint ends at %s", left, local.End)
 	}

@@ -51,8 +51,8 @@ func TestDiverged(t *testing.T) {
 		{"newer here", standby(2, 150), first, rewind, "newer"},
 		{"same", standby(3, 250, left(1, 100), left(2, 200)), up, none, "both are on timeline 3"},
 		{"same, own history unknown", standby(3, 250), up, none, ""},
-		{"same number, promoted elsewhere", standby(3, 250, left(1, 100), left(2, 180)), up, clone, "branched apart at 0/B4"},
-		{"same number, other ancestors", standby(3, 250, left(1, 100)), up, clone, "branched apart at 0/C8"},
+		{"same number, promoted elsewhere", standby(3, 250, left(1, 100), left(2, 180)), up, clone, "diverged at 0/B4"},
+		{"same number, other ancestors", standby(3, 250, left(1, 100)), up, clone, "diverged at 0/C8"},
 		{"same number, wrote more than the upstream has", stopped(3, 850, 950, left(1, 100), left(2, 200)), up, clone, "up to 0/3B6"},
 		{"same, shut down and copied", stopped(3, 250, 370, left(1, 100), left(2, 200)), up, none, ""},
 
@@ -61,8 +61,8 @@ func TestDiverged(t *testing.T) {
 		{"standby beyond the switch", standby(2, 201, left(1, 100)), up, rewind, "left timeline 2 at 0/C8, it replayed up to 0/C9"},
 		{"grandparent before the switch", standby(1, 99), up, none, ""},
 		{"grandparent beyond the switch", standby(1, 101), up, rewind, ""},
-		{"no ancestor", standby(2, 50), postgres.Lineage{SystemID: sysID, Timeline: 3, History: postgres.History{left(1, 100)}}, rewind, "no ancestor"},
-		{"ancestor's number, promoted elsewhere", standby(2, 150, left(1, 90)), up, rewind, "branched apart at 0/5A"},
+		{"not an ancestor", standby(2, 50), postgres.Lineage{SystemID: sysID, Timeline: 3, History: postgres.History{left(1, 100)}}, rewind, "not an ancestor"},
+		{"ancestor's number, promoted elsewhere", standby(2, 150, left(1, 90)), up, rewind, "diverged at 0/5A"},
 		{"ancestor's number, history unknown", standby(2, 150), up, none, ""},
 
 		{"old primary, all handed over", stopped(2, 80, 200, left(1, 100)), up, none, "exactly where its shutdown checkpoint ends"},

@@ -54,5 +54,5 @@ func ExampleControlledValues() {
 	fmt.Println(warnings)
 	// Output:
 	// 100 16 128MB
-	// max_connections: "20" is below the least value 25; the default 100 is used
+	// max_connections: "20" is below the minimum 25; the default 100 is used
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // ParseBool reads a boolean setting: on, true, yes, 1, or off, false, no, 0, in any case. PostgreSQL's abbreviations
-// ("t", "of") are not taken, as Patroni does not.
+// ("t", "of") are rejected, as in Patroni.
 func ParseBool(s string) (value, ok bool) {
 	switch strings.ToLower(s) {
 	case "on", "true", "yes", "1":
@@ -140,19 +140,19 @@ func fractionEnd(s string, whole int) (end int, fraction bool) {
 func span(s, set string) int { return len(s) - len(strings.TrimLeft(s, set)) }
 
 // QuoteGUC quotes a value for postgresql.conf. A line break inside becomes an escape, as the file cannot hold one. A zero
-// byte cannot stand there at all; see FormatGUC.
+// byte is not allowed there at all; see FormatGUC.
 func QuoteGUC(value string) string {
 	return `'` + strings.NewReplacer(`\`, `\\`, `'`, `''`, "\n", `\n`, "\r", `\r`).Replace(value) + `'`
 }
 
-// FormatGUC is one line of postgresql.conf without its line break: name = 'value'. A name that is not one, or a value with
-// a zero byte, is an error: it would change the meaning of the file.
+// FormatGUC is one line of postgresql.conf without its line break: name = 'value'. An invalid name, or a value with a zero
+// byte, is an error: it would change the meaning of the file.
 func FormatGUC(name, value string) (string, error) {
 	if !ValidGUCName(name) {
 		return "", fmt.Errorf("%q is not the name of a setting", name)
 	}
 	if strings.ContainsRune(value, 0) {
-		return "", fmt.Errorf("value of %s holds a zero byte", name)
+		return "", fmt.Errorf("value of %s contains a zero byte", name)
 	}
 	return name + " = " + QuoteGUC(value), nil
 }

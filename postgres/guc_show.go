@@ -7,7 +7,8 @@ import (
 )
 
 // ShowGUC writes a value of a setting as PostgreSQL's SHOW does, so that two spellings of one value read the same: 64MB for 65536kB, on for
-// TRUE. kind and unit are vartype and unit of pg_settings; a bare number counts in unit. What is no value of that kind is returned as it is.
+// TRUE. kind and unit are vartype and unit of pg_settings; a bare number counts in unit. A value that is not valid for kind is returned
+// unchanged.
 func ShowGUC(kind, unit, value string) string {
 	switch kind {
 	case "bool":

@@ -29,10 +29,10 @@ func ParseLSN(s string) (LSN, error) {
 // String prints the position as PostgreSQL does.
 func (l LSN) String() string { return fmt.Sprintf("%X/%X", uint32(l>>32), uint32(l)) }
 
-// Timeline numbers a branch of the log; a promotion starts a new one. Zero is "unknown".
+// Timeline numbers a branch of the WAL; a promotion starts a new one. Zero is "unknown".
 type Timeline uint32
 
-// Position is a place in the log of a cluster with branches.
+// Position is a place in the WAL of a cluster with branches.
 type Position struct {
 	Timeline Timeline
 	LSN      LSN

@@ -13,7 +13,7 @@ const maxSlotName = 63
 
 // SlotName is the name of the physical slot of a member: its name in lower case, with "-" and "." as "_", any other
 // character that a slot's name cannot hold as u and its code point in at least four decimal digits, cut to 63. Patroni
-// uses the same names. Different members may map to one slot ("a-b" and "a.b"): whoever hands out slots has to check.
+// uses the same names. Different members may map to one slot ("a-b" and "a.b"): the caller has to check.
 func SlotName(member string) string {
 	var b strings.Builder
 	for _, r := range strings.ToLower(member) {
@@ -30,7 +30,7 @@ func SlotName(member string) string {
 	return s[:min(len(s), maxSlotName)]
 }
 
-// ValidSlotName reports whether PostgreSQL takes name for a slot.
+// ValidSlotName reports whether PostgreSQL accepts name for a slot.
 func ValidSlotName(name string) bool {
 	return len(name) <= maxSlotName && name != "" && strings.Trim(name, "abcdefghijklmnopqrstuvwxyz0123456789_") == ""
 }
@@ -159,7 +159,7 @@ func syncTokens(value string) (words []syncWord, err error) {
 	for rest := value; strings.TrimLeft(rest, connSpace) != ""; {
 		m := syncToken.FindStringSubmatch(rest)
 		if m == nil {
-			return nil, fmt.Errorf("parse synchronous_standby_names %q: cannot read from %q on", value, rest)
+			return nil, fmt.Errorf("parse synchronous_standby_names %q: cannot parse the text at %q", value, rest)
 		}
 		rest = rest[len(m[0]):]
 		switch {

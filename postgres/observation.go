@@ -2,8 +2,8 @@ package postgres
 
 import "time"
 
-// Observation is one bounded look at the local server: the data directory, the process, and one SQL round trip.
-// A part that could not be seen is nil (a typed absence), never a zero value that looks like a fact.
+// Observation is one time-limited snapshot of the local server: the data directory, the process, and one SQL
+// round trip. A part that could not be seen is nil (a typed absence), never a zero value that looks like a fact.
 type Observation struct {
 	DataDir        DataDir
 	Unfinished     TaskKind      `json:",omitempty"` // what left the directory unfinished: bootstrap, clone, rewind or wipe
@@ -14,26 +14,27 @@ type Observation struct {
 	PromotionAsked bool          `json:",omitempty"` // this postmaster was told to promote, by this run of the agent or by an earlier one
 	SQL            *SQLFacts     `json:",omitempty"` // nil: the server did not answer in time
 	SQLError       string        `json:",omitempty"` // why SQL is nil although a postmaster runs
-	Older          time.Duration `json:",omitempty"` // by how much SQL is older than the request to look: a slow server answers a question of an earlier one
+	Older          time.Duration `json:",omitempty"` // how much older SQL is than this observation: a slow server may answer the query of an earlier one
 	Accepting      Accepting
-	// Refused says that the server lets clients in, but not the agent: all connections are taken, or pg_hba.conf or the password keep it out. SQL is
-	// nil then, and Control tells the server's role.
+	// Refused means that the server accepts clients, but not the agent: all connections are in use, or pg_hba.conf or the password keep it
+	// out. SQL is nil then, and Control tells the server's role.
 	Refused bool `json:",omitempty"`
-	// LockedOut says why a new session of the agent was refused last, by each way in; "": the last one was not. The one that it has may go on.
+	// LockedOut is why the agent's last new session was refused, for each route; "" if it was not refused. An existing session may still
+	// work.
 	LockedOut      string               `json:",omitempty"`
 	Closed         bool                 `json:",omitempty"` // no ordinary client can log in, or could if it ran: the cluster was made and never opened
 	Held           bool                 `json:",omitempty"` // ordinary clients are kept out until the synchronous standbys have caught up
 	PendingRestart map[string][2]string `json:",omitempty"` // setting: running value, wanted value
-	// Lacks are settings of a running standby that are smaller than those of the server whose log it replays: its own value, and the least that
-	// it needs. PostgreSQL pauses the replay there, and promotes it only after a restart.
+	// Lacks are settings of a running standby that are smaller than those of the server whose WAL it replays: its own value, and the least
+	// that it needs. PostgreSQL pauses the replay there, and promotes it only after a restart.
 	Lacks   map[string][2]int `json:",omitempty"`
 	History History           `json:",omitempty"` // of Control's timeline, from its history file; empty on timeline 1
 
-	// NeverConsistent says that the data are a copy, of a base backup or by pg_rewind, whose recovery has not reached consistency yet. Where
-	// the end of its log is missing it never does, unless an upstream sends that.
+	// NeverConsistent says that the data are a copy, of a base backup or by pg_rewind, whose recovery has not reached consistency yet.
+	// Where the end of its WAL is missing it never does, unless an upstream sends that.
 	NeverConsistent bool `json:",omitempty"`
 
-	// LeftOut are sentences about settings that the server does not take and that are not in force.
+	// LeftOut are messages about settings that the server rejects and that are not in force.
 	LeftOut []string `json:",omitempty"`
 
 	// EarlyCommits says whose commits are acknowledged before a synchronous standby has them, as synchronous_commit is lowered for them, as
@@ -46,7 +47,7 @@ type Observation struct {
 	// Ails is what is wrong with the server and its disks, although it may run.
 	Ails []Ailment `json:",omitempty"`
 
-	// Unarchived is how many files of the log a server that is down has left to archive; while it runs, that is its own business.
+	// Unarchived is the number of WAL files that a stopped server left unarchived. A running server archives them itself.
 	Unarchived int `json:",omitempty"`
 }
 
@@ -62,7 +63,7 @@ const (
 	DataDirUnreadable DataDir = "unreadable" // the disk does not answer, or permission is missing
 )
 
-// Accepting reports whether the postmaster lets clients in (what pg_isready tells).
+// Accepting reports whether the postmaster accepts connections (like pg_isready).
 type Accepting string
 
 // Answers of the postmaster to a connection attempt.
@@ -78,7 +79,7 @@ type Postmaster struct {
 	Start uint64 // start time of the process in clock ticks since boot: with PID unique on this boot
 }
 
-// SQLFacts is what one SQL round trip told.
+// SQLFacts is what one SQL round trip returned.
 type SQLFacts struct {
 	InRecovery              bool
 	Timeline                Timeline   // of the WAL being written (primary) or replayed or received (standby)
@@ -95,15 +96,15 @@ type SQLFacts struct {
 	ServerVersion           int        // as in server_version_num: 150018
 	StartedAt               time.Time  // pg_postmaster_start_time()
 	SynchronousStandbyNames string     `json:",omitempty"`
-	// SyncSettled says that the checkpointer and all WAL senders were at rest in their main loops: a value of synchronous_standby_names that the server was
-	// told before is in force in each of them.
+	// SyncSettled says that the checkpointer and all WAL senders were idle in their main loops: a value of synchronous_standby_names that
+	// the server was told before is in force in each of them.
 	SyncSettled bool `json:",omitempty"`
 	Health      Health
 }
 
-// Health is what a server counts that goes wrong.
+// Health holds a server's counters that indicate problems.
 type Health struct {
-	Clients, Room int    // sessions of clients, and how many ordinary ones may have
+	Clients, Room int    // client sessions, and the limit for ordinary clients
 	ArchiveFailed string `json:",omitempty"` // the file that archive_command has failed with, if none was archived since
 	BadPages      int    `json:",omitempty"` // whose checksum was wrong when they were read
 }
@@ -136,8 +137,8 @@ type Slot struct {
 	Database   string `json:",omitempty"` // of a logical slot
 	Plugin     string `json:",omitempty"` // of a logical slot
 	Synced     bool   `json:",omitempty"` // PostgreSQL itself has copied it from a primary
-	Confirmed  LSN    `json:",omitempty"` // logical: how far its consumer has come
-	Left       *int64 `json:",omitempty"` // how many bytes of log may follow before PostgreSQL gives it up; nil: there is no limit
+	Confirmed  LSN    `json:",omitempty"` // logical: the position that its consumer has confirmed
+	Left       *int64 `json:",omitempty"` // how many bytes of WAL may follow before PostgreSQL invalidates it; nil: there is no limit
 	HoldsRows  bool   `json:",omitempty"` // it keeps old versions of rows from being removed (xmin)
 }
 
@@ -154,7 +155,7 @@ func (f *SQLFacts) Slot(name string) *Slot {
 	return nil
 }
 
-// Position is how far this server's log reaches: for a standby the larger of received and replayed (safety 3.2).
+// Position is how far this server's WAL reaches: for a standby the larger of received and replayed (safety 3.2).
 func (f SQLFacts) Position() Position {
 	if !f.InRecovery {
 		return Position{f.Timeline, f.Flush}
@@ -162,8 +163,8 @@ func (f SQLFacts) Position() Position {
 	return Position{f.Timeline, max(f.Received, f.Replayed)}
 }
 
-// Replication is where a standby has its log from, in Patroni's words: "streaming", or "in archive recovery" if it reads an archive for want of a
-// stream. It is "" for a primary, and for a standby that has neither.
+// Replication is where a standby gets its WAL from, in Patroni's words: "streaming", or "in archive recovery" if it reads an archive
+// because it has no stream. It is "" for a primary, and for a standby that has neither.
 func (f SQLFacts) Replication() string {
 	switch {
 	case !f.InRecovery:
@@ -180,5 +181,5 @@ func (f SQLFacts) Replication() string {
 type Exit struct {
 	Postmaster Postmaster
 	Status     string // how it ended, if we were its parent: "exit status 1", "signal: killed"
-	Problem    string // its last words, if it ended by itself with an error
+	Problem    string // its last log lines, if it ended by itself with an error
 }

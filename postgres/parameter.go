@@ -8,7 +8,7 @@ type Parameter struct {
 	// Wanted is the value that is configured; what overrules it may be in force.
 	Wanted     string
 	WantedFrom ParameterSource
-	Differs    bool // two spellings of one value do not
+	Differs    bool // two spellings of one value do not differ
 	Restart    bool // the configured value waits for a restart
 	FreeText   bool // the values may be any text, and so hold a secret
 }

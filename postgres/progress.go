@@ -9,10 +9,10 @@ import (
 type Progress struct {
 	Done  int64 // bytes
 	Total int64 `json:",omitempty"` // an estimate; 0: not known
-	Rate  int64 `json:",omitempty"` // bytes per second, of late; 0: not known yet, or nothing moves
+	Rate  int64 `json:",omitempty"` // bytes per second, recently; 0: not known yet, or nothing moves
 }
 
-// Left is how long the rest takes at this rate; 0: nothing is left, or nobody knows.
+// Left is how long the rest takes at this rate; 0: nothing is left, or unknown.
 func (p Progress) Left() time.Duration {
 	if p.Rate <= 0 || p.Total <= p.Done {
 		return 0

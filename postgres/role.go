@@ -9,7 +9,7 @@ const (
 	RoleStandbyLeader = "standby_leader" // of a standby cluster: it follows the primary of another one
 )
 
-// RoleSettings hold over the others while a server has a role.
+// RoleSettings override the other settings while a server has a role.
 type RoleSettings struct {
 	Parameters   map[string]string `json:",omitempty"` // each in the place of the one for all roles
 	RecoveryConf map[string]string `json:",omitempty"`

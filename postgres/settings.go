@@ -20,7 +20,7 @@ type Settings struct {
 	SyncSlots             bool              `json:",omitempty"` // as a standby, have copies of the logical slots of the primary
 	RemoveOnRewindFailure bool              // remove_data_directory_on_rewind_failure
 	RemoveOnDiverged      bool              // remove_data_directory_on_diverged_timelines
-	KeepDiverged          int64             `json:",omitempty"` // bytes of log that are kept of what a rewind or a new copy throws away; 0: none
+	KeepDiverged          int64             `json:",omitempty"` // bytes of WAL to keep from what a rewind or a new clone discards; 0: none
 	Callbacks             map[string]string // on_start, on_stop, on_role_change, on_restart, on_reload: a shell-split command
 	PrePromote            string
 	BeforeStop            string
@@ -33,7 +33,7 @@ type Settings struct {
 	ReplicaMethods []ReplicaMethod `json:",omitempty"`
 }
 
-// ReplicaMethod is a way to copy the cluster: pg_basebackup, or a command of the user's that restores a backup.
+// ReplicaMethod is a way to copy the cluster: pg_basebackup, or a user command that restores a backup.
 type ReplicaMethod struct {
 	Name    string   // MethodBaseBackup: only Name counts
 	Command string   `json:",omitempty"` // a shell-split command

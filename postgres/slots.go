@@ -4,10 +4,10 @@ package postgres
 type NamedSlot struct {
 	Name     string
 	Database string `json:",omitempty"` // of a logical slot; "": it is a physical one
-	Plugin   string `json:",omitempty"` // logical: what decodes the log
+	Plugin   string `json:",omitempty"` // logical: the output plugin
 }
 
-// Physical reports whether the slot keeps the log as it is, for servers and archives.
+// Physical reports whether the slot keeps raw WAL, for servers and archives.
 func (s NamedSlot) Physical() bool { return s.Plugin == "" }
 
 // SlotOrder is what has to be done to the replication slots of a server, in the order of its fields.
@@ -15,6 +15,6 @@ type SlotOrder struct {
 	Drop    []string       // slots to be dropped, unless somebody uses them
 	Members []string       // physical slots of members, which have to exist
 	Named   []NamedSlot    // slots that the configuration names, which have to exist
-	Advance map[string]LSN // standbys: the consumers of slots that nobody uses here have come so far
-	Free    []string       // physical slots that keep the log, but no old versions of rows any more, unless somebody uses them
+	Advance map[string]LSN // standbys: the positions that the consumers of locally unused slots have reached
+	Free    []string       // physical slots that keep WAL, but no old versions of rows any more, unless somebody uses them
 }

@@ -19,10 +19,10 @@ const (
 	TaskOpen TaskKind = "open"
 	// TaskClone fills an empty (or wiped) data directory from Upstream, or from a backup.
 	TaskClone TaskKind = "clone"
-	// TaskStart starts the server: as a standby of Upstream (nil: of nobody), or with AsPrimary as the writable primary after
-	// a crash. It first sweeps what an earlier postmaster left, and ends when clients are let in.
+	// TaskStart starts the server: as a standby of Upstream (nil: no upstream), or with AsPrimary as the writable primary
+	// after a crash. It first sweeps what an earlier postmaster left, and ends when the server accepts connections.
 	TaskStart TaskKind = "start"
-	// TaskStop ends the server by the ladder fast, immediate, SIGKILL (or begins lower, see Stop).
+	// TaskStop stops the server, escalating from fast to immediate to SIGKILL (it may begin at a later step, see Stop).
 	TaskStop TaskKind = "stop"
 	// TaskPromote makes the running standby writable.
 	TaskPromote TaskKind = "promote"
@@ -30,13 +30,13 @@ const (
 	TaskFollow TaskKind = "follow"
 	// TaskLineage learns what is needed to judge divergence from Upstream: its timeline and history. Changes nothing.
 	TaskLineage TaskKind = "lineage"
-	// TaskRecover runs crash recovery in single-user mode, so that pg_control tells where the log ends. Nobody can connect.
+	// TaskRecover runs crash recovery in single-user mode, so that pg_control shows where the WAL ends. Nobody can connect.
 	TaskRecover TaskKind = "recover"
 	// TaskRewind runs pg_rewind against Upstream, after crash recovery if the control file asks for that.
 	TaskRewind TaskKind = "rewind"
 	// TaskWipe moves a failed or diverged data directory out of the way, or empties it.
 	TaskWipe TaskKind = "wipe"
-	// TaskCheckpoint runs CHECKPOINT: after a promotion, so that pg_control shows the new timeline for those who rewind.
+	// TaskCheckpoint runs CHECKPOINT: after a promotion, so that pg_control shows the new timeline for members that rewind.
 	TaskCheckpoint TaskKind = "checkpoint"
 	// TaskArchive archives what a server that is down has left to archive, as far as it belongs to Lineage: it runs archive_command until nothing is
 	// left, or the task is cancelled.
@@ -51,13 +51,14 @@ type Task struct {
 	Closed     bool      `json:",omitempty"` // start as primary: only standbys and the agent are let in until TaskOpen, where pg_hba.conf is the agent's
 	Stop       StopMode  `json:",omitempty"`
 	Checkpoint bool      `json:",omitempty"` // stop: checkpoint first, while clients still work
-	// By is when a stop must have ended the server, whatever it takes: its ladder (fast, immediate, SIGKILL) is spread over
-	// the time until then. Zero: the stop may take as long as the server needs.
+	// By is when a stop must have ended the server, whatever it takes: its escalation (fast, immediate, SIGKILL) is spread
+	// over the time until then. Zero: the stop may take as long as the server needs.
 	By time.Time `json:",omitzero"`
-	// Asked is when the task was ordered, by the clock that By is told in. What is left until By is known by it without that clock.
+	// Asked is when the task was ordered, on the same clock as By. The time left until By can be computed from it without that clock.
 	Asked time.Time `json:",omitzero"`
 	// Receivers are the members whose WAL receivers an orderly stop waits for, at most for Patience while they alone hold it up. Other
-	// replication clients that do so are let go after half a second. Patience 0: the stop waits for all of them, without end.
+	// replication clients that do so are disconnected after half a second. Patience 0: the stop waits for all of them, with no
+	// timeout.
 	Receivers []string      `json:",omitempty"`
 	Patience  time.Duration `json:",omitempty"`
 	Slots     []string      `json:",omitempty"` // promote, start as primary: physical slots to have at once
@@ -65,16 +66,18 @@ type Task struct {
 	// Timeline is the number that a promotion must take, 0 for the next one. Numbers between are marked as used. For a lineage it is the
 	// one that End lies on, for a clone the leader's: a source on an older one is not copied.
 	Timeline Timeline `json:",omitempty"`
-	// End is where the log of a server that is to be promoted is known to end, 0: unknown. If pg_wal holds the history of a timeline that begins
-	// beyond it, that server goes for a timeline which it has not reached: PostgreSQL would promote it with a history that contradicts its
-	// log. The promotion is refused then, and so is the next one before a restart; the files are removed, so that a restart heals it.
+	// End is where the WAL of a server that is to be promoted is known to end, 0: unknown. If pg_wal holds the history of a timeline that
+	// begins beyond it, that server targets a timeline which it has not reached: PostgreSQL would promote it with a history that
+	// contradicts its WAL. The promotion is refused then, and so is the next one before a restart; the files are removed, so that a restart
+	// fixes it.
 	//
-	// For a lineage it is where the log of a running standby ends that gets no stream; 0: it is not asked whether the upstream has what
+	// For a lineage it is where the WAL of a running standby without a stream ends; 0: do not check whether the upstream has the WAL that
 	// follows.
 	End     LSN      `json:",omitempty"`
 	Lineage *Lineage `json:",omitempty"` // archive, rewind, wipe: of the member that leads
 	Rename  bool     `json:",omitempty"` // wipe: keep the old directory beside, as NAME.failed
-	// Methods are the ways to make a clone, in place of Settings.ReplicaMethods. Without an Upstream those alone are tried that need none.
+	// Methods are the ways to make a clone, in place of Settings.ReplicaMethods. Without an Upstream only the methods that need none are
+	// tried.
 	Methods []ReplicaMethod `json:",omitempty"`
 	// SystemID is that of the cluster which a clone has to belong to, "": unknown. A method may restore the backup of another one.
 	SystemID string `json:",omitempty"`
@@ -89,12 +92,12 @@ type Upstream struct {
 	// Primary: stream from it only while it is a primary (target_session_attrs=primary). A former leader that came back as a
 	// standby may be on another branch of the same number, and the node that still points at it need not know.
 	Primary bool `json:",omitempty"`
-	// NoStream: the standby belongs to this server, and gets its log from the archive alone (tag nostream). Clones, rewinds and lineages go on as
-	// with any other.
+	// NoStream: the standby belongs to this server, and gets its WAL from the archive alone (tag nostream). Clones, rewinds and lineages go
+	// on as with any other.
 	NoStream bool `json:",omitempty"`
 }
 
-// StopMode is where the stop ladder begins.
+// StopMode is the shutdown mode that a stop tries first.
 type StopMode string
 
 // Stop modes, as of pg_ctl.
@@ -125,7 +128,7 @@ const (
 	PhaseReady     PhaseName = "ready"     // promote, start: clients may write or read
 )
 
-// Outcome is what a finished task tells beside success.
+// Outcome is what a finished task reports besides success.
 type Outcome struct {
 	SystemID string   `json:",omitempty"` // bootstrap
 	Lineage  *Lineage `json:",omitempty"` // lineage
@@ -133,12 +136,12 @@ type Outcome struct {
 	End      LSN      `json:",omitempty"` // stop: end of the shutdown checkpoint record, if Clean and it was a primary
 }
 
-// Lineage is what an upstream says of itself over the replication protocol.
+// Lineage is what an upstream reports about itself over the replication protocol.
 type Lineage struct {
 	SystemID   string
 	Timeline   Timeline
 	InRecovery bool
 	LSN        LSN
 	History    History
-	Gone       bool `json:",omitempty"` // it has removed the log that a standby needs whose log ends at Task.End
+	Gone       bool `json:",omitempty"` // it has removed WAL that a standby at Task.End needs
 }

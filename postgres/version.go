@@ -15,7 +15,7 @@ const (
 // Version is a server version as in server_version_num: 150018 is 15.18. Zero is unknown.
 type Version int
 
-// Major is the major version: 15 for 15.18. Before 10 it had two parts; of those only the first is told.
+// Major is the major version: 15 for 15.18. Before 10 it had two parts; of those only the first is returned.
 func (v Version) Major() int { return int(v) / 10000 }
 
 // Minor is the minor version: 18 for 15.18.

@@ -27,8 +27,8 @@ func WALFileName(t Timeline, l LSN, segmentSize int) (string, error) {
 	return fmt.Sprintf("%08X%08X%08X", uint32(t), uint32(number/perID), uint32(number%perID)), nil
 }
 
-// ParseWALFileName is the inverse of WALFileName: the timeline and the first position of a file of the log. Names of
-// other files, with a suffix as in ".partial" too, are an error.
+// ParseWALFileName is the inverse of WALFileName: the timeline and the first position of a WAL file. Names of other
+// files, with a suffix as in ".partial" too, are an error.
 func ParseWALFileName(name string, segmentSize int) (Timeline, LSN, error) {
 	if !validSegmentSize(segmentSize) {
 		return 0, 0, errSegmentSize(segmentSize)
@@ -57,11 +57,11 @@ func errSegmentSize(n int) error {
 	return fmt.Errorf("WAL segment size %d is not a power of two from 1 MB to 1 GB", n)
 }
 
-// CheckpointEnd tells where the checkpoint record that begins at start ends. For the shutdown checkpoint of a primary
-// that is the whole of its log: a standby that has reached it has everything. It is not where the next record would
-// begin: at the end of a page that lies a page header further, where no standby gets to.
+// CheckpointEnd returns where the checkpoint record that begins at start ends. For the shutdown checkpoint of a
+// primary that is the end of its WAL: a standby that has reached it has everything. It is not where the next record
+// would begin: at the end of a page that lies a page header further, which no standby reaches.
 //
-// read returns n bytes of the log from position l on; it is asked for the first four bytes of the record, which never
+// read returns n bytes of WAL from position l on; it is asked for the first four bytes of the record, which never
 // cross a page. All majors begin a record with its length; page headers that the record crosses come on top.
 func CheckpointEnd(start LSN, segmentSize int, read func(l LSN, n int) ([]byte, error)) (LSN, error) {
 	if !validSegmentSize(segmentSize) {

@@ -48,7 +48,7 @@ var states = []state{
 	{"server-hangs", "postmaster hangs", leader, "does not answer new clients", shown, freezePostmaster, nil,
 		func(_ context.Context, p *patient) error { return unix.Kill(p.before, syscall.SIGCONT) }},
 	{"checksum-failures", "damaged page", leader, "pages on the disk are damaged", shown, damagePage, nil, dropDamaged},
-	{"disk-hangs", "disk hangs", leader, "does not end", "another leads",
+	{"disk-hangs", "disk hangs", leader, "data directory hangs", "another leads",
 		func(_ context.Context, p *patient) error { return p.disks[p.node].Freeze() }, otherLeads,
 		func(_ context.Context, p *patient) error { return p.disks[p.node].Thaw() }},
 	{"disk-read-only", "file system read-only", leader, "is read-only", "hands over",

@@ -43,11 +43,11 @@ func TestArchiveBehind(t *testing.T) {
 	inVain, giveUp := context.WithCancelCause(t.Context())
 	defer giveUp(nil)
 	_, err = n.Run(inVain, task, func(p postgres.Phase) {
-		if strings.Contains(p.Text, "is not taken") {
+		if strings.Contains(p.Text, "is not archived") {
 			giveUp(errStopped)
 		}
 	})
-	wantError(t, err, "files of the log, from 000000010000000000000001 to", "stopped by the test", "the archive is full", "hint: take a new base backup")
+	wantError(t, err, "WAL files, from 000000010000000000000001 to", "stopped by the test", "the archive is full", "hint: take a new base backup")
 
 	mustWrite(t, script, `[ "$3" = 100% ] && cp "$1" `+dir+`/"$2"`)
 	n.must(task)
@@ -59,7 +59,7 @@ func TestArchiveBehind(t *testing.T) {
 			t.Errorf("%s is not whole in the archive: %v", name, err)
 		}
 	}
-	if p := n.phase(postgres.PhaseProgress); p == nil || !strings.Contains(p.Text, "files of the log, from 0000") {
+	if p := n.phase(postgres.PhaseProgress); p == nil || !strings.Contains(p.Text, "WAL files, starting at 0000") {
 		t.Errorf("progress %+v", p)
 	}
 }

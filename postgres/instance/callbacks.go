@@ -13,8 +13,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )
 
-// Callbacks runs the user's commands on events: one at a time, and a newer one ends a running one with its children. on_reload stands apart,
-// as it says nothing about the server's role: it neither ends another command nor is ended by one. Nothing waits for them. Close it.
+// Callbacks runs the user's commands on events: one at a time, and a newer one terminates a running one and its children. on_reload is an
+// exception, because it says nothing about the server's role: it neither ends another command nor is ended by one. Nothing waits for them.
+// Close it.
 type Callbacks struct {
 	scope            string
 	log              *slog.Logger
@@ -33,7 +34,7 @@ type commandLine struct {
 	wg      sync.WaitGroup
 }
 
-// NewCallbacks makes a runner for the cluster scope. log nil: silence.
+// NewCallbacks makes a runner for the cluster scope. A nil log disables logging.
 func NewCallbacks(scope string, log *slog.Logger) *Callbacks {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -41,8 +42,8 @@ func NewCallbacks(scope string, log *slog.Logger) *Callbacks {
 	return &Callbacks{scope: scope, log: log, changes: commandLine{log: log}, reloads: commandLine{log: log}}
 }
 
-// Run starts command with the arguments action, role and scope, after ending the one that runs. It returns at once. An empty command is
-// none.
+// Run starts command with the arguments action, role and scope, after ending the one that runs. It returns at once. An empty command
+// does nothing.
 func (c *Callbacks) Run(command, action, role string) {
 	if command == "" {
 		return
@@ -105,7 +106,7 @@ func (c *commandLine) runNext(order uint64, previous <-chan struct{}, done chan<
 	replaced := c.closed || c.latest != order
 	c.mu.Unlock()
 	if err != nil && replaced {
-		c.log.Debug("callback was ended, as it is out of date", "command", argv)
+		c.log.Debug("callback stopped: a newer event replaces it", "command", argv)
 		return
 	}
 	if err != nil {
@@ -122,8 +123,8 @@ func (c *commandLine) killRunning() {
 	}
 }
 
-// Wait returns when no command runs or waits to be run, or when ctx ends. Before Close it gives the last command, on_stop
-// as a rule, the time to do its work.
+// Wait returns when no command runs or waits to be run, or when ctx ends. Before Close it gives the last command, usually
+// on_stop, the time to do its work.
 func (c *Callbacks) Wait(ctx context.Context) {
 	c.changes.wait(ctx)
 	c.reloads.wait(ctx)

@@ -15,7 +15,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
-// Config is what an Instance is made of. It stays for the life of the Instance; what may change is postgres.Settings.
+// Config configures an Instance. It is fixed for the life of the Instance; what may change is postgres.Settings.
 type Config struct {
 	Name  string // of the member: application_name of its WAL receiver
 	Scope string // of the cluster: becomes cluster_name, and the last argument of callbacks
@@ -36,8 +36,8 @@ type Config struct {
 
 	ListenAddresses string // comma separated, or "*"
 	Port            int    // 5432 unless set
-	// ConnectHost and ConnectPort are the address that others connect to, if there is one: another way in for the agent, where the server's
-	// certificate has no other name or pg_hba.conf lets in nobody else. The port is Port unless set.
+	// ConnectHost and ConnectPort are the address that others connect to, if there is one: another route for the agent, if the server's
+	// certificate has no other name or pg_hba.conf allows no other address. The port is Port unless set.
 	ConnectHost string
 	ConnectPort int
 	Database    string // for the agent's own connections; "postgres" unless set
@@ -58,12 +58,12 @@ type Config struct {
 	PostBootstrap  string // command, run with a connection string as its last argument
 
 	Connector postgres.Connector // required; package agent sets it
-	Logger    *slog.Logger       // nil: silence
+	Logger    *slog.Logger       // nil: no logging
 	Settings  postgres.Settings  // in force until the first Configure
-	// Now is the clock that postgres.Task.By is told in. It need not be set for tasks that say when they were Asked, as those of a node do.
+	// Now is the clock of postgres.Task.By. It need not be set for tasks that say when they were Asked, as those of a node do.
 	Now func() time.Time
-	// Launcher guards starts that make the server writable at once (postgres.Task.AsPrimary); nil: the node's fence, if that is one. Other
-	// servers become writable by a promotion, or by TaskOpen, before which the guard is told of them.
+	// Launcher guards starts that make the server writable at once (postgres.Task.AsPrimary); nil: the node's fence, if it implements
+	// Launcher. Other servers become writable by a promotion, or by TaskOpen, before which the guard is told of them.
 	Launcher Launcher
 }
 
@@ -86,15 +86,15 @@ type User struct {
 	Options  []string // role options as in CREATE ROLE: createdb, createrole, nologin, …
 }
 
-// BootstrapMethod is a command of the user's that makes the data directory of a new cluster, as from a backup. Its log is replayed before
-// anybody is let in.
+// BootstrapMethod is a user command that creates the data directory of a new cluster, for example from a backup. Its WAL is replayed
+// before any client can connect.
 type BootstrapMethod struct {
 	Name    string
 	Command string   // shell-split; it gets --scope and --datadir
 	Args    []string // follow, as --name=value
 	Plain   bool     // --scope and --datadir are left out
-	// KeepRecovery: how far to recover is what the command has left in postgresql.auto.conf and recovery.signal, as backup tools do.
-	// Otherwise Recovery says so, by PostgreSQL's settings of recovery; nil: the server starts as after a crash.
+	// KeepRecovery: the recovery target is what the command has left in postgresql.auto.conf and recovery.signal, as backup tools
+	// do. Otherwise Recovery sets it, with PostgreSQL's recovery settings; nil: the server starts as after a crash.
 	KeepRecovery bool
 	Recovery     map[string]string
 }
@@ -163,11 +163,10 @@ func (c *Config) validate() error {
 	need(c.Scope != "", "Scope is empty")
 	need(c.Replication.Username != "", "Replication.Username is empty")
 	need(c.Connector != nil, "Connector is nil")
-	need(!c.includesItself(), "custom_conf names %s, which the agent writes itself, and would include itself "+
-		"(hint: rename your file)", c.CustomConf)
+	need(!c.includesItself(), "custom_conf names %s, which the agent writes: the file would include itself (hint: rename your file)", c.CustomConf)
 	need(c.Port > 0 && c.Port < 65536, "port %d is not between 1 and 65535", c.Port)
 	for _, r := range []Credentials{c.Superuser, c.Replication, c.Rewind} {
-		need(!strings.ContainsAny(r.Password, "\n\x00"), "the password of %s has a line end or a zero byte, which no password file can hold", r.Username)
+		need(!strings.ContainsAny(r.Password, "\n\x00"), "the password of %s contains a line break or a zero byte, which a password file cannot store", r.Username)
 	}
 	for _, o := range c.InitDB {
 		name, _, _ := strings.Cut(strings.TrimLeft(o, "-"), "=")

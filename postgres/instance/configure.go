@@ -15,8 +15,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
 
-// Configure makes s the settings. If the server runs, files that differ are written and it is reloaded; what needs a
-// restart is then told by Observe. Otherwise the next start writes them.
+// Configure applies the settings s. If the server runs, files that differ are written and it is reloaded; Observe
+// then reports what needs a restart. Otherwise the next start writes them.
 func (i *Instance) Configure(ctx context.Context, s postgres.Settings) error {
 	_, err := i.Reconfigure(ctx, s)
 	return err
@@ -58,7 +58,7 @@ func (i *Instance) catchUp(ctx context.Context) error {
 	}
 	seconds, err := strconv.ParseFloat(answer, 64)
 	if err != nil {
-		return fmt.Errorf("read when the server has read its files: %w", err)
+		return fmt.Errorf("query the server's configuration load time: %w", err)
 	}
 	if !i.adopted.CompareAndSwap(true, false) { // it is being opened by us
 		return nil
@@ -69,14 +69,14 @@ func (i *Instance) catchUp(ctx context.Context) error {
 		return err
 	}
 	if due {
-		i.log.Info("the server has not read its newest configuration yet: it is told to")
+		i.log.Info("reloading the server: it has not read its latest configuration")
 		i.reloadDue.Store(true)
 	}
 	return nil
 }
 
 // ReloadNext makes the next Configure reload the server even if its files are the same: what they name, such as a renewed certificate, may
-// have changed. So the next start tries settings again that one has failed with.
+// have changed. The next start also retries settings that made an earlier start fail.
 func (i *Instance) ReloadNext() {
 	i.reloadDue.Store(true)
 	i.conf.TryAgain()
@@ -126,7 +126,7 @@ func (i *Instance) loadTime(ctx context.Context) (string, error) {
 	return r.Text(), nil
 }
 
-// Parameters compares what the running server has in force with what is configured.
+// Parameters compares the active settings of the running server with the configured ones.
 func (i *Instance) Parameters(ctx context.Context) ([]postgres.Parameter, error) {
 	return i.conf.Parameters(ctx)
 }

@@ -195,7 +195,7 @@ func TestStartFailures(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	n := founded(t, cfg)
 	_, err := n.try(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
-	wantError(t, err, "runs already")
+	wantError(t, err, "is already running")
 	n.must(postgres.Task{Kind: postgres.TaskStop})
 	n.awaitExit()
 
@@ -409,7 +409,7 @@ func TestEndsByItself(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, _ = b.try(postgres.Task{Kind: postgres.TaskFollow, Upstream: a.upstream()}) // it may end before it answers
-	if e := b.awaitExit(); !strings.Contains(e.Problem, `"`+place+`" does not exist`) || !strings.Contains(e.Problem, "make that folder") {
+	if e := b.awaitExit(); !strings.Contains(e.Problem, `"`+place+`" does not exist`) || !strings.Contains(e.Problem, "create that folder") {
 		t.Errorf("exit: %+v", e)
 	}
 	mustWrite(t, place+"/x", "")

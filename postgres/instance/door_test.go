@@ -90,7 +90,7 @@ func TestBootstrapWithoutSocket(t *testing.T) {
 	s.Parameters["ident_file"] = "/etc/pg_ident.conf"
 	n.conf.Set(s)
 	_, err = n.try(postgres.Task{Kind: postgres.TaskBootstrap})
-	wantError(t, err, "ident_file names another file", "pg_ident")
+	wantError(t, err, "ident_file names a file that the agent does not manage", "pg_ident")
 	if disk.Exists(cfg.DataDir) {
 		t.Error("something was made")
 	}

@@ -21,7 +21,7 @@ import (
 func (i *Instance) follow(ctx context.Context, t postgres.Task) error {
 	r := i.server.Running()
 	if r == nil {
-		return errors.New("no server runs")
+		return errors.New("the server is not running")
 	}
 	conn, err := i.door.Connect(ctx, session.Long)
 	if err != nil {
@@ -67,15 +67,15 @@ func (i *Instance) awaitStream(ctx context.Context, r *process.Run, conn postgre
 		}
 	}
 	if !r.Alive() {
-		return errors.New("the server ended")
+		return errors.New("the server exited")
 	}
-	return fmt.Errorf("the server has not taken the new upstream over: %w (hint: its log tells of errors in postgresql.conf)", context.Cause(ctx))
+	return fmt.Errorf("the server has not switched to the new upstream: %w (hint: check the server log for errors in postgresql.conf)", context.Cause(ctx))
 }
 
 // lineage carries out TaskLineage.
 func (i *Instance) lineage(ctx context.Context, t postgres.Task) (postgres.Outcome, error) {
 	if t.Upstream == nil {
-		return postgres.Outcome{}, errors.New("no upstream is named")
+		return postgres.Outcome{}, errors.New("no upstream is specified")
 	}
 	u := t.Upstream
 	conn, err := i.roles.OpenReplication(ctx, i.roles.Today(i.roles.Replication).Conninfo(u.Host, u.Port, "replication"))
@@ -138,7 +138,7 @@ func inHotStandby(ctx context.Context, conn postgres.Conn) (bool, error) {
 		return false, err
 	}
 	if len(rows) != 1 || len(rows[0]) != 1 || rows[0][0] == nil {
-		return false, errors.New("SHOW in_hot_standby: unexpected form of the answer")
+		return false, errors.New("SHOW in_hot_standby: unexpected result format")
 	}
 	return *rows[0][0] == "on", nil
 }

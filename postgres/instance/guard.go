@@ -11,14 +11,14 @@ import (
 type Launcher interface {
 	// Command returns the program to run in the place of argv, and its arguments, from argv[0] on. That program waits for
 	// one byte on file descriptor 3 and then becomes argv (execve: the same process, without descriptor 3). At the end of
-	// file it exits instead: whoever would have given the byte is gone.
+	// file it exits instead: the process that would have sent the byte is gone.
 	Command(argv []string) (path string, args []string)
-	// Attach returns when the guard holds the process pid. A server must not be let go before.
+	// Attach returns when the guard holds the process pid. A server must not be released before that.
 	Attach(ctx context.Context, pid int) error
 }
 
-// Witness is a Launcher that is told of each server that was started without it, as a standby: nobody else guards that one, so that nobody
-// has to be looked for when it is promoted. ha/guard implements it.
+// Witness is a Launcher that is notified of each server that was started without it, as a standby. No other guard holds that server, so
+// there is no need to search for one at promotion. ha/guard implements it.
 type Witness interface {
 	Started(p postgres.Postmaster)
 }

@@ -47,7 +47,7 @@ func New(cfg Config) (*Instance, error) {
 	return i, nil
 }
 
-// Close ends what belongs to the agent: watchers, connections, the lock. The server goes on.
+// Close ends what belongs to the agent: watchers, connections, the lock. The server keeps running.
 func (i *Instance) Close() error {
 	i.life.End()
 	i.observer.Close()
@@ -55,24 +55,24 @@ func (i *Instance) Close() error {
 	return i.data.Unlock()
 }
 
-// ErrLocked says that another agent manages this data directory.
+// ErrLocked means that another agent manages this data directory.
 var ErrLocked = datadir.ErrLocked
 
 // Lock keeps a second agent off the data directory until Close.
 func (i *Instance) Lock() error { return i.data.Lock() }
 
-// Kill ends the server now, without SQL, locks or waiting for a running task. A start that is under way ends, too. A server that was told to stop and only
-// writes its last checkpoint answers nobody, and is left to it.
+// Kill ends the server now, without SQL, locks or waiting for a running task. A start that is under way ends, too. A server that was told
+// to stop and only writes its last checkpoint serves no clients and is allowed to finish.
 func (i *Instance) Kill(cause string) error { return i.server.Kill(cause) }
 
-// Observe looks once, within the context's deadline. It never fails: what could not be seen is absent.
+// Observe takes one observation, within the context's deadline. It never fails: what could not be seen is absent.
 func (i *Instance) Observe(ctx context.Context) postgres.Observation { return i.observer.Observe(ctx) }
 
-// Disturbed tells that the connection over which Observe looks was ended from the other side while this postmaster ran, as it happens: a backend
-// was killed, so that the postmaster starts anew, or somebody has ended our session.
+// Disturbed signals immediately when the server closes the connection that Observe uses while the postmaster keeps running. Either a
+// backend was killed and the postmaster reinitializes, or the agent's session was terminated.
 func (i *Instance) Disturbed() <-chan postgres.Postmaster { return i.observer.Disturbed() }
 
-// Exits tells the end of each postmaster, whoever started it, as it happens.
+// Exits reports the exit of each postmaster, whoever started it, as it happens.
 func (i *Instance) Exits() <-chan postgres.Exit { return i.server.Exits() }
 
 // Identity is the node that the instance was made for.

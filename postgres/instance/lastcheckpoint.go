@@ -23,7 +23,7 @@ func (i *Instance) lastCheckpoint(ctx context.Context) error {
 	if !startsAnew(err) {
 		return err
 	}
-	i.log.Info("the server starts anew: it is waited for before it is stopped", "error", err)
+	i.log.Info("the server is restarting: waiting for it before the stop", "error", err)
 	ctx, cancel := context.WithTimeout(ctx, anewPatience)
 	defer cancel()
 	for look := (proc.Pace{Next: 20 * time.Millisecond, Limit: 200 * time.Millisecond}); look.Wait(ctx, nil); {

@@ -143,13 +143,13 @@ func TestGuardedStartFails(t *testing.T) {
 		name, says string
 		attach     func(context.Context, int) error
 	}{
-		{"refused", "the guard did not take the server, which was not started: no pidfd",
+		{"refused", "the server was not started because the guard did not attach to it: no pidfd",
 			func(context.Context, int) error { return errors.New("no pidfd") }},
 		{"the server-to-be is frozen", "no room", func(_ context.Context, pid int) error {
 			return errors.Join(errors.New("no room"), unix.Kill(pid, unix.SIGSTOP))
 		}},
 		{"killed meanwhile", "killed", func(context.Context, int) error { return n.Kill("test") }},
-		{"it died meanwhile", "let the server go", func(ctx context.Context, pid int) error {
+		{"it died meanwhile", "release the server to start", func(ctx context.Context, pid int) error {
 			err := unix.Kill(pid, unix.SIGKILL)
 			return errors.Join(err, n.server.Last().AwaitEnd(ctx))
 		}},

@@ -13,7 +13,7 @@ import (
 func (i *Instance) open(ctx context.Context) error {
 	r := i.server.Running()
 	if r == nil {
-		return errors.New("no server runs")
+		return errors.New("the server is not running")
 	}
 	if !i.conf.Closed() {
 		return nil

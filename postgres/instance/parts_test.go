@@ -77,7 +77,7 @@ func TestEnvironment(t *testing.T) {
 
 func TestConfigErrors(t *testing.T) {
 	_, err := New(Config{DataDir: "relative", InitDB: []string{"--pwfile=x"}, Port: 70000, Superuser: Credentials{Username: "pg", Password: "a\n"}})
-	wantError(t, err, "the password of pg has a line end", "not an absolute path", "Connector is nil", "Replication.Username is empty", `"pwfile" is not allowed`, "port 70000")
+	wantError(t, err, "the password of pg contains a line break", "not an absolute path", "Connector is nil", "Replication.Username is empty", `"pwfile" is not allowed`, "port 70000")
 	cfg := bareInstance(t).cfg
 	cfg.Connector = nopConnector{}
 	link := filepath.Join(t.TempDir(), "custom.conf")

@@ -16,11 +16,11 @@ func (i *Instance) ChangePasswords(passwords map[string]string) error {
 	}
 	to, err := postgres.ParseConninfo(st.Conninfo)
 	if err != nil {
-		return fmt.Errorf("read whom the server follows: %w", err)
+		return fmt.Errorf("read the server's upstream: %w", err)
 	}
 	port, err := strconv.Atoi(to["port"])
 	if err != nil {
-		return fmt.Errorf("read whom the server follows: port: %w", err)
+		return fmt.Errorf("read the server's upstream: port: %w", err)
 	}
 	return i.roles.WritePassFile(to["host"], port)
 }

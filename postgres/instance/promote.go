@@ -22,7 +22,7 @@ import (
 func (i *Instance) promote(ctx context.Context, t postgres.Task, phase func(postgres.Phase)) error {
 	r := i.server.Running()
 	if r == nil {
-		return errors.New("no server runs")
+		return errors.New("the server is not running")
 	}
 	if s, _ := i.conf.Current(); s.PrePromote != "" {
 		if err := i.programs.Script(ctx, s.PrePromote, nil, nil); err != nil {
@@ -108,7 +108,7 @@ func (i *Instance) askToPromote(r *process.Run) error {
 		return err
 	}
 	if err := os.WriteFile(filepath.Join(i.cfg.DataDir, "promote"), nil, i.data.FileMode()); err != nil {
-		return errors.Join(fmt.Errorf("ask for the promotion: %w", err), i.data.Remove("promote"))
+		return errors.Join(fmt.Errorf("request the promotion: %w", err), i.data.Remove("promote"))
 	}
 	if err := r.Signal(unix.SIGUSR1); err != nil {
 		return errors.Join(fmt.Errorf("signal the postmaster: %w", err), i.data.Remove("promote"))
@@ -143,7 +143,7 @@ func (i *Instance) awaitProduction(ctx context.Context, r *process.Run, control 
 			}
 		}
 	}
-	return fmt.Errorf("the server ended (%s) while it was being promoted (hint: its log is %s)", r.ExitStatus(), i.cfg.LogFile)
+	return fmt.Errorf("the server exited (%s) while it was being promoted (hint: its log is %s)", r.ExitStatus(), i.cfg.LogFile)
 }
 
 // afterPromotion makes the slots that others need soon, and takes the settings of a standby out of the files; on a

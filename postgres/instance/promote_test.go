@@ -23,7 +23,7 @@ func TestPromotionIsNotedFirst(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err := n.try(postgres.Task{Kind: postgres.TaskPromote})
-	wantError(t, err, "ask for the promotion")
+	wantError(t, err, "request the promotion")
 	if !n.look().PromotionAsked {
 		t.Error("nothing tells that a promotion may be pending")
 	}

@@ -20,7 +20,7 @@ func TestStrayHistory(t *testing.T) {
 	for _, history := range []string{"1\t0/1000000\tbranched before\n", "1\t0/1000000\tbranched before\n2\t0/1000060\tand again\n"} {
 		mustWrite(t, b.data.HistoryPath(3), history)
 		_, err := b.try(postgres.Task{Kind: postgres.TaskStart, Upstream: a.upstream()})
-		wantError(t, err, "timeline 3 is not a child of this server's history", "cloned anew")
+		wantError(t, err, "timeline 3 is not a child of this server's history", "must be reinitialized")
 	}
 	control, err := b.data.ReadControl(t.Context())
 	if err != nil {
@@ -54,7 +54,7 @@ func TestRewoundWithoutItsLog(t *testing.T) {
 	b.must(postgres.Task{Kind: postgres.TaskPromote, Timeline: 3})
 	b.must(postgres.Task{Kind: postgres.TaskCheckpoint})
 	_, err := c.try(postgres.Task{Kind: postgres.TaskRewind, Upstream: b.upstream()})
-	wantError(t, err, "neither here nor on the source", "made anew")
+	wantError(t, err, "no longer here or on the source", "must be reinitialized")
 	if o := c.look(); o.DataDir != postgres.DataDirUnfinished || o.Unfinished != postgres.TaskRewind {
 		t.Errorf("after the rewind: %+v", o)
 	}
@@ -81,13 +81,13 @@ func TestNeverConsistent(t *testing.T) {
 	}
 	mustRemove(t, a.data.MarkerPath()) // as if an operator had made the copy
 	_, err = a.try(postgres.Task{Kind: postgres.TaskRewind, Upstream: b.upstream()})
-	wantError(t, err, "never consistent", "left alone")
+	wantError(t, err, "never consistent", "left unchanged")
 	if o := a.look(); o.DataDir != postgres.DataDirReady {
 		t.Errorf("after the refused rewind of what was not made here: %+v", o)
 	}
 	mustWrite(t, a.data.MarkerPath(), string(made))
 	_, err = a.try(postgres.Task{Kind: postgres.TaskRewind, Upstream: b.upstream()})
-	wantError(t, err, "never consistent", "made anew")
+	wantError(t, err, "never consistent", "must be reinitialized")
 	if o := a.look(); o.DataDir != postgres.DataDirUnfinished {
 		t.Errorf("after the refused rewind: %+v", o)
 	}

@@ -211,7 +211,7 @@ func TestRewindInterrupted(t *testing.T) {
 	mustWrite(t, bin+"/pg_rewind", "#!/bin/sh\necho 'pg_rewind: Need to copy 12 MB'\nexit 1\n")
 	a.programs.Names = map[string]string{"pg_rewind": outside(bin + "/pg_rewind")}
 	_, err := a.try(postgres.Task{Kind: postgres.TaskRewind, Upstream: a.upstream()})
-	wantError(t, err, "made anew")
+	wantError(t, err, "must be reinitialized")
 	if o := a.look(); o.DataDir != postgres.DataDirUnfinished {
 		t.Fatalf("after an interrupted rewind: %+v", o)
 	}

@@ -14,8 +14,8 @@ func TestCloneInVain(t *testing.T) {
 		task postgres.Task
 		want []string
 	}{
-		{postgres.Task{SystemID: "7000000000000000001"}, []string{"a is not copied, as it is of another cluster", a.look().Control.SystemID, "7000000000000000001"}},
-		{postgres.Task{Timeline: 2}, []string{"a is not copied, as it is on timeline 1, and the leader on timeline 2"}},
+		{postgres.Task{SystemID: "7000000000000000001"}, []string{"a is not copied because it belongs to another cluster", a.look().Control.SystemID, "7000000000000000001"}},
+		{postgres.Task{Timeline: 2}, []string{"a is not copied because it is on timeline 1, and the leader is on timeline 2"}},
 	} {
 		c.task.Kind, c.task.Upstream = postgres.TaskClone, a.upstream()
 		_, err := b.try(c.task)

@@ -41,7 +41,7 @@ func (i *Instance) beforeStop(ctx context.Context, t postgres.Task) error {
 	}
 	if s, _ := i.conf.Current(); s.BeforeStop != "" && ctx.Err() == nil {
 		if err := i.programs.Script(ctx, s.BeforeStop, nil, nil); err != nil && ctx.Err() == nil {
-			i.log.Warn("before_stop failed; the server is stopped all the same", "error", err)
+			i.log.Warn("before_stop failed; stopping the server anyway", "error", err)
 		}
 	}
 	return context.Cause(ctx)

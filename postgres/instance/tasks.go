@@ -12,7 +12,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
 
-// ErrBusy says that a task runs already.
+// ErrBusy means that a task is already running.
 var ErrBusy = errors.New("another task runs on the server")
 
 // Run carries out one task; phase is called as it goes, from the calling goroutine. A task that ends by its context says

@@ -108,7 +108,7 @@ func TestPromotionBeforeItsTimeline(t *testing.T) {
 	}
 	for range 2 {
 		_, err := b.try(postgres.Task{Kind: postgres.TaskPromote, Timeline: 3, End: end})
-		wantError(t, err, "has to be restarted first")
+		wantError(t, err, "must be restarted first")
 	}
 	b.must(postgres.Task{Kind: postgres.TaskStop})
 	b.must(postgres.Task{Kind: postgres.TaskStart})

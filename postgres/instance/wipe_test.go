@@ -185,7 +185,7 @@ func TestBlindToItsMarker(t *testing.T) {
 	b.awaitExit()
 	clone := postgres.Task{Kind: postgres.TaskClone, Upstream: a.upstream()}
 	_, err := b.try(clone)
-	wantError(t, err, "whole cluster", "not overwritten")
+	wantError(t, err, "complete cluster", "not overwritten")
 	if err := os.Mkdir(b.data.MarkerPath(), 0o700); err != nil {
 		t.Fatal(err)
 	}

@@ -143,7 +143,7 @@ func (c *Cluster) PID() int {
 // Exited is closed when the server that runs now has ended.
 func (c *Cluster) Exited() <-chan struct{} { return c.server.exited }
 
-// Ended waits for the end of a server that somebody else ends; it can be started again then.
+// Ended waits for the exit of a server that something else stops; it can be started again then.
 func (c *Cluster) Ended(t testing.TB) {
 	t.Helper()
 	select {

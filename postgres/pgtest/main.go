@@ -27,7 +27,7 @@ func Main(m *testing.M) {
 	Guard(m, nil)
 }
 
-// Guard is Main with a step of the caller's between: run gets the tests to run, for example goleak.VerifyTestMain, and is
+// Guard is Main with a wrapper from the caller: run gets the tests to run, for example goleak.VerifyTestMain, and is
 // called only in the process that runs them. Whether or not it exits, the process ends; a nil run is m.Run.
 func Guard(m *testing.M, run func(m *testing.M)) {
 	if os.Getuid() == 0 && os.Getenv(childMark) == "" {

@@ -14,7 +14,7 @@ type conn struct {
 	end context.CancelFunc // closes every socket that belongs to it
 }
 
-var errZeroByte = errors.New("the SQL text holds a zero byte, where the server would cut it")
+var errZeroByte = errors.New("the SQL text contains a zero byte, where the server would truncate it")
 
 // Query implements postgres.Conn.
 func (c *conn) Query(ctx context.Context, sql string) ([][]*string, error) {

@@ -70,7 +70,7 @@ func parse(p postgres.ConnectParams) (*pgconn.Config, error) {
 			delete(info, key)
 		case refused:
 			if info[key] != "" {
-				return nil, fmt.Errorf("connect to %s: connection setting %s is not supported by this driver, and is not ignored as it protects the connection", address(p.Conninfo), key)
+				return nil, fmt.Errorf("connect to %s: connection setting %s is not supported by this driver, and cannot be ignored because it protects the connection", address(p.Conninfo), key)
 			}
 			delete(info, key)
 		}

@@ -106,7 +106,7 @@ func isFile(path string) bool {
 // check passes if one chain to a root has no revoked certificate, and a valid list of each issuer.
 func (l revocationLists) check(certs []*x509.Certificate, roots *x509.CertPool) error {
 	if len(certs) == 0 {
-		return errors.New("the server has shown no certificate")
+		return errors.New("the server presented no certificate")
 	}
 	opts := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool()}
 	for _, c := range certs[1:] {
@@ -138,7 +138,7 @@ func (l revocationLists) checkChain(chain []*x509.Certificate) error {
 const removed = 8
 
 func (l revocationLists) checkOne(cert, issuer *x509.Certificate) error {
-	err := fmt.Errorf("there is no revocation list of %s, who issued the certificate of %s", issuer.Subject, cert.Subject)
+	err := fmt.Errorf("there is no revocation list of %s, the issuer of the certificate of %s", issuer.Subject, cert.Subject)
 	valid := false
 	for _, list := range l {
 		if !bytes.Equal(list.RawIssuer, issuer.RawSubject) {

@@ -21,7 +21,7 @@ import (
 // archivePause bounds the pause between two attempts at an archive that does not take a file.
 const archivePause = 10 * time.Second
 
-// Archive carries out TaskArchive: what a leader with the lineage l can use, or all if it is nil.
+// Archive carries out TaskArchive. It archives the files that a leader with lineage l can use, or all files if l is nil.
 func (a *Archiver) Archive(ctx context.Context, l *postgres.Lineage, phase func(postgres.Phase)) error {
 	control, err := a.Server.AtRest(ctx)
 	if err != nil {
@@ -34,7 +34,7 @@ func (a *Archiver) Archive(ctx context.Context, l *postgres.Lineage, phase func(
 	if len(files) == 0 {
 		return nil
 	}
-	span := fmt.Sprintf("%d files of the log, from %s to %s", len(files), files[0], files[len(files)-1])
+	span := fmt.Sprintf("%d WAL files, from %s to %s", len(files), files[0], files[len(files)-1])
 	if err := a.Conf.WriteRole(nil); err != nil { // what was set while the server was down counts
 		return err
 	}
@@ -43,16 +43,16 @@ func (a *Archiver) Archive(ctx context.Context, l *postgres.Lineage, phase func(
 		return nil // archiving is off
 	}
 	if err == nil {
-		a.Log.Info("archiving what the server has left", "files", len(files), "first", files[0], "last", files[len(files)-1])
+		a.Log.Info("archiving the WAL that the stopped server left unarchived", "files", len(files), "first", files[0], "last", files[len(files)-1])
 		err = a.archiveAll(ctx, line, files, phase)
 	}
 	if err != nil && ctx.Err() != nil {
-		a.Log.Warn("files of the log are not in the archive yet", "files", len(a.Data.Unarchived()), "of", span, "error", err)
-		return fmt.Errorf("%s: %w (hint: take a new base backup if this member has joined again)", span, err)
+		a.Log.Warn("WAL files are not in the archive yet", "files", len(a.Data.Unarchived()), "of", span, "error", err)
+		return fmt.Errorf("%s: %w (hint: take a new base backup if this member has rejoined)", span, err)
 	}
 	if err != nil {
 		missing := len(a.Data.Unarchived())
-		a.Log.Error("files of the log are not in the archive: no recovery to a point in time after them, without a new base backup",
+		a.Log.Error("WAL files are not in the archive: point-in-time recovery past them needs a new base backup",
 			"files", missing, "of", span, "error", err)
 		return fmt.Errorf("%s: %w (hint: take a new base backup)", span, err)
 	}
@@ -90,7 +90,7 @@ func (a *Archiver) archiveAll(ctx context.Context, line string, files []string, 
 			phase(postgres.Phase{Name: postgres.PhaseProgress, Text: text})
 		}
 	}
-	say(fmt.Sprintf("%d files of the log, from %s on", len(files), files[0]))
+	say(fmt.Sprintf("%d WAL files, starting at %s", len(files), files[0]))
 	for _, name := range files {
 		again := proc.Pace{Next: time.Second, Limit: archivePause}
 		for {
@@ -98,9 +98,9 @@ func (a *Archiver) archiveAll(ctx context.Context, line string, files []string, 
 			if err == nil {
 				break
 			}
-			say(fmt.Sprintf("%s is not taken: %v", name, err))
+			say(fmt.Sprintf("%s is not archived: %v", name, err))
 			if !again.Wait(ctx, nil) {
-				return fmt.Errorf("%w; %s is not taken: %w", context.Cause(ctx), name, err)
+				return fmt.Errorf("%w; %s is not archived: %w", context.Cause(ctx), name, err)
 			}
 		}
 	}

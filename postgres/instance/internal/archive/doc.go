@@ -1,4 +1,4 @@
-// Package archive hands to the archive what a server has left of its log.
+// Package archive archives the WAL that a stopped server left unarchived.
 package archive
 
 import (
@@ -9,7 +9,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
 )
 
-// Archiver archives in the place of a server that is down. It has to be made with all of its fields.
+// Archiver archives in the place of a server that is down. All fields are required.
 type Archiver struct {
 	Data   *datadir.Dir
 	Server *process.Keeper

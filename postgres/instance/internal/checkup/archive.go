@@ -15,7 +15,7 @@ type waiting struct {
 	since time.Time
 }
 
-// Archive judges the archiver of a running server by the files that wait for it, and by the one that it says to have failed with.
+// Archive judges the archiver of a running server by the files that wait for it, and by the one that it reports as failed.
 func (c *Checkup) Archive(ready []string, failed string) []postgres.Ailment {
 	c.logMu.Lock()
 	defer c.logMu.Unlock()
@@ -29,9 +29,10 @@ func (c *Checkup) Archive(ready []string, failed string) []postgres.Ailment {
 	}
 	switch {
 	case failed != "":
-		return ails(postgres.ArchiveFails, "archive_command fails with %s: the log piles up until the disk is full", failed)
+		return ails(postgres.ArchiveFails, "archive_command fails with %s: WAL accumulates until the disk is full", failed)
 	case time.Since(w.since) > archivePatience:
-		return ails(postgres.ArchiveFails, "%s has waited for the archive for over a minute: archive_command is empty, or does not end; the log piles up until the disk is full", w.file)
+		return ails(postgres.ArchiveFails, "%s has waited for the archive for over a minute: archive_command is empty, or hangs; WAL "+
+			"accumulates until the disk is full", w.file)
 	}
 	return nil
 }

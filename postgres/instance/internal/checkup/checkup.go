@@ -1,5 +1,5 @@
-// Package checkup tries what files and answers do not tell: whether the disks take a write, and whether the server takes a new client. A
-// test may hang as long as what it tries; nobody waits for it, and at most one of each kind is under way.
+// Package checkup probes what files and queries do not show: whether the disks accept a write, and whether the server accepts a new
+// client. A probe may hang. No caller waits for it, and at most one of each kind runs at a time.
 package checkup
 
 import (
@@ -13,7 +13,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
 
-// Checkup tries one server. The exported fields are set before its first use.
+// Checkup probes one server. The exported fields are set before its first use.
 type Checkup struct {
 	Data *datadir.Dir
 	Door *session.Door
@@ -42,7 +42,7 @@ func (c *Checkup) Begin(running bool) {
 
 // Results are what the last tests have found, and those that hang.
 func (c *Checkup) Results(running bool) []postgres.Ailment {
-	all := c.disk.results(postgres.Ailment{Kind: postgres.DiskHangs, Cause: "a write to the disk of the data directory does not end"})
+	all := c.disk.results(postgres.Ailment{Kind: postgres.DiskHangs, Cause: "a write to the disk of the data directory hangs"})
 	if running {
 		all = append(all, c.door.results(postgres.Ailment{Kind: postgres.ServerHangs, Cause: "the postmaster does not answer new clients"})...)
 	}

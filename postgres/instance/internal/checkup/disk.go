@@ -41,9 +41,9 @@ func (c *Checkup) tryDisk(what, dir string) []postgres.Ailment {
 	case errors.Is(err, unix.EROFS):
 		return ails(postgres.DiskReadOnly, "the file system of %s is read-only", what)
 	case errors.Is(err, unix.ENOSPC), errors.Is(err, unix.EDQUOT), err == nil && free != nil && *free < least:
-		return ails(postgres.DiskFull, "no space left on device: the disk of %s has no room for another file of the log", what)
+		return ails(postgres.DiskFull, "no space left on device: the disk of %s has no room for another WAL file", what)
 	case err != nil:
-		return ails(postgres.DiskFails, "the disk of %s does not take a write: %v", what, err)
+		return ails(postgres.DiskFails, "a write to the disk of %s failed: %v", what, err)
 	}
 	return nil
 }

@@ -13,7 +13,7 @@ import (
 
 // What only a running server can tell of new settings, it is asked before it reads them.
 
-// Adapt writes the files for a server that runs, but for what it refuses. It reports whether something changed.
+// Adapt writes the files for a running server, without the settings that it rejects. It reports whether something changed.
 func (cf *Files) Adapt(ctx context.Context) (bool, error) {
 	s, _ := cf.Current()
 	cf.tryLibraries(ctx, s)
@@ -66,8 +66,8 @@ func (cf *Files) refusesFile(ctx context.Context, f accessFile) (bool, error) {
 	return true, disk.Write(f.path, f.before, cf.Data.FileMode())
 }
 
-// HBAProblem is the first error of pg_hba.conf. A hostssl line on a server without TLS (hostgssenc without GSSAPI) is shown as one, but the server only
-// says so in its log and takes the file (PostgreSQL source, parse_hba_line). Users have such lines.
+// HBAProblem is the first error of pg_hba.conf. A hostssl line on a server without TLS (hostgssenc without GSSAPI) is shown as one, but the
+// server only logs it and accepts the file (PostgreSQL source, parse_hba_line). Users have such lines.
 func (cf *Files) HBAProblem(ctx context.Context) (string, error) {
 	return cf.firstError(ctx, "SELECT line_number, error FROM pg_hba_file_rules WHERE error IS NOT NULL AND error NOT LIKE '%record cannot match because%' LIMIT 1")
 }

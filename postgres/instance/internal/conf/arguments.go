@@ -25,7 +25,7 @@ func (cf *Files) ServerArguments(s postgres.Settings, control *postgres.Control,
 }
 
 // Controlled are the settings of the command line. A standby must not have less room in shared memory than the primary
-// whose log it replays had (PostgreSQL documentation, "Administrator's Overview" of hot standby), so values of pg_control
+// whose WAL it replays had (PostgreSQL documentation, "Administrator's Overview" of hot standby), so values of pg_control
 // win there. Nor may it reach a recovery target, which would promote it.
 func (cf *Files) Controlled(s postgres.Settings, control *postgres.Control, standby bool) map[string]string {
 	all := maps.Clone(s.Controlled)

@@ -35,7 +35,7 @@ func (cf *Files) AskSetting(ctx context.Context, name string) (string, error) {
 	return strings.TrimSpace(string(out)), err
 }
 
-// MayRestore is restores, and asks PostgreSQL as well.
+// MayRestore is like restores, but also asks PostgreSQL.
 func (cf *Files) MayRestore(ctx context.Context) bool {
 	if cf.restores() {
 		return true
@@ -54,7 +54,7 @@ func (cf *Files) SocketLocks(ctx context.Context) []string {
 	if !given || strings.Contains(strings.ToLower(string(auto)), SocketDirectories) {
 		var err error
 		if list, err = cf.AskSetting(ctx, SocketDirectories); err != nil {
-			cf.Log.Debug("ask where the sockets will be", "error", err) // the server will fail at the same, and say so
+			cf.Log.Debug("could not query the socket directories", "error", err) // the server will fail at the same, and say so
 			return nil
 		}
 	}

@@ -35,15 +35,15 @@ type comparison struct {
 	written map[string]*lines
 }
 
-// Parameters compares what the server runs with to what is configured. Settings that nobody gives are left out.
+// Parameters compares what the server runs with to what is configured. Settings that are not configured are left out.
 func (cf *Files) Parameters(ctx context.Context) ([]postgres.Parameter, error) {
 	running, err := cf.Ask(ctx, runningQuery)
 	if err != nil {
-		return nil, fmt.Errorf("ask for the settings in force: %w", err)
+		return nil, fmt.Errorf("query the active settings: %w", err)
 	}
 	inFiles, err := cf.Ask(ctx, writtenQuery)
 	if err != nil {
-		return nil, fmt.Errorf("ask for the settings in the files: %w", err)
+		return nil, fmt.Errorf("query the settings in the files: %w", err)
 	}
 	c := cf.comparison(ctx)
 	for _, cols := range inFiles {

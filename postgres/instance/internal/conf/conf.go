@@ -43,13 +43,13 @@ const retryInterval = "wal_retrieve_retry_interval"
 // fileOnly are controlled settings that are not given on the command line.
 var fileOnly = []string{"wal_keep_size", "wal_keep_segments"}
 
-// Stream is what the recovery section says beside recovery_conf: whom the standby follows.
+// Stream is what the recovery section says beside recovery_conf: the standby's upstream.
 type Stream struct {
-	Conninfo string // primary_conninfo, "" for nobody
+	Conninfo string // primary_conninfo, "" for no upstream
 	Slot     string
 }
 
-// Following is the stream of a standby of u, or of nobody.
+// Following is the stream of a standby of u, or of one without an upstream.
 func Following(u *postgres.Upstream, conninfo string) Stream {
 	if u == nil || u.NoStream {
 		return Stream{}

@@ -10,7 +10,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Current returns the settings in force, for the role that the server has, and whom a standby follows.
+// Current returns the settings in force, for the role that the server has, and a standby's upstream.
 func (cf *Files) Current() (postgres.Settings, Stream) {
 	cf.mu.Lock()
 	defer cf.mu.Unlock()
@@ -25,14 +25,14 @@ func (cf *Files) inRole(standby bool) postgres.Settings {
 	return cf.settings.As(postgres.RolePrimary)
 }
 
-// SetFollows notes whom a standby is told to follow. The files follow with the next change.
+// SetFollows records a standby's upstream. The files are updated with the next change.
 func (cf *Files) SetFollows(st Stream) {
 	cf.mu.Lock()
 	cf.follows = st
 	cf.mu.Unlock()
 }
 
-// Set makes s the settings. The files follow with the next start, or with adapt.
+// Set stores the settings s. The files are updated at the next start, or by Adapt.
 func (cf *Files) Set(s postgres.Settings) {
 	cf.mu.Lock()
 	cf.settings = s
@@ -44,10 +44,10 @@ func (cf *Files) Set(s postgres.Settings) {
 	cf.wanted.Add(1)
 }
 
-// Changes says how often the settings were given.
+// Changes returns how often the settings were set.
 func (cf *Files) Changes() uint64 { return cf.wanted.Load() }
 
-// TryAgain lets PostgreSQL be asked once more for what it has refused, and started with what it has failed with: what they name may have changed.
+// TryAgain allows a retry of the settings that PostgreSQL rejected or failed to start with: what they refer to may have changed.
 func (cf *Files) TryAgain() {
 	cf.verdict.forget()
 	cf.setback.Store(nil)
@@ -77,5 +77,5 @@ func (cf *Files) LearnAccess() {
 // Closed reports whether the server keeps ordinary clients out.
 func (cf *Files) Closed() bool { return cf.closed.Load() }
 
-// SpeakPlainly decides whether the next files make the server write English messages. It returns what was before.
+// SpeakPlainly decides whether the next files make the server write English messages. It returns the previous value.
 func (cf *Files) SpeakPlainly(on bool) (before bool) { return cf.plainWords.Swap(on) }

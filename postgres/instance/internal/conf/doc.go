@@ -1,5 +1,5 @@
-// Package conf turns settings into postgresql.conf, pg_hba.conf, pg_ident.conf and the server's command line, for a primary or a standby. What the installed
-// PostgreSQL does not take, or does not start with, it leaves out, and names.
+// Package conf turns settings into postgresql.conf, pg_hba.conf, pg_ident.conf and the server's command line, for a primary or a standby.
+// It omits and reports settings that the installed PostgreSQL rejects or cannot start with.
 package conf
 
 import (
@@ -43,11 +43,11 @@ type Config struct {
 	Scope     string // becomes cluster_name
 	Listen    string // becomes listen_addresses
 	Port      int
-	Superuser string // who is let in to a closed server
+	Superuser string // the role that may connect to a closed server
 	Log       *slog.Logger
 
 	Running func() bool                                                  // reports whether a server runs
-	Ask     func(ctx context.Context, query string) ([][]*string, error) // sends that one a query
+	Ask     func(ctx context.Context, query string) ([][]*string, error) // sends a query to that server
 }
 
 // New makes the files of a server with settings s. It writes none yet.

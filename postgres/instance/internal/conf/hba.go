@@ -94,7 +94,7 @@ func (cf *Files) EnsureAccessFiles() error {
 }
 
 // CloseAccess replaces pg_hba.conf and pg_ident.conf so that nobody can log in but the superuser, over the Unix socket,
-// from the account that owns the server. What was there becomes what the server is opened with.
+// from the account that owns the server. The previous files are restored when the server is opened.
 func (cf *Files) CloseAccess() error {
 	entry, err := cf.agentEntry()
 	if err != nil {
@@ -175,16 +175,16 @@ func (cf *Files) OpenAccess(s postgres.Settings) error {
 func (cf *Files) CheckClosable() error {
 	s, _ := cf.Current()
 	if !cf.ownsHBA(s) {
-		return errors.New("hba_file names another file than the agent's, so the new server cannot be kept closed " +
-			"(hint: give the lines as pg_hba, or remove hba_file until the cluster is founded)")
+		return errors.New("hba_file names a file that the agent does not manage, so the new server cannot be kept closed to clients " +
+			"(hint: give the lines as pg_hba, or remove hba_file until the cluster is bootstrapped)")
 	}
 	if !cf.ownsIdent(s) {
-		return errors.New("ident_file names another file than the agent's, which lets the agent in to the new server " +
-			"(hint: give the lines as pg_ident, or remove ident_file until the cluster is founded)")
+		return errors.New("ident_file names a file that the agent does not manage, so the agent cannot log in to the new server (hint: " +
+			"give the lines as pg_ident, or remove ident_file until the cluster is bootstrapped)")
 	}
 	if dirs, set := s.Parameters["unix_socket_directories"]; set && strings.TrimSpace(dirs) == "" {
-		return errors.New("unix_socket_directories is empty, and a new server lets the agent alone in, over the socket " +
-			"(hint: name a folder until the cluster is founded)")
+		return errors.New("unix_socket_directories is empty, but a new server accepts only the agent, over the Unix socket (hint: set a " +
+			"directory until the cluster is bootstrapped)")
 	}
 	return nil
 }
@@ -223,7 +223,7 @@ func (cf *Files) PrepareFirstStart(lines []string, restored bool) error {
 	return cf.WriteRole(nil)
 }
 
-// LoginRules tells where the rules for logins are, and whether the server takes TLS.
+// LoginRules reports where the rules for logins are, and whether the server accepts TLS.
 func (cf *Files) LoginRules() (path string, tls bool) {
 	s, _ := cf.Current()
 	path = cf.HBAPath()

@@ -17,15 +17,15 @@ const HeldMark = "# Closed by tanist until the synchronous standbys have caught 
 // Held reports whether the server keeps ordinary clients out, but lets standbys stream.
 func (cf *Files) Held() bool { return cf.held.Load() }
 
-// Hold keeps ordinary clients out of the server that is started next. Standbys stream from it, and the agent gets in over the Unix socket, by the account that owns the
-// server. What was there becomes what the server is opened with.
+// Hold keeps ordinary clients out of the server that is started next. Standbys stream from it, and the agent connects over the Unix socket,
+// by the account that owns the server. The previous files are restored when the server is opened.
 func (cf *Files) Hold() error {
 	s, _ := cf.Current()
 	if !cf.ownsHBA(s) || !cf.ownsIdent(s) {
-		return errors.New("hba_file or ident_file names another file than the agent's")
+		return errors.New("hba_file or ident_file names a file that the agent does not manage")
 	}
 	if dirs, set := s.Parameters["unix_socket_directories"]; set && strings.TrimSpace(dirs) == "" {
-		return errors.New("unix_socket_directories is empty, and the agent would not get in")
+		return errors.New("unix_socket_directories is empty, so the agent could not connect")
 	}
 	entry, err := cf.agentEntry()
 	if err != nil {
@@ -48,7 +48,7 @@ func (cf *Files) Hold() error {
 	}
 	rules := replicationRules(string(hba))
 	if len(rules) == 0 {
-		return errors.New("pg_hba.conf has no rule of its own for replication, and the standbys would not get in")
+		return errors.New("pg_hba.conf has no separate rule for replication, so the standbys could not connect")
 	}
 	own := []string{
 		HeldMark, "# The rules for everybody are in " + cf.HBAPath() + OpenSuffix, `local all "` + cf.Superuser + `" peer map=` + identMap,
@@ -98,7 +98,7 @@ func isClosed(hba []byte) bool {
 	return strings.HasPrefix(string(hba), ClosedMark) || strings.HasPrefix(string(hba), HeldMark)
 }
 
-// Unhold puts the files back for a server that is started next and holds nobody up.
+// Unhold restores the files, so that the next server to start does not keep clients out.
 func (cf *Files) Unhold() error {
 	s, _ := cf.Current()
 	if err := cf.OpenAccess(s); err != nil {
@@ -116,11 +116,11 @@ func (cf *Files) ReopenCopy() {
 		return
 	}
 	if err := cf.Unhold(); err != nil {
-		cf.Log.Warn("pg_hba.conf keeps clients out since an earlier bootstrap, and cannot be replaced", "file", cf.HBAPath(), "error", err)
+		cf.Log.Warn("could not replace a pg_hba.conf from an earlier bootstrap: it still rejects clients", "file", cf.HBAPath(), "error", err)
 	}
 }
 
-// DropSaved removes what a closed server was to be opened with, once it is open.
+// DropSaved removes the saved access files once the server is open.
 func (cf *Files) DropSaved() {
 	_, _ = os.Remove(cf.HBAPath()+OpenSuffix), os.Remove(cf.identPath()+OpenSuffix)
 }

@@ -23,7 +23,8 @@ type knownHistories struct {
 	other  string            // restore_command of files that are not ours; asked for only after such starts
 }
 
-// LimitArchive is called before a standby of u starts on the data of c. One of nobody takes the longest log that there is, unless that has failed.
+// LimitArchive is called before a standby of u starts on the data of c. A standby without an upstream replays the longest WAL available,
+// unless that has failed.
 func (cf *Files) LimitArchive(ctx context.Context, c *postgres.Control, u *postgres.Upstream) {
 	cf.mu.Lock()
 	a := cf.histories
@@ -45,7 +46,7 @@ func (cf *Files) LimitArchive(ctx context.Context, c *postgres.Control, u *postg
 	cf.mu.Unlock()
 }
 
-// NoteStart remembers whether a start as a standby has failed over a timeline, or over the archive.
+// NoteStart remembers whether a start as a standby has failed because of a timeline or the archive.
 func (cf *Files) NoteStart(err error) {
 	cf.mu.Lock()
 	defer cf.mu.Unlock()
@@ -61,7 +62,7 @@ func (cf *Files) NoteLeader(t postgres.Timeline) {
 	cf.histories.leads = t
 }
 
-// FollowArchive makes what the leader knows all that a running standby of u finds.
+// FollowArchive limits what a running standby of u finds in the archive to the timelines that the leader knows.
 func (cf *Files) FollowArchive(u *postgres.Upstream) {
 	cf.mu.Lock()
 	defer cf.mu.Unlock()

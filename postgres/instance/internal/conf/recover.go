@@ -19,8 +19,8 @@ import (
 // restoredMark follows ClosedMark in the pg_hba.conf of such a server.
 const restoredMark = "# Made from a backup: it archives nothing until then."
 
-// PrepareRecovery makes the files say how far a restored server is to recover: as own says, or with keep as the restore has left it.
-// Neither: it recovers like a server that has crashed.
+// PrepareRecovery writes the recovery target of a restored server: from own, or, with keep, as the restore left it. With neither,
+// the server runs crash recovery.
 func (cf *Files) PrepareRecovery(own map[string]string, keep bool) error {
 	asStandby := disk.Exists(filepath.Join(cf.Data.Path, "standby.signal")) // which would never end
 	if err := cf.Data.Remove("standby.signal"); err != nil {
@@ -64,8 +64,8 @@ func (cf *Files) writeRecovery(own map[string]string) error {
 	return disk.Write(path, []byte(b.String()), cf.Data.FileMode())
 }
 
-// RecoveryArguments are for the command line of a server that is to take writes once it has recovered as far as it should. Until then it
-// lets nobody in, so that its settings need not fit those of the server that the backup is of.
+// RecoveryArguments are for the command line of a server that is to accept writes once it has recovered as far as it should. Until then
+// it accepts no connections, so its settings need not match those of the backed-up server.
 func (cf *Files) RecoveryArguments() []string {
 	return []string{"--hot_standby=off", "--recovery_target_action=promote"}
 }

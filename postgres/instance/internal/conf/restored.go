@@ -10,7 +10,8 @@ import (
 // A backup that somebody has restored by hand comes with recovery.signal, and postgresql.auto.conf says where its log is to be had and how far it is to
 // be replayed (pgBackRest writes it so). As a standby of nobody such a copy replays all that there is.
 
-// CheckRestored refuses to do that where the log was to be replayed up to some point only: what came after it may be why the backup was restored.
+// CheckRestored refuses a restored backup whose WAL was to be replayed only up to a recovery target: what came after it may be why the
+// backup was restored.
 func (cf *Files) CheckRestored(ctx context.Context) error {
 	if !cf.Data.RestoredByHand() {
 		return nil
@@ -18,10 +19,11 @@ func (cf *Files) CheckRestored(ctx context.Context) error {
 	for _, name := range targetNames {
 		target, err := cf.AskSetting(ctx, name)
 		if err != nil {
-			return fmt.Errorf("a backup was restored here; up to which point it is to be recovered is not known: %w", err)
+			return fmt.Errorf("a backup was restored here, but its recovery target is unknown: %w", err)
 		}
 		if target != "" {
-			return fmt.Errorf("a backup was restored here, and is to be recovered up to %s = '%s' first (hint: start PostgreSQL without the agent, wait until it takes writes, stop it, and start the agent; or delete recovery.signal, and all of the log is replayed)",
+			return fmt.Errorf("a backup was restored here, and must be recovered up to %s = '%s' first (hint: start PostgreSQL without "+
+				"the agent, wait until it accepts writes, stop it, and start the agent; or delete recovery.signal to replay all WAL)",
 				name, target)
 		}
 	}

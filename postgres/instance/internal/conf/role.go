@@ -79,7 +79,7 @@ func (cf *Files) lockUsable(standby bool) postgres.Settings {
 	}
 }
 
-// BackUpConf copies the configuration into the data directory, from where a clone without configuration is helped.
+// BackUpConf copies the configuration into the data directory, so that a clone without configuration can use it.
 func (cf *Files) BackUpConf() {
 	paths := []string{cf.Path(".conf"), cf.HBAPath(), cf.identPath()}
 	if cf.Custom == "" {

@@ -34,8 +34,8 @@ type setback struct {
 }
 
 func (b *setback) String() string {
-	return "PostgreSQL does not start with its settings as they are (changed: " + strings.Join(b.changed, ", ") +
-		"); it was started with those before, and what needs a restart waits (a reload of the agent lets the next start try again): " + b.why
+	return "PostgreSQL does not start with the current settings (changed: " + strings.Join(b.changed, ", ") + "); it was started with " +
+		"the previous settings, and changes that need a restart are postponed (reload the agent to retry them at the next start): " + b.why
 }
 
 // changes are the names of the settings that differ.
@@ -56,7 +56,7 @@ func (s startSettings) changes(before startSettings) []string {
 	return slices.Sorted(maps.Keys(names))
 }
 
-// Startable returns the settings for the next start: those of the last one that went well, if it has failed with s.
+// Startable returns the settings for the next start: those of the last successful start, if a start has failed with s.
 func (cf *Files) Startable(s postgres.Settings) (from postgres.Settings, back bool) {
 	b := cf.setback.Load()
 	if b == nil || !reflect.DeepEqual(b.wanted, startSettingsOf(s)) {
@@ -68,8 +68,8 @@ func (cf *Files) Startable(s postgres.Settings) (from postgres.Settings, back bo
 
 func (cf *Files) startedPath() string { return cf.Data.Beside(".started") }
 
-// StartFailed decides what the start after one that failed with s, over what PostgreSQL calls why, takes. If the settings before were of no help, it is not
-// the settings.
+// StartFailed chooses the settings for the next start after one failed with s; why is PostgreSQL's reason. If the previous settings failed
+// too, the settings are not the cause.
 func (cf *Files) StartFailed(s postgres.Settings, back bool, why string) {
 	cf.setback.Store(nil)
 	if back {
@@ -85,13 +85,13 @@ func (cf *Files) StartFailed(s postgres.Settings, back bool, why string) {
 	}
 }
 
-// StartWorked remembers the settings of a start that went well. The file need not reach the disk: whoever finds none goes on without.
+// StartWorked remembers the settings of a successful start. The file need not reach the disk: the agent also works without it.
 func (cf *Files) StartWorked(s postgres.Settings, back bool) {
 	if b := cf.setback.Load(); back && b != nil {
 		now := *b
 		now.overcome = true
 		cf.setback.Store(&now)
-		cf.Log.Warn("PostgreSQL does not start with its settings as they are: it was started with those before", "changed", b.changed, "reason", b.why)
+		cf.Log.Warn("PostgreSQL does not start with the current settings: it was started with the previous settings", "changed", b.changed, "reason", b.why)
 		return
 	}
 	cf.setback.Store(nil)

@@ -15,7 +15,7 @@ import (
 // shutSuffix names the pg_hba.conf of a closed server while it is being opened.
 const shutSuffix = ".shut"
 
-// BeginOpening is OpenAccess for a server that runs. Until EndOpening the files tell that it may not know yet.
+// BeginOpening is OpenAccess for a server that runs. Until EndOpening the files record that it may not have reloaded them yet.
 func (cf *Files) BeginOpening() error {
 	if err := disk.Copy(cf.HBAPath(), cf.HBAPath()+shutSuffix, cf.Data.FileMode()); err != nil {
 		return err
@@ -24,11 +24,11 @@ func (cf *Files) BeginOpening() error {
 	return cf.OpenAccess(s)
 }
 
-// EndOpening says that the server was told to read its files, or is started with them.
+// EndOpening records that the server was told to read its files, or is started with them.
 func (cf *Files) EndOpening() { _ = os.Remove(cf.HBAPath() + shutSuffix) }
 
-// Unread reports whether a server that was adopted has to be told to read its files: it has done so last at the time loaded. One that an
-// earlier agent was about to open is closed on the disk again, as it is in truth, and left to TaskOpen.
+// Unread reports whether an adopted server needs a reload; loaded is the time of its last one. If an earlier agent was about to open the
+// server, the files are closed again to match its real state, and TaskOpen opens it.
 func (cf *Files) Unread(loaded time.Time) (bool, error) {
 	newer := func(path string) bool {
 		info, err := os.Stat(path)
@@ -49,8 +49,8 @@ func (cf *Files) shutAgain() error {
 	return errors.Join(disk.SyncFolder(cf.Dir), cf.CloseAgain())
 }
 
-// CloseAgain completes the files of a closed server. Whoever died over opening it has left one file closed, and the other without the
-// agent.
+// CloseAgain completes the files of a closed server. An agent that died while opening it has left one file closed, and the other
+// without the agent's entry.
 func (cf *Files) CloseAgain() error {
 	if cf.Held() {
 		return cf.Hold()

@@ -82,9 +82,9 @@ func (cf *Files) granted(asked map[string]string) map[string]string {
 	var sentences []string
 	for _, name := range slices.Sorted(maps.Keys(v.refused)) {
 		if before[name] != v.refused[name] {
-			cf.Log.Warn("PostgreSQL does not take a setting", "setting", name, "reason", v.refused[name])
+			cf.Log.Warn("PostgreSQL rejects a setting", "setting", name, "reason", v.refused[name])
 		}
-		sentences = append(sentences, "PostgreSQL does not take "+name+", so "+v.refused[name])
+		sentences = append(sentences, "PostgreSQL rejects "+name+", so "+v.refused[name])
 	}
 	v.sentences.Store(&sentences)
 	return v.granted
@@ -127,12 +127,12 @@ func (cf *Files) negotiate(asked map[string]string, heard map[string][2]string) 
 		}
 		switch {
 		case near != "" && near != granted[name]: // as Patroni does
-			granted[name], refused[name] = near, "the nearest value counts, "+near+": "+why
+			granted[name], refused[name] = near, "the nearest valid value is used, "+near+": "+why
 		case name == accessRules || name == identMaps:
 			delete(granted, name)
-			refused[name] = "the lines before stay: " + why
+			refused[name] = "the previous lines are kept: " + why
 		case ours && had && old != granted[name] && refused[name] == "":
-			granted[name], refused[name] = old, "the value before stays: "+why
+			granted[name], refused[name] = old, "the previous value is kept: "+why
 		default:
 			delete(granted, name)
 			refused[name] = "it is left out: " + why
@@ -140,7 +140,7 @@ func (cf *Files) negotiate(asked map[string]string, heard map[string][2]string) 
 	}
 	for _, name := range []string{"include", "include_if_exists", "include_dir"} {
 		if _, given := asked[name]; given {
-			refuse(name, "it is no parameter but names another file; list its parameters here")
+			refuse(name, "it is an include directive, not a parameter; list the parameters of that file here")
 		}
 	}
 	for name, h := range heard {
@@ -153,7 +153,7 @@ func (cf *Files) negotiate(asked map[string]string, heard map[string][2]string) 
 	for {
 		complaints, err := cf.tryParameters(ctx, granted)
 		if err != nil {
-			cf.Log.Debug("ask PostgreSQL whether it takes the parameters", "error", err)
+			cf.Log.Debug("could not validate the parameters with PostgreSQL", "error", err)
 			return granted, refused
 		}
 		maps.DeleteFunc(complaints, func(name, _ string) bool { _, asked := granted[name]; return !asked })
@@ -166,7 +166,7 @@ func (cf *Files) negotiate(asked map[string]string, heard map[string][2]string) 
 	}
 }
 
-// LeftOut are the sentences about settings that are not in force.
+// LeftOut returns the messages about settings that are not in force.
 func (cf *Files) LeftOut() []string {
 	var all []string
 	if s := cf.verdict.sentences.Load(); s != nil {

@@ -35,7 +35,7 @@ func TestUsableParameters(t *testing.T) {
 		if near := usable(wide); !maps.Equal(near, bounds) {
 			t.Errorf("out of range: got %v, want %v", near, bounds)
 		}
-		const told = "PostgreSQL does not take checkpoint_timeout, so the nearest value counts, 30: 1 s is outside"
+		const told = "PostgreSQL rejects checkpoint_timeout, so the nearest valid value is used, 30: 1 s is outside"
 		if said := strings.Join(cf.LeftOut(), "\n"); !strings.Contains(said, told) {
 			t.Errorf("it is not said: %s", said)
 		}

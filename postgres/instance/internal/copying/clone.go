@@ -14,8 +14,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
 
-// Clone carries out TaskClone: one attempt by each method. Whatever interrupts it, the marker keeps a half copy from being started; a
-// failure empties the directory again, so that its space is free for another attempt.
+// Clone carries out TaskClone: one attempt by each method. Whatever interrupts it, the marker keeps a partial copy from being
+// started; a failure empties the directory again, so that its space is free for another attempt.
 func (c *Copier) Clone(ctx context.Context, t postgres.Task, phase func(postgres.Phase)) error {
 	methods, err := c.methods(t)
 	if err != nil {
@@ -40,7 +40,7 @@ func (c *Copier) makeRoom(ctx context.Context, u *postgres.Upstream) error {
 	}
 	switch state, problem := c.Data.Condition(); state {
 	case postgres.DataDirReady:
-		return errors.New("the data directory holds a whole cluster, and is not overwritten (hint: a wanted copy begins with its removal)")
+		return errors.New("the data directory contains a complete cluster and is not overwritten (hint: to make a new copy, remove it first)")
 	case postgres.DataDirForeign, postgres.DataDirUnreadable:
 		return fmt.Errorf("the data directory is %s and is not overwritten: %s", state, problem)
 	}
@@ -62,7 +62,7 @@ func (c *Copier) makeRoom(ctx context.Context, u *postgres.Upstream) error {
 func (c *Copier) noteMade(ctx context.Context, u *postgres.Upstream) (stop func(), err error) {
 	places, err := c.emptyTablespaces(ctx, u)
 	if err != nil {
-		c.Log.Info("ask for the tablespaces: what the clone leaves there if it breaks off has to be removed by hand", "upstream", u.Name, "error", err)
+		c.Log.Info("could not list the tablespaces: if the clone is interrupted, remove its files there manually", "upstream", u.Name, "error", err)
 	}
 	return c.Data.NoteMade(places)
 }

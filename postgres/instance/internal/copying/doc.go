@@ -1,4 +1,4 @@
-// Package copying makes the data directory a copy of another server's: anew, or by bringing back what has diverged.
+// Package copying makes the data directory a copy of another server's: by cloning it, or by rewinding what has diverged.
 package copying
 
 import (
@@ -12,7 +12,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
 
-// Copier copies. It has to be made with all of its fields.
+// Copier clones and rewinds. All fields are required.
 type Copier struct {
 	Data   *datadir.Dir
 	Server *process.Keeper

@@ -29,7 +29,7 @@ func (c *Copier) methods(t postgres.Task) ([]postgres.ReplicaMethod, error) {
 	}
 	all = slices.DeleteFunc(slices.Clone(all), func(m postgres.ReplicaMethod) bool { return !m.NoLeader || m.Name == postgres.MethodBaseBackup })
 	if len(all) == 0 {
-		return nil, errors.New("no upstream is named, and no method of create_replica_methods can do without")
+		return nil, errors.New("no upstream is specified, and every method in create_replica_methods needs one")
 	}
 	return all, nil
 }
@@ -54,7 +54,7 @@ func (c *Copier) copyBy(ctx context.Context, t postgres.Task, methods []postgres
 			break
 		}
 		if k+1 < len(methods) {
-			c.Log.Warn("a method to create a replica has failed; the next one is tried", "method", m.Name, "next", methods[k+1].Name, "error", err)
+			c.Log.Warn("a replica creation method failed; trying the next one", "method", m.Name, "next", methods[k+1].Name, "error", err)
 		}
 	}
 	return oneLine(failed)
@@ -89,7 +89,7 @@ func (c *Copier) try(ctx context.Context, t postgres.Task, m postgres.ReplicaMet
 	if err == nil || !others || ctx.Err() != nil {
 		return err
 	}
-	c.Log.Warn("pg_basebackup has failed, and is tried once more", "error", err)
+	c.Log.Warn("pg_basebackup failed; retrying once", "error", err)
 	wait := time.NewTimer(secondTry)
 	defer wait.Stop()
 	select {
@@ -152,7 +152,7 @@ func (c *Copier) restore(ctx context.Context, t postgres.Task, m postgres.Replic
 		return fmt.Errorf("create a replica by %s: %w", m.Name, err)
 	}
 	if err := c.check(ctx, t); err != nil {
-		return fmt.Errorf("what %s has restored cannot be used: %w", m.Name, err)
+		return fmt.Errorf("the data restored by %s cannot be used: %w", m.Name, err)
 	}
 	return nil
 }
@@ -167,7 +167,7 @@ func (c *Copier) check(ctx context.Context, t postgres.Task) error {
 		return err
 	}
 	if t.SystemID != "" && control.SystemID != t.SystemID {
-		return fmt.Errorf("it is of another cluster: its system identifier is %s, and ours is %s", control.SystemID, t.SystemID)
+		return fmt.Errorf("it belongs to another cluster: its system identifier is %s, and ours is %s", control.SystemID, t.SystemID)
 	}
 	if t.Upstream == nil {
 		return nil
@@ -182,7 +182,7 @@ func (c *Copier) check(ctx context.Context, t postgres.Task) error {
 		return err
 	}
 	if control.SystemID != id.SystemID {
-		return fmt.Errorf("it is of another cluster: its system identifier is %s, and that of %s is %s", control.SystemID, t.Upstream.Name, id.SystemID)
+		return fmt.Errorf("it belongs to another cluster: its system identifier is %s, and that of %s is %s", control.SystemID, t.Upstream.Name, id.SystemID)
 	}
 	var history postgres.History
 	if id.Timeline > 1 {

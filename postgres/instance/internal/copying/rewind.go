@@ -16,7 +16,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )
 
-// Recover carries out TaskRecover. A server that ended in order needs none.
+// Recover carries out TaskRecover. A server that shut down cleanly needs no recovery.
 func (c *Copier) Recover(ctx context.Context) error {
 	control, err := c.Server.AtRest(ctx)
 	if err != nil {
@@ -37,17 +37,17 @@ func (c *Copier) refuseRewind(u *postgres.Upstream, why error) error {
 		return errors.Join(why, err)
 	}
 	if m == nil || c.Data.Ours() != nil {
-		return fmt.Errorf("rewind to %s: %w (hint: it was not made here, and is left alone: reinitialize this member)", u.Name, why)
+		return fmt.Errorf("rewind to %s: %w (hint: the data directory was not created here, so it is left unchanged: reinitialize this member)", u.Name, why)
 	}
-	return errors.Join(c.spoilt(fmt.Errorf("rewind to %s: %w, so it has to be made anew", u.Name, why)), c.Data.WriteMarker(datadir.Marker{Work: m.Work}))
+	return errors.Join(c.spoilt(fmt.Errorf("rewind to %s: %w, so it must be reinitialized", u.Name, why)), c.Data.WriteMarker(datadir.Marker{Work: m.Work}))
 }
 
-// Rewind carries out TaskRewind: crash recovery first if pg_control asks for it, then pg_rewind. That asks the configuration of the data
-// directory for restore_command, and the last life of a primary left one without: it gets the one that the standby will have.
+// Rewind carries out TaskRewind: crash recovery first if pg_control asks for it, then pg_rewind. pg_rewind reads restore_command from
+// the data directory's configuration. A former primary has none there, so Rewind writes the configuration that the standby will have.
 func (c *Copier) Rewind(ctx context.Context, t postgres.Task, phase func(postgres.Phase)) error {
 	u := t.Upstream
 	if u == nil {
-		return errors.New("no upstream is named")
+		return errors.New("no upstream is specified")
 	}
 	phase(postgres.Phase{Name: postgres.PhaseProgress, Text: "crash recovery in single-user mode, if needed"})
 	if err := c.Recover(ctx); errors.Is(err, datadir.ErrNeverConsistent) {
@@ -121,7 +121,7 @@ func (c *Copier) runRewind(ctx context.Context, u *postgres.Upstream, phase func
 			return err
 		}
 		if err := c.Data.CheckRewound(control, func() bool { return c.Conf.MayRestore(ctx) }); err != nil {
-			return c.spoilt(fmt.Errorf("rewind to %s: %w, so this copy has to be made anew", u.Name, err))
+			return c.spoilt(fmt.Errorf("rewind to %s: %w, so this copy must be reinitialized", u.Name, err))
 		}
 		if err := c.Data.Sync(); err != nil {
 			return err
@@ -130,7 +130,7 @@ func (c *Copier) runRewind(ctx context.Context, u *postgres.Upstream, phase func
 	case !begun:
 		return errors.Join(fmt.Errorf("rewind to %s: %w", u.Name, err), c.Data.RemoveMarker())
 	}
-	return c.spoilt(fmt.Errorf("rewind to %s was interrupted while it changed files, so this copy has to be made anew: %w", u.Name, err))
+	return c.spoilt(fmt.Errorf("rewind to %s was interrupted while it changed files, so this copy must be reinitialized: %w", u.Name, err))
 }
 
 // spoilt logs why a rewind has left nothing that can be started: what follows is another clone, which does not tell.
@@ -151,14 +151,14 @@ func (c *Copier) rewindArguments(ctx context.Context, u *postgres.Upstream) []st
 	inPlace := file == filepath.Join(c.Data.Path, "postgresql.conf")
 	switch archive, err := c.Conf.AskSetting(ctx, "restore_command"); {
 	case err != nil:
-		c.Log.Warn("pg_rewind gets no log from the archive: ask the configuration for restore_command", "error", err)
+		c.Log.Warn("pg_rewind cannot fetch WAL from the archive: could not read restore_command from the configuration", "error", err)
 	case archive == "":
 	case c.Data.Major >= 15:
 		args = append(args, "--restore-target-wal", "--config-file="+file)
 	case inPlace:
 		args = append(args, "--restore-target-wal")
 	default:
-		c.Log.Warn("pg_rewind gets no log from the archive: before version 15 it finds the configuration in the data directory only", "config", file)
+		c.Log.Warn("pg_rewind cannot fetch WAL from the archive: before version 15 it finds the configuration in the data directory only", "config", file)
 	}
 	return args
 }

@@ -26,21 +26,21 @@ func (c *Copier) checkSource(ctx context.Context, t postgres.Task) error {
 	if id, err := c.identify(ctx, u); err == nil {
 		switch {
 		case t.SystemID != "" && id.SystemID != t.SystemID:
-			return fmt.Errorf("%s is not copied, as it is of another cluster: its system identifier is %s, and ours is %s", u.Name, id.SystemID, t.SystemID)
+			return fmt.Errorf("%s is not copied because it belongs to another cluster: its system identifier is %s, and ours is %s", u.Name, id.SystemID, t.SystemID)
 		case id.Timeline < t.Timeline:
-			return fmt.Errorf("%s is not copied, as it is on timeline %d, and the leader on timeline %d", u.Name, id.Timeline, t.Timeline)
+			return fmt.Errorf("%s is not copied because it is on timeline %d, and the leader is on timeline %d", u.Name, id.Timeline, t.Timeline)
 		}
 	}
 	size, err := c.sizeOf(ctx, u)
 	if err != nil {
-		c.Log.Info("ask for the size of the source: whether there is room for the copy will show", "upstream", u.Name, "error", err)
+		c.Log.Info("could not query the size of the source: skipping the check for free space", "upstream", u.Name, "error", err)
 		return nil
 	}
 	free := disk.Free(c.Data.Path)
 	if free == nil || *free >= size || disk.Compresses(c.Data.Path) {
 		return nil
 	}
-	return fmt.Errorf("there is no room for a copy of %s: it takes %d MB, and %d MB are free in %s", u.Name, size>>20, *free>>20, c.Data.Path)
+	return fmt.Errorf("there is not enough space for a copy of %s: it needs %d MB, and %d MB are free in %s", u.Name, size>>20, *free>>20, c.Data.Path)
 }
 
 // sizePatience bounds the question for the size: the source looks at each of its files.

@@ -71,7 +71,7 @@ func (d *Dir) walReader(c postgres.Control) func(postgres.LSN, int) ([]byte, err
 	}
 }
 
-// ControlCache spares the program while pg_control does not change.
+// ControlCache avoids running pg_controldata while pg_control does not change.
 type ControlCache struct {
 	modified time.Time
 	inode    uint64
@@ -112,8 +112,8 @@ var states = []postgres.ControlState{
 }
 
 // PeekState reads the cluster state at its place in pg_control, which no major from 14 to 18 has moved (PostgreSQL
-// source, pg_control.h: system identifier, two versions, state). It is for looking often; what is acted upon is then read
-// by ReadControl, which checks the file's checksum.
+// source, pg_control.h: system identifier, two versions, state). It is for frequent polling; what is acted upon is then
+// read by ReadControl, which checks the file's checksum.
 func PeekState(control io.ReaderAt) (postgres.ControlState, error) {
 	var raw [20]byte
 	if _, err := control.ReadAt(raw[:], 0); err != nil {

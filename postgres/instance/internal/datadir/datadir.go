@@ -16,13 +16,13 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
-// Condition looks at the data directory. problem says for people why it cannot be used.
+// Condition inspects the data directory. problem explains why it cannot be used.
 func (d *Dir) Condition() (c postgres.DataDir, problem string) {
 	c, _, problem = d.Look()
 	return c, problem
 }
 
-// Look is Condition, and tells what has left a directory unfinished.
+// Look is Condition, and also reports what has left a directory unfinished.
 func (d *Dir) Look() (c postgres.DataDir, unfinished postgres.TaskKind, problem string) {
 	empty, err := isEmpty(d.Path)
 	switch {
@@ -66,8 +66,8 @@ func (d *Dir) cluster() (c postgres.DataDir, problem string) {
 	}
 	switch _, err := os.Lstat(d.ControlPath()); {
 	case errors.Is(err, fs.ErrNotExist):
-		return postgres.DataDirForeign, fmt.Sprintf("%s has no global/pg_control: it is not a whole cluster "+
-			"(hint: an interrupted copy? Empty the directory to have it cloned)", d.Path)
+		return postgres.DataDirForeign, fmt.Sprintf("%s has no global/pg_control: it is not a complete cluster (hint: an interrupted "+
+			"copy? Empty the directory to have it cloned)", d.Path)
 	case err != nil:
 		return postgres.DataDirUnreadable, fmt.Sprintf("the data directory cannot be read: %v", err)
 	}

@@ -1,5 +1,6 @@
-// Package datadir looks after the files of a data directory, whether or not a server runs on it: what state it is in, what was being done to it, pg_control,
-// the histories of timelines, and how it is made empty. Beside the directory lie a lock against a second agent and a marker of unfinished work.
+// Package datadir manages the files of a data directory, whether or not a server runs on it: what state it is in, what was being done to
+// it, pg_control, the histories of timelines, and how it is made empty. Beside the directory are a lock against a second agent and a marker
+// of unfinished work.
 package datadir
 
 import (
@@ -14,7 +15,7 @@ import (
 // Dir is one data directory.
 type Dir struct {
 	Path     string // absolute
-	StateDir string // where the files lie that belong beside it
+	StateDir string // location of the files that are kept outside the data directory
 	Major    int    // of the installed programs
 	Programs *program.Set
 	Log      *slog.Logger

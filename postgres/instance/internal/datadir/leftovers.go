@@ -14,7 +14,7 @@ import (
 // Volumes, orchestrators, copies and losses of power leave a data directory in states that PostgreSQL refuses, although nothing of value is
 // missing. What is proven harmless is mended before a server or pg_rewind is run; the rest is named by a hint.
 
-// Tidy mends the data directory, on which nothing runs.
+// Tidy repairs the data directory. No server may be running on it.
 func (d *Dir) Tidy() error {
 	return errors.Join(d.narrowMode(), d.makeFolders(), d.dropEmptySettings(), d.putRecoveryConfAside())
 }
@@ -26,7 +26,7 @@ func (d *Dir) narrowMode() error {
 		return err
 	}
 	mode := info.Mode().Perm() &^ 0o027
-	d.Log.Info("the data directory was open to others", "was", fmt.Sprintf("%04o", info.Mode().Perm()), "is", fmt.Sprintf("%04o", mode))
+	d.Log.Info("restricted the permissions of the data directory: other users had access", "was", fmt.Sprintf("%04o", info.Mode().Perm()), "is", fmt.Sprintf("%04o", mode))
 	return os.Chmod(d.Path, mode)
 }
 
@@ -58,10 +58,10 @@ func (d *Dir) makeFolders() error {
 	}
 	for _, name := range lacking {
 		if err := os.Mkdir(filepath.Join(d.Path, name), info.Mode().Perm()); err != nil {
-			return fmt.Errorf("make a folder that a copy has left out: %w", err)
+			return fmt.Errorf("create a directory that is missing from the copy: %w", err)
 		}
 	}
-	d.Log.Info("made empty folders that were missing from the data directory", "folders", lacking)
+	d.Log.Info("created empty directories that were missing from the data directory", "folders", lacking)
 	return disk.SyncFolder(d.Path)
 }
 
@@ -85,7 +85,7 @@ func (d *Dir) dropEmptySettings() error {
 	if err != nil {
 		return err
 	}
-	d.Log.Warn("postgresql.auto.conf holds nothing but zeros, and is emptied: settings made by ALTER SYSTEM are gone", "bytes", len(raw))
+	d.Log.Warn("postgresql.auto.conf contains only zero bytes and is emptied: settings made by ALTER SYSTEM are lost", "bytes", len(raw))
 	return disk.Write(path, nil, d.FileMode())
 }
 
@@ -95,6 +95,6 @@ func (d *Dir) putRecoveryConfAside() error {
 	if !disk.Exists(path) {
 		return nil
 	}
-	d.Log.Warn("recovery.conf is not supported by this version of PostgreSQL: it is renamed to recovery.conf.old; its settings belong into recovery_conf")
+	d.Log.Warn("recovery.conf is not supported by this version of PostgreSQL: it is renamed to recovery.conf.old; move its settings to recovery_conf")
 	return os.Rename(path, path+".old")
 }

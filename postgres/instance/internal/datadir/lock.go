@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ErrLocked says that another agent manages this data directory.
+// ErrLocked means that another agent manages this data directory.
 var ErrLocked = errors.New("another agent manages this data directory")
 
 // Lock keeps a second agent off the data directory until Close. The lock is a file beside the directory, as a clone
@@ -38,7 +38,7 @@ func (d *Dir) Lock() error {
 	return nil
 }
 
-// Unlock lets others in.
+// Unlock releases the lock.
 func (d *Dir) Unlock() error {
 	if d.lock == nil {
 		return nil

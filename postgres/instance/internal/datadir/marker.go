@@ -12,7 +12,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
-// Marker tells, beside the data directory, what was being done to it. It is on disk before the first change and goes
+// Marker records, beside the data directory, what was being done to it. It is on disk before the first change and is removed
 // after the first successful start, or with the last file. pg_rewind deletes files that its source lacks, so it cannot be inside.
 type Marker struct {
 	Work postgres.TaskKind `json:"work"` // bootstrap, clone, rewind or wipe
@@ -20,7 +20,7 @@ type Marker struct {
 	Whole bool `json:"whole"`
 	// Made is what an unfinished clone has made outside of the data directory.
 	Made []thing `json:"made,omitempty"`
-	// Of is what the work is about. WriteMarker sees to it; versions before it did not.
+	// Of identifies the data that the work applies to. WriteMarker sets it; older versions did not.
 	Of *subject `json:"of,omitempty"`
 }
 
@@ -30,7 +30,7 @@ func (m *Marker) has(f thing) bool { return slices.Contains(m.Made, f) }
 func (d *Dir) MarkerPath() string { return d.Beside(".unfinished") }
 
 // ReadMarker returns nil if nothing is unfinished. An error says nothing of the data directory: an agent that is short of files or memory
-// cannot read a marker, nor see that there is none. A marker without sense counts as unfinished work.
+// cannot read a marker, nor see that there is none. A malformed marker counts as unfinished work.
 func (d *Dir) ReadMarker() (*Marker, error) {
 	raw, err := os.ReadFile(d.MarkerPath())
 	if errors.Is(err, fs.ErrNotExist) {
@@ -62,7 +62,7 @@ func (d *Dir) WriteMarker(m Marker) error {
 	return nil
 }
 
-// RemoveMarker says that nothing is unfinished.
+// RemoveMarker records that nothing is unfinished.
 func (d *Dir) RemoveMarker() error {
 	err := os.Remove(d.MarkerPath())
 	if errors.Is(err, fs.ErrNotExist) {

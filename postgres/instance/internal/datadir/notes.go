@@ -39,15 +39,16 @@ const PromotionNote = "tanist.promotion"
 
 func (d *Dir) askedPath() string { return filepath.Join(d.Path, PromotionNote) }
 
-// NotePromotion notes who is about to be told. The note concerns the server that runs, so it need not reach the disk.
+// NotePromotion records which postmaster is about to be told to promote. The note concerns the server that runs, so it need not reach the
+// disk.
 func (d *Dir) NotePromotion(of postgres.Postmaster) error {
 	if err := os.WriteFile(d.askedPath(), fmt.Appendf(nil, "%d %d\n", of.PID, of.Start), d.FileMode()); err != nil {
-		return fmt.Errorf("note that the promotion is asked for: %w", err)
+		return fmt.Errorf("record the promotion request: %w", err)
 	}
 	return nil
 }
 
-// PromotionAsked says which postmaster was told to promote last. After an error it is not known.
+// PromotionAsked reports which postmaster was told to promote last. After an error it is not known.
 func (d *Dir) PromotionAsked() (p postgres.Postmaster, err error) {
 	raw, err := os.ReadFile(d.askedPath())
 	if errors.Is(err, fs.ErrNotExist) {

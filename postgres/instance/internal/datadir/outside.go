@@ -35,7 +35,7 @@ func (d *Dir) NoteNew(m *Marker, places []string) {
 		return
 	}
 	if err := d.WriteMarker(*m); err != nil {
-		d.Log.Warn("what the work creates could not be noted", "error", err)
+		d.Log.Warn("could not record the files that the task creates", "error", err)
 	}
 }
 
@@ -52,7 +52,8 @@ func (d *Dir) noteVersion(m *Marker) bool {
 // TablespacePrefix is how the folder of our major begins in a tablespace (PostgreSQL documentation, "Database File Layout").
 func (d *Dir) TablespacePrefix() string { return fmt.Sprintf("PG_%d_", d.Major) }
 
-// RemoveMade deletes what a clone that broke off has made outside of the data directory. What is there in its place by now is not ours.
+// RemoveMade deletes what an interrupted clone created outside of the data directory. Anything that has replaced it since is left
+// unchanged.
 func (d *Dir) RemoveMade() error {
 	m, err := d.ReadMarker()
 	if err != nil || m == nil || m.Whole {

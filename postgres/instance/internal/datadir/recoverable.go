@@ -17,9 +17,9 @@ import (
 // does not have it, for ever (PostgreSQL source, WaitForWALToBecomeAvailable). What can be known before is found out before. An archive may
 // have what is missing here: with a restore_command PostgreSQL decides.
 
-// CheckWay refuses to start a standby whose recovery would go for a timeline that its own checkpoint is not on the way to: pg_wal has the
-// history of a branch that left this one behind. PostgreSQL says so and ends only if it finds the checkpoint, which it looks for in the files
-// of the timelines on the way.
+// CheckWay refuses to start a standby whose checkpoint is not in the history of its recovery target timeline: pg_wal has the history of a
+// branch that forked off earlier. PostgreSQL reports this and exits only if it finds the checkpoint, and it searches only the files of the
+// timelines in that history.
 func (d *Dir) CheckWay(c *postgres.Control, mayRestore func() bool) error {
 	begin := postgres.Position{Timeline: c.Timeline, LSN: c.Checkpoint}
 	if l, err := d.readBackupLabel(); err != nil {
@@ -30,13 +30,14 @@ func (d *Dir) CheckWay(c *postgres.Control, mayRestore func() bool) error {
 	target := d.newestAfter(max(c.Timeline, c.MinRecoveryTimeline))
 	history, ok := d.historyOf(target)
 	if ok && timelineAt(target, history, begin.LSN) != begin.Timeline && !mayRestore() {
-		return fmt.Errorf("requested timeline %d is not a child of this server's history: its checkpoint at %s is on timeline %d (hint: pg_wal holds the history file of a timeline that was left; this member has to be cloned anew)",
+		return fmt.Errorf("requested timeline %d is not a child of this server's history: its checkpoint at %s is on timeline %d (hint: "+
+			"pg_wal holds the history file of an abandoned timeline; this member must be reinitialized)",
 			target, begin.LSN, begin.Timeline)
 	}
 	return nil
 }
 
-// CheckBranch refuses a backup that begins on a branch of the log which a server of that timeline and history has left.
+// CheckBranch refuses a backup that begins on a WAL branch which a server of that timeline and history has abandoned.
 func (d *Dir) CheckBranch(c *postgres.Control, t postgres.Timeline, h postgres.History) error {
 	begin := postgres.Position{Timeline: c.Timeline, LSN: c.Checkpoint}
 	if l, err := d.readBackupLabel(); err != nil {
@@ -45,13 +46,13 @@ func (d *Dir) CheckBranch(c *postgres.Control, t postgres.Timeline, h postgres.H
 		begin = postgres.Position{Timeline: l.timeline, LSN: l.checkpoint}
 	}
 	if on := timelineAt(t, h, begin.LSN); on != begin.Timeline {
-		return fmt.Errorf("it begins at %s on timeline %d, and the leader's log was on timeline %d there", begin.LSN, begin.Timeline, on)
+		return fmt.Errorf("it begins at %s on timeline %d, and the leader's WAL was on timeline %d at that position", begin.LSN, begin.Timeline, on)
 	}
 	return nil
 }
 
-// CheckRewound refuses what pg_rewind made if the log from where it has to be replayed is not there: the source does not keep it any more, and
-// what was here of it lies on the branch that was left.
+// CheckRewound refuses the result of pg_rewind if the WAL where replay must start is missing: the source no longer has it, and the local
+// copy belongs to the abandoned branch.
 func (d *Dir) CheckRewound(c *postgres.Control, mayRestore func() bool) error {
 	l, err := d.readBackupLabel()
 	if l == nil || err != nil {
@@ -74,17 +75,16 @@ func (d *Dir) CheckRewound(c *postgres.Control, mayRestore func() bool) error {
 		if mayRestore() {
 			return nil
 		}
-		return fmt.Errorf("its log has to be replayed from %s on, and the part at %s is neither here nor on the source any more", l.start, s)
+		return fmt.Errorf("its WAL must be replayed from %s, but the WAL at %s is no longer here or on the source", l.start, s)
 	}
 	return nil
 }
 
-var ErrNeverConsistent = errors.New("this copy was never consistent: only a start as a standby can bring it to its end")
+var ErrNeverConsistent = errors.New("this copy was never consistent: it must start as a standby to finish recovery")
 
-// CheckConsistent refuses crash recovery of a copy that was never consistent, and with it a rewind: alone, PostgreSQL replays what is there of
-// its log and lets writes in, although pages may be from after that (PostgreSQL source: FinishWalRecovery complains only in archive recovery, or
-// where the end of a backup has to be in the log).
-// Such a copy may have been shut down in order while it still replayed.
+// CheckConsistent refuses crash recovery of a copy that was never consistent, and with it a rewind: alone, PostgreSQL replays the available
+// WAL and accepts writes, although pages may be newer (PostgreSQL source: FinishWalRecovery complains only in archive recovery, or where
+// the end of a backup has to be in the WAL). Such a copy may have been shut down cleanly while it still replayed.
 func (d *Dir) CheckConsistent(c *postgres.Control) error {
 	never, err := d.NeverConsistent(c)
 	if never {
@@ -93,8 +93,8 @@ func (d *Dir) CheckConsistent(c *postgres.Control) error {
 	return err
 }
 
-// NeverConsistent reports whether the data are a copy whose recovery has not reached the end of its backup, or what pg_rewind has noted as that.
-// A primary that crashed during an exclusive backup (up to 14) has such a label, too, and is whole: its log is here.
+// NeverConsistent reports whether the data are a copy whose recovery has not reached the end of its backup, or what pg_rewind has noted as
+// that. A primary that crashed during an exclusive backup (up to 14) has such a label, too, and is complete: its WAL is here.
 func (d *Dir) NeverConsistent(c *postgres.Control) (bool, error) {
 	if c.BackupStart != 0 && (c.BackupEnd != 0 || c.BackupEndRequired) {
 		return true, nil
@@ -189,7 +189,7 @@ func (d *Dir) readBackupLabel() (*backupLabel, error) {
 		}
 	}
 	if l.timeline == 0 || l.checkpoint == 0 {
-		return nil, errors.New("read backup_label: it is not whole")
+		return nil, errors.New("read backup_label: the file is incomplete")
 	}
 	return l, nil
 }

@@ -30,7 +30,7 @@ func (t thing) exists() bool { return t.Inode != 0 }
 func identify(path string) (thing, error) {
 	var s unix.Statx_t
 	if err := unix.Statx(unix.AT_FDCWD, path, unix.AT_SYMLINK_NOFOLLOW, unix.STATX_INO|unix.STATX_BTIME, &s); err != nil {
-		return thing{}, fmt.Errorf("look at %s: %w", path, err)
+		return thing{}, fmt.Errorf("inspect %s: %w", path, err)
 	}
 	t := thing{Path: path, Inode: s.Ino, Born: s.Btime.Sec*1e9 + int64(s.Btime.Nsec)}
 	if t.Born == 0 {
@@ -118,14 +118,14 @@ func (d *Dir) bornWhileMarked(t thing, since int64) bool {
 	return err == nil && t.Born != 0 && t.Born >= since && t.Born <= marker.ModTime().Add(lastWords).UnixNano()
 }
 
-// Ours is an error if the marker is not about what is in the data directory: then nothing there may be deleted.
+// Ours returns an error if the marker is not about what is in the data directory: then nothing there may be deleted.
 func (d *Dir) Ours() error {
 	m, err := d.ReadMarker()
 	switch {
 	case err != nil:
 		return err
 	case m == nil:
-		return fmt.Errorf("%s is gone, and with it the right to delete what is in %s", d.MarkerPath(), d.Path)
+		return fmt.Errorf("%s is gone, so the agent may no longer delete the contents of %s", d.MarkerPath(), d.Path)
 	case !d.speaksOf(m):
 		return fmt.Errorf("%s", d.strange(m))
 	}
@@ -133,6 +133,6 @@ func (d *Dir) Ours() error {
 }
 
 func (d *Dir) strange(m *Marker) string {
-	return fmt.Sprintf("%s tells of an interrupted %s, and %s holds other data than that has left "+
-		"(hint: they were not changed. If they are whole, delete that file; if not, empty the directory)", d.MarkerPath(), m.Work, d.Path)
+	return fmt.Sprintf("%s records an interrupted %s, but %s now contains different data (hint: the data was not changed. If it is "+
+		"complete, delete that file; if not, empty the directory)", d.MarkerPath(), m.Work, d.Path)
 }

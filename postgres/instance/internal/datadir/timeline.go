@@ -23,8 +23,8 @@ func (d *Dir) HistoryPath(t postgres.Timeline) string {
 	return filepath.Join(d.Path, "pg_wal", postgres.HistoryFileName(t))
 }
 
-// ReserveTimeline sees to it that the next promotion takes the number want. PostgreSQL takes the first number after the
-// one that it recovers for which there is no history file (PostgreSQL source, findNewestTimeLine), so each number between
+// ReserveTimeline ensures that the next promotion takes the number want. PostgreSQL takes the first number after the one
+// that it recovers for which there is no history file (PostgreSQL source, findNewestTimeLine), so each number between
 // gets one. They have to stay after the promotion, as standbys ask for all of them.
 func (d *Dir) ReserveTimeline(now, want postgres.Timeline) error {
 	if want <= now {
@@ -32,7 +32,7 @@ func (d *Dir) ReserveTimeline(now, want postgres.Timeline) error {
 	}
 	for t, skipped := range d.historyFiles() {
 		if t >= want && !skipped {
-			return fmt.Errorf("timeline %d cannot be taken: pg_wal already has a history of timeline %d", want, t)
+			return fmt.Errorf("timeline %d cannot be used: pg_wal already has a history of timeline %d", want, t)
 		}
 	}
 	if err := d.DropSkipped(); err != nil {
@@ -49,9 +49,10 @@ func (d *Dir) ReserveTimeline(now, want postgres.Timeline) error {
 	return nil
 }
 
-// CheckReached refuses to promote a server that goes for a timeline which it has not reached: it has fetched the history of a new leader, and
-// that leader died before it had sent its log. PostgreSQL (StartupXLOG, writeTimeLineHistory) would take that history for its own, and add
-// a switch to it at a point before its last. Without those files, a restart goes for what is here: a first answer is why it is needed.
+// CheckReached refuses to promote a server that targets a timeline which it has not reached: it has fetched the history of a new leader,
+// and that leader died before it had sent its WAL. PostgreSQL (StartupXLOG, writeTimeLineHistory) would take that history for its own, and
+// add a switch to it at a point before its last. Without those files, a restart targets the local WAL. The first result is the reason why a
+// restart is needed.
 func (d *Dir) CheckReached(end postgres.LSN) (astray, err error) {
 	for t, skipped := range d.historyFiles() {
 		raw, err := os.ReadFile(d.HistoryPath(t))
@@ -62,7 +63,7 @@ func (d *Dir) CheckReached(end postgres.LSN) (astray, err error) {
 		if skipped || err != nil || len(h) == 0 || h[len(h)-1].LSN <= end {
 			continue // what is no history, PostgreSQL refuses by itself
 		}
-		astray = fmt.Errorf("its log ends at %s, and pg_wal has the history of timeline %d, which begins at %s: it has to be restarted first", end, t, h[len(h)-1].LSN)
+		astray = fmt.Errorf("its WAL ends at %s, and pg_wal has the history of timeline %d, which begins at %s: the server must be restarted first", end, t, h[len(h)-1].LSN)
 		if err := d.Remove(filepath.Join("pg_wal", postgres.HistoryFileName(t))); err != nil {
 			return astray, fmt.Errorf("remove the history of timeline %d, which was not reached: %w", t, err)
 		}
@@ -70,10 +71,10 @@ func (d *Dir) CheckReached(end postgres.LSN) (astray, err error) {
 	return astray, nil
 }
 
-// DropUnreached removes, before a standby starts, the histories of timelines on its way of which pg_wal holds nothing. PostgreSQL would go for
-// them, and read each segment of the newest timeline that has it (PostgreSQL source, XLogFileReadAnyTLI): where the one after a switch is missing,
-// it replays what is here of the timeline before, also what lies beyond the switch and the new leader never had, and receives the leader's log
-// from there on. Without those files it asks its upstream, and says that the timelines "forked off" if they did.
+// DropUnreached removes, before a standby starts, the histories of timelines on its way of which pg_wal holds nothing. PostgreSQL would
+// target them, and read each segment of the newest timeline that has it (PostgreSQL source, XLogFileReadAnyTLI): where the one after a
+// switch is missing, it replays what is here of the timeline before, also what lies beyond the switch and the new leader never had, and
+// receives the leader's WAL from there on. Without those files it asks its upstream, and says that the timelines "forked off" if they did.
 func (d *Dir) DropUnreached(c *postgres.Control) error {
 	reached := max(c.Timeline, c.MinRecoveryTimeline)
 	target := d.newestAfter(reached)
@@ -83,7 +84,7 @@ func (d *Dir) DropUnreached(c *postgres.Control) error {
 	}
 	entries, err := os.ReadDir(filepath.Join(d.Path, "pg_wal"))
 	if err != nil {
-		return fmt.Errorf("look for the log after the last switch: %w", err)
+		return fmt.Errorf("look for WAL after the last timeline switch: %w", err)
 	}
 	size := postgres.LSN(c.WALSegmentSize)
 	for _, sw := range history {
@@ -102,7 +103,7 @@ func (d *Dir) DropUnreached(c *postgres.Control) error {
 		for t := sw.Parent + 1; t <= target; t++ { // from the lowest on: killed in between, PostgreSQL does not find the others, see newestAfter
 			errs = append(errs, d.Remove(filepath.Join("pg_wal", postgres.HistoryFileName(t))))
 		}
-		d.Log.Info("removed histories of timelines whose log is not here", "from", sw.Parent+1, "to", target, "switch", sw.LSN)
+		d.Log.Info("removed the history files of timelines that have no WAL here", "from", sw.Parent+1, "to", target, "switch", sw.LSN)
 		return errors.Join(errs...)
 	}
 	return nil
@@ -112,7 +113,7 @@ func (d *Dir) DropUnreached(c *postgres.Control) error {
 // a standby that only restores from the archive looks for them one by one, too.
 func (d *Dir) ConfirmTimeline(want postgres.Timeline, archiving bool) error {
 	if !disk.Exists(d.HistoryPath(want)) {
-		return fmt.Errorf("the promotion did not take timeline %d, as it was told (hint: does the archive of restore_command hold a newer timeline?)", want)
+		return fmt.Errorf("the promotion did not use the requested timeline %d (hint: does the archive of restore_command hold a newer timeline?)", want)
 	}
 	if !archiving {
 		return nil

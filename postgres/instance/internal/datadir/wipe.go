@@ -16,7 +16,7 @@ import (
 // cluster could be made with them.
 func (d *Dir) PutAside() error {
 	if linked := d.linkedFolders(); len(linked) > 0 {
-		return fmt.Errorf("it has a part elsewhere: %s", linked[0].path)
+		return fmt.Errorf("a part of it is in another location: %s", linked[0].path)
 	}
 	to := d.Path + ".failed"
 	if err := os.RemoveAll(to); err != nil {
@@ -33,8 +33,8 @@ func (d *Dir) PutAside() error {
 }
 
 // Empty deletes what is in the data directory, and in folders elsewhere that it links to as pg_wal and tablespaces. The directory itself
-// stays: it may be a mount point. The links go last, so that whoever is interrupted finds them again. It deletes only what the marker
-// speaks of.
+// stays: it may be a mount point. The links are deleted last, so that a retry after an interruption finds them. It deletes only what the
+// marker covers.
 func (d *Dir) Empty() error {
 	if err := d.Ours(); err != nil {
 		return fmt.Errorf("the data directory is not emptied: %w", err)
@@ -46,7 +46,7 @@ func (d *Dir) Empty() error {
 		}
 		left, err := removeContents(target.path, target.ours)
 		if len(left) > 0 {
-			d.Log.Warn("what is not of the data directory stays in a folder that it links to", "folder", target.path, "stays", left)
+			d.Log.Warn("keeping unrelated files in a directory that the data directory links to", "folder", target.path, "stays", left)
 		}
 		if err == nil {
 			err = disk.SyncFolder(target.path)
@@ -65,8 +65,8 @@ func (d *Dir) Empty() error {
 	return disk.SyncFolder(d.Path)
 }
 
-// Vacate empties the data directory for a command that fills it. The folder itself goes, too, where it can: tools that copy it would else
-// copy into it.
+// Vacate empties the data directory for a command that fills it. The folder itself is removed too, if possible: tools that copy it would
+// otherwise copy into it.
 func (d *Dir) Vacate() error {
 	if err := d.Empty(); err != nil {
 		return err

@@ -1,4 +1,4 @@
-// Package discarded keeps the part of a server's log that a rewind or a new copy is about to throw away: another server leads without it,
+// Package discarded keeps the part of a server's WAL that a rewind or a new copy is about to throw away: another server leads without it,
 // and an operator may want its rows back.
 package discarded
 
@@ -18,7 +18,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
-// Keeper keeps discarded log in folders of NAME.diverged, beside the data directory. It has to be made with all of its fields.
+// Keeper keeps discarded WAL in folders of NAME.diverged, beside the data directory. All fields are required.
 type Keeper struct {
 	Data *datadir.Dir
 	Conf *conf.Files
@@ -28,8 +28,7 @@ type Keeper struct {
 // patience bounds how long a member's return waits for this.
 const patience = 2 * time.Minute
 
-// Keep copies what the server, which is down, has of the log beyond up's. It never stands in the way of the repair: what cannot be kept is
-// logged.
+// Keep copies the WAL of the stopped server that up does not have. It never blocks the repair: what cannot be kept is logged.
 func (k *Keeper) Keep(ctx context.Context, up *postgres.Lineage) {
 	s, _ := k.Conf.Current()
 	if up == nil || s.KeepDiverged == 0 {
@@ -38,7 +37,7 @@ func (k *Keeper) Keep(ctx context.Context, up *postgres.Lineage) {
 	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("it takes longer than %s", patience))
 	defer cancel()
 	if err := k.keep(ctx, *up, s.KeepDiverged); err != nil {
-		k.Log.Warn("the log that the leader lacks is thrown away, and no copy is kept", "error", err)
+		k.Log.Warn("discarding WAL that the leader does not have; no copy is kept", "error", err)
 	}
 }
 
@@ -48,7 +47,7 @@ func (k *Keeper) keep(ctx context.Context, up postgres.Lineage, limit int64) err
 		return err
 	}
 	if p.bytes() > limit {
-		return fmt.Errorf("%d MB of log are more than keep_diverged allows (%d MB)", p.bytes()>>20, limit>>20)
+		return fmt.Errorf("%d MB of WAL is more than keep_diverged allows (%d MB)", p.bytes()>>20, limit>>20)
 	}
 	if p.read(ctx, k.Data); p.commits == 0 && p.problem == "" {
 		return nil // a shutdown checkpoint, as a rule: nobody misses it
@@ -64,7 +63,7 @@ func (k *Keeper) keep(ctx context.Context, up postgres.Lineage, limit int64) err
 	if err := k.copy(ctx, p, to); err != nil {
 		return errors.Join(err, os.RemoveAll(to))
 	}
-	k.Log.Warn("transactions that the leader lacks are thrown away; their log is kept", "transactions", p.commits, "timeline", p.timeline, "from", p.from, "folder", to)
+	k.Log.Warn("discarding transactions that the leader does not have; a copy of their WAL is kept", "transactions", p.commits, "timeline", p.timeline, "from", p.from, "folder", to)
 	return nil
 }
 
@@ -74,7 +73,7 @@ func (k *Keeper) room(all, to string, p *part, limit int64) error {
 		return err
 	}
 	if free := disk.Free(all); free != nil && *free < 4*p.bytes() {
-		return fmt.Errorf("%d MB of log would take more than a quarter of what is free in %s", p.bytes()>>20, all)
+		return fmt.Errorf("%d MB of WAL would take more than a quarter of the free space in %s", p.bytes()>>20, all)
 	}
 	return dropOldest(all, limit-p.bytes())
 }

@@ -47,7 +47,7 @@ func (k *Keeper) part(ctx context.Context, up postgres.Lineage) (*part, error) {
 	history, _ := k.Data.ReadHistory(timeline) // timeline 1 has none
 	from, known := postgres.Leaves(postgres.Standing{Position: postgres.Position{Timeline: timeline}, History: history}, up)
 	if !known {
-		return nil, fmt.Errorf("where timeline %d left the leader's log is not known", timeline)
+		return nil, fmt.Errorf("the position where timeline %d diverged from the leader's WAL is unknown", timeline)
 	}
 	p := &part{timeline: timeline, from: from, segment: int64(c.WALSegmentSize)}
 	entries, err := os.ReadDir(filepath.Join(k.Data.Path, "pg_wal"))
@@ -105,7 +105,7 @@ func (p *part) arguments(folder string) []string {
 // report is what an operator reads who looks for rows.
 func (p *part) report(folder string) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "This log was thrown away when its server became a standby of one that leads without it.\n\n")
+	fmt.Fprintf(&b, "This WAL was discarded when its server became a standby of a leader that does not have it.\n\n")
 	fmt.Fprintf(&b, "timeline:     %d, from %s on\n", p.timeline, p.from)
 	if p.problem != "" {
 		fmt.Fprintf(&b, "transactions: unknown, as pg_waldump failed: %s\n", p.problem)
@@ -113,7 +113,8 @@ func (p *part) report(folder string) string {
 		fmt.Fprintf(&b, "transactions: %d committed, from %s to %s\n", p.commits, p.first, p.last)
 	}
 	fmt.Fprintf(&b, "\nTo see what they changed: pg_waldump %s\n", strings.Join(p.arguments(folder), " "))
-	fmt.Fprintf(&b, "To have the rows: restore a base backup from before %s elsewhere, let it replay these files with restore_command, and copy them by hand.\n", p.from)
+	fmt.Fprintf(&b, "To recover the rows: restore a base backup from before %s elsewhere, let it replay these files with "+
+		"restore_command, and copy the rows manually.\n", p.from)
 	return b.String()
 }
 

@@ -64,7 +64,7 @@ func Copy(from, to string, mode fs.FileMode) error {
 	return err
 }
 
-// Exists reports whether there is something of that name, be it a link that leads nowhere.
+// Exists reports whether there is something of that name, even a dangling link.
 func Exists(path string) bool {
 	_, err := os.Lstat(path)
 	return err == nil

@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Free is how many bytes an ordinary user may still write on the file system of path; nil: it does not tell.
+// Free is how many bytes an ordinary user may still write on the file system of path; nil: unknown.
 func Free(path string) *int64 {
 	var s unix.Statfs_t
 	if unix.Statfs(path, &s) != nil || s.Blocks == 0 {

@@ -97,7 +97,7 @@ func (f *Founder) initDB(ctx context.Context) error {
 	}
 	c := program.Command{Path: f.Data.Programs.Path(program.InitDB), Args: append(args, f.InitDB...), Env: program.Environment()}
 	if err := c.Run(ctx); err != nil {
-		return fmt.Errorf("make a new cluster: %w", err)
+		return fmt.Errorf("create a new cluster: %w", err)
 	}
 	return f.Data.Sync()
 }
@@ -178,7 +178,7 @@ func MakeRole(ctx context.Context, conn postgres.Conn, c session.Role, options .
 	rest := postgres.QuoteIdent(c.Username) + " WITH " + strings.Join(options, " ")
 	password, err := storedPassword(ctx, conn, c)
 	if err != nil {
-		return fmt.Errorf("make role %s: %w", c.Username, err)
+		return fmt.Errorf("create role %s: %w", c.Username, err)
 	}
 	if password != "" {
 		rest += " PASSWORD " + postgres.QuoteLiteral(password)
@@ -188,7 +188,7 @@ func MakeRole(ctx context.Context, conn postgres.Conn, c session.Role, options .
 		err = conn.Exec(ctx, "ALTER ROLE "+rest)
 	}
 	if err != nil {
-		return fmt.Errorf("make role %s: %w", c.Username, err)
+		return fmt.Errorf("create role %s: %w", c.Username, err)
 	}
 	return nil
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
 
-// Founder founds clusters. It has to be made with all of its parts.
+// Founder bootstraps clusters. All fields are required.
 type Founder struct {
 	Data   *datadir.Dir
 	Server *process.Keeper

@@ -11,7 +11,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
-// Method is a command of the user's that makes the data directory of the new cluster, in place of initdb.
+// Method is a user command that makes the data directory of the new cluster, in place of initdb.
 type Method struct {
 	Name         string
 	Command      string            // shell-split
@@ -31,14 +31,14 @@ func (f *Founder) runMethod(ctx context.Context, phase func(postgres.Phase)) err
 	if err := f.Data.Vacate(); err != nil {
 		return err
 	}
-	f.Log.Info("make the new cluster by a custom method", "method", m.Name)
-	phase(postgres.Phase{Name: postgres.PhaseProgress, Text: m.Name + " makes the data directory"})
+	f.Log.Info("creating the new cluster with a custom method", "method", m.Name)
+	phase(postgres.Phase{Name: postgres.PhaseProgress, Text: m.Name + " creates the data directory"})
 	err := f.Data.Programs.Fill(ctx, f.Data.Path, m.Command, args, nil)
 	if err := errors.Join(err, f.Server.EndScripts()); err != nil {
 		return fmt.Errorf("bootstrap method %s: %w", m.Name, err)
 	}
 	if _, err := f.Data.ReadControl(ctx); err != nil {
-		return fmt.Errorf("bootstrap method %s has ended well, and left no cluster in %s: %w", m.Name, f.Data.Path, err)
+		return fmt.Errorf("bootstrap method %s succeeded, but left no cluster in %s: %w", m.Name, f.Data.Path, err)
 	}
 	if err := f.Server.Sweep(ctx, nil); err != nil {
 		return err
@@ -46,7 +46,7 @@ func (f *Founder) runMethod(ctx context.Context, phase func(postgres.Phase)) err
 	if err := errors.Join(f.Data.Tidy(), f.Data.Remove("postmaster.opts", "patroni.dynamic.json"), f.Conf.PrepareRecovery(m.Recovery, m.KeepRecovery)); err != nil {
 		return err
 	}
-	phase(postgres.Phase{Name: postgres.PhaseProgress, Text: "the log is replayed over what " + m.Name + " has restored"})
+	phase(postgres.Phase{Name: postgres.PhaseProgress, Text: "replaying WAL on the data restored by " + m.Name})
 	return f.Data.Sync()
 }
 
@@ -59,6 +59,6 @@ func (f *Founder) noteFailure(reason error) {
 		return
 	}
 	if err := os.WriteFile(filepath.Join(f.Data.Path, reasonFile), []byte(reason.Error()+"\n"), f.Data.FileMode()); err != nil {
-		f.Log.Debug("note why the bootstrap failed", "error", err)
+		f.Log.Debug("could not record why the bootstrap failed", "error", err)
 	}
 }

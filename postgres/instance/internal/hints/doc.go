@@ -1,7 +1,7 @@
-// Package hints tells what to do about words of PostgreSQL and its programs.
+// Package hints gives advice for messages of PostgreSQL and its programs.
 package hints
 
-// About is the server that the words are about.
+// About is the server that the messages are about.
 type About struct {
 	DataDir, ConfigDir string
 	Port               int

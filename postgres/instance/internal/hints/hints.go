@@ -30,10 +30,10 @@ func hints(pairs ...string) []hint {
 // startHints are for the last words of a server that did not start, as 14 to 18 have them. The first that fits counts: what names a cause comes
 // before what only follows from one.
 var startHints = hints(
-	`private key file "([^"]+)" has group or world access`, "the server's TLS key must be readable for its owner alone: chmod 0600 {file}",
+	`private key file "([^"]+)" has group or world access`, "the server's TLS key must be readable only by its owner: chmod 0600 {file}",
 	`private key file "([^"]+)" must be owned`, "the server's TLS key must belong to the user that runs PostgreSQL, or to root: {file}",
 	`could not (?:access|load) (?:private key|server certificate|root certificate|certificate revocation list) file "([^"]+)"`,
-	"ssl is on, and {file} is missing, unreadable or does not fit: see ssl_cert_file, ssl_key_file and ssl_ca_file",
+	"ssl is on, and {file} is missing, unreadable or does not match: see ssl_cert_file, ssl_key_file and ssl_ca_file",
 	`data directory "[^"]+" has invalid permissions`, "chmod 0700 {data}",
 	`data directory "[^"]+" has wrong ownership`, "the data directory must belong to the user that runs the agent",
 	`Read-only file system`, readOnlyAdvice,
@@ -43,22 +43,27 @@ var startHints = hints(
 	`could not translate host name "([^"]+)"`, "postgresql.listen names a host that cannot be resolved",
 	`could not create any TCP/IP sockets`, "is postgresql.listen an address of this machine, and port {port} free?",
 	`Unix-domain socket path "[^"]+" is too long`, "name a folder with a shorter path in unix_socket_directories",
-	`could not (?:create|open|remove old) lock file "([^"]+\.s\.PGSQL\.\d+\.lock)"`, "unix_socket_directories must name a folder that exists and that the server may write to; a file {file} of another user has to be removed by that one or by root",
+	`could not (?:create|open|remove old) lock file "([^"]+\.s\.PGSQL\.\d+\.lock)"`, "unix_socket_directories must name a folder that "+
+		"exists and that the server may write to; if {file} belongs to another user, that user or root must remove it",
 	`could not create any Unix-domain sockets`, "unix_socket_directories must name a folder that the server may write to",
-	`lock file "([^"]+\.s\.PGSQL\.\d+\.lock)" (?:already exists|is empty)`, "another server of this machine, or of a container that shares the folder, has port {port}; if there is none: rm {file}",
+	`lock file "([^"]+\.s\.PGSQL\.\d+\.lock)" (?:already exists|is empty)`, "another server on this machine, or in a container that "+
+		"shares the folder, uses port {port}; if there is none: rm {file}",
 	`lock file "postmaster\.pid" already exists|pre-existing shared memory block`, "another server uses this data directory",
 	`could not access the server configuration file`, "postgresql.conf is missing from {config}",
-	`could not load \S*hba\S*`, "the access rules have an error, which the lines before this one name: see pg_hba in the configuration",
+	`could not load \S*hba\S*`, "the access rules have an error (see the preceding lines): check pg_hba in the configuration",
 	`could not map anonymous shared memory`, "shared_buffers needs more memory, or more huge pages, than this machine has free",
-	`unrecognized configuration parameter "[^"]+" in file "([^"]+)"`, "this version of PostgreSQL does not know that setting: take it out of the configuration, or out of {file}",
-	`syntax error in file "([^"]+postgresql\.auto\.conf)"`, "the file was not written to its end: delete the bad lines of {file}, and repeat the ALTER SYSTEM that they came from",
-	`configuration file "([^"]+)" contains errors`, "a setting is wrong; the lines before this one name it",
+	`unrecognized configuration parameter "[^"]+" in file "([^"]+)"`, "this version of PostgreSQL does not know that setting: remove it "+
+		"from the configuration, or from {file}",
+	`syntax error in file "([^"]+postgresql\.auto\.conf)"`, "the file is incomplete: delete the bad lines of {file}, and repeat the ALTER SYSTEM that they came from",
+	`configuration file "([^"]+)" contains errors`, "a setting is wrong; the preceding lines name it",
 	`could not access file "[^"]+": No such file`, "a library of shared_preload_libraries is not installed for this version of PostgreSQL",
 	`required WAL directory "([^"]+)" does not exist`, "{file} is missing, or a link to a folder that is not there: is its volume mounted?",
-	`could not open directory "([^"]+)": No such file`, "a copy without empty folders? If it was empty: mkdir -m 0700 {file}; else reinitialize this member",
-	`directory "([^"]+)" does not exist`, "a tablespace of the cluster has its place there: make that folder for the user that runs PostgreSQL, or mount its volume",
-	`is not a child of this server's history`, "pg_wal or the archive holds the history file of a timeline that was left; this member has to be cloned anew",
-	`could not (?:locate required checkpoint record|find redo location)`, "this is a copy whose log is missing: restore_command has to find it in an archive, else reinitialize this member",
+	`could not open directory "([^"]+)": No such file`, "did a copy skip empty directories? If this one was empty: mkdir -m 0700 {file}; "+
+		"otherwise reinitialize this member",
+	`directory "([^"]+)" does not exist`, "a tablespace of the cluster is located there: create that folder for the user that runs PostgreSQL, or mount its volume",
+	`is not a child of this server's history`, "pg_wal or the archive holds the history file of an abandoned timeline; this member must be reinitialized",
+	`could not (?:locate required checkpoint record|find redo location)`, "this is a copy whose WAL is missing: restore_command has to "+
+		"find it in an archive; otherwise reinitialize this member",
 	`could not locate a valid checkpoint record|could not read file "global/pg_control"|incorrect checksum in control file|database files are incompatible with server`,
 	"the files of this member are damaged or incomplete: reinitialize it if another member leads, else restore a backup",
 	`could not (?:open|read|write|create)[^;]*: Permission denied`, "everything in the data directory must belong to the user that runs PostgreSQL: was something done there as root?",
@@ -66,7 +71,7 @@ var startHints = hints(
 
 // rewindHints are for the words of pg_rewind.
 var rewindHints = hints(
-	`lost\+found`, "the data directory is the root of a volume. As root: rmdir {data}/lost+found; or make a folder below it postgresql.data_dir",
+	`lost\+found`, "the data directory is the root of a volume. As root: rmdir {data}/lost+found; or set postgresql.data_dir to a subdirectory",
 	`could not open target file "([^"]+)": Permission denied`, "pg_rewind has to write to each file of the data directory: make {file} writable for its owner, or keep it elsewhere",
 )
 
@@ -75,10 +80,10 @@ const (
 	fullAdvice     = "the disk is full"
 )
 
-// Start is the advice for the last words of a server that did not start; "" if there is none.
+// Start is the advice for the last messages of a server that did not start; "" if there is none.
 func (a *About) Start(words string) string { return a.advise(startHints, words) }
 
-// Rewind is the advice for the words of pg_rewind.
+// Rewind is the advice for the messages of pg_rewind.
 func (a *About) Rewind(words string) string { return a.advise(rewindHints, words) }
 
 // advise returns the advice of the first hint that fits, "" if none does.
@@ -115,5 +120,6 @@ func (a *About) Clone(err error) error {
 	if strings.Contains(err.Error(), `"`+a.DataDir+`"`) && disk.Exists(filepath.Join(a.DataDir, "lost+found")) {
 		return fmt.Errorf("%w (hint: %s)", err, a.Rewind("lost+found"))
 	}
-	return fmt.Errorf("%w (hint: what is in there was not made by this member's clones, and is left alone: empty that folder, or name another one in postgresql.basebackup, as tablespace-mapping or waldir)", err)
+	return fmt.Errorf("%w (hint: a clone of this member did not create those files, so they are left unchanged: empty that folder, or "+
+		"name another one in postgresql.basebackup, as tablespace-mapping or waldir)", err)
 }

@@ -1,4 +1,4 @@
-// Package life holds what goes on beside the callers of an Instance until that is closed.
+// Package life tracks the background goroutines of an Instance until it is closed.
 package life
 
 import (
@@ -6,25 +6,25 @@ import (
 	"sync"
 )
 
-// Life is the time between the beginning and the end, and what runs in it.
+// Life is a group of goroutines with a shared lifetime.
 type Life struct {
 	ctx context.Context
 	end context.CancelFunc
 	all sync.WaitGroup
 }
 
-// Begin begins one. It has to be ended.
+// Begin starts a Life. The caller must call End.
 func Begin() *Life {
 	l := &Life{}
 	l.ctx, l.end = context.WithCancel(context.Background())
 	return l
 }
 
-// Go runs f beside the caller. Its context ends with l.
+// Go runs f in a goroutine. Its context ends with l.
 func (l *Life) Go(f func(ctx context.Context)) { l.all.Go(func() { f(l.ctx) }) }
 
-// End tells all of them to end.
+// End cancels the context of all goroutines.
 func (l *Life) End() { l.end() }
 
-// Wait returns when they have.
+// Wait returns when all goroutines have finished.
 func (l *Life) Wait() { l.all.Wait() }

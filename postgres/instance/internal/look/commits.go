@@ -48,9 +48,9 @@ func (e *Observer) learnCommits(ctx context.Context, r *process.Run, f *postgres
 		rows, err := e.conn.Query(ctx, query)
 		switch {
 		case answer.Code(err) == postgres.CodeInsufficientPrivilege:
-			e.Log.Debug("ask who does not wait for synchronous standbys", "error", err)
+			e.Log.Debug("could not check which commits do not wait for synchronous standbys", "error", err)
 		case err != nil:
-			e.Log.Warn("who does not wait for synchronous standbys is not known", "error", err)
+			e.Log.Warn("cannot determine which commits do not wait for synchronous standbys", "error", err)
 			if last != nil && last.of == r.ID {
 				now.who = last.who // an alarm does not end by silence
 			}

@@ -103,7 +103,7 @@ const factsColumns = 25
 
 func (e *Observer) readFacts(ctx context.Context, of *process.Run, rows [][]*string) (*postgres.SQLFacts, error) {
 	if len(rows) != 1 || len(rows[0]) != factsColumns {
-		return nil, errors.New("read facts: unexpected form of the answer")
+		return nil, errors.New("read facts: unexpected result format")
 	}
 	r := &answer.Row{Cols: rows[0]}
 	f := &postgres.SQLFacts{

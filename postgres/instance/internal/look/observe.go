@@ -1,4 +1,4 @@
-// Package look makes observations of a server: its files, its processes and, over a connection that is kept, what it says of itself.
+// Package look makes observations of a server: its files, its processes and, over a persistent connection, the state that it reports.
 package look
 
 import (
@@ -21,7 +21,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/slots"
 )
 
-// Observer looks at one server. New makes it.
+// Observer observes one server. New makes it.
 type Observer struct {
 	Parts
 
@@ -48,7 +48,7 @@ type Observer struct {
 	disturbed chan postgres.Postmaster
 }
 
-// Parts are what an Observer looks with.
+// Parts are the dependencies of an Observer.
 type Parts struct {
 	Data   *datadir.Dir
 	Server *process.Keeper
@@ -64,7 +64,7 @@ func New(p Parts) *Observer {
 	return &Observer{Parts: p, checkup: checkup.Checkup{Data: p.Data, Door: p.Door, Life: p.Life}, disturbed: make(chan postgres.Postmaster, 1)}
 }
 
-// Close gives up what is kept between two looks.
+// Close releases what is kept between observations.
 func (e *Observer) Close() {
 	e.hush()
 	e.mu.Lock()
@@ -97,7 +97,7 @@ type diskFacts struct {
 	logRoom    *int64
 }
 
-// Observe looks once, within the context's deadline. It never fails: what could not be seen is absent.
+// Observe takes one observation, within the context's deadline. It never fails: what could not be seen is absent.
 func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 	var o postgres.Observation
 	d := e.lookAtDisk(ctx)
@@ -147,7 +147,7 @@ func (e *Observer) ails(f *postgres.SQLFacts, unarchived []string) (all []postgr
 	}
 	h := &f.Health
 	if h.Clients >= h.Room {
-		all = append(all, postgres.Ailment{Kind: postgres.ConnectionsFull, Cause: fmt.Sprintf("ordinary clients are refused: all of their %d connections are taken", h.Room)})
+		all = append(all, postgres.Ailment{Kind: postgres.ConnectionsFull, Cause: fmt.Sprintf("ordinary clients are refused: all of their %d connections are in use", h.Room)})
 	}
 	if h.BadPages > 0 {
 		all = append(all, postgres.Ailment{Kind: postgres.ChecksumFailed, Cause: "pages on the disk are damaged: pg_stat_database counts checksum failures"})

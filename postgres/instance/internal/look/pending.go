@@ -48,7 +48,7 @@ func (e *Observer) learnPending(ctx context.Context, r *process.Run) {
 	}
 	rows, err := e.conn.Query(ctx, settingsQuery)
 	if err != nil {
-		e.Log.Debug("ask for settings that wait for a restart", "error", err)
+		e.Log.Debug("could not query the settings with a pending restart", "error", err)
 		return
 	}
 	s, _ := e.Conf.Current()

@@ -42,6 +42,6 @@ func (e *Observer) tellDisturbed(p postgres.Postmaster) {
 	}
 }
 
-// Disturbed tells that the connection over which Observe looks was ended from the other side while this postmaster ran, as it happens: a backend
-// was killed, so that the postmaster starts anew, or somebody has ended our session.
+// Disturbed signals immediately when the server closes the connection that Observe uses while the postmaster keeps running. Either a
+// backend was killed and the postmaster reinitializes, or the agent's session was terminated.
 func (e *Observer) Disturbed() <-chan postgres.Postmaster { return e.disturbed }

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Handle refers to one process and no later one of the same pid, so that a signal never hits a stranger.
+// Handle refers to one process and no later one of the same pid, so that a signal never hits an unrelated process.
 type Handle struct {
 	PID   int
 	Start uint64
@@ -133,7 +133,7 @@ func (h *Handle) waitByLooking(ctx context.Context) error {
 	return nil
 }
 
-// Close lets go of the process.
+// Close releases the handle.
 func (h *Handle) Close() {
 	if h.fd != nil {
 		_ = h.fd.Close()

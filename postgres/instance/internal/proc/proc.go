@@ -30,7 +30,7 @@ func Read(pid int) (Process, error) {
 	end := bytes.LastIndexByte(raw, ')')
 	fields := strings.Fields(string(raw[end+1:]))
 	if end < 0 || len(fields) < 32 {
-		return Process{}, fmt.Errorf("read %s: unknown form", procPath(pid, "stat"))
+		return Process{}, fmt.Errorf("read %s: unknown format", procPath(pid, "stat"))
 	}
 	parent, err := strconv.Atoi(fields[1])
 	if err != nil {
@@ -105,7 +105,7 @@ func Arguments(pid int) []string {
 	return strings.Split(strings.TrimRight(string(raw), "\x00"), "\x00")
 }
 
-// CommandLine is the same as the kernel tells it; nil: it cannot be read.
+// CommandLine is the raw command line from the kernel; nil: it cannot be read.
 func CommandLine(pid int) []byte {
 	raw, err := os.ReadFile(procPath(pid, "cmdline"))
 	if err != nil {

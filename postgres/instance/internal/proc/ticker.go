@@ -5,12 +5,12 @@ import (
 	"time"
 )
 
-// Pace is a ticker that begins fast and grows slower: for what the outside world changes without telling.
+// Pace is a ticker that begins fast and grows slower: for polling state that changes without notification.
 type Pace struct {
 	Next, Limit time.Duration
 }
 
-// Wait waits for the next look. It returns false when ctx or done ends first.
+// Wait waits for the next tick. It returns false when ctx or done ends first.
 func (p *Pace) Wait(ctx context.Context, done <-chan struct{}) bool {
 	t := time.NewTimer(p.Next)
 	defer t.Stop()

@@ -1,5 +1,5 @@
-// Package process looks after the server's processes: it starts a postmaster that outlives the agent, finds one that runs already, tells its end, stops it in
-// order, kills it, and sweeps away what a dead one has left. It asks no server anything.
+// Package process manages the server's processes: it starts a postmaster that outlives the agent, finds one that runs already, reports its
+// exit, stops it cleanly, kills it, and sweeps away what a dead one has left. It sends no queries.
 package process
 
 import (

@@ -15,7 +15,8 @@ const killPatience = 2 * time.Second
 
 // Kill ends the server now, without SQL, locks or waiting for a running task: the postmaster is stopped first, so that it
 // neither starts nor reaps children while they are killed; then it is killed, and what is left is swept. A start that is
-// under way ends, too. A server that was told to stop and only writes its last checkpoint answers nobody, and is left to it.
+// under way ends, too. A server that was told to stop and only writes its last checkpoint serves no clients and is allowed
+// to finish.
 func (k *Keeper) Kill(cause string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), killPatience)
 	defer cancel()
@@ -36,7 +37,7 @@ func (k *Keeper) Kill(cause string) error {
 		return k.awaitDeath(ctx, h, f)
 	}
 	if int(k.stopping.Load()) == r.ID.PID && k.harmless(ctx, r) {
-		k.Log.Info("the server only finishes its shutdown: it is not killed", "pid", r.ID.PID, "cause", cause)
+		k.Log.Info("not killing the server: it is finishing its shutdown", "pid", r.ID.PID, "cause", cause)
 		return nil
 	}
 	k.Log.Warn("killing the server", "pid", r.ID.PID, "cause", cause)
@@ -48,7 +49,7 @@ func (k *Keeper) Kill(cause string) error {
 	return k.awaitDeath(ctx, r.handle, last)
 }
 
-// Kills says how often Kill was called. A start that was under way must not succeed after one.
+// Kills returns how often Kill was called. A start that was under way must not succeed after one.
 func (k *Keeper) Kills() uint64 { return k.kills.Load() }
 
 // killTree sends SIGKILL to the postmaster and all its children.
@@ -76,7 +77,7 @@ func (k *Keeper) awaitDeath(ctx context.Context, h *proc.Handle, last *PidFile) 
 	look := proc.Pace{Next: time.Millisecond, Limit: 20 * time.Millisecond}
 	for h.Alive() {
 		if !look.Wait(ctx, nil) {
-			return fmt.Errorf("kill: the postmaster cannot be ended: %s", proc.Describe([]int{h.PID}))
+			return fmt.Errorf("kill: the postmaster cannot be terminated: %s", proc.Describe([]int{h.PID}))
 		}
 	}
 	return k.Sweep(ctx, last)

@@ -44,7 +44,7 @@ func newLadder(mode postgres.StopMode, now time.Time, left time.Duration) ladder
 type Order struct {
 	Task    postgres.Task
 	Left    time.Duration  // how long it may take
-	Clients map[int]Client // who replicates, by the pid of their WAL sender; nil: nobody was asked
+	Clients map[int]Client // replication clients, by the pid of their WAL sender; nil: not queried
 }
 
 // Stop tells r to end, and waits for that. Cancelled before the last checkpoint, ctx changes nothing.
@@ -89,7 +89,7 @@ func (k *Keeper) descend(ctx context.Context, r *Run, l ladder, bye *farewell, p
 				l.quit = now.Add(100 * time.Millisecond)
 			} else {
 				l.quit = time.Time{}
-				k.Log.Warn("fast shutdown took too long; ending the server at once", "pid", r.ID.PID)
+				k.Log.Warn("fast shutdown took too long; switching to immediate shutdown", "pid", r.ID.PID)
 				_ = r.Signal(unix.SIGQUIT)
 			}
 		}

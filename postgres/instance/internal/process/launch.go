@@ -24,11 +24,11 @@ type Launch struct {
 	Kills    uint64   // how often Kill had been called when the start began
 	Launcher Launcher // nil: the server is started without a guard
 	Locks    []string // files that the server will make beside its sockets
-	Recovers bool     // it is ready only when its recovery has ended, and not when that lets nobody in (hot_standby off)
+	Recovers bool     // it is ready only when its recovery has ended, and not when recovery runs without accepting connections (hot_standby off)
 }
 
-// Start starts the postmaster and returns when it lets clients in. If ctx ends before, or Kill was called since the start
-// began, the server is ended.
+// Start starts the postmaster and returns when it accepts connections. If ctx ends before, or Kill was called since the
+// start began, the server is ended.
 func (k *Keeper) Start(ctx context.Context, l Launch, phase func(postgres.Phase)) (*Run, error) {
 	if err := os.Remove(k.PidFilePath()); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err // the sweep has proved that nobody is behind it
@@ -67,14 +67,14 @@ func (k *Keeper) Start(ctx context.Context, l Launch, phase func(postgres.Phase)
 	}
 }
 
-// EarlyEnd says that a server has ended by itself before it let clients in.
+// EarlyEnd means that a server exited before it accepted connections.
 type EarlyEnd struct{ Status, Words string }
 
 func (e *EarlyEnd) Error() string {
-	return fmt.Sprintf("the server ended (%s) before it let clients in: %s", e.Status, e.Words)
+	return fmt.Sprintf("the server exited (%s) before it accepted connections: %s", e.Status, e.Words)
 }
 
-// ByItself reports whether nobody has killed it.
+// ByItself reports whether the server exited without being killed.
 func (e *EarlyEnd) ByItself() bool { return strings.HasPrefix(e.Status, "exit status") }
 
 // spawn starts the postmaster in its own session, so that it outlives the agent. With a launcher, the process becomes
@@ -119,7 +119,7 @@ func (k *Keeper) fork(l Launch, g *gate, null, log *os.File) (*Run, error) {
 	if err != nil { // somebody else reaped it, or there is no /proc
 		_ = child.Kill()
 		state, _ := child.Wait()
-		return nil, fmt.Errorf("the server ended at once (%v)", state)
+		return nil, fmt.Errorf("the server exited immediately (%v)", state)
 	}
 	return k.watch(h, child), nil
 }
@@ -130,7 +130,7 @@ func (k *Keeper) abandon(r *Run) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
 	if r.AwaitEnd(ctx) != nil {
-		return k.Kill("a start was given up")
+		return k.Kill("the start was aborted")
 	}
 	return k.Sweep(ctx, r.Remembered())
 }

@@ -29,7 +29,7 @@ func newGate(l Launcher) (*gate, error) {
 	}
 	wait, hold, err := os.Pipe()
 	if err != nil {
-		return nil, fmt.Errorf("make the pipe that holds the server back: %w", err)
+		return nil, fmt.Errorf("create the pipe that delays the server start: %w", err)
 	}
 	return &gate{l, hold, wait}, nil
 }
@@ -80,7 +80,7 @@ func (g *gate) open(ctx context.Context, k *Keeper, kills uint64, r *Run) error 
 			return err
 		}
 	}
-	return errors.Join(err, fmt.Errorf("a process that waits to become the server cannot be ended: %s", proc.Describe([]int{r.ID.PID})))
+	return errors.Join(err, fmt.Errorf("cannot terminate a process that is waiting to start the server: %s", proc.Describe([]int{r.ID.PID})))
 }
 
 func (g *gate) admit(ctx context.Context, k *Keeper, kills uint64, r *Run) error {
@@ -91,7 +91,7 @@ func (g *gate) admit(ctx context.Context, k *Keeper, kills uint64, r *Run) error
 		if cause := context.Cause(asked); cause != nil && !errors.Is(err, cause) {
 			err = fmt.Errorf("%w (%w)", err, cause)
 		}
-		return fmt.Errorf("the guard did not take the server, which was not started: %w", err)
+		return fmt.Errorf("the server was not started because the guard did not attach to it: %w", err)
 	}
 	if k.kills.Load() != kills {
 		return errors.New("the server was killed while it was being started")
@@ -100,7 +100,7 @@ func (g *gate) admit(ctx context.Context, k *Keeper, kills uint64, r *Run) error
 		return context.Cause(ctx)
 	}
 	if _, err := g.hold.Write([]byte{1}); err != nil {
-		return fmt.Errorf("let the server go: %w", err)
+		return fmt.Errorf("release the server to start: %w", err)
 	}
 	return nil
 }

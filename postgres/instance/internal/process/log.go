@@ -26,7 +26,7 @@ func (k *Keeper) openServerLog() (*serverLog, error) {
 	}
 	if info, err := os.Stat(k.LogFile); err == nil && info.Size() > logLimit {
 		if err := os.Rename(k.LogFile, k.LogFile+".1"); err != nil {
-			return nil, fmt.Errorf("put the server's old log aside: %w", err)
+			return nil, fmt.Errorf("rotate the server log: %w", err)
 		}
 	}
 	f, err := os.OpenFile(k.LogFile, os.O_CREATE|os.O_RDWR|os.O_APPEND, 0o600)
@@ -70,7 +70,7 @@ func (l *serverLog) close() {
 // lastWords are the last lines that this run of the server wrote, to standard error or through the logging collector.
 func (k *Keeper) lastWords(l *serverLog) string {
 	if l.shared {
-		return "its last words went to the agent's own log"
+		return "its last messages are in the agent's log"
 	}
 	words := program.Tail(io.NewSectionReader(l.file, l.offset, 1<<20))
 	if !strings.Contains(words, "logging collector") {

@@ -60,7 +60,7 @@ func (r *Run) Remembered() *PidFile {
 	return r.file
 }
 
-// ExitStatus is how r ended; "" while it runs, or if nobody knows.
+// ExitStatus is how r ended; "" while it runs, or if unknown.
 func (r *Run) ExitStatus() string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -158,9 +158,9 @@ func (k *Keeper) watch(h *proc.Handle, child *os.Process) *Run {
 		close(r.Ended)
 		problem := k.lastWordsOf(r)
 		if problem == "" || !r.ready.Load() { // what a start has failed on, the start tells
-			k.Log.Info("postmaster ended", "pid", h.PID, "status", status)
+			k.Log.Info("postmaster exited", "pid", h.PID, "status", status)
 		} else {
-			k.Log.Warn("the server has ended by itself", "pid", h.PID, "status", status, "problem", problem)
+			k.Log.Warn("the server exited unexpectedly", "pid", h.PID, "status", status, "problem", problem)
 		}
 		k.tellExit(postgres.Exit{Postmaster: r.ID, Status: status, Problem: problem})
 	})
@@ -182,10 +182,10 @@ func (k *Keeper) tellExit(e postgres.Exit) {
 	}
 }
 
-// Exits tells the end of each postmaster, whoever started it, as it happens.
+// Exits reports the exit of each postmaster, whoever started it, as it happens.
 func (k *Keeper) Exits() <-chan postgres.Exit { return k.exits }
 
-// Signal sends sig to r. A process that is gone is no error: its end is told elsewhere.
+// Signal sends sig to r. A process that is gone is not an error: its exit is reported elsewhere.
 func (r *Run) Signal(sig unix.Signal) error {
 	if sig == unix.SIGINT || sig == unix.SIGQUIT || sig == unix.SIGTERM {
 		r.told.Store(true)

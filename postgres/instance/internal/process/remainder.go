@@ -38,12 +38,12 @@ func (m *remainder) look(now time.Time, phase func(postgres.Phase)) {
 		m.next = now.Add(archivePeriod)
 		if n := len(m.k.Data.Unarchived()); n != m.left {
 			m.left = n
-			phase(postgres.Phase{Name: postgres.PhaseProgress, Text: fmt.Sprintf("%d files of the log are left to archive", n)})
+			phase(postgres.Phase{Name: postgres.PhaseProgress, Text: fmt.Sprintf("%d WAL files are left to archive", n)})
 		}
 	}
 	if !m.ended && errors.Is(m.called.Err(), context.Canceled) && now.Sub(m.since) >= partingTime {
 		m.ended = true
-		m.k.Log.Info("the server has shut down, and is not waited for any more: it is ended", "pid", m.r.ID.PID,
+		m.k.Log.Info("terminating the server without further waiting: its shutdown checkpoint is written", "pid", m.r.ID.PID,
 			"cause", context.Cause(m.called), "left to archive", len(m.k.Data.Unarchived()))
 		_ = m.r.Signal(unix.SIGQUIT) // the postmaster sees to it that all its children end, within 5 s
 	}

@@ -62,7 +62,7 @@ func (f *farewell) look(now time.Time, overdue bool, phase func(postgres.Phase))
 		}
 		if !slices.Contains(f.ended, pid) {
 			f.ended = append(f.ended, pid)
-			f.k.Log.Warn("a replication client that does not read holds up the stop of the server: its connection is ended",
+			f.k.Log.Warn("disconnecting a replication client: it does not read and delays the server shutdown",
 				"client", f.name(pid), "pid", pid, "waited", now.Sub(f.since).Round(time.Millisecond))
 		}
 		f.k.endSender(f.r, pid)

@@ -49,7 +49,7 @@ func (k *Keeper) staleLock(lock string) string {
 		if info, err := os.Stat(lock); err != nil || time.Since(info.ModTime()) < emptyLockAge {
 			return ""
 		}
-		return "it names no process, and nobody listens"
+		return "it names no process, and nothing listens on the socket"
 	}
 	p, err := proc.Read(f.pid)
 	if err != nil {

@@ -33,7 +33,7 @@ func (k *Keeper) Sweep(ctx context.Context, last *PidFile) error {
 		}
 		for _, pid := range left {
 			if args := proc.Arguments(pid); slices.Contains(args, "--single") && !slices.Contains(args, SingleMark) {
-				return fmt.Errorf("somebody works on the data directory in single-user mode, as process %d (hint: end it)", pid)
+				return fmt.Errorf("a single-user session uses the data directory, as process %d (hint: end it)", pid)
 			}
 			k.killOrphan(pid)
 		}
@@ -46,7 +46,7 @@ func (k *Keeper) Sweep(ctx context.Context, last *PidFile) error {
 				return fmt.Errorf("sweep: %d processes still use the shared memory segment %d of the last postmaster: %w",
 					attached, last.shmID, context.Cause(ctx))
 			}
-			return fmt.Errorf("sweep: processes of the last postmaster cannot be ended: %s: %w", proc.Describe(left), context.Cause(ctx))
+			return fmt.Errorf("sweep: processes of the last postmaster cannot be terminated: %s: %w", proc.Describe(left), context.Cause(ctx))
 		}
 	}
 }
@@ -54,12 +54,12 @@ func (k *Keeper) Sweep(ctx context.Context, last *PidFile) error {
 // Down fails if a server runs on the data directory.
 func (k *Keeper) Down() error {
 	if r := k.Running(); r != nil {
-		return fmt.Errorf("a server runs already on the data directory, as process %d", r.ID.PID)
+		return fmt.Errorf("a server is already running on the data directory, as process %d", r.ID.PID)
 	}
 	return nil
 }
 
-// AtRest returns pg_control of a whole data directory on which nothing runs.
+// AtRest returns pg_control of a complete data directory on which nothing runs.
 func (k *Keeper) AtRest(ctx context.Context) (*postgres.Control, error) {
 	if err := k.Down(); err != nil {
 		return nil, err
@@ -77,7 +77,7 @@ func (k *Keeper) AtRest(ctx context.Context) (*postgres.Control, error) {
 }
 
 // Orphans lists the PostgreSQL server processes whose working directory is our data directory, and those that a dead agent
-// had let go to become one.
+// had released to become one.
 func (k *Keeper) Orphans() ([]int, error) {
 	pids, err := proc.All()
 	if err != nil {
@@ -122,7 +122,7 @@ func sharedMemoryUsers(f *PidFile) int {
 func (k *Keeper) SweepTools() {
 	if m, err := k.Data.ReadMarker(); err != nil || m != nil && !m.Whole {
 		if err := k.EndScripts(); err != nil {
-			k.Log.Warn("a command that an earlier agent had left could not be ended", "error", err)
+			k.Log.Warn("could not terminate a command left by an earlier agent", "error", err)
 		}
 	}
 	var names []string
@@ -143,7 +143,7 @@ func (k *Keeper) SweepTools() {
 		})
 		if h, err := proc.Open(pid); err == nil {
 			if touchesUs {
-				k.Log.Warn("ended a program that an earlier agent had left", "pid", pid, "program", proc.Executable(pid))
+				k.Log.Warn("terminated a program left by an earlier agent", "pid", pid, "program", proc.Executable(pid))
 				_ = h.Signal(unix.SIGKILL)
 			}
 			h.Close()
@@ -175,10 +175,10 @@ func (k *Keeper) EndScripts() error {
 			}
 		}
 		if !look.Wait(ctx, nil) {
-			return fmt.Errorf("a command that fills the data directory cannot be ended: %s", proc.Describe(left))
+			return fmt.Errorf("a command that fills the data directory cannot be terminated: %s", proc.Describe(left))
 		}
 	}
 }
 
-// SingleMark tells a server in single-user mode that an agent started from one that an operator works with.
+// SingleMark distinguishes a server in single-user mode that an agent started from one that an operator works with.
 const SingleMark = "--archive_command=false"

@@ -1,2 +1,2 @@
-// Package program runs PostgreSQL's programs and the user's scripts, and keeps what they said last.
+// Package program runs PostgreSQL's programs and the user's scripts, and keeps their last output.
 package program

@@ -25,7 +25,7 @@ import (
 type Set struct {
 	Dir   string            // where they are; "" searches PATH
 	Names map[string]string // other names than those below
-	Log   *slog.Logger      // hears what scripts say
+	Log   *slog.Logger      // receives the output of scripts
 }
 
 // Name is how a PostgreSQL program is called here.
@@ -50,7 +50,7 @@ func (s *Set) Path(name string) string {
 	return name
 }
 
-// Environment is the agent's own without what is not PostgreSQL's business. extra is added in the C locale's favour.
+// Environment is the agent's environment without the variables that PostgreSQL should not see. extra is added in the C locale's favour.
 func Environment(extra ...string) []string {
 	var env []string
 	for _, kv := range os.Environ() {
@@ -67,7 +67,7 @@ func Environment(extra ...string) []string {
 	return append(env, extra...)
 }
 
-// Plain is for programs whose words are read: without the agent's own libpq settings, in English.
+// Plain is for programs whose output is parsed: without the agent's own libpq settings, in English.
 func Plain(extra ...string) []string {
 	env := slices.DeleteFunc(Environment(), func(kv string) bool { return strings.HasPrefix(kv, "PG") })
 	return append(append(env, "LC_ALL=C"), extra...)
@@ -80,7 +80,7 @@ type Command struct {
 	Env  []string
 	Dir  string
 	Line func(string) // called with each line of its output, if set; progress bars end lines by carriage returns
-	// Gentle: it is ended by SIGTERM, so that it can tidy up. Who runs it ends what is left.
+	// Gentle: it is ended by SIGTERM, so that it can tidy up. The caller terminates what is left.
 	Gentle bool
 }
 
@@ -164,7 +164,7 @@ func Tail(r io.Reader) string {
 	return l.String()
 }
 
-// The programs by the names that they have as a rule.
+// The default names of the programs.
 const (
 	Postgres    = "postgres"
 	InitDB      = "initdb"
@@ -196,7 +196,7 @@ func (s *Set) Major() (int, error) {
 	}
 	major, err := strconv.Atoi(digits)
 	if err != nil {
-		return 0, fmt.Errorf("%s --version said %q, which is no version", path, strings.TrimSpace(string(out)))
+		return 0, fmt.Errorf("%s --version printed %q, which is not a version", path, strings.TrimSpace(string(out)))
 	}
 	if major < 14 {
 		return 0, fmt.Errorf("%s is PostgreSQL %d: 14 is the oldest that is supported", path, major)
@@ -210,8 +210,8 @@ const worksOn = "TANIST_WORKS_ON="
 // WorksOn is in the environment of whatever was started by Fill for this data directory.
 func WorksOn(dataDir string) string { return worksOn + dataDir }
 
-// Fill runs a user's command that is to fill a data directory. If ctx ends it, a part of it may still run: process.Keeper.EndScripts sees
-// to that.
+// Fill runs a user's command that is to fill a data directory. If ctx ends it, a part of it may still run: process.Keeper.EndScripts
+// terminates it.
 func (s *Set) Fill(ctx context.Context, dataDir, line string, args, env []string) error {
 	return s.script(ctx, line, args, append(env, WorksOn(dataDir)), true)
 }

@@ -17,7 +17,7 @@ type loginError struct{ err error }
 func (e *loginError) Error() string { return e.err.Error() }
 func (e *loginError) Unwrap() error { return e.err }
 
-// NotIn marks err as one that no session has come about for.
+// NotIn marks err as a failure to open a session.
 func NotIn(err error) error { return &loginError{err} }
 
 // atTheDoor are the refusals of a login by a server that lets others in. All of them come after it has found that it takes connections at all.
@@ -26,13 +26,13 @@ var atTheDoor = []string{
 	postgres.CodeUndefinedDatabase, postgres.CodeNotAccepting,
 }
 
-// Refused reports whether a look failed because the agent was not let in, while others are.
+// Refused reports whether an observation failed because the server rejected the agent while it accepts other clients.
 func Refused(err error) bool {
 	var login *loginError
 	return errors.As(err, &login) && (slices.Contains(atTheDoor, answer.Code(err)) || LockedOut(err))
 }
 
-// AcceptingDespite judges by the error of a look, and by postmaster.pid if nothing answered.
+// AcceptingDespite judges by the error of an observation, and by postmaster.pid if nothing answered.
 func AcceptingDespite(err error, status string) postgres.Accepting {
 	switch code := answer.Code(err); {
 	case code == postgres.CodeCannotConnectNow || code == postgres.CodeAdminShutdown || code == postgres.CodeCrashShutdown:
@@ -47,7 +47,7 @@ func AcceptingDespite(err error, status string) postgres.Accepting {
 	return postgres.AcceptingNo
 }
 
-// EndedByServer reports whether a request over a session that had served before failed because the server has ended that.
+// EndedByServer reports whether a request over a session that had served before failed because the server has closed the session.
 func EndedByServer(err error) bool {
 	switch answer.Code(err) {
 	case "", postgres.CodeAdminShutdown, postgres.CodeCrashShutdown:

@@ -1,4 +1,4 @@
-// Package session lets the agent in to servers: its roles and their passwords, what its sessions ask for, and the ways to its own server.
+// Package session connects the agent to servers: its roles and their passwords, its session settings, and the routes to its own server.
 package session
 
 import (
@@ -9,7 +9,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
 )
 
-// Door leads to the agent's own server. It has to be made with all of its exported fields.
+// Door connects to the agent's own server. All exported fields are required.
 type Door struct {
 	Roles  *Roles
 	Server *process.Keeper
@@ -32,6 +32,6 @@ type Door struct {
 type Rules interface {
 	// Closed reports whether the server keeps ordinary clients out.
 	Closed() bool
-	// LoginRules tells where pg_hba.conf is, and whether the server takes TLS.
+	// LoginRules reports where pg_hba.conf is, and whether the server accepts TLS.
 	LoginRules() (path string, tls bool)
 }

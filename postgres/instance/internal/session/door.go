@@ -35,7 +35,7 @@ func (d *Door) noteLogin(err error) {
 	switch {
 	case err == nil:
 		if d.lockout.Swap(nil) != nil {
-			d.Log.Info("the server lets the agent in again")
+			d.Log.Info("the server accepts the agent's connections again")
 		}
 	case !Refused(&loginError{err}):
 	case before == nil:
@@ -43,7 +43,7 @@ func (d *Door) noteLogin(err error) {
 		if LockedOut(err) {
 			hint = " (hint: the agent needs a line of pg_hba.conf, such as: local all " + d.Roles.Superuser.Username + " peer)"
 		}
-		d.Log.Warn("the server does not let the agent in"+hint, "error", err)
+		d.Log.Warn("the server rejects the agent's connections"+hint, "error", err)
 		d.lockout.Store(&lockout{err.Error(), time.Now().Add(knockFirst), knockFirst})
 	default:
 		d.lockout.CompareAndSwap(before, &lockout{err.Error(), before.again, before.pause})
@@ -57,7 +57,7 @@ func (d *Door) KnockSoon() {
 	}
 }
 
-// KeptOut says why the agent is kept out of its server; "": it is not.
+// KeptOut returns why the server rejects the agent, or "" if it does not.
 func (d *Door) KeptOut() string {
 	if l := d.lockout.Load(); l != nil {
 		return l.why
@@ -65,7 +65,7 @@ func (d *Door) KeptOut() string {
 	return ""
 }
 
-// Knock tries whether a lockout is over, now and then. It does not wait for that.
+// Knock periodically checks whether a lockout is over. It does not wait for the result.
 func (d *Door) Knock() {
 	l, now := d.lockout.Load(), time.Now()
 	if l == nil || now.Before(l.again) || !d.lockout.CompareAndSwap(l, &lockout{l.why, now.Add(l.pause), min(2*l.pause, knockLast)}) {

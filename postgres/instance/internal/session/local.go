@@ -11,8 +11,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Connect opens a connection of the superuser to the own server, by the first way that works. Each of its statements may take that long; 0: as
-// long as it takes.
+// Connect opens a connection of the superuser to the local server, by the first route that works. Each of its statements may take that
+// long; 0: no timeout.
 func (d *Door) Connect(ctx context.Context, statement time.Duration) (postgres.Conn, error) {
 	conn, err := d.enter(ctx, statement)
 	d.noteLogin(err)
@@ -42,11 +42,11 @@ func (d *Door) enter(ctx context.Context, statement time.Duration) (postgres.Con
 	return nil, failed
 }
 
-// ConnectTo opens a connection to another database of the own server, by the way that has let us in before.
+// ConnectTo opens a connection to another database of the local server, by the route that worked before.
 func (d *Door) ConnectTo(ctx context.Context, database string, statement time.Duration) (postgres.Conn, error) {
 	in := d.wayIn.Load()
 	if in == nil {
-		return nil, errors.New("no way into the server is known yet")
+		return nil, errors.New("no working connection to the server is known yet")
 	}
 	conn, err := d.Roles.OpenSession(ctx, d.Roles.Today(d.Roles.Superuser).Conninfo(in.way.host, in.way.port, database), statement)
 	if err == nil {
@@ -68,7 +68,7 @@ func (d *Door) Ask(ctx context.Context, query string) ([][]*string, error) {
 	return conn.Query(ctx, query)
 }
 
-// ConnectReplication opens a walsender connection to the own server.
+// ConnectReplication opens a walsender connection to the local server.
 func (d *Door) ConnectReplication(ctx context.Context) (postgres.Conn, error) {
 	var failed refusals
 	for _, w := range d.ways(d.SocketRepl || d.Socket) {

@@ -131,7 +131,7 @@ func (r *Roles) ToolEnvironment() []string {
 	return env
 }
 
-// Today is c with the password that it has now.
+// Today returns c with its current password.
 func (r *Roles) Today(c Role) Role {
 	if changed := r.passwords.Load(); changed != nil {
 		if p, ok := (*changed)[c.Username]; ok {

@@ -19,7 +19,7 @@ import (
 // Heartbeat is the application name of the agent's own connections, as Patroni's users filter it.
 const Heartbeat = "Patroni Heartbeat"
 
-// How long a statement of a session may take: one that only looks is short, and a task takes its time, which its context bounds.
+// Statement timeouts: short for a session that only observes; a task is limited by its context.
 const (
 	Short = 2 * time.Second
 	Long  = time.Duration(0)
@@ -71,8 +71,8 @@ func (r *Roles) superuser() map[string]string {
 	return s
 }
 
-// OpenSession connects as the superuser with our settings. A server that refuses one of the superuser's, as the role is none there, is content with
-// those that anybody may choose.
+// OpenSession connects as the superuser with our settings. If the server rejects a superuser-only setting because the role is not a
+// superuser, only the settings that any role may set are used.
 func (r *Roles) OpenSession(ctx context.Context, to postgres.Conninfo, statement time.Duration) (postgres.Conn, error) {
 	open := func(settings map[string]string) (postgres.Conn, error) {
 		settings["application_name"], settings["statement_timeout"] = Heartbeat, strconv.Itoa(int(statement.Milliseconds()))
@@ -85,7 +85,7 @@ func (r *Roles) OpenSession(ctx context.Context, to postgres.Conninfo, statement
 	if code := answer.Code(err); code == postgres.CodeInsufficientPrivilege || code == postgres.CodeUndefinedObject {
 		if conn, second := open(r.anybody()); second == nil {
 			r.noSuperuser.Store(true)
-			r.Log.Warn("the agent's role may not choose all settings of its sessions (hint: make it a superuser)", "role", r.Superuser.Username, "error", err)
+			r.Log.Warn("the agent's role may not set all parameters of its sessions (hint: make it a superuser)", "role", r.Superuser.Username, "error", err)
 			return conn, nil
 		}
 	}

@@ -53,7 +53,7 @@ func (d *Door) ways(preferSocket bool) []way {
 	return ways
 }
 
-// Nearest is the address of the own server that is tried first where a socket is preferred.
+// Nearest is the address of the local server that is tried first where a socket is preferred.
 func (d *Door) Nearest() (host string, port int) {
 	w := d.ways(true)[0]
 	return w.host, w.port
@@ -117,7 +117,7 @@ func (d *Door) proveOurs(ctx context.Context, w way, conn postgres.Conn) error {
 	}
 	if err != nil {
 		answer.Close(conn)
-		return fmt.Errorf("is it our server that %s:%d leads to: %w", w.host, w.port, err)
+		return fmt.Errorf("check that %s:%d is this member's server: %w", w.host, w.port, err)
 	}
 	return nil
 }

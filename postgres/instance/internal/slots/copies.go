@@ -10,8 +10,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
-// Install puts the states of logical slots, by name, where a server that is down reads them at its start. Slots of names that somebody else has made stay. stale
-// says that the others of names are of a time as primary, and unknown to the new one: they are removed, as they would keep the log for ever.
+// Install puts the states of logical slots, by name, where a server that is down reads them at its start. Slots of names that somebody else
+// has made stay. stale means that the other slots in names date from when this server was primary, and the new primary does not know them:
+// they are removed, as they would retain WAL forever.
 func (k *Keeper) Install(names []string, states map[string][]byte, stale bool) error {
 	var errs []error
 	for _, name := range names {

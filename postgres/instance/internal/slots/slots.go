@@ -1,4 +1,4 @@
-// Package slots looks after the replication slots of a server.
+// Package slots manages the replication slots of a server.
 package slots
 
 import (
@@ -17,7 +17,7 @@ import (
 // Keeper makes and drops the slots of one server. It remembers, in a file beside the data directory, which ones were made here. Nothing in
 // PostgreSQL tells who made a slot, and a member may have left the cluster for good while this server was down: what its slot keeps would fill the disk.
 type Keeper struct {
-	File   string // what remembers
+	File   string // records which slots were created here
 	Door   *session.Door
 	Server *process.Keeper
 	Log    *slog.Logger
@@ -40,7 +40,7 @@ func createSlot(ctx context.Context, conn postgres.Conn, name string) error {
 	return err
 }
 
-// Create makes the slots that are missing of names.
+// Create creates the slots in names that are missing.
 func (k *Keeper) Create(ctx context.Context, names []string) error {
 	conn, err := k.Door.Connect(ctx, session.Short)
 	if err != nil {
@@ -75,7 +75,7 @@ func (o *order) failed(what string, err error) {
 // Change does what w says; unwanted stands for w.Drop.
 func (k *Keeper) Change(ctx context.Context, w postgres.SlotOrder, unwanted func(name string, physical bool) bool) error {
 	if k.Server.Running() == nil {
-		return errors.New("ensure slots: no server runs")
+		return errors.New("ensure slots: the server is not running")
 	}
 	conn, err := k.Door.Connect(ctx, session.Short)
 	if err != nil {
@@ -86,7 +86,7 @@ func (k *Keeper) Change(ctx context.Context, w postgres.SlotOrder, unwanted func
 	if err := o.drop(unwanted); err != nil {
 		return fmt.Errorf("ensure slots: %w", err)
 	}
-	o.failed("note which slots are made here", k.remember(o.have, w.Members))
+	o.failed("record which slots were created here", k.remember(o.have, w.Members))
 	for _, name := range w.Members {
 		if !o.have[name] {
 			o.failed("create slot "+name, createSlot(ctx, conn, name))
@@ -133,7 +133,7 @@ func (o *order) createNamed(s postgres.NamedSlot) error {
 	case err != nil:
 		return err
 	}
-	o.Log.Info("made a replication slot that the configuration names", "slot", s.Name)
+	o.Log.Info("created a configured replication slot", "slot", s.Name)
 	return o.remember(nil, []string{named + s.Name})
 }
 
@@ -169,7 +169,7 @@ func (o *order) drop(unwanted func(name string, physical bool) bool) error {
 			o.failed("drop slot "+name, err)
 		default:
 			delete(o.have, name)
-			o.Log.Info("dropped a replication slot that nobody uses", "slot", name, "wal_status", status)
+			o.Log.Info("dropped an unused replication slot", "slot", name, "wal_status", status)
 		}
 	}
 	return nil
