@@ -42,7 +42,8 @@ func (c *Client) quiet() QuietWatcher {
 	return nil
 }
 
-// Attentive reports whether the node is told of each write of a member key at the moment. A simulator that brings hints itself asks.
+// Attentive reports whether the node is notified of each write of a member key at the moment. It is for simulators that deliver hints
+// themselves.
 func (c *Client) Attentive() bool {
 	if c.quiet() == nil {
 		return true

@@ -12,16 +12,16 @@ import (
 var (
 	// ErrConflict: the store answered, and a condition did not hold. Nothing was written.
 	ErrConflict = errors.New("condition does not hold")
-	// ErrUnknown: the fate of the request is unknown; it may have happened, or may still happen.
+	// ErrUnknown: the outcome of the request is unknown; it may have happened, or may still happen.
 	ErrUnknown = errors.New("outcome unknown")
 	// ErrSettled is an ErrUnknown that the store has answered: it has carried the request out or never will, and does not tell which. A
 	// linearizable read shows it. (etcd, for a write that its quota refuses.)
 	ErrSettled = fmt.Errorf("%w, though settled", ErrUnknown)
 	// ErrUnavailable: the store did not serve the request, and it certainly had no effect.
 	ErrUnavailable = errors.New("store unavailable")
-	// ErrSessionLost: the session has ended; this is final, open another. A store that is another one than granted the session (it was
-	// wiped, restored, or stands behind the same address) knows nothing of it: where the backend can tell, Apply and Confirm say
-	// ErrUnknown then, and only Session.KeepAlive says ErrSessionLost, as another session has to be opened.
+	// ErrSessionLost: the session has ended; this is final, open another. A store other than the one that granted the session (it was
+	// wiped, restored, or stands behind the same address) knows nothing of it: where the backend can tell, Apply and Confirm return
+	// ErrUnknown then, and only Session.KeepAlive returns ErrSessionLost, as another session has to be opened.
 	ErrSessionLost = errors.New("session lost")
 )
 
@@ -41,7 +41,7 @@ type Entry struct {
 	Value   []byte
 	Version Version // of the last write of this key
 	Created Version // of the write that created this life of the key
-	Session string  // the session that the key lives with, or ""
+	Session string  // the session that the key is bound to, or ""
 }
 
 // Incarnation names the life of the key that e was read from.
@@ -74,7 +74,7 @@ type Txn struct {
 	Count string
 }
 
-// Applied is the store's word on a request that it carried out.
+// Applied is the store's response to a request that it carried out.
 type Applied struct {
 	Version Version // of this transaction's writes, as entries will show it; without writes, of the comparison
 	Count   int     // how many keys there are below Txn.Count, after the writes
@@ -95,10 +95,10 @@ type Hint struct {
 	Value   []byte  // that the change left; nil where the watch does not tell
 }
 
-// Backend is the whole of what a store has to offer; package dcs builds the rest on it.
+// Backend is all that a store must provide; package dcs builds the rest on it.
 //
-// Every method honours its context, is safe for concurrent use, and reports a request whose fate it does
-// not know as ErrUnknown, never as ErrConflict. Errors wrap one of the Err values of this package.
+// Every method honours its context, is safe for concurrent use, and reports a request whose outcome it does not
+// know as ErrUnknown, never as ErrConflict. Errors wrap one of the Err values of this package.
 type Backend interface {
 	// Read returns every key below prefix, and sees all writes that finished before the call (linearizable).
 	Read(ctx context.Context, prefix string) (Snapshot, error)
@@ -113,7 +113,7 @@ type Backend interface {
 	Close() error
 }
 
-// Operable is what a Backend may be as well: one that knows how operators remove a key with the store's own tool.
+// Operable is an optional interface for a Backend that knows how operators remove a key with the store's own tool.
 type Operable interface {
 	// DeleteCommand is a command line that deletes key, as hints show it.
 	DeleteCommand(key string) string
@@ -126,8 +126,8 @@ type Session interface {
 	// TTL is what the store granted. The session does not end by itself before TTL has passed since
 	// the moment before the last successful KeepAlive (or Confirm, or the opening) was called.
 	TTL() time.Duration
-	// KeepAlive prolongs the session once. Nothing else may prolong it behind the caller's back.
-	// It returns the version that the store had reached (0 where it does not say).
+	// KeepAlive renews the session once. Nothing else may renew it in the background. It returns the version that
+	// the store had reached (0 where it does not say).
 	KeepAlive(ctx context.Context) (Version, error)
 	// Confirm prolongs the session and then applies tx such that success proves both: that this session was
 	// prolonged by the store's present leadership, and that tx's conditions held after that.
@@ -139,17 +139,17 @@ type Session interface {
 // Dated is a capability of a Session, found by assertion, for stores in which the answer to one request does not prove yet that the session
 // was prolonged (ZooKeeper). KeepAlive is then one request, and promises nothing by itself; Confirm keeps the whole promise, and may take longer.
 type Dated interface {
-	// Proven tells how long ago the newest request was sent that has certainly prolonged the session: it does not end by itself before TTL has
-	// passed since then. The opening counts.
+	// Proven returns how long ago the newest request was sent that has certainly prolonged the session: it does not end by itself before
+	// TTL has passed since then. The opening counts.
 	Proven() time.Duration
 }
 
-// Paced is a capability of a Session, found by assertion, for stores that ask something of how its renewals follow each other.
+// Paced is a capability of a Session, found by assertion, for stores that constrain the timing of its renewals.
 type Paced interface {
 	Pace() Pace
 }
 
-// Pace is what a store asks of the renewals of a session. A zero says that it does not mind.
+// Pace is what a store requires of the renewals of a session. Zero means no requirement.
 type Pace struct {
 	// Takes is how long a Confirm takes however fast the store answers (ZooKeeper: a tick). One with less time until its deadline cannot succeed.
 	Takes time.Duration
@@ -160,8 +160,8 @@ type Pace struct {
 // QuietWatcher is a Backend whose watch can be spared the noise of keys that change all the time: every member's position, sent to every
 // member, would cost the store the square of their number.
 //
-// Who watches so may have to know of new keys all the same: it carries out Txn.Count.
+// A caller may still need to detect new keys, so a QuietWatcher also implements Txn.Count.
 type QuietWatcher interface {
-	// WatchQuietly is Watch, without the puts of keys below quiet, a part of prefix. Their deletions are told.
+	// WatchQuietly is Watch, without the puts of keys below quiet, a part of prefix. Their deletions are reported.
 	WatchQuietly(ctx context.Context, prefix, quiet string) (<-chan Hint, error)
 }

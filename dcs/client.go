@@ -12,16 +12,16 @@ import (
 	"time"
 )
 
-// Options says whose client it is.
+// Options identifies the cluster and the node of a client.
 type Options struct {
 	Namespace string       // folder of all clusters; empty: DefaultNamespace; "/": RootNamespace
 	Scope     string       // name of the cluster; without one the client names the clusters that there are, and refuses everything else
 	Name      string       // name of this node; may be empty for a client that only reads or sends requests (a tool)
-	Logger    *slog.Logger // nil: silence
+	Logger    *slog.Logger // nil: no logging
 }
 
-// Client is one node's hand in the store. It is safe for concurrent use; requests that concern the session and the keys
-// that live with it wait for each other.
+// Client is one node's access to the store. It is safe for concurrent use; requests that concern the session and the
+// keys that are bound to it are serialized.
 type Client struct {
 	backend Backend
 	all     Backend // the same, also for a client without a scope
@@ -73,7 +73,7 @@ type seen struct {
 	left    bool // our own departure
 }
 
-// NewClient returns a client for one node of one cluster. It makes no request. The backend stays the caller's: Close does
+// NewClient returns a client for one node of one cluster. It makes no request. The caller owns the backend: Close does
 // not close it.
 func NewClient(b Backend, o Options) *Client {
 	log := o.Logger
@@ -285,7 +285,7 @@ func (c *Client) Close(ctx context.Context) error {
 	}
 	if c.carries() || c.moving != nil {
 		if still, err := c.stillCarries(ctx); still || err != nil {
-			c.log.Info("session left to expire: more than the member key lives with it", "session", c.session.ID())
+			c.log.Info("session left to expire: other keys besides the member key are bound to it", "session", c.session.ID())
 			return nil
 		}
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // UnmarshalJSON reads what a member published, whoever wrote it: unknown fields are ignored, and fields of a wrong type are
-// left empty. It fails only if b is no JSON object.
+// left empty. It fails only if b is not a JSON object.
 func (m *MemberData) UnmarshalJSON(b []byte) error {
 	data, _, err := parseMember(b)
 	if err != nil {

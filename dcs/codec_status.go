@@ -6,7 +6,8 @@ import (
 	"fmt"
 )
 
-// DecodeStatus reads the value of /status, as a hint brings it. What cannot be understood is absent; ok is false if that is all of it.
+// DecodeStatus reads the value of /status, as a hint brings it. What cannot be understood is absent; ok is false if nothing can be
+// understood.
 func DecodeStatus(value []byte) (s Status, ok bool) {
 	if len(value) > maxValue {
 		return Status{}, false

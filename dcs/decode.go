@@ -141,7 +141,7 @@ func decodeName(value []byte) (string, []string) {
 	if len(value) <= 512 {
 		return string(value), nil
 	}
-	return string(value[:64]) + "...", []string{"its value is too long for a member's name; whoever wrote it is no node of this cluster"}
+	return string(value[:64]) + "...", []string{"its value is too long for a member's name; it was not written by a node of this cluster"}
 }
 
 // decodeSystemID reads /initialize: empty, or a system identifier.

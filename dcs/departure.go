@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Departure is a member whose agent has ended in order, in its own words. It stays in the store until the member is back: its member key
-// ends with it.
+// Departure is the record that a member writes when its agent shuts down cleanly. Unlike the member key, it stays in the store until the
+// member is back.
 type Departure struct {
 	Name  string    `json:"-"`
 	At    time.Time `json:"at"`
@@ -21,13 +21,13 @@ type Departure struct {
 func decodeDeparture(value []byte) (Departure, []string) {
 	var d Departure
 	if err := json.Unmarshal(value, &d); err != nil {
-		return Departure{}, []string{"its value is no farewell of a member; it is ignored"}
+		return Departure{}, []string{"its value is not a member's departure record; it is ignored"}
 	}
 	return d, nil
 }
 
-// Depart leaves word of this node's end, and removes that of the members named in forget: names of containers never come back. It comes
-// before Close.
+// Depart writes this node's departure record, and removes those of the members named in forget: names of containers never come back.
+// Call it before Close.
 func (c *Client) Depart(ctx context.Context, d Departure, forget ...string) error {
 	value, err := Marshal(d)
 	if err != nil {

@@ -10,11 +10,11 @@ import (
 
 // Event is a change of leader, as the new one saw it. It stays when the nodes are gone.
 type Event struct {
-	At       time.Time     `json:"at"`               // when the new leader took writes
+	At       time.Time     `json:"at"`               // when the new leader began to accept writes
 	Leader   string        `json:"leader"`           // the new one
-	Former   string        `json:"former,omitempty"` // who led before; "": nobody whom the new one knew
+	Former   string        `json:"former,omitempty"` // the previous leader; "": none known to the new one
 	Timeline uint32        `json:"timeline"`
-	Cause    string        `json:"cause"`                // why the former one leads no more, in a sentence
+	Cause    string        `json:"cause"`                // why the former one no longer leads, in a sentence
 	Rule     string        `json:"rule,omitempty"`       // by which the new one asked for the leader key
 	Vacant   time.Duration `json:"vacant_ns,omitempty"`  // from the moment in which it saw that nobody led to the leader key
 	Promoted time.Duration `json:"promote_ns,omitempty"` // from there to the first writes
@@ -27,7 +27,7 @@ const keptEvents = 50
 func decodeEvents(value []byte) ([]Event, []string) {
 	var list []Event
 	if err := json.Unmarshal(value, &list); err != nil {
-		return nil, []string{"its value is no list of events; it is ignored"}
+		return nil, []string{"its value is not a list of events; it is ignored"}
 	}
 	return list, nil
 }
@@ -35,7 +35,7 @@ func decodeEvents(value []byte) ([]Event, []string) {
 // AddEvent appends to the events that the last Load showed, only while leader is still our incarnation of the leader key.
 func (c *Client) AddEvent(ctx context.Context, leader Meta, known []Event, e Event) error {
 	if leader.Created == 0 {
-		return c.fail("write", keyEvents, errors.New("the leader key's life is not said"), "")
+		return c.fail("write", keyEvents, errors.New("the leader key's creation version is missing"), "")
 	}
 	list := append(known[max(len(known)+1-keptEvents, 0):len(known):len(known)], e)
 	value, err := Marshal(list)

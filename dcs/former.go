@@ -10,8 +10,8 @@ import (
 const RootNamespace = "/"
 
 // FormerError says that keys of a cluster are where release 0.1.0 kept those of RootNamespace. Members of both releases would lead two
-// clusters, and a first member of today would know nothing of what the others had agreed on; so nobody reads or leads the cluster below
-// Folder until a person has said which one counts.
+// clusters, and a first member of this release would know nothing of what the others had agreed on; so nobody reads or leads the
+// cluster below Folder until a person has said which one counts.
 type FormerError struct {
 	Scope  string
 	Folder string // where the keys belong
@@ -23,10 +23,10 @@ func (e *FormerError) Error() string {
 		"where release 0.1.0 kept them: there could be two primaries", e.Scope, e.Folder, e.Former)
 }
 
-// Hint names the ways out.
+// Hint returns the possible fixes.
 func (e *FormerError) Hint() string {
-	return fmt.Sprintf("to go on with the keys below %s, set `namespace: %s` on all members; if no agent uses them any more, remove them: "+
-		"PATRONI_NAMESPACE=%[2]s tanistctl remove %[3]s; if they are those of another cluster, choose another scope here", e.Former, DefaultNamespace, e.Scope)
+	return fmt.Sprintf("to continue with the keys below %s, set `namespace: %s` on all members; if no agent uses them any more, remove "+
+		"them: PATRONI_NAMESPACE=%[2]s tanistctl remove %[3]s; if they belong to another cluster, choose another scope here", e.Former, DefaultNamespace, e.Scope)
 }
 
 // checkFormer looks once for a cluster at the former place. One with another system identifier than the cluster at the right place is

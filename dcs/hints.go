@@ -36,11 +36,11 @@ type hinter struct {
 // watch is a way to watch.
 type watch func(ctx context.Context) (<-chan Hint, error)
 
-// Hints tells what has changed, with names relative to the cluster's folder ("leader", "members/a"). The zero Hint says
-// that anything may have changed: it comes after each (re-)start of the watch, and in the place of hints that nobody
-// took. The channel is never closed, and never blocks anything. The first call starts the goroutine that Close ends.
+// Hints reports what has changed, with names relative to the cluster's folder ("leader", "members/a"). The zero Hint says that anything
+// may have changed: it comes after each (re-)start of the watch, and in the place of hints that were not read. The channel is never
+// closed, and never blocks anything. The first call starts the goroutine that Close ends.
 //
-// On backends that can leave it out, the noise of other members' positions is not told to a standby of a leader that runs as primary. What
+// On backends that can leave it out, the noise of other members' positions is not sent to a standby of a leader that runs as primary. What
 // else changes in a member key is: see Client.attentive.
 func (c *Client) Hints() <-chan Hint { return c.hints.start() }
 

@@ -7,8 +7,8 @@ import (
 )
 
 // Initialize creates /initialize, empty: the right to bootstrap the cluster. ErrConflict: somebody else has it, or had it.
-// The key lives with this node's session until SetInitialize makes it permanent, so that a founder who dies leaves the right
-// to others instead of an empty key that nobody may touch.
+// The key is bound to this node's session until SetInitialize makes it permanent, so that a bootstrapping node that dies
+// leaves the right to others instead of an empty key that nobody may touch.
 func (c *Client) Initialize(ctx context.Context) (Initialize, error) {
 	if err := c.enter(ctx, "initialize"); err != nil {
 		return Initialize{}, err
@@ -55,7 +55,7 @@ func (c *Client) SetInitialize(ctx context.Context, prev *Initialize, systemID s
 func (c *Client) CancelInitialize(ctx context.Context, mine Initialize) error {
 	key := c.prefix + keyInitialize
 	if mine.Entry.Created == 0 {
-		return fmt.Errorf("delete %s: which life of it is not said", key)
+		return fmt.Errorf("delete %s: its creation version is missing", key)
 	}
 	_, err := c.backend.Apply(ctx, Txn{
 		If: []Cond{{Key: key, Created: mine.Entry.Created, Version: mine.Entry.Version}},
@@ -67,7 +67,7 @@ func (c *Client) CancelInitialize(ctx context.Context, mine Initialize) error {
 // PutHistory writes /history, only while leader is the present life of the leader key.
 func (c *Client) PutHistory(ctx context.Context, leader Meta, h History) error {
 	if leader.Created == 0 {
-		return c.fail("write", keyHistory, errors.New("the leader key's life is not said"), "")
+		return c.fail("write", keyHistory, errors.New("the leader key's creation version is missing"), "")
 	}
 	value, err := Marshal(h)
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 )
 
 // hintChanged is for people whose change met another one.
-const hintChanged = "somebody else changed it in the meantime: look at it again, then repeat the change"
+const hintChanged = "somebody else changed it in the meantime: read it again, then repeat the change"
 
 // PutConfig writes the dynamic configuration, a JSON object, over the one at version prev. With prev 0 there must be none,
 // or one that is no JSON object and so is shown as none. ErrConflict: somebody else has changed it.
@@ -98,7 +98,7 @@ func (c *Client) PutFailover(ctx context.Context, prev Version, f Failover) erro
 	}
 	hint := changed(err)
 	if hint != "" && prev == 0 {
-		hint = "another switchover or failover is asked for already: wait for it, or cancel it first"
+		hint = "another switchover or failover is already requested: wait for it, or cancel it first"
 	}
 	return c.fail("write", keyFailover, err, hint)
 }

@@ -184,8 +184,8 @@ func (c *Client) leftBehind() bool {
 		l.Meta.Session == m.Session && (c.session == nil || m.Session != c.session.ID())
 }
 
-// PutMember publishes this node's member key under its session; what stands there already is not written again. It needs
-// a session: KeepAlive comes first. Like KeepAlive it leaves the key alone that an earlier run left as leader.
+// PutMember publishes this node's member key under its session; an unchanged value is not written again. It needs a
+// session: KeepAlive comes first. Like KeepAlive it leaves the key alone that an earlier run left as leader.
 func (c *Client) PutMember(ctx context.Context, m MemberData) error {
 	data, err := encodeMember(m)
 	if err != nil {

@@ -20,13 +20,13 @@ type Cluster struct {
 	HistoryVersion  Version
 	Failsafe        map[string]string // member name to api_url; nil: absent or garbage
 	Events          []Event           // the last changes of leader, oldest first
-	Left            []Departure       // members whose agents have ended in order, by name
+	Left            []Departure       // members whose agents have shut down cleanly, by name
 	Reserved        Reserved
 	FailsafeVersion Version
 	Problems        []string // sentences about keys that could not be understood, for people
 }
 
-// LeaderName is who holds the leader key; "": nobody.
+// LeaderName returns the holder of the leader key, or "" if there is none.
 func (c *Cluster) LeaderName() string {
 	if c.Leader == nil {
 		return ""
@@ -133,17 +133,18 @@ type MemberData struct {
 	TanistOutdated         string                   `json:"tanist_outdated,omitempty"`   // why a standby does not show what the leader has
 	TanistPaused           bool                     `json:"tanist_paused,omitempty"`     // its replay is paused
 	TanistLockedOut        string                   `json:"tanist_locked_out,omitempty"` // why its server refuses new sessions of its agent
-	TanistLeftOut          string                   `json:"tanist_left_out,omitempty"`   // settings that its server does not take, in sentences
-	TanistKept             string                   `json:"tanist_kept,omitempty"`       // how much of the log its replication slots keep, where that is much
-	TanistSlots            string                   `json:"tanist_slots,omitempty"`      // a warning: its replication slots keep so much of the log that room runs out, or it lacks some
-	TanistCopy             string                   `json:"tanist_copy,omitempty"`       // how far the copy is that fills its data directory, or why that has failed
-	TanistAils             string                   `json:"tanist_ails,omitempty"`       // what its server or its disks suffer from, in sentences
+	TanistLeftOut          string                   `json:"tanist_left_out,omitempty"`   // settings that its server rejects, in sentences
+	TanistKept             string                   `json:"tanist_kept,omitempty"`       // how much WAL its replication slots keep, if it is a lot
+	TanistSlots            string                   `json:"tanist_slots,omitempty"`      // a warning: its replication slots keep so much WAL that disk space runs out, or it lacks some
+	TanistCopy             string                   `json:"tanist_copy,omitempty"`       // progress of the copy that fills its data directory, or why that has failed
+	TanistAils             string                   `json:"tanist_ails,omitempty"`       // problems of its server or its disks, in sentences
 	TanistEarly            string                   `json:"tanist_early,omitempty"`      // whose commits do not wait for the synchronous standbys
 	TanistCause            string                   `json:"tanist_cause,omitempty"`      // why it gave the leader key up last
-	TanistHeir             string                   `json:"tanist_heir,omitempty"`       // the member that it has given the leader key up for, as that has all of its log
+	TanistHeir             string                   `json:"tanist_heir,omitempty"`       // the member that it has given the leader key up for, because that member has all of its WAL
 }
 
-// MemberFormat is what a member of this release says of the rules that it goes by. The first release, which says nothing, writes no /sync and elects without it.
+// MemberFormat is the version of the rules that a member of this release publishes. The first release, which publishes none, writes no
+// /sync and elects without it.
 const MemberFormat = 2
 
 // What a member says of its watchdog.

@@ -31,7 +31,7 @@ func (c *Client) rebind(ctx context.Context, r Renew, lead Meta) (Meta, error) {
 	}
 	x, err := c.backend.OpenSession(ctx, r.TTL)
 	if err != nil {
-		c.log.Warn("the changed ttl waits: no session can be opened", "ttl", r.TTL, "error", err)
+		c.log.Warn("the ttl change is postponed: cannot open a session", "ttl", r.TTL, "error", err)
 		return lead, nil
 	}
 	m := &move{to: x, asked: r.TTL, from: now}

@@ -8,11 +8,11 @@ import (
 )
 
 // Renew proves that the leader key is still ours, and prolongs its session. Success is a yes, which the caller dates from
-// the moment before the call. ErrConflict and ErrSessionLost are a no: the key is gone, another's, or was created anew.
-// Everything else is unknown: try again. With nothing to write it costs a keepalive and one compare.
+// the moment before the call. ErrConflict and ErrSessionLost are a no: the key is gone, belongs to another node, or was
+// recreated. Everything else is unknown: try again. With nothing to write it costs a keepalive and one compare.
 //
 // A TTL other than the session's opens a new session, moves leader and member key to it in one transaction, and counts
-// only after a renewal of that session; the old one is closed last. It waits while /initialize lives with the session.
+// only after a renewal of that session; the old one is closed last. It waits while /initialize is bound to the session.
 func (c *Client) Renew(ctx context.Context, r Renew) (Held, error) {
 	if err := c.enter(ctx, "renew"); err != nil {
 		return Held{}, err

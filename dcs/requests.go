@@ -4,7 +4,7 @@ import "time"
 
 // Alive is the answer to a KeepAlive.
 type Alive struct {
-	Session string        // id of the session that our member key lives with
+	Session string        // id of the session that our member key is bound to
 	TTL     time.Duration // the smaller of asked and granted: what authority may be counted from (safety 1.3)
 	Age     time.Duration // how long before this answer the TTL began that is certain: 0 means with the call (see Dated)
 	Pace    Pace          `json:",omitzero"` // of renewals of that session

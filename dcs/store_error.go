@@ -12,7 +12,7 @@ type StoreError struct {
 	Hint   string // what an operator can do about it; may be ""
 }
 
-// Error tells it in one line.
+// Error formats the error on one line.
 func (e *StoreError) Error() string {
 	var b strings.Builder
 	b.WriteString(e.Store + " " + e.Op)

@@ -10,7 +10,7 @@ import (
 // prev 0 there must be none, or one that names no leader. ErrConflict: somebody else has written it, or leads.
 func (c *Client) PutSync(ctx context.Context, leader Meta, prev Version, s *Sync) error {
 	if leader.Created == 0 {
-		return c.fail("write", keySync, errors.New("the leader key's life is not said"), "")
+		return c.fail("write", keySync, errors.New("the leader key's creation version is missing"), "")
 	}
 	cond, err := c.over(ctx, keySync, prev, func(v []byte) bool {
 		old, _ := decodeSync(v)

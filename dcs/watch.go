@@ -15,8 +15,8 @@ import (
 // Update is a cluster as Watch has read it.
 type Update struct {
 	Cluster
-	// Leaders have begun to lead since the Update before, in order; in the first one it is who leads now. Who came and went between two reads is known from
-	// the cluster's history.
+	// Leaders lists the members that became leader since the previous Update, in order; in the first Update it is the current leader.
+	// Leaders that came and went between two reads are taken from the cluster's history.
 	Leaders []string
 }
 
@@ -31,8 +31,8 @@ type Update struct {
 //		}
 //	}
 //
-// Changes that come while the caller is busy become one Update: the last one always shows the newest state. An outage of the store is told once, with what was
-// read last. Any number of callers may watch, also beside a node that uses the client.
+// Changes that come while the caller is busy become one Update: the last one always shows the newest state. An outage of the store is
+// reported once, with what was read last. Any number of callers may watch, also beside a node that uses the client.
 func (c *Client) Watch(ctx context.Context) iter.Seq2[Update, error] {
 	return func(yield func(Update, error) bool) {
 		ctx, cancel := context.WithCancel(ctx)

@@ -151,7 +151,7 @@ func TestWrongStoreCertificates(t *testing.T) {
 		"no certificate":      {map[string]string{"protocol": "https", "cacert": own.CA}, `did not accept the client certificate`},
 		"strange certificate": {map[string]string{"protocol": "https", "cacert": own.CA, "cert": strange.Cert, "key": strange.Key}, `did not accept the client certificate`},
 		"no TLS":              {nil, `may speak TLS`},
-		"no etcd":             {map[string]string{"hosts": strings.TrimPrefix(web.URL, "http://")}, `something else than etcd listens there`},
+		"no etcd":             {map[string]string{"hosts": strings.TrimPrefix(web.URL, "http://")}, `something other than etcd listens there`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			start(tc.section)

@@ -10,7 +10,7 @@ import (
 // slowness is what an agent may warn of on a machine that is busy with other tests, and advice what it says of a trial on one machine with its own etcd.
 var (
 	slowness = regexp.MustCompile(`does not answer|too long|took so long|on time|in time|overloaded|deadline exceeded`)
-	advice   = regexp.MustCompile(`reaches this machine only|this etcd may end sessions`)
+	advice   = regexp.MustCompile(`reaches this machine only|this etcd may expire sessions`)
 )
 
 // calm checks that agents which have only done what they were asked for, without a fault, have warned of nothing.

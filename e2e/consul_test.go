@@ -51,7 +51,7 @@ func TestConsulCatalog(t *testing.T) {
 	catalog.configure(leader, testcluster.BaseConfig)
 	c.must(leader.Start())
 	c.step(func(ctx context.Context) error {
-		return leader.WaitLog(ctx, "register_service is off: the entry is taken away")
+		return leader.WaitLog(ctx, "removing this member from the Consul catalog: register_service is off")
 	})
 	catalog.shows(leader)
 	c.healthy()

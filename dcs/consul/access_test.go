@@ -45,7 +45,7 @@ func TestTLS(t *testing.T) {
 		"another host":        {good, strings.Replace(srv.URL, "127.0.0.1", "localhost", 1), "the agent's certificate does not name this address"},
 		"no certificate":      {&consul.TLS{CAFile: ca.File}, srv.URL, badClient},
 		"strange cert":        {&consul.TLS{CAFile: ca.File, CertFile: mine.Cert, KeyFile: mine.Key}, srv.URL, badClient},
-		"expired cert":        {&consul.TLS{CAFile: ca.File, CertFile: old.Cert, KeyFile: old.Key}, srv.URL, "renew the client certificate (cert and key of the consul section), or set the clock right"},
+		"expired cert":        {&consul.TLS{CAFile: ca.File, CertFile: old.Cert, KeyFile: old.Key}, srv.URL, "renew the client certificate (cert and key of the consul section), or correct the clock"},
 		"http to https":       {nil, strings.Replace(srv.URL, "https", "http", 1), "the agent speaks TLS: use https"},
 		"file does not exist": {&consul.TLS{CAFile: ca.File + ".gone"}, srv.URL, "check cacert, cert and key of the consul section"},
 	} {
@@ -111,7 +111,7 @@ func TestExpiredCertificate(t *testing.T) {
 	srv.StartTLS()
 	t.Cleanup(srv.Close)
 	_, err = open(t, consul.Config{URL: srv.URL, TLS: &consul.TLS{CAFile: ca.File}}).Read(within(t, short), "/")
-	wantError(t, err, dcs.ErrUnavailable, "renew the certificate, or set the clock right")
+	wantError(t, err, dcs.ErrUnavailable, "renew the certificate, or correct the clock")
 }
 
 // TestAccessControl: a token that may do what it must works; one that may not read does not make the store look empty.
@@ -172,16 +172,16 @@ func TestSomethingElseListens(t *testing.T) {
 	t.Cleanup(web.Close)
 	yes := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "<html>ok</html>") }))
 	t.Cleanup(yes.Close)
-	const elsewhere = "something else than Consul listens there"
+	const elsewhere = "something other than Consul listens there"
 	for name, c := range map[string]struct{ url, hint string }{
 		"a web server":           {web.URL, elsewhere},
 		"one that says yes":      {yes.URL, elsewhere},
 		"etcd":                   {servertest.StartEtcd(t, servertest.EtcdOptions{})[0].Endpoint, elsewhere},
-		"ZooKeeper":              {"http://" + servertest.StartZooKeeper(t, servertest.ZooKeeperOptions{})[0].Addr, "the connection was closed without an answer: the agent is ending, or something else than Consul listens there"},
-		"a server that says hi":  {"http://" + greeter(t), "something else than Consul listens there, or it speaks TLS: use https"},
+		"ZooKeeper":              {"http://" + servertest.StartZooKeeper(t, servertest.ZooKeeperOptions{})[0].Addr, "the connection was closed without an answer: the agent is shutting down, or something other than Consul listens there"},
+		"a server that says hi":  {"http://" + greeter(t), "something other than Consul listens there, or it speaks TLS: use https"},
 		"nobody":                 {"http://" + servertest.FreeAddress(t), "nothing listens there: is the Consul agent running?"},
 		"nobody on IPv6":         {"http://[::1]:1", "nothing listens there: is the Consul agent running?"},
-		"a name that is unknown": {"http://consul.invalid:8500", "the name of the host is not known here"},
+		"a name that is unknown": {"http://consul.invalid:8500", "the host name cannot be resolved"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -217,7 +217,7 @@ func TestGreeting(t *testing.T) {
 		}
 	}})
 	_, err := b.Read(ctx, "/service/main/")
-	wantError(t, err, dcs.ErrUnavailable, "something else than Consul listens there, or it speaks TLS: use https")
+	wantError(t, err, dcs.ErrUnavailable, "something other than Consul listens there, or it speaks TLS: use https")
 	if text := err.Error(); !strings.Contains(text, `before it is asked: "SSH-2.0-OpenSSH_9.2\r\n"`) || strings.Contains(text, "%!") {
 		t.Errorf("got %q", text)
 	}
@@ -276,7 +276,7 @@ func TestConfig(t *testing.T) {
 		"http://h": "", "https://h:1": "", "http://[::1]:8500": "",
 		"h:8500":              "unknown scheme h",
 		"ftp://h":             "unknown scheme ftp",
-		"http://a:secret@h":   "user and password do not belong into the address",
+		"http://a:secret@h":   "user and password are not allowed in the address",
 		"http://a:%secret@h":  "not a URL",
 		"http://h?dc=secret":  "a path has no meaning here",
 		"http://h/v1":         "a path has no meaning here",

@@ -33,7 +33,7 @@ var _ dcs.Backend = (*Backend)(nil)
 
 var errClosed = errors.New("consul: the backend is closed")
 
-// New prepares a backend. It sends nothing: a store that is away, or a wrong token, shows with the first request.
+// New prepares a backend. It sends nothing: an unreachable store, or a wrong token, shows with the first request.
 func New(cfg Config) (*Backend, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err

@@ -12,7 +12,7 @@ import (
 	"github.com/tanist-ha/tanist/internal/redact"
 )
 
-// Config says where a Consul agent is and how to get in. URL is required; everything else has a useful zero value.
+// Config says where a Consul agent is and how to authenticate. URL is required; everything else has a useful zero value.
 type Config struct {
 	// URL of the agent's HTTP API: "http://host:port" or "https://host:port". A missing port is 8500 (8501 with https).
 	URL string
@@ -30,7 +30,7 @@ type Config struct {
 	Checks []string
 	// SessionName is shown by Consul's tools, e.g. "scope-member".
 	SessionName string
-	// Logger gets one line when something is not as configured; nil: silence.
+	// Logger gets one line when something is not as configured; nil: no logging.
 	Logger *slog.Logger
 }
 
@@ -64,7 +64,7 @@ func (c Config) Validate() error {
 	switch c.Consistency {
 	case "", Default, Consistent, Stale:
 	default:
-		errs = append(errs, fmt.Errorf("consul: consistency %q: it is one of default, consistent, stale", c.Consistency))
+		errs = append(errs, fmt.Errorf("consul: consistency %q: must be one of default, consistent, stale", c.Consistency))
 	}
 	if t := c.TLS; t != nil && t.CertFile == "" && t.KeyFile != "" {
 		errs = append(errs, errors.New("consul: a key file is given without a client certificate"))
@@ -84,7 +84,7 @@ func parseURL(text string) (*url.URL, error) {
 	case u.Scheme != "http" && u.Scheme != "https":
 		return bad("unknown scheme " + u.Scheme)
 	case u.User != nil:
-		return bad("user and password do not belong into the address")
+		return bad("user and password are not allowed in the address")
 	case u.Path != "" && u.Path != "/" || u.RawQuery != "" || u.Fragment != "":
 		return bad("a path has no meaning here")
 	}

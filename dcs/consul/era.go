@@ -71,7 +71,7 @@ func (e *era) identify(domain string) {
 		return
 	}
 	if e.domain != "" {
-		e.logger.Warn("another Consul answers", "was", e.domain, "is", domain)
+		e.logger.Warn("a different Consul cluster answers", "was", e.domain, "is", domain)
 		e.restores, e.index = 0, 0
 	}
 	e.domain = domain

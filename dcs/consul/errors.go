@@ -18,11 +18,11 @@ import (
 const storeName = "consul"
 
 var (
-	errNotConsul  = errors.New("not a response of Consul")
+	errNotConsul  = errors.New("unexpected response: is this a Consul server?")
 	errFiltered   = errors.New("the token may not read all of it")
 	errNoSession  = errors.New("the session has expired or was ended")
-	errOtherStore = errors.New("another store answers than the one that granted the session")
-	errTooLarge   = errors.New("the transaction is larger than Consul takes")
+	errOtherStore = errors.New("the session was granted by a different store")
+	errTooLarge   = errors.New("the transaction is larger than Consul allows")
 	errFiles      = errors.New("certificates cannot be used")
 	errLockDelay  = errors.New("a key that was locked a moment ago may not be locked yet")
 )
@@ -119,7 +119,7 @@ var hints = slices.Concat(reach.Hints{
 	{"txn_max_req_len", "raise limits.txn_max_req_len on the servers"},
 	{"kv_max_value_size", "raise limits.kv_max_value_size on the servers"},
 	{"is too large", "raise limits.kv_max_value_size on the servers"},
-	{errNotConsul.Error(), "something else than Consul listens there"},
+	{errNotConsul.Error(), "something other than Consul listens there"},
 	{"malformed HTTP response", otherProtocol},
 	{"speaks before it is asked", otherProtocol}, // reach.GreetingError
 	{"Client sent an HTTP request to an HTTPS server", "the agent speaks TLS: use https"},
@@ -127,13 +127,13 @@ var hints = slices.Concat(reach.Hints{
 	{"first record does not look like a TLS handshake", "the agent does not speak TLS: use http"},
 }, reach.Certificates("the agent", "consul"), reach.Hints{
 	{"connection refused", "nothing listens there: is the Consul agent running?"},
-	{"no such host", "the name of the host is not known here"},
-	{reach.ErrSilent.Error(), "the agent hangs, or what is sent to it is lost on the way"},
+	{"no such host", "the host name cannot be resolved"},
+	{reach.ErrSilent.Error(), "the agent hangs, or packets to it are dropped"},
 	{"EOF", hungUp},
 	{"connection reset by peer", hungUp},
 })
 
 const (
-	hungUp        = "the connection was closed without an answer: the agent is ending, or something else than Consul listens there"
-	otherProtocol = "something else than Consul listens there, or it speaks TLS: use https"
+	hungUp        = "the connection was closed without an answer: the agent is shutting down, or something other than Consul listens there"
+	otherProtocol = "something other than Consul listens there, or it speaks TLS: use https"
 )

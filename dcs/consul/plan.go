@@ -42,7 +42,7 @@ func compile(tx dcs.Txn, known look) (*plan, error) {
 			return nil, errors.New("a condition names no key")
 		}
 		if c.Absent && (c.Version != 0 || c.Created != 0 || c.Session != "" || c.Value != nil) {
-			return nil, fmt.Errorf("a condition wants %s to be absent and to have a content", c.Key)
+			return nil, fmt.Errorf("a condition requires %s both to be absent and to have a value", c.Key)
 		}
 		conds[c.Key] = append(conds[c.Key], c)
 	}

@@ -78,7 +78,7 @@ func (s Service) registration() (*api.AgentServiceRegistration, error) {
 	}, nil
 }
 
-// Register shows the service, or changes what is shown of it.
+// Register registers the service, or updates its entry.
 func (b *Backend) Register(ctx context.Context, s Service) error {
 	ctx, end, err := b.life.Begin(ctx, "register")
 	if err != nil {
@@ -94,7 +94,7 @@ func (b *Backend) Register(ctx context.Context, s Service) error {
 	}})
 }
 
-// Deregister takes the service away. One that is not there is as good.
+// Deregister removes the service. A missing service is not an error.
 func (b *Backend) Deregister(ctx context.Context, s Service) error {
 	ctx, end, err := b.life.Begin(ctx, "deregister")
 	if err != nil {
@@ -110,8 +110,8 @@ func (b *Backend) Deregister(ctx context.Context, s Service) error {
 	return err
 }
 
-// Registered reports whether the agent shows an entry under this member's ID that Register, or Patroni, has made: one by hand has another name, or does
-// without the override of tags. An entry that the token may not see is none.
+// Registered reports whether the agent shows an entry under this member's ID that Register, or Patroni, has made: a manual entry has
+// another name, or does without the override of tags. An entry that the token may not see counts as absent.
 func (b *Backend) Registered(ctx context.Context, s Service) (bool, error) {
 	ctx, end, err := b.life.Begin(ctx, "look for a service")
 	if err != nil {

@@ -32,10 +32,10 @@ var (
 
 // OpenSession creates a session whose TTL is half of ttl: Consul ends a session between one and two TTLs after its last renewal, and
 // counts from the start again when its servers elect another leader. What is promised (Session.TTL) is the lower bound. Servers
-// refuse TTLs below their session_ttl_min, 10 s by default; then that is asked for, and said.
+// refuse TTLs below their session_ttl_min, 10 s by default; then that minimum is requested, and this is logged.
 func (b *Backend) OpenSession(ctx context.Context, ttl time.Duration) (dcs.Session, error) {
 	if ttl <= 0 {
-		return nil, fmt.Errorf("consul open session: a ttl of %s", ttl)
+		return nil, fmt.Errorf("consul open session: invalid ttl %s", ttl)
 	}
 	ctx, end, err := b.life.Begin(ctx, "open session")
 	if err != nil {
@@ -50,7 +50,7 @@ func (b *Backend) OpenSession(ctx context.Context, ttl time.Duration) (dcs.Sessi
 	s := &session{backend: b, ttl: ttl / 2, granted: b.era.now()}
 	least, err := s.open(ctx)
 	if least > s.ttl {
-		b.cfg.Logger.Warn("Consul's servers grant no session that short: a ttl is twice the session's, and is raised", "ttl", ttl, "raised to", 2*least)
+		b.cfg.Logger.Warn("raising the ttl: Consul does not grant a session that short (the ttl is twice the session TTL)", "ttl", ttl, "raised to", 2*least)
 		s.ttl = least
 		_, err = s.open(ctx)
 	}

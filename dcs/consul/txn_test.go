@@ -133,7 +133,7 @@ func TestUnknownIsSaid(t *testing.T) {
 	put(t, b, "/c/leader", "a", x)
 	mine := dcs.Cond{Key: "/c/leader", Session: x.ID()}
 	write := dcs.Txn{If: []dcs.Cond{mine}, Do: []dcs.Write{{Key: "/c/status", Value: []byte("1")}}}
-	const silent = "the agent hangs, or what is sent to it is lost on the way"
+	const silent = "the agent hangs, or packets to it are dropped"
 	for _, mode := range []faultproxy.Mode{faultproxy.DropReplies, faultproxy.HalfOpen} {
 		p.Set(mode)
 		_, err := b.Apply(within(t, short), write)

@@ -21,8 +21,8 @@ import (
 type Harness struct {
 	// New returns a fresh handle on the store that all handles of this Harness share. The suite closes it.
 	New func(t testing.TB) dcs.Backend
-	// Linked returns a fresh handle on the same store, and the means to disturb the way between the two, of this handle alone (see Proxy). The
-	// suite closes the handle. Nil: the tests of faults are skipped.
+	// Linked returns a fresh handle on the same store, and the means to disturb the connection between the two, of this handle alone (see
+	// Proxy). The suite closes the handle. Nil: the tests of faults are skipped.
 	Linked func(t testing.TB) (dcs.Backend, Link)
 	// Complete makes it a failure if a test would have to be skipped because the Harness lacks what it needs.
 	Complete bool

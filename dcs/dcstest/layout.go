@@ -34,7 +34,7 @@ type Stored struct {
 	Bound bool // it ends with a session: a lease, a lock, an ephemeral node
 }
 
-// Inspect reads what the store holds below a folder ("/namespace/scope/") past the backend, by the store's own names of the keys.
+// Inspect reads what the store holds below a folder ("/namespace/scope/") without the backend, by the store's own names of the keys.
 type Inspect func(t testing.TB, folder string) map[string]Stored
 
 // Layout has a [dcs.Client] write every key of a cluster through a backend, and compares names, values and lifetimes with Patroni's. The store's name of

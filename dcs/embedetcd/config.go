@@ -31,7 +31,7 @@ type Config struct {
 	// InitialCluster lists all members, this one included, the same on each; empty: this one alone. It matters on the first start only.
 	InitialCluster []Peer
 	Token          string // tells clusters apart that are made from the same addresses; "": "tanist"
-	Existing       bool   // never found a cluster: with an empty data directory, wait for a running one and join it
+	Existing       bool   // never bootstrap a cluster: with an empty data directory, wait for a running one and join it
 
 	ClientTLS, PeerTLS *TLS // needed for https addresses
 
@@ -44,7 +44,7 @@ type Config struct {
 	CompactKeep  int64
 	QuotaBytes   int64 // size of the database that makes etcd refuse writes, 256 MiB if 0; at least 16 MiB
 
-	// Logger gets etcd's log: its information as debug, warnings and errors as such; nil: silence.
+	// Logger gets etcd's log: its information as debug, warnings and errors as such; nil: no logging.
 	Logger *slog.Logger
 }
 
@@ -66,7 +66,7 @@ func (c Config) etcd() (*embed.Config, error) {
 	var errs []error
 	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf("embedded etcd: "+format, args...)) }
 	if c.Name == "" || strings.ContainsAny(c.Name, "=,") {
-		bad("%q is not a name of a member", c.Name)
+		bad("%q is not a valid member name", c.Name)
 	}
 	if c.DataDir == "" {
 		bad("no data directory is given")
@@ -145,13 +145,13 @@ func (c Config) timing(e *embed.Config, bad func(string, ...any)) {
 		switch {
 		case d.value == 0:
 		case d.value < d.min || d.value > d.max:
-			bad("a %s of %s: between %s and %s", d.name, d.value, d.min, d.max)
+			bad("a %s of %s: must be between %s and %s", d.name, d.value, d.min, d.max)
 		default:
 			*d.into = uint(d.value / time.Millisecond)
 		}
 	}
 	if e.ElectionMs < 10*e.TickMs {
-		bad("an election timeout of %d ms with a heartbeat of %d ms: at least ten heartbeats", e.ElectionMs, e.TickMs)
+		bad("an election timeout of %d ms with a heartbeat of %d ms: must be at least ten heartbeats", e.ElectionMs, e.TickMs)
 	}
 }
 
@@ -164,7 +164,7 @@ const (
 func (c Config) sizes(e *embed.Config, bad func(string, ...any)) {
 	switch {
 	case c.CompactKeep < 0 || c.CompactAfter < 0:
-		bad("old versions cannot be kept for less than no time")
+		bad("the retention time of old versions cannot be negative")
 	case c.CompactKeep > 0:
 		e.AutoCompactionMode, e.AutoCompactionRetention = embed.CompactorModeRevision, strconv.FormatInt(c.CompactKeep, 10)
 	case c.CompactAfter > 0:
@@ -177,7 +177,7 @@ func (c Config) sizes(e *embed.Config, bad func(string, ...any)) {
 		e.QuotaBackendBytes = c.QuotaBytes
 	}
 	if e.QuotaBackendBytes < minQuota {
-		bad("a quota of %d bytes: at least %d", e.QuotaBackendBytes, minQuota)
+		bad("a quota of %d bytes: must be at least %d", e.QuotaBackendBytes, minQuota)
 	}
 }
 

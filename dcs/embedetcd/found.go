@@ -149,7 +149,7 @@ func (g *greeter) answer(w http.ResponseWriter, r *http.Request) {
 func (g *greeter) disagreement(h hello) error {
 	switch {
 	case h.Joins:
-		return fmt.Errorf("%s waits to join a cluster (initial_cluster_state: existing), and so founds none", h.Name)
+		return fmt.Errorf("%s waits to join a cluster (initial_cluster_state: existing), so it does not bootstrap one", h.Name)
 	case h.Token != g.own.Token:
 		return fmt.Errorf("%s has the cluster token %q, and this member %q: they must be the same on all members", h.Name, h.Token, g.own.Token)
 	case h.Members != g.own.Members:
@@ -266,7 +266,7 @@ func (g *greeter) ask(ctx context.Context, base string) (*hello, *clusterView, e
 		view, err := g.askMembers(ctx, base)
 		return nil, view, err
 	}
-	return nil, nil, fmt.Errorf("%s answers %s: no etcd member", base, resp.Status)
+	return nil, nil, fmt.Errorf("%s answers %s: not an etcd member", base, resp.Status)
 }
 
 func (g *greeter) askMembers(ctx context.Context, base string) (*clusterView, error) {
@@ -277,7 +277,7 @@ func (g *greeter) askMembers(ctx context.Context, base string) (*clusterView, er
 	defer resp.Body.Close()
 	view := &clusterView{id: resp.Header.Get("X-Etcd-Cluster-Id")}
 	if resp.StatusCode != http.StatusOK || view.id == "" {
-		return nil, fmt.Errorf("%s answers %s: no etcd member", base, resp.Status)
+		return nil, fmt.Errorf("%s answers %s: not an etcd member", base, resp.Status)
 	}
 	return view, json.NewDecoder(io.LimitReader(resp.Body, 1<<20)).Decode(&view.members)
 }

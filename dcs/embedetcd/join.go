@@ -27,7 +27,7 @@ func (s *Server) enter(ctx context.Context, cfg Config, e *embed.Config) (uint64
 		view, err := g.decide(ctx, say)
 		if errors.Is(err, errFounded) {
 			e.ClusterState = embed.ClusterStateFlagNew
-			cfg.logger().Info("all members of the initial cluster are here and empty: founding the etcd cluster", "members", e.InitialCluster)
+			cfg.logger().Info("all members of the initial cluster are reachable and empty: bootstrapping the etcd cluster", "members", e.InitialCluster)
 			return 0, nil
 		}
 		if err != nil {
@@ -69,7 +69,8 @@ func join(ctx context.Context, cfg Config, e *embed.Config, g *greeter, view clu
 	for _, m := range list {
 		if !overlap(m.PeerURLs, own) {
 			if m.Name == cfg.Name {
-				return 0, fmt.Errorf("the cluster has a member %s at %s, and this one is at %s: give this one another name, or, if that one is gone for good, remove it: tanistctl etcd remove %s",
+				return 0, fmt.Errorf("the cluster has a member %s at %s, and this one is at %s: give this one another name, or, if that "+
+					"one is permanently gone, remove it: tanistctl etcd remove %s",
 					m.Name, strings.Join(m.PeerURLs, ","), strings.Join(own, ","), m.Name)
 			}
 			continue
@@ -97,7 +98,7 @@ func join(ctx context.Context, cfg Config, e *embed.Config, g *greeter, view clu
 func inTheWay(err error, list []members.Member) error {
 	for _, m := range list {
 		if m.Learner {
-			return fmt.Errorf("%w (hint: member %x at %s has no vote yet; if it is gone for good, remove it: tanistctl etcd remove %x)",
+			return fmt.Errorf("%w (hint: member %x at %s has no vote yet; if it is permanently gone, remove it: tanistctl etcd remove %x)",
 				err, m.ID, strings.Join(m.PeerURLs, ","), m.ID)
 		}
 	}

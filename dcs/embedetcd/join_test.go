@@ -182,7 +182,7 @@ func TestLostDisk(t *testing.T) {
 
 	// The members 0 and 1 hold the write. With 1 away, an empty 2 under its old identity would make a majority with 0.
 	stop(t, servers[1])
-	if err := waiting(t, configs[2], "it takes a majority")(); !errors.Is(err, context.Canceled) {
+	if err := waiting(t, configs[2], "this needs a majority")(); !errors.Is(err, context.Canceled) {
 		t.Fatalf("an empty member without a majority: %v", err)
 	}
 

@@ -86,7 +86,7 @@ func (b *bridge) Check(e zapcore.Entry, to *zapcore.CheckedEntry) *zapcore.Check
 
 func (b *bridge) Write(e zapcore.Entry, fields []zapcore.Field) error {
 	if e.Message == serverError {
-		b.died(described("it is no member of its cluster any more", fields) + "; to let it join again, under a new identity, stop it and empty its data directory")
+		b.died(described("it is no longer a member of its cluster", fields) + "; to let it join again, under a new identity, stop it and empty its data directory")
 	}
 	level := level(e.Level)
 	if b.over() || level == slog.LevelWarn && routine(e.Message) && !b.complaints.last(e.Message, e.Time) {

@@ -38,9 +38,9 @@ var ErrStopped = errors.New("it was stopped")
 
 // Start starts the member and returns when it takes part in its cluster. ctx bounds the start, not the life of the member.
 //
-// What a member with an empty data directory does, it finds out from the other members of the initial cluster. If one of them runs, it joins that cluster
-// under a new identity, as a learner first; one that the cluster knew at its address is removed. If all of them say that they are as empty,
-// they found a cluster. Else it waits, and says for whom.
+// A member with an empty data directory first asks the other members of the initial cluster. If one of them runs, it joins that cluster
+// under a new identity, as a learner first; one that the cluster knew at its address is removed. If all of them are empty too, they
+// bootstrap a cluster. Otherwise it waits, and logs which members it waits for.
 func Start(ctx context.Context, cfg Config) (*Server, error) {
 	e, err := cfg.etcd()
 	if err != nil {
@@ -125,7 +125,7 @@ func openFresh(path string) (*dataDir, bool, error) {
 	}
 	if err != nil {
 		dir.close()
-		return nil, false, fmt.Errorf("look at the data directory: %w", err)
+		return nil, false, fmt.Errorf("inspect the data directory: %w", err)
 	}
 	return dir, !started, nil
 }
@@ -146,7 +146,7 @@ func launchEtcd(cfg *embed.Config) *launch {
 		defer close(l.over)
 		defer func() { // some damage to its files makes etcd trip over itself
 			if r := recover(); r != nil {
-				l.err = fmt.Errorf("etcd broke down (%v); its files in %s may be damaged", r, cfg.Dir)
+				l.err = fmt.Errorf("etcd crashed (%v); its files in %s may be damaged", r, cfg.Dir)
 			}
 		}()
 		l.etcd, l.err = embed.StartEtcd(cfg)
@@ -213,7 +213,7 @@ func (s *Server) watch() {
 	case err := <-s.etcd.Err():
 		s.died(fmt.Sprint(err))
 	case <-s.etcd.Server.StopNotify():
-		s.died("it has stopped by itself")
+		s.died("it stopped unexpectedly")
 	case <-s.done:
 	}
 }
@@ -236,7 +236,7 @@ func (s *endableStream) Context() context.Context { return s.ctx }
 // Endpoints are the addresses for clients.
 func (s *Server) Endpoints() []string { return append([]string(nil), s.endpoints...) }
 
-// WaitReady waits until the member serves requests, which takes a majority of the cluster, and has a vote.
+// WaitReady waits until the member serves requests, which needs a majority of the cluster, and has a vote.
 func (s *Server) WaitReady(ctx context.Context) error {
 	select {
 	case <-s.etcd.Server.ReadyNotify():
@@ -258,14 +258,14 @@ func (s *Server) WaitReady(ctx context.Context) error {
 // Done is closed when the member has ended, by Stop or by itself.
 func (s *Server) Done() <-chan struct{} { return s.done }
 
-// Err says why the member has ended; nil while it runs, ErrStopped after a Stop.
+// Err returns why the member has ended; nil while it runs, ErrStopped after a Stop.
 func (s *Server) Err() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.err
 }
 
-func (s *Server) died(why string) { s.finish(fmt.Errorf("it ended itself: %s", why)) }
+func (s *Server) died(why string) { s.finish(fmt.Errorf("it shut itself down: %s", why)) }
 
 func (s *Server) finish(err error) {
 	s.mu.Lock()
@@ -276,8 +276,8 @@ func (s *Server) finish(err error) {
 	}
 }
 
-// Stop ends the member in order: it hands etcd's leadership over and ends the connections of clients. It returns when all of it has
-// ended, or with ctx; then the rest goes on by itself. The data stays. Stopping twice is the same as once.
+// Stop shuts the member down cleanly: it hands etcd's leadership over and ends the connections of clients. It returns when all of
+// it has ended, or with ctx; then the rest continues in the background. The data stays. Stopping twice is the same as once.
 func (s *Server) Stop(ctx context.Context) error {
 	s.stopOnce.Do(func() {
 		s.finish(ErrStopped)

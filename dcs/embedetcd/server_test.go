@@ -152,7 +152,7 @@ func TestRefusedConfigurations(t *testing.T) {
 		t.Fatal(err)
 	}
 	for want, change := range map[string]func(*embedetcd.Config){
-		"not a name":                   func(c *embedetcd.Config) { c.Name = "a=b" },
+		"not a valid member name":      func(c *embedetcd.Config) { c.Name = "a=b" },
 		"no data directory":            func(c *embedetcd.Config) { c.DataDir = "" },
 		"no client address":            func(c *embedetcd.Config) { c.ClientURLs = nil },
 		"write it as http://host:port": func(c *embedetcd.Config) { c.PeerURLs = []string{"10.0.0.1:2380"} },

@@ -25,7 +25,7 @@ const (
 func (s *Server) upkeep() {
 	ticker := time.NewTicker(upkeepEvery)
 	defer ticker.Stop()
-	say := saying(s.cfg, "the etcd database is not as it should be")
+	say := saying(s.cfg, "maintenance of the etcd database is not complete")
 	for {
 		select {
 		case <-s.done:
@@ -40,9 +40,10 @@ func (s *Server) upkeep() {
 	}
 }
 
-// Tidy looks at the member's database once, as the member does by itself every minute. A file that is mostly free space is rewritten: one
-// member at a time, followers first, and a leader hands the leadership over before. When the database has reached its quota, so that etcd refuses
-// writes (alarm NOSPACE), old versions are dropped at once, files are rewritten, and the alarm is ended if there is room again.
+// Tidy checks the member's database once, as the member does by itself every minute. A file that is mostly free space is defragmented: one
+// member at a time, followers first, and a leader hands the leadership over first. When the database has reached its quota, so that etcd
+// refuses writes (alarm NOSPACE), old versions are dropped at once, files are defragmented, and the alarm is cleared if there is room
+// again.
 func (s *Server) Tidy(ctx context.Context) error {
 	s.tidying.Lock()
 	defer s.tidying.Unlock()
@@ -53,7 +54,7 @@ func (s *Server) Tidy(ctx context.Context) error {
 	}
 	full := s.fullMembers()
 	if len(full) > 0 {
-		s.cfg.logger().Error("the etcd database has reached its quota and takes no writes: dropping old versions of keys", "quota", s.quota(), "size", s.etcd.Server.Backend().Size())
+		s.cfg.logger().Error("the etcd database has reached its quota and rejects writes: dropping old versions of keys", "quota", s.quota(), "size", s.etcd.Server.Backend().Size())
 		if err := s.compact(ctx); err != nil {
 			return fmt.Errorf("drop old versions of keys: %w", err)
 		}
@@ -61,7 +62,7 @@ func (s *Server) Tidy(ctx context.Context) error {
 	}
 	if s.wants(len(full) > 0) {
 		if err := s.defragment(ctx, len(full) > 0); err != nil {
-			return fmt.Errorf("rewrite the database: %w", err)
+			return fmt.Errorf("defragment the database: %w", err)
 		}
 	}
 	if len(full) == 0 {
@@ -129,14 +130,14 @@ func (s *Server) defragment(ctx context.Context, full bool) error {
 		}
 	}
 	if leads && heir != 0 {
-		s.cfg.logger().Info("handing etcd's leadership over, to rewrite the database", "to", fmt.Sprintf("%x", heir))
+		s.cfg.logger().Info("transferring etcd leadership to defragment the database", "to", fmt.Sprintf("%x", heir))
 		return srv.MoveLeader(ctx, srv.Lead(), heir)
 	}
 	before, start := srv.Backend().Size(), time.Now()
 	if err := srv.Backend().Defrag(); err != nil {
 		return err
 	}
-	s.cfg.logger().Info("rewrote the etcd database without its free space", "before", before, "after", srv.Backend().Size(), "took", time.Since(start).Round(time.Millisecond))
+	s.cfg.logger().Info("defragmented the etcd database", "before", before, "after", srv.Backend().Size(), "took", time.Since(start).Round(time.Millisecond))
 	return nil
 }
 
@@ -175,14 +176,14 @@ func (s *Server) disarm(ctx context.Context, full map[types.ID]bool) error {
 		}
 		_, err := srv.Alarm(ctx, &pb.AlarmRequest{Action: pb.AlarmRequest_DEACTIVATE, MemberID: uint64(id), Alarm: pb.AlarmType_NOSPACE})
 		if err != nil {
-			return fmt.Errorf("end the alarm of the full database: %w", err)
+			return fmt.Errorf("clear the alarm of the full database: %w", err)
 		}
-		s.cfg.logger().Warn("the etcd database has room again: it takes writes", "size", be.Size(), "quota", s.quota())
+		s.cfg.logger().Warn("the etcd database has free space again: it accepts writes", "size", be.Size(), "quota", s.quota())
 	}
 	return nil
 }
 
-// Alive reports whether the member answers a question about what it holds itself, at once. It may be cut off from the others.
+// Alive reports whether the member answers a local read immediately. It may be cut off from the others.
 func (s *Server) Alive(ctx context.Context) bool {
 	_, err := s.etcd.Server.Range(ctx, &pb.RangeRequest{Key: []byte("alive"), Serializable: true})
 	return err == nil

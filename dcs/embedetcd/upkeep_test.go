@@ -105,8 +105,8 @@ func TestFullDatabase(t *testing.T) {
 	}
 	// Not every file needs it: a member that wrote less in its last transactions may be below the quota with free pages inside.
 	all.Wait(within(t, limit), t, "has reached its quota")
-	all.Wait(within(t, limit), t, "rewrote the etcd database")
-	all.Wait(within(t, limit), t, "has room again")
+	all.Wait(within(t, limit), t, "defragmented the etcd database")
+	all.Wait(within(t, limit), t, "has free space again")
 
 	// write makes room if it has to, and reports whether there was some.
 	write := func(key string, value []byte) bool {
@@ -206,7 +206,7 @@ func TestFreeSpaceIsGivenBack(t *testing.T) {
 			if was && now[i] && rewritten(log[i]) != before {
 				t.Fatalf("the leader rewrote its database:\n%s", log[i])
 			}
-			handed = handed || strings.Contains(log[i].String(), "handing etcd's leadership over")
+			handed = handed || strings.Contains(log[i].String(), "transferring etcd leadership")
 			moved = moved || !slices.Equal(led, now)
 			led, done = now, done && rewritten(log[i]) > 0
 		}
@@ -226,7 +226,7 @@ func leaders(servers []*embedetcd.Server) (leads []bool) {
 
 // rewritten counts how often a member rewrote its file.
 func rewritten(log *servertest.Log) int {
-	return strings.Count(log.String(), "rewrote the etcd database")
+	return strings.Count(log.String(), "defragmented the etcd database")
 }
 
 // TestAlarmOfAMemberThatIsGone: etcd keeps the alarm of a member that was removed or is dead, which nobody but the others can end.

@@ -37,7 +37,7 @@ func TestTLS(t *testing.T) {
 		"another host":        {good, theirs, "the server's certificate does not name this address"},
 		"no certificate":      {&etcd3.TLS{CAFile: ca.File}, servers[0].Endpoint, "the server did not accept the client certificate: check cert and key of the etcd section"},
 		"strange cert":        {&etcd3.TLS{CAFile: ca.File, CertFile: mine.Cert, KeyFile: mine.Key}, servers[0].Endpoint, "the server did not accept the client certificate: check cert and key of the etcd section"},
-		"http to https":       {nil, "http://" + bare, "the server may speak TLS (use https in the address), or be something else than etcd"},
+		"http to https":       {nil, "http://" + bare, "the server may speak TLS (use https in the address), or be something other than etcd"},
 		"file does not exist": {&etcd3.TLS{CAFile: ca.File + ".gone"}, servers[0].Endpoint, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -159,20 +159,20 @@ func enableAuth(t *testing.T, admin *clientv3.Client, user, password, prefix str
 func TestRefusedConfigurations(t *testing.T) {
 	client := official(t, clientv3.Config{Endpoints: []string{"h"}})
 	for want, cfg := range map[string]etcd3.Config{
-		"a client is given, and endpoints: the client has its own":  {Client: client, Endpoints: []string{"h"}},
-		"and a domain to find endpoints by: the client has its own": {Client: client, SRV: "example.org"},
-		"and certificates: the client has its own":                  {Client: client, TLS: &etcd3.TLS{}},
-		"and a user or a password: the client has its own":          {Client: client, Username: "u", Password: "secret"},
-		"the client that is given has no endpoints":                 {Client: clientv3.NewCtxClient(t.Context())},
-		"no endpoint is given":                                      {},
-		"unknown scheme ftp":                                        {Endpoints: []string{"ftp://h:1"}},
-		"no host and port in it":                                    {Endpoints: []string{"http://"}},
-		"user and password do not belong":                           {Endpoints: []string{"http://u:secret@h:1"}},
-		"not a URL":                                                 {Endpoints: []string{"http://u:%secret@h:1"}},
-		"no host and port in it; write":                             {Endpoints: []string{"u:secret@h:1"}},
-		"a password is given without a user name":                   {Endpoints: []string{"h"}, Password: "p"},
-		"a user name is given without a password":                   {Endpoints: []string{"h"}, Username: "u"},
-		"without a client certificate":                              {Endpoints: []string{"h"}, TLS: &etcd3.TLS{KeyFile: "k"}},
+		"a client is given, and endpoints: the client has its own": {Client: client, Endpoints: []string{"h"}},
+		"and a discovery domain: the client has its own":           {Client: client, SRV: "example.org"},
+		"and certificates: the client has its own":                 {Client: client, TLS: &etcd3.TLS{}},
+		"and a user or a password: the client has its own":         {Client: client, Username: "u", Password: "secret"},
+		"the client that is given has no endpoints":                {Client: clientv3.NewCtxClient(t.Context())},
+		"no endpoint is given":                                     {},
+		"unknown scheme ftp":                                       {Endpoints: []string{"ftp://h:1"}},
+		"no host and port in it":                                   {Endpoints: []string{"http://"}},
+		"user and password are not allowed":                        {Endpoints: []string{"http://u:secret@h:1"}},
+		"not a URL":                                                {Endpoints: []string{"http://u:%secret@h:1"}},
+		"no host and port in it; write":                            {Endpoints: []string{"u:secret@h:1"}},
+		"a password is given without a user name":                  {Endpoints: []string{"h"}, Password: "p"},
+		"a user name is given without a password":                  {Endpoints: []string{"h"}, Username: "u"},
+		"without a client certificate":                             {Endpoints: []string{"h"}, TLS: &etcd3.TLS{KeyFile: "k"}},
 	} {
 		if _, err := etcd3.New(cfg); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want an error with %q", err, want)

@@ -30,7 +30,7 @@ var _ dcs.Backend = (*Backend)(nil)
 
 var errClosed = errors.New("etcd: the backend is closed")
 
-// New prepares a backend. It sends nothing: a store that is away, or a wrong password, shows with the first request.
+// New prepares a backend. It sends nothing: an unreachable store, or a wrong password, shows with the first request.
 func New(cfg Config) (*Backend, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -137,7 +137,7 @@ func (b *Backend) apply(ctx context.Context, op string, tx dcs.Txn) (*clientv3.T
 // OpenSession grants a lease. etcd counts in whole seconds: a fraction is rounded up. It may grant more than asked for.
 func (b *Backend) OpenSession(ctx context.Context, ttl time.Duration) (dcs.Session, error) {
 	if ttl <= 0 {
-		return nil, fmt.Errorf("etcd open session: a ttl of %s", ttl)
+		return nil, fmt.Errorf("etcd open session: invalid ttl %s", ttl)
 	}
 	ctx, end, err := b.life.Begin(ctx, "open session")
 	if err != nil {

@@ -281,7 +281,7 @@ func TestExpiredCertificates(t *testing.T) {
 		good := servertest.StartEtcd(t, servertest.EtcdOptions{TLS: server, Tool: tool})[0]
 		b := open(t, etcd3.Config{Endpoints: []string{good.Endpoint}, TLS: &etcd3.TLS{CAFile: ca.File, CertFile: old.Cert, KeyFile: old.Key}})
 		_, err = b.Read(within(t, short), "/")
-		wantError(t, err, dcs.ErrUnavailable, "renew the client certificate (cert and key of the etcd section), or set the clock right")
+		wantError(t, err, dcs.ErrUnavailable, "renew the client certificate (cert and key of the etcd section), or correct the clock")
 		if !strings.Contains(err.Error(), ": the client certificate expired on 2") {
 			t.Errorf("the cause is not said: %v", err)
 		}
@@ -298,7 +298,7 @@ func TestExpiredCertificates(t *testing.T) {
 	serve(t, l, func(c net.Conn) { _ = c.(*tls.Conn).Handshake() }) // an etcd with such a certificate does not become ready
 	b := open(t, etcd3.Config{Endpoints: []string{"https://" + l.Addr().String()}, TLS: &etcd3.TLS{CAFile: ca.File}})
 	_, err = b.Read(within(t, short), "/")
-	wantError(t, err, dcs.ErrUnavailable, "renew the certificate, or set the clock right")
+	wantError(t, err, dcs.ErrUnavailable, "renew the certificate, or correct the clock")
 }
 
 // TestOtherServers: what stands behind the port is no etcd.
@@ -314,12 +314,12 @@ func TestOtherServers(t *testing.T) {
 		_, _ = c.Write([]byte("-ERR unknown command\r\n"))
 		_, _ = io.Copy(io.Discard, c)
 	})
-	const elsewhere = "something else than etcd listens there"
+	const elsewhere = "something other than etcd listens there"
 	zookeeper := servertest.StartZooKeeper(t, servertest.ZooKeeperOptions{})[0].Addr
 	for name, c := range map[string]struct{ endpoint, hint string }{
 		"HTTP":       {web, elsewhere},
 		"talks back": {"http://" + l.Addr().String(), elsewhere},
-		"ZooKeeper":  {"http://" + zookeeper, "the server may speak TLS (use https in the address), or be something else than etcd"}, // it hangs up, as TLS does
+		"ZooKeeper":  {"http://" + zookeeper, "the server may speak TLS (use https in the address), or be something other than etcd"}, // it hangs up, as TLS does
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := open(t, etcd3.Config{Endpoints: []string{c.endpoint}})

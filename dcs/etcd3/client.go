@@ -21,7 +21,7 @@ func (c Config) validateClient() error {
 		what  string
 	}{
 		{len(c.Endpoints) > 0, "endpoints"},
-		{c.SRV != "" || c.SRVSuffix != "", "a domain to find endpoints by"},
+		{c.SRV != "" || c.SRVSuffix != "", "a discovery domain"},
 		{c.Resolver != nil, "a resolver"},
 		{c.TLS != nil, "certificates"},
 		{c.Username != "" || c.Password != "", "a user or a password"},
@@ -69,4 +69,4 @@ func hurry(conn *grpc.ClientConn) {
 }
 
 // errOnlyV3 says why a client that was handed over cannot ask.
-var errOnlyV3 = errors.New("a client of version 3 cannot ask version 2: configure endpoints")
+var errOnlyV3 = errors.New("a v3 client cannot query the v2 API: configure endpoints")

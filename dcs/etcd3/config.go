@@ -14,7 +14,7 @@ import (
 	"github.com/tanist-ha/tanist/internal/redact"
 )
 
-// Config says where the store is and how to get in. Endpoints, SRV or Client are required; everything else has a useful zero value.
+// Config says where the store is and how to authenticate. Endpoints, SRV or Client are required; everything else has a useful zero value.
 type Config struct {
 	// Endpoints are the client addresses of the members: "http://host:port", "https://host:port" or "host:port", which
 	// means https when TLS is given and http otherwise. A missing port is 2379.
@@ -23,13 +23,15 @@ type Config struct {
 	// _etcd-client._tcp.DOMAIN, and the older _etcd-ssl and _etcd; then _etcd-server-ssl and _etcd-server, by which the members find each
 	// other, and whose ports are asked for those of clients. SRVSuffix makes "_etcd-client-SUFFIX" of it.
 	SRV, SRVSuffix string
-	// Client is a client of etcd that the program has already, instead of Endpoints, SRV, Resolver, TLS and a password. Each of the endpoints that it has when
-	// New is called gets a connection of its own, made by the client with its certificates, password, interceptors and other options. Retries and pauses are
-	// those of this package, whatever the client's are. It is used and not closed; close it after the Backend.
+	// Client is a client of etcd that the program has already, instead of Endpoints, SRV, Resolver, TLS and a password. Each of the
+	// endpoints that it has when New is called gets a connection of its own, made by the client with its certificates, password,
+	// interceptors and other options. Retries and pauses are those of this package, whatever the client's are. It is used and not closed;
+	// close it after the Backend.
 	//
-	// With a password such a client authenticates before each keepalive and each watch, for which etcd hashes the password: some 0.1 s of a processor. On etcd
-	// 3.4 it cannot replace a token that has expired (--auth-token-ttl, 5 minutes without a request), and fails from then on. With Endpoints, Username and
-	// Password here, neither is so. Without DialKeepAliveTime a lost host is noticed by the next request only.
+	// With a password such a client authenticates before each keepalive and each watch, for which etcd hashes the password: some 0.1 s of
+	// CPU time. On etcd 3.4 it cannot replace a token that has expired (--auth-token-ttl, 5 minutes without a request), and fails from then
+	// on. With Endpoints, Username and Password here, neither problem occurs. Without DialKeepAliveTime a lost host is noticed by the next
+	// request only.
 	Client *clientv3.Client
 	// FollowMembers adds the members that etcd itself lists to the endpoints, and drops those again when they leave: at the first
 	// session, and every ten TTLs. Endpoints are never dropped. Not for endpoints that are proxies.
@@ -43,7 +45,7 @@ type Config struct {
 	Username, Password string
 	// TLS names the certificate files; nil: https endpoints are verified by the system's roots and see no client certificate.
 	TLS *TLS
-	// Logger gets one line when the endpoint in use changes or an answer is refused; nil: silence.
+	// Logger gets one line when the endpoint in use changes or an answer is refused; nil: no logging.
 	Logger *slog.Logger
 }
 
@@ -66,7 +68,7 @@ func (c Config) Validate() error {
 		errs = append(errs, errors.New("etcd: no endpoint is given"))
 	}
 	if len(c.Endpoints) > 0 && c.SRV != "" {
-		errs = append(errs, errors.New("etcd: endpoints are given, and a domain to find them by"))
+		errs = append(errs, errors.New("etcd: both endpoints and a discovery domain are given"))
 	}
 	for _, e := range c.Endpoints {
 		if _, err := parseEndpoint(e, c.TLS != nil); err != nil {
@@ -120,7 +122,7 @@ func parseEndpoint(text string, secureByDefault bool) (address, error) {
 		case u.Scheme != "http" && u.Scheme != "https":
 			return bad("unknown scheme " + u.Scheme)
 		case u.User != nil:
-			return bad("user and password do not belong into the address")
+			return bad("user and password are not allowed in the address")
 		case u.Path != "" && u.Path != "/":
 			return bad("a path has no meaning here")
 		}

@@ -64,7 +64,7 @@ func (p *pool) lookAgain(ctx context.Context) {
 		err = p.give(found)
 	}
 	if err != nil {
-		p.logger.Debug("etcd's endpoints were not learned from DNS", "error", err)
+		p.logger.Debug("could not discover etcd endpoints from DNS", "error", err)
 	}
 }
 
@@ -135,7 +135,7 @@ func (p *pool) update(listed []address, fresh []*endpoint) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, ep := range fresh {
-		p.logger.Info("etcd has another member", "endpoint", ep.name)
+		p.logger.Info("discovered a new etcd member", "endpoint", ep.name)
 	}
 	p.add(fresh)
 	p.order = slices.DeleteFunc(p.order, func(ep *endpoint) bool {
@@ -178,7 +178,7 @@ func (b *Backend) followMembers(ttl time.Duration) {
 		defer cancel()
 		pause := membersEvery * ttl
 		if err := b.lookAtMembers(ctx); err != nil {
-			b.pool.logger.Debug("etcd's members were not learned", "error", err)
+			b.pool.logger.Debug("could not list the etcd members", "error", err)
 			pause = ttl
 		}
 		b.lookAtVersion(ctx)
@@ -210,7 +210,7 @@ func (b *Backend) lookAtMembers(ctx context.Context) error {
 			}
 			ep, err := b.meet(ctx, a, r.Header.ClusterId, m.ID)
 			if err != nil {
-				b.pool.logger.Debug("a member of etcd was not found where it says it is", "endpoint", a.String(), "error", err)
+				b.pool.logger.Debug("an etcd member was not found at its advertised address", "endpoint", a.String(), "error", err)
 				continue // at the next look
 			}
 			fresh = append(fresh, ep)

@@ -125,7 +125,7 @@ func TestSRV(t *testing.T) {
 	for ctx := within(t, limit); ; { // the end of the request may cut a look short, and then it says so
 		_, err := b.Read(within(t, short), "/")
 		wantError(t, err, dcs.ErrUnavailable, "")
-		if strings.Contains(err.Error(), "domain cluster.test: ") && strings.Contains(err.Error(), "DNS knows no etcd in this domain") {
+		if strings.Contains(err.Error(), "domain cluster.test: ") && strings.Contains(err.Error(), "DNS has no etcd records for this domain") {
 			break
 		}
 		if ctx.Err() != nil {
@@ -158,7 +158,7 @@ func TestSRVFailure(t *testing.T) {
 	b := open(t, etcd3.Config{SRV: "cluster.test", Resolver: dns.resolver()})
 	_, err := b.Read(within(t, short), "/")
 	wantError(t, err, dcs.ErrUnavailable, "")
-	if strings.Contains(err.Error(), "DNS knows no etcd") {
+	if strings.Contains(err.Error(), "DNS has no etcd records") {
 		t.Errorf("a failure is taken for an answer: %v", err)
 	}
 }

@@ -60,7 +60,7 @@ func (e *era) accept(h *pb.ResponseHeader) error {
 	switch {
 	case e.cluster != h.ClusterId:
 		if e.cluster != 0 {
-			e.logger.Warn("another etcd cluster answers", "was", e.id(), "is", strconv.FormatUint(h.ClusterId, 16))
+			e.logger.Warn("a different etcd cluster answers", "was", e.id(), "is", strconv.FormatUint(h.ClusterId, 16))
 		}
 		e.cluster, e.revision, e.term = h.ClusterId, 0, h.RaftTerm
 	case h.RaftTerm < e.term:

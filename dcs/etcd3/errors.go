@@ -68,14 +68,14 @@ var hints = slices.Concat(reach.Hints{
 	{"frame header looked like an HTTP/1.1 header", notEtcd},
 	{"error reading server preface", maybeTLS},
 	{"connection refused", "nothing listens there: is etcd running?"},
-	{"no such host", "the name of the endpoint is not known here"},
+	{"no such host", "the endpoint's host name cannot be resolved"},
 	{"Error while dialing: context deadline exceeded", reach.Unreachable},
-	{reach.ErrSilent.Error(), "the server hangs, or what is sent to it is lost on the way"},
+	{reach.ErrSilent.Error(), "the server hangs, or packets to it are dropped"},
 })
 
 const (
-	notEtcd  = "something else than etcd listens there"
-	maybeTLS = "the server may speak TLS (use https in the address), or be something else than etcd"
+	notEtcd  = "something other than etcd listens there"
+	maybeTLS = "the server may speak TLS (use https in the address), or be something other than etcd"
 )
 
 func hint(endpoint string, err error) string {

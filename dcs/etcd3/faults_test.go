@@ -28,7 +28,7 @@ func TestLostReply(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	const silent = "the server hangs, or what is sent to it is lost on the way"
+	const silent = "the server hangs, or packets to it are dropped"
 	proxies[0].Set(faultproxy.DropReplies)
 	_, err = b.Apply(within(t, short), dcs.Txn{
 		If: []dcs.Cond{{Key: "/leader", Absent: true}},

@@ -23,7 +23,7 @@ var _ dcs.Session = (*session)(nil)
 
 var (
 	errNoLease    = errors.New("the lease has expired or was revoked")
-	errOtherStore = errors.New("another store answers than the one that granted the session")
+	errOtherStore = errors.New("the session was granted by a different store")
 	// errChangedAfter: what Confirm wrote went through, and did not stay.
 	errChangedAfter = errors.New("etcd's leader changed meanwhile, and so did the keys")
 )

@@ -45,7 +45,7 @@ var srvServices = []srvService{
 	{"etcd-server-ssl", true, true}, {"etcd-server", false, true},
 }
 
-var errNoSRV = errors.New("DNS knows no etcd in this domain")
+var errNoSRV = errors.New("DNS has no etcd records for this domain")
 
 // lookup returns the endpoints, by priority and weight of their records.
 func (s *srv) lookup(ctx context.Context) ([]address, error) {

@@ -48,7 +48,7 @@ func encodeCond(c dcs.Cond) ([]clientv3.Cmp, error) {
 	}
 	if c.Absent {
 		if c.Version != 0 || c.Created != 0 || c.Session != "" || c.Value != nil {
-			return nil, fmt.Errorf("a condition wants %s to be absent and to have a content", c.Key)
+			return nil, fmt.Errorf("a condition requires %s both to be absent and to have a value", c.Key)
 		}
 		return []clientv3.Cmp{clientv3.Compare(clientv3.CreateRevision(c.Key), "=", 0)}, nil
 	}

@@ -15,8 +15,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/reach"
 )
 
-// Legacy reports whether the keyspace of etcd's version 2, which is another one than that of version 3 and cannot be seen from there, holds a
-// cluster. Patroni keeps its clusters in it under the section etcd.
+// Legacy reports whether the etcd v2 keyspace, which is separate from that of v3 and not visible from it, holds a cluster. Patroni keeps
+// its clusters in it under the section etcd.
 type Legacy int
 
 // The zero value is the one to be careful with.

@@ -25,11 +25,11 @@ func (b *Backend) lookAtVersion(ctx context.Context) {
 		return over.maintenance().Status(ctx, ep.name)
 	}))
 	if got.err != nil {
-		b.pool.logger.Debug("etcd's version was not learned", "endpoint", ep.name, "error", got.err)
+		b.pool.logger.Debug("could not read the etcd version", "endpoint", ep.name, "error", got.err)
 		return
 	}
 	if version := got.answer.Version; revokesWhenDeposed(version) && b.versions.first() {
-		b.pool.logger.Warn("this etcd may end sessions before their time, when the disk of its leader hangs",
+		b.pool.logger.Warn("this etcd may expire sessions early when the disk of its leader hangs",
 			"endpoint", ep.name, "version", version, "hint", "use etcd 3.4.31, 3.5.13 or newer on all its servers (etcd's issue 15247)")
 	}
 }

@@ -29,7 +29,7 @@ func TestOldVersionIsSaid(t *testing.T) {
 		tool string
 		says []string // the warning; nil: none
 	}{
-		"3.4.23": {"", []string{"end sessions before their time", "endpoint=http://127.0.0.1:", "version=3.4.23", "use etcd 3.4.31, 3.5.13 or newer"}},
+		"3.4.23": {"", []string{"expire sessions early", "endpoint=http://127.0.0.1:", "version=3.4.23", "use etcd 3.4.31, 3.5.13 or newer"}},
 		"3.6":    {"etcd36", nil},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -117,7 +117,7 @@ func (b *Backend) fated(ctx context.Context, op Op, do func(*Store, Fate) error)
 
 var (
 	errClosed     = errors.New("handle is closed")
-	errOtherStore = errors.New("another store answers than the one that granted the session")
+	errOtherStore = errors.New("the session was granted by a different store")
 )
 
 // apply checks everything before it changes anything. The lock is held.
@@ -201,7 +201,7 @@ func (s *Store) admit(earlier []dcs.Write, w dcs.Write) error {
 func (s *Store) check(c dcs.Cond) error {
 	any := c.Version == 0 && c.Created == 0 && c.Session == "" && c.Value == nil
 	if c.Absent && !any {
-		return fmt.Errorf("condition on %q asks for absence and for more", c.Key)
+		return fmt.Errorf("condition on %q combines absence with other requirements", c.Key)
 	}
 	if any && !c.Absent {
 		return nil

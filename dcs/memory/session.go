@@ -26,7 +26,7 @@ func (x *Session) ID() string { return x.id }
 // TTL is what was granted: what was asked, or Options.MinTTL.
 func (x *Session) TTL() time.Duration { return x.ttl }
 
-// KeepAlive starts the TTL anew, from the store's present time.
+// KeepAlive restarts the TTL, from the store's present time.
 func (x *Session) KeepAlive(ctx context.Context) (dcs.Version, error) {
 	var v dcs.Version
 	err := x.backend.fated(ctx, Op{Kind: "keepalive", Session: x.id}, func(s *Store, fate Fate) error {
@@ -45,7 +45,7 @@ func (x *Session) KeepAlive(ctx context.Context) (dcs.Version, error) {
 	return v, err
 }
 
-// Confirm keeps alive and applies tx under one lock. Another store than the one that granted the session has no word on either.
+// Confirm keeps alive and applies tx under one lock. A store other than the one that granted the session can confirm neither.
 func (x *Session) Confirm(ctx context.Context, tx dcs.Txn) (dcs.Applied, error) {
 	var a dcs.Applied
 	err := x.backend.fated(ctx, Op{Kind: "confirm", Session: x.id, Txn: &tx}, func(s *Store, fate Fate) error {

@@ -11,7 +11,7 @@ import (
 	"github.com/tanist-ha/tanist/internal/adapter"
 )
 
-// Options says how a Store lives. The zero value is a store in real time.
+// Options configures a Store. The zero value is a store in real time.
 type Options struct {
 	// Now is the clock of the store. With it the store starts no timers of its own: sessions end when a request or Tick
 	// finds them overdue. Nil: the clock of the process, and a timer that ends sessions on time.
@@ -88,7 +88,7 @@ func (s *Store) Tick() int {
 	return n
 }
 
-// NextExpiry tells when the next session ends if nothing is kept alive; false if there is none.
+// NextExpiry returns when the next session ends if nothing is kept alive; false if there is none.
 func (s *Store) NextExpiry() (time.Time, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -175,8 +175,8 @@ func (s *Store) Backup() Copy {
 	return c
 }
 
-// Restore puts a backup in the place of what the store holds, as etcd does from a snapshot: versions go back, the sessions of then live
-// again, for a whole TTL, with their keys, and the identity is another one, so that nobody can prolong them.
+// Restore puts a backup in the place of what the store holds, as etcd does from a snapshot: versions go back, the sessions in the
+// backup live again, for a whole TTL, with their keys, and the identity is another one, so that nobody can prolong them.
 func (s *Store) Restore(c Copy) {
 	s.mu.Lock()
 	defer s.unlock()

@@ -100,7 +100,7 @@ func TestTLS(t *testing.T) {
 		"name not in it":    {"localhost:" + port, &good, "the server's certificate does not name this address"},
 		"no certificate":    {s.Secure, &zookeeper.TLS{CAFile: ca.File}, badClient},
 		"not its authority": {s.Secure, &zookeeper.TLS{CAFile: ca.File, CertFile: stranger.Cert, KeyFile: stranger.Key}, badClient},
-		"expired":           {s.Secure, &zookeeper.TLS{CAFile: ca.File, CertFile: late.Cert, KeyFile: late.Key}, "renew the client certificate (cert and key of the zookeeper section), or set the clock right"},
+		"expired":           {s.Secure, &zookeeper.TLS{CAFile: ca.File, CertFile: late.Cert, KeyFile: late.Key}, "renew the client certificate (cert and key of the zookeeper section), or correct the clock"},
 		"plain port":        {s.Addr, &good, "the server does not speak TLS there: use its secureClientPort, or use_ssl: false"},
 		"without TLS":       {s.Secure, nil, ""},
 	} {
@@ -140,7 +140,7 @@ func TestTLS(t *testing.T) {
 		must(t, err)
 		b := open(t, zookeeper.Config{Hosts: []string{greeterTLS(t, expired)}, TLS: &good})
 		_, err = b.Read(within(t, short), folder)
-		wantError(t, err, dcs.ErrUnavailable, "renew the certificate, or set the clock right")
+		wantError(t, err, dcs.ErrUnavailable, "renew the certificate, or correct the clock")
 	})
 }
 
@@ -172,7 +172,7 @@ func greeterTLS(t *testing.T, files testcert.Files) string {
 // TestNotZooKeeper: something else behind the port is found out, and named, without reading a length out of its first words.
 func TestNotZooKeeper(t *testing.T) {
 	servertest.Slow(t)
-	const why = "something else than ZooKeeper listens there, or it wants TLS: check hosts and use_ssl"
+	const why = "something other than ZooKeeper listens there, or it requires TLS: check hosts and use_ssl"
 	t.Run("waits for more", func(t *testing.T) {
 		web := httptest.NewServer(http.NotFoundHandler())
 		defer web.Close()
@@ -241,7 +241,7 @@ func TestConfig(t *testing.T) {
 	for want, cfg := range map[string]zookeeper.Config{
 		"zookeeper: no host is given": {Folder: "/s/m"},
 		`zookeeper: host "xxxxx@a": no host and port in it; write it as host:2181`:                 {Hosts: []string{"u:secret@a"}, Folder: "/s/m"},
-		`zookeeper: host "http://a": an address without a scheme is wanted; write it as host:2181`: {Hosts: []string{"http://a"}, Folder: "/s/m"},
+		`zookeeper: host "http://a": the address must not have a scheme; write it as host:2181`: {Hosts: []string{"http://a"}, Folder: "/s/m"},
 		`zookeeper: host "a:": no host and port in it; write it as host:2181`:                      {Hosts: []string{"a:"}, Folder: "/s/m"},
 		`zookeeper: folder "/": want an absolute path below the root`:                              {Hosts: []string{"a"}, Folder: "/"},
 		"zookeeper: a key file is given without a client certificate":                              {Hosts: []string{"a"}, Folder: "/s/m", TLS: &zookeeper.TLS{KeyFile: "k"}},

@@ -41,7 +41,7 @@ type shape struct{ nodes, folders []string }
 
 var _ dcs.Backend = (*Backend)(nil)
 
-// New prepares a backend. It sends nothing: a store that is away, or a wrong password, shows with the first request.
+// New prepares a backend. It sends nothing: an unreachable store, or a wrong password, shows with the first request.
 func New(cfg Config) (*Backend, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -161,7 +161,7 @@ func dirOf(prefix string) (string, error) {
 // the session lives takes more than one (see the package comment).
 func (b *Backend) OpenSession(ctx context.Context, ttl time.Duration) (dcs.Session, error) {
 	if ttl <= 0 {
-		return nil, fmt.Errorf("zookeeper open session: a ttl of %s", ttl)
+		return nil, fmt.Errorf("zookeeper open session: invalid ttl %s", ttl)
 	}
 	ctx, end, err := b.life.Begin(ctx, "open session")
 	if err != nil {
@@ -185,7 +185,7 @@ func (b *Backend) OpenSession(ctx context.Context, ttl time.Duration) (dcs.Sessi
 	s.ttl, s.proof.proven = s.link.granted(), opening
 	s.store = b.era.store()
 	if s.ttl != ttl {
-		b.cfg.Logger.Warn("ZooKeeper grants another session timeout than the ttl", "ttl", ttl, "granted", s.ttl, "tick", tick)
+		b.cfg.Logger.Warn("ZooKeeper grants a session timeout that differs from the ttl", "ttl", ttl, "granted", s.ttl, "tick", tick)
 	}
 	return s, nil
 }

@@ -15,12 +15,12 @@ import (
 	"github.com/tanist-ha/tanist/internal/redact"
 )
 
-// Config says where the store is, how to get in, and which folder is the cluster's. Hosts (or Discover) and Folder are required.
+// Config says where the store is, how to authenticate, and which folder is the cluster's. Hosts (or Discover) and Folder are required.
 type Config struct {
 	// Hosts are the members of the ensemble, "host:port"; a missing port is 2181.
 	Hosts []string
-	// Discover, if not nil, tells the hosts instead, and is asked again before connecting when its answer is older than DiscoverEvery
-	// (0: five minutes). An error leaves the last answer in force. See Exhibitor.
+	// Discover, if not nil, returns the hosts instead, and is asked again before connecting when its answer is older than
+	// DiscoverEvery (0: five minutes). An error leaves the last answer in force. See Exhibitor.
 	Discover      func(context.Context) ([]string, error)
 	DiscoverEvery time.Duration
 	// InOrder makes the first host the first to be asked. The default is to begin anywhere, so that the agents of a cluster spread over
@@ -29,7 +29,7 @@ type Config struct {
 	// Folder is the folder below which all keys lie, "/service/main/" for a cluster: the transactions below it guard each other by
 	// one node in it (see the package comment), so every handle on the same keys has to name the same folder.
 	Folder string
-	// Auth is shown to each server after connecting.
+	// Auth is sent to each server after connecting.
 	Auth []Auth
 	// ACL is given to each node that is created. Empty: everybody may do everything.
 	ACL []ACL
@@ -38,10 +38,10 @@ type Config struct {
 	// Tick is ZooKeeper's tickTime, for servers that do not tell it (`4lw.commands.whitelist` without conf). 0: it is taken from the shortest and the
 	// longest session that a server grants, which are 2 and 20 ticks. Where both minSessionTimeout and maxSessionTimeout are set, only Tick is right.
 	Tick time.Duration
-	// Now is the clock by which the age of a session's proof is told; it has to count the time that the machine was suspended. Nil: time.Now,
-	// which does not.
+	// Now is the clock by which the age of a session's proof is measured; it has to count the time that the machine was suspended. Nil:
+	// time.Now, which does not.
 	Now func() time.Time
-	// Logger gets one line when the server in use changes, or a session's TTL is not what was asked; nil: silence.
+	// Logger gets one line when the server in use changes, or a session's TTL is not what was asked; nil: no logging.
 	Logger *slog.Logger
 }
 
@@ -105,7 +105,7 @@ func parseHost(text string) (string, error) {
 		return "", fmt.Errorf("zookeeper: host %q: %s; write it as host:2181", redact.Address(text), why)
 	}
 	if strings.Contains(text, "://") {
-		return bad("an address without a scheme is wanted")
+		return bad("the address must not have a scheme")
 	}
 	host, port, err := net.SplitHostPort(text)
 	if err != nil {

@@ -135,7 +135,7 @@ func (c *conn) authenticate(ctx context.Context, auth []Auth) error {
 			return err
 		}
 		if r[0].code != 0 {
-			return fmt.Errorf("show the credential of scheme %s: %w", a.Scheme, r[0].code)
+			return fmt.Errorf("send the credential of scheme %s: %w", a.Scheme, r[0].code)
 		}
 	}
 	return nil

@@ -55,7 +55,7 @@ func (e *era) see(from moment, zxid int64, root *stat) {
 		e.logger.Warn("ZooKeeper has lost the topmost folder: wiped?", "was", e.root)
 		e.restores++
 	case e.root != "":
-		e.logger.Warn("another ZooKeeper answers, or the topmost folder was made anew", "was", e.root, "is", birth)
+		e.logger.Warn("a different ZooKeeper answers, or the topmost folder was recreated", "was", e.root, "is", birth)
 	}
 	e.root = birth
 	e.zxid = max(e.zxid, zxid)

@@ -54,9 +54,9 @@ var (
 	errHungUp     = errors.New("the server closed the connection without an answer")
 	errExpired    = errors.New("the session has expired")
 	errReplaced   = errors.New("the connection was replaced")
-	errNoTime     = errors.New("the proof that the session was prolonged takes a tick, and less time was left")
-	errOtherStore = errors.New("the session is not known here, and it cannot be said that this is the store that granted it")
-	errTooLarge   = errors.New("the request is larger than ZooKeeper takes (jute.maxbuffer, 1 MiB)")
+	errNoTime     = errors.New("confirming a session renewal takes one tick, and less time was left")
+	errOtherStore = errors.New("the session is not known here, and this may not be the store that granted it")
+	errTooLarge   = errors.New("the request is larger than ZooKeeper allows (jute.maxbuffer, 1 MiB)")
 )
 
 // hints are what the operator can do about an error, found by what is in its text.
@@ -73,13 +73,13 @@ var hints = slices.Concat(reach.Hints{
 	{errHungUp.Error(), noWelcome},
 	{"connection reset by peer", noWelcome},
 	{"connection refused", "nothing listens there: is ZooKeeper running?"},
-	{"no such host", "the name of the host is not known here"},
-	{errSilent.Error(), "the server hangs, or what is sent to it is lost on the way"},
+	{"no such host", "the host name cannot be resolved"},
+	{errSilent.Error(), "the server hangs, or packets to it are dropped"},
 })
 
 const (
-	notZooKeeper = "something else than ZooKeeper listens there, or it wants TLS: check hosts and use_ssl"
-	noWelcome    = "no majority of the ensemble, too many connections (maxClientCnxns), or the port wants TLS (use_ssl)"
+	notZooKeeper = "something other than ZooKeeper listens there, or it requires TLS: check hosts and use_ssl"
+	noWelcome    = "no majority of the ensemble, too many connections (maxClientCnxns), or the port requires TLS (use_ssl)"
 )
 
 // failed is the error of a request.

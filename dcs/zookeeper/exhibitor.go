@@ -26,7 +26,7 @@ const exhibitorBudget = 3 * time.Second
 
 // Servers asks one host after the other, beginning anywhere.
 func (e Exhibitor) Servers(ctx context.Context) ([]string, error) {
-	errs := []error{errors.New("Exhibitor does not tell the servers of ZooKeeper")}
+	errs := []error{errors.New("cannot get the list of ZooKeeper servers from Exhibitor")}
 	for _, i := range rand.Perm(len(e.Hosts)) {
 		servers, err := e.ask(ctx, net.JoinHostPort(e.Hosts[i], strconv.Itoa(e.Port)))
 		if err == nil {

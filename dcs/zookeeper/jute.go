@@ -69,7 +69,7 @@ type decoder struct {
 	err error
 }
 
-var errShort = errors.New("an answer of ZooKeeper is cut short")
+var errShort = errors.New("truncated response from ZooKeeper")
 
 func (d *decoder) take(n int) []byte {
 	if d.err == nil && (n < 0 || n > len(d.buf)) {

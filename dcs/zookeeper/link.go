@@ -128,7 +128,7 @@ func (l *link) greet(ctx context.Context, raw net.Conn, server string) error {
 }
 
 // errRenewed ends a handshake whose session carried nothing: the next one asks for another session.
-var errRenewed = errors.New("the session has expired, another one is asked for")
+var errRenewed = errors.New("the session has expired; requesting a new one")
 
 // beat keeps the session of a keyless link alive while the connection lasts, and notices a server that has gone silent.
 func (l *link) beat(c *conn) {

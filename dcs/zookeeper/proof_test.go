@@ -128,7 +128,7 @@ func TestGranted(t *testing.T) {
 		var log bytes.Buffer
 		b := open(t, zookeeper.Config{Hosts: []string{s.Addr}, Logger: slog.New(slog.NewTextHandler(&log, nil))})
 		x := session(t, b, tc.ask)
-		said := strings.Contains(log.String(), "grants another session timeout than the ttl")
+		said := strings.Contains(log.String(), "grants a session timeout that differs from the ttl")
 		if x.TTL() != tc.want || said != (tc.ask != tc.want) {
 			t.Errorf("asked for %s: granted %s, want %s; log:\n%s", tc.ask, x.TTL(), tc.want, log.String())
 		}
@@ -178,7 +178,7 @@ func TestTickNotTold(t *testing.T) {
 			s := servertest.StartZooKeeper(t, servertest.ZooKeeperOptions{Tick: tc.tick, Config: append(tc.limits, "4lw.commands.whitelist=srvr,mntr")})[0]
 			var log bytes.Buffer
 			x := session(t, open(t, zookeeper.Config{Hosts: []string{s.Addr}, Tick: tc.set, Logger: slog.New(slog.NewTextHandler(&log, nil))}), time.Second)
-			if warned := strings.Contains(log.String(), "does not tell its tickTime"); x.TTL() != tc.want || warned != tc.warned {
+			if warned := strings.Contains(log.String(), "does not report its tickTime"); x.TTL() != tc.want || warned != tc.warned {
 				t.Errorf("granted %s, want %s; log:\n%s", x.TTL(), tc.want, log.String())
 			}
 		})

@@ -76,7 +76,7 @@ func (s *session) Confirm(ctx context.Context, tx dcs.Txn) (dcs.Applied, error) 
 		return dcs.Applied{}, err
 	}
 	if x != nil && x != s {
-		return dcs.Applied{}, errors.New("zookeeper: a confirmation writes a key of another session: ZooKeeper makes nodes only for the session that asks")
+		return dcs.Applied{}, errors.New("zookeeper: a confirmation writes a key of another session: ZooKeeper creates nodes only for the requesting session")
 	}
 	ctx, end, err := s.backend.life.Begin(ctx, "confirm")
 	if err != nil {

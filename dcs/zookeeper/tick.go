@@ -44,8 +44,8 @@ func (b *Backend) longestTick(ttl time.Duration) time.Duration {
 	for server, t := range b.ticks {
 		taken, sure := t.taken(ttl)
 		if !sure {
-			b.cfg.Logger.Warn("ZooKeeper does not tell its tickTime, and the limits of its sessions do not fit together: a guess is used "+
-				"(hint: set zookeeper.tick_time, or add conf to 4lw.commands.whitelist)", "server", server, "tick", taken)
+			b.cfg.Logger.Warn("ZooKeeper does not report its tickTime, and its session limits are inconsistent: using an estimate (hint: "+
+				"set zookeeper.tick_time, or add conf to 4lw.commands.whitelist)", "server", server, "tick", taken)
 		}
 		longest = max(longest, taken)
 	}

@@ -36,7 +36,7 @@ func (b *Backend) check(tx dcs.Txn) (*session, error) {
 			return nil, err
 		}
 		if c.Absent && (c.Version != 0 || c.Created != 0 || c.Session != "" || c.Value != nil) {
-			return nil, fmt.Errorf("zookeeper: a condition wants %s to be absent and to have a content", c.Key)
+			return nil, fmt.Errorf("zookeeper: a condition requires %s both to be absent and to have a value", c.Key)
 		}
 	}
 	for _, w := range tx.Do {
@@ -49,9 +49,9 @@ func (b *Backend) check(tx dcs.Txn) (*session, error) {
 		s, ok := w.Session.(*session)
 		switch {
 		case !ok:
-			return nil, fmt.Errorf("zookeeper: %s is to live with a session of another kind of store", w.Key)
+			return nil, fmt.Errorf("zookeeper: %s is bound to a session of another kind of store", w.Key)
 		case x != nil && x != s:
-			return nil, errors.New("zookeeper: one transaction names two sessions: ZooKeeper makes nodes only for the session that asks")
+			return nil, errors.New("zookeeper: one transaction names two sessions: ZooKeeper creates nodes only for the requesting session")
 		}
 		x = s
 	}
@@ -61,7 +61,7 @@ func (b *Backend) check(tx dcs.Txn) (*session, error) {
 func (b *Backend) checkKey(key string) error {
 	folder := folderOf(b.cfg.Folder)
 	if !strings.HasPrefix(key, folder+"/") || path.Clean(key) != key || key == b.guard {
-		return fmt.Errorf("zookeeper: key %q is not one below %s", key, folder)
+		return fmt.Errorf("zookeeper: key %q is not below %s", key, folder)
 	}
 	return nil
 }

@@ -26,14 +26,14 @@ func (h Hints) For(err error) string {
 // of the configuration has.
 func Certificates(server, section string) Hints {
 	name := server + "'s certificate does not name this address"
-	expired := "renew the client certificate (cert and key of the " + section + " section), or set the clock right"
+	expired := "renew the client certificate (cert and key of the " + section + " section), or correct the clock"
 	refused := server + " did not accept the client certificate: check cert and key of the " + section + " section"
 	return Hints{
 		{"certificate signed by unknown authority", server + "'s certificate does not come from the authority in cacert"},
 		{"certificate is valid for", name},
 		{"is not valid for any names", name},
 		{"doesn't contain any IP SANs", name},
-		{"certificate has expired", "renew the certificate, or set the clock right"},
+		{"certificate has expired", "renew the certificate, or correct the clock"},
 		{tlsfile.ClientExpired, expired},
 		{"tls: expired certificate", expired}, // by the other side's clock
 		{"tls: certificate required", refused},

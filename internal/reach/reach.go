@@ -1,5 +1,5 @@
-// Package reach says, in the same words for each store, how a request's time was spent in vain when nobody has said a word, and what an operator can
-// look at then. Hints that differ between stores stay with them.
+// Package reach describes requests that timed out without an answer, in the same words for each store, and what an operator can check.
+// Hints that differ between stores stay with them.
 package reach
 
 import (
@@ -11,18 +11,18 @@ import (
 
 var (
 	// ErrNoConnection says that there was nobody to send the request to.
-	ErrNoConnection = errors.New("no connection came about in time")
+	ErrNoConnection = errors.New("could not connect in time")
 	// ErrSilent says that it was sent and not answered.
 	ErrSilent = errors.New("no answer in time")
 )
 
-// Unreachable is the hint where no connection comes about. A server that hangs may look like that as well.
+// Unreachable is the hint for a failed connection attempt. A server that hangs may look like that as well.
 const Unreachable = "is the host up and its address right, does a firewall drop what is sent to it, or does the server hang?"
 
-// NoConnection is the error of who has waited for a connection until cause. Only a deadline says something of the other side.
+// NoConnection is the error for a caller that waited for a connection until cause. Only a deadline says something of the other side.
 func NoConnection(cause error) error { return late(ErrNoConnection, cause) }
 
-// NoAnswer is the error of who has waited for an answer until cause.
+// NoAnswer is the error for a caller that waited for an answer until cause.
 func NoAnswer(cause error) error { return late(ErrSilent, cause) }
 
 func late(what, cause error) error {

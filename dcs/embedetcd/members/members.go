@@ -1,5 +1,5 @@
-// Package members tells who belongs to a cluster of embedded etcd members, and changes it. It is apart from embedetcd so that a tool that asks
-// does not link a server.
+// Package members lists and changes the members of an embedded etcd cluster. It is separate from embedetcd so that a client tool does not
+// link a server.
 //
 //	c, err := members.Open([]string{"http://10.0.0.1:2379", "http://10.0.0.2:2379"}, nil)
 //	defer c.Close()
@@ -118,13 +118,13 @@ func tryAll[T any](ctx context.Context, c *Cluster, f func(context.Context, *grp
 // requestTimeout bounds a request about the cluster: etcd itself answers within an election, and then some.
 const requestTimeout = 5 * time.Second
 
-// List tells who belongs to the cluster, in the order of names. It does not tell how they are: see Look.
+// List returns the members of the cluster, sorted by name. It does not report their health: see Look.
 func (c *Cluster) List(ctx context.Context) ([]Member, error) {
 	r, err := tryAll(ctx, c, func(ctx context.Context, conn *grpc.ClientConn) (*pb.MemberListResponse, error) {
 		return pb.NewClusterClient(conn).MemberList(ctx, &pb.MemberListRequest{Linearizable: true})
 	})
 	if err != nil {
-		return nil, fmt.Errorf("etcd: ask who belongs to the cluster (it takes a majority of its members): %w", err)
+		return nil, fmt.Errorf("etcd: list the cluster members (this needs a majority of its members): %w", err)
 	}
 	return known(r.Members), nil
 }
@@ -162,7 +162,7 @@ func (m *Member) look(ctx context.Context, files *TLS) {
 	m.Problem = strings.Join(st.Errors, "; ")
 }
 
-// Look fills in how each of members is, asking them all at once.
+// Look fills in the health of each of members, querying them in parallel.
 func Look(ctx context.Context, members []Member, files *TLS) {
 	done := make(chan struct{})
 	for i := range members {
@@ -176,8 +176,8 @@ func Look(ctx context.Context, members []Member, files *TLS) {
 	}
 }
 
-// Remove takes the member with this id out of the cluster for good. etcd refuses it when too few others run. A member that
-// is gone already is no error.
+// Remove takes the member with this id out of the cluster permanently. etcd refuses it when too few others run. A member
+// that is gone already is not an error.
 func (c *Cluster) Remove(ctx context.Context, id uint64) error {
 	_, err := tryAll(ctx, c, func(ctx context.Context, conn *grpc.ClientConn) (struct{}, error) {
 		_, err := pb.NewClusterClient(conn).MemberRemove(ctx, &pb.MemberRemoveRequest{ID: id})
