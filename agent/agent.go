@@ -30,7 +30,7 @@ import (
 	"github.com/tanist-ha/tanist/rest"
 )
 
-// Agent is a node with everything that it stands on.
+// Agent is a node with all of its dependencies.
 type Agent struct {
 	log      *slog.Logger
 	clock    *bootclock.Clock
@@ -105,13 +105,13 @@ func (a *Agent) assemble(ctx context.Context, cfg Config) (err error) {
 	return err
 }
 
-// Node is what decides, and what tells how things are: Status, Wait, Explain.
+// Node returns the node, which makes the decisions and reports the state: Status, Wait, Explain.
 func (a *Agent) Node() *ha.Node { return a.node }
 
 // Handler is the REST API, for a server of the caller's own. Others must reach it at Config.Node.APIURL.
 func (a *Agent) Handler() http.Handler { return a.handler }
 
-// Store is the node's hand in the store.
+// Store returns the node's store client.
 func (a *Agent) Store() *dcs.Client { return a.store }
 
 // ReloadREST makes the API take access and headers from api, and its server certificates and verification from files: see
@@ -125,8 +125,9 @@ func (a *Agent) ReloadREST(api rest.Config, files rest.TLS) error {
 	return a.handler.Renew(api)
 }
 
-// Reload makes settings those that hold where the dynamic configuration says nothing, and reads files again that they name. passwords are the new ones of the
-// agent's roles, nil for none. What can be reloaded is, also if a part of it fails. Where Config.REST.Reload calls it, POST /reload does so, too.
+// Reload sets the settings that apply where the dynamic configuration has no value, and rereads the files that they name. passwords are the
+// new ones of the agent's roles, nil for none. If one part fails, the others are still reloaded. Where Config.REST.Reload calls it, POST
+// /reload does so, too.
 func (a *Agent) Reload(settings ha.Settings, passwords map[string]string) error {
 	err := a.postgres.ChangePasswords(passwords)
 	a.postgres.ReloadNext()

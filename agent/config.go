@@ -18,40 +18,40 @@ import (
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
 
-// Config is what an agent is made of. The first four fields are required, and of Postgres the data directory and who logs in. In the structs of the parts
-// everything that is left out is filled in; what is set stays.
+// Config configures an agent. The first four fields are required, and of Postgres the data directory and the credentials. Unset fields of
+// the nested structs get defaults; set fields are kept.
 type Config struct {
 	Name  string // of the node, unique in its cluster
 	Scope string // name of the cluster
 	Host  string // address of this machine, as the other nodes and clients reach it
-	// Store is the way to the store: etcd3.New, consul.New, zookeeper.New. It stays the caller's, who closes it after Run.
+	// Store is the store backend: etcd3.New, consul.New, zookeeper.New. The caller owns it and closes it after Run.
 	Store     dcs.Backend
 	Namespace string // folder of all clusters in the store; "": dcs.DefaultNamespace, "/": none (dcs.RootNamespace)
 
-	// Settings hold where the cluster's dynamic configuration says nothing; nil: ha.DefaultSettings with DefaultHBA. Node.Parse, where it is set,
-	// decides instead.
+	// Settings apply where the cluster's dynamic configuration has no value; nil: ha.DefaultSettings with DefaultHBA. Node.Parse, where it
+	// is set, decides instead.
 	Settings *ha.Settings
 	// Postgres is the local server: DataDir, Superuser and Replication at least. It listens at Host and port 5432 unless it says otherwise.
 	Postgres instance.Config
-	// Node has what a node can be told beyond that: rules, hooks, a flight record. Without BootstrapConfig it founds the cluster with the defaults.
+	// Node holds further node options: rules, hooks, a flight record. Without BootstrapConfig it bootstraps the cluster with the defaults.
 	Node ha.Config
 	// REST is the API, and Server how it is served: at port 8008 of Host unless Listen says otherwise.
 	REST   rest.Config
 	Server rest.ServerConfig
-	// Watchdog is the device that resets the machine when nothing else is left. It is opened when the settings ask for one, and only by a leader.
+	// Watchdog is the device that resets the machine as a last resort. It is opened when the settings ask for one, and only by a leader.
 	Watchdog watchdog.Config
-	// OwnServer says that the caller serves Agent.Handler himself, where Node.APIURL leads.
+	// OwnServer means that the caller serves Agent.Handler at Node.APIURL.
 	OwnServer bool
-	// Unfenced runs without a guard: if the agent is killed or hangs, its server stays writable beside the next primary.
+	// Unfenced runs without a guard: if the agent is killed or hangs, its server stays writable after another one is promoted.
 	Unfenced bool
 	// Logger is for all parts that have none of their own; nil: slog.Default.
 	Logger *slog.Logger
 }
 
-// DefaultPort is that of the REST API.
+// DefaultPort is the default port of the REST API.
 const DefaultPort = 8008
 
-// DefaultHBA are access rules that let everybody in who has a password, members among them.
+// DefaultHBA are access rules that accept every client with a valid password, including members.
 func DefaultHBA() []string {
 	return []string{"local all all scram-sha-256", "host all,replication all all scram-sha-256"}
 }
@@ -110,11 +110,11 @@ func (c *Config) lacks() error {
 			errs = append(errs, errors.New(what))
 		}
 	}
-	need(c.Name != "", "Name is empty: each node of a cluster has its own")
+	need(c.Name != "", "Name is empty: each node of a cluster needs a unique name")
 	need(c.Scope != "", "Scope is empty: it is the cluster's name")
 	need(c.Host != "", "Host is empty: it is the address at which the other nodes reach this machine")
 	store := reflect.ValueOf(c.Store)
-	need(store.IsValid() && (store.Kind() != reflect.Pointer || !store.IsNil()), "Store is nil: etcd3.New makes one, for example, or says why it cannot")
+	need(store.IsValid() && (store.Kind() != reflect.Pointer || !store.IsNil()), "Store is nil: etcd3.New creates one, for example; check its error")
 	need(!c.OwnServer || c.Node.APIURL != "", "Node.APIURL is empty, and OwnServer is set: the other nodes must know where you serve Handler")
 	need(!c.OwnServer || c.Server.Listen == "", "Server.Listen is set, and OwnServer says that you serve Handler yourself: leave one of them out")
 	return errors.Join(errs...)

@@ -24,7 +24,7 @@ func newFence(cfg Config, clock *bootclock.Clock) (fence, error) {
 		return fence{Fence: given, launcher: launcher}, nil
 	}
 	if cfg.Unfenced {
-		log.Warn("unfenced: if this agent dies or hangs, its server stays writable beside the next primary")
+		log.Warn("unfenced: if this agent dies or hangs, its server stays writable after another one is promoted")
 		return fence{Fence: ha.Unfenced{}}, nil
 	}
 	g, err := guard.New(guard.Config{Boottime: clock.Boottime, Logger: log})
@@ -34,7 +34,7 @@ func newFence(cfg Config, clock *bootclock.Clock) (fence, error) {
 	return fence{g, g, g.Close}, nil
 }
 
-// GuardError says that no guard could be started. Config.Unfenced is the way to run without.
+// GuardError says that no guard could be started. Config.Unfenced runs without one.
 type GuardError struct{ Err error }
 
 func (e *GuardError) Error() string { return e.Err.Error() }

@@ -21,7 +21,7 @@ const (
 // firstLook bounds the question to the store that comes before the node.
 const firstLook = 5 * time.Second
 
-// Run makes an agent and runs it: New and Agent.Run, for those who need no more of it.
+// Run makes an agent and runs it: New and Agent.Run in one call.
 func Run(ctx context.Context, cfg Config) error {
 	a, err := New(ctx, cfg)
 	if err != nil {
@@ -30,8 +30,8 @@ func Run(ctx context.Context, cfg Config) error {
 	return a.Run(ctx)
 }
 
-// Run keeps the node until ctx ends: then PostgreSQL is stopped, and the leader key handed over. It returns an error where the node must not go on;
-// PostgreSQL was left as it was then. It closes the agent.
+// Run runs the node until ctx ends: then PostgreSQL is stopped, and the leader key handed over. It returns an error if the node must not
+// continue; PostgreSQL is then left as it was. It closes the agent.
 func (a *Agent) Run(ctx context.Context) error {
 	defer func() { _ = a.Close() }()
 	ctx, stop := context.WithCancel(ctx)
@@ -109,7 +109,7 @@ func (a *Agent) depart(ctx context.Context, ended error) {
 		}
 	}
 	if err := a.store.Depart(ctx, d, old...); err != nil {
-		a.log.Debug("the store was not told why the agent has ended", "error", err)
+		a.log.Debug("could not record in the store why the agent stopped", "error", err)
 	}
 }
 
@@ -131,7 +131,7 @@ func (a *Agent) Close() (err error) {
 		}
 		if a.fence.close != nil {
 			if failed := a.fence.close(); failed != nil {
-				err = errors.Join(err, fmt.Errorf("let the guard go: %w", failed))
+				err = errors.Join(err, fmt.Errorf("release the guard: %w", failed))
 			}
 		}
 	})

@@ -50,7 +50,7 @@ func readRecovery(s *document.Section) map[string]string {
 			value = s.Text(name, "")
 		}
 		if !slices.Contains(ha.RecoveryParameters, name) && !strings.HasPrefix(name, "recovery_target") {
-			s.Reader.Fail(s.At(name), "is not a setting of recovery", "PostgreSQL's documentation lists them under \"Archive Recovery\" and \"Recovery Target\"")
+			s.Reader.Fail(s.At(name), "is not a recovery setting", "PostgreSQL's documentation lists them under \"Archive Recovery\" and \"Recovery Target\"")
 			continue
 		}
 		out[name] = value

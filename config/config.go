@@ -82,7 +82,7 @@ type Log struct {
 	MaxQueueSize   int
 	Dir            string // "": standard error; else DIR/patroni.log
 	FileNum        int    // files kept
-	FileSize       int64  // bytes before the file is turned over
+	FileSize       int64  // bytes before the file is rotated
 	Mode           int    // of the file, 0: by umask
 	Loggers        map[string]string
 	Deduplicate    bool
@@ -108,7 +108,7 @@ func (w *Watchdog) settings() ha.WatchdogSettings {
 	return s
 }
 
-// Bootstrap is the section bootstrap: how a cluster is founded. It has no effect on one that exists.
+// Bootstrap is the section bootstrap: how a cluster is created. It has no effect on one that exists.
 type Bootstrap struct {
 	DCS           []byte           // bootstrap.dcs as JSON, keys in the order of the file; never nil
 	Method        *BootstrapMethod // makes the data directory; nil: initdb
@@ -128,7 +128,7 @@ type BootstrapMethod struct {
 	Recovery     map[string]string // recovery_conf; nil: there is none
 }
 
-// User is a role to create when the cluster is founded. Patroni 4 dropped it.
+// User is a role to create when the cluster is created. Patroni 4 dropped it.
 type User struct {
 	Name     string
 	Password Secret

@@ -66,7 +66,7 @@ func readConsul(s *document.Section) *Consul {
 			s.Reader.Fail(s.At("host"), err.Error(), "write HOST or HOST:PORT")
 		}
 	default:
-		s.Reader.Fail(s.Path, "no agent is named", "write host: HOST:PORT, or url: http://HOST:PORT")
+		s.Reader.Fail(s.Path, "no agent is specified", "write host: HOST:PORT, or url: http://HOST:PORT")
 	}
 	s.Known["url"], s.Known["host"] = true, true
 	c.readServiceCheck(s)
@@ -77,7 +77,7 @@ func readConsul(s *document.Section) *Consul {
 		s.Reader.Fail(s.At("key"), "a key without cert", "name the client certificate, too")
 	}
 	if len(c.Checks) > 0 {
-		s.Reader.Warn(s.At("checks"), "the leader key ends with these checks, long before ttl has passed", "leave checks out, unless you want that")
+		s.Reader.Warn(s.At("checks"), "the leader key is lost when one of these checks fails, long before ttl has passed", "leave checks out, unless you want that")
 	}
 	s.Done()
 	return c
@@ -87,7 +87,7 @@ func readConsul(s *document.Section) *Consul {
 func (c *Consul) readURL(s *document.Section, port int) {
 	u, err := url.Parse(s.Text("url", ""))
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.User != nil || strings.Trim(u.Path, "/") != "" {
-		s.Reader.Fail(s.At("url"), "not a URL of Consul", "write http://HOST:PORT or https://HOST:PORT")
+		s.Reader.Fail(s.At("url"), "not a Consul URL", "write http://HOST:PORT or https://HOST:PORT")
 		return
 	}
 	if c.Host, err = ParseHostPort(u.Host, port); err != nil {

@@ -10,10 +10,10 @@ import (
 // Dynamic merges the dynamic configuration, JSON as the store holds it under /config, with the local file into what is
 // in force. raw nil stands for a cluster that has none yet: bootstrap.dcs is used. It is an ha.Parse.
 //
-// Timeouts that do not fit together are adjusted; a value that cannot be used gives way to its default; settings that
-// this release does not honour are passed over. Each is said in Settings.Notices. An error means that nothing of raw may
-// be used and what was in force stays: raw is not a JSON object, or ttl, loop_wait or retry_timeout is not a whole
-// number.
+// Timeouts that do not fit together are adjusted; a value that cannot be used is replaced by its default; settings that
+// this release does not honour are ignored. Each is reported in Settings.Notices. An error means that nothing of raw may
+// be used and the previous settings stay in effect: raw is not a JSON object, or ttl, loop_wait or retry_timeout is not
+// a whole number.
 func (c *Config) Dynamic(raw []byte) (s ha.Settings, err error) {
 	t := c.bootstrapTree()
 	if raw != nil {

@@ -169,7 +169,7 @@ func (e *EmbedEtcd) advertised(s *document.Section, key string, own, listen []st
 	}
 	for _, u := range listen {
 		if hp, err := ParseHostPort(strings.SplitN(u, "://", 2)[1], 0); err == nil && hp.Wildcard() {
-			s.Reader.Fail(s.At(key), "is needed, as the listening address stands for all addresses", "write the address that the other members connect to")
+			s.Reader.Fail(s.At(key), "is required, because the listen address is a wildcard", "write the address that the other members connect to")
 		}
 	}
 	return listen
@@ -215,13 +215,13 @@ func (e *EmbedEtcd) check(s *document.Section) {
 	case len(e.InitialCluster) > 0 && !named:
 		s.Reader.Fail(s.At("initial_cluster"), fmt.Sprintf("does not contain this member, %q", e.Name), "add it, or set embedetcd.name")
 	case len(e.InitialCluster) == 2:
-		s.Reader.Warn(s.At("initial_cluster"), "two members stop when either of them does", "use three; the third may be a machine without PostgreSQL")
+		s.Reader.Warn(s.At("initial_cluster"), "a cluster of two members stops when either one fails", "use three; the third may be a machine without PostgreSQL")
 	}
 	if e.Protocol == "https" && (e.Cert == "" || e.Key == "") {
 		s.Reader.Fail(s.Path, "https needs cert and key", "")
 	}
 	if e.Protocol == "https" && e.Cert != "" && e.CACert == "" {
-		s.Reader.Warn(s.Path, "cacert is missing: whoever reaches the ports may read, write and join", "name the authority of the members' certificates")
+		s.Reader.Warn(s.Path, "cacert is missing: anyone who can reach the ports may read, write and join", "specify the CA of the members' certificates")
 	}
 	heartbeat, election := cmp.Or(e.HeartbeatInterval, 100), cmp.Or(e.ElectionTime, 1000)
 	if election < 10*heartbeat {

@@ -19,7 +19,7 @@ func readable(data []byte) ([]byte, error) {
 	}
 	data = laterYAML.ReplaceAll(data, []byte("${1}1"))
 	if bytes.HasPrefix(data, []byte("\x00\x00\xfe\xff")) || bytes.IndexByte(data, 0) >= 0 {
-		return nil, &Error{Where: Where{Line: 1}, What: "not UTF-8: zero bytes are between the letters, as in UTF-16 without its mark, or in UTF-32", Hint: "save the file as UTF-8"}
+		return nil, &Error{Where: Where{Line: 1}, What: "not UTF-8: zero bytes are between the letters, as in UTF-16 without a byte-order mark, or in UTF-32", Hint: "save the file as UTF-8"}
 	}
 	for at, line := 0, 1; at < len(data); {
 		c, size := utf8.DecodeRune(data[at:])

@@ -21,7 +21,7 @@ func TestOtherEncodingsAreNamed(t *testing.T) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
-	if _, _, err := load(t, "s\x00c\x00o\x00p\x00e\x00:\x00 \x00s\x00"); err == nil || !strings.Contains(err.Error(), "UTF-16 without its mark") {
+	if _, _, err := load(t, "s\x00c\x00o\x00p\x00e\x00:\x00 \x00s\x00"); err == nil || !strings.Contains(err.Error(), "UTF-16 without a byte-order mark") {
 		t.Error(err)
 	}
 	if _, _, err := load(t, "scope: s\n\x1a"); err == nil || err.Error() != "p.yml:2: holds the control character U+001A; remove it" {

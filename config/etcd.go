@@ -71,7 +71,7 @@ func readEtcd(s *document.Section, name string) *Etcd3 {
 	case s.Has("host"):
 		e.readHosts(s, "host", port)
 	default:
-		s.Reader.Fail(s.Path, "no server is named", "write hosts, a list of HOST:PORT, or srv, a domain whose DNS names them")
+		s.Reader.Fail(s.Path, "no server is specified", "write hosts, a list of HOST:PORT, or srv, a domain whose DNS names them")
 	}
 	if len(e.Hosts) > 0 {
 		e.SRV, e.SRVSuffix = "", "" // a proxy goes first
@@ -83,8 +83,8 @@ func readEtcd(s *document.Section, name string) *Etcd3 {
 		s.Reader.Warn(s.Path, "certificates are given, and protocol is http: they are not used", "write protocol: https")
 	}
 	if name == "etcd" {
-		s.Reader.Warn(s.Path, "is read like etcd3: version 3 of etcd's protocol is used, and version 2 is asked first whether Patroni keeps the cluster there",
-			"rename the section to etcd3 once no Patroni uses it; then nothing is asked")
+		s.Reader.Warn(s.Path, "is read like etcd3: the etcd v3 API is used, after a check that Patroni does not keep the cluster in the v2 keyspace",
+			"rename the section to etcd3 once no Patroni uses it; then the check is skipped")
 	}
 	s.Done()
 	return e
@@ -105,7 +105,7 @@ func (e *Etcd3) readHosts(s *document.Section, key string, port int) {
 		e.Hosts = append(e.Hosts, hp)
 	}
 	if len(e.Hosts) == 0 && len(s.Reader.Problems) == problems {
-		s.Reader.Fail(s.At(key), "no server is named", "write HOST:PORT")
+		s.Reader.Fail(s.At(key), "no server is specified", "write HOST:PORT")
 	}
 }
 
@@ -117,7 +117,7 @@ func (e *Etcd3) readURL(s *document.Section, key string, port int) {
 func (e *Etcd3) addURL(s *document.Section, key, text string, port int) {
 	u, err := url.Parse(text)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" {
-		s.Reader.Fail(s.At(key), "not a URL of etcd", "write http://HOST:PORT or https://HOST:PORT")
+		s.Reader.Fail(s.At(key), "not an etcd URL", "write http://HOST:PORT or https://HOST:PORT")
 		return
 	}
 	hp, err := ParseHostPort(u.Host, port)

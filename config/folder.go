@@ -10,7 +10,7 @@ import (
 func folder(s *document.Section, key string) string {
 	text := s.Text(key, "")
 	if what := document.Unseen(text); what != "" {
-		s.Reader.Warn(s.At(key), "holds "+what+": this is another folder than the one that looks the same", "type the path anew, unless the folder is called so")
+		s.Reader.Warn(s.At(key), "holds "+what+": this is not the folder that it looks like", "retype the path, unless the folder really has this name")
 	}
 	if text == "" || filepath.IsAbs(text) {
 		return text

@@ -42,7 +42,7 @@ func ParseHostPort(s string, port int) (HostPort, error) {
 		return HostPort{}, fmt.Errorf("%q has no host", redact.Address(s))
 	}
 	if !plainHosts(host) {
-		return HostPort{}, fmt.Errorf("%q is not one address: commas stand between several, and brackets around IPv6", redact.Address(s))
+		return HostPort{}, fmt.Errorf("%q is not one address: separate addresses with commas, and put IPv6 addresses in brackets", redact.Address(s))
 	}
 	if port < 1 || port > 65535 {
 		return HostPort{}, fmt.Errorf("port of %q is not between 1 and 65535", redact.Address(s))

@@ -95,7 +95,7 @@ func (a *RestAPI) splitAuth(s *document.Section) {
 	switch {
 	case a.Username != "" || !s.Has("auth"):
 	case !ok || user == "" || password == "":
-		s.Reader.Fail(s.At("auth"), "must be USERNAME:PASSWORD", "as it stands, nobody would be asked for a password")
+		s.Reader.Fail(s.At("auth"), "must be USERNAME:PASSWORD", "with this value, no password would be required")
 	default:
 		a.Username, a.Password = user, Secret(password)
 	}

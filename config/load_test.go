@@ -168,25 +168,25 @@ func TestBadInput(t *testing.T) {
 		{"zookeeper", "zookeeper:\n  hosts: a:b\n  key: /k\n  set_acls:\n    CN=x: [EVERYTHING]\n  tick_time: 0\n  verify: maybe\n", []string{
 			`p.yml:2: zookeeper.hosts: port of "a:b": not a number; write HOST:PORT`,
 			"p.yml:3: zookeeper.key: a key without cert; name the client certificate, too",
-			"p.yml:5: zookeeper.set_acls.CN=x: is not a permission of ZooKeeper: EVERYTHING; use READ, WRITE, CREATE, DELETE, ADMIN, ALL",
+			"p.yml:5: zookeeper.set_acls.CN=x: is not a ZooKeeper permission: EVERYTHING; use READ, WRITE, CREATE, DELETE, ADMIN, ALL",
 			"p.yml:6: zookeeper.tick_time: must be between 1 and 60000, and is the number 0",
 			`p.yml:7: zookeeper.verify: must be on or off, and is the text "maybe"`}},
-		{"zookeeper without servers", "zookeeper: {use_ssl: on}\n", []string{"p.yml:1: zookeeper: no server is named; write hosts, a list of HOST:PORT"}},
+		{"zookeeper without servers", "zookeeper: {use_ssl: on}\n", []string{"p.yml:1: zookeeper: no server is specified; write hosts, a list of HOST:PORT"}},
 		{"exhibitor", "exhibitor: {hosts: 'a,b:1', port: 80}\n", []string{
 			"p.yml:1: exhibitor.hosts: must be names without a port, and one is b:1; write the port as port"}},
 		{"two stores", "etcd3: {host: a}\nembedetcd: {data_dir: /e, peer_listen: 10.0.0.1:2380}\n", []string{
 			"p.yml:2: embedetcd: a second store, beside etcd3; keep one of the two sections"}},
-		{"etcd without servers", "etcd3: {protocol: https}\n", []string{"p.yml:1: etcd3: no server is named; write hosts, a list of HOST:PORT, or srv, a domain whose DNS names them"}},
+		{"etcd without servers", "etcd3: {protocol: https}\n", []string{"p.yml:1: etcd3: no server is specified; write hosts, a list of HOST:PORT, or srv, a domain whose DNS names them"}},
 		{"etcd's addresses", "etcd3:\n  hosts:\n    - a:b\n    - ftp://x\n", []string{
 			`p.yml:2: etcd3.hosts: port of "a:b": not a number; write HOST:PORT`,
-			"p.yml:2: etcd3.hosts: not a URL of etcd; write http://HOST:PORT or https://HOST:PORT"}},
+			"p.yml:2: etcd3.hosts: not an etcd URL; write http://HOST:PORT or https://HOST:PORT"}},
 		{"consul", "consul:\n  url: ftp://x\n  key: /k\n  port: 0\n  consistency: strong\n  service_check_interval: soon\n", []string{
-			"p.yml:2: consul.url: not a URL of Consul; write http://HOST:PORT or https://HOST:PORT",
+			"p.yml:2: consul.url: not a Consul URL; write http://HOST:PORT or https://HOST:PORT",
 			"p.yml:3: consul.key: a key without cert; name the client certificate, too",
 			"p.yml:4: consul.port: must be between 1 and 65535, and is the number 0",
 			`p.yml:5: consul.consistency: must be one of default, consistent, stale, and is the text "strong"`,
 			`p.yml:6: consul.service_check_interval: must be a duration of at least a second, and is the text "soon"; write it as 5s`}},
-		{"consul without an agent", "consul: {scheme: https}\n", []string{"p.yml:1: consul: no agent is named; write host: HOST:PORT, or url: http://HOST:PORT"}},
+		{"consul without an agent", "consul: {scheme: https}\n", []string{"p.yml:1: consul: no agent is specified; write host: HOST:PORT, or url: http://HOST:PORT"}},
 		{"bootstrap", "bootstrap:\n  method: wal_g\n  wal_g: {colour: x}\n  initdb:\n    - pwfile: /x\n    - {a: b, c: d}\n    - encoding: [x]\n  dcs:\n    ttl: often\n", []string{
 			`p.yml:2: bootstrap.method: names "wal_g", and bootstrap.wal_g has no command; write the command there, or remove the method, so that initdb is used`,
 			"p.yml:5: bootstrap.initdb[0].pwfile: the option pwfile is not allowed; the agent sets it itself",
@@ -198,7 +198,7 @@ func TestBadInput(t *testing.T) {
 		{"elections of embedded etcd", "name: n1\nembedetcd: {data_dir: /e, peer_listen: 10.0.0.1, heartbeat_interval: 200}\n", []string{
 			"p.yml:2: embedetcd.election_timeout: 1000 ms is less than ten heartbeats of 200 ms; write 2000 or more"}},
 		{"embedded etcd", "name: n1\nembedetcd:\n  client_listen: 0.0.0.0:2379\n  peer_listen: nowhere:x\n  protocol: https\n  initial_cluster: [n2=10.0.0.2, n3]\n", []string{
-			"p.yml:2: embedetcd.client_advertise: is needed, as the listening address stands for all addresses; write the address that the other members connect to",
+			"p.yml:2: embedetcd.client_advertise: is required, because the listen address is a wildcard; write the address that the other members connect to",
 			"p.yml:2: embedetcd.data_dir: is missing; name a folder for etcd's own files",
 			"p.yml:2: embedetcd: https needs cert and key",
 			`p.yml:4: embedetcd.peer_listen: "nowhere:x" is not an address; write HOST:PORT, http://HOST:PORT or https://HOST:PORT`,

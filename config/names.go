@@ -40,13 +40,13 @@ func (c *Config) names(r *document.Reader) {
 		p, what := path(n.key), document.Unseen(n.value)
 		switch {
 		case what != "":
-			refuse(p, "holds "+what, "type the value anew: with it this is another "+n.key+", which looks the same")
+			refuse(p, "holds "+what, "retype the value: the character makes it a different "+n.key+" that looks the same")
 		case quoted(n.value):
-			refuse(p, "has quotes around it that belong to the value: "+n.value, "remove them; docker's env files, for one, keep quotes")
+			refuse(p, "has quotes around it that belong to the value: "+n.value, "remove them; docker's env files, for example, keep quotes")
 		case strings.TrimSpace(n.value) != n.value:
-			refuse(p, fmt.Sprintf("%q begins or ends with a blank", n.value), "remove it")
+			refuse(p, fmt.Sprintf("%q begins or ends with a space", n.value), "remove it")
 		case strings.ContainsAny(n.value, n.never):
-			r.Fail(p, fmt.Sprintf("%q holds a slash or a blank", n.value), "it becomes part of keys in the store: use letters, digits, - and _")
+			r.Fail(p, fmt.Sprintf("%q contains a slash or a space", n.value), "it becomes part of keys in the store: use letters, digits, - and _")
 		}
 	}
 }

@@ -14,8 +14,8 @@ import (
 // the password.
 func TestPasswordsWithLineEnds(t *testing.T) {
 	const (
-		dropped = "password: ends in a line end, which is left out"
-		refused = "password: must be one line, and has a line end or a zero byte inside"
+		dropped = "password: ends in a line break, which is removed"
+		refused = "password: must be one line, but contains a line break or a zero byte"
 		inEnv   = "environment: PATRONI_SUPERUSER_PASSWORD: "
 	)
 	for _, c := range []struct{ name, yaml, environ, password, said string }{
@@ -30,7 +30,7 @@ func TestPasswordsWithLineEnds(t *testing.T) {
 		{"two lines", "|\n        hush\n        hush", "", "", refused},
 		{"two line ends", `"hush\n\n"`, "", "", refused},
 		{"zero byte", `"hush\0"`, "", "", refused},
-		{"variable", "x", "hush\n", "hush", inEnv + "ends in a line end, which is left out"},
+		{"variable", "x", "hush\n", "hush", inEnv + "ends in a line break, which is removed"},
 		{"variable with two lines", "x", "hush\nhush\n", "", inEnv + "must be one line"},
 		{"variable of spaces", "x", "  ", "  ", ""},
 		{"empty variable", "hush", "", "hush", ""},

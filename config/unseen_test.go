@@ -43,7 +43,7 @@ func checkText(t *testing.T, text string) (*Config, string) {
 
 func TestCharactersThatNobodySees(t *testing.T) {
 	for with, want := range map[string]string{
-		"scope: s\u00a0":                  `p.yml:1: scope: holds a no-break space (U+00A0); type the value anew`,
+		"scope: s\u00a0":                  `p.yml:1: scope: holds a no-break space (U+00A0); retype the value`,
 		"scope: \"s\\r\"":                 `:1: scope: holds a carriage return (U+000D)`,
 		"scope: \u200bs":                  `:1: scope: holds a zero-width space (U+200B)`,
 		"scope: \ufeffs":                  `:1: scope: holds a byte-order mark (U+FEFF)`,
@@ -51,7 +51,7 @@ func TestCharactersThatNobodySees(t *testing.T) {
 		"scope: s\u200d":                  `:1: scope: holds the invisible character U+200D`,
 		`scope: '"s"'`:                    `:1: scope: has quotes around it`,
 		"scope: “s”":                      `:1: scope: has quotes around it`,
-		`scope: "s "`:                     `:1: scope: "s " begins or ends with a blank`,
+		`scope: "s "`:                     `:1: scope: "s " begins or ends with a space`,
 		"scope: s\nnamespace: /a\u00ad/":  `:2: namespace: holds a soft hyphen (U+00AD)`,
 		"scope: orders of 2026":           "",
 		"scope: 주문":                       "",
@@ -88,7 +88,7 @@ func TestAddressesAsPeoplePasteThem(t *testing.T) {
 		{"listen: 10.0.0.1:8008", "listen: \"10.0.0.1\u00a0:8008\"", "restapi.listen: holds a no-break space (U+00A0)"},
 		{"listen: 10.0.0.1:5432", "listen: \"\u200e10.0.0.1:5432\"", "postgresql.listen: holds a left-to-right mark (U+200E)"},
 		{"listen: 10.0.0.1:5432", "listen: 10.0.0.1;10.0.0.2:5432", "postgresql.listen: must be HOST:PORT or HOST,HOST:PORT"},
-		{"host: 10.0.0.9", "hosts: \"10.0.0.9:2379;10.0.0.8:2379\"", `etcd3.hosts: "10.0.0.9:2379;10.0.0.8:2379" is not one address: commas`},
+		{"host: 10.0.0.9", "hosts: \"10.0.0.9:2379;10.0.0.8:2379\"", `etcd3.hosts: "10.0.0.9:2379;10.0.0.8:2379" is not one address: separate`},
 		{"host: 10.0.0.9", "hosts: [\"10.0.0.9:2379\u200b\"]", `holds a zero-width space (U+200B)`},
 		{"host: 10.0.0.9", "hosts: [\"'10.0.0.9:2379'\"]", `not a number`},
 		{"data_dir: /data", "data_dir: \"/data\\r\"", "postgresql.data_dir: holds a carriage return (U+000D)"},
@@ -136,10 +136,10 @@ func TestValuesThatAreFoundOnlyWhenTheyAreUsed(t *testing.T) {
 	for _, c := range []struct{ old, with, want string }{
 		{"{username: postgres}", "{username: postgres, sslmode: verify_full}", `superuser.sslmode: must be one of prefer, disable, allow, require, verify-ca, verify-full, and is the text "verify_full"; did you mean verify-full?`},
 		{"{username: postgres}", "{username: postgres, sslmode: verify-full, channel_binding: require}", ""},
-		{"{listen: 10.0.0.1:8008}", "{listen: 10.0.0.1:8008, allowlist: [10.0.0.0/33]}", `restapi.allowlist: "10.0.0.0/33" admits nobody`},
-		{"{listen: 10.0.0.1:8008}", "{listen: 10.0.0.1:8008, allowlist: 10.0.0.1;10.0.0.2}", `admits nobody; write one per line`},
-		{"{listen: 10.0.0.1:8008}", "{listen: 10.0.0.1:8008, allowlist: [10.0.0.*]}", `admits nobody`},
-		{"{listen: 10.0.0.1:8008}", "{listen: 10.0.0.1:8008, allowlist: [10.0.0.300]}", `admits nobody`},
+		{"{listen: 10.0.0.1:8008}", "{listen: 10.0.0.1:8008, allowlist: [10.0.0.0/33]}", `restapi.allowlist: "10.0.0.0/33" matches no client`},
+		{"{listen: 10.0.0.1:8008}", "{listen: 10.0.0.1:8008, allowlist: 10.0.0.1;10.0.0.2}", `matches no client; write one per line`},
+		{"{listen: 10.0.0.1:8008}", "{listen: 10.0.0.1:8008, allowlist: [10.0.0.*]}", `matches no client`},
+		{"{listen: 10.0.0.1:8008}", "{listen: 10.0.0.1:8008, allowlist: [10.0.0.300]}", `matches no client`},
 		{"{listen: 10.0.0.1:8008}", "{listen: 10.0.0.1:8008, allowlist: [10.0.0.7, 10.0.0.0/24, '::1', db1, ops-1.example.com, fd00::/8]}", ""},
 		{"  data_dir: /data", "  data_dir: /data\n  callbacks: {on_start: \"/bin/x \\\"a\"}", "postgresql.callbacks.on_start: a quote or a backslash at the end is left open"},
 		{"  data_dir: /data", "  data_dir: /data\n  parameters: {archive_command: \"test ! -f “/a/%f” && cp %p /a/%f\"}", "postgresql.parameters.archive_command: has the curly quotes"},

@@ -25,7 +25,7 @@ var programs = []string{"postgres", "initdb", "pg_controldata", "pg_basebackup",
 // nobodysName is taken by Patroni for its own use.
 const nobodysName = "__patroni_strict_sync_replica_placeholder__"
 
-// Validate says what an agent lacks. The error joins everything that keeps it from running.
+// Validate reports what an agent lacks. The error joins everything that keeps it from running.
 func (c *Config) Validate(checks Checks) ([]Warning, error) {
 	r := &document.Reader{Tree: c.source()}
 	c.required(r)
@@ -43,8 +43,8 @@ func (c *Config) Validate(checks Checks) ([]Warning, error) {
 	return document.InOrder(r.Warnings, func(w Warning) Where { return w.Where }), document.JoinProblems(r.Problems)
 }
 
-// ValidateWitness says what a witness lacks: it runs a member of the store and no PostgreSQL, so it needs no more than scope and embedetcd.
-// Other sections are as welcome as useless: a file may be shared with the agents.
+// ValidateWitness reports what a witness lacks: it runs a member of the store and no PostgreSQL, so it needs no more than scope and
+// embedetcd. Other sections are allowed and ignored: a file may be shared with the agents.
 func (c *Config) ValidateWitness(checks Checks) ([]Warning, error) {
 	of := &Config{Scope: c.Scope, Name: c.Name, EmbedEtcd: c.EmbedEtcd, PostgreSQL: PostgreSQL{DataDir: c.PostgreSQL.DataDir}, tree: c.tree}
 	r := &document.Reader{Tree: c.source()}
@@ -112,7 +112,7 @@ func (c *Config) required(r *document.Reader) {
 	}
 	c.names(r)
 	if !c.namesStore() {
-		r.Fail(nil, "no store is named", "write an etcd3 section with hosts, or embedetcd for an etcd inside the agent")
+		r.Fail(nil, "no store is configured", "write an etcd3 section with hosts, or embedetcd for an etcd inside the agent")
 	}
 }
 
@@ -186,9 +186,10 @@ func (c *Config) etcdApart(r *document.Reader) {
 	switch etcd := real(e.DataDir); {
 	case pg == "":
 	case inside(pg, etcd):
-		r.Fail(path("embedetcd.data_dir"), "lies in PostgreSQL's data directory", "a clone of PostgreSQL would delete it: choose a folder beside")
+		r.Fail(path("embedetcd.data_dir"), "is inside PostgreSQL's data directory", "a clone of PostgreSQL would delete it: choose a folder outside it")
 	case inside(etcd, pg):
-		r.Fail(path("postgresql.data_dir"), "lies in etcd's data directory", "who empties that one to replace a member would delete the database: choose a folder beside")
+		r.Fail(path("postgresql.data_dir"), "is inside etcd's data directory", "emptying that directory to replace a member would delete "+
+			"the database: choose a folder outside it")
 	}
 }
 

@@ -23,7 +23,7 @@ func TestValidateListsAllThatIsMissing(t *testing.T) {
 			"p.yml: postgresql.data_dir: is missing; name the data directory of PostgreSQL",
 			"p.yml: postgresql.authentication.superuser.username: is missing; name the role that the agent administers with, usually postgres",
 			"p.yml: postgresql.authentication.replication.username: is missing; name the role that standbys stream with",
-			"p.yml: no store is named; write an etcd3 section with hosts, or embedetcd for an etcd inside the agent",
+			"p.yml: no store is configured; write an etcd3 section with hosts, or embedetcd for an etcd inside the agent",
 		}},
 		{"addresses", strings.ReplaceAll(minimal, "10.0.0.1:", "0.0.0.0:"), []string{
 			"p.yml:4: restapi.connect_address: is missing, and listen stands for all addresses; write the HOST:PORT that other machines connect to",
@@ -31,14 +31,14 @@ func TestValidateListsAllThatIsMissing(t *testing.T) {
 		}},
 		{"more", strings.NewReplacer("scope: s", "scope: a/b", "name: n", "name: "+nobodysName, "data_dir: /data", "data_dir: data\n  connect_address: 0.0.0.0:1\n  pgpass: /tmp",
 			"listen: 10.0.0.1:8008", "listen: 10.0.0.1:8008, verify_client: required").Replace(minimal), []string{
-			`p.yml:1: scope: "a/b" holds a slash or a blank; it becomes part of keys in the store: use letters, digits, - and _`,
+			`p.yml:1: scope: "a/b" contains a slash or a space; it becomes part of keys in the store: use letters, digits, - and _`,
 			"p.yml:2: name: this name is reserved; choose another",
 			"p.yml:4: restapi.verify_client: needs certfile and cafile; without them no client can be verified",
 			"p.yml:8: postgresql.connect_address: 0.0.0.0 stands for all addresses; write the HOST:PORT that other machines connect to",
 			"p.yml:9: postgresql.pgpass: /tmp is a directory; name a file",
 		}},
 		{"etcd in the data directory", strings.Replace(minimal, "etcd3: {host: 10.0.0.9}", "embedetcd: {data_dir: /data/etcd, peer_listen: 10.0.0.1:2380, initial_cluster: {n: 10.0.0.1, m: 10.0.0.2, o: 10.0.0.3}}", 1), []string{
-			"p.yml:3: embedetcd.data_dir: lies in PostgreSQL's data directory; a clone of PostgreSQL would delete it: choose a folder beside",
+			"p.yml:3: embedetcd.data_dir: is inside PostgreSQL's data directory; a clone of PostgreSQL would delete it: choose a folder outside it",
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -173,8 +173,8 @@ func TestWitness(t *testing.T) {
 		"own name":   {"scope: s\nembedetcd: {name: w, data_dir: /e, peer_listen: 10.0.0.1}\n", ""},
 		"no name":    {"scope: s\nembedetcd: {data_dir: /e, peer_listen: 10.0.0.1}\n", "p.yml: name: is missing; name this member, different on each"},
 		"nothing":    {"name: w\n", "p.yml: scope: is missing; name the cluster, the same on all members\np.yml: embedetcd is missing: a witness is a member of an embedded etcd; write the section as on the other machines"},
-		"in etcd":    {"scope: s\nname: w\npostgresql: {data_dir: " + dir + "/link/pg}\nembedetcd: {data_dir: " + dir + ", peer_listen: 10.0.0.1}\n", "p.yml:3: postgresql.data_dir: lies in etcd's data directory; who empties that one to replace a member would delete the database: choose a folder beside"},
-		"in pgdata":  {"scope: s\nname: w\npostgresql: {data_dir: " + dir + "}\nembedetcd: {data_dir: " + dir + "/link/e, peer_listen: 10.0.0.1}\n", "p.yml:4: embedetcd.data_dir: lies in PostgreSQL's data directory; a clone of PostgreSQL would delete it: choose a folder beside"},
+		"in etcd":    {"scope: s\nname: w\npostgresql: {data_dir: " + dir + "/link/pg}\nembedetcd: {data_dir: " + dir + ", peer_listen: 10.0.0.1}\n", "p.yml:3: postgresql.data_dir: is inside etcd's data directory; emptying that directory to replace a member would delete the database: choose a folder outside it"},
+		"in pgdata":  {"scope: s\nname: w\npostgresql: {data_dir: " + dir + "}\nembedetcd: {data_dir: " + dir + "/link/e, peer_listen: 10.0.0.1}\n", "p.yml:4: embedetcd.data_dir: is inside PostgreSQL's data directory; a clone of PostgreSQL would delete it: choose a folder outside it"},
 		"no such CA": {"scope: s\nname: w\nembedetcd: {data_dir: /e, peer_listen: 10.0.0.1, protocol: https, cert: " + dir + "/c, key: " + dir + "/c}\n", "p.yml:3: embedetcd.cert: " + dir + "/c cannot be read: no such file or directory; check the path and its owner\np.yml:3: embedetcd.key: " + dir + "/c cannot be read: no such file or directory; check the path and its owner"},
 	} {
 		t.Run(name, func(t *testing.T) {

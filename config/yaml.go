@@ -103,14 +103,16 @@ func syntaxError(source string, data []byte, err error) error {
 	}
 	if anchor := yamlAnchor.FindStringSubmatch(err.Error()); anchor != nil {
 		before, _, _ := bytes.Cut(data, []byte("*"+anchor[1]))
-		return &Error{Where: Where{Source: source, Line: 1 + bytes.Count(before, []byte("\n"))}, What: "a text begins with *, which YAML takes for a reference", Hint: "put the text in quotes"}
+		return &Error{Where: Where{Source: source, Line: 1 + bytes.Count(before, []byte("\n"))}, What: "a value begins with *, which YAML reads as an alias", Hint: "put the text in quotes"}
 	}
 	m := yamlLine.FindStringSubmatch(err.Error())
 	line, _ := strconv.Atoi(m[1])
 	if what := unseenNear(data, line); what != "" {
-		return &Error{Where: Where{Source: source, Line: line}, What: "not YAML: " + m[2], Hint: "that line or the one before holds " + what + ", as text from a web page does: type it anew"}
+		return &Error{Where: Where{Source: source, Line: line}, What: "not YAML: " + m[2], Hint: "that line or the one before holds " + what +
+			", as text from a web page does: retype it"}
 	}
-	return &Error{Where: Where{Source: source, Line: line}, What: "not YAML: " + m[2], Hint: "look for a tab, a missing blank after a colon, or an open quote at that line or the one before"}
+	return &Error{Where: Where{Source: source, Line: line}, What: "not YAML: " + m[2], Hint: "look for a tab, a missing space after a " +
+		"colon, or an open quote at that line or the one before"}
 }
 
 // unseenNear names a character that nobody sees in a line of data or the one before, "" for none. Tabs are left to the usual advice.
@@ -198,7 +200,7 @@ func (r *yamlReader) tagged(n *yaml.Node, path []string, allowed string) bool {
 		return true
 	}
 	if document.Hidden(path) {
-		r.fail(n, path, "begins with !, which YAML takes for a tag", "put the text in quotes")
+		r.fail(n, path, "begins with !, which YAML reads as a tag", "put the text in quotes")
 	} else {
 		r.fail(n, path, "the tag "+n.Tag+" is not understood", "remove it, or put the text in quotes")
 	}
@@ -227,7 +229,7 @@ func (r *yamlReader) mapping(n *yaml.Node, path []string, depth int) (any, bool)
 			continue
 		}
 		if word, _, ok := strings.Cut(name, ":"); ok && n.Style&yaml.FlowStyle != 0 && child.Kind == yaml.ScalarNode && child.Value == "" && k.Style&^yaml.FlowStyle == 0 {
-			r.warn(k, append(path[:len(path):len(path)], word), "has no value, as no blank follows the colon", "write `key: value`")
+			r.warn(k, append(path[:len(path):len(path)], word), "has no value, because no space follows the colon", "write `key: value`")
 			continue
 		}
 		sub := append(path[:len(path):len(path)], name)
@@ -258,7 +260,7 @@ func (r *yamlReader) merge(n *yaml.Node, path []string, depth int, m map[string]
 		v, ok := r.value(sources[i], path, depth+1)
 		from, isMap := v.(map[string]any)
 		if ok && !isMap {
-			r.fail(n, path, "`<<` wants a mapping", "")
+			r.fail(n, path, "`<<` requires a mapping", "")
 		}
 		for k, e := range from {
 			m[k] = e
@@ -283,7 +285,7 @@ func (r *yamlReader) key(k *yaml.Node, path []string) (string, bool) {
 
 func (r *yamlReader) scalar(n *yaml.Node, path []string) (any, bool) {
 	if n.Anchor != "" && document.Hidden(path) {
-		r.warn(n, path, "begins with &, which YAML takes for the name of what follows it", "put the text in quotes if it is part of it")
+		r.warn(n, path, "begins with &, which YAML reads as an anchor", "put the text in quotes if it is part of it")
 	}
 	if n.Style&yaml.TaggedStyle != 0 {
 		return r.taggedScalar(n, path)
@@ -293,9 +295,9 @@ func (r *yamlReader) scalar(n *yaml.Node, path []string) (any, bool) {
 	}
 	v := plainScalar(n.Value)
 	if _, text := v.(string); !text && isSexagesimal(n.Value) {
-		what := fmt.Sprintf("%s is read as the number %s, to base 60, as YAML 1.1 has it", n.Value, document.Text(v))
+		what := fmt.Sprintf("%s is read as the number %s (base 60, as in YAML 1.1)", n.Value, document.Text(v))
 		if document.Hidden(path) {
-			what = "is read as a number to base 60, as YAML 1.1 has it"
+			what = "is read as a base-60 number, as in YAML 1.1"
 		}
 		r.warn(n, path, what, "put it in quotes if it is text")
 	}
@@ -324,7 +326,7 @@ func (r *yamlReader) taggedScalar(n *yaml.Node, path []string) (any, bool) {
 		return nil, false
 	}
 	if !ok {
-		r.fail(n, path, "is not what its tag "+n.Tag+" says", "remove the tag")
+		r.fail(n, path, "does not match its tag "+n.Tag, "remove the tag")
 	}
 	return v, ok
 }

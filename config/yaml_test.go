@@ -53,11 +53,11 @@ func TestMalformedDocuments(t *testing.T) {
 		{"only a comment", "# nothing\n", "f.yml: the file is empty; write `key: value` pairs, for example `scope: mycluster`"},
 		{"list", "- a\n- b\n", "f.yml:1: the top level is not a mapping but a list; write `key: value` pairs, for example `scope: mycluster`"},
 		{"text", "hello", "f.yml:1: the top level is not a mapping but text; write `key: value` pairs, for example `scope: mycluster`"},
-		{"tab", "a:\n\tb: 1\n", "f.yml:2: not YAML: found character that cannot start any token; look for a tab, a missing blank after a colon, or an open quote at that line or the one before"},
-		{"pasted blank", "a:\u00a0b: 1\nc:\u00a0d\ne: 1\n", "f.yml:2: not YAML: could not find expected ':'; that line or the one before holds a no-break space (U+00A0), as text from a web page does: type it anew"},
+		{"tab", "a:\n\tb: 1\n", "f.yml:2: not YAML: found character that cannot start any token; look for a tab, a missing space after a colon, or an open quote at that line or the one before"},
+		{"pasted blank", "a:\u00a0b: 1\nc:\u00a0d\ne: 1\n", "f.yml:2: not YAML: could not find expected ':'; that line or the one before holds a no-break space (U+00A0), as text from a web page does: retype it"},
 		{"two documents", "a: 1\n---\nb: 2\n", "f.yml:2: a second document begins here, and only one is read; remove the line `---`, or what follows it"},
 		{"unknown tag", "a:\n  b: !secret x\n", "f.yml:2: a.b: the tag !secret is not understood; remove it, or put the text in quotes"},
-		{"tag that does not fit", "a: !!int x\n", `f.yml:1: a: is not what its tag !!int says; remove the tag`},
+		{"tag that does not fit", "a: !!int x\n", `f.yml:1: a: does not match its tag !!int; remove the tag`},
 		{"list as key", "[a, b]: 1\n", "f.yml:1: a key is a list; keys are words"},
 		{"zero byte in a key", "\"a\\0b\": 1\n", "f.yml:1: a key contains a zero byte"},
 		{"itself", "a: &a\n  b: *a\n", ""},
@@ -85,7 +85,7 @@ func TestReadingWarnsOfTraps(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := []string{
-		"f.yml:3: b.c: 1:30 is read as the number 90, to base 60, as YAML 1.1 has it; put it in quotes if it is text",
+		"f.yml:3: b.c: 1:30 is read as the number 90 (base 60, as in YAML 1.1); put it in quotes if it is text",
 		"f.yml:4: a: written a second time, first in line 1; this one counts; remove the other",
 	}
 	if d := cmp.Diff(want, texts(warnings)); d != "" {

@@ -18,11 +18,11 @@ type ZooKeeper struct {
 	CACert, Cert, Key string // PEM files, used with use_ssl
 	KeyPassword       Secret
 	ACLs              []ZooKeeperACL  // of each node that is created; empty: everybody may do everything
-	Auth              []ZooKeeperAuth // shown to each server
+	Auth              []ZooKeeperAuth // sent to each server
 	Tick              time.Duration   // ZooKeeper's tickTime, for servers that do not tell it; 0: not given
 }
 
-// Exhibitor is who knows the servers.
+// Exhibitor is the service that lists the servers.
 type Exhibitor struct {
 	Hosts        []string
 	Port         int
@@ -63,7 +63,7 @@ func readZooKeeper(s *document.Section) *ZooKeeper {
 		z.Hosts = append(z.Hosts, hp)
 	}
 	if !s.Has("hosts") {
-		s.Reader.Fail(s.Path, "no server is named", "write hosts, a list of HOST:PORT")
+		s.Reader.Fail(s.Path, "no server is specified", "write hosts, a list of HOST:PORT")
 	}
 	s.Done()
 	return z
@@ -81,7 +81,7 @@ func readExhibitor(s *document.Section) *ZooKeeper {
 		PollInterval: time.Duration(s.Integer("poll_interval", 300, 1, 86400, "s")) * time.Second,
 	}
 	if !s.Has("hosts") {
-		s.Reader.Fail(s.Path, "no host of Exhibitor is named", "write hosts, a list of names")
+		s.Reader.Fail(s.Path, "no Exhibitor host is specified", "write hosts, a list of names")
 	}
 	for _, h := range z.Exhibitor.Hosts {
 		if hp, err := ParseHostPort(h, z.Exhibitor.Port); err != nil || hp.Port != z.Exhibitor.Port {
@@ -130,7 +130,7 @@ func (z *ZooKeeper) readACL(s *document.Section, principal string) {
 	for _, p := range s.Words(principal) {
 		p = strings.ToUpper(p)
 		if !slices.Contains(aclPerms, p) {
-			s.Reader.Fail(s.At(principal), "is not a permission of ZooKeeper: "+p, "use "+strings.Join(aclPerms, ", "))
+			s.Reader.Fail(s.At(principal), "is not a ZooKeeper permission: "+p, "use "+strings.Join(aclPerms, ", "))
 			continue
 		}
 		a.Perms = append(a.Perms, p)

@@ -36,7 +36,7 @@ var mistakes = []mistake{
 		make: func(_ *cluster, _ *testcluster.Node, cfg map[string]any) {
 			testcluster.Set(cfg, "restapi.listen", []any{1, 2})
 		}},
-	{name: "no store", exit: true, says: `no store is named`,
+	{name: "no store", exit: true, says: `no store is configured`,
 		make: func(_ *cluster, _ *testcluster.Node, cfg map[string]any) { delete(cfg, "etcd3") }},
 	{name: "missing programs", exit: true, says: `/nowhere`,
 		make: func(_ *cluster, _ *testcluster.Node, cfg map[string]any) {

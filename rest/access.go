@@ -11,8 +11,8 @@ import (
 	"net/url"
 )
 
-// Access says who may change something through the API. Reading is open to everyone, but for VerifyRequired, which the
-// TLS handshake enforces.
+// Access says who may change something through the API. Reading is open to everyone, except with VerifyRequired, which
+// the TLS handshake enforces.
 type Access struct {
 	Username, Password string // basic authentication; Username "": none
 	// Allowlist names addresses, networks (CIDR) or hosts that may change something; empty: all may.

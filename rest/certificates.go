@@ -80,7 +80,7 @@ func (c *certificates) load(files TLS) error {
 	first := c.current.Swap(conf) == nil
 	c.files, c.stamp = files, stamp
 	if !first {
-		c.logger.Info("the certificate of the REST API was read again", "certfile", files.CertFile)
+		c.logger.Info("the certificate of the REST API was reloaded", "certfile", files.CertFile)
 	}
 	return nil
 }
@@ -101,7 +101,7 @@ func (c *certificates) look() {
 	}
 	c.checking.Go(func() {
 		if err := c.reload(); err != nil {
-			c.logger.Warn("the changed certificate of the REST API cannot be used, the old one goes on", "err", err)
+			c.logger.Warn("the changed certificate of the REST API cannot be used; keeping the old one", "err", err)
 		}
 	})
 }

@@ -63,7 +63,7 @@ func (h *Handler) patchConfig(w http.ResponseWriter, r *http.Request) {
 	case errors.Is(err, dcs.ErrConflict):
 		page(w, http.StatusConflict, "somebody else changed the dynamic configuration meanwhile: try again")
 	case errors.Is(err, dcs.ErrUnknown):
-		page(w, http.StatusServiceUnavailable, "the store did not answer in time, and may have taken the change: read the configuration again")
+		page(w, http.StatusServiceUnavailable, "the store did not answer in time, and may have applied the change: read the configuration again")
 	case err != nil:
 		page(w, http.StatusServiceUnavailable, "write the dynamic configuration: "+err.Error())
 	default:

@@ -222,7 +222,7 @@ func (h *Handler) deleteSwitchover(w http.ResponseWriter, r *http.Request) {
 	defer cancel()
 	switch err := h.Store.ClearFailover(ctx, c.Failover.Version); {
 	case errors.Is(err, dcs.ErrConflict):
-		page(w, http.StatusConflict, "somebody else changed it meanwhile: look again")
+		page(w, http.StatusConflict, "somebody else changed it meanwhile: read it again")
 	case err != nil:
 		text(w, http.StatusServiceUnavailable, "delete the scheduled switchover: "+err.Error())
 	default:

@@ -35,7 +35,7 @@ func (h *Handler) postFailsafe(w http.ResponseWriter, r *http.Request) {
 	}
 	var ask ha.FailsafeAsk
 	if err := json.Unmarshal(raw, &ask); err != nil || ask.Name == "" {
-		page(w, http.StatusBadRequest, "the body does not say who asks")
+		page(w, http.StatusBadRequest, "the body does not name the requesting member")
 		return
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), failsafeTimeout)

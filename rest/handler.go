@@ -28,22 +28,22 @@ type Store interface {
 	ClearFailover(ctx context.Context, prev dcs.Version) error
 }
 
-// Config is what a Handler is made of.
+// Config configures a Handler.
 type Config struct {
 	Node  ha.Asker
 	Store Store
-	Peers ha.Peers // asked before a switchover whether a candidate would do
+	Peers ha.Peers // asked before a switchover whether a candidate is suitable
 	// Patch merges a patch into the dynamic configuration; changed is false if nothing would be. nil: by Patroni's rules.
 	Patch func(old, patch []byte) (merged []byte, changed bool, err error)
 
-	// Check says why a dynamic configuration cannot be used; nil: everything that is an object is written. A change that it refuses is answered
-	// with 400 and its reason.
+	// Check returns why a dynamic configuration cannot be used; nil: everything that is an object is written. A change that it refuses is
+	// answered with 400 and its reason.
 	Check func(raw []byte) error
 
 	// Reload reads the program's configuration file again, as SIGHUP does, for POST /reload; nil: it has none, and the answer is 501.
 	Reload func() error
 
-	// Parameters compares what the server runs with to what is configured, for GET /settings; nil: the answer is 501.
+	// Parameters compares the server's active settings with the configured ones, for GET /settings; nil: the answer is 501.
 	Parameters func(ctx context.Context) ([]postgres.Parameter, error)
 
 	// Version is the Patroni version that the API is compatible with, three plain numbers: tools parse it. "": ha.PatroniVersion.
@@ -56,7 +56,7 @@ type Config struct {
 	HTTPHeaders  map[string]string // added to each answer that has headers
 	HTTPSHeaders map[string]string // added under TLS, after those
 
-	Logger *slog.Logger // nil: silence
+	Logger *slog.Logger // nil: no logging
 }
 
 // Validate joins all that is missing or wrong.
@@ -86,7 +86,8 @@ type Handler struct {
 	glanced atomic.Int64 // when a leader was last asked for a look, in nanoseconds
 }
 
-// NewHandler checks cfg and returns its handler. Where Access.Allowlist has names, it waits for the name servers, for seconds at most.
+// NewHandler checks cfg and returns its handler. Where Access.Allowlist has names, it waits for the name servers, for a few seconds at
+// most.
 func NewHandler(cfg Config) (*Handler, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err

@@ -113,16 +113,17 @@ func (s scrape) tanist(release string) {
 	s.gauge("tanist_authority_seconds", "Seconds for which this node may let its server acknowledge commits if nothing renews its authority, 0 without authority.",
 		max(0, authorityLeft(st, s.now)))
 	s.flag("tanist_accepting", "Value is 1 if the server was last known to accept writes of clients, 0 otherwise.", st.Accepting)
-	s.gauge("tanist_early_commits", "For how many roles, databases and sessions synchronous_commit is so low that their commits do not wait for the synchronous standbys.",
+	s.gauge("tanist_early_commits", "Number of roles, databases and sessions whose synchronous_commit is so low that their commits do "+
+		"not wait for the synchronous standbys.",
 		float64(len(st.EarlyCommits)))
 	if !st.ObservedAt.IsZero() {
-		s.gauge("tanist_observation_age_seconds", "Seconds since the server was last looked at.", max(0, s.now.Sub(st.ObservedAt).Seconds()))
+		s.gauge("tanist_observation_age_seconds", "Seconds since the server was last observed.", max(0, s.now.Sub(st.ObservedAt).Seconds()))
 	}
-	s.counter("tanist_fence_fired_total", "How often the fence has ended the server; without a fault that explains it, a bug.", float64(st.FenceFired))
+	s.counter("tanist_fence_fired_total", "How often the fence has stopped the server; without a fault that explains it, a bug.", float64(st.FenceFired))
 	s.counter("tanist_demotions_total", "How often the server was stopped because it had no right to write, or nobody guarded it.", float64(st.Demotions))
 	s.counter("tanist_rule_overruns_total", "How often the decisions after one event did not come to an end; a bug in the rules.", float64(st.Overruns))
 	for _, a := range st.Ails {
-		s.send(gaugeType, "tanist_ailing", "What the server or its disks suffer from; the value is always 1.", 1, "kind", string(a.Kind))
+		s.send(gaugeType, "tanist_ailing", "Current problems of the server or its disks; the value is always 1.", 1, "kind", string(a.Kind))
 	}
 	for rule, count := range st.RuleCounts {
 		s.send(counterType, "tanist_rule_total", "How often a decision was made by each rule.", float64(count), "rule", string(rule))

@@ -16,7 +16,7 @@ func TestReload(t *testing.T) {
 	}{
 		"done":      {func() error { return nil }, http.StatusAccepted, "reload scheduled"},
 		"not taken": {func() error { return errors.New("ttl: must be a number") }, http.StatusInternalServerError, "ttl: must be a number"},
-		"no file":   {nil, http.StatusNotImplemented, "the program of this node has no configuration file to read again"},
+		"no file":   {nil, http.StatusNotImplemented, "the program of this node has no configuration file to reload"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			st := primary()

@@ -23,19 +23,25 @@ func routeTable() []route {
 		{"PATCH", "config", true, "Merges the body into the dynamic configuration (null removes) and returns all of it; 409 if somebody else changed it meanwhile, 503 if there is none.", (*Handler).patchConfig},
 		{"PUT", "config", true, "Replaces the dynamic configuration.", (*Handler).putConfig},
 		{"GET", "metrics", false, "Metrics for Prometheus, under Patroni's names.", (*Handler).getMetrics},
-		{"POST", "switchover", true, "Hands the leadership over in order: `{\"leader\":…, \"candidate\":…, \"scheduled_at\":…}`. Answers when it is done.", (*Handler).postSwitchover},
-		{"POST", "failover", true, "Makes the candidate leader, also where nobody leads: `{\"candidate\":…}`. Answers when it is done.", (*Handler).postFailover},
+		{"POST", "switchover", true, "Performs a planned change of leader: `{\"leader\":…, \"candidate\":…, \"scheduled_at\":…}`. Answers when it is done.", (*Handler).postSwitchover},
+		{"POST", "failover", true, "Makes the candidate leader, even if there is no leader: `{\"candidate\":…}`. Answers when it is done.", (*Handler).postFailover},
 		{"DELETE", "switchover", true, "Deletes a scheduled switchover; 404 if there is none.", (*Handler).deleteSwitchover},
-		{"GET", "failsafe", false, "Members of failsafe mode as the store last told; 502 if there are none.", (*Handler).getFailsafe},
-		{"POST", "failsafe", true, "A leader asks to be accepted while the store is away: `{\"name\":…, \"conn_url\":…, \"api_url\":…, \"slots\":…}`. 200 and `Accepted` is a promise not to race for a ttl, which `X-Tanist-Promise` tells in seconds; 500 refuses, 502 says that failsafe_mode is off.", (*Handler).postFailsafe},
-		{"POST", "reload", true, "Reads the agent's configuration file again, as SIGHUP does. 202; 500 and the reason if a part of it cannot be used, and what was in force stays; 501 where the node's program has no such file.", (*Handler).postReload},
-		{"POST", "restart", true, "Restarts PostgreSQL, if it is as the body says: `{\"role\":…, \"postgres_version\":…, \"restart_pending\":…, \"timeout\":…}` (older than that version). Answers when clients are let in again: 200, or 503 and the reason. `\"schedule\"` is a time for later: 202, or 409 if there is one already.", (*Handler).postRestart},
+		{"GET", "failsafe", false, "Members of failsafe mode as last read from the store; 502 if there are none.", (*Handler).getFailsafe},
+		{"POST", "failsafe", true, "A leader asks to be accepted while the store is unreachable: `{\"name\":…, \"conn_url\":…, " +
+			"\"api_url\":…, \"slots\":…}`. 200 and `Accepted` is a promise not to race for a ttl, which `X-Tanist-Promise` gives in " +
+			"seconds; 500 refuses, 502 says that failsafe_mode is off.", (*Handler).postFailsafe},
+		{"POST", "reload", true, "Reads the agent's configuration file again, as SIGHUP does. 202; 500 and the reason if a part of it " +
+			"cannot be used, and the previous configuration stays in effect; 501 where the node's program has no such file.", (*Handler).postReload},
+		{"POST", "restart", true, "Restarts PostgreSQL, if it matches the filters in the body: `{\"role\":…, \"postgres_version\":…, " +
+			"\"restart_pending\":…, \"timeout\":…}` (older than that version). Answers when it accepts connections again: 200, or 503 " +
+			"and the reason. `\"schedule\"` is a time for later: 202, or 409 if there is one already.", (*Handler).postRestart},
 		{"DELETE", "restart", true, "Withdraws the scheduled restart; 404 if there is none.", (*Handler).deleteRestart},
-		{"POST", "reinitialize", true, "Throws the data of a standby away and copies them anew: `{\"force\":…, \"from_leader\":…}`. `force` ends what is under way on the server. 200 when it has begun, 503 and the reason if it cannot be; `/patroni` shows how far it is.", (*Handler).postReinitialize},
-		{"GET", "explain", false, "Why the node does what it does: the rule in force, its sentence, the rules passed over and why; with `absent=ask` also how members answer whose keys are gone from the store.", (*Handler).getExplain},
-		{"GET", "settings", true, "Parameters of PostgreSQL that somebody gives: " +
-			"`[{\"name\":…, \"runs\":…, \"runs_from\":…, \"configured\":…, \"configured_from\":…, \"differs\":…, \"pending_restart\":…}, …]`. " +
-			"Values that may hold a secret are not shown.", (*Handler).getSettings},
+		{"POST", "reinitialize", true, "Discards the data of a standby and clones it again: `{\"force\":…, \"from_leader\":…}`. `force` " +
+			"cancels the running task on the server. 200 when it has begun, 503 and the reason if it cannot begin; `/patroni` shows the progress.", (*Handler).postReinitialize},
+		{"GET", "explain", false, "Why the node does what it does: the rule in force, its reason, the rules passed over and why; with " +
+			"`absent=ask` also the result of probing members whose keys are gone from the store.", (*Handler).getExplain},
+		{"GET", "settings", true, "Explicitly set PostgreSQL parameters: `[{\"name\":…, \"runs\":…, \"runs_from\":…, \"configured\":…, " +
+			"\"configured_from\":…, \"differs\":…, \"pending_restart\":…}, …]`. Values that may hold a secret are not shown.", (*Handler).getSettings},
 		{"GET", "events", false, "The last changed decisions, newest last.", (*Handler).getEvents},
 	}
 	for _, method := range []string{http.MethodGet, http.MethodHead, http.MethodOptions} {

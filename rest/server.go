@@ -14,14 +14,14 @@ import (
 	"time"
 )
 
-// ServerConfig is what a Server is made of.
+// ServerConfig configures a Server.
 type ServerConfig struct {
 	// Listen is HOST:PORT. HOST may be a list with commas; "*" or "" is every address, of IPv4 and IPv6. An IPv6 address
 	// stands in brackets.
 	Listen  string
 	TLS     TLS
 	Handler http.Handler
-	Logger  *slog.Logger // nil: silence
+	Logger  *slog.Logger // nil: no logging
 }
 
 const (

@@ -16,14 +16,14 @@ import (
 // getSettings tells what the server runs with, what is configured, and where each is from.
 func (h *Handler) getSettings(w http.ResponseWriter, r *http.Request) {
 	if h.Parameters == nil {
-		page(w, http.StatusNotImplemented, "this node does not know what its server runs with")
+		page(w, http.StatusNotImplemented, "this node does not know the active settings of its server")
 		return
 	}
 	ctx, cancel := h.storeContext(r.Context()) // the server may take as long as the store
 	defer cancel()
 	all, err := h.Parameters(ctx)
 	if err != nil {
-		page(w, http.StatusServiceUnavailable, "the server does not tell its settings: "+err.Error())
+		page(w, http.StatusServiceUnavailable, "cannot read the server's settings: "+err.Error())
 		return
 	}
 	o := originsOf(h.status())

@@ -25,7 +25,7 @@ import (
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
 
-// Config says where the file is, and what no file has.
+// Config names the file, and holds the options that a file cannot set.
 type Config struct {
 	From config.Options // read by New, and again by Reload
 	File *config.Config // what config.LoadAgent has made of From, if the caller has read it already
@@ -52,8 +52,8 @@ type Agent struct {
 	served    config.RestAPI // what the REST API goes by
 }
 
-// New reads the file, if the caller has not, and makes the agent. It waits for no other machine, but where Patroni may keep the same cluster in the keyspace of
-// etcd's version 2: until that is ruled out, or ctx ends. After it, call Run or Close.
+// New reads the file, if the caller has not, and makes the agent. It waits for no other machine, except when Patroni may keep the same
+// cluster in the etcd v2 keyspace: then it waits until that is ruled out, or ctx ends. After it, call Run or Close.
 func New(ctx context.Context, c Config) (*Agent, error) {
 	a := &Agent{cfg: c.File, log: cmp.Or(c.Logger, slog.Default())}
 	if a.cfg == nil {
@@ -122,13 +122,13 @@ func (a *Agent) describe() (agent.Config, error) {
 	}, nil
 }
 
-// Node is what decides, and what tells how things are.
+// Node returns the node, which makes the decisions and reports the state.
 func (a *Agent) Node() *ha.Node { return a.node.Node() }
 
 // File is the configuration as it was read last.
 func (a *Agent) File() *config.Config { return a.live.now() }
 
-// Run keeps the node until ctx ends, and then ends all of it in order. It closes the agent.
+// Run runs the node until ctx ends, and then shuts it down cleanly. It closes the agent.
 func (a *Agent) Run(ctx context.Context) error {
 	defer func() { _ = a.Close() }()
 	services, end := context.WithCancel(context.WithoutCancel(ctx)) // they serve the node until it has ended
@@ -161,7 +161,7 @@ func (a *Agent) closeStore() {
 	a.store = nil
 }
 
-// Reload reads the file again. What cannot be taken is logged, and returned for those who have asked.
+// Reload reads the file again. Errors are logged and returned.
 func (a *Agent) Reload() error {
 	a.reloading.Lock()
 	defer a.reloading.Unlock()
@@ -170,7 +170,7 @@ func (a *Agent) Reload() error {
 		a.log.Warn(w.String())
 	}
 	if err != nil {
-		a.log.Error("the configuration was not reloaded; what was in force stays", "error", err)
+		a.log.Error("the configuration was not reloaded; the previous one stays in effect", "error", err)
 		return err
 	}
 	wire.Reload(a.store, next)
@@ -180,7 +180,7 @@ func (a *Agent) Reload() error {
 		a.log.Error("a part of the configuration was not reloaded", "error", err)
 	}
 	for _, key := range restart {
-		a.log.Warn("this setting takes effect when the agent is started anew", "key", key)
+		a.log.Warn("this setting takes effect when the agent is restarted", "key", key)
 	}
 	a.log.Info("the configuration was reloaded")
 	return err

@@ -120,7 +120,7 @@ func (c *catalog) follow(ctx context.Context, s *ha.Status) bool {
 	}
 	if err != nil {
 		if ours && !c.failed {
-			c.agent.log.Warn("Consul's catalog does not show this member as it is; trying again", "every", serviceRetry, "error", err)
+			c.agent.log.Warn("this member's entry in the Consul catalog is out of date; retrying", "every", serviceRetry, "error", err)
 		}
 		c.failed = ours
 		return false
@@ -140,7 +140,7 @@ func (c *catalog) remove(ctx context.Context, ours bool) error {
 		if err != nil || !left {
 			return err
 		}
-		c.agent.log.Info("Consul's catalog shows this member, and register_service is off: the entry is taken away", "service", s.ID())
+		c.agent.log.Info("removing this member from the Consul catalog: register_service is off", "service", s.ID())
 	}
 	return c.store.Deregister(ctx, s)
 }

@@ -33,7 +33,7 @@ func (a *Agent) awaitOneHome(ctx context.Context) error {
 		}
 		if doubt != said && ctx.Err() == nil {
 			said = doubt
-			a.log.Error("waiting: Patroni may keep this cluster in the keyspace of etcd's version 2, and this agent would promote beside it",
+			a.log.Error("waiting: Patroni may keep this cluster in the etcd v2 keyspace, and this agent would promote a second primary",
 				"doubt", doubt, "hint", legacyHint)
 		}
 		select {
@@ -58,7 +58,7 @@ func (a *Agent) lookForLegacy(ctx context.Context) (done bool, doubt string, err
 		return true, "", wire.FoundLegacy(a.cfg)
 	}
 	if entries, err := os.ReadDir(a.cfg.PostgreSQL.DataDir); errors.Is(err, os.ErrNotExist) || err == nil && len(entries) == 0 {
-		a.log.Warn("it could not be ruled out that Patroni keeps a cluster of this name in etcd's version 2", "answers", answers)
+		a.log.Warn("cannot rule out that Patroni keeps a cluster of this name in the etcd v2 keyspace", "answers", answers)
 		return true, "", nil // nothing here could be promoted
 	}
 	reading, cancel := context.WithTimeout(ctx, legacyBudget)

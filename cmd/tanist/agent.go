@@ -71,7 +71,7 @@ func runAgent(ctx context.Context, from config.Options, how options, stderr io.W
 	case err != nil && errors.Is(context.Cause(ctx), errAsked): // while it began
 		return nil
 	case errors.As(err, &lacking):
-		return &hinted{err, "where there can be none, --unfenced runs without; a killed or frozen agent then leaves its server writable"}
+		return &hinted{err, "if no guard can run here, use --unfenced; a killed or frozen agent then leaves its server writable"}
 	case err != nil:
 		return err
 	}
@@ -81,7 +81,7 @@ func runAgent(ctx context.Context, from config.Options, how options, stderr io.W
 		err = endCause(ctx)
 	}
 	if err == nil {
-		s.log.Info("ended in order")
+		s.log.Info("shut down cleanly")
 	}
 	return err
 }

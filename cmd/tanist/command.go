@@ -39,7 +39,7 @@ func rootCommand(out, errOut io.Writer, environ []string) *cobra.Command {
 				return err
 			}
 			if printed {
-				return errors.New("--print belongs to --validate-config")
+				return errors.New("--print requires --validate-config")
 			}
 			if shadowed {
 				return runShadow(cmd.Context(), from, how.record, cmd.ErrOrStderr())
@@ -51,13 +51,13 @@ func rootCommand(out, errOut io.Writer, environ []string) *cobra.Command {
 	root.SetErr(errOut)
 	root.SetVersionTemplate("tanist {{.Version}}\n")
 	root.Flags().BoolVar(&validate, "validate-config", false, "check the configuration and exit")
-	root.Flags().BoolVarP(&ignorePorts, "ignore-listen-port", "i", false, "with --validate-config: do not mind ports that are in use")
-	root.Flags().BoolVar(&printed, "print", false, "with --validate-config: print what files and environment say together, without passwords")
+	root.Flags().BoolVarP(&ignorePorts, "ignore-listen-port", "i", false, "with --validate-config: ignore ports that are in use")
+	root.Flags().BoolVar(&printed, "print", false, "with --validate-config: print the merged configuration from files and environment, without passwords")
 	root.Flags().BoolVar(&how.unfenced, "unfenced", false, "run without the guard process: if the agent dies or hangs, its server stays writable")
 	root.Flags().BoolVar(&shadowed, "shadow", false, "run beside the agent that keeps this member, tanist's or Patroni's: change nothing, and log what this one would do")
 	root.MarkFlagsMutuallyExclusive("shadow", "unfenced")
 	root.MarkFlagsMutuallyExclusive("shadow", "validate-config")
-	root.Flags().StringVar(&how.record, "flight-record", "", "append what the agent is told and decides to this file, as JSON lines")
+	root.Flags().StringVar(&how.record, "flight-record", "", "append the agent's inputs and decisions to this file, as JSON lines")
 	root.AddCommand(versionCommand(), demoCommand(), replayCommand(), witnessCommand(environ))
 	return root
 }

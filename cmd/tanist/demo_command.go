@@ -38,7 +38,7 @@ func demoCommand() *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().BoolVar(&once, "once", false, "end after the story")
+	cmd.Flags().BoolVar(&once, "once", false, "exit after the demo scenario")
 	cmd.Flags().BoolVar(&keep, "keep", false, "leave the folder behind, with data and logs")
 	return cmd
 }

@@ -20,10 +20,10 @@ func replayCommand() *cobra.Command {
 	var decisions bool
 	cmd := &cobra.Command{
 		Use:   "replay FILE",
-		Short: "Compute the decisions of a flight record again",
-		Long: "Reads what an agent has written with --flight-record, also one of an earlier release, and lets the rules of this release decide again on what\n" +
-			"that agent was told. It shows the first decision that comes out differently: what had happened, what was decided then and now, and why\n" +
-			"the rule that had decided was passed over. Nothing is written, and nobody is asked. The exit status is 1 if there is a difference.",
+		Short: "Recompute the decisions of a flight record",
+		Long: "Reads a record that an agent wrote with --flight-record, also from an earlier release, and runs the rules of this release " +
+			"on the\nsame inputs. It shows the first decision that differs: the event, the old and the new decision, and why the old " +
+			"rule was passed\nover. It writes nothing and makes no connections. The exit status is 1 if there is a difference.",
 		Example: `  tanist replay /var/log/tanist/node1.flight
   tanist replay --decisions node1.flight | less   # the story of the node`,
 		Args: cobra.ExactArgs(1),
@@ -39,7 +39,7 @@ func replayCommand() *cobra.Command {
 const recordHint = "an agent that is started with --flight-record FILE writes one"
 
 // errDiffers ends a replay that has shown a difference.
-var errDiffers = errors.New("this release decides otherwise")
+var errDiffers = errors.New("this release decides differently")
 
 func replay(out io.Writer, file string, decisions bool) error {
 	f, err := os.Open(file)
@@ -52,13 +52,13 @@ func replay(out io.Writer, file string, decisions bool) error {
 	case err != nil:
 		return err
 	case len(entries) == 0 && broken > 0:
-		return &hinted{fmt.Errorf("%s is no flight record: none of its %d lines can be read", file, broken), recordHint}
+		return &hinted{fmt.Errorf("%s is not a flight record: none of its %d lines can be read", file, broken), recordHint}
 	case len(entries) == 0:
 		return &hinted{fmt.Errorf("%s is empty", file), recordHint}
 	}
 	stretches := describeRecord(out, entries, broken)
 	if stretches == 0 {
-		return &hinted{errors.New("the record has no checkpoint, so that no decision can be computed again"), "its beginning may be in " + file + ".1"}
+		return &hinted{errors.New("the record has no checkpoint, so no decision can be recomputed"), "its beginning may be in " + file + ".1"}
 	}
 	if decisions {
 		printDecisions(out, entries)

@@ -59,7 +59,7 @@ func TestReplay(t *testing.T) {
 		"of 732c243":    {"../../ha/flight/testdata/732c243.flight", false, "*", false, `^[67]\d events of `},
 		"nowhere":       {"nowhere.flight", false, "no such file", true, ""},
 		"empty":         {written(t, ""), false, "is empty", true, ""},
-		"something":     {written(t, "scope: demo\nname: n1\n"), false, "is no flight record: none of its 2 lines can be read", true, ""},
+		"something":     {written(t, "scope: demo\nname: n1\n"), false, "is not a flight record: none of its 2 lines can be read", true, ""},
 		"no checkpoint": {written(t, `{"At":"2026-08-01T02:00:00Z","Event":{"Tick":{}}}`), false, "has no checkpoint", true, ""},
 	} {
 		t.Run(name, func(t *testing.T) {

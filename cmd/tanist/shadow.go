@@ -46,7 +46,7 @@ func runShadow(ctx context.Context, from config.Options, record string, stderr i
 	defer store.Close() //nolint:errcheck // nothing was written that could be lost
 	if e := cfg.Etcd3; e != nil && e.Section == "etcd" {
 		if found, _ := wire.Legacy(ctx, cfg, store); found == etcd3.LegacyFound {
-			return &hinted{errors.New("this cluster is in the keyspace of etcd's version 2, where Patroni keeps it, and a shadow cannot read that"), "see docs/patroni.md"}
+			return &hinted{errors.New("this cluster is in the etcd v2 keyspace, where Patroni keeps it, and a shadow cannot read that"), "see docs/patroni.md"}
 		}
 	}
 	clock, err := bootclock.New()

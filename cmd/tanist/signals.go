@@ -27,14 +27,14 @@ func (s *service) handleSignals(ctx context.Context, signals <-chan os.Signal) {
 		case sig := <-signals:
 			switch {
 			case asked && sig != syscall.SIGHUP:
-				s.log.Error("asked to end a second time: ending at once, PostgreSQL is left as it is")
+				s.log.Error("asked to end a second time: exiting immediately, PostgreSQL is left as it is")
 				os.Exit(1)
 			case asked:
 			case sig == syscall.SIGHUP:
 				_ = s.reload() // it is in the log
 			default:
 				asked = true
-				s.log.Info("asked to end; a second time ends at once", "signal", sig.String())
+				s.log.Info("asked to end; a second signal exits immediately", "signal", sig.String())
 				notify(stoppingState)
 				s.stop(errAsked)
 			}

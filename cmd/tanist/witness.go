@@ -24,10 +24,10 @@ func witnessCommand(environ []string) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "witness [FILE]",
 		Short: "Run a member of the embedded etcd and no PostgreSQL",
-		Long: "A witness is the third machine of a cluster of two: it holds a vote in the embedded etcd, so that the loss of either\n" +
-			"PostgreSQL machine leaves a majority. It needs scope, embedetcd and, if wanted, log; other sections of FILE are ignored.\n" +
-			"Its health is at /health of embedetcd's client_listen, its metrics at /metrics.\n\n" +
-			"SIGTERM ends it in order, SIGHUP reads log.level again. Certificates are read again by themselves.",
+		Long: "A witness is the third machine of a cluster of two: it holds a vote in the embedded etcd, so that the loss of " +
+			"either\nPostgreSQL machine leaves a majority. It needs scope, embedetcd and, if wanted, log; other sections of FILE are " +
+			"ignored.\nIts health is at /health of embedetcd's client_listen, its metrics at /metrics.\n\nSIGTERM shuts it down cleanly, " +
+			"SIGHUP reloads log.level. Certificates are reloaded automatically.",
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			from := config.Options{Environ: environ}
@@ -46,7 +46,7 @@ func witnessCommand(environ []string) *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&validate, "validate-config", false, "check the configuration and exit")
-	cmd.Flags().BoolVarP(&ignorePorts, "ignore-listen-port", "i", false, "with --validate-config: do not mind ports that are in use")
+	cmd.Flags().BoolVarP(&ignorePorts, "ignore-listen-port", "i", false, "with --validate-config: ignore ports that are in use")
 	return cmd
 }
 
@@ -101,7 +101,7 @@ func runWitness(ctx context.Context, from config.Options, checks config.Checks, 
 	if err := endCause(ctx); err != nil {
 		return err
 	}
-	w.log.Info("ended in order")
+	w.log.Info("shut down cleanly")
 	return nil
 }
 
@@ -128,11 +128,11 @@ func (w *witness) reload() {
 	defer notify(readyState)
 	cfg, _, err := loadWitness(w.from, config.Checks{Files: true})
 	if err != nil {
-		w.log.Error("the configuration was not reloaded; what was in force stays", "error", err)
+		w.log.Error("the configuration was not reloaded; the previous one stays in effect", "error", err)
 		return
 	}
 	w.level.Set(logging.Level(cfg.Log.Level))
-	w.log.Info("the level of the log was reloaded; other settings take effect when the witness is started anew")
+	w.log.Info("the log level was reloaded; other settings take effect when the witness is restarted")
 }
 
 // tellSystemd says that the witness is ready when its member takes part, and then keeps the service manager's watchdog calm for as long

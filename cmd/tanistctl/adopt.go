@@ -30,16 +30,17 @@ func (a *app) adoptCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "adopt [OPTIONS] [CLUSTER]",
 		Short: "Confirm that a cluster of the section etcd is no longer Patroni's",
-		Long: `Under the section etcd, Patroni keeps its clusters in the keyspace of etcd's version 2. Where an agent cannot find out whether
-this cluster is there, it waits, as it would promote beside Patroni. When Patroni is stopped on all members, this command
-puts the cluster into version 3, by its system identifier, and the agents go on.
+		Long: `Under the section etcd, Patroni keeps its clusters in the etcd v2 keyspace. If an agent cannot find out whether
+this cluster is there, it waits, to avoid a second primary. When Patroni is stopped on all members, this command
+puts the cluster into version 3, by its system identifier, and the agents continue.
 
 Run it where a member's configuration and data directory are, or name the identifier.`,
 		Example: `  tanistctl -c /etc/patroni/patroni.yml adopt`,
 		Args:    usage(cobra.MaximumNArgs(1)),
 		RunE:    func(cmd *cobra.Command, args []string) error { return a.adopt(cmd.Context(), args, systemID) },
 	}
-	cmd.Flags().StringVar(&systemID, "system-identifier", "", "of the cluster, as pg_controldata prints it; else it is read from the data directory")
+	cmd.Flags().StringVar(&systemID, "system-identifier", "", "system identifier of the cluster, as pg_controldata prints it; by default "+
+		"it is read from the data directory")
 	return cmd
 }
 

@@ -71,7 +71,7 @@ func (a *app) root() *cobra.Command {
 		Example: `  tanistctl -c /etc/patroni/patroni.yml list
   tanistctl -d etcd3://10.0.0.7:2379 list batman
   source <(tanistctl completion bash)   # completes commands, clusters and members`,
-		Short:            "Show and steer PostgreSQL clusters that tanist or Patroni keeps",
+		Short:            "Show and manage PostgreSQL clusters that tanist or Patroni runs",
 		Version:          version.Release,
 		SilenceErrors:    true,
 		SilenceUsage:     true,
@@ -89,7 +89,8 @@ func (a *app) root() *cobra.Command {
 	}
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return &usageError{cmd, err} })
 	f := root.Flags()
-	f.StringVarP(&a.file, "config-file", "c", "", "configuration file; the agent's own will do, and is found in /etc/tanist or /etc/patroni if there is one (env PATRONICTL_CONFIG_FILE)")
+	f.StringVarP(&a.file, "config-file", "c", "", "configuration file; the agent's own works, and is found in /etc/tanist or "+
+		"/etc/patroni if there is one (env PATRONICTL_CONFIG_FILE)")
 	f.StringVarP(&a.dcsURL, "dcs-url", "d", "", "store to use instead of the file's, as scheme://host:port/namespace (env DCS_URL)")
 	f.StringVar(&a.dcsURL, "dcs", "", "the same as --dcs-url")
 	f.BoolVarP(&a.insecure, "insecure", "k", false, "do not verify the certificates of members")

@@ -25,7 +25,7 @@ func (a *app) demoteClusterCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:               "demote-cluster [OPTIONS] [CLUSTER]",
 		Short:             "Make a cluster a copy of another one's primary",
-		Long:              "The cluster takes no writes from then on. Rows that the remote primary lacks are rewound.",
+		Long:              "The cluster stops accepting writes. Rows that the remote primary lacks are rewound.",
 		Example:           `  tanistctl demote-cluster --host 10.2.0.10 --primary-slot-name seoul`,
 		Args:              usage(cobra.MaximumNArgs(1)),
 		ValidArgsFunction: a.completeClusters(1),
@@ -38,10 +38,10 @@ func (a *app) demoteClusterCommand() *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.StringVar(&from.host, "host", "", "address of the remote primary")
-	f.IntVar(&from.port, "port", 0, "and its port")
-	f.StringVar(&from.restore, "restore-command", "", "command that gets its log from an archive")
+	f.IntVar(&from.port, "port", 0, "port of the remote primary")
+	f.StringVar(&from.restore, "restore-command", "", "command that fetches its WAL from an archive")
 	f.StringVar(&from.slot, "primary-slot-name", "", "replication slot on the remote primary")
-	f.BoolVar(&force, "force", false, "do not ask")
+	f.BoolVar(&force, "force", false, "do not ask for confirmation")
 	return cmd
 }
 
@@ -49,8 +49,8 @@ func (a *app) promoteClusterCommand() *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
 		Use:               "promote-cluster [OPTIONS] [CLUSTER]",
-		Short:             "Let a standby cluster take writes",
-		Long:              "Stop the remote primary before, or see that nobody writes there: the two clusters go separate ways from then on.",
+		Short:             "Let a standby cluster accept writes",
+		Long:              "Stop the remote primary first, or make sure that nobody writes there: the two clusters diverge from then on.",
 		Example:           `  tanistctl promote-cluster batman`,
 		Args:              usage(cobra.MaximumNArgs(1)),
 		ValidArgsFunction: a.completeClusters(1),
@@ -58,7 +58,7 @@ func (a *app) promoteClusterCommand() *cobra.Command {
 			return a.changeClusterRole(cmd.Context(), args, nil, force)
 		},
 	}
-	cmd.Flags().BoolVar(&force, "force", false, "do not ask")
+	cmd.Flags().BoolVar(&force, "force", false, "do not ask for confirmation")
 	return cmd
 }
 

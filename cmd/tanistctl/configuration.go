@@ -107,7 +107,7 @@ func (a *app) installedConfig() (string, error) {
 		return "", nil
 	}
 	if len(found) > 1 {
-		return "", &hinted{errors.New("there are several configuration files: " + strings.Join(found, ", ")), "name the one that is meant with -c"}
+		return "", &hinted{errors.New("there are several configuration files: " + strings.Join(found, ", ")), "choose one with -c"}
 	}
 	f, err := os.Open(found[0])
 	if err != nil {

@@ -20,7 +20,7 @@ import (
 func (a *app) configCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "config",
-		Short: "Compare what the servers run with to what is configured",
+		Short: "Compare the active settings of the servers with the configuration",
 		Args: usage(func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
 				return noCommand(cmd, args[0])
@@ -33,18 +33,13 @@ func (a *app) configCommand() *cobra.Command {
 	format := format(table.Pretty)
 	diff := &cobra.Command{
 		Use:   "diff [OPTIONS] [CLUSTER] [MEMBER]...",
-		Short: "Show parameters of PostgreSQL that do not run as they are configured",
-		Long: "Shows, for all members or those that are named, the parameters whose value in force is not the configured one,\n" +
-			"and where each value is from:\n" +
-			"  cluster       the settings that all members share (show-config)\n" +
-			"  member        the member's own file\n" +
-			"  ALTER SYSTEM  somebody has changed it on that server alone\n" +
-			"  agent         the agent decides it\n" +
-			"  default       nobody gives it\n" +
-			"  last start    it was configured then; the new value waits for a restart, or PostgreSQL does not take it\n" +
-			"  primary       a standby must not have less than its primary\n" +
-			"  /a/file       another file that postgresql.conf includes\n" +
-			"Values that may hold a secret are not shown.",
+		Short: "Show PostgreSQL parameters whose active value differs from the configured one",
+		Long: "Shows, for all members or those that are named, the parameters whose value in force is not the configured one,\nand where " +
+			"each value is from:\n  cluster       the settings that all members share (show-config)\n  member        the member's own " +
+			"file\n  ALTER SYSTEM  somebody has changed it on that server alone\n  agent         the agent decides it\n  default       " +
+			"not set anywhere\n  last start    it was configured then; the new value waits for a restart, or PostgreSQL rejects it\n  " +
+			"primary       a standby must not have less than its primary\n  /a/file       another file that postgresql.conf " +
+			"includes\nValues that may hold a secret are not shown.",
 		Example: `  tanistctl config diff
   tanistctl config diff batman node2 --all -f json`,
 		ValidArgsFunction: a.completeClusterThenMembers,
@@ -52,7 +47,7 @@ func (a *app) configCommand() *cobra.Command {
 			return a.diffConfig(cmd.Context(), args, all, string(format))
 		},
 	}
-	diff.Flags().BoolVarP(&all, "all", "a", false, "show also what runs as it is configured")
+	diff.Flags().BoolVarP(&all, "all", "a", false, "also show parameters that match the configuration")
 	format.add(diff, "f")
 	cmd.AddCommand(diff)
 	return cmd
@@ -88,7 +83,7 @@ func (a *app) diffConfig(ctx context.Context, args []string, all bool, format st
 			}
 		}
 		if err := answers[i].err; err != nil {
-			fmt.Fprintf(a.err, "%s does not tell all of its settings: %v\n", m.Name, err)
+			fmt.Fprintf(a.err, "%s does not report all of its settings: %v\n", m.Name, err)
 			failed = true
 		}
 	}

@@ -43,7 +43,7 @@ func (a *app) dsnCommand() *cobra.Command {
 	var t target
 	cmd := &cobra.Command{
 		Use:   "dsn [OPTIONS] [CLUSTER]",
-		Short: "Print where a member's PostgreSQL is, for a connection string",
+		Short: "Print the address of a member's PostgreSQL, for a connection string",
 		Example: `  tanistctl dsn
   psql "$(tanistctl dsn batman -r replica) dbname=app"`,
 		Args:              usage(cobra.MaximumNArgs(1)),

@@ -58,8 +58,8 @@ func (a *app) editConfigCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "edit-config [OPTIONS] [CLUSTER]",
 		Short: "Change the dynamic configuration",
-		Long: "Changes the settings that all members share. Without an option, $EDITOR is opened with them. What would be of no effect, or cannot be\n" +
-			"used, is said before anything is written.",
+		Long: "Changes the settings that all members share. Without an option, $EDITOR is opened with them. Settings that are invalid or " +
+			"have no\neffect are reported before anything is written.",
 		Example: `  tanistctl edit-config
   tanistctl edit-config -s ttl=20 -s failsafe_mode=true
   tanistctl edit-config -p work_mem=64MB -p log_statement=null   # null removes
@@ -70,7 +70,7 @@ func (a *app) editConfigCommand() *cobra.Command {
 	}
 	f := cmd.Flags()
 	f.BoolVarP(&e.quiet, "quiet", "q", false, "do not show what changes")
-	f.StringArrayVarP(&e.set, "set", "s", nil, "set a value, as KEY=VALUE; dots lead into sections")
+	f.StringArrayVarP(&e.set, "set", "s", nil, "set a value, as KEY=VALUE; dots separate sections")
 	f.StringArrayVarP(&e.pg, "pg", "p", nil, "set a parameter of PostgreSQL, as NAME=VALUE")
 	f.StringVar(&e.apply, "apply", "", "merge a file of changes, - for the standard input")
 	f.StringVar(&e.replace, "replace", "", "replace everything by a file, - for the standard input")
@@ -204,7 +204,7 @@ func (a *app) writeConfig(ctx context.Context, scope string, prev dcs.Version, n
 	case errors.Is(err, dcs.ErrConflict):
 		return refuse("Config modification aborted due to concurrent changes")
 	case err != nil:
-		return &hinted{fmt.Errorf("write the dynamic configuration: %w", err), "check with show-config whether it was taken before trying again"}
+		return &hinted{fmt.Errorf("write the dynamic configuration: %w", err), "check with show-config whether it was applied before trying again"}
 	}
 	fmt.Fprintln(a.out, "Configuration changed")
 	return nil

@@ -17,7 +17,7 @@ import (
 func (a *app) etcdCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "etcd",
-		Short: "Show the members of the embedded etcd, or remove one that is gone for good",
+		Short: "Show the members of the embedded etcd, or remove one that is permanently gone",
 		Args: usage(func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
 				return noCommand(cmd, args[0])
@@ -29,15 +29,16 @@ func (a *app) etcdCommand() *cobra.Command {
 	var force bool
 	remove := &cobra.Command{
 		Use:   "remove NAME|ID",
-		Short: "Remove a member that is gone for good",
-		Long: "Removes a member whose machine will not come back under its address. One that lost its disk needs no removing: start it\n" +
-			"with an empty data directory. A removed member that runs ends itself. One that was added and has never run has no name: give its ID.",
+		Short: "Remove a member that is permanently gone",
+		Long: "Removes a member whose machine will not come back under its address. One that lost its disk need not be removed: start " +
+			"it\nwith an empty data directory. A removed member that still runs shuts down. One that was added and has never run has no " +
+			"name: give its ID.",
 		Args: usage(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.removeEtcdMember(cmd.Context(), args[0], force)
 		},
 	}
-	remove.Flags().BoolVar(&force, "force", false, "do not ask, and remove also a member that answers")
+	remove.Flags().BoolVar(&force, "force", false, "do not ask for confirmation, and remove even a member that answers")
 	cmd.AddCommand(&cobra.Command{
 		Use: "members", Short: "Show the members", Args: usage(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.printEtcdMembers(cmd.Context()) },
@@ -121,7 +122,7 @@ func (a *app) removeEtcdMember(ctx context.Context, name string, force bool) err
 			one := []etcd.Member{m}
 			etcd.Look(ctx, one, files)
 			if one[0].Healthy && !force {
-				return &hinted{fmt.Errorf("%s answers, and takes part in the cluster", name), "stop its agent first; --force removes it all the same"}
+				return &hinted{fmt.Errorf("%s answers, and takes part in the cluster", name), "stop its agent first; --force removes it anyway"}
 			}
 			if err := c.Remove(ctx, m.ID); err != nil {
 				return &hinted{err, "etcd refuses to remove members while fewer than a majority would be left, or in the seconds after one was lost: try again"}

@@ -11,8 +11,9 @@ func (a *app) eventsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "events [OPTIONS] [CLUSTER]",
 		Short: "List the changes of leader: when, why, and how long each took",
-		Long: "List the last changes of leader, as each new leader has told the store: no member has to be there. Without leader is the time from the moment\n" +
-			"in which the new one saw that nobody led; the ttl that a lost leader's key lives on comes before it.",
+		Long: "Lists the latest changes of leader, as each new leader recorded them in the store. No member needs to be " +
+			"running.\n\"Without leader\" counts from when the new leader saw that there was none; it excludes the ttl until a lost " +
+			"leader's key expired.",
 		Example:           `  tanistctl events batman`,
 		Args:              usage(cobra.MaximumNArgs(1)),
 		ValidArgsFunction: a.completeClusters(1),

@@ -37,10 +37,10 @@ func (a *app) explainCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "explain [OPTIONS] [CLUSTER] [MEMBER]...",
 		Short: "Say why each member does what it does",
-		Long: "Asks the members, the leader first, for the rule that decided last, its reason, the rules that were passed over and\n" +
-			"why, what is waited for and until when, and the last changes. It answers \"why is this member not the leader?\" and\n" +
-			"\"why did it fail over?\". For a member that is gone, the others and the store answer: how it has left, how its machine\n" +
-			"answers now, and why it leads no more. Members of the configuration's cluster can be named without it.",
+		Long: "Asks the members, the leader first, for the rule that decided last, its reason, the rules that were passed over and\nwhy, " +
+			"what is waited for and until when, and the last changes. It answers \"why is this member not the leader?\" and\n\"why did " +
+			"it fail over?\". For a member that is gone, the others and the store answer: how it has left, how its machine\nanswers now, " +
+			"and why it no longer leads. Members of the configuration's cluster can be named without the cluster name.",
 		Example: `  tanistctl explain
   tanistctl explain node2
   tanistctl explain batman node1 node2 -n 20`,

@@ -27,7 +27,7 @@ func (a *app) flushCommand() *cobra.Command {
   tanistctl flush batman node2 restart --force`,
 		Args: usage(func(_ *cobra.Command, args []string) error {
 			if len(args) == 0 || args[len(args)-1] != "restart" && args[len(args)-1] != "switchover" {
-				return errors.New("the last word says what is withdrawn: restart or switchover")
+				return errors.New("the last argument must be restart or switchover")
 			}
 			return nil
 		}),
@@ -112,7 +112,7 @@ func (a *app) clearFailover(ctx context.Context, scope string, prev dcs.Version)
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	if err := store.ClearFailover(ctx, prev); err != nil {
-		return &hinted{fmt.Errorf("withdraw the switchover: %w", err), "look with list whether it is still there"}
+		return &hinted{fmt.Errorf("withdraw the switchover: %w", err), "check with list whether it is still there"}
 	}
 	fmt.Fprintln(a.out, "Success: scheduled switchover deleted from the store")
 	return nil

@@ -41,7 +41,7 @@ func (a *app) foretell(ctx context.Context, c change, cluster dcs.Cluster) error
 	case len(heirs) == 1:
 		fmt.Fprintf(a.out, "%s would lead\n", heirs[0])
 	default:
-		fmt.Fprintf(a.out, "%s would lead, whoever has the end of the log first\n", strings.Join(heirs, " or "))
+		fmt.Fprintf(a.out, "%s would lead, whichever receives all WAL first\n", strings.Join(heirs, " or "))
 	}
 	a.printProspects(prospects, told)
 	if refused != "" || len(heirs) == 0 {
@@ -81,7 +81,7 @@ func (c change) excludes(cluster dcs.Cluster, p handover.Prospect, allowed []dcs
 	case c.candidate != "" && c.candidate != p.Name:
 		return "is not the candidate"
 	case !slices.ContainsFunc(allowed, func(m dcs.Member) bool { return m.Name == p.Name }):
-		return "is no synchronous standby"
+		return "is not a synchronous standby"
 	case err == nil && c.action == handover.Switchover && lacks > s.MaximumLagOnFailover:
 		return fmt.Sprintf("is %d bytes behind, more than maximum_lag_on_failover", lacks)
 	}
@@ -116,6 +116,6 @@ func (a *app) printProspects(prospects []handover.Prospect, told postgres.LSN) {
 		if lacks := told - p.Answer.Position.LSN; lacks > 0 {
 			behind = fmt.Sprintf(", %d bytes behind", lacks)
 		}
-		fmt.Fprintf(a.out, "  %s could: it has the log up to %s%s\n", p.Name, p.Answer.Position.LSN, behind)
+		fmt.Fprintf(a.out, "  %s could: it has WAL up to %s%s\n", p.Name, p.Answer.Position.LSN, behind)
 	}
 }

@@ -28,12 +28,12 @@ func legsOf(c dcs.Cluster, members []dcs.Member) (legs []leg, why string) {
 	if len(lowered) == 0 || overview.ModeOf(c.Config).StandbyCluster { // there all of them are standbys of another cluster
 		return []leg{{members: members}}, ""
 	}
-	why = strings.Join(lowered, ", ") + ": lowered, which standbys take only after their leader"
+	why = strings.Join(lowered, ", ") + ": lowered, which standbys apply only after their leader"
 	others := slices.DeleteFunc(slices.Clone(members), func(m dcs.Member) bool { return m.Name == leader })
 	if len(others) == len(members) {
 		return []leg{{members: members}}, fmt.Sprintf("%s. Their restart changes nothing there until %s is restarted, too", why, leader)
 	}
-	why += fmt.Sprintf(". So %s is restarted before them and stays the leader: writes stand still meanwhile", leader)
+	why += fmt.Sprintf(". So %s is restarted before them and stays the leader: writes are unavailable meanwhile", leader)
 	if len(others) > 0 && len(raised) > 0 {
 		legs = append(legs, leg{members: others})
 		why += fmt.Sprintf(". %s: raised, which standbys need before their leader: they are restarted twice", strings.Join(raised, ", "))

@@ -147,7 +147,7 @@ func (a *app) printCluster(scope string, c dcs.Cluster, format string, extended 
 	}
 	for _, m := range c.Members {
 		if m.Data.TanistKept != "" {
-			fmt.Fprintf(a.out, " Log kept by replication slots on %s: %s\n", m.Name, m.Data.TanistKept)
+			fmt.Fprintf(a.out, " WAL kept by replication slots on %s: %s\n", m.Name, m.Data.TanistKept)
 		}
 	}
 	if s := shown.Scheduled; s != nil {

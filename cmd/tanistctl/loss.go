@@ -45,16 +45,16 @@ func (a *app) lossOf(ctx context.Context, cluster dcs.Cluster, candidate string)
 func lossText(candidate string, has, known postgres.LSN, synchronous bool) string {
 	acknowledged := ""
 	if synchronous {
-		acknowledged = ". It is no synchronous standby: acknowledged rows may be among what is lost"
+		acknowledged = ". It is not a synchronous standby: acknowledged rows may be lost"
 	}
 	switch {
 	case has == 0:
-		return fmt.Sprintf("nobody knows how much of the log %s has: what it lacks is lost%s", candidate, acknowledged)
+		return fmt.Sprintf("it is unknown how much WAL %s has: what it lacks is lost%s", candidate, acknowledged)
 	case has < known:
-		return fmt.Sprintf("%s lacks the last %d bytes of the log that is known (%s to %s), and they are lost%s",
+		return fmt.Sprintf("%s lacks the last %d bytes of the known WAL (%s to %s), and they are lost%s",
 			candidate, known-has, has, known, acknowledged)
 	case synchronous:
-		return fmt.Sprintf("%s has the log up to %s; what the last leader has written since is lost%s", candidate, has, acknowledged)
+		return fmt.Sprintf("%s has WAL up to %s; what the last leader has written since is lost%s", candidate, has, acknowledged)
 	}
 	return ""
 }

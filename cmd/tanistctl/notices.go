@@ -22,7 +22,7 @@ func (a *app) notices(c dcs.Cluster) []string {
 		}
 	}
 	if l := c.Leader; l != nil && !isMember(c, l.Name) {
-		out = append(out, fmt.Sprintf("the leader key names %s, which is not a member: the others wait until the key ends", l.Name))
+		out = append(out, fmt.Sprintf("the leader key names %s, which is not a member: the others wait until the key expires", l.Name))
 	}
 	for _, m := range c.Members {
 		if m.Data.TanistWatchdog == dcs.WatchdogFailed {
@@ -34,12 +34,12 @@ func (a *app) notices(c dcs.Cluster) []string {
 		case m.Data.TanistOutdated != "":
 			out = append(out, m.Name+" does not show what the leader has: "+m.Data.TanistOutdated)
 		case m.Data.TanistPaused:
-			out = append(out, "somebody has paused the replay on "+m.Name+"; it goes on with SELECT pg_wal_replay_resume()")
+			out = append(out, "somebody has paused the replay on "+m.Name+"; resume it with SELECT pg_wal_replay_resume()")
 		}
 	}
 	for _, m := range c.Members {
 		if why := m.Data.TanistLockedOut; why != "" {
-			out = append(out, "the server of "+m.Name+" does not let its agent in: "+why)
+			out = append(out, "the server of "+m.Name+" rejects its agent's connections: "+why)
 		}
 		if m.Data.TanistCopy != "" {
 			out = append(out, "copy of the data to "+m.Name+": "+m.Data.TanistCopy)
@@ -54,7 +54,7 @@ func (a *app) notices(c dcs.Cluster) []string {
 			out = append(out, ha.EarlyCommits+who)
 		}
 		if m.Data.TanistUnfenced {
-			out = append(out, m.Name+" is unfenced: if its agent dies or hangs, its server stays writable beside the next primary")
+			out = append(out, m.Name+" is unfenced: if its agent dies or hangs, its server stays writable after another one is promoted")
 		}
 	}
 	out = append(out, leftOut(c.Members)...)

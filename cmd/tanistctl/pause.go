@@ -19,21 +19,21 @@ func (a *app) pauseCommand() *cobra.Command {
 	var lasts time.Duration
 	cmd := &cobra.Command{
 		Use:   "pause [OPTIONS] [CLUSTER]",
-		Short: "Switch maintenance mode on: nobody fails over, and servers are left alone",
-		Long: "For work on servers or on the store that would look like a failure. With --for the pause ends by itself, so that it is not forgotten; given\n" +
-			"again, it sets another end.",
+		Short: "Switch maintenance mode on: no automatic failover, and servers are left alone",
+		Long: "For work on servers or on the store that would look like a failure. With --for the pause ends by itself, so that it is " +
+			"not forgotten; repeat\nthe command to change the end time.",
 		Example: `  tanistctl pause --for 2h --wait
   tanistctl pause batman`,
 		Args:              usage(cobra.MaximumNArgs(1)),
 		ValidArgsFunction: a.completeClusters(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("for") && lasts < time.Second {
-				return &usageError{cmd, errors.New("invalid value for --for: a pause lasts a second at least")}
+				return &usageError{cmd, errors.New("invalid value for --for: a pause must last at least one second")}
 			}
 			return a.pause(cmd.Context(), args, lasts, wait)
 		},
 	}
-	cmd.Flags().DurationVar(&lasts, "for", 0, "how long it lasts, as 90m or 2h; else until resume")
+	cmd.Flags().DurationVar(&lasts, "for", 0, "how long it lasts, as 90m or 2h; by default until resume")
 	cmd.Flags().BoolVar(&wait, "wait", false, "wait until all members know")
 	return cmd
 }
@@ -43,15 +43,15 @@ func (a *app) resumeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "resume [OPTIONS] [CLUSTER]",
 		Short: "Switch maintenance mode off",
-		Long: "It is refused while the last leader has not confirmed the pause in its member key: the others could take its place while its\n" +
-			"server still takes writes.",
+		Long: "It is refused while the last leader has not confirmed the pause in its member key: the others could take its place while " +
+			"its\nserver still accepts writes.",
 		Example:           `  tanistctl resume --wait`,
 		Args:              usage(cobra.MaximumNArgs(1)),
 		ValidArgsFunction: a.completeClusters(1),
 		RunE:              func(cmd *cobra.Command, args []string) error { return a.resume(cmd.Context(), args, wait, force) },
 	}
 	cmd.Flags().BoolVar(&wait, "wait", false, "wait until all members know")
-	cmd.Flags().BoolVar(&force, "force", false, "also if the last leader has not confirmed the pause")
+	cmd.Flags().BoolVar(&force, "force", false, "resume even if the last leader has not confirmed the pause")
 	return cmd
 }
 
@@ -85,10 +85,10 @@ func (a *app) resume(ctx context.Context, args []string, wait, force bool) error
 	if last := lastLeader(c); !force && !confirmsPause(c, last) {
 		who := last + ", the last leader,"
 		if last == "" {
-			who = "nobody leads, and whoever led last"
+			who = "there is no leader, and the last leader"
 		}
-		return &hinted{fmt.Errorf("%s has not confirmed the pause: its server may still take writes when another member takes its place", who),
-			"it does so within a loop_wait if its agent runs; if that is gone for good, see that its server is down and use --force"}
+		return &hinted{fmt.Errorf("%s has not confirmed the pause: its server may still accept writes when another member takes its place", who),
+			"it does so within a loop_wait if its agent runs; if the agent is permanently gone, make sure that its server is down and use --force"}
 	}
 	return a.changePause(ctx, scope, c, wait, pauseChange{"resume", false, "resumed"}, func() error { return op.Resume(ctx) })
 }

@@ -36,8 +36,8 @@ func (a *app) queryCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "query [OPTIONS] [CLUSTER]",
 		Short: "Run SQL on a member",
-		Long: "Logs in as psql would: who is not named with -U, and where the password is, is taken from PGUSER, PGPASSWORD, PGPASSFILE and so on. Of a\n" +
-			"primary or replica the server itself must say that it is one.",
+		Long: "Logs in like psql: the user (unless given with -U) and the password come from PGUSER, PGPASSWORD, PGPASSFILE and so " +
+			"on.\nIf the role primary or replica is requested, the server itself must confirm that role.",
 		Example: `  tanistctl query -c 'SELECT pg_is_in_recovery()' -r replica -U postgres
   tanistctl query batman --file report.sql -d app --format pretty -w 5`,
 		Args:              usage(cobra.MaximumNArgs(1)),
@@ -56,7 +56,7 @@ func (a *app) queryCommand() *cobra.Command {
 	f.StringVarP(&q.user, "username", "U", "", "user of the database")
 	f.BoolVar(&q.password, "password", false, "ask for the password")
 	f.StringVarP(&q.dbname, "dbname", "d", "", "database")
-	f.StringVar(&q.delimiter, "delimiter", "\t", "between the columns of tsv")
+	f.StringVar(&q.delimiter, "delimiter", "\t", "column separator for tsv")
 	return cmd
 }
 

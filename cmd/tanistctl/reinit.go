@@ -18,9 +18,9 @@ func (a *app) reinitCommand() *cobra.Command {
 	var wait, fromLeader bool
 	cmd := &cobra.Command{
 		Use:   "reinit [OPTIONS] [CLUSTER] [MEMBER]...",
-		Short: "Throw the data of standbys away and copy them anew",
-		Long: "For a standby whose data are damaged, or that cannot follow any more. The leader is never copied over. With --wait it shows how far each copy is,\n" +
-			"and returns when it streams.",
+		Short: "Discard the data of standbys and clone them again",
+		Long: "For a standby whose data are damaged, or that cannot follow any more. The leader is never overwritten. With --wait it " +
+			"shows the progress,\nand returns when each standby streams.",
 		Example: `  tanistctl reinit node2 --wait
   tanistctl reinit batman node2 node3 --from-leader --force`,
 		ValidArgsFunction: a.completeClusterThenMembers,
@@ -29,8 +29,8 @@ func (a *app) reinitCommand() *cobra.Command {
 		},
 	}
 	f := cmd.Flags()
-	f.BoolVar(&want.force, "force", false, "ask nothing, and end what is under way on the member")
-	f.BoolVar(&fromLeader, "from-leader", false, "copy from the leader, also where another member is there for it")
+	f.BoolVar(&want.force, "force", false, "do not ask for confirmation, and cancel the member's running task")
+	f.BoolVar(&fromLeader, "from-leader", false, "copy from the leader, even if another member is a clone source")
 	f.BoolVar(&wait, "wait", false, "wait until the copy is complete")
 	return cmd
 }
@@ -82,7 +82,7 @@ func (a *app) reinit(ctx context.Context, args []string, want choice, fromLeader
 // whichMember asks for the one that is meant.
 func (a *app) whichMember(ctx context.Context, scope string, c dcs.Cluster, members []dcs.Member, want choice) ([]dcs.Member, error) {
 	if want.force {
-		return nil, &hinted{errors.New("no member is named"), "name those that are to be copied anew: " + namesOf(members)}
+		return nil, &hinted{errors.New("no member is named"), "name the members to reinitialize: " + namesOf(members)}
 	}
 	name, err := a.ask(ctx, fmt.Sprintf("Which member do you want to reinitialize [%s]?", namesOf(members)), "")
 	if err != nil {

@@ -14,7 +14,7 @@ func (a *app) reloadCommand() *cobra.Command {
 	want := choice{action: "reload", role: anyRole}
 	cmd := &cobra.Command{
 		Use:   "reload [OPTIONS] [CLUSTER] [MEMBER]...",
-		Short: "Have members read their configuration files again",
+		Short: "Reload the configuration files of members",
 		Long: "Does what SIGHUP does to an agent, on all members or on those that are named. What the cluster shares is changed with edit-config,\n" +
 			"and needs no reload.",
 		Example: `  tanistctl reload

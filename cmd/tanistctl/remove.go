@@ -22,7 +22,7 @@ func (a *app) removeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "remove [OPTIONS] CLUSTER",
 		Short: "Remove everything that the store holds about a cluster",
-		Long: `For a cluster that is gone for good: stop its agents first, as those that run write their keys again. Data directories and
+		Long: `For a cluster that is permanently gone: stop its agents first, as those that run write their keys again. Data directories and
 servers stay as they are. The name of the cluster, a sentence and the name of its leader have to be typed.`,
 		Example:           `  tanistctl remove batman`,
 		Args:              usage(cobra.ExactArgs(1)),

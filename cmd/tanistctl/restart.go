@@ -32,18 +32,18 @@ func (a *app) restartCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restart [OPTIONS] [CLUSTER] [MEMBER]...",
 		Short: "Restart the PostgreSQL of members, now or later",
-		Long: "Restarts all members, or those that are named, as far as they fit the options. It waits until each lets clients in again.\n\n" +
-			"With --rolling writes stand still only for a switchover: the standbys are restarted one after the other, then one of them takes the leader's place,\n" +
-			"and the old leader comes back as a standby. It ends at the first member that does not come back, and says what is left to do.\n" +
-			"Where max_connections or another size of shared memory is lowered, the leader is restarted first, in place: " +
-			"standbys must not have less than it.",
+		Long: "Restarts all members, or those that are named, if they match the options. It waits until each accepts connections " +
+			"again.\n\nWith --rolling writes pause only for a switchover: the standbys are restarted one after the other, then one of " +
+			"them takes the leader's place,\nand the old leader comes back as a standby. It stops at the first member that does not come " +
+			"back, and says what is left to do.\nWhere max_connections or another size of shared memory is lowered, the leader is " +
+			"restarted first, in place: standbys must not have less than it.",
 		Example: `  tanistctl restart --pending --rolling      # after a change of shared_buffers, for example
   tanistctl restart batman --pg-version 17.6 --rolling --force
   tanistctl restart batman node2 --scheduled 2026-12-24T03:00`,
 		ValidArgsFunction: a.completeClusterThenMembers,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if r.rolling && (r.one || r.scheduled != "") {
-				return &usageError{cmd, errors.New("--rolling restarts several members now: it goes neither with --any nor with --scheduled")}
+				return &usageError{cmd, errors.New("--rolling restarts several members now: it cannot be combined with --any or --scheduled")}
 			}
 			r.asksTime, r.asksPG = !r.force && !r.rolling && !cmd.Flags().Changed("scheduled"), !r.force && !r.rolling && !cmd.Flags().Changed("pg-version")
 			return a.restart(cmd.Context(), args, r)
@@ -51,7 +51,7 @@ func (a *app) restartCommand() *cobra.Command {
 	}
 	r.role.add(cmd, "only members with this role")
 	f := cmd.Flags()
-	f.BoolVar(&r.one, "any", false, "only one of the members, whichever")
+	f.BoolVar(&r.one, "any", false, "only one of the members, any one")
 	f.BoolVar(&r.rolling, "rolling", false, "standbys first, one after the other, then the leader, which hands over")
 	f.StringVar(&r.scheduled, "scheduled", "", "when, unambiguously (ISO 8601), or now")
 	f.StringVar(&r.when.Below, "pg-version", "", "only members whose PostgreSQL is older than this, as 17.6")
@@ -85,7 +85,7 @@ func (a *app) restart(ctx context.Context, args []string, r restart) error {
 	}
 	legs, why := legsOf(c, members)
 	if why != "" && !r.rolling {
-		why = "standbys take a lowered value only after their leader runs with it: --rolling keeps to that order"
+		why = "standbys apply a lowered value only after their leader runs with it: --rolling follows that order"
 	}
 	if why != "" && r.when.At.IsZero() {
 		fmt.Fprintln(a.out, "Notice: "+why)

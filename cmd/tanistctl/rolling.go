@@ -45,7 +45,7 @@ func (a *app) restartInTurn(ctx context.Context, scope string, legs []leg, r res
 		if err != nil {
 			left := membersOf(legs)
 			a.reportFailure("restart", members[next].Name, err)
-			fmt.Fprintf(a.out, "Not restarted: %s. When the reason is mended, go on with: tanistctl restart %s %s --rolling\n",
+			fmt.Fprintf(a.out, "Not restarted: %s. Fix the cause, then continue with: tanistctl restart %s %s --rolling\n",
 				namesOf(left), scope, spaced(left))
 			return errSaid
 		}
@@ -97,7 +97,7 @@ type turn struct {
 func (t *turn) take(ctx context.Context, c dcs.Cluster, name string, inPlace bool) (string, error) {
 	at := slices.IndexFunc(c.Members, func(m dcs.Member) bool { return m.Name == name })
 	if at < 0 {
-		return "", errors.New("it is no member any more")
+		return "", errors.New("it is no longer a member")
 	}
 	url := c.Members[at].Data.APIURL
 	before, err := statusOf(ctx, t.client, url)
@@ -159,7 +159,7 @@ func successor(c dcs.Cluster) (string, error) {
 			return m.Name, nil
 		}
 	}
-	return "", fmt.Errorf("no other member may take the place of the leader %s, so that writes would stand still: restart it without --rolling", leaderOf(c))
+	return "", fmt.Errorf("no other member may take the place of the leader %s, so writes would be unavailable: restart it without --rolling", leaderOf(c))
 }
 
 // awaitStandby waits until the member runs a server that was started after before was asked, and that streams if it did so, or led.

@@ -218,7 +218,7 @@ func (w *world) code(ts *testscript.TestScript, args []string) {
 func answerSQL(_ context.Context, to postgres.Conninfo, inRecovery, sql string) (result, bool, error) {
 	switch {
 	case inRecovery == "t" && to["host"] == "10.1.0.3":
-		return result{}, false, errors.New("its server is not what the store says")
+		return result{}, false, errors.New("its server does not have the role that the store shows")
 	case strings.Contains(sql, "WRONG"):
 		return result{}, true, &postgres.ServerError{Severity: "ERROR", Code: "42601", Message: "syntax error"}
 	}

@@ -41,7 +41,7 @@ func runSQL(ctx context.Context, to postgres.Conninfo, inRecovery, sql string) (
 			return r, false, err
 		}
 		if got := fmt.Sprint(said.rows[0][0]); got[:1] != inRecovery {
-			return r, false, errors.New("its server is not what the store says")
+			return r, false, errors.New("its server does not have the role that the store shows")
 		}
 	}
 	r, err = lastResult(ctx, conn, sql)

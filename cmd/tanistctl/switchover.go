@@ -35,7 +35,7 @@ func (a *app) switchoverCommand() *cobra.Command {
 	var master string
 	cmd := &cobra.Command{
 		Use:   "switchover [OPTIONS] [CLUSTER]",
-		Short: "Hand the leader's role to another member, in order",
+		Short: "Hand the leader's role to another member, as a planned change",
 		Example: `  tanistctl switchover                                  # asks for what it needs
   tanistctl switchover --dry-run                        # who would lead, and why nobody else
   tanistctl switchover batman --candidate node2 --force
@@ -58,7 +58,7 @@ func (a *app) switchoverCommand() *cobra.Command {
 	f.StringVar(&c.candidate, "candidate", "", "name of the member to promote")
 	f.StringVar(&c.scheduled, "scheduled", "", "when, unambiguously (ISO 8601), or now")
 	f.BoolVar(&c.force, "force", false, "ask nothing")
-	f.BoolVar(&c.dry, "dry-run", false, "say who would lead, and why no other member would, and do nothing")
+	f.BoolVar(&c.dry, "dry-run", false, "show who would lead, and why no other member would, and do nothing")
 	for _, flag := range []string{"leader", "primary", "candidate"} {
 		_ = cmd.RegisterFlagCompletionFunc(flag, a.completeMembers) // the flag exists
 	}
@@ -69,7 +69,7 @@ func (a *app) failoverCommand() *cobra.Command {
 	c := change{action: "failover"}
 	cmd := &cobra.Command{
 		Use:   "failover [OPTIONS] [CLUSTER]",
-		Short: "Promote a member, also if there is no leader",
+		Short: "Promote a member, even if there is no leader",
 		Example: `  tanistctl failover --candidate node2
   tanistctl failover batman --candidate node2 --force`,
 		Args:              usage(cobra.MaximumNArgs(1)),
@@ -78,7 +78,7 @@ func (a *app) failoverCommand() *cobra.Command {
 	}
 	cmd.Flags().StringVar(&c.candidate, "candidate", "", "name of the member to promote")
 	cmd.Flags().BoolVar(&c.force, "force", false, "ask nothing")
-	cmd.Flags().BoolVar(&c.dry, "dry-run", false, "say whether that member could lead, and why no other would, and do nothing")
+	cmd.Flags().BoolVar(&c.dry, "dry-run", false, "show whether that member could lead, and why no other would, and do nothing")
 	_ = cmd.RegisterFlagCompletionFunc("candidate", a.completeMembers) // the flag exists
 	return cmd
 }

@@ -44,7 +44,7 @@ func (a *app) noCluster(ctx context.Context, scope string) error {
 	hint := "check the name, and the namespace in the configuration; a new cluster appears when its first agent starts"
 	names := a.clusters(ctx, scope)
 	if slices.Contains(names, scope) {
-		return &hinted{fmt.Errorf("cluster %s has not been founded yet", scope), "its first agent does that; if it has ended or failed, its log says why"}
+		return &hinted{fmt.Errorf("cluster %s has not been bootstrapped yet", scope), "its first agent does that; if it has ended or failed, its log says why"}
 	}
 	if len(names) > 0 {
 		hint = "there are: " + strings.Join(names, ", ")

@@ -18,8 +18,8 @@ func (a *app) versionCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "version [CLUSTER] [MEMBER]...",
 		Short: "Print the version of this tool, and of what runs on the members of a cluster",
-		Long: "With a cluster it asks each member, which tells its PostgreSQL, and the version of Patroni that it is, or that it is\n" +
-			"compatible with.",
+		Long: "With a cluster name, it asks each member for its PostgreSQL version and for the Patroni version that it runs or " +
+			"is\ncompatible with.",
 		Example: `  tanistctl version
   tanistctl version batman`,
 		ValidArgsFunction: a.completeClusterThenMembers,

@@ -1,9 +1,9 @@
-// Custombackend shows two nodes that agree through a store of a stranger's making: package pgstore, which keeps a cluster's keys in a PostgreSQL server.
-// How to write a store of your own stands in the documentation of that package.
+// Custombackend shows two nodes that agree through a third-party store: package pgstore, which keeps a cluster's keys in a PostgreSQL
+// server. How to write a store of your own is described in the documentation of that package.
 //
 //	go run ./examples/custombackend 'postgres://user@host/database'
 //
-// Node a leads, dies without a word, and node b takes over when a's session has ended.
+// Node a leads, dies without notice, and node b takes over when a's session has ended.
 package main
 
 import (
@@ -54,7 +54,7 @@ func run(ctx context.Context, dsn, scope string, out io.Writer) error {
 		closeA()
 		return fmt.Errorf("two leaders: %v", err)
 	}
-	fmt.Fprintln(out, "b is told no")
+	fmt.Fprintln(out, "b is refused")
 	closeA() // and its session is left to end
 	return takeOver(ctx, b, race, sent, out)
 }

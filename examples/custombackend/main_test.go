@@ -29,7 +29,7 @@ func TestStory(t *testing.T) {
 	if err := run(ctx, fmt.Sprintf("postgres://postgres@127.0.0.1:%d/postgres?sslmode=disable", c.Port), "main", &out); err != nil {
 		t.Fatalf("%v\n%s", err, &out)
 	}
-	const want = "a leads\nb is told no\na's session has ended, not before its time\nb leads, for 2s from before it asked\n"
+	const want = "a leads\nb is refused\na's session has ended, not before its time\nb leads, for 2s from before it asked\n"
 	if out.String() != want {
 		t.Fatalf("told\n%s\nwant\n%s", &out, want)
 	}

@@ -120,7 +120,7 @@ func (c *cluster) until(what string, holds func() bool) error {
 	end := c.time().Add(patience)
 	for c.settle(); !holds(); c.settle() {
 		if c.time().After(end) {
-			return fmt.Errorf("waited %s in vain for: %s%s", patience, what, c.situation())
+			return fmt.Errorf("timed out after %s waiting for: %s%s", patience, what, c.situation())
 		}
 		c.advance()
 	}

@@ -24,7 +24,7 @@ func story(w io.Writer) (err error) {
 			}
 		}
 		if err == nil {
-			say("all nodes have ended in order")
+			say("all nodes have shut down cleanly")
 		}
 	}()
 	for _, chapter := range []func(*cluster, func(string, ...any)) error{found, switchOver, loseHost, getItBack} {

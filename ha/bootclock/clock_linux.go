@@ -34,7 +34,7 @@ func (c *Clock) Now() time.Time {
 }
 
 // Boottime converts t, a time of this clock (as Now returns it), to CLOCK_BOOTTIME: the time since the machine was booted. It means the
-// same to every process of this boot, so a deadline can be told to another one.
+// same to every process of this boot, so a deadline can be passed to another one.
 func (c *Clock) Boottime(t time.Time) time.Duration { return c.boot + t.Sub(c.wall) }
 
 // At sends once on fired when Now has reached t; at once if it has already. stop releases the timer and may be called at

@@ -50,7 +50,7 @@ func assign(doc any, v reflect.Value) error {
 	return assignScalar(doc, v)
 }
 
-func mismatch(doc any, v reflect.Value) error { return fmt.Errorf("a %T is no %s", doc, v.Type()) }
+func mismatch(doc any, v reflect.Value) error { return fmt.Errorf("a %T is not a %s", doc, v.Type()) }
 
 func assignScalar(doc any, v reflect.Value) error {
 	switch x := doc.(type) {

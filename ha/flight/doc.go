@@ -1,4 +1,4 @@
-// Package flight keeps the flight record of a node: every event that it was told, the decision that followed, and what that decision asked
+// Package flight keeps the flight record of a node: every event that it received, the decision that followed, and what that decision asked
 // for. From it "why did it fail over last night?" can be answered after the fact, and the same decisions can be made again, by this
 // release or by the next.
 //
@@ -19,11 +19,11 @@
 // # The file
 //
 // It is JSON, one entry in a line. Fields that are zero are left out, times are RFC 3339, durations are texts like "30s", and what may be
-// of several types (events, actions, commands) stands in an object with the name of its type. Values of events are written by the
-// names of their Go fields, so that a field that is added later appears without anybody's doing; unknown fields are ignored.
+// of several types (events, actions, commands) stands in an object with the name of its type. Values of events are written by the names of
+// their Go fields, so that a field that is added later appears automatically; unknown fields are ignored.
 //
 // A record begins with a checkpoint, the whole view of the node, and has more of them on the way. Where entries are missing (the disk was
-// slow or full, the file was turned over) a replay continues with the next checkpoint.
+// slow or full, the file was rotated) a replay continues with the next checkpoint.
 //
 // # What it costs
 //

@@ -183,12 +183,12 @@ func TestDecodeSaysWhatIsWrong(t *testing.T) {
 		`{`:                                      "unexpected EOF",
 		`{}`:                                     "it has no event",
 		`{"Event":{"Tock":{}}}`:                  `"Tock" is not a known Event: was the record made by a later release?`,
-		`{"Event":{"Released":{"ID":"x"}}}`:      "Event: Released: ID: a string is no uint64",
+		`{"Event":{"Released":{"ID":"x"}}}`:      "Event: Released: ID: a string is not a uint64",
 		`{"Event":{"Released":{"ID":-1}}}`:       "invalid syntax",
 		`{"Event":{"Tick":{}},"At":"yesterday"}`: "cannot parse",
-		`{"Event":{"Tick":{}},"Began":7}`:        "Began: a json.Number is no []ha.Request",
-		`{"Event":{"Tick":[]}}`:                  "Tick: a []interface {} is no ha.Tick",
-		`{"Event":7}`:                            "Event: a json.Number is no ha.Event",
+		`{"Event":{"Tick":{}},"Began":7}`:        "Began: a json.Number is not a []ha.Request",
+		`{"Event":{"Tick":[]}}`:                  "Tick: a []interface {} is not a ha.Tick",
+		`{"Event":7}`:                            "Event: a json.Number is not a ha.Event",
 	} {
 		if _, err := Decode([]byte(line)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", line, err, want)

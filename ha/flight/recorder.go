@@ -17,9 +17,9 @@ type Options struct {
 	Keep int
 	// File takes all entries as JSON lines; "": none. It is appended to.
 	File string
-	// MaxBytes is the size at which File is renamed to File.1 (in the place of an older one) and begun anew; 32 MiB if 0.
+	// MaxBytes is the size at which File is renamed to File.1 (in the place of an older one) and a new file is started; 32 MiB if 0.
 	MaxBytes int64
-	Logger   *slog.Logger // nil: silence
+	Logger   *slog.Logger // nil: no logging
 }
 
 // queueLength is how many entries may wait for the disk. More are made in a failover than in an hour of rest.
@@ -115,7 +115,7 @@ func (r *Recorder) Entries() []ha.RecordEntry {
 	return all
 }
 
-// Dropped counts the entries that the disk did not take in time. They are in Entries for as long as others are.
+// Dropped counts the entries that could not be written in time. They are in Entries for as long as others are.
 func (r *Recorder) Dropped() uint64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()

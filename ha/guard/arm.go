@@ -31,7 +31,7 @@ func (g *Guard) Arm(ctx context.Context, o ha.FenceOrder) error {
 		return err
 	}
 	if late := boottime() - r.Fast; late >= 0 {
-		return fmt.Errorf("arm the guard: the order came %v after the first of its deadlines", late)
+		return fmt.Errorf("arm the guard: the request came %v after the first of its deadlines", late)
 	}
 	r.SharedMemory = g.sharedMemory(ctx, r)
 	old, err := g.foreign(ctx, r)
@@ -102,7 +102,7 @@ func (g *Guard) order(ctx context.Context, r warden.Request) error {
 			return fmt.Errorf("arm guard %d: %w", p.pid, failed)
 		}
 		if !errors.Is(failed, errGone) {
-			g.log.Warn("the guard does not answer: another takes its place", "guard", p.pid, "error", failed)
+			g.log.Warn("the guard does not answer: replacing it", "guard", p.pid, "error", failed)
 		}
 		if !spared {
 			p, fresh, err = g.another(ctx, p)
@@ -166,7 +166,7 @@ func (g *Guard) awaitChange(ctx context.Context, p *process, r warden.Reply) err
 	for p.state().State == r.State && p.alive() {
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("guard %d still ends what postmaster %d left (%s): %w", p.pid, r.PID, stuck(p.state()), context.Cause(ctx))
+			return fmt.Errorf("guard %d is still terminating the processes that postmaster %d left (%s): %w", p.pid, r.PID, stuck(p.state()), context.Cause(ctx))
 		case <-tick.C:
 		case <-p.gone:
 		}
@@ -209,7 +209,7 @@ func (g *Guard) Disarm(ctx context.Context, running *postgres.Postmaster) error 
 		case err != nil && ctx.Err() != nil:
 			return context.Cause(ctx)
 		case err != nil && !errors.Is(err, errGone):
-			g.log.Warn("the guard does not answer: it is killed", "guard", p.pid, "error", err)
+			g.log.Warn("the guard does not answer: killing it", "guard", p.pid, "error", err)
 			g.setArmed(p, false)
 			p.kill()
 		}

@@ -48,7 +48,7 @@ type Guard struct {
 var _ ha.Fence = (*Guard)(nil)
 
 // New starts an idle guard process, so that it is ready when it is needed, and begins to start a spare one: to start a program takes ten
-// milliseconds of the processor, and many times that where others want it, too.
+// milliseconds of CPU time, and many times longer on a busy machine.
 func New(c Config) (*Guard, error) {
 	if c.Boottime == nil {
 		return nil, errors.New("guard: Boottime is nil: pass bootclock.Clock.Boottime of the node's clock")
@@ -177,11 +177,11 @@ func (g *Guard) told(p *process, r warden.Reply) {
 	g.mu.Unlock()
 	switch {
 	case r.State == warden.StateFired && mine && armed:
-		cause := fmt.Sprintf("guard %d ends postmaster %d: its time has come", p.pid, r.PID)
+		cause := fmt.Sprintf("guard %d is terminating postmaster %d: its deadline has passed", p.pid, r.PID)
 		g.log.Error("the guard has fired", "guard", p.pid, "pid", r.PID)
 		g.tellLost(ha.FenceLoss{Cause: cause, Fired: true})
 	case r.State == warden.StateSweeping:
-		g.log.Info("the postmaster has ended; its guard sees to it that nothing is left of it", "guard", p.pid, "pid", r.PID)
+		g.log.Info("the postmaster exited; its guard removes any remaining processes", "guard", p.pid, "pid", r.PID)
 	}
 }
 
@@ -200,7 +200,7 @@ func (g *Guard) tellLost(l ha.FenceLoss) {
 	}
 }
 
-// Lost tells the death of an armed guard process, and that it has fired.
+// Lost reports when an armed guard process dies or fires.
 func (g *Guard) Lost() <-chan ha.FenceLoss { return g.lost }
 
 // Describe says which process guards, and what it lacks: "guard 4711", "guard 4711, not locked in memory".
@@ -224,8 +224,8 @@ func (g *Guard) Describe() string {
 // closePatience bounds how long Close waits for a guard process that is being started: where the disk of its program hangs, nothing cuts that short.
 const closePatience = 5 * time.Second
 
-// Close lets go of the guard process: an idle one ends, an armed one goes on guarding its server. It must be the last call. It fails where a guard
-// process is being started on a disk that hangs, in the place of one that ended.
+// Close releases the guard process: an idle one exits, an armed one keeps guarding its server. It must be the last call. It fails where a
+// guard process is being started on a disk that hangs, in the place of one that ended.
 func (g *Guard) Close() error {
 	g.end()
 	ctx, cancel := context.WithTimeoutCause(context.Background(), closePatience, errors.New("a guard process that is being started does not run"))

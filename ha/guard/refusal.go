@@ -7,7 +7,7 @@ import (
 	"github.com/tanist-ha/tanist/ha/guard/internal/warden"
 )
 
-// RefusedError says that a guard does not take an order. Its Hint tells an operator what to change, where something can be.
+// RefusedError means that a guard refused an order. Its Hint tells an operator what to change, if anything can be changed.
 type RefusedError struct {
 	Guard  int    // process id of the guard
 	PID    int    // of the postmaster that was meant; 0: the one that is about to be started
@@ -30,7 +30,7 @@ func (g *Guard) refusal(why warden.Result, p *process, r warden.Request) error {
 	e := &RefusedError{Guard: p.pid, PID: r.PID, Fired: why == warden.ResultFired}
 	switch why {
 	case warden.ResultFired:
-		e.Why = "it has fired: the server is being ended" + left(p.state())
+		e.Why = "it has fired: the server is being terminated" + left(p.state())
 	case warden.ResultAlive:
 		e.Why = fmt.Sprintf("postmaster %d, which it guards, still runs", p.state().PID)
 	case warden.ResultNotArmed:

@@ -33,8 +33,8 @@ type foreignGuard struct {
 	order warden.Request
 }
 
-// Started tells of a standby that this agent has just started: no agent before it can have left a guard of it. To look for one, through all
-// processes of the machine, would hold up the promotion.
+// Started announces a standby that this agent has just started: no agent before it can have left a guard of it. To look for one, through
+// all processes of the machine, would hold up the promotion.
 func (g *Guard) Started(p postgres.Postmaster) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -63,7 +63,7 @@ func (g *Guard) foreign(ctx context.Context, r warden.Request) ([]*foreignGuard,
 	all.Wait()
 	for _, f := range found {
 		if f.reply.State == warden.StateFired {
-			err := &RefusedError{Guard: f.pid, PID: r.PID, Fired: true, Why: "it has fired: the server is being ended" + left(f.reply)}
+			err := &RefusedError{Guard: f.pid, PID: r.PID, Fired: true, Why: "it has fired: the server is being terminated" + left(f.reply)}
 			closeAll(found)
 			return nil, err
 		}
@@ -225,7 +225,7 @@ func (f *foreignGuard) end(log *slog.Logger) {
 			return // it ends the server
 		}
 	}
-	log.Warn("another guard did not answer: it is killed", "guard", f.pid, "pid", f.order.PID)
+	log.Warn("another guard did not answer: killing it", "guard", f.pid, "pid", f.order.PID)
 	if f.pidfd >= 0 {
 		_ = unix.PidfdSendSignal(f.pidfd, unix.SIGKILL, nil, 0)
 	} else if isGuard(f.pid) {

@@ -18,7 +18,7 @@ type file struct {
 func openDriver(path string) (*file, error) {
 	fd, err := unix.Open(path, unix.O_WRONLY|unix.O_CLOEXEC, 0)
 	if errors.Is(err, unix.EBUSY) {
-		return nil, fmt.Errorf("open %s: another process has it: %w", path, err)
+		return nil, fmt.Errorf("open %s: another process has it open: %w", path, err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("open %s: %w", path, err)
@@ -27,7 +27,7 @@ func openDriver(path string) (*file, error) {
 	if err != nil {
 		unix.Write(fd, []byte(magic)) // it may be none at all: nothing more can be done
 		unix.Close(fd)
-		return nil, fmt.Errorf("ask %s who it is: %w", path, err)
+		return nil, fmt.Errorf("query the identity of %s: %w", path, err)
 	}
 	return &file{fd, unix.ByteSliceToString(info.Identity[:])}, nil
 }

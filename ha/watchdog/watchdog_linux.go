@@ -63,7 +63,7 @@ func newWatchdog(name string, dev device, now func() time.Time) *Watchdog {
 // Describe implements ha.Watchdog.
 func (w *Watchdog) Describe() string { return w.name }
 
-// Check implements ha.Watchdog: it looks whether the device is there and may be written to.
+// Check implements ha.Watchdog: it checks whether the device is there and may be written to.
 func (w *Watchdog) Check(ctx context.Context) error {
 	_, err := w.call(ctx, func() error { return w.dev.check() })
 	return err
@@ -87,7 +87,7 @@ func (w *Watchdog) Disarm(ctx context.Context) (ha.WatchdogState, error) {
 	})
 }
 
-// Close lets go of the device and leaves it as it is: one that still runs resets the machine.
+// Close closes the device and leaves it as it is: one that still runs resets the machine.
 func (w *Watchdog) Close() error {
 	w.turn <- struct{}{}
 	defer func() { <-w.turn }()
@@ -116,7 +116,7 @@ func (w *Watchdog) arm(ctx context.Context, o ha.WatchdogOrder) error {
 	}
 	err := w.begin(o)
 	if err == nil && opened && ctx.Err() != nil {
-		err = fmt.Errorf("nobody waits for the watchdog any more: %w", context.Cause(ctx))
+		err = fmt.Errorf("the watchdog request was abandoned: %w", context.Cause(ctx))
 	}
 	if err == nil {
 		return nil
@@ -137,14 +137,14 @@ func (w *Watchdog) begin(o ha.WatchdogOrder) error {
 		}
 		counts, err := w.dev.get()
 		if err != nil {
-			return fmt.Errorf("ask for the watchdog's timeout: %w", err)
+			return fmt.Errorf("read the watchdog's timeout: %w", err)
 		}
 		w.asked, state.Timeout = o.Timeout, counts
 		w.set(state)
 	}
 	switch {
 	case o.Most != 0 && !fits(o, state.Timeout):
-		return fmt.Errorf("the watchdog counts %s, not between %s and %s", state.Timeout, o.Least, o.Most)
+		return fmt.Errorf("the watchdog timeout is %s, not between %s and %s", state.Timeout, o.Least, o.Most)
 	case w.late(o, state.Timeout):
 		return errLate
 	}
@@ -184,7 +184,7 @@ func (w *Watchdog) call(ctx context.Context, do func() error) (ha.WatchdogState,
 	select {
 	case w.turn <- struct{}{}:
 	case <-ctx.Done():
-		return w.last(), fmt.Errorf("the watchdog is still busy with the last order: %w", context.Cause(ctx))
+		return w.last(), fmt.Errorf("the watchdog is still busy with the last request: %w", context.Cause(ctx))
 	}
 	done := make(chan error, 1)
 	go func() { // ends when the device has answered

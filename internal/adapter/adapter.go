@@ -9,7 +9,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 )
 
-// Life is the time from the making of a handle to its Close.
+// Life is the time from the creation of a handle to its Close.
 type Life struct {
 	store  string
 	over   error // what is said afterwards
@@ -21,7 +21,7 @@ type Life struct {
 	wg    sync.WaitGroup // of requests and what they have begun
 }
 
-// NewLife begins one. store is what errors call the store.
+// NewLife starts a Life. store is what errors call the store.
 func NewLife(store string, over error) *Life {
 	l := &Life{store: store, over: over}
 	l.ctx, l.cancel = context.WithCancelCause(context.Background())

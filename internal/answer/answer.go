@@ -117,7 +117,7 @@ func History(ctx context.Context, conn postgres.Conn, t postgres.Timeline) (post
 // HistoryOf reads the answer to TIMELINE_HISTORY.
 func HistoryOf(rows [][]*string) (postgres.History, error) {
 	if len(rows) != 1 || len(rows[0]) < 2 || rows[0][1] == nil {
-		return nil, errors.New("TIMELINE_HISTORY: unexpected form of the answer")
+		return nil, errors.New("TIMELINE_HISTORY: unexpected result format")
 	}
 	text, err := UnescapeBytea(*rows[0][1])
 	if err != nil {
@@ -138,7 +138,7 @@ func Identify(ctx context.Context, conn postgres.Conn) (Identity, error) {
 // IdentityOf reads the answer to IDENTIFY_SYSTEM.
 func IdentityOf(rows [][]*string) (Identity, error) {
 	if len(rows) != 1 || len(rows[0]) < 3 {
-		return Identity{}, errors.New("IDENTIFY_SYSTEM: unexpected form of the answer")
+		return Identity{}, errors.New("IDENTIFY_SYSTEM: unexpected result format")
 	}
 	r := &Row{Cols: rows[0]}
 	id := Identity{SystemID: r.Text(), Timeline: postgres.Timeline(r.Int()), LSN: r.LSN()}
@@ -155,7 +155,7 @@ func UnescapeBytea(s string) (string, error) {
 	return string(raw), err
 }
 
-// Close ends a connection politely but soon.
+// Close ends a connection gracefully, with a short timeout.
 func Close(conn postgres.Conn) {
 	ctx, cancel := context.WithTimeout(context.Background(), 200*time.Millisecond)
 	defer cancel()

@@ -157,7 +157,7 @@ func QuotesOf(command string) string {
 		return "a quote or a backslash at the end is left open: the command cannot be run"
 	}
 	if slices.ContainsFunc([]rune(command), func(c rune) bool { return strings.ContainsRune("“”„‘’", c) }) {
-		return "has the curly quotes of a word processor, which a shell takes for letters; write \" or '"
+		return "has the curly quotes of a word processor, which a shell treats as ordinary characters; write \" or '"
 	}
 	return ""
 }

@@ -136,7 +136,7 @@ func readObject(raw []byte) (*jsonObject, error) {
 	return parseObject(raw)
 }
 
-// DeepestJSON is how many objects and lists may stand in each other. Configurations have four or five; each level costs another look at all
+// DeepestJSON is the maximum nesting depth of objects and lists. Configurations have four or five; each level costs another pass over all
 // that is in it.
 const DeepestJSON = 64
 

@@ -96,7 +96,7 @@ func (s *Section) Optional(key string) *Section {
 // Present reports whether there is such a section.
 func (s *Section) Present() bool { return s.Values != nil }
 
-// Text reads a string. Numbers are taken as Patroni takes them, by their text; where YAML changed them, it is said.
+// Text reads a string. Numbers are taken as Patroni takes them, by their text; where YAML changed them, that is reported.
 func (s *Section) Text(key, def string) string {
 	switch v := s.Get(key).(type) {
 	case nil:
@@ -108,7 +108,7 @@ func (s *Section) Text(key, def string) string {
 		if raw, plain := s.Reader.Tree.written(path); plain && raw != Text(v) {
 			what := fmt.Sprintf("%s is read as the number %s", raw, Text(v))
 			if Hidden(path) {
-				what = "is read as a number, which has another text than what is written"
+				what = "is read as a number, which changes how it is written"
 			}
 			s.Reader.Warn(path, what, "put it in quotes")
 		}
@@ -121,15 +121,15 @@ func (s *Section) Text(key, def string) string {
 	return def
 }
 
-// Line reads a text of one line, such as a password. Editors, blocks of YAML and mounted files put a line end after it, which nobody means. The
-// text is in no message.
+// Line reads a text of one line, such as a password. Editors, blocks of YAML and mounted files put a line end after it, which is not
+// intended. The text never appears in a message.
 func (s *Section) Line(key string) string {
 	text := s.Text(key, "")
 	line := strings.TrimSuffix(strings.TrimSuffix(text, "\n"), "\r")
 	if strings.ContainsAny(line, "\n\x00") || strings.HasSuffix(line, "\r") {
-		s.Reader.Fail(s.At(key), "must be one line, and has a line end or a zero byte inside", "see whether the file or variable that it comes from holds more than this")
+		s.Reader.Fail(s.At(key), "must be one line, but contains a line break or a zero byte", "see whether the file or variable that it comes from holds more than this")
 	} else if line != text {
-		s.Reader.Warn(s.At(key), "ends in a line end, which is left out", "write it on the line of its key, or take the line end out of the file that it comes from")
+		s.Reader.Warn(s.At(key), "ends in a line break, which is removed", "write it on the line of its key, or remove the line break from the file that it comes from")
 	}
 	return line
 }
@@ -267,11 +267,11 @@ func (s *Section) TextMap(key string) map[string]string {
 	return out
 }
 
-// Unseen refuses an address with a character that nobody sees.
+// Unseen refuses an address with an invisible character.
 func (s *Section) Unseen(key, text string) bool {
 	what := Unseen(strings.Trim(text, Blanks))
 	if what != "" {
-		s.Reader.Fail(s.At(key), "holds "+what, "type the address anew")
+		s.Reader.Fail(s.At(key), "holds "+what, "retype the address")
 	}
 	return what != ""
 }

@@ -79,7 +79,7 @@ func describeText(text string) string {
 	return fmt.Sprintf("the text %q", text)
 }
 
-// KindOf names what a value is, and nothing of it.
+// KindOf names the type of a value without showing the value.
 func KindOf(v any) string {
 	switch v.(type) {
 	case nil:

@@ -19,8 +19,8 @@ const Blanks = " \t\r\n"
 // unseenLetters are letters and signs that show nothing.
 const unseenLetters = "\u034f\u115f\u1160\u2800\u3164\uffa0"
 
-// Unseen names the first character of text that nobody sees or that looks like a plain blank, "" if there is none. Two names that differ in one are
-// two names, and look the same.
+// Unseen names the first character of text that is invisible or that looks like a plain space, "" if there is none. Two names that differ
+// in one are two names, and look the same.
 func Unseen(text string) string {
 	previous := rune(0)
 	for _, c := range text {

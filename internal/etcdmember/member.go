@@ -74,7 +74,7 @@ func (m *Member) Run(ctx context.Context) {
 		}
 		if text := fmt.Sprint(err); text != said {
 			said = text
-			m.log.Error("the embedded etcd member does not run; trying again", "every", memberRetry, "error", err)
+			m.log.Error("the embedded etcd member is not running; retrying", "every", memberRetry, "error", err)
 		}
 		timer := time.NewTimer(memberRetry)
 		select {
@@ -121,7 +121,7 @@ func (m *Member) set(member *embedetcd.Server) {
 // Started is closed when the member takes part in its cluster for the first time.
 func (m *Member) Started() <-chan struct{} { return m.started }
 
-// Well is false for a member that runs and does not answer. One that waits for the others is no reason to be restarted.
+// Well is false for a member that runs and does not answer. One that waits for the others does not need a restart.
 func (m *Member) Well(ctx context.Context) bool {
 	m.mu.Lock()
 	s := m.server

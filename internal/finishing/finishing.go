@@ -1,10 +1,11 @@
-// Package finishing tells a PostgreSQL server that only finishes its shutdown from one that may still acknowledge something. The guard and the agent ask the
-// same question before they kill a server.
+// Package finishing distinguishes a PostgreSQL server that only finishes its shutdown from one that may still acknowledge something. The
+// guard and the agent ask the same question before they kill a server.
 //
-// A server that has obeyed SIGINT ends its clients, then its background and WAL writer, and only then takes its last checkpoint: with nobody left but
-// checkpointer, logger, archiver and WAL senders it cannot go back to serving clients, and its WAL senders take no more commands. Such a server may finish,
-// however long the checkpoint lasts. The proof is two looks, LookApart apart, that have no other child in common (see Only): a child that was seen once is
-// a client that is being refused. A postmaster without any of the others proves nothing: it may be about to start.
+// A server that has obeyed SIGINT ends its clients, then its background and WAL writer, and only then takes its last checkpoint: with
+// nobody left but checkpointer, logger, archiver and WAL senders it cannot go back to serving clients, and its WAL senders take no more
+// commands. Such a server may finish, however long the checkpoint lasts. The proof is two scans, LookApart apart, that have no other child
+// in common (see Only): a child that was seen once is a client that is being refused. A postmaster without any of the others proves
+// nothing: it may be about to start.
 package finishing
 
 import (
@@ -12,7 +13,7 @@ import (
 	"time"
 )
 
-// LookApart is the time between two looks.
+// LookApart is the time between two scans.
 const LookApart = 50 * time.Millisecond
 
 var (
@@ -37,7 +38,7 @@ const (
 	Attends                 // the logger, which outlives all, and others that serve nobody by themselves
 	Finishes                // a process that outlives the clients in an orderly stop
 	Checkpoints             // such a one, while it makes the last checkpoint
-	Sends                   // such a one that sends the log to a replication client
+	Sends                   // such a one that sends WAL to a replication client
 )
 
 // Duty tells the role of a process by its title (PostgreSQL 14 to 18; see GetBackendTypeDesc in its source). The name of the cluster may

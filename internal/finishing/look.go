@@ -2,7 +2,7 @@ package finishing
 
 import "bytes"
 
-// Look is what one look at the children of a postmaster has found. It has room of its own: the guard looks where nothing can be allocated.
+// Look is what one scan of the children of a postmaster has found. It has preallocated storage, because the guard must not allocate.
 type Look struct {
 	own     [256]byte // how the postmaster's own command line begins
 	ownSize int
@@ -66,7 +66,7 @@ func (l *Look) refused(title []byte) bool {
 	return len(own) > 0 && !Titled(own) && bytes.HasPrefix(title, own)
 }
 
-// Only reports whether a server only finishes its shutdown, by two looks at it, LookApart apart.
+// Only reports whether a server only finishes its shutdown, by two scans of it, LookApart apart.
 func Only(a, b *Look) bool { return a.finisher && b.finisher && !a.meets(b) }
 
 // meets reports whether a child that may serve is in both looks.

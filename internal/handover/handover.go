@@ -67,7 +67,7 @@ func leader(c dcs.Cluster) string {
 	return c.Leader.Name
 }
 
-// Prospect is what a member has told of itself.
+// Prospect is what a member has reported about itself.
 type Prospect struct {
 	Name   string
 	Why    string // it cannot take over, as it reads after its name; "": it can
@@ -83,9 +83,9 @@ func Ask(ctx context.Context, peers ha.Peers, members []dcs.Member) []Prospect {
 		case !answer.Reachable:
 			why = "does not answer"
 		case why == "" && !answer.InRecovery:
-			why = "is no standby"
+			why = "is not a standby"
 		case why == "" && answer.Position.LSN == 0:
-			why = "tells no position"
+			why = "reports no position"
 		}
 		out[i] = Prospect{members[i].Name, why, answer}
 	}

@@ -9,7 +9,7 @@ import (
 	"sync"
 )
 
-// File is a log file that is turned over when it has grown: NAME becomes NAME.1, that becomes NAME.2, and so on.
+// File is a log file that is rotated when it has grown: NAME becomes NAME.1, that becomes NAME.2, and so on.
 type File struct {
 	name string
 	size int64 // at which the file is turned over; 0: never
@@ -51,7 +51,7 @@ func (f *File) open() error {
 	return nil
 }
 
-// Write appends one or more whole lines. If the file cannot be turned over, it goes on growing.
+// Write appends one or more whole lines. If the file cannot be rotated, it keeps growing.
 func (f *File) Write(p []byte) (int, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// ErrUnreadable is the error of a text that is no date with or without a time.
+// ErrUnreadable is the error of a text that is not a date with or without a time.
 var ErrUnreadable = errors.New("not a date and time in the form of ISO 8601")
 
 var (

@@ -17,7 +17,7 @@ type Gone struct {
 	// Sentence says what has become of it, as far as anybody knows.
 	Sentence string       `json:"sentence"`
 	Since    *time.Time   `json:"gone_since,omitempty"`
-	Streams  []string     `json:"streams_from,omitempty"` // members that its server receives the log of
+	Streams  []string     `json:"streams_from,omitempty"` // members that its server receives WAL from
 	Last     *ha.Absent   `json:"last,omitempty"`         // its key as it was read last
 	Accounts []Account    `json:"accounts,omitempty"`     // how its agent answers the others
 	Events   []*dcs.Event `json:"events,omitempty"`       // the changes of leader in which it had a part, oldest first
@@ -102,7 +102,7 @@ func (g *Gone) sentence(left []dcs.Departure) string {
 				g.Since = nil
 			}
 			if l.Why == "" {
-				return "it has left a word that cannot be read"
+				return "its departure record cannot be read"
 			}
 			if how, ok := strings.CutPrefix(strings.TrimPrefix(l.Why, "PAUSE: "), "the agent"); ok {
 				return "its agent" + how
@@ -111,7 +111,7 @@ func (g *Gone) sentence(left []dcs.Departure) string {
 		}
 	}
 	if len(g.Accounts) == 0 {
-		return "no member that answers has known it, and it has left no word"
+		return "no reachable member knew it, and it left no departure record"
 	}
 	// Who is cut off himself reaches nobody: an answer counts more than a silence.
 	best := slices.MaxFunc(g.Accounts, func(a, b Account) int { return cmp.Compare(weight(a.Text), weight(b.Text)) })
@@ -119,7 +119,7 @@ func (g *Gone) sentence(left []dcs.Departure) string {
 		g.Streams = nil // a sender whose receiver has fallen silent goes on for a minute
 	}
 	if len(g.Streams) > 0 {
-		return best.Text + "; its server goes on, and receives the log of " + strings.Join(g.Streams, ", ")
+		return best.Text + "; its server is still running, and receives WAL from " + strings.Join(g.Streams, ", ")
 	}
 	return best.Text
 }

@@ -30,13 +30,13 @@ func TestGone(t *testing.T) {
 		}
 		return b.String()
 	}
-	want := "killed: its machine answers, and no agent runs there; its server goes on, and receives the log of n1\n" +
+	want := "killed: its machine answers, and no agent runs there; its server is still running, and receives WAL from n1\n" +
 		"left: its agent has ended in order\n" +
 		"lost: its machine answers, and no agent runs there\n"
 	if got := says(); got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
-	if got, want := says("old", "back", "never"), "old: no member that answers has known it, and it has left no word\n"; got != want {
+	if got, want := says("old", "back", "never"), "old: no reachable member knew it, and it left no departure record\n"; got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
 	if g := GoneFrom(c, others, "lost"); len(g) != 1 || len(g[0].Events) != 1 || !g[0].Since.Equal(at) {

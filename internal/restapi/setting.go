@@ -17,8 +17,8 @@ const (
 	FromCluster     = "cluster"      // the dynamic configuration
 	FromMember      = "member"       // the member's own configuration
 	FromAgent       = "agent"        // the agent decides it
-	FromDefault     = "default"      // nobody has said anything
-	FromAlterSystem = "ALTER SYSTEM" // somebody has said it to this server
+	FromDefault     = "default"      // not set anywhere
+	FromAlterSystem = "ALTER SYSTEM" // set on this server only
 	FromStart       = "last start"   // as it was configured then
 	FromPrimary     = "primary"      // a standby must not have less than its primary
 	FromServer      = "server"       // PostgreSQL has it from its environment

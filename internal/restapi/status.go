@@ -49,9 +49,9 @@ type Status struct {
 	TanistWatchdog string             `json:"tanist_watchdog,omitempty"` // what the watchdog does, where one is asked for
 	TanistLeads    bool               `json:"tanist_leads,omitempty"`    // it has the right to let its server write, also while that is down
 	TanistAge      float64            `json:"tanist_age,omitempty"`      // seconds since the observation that the answer rests on
-	TanistCause    string             `json:"tanist_cause,omitempty"`    // why it has stopped to lead, last
+	TanistCause    string             `json:"tanist_cause,omitempty"`    // why it last stopped leading
 	TanistReason   string             `json:"tanist_reason,omitempty"`   // why it does what it does
-	TanistAils     []postgres.Ailment `json:"tanist_ails,omitempty"`     // what the server and its disks suffer from
+	TanistAils     []postgres.Ailment `json:"tanist_ails,omitempty"`     // problems of the server and its disks
 	TanistTask     string             `json:"tanist_task,omitempty"`     // what is being done with the server
 	TanistProgress string             `json:"tanist_progress,omitempty"` // how far that is
 }

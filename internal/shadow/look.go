@@ -161,7 +161,7 @@ func (s *Server) facts(ctx context.Context) (f *postgres.SQLFacts, err error) {
 
 func readFacts(rows [][]*string) (*postgres.SQLFacts, error) {
 	if len(rows) != 1 || len(rows[0]) != 13 {
-		return nil, errors.New("look at the server: unexpected form of the answer")
+		return nil, errors.New("query the server: unexpected result format")
 	}
 	r := &answer.Row{Cols: rows[0]}
 	f := &postgres.SQLFacts{InRecovery: r.Int() == 1, Timeline: postgres.Timeline(r.Int()), Flush: r.LSN(), Received: r.LSN(), Replayed: r.LSN()}
@@ -179,7 +179,7 @@ func readFacts(rows [][]*string) (*postgres.SQLFacts, error) {
 	return f, r.Err
 }
 
-// Lineage implements Looker: it asks another server, over the replication protocol, where its log comes from.
+// Lineage implements Looker: it asks another server, over the replication protocol, for its timeline history.
 func (s *Server) Lineage(ctx context.Context, of postgres.Upstream) (*postgres.Lineage, error) {
 	ctx, cancel := context.WithTimeout(ctx, lookTime)
 	defer cancel()
@@ -201,7 +201,7 @@ func (s *Server) Lineage(ctx context.Context, of postgres.Upstream) (*postgres.L
 		return err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("ask %s where its log comes from: %w", of.Name, err)
+		return nil, fmt.Errorf("ask %s for its timeline history: %w", of.Name, err)
 	}
 	return l, nil
 }

@@ -33,7 +33,7 @@ type Looker interface {
 	Lineage(ctx context.Context, of postgres.Upstream) (*postgres.Lineage, error)
 }
 
-// Config is what a shadow is made of.
+// Config configures a shadow.
 type Config struct {
 	Name, Scope, Namespace string // those of the agent
 	ConnURL, APIURL        string // those of the agent

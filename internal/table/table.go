@@ -42,7 +42,7 @@ type Table struct {
 	delimiter string // between the columns of tsv; "": a tab
 }
 
-// Without leaves columns out, for those who have less room.
+// Without leaves columns out, for narrow output.
 func (t Table) Without(columns ...string) Table {
 	out := Table{title: t.title, right: t.right, whole: t.whole, delimiter: t.delimiter, rows: make([][]any, len(t.rows))}
 	for i, c := range t.columns {

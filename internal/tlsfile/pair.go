@@ -100,7 +100,7 @@ func plainKey(raw []byte, password string) ([]byte, error) {
 	}
 }
 
-// Stamp tells whether files have changed: sizes and times of all of them. A file that cannot be seen adds its error.
+// Stamp detects whether files have changed: sizes and times of all of them. A file that cannot be seen adds its error.
 func Stamp(files ...string) string {
 	var stamp []byte
 	for _, f := range files {
@@ -133,7 +133,7 @@ func NewCached(pair Pair) (*Cached, error) {
 	return c, err
 }
 
-// Get returns the certificate. If the files changed and cannot be used, the last good one goes on.
+// Get returns the certificate. If the files changed and cannot be used, the last good one is kept.
 func (c *Cached) Get() *tls.Certificate {
 	c.mu.Lock()
 	defer c.mu.Unlock()

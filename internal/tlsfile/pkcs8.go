@@ -114,7 +114,7 @@ func newCipher(algorithm asn1.ObjectIdentifier, kdf pbkdf2Params, password strin
 	return create(secret)
 }
 
-var errPassword = errors.New("decrypt: the password does not fit, or is missing")
+var errPassword = errors.New("decrypt: the password is wrong or missing")
 
 func decryptCBC(block cipher.Block, iv, data []byte) ([]byte, error) {
 	size := block.BlockSize()

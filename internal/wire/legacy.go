@@ -37,10 +37,10 @@ func FoundLegacy(cfg *config.Config) *LegacyError {
 }
 
 func (e *LegacyError) Error() string {
-	return fmt.Sprintf("cluster %s is one of Patroni, in the keyspace of etcd's version 2 (%s), which is not seen from version 3: there would be two primaries", e.Scope, e.Folder)
+	return fmt.Sprintf("cluster %s is a Patroni cluster in the etcd v2 keyspace (%s), which is not visible from v3: there would be two primaries", e.Scope, e.Folder)
 }
 
-// Hint is the way out.
+// Hint returns the fix.
 func (e *LegacyError) Hint() string {
 	return "stop Patroni on all members; then rename the section etcd to etcd3, or remove the old keys: ETCDCTL_API=2 etcdctl rm -r " + e.Folder
 }

@@ -70,7 +70,7 @@ func (c *Client) Explain(ctx context.Context, apiURL string) (ha.Explanation, er
 // Setting is a parameter of PostgreSQL: what is in force, what is configured, and where each is from.
 type Setting = restapi.Setting
 
-// Settings asks a tanist member what its server runs with, and what is configured.
+// Settings asks a tanist member for the active and the configured settings of its server.
 func (c *Client) Settings(ctx context.Context, apiURL string) ([]Setting, error) {
 	var s []Setting
 	err := c.get(ctx, apiURL, "/settings", &s)

@@ -15,8 +15,9 @@ import (
 	"github.com/tanist-ha/tanist/internal/restapi"
 )
 
-// Operator carries the commands of operators to the members of a cluster. Its methods are calls: they return when a member has done what was asked, or
-// has taken it on. A member's no is a [*Refusal]; any other error means that nobody answered, or that who worked on it fell silent ([ErrSilent]). The methods of [Client] return each answer as it came.
+// Operator carries the commands of operators to the members of a cluster. Its methods are calls: they return when a member has done what
+// was asked, or has accepted it. A rejection is a [*Refusal]; any other error means that nobody answered, or that the member stopped
+// answering ([ErrSilent]). The methods of [Client] return each answer as it came.
 //
 //	op := client.Operator(leaderURL, otherURL)
 //	said, err := op.Switchover(ctx, restclient.HandoverRequest{Leader: "node1", Candidate: "node2"})
@@ -29,11 +30,11 @@ type Operator struct {
 	silence time.Duration
 }
 
-// Refusal is a member's no.
+// Refusal is the error for a request that a member rejected.
 type Refusal struct {
 	Code    int               // of HTTP
 	Reason  string            // in the member's words
-	Members map[string]string // by name why a member cannot do it, where the no is about several; nil: it does not tell
+	Members map[string]string // the reason for each member by name, if the refusal concerns several; nil: not reported
 }
 
 func (r *Refusal) Error() string { return fmt.Sprintf("refused with status %d: %s", r.Code, r.Reason) }
@@ -41,8 +42,8 @@ func (r *Refusal) Error() string { return fmt.Sprintf("refused with status %d: %
 // connectTimeout bounds how long an operator's command waits for a connection: the host of the leader may be down.
 const connectTimeout = 5 * time.Second
 
-// Operator returns the hand of an operator on the cluster whose members publish these api_urls, the leader's first. What concerns the cluster as a whole
-// is asked of the first one that can be reached.
+// Operator returns an Operator for the cluster whose members publish these api_urls, the leader's first. What concerns the cluster as a
+// whole is asked of the first one that can be reached.
 func (c *Client) Operator(apiURLs ...string) *Operator {
 	way := *c.way.Load()
 	transport := way.http.Transport.(*http.Transport).Clone()
@@ -60,7 +61,7 @@ func (o *Operator) Switchover(ctx context.Context, req HandoverRequest) (string,
 	return sentence(o.first(ctx, func(ctx context.Context, apiURL string) (Answer, error) { return o.client.Switchover(ctx, apiURL, req) }))
 }
 
-// Failover makes the candidate leader, also where nobody leads, and returns what the member says when that is done.
+// Failover makes the candidate leader, even if there is no leader, and returns what the member says when that is done.
 func (o *Operator) Failover(ctx context.Context, req HandoverRequest) (string, error) {
 	return sentence(o.first(ctx, func(ctx context.Context, apiURL string) (Answer, error) { return o.client.Failover(ctx, apiURL, req) }))
 }

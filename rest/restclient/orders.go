@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// RestartRequest says when a server is restarted, and on which conditions; the zero value is "now, whatever it is".
+// RestartRequest says when a server is restarted, and on which conditions; the zero value is "now, unconditionally".
 type RestartRequest struct {
 	At      time.Time     // zero: now
 	Role    string        // only if it is that: primary, standby_leader or replica
@@ -37,8 +37,8 @@ func (r RestartRequest) body() map[string]any {
 	return body
 }
 
-// Restart restarts the server of the member at apiURL. It returns when clients are let in again, or at once when the restart is for later: a member has one
-// such restart, and refuses a second one with 409.
+// Restart restarts the server of the member at apiURL. It returns when the server accepts connections again, or at once when the restart is
+// scheduled: a member has one such restart, and refuses a second one with 409.
 func (o *Operator) Restart(ctx context.Context, apiURL string, req RestartRequest) error {
 	_, err := sentence(o.do(ctx, http.MethodPost, apiURL, "/restart", req.body()))
 	return err
@@ -50,13 +50,14 @@ func (o *Operator) CancelRestart(ctx context.Context, apiURL string) error {
 	return err
 }
 
-// ReinitializeRequest says how a standby is copied anew.
+// ReinitializeRequest says how a standby is cloned again.
 type ReinitializeRequest struct {
-	Force      bool `json:"force"`       // end what is under way on its server first
-	FromLeader bool `json:"from_leader"` // and not from a member that is there to be copied
+	Force      bool `json:"force"`       // cancel the running task on its server first
+	FromLeader bool `json:"from_leader"` // and not from a member that is a clone source
 }
 
-// Reinitialize throws the data of the standby at apiURL away and has them copied anew. It returns when that has begun; Client.Status tells how far it is.
+// Reinitialize discards the data of the standby at apiURL and clones it again. It returns when that has begun; Client.Status reports the
+// progress.
 func (o *Operator) Reinitialize(ctx context.Context, apiURL string, req ReinitializeRequest) error {
 	_, err := sentence(o.do(ctx, http.MethodPost, apiURL, "/reinitialize", req))
 	return err

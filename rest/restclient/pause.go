@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// Pause switches maintenance mode on: from then on nobody fails over. With until it ends by itself at that time; zero: it lasts until Resume. A pause
-// that is on already gets the new end.
+// Pause switches maintenance mode on: from then on there is no automatic failover. With until it ends by itself at that time; zero: it
+// lasts until Resume. A pause that is on already gets the new end.
 func (o *Operator) Pause(ctx context.Context, until time.Time) error {
 	end := any(nil)
 	if !until.IsZero() {

@@ -133,7 +133,7 @@ func parseAnswer(a Answer) (ha.PeerAnswer, error) {
 		s.XLog = s.WAL
 	}
 	if s.XLog == nil {
-		answer.Problem = "its server does not answer, so it told no position"
+		answer.Problem = "its server does not answer, so it reported no position"
 		answer.InRecovery = !mayWrite(s.Role)
 	} else {
 		answer.InRecovery = s.XLog.Location == nil

@@ -44,15 +44,15 @@ func TestPollReadsAnswers(t *testing.T) {
 		},
 		"hung primary": {
 			`{"state":"unknown","role":"primary"}`,
-			ha.PeerAnswer{Reachable: true, Role: "primary", State: "unknown", Writable: true, Problem: "its server does not answer, so it told no position"},
+			ha.PeerAnswer{Reachable: true, Role: "primary", State: "unknown", Writable: true, Problem: "its server does not answer, so it reported no position"},
 		},
 		"stopped primary": {
 			`{"state":"stopped","role":"primary"}`,
-			ha.PeerAnswer{Reachable: true, Role: "primary", State: "stopped", Problem: "its server does not answer, so it told no position"},
+			ha.PeerAnswer{Reachable: true, Role: "primary", State: "stopped", Problem: "its server does not answer, so it reported no position"},
 		},
 		"demoted, stopping": {
 			`{"state":"stopping","role":"demoted"}`,
-			ha.PeerAnswer{Reachable: true, Role: "demoted", State: "stopping", InRecovery: true, Problem: "its server does not answer, so it told no position"},
+			ha.PeerAnswer{Reachable: true, Role: "demoted", State: "stopping", InRecovery: true, Problem: "its server does not answer, so it reported no position"},
 		},
 		"tanist": {
 			`{"state":"running","role":"replica","xlog":{"received_location":96,"replayed_location":96},"timeline":2,"replication_state":"streaming","tanist":"0.1.0","tanist_start":"abc","tanist_age":0.25}`,
@@ -64,7 +64,7 @@ func TestPollReadsAnswers(t *testing.T) {
 		},
 		"leader whose server was stopped": {
 			`{"state":"stopped","role":"demoted","patroni":{"version":"4.1.4","scope":"demo","name":"m"},"tanist":"0.1.0","tanist_leads":true}`,
-			ha.PeerAnswer{Reachable: true, Role: "demoted", State: "stopped", InRecovery: true, Leads: true, Scope: "demo", SelfName: "m", Problem: "its server does not answer, so it told no position"},
+			ha.PeerAnswer{Reachable: true, Role: "demoted", State: "stopped", InRecovery: true, Leads: true, Scope: "demo", SelfName: "m", Problem: "its server does not answer, so it reported no position"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

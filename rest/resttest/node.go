@@ -90,7 +90,7 @@ func (n *Node) Wait(ctx context.Context, ok func(*ha.Status) bool) (*ha.Status, 
 	}
 }
 
-// Glance implements ha.Asker: nobody looks.
+// Glance implements ha.Asker; it takes no observation.
 func (n *Node) Glance() {}
 
 // Explain implements ha.Asker.

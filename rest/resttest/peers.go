@@ -9,7 +9,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Peers answers for members by name; who is not in it does not answer.
+// Peers answers for members by name; a member that is not listed does not answer.
 type Peers map[string]ha.PeerAnswer
 
 var _ ha.Peers = Peers{}
@@ -28,7 +28,7 @@ func (p Peers) Poll(_ context.Context, members []dcs.Member) []ha.PeerAnswer {
 	return out
 }
 
-// Failsafe implements ha.Peers: who answers, accepts.
+// Failsafe implements ha.Peers: every member that answers accepts.
 func (p Peers) Failsafe(_ context.Context, members map[string]string, _ ha.FailsafeAsk) []ha.FailsafeAnswer {
 	var out []ha.FailsafeAnswer
 	for name := range members {

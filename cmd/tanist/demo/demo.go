@@ -31,7 +31,7 @@ type demo struct {
 	client *restclient.Client
 }
 
-// Run tells the story. It returns an error if a step did not succeed; by then everything has been stopped.
+// Run runs the demo scenario. It returns an error if a step did not succeed; by then everything has been stopped.
 func Run(ctx context.Context, o Options) (err error) {
 	d := &demo{Options: o}
 	if d.folder, err = os.MkdirTemp("", "tanist-demo-"); err != nil {
@@ -121,7 +121,7 @@ func (d *demo) loseLeader(ctx context.Context, w *writer) error {
 	if err := w.resumed(ctx, lost, patience); err != nil {
 		return err
 	}
-	d.say("Writes stood still for %s.", round(w.outage()))
+	d.say("Writes were unavailable for %s.", round(w.outage()))
 
 	d.say("\nThe host of %s comes back.", old.name)
 	if err := old.start(); err != nil {
@@ -148,13 +148,13 @@ func (d *demo) switchOver(ctx context.Context, w *writer) error {
 	if err := d.step(ctx, "three members that stream", d.view.healthy(len(d.hosts))); err != nil {
 		return err
 	}
-	d.say("Writes stood still for %s.\n", round(w.outage()))
+	d.say("Writes were unavailable for %s.\n", round(w.outage()))
 	return nil
 }
 
 // explain says why leader leads: what it has decided since the old one was lost.
 func (d *demo) explain(ctx context.Context, leader, old *host, lost time.Time) {
-	d.say("Why %s? The lease of %s had ended (%s here; 30 s is usual. It begins\nanew if the lost host led etcd as well.) `tanistctl explain` says what %s decided:", leader.name, old.name, ttl, leader.name)
+	d.say("Why %s? The lease of %s had ended (%s here; 30 s is usual. It starts\nagain if the lost host led etcd as well.) `tanistctl explain` says what %s decided:", leader.name, old.name, ttl, leader.name)
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
 	x, err := d.client.Explain(ctx, leader.apiURL())

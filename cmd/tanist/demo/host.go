@@ -142,7 +142,7 @@ func (d *demo) stopAll() {
 		}
 		if len(h.server()) > 0 || !isClosed(h.done) {
 			if !h.dead {
-				d.say("%s does not end in order: it is killed", h.name)
+				d.say("%s did not shut down cleanly: killing it", h.name)
 			}
 			if err := h.kill(); err != nil {
 				d.say("%v", err)

@@ -44,7 +44,7 @@ func Open(ctx context.Context, dsn string) (*Backend, error) {
 	config.DefaultQueryExecMode = pgx.QueryExecModeExec // one round trip, nothing prepared
 	b := &Backend{config: config, turn: make(chan struct{}, 1)}
 	b.life, b.end = context.WithCancel(context.Background())
-	err = b.request(ctx, "make the tables", func(ctx context.Context, c *pgx.Conn) error {
+	err = b.request(ctx, "create the tables", func(ctx context.Context, c *pgx.Conn) error {
 		return c.PgConn().Exec(ctx, schema).Close()
 	})
 	if err != nil {

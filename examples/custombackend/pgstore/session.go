@@ -40,7 +40,7 @@ func (x *Session) ID() string { return x.id }
 // TTL is what was asked for.
 func (x *Session) TTL() time.Duration { return x.ttl }
 
-// KeepAlive starts the TTL anew, on the server's clock, which is after the moment of the call.
+// KeepAlive restarts the TTL, on the server's clock, which is after the moment of the call.
 func (x *Session) KeepAlive(ctx context.Context) (v dcs.Version, err error) {
 	err = x.backend.request(ctx, "keep the session alive", func(ctx context.Context, c *pgx.Conn) error {
 		err := c.QueryRow(ctx, `update dcs_session set ends = clock_timestamp() + ttl where id = $1::uuid

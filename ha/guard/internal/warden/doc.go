@@ -1,4 +1,4 @@
-// Package warden is the guard process itself, and the language in which it is spoken to. Package guard is the agent's side.
+// Package warden is the guard process itself, and its protocol. Package guard is the agent's side.
 //
 // It is written for a process that sleeps for months and must then act within milliseconds on a machine where nothing else works: after
 // set-up it allocates nothing, starts nothing, and touches no file outside /proc. It imports little, so that package initialisation

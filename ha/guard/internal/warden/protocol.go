@@ -24,7 +24,7 @@ var (
 type Kind uint16
 
 const (
-	KindTold    Kind = iota // only in replies: told unasked
+	KindTold    Kind = iota // only in replies: unsolicited
 	KindHello               // are you there?
 	KindArm                 // guard this postmaster until these times
 	KindAttach              // this process will become the postmaster that you are armed for
@@ -41,10 +41,10 @@ const (
 	StateReserved              // armed for the postmaster that is about to be started
 	StateArmed                 // armed for a postmaster that runs
 	StateSweeping              // its postmaster has died by itself; what it left is being ended
-	StateFired                 // its time has come: the server is being ended, and every order is refused
+	StateFired                 // its deadline has passed: the server is being ended, and every order is refused
 )
 
-// Result is the fate of a request.
+// Result is the outcome of a request.
 type Result uint16
 
 const (
@@ -88,18 +88,18 @@ type Reply struct {
 	Result           Result
 	State            State
 	Locked           bool // the guard's memory is locked
-	NoPidfd          bool // the kernel has no pidfd: it looks instead
+	NoPidfd          bool // the kernel has no pidfd: it polls instead
 	Guard            int  // its process id
 	PID              int  // of the postmaster; 0: none
 	Start            uint64
 	Fast, Quit, Kill time.Duration
-	Signalled        Step // how far the ladder has gone
-	Left             int  // processes of the server that were found by the last look of a sweep
+	Signalled        Step // how far the escalation has gone
+	Left             int  // processes of the server that were found by the last scan of a sweep
 	Attached         int  // processes attached to the shared memory, then
 	Stuck            [8]int32
 }
 
-// Step is a rung of the ladder.
+// Step is one stage of the signal escalation.
 type Step uint16
 
 const (
