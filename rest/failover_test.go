@@ -56,7 +56,7 @@ func TestHandoverIsRefused(t *testing.T) {
 		"alone": {"/switchover", `{"leader":"n1"}`, func(c *dcs.Cluster) { c.Members = c.Members[:1] }, all, 412,
 			"switchover is not possible: cluster does not have members except leader"},
 		"nobody answers":          {"/switchover", `{"leader":"n1"}`, nil, resttest.Peers{}, 412, "switchover is not possible: no good candidates have been found: n2 does not answer, n3 does not answer"},
-		"reports no position":       {"/failover", `{"candidate":"n2"}`, nil, resttest.Peers{"n2": peer(func(a *ha.PeerAnswer) { a.Position.LSN = 0 })}, 412, "failover is not possible: no good candidates have been found: n2 reports no position"},
+		"reports no position":     {"/failover", `{"candidate":"n2"}`, nil, resttest.Peers{"n2": peer(func(a *ha.PeerAnswer) { a.Position.LSN = 0 })}, 412, "failover is not possible: no good candidates have been found: n2 reports no position"},
 		"nofailover":              {"/failover", `{"candidate":"n2"}`, nil, resttest.Peers{"n2": peer(func(a *ha.PeerAnswer) { a.Tags.NoFailover = true })}, 412, "failover is not possible: no good candidates have been found: n2 is tagged as nofailover"},
 		"watchdog failed":         {"/failover", `{"candidate":"n2"}`, nil, resttest.Peers{"n2": peer(func(a *ha.PeerAnswer) { a.WatchdogFailed = true })}, 412, "failover is not possible: no good candidates have been found: n2 must have a watchdog and cannot arm it"},
 		"the good one is another": {"/switchover", `{"leader":"n1","candidate":"n2"}`, nil, resttest.Peers{"n3": good}, 412, "switchover is not possible: no good candidates have been found: n2 does not answer"},

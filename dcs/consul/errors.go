@@ -18,7 +18,7 @@ import (
 const storeName = "consul"
 
 var (
-	errNotConsul  = errors.New("unexpected response: is this a Consul server?")
+	errNotConsul  = errors.New("unexpected response (is this a Consul server?)")
 	errFiltered   = errors.New("the token may not read all of it")
 	errNoSession  = errors.New("the session has expired or was ended")
 	errOtherStore = errors.New("the session was granted by a different store")

@@ -86,12 +86,12 @@ func TestAnswersAreTold(t *testing.T) {
 	}{
 		"a write that was lost":          {"/v1/txn", 500, "leadership lost while committing log", dcs.ErrUnknown, "status 500: leadership lost while committing log"},
 		"a write that is not allowed":    {"/v1/txn", 403, "Permission denied", dcs.ErrUnavailable, "status 403: Permission denied"},
-		"a write, and a page":            {"/v1/txn", 200, "<html>welcome</html>", dcs.ErrUnknown, "unexpected response: is this a Consul server?: status 200: <html>welcome</html>"},
-		"a write, and another form":      {"/v1/txn", 200, `["welcome"]`, dcs.ErrUnknown, "unexpected response: is this a Consul server?"},
+		"a write, and a page":            {"/v1/txn", 200, "<html>welcome</html>", dcs.ErrUnknown, "unexpected response (is this a Consul server?): status 200: <html>welcome</html>"},
+		"a write, and another form":      {"/v1/txn", 200, `["welcome"]`, dcs.ErrUnknown, "unexpected response (is this a Consul server?)"},
 		"a write that is sent elsewhere": {"/v1/txn", 307, "", dcs.ErrUnknown, "status 307"},
 		"a session that has ended":       {renewed, 404, "Session id 'me' not found", dcs.ErrSessionLost, ""},
-		"a page that is not there":       {renewed, 404, "not found", dcs.ErrUnavailable, "unexpected response: is this a Consul server?: status 404: not found"},
-		"another session":                {renewed, 200, `[{"ID":"you"}]`, dcs.ErrUnknown, "unexpected response: is this a Consul server?"},
+		"a page that is not there":       {renewed, 404, "not found", dcs.ErrUnavailable, "unexpected response (is this a Consul server?): status 404: not found"},
+		"another session":                {renewed, 200, `[{"ID":"you"}]`, dcs.ErrUnknown, "unexpected response (is this a Consul server?)"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var asked atomic.Int32

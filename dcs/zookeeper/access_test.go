@@ -240,11 +240,11 @@ func TestIPv6(t *testing.T) {
 func TestConfig(t *testing.T) {
 	for want, cfg := range map[string]zookeeper.Config{
 		"zookeeper: no host is given": {Folder: "/s/m"},
-		`zookeeper: host "xxxxx@a": no host and port in it; write it as host:2181`:                 {Hosts: []string{"u:secret@a"}, Folder: "/s/m"},
+		`zookeeper: host "xxxxx@a": no host and port in it; write it as host:2181`:              {Hosts: []string{"u:secret@a"}, Folder: "/s/m"},
 		`zookeeper: host "http://a": the address must not have a scheme; write it as host:2181`: {Hosts: []string{"http://a"}, Folder: "/s/m"},
-		`zookeeper: host "a:": no host and port in it; write it as host:2181`:                      {Hosts: []string{"a:"}, Folder: "/s/m"},
-		`zookeeper: folder "/": want an absolute path below the root`:                              {Hosts: []string{"a"}, Folder: "/"},
-		"zookeeper: a key file is given without a client certificate":                              {Hosts: []string{"a"}, Folder: "/s/m", TLS: &zookeeper.TLS{KeyFile: "k"}},
+		`zookeeper: host "a:": no host and port in it; write it as host:2181`:                   {Hosts: []string{"a:"}, Folder: "/s/m"},
+		`zookeeper: folder "/": want an absolute path below the root`:                           {Hosts: []string{"a"}, Folder: "/"},
+		"zookeeper: a key file is given without a client certificate":                           {Hosts: []string{"a"}, Folder: "/s/m", TLS: &zookeeper.TLS{KeyFile: "k"}},
 	} {
 		if _, err := zookeeper.New(cfg); err == nil || err.Error() != want {
 			t.Errorf("got %v, want %s", err, want)
