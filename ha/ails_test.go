@@ -18,8 +18,8 @@ func TestStopForAnAilmentIsRemembered(t *testing.T) {
 	foldTaskBegun(now, &v, RunTask{Task: postgres.Task{Kind: postgres.TaskStop}, Why: WhySwitchover, Ailment: ill.Cause})
 	v.Local.Obs.Ails = nil
 	foldIncapable(now.Add(time.Second), &v)
-	if !v.Local.Incapable.IsZero() || !v.Local.Relieved.Equal(now) {
-		t.Errorf("incapable since %v, stopped for it at %v, want never and %v", v.Local.Incapable, v.Local.Relieved, now)
+	if !v.Local.Incapable.IsZero() || !v.Local.StoppedFor[ill.Kind].Equal(now) {
+		t.Errorf("incapable since %v, stopped for it at %v, want never and %v", v.Local.Incapable, v.Local.StoppedFor, now)
 	}
 }
 

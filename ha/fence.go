@@ -82,7 +82,7 @@ func (v *View) harmless() bool {
 		return false // it is armed for the server that is about to be started
 	case v.mayWrite() || v.Task != nil || v.Local.Stale || !v.Local.Sent.After(v.Fence.Order.At):
 		return false
-	case v.LastTask != nil && v.Local.Sent.Before(v.LastTask.At):
+	case v.observedBeforeTask():
 		return false
 	case v.holds() && !v.Local.Sent.After(v.Fence.Answered):
 		return false // it was armed for a promotion, which begins now

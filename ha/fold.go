@@ -116,14 +116,19 @@ func (e Begun) fold(now time.Time, v *View) {
 
 // peer changes what is remembered of one member, in a copy of the map.
 func (v *View) peer(name string, change func(*PeerView)) {
-	m := maps.Clone(v.Peers)
-	if m == nil {
-		m = map[string]PeerView{}
-	}
-	p := m[name]
+	p := v.Peers[name]
 	change(&p)
-	m[name] = p
-	v.Peers = m
+	v.Peers = with(v.Peers, name, p)
+}
+
+// with returns a copy of m in which key has the value. The maps of a view are never changed in place.
+func with[K comparable, V any](m map[K]V, key K, value V) map[K]V {
+	if m == nil {
+		return map[K]V{key: value}
+	}
+	m = maps.Clone(m)
+	m[key] = value
+	return m
 }
 
 func (v *View) dropCommand(id uint64) {

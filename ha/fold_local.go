@@ -1,7 +1,6 @@
 package ha
 
 import (
-	"maps"
 	"time"
 
 	"github.com/tanist-ha/tanist/postgres"
@@ -157,8 +156,8 @@ func foldDied(now time.Time, v *View) {
 func foldTaskBegun(now time.Time, v *View, a RunTask) {
 	switch a.Task.Kind {
 	case postgres.TaskStop:
-		if a.Ailment != "" {
-			v.Local.Relieved = now
+		if ill := v.incapable(); ill != nil && a.Ailment != "" {
+			v.Local.StoppedFor = with(v.Local.StoppedFor, ill.Kind, now)
 		}
 		if a.Why == WhyRejoin {
 			v.Rejoin.Restarts++
@@ -231,12 +230,7 @@ func (e TaskDone) fold(now time.Time, v *View) {
 	}
 	v.Task = nil
 	v.LastTask = &TaskResult{Task: t.Task, Why: t.Why, At: now, Fault: e.Fault, Outcome: e.Outcome}
-	results := maps.Clone(v.Results)
-	if results == nil {
-		results = map[postgres.TaskKind]*TaskResult{}
-	}
-	results[t.Task.Kind] = v.LastTask
-	v.Results = results
+	v.Results = with(v.Results, t.Task.Kind, v.LastTask)
 	v.Local.Stale = true
 	switch t.Task.Kind {
 	case postgres.TaskStart, postgres.TaskPromote:

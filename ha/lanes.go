@@ -210,7 +210,7 @@ func (v *View) taskPause(a RunTask) pause {
 		n := v.Local.StartFailures
 		return pause{until: v.Local.StartFailed.Add(min(time.Duration(n*n)*500*time.Millisecond, v.Settings.LoopWait)), times: n, why: v.Local.StartProblem}
 	case a.Task.Kind == postgres.TaskClone && a.Task.Upstream != nil:
-		return pause{until: v.Peers[a.Task.Upstream.Name].CloneFailed.Add(v.Settings.LoopWait), why: v.lastFault()}
+		return pause{until: v.Peers[a.Task.Upstream.Name].CloneFailed.Add(v.Settings.LoopWait), why: v.cloneFault()}
 	case a.Task.Kind == postgres.TaskClone && l != nil && l.Fault != nil:
 		return pause{until: l.At.Add(v.Settings.LoopWait), why: l.Fault.Text}
 	case a.Task.Kind == postgres.TaskRewind && r.Rewinds > 0:

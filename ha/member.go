@@ -3,7 +3,6 @@ package ha
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"strings"
 	"time"
 
@@ -31,11 +30,7 @@ func (v *View) memberAs(state dcs.State) dcs.MemberData {
 	}
 	m.TanistWatchdog, m.TanistUnfenced = v.watchdogWord(), !v.Self.Fenced
 	if v.standby() && (v.Order != nil || !v.Shutdown.IsZero()) && v.Settings.Sync.On() { // it asks to be released from synchronous duty
-		m.Tags = maps.Clone(m.Tags)
-		if m.Tags == nil {
-			m.Tags = map[string]any{}
-		}
-		m.Tags["nosync"] = true
+		m.Tags = with(m.Tags, "nosync", any(true))
 	}
 	m.TanistCopy = v.copying()
 	if !v.leads() && v.other() == nil { // what we read last may still show the key that we gave up

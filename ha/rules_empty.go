@@ -200,12 +200,13 @@ func emptyWaiting(now time.Time, v *View) Verdict {
 	return wait("waiting for leader to bootstrap")
 }
 
-// lastFault is how the last task failed, for a sentence.
-func (v *View) lastFault() string {
-	if v.LastTask == nil {
+// cloneFault is how the last clone failed, for a sentence.
+func (v *View) cloneFault() string {
+	l := v.last(postgres.TaskClone)
+	if l == nil {
 		return "unknown"
 	}
-	return v.LastTask.Fault.String()
+	return l.Fault.String()
 }
 
 // memberWithData is another member that may lead and has something to lead with. Where there is one, nobody founds a cluster: the store

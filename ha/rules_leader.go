@@ -77,7 +77,8 @@ func leaderCrashHandOver(now time.Time, v *View) Verdict {
 	return v.crashHandOver(now, v.Local.Crashed, "PostgreSQL crashed and primary_start_timeout is 0")
 }
 
-// sickPause is between two stops of a server that is ill: one that is stopped over and over serves nobody.
+// sickPause is between two stops for the same ailment: a server that is stopped over and over serves nobody. It does not apply to a hanging
+// disk, under which the server serves nobody anyway.
 const sickPause = 10 * time.Minute
 
 // leaderSick acts for a leader whose server runs and cannot work. If its disk is full or read-only, it hands over in order to a standby
@@ -96,7 +97,7 @@ func leaderSick(now time.Time, v *View) Verdict {
 		return pass(a.Cause + ", and the server is down: it is started here first")
 	case !v.mayWrite():
 		return pass("the server cannot write yet")
-	case v.before(now, v.Local.Relieved.Add(sickPause)):
+	case a.Kind != postgres.DiskHangs && v.before(now, v.Local.StoppedFor[a.Kind].Add(sickPause)):
 		return pass(a.Cause + ", and the server was stopped for such a thing a while ago")
 	case a.Kind == postgres.ServerHangs && (silent.IsZero() || v.before(now, silent.Add(v.sickPatience(a)))):
 		return pass(a.Cause + ", but it has answered SQL lately: clients may work")

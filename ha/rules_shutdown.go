@@ -57,7 +57,7 @@ func shutdownCancel(now time.Time, v *View) Verdict {
 
 // shutdownStop stops the server.
 func shutdownStop(now time.Time, v *View) Verdict {
-	if !v.Local.Known || (v.LastTask != nil && v.Local.Sent.Before(v.LastTask.At)) {
+	if !v.Local.Known || v.observedBeforeTask() {
 		return wait("the agent ends: looking whether the server runs")
 	}
 	if !v.running() {

@@ -26,7 +26,7 @@ func startUnobserved(now time.Time, v *View) Verdict {
 		return wait("looking at the data directory")
 	case v.Configured.Done == 0:
 		return wait("configuring the server: %s", v.Configured.Problem)
-	case v.LastTask != nil && v.Local.Sent.Before(v.LastTask.At):
+	case v.observedBeforeTask():
 		return wait("%s has ended: looking at what it left", v.LastTask.Task.Kind)
 	}
 	return pass("the server was observed")

@@ -198,10 +198,12 @@ type LocalView struct {
 	Outdated       string    // why readers are not to be sent here, as of the last look; see func outdated
 	Silent         time.Time // since when a running server has answered no SQL; zero: it answers, or is down
 	Incapable      time.Time // since when the server suffers from something that keeps it from a leader's work; zero: it does not
-	Relieved       time.Time // when the server was last stopped because it was ill, whatever has become of it since; zero: never
 	Demoted        bool      // the last stop was a demotion
 	Archived       bool      // what the server has left to archive was archived, or given up, since it ran last
 	ArchiveProblem string    // why the archive lacks a part of our log; "": nothing is known to be missing
+
+	// StoppedFor is when the server was last stopped for each kind of ailment. It is never changed in place.
+	StoppedFor map[postgres.AilmentKind]time.Time `json:",omitempty"`
 }
 
 // TaskView is the task under way.
@@ -235,6 +237,11 @@ func (v *View) last(kind postgres.TaskKind) *TaskResult {
 		return l
 	}
 	return nil
+}
+
+// observedBeforeTask reports whether the last observation is older than the end of the last task, which may have changed the server.
+func (v *View) observedBeforeTask() bool {
+	return v.LastTask != nil && v.Local.Sent.Before(v.LastTask.At)
 }
 
 // Handover is a stop after which another shall lead.

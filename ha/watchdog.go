@@ -22,7 +22,7 @@ func (v *View) watchdogNeeded(now time.Time) string {
 		return "the server has crashed: something of it may be left"
 	case v.leads() && v.Shutdown.IsZero() && v.before(now, v.budget().Rule):
 		return "we lead"
-	case v.Local.Stale || (v.LastTask != nil && v.Local.Sent.Before(v.LastTask.At)):
+	case v.Local.Stale || v.observedBeforeTask():
 		return "it was not seen yet that nothing can write"
 	}
 	return ""

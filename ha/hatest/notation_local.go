@@ -13,8 +13,8 @@ var ourPostmaster = postgres.Postmaster{PID: 100, Start: 100}
 // readLocal: unknown | empty | unfinished TASK | foreign TEXT | unreadable TEXT | down | starting | standby | primary, then [tl N] [control
 // STATE] [control-tl N] [signal] [sysid ID] [runs] [silent] [lsn LSN] [refuses] [history N@LSN ...] and [seen TIME] [stale] [disturbed
 // TIME] [closed] [held] [streaming] [paused] [lacks TIME] [not-streaming TIME] [crashed TIME] [unswept] [was-primary] [cloned]
-// [start-failed N TIME] [stray-history] [promotion-asked] [asked] [never-consistent] [ails KIND TIME] [silent-since TIME] [relieved TIME]
-// [elsewhere TIME] [unarchived N] [checkpoint LSN] [version N]. A STATE has hyphens.
+// [start-failed N TIME] [stray-history] [promotion-asked] [asked] [never-consistent] [ails KIND TIME] [silent-since TIME]
+// [relieved KIND TIME] [elsewhere TIME] [unarchived N] [checkpoint LSN] [version N]. A STATE has hyphens.
 func readLocal(s *situation, w *words) {
 	l := &s.v.Local
 	kind := w.next()
@@ -52,7 +52,7 @@ func readLocal(s *situation, w *words) {
 		case "silent-since":
 			l.Silent = w.time()
 		case "relieved":
-			l.Relieved = w.time()
+			l.StoppedFor = map[postgres.AilmentKind]time.Time{postgres.AilmentKind(w.next()): w.time()}
 		case "was-primary":
 			l.WasPrimary = true
 		case "cloned":
