@@ -19,7 +19,6 @@ import (
 	"net/http"
 	"os"
 	"os/signal"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
@@ -87,7 +86,7 @@ func (l load) bear(ctx context.Context, c *testcluster.Cluster, out io.Writer) e
 	if err != nil {
 		return err
 	}
-	if text, code, err := c.Run(ctx, l.pgbench(leader, "-i", "-s", "10", "--quiet")...); err != nil || code != 0 {
+	if text, code, err := c.Run(ctx, leader.Pgbench("-i", "-s", "10", "--quiet")...); err != nil || code != 0 {
 		return fmt.Errorf("prepare pgbench: exit code %d, %w: %s", code, err, text)
 	}
 	for i := range l.busy {
@@ -103,7 +102,7 @@ func (l load) bear(ctx context.Context, c *testcluster.Cluster, out io.Writer) e
 	if l.rate > 0 {
 		args = append(args, "-R", strconv.Itoa(l.rate))
 	}
-	log, done, err := c.Spawn("pgbench", l.pgbench(leader, args...)...)
+	log, done, err := c.Spawn("pgbench", leader.Pgbench(args...)...)
 	if err != nil {
 		return err
 	}
@@ -112,12 +111,6 @@ func (l load) bear(ctx context.Context, c *testcluster.Cluster, out io.Writer) e
 		return err
 	}
 	return verdict(log, out)
-}
-
-func (l load) pgbench(n *testcluster.Node, args ...string) []string {
-	command := []string{"env", "PGPASSWORD=" + testcluster.SuperuserPassword, filepath.Join(l.pgBin, "pgbench"),
-		"-h", n.Host, "-p", strconv.Itoa(n.PGPort), "-U", "postgres"}
-	return append(append(command, args...), "postgres")
 }
 
 // watch compares each minute with the beginning, until the load has ended.

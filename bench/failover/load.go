@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"runtime"
-	"slices"
 	"syscall"
 	"time"
 
@@ -55,10 +54,9 @@ func printLoad(w io.Writer, results map[string][]result) {
 	if len(loads) == 0 {
 		return
 	}
-	slices.Sort(loads)
-	median, goal := loads[len(loads)/2], ""
-	if median > share {
+	load, goal := median(loads), ""
+	if load > share {
 		goal = fmt.Sprintf(" (MISSED: less than %.0f %%)", 100*share)
 	}
-	fmt.Fprintf(w, "\nclients, and what a healthy cluster does for them: %.0f %% of the machine%s\n", 100*median, goal)
+	fmt.Fprintf(w, "\nclients, and what a healthy cluster does for them: %.0f %% of the machine%s\n", 100*load, goal)
 }

@@ -18,6 +18,8 @@
 // same round there. With -patroni DIR the cases are run with Patroni, too, on a third cluster with the same configuration; DIR has its
 // package, patroni, and what that imports, unless Python finds it elsewhere.
 //
+// With -sync, commits wait for a standby on all clusters. With -pgbench N, the throughput of pgbench is compared in the same way.
+//
 // The exit code is 1 when a safety goal was missed: an acknowledged row lost where none may be, two servers that
 // acknowledged, a commit after the authority had ended, a cluster that did not heal. A goal of speed that was missed is
 // printed as MISSED.
@@ -79,6 +81,8 @@ type options struct {
 	patroni  string // folder of Patroni's package, to compare with; "": none
 	together bool   // both versions of a repetition run at the same time
 	slower   int    // clients wait so many times as long between two rows
+	sync     bool   // synchronous_mode is on
+	pgbench  int    // rounds of pgbench after the cases
 	kind     testcluster.Kind
 }
 
@@ -98,11 +102,16 @@ func readOptions(args []string) (o options, err error) {
 	flags.StringVar(&o.patroni, "patroni", "", "folder with Patroni's package, to run the same cases with it on a cluster beside ours")
 	flags.BoolVar(&o.together, "together", false, "with -against: run both versions of a repetition at the same time, for cases that wait for a TTL")
 	flags.IntVar(&o.slower, "slower", 1, "clients wait `N` times as long between two rows, to leave the processor to other runs")
+	flags.BoolVar(&o.sync, "sync", false, "run with synchronous_mode: no case may lose a row")
+	flags.IntVar(&o.pgbench, "pgbench", 0, "after the cases, compare `N` rounds of pgbench with the cluster that has no agents")
 	if err := flags.Parse(args); err != nil {
 		return o, flag.ErrHelp
 	}
 	if o.slower < 1 {
 		return o, fmt.Errorf("-slower %d: it is a factor, 1 or more", o.slower)
+	}
+	if o.pgbench > 0 && o.against+o.sabotage != "" {
+		return o, errors.New("-pgbench needs the cluster without agents: leave -against and -sabotage out")
 	}
 	if o.together && o.against == "" {
 		return o, errors.New("-together needs -against")
@@ -130,6 +139,9 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) (code int, e
 	if err != nil {
 		return 2, err
 	}
+	for i := range chosen {
+		chosen[i].goals.lossless = chosen[i].goals.lossless || o.sync
+	}
 	if o.list {
 		for _, t := range chosen {
 			fmt.Fprintf(out, "%-28s %s\n", t.name, t.title)
@@ -145,7 +157,7 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) (code int, e
 		defer f.Close()
 		rows = f
 	}
-	results, err := measureAll(ctx, o, chosen, rows, errOut)
+	results, err := measureAll(ctx, o, chosen, rows, out, errOut)
 	var verdicts []verdict
 	var contrasts []contrast
 	for _, t := range chosen {
@@ -208,7 +220,7 @@ func choose(kind testcluster.Kind, names, sabotage string) ([]trial, error) {
 }
 
 // measureAll runs the chosen cases on a cluster for each side, and returns the results by case.
-func measureAll(ctx context.Context, o options, chosen []trial, rows, errOut io.Writer) (map[string][]result, error) {
+func measureAll(ctx context.Context, o options, chosen []trial, rows, out, errOut io.Writer) (map[string][]result, error) {
 	programs, err := testcluster.Build(ctx)
 	if err != nil {
 		return nil, err
@@ -235,6 +247,9 @@ func measureAll(ctx context.Context, o options, chosen []trial, rows, errOut io.
 			return json.NewEncoder(rows).Encode(r)
 		})
 	}
+	if err == nil && o.pgbench > 0 {
+		err = compareThroughput(ctx, benches, o.pgbench, out)
+	}
 	if err != nil && o.verbose {
 		for _, b := range benches {
 			b.printLogs(errOut)
@@ -259,6 +274,9 @@ func (o options) start(ctx context.Context, programs testcluster.Programs, who s
 	if o.sabotage == noGuard {
 		how.AgentArgs = []string{"--unfenced"}
 	}
+	if o.sync && who != alone {
+		how.Dynamic = map[string]any{"synchronous_mode": true}
+	}
 	c, err := testcluster.New(ctx, how)
 	if err != nil {
 		return nil, err
@@ -270,5 +288,5 @@ func (o options) start(ctx context.Context, programs testcluster.Programs, who s
 		c.Close()
 		return nil, err
 	}
-	return &bench{c: c, slower: o.slower, side: who}, nil
+	return &bench{c: c, slower: o.slower, side: who, sync: o.sync}, nil
 }

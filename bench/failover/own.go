@@ -43,11 +43,18 @@ func yardstickOf(results []result, who side) yardstick {
 		}
 	}
 	y.outage, y.rounds = writers.Summarize(outages).Median, len(outages)
-	if n := len(times); n > 0 {
-		slices.Sort(times)
-		y.times = (times[(n-1)/2] + times[n/2]) / 2
-	}
+	y.times = median(times)
 	return y
+}
+
+// median is 0 if there are no values.
+func median(values []float64) float64 {
+	n := len(values)
+	if n == 0 {
+		return 0
+	}
+	sorted := slices.Sorted(slices.Values(values))
+	return (sorted[(n-1)/2] + sorted[n/2]) / 2
 }
 
 // columns of the table: the outage, and how many times as long it is as that of PostgreSQL alone.

@@ -77,6 +77,7 @@ type bench struct {
 
 	slower int // clients wait so many times as long
 	side   side
+	sync   bool // commits wait for a standby
 }
 
 // repeat runs one repetition. An error means that the bench cannot go on; what the cluster did wrong is in the result.
@@ -133,13 +134,17 @@ func (b *bench) stage(ctx context.Context, t trial) (*scene, error) {
 			return nil, err
 		}
 	}
+	other, err := b.successor(ctx, leader)
+	if err != nil {
+		return nil, err
+	}
 	meter := b.meter()
 	w, err := writers.StartWith(context.WithoutCancel(ctx), b.c, writers.Options{Slower: b.slower})
 	if err != nil {
 		return nil, err
 	}
 	at := slices.Index(b.c.Nodes, leader)
-	s := &scene{b: b, c: b.c, w: w, leader: leader, other: b.c.Nodes[(at+1)%len(b.c.Nodes)], ttl: 30 * time.Second}
+	s := &scene{b: b, c: b.c, w: w, leader: leader, other: other, ttl: 30 * time.Second}
 	if t.low {
 		s.ttl = lowTTL(b.c.Kind)
 	}

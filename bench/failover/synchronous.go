@@ -1,0 +1,40 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/tanist-ha/tanist/internal/testcluster"
+)
+
+// successor is the standby that a switchover names. With -sync it waits until commits wait for a standby, and returns that one.
+//
+// Without agents, the standby is named by hand. A server that the script promotes waits for nobody until the next round, as does a new
+// leader without strict mode until a standby has caught up.
+func (b *bench) successor(ctx context.Context, leader *testcluster.Node) (*testcluster.Node, error) {
+	next := b.c.Nodes[(slices.Index(b.c.Nodes, leader)+1)%len(b.c.Nodes)]
+	if !b.sync {
+		return next, nil
+	}
+	if b.side == alone {
+		for _, sql := range []string{"alter system set synchronous_standby_names = '" + next.Name + "'", "select pg_reload_conf()"} {
+			if _, err := b.c.SQL(ctx, leader, sql); err != nil {
+				return nil, fmt.Errorf("%s: %w", sql, err)
+			}
+		}
+	}
+	for looks := time.Tick(100 * time.Millisecond); ctx.Err() == nil; <-looks {
+		rows, _ := b.c.SQL(ctx, leader, "select application_name from pg_stat_replication where sync_state = 'sync'")
+		for _, n := range b.c.Nodes {
+			if len(rows) == 1 && rows[0][0] == n.Name && (b.side == alone || n.Says(ctx, "/sync") == http.StatusOK) {
+				return n, nil
+			}
+		}
+	}
+	return nil, fmt.Errorf("wait for a synchronous standby: %w", context.Cause(ctx))
+}
