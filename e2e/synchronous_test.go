@@ -6,7 +6,9 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/tanist-ha/tanist/internal/testcluster"
@@ -36,6 +38,8 @@ var synchronousStory = []chapter{
 	{"names altered by hand", mendsAlteredNames},
 	{"the synchronous standby is lost", losesSyncStandby},
 	{"the leader's server crashes", showsNothingUnsafe},
+	{"a backend crashes, and no standby catches up", handsOverWhileClosed},
+	{"the synchronous standby is paused", pausesOneMember},
 	{"the leader is lost", losesNothing},
 	{"switchover to the synchronous standby", func(c *cluster) {
 		old, candidate := c.healthy(), c.syncStandby()
@@ -113,35 +117,78 @@ func losesSyncStandby(c *cluster) {
 	c.answers(standby, "/async", http.StatusOK)
 }
 
+// commitAlone freezes the WAL receivers, and leaves a commit to a new table waiting for them. It returns the backend of that commit.
+func (c *cluster) commitAlone(leader *testcluster.Node, table string) (pid int, thaw func()) {
+	c.query(leader, "create table "+table+" (n int)")
+	a, b := c.standbys(leader)
+	thaw = func() { a.ThawBackends("walreceiver"); b.ThawBackends("walreceiver") }
+	c.t.Cleanup(thaw)
+	for _, n := range []*testcluster.Node{a, b} {
+		if found, err := n.FreezeBackends("walreceiver"); found != 1 || err != nil {
+			c.t.Fatalf("froze %d receivers of %s: %v", found, n.Name, err)
+		}
+	}
+	go func() { _, _ = c.SQL(c.t.Context(), leader, "insert into "+table+" values (1)") }() // it waits, and ends with the server
+	eventually(c.t, "the commit waits for a standby", func() (bool, string) {
+		got := c.query(leader, "select coalesce(max(pid), 0) from pg_stat_activity where wait_event = 'SyncRep'")
+		pid, _ = strconv.Atoi(got)
+		return pid > 0, got
+	})
+	return pid, thaw
+}
+
+// handsOverWhileClosed kills a backend whose commit no standby has. The server comes back closed, and gives way to its standby.
+func handsOverWhileClosed(c *cluster) {
+	old, standby := c.healthy(), c.syncStandby()
+	c.patch(old, map[string]any{"tanist": map[string]any{"catch_up_timeout": 1}})
+	pid, thaw := c.commitAlone(old, "public.unshared")
+	c.must(syscall.Kill(pid, syscall.SIGKILL))
+	eventually(c.t, "the closed server is stopped", func() (bool, string) {
+		rows, err := c.SQL(c.t.Context(), old, "select n from public.unshared where not pg_is_in_recovery()")
+		if len(rows) > 0 {
+			c.t.Fatalf("a client read %v, which no standby has", rows)
+		}
+		return strings.Contains(old.Log(), "so that "+standby.Name+" can lead"), fmt.Sprint(err)
+	})
+	thaw()
+	if now := c.newLeader(old); now != standby {
+		c.t.Errorf("%s leads, the synchronous standby was %s", now.Name, standby.Name)
+	}
+	c.patch(c.healthy(), map[string]any{"tanist": map[string]any{"catch_up_timeout": nil}})
+}
+
+// pausesOneMember stops the server of a paused member by hand: it stays down, and commits go on.
+func pausesOneMember(c *cluster) {
+	leader, paused := c.healthy(), c.syncStandby()
+	eventually(c.t, "the member is paused", func() (bool, string) {
+		out, code, err := c.Ctl(c.t.Context(), "pause", "--member", paused.Name)
+		return err == nil && code == 0, out
+	})
+	c.answers(paused, "/replica", http.StatusServiceUnavailable)
+	c.must(paused.SignalServer(syscall.SIGINT))
+	c.step(func(ctx context.Context) error { return paused.WaitLog(ctx, "its server stays down") })
+	c.query(leader, "create table public.meanwhile (n int)")
+	if _, runs := paused.Postmaster(); runs || c.syncStandby() == paused {
+		c.t.Errorf("%s is paused, but runs (%v) or is synchronous", paused.Name, runs)
+	}
+	c.ctl("resume", "--member", paused.Name)
+	c.healthy()
+	c.answers(paused, "/replica", http.StatusOK)
+}
+
 // showsNothingUnsafe crashes the leader's server while it has a row that no standby has: nobody can read that before one has.
 func showsNothingUnsafe(c *cluster) {
 	leader := c.healthy()
 	c.syncStandby()
-	c.query(leader, "create table public.unsafe (n int)")
-	for _, n := range c.Nodes {
-		if n == leader {
-			continue
-		}
-		if found, err := n.FreezeBackends("walreceiver"); found != 1 || err != nil {
-			c.t.Fatalf("froze %d receivers of %s: %v", found, n.Name, err)
-		}
-		defer n.ThawBackends("walreceiver")
-	}
+	_, thaw := c.commitAlone(leader, "public.unsafe")
 	ctx, cancel := c.ctx()
 	defer cancel()
-	go func() { _, _ = c.SQL(ctx, leader, "insert into public.unsafe values (1)") }() // it waits, and ends with the server
-	eventually(c.t, "the commit waits for a standby", func() (bool, string) {
-		got := c.query(leader, "select count(*) from pg_stat_activity where wait_event = 'SyncRep'")
-		return got == "1", got
-	})
 	c.must(leader.KillPostmaster())
 	c.must(leader.WaitLog(ctx, "closed until the synchronous standbys have what it has"))
 	if rows, err := c.SQL(ctx, leader, "select n from public.unsafe"); err == nil {
 		c.t.Errorf("a client was let in, and read %v, which no standby has", rows)
 	}
-	for _, n := range c.Nodes {
-		n.ThawBackends("walreceiver")
-	}
+	thaw()
 	eventually(c.t, "clients are let in", func() (bool, string) {
 		rows, err := c.SQL(ctx, leader, "select n from public.unsafe")
 		return len(rows) == 1, fmt.Sprint(rows, err)

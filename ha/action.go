@@ -182,6 +182,7 @@ const (
 	WhySwitchover   Why = "switchover" // hand over on request
 	WhyShutdown     Why = "shutdown"   // the agent stops; hand over if we lead
 	WhyCrash        Why = "crash"      // the server ended by itself
+	WhyCatchUp      Why = "catch-up"   // no synchronous standby has caught up after a crash; one of them is to lead
 	WhyRejoin       Why = "rejoin"
 	WhyFound        Why = "found"    // found a new cluster
 	WhySettings     Why = "settings" // a restart gives the server the settings that it needs

@@ -40,6 +40,9 @@ func (v *View) ailing() string {
 	for _, a := range v.reported() {
 		causes = append(causes, a.Cause)
 	}
+	if closed := v.catchUpProblem(); closed != "" {
+		causes = append(causes, closed)
+	}
 	return strings.Join(causes, "; ")
 }
 

@@ -30,6 +30,8 @@ func (v *View) Duty() Duty {
 	switch l := v.Store.Cluster.Leader; {
 	case !v.Store.Known:
 		return Duty{Why: "the store was not read yet"}
+	case v.memberPaused() && !v.running():
+		return Duty{Why: "this member is paused"}
 	case v.archiveOnly():
 		return Duty{Role: dcs.RoleStandbyLeader, Why: "a standby cluster without a host reads its archive"}
 	case v.leadsStandbys():

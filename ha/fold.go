@@ -143,7 +143,7 @@ func (v *View) dropCommand(id uint64) {
 
 // foldSettings makes s the settings in force. While a member lives that is not tanist, the times are those that Patroni counts with.
 func foldSettings(now time.Time, v *View, s Settings) {
-	s = s.orDefaults()
+	s = s.orDefaults().forMember(v.Self.Name)
 	v.Asked = Timeouts{s.TTL, s.LoopWait, s.RetryTimeout}
 	if v.Mixed && s.WithPatroni.TTL != 0 {
 		s.TTL, s.LoopWait, s.RetryTimeout = s.WithPatroni.TTL, s.WithPatroni.LoopWait, s.WithPatroni.RetryTimeout

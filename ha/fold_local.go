@@ -40,6 +40,7 @@ func (e Observed) fold(now time.Time, v *View) {
 	l.Outdated = v.outdated(now)
 	foldSyncSeen(now, v)
 	foldSyncBefore(v)
+	foldHeld(now, v)
 }
 
 // foldAlive notes how the server lives, and a death that no exit event has told.

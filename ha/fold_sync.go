@@ -81,3 +81,13 @@ func foldSyncBefore(v *View) {
 		v.Lease.SyncBefore = nil
 	}
 }
+
+// foldHeld notes since when a primary has been closed to clients.
+func foldHeld(now time.Time, v *View) {
+	switch l := &v.Local; {
+	case !l.Obs.Held || !v.running():
+		l.Held = time.Time{}
+	case l.Held.IsZero() && v.primary():
+		l.Held = now
+	}
+}

@@ -31,7 +31,7 @@ func NewMachine(self Self, settings Settings, configRaw []byte, rules *Rulebook)
 	if rules == nil {
 		rules = StandardRules()
 	}
-	settings = settings.orDefaults()
+	settings = settings.orDefaults().forMember(self.Name)
 	m := &Machine{rules: rules, counts: map[RuleID]uint64{}}
 	m.view = View{Self: self, Settings: settings, ConfigRaw: configRaw}
 	m.view.Configured.Version = 1
@@ -62,12 +62,14 @@ func (m *Machine) History() []HistoryItem { return m.history }
 func (m *Machine) Step(now time.Time, e Event) (requests []Request, next time.Time) {
 	m.view.note(now, e)
 	m.chain = m.chain[:0]
+	var trace []Skipped // only that of the last decision is ever seen, so the chain shares one
 	for range MaxSteps {
 		if m.view.Done {
 			return requests, time.Time{}
 		}
 		m.asked = m.view
-		m.last = m.rules.decide(now, &m.asked)
+		m.last = m.rules.decide(now, &m.asked, trace)
+		trace = m.last.Trace
 		m.counts[m.last.Reason.Rule]++
 		m.chain = append(m.chain, m.last.Reason.Rule)
 		if len(m.last.Do) == 0 {

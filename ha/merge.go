@@ -119,7 +119,14 @@ func ownOf(s Settings) map[string]any {
 	if !s.PausedUntil.IsZero() {
 		own["pause_until"] = s.PausedUntil.Format(time.RFC3339)
 	}
-	setTimes(own, map[string]time.Duration{"minimum_ttl": s.MinimumTTL, "handover_timeout": s.HandoverTimeout})
+	if len(s.PausedMembers) > 0 {
+		members := map[string]any{}
+		for _, name := range s.PausedMembers {
+			members[name] = true
+		}
+		own["paused_members"] = members
+	}
+	setTimes(own, map[string]time.Duration{"catch_up_timeout": s.Sync.CatchUp, "minimum_ttl": s.MinimumTTL, "handover_timeout": s.HandoverTimeout})
 	return own
 }
 

@@ -41,7 +41,8 @@ func TestMergeKeepsWhatIsSet(t *testing.T) {
 	}
 	p.ReplicaMethods = []postgres.ReplicaMethod{{Name: "a", Command: "/a", Args: []string{"--b=c"}, KeepData: true}, {Name: postgres.MethodBaseBackup}}
 	base.PrimaryStopTimeout = 11 * time.Second
-	base.Sync = ha.SyncSettings{Mode: synchronous.Quorum, Strict: true, Count: 2, MaxLag: 5, Per: "dc"}
+	base.Sync = ha.SyncSettings{Mode: synchronous.Quorum, Strict: true, Count: 2, MaxLag: 5, Per: "dc", CatchUp: 12 * time.Second}
+	base.PausedMembers = []string{"a", "b"}
 	base.StandbyCluster, base.Standby = true, ha.StandbySettings{Host: "h", Port: 5433}
 	for _, s := range []reflect.Value{reflect.ValueOf(base), reflect.ValueOf(base.Postgres)} { // what is added has to be set above, and kept by Merge
 		for f, v := range s.Fields() {

@@ -2,6 +2,7 @@ package ha
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 )
@@ -35,7 +36,8 @@ type Section struct {
 	// Paused says which of its rules hold in maintenance mode; nil: none. The rulebook applies it, so that no rule has to ask.
 	Paused func(RuleID) bool
 
-	all RuleID // what the trace calls the whole section; "": made when it is asked for
+	local bool   // Paused also applies while this member alone is paused
+	all   RuleID // what the trace calls the whole section; "": made when it is asked for
 }
 
 // id is what the trace calls the whole section.
@@ -107,19 +109,21 @@ func Decide(now time.Time, v *View) Decision { return StandardRules().Decide(now
 // Decide names the next step, and when to look again: as soon as a rule that was asked could answer otherwise, only because time has passed.
 func (b *Rulebook) Decide(now time.Time, v *View) Decision {
 	asked := *v
-	return b.decide(now, &asked)
+	return b.decide(now, &asked, nil)
 }
 
-// decide is Decide over a view of its own, in which it notes when to look again.
-func (b *Rulebook) decide(now time.Time, v *View) Decision {
+// decide is Decide over a view of its own, in which it notes when to look again. It overwrites trace, if one is given.
+func (b *Rulebook) decide(now time.Time, v *View, trace []Skipped) Decision {
 	v.Now, v.Due = now, now.Add(v.Settings.LoopWait)
-	trace := make([]Skipped, 0, 64)
-	paused, prefix := v.paused(), ""
-	if paused {
-		prefix = "PAUSE: "
+	trace = slices.Grow(trace[:0], 72)
+	clusterPaused, memberPaused := v.paused(), v.memberPaused()
+	prefix, inMaintenance := "", "this member is paused"
+	if clusterPaused {
+		prefix, inMaintenance = "PAUSE: ", "the cluster is in maintenance mode"
 	}
 	for i := range b.Sections {
 		s := &b.Sections[i]
+		paused := clusterPaused || memberPaused && s.local
 		if paused && s.Paused == nil {
 			trace = append(trace, Skipped{s.id(), inMaintenance})
 			continue
@@ -152,9 +156,6 @@ func (b *Rulebook) decide(now time.Time, v *View) Decision {
 	}
 	return Decision{Reason: Reason{Rule: "none", Text: "no rule applies"}, Next: v.Due, Trace: trace}
 }
-
-// inMaintenance is why a rule is passed over that does not hold in maintenance mode.
-const inMaintenance = "the cluster is in maintenance mode"
 
 // IDs lists the rules in order.
 func (b *Rulebook) IDs() []RuleID {

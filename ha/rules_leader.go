@@ -13,6 +13,7 @@ var leaderRules = []Rule{
 	{"leader.giving-up", leaderGivingUp},
 	{"leader.late", leaderLate},
 	{"leader.crash-hand-over", leaderCrashHandOver},
+	{"leader.catch-up-failed", leaderCatchUpFailed},
 	{"leader.sick", leaderSick},
 	{"leader.start-failed", leaderStartFailed},
 	{"leader.system-id", leaderSystemID},
@@ -75,6 +76,27 @@ func leaderCrashHandOver(now time.Time, v *View) Verdict {
 		return pass("no crash that is to be handed over")
 	}
 	return v.crashHandOver(now, v.Local.Crashed, "PostgreSQL crashed and primary_start_timeout is 0")
+}
+
+// leaderCatchUpFailed hands over to a synchronous standby when a primary is still closed catch_up_timeout after its crash recovery. That
+// standby has every acknowledged commit. The server is stopped first, then the leader key is released.
+func leaderCatchUpFailed(now time.Time, v *View) Verdict {
+	const why = "no synchronous standby caught up after a crash"
+	if l := v.LastTask; l != nil && l.Why == WhyCatchUp && l.Fault == nil && !v.running() {
+		return act(why+": releasing the leader key", v.release(dcs.StateCrashed))
+	}
+	if v.Local.Held.IsZero() || !v.primary() || v.Store.Problem != "" || v.before(now, v.catchUpEnd()) {
+		return pass("no closed server has waited too long for its standbys")
+	}
+	if ask, _ := v.askCandidates(now); len(ask) > 0 {
+		return act(why+": who could lead?", ask...)
+	}
+	successor := v.syncSuccessor(now)
+	if successor == "" {
+		return pass(why + ", and none could lead")
+	}
+	return act(why+": stopping the server, so that "+successor+" can lead",
+		RunTask{Task: postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate}, Why: WhyCatchUp})
 }
 
 // sickPause is between two stops for the same ailment: a server that is stopped over and over serves nobody. It does not apply to a hanging

@@ -20,6 +20,7 @@ var leadingRules = []Rule{
 	{"leader.history", beside(LaneStore, leaderHistory)},
 	{"leader.event", beside(LaneStore, leaderEvent)},
 	{"leader.checkpoint", leaderCheckpoint},
+	{"leader.catch-up", leaderCatchUp},
 	{"leader.failsafe", leaderFailsafe},
 	{"leader.idle", leaderIdle},
 }
@@ -172,6 +173,18 @@ func leaderCheckpoint(now time.Time, v *View) Verdict {
 		return pass("a checkpoint was made a moment ago")
 	}
 	return act("checkpoint after promotion", RunTask{Task: postgres.Task{Kind: postgres.TaskCheckpoint}})
+}
+
+// leaderCatchUp keeps a primary closed after a crash until a synchronous standby has all of its WAL. Only an operator opens it without one.
+func leaderCatchUp(now time.Time, v *View) Verdict {
+	const closed = "the server has crashed, and is closed until the synchronous standbys have what it has"
+	switch {
+	case v.Local.Held.IsZero():
+		return pass("the server is open")
+	case v.before(now, v.catchUpEnd()):
+		return wait("%s: %s", closed, v.syncKey().Voters).until(v.catchUpEnd())
+	}
+	return wait("%s: %s (%s)", closed, v.syncKey().Voters, v.openHint())
 }
 
 // leaderFailsafe is the state of a leader that all members have accepted while the store is away.

@@ -92,7 +92,7 @@ func syncKeep(now time.Time, v *View) Verdict {
 // noticed.
 func syncLook(now time.Time, v *View) Verdict {
 	pause := time.Second
-	if v.Sync.Managed && !v.Sync.InForce && !v.Sync.Foreign || v.Local.Obs.Held || v.primary() && synchronous.Next(v.syncState(), v.syncWish()).Do == synchronous.Wait {
+	if v.Sync.Managed && !v.Sync.InForce && !v.Sync.Foreign || v.Local.Obs.Held && v.catchUpProblem() == "" || v.primary() && synchronous.Next(v.syncState(), v.syncWish()).Do == synchronous.Wait {
 		pause = retry
 	}
 	if !v.Settings.Sync.On() || v.before(now, v.Local.Sent.Add(pause)) {
@@ -107,13 +107,10 @@ func syncOpen(now time.Time, v *View) Verdict {
 	switch {
 	case !v.Local.Obs.Held || !v.primary():
 		return pass("no server is kept closed")
-	case !v.caughtUp() && (len(v.returning(now)) > 0 || len(v.syncWish().Active) > 0):
-		return wait("the server has crashed, and is closed until the synchronous standbys have what it has: %s", v.Store.Cluster.Sync.Standby)
+	case !v.Settings.Sync.On():
+		return act("synchronous mode was switched off: clients are let in", RunTask{Task: postgres.Task{Kind: postgres.TaskOpen}, Why: WhyCrash})
 	case !v.caughtUp():
-		return wait("the server has crashed, and is closed until the synchronous standbys have what it has: %s (to let clients in without them: "+
-			"tanistctl edit-config %s -s synchronous_mode=off; they may read rows that are lost if this server fails)", v.Store.Cluster.Sync.Standby, v.Self.Scope)
-	case v.syncKey().Copies() == 0:
-		return act("no synchronous standby is left, and the cluster goes on without one: clients are let in", RunTask{Task: postgres.Task{Kind: postgres.TaskOpen}, Why: WhyCrash})
+		return pass("the synchronous standbys have not caught up")
 	}
 	return act("the synchronous standbys have what the server has: clients are let in", RunTask{Task: postgres.Task{Kind: postgres.TaskOpen}, Why: WhyCrash})
 }

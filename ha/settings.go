@@ -44,6 +44,9 @@ type Settings struct {
 	Paused bool // maintenance mode is asked for
 	// PausedUntil is when maintenance mode ends by itself; zero: it does not. It is told by the wall clock, as people tell it.
 	PausedUntil time.Time `json:",omitzero"`
+	// PausedMembers are the members whose servers are left to their operators, sorted by name. They do not become leader, synchronous
+	// standby or a target for reads. A leader that is named here goes on leading until it hands over.
+	PausedMembers []string `json:",omitempty"`
 }
 
 // WatchdogMode says what a node does about its watchdog.

@@ -1,6 +1,7 @@
 package ha
 
 import (
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -26,7 +27,7 @@ func ReadSettings(cluster, member *document.Tree) (Settings, *document.Report) {
 	root := r.Root()
 	b.timeouts(root)
 	b.failover(root)
-	b.notBuilt(root)
+	b.modes(root)
 	merged := b.postgres(root)
 	b.s.Postgres.KeepDiverged = root.Sub("tanist").Integer("keep_diverged", 1024, 0, 1<<20, "MB") << 20
 	b.Problems = append(r.Problems, merged.Problems...)
@@ -107,8 +108,8 @@ func (b *settingsReader) failover(s *document.Section) {
 	b.s.Slots = b.slots(s)
 }
 
-// notBuilt says what the document asks for and this release does not do.
-func (b *settingsReader) notBuilt(s *document.Section) {
+// modes reads failsafe, maintenance and synchronous mode, and whether this is a standby cluster.
+func (b *settingsReader) modes(s *document.Section) {
 	b.s.Failsafe = s.Boolean("failsafe_mode", false)
 	b.pause(s)
 	b.sync(s)
@@ -131,6 +132,7 @@ func (b *settingsReader) sync(s *document.Section) {
 	b.s.Sync = SyncSettings{Mode: b.syncMode(s), Strict: s.Boolean("synchronous_mode_strict", false),
 		Count: int(s.Integer("synchronous_node_count", 1, 1, math.MaxInt32, "")), MaxLag: s.Integer("maximum_lag_on_syncnode", -1, -1, math.MaxInt64, ""),
 		Per: s.Sub("tanist").Text("synchronous_per", ""), Demand: s.Sub("tanist").Boolean("demand_synchronous_commit", false)}
+	b.s.Sync.CatchUp = inSeconds(s.Sub("tanist").Integer("catch_up_timeout", 0, 1, document.Forever, "s"))
 	b.s.PrimaryStopTimeout = inSeconds(s.Integer(document.Alias(s, "primary_stop_timeout", "master_stop_timeout"), 0, 0, document.Forever, "s"))
 }
 
@@ -156,6 +158,12 @@ func (b *settingsReader) syncMode(s *document.Section) synchronous.Mode {
 func (b *settingsReader) pause(s *document.Section) {
 	b.s.Paused = s.Boolean("pause", false)
 	own := s.Sub("tanist")
+	members := own.Sub("paused_members")
+	for _, name := range slices.Sorted(maps.Keys(members.Values)) {
+		if members.Boolean(name, false) {
+			b.s.PausedMembers = append(b.s.PausedMembers, name)
+		}
+	}
 	text := own.Text("pause_until", "")
 	if text == "" {
 		return

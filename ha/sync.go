@@ -22,6 +22,8 @@ type SyncSettings struct {
 	MaxLag int64            `json:",omitempty"` // maximum_lag_on_syncnode in bytes; not above zero: any
 	Per    string           `json:",omitempty"` // the tag by which synchronous standbys are spread, as over regions
 	Demand bool             `json:",omitempty"` // a lowered synchronous_commit is a fault: /health of the leader fails
+	// CatchUp is how long a primary that restarted after a crash waits for its standbys before it hands over to one; 0: 30 s.
+	CatchUp time.Duration `json:",omitempty"`
 }
 
 // On reports whether commits are replicated synchronously.
@@ -54,6 +56,7 @@ func (v *View) syncKey() synchronous.Key {
 func (v *View) syncWish() synchronous.Wish {
 	s := &v.Settings.Sync
 	w := synchronous.Wish{Mode: cmp.Or(s.Mode, synchronous.Off), Strict: s.Strict, Count: max(s.Count, 1)}
+	w.Strict = w.Strict || v.Local.Obs.Held                                                         // a closed server keeps its last standbys in /sync: they may have to take over
 	w.Own, _ = postgres.ParseSyncNames(v.Settings.Postgres.Parameters["synchronous_standby_names"]) // what is none, the server has refused
 	sql := v.Local.Obs.SQL
 	if w.Mode == synchronous.Off || sql == nil {
@@ -155,12 +158,10 @@ func (v *View) serverSettings() postgres.Settings {
 		s.KeepSyncNames = v.Settings.Sync.On() || !v.Store.Known || v.Store.Cluster.Sync != nil
 		return s
 	}
-	parameters := maps.Clone(s.Parameters)
-	if parameters == nil {
-		parameters = map[string]string{}
+	s.Parameters, s.OwnSyncNames = with(s.Parameters, "synchronous_standby_names", v.Sync.Value), true
+	if _, set := s.Parameters["restart_after_crash"]; !set && v.Settings.Sync.On() && !v.Settings.Paused {
+		s.Parameters["restart_after_crash"] = "off" // after a backend's crash PostgreSQL would come back open; the agent restarts it closed
 	}
-	parameters["synchronous_standby_names"] = v.Sync.Value
-	s.Parameters, s.OwnSyncNames = parameters, true
 	return s
 }
 
@@ -178,19 +179,6 @@ func (v *View) stepsDown(now time.Time) (until time.Time, yes bool) {
 	}
 	until = since.Add(2 * v.Settings.LoopWait)
 	return until, !since.IsZero() && v.syncDuty() && v.before(now, until)
-}
-
-// crashedAhead reports whether a server that is to be started has crashed, and may hold commits that no synchronous standby has: nobody was told of them, and nobody shall
-// read them before they are safe.
-func (v *View) crashedAhead() bool {
-	c, k := v.Local.Obs.Control, v.syncKey()
-	return v.Settings.Sync.On() && c != nil && c.State != postgres.ControlShutDown && k.Leader == v.Self.Name && k.Copies() > 0
-}
-
-// caughtUp reports whether as many synchronous standbys have all that the server had when it was started as /sync promises.
-func (v *View) caughtUp() bool {
-	s := v.syncState()
-	return !v.Settings.Sync.On() || s.Key.Copies() <= 0 || s.InForce && len(s.Confirmed.Both(s.Key.Voters)) >= s.Key.Copies()
 }
 
 // earlyCommits says whose commits are acknowledged before a synchronous standby has them.

@@ -9,7 +9,7 @@ var troubles = map[RuleID]bool{
 	"start.name-taken": true, "start.slot-taken": true, "start.other-cluster": true, "start.data-unusable": true, "found.failed": true, "wiped.foreign": true,
 	"leader.crash-hand-over": true, "leader.sick": true, "vacant.unfit": true, "leader.start-failed": true, "leader.fence-refused": true, "leader.promote-failed": true, "leader.request-failed": true,
 	"vacant.fence-refused": true, "follow.unrelated": true, "follow.incomplete": true,
-	"follow.stop-to-rewind": true, "follow.wipe": true, "follow.stuck": true,
+	"follow.stop-to-rewind": true, "follow.wipe": true, "follow.stuck": true, "leader.catch-up-failed": true,
 }
 
 // trouble reports whether a decision tells of a failure: then its line in the log is a warning.

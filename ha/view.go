@@ -198,6 +198,7 @@ type LocalView struct {
 	Outdated       string    // why readers are not to be sent here, as of the last look; see func outdated
 	Silent         time.Time // since when a running server has answered no SQL; zero: it answers, or is down
 	Incapable      time.Time // since when the server suffers from something that keeps it from a leader's work; zero: it does not
+	Held           time.Time `json:",omitzero"` // since when a primary has been closed until its standbys catch up; zero: it is not
 	Demoted        bool      // the last stop was a demotion
 	Archived       bool      // what the server has left to archive was archived, or given up, since it ran last
 	ArchiveProblem string    // why the archive lacks a part of our log; "": nothing is known to be missing

@@ -88,7 +88,7 @@ func (o origins) of(p postgres.Parameter, from postgres.ParameterSource) string 
 		used = o.used.RecoveryConf[name]
 	}
 	switch {
-	case name == "synchronous_standby_names" && o.sync:
+	case o.sync && (name == "synchronous_standby_names" || name == "restart_after_crash" && !ok):
 		return restapi.FromAgent
 	case controlled && (inCluster || segments && name == "wal_keep_size"):
 		return restapi.FromCluster

@@ -17,22 +17,30 @@ import (
 func (a *app) pauseCommand() *cobra.Command {
 	var wait bool
 	var lasts time.Duration
+	var member string
 	cmd := &cobra.Command{
 		Use:   "pause [OPTIONS] [CLUSTER]",
 		Short: "Switch maintenance mode on: no automatic failover, and servers are left alone",
 		Long: "For work on servers or on the store that would look like a failure. With --for the pause ends by itself, so that it is " +
 			"not forgotten; repeat\nthe command to change the end time.",
 		Example: `  tanistctl pause --for 2h --wait
-  tanistctl pause batman`,
+  tanistctl pause batman --member node2`,
 		Args:              usage(cobra.MaximumNArgs(1)),
 		ValidArgsFunction: a.completeClusters(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed("member") && cmd.Flags().Changed("for") {
+				return &usageError{cmd, errors.New("--for cannot be used with --member: a member stays paused until it is resumed")}
+			}
+			if cmd.Flags().Changed("member") {
+				return a.pauseMember(cmd.Context(), args, member)
+			}
 			if cmd.Flags().Changed("for") && lasts < time.Second {
 				return &usageError{cmd, errors.New("invalid value for --for: a pause must last at least one second")}
 			}
 			return a.pause(cmd.Context(), args, lasts, wait)
 		},
 	}
+	cmd.Flags().StringVar(&member, "member", "", "pause only the standby `NAME`; the others still fail over")
 	cmd.Flags().DurationVar(&lasts, "for", 0, "how long it lasts, as 90m or 2h; by default until resume")
 	cmd.Flags().BoolVar(&wait, "wait", false, "wait until all members know")
 	return cmd
@@ -40,6 +48,7 @@ func (a *app) pauseCommand() *cobra.Command {
 
 func (a *app) resumeCommand() *cobra.Command {
 	var wait, force bool
+	var member string
 	cmd := &cobra.Command{
 		Use:   "resume [OPTIONS] [CLUSTER]",
 		Short: "Switch maintenance mode off",
@@ -48,9 +57,15 @@ func (a *app) resumeCommand() *cobra.Command {
 		Example:           `  tanistctl resume --wait`,
 		Args:              usage(cobra.MaximumNArgs(1)),
 		ValidArgsFunction: a.completeClusters(1),
-		RunE:              func(cmd *cobra.Command, args []string) error { return a.resume(cmd.Context(), args, wait, force) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed("member") {
+				return a.resumeMember(cmd.Context(), args, member)
+			}
+			return a.resume(cmd.Context(), args, wait, force)
+		},
 	}
 	cmd.Flags().BoolVar(&wait, "wait", false, "wait until all members know")
+	cmd.Flags().StringVar(&member, "member", "", "resume only the member `NAME`")
 	cmd.Flags().BoolVar(&force, "force", false, "resume even if the last leader has not confirmed the pause")
 	return cmd
 }
@@ -148,26 +163,31 @@ const pauseLook = 250 * time.Millisecond
 
 // awaitPause waits until all members have written down that they know. They have a loop_wait and a second for it.
 func (a *app) awaitPause(ctx context.Context, scope string, loopWait time.Duration, paused bool) error {
-	limit := time.NewTimer(loopWait + time.Second)
-	defer limit.Stop()
-	ticks := time.NewTicker(pauseLook)
-	defer ticks.Stop()
+	behind := func(c dcs.Cluster) []dcs.Member {
+		return slices.DeleteFunc(slices.Clone(c.Members), func(m dcs.Member) bool { return m.Data.Pause == paused || m.Data.APIURL == "" })
+	}
+	c, done, err := a.awaitCluster(ctx, scope, loopWait+time.Second, func(c dcs.Cluster) bool { return len(behind(c)) == 0 })
+	if err != nil || done {
+		return err
+	}
+	fmt.Fprintf(a.out, "%s members didn't recognized pause state after %.0f seconds\n", namesOf(behind(c)), loopWait.Seconds())
+	return errSaid
+}
+
+// awaitCluster reads the cluster until it is as wanted, or the time is over. It returns what it read last.
+func (a *app) awaitCluster(ctx context.Context, scope string, limit time.Duration, wanted func(dcs.Cluster) bool) (dcs.Cluster, bool, error) {
+	over, ticks := time.After(limit), time.Tick(pauseLook)
 	for {
 		c, err := a.load(ctx, scope)
-		if err != nil {
-			return err
-		}
-		behind := slices.DeleteFunc(c.Members, func(m dcs.Member) bool { return m.Data.Pause == paused || m.Data.APIURL == "" })
-		if len(behind) == 0 {
-			return nil
+		if err != nil || wanted(c) {
+			return c, err == nil, err
 		}
 		select {
 		case <-ctx.Done():
-			return errAborted
-		case <-ticks.C:
-		case <-limit.C:
-			fmt.Fprintf(a.out, "%s members didn't recognized pause state after %.0f seconds\n", namesOf(behind), loopWait.Seconds())
-			return errSaid
+			return c, false, errAborted
+		case <-ticks:
+		case <-over:
+			return c, false, nil
 		}
 	}
 }

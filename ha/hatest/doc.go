@@ -23,7 +23,7 @@
 //
 // A [Profile] has faults of one kind only: planned acts that may lose no row, servers that do not stop, late answers, primaries that die
 // with rows of their own, long outages of the store in failsafe mode, two agents of one name, servers that start anew or let
-// their agent in no more, operators at work ([Operators]), synchronous replication ([Synchronous]).
+// their agent in no more, operators at work ([Operators]), synchronous replication ([Synchronous]), members of Patroni ([Mixed]).
 //
 // What is left out rests on the numbered assumptions of docs/guarantees.md: an agent is not hit while its server may go on under a session that
 // the store has ended early (A1) or while a new guard takes the place of one that was killed or frozen (A4), and the guard of a machine that
@@ -36,6 +36,7 @@
 // demote on the store's word unless the store gave it; no guard ends a server in maintenance mode; a promoted server holds every row, acknowledged a while ago, that a standby in
 // its reach held when it decided to lead; no event causes an endless chain of decisions. At the end: one leader, writable, everybody streams from it, every command is answered, and after a
 // run with planned acts only no row is missing. While the store alone is away in failsafe mode, the primary stays writable.
+// No agent does what operators have forbidden or have ordered for later, and a crashed synchronous primary shows no row that only it has.
 //
 // # Stories and situations
 //

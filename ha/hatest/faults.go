@@ -14,68 +14,60 @@ func (w *World) nextFault() {
 	if !w.faulty {
 		return
 	}
-	n := w.nodes[w.rng.IntN(len(w.nodes))]
+	w.eng.After(w.profileFault(w.nodes[w.rng.IntN(len(w.nodes))]), w.nextFault)
+}
+
+// profileFault plays one fault of the run's profile, and returns the time until the next.
+func (w *World) profileFault(n *node) time.Duration {
 	switch w.opts.Profile {
 	case Planned:
 		w.plannedFault(n)
-		w.eng.After(w.bounded(5*time.Second, 60*time.Second), w.nextFault)
-		return
-	case Late:
+		return w.bounded(5*time.Second, 60*time.Second)
+	case Founding:
+		return w.foundingFault(n)
+	case Freezes:
+		return w.freezeFault(n)
+	case Failsafe:
+		return w.failsafeFault(n)
+	case Stale:
+		return w.staleFault()
+	case Cached:
+		return w.cachedFault(n)
+	case Elections:
+		return w.electionFault()
+	case Terms:
+		return w.termsFault(n)
+	case Namesakes:
+		return w.namesakeFault(n)
+	case Backends:
+		return w.backendFault(n)
+	case Operators:
+		return w.operatorsFault(n)
+	case Branches:
+		return w.branchFault()
+	case Late, Touches:
 		w.lateFault(n)
 	case Watched:
 		w.watchdogFault(n)
 	case Odd:
 		w.oddFault(n)
-	case Founding:
-		w.eng.After(w.foundingFault(n), w.nextFault)
-		return
-	case Freezes:
-		w.eng.After(w.freezeFault(n), w.nextFault)
-		return
 	case Stuck:
 		w.stuckFault(n)
 	case Lingering:
 		w.lingeringFault(n)
-	case Failsafe:
-		w.eng.After(w.failsafeFault(n), w.nextFault)
-		return
-	case Stale:
-		w.eng.After(w.staleFault(), w.nextFault)
-		return
-	case Cached:
-		w.eng.After(w.cachedFault(n), w.nextFault)
-		return
-	case Elections:
-		w.eng.After(w.electionFault(), w.nextFault)
-		return
-	case Terms:
-		w.eng.After(w.termsFault(n), w.nextFault)
-		return
-	case Namesakes:
-		w.eng.After(w.namesakeFault(n), w.nextFault)
-		return
-	case Touches:
-		w.lateFault(n)
 	case Wiped:
 		w.wipedFault(n)
 	case Resized:
 		w.resize()
 		w.fault(n)
-	case Backends:
-		w.eng.After(w.backendFault(n), w.nextFault)
-		return
-	case Operators:
-		w.eng.After(w.operatorsFault(n), w.nextFault)
-		return
 	case Synchronous:
 		w.synchronousFault(n)
-	case Branches:
-		w.eng.After(w.branchFault(), w.nextFault)
-		return
+	case Mixed:
+		w.mixedFault(n)
 	default:
 		w.fault(n)
 	}
-	w.eng.After(w.bounded(500*time.Millisecond, 25*time.Second), w.nextFault)
+	return w.bounded(500*time.Millisecond, 25*time.Second)
 }
 
 // leaderOr is the node that leads, half of the time.
@@ -280,6 +272,7 @@ func (w *World) heal() {
 	w.removeNamesake()
 	w.settle()
 	w.resume()
+	w.resumeMembers()
 	w.touchAll()
 	for _, n := range w.nodes {
 		n.storeCut, n.server.Faults = false, pgmodel.Faults{}

@@ -62,7 +62,9 @@ func (a *agent) run(r ha.Request, t postgres.Task) {
 func (c call) At(t time.Time, f func()) { c.a.at(t, f) }
 
 // Guard lets the agent's guard take a server that may write.
-func (c call) Guard(pid int) bool { return c.a.n.w.opts.NoFence || c.a.fence.guard.attach(pid) }
+func (c call) Guard(pid int) bool {
+	return c.a.n.w.opts.NoFence || c.a.n.patroni || c.a.fence.guard.attach(pid)
+}
 
 func (c call) Reached(p postgres.Phase) {
 	c.a.n.w.eng.After(100*time.Microsecond, func() { c.a.deliver(ha.TaskPhase{ID: c.id, Phase: p}) })

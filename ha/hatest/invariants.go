@@ -35,6 +35,9 @@ func (w *World) check() {
 		if a := n.agent; a != nil {
 			w.checkDemotion(a)
 		}
+		if n.unshared != nil {
+			w.checkUnshared(n)
+		}
 	}
 	w.checkFailsafe(first)
 	w.checkPause(first)
@@ -119,7 +122,7 @@ func (w *World) decides(a *agent) {
 	c, err := w.cluster()
 	for _, n := range w.nodes {
 		since, standby := n.server.StandbySince()
-		if n == a.n || n.agent == nil || n.noFailover || n.agent.machine.View().StandsAside(n.agent.now()) || !standby {
+		if n == a.n || n.agent == nil || n.noFailover || n.agent.machine.View().Settings.Tags.NoFailover || n.agent.machine.View().StandsAside(n.agent.now()) || !standby {
 			continue
 		}
 		if w.apart(n, a.n) || !w.stable(n, a.n) || w.eng.Now.Sub(since) < settled || err == nil && len(c.Failsafe) > 0 && c.Failsafe[n.called] == "" {
@@ -141,7 +144,7 @@ func (w *World) stable(a, b *node) bool {
 
 // unserved reports whether a standby waits to be reinitialized (A10), as up lacks a part of the log that it needs, and its agent says so.
 func (n *node) unserved(up *node) bool {
-	return n.server.Unserved(up.server) && n.agent != nil && strings.Contains(n.agent.machine.Decision().Reason.Text, "reinitialize")
+	return n.server.Unserved(up.server) && n.agent != nil && strings.Contains(n.agent.machine.Decision().Reason.Text, "tanistctl reinit")
 }
 
 // checkEnd looks at what must hold after three minutes without faults.

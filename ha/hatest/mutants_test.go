@@ -44,7 +44,7 @@ var mutants = []mutant{
 
 // rare is where the search begins for a mutant that few seeds catch: at one that did. A changed rule may move it; then the search just takes longer.
 var rare = map[string]uint64{
-	"stale task event believed":                                            8,
+	"stale task event believed":                                            23,
 	"T grown on an unconfirmed renewal":                                    11,
 	"watchdog activated after promotion":                                   21,
 	"cluster opened before /initialize says which it is":                   10,
@@ -55,7 +55,11 @@ var rare = map[string]uint64{
 	"failsafe authority dated from the last reply":                         940,
 	"a ZooKeeper keepalive proves itself":                                  291,
 	"own position read before the peers'":                                  639,
-	"maintenance mode ends by itself over a leader that nobody would stop": 56,
+	"maintenance mode ends by itself over a leader that nobody would stop": 10,
+	"an order to reinitialize is not answered":                             7,
+	"a leader is elected in maintenance mode":                              24,
+	"the sync key is not passed on before a promotion":                     132,
+	"a standby counts what it has replayed, not what it has flushed":       14,
 }
 
 // TestMutants looks for a seed that catches each mutant, and shows that the unchanged code passes it; in a long run, all that were tried.
@@ -63,7 +67,7 @@ func TestMutants(t *testing.T) {
 	if testing.Short() {
 		t.Skip("plays hundreds of histories")
 	}
-	for _, m := range slices.Concat(mutants, fenceMutants, watchdogMutants, failsafeMutants, storeMutants, stopMutants, operatorMutants) {
+	for _, m := range slices.Concat(mutants, fenceMutants, watchdogMutants, failsafeMutants, storeMutants, stopMutants, operatorMutants, syncMutants) {
 		t.Run(m.name, func(t *testing.T) {
 			o := m.options(t)
 			tried, caught := uint64(0), uint64(0)
@@ -156,6 +160,50 @@ func replaced(t *testing.T, checks map[ha.RuleID]check) *ha.Rulebook {
 		}
 	}
 	return rules
+}
+
+// without is a mutant that lacks rules.
+func without(p Profile, ids ...ha.RuleID) func(*testing.T) Options {
+	return func(t *testing.T) Options {
+		checks := map[ha.RuleID]check{}
+		for _, id := range ids {
+			checks[id] = passing
+		}
+		return Options{Profile: p, Rules: replaced(t, checks)}
+	}
+}
+
+// misled is a mutant whose rules of these ids decide on a changed copy of the view.
+func misled(p Profile, change func(now time.Time, v *ha.View), ids ...ha.RuleID) func(*testing.T) Options {
+	return func(t *testing.T) Options {
+		checks := map[ha.RuleID]check{}
+		for _, id := range ids {
+			original := rule(id).Check
+			checks[id] = func(now time.Time, v *ha.View) ha.Verdict {
+				changed := *v
+				change(now, &changed)
+				defer func() { v.Due = changed.Due }()
+				return original(now, &changed)
+			}
+		}
+		return Options{Profile: p, Rules: replaced(t, checks)}
+	}
+}
+
+// altered is a mutant whose rule changes each action of type A that it begins.
+func altered[A ha.Action](p Profile, id ha.RuleID, change func(v *ha.View, a *A)) func(*testing.T) Options {
+	return func(t *testing.T) Options {
+		return Options{Profile: p, Rules: replaced(t, map[ha.RuleID]check{id: func(now time.Time, v *ha.View) ha.Verdict {
+			d := standard(id, now, v)
+			for i := range d.Do {
+				if a, ok := d.Do[i].(A); ok {
+					change(v, &a)
+					d.Do[i] = a
+				}
+			}
+			return d
+		}})}
+	}
 }
 
 func passing(time.Time, *ha.View) ha.Verdict { return ha.Pass("mutant") }

@@ -34,13 +34,15 @@ type node struct {
 	cut          map[string]bool // no message to that node
 	touched      time.Time       // the last fault that concerned it
 	noFailover   bool
-	unwritten    int            // so many of the next changes of its server's settings fail, for want of room
-	slowUntil    time.Time      // its server receives nothing until then, and stays connected
-	byHand       bool           // somebody has removed synchronous_standby_names
-	beside       bool           // its server takes writes, and so does another: somebody has promoted one by hand
-	gone         bool           // for good
-	from         string         // whom it shall stream from; "": the leader
-	tags         map[string]any // of the user's own
+	unwritten    int             // so many of the next changes of its server's settings fail, for want of room
+	slowUntil    time.Time       // its server receives nothing until then, and stays connected
+	byHand       bool            // somebody has removed synchronous_standby_names
+	beside       bool            // its server takes writes, and so does another: somebody has promoted one by hand
+	patroni      bool            // it behaves as a member of Patroni does (see Mixed)
+	unshared     *pgmodel.Record // the last row of its crashed primary, which no client may see before a standby has it
+	gone         bool            // for good
+	from         string          // whom it shall stream from; "": the leader
+	tags         map[string]any  // of the user's own
 }
 
 // agent is one run of the agent: it starts with an empty view.
@@ -72,6 +74,8 @@ type agent struct {
 	asked   map[uint64]func(ha.Reply) // who waits for the answer to a command
 	ordered map[uint64]ha.Command     // by an operator, and not answered yet
 
+	restartAt time.Time // for when it has accepted a scheduled restart last; zero: it has not, or that was withdrawn
+
 	rested   time.Time      // when it decided last, by its clock
 	recorded bool           // the flight record has its beginning
 	told     ha.HistoryItem // what a story has told of it last
@@ -89,7 +93,11 @@ func (n *node) startAgent() {
 		Started: a.now(), CanFound: w.mayFound(n), Fence: "guard", Fenced: true, Watchdog: n.watchdog.name()}
 	settings, _ := n.parse(w.config)
 	a.fence = &fence{a: a, spareAt: w.eng.Now.Add(w.bounded(20*time.Millisecond, 80*time.Millisecond))}
-	a.machine = ha.NewMachine(self, settings, w.config, w.opts.Rules)
+	rules := w.opts.Rules
+	if n.patroni {
+		self.Release, self.Fence, self.Fenced, rules = "", "", false, patroniRules()
+	}
+	a.machine = ha.NewMachine(self, settings, w.config, rules)
 	n.agent = a
 	w.logf("%s agent %d starts", n.name, a.id)
 	a.deliver(ha.Tick{})
@@ -180,6 +188,7 @@ func (a *agent) step(e ha.Event) {
 		if x, ok := r.Action.(ha.AcquireKey); ok && x.Request.Takeover == nil {
 			w.decides(a)
 		}
+		w.checkConduct(a, r.Action)
 		r.Deadline = a.machineTime(r.Deadline)
 		w.sharpFault(a, r)
 		if !a.alive() {
@@ -327,7 +336,7 @@ func (w *World) storeRequest(a *agent, r ha.Request) {
 				}
 				return w.refusal(op, fate)
 			})
-			ev := w.cached(a, a.lane.Do(context.Background(), r))
+			ev := w.mixedView(a, w.cached(a, a.lane.Do(context.Background(), r)))
 			w.checkRelease(a, ev)
 			w.checkGivenUp(a, ev)
 			w.released(a.n, ev)

@@ -175,7 +175,7 @@ func (s *situation) publish() {
 
 // rule finds a standard rule.
 func rule(id ha.RuleID) ha.Rule {
-	for _, section := range ha.StandardRules().Sections {
+	for _, section := range standardRules.Sections {
 		for _, r := range section.Rules {
 			if r.ID == id {
 				return r

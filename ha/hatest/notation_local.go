@@ -12,7 +12,7 @@ var ourPostmaster = postgres.Postmaster{PID: 100, Start: 100}
 
 // readLocal: unknown | empty | unfinished TASK | foreign TEXT | unreadable TEXT | down | starting | standby | primary, then [tl N] [control
 // STATE] [control-tl N] [signal] [sysid ID] [runs] [silent] [lsn LSN] [refuses] [history N@LSN ...] and [seen TIME] [stale] [disturbed
-// TIME] [closed] [held] [streaming] [paused] [lacks TIME] [not-streaming TIME] [crashed TIME] [unswept] [was-primary] [cloned]
+// TIME] [closed] [held TIME] [streaming] [paused] [lacks TIME] [not-streaming TIME] [crashed TIME] [unswept] [was-primary] [cloned]
 // [start-failed N TIME] [stray-history] [promotion-asked] [asked] [never-consistent] [ails KIND TIME] [silent-since TIME]
 // [relieved KIND TIME] [elsewhere TIME] [unarchived N] [checkpoint LSN] [version N]. A STATE has hyphens.
 func readLocal(s *situation, w *words) {
@@ -35,7 +35,7 @@ func readLocal(s *situation, w *words) {
 		case "closed":
 			l.Closed, l.Obs.Closed = true, true
 		case "held":
-			l.Obs.Held = true
+			l.Obs.Held, l.Held = true, w.time()
 		case "disturbed":
 			l.Disturbed = w.time()
 		case "not-streaming":

@@ -75,6 +75,8 @@ func readSettings(s *situation, w *words) {
 			t.Sync.Mode, t.Sync.Count = synchronous.Mode(w.next()), max(t.Sync.Count, 1)
 		case "strict":
 			t.Sync.Strict = true
+		case "paused-member":
+			t.PausedMembers = append(t.PausedMembers, w.next())
 		case "sync-count":
 			t.Sync.Count = w.number()
 		case "check-timeline":

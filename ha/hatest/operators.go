@@ -1,6 +1,7 @@
 package hatest
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"maps"
@@ -12,7 +13,8 @@ import (
 )
 
 // Operators is the profile of people at work: they restart members, now or later, have them copied anew, ask for hand-overs, change settings, stop servers by
-// hand, and switch maintenance mode on and off. All of it comes at bad moments: while one order is carried out the next is given, or something fails.
+// hand, set tags, build cascades, pause single members, and switch maintenance mode on and off.
+// All of it comes at bad moments: while one order is carried out the next is given, or something fails.
 //
 // They resume as tanistctl does: not while a server takes writes whose agent has not confirmed the pause (safety 9.4).
 const Operators Profile = "operators"
@@ -24,13 +26,14 @@ func (w *World) operatorsFault(n *node) time.Duration {
 	}
 	n = w.leaderOr(n)
 	n.touched = w.eng.Now
-	switch w.rng.IntN(16) {
+	switch w.rng.IntN(20) {
 	case 0, 1, 2:
 		w.order(n, ha.Restart{})
 	case 3:
 		w.order(n, ha.Restart{At: w.eng.Now.Add(w.bounded(time.Second, time.Minute))})
 	case 4:
-		w.order(n, ha.CancelRestart{})
+		w.order(n, ha.Restart{At: w.eng.Now.Add(10 * time.Second)})
+		w.eng.After(w.bounded(0, 12*time.Second), func() { w.order(n, ha.CancelRestart{}) })
 	case 5, 6:
 		w.order(n, ha.Reinitialize{Force: w.rng.IntN(2) == 0, FromLeader: w.rng.IntN(2) == 0})
 	case 7, 8:
@@ -46,6 +49,14 @@ func (w *World) operatorsFault(n *node) time.Duration {
 		n.server.StopByHand()
 	case 12, 13:
 		w.maintain()
+	case 14:
+		w.pauseMember(n)
+	case 15:
+		w.schedule(n)
+	case 16:
+		w.cascade(n)
+	case 17:
+		w.tag(n)
 	default:
 		w.fault(n)
 	}
@@ -85,6 +96,37 @@ func (w *World) maintain() {
 	case 3:
 		during(func(time.Duration) { w.promoteByHand(n) })
 	}
+}
+
+// pauseMember pauses one member for a while. Most of the time its server is stopped by hand meanwhile.
+func (w *World) pauseMember(n *node) {
+	w.configure(func(c map[string]any) { ownSection(c)["paused_members"] = map[string]any{n.name: true} })
+	lasts := w.bounded(time.Second, time.Minute)
+	w.eng.After(lasts, w.resumeMembers)
+	w.eng.After(w.bounded(0, lasts*3/2), func() {
+		if w.faulty && !w.resuming() {
+			w.logf("%s stopped by hand", n.name)
+			n.touched = w.eng.Now
+			n.server.StopByHand()
+		}
+	})
+}
+
+// resumeMembers ends the pause of all members.
+func (w *World) resumeMembers() {
+	if c, err := w.cluster(); err == nil && c.Config != nil && bytes.Contains(c.Config.Raw, []byte("paused_members")) {
+		w.configure(func(c map[string]any) { delete(ownSection(c), "paused_members") })
+	}
+}
+
+// ownSection is the section tanist of a dynamic configuration. It is added if it is missing.
+func ownSection(doc map[string]any) map[string]any {
+	own, ok := doc["tanist"].(map[string]any)
+	if !ok {
+		own = map[string]any{}
+		doc["tanist"] = own
+	}
+	return own
 }
 
 // promoteByHand promotes a standby beside the leader, as people may in maintenance mode (safety 9.2). PostgreSQL gives the new timeline the next number that it

@@ -39,7 +39,7 @@ type Mutant struct {
 // Options are the parameters of a run. The zero value of each but Seed means the default.
 type Options struct {
 	Seed             uint64
-	Nodes            int           // default 3
+	Nodes            int           // default 3; in the profiles Operators, Synchronous and Mixed 2 to 7, by the seed
 	Faults           time.Duration // default 8 minutes
 	Calm             time.Duration // default 3 minutes
 	ReplicationDelay time.Duration // longest pause between two receptions; default 60 ms
@@ -69,11 +69,8 @@ type Result struct {
 
 // Run plays one history.
 func Run(o Options) Result {
-	if o.Nodes == 0 && o.Profile == Namesakes {
-		o.Nodes = 4
-	}
 	if o.Nodes == 0 {
-		o.Nodes = 3
+		o.Nodes = o.defaultNodes()
 	}
 	if o.Faults == 0 && o.Profile == Founding {
 		o.Faults = foundingTime
@@ -89,7 +86,7 @@ func Run(o Options) Result {
 	}
 	configs := []string{`{"ttl":30,"loop_wait":10,"retry_timeout":10}`, `{"ttl":20,"loop_wait":3,"retry_timeout":5}`,
 		`{"ttl":5,"loop_wait":1,"retry_timeout":2}`, `{"ttl":30,"loop_wait":10,"retry_timeout":10,"primary_start_timeout":0}`}
-	if o.Config == "" && (o.Profile == Stale || o.Profile == Elections || o.Profile == Cached) {
+	if o.Config == "" && (o.Profile == Stale || o.Profile == Elections || o.Profile == Cached || o.Profile == Mixed) {
 		o.Config = configs[0]
 	}
 	if o.Config == "" && o.Profile == Touches {
@@ -117,6 +114,18 @@ func Run(o Options) Result {
 	sum := sha256.Sum256([]byte(w.lines.String()))
 	return Result{Violation: w.violation, Log: w.lines.String(), Hash: hex.EncodeToString(sum[:8]), Rules: w.counts,
 		Steps: w.steps, Ops: w.ops, Fenced: w.fenced, Resets: w.resets, Rows: len(w.rows)}
+}
+
+// defaultNodes is the size of the cluster. Large ones are rare, as a history costs about the square of its size.
+func (o *Options) defaultNodes() int {
+	switch o.Profile {
+	case Namesakes:
+		return 4
+	case Operators, Synchronous, Mixed:
+		sizes := [29]int{3, 3, 2, 3, 4, 3, 2, 5, 3, 2, 3, 3, 2, 6, 3, 2, 3, 4, 3, 2, 3, 3, 2, 7, 3, 2, 3, 2, 3} // a prime: each meets each configuration
+		return sizes[o.Seed%uint64(len(sizes))]
+	}
+	return 3
 }
 
 // play starts everybody, lets things go wrong, and then lets them heal.

@@ -28,6 +28,7 @@ func (w *World) order(n *node, c ha.Command) {
 		a.ordered = map[uint64]ha.Command{}
 	}
 	a.ordered[id] = c
+	pid := n.server.PID()
 	a.asked[id] = func(r ha.Reply) {
 		delete(a.ordered, id)
 		if r.Refused != "" {
@@ -35,6 +36,7 @@ func (w *World) order(n *node, c ha.Command) {
 			return
 		}
 		w.logf("%s answers: done", n.name)
+		w.checkDone(a, c, pid)
 	}
 	a.deliver(ha.Commanded{ID: id, Command: c})
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/ha/synchronous"
 	"github.com/tanist-ha/tanist/postgres"
@@ -40,7 +41,7 @@ func setMode(mode map[string]any) func(map[string]any) {
 }
 
 func (w *World) synchronousFault(n *node) {
-	switch w.rng.IntN(12) {
+	switch w.rng.IntN(16) {
 	case 0:
 		w.configure(setMode(synchronousModes[w.rng.IntN(len(synchronousModes))]))
 	case 1:
@@ -54,8 +55,87 @@ func (w *World) synchronousFault(n *node) {
 		w.fault(n)
 	case 4:
 		w.setNamesByHand(w.leaderOr(n))
+	case 5:
+		w.crashWhileCommitsWait()
+	case 6:
+		w.cancelWaits()
+	case 7:
+		n.server.Faults.Unapplied = w.rng.IntN(100)
+		w.logf("%s replays %d records late", n.name, n.server.Faults.Unapplied)
+	case 8:
+		w.loseLeaderAheadOf(n)
 	default:
 		w.fault(n)
+	}
+}
+
+// crashWhileCommitsWait kills the primary's postmaster while it has rows that no standby has. The standbys may stay slow for longer than
+// it waits for them.
+func (w *World) crashWhileCommitsWait() {
+	slow := w.eng.Now.Add(w.bounded(2*time.Second, 50*time.Second))
+	for _, n := range w.nodes {
+		n.slowUntil = slow
+	}
+	w.eng.After(time.Second, func() {
+		if n := w.writableNode(); n != nil && w.faulty {
+			w.logf("%s postmaster killed while commits wait", n.name)
+			n.touched = w.eng.Now
+			n.crash()
+		}
+	})
+}
+
+// loseLeaderAheadOf lets one standby fall behind. Then the leader's host fails, and that standby cannot ask the others how far they are.
+// Sometimes the leader's agent is restarted meanwhile, without the store.
+func (w *World) loseLeaderAheadOf(n *node) {
+	behind := w.bounded(time.Second, 10*time.Second)
+	n.slowUntil = w.eng.Now.Add(behind)
+	if l := w.writableNode(); l != nil && !l.spared() && w.rng.IntN(3) == 0 {
+		l.touched = w.eng.Now
+		l.killAgent()
+		w.cutStore(l, behind)
+		w.restartAgent(l, 100*time.Millisecond)
+	}
+	w.eng.After(behind, func() {
+		if l := w.writableNode(); l != nil && w.faulty {
+			w.touchAll()
+			l.killHost()
+			w.restartAgent(l, w.bounded(time.Second, 60*time.Second))
+			w.cutAll(n, w.bounded(time.Second, 50*time.Second))
+		}
+	})
+}
+
+// cancelWaits lets all clients cancel the wait of their commits. The rows stay in the primary's WAL, and nothing is promised for them.
+func (w *World) cancelWaits() {
+	w.logf("%d waiting commits are cancelled", len(w.commits))
+	w.commits = nil
+}
+
+// restartsCrashed notes the last row of a crashed primary that is started again in synchronous mode: the start makes it visible.
+func (w *World) restartsCrashed(n *node) {
+	c, err := w.cluster()
+	known := n.agent.machine.View().Store.Cluster.Sync
+	if err != nil || c.Sync == nil || known == nil || known.Version != c.Sync.Version || c.Sync.Leader != n.called ||
+		synchronous.KeyOf(c.Sync).Copies() <= 0 || n.server.Observe().Control.State == postgres.ControlShutDown {
+		return
+	}
+	for _, r := range slices.Backward(n.server.Log()) {
+		if r.Row > 0 {
+			n.unshared = &r
+			return
+		}
+	}
+}
+
+// checkUnshared holds such a server closed until a standby has that row, or synchronous mode is off (safety section 8).
+func (w *World) checkUnshared(n *node) {
+	shared := slices.ContainsFunc(w.nodes, func(o *node) bool { return o != n && o.server.Has(*n.unshared) })
+	switch {
+	case shared || n.agent != nil && !n.agent.machine.View().Settings.Sync.On():
+		n.unshared = nil
+	case n.server.Writable() && !n.server.Orphaned():
+		w.violate("%s shows row %d after a crash, which no standby has", n.name, n.unshared.Row)
 	}
 }
 
@@ -103,16 +183,13 @@ func (w *World) acknowledge() {
 	if w.opts.Profile != Synchronous {
 		return
 	}
-	c, err := w.cluster()
-	if err != nil {
-		return
-	}
-	if c.Sync == nil || w.kept == nil {
+	key := w.syncKey()
+	if key == nil || w.kept == nil {
 		w.kept, w.early = map[int]bool{}, map[int]*node{}
 	}
-	promised := synchronous.KeyOf(c.Sync).Copies()
+	promised := synchronous.KeyOf(key).Copies()
 	for row, by := range w.early {
-		if promised <= 0 && c.Sync != nil && c.Sync.Leader == by.called { // nobody else is elected from now on
+		if promised <= 0 && key != nil && key.Leader == by.called && by.server.Writable() { // nobody else is elected from now on
 			w.kept[row] = true
 			delete(w.early, row)
 		}
@@ -124,13 +201,22 @@ func (w *World) acknowledge() {
 		case !s.Acknowledges(x.end):
 			return false
 		}
-		if c.Sync != nil && x.node.byHand && x.node.server.WaitsFor() == "" && promised > 0 {
+		if key != nil && x.node.byHand && x.node.server.WaitsFor() == "" && promised > 0 {
 			w.early[x.row] = x.node
-		} else if c.Sync != nil {
+		} else if key != nil {
 			w.kept[x.row] = true
 		}
 		return true
 	})
+}
+
+// syncKey is /sync. It is needed for each commit, so it is read only after it has changed.
+func (w *World) syncKey() *dcs.Sync {
+	if !w.syncRead {
+		c, err := w.cluster()
+		w.sync, w.syncRead = c.Sync, err == nil
+	}
+	return w.sync
 }
 
 // checkKept holds a server that was promoted to have every row that was acknowledged.
@@ -161,10 +247,15 @@ func (w *World) checkKept(n *node) {
 // checkGivenUp holds a leader that gives the key up before its promotion to leave /sync as it found it: else those who could have led
 // instead may not.
 func (w *World) checkGivenUp(a *agent, e ha.Event) {
+	_, acquired := e.(ha.Acquired)
+	_, released := e.(ha.Released)
+	if w.opts.Profile != Synchronous || !acquired && !released {
+		return
+	}
 	o := a.n.server.Observe()
 	waits := o.Standby && o.SQL != nil && !o.PromotionAsked
 	c, err := w.cluster()
-	if err != nil || w.opts.Profile != Synchronous {
+	if err != nil {
 		return
 	}
 	switch x := e.(type) {

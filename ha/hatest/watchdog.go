@@ -36,7 +36,7 @@ func newWatchdog(n *node) *watchdog {
 	o := n.w.opts
 	d := &watchdog{n: n, rng: rand.New(rand.NewPCG(o.Seed, 0x7265_7365_74<<8|uint64(n.name[0])))}
 	switch {
-	case o.Profile == scripted || o.NoFence:
+	case o.Profile == scripted || o.NoFence || n.patroni:
 		return d
 	case o.SlowAnswers: // a device that counts half of the ttl leaves no time for answers that take two seconds
 		return d

@@ -3,7 +3,9 @@ package hatest
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"time"
 
@@ -39,6 +41,8 @@ type World struct {
 	rows          []ack     // acknowledged rows, in order
 	operatorUntil time.Time // a failover by an operator may lose rows until then
 	failsafe      failsafeWorld
+	sync          *dcs.Sync // see syncKey
+	syncRead      bool
 	commits       []commit      // that wait for a synchronous standby
 	kept          map[int]bool  // rows that were acknowledged, and that no election may lose
 	early         map[int]*node // rows that were acknowledged as somebody had removed the names, while /sync still promised more
@@ -74,7 +78,7 @@ func newWorld(o Options) *World {
 	w.admin = dcs.NewClient(w.store.Backend(), dcs.Options{Scope: "sim"})
 	for i := range o.Nodes {
 		n := &node{w: w, name: string(rune('a' + i)), cut: map[string]bool{}}
-		n.called = n.name
+		n.called, n.patroni = n.name, o.Profile == Mixed && i%2 == 1
 		n.server = w.servers.Add(n)
 		n.server.Faults.Hang = o.Profile == Stuck
 		n.watchdog = newWatchdog(n)
@@ -100,7 +104,8 @@ func (w *World) parse(raw []byte) (ha.Settings, error) {
 		Strict    bool    `json:"synchronous_mode_strict"`
 		Count     int     `json:"synchronous_node_count"`
 		Tanist    struct {
-			PauseUntil time.Time `json:"pause_until"`
+			PauseUntil time.Time       `json:"pause_until"`
+			Members    map[string]bool `json:"paused_members"`
 		} `json:"tanist"`
 	}{TTL: 30, LoopWait: 10, Retry: 10, Lag: 1 << 20, StartTime: 300}
 	if err := json.Unmarshal(raw, &c); raw != nil && err != nil {
@@ -109,8 +114,9 @@ func (w *World) parse(raw []byte) (ha.Settings, error) {
 	d := func(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
 	return ha.Settings{TTL: d(c.TTL), LoopWait: d(c.LoopWait), RetryTimeout: d(c.Retry), MaximumLagOnFailover: c.Lag,
 		PrimaryStartTimeout: d(c.StartTime), Failsafe: c.Failsafe, Paused: c.Pause, PausedUntil: c.Tanist.PauseUntil, PrimaryRaceBackoff: 2 * time.Second, HandoverTimeout: 5 * time.Second,
-		Sync: ha.SyncSettings{Mode: synchronous.Mode(c.Sync), Strict: c.Strict, Count: max(c.Count, 1)},
-		Tags: ha.Tags{FailoverPriority: 1}, Postgres: postgres.Settings{UsePgRewind: true, RemoveOnDiverged: true, RemoveOnRewindFailure: true}}, nil
+		PausedMembers: slices.Sorted(maps.Keys(c.Tanist.Members)),
+		Sync:          ha.SyncSettings{Mode: synchronous.Mode(c.Sync), Strict: c.Strict, Count: max(c.Count, 1)},
+		Tags:          ha.Tags{FailoverPriority: 1}, Postgres: postgres.Settings{UsePgRewind: true, RemoveOnDiverged: true, RemoveOnRewindFailure: true}}, nil
 }
 
 func (w *World) node(name string) *node {
@@ -131,13 +137,14 @@ func (w *World) logf(format string, args ...any) {
 // changed tells every node that can hear it what has changed in the store.
 func (w *World) changed(hint dcs.Hint) {
 	hint.Key = strings.TrimPrefix(hint.Key, w.admin.Prefix())
+	w.syncRead = w.syncRead && hint.Key != "sync" && hint.Key != ""
 	member := hint.Put && strings.HasPrefix(hint.Key, "members/")
 	for _, n := range w.nodes {
 		a := n.agent
 		if a == nil || member && !a.client.Attentive() {
 			continue
 		}
-		w.eng.After(w.bounded(300*time.Microsecond, 8*time.Millisecond), func() { w.hint(a, hint) })
+		w.eng.After(n.hintDelay(hint), func() { w.hint(a, hint) })
 	}
 }
 
@@ -203,7 +210,7 @@ func (w *World) poll(a *agent, r ha.Request, m dcs.Member, lsn postgres.LSN) {
 		if to.agent.machine.View().Local.Obs.SQL == nil && answer.Position.LSN != 0 { // to answer it took a look, and sees that its server lets it in again
 			to.agent.deliver(ha.Commanded{Command: ha.Look{}})
 		}
-		if lsn != 0 && answer.Position.LSN < lsn && w.eng.Now.Before(r.Sent.Add(time.Second)) {
+		if lsn != 0 && !to.patroni && answer.Position.LSN < lsn && w.eng.Now.Before(r.Sent.Add(time.Second)) {
 			w.eng.After(5*time.Millisecond, ask)
 			return
 		}

@@ -60,8 +60,10 @@ func CheckDynamicKeys(dcs *Section) {
 	warnAlias(dcs, "primary_start_timeout", "master_start_timeout")
 	warnAlias(dcs, "primary_stop_timeout", "master_stop_timeout")
 	own := dcs.Sub("tanist")
-	own.Known["minimum_ttl"], own.Known["handover_timeout"], own.Known["pause_until"], own.Known["synchronous_per"] = true, true, true, true
-	own.Known["demand_synchronous_commit"], own.Known["keep_diverged"], own.Known["slots_budget"] = true, true, true
+	for _, k := range []string{"minimum_ttl", "handover_timeout", "catch_up_timeout", "pause_until", "paused_members", "synchronous_per",
+		"demand_synchronous_commit", "keep_diverged", "slots_budget"} {
+		own.Known[k] = true
+	}
 	own.Done()
 	standby := dcs.Optional("standby_cluster")
 	for _, k := range standbyKeys {

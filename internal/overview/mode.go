@@ -2,6 +2,8 @@ package overview
 
 import (
 	"encoding/json"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -47,6 +49,20 @@ func ModeOf(c *dcs.Config) Mode {
 		m.PausedUntil, _ = time.Parse(time.RFC3339, until)
 	}
 	return m
+}
+
+// PausedMembers lists the members that the dynamic configuration pauses, sorted by name.
+func PausedMembers(c *dcs.Config) []string {
+	var raw struct {
+		Tanist struct {
+			Members map[string]any `json:"paused_members"`
+		} `json:"tanist"`
+	}
+	if c == nil || json.Unmarshal(c.Raw, &raw) != nil {
+		return nil
+	}
+	members := raw.Tanist.Members
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(members)), func(name string) bool { return !Truth(members[name]) })
 }
 
 // Truth reads a boolean in the spellings that configuration files use.

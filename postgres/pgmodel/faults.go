@@ -17,6 +17,7 @@ type Faults struct {
 	Checkpoint     time.Duration // what the checkpoint takes that a stop begins with
 	LastCheckpoint time.Duration // what the one takes that it ends with
 	LatePromote    time.Duration // how long the startup process takes to obey
+	Unapplied      int           // so many of the newest records a standby has flushed and not replayed; a promotion replays them
 	HungClient     bool          // a replication client that nobody waits for does not read: it holds up the last checkpoint
 	Backlog        time.Duration // what the archiver still has to do when the server has shut down
 }

@@ -19,6 +19,7 @@ func (s *Server) Observe() postgres.Observation {
 	}
 	o.History = s.files[s.controlTL]
 	o.Standby, o.Closed, o.NeverConsistent = s.standby, s.closed, s.incomplete
+	o.Held = s.shut
 	if s.pid == 0 {
 		if s.unarchived > 0 {
 			o.Unarchived = 3
@@ -37,7 +38,7 @@ func (s *Server) Observe() postgres.Observation {
 	}
 	o.SQL = &postgres.SQLFacts{InRecovery: s.inRecovery, Timeline: s.tl, ServerVersion: 150000}
 	if s.inRecovery {
-		o.SQL.Received, o.SQL.Replayed = s.end(), s.end()
+		o.SQL.Received, o.SQL.Replayed = s.end(), s.applied()
 		if s.streaming {
 			o.SQL.Receiver = &postgres.Receiver{Status: "streaming", Host: s.upstream, Port: 5432, Slot: s.slot}
 		}
@@ -45,7 +46,6 @@ func (s *Server) Observe() postgres.Observation {
 	} else {
 		o.SQL.Flush = s.end()
 	}
-	o.Held = s.shut
 	s.observeSync(o.SQL)
 	return o
 }

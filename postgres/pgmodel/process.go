@@ -23,7 +23,6 @@ func (s *Server) start(asPrimary bool, up *postgres.Upstream) error {
 	s.standby, s.inRecovery = !asPrimary, true
 	s.takeRoom(asPrimary)
 	s.readSyncNames()
-	s.shut = false
 	s.follow(up)
 	s.target = max(s.controlTL, s.minRecovery.Timeline)
 	if asPrimary {

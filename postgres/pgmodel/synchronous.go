@@ -12,6 +12,14 @@ type syncNames struct {
 	written string // in postgresql.conf
 	shown   string // to new sessions
 	force   string // by which commits wait
+
+	names postgres.SyncNames // force, parsed
+}
+
+// enforce lets commits wait by the value that is shown. One that cannot be parsed names nobody.
+func (n *syncNames) enforce() {
+	n.force = n.shown
+	n.names, _ = postgres.ParseSyncNames(n.force)
 }
 
 // reloadTime is the longest time in which all processes of a server have read a new value.
@@ -27,7 +35,7 @@ func (s *Server) SetSyncNames(value string) {
 	s.sync.shown = value
 	s.host.Later(s.host.Between(0, reloadTime), func() {
 		if s.pid == pid {
-			s.sync.force = s.sync.shown
+			s.sync.enforce()
 		}
 	})
 }
@@ -39,12 +47,23 @@ func (s *Server) SyncNames() string { return s.sync.shown }
 func (s *Server) WaitsFor() string { return s.sync.force }
 
 // readSyncNames is what a server does that starts.
-func (s *Server) readSyncNames() { s.sync.shown, s.sync.force = s.sync.written, s.sync.written }
+func (s *Server) readSyncNames() {
+	s.sync.shown = s.sync.written
+	s.sync.enforce()
+}
+
+// applied is how far a standby has replayed what it has flushed.
+func (s *Server) applied() postgres.LSN {
+	if n := s.Faults.Unapplied; n > 0 && n < len(s.log) {
+		return s.log[len(s.log)-1-n].lsn
+	}
+	return s.end()
+}
 
 // Acknowledges reports whether the client of a commit that ends at l is told of it now.
 func (s *Server) Acknowledges(l postgres.LSN) bool {
-	names, err := postgres.ParseSyncNames(s.sync.force)
-	if err != nil || names.Num == 0 {
+	names := s.sync.names
+	if names.Num == 0 {
 		return true
 	}
 	connected, have := 0, 0
@@ -70,12 +89,12 @@ func (s *Server) sendsTo(o *Server) bool {
 // observeSync is what a look tells of synchronous replication.
 func (s *Server) observeSync(f *postgres.SQLFacts) {
 	f.SynchronousStandbyNames, f.SyncSettled = s.sync.shown, s.sync.shown == s.sync.force
-	names, _ := postgres.ParseSyncNames(s.sync.force)
+	names := s.sync.names
 	for _, o := range s.set.servers {
 		if s.sendsTo(o) {
 			name := o.host.Name()
 			priority := slices.Index(names.Names, name) + 1
-			f.Senders = append(f.Senders, postgres.Sender{Application: name, State: "streaming", Flush: o.end(), Replay: o.end(),
+			f.Senders = append(f.Senders, postgres.Sender{Application: name, State: "streaming", Flush: o.end(), Replay: o.applied(),
 				SyncPriority: priority, SyncState: syncState(names, priority)})
 		}
 	}

@@ -170,6 +170,7 @@ func (j *Job) start() {
 	}
 	s.Sweep()
 	s.keepsArchive(j.task.Upstream != nil, "started as a standby")
+	s.shut = j.task.Closed
 	err := s.start(j.task.AsPrimary, j.task.Upstream)
 	pid := s.pid
 	if pid == 0 {
@@ -198,7 +199,6 @@ func (j *Job) start() {
 			j.fail(err)
 		case j.task.AsPrimary:
 			s.started(true)
-			s.shut = j.task.Closed
 			j.done(postgres.Outcome{})
 		default:
 			s.awaited = func() { s.started(false); j.done(postgres.Outcome{}) }

@@ -22,6 +22,21 @@ func (o *Operator) Pause(ctx context.Context, until time.Time) error {
 // Resume switches maintenance mode off.
 func (o *Operator) Resume(ctx context.Context) error { return o.changePause(ctx, nil, nil) }
 
+// PauseMember leaves the server of one standby to its operator, while the others still fail over. The member confirms it with the tag
+// ha.PausedTag. A leader goes on leading until it hands over. It returns a [*Refusal] if the change of the configuration is refused.
+func (o *Operator) PauseMember(ctx context.Context, name string) error {
+	return o.setPaused(ctx, name, true)
+}
+
+// ResumeMember ends the pause of one member.
+func (o *Operator) ResumeMember(ctx context.Context, name string) error {
+	return o.setPaused(ctx, name, nil)
+}
+
+func (o *Operator) setPaused(ctx context.Context, name string, value any) error {
+	return o.Configure(ctx, map[string]any{"tanist": map[string]any{"paused_members": map[string]any{name: value}}})
+}
+
 // changePause changes the pause once, also if two members are asked.
 func (o *Operator) changePause(ctx context.Context, pause, until any) error {
 	return o.eachUntilDone(ctx, func(apiURL string) error { return o.changePauseAt(ctx, apiURL, pause, until) })

@@ -1,0 +1,69 @@
+package ha
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha/synchronous"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// A restart makes commits visible that were still waiting for a synchronous standby. So a crashed primary comes back closed to clients,
+// and stays closed until standbys have caught up, another member leads, or an operator switches synchronous mode off (safety section 8).
+
+// defaultCatchUp is SyncSettings.CatchUp unless it is set.
+const defaultCatchUp = 30 * time.Second
+
+// crashedAhead reports whether a server that is to be started may hold commits that no synchronous standby has: it has crashed, or it was
+// stopped while it was still closed after a crash.
+func (v *View) crashedAhead() bool {
+	c, k := v.Local.Obs.Control, v.syncKey()
+	crashed := c != nil && c.State != postgres.ControlShutDown && k.Leader == v.Self.Name && k.Copies() > 0
+	return v.Settings.Sync.On() && (crashed || v.Local.Obs.Held)
+}
+
+// caughtUp reports whether as many standbys as /sync promises, and at least one, have all WAL that the server had when it was started.
+func (v *View) caughtUp() bool {
+	s := v.syncState()
+	return s.InForce && len(s.Confirmed.Both(s.Key.Voters)) >= max(s.Key.Copies(), 1)
+}
+
+// catchUpEnd is when a closed server stops waiting for its standbys alone, and looks for one to hand over to.
+func (v *View) catchUpEnd() time.Time {
+	return v.Local.Held.Add(cmp.Or(v.Settings.Sync.CatchUp, defaultCatchUp))
+}
+
+// catchUpProblem tells operators of a server that was still closed after that time; "": it was not.
+func (v *View) catchUpProblem() string {
+	if v.Local.Held.IsZero() || v.Local.Sent.Before(v.catchUpEnd()) {
+		return ""
+	}
+	return "it is closed to clients after a crash, and no synchronous standby has caught up (" + v.openHint() + ")"
+}
+
+func (v *View) openHint() string {
+	return "to open it anyway, run: tanistctl edit-config " + v.Self.Scope +
+		" -s synchronous_mode=off; clients may then read rows that are lost if this server fails"
+}
+
+// syncSuccessor is a standby that would win an election without this node, by the answers of a moment ago; "": there is none.
+func (v *View) syncSuccessor(now time.Time) string {
+	candidates, switchover := v.candidates(""), &dcs.Failover{Leader: v.Self.Name}
+	for _, m := range candidates {
+		if v.unfit(now, switchover, &m) != "" {
+			continue
+		}
+		var votes []synchronous.Answer
+		for _, voter := range candidates {
+			if a := v.Peers[voter.Name].Answer; a.Reachable && a.Position.LSN != 0 {
+				ahead := comparePositions(a.Position, v.Peers[m.Name].Answer.Position) > 0
+				votes = append(votes, synchronous.Answer{Name: voter.Name, Ahead: ahead})
+			}
+		}
+		if may, _ := v.syncKey().Race(m.Name, votes); may && v.syncKey().Voters.Has(m.Name) {
+			return m.Name
+		}
+	}
+	return ""
+}

@@ -1,0 +1,83 @@
+package hatest
+
+import (
+	"slices"
+	"time"
+
+	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// checkConduct holds an action to what operators have told its agent: pauses, tags and schedules. Embedders' stories may have rules
+// that decide otherwise.
+func (w *World) checkConduct(a *agent, action ha.Action) {
+	if w.opts.Profile != Operators && w.opts.Profile != Synchronous {
+		return
+	}
+	n, v := a.n, a.machine.View()
+	switch x := action.(type) {
+	case ha.AcquireKey:
+		if _, standby := n.server.StandbySince(); standby && x.Request.Takeover == nil && v.Settings.Tags.NoFailover {
+			w.violate("%s asks for the leader key, and is tagged nofailover", n.name)
+		}
+	case ha.RunTask:
+		w.checkLeftAlone(a, x)
+		w.checkSchedule(a, x)
+		switch {
+		case x.Task.Kind == postgres.TaskStart && x.Task.AsPrimary:
+			w.restartsCrashed(n)
+		case x.Task.Kind == postgres.TaskStart:
+			n.unshared = nil // what a standby shows is not promised
+		case x.Why == ha.WhyReinitialize && v.Lease.State == ha.LeaseHeld:
+			w.violate("%s throws its data away while it leads", n.name)
+		}
+	}
+}
+
+// checkLeftAlone holds an agent to touch no paused server, unless an operator has asked for it.
+func (w *World) checkLeftAlone(a *agent, t ha.RunTask) {
+	v := a.machine.View()
+	if v.Order != nil || v.Handover != nil {
+		return
+	}
+	builds := slices.Contains([]postgres.TaskKind{postgres.TaskStart, postgres.TaskPromote, postgres.TaskRewind, postgres.TaskClone,
+		postgres.TaskWipe, postgres.TaskRecover}, t.Task.Kind)
+	stops := t.Task.Kind == postgres.TaskStop && t.Why != ha.WhyCrash
+	switch {
+	case (builds || stops) && !v.Pause.Since.IsZero() && v.Store.Cluster.Failover == nil:
+		w.violate("%s runs the task %s in maintenance mode", a.n.name, t.Task.Kind)
+	case builds && slices.Contains(v.Settings.PausedMembers, a.n.called) && v.Lease.State == ha.LeaseNone:
+		w.violate("%s is paused, and runs the task %s", a.n.name, t.Task.Kind)
+	}
+}
+
+// checkSchedule holds scheduled restarts and switchovers to their time.
+func (w *World) checkSchedule(a *agent, t ha.RunTask) {
+	switch v := a.machine.View(); {
+	case t.Why == ha.WhyRestart && v.Order.Command == 0 && a.restartAt.IsZero():
+		w.violate("%s restarts its server, and no restart is scheduled", a.n.name)
+	case t.Why == ha.WhyRestart && v.Order.Command == 0 && a.now().Before(a.restartAt) && v.Scheduled == nil:
+		w.violate("%s restarts its server %s too early", a.n.name, a.restartAt.Sub(a.now()))
+	case t.Why == ha.WhySwitchover && v.Handover != nil:
+		c, err := w.cluster()
+		if f := c.Failover; err == nil && f != nil && f.Version == v.Handover.Request && f.ScheduledAt != nil && a.now().Before(*f.ScheduledAt) {
+			w.violate("%s switches over %s too early", a.n.name, f.ScheduledAt.Sub(a.now()))
+		}
+	}
+}
+
+// checkDone looks at a command that an agent has reported as done. pid is that of the postmaster when the command was given.
+func (w *World) checkDone(a *agent, c ha.Command, pid int) {
+	switch c := c.(type) {
+	case ha.CancelRestart:
+		if a.machine.View().Order == nil { // else an earlier one may be under way
+			a.restartAt = time.Time{}
+		}
+	case ha.Restart:
+		if !c.At.IsZero() {
+			a.restartAt = c.At
+		} else if pid != 0 && a.n.server.PID() == pid && w.opts.Profile == Operators {
+			w.violate("%s reports a restart as done, and its postmaster is still %d", a.n.name, pid)
+		}
+	}
+}

@@ -1,0 +1,47 @@
+package ha
+
+import (
+	"slices"
+	"time"
+)
+
+// memberRules leave the server of one paused member to its operator, while the rest of the cluster works as usual. The member is tagged
+// nofailover, noloadbalance and nosync. Of the sections empty, vacant and follow, only the rules for maintenance mode apply to it.
+var memberRules = []Rule{
+	{"member.down", memberDown},
+}
+
+// PausedTag is the tag that a member publishes, with the value true, while [Settings].PausedMembers names it.
+const PausedTag = "tanist_paused"
+
+func memberPausedNow(_ time.Time, v *View) (bool, string) {
+	return v.memberPaused(), "this member is not paused"
+}
+
+// memberDown leaves a stopped server stopped, and an empty data directory empty.
+func memberDown(_ time.Time, v *View) Verdict {
+	if v.running() {
+		return pass("the server runs")
+	}
+	return wait("this member is paused, and its server stays down (hint: tanistctl resume %s --member %s)", v.Self.Scope, v.Self.Name)
+}
+
+// memberPaused reports whether the pause of this member is in force. It is not while the member may lead or take writes, so the rules that
+// keep one primary always apply. An operator's order is carried out as at any other time.
+func (v *View) memberPaused() bool {
+	return slices.Contains(v.Settings.PausedMembers, v.Self.Name) && v.Order == nil && !v.leads() && v.Lease.State != LeaseDoubt && !v.mayWrite()
+}
+
+// forMember returns the settings as they apply to the named member. The pause travels as tags, which Patroni and 0.1.0 respect as well.
+func (s Settings) forMember(name string) Settings {
+	if !slices.Contains(s.PausedMembers, name) {
+		return s
+	}
+	t := &s.Tags
+	t.NoFailover, t.NoLoadBalance, t.NoSync, t.CloneFrom = true, true, true, false
+	for _, tag := range []string{PausedTag, "nofailover", "noloadbalance", "nosync"} {
+		t.All = with(t.All, tag, any(true))
+	}
+	delete(t.All, "clonefrom")
+	return s
+}
