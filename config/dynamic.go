@@ -18,7 +18,7 @@ func (c *Config) Dynamic(raw []byte) (s ha.Settings, err error) {
 	t := c.bootstrapTree()
 	if raw != nil {
 		if t, err = document.ClusterTree(raw); err != nil {
-			return s, &Error{Where: Where{Source: document.SourceDynamic}, What: err.Error(), Hint: "the settings in force stay"}
+			return s, &Error{Where: Where{Source: document.SourceDynamic}, What: err.Error(), Hint: "the current settings stay in effect"}
 		}
 	}
 	s, report := c.settings(t)

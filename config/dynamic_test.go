@@ -34,16 +34,16 @@ func TestTimeoutsAreMadeToFit(t *testing.T) {
 	}{
 		{`{}`, [3]int{30, 10, 10}, ""},
 		{`{"ttl":30,"loop_wait":10,"retry_timeout":10}`, [3]int{30, 10, 10}, ""},
-		{`{"ttl":20}`, [3]int{20, 1, 9}, "ttl 20, loop_wait 10 and retry_timeout 10 do not fit together (at least 20, 1 and 3, and loop_wait + 2 * retry_timeout at most ttl): used are ttl 20, loop_wait 1 and retry_timeout 9"},
+		{`{"ttl":20}`, [3]int{20, 1, 9}, "ttl 20, loop_wait 10 and retry_timeout 10 do not fit together (at least 20, 1 and 3, and loop_wait + 2 * retry_timeout at most ttl): using ttl 20, loop_wait 1 and retry_timeout 9"},
 		{`{"ttl":20,"loop_wait":10,"retry_timeout":5}`, [3]int{20, 10, 5}, ""},
-		{`{"ttl":30,"retry_timeout":20}`, [3]int{30, 1, 14}, "ttl 30, loop_wait 10 and retry_timeout 20 do not fit together (at least 20, 1 and 3, and loop_wait + 2 * retry_timeout at most ttl): used are ttl 30, loop_wait 1 and retry_timeout 14"},
-		{`{"ttl":5,"loop_wait":0,"retry_timeout":1}`, [3]int{20, 1, 3}, "ttl 5, loop_wait 0 and retry_timeout 1 do not fit together (at least 20, 1 and 3, and loop_wait + 2 * retry_timeout at most ttl): used are ttl 20, loop_wait 1 and retry_timeout 3"},
-		{`{"ttl":30,"loop_wait":15,"retry_timeout":10}`, [3]int{30, 10, 10}, "ttl 30, loop_wait 15 and retry_timeout 10 do not fit together (at least 20, 1 and 3, and loop_wait + 2 * retry_timeout at most ttl): used are ttl 30, loop_wait 10 and retry_timeout 10"},
+		{`{"ttl":30,"retry_timeout":20}`, [3]int{30, 1, 14}, "ttl 30, loop_wait 10 and retry_timeout 20 do not fit together (at least 20, 1 and 3, and loop_wait + 2 * retry_timeout at most ttl): using ttl 30, loop_wait 1 and retry_timeout 14"},
+		{`{"ttl":5,"loop_wait":0,"retry_timeout":1}`, [3]int{20, 1, 3}, "ttl 5, loop_wait 0 and retry_timeout 1 do not fit together (at least 20, 1 and 3, and loop_wait + 2 * retry_timeout at most ttl): using ttl 20, loop_wait 1 and retry_timeout 3"},
+		{`{"ttl":30,"loop_wait":15,"retry_timeout":10}`, [3]int{30, 10, 10}, "ttl 30, loop_wait 15 and retry_timeout 10 do not fit together (at least 20, 1 and 3, and loop_wait + 2 * retry_timeout at most ttl): using ttl 30, loop_wait 10 and retry_timeout 10"},
 		{`{"ttl":20,"loop_wait":3,"retry_timeout":8}`, [3]int{20, 3, 8}, ""},
 		{`{"ttl":"40","loop_wait":10.9}`, [3]int{40, 10, 10}, ""},
-		{`{"ttl":-5,"loop_wait":1,"retry_timeout":3}`, [3]int{20, 1, 3}, "ttl -5, loop_wait 1 and retry_timeout 3 do not fit together (at least 20, 1 and 3, and loop_wait + 2 * retry_timeout at most ttl): used are ttl 20, loop_wait 1 and retry_timeout 3"},
+		{`{"ttl":-5,"loop_wait":1,"retry_timeout":3}`, [3]int{20, 1, 3}, "ttl -5, loop_wait 1 and retry_timeout 3 do not fit together (at least 20, 1 and 3, and loop_wait + 2 * retry_timeout at most ttl): using ttl 20, loop_wait 1 and retry_timeout 3"},
 		{`{"tanist":{"minimum_ttl":5},"ttl":5,"loop_wait":1,"retry_timeout":2}`, [3]int{5, 1, 2}, ""},
-		{`{"tanist":{"minimum_ttl":5},"ttl":4,"loop_wait":0,"retry_timeout":0}`, [3]int{5, 1, 1}, "ttl 4, loop_wait 0 and retry_timeout 0 do not fit together (at least 5, 1 and 1, and loop_wait + 2 * retry_timeout at most ttl): used are ttl 5, loop_wait 1 and retry_timeout 1"},
+		{`{"tanist":{"minimum_ttl":5},"ttl":4,"loop_wait":0,"retry_timeout":0}`, [3]int{5, 1, 1}, "ttl 4, loop_wait 0 and retry_timeout 0 do not fit together (at least 5, 1 and 1, and loop_wait + 2 * retry_timeout at most ttl): using ttl 5, loop_wait 1 and retry_timeout 1"},
 		{`{"tanist":{"minimum_ttl":1},"ttl":4}`, [3]int{20, 1, 9}, ""},
 	} {
 		t.Run(v.raw, func(t *testing.T) {
@@ -78,14 +78,14 @@ func TestHandoverTimeout(t *testing.T) {
 func TestDocumentsThatCannotBeUsedAreRefused(t *testing.T) {
 	c := mustLoad(t, minimal)
 	for raw, want := range map[string]string{
-		`{"ttl":"often"}`:                 `dynamic configuration: ttl: must be a whole number of seconds, and is the text "often"; until it is corrected the settings in force stay`,
-		`{"ttl":"30s","loop_wait":null}`:  "dynamic configuration: ttl: must be a whole number of seconds, and is the text \"30s\"; until it is corrected the settings in force stay\ndynamic configuration: loop_wait: must be a whole number of seconds, and is empty; until it is corrected the settings in force stay",
-		`{"retry_timeout":[1]}`:           "dynamic configuration: retry_timeout: must be a whole number of seconds, and is a list; until it is corrected the settings in force stay",
-		`{"ttl":99999999999999999999999}`: `dynamic configuration: ttl: must be a whole number of seconds, and is the text "99999999999999999999999"; until it is corrected the settings in force stay`,
-		`[]`:                              "dynamic configuration: not a JSON object; the settings in force stay",
-		`{"a":1`:                          "dynamic configuration: not a JSON object: unexpected end of JSON input; the settings in force stay",
-		``:                                "dynamic configuration: not a JSON object: unexpected end of JSON input; the settings in force stay",
-		strings.Repeat("x", 2<<20):        "dynamic configuration: not a JSON object: invalid character 'x' looking for beginning of value; the settings in force stay",
+		`{"ttl":"often"}`:                 `dynamic configuration: ttl: must be a whole number of seconds, and is the text "often"; until it is corrected the current settings stay in effect`,
+		`{"ttl":"30s","loop_wait":null}`:  "dynamic configuration: ttl: must be a whole number of seconds, and is the text \"30s\"; until it is corrected the current settings stay in effect\ndynamic configuration: loop_wait: must be a whole number of seconds, and is empty; until it is corrected the current settings stay in effect",
+		`{"retry_timeout":[1]}`:           "dynamic configuration: retry_timeout: must be a whole number of seconds, and is a list; until it is corrected the current settings stay in effect",
+		`{"ttl":99999999999999999999999}`: `dynamic configuration: ttl: must be a whole number of seconds, and is the text "99999999999999999999999"; until it is corrected the current settings stay in effect`,
+		`[]`:                              "dynamic configuration: not a JSON object; the current settings stay in effect",
+		`{"a":1`:                          "dynamic configuration: not a JSON object: unexpected end of JSON input; the current settings stay in effect",
+		``:                                "dynamic configuration: not a JSON object: unexpected end of JSON input; the current settings stay in effect",
+		strings.Repeat("x", 2<<20):        "dynamic configuration: not a JSON object: invalid character 'x' looking for beginning of value; the current settings stay in effect",
 	} {
 		_, err := c.Dynamic([]byte(raw))
 		if err == nil || err.Error() != want {
@@ -103,7 +103,7 @@ func TestValuesThatCannotBeUsedGiveWayToDefaults(t *testing.T) {
 		"wal_level: \"minimal\" is not one of hot_standby, replica, logical; the default replica is used",
 		"hot_standby: \"off\" cannot be used here; the default on is used",
 		"max_connections: \"10\" is below the minimum 25; the default 100 is used",
-		"postgresql.pg_hba: a part of it cannot be used, so none is: the rules before stay in force",
+		"postgresql.pg_hba: part of it is invalid, so all of it is ignored: the previous rules stay in effect",
 		"postgresql.basebackup: compress is used only with compression on the server (server-gzip and so on)",
 		"dynamic configuration: maximum_lag_on_failover: must be a whole number, and is the text \"1MB\"; the default is used",
 		"dynamic configuration: max_timelines_history: must be a whole number, and is the text \"x\"; the default is used",
@@ -291,7 +291,7 @@ func TestLocalOverDynamic(t *testing.T) {
 			"random_page_cost": "1.5", "synchronous_commit": "on"},
 		"max_connections": "128", "hba": []string{"local all all trust"}, "ident": []string{"i"}, "callbacks": map[string]string{"on_stop": "/bin/b"},
 		"slots": true, "rewind": true, "recovery": map[string]string{"restore_command": "r"}, "diverged": true, "pre": "/p", "notices": []string{
-			"the file of this member counts, and not the dynamic configuration, for postgresql.pg_hba, postgresql.callbacks, postgresql.parameters.log_statement, postgresql.parameters.work_mem",
+			"this member's file overrides the dynamic configuration for postgresql.pg_hba, postgresql.callbacks, postgresql.parameters.log_statement, postgresql.parameters.work_mem",
 			"primary_conninfo: ignored, as it is set by the agent",
 			"recovery_target_time: ignored, as it is set by the agent",
 			"no effect here, as there is nothing to tune: postgresql.pg_ctl_timeout",

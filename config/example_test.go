@@ -40,8 +40,8 @@ postgresql:
 	// node1 [http://10.0.0.1:2379 http://10.0.0.2:2379]
 	// 20s 1s 9s
 	// 8MB 200
-	// notice: ttl 20, loop_wait 10 and retry_timeout 10 do not fit together (at least 20, 1 and 3, and loop_wait + 2 * retry_timeout at most ttl): used are ttl 20, loop_wait 1 and retry_timeout 9
-	// notice: the file of this member counts, and not the dynamic configuration, for postgresql.parameters.work_mem
+	// notice: ttl 20, loop_wait 10 and retry_timeout 10 do not fit together (at least 20, 1 and 3, and loop_wait + 2 * retry_timeout at most ttl): using ttl 20, loop_wait 1 and retry_timeout 9
+	// notice: this member's file overrides the dynamic configuration for postgresql.parameters.work_mem
 }
 
 // A change of the cluster's document keeps the order of its keys.

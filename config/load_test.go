@@ -192,7 +192,7 @@ func TestBadInput(t *testing.T) {
 			"p.yml:5: bootstrap.initdb[0].pwfile: the option pwfile is not allowed; the agent sets it itself",
 			"p.yml:6: bootstrap.initdb[1]: has more than one key; begin each option with its own `- `",
 			"p.yml:7: bootstrap.initdb[2].encoding: must be text, and is a list; put the value in quotes",
-			`p.yml:9: bootstrap.dcs.ttl: must be a whole number of seconds, and is the text "often"; until it is corrected the settings in force stay`}},
+			`p.yml:9: bootstrap.dcs.ttl: must be a whole number of seconds, and is the text "often"; until it is corrected the current settings stay in effect`}},
 		{"half a login", "restapi: {authentication: {username: a}}\n", []string{
 			"p.yml:1: restapi.authentication: username and password belong together; set both, or neither"}},
 		{"elections of embedded etcd", "name: n1\nembedetcd: {data_dir: /e, peer_listen: 10.0.0.1, heartbeat_interval: 200}\n", []string{

@@ -136,7 +136,7 @@ func operatesInPause(c *cluster) {
 	c.must(standby.KillPostmaster())
 	c.answers(standby, "/replica", http.StatusServiceUnavailable)
 	c.becomes(standby, "leaves its server down", func(s restclient.Status) bool {
-		return strings.Contains(s.TanistReason, "the server is down, and is left so")
+		return strings.Contains(s.TanistReason, "the server is down, and stays down")
 	})
 	c.ctl("restart", c.Scope, standby.Name, "--force")
 	c.answers(standby, "/replica", http.StatusOK)

@@ -184,7 +184,7 @@ func showsNothingUnsafe(c *cluster) {
 	ctx, cancel := c.ctx()
 	defer cancel()
 	c.must(leader.KillPostmaster())
-	c.must(leader.WaitLog(ctx, "closed until the synchronous standbys have what it has"))
+	c.must(leader.WaitLog(ctx, "closed until the synchronous standbys have all its WAL"))
 	if rows, err := c.SQL(ctx, leader, "select n from public.unsafe"); err == nil {
 		c.t.Errorf("a client was let in, and read %v, which no standby has", rows)
 	}

@@ -10,9 +10,9 @@ import (
 // Absent is a member whose key is gone from the store, as another member remembers it.
 type Absent struct {
 	Name  string         `json:"name"`
-	Since time.Time      `json:"since"` // when its key was missed first
+	Since time.Time      `json:"since"` // when its key was first missing
 	Last  dcs.MemberData `json:"last"`  // its key as it was read last
-	// Streams says that its server lives, and receives the log of ours.
+	// Streams reports that its server is alive and streams from ours.
 	Streams bool   `json:"streams,omitempty"`
 	Answer  string `json:"answer,omitempty"` // how its agent answers, in a sentence; "": it was not asked
 }

@@ -37,24 +37,24 @@ const (
 type (
 	// LoadCluster reads everything, linearizably.
 	LoadCluster struct{}
-	// KeepSession prolongs the session of the member key.
+	// KeepSession extends the session of the member key.
 	KeepSession struct{ Request dcs.KeepAlive }
 	// AcquireKey asks for the leader key.
 	AcquireKey struct{ Request dcs.Acquire }
 	// RenewKey asks for proof that the leader key is ours.
 	RenewKey struct{ Request dcs.Renew }
-	// ReleaseKey gives it up; from the moment it begins there is no authority.
+	// ReleaseKey releases the leader key; from the moment it begins there is no authority.
 	ReleaseKey struct{ Request dcs.Release }
 	// Publish writes the member key.
 	Publish struct{ Member dcs.MemberData }
-	// ClaimInitialize takes the right to found the cluster.
+	// ClaimInitialize takes the right to bootstrap the cluster.
 	ClaimInitialize struct{}
 	// WriteInitialize writes the system identifier over what was read.
 	WriteInitialize struct {
 		Prev     *dcs.Initialize
 		SystemID string
 	}
-	// DropInitialize gives up the right to found the cluster.
+	// DropInitialize gives up the right to bootstrap the cluster.
 	DropInitialize struct{ Mine dcs.Initialize }
 	// WriteConfig writes the dynamic configuration where there is none.
 	WriteConfig struct {
@@ -66,7 +66,7 @@ type (
 		Version dcs.Version
 		Why     string
 	}
-	// WriteEvent tells the store how this node came to lead.
+	// WriteEvent records in the store how this node became leader.
 	WriteEvent struct {
 		Leader dcs.Meta
 		Known  []dcs.Event `json:",omitempty"`
@@ -99,38 +99,38 @@ type (
 		Task  uint64
 		Cause string
 	}
-	// GiveUpRequest ends the request to the store that is under way; its own event follows, with an unknown outcome.
+	// GiveUpRequest ends the request to the store that is in progress; its own event follows, with an unknown outcome.
 	GiveUpRequest struct {
 		Request uint64
 		Cause   string
 	}
-	// KillServer ends the server at once, past all courtesy.
+	// KillServer kills the server immediately.
 	KillServer struct{ Cause string }
-	// Observe looks at the server.
+	// Observe observes the server.
 	Observe struct{}
-	// Configure hands the settings to the server.
+	// Configure applies the settings to the server.
 	Configure struct{ Settings postgres.Settings }
-	// EnsureSlots sees to the slots of members, and to those that the configuration names.
+	// EnsureSlots maintains the slots of members, and those that the configuration names.
 	EnsureSlots struct {
 		Want    []string                // of members, to exist
 		Named   []postgres.NamedSlot    `json:",omitempty"` // of the configuration, to exist
 		Drop    []string                `json:",omitempty"` // to be dropped first, unless somebody uses them
-		Advance map[string]postgres.LSN `json:",omitempty"` // how far the slots of a standby may let go of the log
-		Free    []string                `json:",omitempty"` // to keep the log, and no old rows any more
-		Leave   []string                `json:",omitempty"` // that exist and stay, for a Postgres that is no SlotKeeper
+		Advance map[string]postgres.LSN `json:",omitempty"` // how far the slots of a standby may advance
+		Free    []string                `json:",omitempty"` // to keep the WAL, and no old rows any more
+		Leave   []string                `json:",omitempty"` // that exist and stay, for a Postgres that is not a SlotKeeper
 	}
 )
 
 // Actions on others.
 type (
-	// PollPeer asks a member how it is.
+	// PollPeer asks a member for its status.
 	PollPeer struct{ Member dcs.Member }
-	// AwaitPeer asks a member to say when it has received the log up to LSN.
+	// AwaitPeer asks a member to say when it has received the WAL up to LSN.
 	AwaitPeer struct {
 		Member dcs.Member
 		LSN    postgres.LSN
 	}
-	// AskFailsafe asks each member of /failsafe, but for us, to accept us as leader while the store is away: POST /failsafe.
+	// AskFailsafe asks each member of /failsafe, except for us, to accept us as leader while the store is unreachable: POST /failsafe.
 	AskFailsafe struct {
 		Members map[string]string // names and their api_url
 		Ask     FailsafeAsk
@@ -139,7 +139,7 @@ type (
 	ArmFence struct{ Order FenceOrder }
 	// DisarmFence tells it that the server is down or in recovery.
 	DisarmFence struct{ Running *postgres.Postmaster }
-	// CheckWatchdog looks whether the watchdog could be armed.
+	// CheckWatchdog checks whether the watchdog could be armed.
 	CheckWatchdog struct{}
 	// ArmWatchdog starts the watchdog, or keeps it alive.
 	ArmWatchdog struct{ Order WatchdogOrder }
@@ -147,7 +147,7 @@ type (
 	DisarmWatchdog struct{}
 	// EndHandover forgets the hand-over: it is done, or (with Why) it has failed and its request is to be cleared.
 	EndHandover struct{ Why string }
-	// ForgetClaim forgets the right to found the cluster.
+	// ForgetClaim forgets the right to bootstrap the cluster.
 	ForgetClaim struct{}
 	// SetSyncNames says what synchronous_standby_names is to be. Without Managed, the user's own value holds again.
 	SetSyncNames struct {
@@ -158,7 +158,7 @@ type (
 	SetOrder struct {
 		Order *Order `json:",omitempty"`
 	}
-	// ScheduleRestart takes note of a restart for later; nil: there is none any more.
+	// ScheduleRestart schedules a restart; nil cancels it.
 	ScheduleRestart struct {
 		Restart *ScheduledRestart `json:",omitempty"`
 	}
@@ -166,7 +166,7 @@ type (
 	Reply struct {
 		Command uint64
 		Promise *Promise `json:",omitempty"` // Failsafe: it is accepted
-		Refused string   `json:",omitempty"` // why what was asked for is not done
+		Refused string   `json:",omitempty"` // why the request is refused
 		Off     bool     `json:",omitempty"` // Failsafe: because the mode is off
 	}
 	// Quit ends the node: with Problem, because going on would be wrong.
@@ -184,7 +184,7 @@ const (
 	WhyCrash        Why = "crash"      // the server ended by itself
 	WhyCatchUp      Why = "catch-up"   // no synchronous standby has caught up after a crash; one of them is to lead
 	WhyRejoin       Why = "rejoin"
-	WhyFound        Why = "found"    // found a new cluster
+	WhyFound        Why = "found"    // bootstrap a new cluster
 	WhySettings     Why = "settings" // a restart gives the server the settings that it needs
 	WhySlots        Why = "slots"    // a start takes over the logical slots of the leader
 	WhyRestart      Why = "restart"  // somebody asked for it

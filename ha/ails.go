@@ -24,12 +24,12 @@ func (v *View) reported() []postgres.Ailment {
 	if sql := v.Local.Obs.SQL; sql != nil {
 		for _, s := range sql.Slots {
 			if s.Lost() {
-				all = append(all, postgres.Ailment{Kind: postgres.SlotLost, Cause: "the replication slot " + s.Name + " has lost log: its consumer has to begin anew"})
+				all = append(all, postgres.Ailment{Kind: postgres.SlotLost, Cause: "the replication slot " + s.Name + " has lost WAL: its consumer must start over"})
 			}
 		}
 	}
 	if v.standby() && v.logGone() {
-		all = append(all, postgres.Ailment{Kind: postgres.LogGone, Cause: "the leader has no more of the log that it needs"})
+		all = append(all, postgres.Ailment{Kind: postgres.LogGone, Cause: "the leader no longer has the WAL that it needs"})
 	}
 	return all
 }

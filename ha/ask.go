@@ -18,7 +18,7 @@ func (n *Node) Now() time.Time { return n.cfg.Clock.Now() }
 // Explain says why the node does what it does.
 func (n *Node) Explain() Explanation { return *n.explain.Load() }
 
-// Glance asks for a fresh look at the server, and waits for nothing.
+// Glance asks for a fresh observation of the server, and waits for nothing.
 func (n *Node) Glance() {
 	select {
 	case n.events <- Commanded{Command: Look{}}:
@@ -114,8 +114,8 @@ func (n *Node) reply(now time.Time, r Reply) {
 	ch <- a
 }
 
-// Wait returns the first published status for which ok is true. Of a node that has ended it returns the last one, with ErrStopped if that
-// is not it; when ctx ends, the present one and the context's cause.
+// Wait returns the first published status for which ok is true. If the node has stopped, it returns the last status, with ErrStopped unless
+// ok accepts it. When ctx ends, it returns the current status and the context's cause.
 func (n *Node) Wait(ctx context.Context, ok func(*Status) bool) (*Status, error) {
 	for {
 		changed := *n.changed.Load()
@@ -205,7 +205,7 @@ func (v *View) busy() []string {
 func (v *View) describeFence() string {
 	switch {
 	case !v.Fence.Unguarded.IsZero():
-		return v.Self.Fence + ": nobody guards the server since " + v.Fence.Unguarded.Format(time.RFC3339Nano)
+		return v.Self.Fence + ": the server has had no guard since " + v.Fence.Unguarded.Format(time.RFC3339Nano)
 	case v.Fence.Lost != "":
 		return "lost: " + v.Fence.Lost
 	case v.Fence.Armed && v.Self.Fence != (Unfenced{}).Describe():
@@ -224,30 +224,30 @@ func (v *View) notices(now time.Time) []string {
 	}
 	n = append(n, v.Store.Cluster.Problems...)
 	if v.Self.ConnURL == "" {
-		n = append(n, "this node publishes no ConnURL: no other can copy its server or stream from it")
+		n = append(n, "this node publishes no ConnURL: no other member can clone its server or stream from it")
 	}
 	if v.Self.APIURL == "" {
-		n = append(n, "this node publishes no APIURL: the others take it for dead when a leader is sought")
+		n = append(n, "this node publishes no APIURL: the other members treat it as dead in an election")
 	}
 	if v.changed() {
-		n = append(n, v.Changed.Why+"; nobody leads there yet")
+		n = append(n, v.Changed.Why+"; that store has no leader yet")
 	}
 	n = append(n, v.Local.Obs.LeftOut...)
 	if v.Local.Obs.Problem != "" {
 		n = append(n, v.Local.Obs.Problem)
 	}
 	if why := v.Local.Obs.LockedOut; why != "" {
-		n = append(n, "the server of "+v.Self.Name+" does not let its agent in: "+why) // as tanistctl says it, so that it shows once
+		n = append(n, "the server of "+v.Self.Name+" rejects its agent's connections: "+why) // as tanistctl says it, so that it shows once
 	}
 	n = append(n, v.ailNotices()...)
 	if p := v.Local.ArchiveProblem; p != "" {
-		n = append(n, "the archive lacks a part of the log: "+p)
+		n = append(n, "the archive lacks part of the WAL: "+p)
 	}
 	if j := v.ClockJump; !j.At.IsZero() {
 		n = append(n, j.String())
 	}
 	if v.Configured.Problem != "" {
-		n = append(n, "the settings could not be handed to the server: "+v.Configured.Problem)
+		n = append(n, "the settings could not be applied to the server: "+v.Configured.Problem)
 	}
 	return n
 }

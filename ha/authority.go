@@ -15,7 +15,7 @@ type Authority struct {
 // End is when the authority is over if nothing renews it.
 func (a Authority) End() time.Time { return a.Sent.Add(a.TTL) }
 
-// Holds reports whether it is in force at now.
+// Holds reports whether it is in effect at now.
 func (a Authority) Holds(now time.Time) bool {
 	return a.ByPause || !a.Sent.IsZero() && now.Before(a.End())
 }

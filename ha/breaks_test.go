@@ -85,10 +85,10 @@ member b replica running
 peer b standby asked -0.1s
 busy store
 failover leader b`
-	decides(t, situation(t, text, nil), "leader.request-odd: the request names another leader: b; waiting, as store is under way (since 2030-01-01T00:59:59Z)")
+	decides(t, situation(t, text, nil), "leader.request-odd: the request names another leader: b; waiting, as store is in progress (since 2030-01-01T00:59:59Z)")
 }
 
-// A standby on another branch may have the longer log, and never gets ours: nothing is handed over to it.
+// A standby on another branch may have the longer log, and never gets ours: no hand-over is in progress to it.
 func TestHandOverToAnotherBranch(t *testing.T) {
 	const text = `
 me a
@@ -163,7 +163,7 @@ func TestKeyLostDuringAPlannedStop(t *testing.T) {
 		}
 		// It was killed an hour ago, at another occasion.
 		s = situation(t, "me a\nlocal primary\nlease lost cause gone\nleader b\nkilled -1h\ntask stop why "+why+" phase signalled since -4s cancelled -4s", nil)
-		decides(t, s, "authority.lost: our authority ends while the server still stops: it is killed")
+		decides(t, s, "authority.lost: our authority is ending and the server is still stopping: killing it")
 	}
 }
 
@@ -202,7 +202,7 @@ func TestReleaseOfUnknownFate(t *testing.T) {
 	s.View = ha.Fold(s.Now, s.View, ha.Released{ID: 9, Fault: &ha.Fault{Kind: ha.FaultUnknown, Text: "timeout"}})
 	s.View = ha.Fold(s.Now, s.View, ha.Begun{ID: 10, Sent: s.Now, Action: ha.LoadCluster{}})
 	s.View = ha.Fold(s.Now, s.View, ha.Loaded{ID: 10, Sent: s.Now, Cluster: s.View.Store.Cluster})
-	decides(t, s, "leader.giving-up: the leader key is given up: the last attempt was not answered")
+	decides(t, s, "leader.giving-up: releasing the leader key again: the last attempt got no answer")
 }
 
 // A primary that was acquired late and promoted is the primary of its lease: after a crash it starts in place.
@@ -219,7 +219,7 @@ func TestRestartInPlaceAfterALateAcquire(t *testing.T) {
 func TestStartThatTakesTooLong(t *testing.T) {
 	const text = "me a\nlocal starting\nlease held\nfence armed\nmember b replica running\ntask start as-primary why crash since -301s\n"
 	s := situation(t, text+"peer b standby asked -20s", nil)
-	decides(t, s, "task.pointless: the server takes longer to start than primary_start_timeout: who could lead?\n  do poll b")
+	decides(t, s, "task.pointless: the server takes longer to start than primary_start_timeout: looking for a candidate\n  do poll b")
 	s = situation(t, text+"peer b standby asked -0.1s", nil)
 	decides(t, s, "task.pointless: the server takes longer to start than primary_start_timeout\n  do cancel task")
 	for _, a := range ha.Decide(s.Now, &s.View).Do {
@@ -284,7 +284,7 @@ func TestMemberKeyThatWasDeleted(t *testing.T) {
 	c := s.View.Store.Cluster
 	c.Members = nil
 	s.View = ha.Fold(s.Now, s.View, ha.Loaded{ID: 9, Sent: s.Now, Cluster: c})
-	decides(t, s, "pulse.publish: our member key is old")
+	decides(t, s, "pulse.publish: our member key is out of date")
 }
 
 // A request right after a promotion is not refused by what the candidate said in the race: it streamed from the old leader then.
@@ -306,5 +306,5 @@ busy store`
 		c.Members[i].Data.Tanist = "0.1.0"
 	}
 	s.View = ha.Fold(s.Now, s.View, ha.Loaded{ID: 9, Sent: s.Now, Cluster: c})
-	decides(t, s, "leader.request-poll: a switchover is asked for: asking the candidates")
+	decides(t, s, "leader.request-poll: a switchover is requested: asking the candidates")
 }

@@ -6,8 +6,8 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 )
 
-// Budget divides one term of authority (safety section 4). Rules demote in order at Rule; the fence sends SIGINT at
-// Fast, SIGQUIT at Quit, and kills at Kill; nothing may acknowledge after End.
+// Budget divides one term of authority (safety section 4). Rules demote cleanly at Rule; the fence sends SIGINT at Fast, SIGQUIT at Quit,
+// and kills at Kill; nothing may acknowledge after End.
 type Budget struct {
 	Rule, Fast, Quit, Kill, End time.Time
 	Stop                        time.Duration // what a stop may take

@@ -8,17 +8,17 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Candidate is a member of which it is asked whether it may lead, whatever its log holds.
+// Candidate is a member that is checked for whether it may lead, regardless of its WAL position.
 type Candidate struct {
 	Member *dcs.Member
-	Answer *PeerAnswer // what it says of itself; nil: it was not asked, and what may pass is left open
+	Answer *PeerAnswer // its own report; nil: it was not asked, so temporary obstacles are unknown
 	// SystemID is that of the cluster; "": unknown.
 	SystemID string
-	// Sync is /sync where it binds the cluster: who is not in it may lack acknowledged commits. Zero: it does not.
+	// Sync is /sync where it binds the cluster: a member that is not in it may lack acknowledged commits. Zero: it does not.
 	Sync synchronous.Key
 }
 
-// Barred says why it may not, as it reads after its name; "": it may, as far as is known.
+// Barred says why the member may not lead, as a phrase that follows its name; "": it may, as far as is known.
 func (c Candidate) Barred() string {
 	f := c.facts()
 	return f.bar()
@@ -114,7 +114,7 @@ func (v *View) unfenced(now time.Time) time.Time {
 }
 
 // StandsAside reports whether this node leaves the leader key to others for now: its guard, or a watchdog that it must have, cannot be
-// armed, or the user's pre_promote has refused. Others do not wait for it, whatever it has of the log; so a guard has to fail under a
+// armed, or the user's pre_promote has refused. Others do not wait for it, regardless of its WAL position; so a guard has to fail under a
 // second leader key as well, as a lack of memory may be over by then.
 func (v *View) StandsAside(now time.Time) bool {
 	return v.NoWatchdog(now) || !v.forbidden(now).IsZero() || !v.unfenced(now).IsZero() && v.Fence.Failures > fenceTries

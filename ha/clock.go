@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// WallClock is what a [Clock] may offer beside its own time: how far the machine's wall clock is ahead of it. A node looks at it with each
-// event. Nothing is decided by the wall clock; but a hypervisor that froze the machine may leave no other trace, so that a jump is told, and
-// one ahead makes the node ask the store at once whether it still leads.
+// WallClock is what a [Clock] may offer beside its own time: how far the machine's wall clock is ahead of it. A node reads it with each
+// event. Nothing is decided by the wall clock; but a hypervisor that froze the machine may leave no other trace, so a jump is logged, and a
+// forward jump makes the node ask the store at once whether it still leads.
 type WallClock interface {
 	Skew() time.Duration
 }
@@ -35,5 +35,5 @@ func (j ClockJump) String() string {
 	if j.By < 0 {
 		way = "back"
 	}
-	return fmt.Sprintf("the wall clock jumped %s by %s at %s; nothing is decided by it", way, j.By.Abs().Round(time.Millisecond), j.At.Format(time.RFC3339))
+	return fmt.Sprintf("the wall clock jumped %s by %s at %s; no decision depends on it", way, j.By.Abs().Round(time.Millisecond), j.At.Format(time.RFC3339))
 }

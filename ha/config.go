@@ -22,8 +22,8 @@ type Config struct {
 	ConnURL, APIURL, ProxyURL string
 	StartID                   string // random id of this run, also answered by REST so that a node knows its own answers; "": one is made
 
-	// BootstrapConfig is the dynamic configuration that this node writes if it founds the cluster (JSON of bootstrap.dcs).
-	// nil: this node never founds one.
+	// BootstrapConfig is the dynamic configuration that this node writes if it bootstraps the cluster (JSON of bootstrap.dcs). nil: this
+	// node never bootstraps one.
 	BootstrapConfig []byte
 
 	Clock    Clock
@@ -33,9 +33,9 @@ type Config struct {
 	Fence    Fence    // Unfenced{} says that there is none
 	Watchdog Watchdog // nil: none, whatever the settings say
 	Hooks    Hooks
-	// OnRole is told when the server has got another role, each time, in order, one call after the other; old is "" in the first call. The node does not wait
-	// for it: while a call takes long, the next ones come late, and status shows how things were. Run returns after the last call, or ten seconds after the node's
-	// end. [Node.Changes] is the same as a loop.
+	// OnRole is called when the server's role changes, each time, in order, one call after the other; old is "" in the first call. The node
+	// does not wait for it: while a call takes long, the next ones come late, and status shows how things were. Run returns after the last
+	// call, or ten seconds after the node's end. [Node.Changes] is the same as a loop.
 	OnRole   func(old, new dcs.Role, status *Status)
 	Parse    Parse
 	Cache    Cache        // nil: none
@@ -43,7 +43,7 @@ type Config struct {
 	Logger   *slog.Logger // nil: silence
 	Rules    *Rulebook    // nil: the standard rules
 
-	// ShutdownTimeout bounds the orderly stop after Run's context has ended; 0: as long as the server needs.
+	// ShutdownTimeout bounds the clean shutdown after Run's context has ended; 0: as long as the server needs.
 	ShutdownTimeout time.Duration
 }
 

@@ -8,10 +8,10 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// DefaultSettings are what embedders whose [Parse] is their own start from. They are Patroni's: ttl 30 s, loop_wait 10 s, retry_timeout
-// 10 s, maximum_lag_on_failover 1 MiB, primary_start_timeout 300 s, 5 s for the end of a hand-over, a replication slot for each member, kept for 30 minutes after it has gone, the controlled settings of
-// PostgreSQL at their defaults; but a server that diverged is rewound (use_pg_rewind). pg_hba.conf stays as initdb makes it, which lets no
-// standby of another machine in: see [postgres.Settings].HBA.
+// DefaultSettings are the starting point for embedders with their own [Parse]. They are Patroni's: ttl 30 s, loop_wait 10 s, retry_timeout
+// 10 s, maximum_lag_on_failover 1 MiB, primary_start_timeout 300 s, 5 s for the end of a hand-over, a replication slot for each member,
+// kept for 30 minutes after it has gone, the controlled settings of PostgreSQL at their defaults; but a server that diverged is rewound
+// (use_pg_rewind). pg_hba.conf stays as initdb makes it, which lets no standby of another machine in: see [postgres.Settings].HBA.
 func DefaultSettings() Settings {
 	controlled, _ := postgres.ControlledValues(nil) // nothing is given that could be wrong
 	return Settings{

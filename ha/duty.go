@@ -20,7 +20,7 @@ func (d Duty) String() string {
 	case d.Role == dcs.RolePrimary:
 		return "a primary: " + d.Why
 	case d.Upstream == nil:
-		return "a standby of nobody: " + d.Why
+		return "a standby without an upstream: " + d.Why
 	}
 	return "a standby of " + d.Upstream.Name + ": " + d.Why
 }
@@ -39,7 +39,7 @@ func (v *View) Duty() Duty {
 	case v.leads() || v.Lease.State == LeaseDoubt:
 		return Duty{Role: dcs.RolePrimary, Why: "the leader key is ours"}
 	case l == nil:
-		return Duty{Role: dcs.RoleReplica, Why: "nobody leads"}
+		return Duty{Role: dcs.RoleReplica, Why: "there is no leader"}
 	case v.verdict().Divergence != postgres.DivergenceNone: // it may run, for readers and for a race; it may not stream before its log was compared
 		return Duty{Role: dcs.RoleReplica, Why: v.verdict().Reason}
 	case v.upstream() == nil:

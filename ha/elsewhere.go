@@ -11,11 +11,11 @@ import (
 // standby then follows a server that may not lead, or holds back no log for itself. So the WAL receiver is compared with what the server
 // was told.
 
-// Elsewhere is a stream that nobody here has asked for.
+// Elsewhere is a stream from an upstream that this agent did not configure.
 type Elsewhere struct {
 	From      string    // server and slot; "": it streams from whom it should, or from nobody
 	Since     time.Time // when that was seen first
-	Corrected bool      // the server was told again since. It is told once: whatever this comes from then, reloads do not help
+	Corrected bool      // the server was reconfigured since. This is done once: more reloads would not help
 }
 
 // elsewherePatience is given to a WAL receiver to end after the server was told to follow another.
@@ -36,7 +36,7 @@ func (v *View) streamsElsewhere() string {
 	case r.Slot == "":
 		return fmt.Sprintf("%s:%d without a slot", r.Host, r.Port)
 	}
-	return fmt.Sprintf("%s:%d by the slot %s", r.Host, r.Port, r.Slot)
+	return fmt.Sprintf("%s:%d with the slot %s", r.Host, r.Port, r.Slot)
 }
 
 // misled reports whether the server has to be told again whom to follow.

@@ -21,13 +21,13 @@ type (
 	Hinted struct{ Hint dcs.Hint }
 	// Exited says that a postmaster has ended.
 	Exited struct{ Exit postgres.Exit }
-	// Disturbed says that something happened to the server of a postmaster that lives.
+	// Disturbed says that something happened to the server while its postmaster kept running.
 	Disturbed struct{ Postmaster postgres.Postmaster }
 	// FenceLost says that the guard has died, does not answer, or has fired.
 	FenceLost struct{ Loss FenceLoss }
 	// ClockJumped says that the machine's wall clock has jumped against the node's own.
 	ClockJumped struct{ By time.Duration }
-	// ShutdownAsked says that the agent shall end.
+	// ShutdownAsked says that the agent should end.
 	ShutdownAsked struct{}
 	// SettingsChanged brings settings that were read again from the local file.
 	SettingsChanged struct{ Settings Settings }
@@ -54,7 +54,7 @@ type (
 		Sent     time.Time
 		Cluster  dcs.Cluster
 		Settings *Settings `json:",omitempty"`
-		Refused  string    `json:",omitempty"` // why Parse takes nothing of a changed dynamic configuration
+		Refused  string    `json:",omitempty"` // why Parse rejects a changed dynamic configuration
 		Fault    *Fault    `json:",omitempty"`
 	}
 	// SessionKept ends KeepSession.
@@ -115,7 +115,7 @@ type (
 	// Configured ends Configure.
 	Configured struct {
 		ID       uint64
-		Reloaded bool   `json:",omitempty"` // the running server has read its files anew
+		Reloaded bool   `json:",omitempty"` // the running server has read its files again
 		Fault    *Fault `json:",omitempty"`
 	}
 	// SlotsEnsured ends EnsureSlots.

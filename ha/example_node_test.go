@@ -152,6 +152,6 @@ func Example() {
 	// no action. I am (a), the leader with the lock <nil>
 	// passed over, among others: authority.overdue
 	// ended with: <nil>
-	// the agent has ended in order
+	// the agent has shut down cleanly
 	// closed with: <nil>
 }

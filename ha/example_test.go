@@ -68,7 +68,7 @@ func ExampleMachine() {
 	// 4 observe
 	//    reading the store
 	// 5 keep session
-	//    announcing ourselves first
+	//    publishing our member key first
 }
 
 // The division of one term of authority at the default ttl: when a leader that cannot renew acts, and when the fence does.

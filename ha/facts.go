@@ -73,7 +73,7 @@ func (v *View) settled() bool { return !v.Local.Sent.Before(v.Local.Disturbed) }
 func (v *View) unanswered() string {
 	switch o := &v.Local.Obs; {
 	case o.Refused:
-		return "the server does not let the agent in: " + o.SQLError
+		return "the server rejects the agent's connections: " + o.SQLError
 	case o.Accepting == postgres.AcceptingStarting:
 		return "the server is starting up or shutting down: " + o.SQLError
 	default:

@@ -29,16 +29,16 @@ type FailsafeAnswer struct {
 // FailsafeView is failsafe mode as seen by this node: what it has to ask while it leads, and what it has promised to another.
 type FailsafeView struct {
 	Members map[string]string // /failsafe as last read, or as written for certain: names and their api_url; empty: there is none
-	Doubt   map[string]string // members of a write of unknown fate: they may be in it, too
+	Doubt   map[string]string // members of a write of unknown outcome: they may be in it, too
 	DoubtAt time.Time         // when that write was last tried
-	Writing map[string]string // by the renewal under way; nil: nothing
-	Asked   map[string]string // by the round under way
-	Failed  time.Time         // when a round ended in vain; zero after one in which all accepted
+	Writing map[string]string // by the renewal in progress; nil: nothing
+	Asked   map[string]string // by the round in progress
+	Failed  time.Time         // when a round failed; zero after one in which all accepted
 	Problem string            // and why
 	Promise Promise           // the last one that this node made
 }
 
-// Promise is this node's word not to race while another leads by failsafe mode. It is given by this node's clock.
+// Promise is this node's promise to stay out of elections while another leads by failsafe mode. It is timed by this node's clock.
 type Promise struct {
 	To    string
 	Until time.Time

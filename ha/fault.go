@@ -16,7 +16,7 @@ const (
 	FaultConflict    FaultKind = "conflict"     // the store answered: a condition does not hold; nothing was written
 	FaultUnknown     FaultKind = "unknown"      // it may have happened
 	FaultUnavailable FaultKind = "unavailable"  // it certainly did not happen
-	FaultSessionLost FaultKind = "session lost" // and with it the keys that lived with it
+	FaultSessionLost FaultKind = "session lost" // the session is lost, and its keys with it
 	FaultRefused     FaultKind = "refused"      // a command of the user forbids it; nothing was done
 	FaultOther       FaultKind = "error"
 )

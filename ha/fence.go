@@ -114,7 +114,7 @@ func (v *View) arm(now time.Time) Verdict {
 	if d := v.renewFirst(now); d.matched {
 		return d
 	}
-	return act("the fence is armed before anything can write", ArmFence{v.order(now)})
+	return act("arming the fence before the server can accept writes", ArmFence{v.order(now)})
 }
 
 // fenceTries is how often a fence is armed in vain before the leader key is given up.

@@ -68,7 +68,7 @@ func TestOrderWithoutAcknowledgement(t *testing.T) {
 	s.View.Lanes[ha.LaneFence] = ha.Flight{ID: 6, Since: s.Now, Name: "arm fence"}
 	s.View.Local.Sent, s.View.Local.Stale = s.Now, false
 	decides(t, &hatest.Situation{Now: s.Now.Add(90 * time.Millisecond), View: s.View}, "leader.idle")
-	decides(t, &hatest.Situation{Now: s.Now.Add(100 * time.Millisecond), View: s.View}, "authority.unguarded: demoting self because nobody guards my server")
+	decides(t, &hatest.Situation{Now: s.Now.Add(100 * time.Millisecond), View: s.View}, "authority.unguarded: demoting self because my server has no guard")
 }
 
 // A guard that has fired is counted, and so is a demotion.
@@ -94,7 +94,7 @@ func TestClockJump(t *testing.T) {
 		t.Error(text)
 	}
 	s.View = ha.Fold(s.Now, s.View, ha.Begun{ID: 5, Sent: s.Now, Action: ha.Observe{}})
-	decides(t, s, "pulse.renew: the leader key is to be renewed")
+	decides(t, s, "pulse.renew: renewing the leader key")
 	back := situation(t, "me a\nlocal primary\nlease held\nfence armed\nbusy observe", nil)
 	back.View = ha.Fold(back.Now, back.View, ha.ClockJumped{By: -time.Hour})
 	decides(t, back, "pulse.load: the store has changed")

@@ -8,12 +8,12 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 )
 
-// StoreChange is what is remembered of the store in which we knew the cluster, while another one answers in which nobody leads yet.
+// StoreChange is what is remembered of the store in which we knew the cluster, while another one answers in which there is no leader yet.
 type StoreChange struct {
 	Since   time.Time // when it was noticed last; zero: no such thing has happened, or it is over
 	Why     string
 	Known   []dcs.Member // its members
-	Leaders []string     // who may have led there: the last one, and those of stores that came and went since
+	Leaders []string     // possible leaders there: the last one, and those of stores that came and went since
 	Blind   bool         // we had not heard of it for a while before: others may have led there whom we do not know
 	Founded bool         // it knew the cluster's system identifier
 	StoreID string

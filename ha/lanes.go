@@ -50,7 +50,7 @@ func (v *View) underWay(l Lane) string {
 	if l == LaneStore && v.Store.Problem != "" {
 		return v.storeAway()
 	}
-	return v.Lanes[l].Name + " is under way" + since(v.Lanes[l].Since)
+	return v.Lanes[l].Name + " is in progress" + since(v.Lanes[l].Since)
 }
 
 func (v *View) storeAway() string {
@@ -103,7 +103,7 @@ func (v *View) done(now time.Time, a Action) string {
 		done = v.unawaited(a)
 	}
 	if done {
-		return "that is done"
+		return "the action is already done"
 	}
 	return ""
 }
@@ -140,11 +140,11 @@ func (v *View) resting(now time.Time, a Action) string {
 	case store && v.Store.Problem != "":
 		return v.storeAway()
 	case p.times > 1:
-		return fmt.Sprintf("that has failed %d times: %s", p.times, p.why)
+		return fmt.Sprintf("the action failed %d times: %s", p.times, p.why)
 	case p.why != "":
-		return "that has failed a moment ago: " + p.why
+		return "the action failed a moment ago: " + p.why
 	}
-	return "that has failed a moment ago"
+	return "the action failed a moment ago"
 }
 
 // storePause is that of a request to the store: short at first, longer while it is away. One that has answered another request since is asked at once what it

@@ -41,10 +41,10 @@ func (v *View) lineageAt() time.Time {
 // verdict judges our log against the leader's, as far as known.
 func (v *View) verdict() postgres.Verdict {
 	if v.Local.Cloned {
-		return postgres.Verdict{Divergence: postgres.DivergenceNone, Reason: "it was cloned a moment ago"}
+		return postgres.Verdict{Divergence: postgres.DivergenceNone, Reason: "the server was cloned a moment ago"}
 	}
 	if v.archiveOnly() {
-		return postgres.Verdict{Divergence: postgres.DivergenceNone, Reason: "there is nobody to compare it with but an archive"}
+		return postgres.Verdict{Divergence: postgres.DivergenceNone, Reason: "there is only an archive, and no server to compare with"}
 	}
 	if v.Rejoin.Lineage == nil {
 		return postgres.Verdict{Divergence: postgres.DivergenceUnknown, Reason: "the leader was not asked yet"}

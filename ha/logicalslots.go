@@ -61,8 +61,8 @@ func (v *View) cascadeWarning() string {
 	if len(names) == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%s has no copy of the logical slots %s, as its tag %s keeps it from the primary: "+
-		"if it is promoted, their consumers have to begin anew. Tag it nofailover, or take that tag away", v.Self.Name, strings.Join(names, ", "), tag)
+	return fmt.Sprintf("%s has no copy of the logical slots %s, because its tag %s keeps it from streaming from the primary: "+
+		"if it is promoted, their consumers must start over. Tag it nofailover, or remove that tag", v.Self.Name, strings.Join(names, ", "), tag)
 }
 
 // lostSlot stands in /status before the name of a slot that an earlier leader had and the present one has not. No slot can be called so.
@@ -113,7 +113,7 @@ func (v *View) logicalNotices() []string {
 		return []string{w} // as tanistctl says it, so that it shows once
 	}
 	if missing := v.uncopied(); len(missing) > 0 {
-		return []string{fmt.Sprintf("this standby has no copy of the logical slots %s: if it is promoted, their consumers have to begin anew", strings.Join(missing, ", "))}
+		return []string{fmt.Sprintf("this standby has no copy of the logical slots %s: if it is promoted, their consumers must start over", strings.Join(missing, ", "))}
 	}
 	for _, s := range sql.Slots {
 		if !s.Physical && v.levelChanges() && !v.decodes() {
@@ -124,16 +124,16 @@ func (v *View) logicalNotices() []string {
 		return nil
 	}
 	if !v.decodes() || v.levelChanges() {
-		return []string{"the logical slots of the configuration are not made: they need wal_level logical, which takes a restart"}
+		return []string{"the configured logical slots are not created: they need wal_level logical, which requires a restart"}
 	}
 	var out []string
 	for _, s := range slots {
 		if have := sql.Slot(s.Name); have != nil && have.Lost() {
-			out = append(out, fmt.Sprintf("the logical slot %s has lost a part of the log that its consumer needs: drop it, and let the consumer begin anew", s.Name))
+			out = append(out, fmt.Sprintf("the logical slot %s has lost WAL that its consumer needs: drop it, and let the consumer start over", s.Name))
 		}
 		if v.stranded(s.Name) {
-			out = append(out, fmt.Sprintf("the logical slot %s has not come over from the last leader, and is not made anew: its consumer would miss changes and not know. "+
-				"To let it begin anew, take the slot out of slots for a minute, and put it in again", s.Name))
+			out = append(out, fmt.Sprintf("the logical slot %s was not copied from the last leader, and is not recreated: its consumer would "+
+				"silently miss changes. To start over, remove the slot from slots for a minute, then add it again", s.Name))
 		}
 	}
 	return out

@@ -7,7 +7,7 @@ import (
 )
 
 // MaxSteps bounds the chain of decisions that one event may cause. Reaching it is a bug in a rule; a simulator run fails, a node in
-// production pauses for a moment and goes on (safety 14.4).
+// production pauses for a moment and continues (safety 14.4).
 const MaxSteps = 32
 
 // Machine is a node without threads, clock, disk or network: events go in, requests come out. A Node runs one over real ports, the
@@ -42,13 +42,13 @@ func NewMachine(self Self, settings Settings, configRaw []byte, rules *Rulebook)
 // View is what the node knows now.
 func (m *Machine) View() *View { return &m.view }
 
-// Decision is the one that the node rests on.
+// Decision is the node's current decision.
 func (m *Machine) Decision() Decision { return m.last }
 
 // Counts says how often each rule has fired.
 func (m *Machine) Counts() map[RuleID]uint64 { return m.counts }
 
-// Overruns counts the events whose chain of decisions did not come to rest.
+// Overruns counts the events whose chain of decisions did not end.
 func (m *Machine) Overruns() int { return m.overruns }
 
 // Chain lists the rules that decided in the last Step, in order. It is valid until the next one.

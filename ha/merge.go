@@ -12,8 +12,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Merge lays the cluster's dynamic configuration, raw, over base: base is in force where raw says nothing, and what an operator changes there counts. It
-// makes the [Parse] of a program that has its settings from code:
+// Merge lays the cluster's dynamic configuration, raw, over base: base is in effect where raw says nothing, and what an operator changes
+// there counts. It makes the [Parse] of a program that has its settings from code:
 //
 //	Parse: func(raw []byte) (ha.Settings, error) { return ha.Merge(settings, raw) },
 //

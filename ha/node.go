@@ -56,7 +56,7 @@ type Node struct {
 	skewed   bool          // skew is known
 }
 
-// ErrStopped is returned to those who ask a node that has ended.
+// ErrStopped is returned by calls to a node that has ended.
 var ErrStopped = errors.New("the node has stopped")
 
 // NewNode checks cfg and returns a node that does nothing until Run.
@@ -103,12 +103,12 @@ func (c *Config) self() Self {
 		CanFound: c.BootstrapConfig != nil, Fence: c.Fence.Describe(), Fenced: c.Fence != Fence(Unfenced{})}
 }
 
-// Run keeps the node's part of the cluster until ctx ends, then stops the server in order, hands over, and returns. It
-// returns an error only where going on would be wrong (another cluster's data, a name that is taken), or when the orderly stop takes
-// longer than ShutdownTimeout; PostgreSQL is then left as it was. A node runs once.
+// Run keeps the node's part of the cluster until ctx ends, then stops the server cleanly, hands over, and returns. It returns an error only
+// where going on would be wrong (another cluster's data, a name that is taken), or when the clean shutdown takes longer than
+// ShutdownTimeout; PostgreSQL is then left as it was. A node runs once.
 func (n *Node) Run(ctx context.Context) error {
 	if n.runs.Swap(true) {
-		return errors.New("run the node: it runs already, or has run; make another one")
+		return errors.New("run the node: it is already running, or has run; create a new one")
 	}
 	defer n.tellRoles()()
 	root, stop := context.WithCancelCause(context.WithoutCancel(ctx))
@@ -199,7 +199,7 @@ func (n *Node) waitTask(d time.Duration) {
 func (n *Node) step(root context.Context, e Event) time.Time {
 	if jump, ok := n.jumped(); ok {
 		n.take(root, jump)
-		n.cfg.Logger.Warn(n.machine.View().ClockJump.String())
+		n.cfg.Logger.Warn(n.machine.View().ClockJump.String(), "event", "clock-jump")
 	}
 	return n.take(root, e)
 }
@@ -317,7 +317,7 @@ func (n *Node) logOverrun(e Event, pause time.Duration) {
 	for _, id := range n.machine.Chain() {
 		rules = append(rules, string(id))
 	}
-	n.cfg.Logger.Error("the decisions after one event do not come to an end: a bug in the rules; going on after a pause",
+	n.cfg.Logger.Error("one event caused an endless chain of decisions: a bug in the rules; continuing after a pause",
 		"event", fmt.Sprintf("%T", e), "pause", pause, "rules", strings.Join(rules, " "))
 }
 

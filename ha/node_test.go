@@ -278,7 +278,7 @@ func TestRunsOnce(t *testing.T) {
 		r := begin(t, &toy{}, nil)
 		r.leading()
 		for range 2 {
-			if err := r.Run(t.Context()); err == nil || !strings.Contains(err.Error(), "make another one") {
+			if err := r.Run(t.Context()); err == nil || !strings.Contains(err.Error(), "create a new one") {
 				t.Errorf("Run again: %v", err)
 			}
 			r.stop()
@@ -461,7 +461,7 @@ func TestOverrunIsLogged(t *testing.T) {
 		r.end()
 		lines := 0
 		for _, line := range r.log.lines {
-			if strings.Contains(line, "do not come to an end") {
+			if strings.Contains(line, "endless chain of decisions") {
 				lines++
 				if !strings.Contains(line, "level=ERROR") || !strings.Contains(line, "leader.idle leader.idle") || !strings.Contains(line, "event=ha.") {
 					t.Errorf("the line says too little: %s", line)

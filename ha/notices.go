@@ -10,7 +10,7 @@ import (
 func (v *View) settingsNotices() []string {
 	n := slices.Clone(v.Settings.Notices)
 	if v.ConfigRefused != "" {
-		n = append(n, "the dynamic configuration cannot be used, and the last one that could stays in force: "+v.ConfigRefused)
+		n = append(n, "the dynamic configuration cannot be used, and the last valid one stays in effect: "+v.ConfigRefused)
 	}
 	if v.Settings.Sync.Demand {
 		n = append(n, v.syncNotices()...)
@@ -24,7 +24,7 @@ func (v *View) settingsNotices() []string {
 // ailNotices say what the server suffers from, as tanistctl list says it.
 func (v *View) ailNotices() []string {
 	if text := v.ailing(); text != "" {
-		return []string{"the server of " + v.Self.Name + " is not well: " + text}
+		return []string{"the server of " + v.Self.Name + " is unhealthy: " + text}
 	}
 	return nil
 }
@@ -51,7 +51,7 @@ func (n *Node) logNotices() {
 	}
 	for _, notice := range now {
 		if !slices.Contains(n.noticed, notice) {
-			n.cfg.Logger.Warn(notice)
+			n.cfg.Logger.Warn(notice, "event", "notice")
 		}
 	}
 	n.noticed = now

@@ -8,8 +8,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Restart is the command to restart the server of this node, or to start it where it is down. It is answered when clients are let in again; one for later
-// is answered at once.
+// Restart is the command to restart the server of this node, or to start it where it is down. It is answered when the server accepts
+// connections again; a scheduled restart is answered at once.
 type Restart struct {
 	If      RestartIf     `json:",omitzero"`
 	Timeout time.Duration `json:",omitempty"` // after which a leader that does not come back may be replaced; 0: primary_start_timeout
@@ -26,9 +26,9 @@ type RestartIf struct {
 // CancelRestart is the command to forget the restart that is scheduled here.
 type CancelRestart struct{}
 
-// Reinitialize is the command to throw the data of this node away and to copy them anew. It is answered when it has begun.
+// Reinitialize is the command to discard this node's data and clone it again. It is answered when it has begun.
 type Reinitialize struct {
-	Force      bool `json:",omitempty"` // end what is under way first
+	Force      bool `json:",omitempty"` // end what is in progress first
 	FromLeader bool `json:",omitempty"` // and not from a member that is tagged clonefrom
 }
 
@@ -70,7 +70,7 @@ func (s *ScheduledRestart) published() json.RawMessage {
 type Order struct {
 	What       OrderKind
 	Since      time.Time
-	Command    uint64              `json:",omitempty"` // who waits for its end; 0: nobody
+	Command    uint64              `json:",omitempty"` // the command that waits for its end; 0: none
 	Before     postgres.Postmaster `json:",omitzero"`  // the server that it began with
 	Timeout    time.Duration       `json:",omitempty"`
 	FromLeader bool                `json:",omitempty"`
@@ -84,7 +84,7 @@ const (
 	OrderRestart      OrderKind = "restart"
 	OrderReinitialize OrderKind = "reinitialize"
 	OrderSwitchover   OrderKind = "switchover" // of a cluster in maintenance mode: the old leader comes back as a standby
-	OrderTransition   OrderKind = "transition" // what was under way when maintenance mode began
+	OrderTransition   OrderKind = "transition" // what was in progress when maintenance mode began
 )
 
 // doing reports whether an order of that kind is being carried out.
@@ -153,7 +153,7 @@ func (v *View) noRestart(now time.Time, r Restart) string {
 	case v.running() && v.Local.Obs.Accepting == postgres.AcceptingStarting:
 		return "postgres is still starting"
 	case v.mayWrite() && !v.leads():
-		return "this server takes writes without the leader key: it would not come back as what it is"
+		return "this server accepts writes without the leader key: it would not restart as a primary"
 	case v.mayWrite() && !v.authority(now):
 		return "DCS is not accessible: the server could not be started again as a primary"
 	}
@@ -172,7 +172,7 @@ func (v *View) noReinitialize(r Reinitialize) string {
 	case v.engaged() != "" && !r.Force:
 		return v.engaged() + " already in progress"
 	case v.mayWrite():
-		return "this server takes writes"
+		return "this server accepts writes"
 	}
 	return ""
 }
@@ -196,13 +196,13 @@ func (v *View) leaderAnswers(now, since time.Time) (asking Verdict, why string) 
 	p := v.Peers[m.Name]
 	switch {
 	case p.Asking != 0:
-		return wait("a new copy is asked for: does %s run?", m.Name), ""
+		return wait("a reinitialization is requested: does %s run?", m.Name), ""
 	case p.AskedAt.Before(since) || !v.before(now, p.At.Add(answerAge)):
-		return act("a new copy is asked for: does "+m.Name+" run?", PollPeer{*m}), ""
+		return act("a reinitialization is requested: does "+m.Name+" run?", PollPeer{*m}), ""
 	case !p.Answer.Reachable:
 		return pass(""), "the leader " + m.Name + " does not answer: there may be nothing to copy"
 	case !p.Answer.Writable && !v.Settings.StandbyCluster:
-		return pass(""), "the leader " + m.Name + " does not take writes: there may be nothing to copy"
+		return pass(""), "the leader " + m.Name + " does not accept writes: there may be nothing to copy"
 	}
 	return pass(m.Name + " runs"), ""
 }

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Place is where a rule of one's own stands in a rulebook.
+// Place is where a custom rule stands in a rulebook.
 type Place struct {
 	id    RuleID
 	after bool
@@ -19,7 +19,7 @@ func Before(id RuleID) Place { return Place{id: id} }
 // After is the place behind the rule id.
 func After(id RuleID) Place { return Place{id: id, after: true} }
 
-// Insert returns a copy of the book with rules of one's own, in the section of the rule that at names. [Rules] lists those that there are.
+// Insert returns a copy of the book with custom rules, in the section of the rule that at names. [Rules] lists those that there are.
 //
 //	book, err := ha.StandardRules().Insert(ha.Before("vacant.acquire"), ha.Rule{ID: "own.region", Check: preferSeoul})
 //
@@ -34,7 +34,7 @@ func (b *Rulebook) Insert(at Place, rules ...Rule) (*Rulebook, error) {
 		case r.Check == nil:
 			return nil, fmt.Errorf("insert rule %q: it has no Check", r.ID)
 		case slices.Contains(ids, r.ID):
-			return nil, fmt.Errorf("insert rule: there is one called %q already", r.ID)
+			return nil, fmt.Errorf("insert rule: a rule named %q already exists", r.ID)
 		}
 		ids = append(ids, r.ID)
 	}
@@ -51,11 +51,11 @@ func (b *Rulebook) Insert(at Place, rules ...Rule) (*Rulebook, error) {
 		s.Rules = slices.Insert(slices.Clone(s.Rules), j, rules...)
 		return n, nil
 	}
-	return nil, fmt.Errorf("insert rule: there is none called %q to put it beside", at.id)
+	return nil, fmt.Errorf("insert rule: there is no rule named %q to insert it next to", at.id)
 }
 
-// Wait lets a rule of one's own keep the node from what the rules below would do, and says why. The rule is asked again after each event, and at until; from then
-// on it counts as passed. Zero: the wait has no end of its own.
+// Wait lets a custom rule keep the node from what the rules below would do, and says why. The rule is asked again after each event, and at
+// until; from then on it counts as passed. Zero: the wait has no end of its own.
 func Wait(why string, until time.Time) Verdict {
 	d := wait("%s", why).until(until)
 	d.lapses = !until.IsZero()

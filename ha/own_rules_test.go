@@ -27,12 +27,12 @@ func TestInsert(t *testing.T) {
 	if !slices.Equal(standard.IDs(), before) {
 		t.Error("the book that was copied has changed")
 	}
-	for want, r := range map[string]ha.Rule{"no Check": {ID: "own.d"}, `called "own.a" already`: {ID: "own.a", Check: pass}} {
+	for want, r := range map[string]ha.Rule{"no Check": {ID: "own.d"}, `named "own.a" already`: {ID: "own.a", Check: pass}} {
 		if _, err := book.Insert(ha.After("own.a"), r); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %s", err, want)
 		}
 	}
-	if _, err := book.Insert(ha.After("own.z"), ha.Rule{ID: "own.d", Check: pass}); err == nil || !strings.Contains(err.Error(), `none called "own.z"`) {
+	if _, err := book.Insert(ha.After("own.z"), ha.Rule{ID: "own.d", Check: pass}); err == nil || !strings.Contains(err.Error(), `no rule named "own.z"`) {
 		t.Error(err)
 	}
 }
@@ -50,7 +50,7 @@ func TestWaitLapses(t *testing.T) {
 	if d := book.Decide(now, &view); d.Reason.Rule != "own.wait" || d.Reason.Text != "for 100%" || !d.Next.Equal(end) {
 		t.Errorf("%+v", d)
 	}
-	if d := book.Decide(end, &view); d.Reason.Rule == "own.wait" || d.Trace[0].Why != "for 100%: for long enough" {
+	if d := book.Decide(end, &view); d.Reason.Rule == "own.wait" || d.Trace[0].Why != "for 100%: waited long enough" {
 		t.Errorf("%+v", d)
 	}
 }

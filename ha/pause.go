@@ -11,9 +11,9 @@ import (
 
 // PauseView is maintenance mode as this node carries it out.
 type PauseView struct {
-	Read  time.Time `json:",omitzero"` // when it was read that it is asked for; zero: it is not
-	Since time.Time `json:",omitzero"` // since when it is in force here; zero: it is not
-	Ended time.Time `json:",omitzero"` // when it was read that it is over, after it was asked for
+	Read  time.Time `json:",omitzero"` // when it was read that it is requested; zero: it is not
+	Since time.Time `json:",omitzero"` // since when it is in effect here; zero: it is not
+	Ended time.Time `json:",omitzero"` // when it was read that it is over, after it was requested
 }
 
 // paused reports whether maintenance mode is in force. What an operator has ordered, and what was under way before, is carried out as at any other time.

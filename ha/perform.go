@@ -61,11 +61,11 @@ func (l *StoreLane) write(ctx context.Context, a Action) error {
 		if s, ok := l.Store.(SyncStore); ok {
 			return s.PutSync(ctx, a.Leader, a.Prev, a.Sync)
 		}
-		return errors.New("write /sync: this store client cannot: it is no ha.SyncStore")
+		return errors.New("write /sync: this store client does not implement ha.SyncStore")
 	case WriteHistory:
 		return l.Store.PutHistory(ctx, a.Leader, a.History)
 	}
-	panic("no action of the store: " + a.Name())
+	panic("not a store action: " + a.Name())
 }
 
 // load reads the cluster, and parses its dynamic configuration if that has changed. What cannot be parsed leaves the settings

@@ -12,7 +12,7 @@ type PermanentSlot struct {
 	ClusterType string `json:",omitempty"` // "primary" or "standby": only in a cluster of that kind
 }
 
-// SlotMatcher names slots that are left alone: all that have what it says; "" says nothing.
+// SlotMatcher names slots that are left alone: those that match all its fields; "" matches anything.
 type SlotMatcher struct {
 	Name     string `json:",omitempty"`
 	Type     string `json:",omitempty"` // "physical" or "logical"

@@ -13,13 +13,13 @@ import (
 type Store interface {
 	// Load reads the whole cluster, linearizably.
 	Load(ctx context.Context) (dcs.Cluster, error)
-	// KeepAlive prolongs this node's session and keeps its member key with it.
+	// KeepAlive extends this node's session and keeps its member key with it.
 	KeepAlive(ctx context.Context, r dcs.KeepAlive) (dcs.Alive, error)
 	// Acquire creates the leader key under this node's session.
 	Acquire(ctx context.Context, r dcs.Acquire) (dcs.Held, error)
-	// Renew proves that the leader key is still ours and prolongs its session.
+	// Renew proves that the leader key is still ours and extends its session.
 	Renew(ctx context.Context, r dcs.Renew) (dcs.Held, error)
-	// Release gives the leader key up.
+	// Release releases the leader key.
 	Release(ctx context.Context, r dcs.Release) error
 	// PutMember publishes this node's member key; equal data is not written again.
 	PutMember(ctx context.Context, m dcs.MemberData) error
@@ -27,7 +27,7 @@ type Store interface {
 	Initialize(ctx context.Context) (dcs.Initialize, error)
 	// SetInitialize writes the system identifier over prev (nil: absent).
 	SetInitialize(ctx context.Context, prev *dcs.Initialize, systemID string) error
-	// CancelInitialize deletes exactly this life of /initialize.
+	// CancelInitialize deletes exactly this incarnation of /initialize.
 	CancelInitialize(ctx context.Context, mine dcs.Initialize) error
 	// PutConfig writes the dynamic configuration; prev is the version it replaces, 0 for "absent".
 	PutConfig(ctx context.Context, prev dcs.Version, raw []byte) error
@@ -35,7 +35,7 @@ type Store interface {
 	ClearFailover(ctx context.Context, prev dcs.Version) error
 	// PutHistory writes /history, only while leader is still our incarnation of the leader key.
 	PutHistory(ctx context.Context, leader dcs.Meta, h dcs.History) error
-	// Hints tells of changes. A closed channel never happens: a lost watch is re-made by the client and shows as Hint{}.
+	// Hints reports changes. The channel is never closed: a lost watch is re-made by the client and shows as Hint{}.
 	Hints() <-chan dcs.Hint
 	// Close closes the session, so that the member key disappears.
 	Close(ctx context.Context) error
@@ -55,7 +55,7 @@ type SyncStore interface {
 
 // Postgres is the local server. postgres/instance implements it.
 type Postgres interface {
-	// Observe looks once, within the context's deadline. It never fails: what could not be seen is absent.
+	// Observe observes the server once, within the context's deadline. It never fails: what could not be seen is absent.
 	Observe(ctx context.Context) postgres.Observation
 	// Run carries out one task; phase is called as it goes. At most one task runs at a time.
 	Run(ctx context.Context, t postgres.Task, phase func(postgres.Phase)) (postgres.Outcome, error)
@@ -64,25 +64,25 @@ type Postgres interface {
 	// EnsureSlots creates and drops physical slots so that exactly want exist among those that nobody uses. It is not called if the server is a
 	// SlotKeeper.
 	EnsureSlots(ctx context.Context, want []string) error
-	// Exits tells the end of each postmaster, whoever started it, as it happens.
+	// Exits reports the exit of each postmaster, whoever started it, as it happens.
 	Exits() <-chan postgres.Exit
-	// Disturbed tells that something happened to the server of a postmaster that lives: it starts anew, most likely, as a backend was killed.
-	// It is worth a look at once. A server that cannot tell returns nil.
+	// Disturbed reports that something happened to the server while its postmaster kept running: most likely it restarts because a backend
+	// was killed. The caller should observe it at once. An implementation that cannot detect this returns nil.
 	Disturbed() <-chan postgres.Postmaster
 	// Kill ends the server now (SIGKILL), without SQL, locks or waiting for a running task.
 	Kill(cause string) error
 }
 
-// SlotKeeper is what a Postgres may be as well: one that drops only the slots that it is told to drop. Without it, a slot that somebody else has made
-// between two looks is lost.
+// SlotKeeper is an optional interface of a Postgres that drops only the slots that it is told to drop. Without it, a slot that somebody
+// else has made between two observations is lost.
 type SlotKeeper interface {
-	// KeepSlots does what o says. What is already so is fine.
+	// KeepSlots does what o says. It is idempotent.
 	KeepSlots(ctx context.Context, o postgres.SlotOrder) error
 }
 
 // Reconfigurer is implemented by a Postgres that can tell whether its server was reloaded: the node passes that on to Hooks as on_reload.
 type Reconfigurer interface {
-	// Reconfigure is Postgres.Configure, and reports whether the running server has read its files anew.
+	// Reconfigure is Postgres.Configure, and reports whether the running server has read its files again.
 	Reconfigure(ctx context.Context, s postgres.Settings) (reloaded bool, err error)
 }
 
@@ -104,8 +104,8 @@ type Peers interface {
 	Poll(ctx context.Context, members []dcs.Member) []PeerAnswer
 	// Await asks m to answer when its position has reached lsn (long poll), until ctx ends.
 	Await(ctx context.Context, m dcs.Member, lsn postgres.LSN) (PeerAnswer, error)
-	// Failsafe asks POST /failsafe of each in parallel, until ctx ends. members are names and their api_url. Who does not answer, or
-	// answers anything but "Accepted", has not accepted.
+	// Failsafe asks POST /failsafe of each in parallel, until ctx ends. members are names and their api_url. A member that does not answer,
+	// or answers anything but "Accepted", has not accepted.
 	Failsafe(ctx context.Context, members map[string]string, ask FailsafeAsk) []FailsafeAnswer
 }
 
@@ -116,7 +116,7 @@ type PeerAnswer struct {
 	Problem        string `json:",omitempty"` // why not
 	Silence        string `json:",omitempty"` // what that tells of its agent and machine, in words; "": nothing for certain
 	Says           string `json:",omitempty"` // the reason that its agent gives for what it does
-	GaveUp         string `json:",omitempty"` // why it has given the leader key up, or stopped its server as it was lost, last
+	GaveUp         string `json:",omitempty"` // why it last released the leader key, or stopped its server after losing the key
 	StartID        string `json:",omitempty"` // random id of that agent's run; ours means that we asked ourselves
 	Role           dcs.Role
 	State          dcs.State
@@ -126,7 +126,7 @@ type PeerAnswer struct {
 	Leads          bool              `json:",omitempty"` // its agent has the right to let it write, also while it is down: it may be about to start
 	Scope          string            `json:",omitempty"` // the cluster and the name that the agent gives itself; "": it did not say
 	SelfName       string            `json:",omitempty"`
-	Position       postgres.Position // zero: it told none, which counts as unreachable in a race
+	Position       postgres.Position // zero: it reported none, which counts as unreachable in an election
 	Tags           Tags
 	WatchdogFailed bool          `json:",omitempty"`
 	Unfit          string        `json:",omitempty"` // why its server could not be promoted, whatever it says; "": nothing is known
@@ -145,9 +145,9 @@ type Fence interface {
 	// fired, every order for the same postmaster is refused.
 	Arm(ctx context.Context, o FenceOrder) error
 	// Disarm tells it that the server is down (running is nil), or was seen in recovery with no promotion asked of it (safety 5.5). It is
-	// refused while another server than running lives.
+	// refused while a server other than running is alive.
 	Disarm(ctx context.Context, running *postgres.Postmaster) error
-	// Lost tells that the fence is gone: it has died, does not answer, or has fired.
+	// Lost reports that the fence is gone: it has died, does not answer, or has fired.
 	Lost() <-chan FenceLoss
 	// Describe says what the fence is, for status: "unfenced", "guard 4711", "guard 4711, not locked in memory".
 	Describe() string
@@ -166,16 +166,16 @@ type FenceOrder struct {
 	At               time.Time            // when the order was made
 }
 
-// Watchdog is a device that resets the whole machine unless it is kept alive: the last ring, for an agent that is frozen together with its
-// fence (safety section 6). ha/watchdog implements it. Its methods are called one at a time.
+// Watchdog is a device that resets the whole machine unless it is kept alive: the last line of defence, for an agent that is frozen
+// together with its fence (safety section 6). ha/watchdog implements it. Its methods are called one at a time.
 type Watchdog interface {
 	// Check reports whether the device could be armed, as far as that can be seen without opening it: opening may start it.
 	Check(ctx context.Context) error
-	// Arm begins the device's time anew. It opens and starts a device that does not run, and sets the timeout where that is another one. It
-	// does nothing, and fails, after o.Before. A device that does not take o.Timeout, and counts less than o.Least or more than o.Most
-	// instead, is stopped again, and that is an error. The answer says what the device does, also beside an error.
+	// Arm restarts the device's timer. It opens and starts a device that does not run, and sets the timeout if it differs. It does nothing,
+	// and fails, after o.Before. A device that does not take o.Timeout, and counts less than o.Least or more than o.Most instead, is
+	// stopped again, and that is an error. The answer says what the device does, even with an error.
 	Arm(ctx context.Context, o WatchdogOrder) (WatchdogState, error)
-	// Disarm stops the device. One that cannot be stopped goes on: that is an error, and the answer says so.
+	// Disarm stops the device. One that cannot be stopped continues: that is an error, and the answer says so.
 	Disarm(ctx context.Context) (WatchdogState, error)
 	// Describe names the device, for status.
 	Describe() string
@@ -183,8 +183,8 @@ type Watchdog interface {
 
 // WatchdogOrder is what a watchdog is told.
 type WatchdogOrder struct {
-	Timeout     time.Duration // what the device shall count: whole seconds
-	Least, Most time.Duration // what it may count instead; Most 0: whatever it likes, as it cannot be stopped
+	Timeout     time.Duration // the device's timeout, in whole seconds
+	Least, Most time.Duration // acceptable timeouts; Most 0: any, as the device cannot be stopped
 	Before      time.Time     // a later start would let the device outlive our authority; zero: any time
 	At          time.Time     // when the order was made: the machine is not reset before At plus what the device counts
 	Renewal     time.Time     // the renewal that the order rests on: when it was sent; zero: none, as nothing can write
@@ -193,12 +193,13 @@ type WatchdogOrder struct {
 // WatchdogState is what a watchdog does.
 type WatchdogState struct {
 	Running bool          // the machine is reset unless the device is kept alive
-	Timeout time.Duration `json:",omitempty"` // what it counts
+	Timeout time.Duration `json:",omitempty"` // its timeout
 	Endless bool          `json:",omitempty"` // it cannot be stopped
 }
 
-// Hooks is told what has become of the server, whether or not a command is configured for it. Notify must return at once. Who runs commands
-// may end a running one when a newer notification comes, but for on_reload, which changes nothing that the others tell.
+// Hooks is notified of the server's state changes, whether or not a command is configured for it. Notify must return at once. An
+// implementation that runs commands may end a running one when a newer notification comes, except for on_reload, which changes nothing that
+// the others tell.
 type Hooks interface {
 	Notify(n Notification)
 }
@@ -223,8 +224,8 @@ type Recorder interface {
 	Record(e RecordEntry)
 }
 
-// Parse turns the dynamic configuration (raw JSON of /config, nil if absent) and the local file into Settings. A value that
-// cannot be used gives way to its default and is reported in Settings.Notices; an error keeps everything that was in force.
+// Parse turns the dynamic configuration (raw JSON of /config, nil if absent) and the local file into Settings. A value that cannot be used
+// is replaced by its default and is reported in Settings.Notices; an error keeps everything that was in effect.
 //
 // TTL, LoopWait, RetryTimeout and HandoverTimeout of 0 stand for those of DefaultSettings.
 type Parse func(raw []byte) (Settings, error)

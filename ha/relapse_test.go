@@ -47,7 +47,7 @@ func TestPromotionsThatEndTheServer(t *testing.T) {
 	now, v := s.Now, s.View
 	up := v.Local.Obs
 	why := `could not write to file "pg_wal/xlogtemp.1": No space left on device`
-	for _, want := range []string{"that has failed a moment ago: " + why, "that has failed 2 times: " + why, "the promotion failed three times: the leader key is released"} {
+	for _, want := range []string{"the action failed a moment ago: " + why, "the action failed 2 times: " + why, "the promotion failed three times: releasing the leader key"} {
 		v = ha.Fold(now, v, ha.Begun{ID: 7, Sent: now, Action: ha.RunTask{Task: postgres.Task{Kind: postgres.TaskStart}}})
 		v = ha.Fold(now, v, ha.TaskDone{ID: 7})
 		v = ha.Fold(now, v, ha.Observed{Sent: now, Observation: up})

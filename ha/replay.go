@@ -14,8 +14,8 @@ type Difference struct {
 	Event   string // what was folded: "Loaded"
 	What    string // what differs: "rule", "sentence" or "requests"
 	Was, Is string // as recorded, as recomputed
-	// Passed are the rules that were passed over by the recomputed decision, and why: the one that has decided in the record is among them,
-	// or stands behind.
+	// Passed are the rules that were skipped by the recomputed decision, and why: the one that has decided in the record is among them, or
+	// comes after them.
 	Passed []Skipped
 }
 
@@ -26,8 +26,9 @@ func (d Difference) String() string {
 // Replay feeds the events of a flight record to a fresh machine with the rules of this release and returns where its decisions differ from
 // the recorded ones. None means: given what the node was told, this release decides the same.
 //
-// A replay begins at an entry with a Start, and begins anew at each following one. What comes before the first is passed over, and so
-// is the rest of a stretch that has come to a difference: a machine that has asked for something else is told of what it never asked.
+// A replay begins at an entry with a Start, and begins again at each following one. What comes before the first is skipped, and so is the
+// rest of a stretch that has come to a difference: a machine that has asked for something else would get results of requests that it never
+// made.
 func Replay(entries []RecordEntry) []Difference { return ReplayWith(StandardRules(), entries) }
 
 // ReplayWith is Replay with another rulebook: what would that have decided?

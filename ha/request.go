@@ -105,7 +105,7 @@ func (v *View) unfit(now time.Time, f *dcs.Failover, m *dcs.Member) string {
 	case !v.before(now, p.At.Add(requestAge)):
 		return "has not answered lately"
 	case !p.Answer.InRecovery:
-		return "is no standby"
+		return "is not a standby"
 	case barred != "":
 		return barred
 	case !sameTimeline(p.Answer.Position.Timeline, self.Timeline):

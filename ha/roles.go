@@ -9,7 +9,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 )
 
-// RoleChange is a node's server in another role than before.
+// RoleChange is a change in the role of a node's server.
 type RoleChange struct {
 	Old, New dcs.Role // Old is "" in the first one: the role in which the node has found its server
 	Status   *Status  // when it had changed; Node.Status has the newest

@@ -12,7 +12,7 @@ type Reason struct {
 	Attrs []slog.Attr `json:"-"`
 }
 
-// Skipped is a rule that was passed over, and why.
+// Skipped is a rule that was skipped, and why.
 type Skipped struct {
 	Rule RuleID `json:"rule"`
 	Why  string `json:"why"`

@@ -17,7 +17,7 @@ type Rule struct {
 func beside(lane Lane, check func(now time.Time, v *View) Verdict) func(now time.Time, v *View) Verdict {
 	return func(now time.Time, v *View) Verdict {
 		if !v.free(lane) {
-			return pass(v.Lanes[lane].Name + " is under way")
+			return pass(v.Lanes[lane].Name + " is in progress")
 		}
 		d := check(now, v)
 		d.beside = true
@@ -30,8 +30,8 @@ type Section struct {
 	Name    string
 	Applies func(now time.Time, v *View) (bool, string)
 	Rules   []Rule
-	// Beside says that what its rules begin goes on beside everything else: while it cannot begin, the next rules speak. In other sections the node
-	// waits for it.
+	// Beside says that the actions of its rules run in parallel with everything else: while one cannot start, the next rules are evaluated.
+	// In other sections the node waits for it.
 	Beside bool
 	// Paused says which of its rules hold in maintenance mode; nil: none. The rulebook applies it, so that no rule has to ask.
 	Paused func(RuleID) bool
@@ -59,7 +59,7 @@ type Verdict struct {
 	lapses  bool      // it counts until Until
 	Text    string    // why it matched, or why it passed
 	Do      []Action  // what to begin; empty: wait
-	Next    time.Time // when to look again at the latest, if nothing happens; zero: the next heartbeat (see View.before)
+	Next    time.Time // when to decide again at the latest, if nothing happens; zero: the next heartbeat (see View.before)
 	Until   time.Time // when this wait ends at the latest (safety section 15); zero: it is not a wait, or ends by the act of another
 }
 
@@ -106,7 +106,8 @@ func sentence(format string, args []any) string {
 // Decide names the next step by the standard rules. It changes nothing.
 func Decide(now time.Time, v *View) Decision { return StandardRules().Decide(now, v) }
 
-// Decide names the next step, and when to look again: as soon as a rule that was asked could answer otherwise, only because time has passed.
+// Decide names the next step, and when to decide again: as soon as a rule that was asked could answer otherwise, only because time has
+// passed.
 func (b *Rulebook) Decide(now time.Time, v *View) Decision {
 	asked := *v
 	return b.decide(now, &asked, nil)
@@ -143,7 +144,7 @@ func (b *Rulebook) decide(now time.Time, v *View, trace []Skipped) Decision {
 				d = d.hindered(why, s.Beside)
 			}
 			if d.lapses && !v.before(now, d.Until) {
-				d = pass(d.Text + ": for long enough")
+				d = pass(d.Text + ": waited long enough")
 			}
 			v.before(now, d.Next) // a time that has passed means: what is waited for comes as an event
 			if !d.matched {
@@ -182,15 +183,15 @@ func (b *Rulebook) Replace(id RuleID, check func(now time.Time, v *View) Verdict
 		n.Sections[i] = s
 	}
 	if !found {
-		return nil, fmt.Errorf("replace rule: there is none called %q", id)
+		return nil, fmt.Errorf("replace rule: there is no rule named %q", id)
 	}
 	return n, nil
 }
 
-// Pass lets a rule of one's own say that it does not apply, and why.
+// Pass lets a custom rule say that it does not apply, and why.
 func Pass(why string) Verdict { return pass(why) }
 
-// Act begins actions from a rule of one's own.
+// Act begins actions from a custom rule.
 func Act(text string, do ...Action) Verdict { return act(text, do...) }
 
 // earliest returns the earlier of two times, where zero means never.

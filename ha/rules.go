@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// StandardRules is the rulebook that every node uses. The order is the policy: what protects data stands first, then what
-// keeps facts fresh (those rules begin something and let the next ones speak), then the one situation the node is in.
+// StandardRules is the rulebook that every node uses. The order is the policy: what protects data comes first, then what keeps facts fresh
+// (those rules begin something and let the next ones run), then the one situation the node is in.
 func StandardRules() *Rulebook {
 	b := &Rulebook{Sections: []Section{
 		{Name: "authority", Applies: mayWriteNow, Rules: authorityRules, Beside: true},
@@ -45,11 +45,11 @@ func mayWriteNow(_ time.Time, v *View) (bool, string) {
 }
 
 func handingOver(_ time.Time, v *View) (bool, string) {
-	return v.Handover != nil, "nothing is handed over"
+	return v.Handover != nil, "no hand-over is in progress"
 }
 
 func shuttingDown(_ time.Time, v *View) (bool, string) {
-	return !v.Shutdown.IsZero(), "the agent is not asked to end"
+	return !v.Shutdown.IsZero(), "the agent is not shutting down"
 }
 
 func taskRuns(_ time.Time, v *View) (bool, string) {
@@ -57,7 +57,7 @@ func taskRuns(_ time.Time, v *View) (bool, string) {
 }
 
 func foundingNow(_ time.Time, v *View) (bool, string) {
-	return v.Initialize.Mine != nil || v.Initialize.Founded, "we hold no right to found the cluster"
+	return v.Initialize.Mine != nil || v.Initialize.Founded, "we hold no right to bootstrap the cluster"
 }
 
 func isEmpty(_ time.Time, v *View) (bool, string) {

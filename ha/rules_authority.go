@@ -6,7 +6,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// authorityRules stop a server that may write without the right to (safety sections 1 and 4). They come before everything.
+// authorityRules stop a server that may write without authority (safety sections 1 and 4). They come before all other rules.
 var authorityRules = []Rule{
 	{"authority.overdue", authorityOverdue},
 	{"authority.lost", authorityLost},
@@ -15,7 +15,7 @@ var authorityRules = []Rule{
 	{"authority.unguarded", authorityUnguarded},
 }
 
-// authorityOverdue kills a server whose stop, or whose task that had to make room for the stop, does not end in time.
+// authorityOverdue kills the server if its stop, or a task that was cancelled for the stop, does not end in time.
 func authorityOverdue(now time.Time, v *View) Verdict {
 	t := v.Task
 	if t == nil {
@@ -25,12 +25,12 @@ func authorityOverdue(now time.Time, v *View) Verdict {
 	case t.Task.Kind == postgres.TaskStop && !t.Task.By.IsZero() && !v.before(now, t.Task.By.Add(overdue)):
 	case t.Cancelled != "" && t.Task.Kind != postgres.TaskStop && !v.before(now, v.cancelledBy().Add(overdue)):
 	default:
-		return pass("the running task is in time")
+		return pass("the running task is not overdue")
 	}
 	if v.before(now, v.Killed.Add(time.Second)) {
-		return pass("it was killed a moment ago")
+		return pass("the server was killed a moment ago")
 	}
-	return act("the server did not stop in time: it is killed", KillServer{Cause: "stop overdue"})
+	return act("the server did not stop in time: killing it", KillServer{Cause: "stop overdue"})
 }
 
 // overdue is how long a stop may miss its time before the server is killed from outside of the task.
@@ -47,15 +47,15 @@ func authorityLost(now time.Time, v *View) Verdict {
 	return v.demote(now, v.stopBy(now), "lost the leader key: "+v.Lease.Cause)
 }
 
-// authorityEnding demotes in order when the leader key could not be renewed and the authority is about to end. Until then a store
-// that is away costs nothing.
+// authorityEnding demotes cleanly when the leader key could not be renewed and the authority is about to end. Until then an unreachable
+// store causes no downtime.
 func authorityEnding(now time.Time, v *View) Verdict {
 	if !v.leads() {
 		return pass("we do not hold the leader key")
 	}
 	b := v.budget()
 	if v.before(now, b.Rule) {
-		return pass("our authority lasts")
+		return pass("our authority is still valid")
 	}
 	if w := &v.Watchdog; v.Lease.RenewFailed.IsZero() && b.End.Before(v.Lease.Auth.End()) {
 		return v.demote(now, b.Kill, "demoting self before the watchdog resets the machine: it was not kept alive: "+w.Problem)
@@ -73,17 +73,17 @@ func authorityNone(now time.Time, v *View) Verdict {
 	case v.leads():
 		return pass("we hold the leader key")
 	case v.Adopted && v.before(now, v.grace()) && v.other() == nil:
-		return pass("it was found running; authority is being confirmed")
+		return pass("the server was found running; confirming our authority")
 	case v.Adopted && v.before(now, v.grace()) && v.ownOldKey():
-		return pass("it was found running; the leader key of our earlier run is being taken over")
+		return pass("the server was found running; taking over the leader key of our earlier run")
 	case v.Adopted && v.before(now, v.grace()) && v.other().Name == v.Self.Name && !v.nameChecked():
-		return pass("it was found running; whether the leader key of our name is ours is being found out")
+		return pass("the server was found running; checking whether the leader key with our name is ours")
 	}
 	return v.demote(now, v.stopBy(now), "demoting self because I do not have the lock and my server is writable")
 }
 
-// authorityUnguarded demotes a server that may write while nobody would stop it if this agent froze: its fence was lost and could not be
-// armed again at once, or it was found running, or promoted by hand, and no fence takes it.
+// authorityUnguarded demotes a writable server that nothing would stop if this agent froze. Either its fence was lost and could not be
+// armed again at once, or the server was found running or was promoted by hand, and no fence accepts it.
 func authorityUnguarded(now time.Time, v *View) Verdict {
 	f := &v.Fence
 	switch {
@@ -101,7 +101,7 @@ func authorityUnguarded(now time.Time, v *View) Verdict {
 	if why == "" {
 		why = "it does not answer"
 	}
-	return v.demote(now, earliest(v.stopBy(now), v.budget().Kill), "demoting self because nobody guards my server: the fence cannot be armed: "+why)
+	return v.demote(now, earliest(v.stopBy(now), v.budget().Kill), "demoting self because my server has no guard: the fence cannot be armed: "+why)
 }
 
 // stopTime is what a stop may take at the given ttl.
@@ -126,16 +126,16 @@ func (v *View) demote(now, by time.Time, why string) Verdict {
 	case t == nil:
 		return act(why, RunTask{Task: v.orderly(now, postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast, By: by}), Why: WhyDemote})
 	case t.Task.Kind == postgres.TaskStop && (t.Why == WhyDemote || !v.Killed.Before(t.Since)):
-		return pass("it is being stopped")
+		return pass("the server is being stopped")
 	case t.Task.Kind == postgres.TaskStop && t.Cancelled != "":
 		// It had signalled the server before it could be cancelled: the clients are going. What may not outlive the
 		// authority is killed.
 		if v.before(now, by) {
-			return pass("it is being stopped")
+			return pass("the server is being stopped")
 		}
-		return act("our authority ends while the server still stops: it is killed", KillServer{Cause: why})
+		return act("our authority is ending and the server is still stopping: killing it", KillServer{Cause: why})
 	case t.Cancelled != "":
-		return pass("the task that stands in the way is ending")
+		return pass("the blocking task is ending")
 	}
 	return act(why, CancelTask{Task: t.ID, Cause: why})
 }

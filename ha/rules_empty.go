@@ -8,7 +8,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// emptyRules fill an empty data directory: by founding a cluster, or by cloning.
+// emptyRules fill an empty data directory: by bootstrapping a cluster, or by cloning.
 var emptyRules = []Rule{
 	{"empty.remains", emptyRemains},
 	{"empty.give-up-key", emptyGiveUpKey},
@@ -22,13 +22,13 @@ var emptyRules = []Rule{
 // emptyRemains stops a server that runs on an unfinished data directory: its agent died while it made or cloned it.
 func emptyRemains(now time.Time, v *View) Verdict {
 	if !v.running() {
-		return pass("no server runs on it")
+		return pass("no server runs on the data directory")
 	}
-	return act("a server runs on an unfinished data directory: it is stopped",
+	return act("a server runs on an unfinished data directory: stopping it",
 		RunTask{Task: postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate}, Why: WhyFound})
 }
 
-// emptyGiveUpKey releases a leader key that we hold over an empty data directory.
+// emptyGiveUpKey releases a leader key that we hold while the data directory is empty.
 func emptyGiveUpKey(now time.Time, v *View) Verdict {
 	switch {
 	case v.Lease.State == LeaseNone || v.Lease.State == LeaseLost:
@@ -36,60 +36,60 @@ func emptyGiveUpKey(now time.Time, v *View) Verdict {
 	case v.Lease.State == LeaseDoubt:
 		return act("is the leader key ours?", LoadCluster{})
 	}
-	return act("there is no data here: the leader key is given up", v.release(dcs.StateStopped))
+	return act("there is no data here: releasing the leader key", v.release(dcs.StateStopped))
 }
 
-// emptyClaim takes the right to found the cluster, if nobody has it and nobody leads.
+// emptyClaim takes the right to bootstrap the cluster, if nobody has it and there is no leader.
 func emptyClaim(now time.Time, v *View) Verdict {
 	switch {
 	case !v.vacant():
-		return pass("there is a leader: its data is cloned")
+		return pass("there is a leader to clone from")
 	case v.Store.Cluster.Initialize != nil:
-		return pass("the cluster was founded, or somebody is at it")
+		return pass("the cluster is already bootstrapped, or a bootstrap is in progress")
 	case v.changed() && v.Changed.Founded:
 		return pass("the store has forgotten the cluster, or holds another one: " + v.Changed.Why)
 	case v.memberWithData() != nil:
 		return pass("the store has forgotten a cluster whose data " + v.memberWithData().Name + " has")
 	case !v.Self.CanFound:
-		return pass("no bootstrap section: this node does not found clusters")
+		return pass("no bootstrap section: this node does not bootstrap clusters")
 	case v.selfBarred(now) != "":
-		return pass("this node does not found clusters: it " + v.selfBarred(now))
+		return pass("this node does not bootstrap clusters: it " + v.selfBarred(now))
 	case v.Local.Obs.DataDir == postgres.DataDirUnfinished && v.Local.Obs.Unfinished == postgres.TaskRewind:
 		return pass("the data directory is half rewound: it may be the only copy")
 	case v.Local.Obs.DataDir == postgres.DataDirUnfinished && (v.Local.Obs.Unfinished == postgres.TaskClone || v.Local.Obs.Unfinished == postgres.TaskWipe):
-		return pass("a " + string(v.Local.Obs.Unfinished) + " was begun here: there is a cluster, which the store has forgotten; to found another one, remove the data directory")
+		return pass("a " + string(v.Local.Obs.Unfinished) + " was started here: a cluster exists, but the store has forgotten it; to bootstrap a new one, remove the data directory")
 	case v.noFirstCopy() != "":
 		return wait("%s", v.noFirstCopy())
 	case v.Session.ID == "":
-		return wait("announcing ourselves first")
+		return wait("publishing our member key first")
 	case v.Store.Urgent:
-		return act("has the cluster been founded meanwhile?", LoadCluster{})
+		return act("has the cluster been bootstrapped meanwhile?", LoadCluster{})
 	}
-	return act("nobody has founded the cluster yet", ClaimInitialize{})
+	return act("nobody has bootstrapped the cluster yet", ClaimInitialize{})
 }
 
-// emptyInitializeStale says what an operator has to do when a founder died and left /initialize empty.
+// emptyInitializeStale says what an operator has to do when a bootstrapping node died and left /initialize empty.
 func emptyInitializeStale(now time.Time, v *View) Verdict {
 	i := v.Store.Cluster.Initialize
 	switch {
 	case !v.vacant() || i == nil || i.SystemID != "":
-		return pass("nobody is founding the cluster")
+		return pass("nobody is bootstrapping the cluster")
 	case i.Entry.Session != "":
-		return wait("waiting for leader to bootstrap; /initialize goes with its session if that node dies")
+		return wait("waiting for leader to bootstrap; if that node dies, /initialize expires with its session")
 	}
 	for _, m := range v.Store.Cluster.Members {
 		if m.Data.State == dcs.StateInitializing && m.Name != v.Self.Name && m.Data.Role == dcs.RoleUninitialized {
-			return wait("waiting for leader to bootstrap (%s may be at it)", m.Name)
+			return wait("waiting for leader to bootstrap (%s may be doing it)", m.Name)
 		}
 	}
-	return wait("/initialize is empty and nobody is founding the cluster: its founder died; if that is so, delete the key /initialize of this cluster")
+	return wait("/initialize is empty and no bootstrap is in progress: the bootstrapping node died; if so, delete the key /initialize of this cluster")
 }
 
 // emptyClone copies the data of a member: one tagged clonefrom, else the leader. A source that failed is tried again last.
 func emptyClone(now time.Time, v *View) Verdict {
 	lm := v.leaderMember()
 	if v.other() == nil || lm == nil {
-		return pass("nobody leads")
+		return pass("there is no leader")
 	}
 	if !feeds(lm) {
 		return wait("waiting for the leader %s to run", lm.Name)
@@ -124,23 +124,23 @@ func needsNoLeader(m postgres.ReplicaMethod) bool {
 	return m.NoLeader && m.Name != postgres.MethodBaseBackup
 }
 
-// emptyRestore makes a copy from a backup when nobody leads and no member has the data, if there is a method that needs no leader. A
+// emptyRestore makes a copy from a backup when there is no leader and no member has the data, if there is a method that needs no leader. A
 // machine that only restarts gets a ttl to come back: it has more than a backup.
 func emptyRestore(now time.Time, v *View) Verdict {
 	switch i := v.Store.Cluster.Initialize; {
 	case !slices.ContainsFunc(v.Settings.Postgres.ReplicaMethods, needsNoLeader):
-		return pass("no method to create replicas does without a leader")
+		return pass("every method to create replicas needs a leader")
 	case !v.vacant() || v.Settings.StandbyCluster || i == nil || i.SystemID == "" || v.changed():
-		return pass("there is a leader, or the cluster was not founded yet")
+		return pass("there is a leader, or the cluster was not bootstrapped yet")
 	case v.memberWithData() != nil:
 		return pass(v.memberWithData().Name + " has the data, and may lead soon")
 	case v.Local.Obs.DataDir == postgres.DataDirUnfinished && v.Local.Obs.Unfinished == postgres.TaskRewind:
 		return pass("the data directory is half rewound: it may be the only copy")
 	}
 	if end := v.Vacancy.Since.Add(v.longestTTL(now)); v.before(now, end) {
-		return wait("nobody leads: a member that has the data may come back, else a backup is restored").until(end)
+		return wait("there is no leader: waiting for a member that has the data before restoring a backup").until(end)
 	}
-	return act("nobody leads: trying to bootstrap from a backup", RunTask{Task: v.clone(nil), Why: WhyRejoin})
+	return act("there is no leader: trying to bootstrap from a backup", RunTask{Task: v.clone(nil), Why: WhyRejoin})
 }
 
 // cloneSource is the member to clone from that has not failed, or failed longest ago.

@@ -5,7 +5,8 @@ import "time"
 // Failsafe mode (safety section 10): while the store is away, a leader whom every member of /failsafe still accepts goes on. Its rules
 // stand in several sections: pulse (asking and answering), leader, failsafe (below) and vacant (keeping promises).
 
-// failsafeRules say what a leader does whose key has expired while the store was away, and whom the members have promised not to race.
+// failsafeRules apply to a leader whose key expired while the store was unreachable, and whose members have promised not to start an
+// election.
 var failsafeRules = []Rule{
 	{"failsafe.over", failsafeOver},
 	{"failsafe.read", failsafeRead},
@@ -13,13 +14,13 @@ var failsafeRules = []Rule{
 }
 
 func isPromised(_ time.Time, v *View) (bool, string) {
-	return v.Lease.State == LeasePromised, "no promises stand in for a leader key"
+	return v.Lease.State == LeasePromised, "we do not lead on failsafe promises"
 }
 
-// failsafeOver ends a time under promises: the server is down, or they have ended; what is true now is read.
+// failsafeOver stops leading on promises when the server is down or the promises have expired, and reads the store again.
 func failsafeOver(now time.Time, v *View) Verdict {
 	if v.promised(now) {
-		return pass("the promises stand in for the leader key")
+		return pass("failsafe promises replace the leader key")
 	}
 	return act("the leader key has expired: who leads?", LoadCluster{})
 }

@@ -36,7 +36,7 @@ var followRules = []Rule{
 // notStreamingPatience is how long a running standby may be without a stream before its log is compared with the leader's.
 const notStreamingPatience = 3 * time.Second
 
-// followOwnKey waits for a leader key under our name that is not ours to expire: a name is no proof.
+// followOwnKey waits until a leader key expires that has our name but is not ours: a name is no proof.
 func followOwnKey(now time.Time, v *View) Verdict {
 	l := v.other()
 	if l == nil || l.Name != v.Self.Name {
@@ -77,20 +77,20 @@ func followLeaderUnready(now time.Time, v *View) Verdict {
 	}
 	asked := v.Rejoin.Since.Add(unreadyPatience)
 	if v.standby() && !v.Rejoin.Since.IsZero() && !v.before(now, asked) {
-		return pass("the leader does not say that it runs as primary: its server is asked")
+		return pass("the leader does not report that it runs as primary: asking its server")
 	}
 	return wait("waiting for the leader %s to run as primary", l.Name)
 }
 
-// followRecover brings the log of a crashed server to its end in single-user mode, so that it can be compared. It is tried once;
-// a standby start does the same.
+// followRecover runs crash recovery in single-user mode, so that the server's WAL can be compared. It is tried once; a standby start does
+// the same.
 func followRecover(now time.Time, v *View) Verdict {
 	c := v.Local.Obs.Control
 	if v.running() || c == nil || v.Rejoin.Recovered {
 		return pass("no crash recovery is needed")
 	}
 	if v.Local.Obs.Standby || (c.State != postgres.ControlInProduction && c.State != postgres.ControlShuttingDown && c.State != postgres.ControlCrashRecovery) {
-		return pass("the server ended in order, or was a standby")
+		return pass("the server shut down cleanly, or was a standby")
 	}
 	return act("doing crash recovery in a single user mode", RunTask{Task: postgres.Task{Kind: postgres.TaskRecover}, Why: WhyRejoin})
 }
@@ -107,11 +107,11 @@ func followLineage(now time.Time, v *View) Verdict {
 	r := &v.Rejoin
 	switch {
 	case !v.lineageWanted(now):
-		return pass("our log was compared with the leader's, or streams")
+		return pass("our WAL was compared with the leader's, or the server streams")
 	case !r.At.IsZero() && v.before(now, r.At.Add(v.lineagePause())):
-		return wait("our log could not be compared with the leader's: %s", cmp.Or(r.Problem, v.verdict().Reason))
+		return wait("our WAL could not be compared with the leader's: %s", cmp.Or(r.Problem, v.verdict().Reason))
 	case v.comparedInVain(now):
-		return pass("the leader could not be compared with for a while: " + r.Problem)
+		return pass("the comparison with the leader has been failing for a while: " + r.Problem)
 	case v.leaderUpstream() == nil:
 		return pass("the leader publishes no address")
 	}
@@ -120,7 +120,7 @@ func followLineage(now time.Time, v *View) Verdict {
 		p := v.Local.Obs.SQL.Position()
 		t.End, t.Timeline = p.LSN, p.Timeline
 	}
-	return act("is our log a part of the leader's?", RunTask{Task: t, Why: WhyRejoin})
+	return act("comparing our WAL history with the leader's", RunTask{Task: t, Why: WhyRejoin})
 }
 
 // leaderUpstream is the leader itself, even where we stream from another member; for the leader of a standby cluster, the remote primary.
@@ -131,12 +131,12 @@ func (v *View) leaderUpstream() *postgres.Upstream {
 	return v.upstreamOf(v.leaderMember())
 }
 
-// followUnrelated stops short of touching anything when the leader is another cluster.
+// followUnrelated changes nothing when the leader belongs to another cluster.
 func followUnrelated(now time.Time, v *View) Verdict {
 	if d := v.verdict(); d.Divergence == postgres.DivergenceUnrelated {
-		return wait("the leader is another cluster: %s", d.Reason)
+		return wait("the leader belongs to another cluster: %s", d.Reason)
 	}
-	return pass("the leader is of our cluster, or was not asked")
+	return pass("the leader belongs to our cluster, or was not asked")
 }
 
 // diverged reports whether our log has to be rewound or replaced.
@@ -169,7 +169,7 @@ func (v *View) reinit() string {
 	return fmt.Sprintf("tanistctl reinit %s %s", v.Self.Scope, v.Self.Name)
 }
 
-// followStopToRewind stops a running standby whose log diverged.
+// followStopToRewind stops a running standby whose WAL diverged.
 func followStopToRewind(now time.Time, v *View) Verdict {
 	d, yes := v.diverged()
 	if !yes || !v.running() {
@@ -184,22 +184,22 @@ func followStopToRewind(now time.Time, v *View) Verdict {
 	return act("diverged from the leader: "+d.Reason, RunTask{Task: v.orderly(now, postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast}), Why: WhyRejoin})
 }
 
-// followArchive archives what a server has left to archive that was stopped as a primary: nobody else has these files to archive them, a rewind or a
-// clone throws them away, and a standby does not archive. The member rejoins after five minutes at the latest.
+// followArchive archives the remaining WAL of a server that was stopped as a primary. No other member can archive these files, a rewind or
+// a clone deletes them, and a standby does not archive. The member rejoins after five minutes at the latest.
 func followArchive(now time.Time, v *View) Verdict {
 	o := &v.Local.Obs
 	_, diverged := v.diverged()
 	switch {
 	case v.running() || o.Unarchived == 0:
-		return pass("nothing is left to archive, or the server sees to it")
+		return pass("nothing is left to archive, or the server archives it")
 	case v.Local.Archived:
-		return pass("it was tried")
+		return pass("archiving was already tried")
 	case v.Rejoin.Lineage == nil:
-		return pass("it is not known which part of our log the leader has")
+		return pass("it is not known which part of our WAL the leader has")
 	case !diverged && v.Settings.Postgres.Parameter(postgres.RoleReplica, "archive_mode") == "always":
 		return pass("a standby archives it, too")
 	}
-	return act(fmt.Sprintf("%d files of the log were left to archive: that is done before this member rejoins", o.Unarchived),
+	return act(fmt.Sprintf("archiving %d remaining WAL files before this member rejoins", o.Unarchived),
 		RunTask{Task: postgres.Task{Kind: postgres.TaskArchive, Lineage: v.Rejoin.Lineage}, Why: WhyRejoin})
 }
 
@@ -227,17 +227,17 @@ func followWipe(now time.Time, v *View) Verdict {
 	d, yes := v.diverged()
 	gone := v.logGone() && d.Divergence == postgres.DivergenceNone
 	if !yes && (v.running() || (v.Rejoin.Restarts < 3 && !v.strayHistory() && !gone)) {
-		return pass("our log is a part of the leader's")
+		return pass("our WAL is a part of the leader's")
 	}
 	if _, clone := v.canRepair(now, d); !clone {
-		return pass("the configuration does not allow to remove the data directory: " + d.Reason)
+		return pass("the configuration does not allow removing the data directory: " + d.Reason)
 	}
 	why := d.Reason
 	if !yes && v.strayHistory() {
 		why = v.Local.StartProblem
 	}
 	if gone {
-		return act("reinitializing: the leader has no more of the log that this standby needs", RunTask{Task: postgres.Task{Kind: postgres.TaskWipe}, Why: WhyRejoin})
+		return act("reinitializing: the leader no longer has the WAL that this standby needs", RunTask{Task: postgres.Task{Kind: postgres.TaskWipe}, Why: WhyRejoin})
 	}
 	return act("reinitializing due to diverged timelines: "+why, RunTask{Task: postgres.Task{Kind: postgres.TaskWipe, Lineage: v.Rejoin.Lineage}, Why: WhyRejoin})
 }
@@ -250,9 +250,10 @@ func (v *View) strayHistory() bool {
 		(strings.Contains(problem, "is not a child of this server's history") || strings.Contains(problem, "does not contain minimum recovery point"))
 }
 
-// followIncomplete leaves a copy down that was never consistent and is not known to be a part of the leader's log. It may lack the end of its
-// own, which only who has that can send: started of nobody it would ask for it for ever. (One that was never started, and that pg_control tells
-// nothing of, has it: a base backup.) With nobody leading it is started all the same, see vacant.down and task.old-leader.
+// followIncomplete keeps a copy down if it was never consistent and its WAL is not known to be part of the leader's. It may lack the end of
+// its own WAL, which only a server with that WAL can send: without an upstream it would wait forever. (A base backup that was never
+// started, and of which pg_control says nothing, has that WAL.) Without a leader the copy is started anyway, see vacant.down and
+// task.old-leader.
 func followIncomplete(now time.Time, v *View) Verdict {
 	d := v.verdict()
 	_, _, known := postgres.StandingOf(v.Local.Obs)
@@ -260,9 +261,9 @@ func followIncomplete(now time.Time, v *View) Verdict {
 	case v.running() || !v.Local.Obs.NeverConsistent || !known:
 		return pass("the server runs, or was consistent once, or was never started")
 	case d.Divergence == postgres.DivergenceNone:
-		return pass("it is a part of the leader's log")
+		return pass("our WAL is part of the leader's")
 	case d.Divergence == postgres.DivergenceUnknown:
-		return wait("this copy was never consistent, and is not started before it was compared with the leader's log: %s", d.Reason)
+		return wait("this copy was never consistent, and stays down until it is compared with the leader's WAL: %s", d.Reason)
 	}
 	return wait("this copy was never consistent, and has diverged from the leader: %s; run: %s", d.Reason, v.reinit())
 }
@@ -276,7 +277,7 @@ func followStart(now time.Time, v *View) Verdict {
 		return wait("PostgreSQL cannot start on this data directory while %s leads: %s%s; run: %s", v.Store.Cluster.Leader.Name, v.Local.StartProblem, v.rewindProblem(), v.reinit())
 	}
 	if d := v.Duty(); d.Upstream == nil {
-		return act("starting as a secondary of nobody: "+d.Why+v.rewindProblem(), v.standbyStart(WhyRejoin))
+		return act("starting as a secondary without an upstream: "+d.Why+v.rewindProblem(), v.standbyStart(WhyRejoin))
 	}
 	return act("starting as a secondary", v.standbyStart(WhyRejoin))
 }
@@ -295,19 +296,19 @@ func (v *View) foundStarting() bool {
 	return v.running() && o.SQL == nil && o.Accepting == postgres.AcceptingStarting && o.NeverConsistent
 }
 
-// followFoundStarting stops an incomplete copy that lets nobody in, and was found so when the agent started: whom it asks for its log is not
-// known, and it cannot be pointed at another before. It is started anew, as a standby of the leader. What was consistent once is left alone.
+// followFoundStarting restarts an incomplete copy as a standby of the leader, if the agent found it starting and it accepts no connections.
+// Its upstream is unknown and cannot be changed in that state. A server that was consistent once is left alone.
 func followFoundStarting(now time.Time, v *View) Verdict {
 	end := v.Self.Started.Add(v.Settings.LoopWait)
 	switch {
 	case !v.foundStarting():
 		return pass("no incomplete copy is starting")
 	case v.verdict().Divergence != postgres.DivergenceNone || !v.leaderReady():
-		return pass("it was not compared with the leader's log")
+		return pass("this copy was not compared with the leader's WAL")
 	case v.before(now, end):
-		return pass("it may let clients in yet")
+		return pass("the server may still begin to accept connections")
 	case !v.before(now, v.Local.Sent.Add(time.Second)):
-		return act("does this copy let clients in by now?", Observe{})
+		return act("checking whether this copy accepts connections now", Observe{})
 	}
 	return act("restarting the standby: its upstream is unknown, and it was never consistent",
 		RunTask{Task: v.orderly(now, postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast}), Why: WhyRejoin})
@@ -331,12 +332,12 @@ func followNotReady(now time.Time, v *View) Verdict {
 	return v.watch(now, v.lookPause(), v.unanswered())
 }
 
-// followStarved restarts a standby whose replay PostgreSQL has paused, because settings of its primary are larger than its own: it then gets what
-// it needs. One standby goes after the other, by name.
+// followStarved restarts a standby whose replay PostgreSQL has paused, because settings of its primary are larger than its own. The restart
+// applies the larger values. Standbys restart one at a time, ordered by name.
 func followStarved(now time.Time, v *View) Verdict {
 	why, since := v.starved(), v.Local.Starved
 	if why == "" {
-		return pass("the replay is not paused for want of settings")
+		return pass("no insufficient setting has paused the replay")
 	}
 	settled, end := since.Add(restartSettle), since.Add(v.restartPatience())
 	first := v.restartsFirst()
@@ -359,15 +360,15 @@ func followUpstream(now time.Time, v *View) Verdict {
 	u := v.upstream()
 	switch {
 	case v.archiveOnly() && (!v.standby() || v.Local.UpstreamSet && v.Local.Upstream == nil && !v.misled()):
-		return pass("it reads the archive alone")
+		return pass("the standby reads only the archive")
 	case v.archiveOnly(): // whom it has streamed from may stream from us now
-		return act("following the archive alone", RunTask{Task: postgres.Task{Kind: postgres.TaskFollow}})
+		return act("following only the archive", RunTask{Task: postgres.Task{Kind: postgres.TaskFollow}})
 	case u == nil:
 		return wait("the leader publishes no address to stream from")
 	case !v.repointed():
-		return pass("it streams from the right member")
+		return pass("the standby streams from the right member")
 	case v.verdict().Divergence != postgres.DivergenceNone:
-		return wait("not following %s before our log was compared with the leader's: %s", u.Name, v.verdict().Reason)
+		return wait("not following %s until our WAL is compared with the leader's: %s", u.Name, v.verdict().Reason)
 	case v.primary():
 		return wait("a primary is being demoted")
 	case v.misled():
@@ -377,10 +378,10 @@ func followUpstream(now time.Time, v *View) Verdict {
 	return act("following "+u.Name, RunTask{Task: postgres.Task{Kind: postgres.TaskFollow, Upstream: u}})
 }
 
-// followStuck restarts a standby that gets no stream although its log fits the leader's: what it has received but not replayed may lie on a
-// branch that was left, and only a restart replays it, so that the next comparison shows it. After two restarts in vain it is cloned anew,
-// where remove_data_directory_on_diverged_timelines allows that; at once, if the leader says that it has no more of the log. The time in
-// which there was nobody to stream from does not count.
+// followStuck restarts a standby that does not stream although its WAL matches the leader's. WAL that it has received but not replayed may
+// be on an abandoned timeline; only a restart replays it, so that the next comparison shows this. If
+// remove_data_directory_on_diverged_timelines allows it, the standby is reinitialized after two restarts that did not help, or at once if
+// the leader no longer has the WAL. Time without a server to stream from does not count.
 func followStuck(now time.Time, v *View) Verdict {
 	since, patience := v.Local.NotStreaming, max(3*v.Settings.LoopWait, 5*notStreamingPatience)
 	if !since.IsZero() && v.Rejoin.Answers.After(since) {
@@ -388,42 +389,42 @@ func followStuck(now time.Time, v *View) Verdict {
 	}
 	switch {
 	case v.standby() && v.logGone() && !v.Settings.Postgres.RemoveOnDiverged:
-		return v.watch(now, time.Second, "the leader has no more of the log that this standby needs; run: "+v.reinit())
+		return v.watch(now, time.Second, "the leader no longer has the WAL that this standby needs; run: "+v.reinit())
 	case v.standby() && v.logGone():
-		return act("the leader has no more of the log that this standby needs: it is stopped, to be cloned anew",
+		return act("the leader no longer has the WAL that this standby needs: stopping the server to reinitialize it",
 			RunTask{Task: v.orderly(now, postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast}), Why: WhyRejoin})
 	case since.IsZero() || v.before(now, since.Add(patience)):
-		return pass("it streams, or has not been without a stream for long")
+		return pass("the standby streams, or stopped streaming only recently")
 	case v.Settings.Tags.NoStream || v.archiveOnly():
-		return pass("it reads the archive alone, as its tag nostream or the standby cluster says")
+		return pass("the standby reads only the archive, because of its tag nostream or the standby cluster's settings")
 	case v.standby() && v.Local.Obs.SQL.Received == 0 && !v.Local.Obs.SQL.Restores:
-		return pass("it replays the log that it has, and asks for a stream after that")
+		return pass("the standby replays its local WAL before it starts streaming")
 	case v.pausedByHand():
-		return pass("somebody has paused its replay: it follows again when that goes on")
+		return pass("replay was paused manually: the standby follows again when replay resumes")
 	case v.Rejoin.Lineage == nil || !v.before(now, v.Rejoin.At.Add(2*v.Settings.LoopWait)) || v.verdict().Divergence != postgres.DivergenceNone:
-		return pass("the leader has not told that our log fits")
+		return pass("the leader has not confirmed that our WAL matches")
 	case v.Rejoin.Restarts >= 2 && !v.Settings.Postgres.RemoveOnDiverged:
-		return wait("this standby gets no stream although its log fits, and two restarts were in vain; run: %s", v.reinit())
+		return wait("this standby does not stream although its WAL matches, and two restarts did not help; run: %s", v.reinit())
 	}
-	return act("it gets no stream although its log fits: it is restarted",
+	return act("this standby does not stream although its WAL matches: restarting it",
 		RunTask{Task: v.orderly(now, postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast}), Why: WhyRejoin})
 }
 
-// followSlots restarts a standby of PostgreSQL 16 or older that has no copy of a logical slot of the leader, as it takes one over at a start alone. Restarts in
-// vain become rare.
+// followSlots restarts a standby of PostgreSQL 16 or older that has no copy of a logical slot of the leader: these versions load a copy
+// only at startup. If restarts do not help, they become less frequent.
 func followSlots(now time.Time, v *View) Verdict {
 	missing, next := v.uncopied(), v.copyAttempt(now)
 	switch {
 	case len(missing) == 0:
 		return pass("no copy of a logical slot is missing")
 	case !v.Local.NotStreaming.IsZero() || !v.leaderReady():
-		return pass("copies of logical slots have to wait: it does not stream")
+		return pass("cannot copy logical slots yet: the standby does not stream")
 	case !v.logReaches(missing):
-		return pass("copies of logical slots have to wait: their consumers need log that is not here")
+		return pass("cannot copy logical slots yet: their consumers need WAL that is not here")
 	case next.Tries > 1 && v.before(now, v.Configured.Copied.At.Add(copyPause<<min(next.Tries-2, 8))):
-		return pass("a restart for copies of logical slots was in vain")
+		return pass("a restart to copy logical slots did not help")
 	}
-	return act("a restart takes over copies of the leader's logical slots: "+strings.Join(missing, ", "),
+	return act("restarting to copy the leader's logical slots: "+strings.Join(missing, ", "),
 		RunTask{Task: v.orderly(now, postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast}), Why: WhySlots})
 }
 

@@ -7,8 +7,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// foundRules make a new cluster while we hold /initialize. Its server stays closed to ordinary clients until the leader key is ours and
-// the fence is armed, so that a founder who was frozen for an hour cannot come back as a second primary (safety 5.3).
+// foundRules bootstrap a new cluster while we hold /initialize. Its server stays closed to ordinary clients until the leader key is ours
+// and the fence is armed, so that a bootstrapping node that was frozen for an hour cannot come back as a second primary (safety 5.3).
 var foundRules = []Rule{
 	{"found.claim-lost", foundClaimLost},
 	{"found.bootstrap", foundBootstrap},
@@ -21,25 +21,25 @@ var foundRules = []Rule{
 	{"found.done", foundDone},
 }
 
-// foundClaimLost gives up when somebody deleted or took over /initialize, when somebody else leads, or when a member with data has come back
-// to a store that had forgotten it: what was made here is not the cluster. It was never opened, so nobody's rows are in it.
+// foundClaimLost gives up when somebody deleted or took over /initialize, when somebody else leads, or when a member with data has come
+// back to a store that had forgotten it: the data created here is not the cluster. It was never opened, so it holds no client data.
 func foundClaimLost(now time.Time, v *View) Verdict {
 	why := v.claimLost()
 	switch {
 	case why == "":
-		return pass("the right to found the cluster is ours")
+		return pass("the right to bootstrap the cluster is ours")
 	case v.Initialize.Opened || (v.systemID() != "" && v.systemID() == v.localSystemID()):
-		return act("the cluster was founded here", ForgetClaim{})
+		return act("the cluster was bootstrapped here", ForgetClaim{})
 	case v.running():
-		return act(why+": the server is stopped",
+		return act(why+": stopping the server",
 			RunTask{Task: postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate}, Why: WhyFound})
 	case v.hasData():
-		return act(why+": what was made is moved aside",
+		return act(why+": moving the new data directory aside",
 			RunTask{Task: postgres.Task{Kind: postgres.TaskWipe, Rename: true}, Why: WhyFound})
 	case v.Initialize.Mine == nil:
 		return act(why, ForgetClaim{})
 	}
-	return act(why+": /initialize is freed", DropInitialize{*v.Initialize.Mine}, ForgetClaim{})
+	return act(why+": releasing /initialize", DropInitialize{*v.Initialize.Mine}, ForgetClaim{})
 }
 
 // claimLost says why we may not found the cluster any more; "": we may.
@@ -50,7 +50,7 @@ func (v *View) claimLost() string {
 	case v.other() != nil:
 		return "somebody else leads"
 	case v.Initialize.Mine == nil:
-		return "the right to found the cluster is lost"
+		return "the right to bootstrap the cluster is lost"
 	}
 	if m := v.memberWithData(); m != nil {
 		return m.Name + " has the data of a cluster that the store has forgotten"
@@ -58,13 +58,13 @@ func (v *View) claimLost() string {
 	return ""
 }
 
-// foundBootstrap makes the cluster.
+// foundBootstrap creates the cluster.
 func foundBootstrap(now time.Time, v *View) Verdict {
 	if !v.noData() || v.Problem != "" {
-		return pass("it was made, or could not be made")
+		return pass("the bootstrap has finished, or has failed")
 	}
 	if v.Local.Obs.DataDir == postgres.DataDirUnfinished {
-		return act("what an interrupted "+string(v.Local.Obs.Unfinished)+" has left is moved aside",
+		return act("moving aside what an interrupted "+string(v.Local.Obs.Unfinished)+" left behind",
 			RunTask{Task: postgres.Task{Kind: postgres.TaskWipe, Rename: true}, Why: WhyFound})
 	}
 	remote := v.remote()
@@ -86,15 +86,15 @@ func foundFailed(now time.Time, v *View) Verdict {
 	case v.Problem == "":
 		return pass("the bootstrap has not failed")
 	case v.running():
-		return act("the bootstrap failed: the server is stopped",
+		return act("the bootstrap failed: stopping the server",
 			RunTask{Task: postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate}, Why: WhyFound})
 	case (v.hasData() || v.Local.Obs.DataDir == postgres.DataDirUnfinished) && v.LastTask.Task.Kind != postgres.TaskWipe:
-		return act("the bootstrap failed: its data directory is moved aside",
+		return act("the bootstrap failed: moving its data directory aside",
 			RunTask{Task: postgres.Task{Kind: postgres.TaskWipe, Rename: true}, Why: WhyFound})
 	case !v.free(LaneStore):
 		return wait("the bootstrap failed; the store is busy")
 	case v.Initialize.Mine != nil && v.Store.Problem == "":
-		return act("the bootstrap failed: /initialize is freed", DropInitialize{*v.Initialize.Mine}, Quit{Problem: v.Problem})
+		return act("the bootstrap failed: releasing /initialize", DropInitialize{*v.Initialize.Mine}, Quit{Problem: v.Problem})
 	}
 	return act("the bootstrap failed", Quit{Problem: v.Problem})
 }
@@ -107,21 +107,21 @@ func foundAcquire(now time.Time, v *View) Verdict {
 	case v.Lease.State == LeaseDoubt || v.Store.Urgent:
 		return act("is the leader key ours?", LoadCluster{})
 	case v.sessionTooOld(now):
-		return act("the session is renewed before the leader key is asked for", v.keepSession())
+		return act("renewing the session before acquiring the leader key", v.keepSession())
 	}
 	r := dcs.Acquire{Member: v.member(), Expect: v.expect(), Timeline: uint32(v.nextTimeline())}
 	r.Expect.IgnoreInitialize, r.Expect.InitializeCreated = false, v.Initialize.Mine.Entry.Created
-	return act("the cluster is made: the leader key is asked for", AcquireKey{r})
+	return act("the cluster is created: acquiring the leader key", AcquireKey{r})
 }
 
 // foundWriteSystemID publishes the system identifier, without a session, before anybody can write: from now on the cluster is this one,
-// whatever becomes of its founder.
+// whatever happens to the node that bootstrapped it.
 func foundWriteSystemID(now time.Time, v *View) Verdict {
 	switch {
 	case v.systemID() != "":
-		return pass("/initialize has it")
+		return pass("/initialize has the system identifier")
 	case v.Store.Urgent:
-		return act("what does /initialize say?", LoadCluster{})
+		return act("reading /initialize", LoadCluster{})
 	}
 	return act("initialized a new cluster", WriteInitialize{Prev: v.Store.Cluster.Initialize, SystemID: v.localSystemID()})
 }
@@ -132,12 +132,12 @@ func foundWatchdog(now time.Time, v *View) Verdict {
 		return pass("the server is open or down")
 	}
 	if why := v.watchdogRefuses(now); why != "" {
-		return wait("the cluster is made, and stays closed: a watchdog is required, and %s", why)
+		return wait("the cluster is created, but stays closed: a watchdog is required, and %s", why)
 	}
 	return v.watchdogFirst(now)
 }
 
-// foundArm tells the fence before the server is opened.
+// foundArm arms the fence before the server is opened.
 func foundArm(now time.Time, v *View) Verdict {
 	if !v.running() || !v.closed() || v.armed(now) {
 		return pass("the fence is armed, or the server is open or down")
@@ -145,7 +145,7 @@ func foundArm(now time.Time, v *View) Verdict {
 	return v.arm(now)
 }
 
-// foundOpen lets clients in. A server that has died meanwhile is started, and opened, as any leader's.
+// foundOpen opens the server to clients. A server that has died meanwhile is started and opened like that of any leader.
 func foundOpen(now time.Time, v *View) Verdict {
 	if !v.running() || !v.closed() {
 		return pass("the server is open or down")
@@ -158,8 +158,10 @@ func (v *View) open(now time.Time) Verdict {
 	if d := v.renewFirst(now); d.matched {
 		return d
 	}
-	return act("the leader key is ours: the server is opened", RunTask{Task: postgres.Task{Kind: postgres.TaskOpen}, Why: WhyFound})
+	return act("the leader key is ours: opening the server to clients", RunTask{Task: postgres.Task{Kind: postgres.TaskOpen}, Why: WhyFound})
 }
 
 // foundDone forgets the claim: from here on we are an ordinary leader.
-func foundDone(now time.Time, v *View) Verdict { return act("the cluster is founded", ForgetClaim{}) }
+func foundDone(now time.Time, v *View) Verdict {
+	return act("the cluster is bootstrapped", ForgetClaim{})
+}

@@ -28,7 +28,7 @@ var leaderRules = []Rule{
 	{"leader.open", leaderOpen},
 }
 
-// leaderDoubt reads before anything else when an acquire or a release had an unknown outcome.
+// leaderDoubt reads the store first when an acquire or a release had an unknown outcome.
 func leaderDoubt(now time.Time, v *View) Verdict {
 	if v.Lease.State != LeaseDoubt {
 		return pass("the leader key is ours for certain")
@@ -36,20 +36,20 @@ func leaderDoubt(now time.Time, v *View) Verdict {
 	return act("is the leader key ours?", LoadCluster{})
 }
 
-// leaderGivingUp repeats a release of unknown fate until the store has said that the key is not ours any more: the first one may still be
-// on its way, and nobody may lead under a key that goes in the middle.
+// leaderGivingUp repeats a release of unknown outcome until the store has said that the key is not ours any more: the first one may still
+// be in flight, and no node may lead under a key that can disappear at any moment.
 func leaderGivingUp(now time.Time, v *View) Verdict {
 	if !v.Lease.Giving || v.mayWrite() {
 		return pass("the leader key was not given up")
 	}
-	return act("the leader key is given up: the last attempt was not answered", v.release(v.state()))
+	return act("releasing the leader key again: the last attempt got no answer", v.release(v.state()))
 }
 
-// leaderLate looks again at the grounds of an acquire that took long: the node may have been frozen between the decision and the request,
-// and others may have led meanwhile (safety 3.6). If a fresh look would not race, the key is released.
+// leaderLate re-checks the reasons for an acquire that took long: the node may have been frozen between the decision and the request, and
+// others may have led meanwhile (safety 3.6). If the re-check rules this node out, the key is released.
 func leaderLate(now time.Time, v *View) Verdict {
 	if !v.Lease.Late || v.primary() || !v.running() || v.Local.Obs.SQL == nil {
-		return pass("the key was acquired on fresh grounds")
+		return pass("the leader key was acquired on recent information")
 	}
 	self, _ := v.Local.position()
 	r := v.race(now, v.Lease.Looked, self)
@@ -73,7 +73,7 @@ func leaderLate(now time.Time, v *View) Verdict {
 // leaderCrashHandOver gives the key to a standby at once when PostgreSQL crashed and primary_start_timeout is 0.
 func leaderCrashHandOver(now time.Time, v *View) Verdict {
 	if v.running() || v.Local.Crashed.IsZero() || v.Settings.PrimaryStartTimeout > 0 {
-		return pass("no crash that is to be handed over")
+		return pass("no crash requires a hand-over")
 	}
 	return v.crashHandOver(now, v.Local.Crashed, "PostgreSQL crashed and primary_start_timeout is 0")
 }
@@ -89,7 +89,7 @@ func leaderCatchUpFailed(now time.Time, v *View) Verdict {
 		return pass("no closed server has waited too long for its standbys")
 	}
 	if ask, _ := v.askCandidates(now); len(ask) > 0 {
-		return act(why+": who could lead?", ask...)
+		return act(why+": looking for a candidate", ask...)
 	}
 	successor := v.syncSuccessor(now)
 	if successor == "" {
@@ -103,30 +103,30 @@ func leaderCatchUpFailed(now time.Time, v *View) Verdict {
 // disk, under which the server serves nobody anyway.
 const sickPause = 10 * time.Minute
 
-// leaderSick acts for a leader whose server runs and cannot work. If its disk is full or read-only, it hands over in order to a standby
-// that can lead. If the postmaster hangs, and SQL is silent as long, the server is started anew. If the disk hangs, it is ended, or the
-// leader key is left to expire. Where nobody else could lead, it stays as it is.
+// leaderSick handles a leader whose server runs and cannot work. If its disk is full or read-only, it hands over cleanly to a standby that
+// can lead. If the postmaster hangs, and SQL gets no answer for just as long, the server is restarted. If the disk hangs, the server is
+// stopped, or the leader key is left to expire. If no other member could lead, nothing changes.
 func leaderSick(now time.Time, v *View) Verdict {
 	a := v.sick(now)
 	if a == nil {
-		return pass("the server and its disks work, or have failed a moment ago")
+		return pass("the server and its disks work, or failed only a moment ago")
 	}
 	silent := v.Local.Silent
 	switch {
 	case !v.running() && a.Kind == postgres.DiskHangs:
 		return v.crashHandOver(now, v.Local.Incapable, a.Cause)
 	case !v.running():
-		return pass(a.Cause + ", and the server is down: it is started here first")
+		return pass(a.Cause + ", and the server is down: starting it here first")
 	case !v.mayWrite():
 		return pass("the server cannot write yet")
 	case a.Kind != postgres.DiskHangs && v.before(now, v.Local.StoppedFor[a.Kind].Add(sickPause)):
-		return pass(a.Cause + ", and the server was stopped for such a thing a while ago")
+		return pass(a.Cause + ", and the server was recently stopped for the same kind of problem")
 	case a.Kind == postgres.ServerHangs && (silent.IsZero() || v.before(now, silent.Add(v.sickPatience(a)))):
 		return pass(a.Cause + ", but it has answered SQL lately: clients may work")
 	case a.Kind != postgres.DiskHangs && v.requestDue(now, v.Store.Cluster.Failover):
-		return pass(a.Cause + ", and a switchover is asked for already")
+		return pass(a.Cause + ", and a switchover is requested already")
 	case a.Kind == postgres.ServerHangs:
-		return act(a.Cause+": it is started anew", v.endSick(now, a))
+		return act(a.Cause+": restarting the server", v.endSick(now, a))
 	}
 	ask, waiting := v.askCandidates(now)
 	able := v.couldLead(now) != nil
@@ -135,15 +135,15 @@ func leaderSick(now time.Time, v *View) Verdict {
 	}
 	switch {
 	case v.Store.Sent.Before(v.Local.Incapable) && v.Store.Problem == "":
-		return act(a.Cause+": who are the members now?", LoadCluster{})
+		return act(a.Cause+": reading the current members", LoadCluster{})
 	case len(ask) > 0:
-		return act(a.Cause+": who could lead?", ask...)
+		return act(a.Cause+": looking for a candidate", ask...)
 	case !able && waiting:
 		return wait("%s: waiting for the standbys to answer", a.Cause)
 	case !able:
 		return pass(a.Cause + ", but nobody else could lead")
 	case a.Kind == postgres.DiskHangs:
-		return act(a.Cause+": the server is ended, and the leader key left to others", v.endSick(now, a))
+		return act(a.Cause+": stopping the server and leaving the leader key to others", v.endSick(now, a))
 	}
 	return act(a.Cause+": demote, to hand over",
 		RunTask{Task: v.orderly(now, postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast}), Why: WhySwitchover, Ailment: a.Cause})
@@ -165,10 +165,10 @@ func leaderStartFailed(now time.Time, v *View) Verdict {
 		return pass("no failed start")
 	}
 	if n >= 3 && v.Local.Unswept {
-		return wait(what + " three times: what is left of the server is not swept yet")
+		return wait(what + " three times: leftover server processes are not killed yet")
 	}
 	if n >= 3 {
-		return act(what+" three times: the leader key is released", v.release(state))
+		return act(what+" three times: releasing the leader key", v.release(state))
 	}
 	return v.crashHandOver(now, v.Local.StartFailed, "failed to start postgres")
 }
@@ -194,41 +194,42 @@ func (v *View) crashHandOver(now, since time.Time, why string) Verdict {
 	ask, waiting := v.askCandidates(now)
 	switch {
 	case v.Store.Sent.Before(since) && v.Store.Problem == "":
-		return act(why+": who are the members now?", LoadCluster{})
+		return act(why+": reading the current members", LoadCluster{})
 	case len(ask) > 0:
-		return act(why+": who could lead?", ask...)
+		return act(why+": looking for a candidate", ask...)
 	case v.couldLead(now) == nil && waiting:
 		return wait("%s: waiting for the standbys to answer", why)
 	case v.couldLead(now) == nil:
 		return pass(why + ", but nobody else could lead")
 	case v.Local.Unswept:
-		return wait("%s: what is left of the server is not swept yet", why)
+		return wait("%s: leftover server processes are not killed yet", why)
 	}
 	return act(why+": removed leader key after trying and failing to start postgres", v.release(dcs.StateCrashed))
 }
 
-// leaderSystemID writes /initialize where it is missing, before anybody can write here: else an empty node could found another cluster.
+// leaderSystemID writes /initialize where it is missing, before anybody can write here: otherwise an empty node could bootstrap another
+// cluster.
 func leaderSystemID(now time.Time, v *View) Verdict {
 	switch {
 	case v.systemID() != "" || v.localSystemID() == "":
 		return pass("/initialize has the system identifier")
 	case v.Store.Urgent:
-		return act("/initialize lacks the system identifier: the store is read first", LoadCluster{})
+		return act("/initialize lacks the system identifier: reading the store first", LoadCluster{})
 	}
 	return act("/initialize lacks the system identifier", WriteInitialize{v.Store.Cluster.Initialize, v.localSystemID()})
 }
 
-// leaderFenceRefused gives the leader key up when the fence cannot be armed: nothing may write here then, and another node may be able to.
+// leaderFenceRefused releases the leader key when the fence cannot be armed: nothing may write here then, and another node may be able to.
 func leaderFenceRefused(now time.Time, v *View) Verdict {
 	f := &v.Fence
 	if v.mayWrite() || v.armed(now) || f.Failures < fenceTries || !f.Failed.After(v.Lease.Since) {
 		return pass("the fence is armed, or can be")
 	}
-	return act("the fence cannot be armed, and the leader key is released: "+f.Problem, v.release(v.state()))
+	return act("releasing the leader key, because the fence cannot be armed: "+f.Problem, v.release(v.state()))
 }
 
-// leaderWatchdog arms the watchdog before a promotion, or before a start that makes the server writable. Where it is required and cannot be armed
-// the key is released: another node shall lead.
+// leaderWatchdog arms the watchdog before a promotion, or before a start that makes the server writable. Where it is required and cannot be
+// armed the key is released: another node should lead.
 func leaderWatchdog(now time.Time, v *View) Verdict {
 	why := v.watchdogRefuses(now)
 	switch {
@@ -237,12 +238,12 @@ func leaderWatchdog(now time.Time, v *View) Verdict {
 	case why != "" && v.primary():
 		return wait("the server stays closed: a watchdog is required, and %s", why)
 	case why != "" && !v.running() && !v.Local.Crashed.IsZero():
-		return act("a watchdog is required, and "+why+": what is left of the server is swept",
+		return act("a watchdog is required, and "+why+": killing leftover server processes",
 			RunTask{Task: postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate}, Why: WhyCrash})
 	case why != "" && v.mayWrite():
 		return wait("a watchdog is required, and %s; the server may write", why)
 	case why != "":
-		return act("a watchdog is required, and "+why+": the leader key is released", v.release(v.state()))
+		return act("a watchdog is required, and "+why+": releasing the leader key", v.release(v.state()))
 	case v.running() && v.Local.Obs.SQL == nil, !v.running() && (!v.hasData() || v.Local.Obs.Standby || v.Lease.Late):
 		return pass("nothing becomes writable yet")
 	}
@@ -259,7 +260,7 @@ func (v *View) renewFirst(now time.Time) Verdict {
 }
 
 // leaderStart starts a server that is down under our key. It becomes writable at once only if it was the primary under this same key, which
-// nobody else can have held since, and with the fence armed (safety 5.3); else it starts as a standby, to be promoted.
+// nobody else can have held since, and with the fence armed (safety 5.3); otherwise it starts as a standby, to be promoted.
 func leaderStart(now time.Time, v *View) Verdict {
 	if v.running() {
 		return pass("the server runs")
@@ -289,11 +290,11 @@ func leaderStart(now time.Time, v *View) Verdict {
 	return start
 }
 
-// leaderNotReady waits for a server that runs and does not answer, or starts anew. Health checks say 503 meanwhile.
+// leaderNotReady waits for a server that runs and does not answer, or restarts. Health checks say 503 meanwhile.
 func leaderNotReady(now time.Time, v *View) Verdict {
 	switch {
 	case !v.settled():
-		return wait("something has happened to the server: looking at it")
+		return wait("something happened to the server: checking it")
 	case v.Local.Obs.SQL != nil:
 		return pass("the server answers")
 	case v.primary():
@@ -302,12 +303,12 @@ func leaderNotReady(now time.Time, v *View) Verdict {
 	return v.watch(now, 5*retry, v.unanswered())
 }
 
-// leaderStarved restarts a standby that holds the key and cannot be promoted as it runs: it then starts as a standby first.
+// leaderStarved restarts a standby that holds the key and cannot be promoted without a restart: it then starts as a standby first.
 func leaderStarved(now time.Time, v *View) Verdict {
 	if why := v.starved(); why != "" {
 		return v.feed(why)
 	}
-	return pass("the replay is not paused for want of settings")
+	return pass("no insufficient setting has paused the replay")
 }
 
 // leaderPromoteFailed releases the key when the promotion failed three times, or was refused by pre_promote.
@@ -317,13 +318,13 @@ func leaderPromoteFailed(now time.Time, v *View) Verdict {
 		return pass("no promotion has failed")
 	}
 	if l.Fault.Is(FaultRefused) {
-		return act("the leader key is released: "+l.Fault.Text, v.release(dcs.StateRunning))
+		return act("releasing the leader key: "+l.Fault.Text, v.release(dcs.StateRunning))
 	}
 	if v.before(now, l.At.Add(time.Second)) && v.PromoteFailures < 3 {
 		return wait("the promotion failed: %s", l.Fault)
 	}
 	if v.PromoteFailures < 3 {
-		return pass("the promotion is tried again")
+		return pass("retrying the promotion")
 	}
 	// A promotion was asked of this server and may still happen: it has to be stopped before the key may go.
 	return v.demoteThenRelease(now, "the promotion failed three times: "+l.Fault.Text)
@@ -337,17 +338,17 @@ func (v *View) demoteThenRelease(now time.Time, why string) Verdict {
 	return act(why, v.release(dcs.StateStopped))
 }
 
-// leaderArm arms the fence before a promotion, when nothing else is to be waited for (safety 3.5): it would be dismissed again over a server
-// that cannot write.
+// leaderArm arms the fence before a promotion, when nothing else is pending (safety 3.5): if armed earlier, it would be disarmed again
+// because the server cannot write.
 func leaderArm(now time.Time, v *View) Verdict {
 	if v.primary() || v.armed(now) {
-		return pass("the fence is armed, or needs not be")
+		return pass("the fence is armed, or is not needed")
 	}
 	return v.arm(now)
 }
 
-// leaderPromote promotes the server: the fence is armed, the authority is young. In synchronous mode it waits until commits will wait for
-// the right standbys; if that does not come about within W, it gives the leader key up.
+// leaderPromote promotes the server: the fence is armed, the authority was confirmed recently. In synchronous mode it waits until commits
+// will wait for the right standbys; if that does not happen within W, it releases the leader key.
 func leaderPromote(now time.Time, v *View) Verdict {
 	if v.primary() {
 		return pass("the server is a primary")
@@ -357,26 +358,26 @@ func leaderPromote(now time.Time, v *View) Verdict {
 	}
 	if why, end := v.unprepared(), v.preparedBy(now); why != "" {
 		if !v.before(now, end) {
-			return act(why+": the leader key is released, as others may have more luck", v.release(dcs.StateRunning))
+			return act(why+": releasing the leader key so that another member can try", v.release(dcs.StateRunning))
 		}
 		return wait("%s: the promotion waits for that", why).until(end)
 	}
 	self, _ := v.Local.position()
 	reserved := max(v.Lease.Timeline, postgres.Timeline(v.Store.Cluster.Reserved.Timeline))
 	if reserved <= self.Timeline {
-		return act("no timeline above ours is reserved: the key is released, to be acquired with one", v.release(dcs.StateRunning))
+		return act("no timeline above ours is reserved: releasing the leader key to acquire it again with one", v.release(dcs.StateRunning))
 	}
 	return act("promoted self to leader by acquiring session lock",
 		RunTask{Task: postgres.Task{Kind: postgres.TaskPromote, Slots: v.wantSlots(now), Timeline: reserved, End: self.LSN}})
 }
 
-// leaderOpen lets clients into a server that was founded and never opened: its founder's agent has died in between.
+// leaderOpen opens a server to clients that was bootstrapped but never opened, because its agent died in between.
 func leaderOpen(now time.Time, v *View) Verdict {
 	switch {
 	case !v.closed() || !v.primary():
 		return pass("the server is open")
 	case v.systemID() != v.localSystemID():
-		return pass("/initialize has to say first that the cluster is this one")
+		return pass("/initialize must identify this cluster first")
 	case !v.armed(now):
 		return v.arm(now)
 	}

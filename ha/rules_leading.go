@@ -9,7 +9,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// leadingRules say what a leader does whose server takes writes.
+// leadingRules apply to a leader whose server accepts writes.
 var leadingRules = []Rule{
 	{"leader.request-failed", leaderRequestFailed},
 	{"leader.request-odd", leaderRequestOdd},
@@ -42,7 +42,7 @@ func leaderRequestOdd(now time.Time, v *View) Verdict {
 	}
 	text, why := v.oddRequest(now, f)
 	if why == "" {
-		return pass("the request makes sense, or its time has not come")
+		return pass("the request is valid, or not due yet")
 	}
 	return act(text, ClearFailover{f.Version, why})
 }
@@ -51,7 +51,7 @@ func leaderRequestOdd(now time.Time, v *View) Verdict {
 func leaderRequestPoll(now time.Time, v *View) Verdict {
 	f := v.Store.Cluster.Failover
 	if !v.requestDue(now, f) || v.Store.Urgent {
-		return pass("no switchover is to be done")
+		return pass("no switchover is due")
 	}
 	var ask []Action
 	waiting, cutOff := "", v.cutOff(now, f)
@@ -68,52 +68,52 @@ func leaderRequestPoll(now time.Time, v *View) Verdict {
 	}
 	switch {
 	case len(ask) > 0:
-		return act("a switchover is asked for: asking the candidates", ask...)
+		return act("a switchover is requested: asking the candidates", ask...)
 	case waiting != "":
 		if good, _ := v.goodCandidate(now, f); good == "" {
-			return wait("a switchover is asked for: waiting for %s to answer", waiting)
+			return wait("a switchover is requested: waiting for %s to answer", waiting)
 		}
 	}
 	if cutOff != "" {
-		return wait("a switchover is asked for: waiting for %s to stream again", cutOff).until(v.requestSince(f).Add(v.Settings.HandoverTimeout))
+		return wait("a switchover is requested: waiting for %s to stream again", cutOff).until(v.requestSince(f).Add(v.Settings.HandoverTimeout))
 	}
 	return pass("the candidates have answered")
 }
 
-// leaderRequest stops the server to hand over, if a candidate answered well; else the request is cleared.
+// leaderRequest stops the server to hand over, if a candidate is suitable; otherwise the request is cleared.
 func leaderRequest(now time.Time, v *View) Verdict {
 	f := v.Store.Cluster.Failover
 	if !v.requestDue(now, f) || v.Store.Urgent || !v.primary() {
-		return pass("no switchover is to be done")
+		return pass("no switchover is due")
 	}
 	good, why := v.goodCandidate(now, f)
 	if good != "" {
 		return act("switchover: demote, to hand over to "+good,
 			RunTask{Task: v.orderly(now, postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast, Checkpoint: true}), Why: WhySwitchover})
 	}
-	return act("no good candidate answers: the request is cleared: "+why, ClearFailover{f.Version, "no good candidates: " + why})
+	return act("no good candidate answers: clearing the request: "+why, ClearFailover{f.Version, "no good candidates: " + why})
 }
 
-// leaderConfig writes the dynamic configuration where it is missing: what bootstrap.dcs says for a new cluster, else what was in force.
+// leaderConfig writes the dynamic configuration where it is missing: what bootstrap.dcs says for a new cluster, else what was in effect.
 func leaderConfig(now time.Time, v *View) Verdict {
 	if v.Store.Cluster.Config != nil || v.ConfigRaw == nil || v.Store.Urgent {
-		return pass("/config is there, or not now")
+		return pass("/config exists, or cannot be written now")
 	}
 	return act("/config is missing", WriteConfig{0, v.ConfigRaw})
 }
 
-// leaderResumed removes the end of a pause that is over: who ends it by Patroni's means leaves that behind, and the next pause would end as
-// it begins.
+// leaderResumed removes the end time of a pause that is over. Resuming with Patroni's tools leaves it behind, and the next pause would end
+// immediately.
 func leaderResumed(_ time.Time, v *View) Verdict {
 	switch c := v.Store.Cluster.Config; {
 	case v.Settings.Paused || v.Settings.PausedUntil.IsZero():
-		return pass("no pause has left its end behind")
+		return pass("no end time is left over from an earlier pause")
 	case c == nil || v.Store.Urgent:
 		return pass("the dynamic configuration has to be read first")
 	case bytes.Equal(v.resumed().Raw, c.Raw):
-		return pass("the end of the pause is not from the dynamic configuration, but from the program that this agent is a part of")
+		return pass("the end time of the pause comes from the embedding program, not from the dynamic configuration")
 	}
-	return act("maintenance mode was ended before its time: the next one shall not end then", v.resumed())
+	return act("maintenance mode was ended early: removing its end time so that it does not apply to the next pause", v.resumed())
 }
 
 // leaderHistory publishes the list of timeline switches after a promotion.
@@ -124,20 +124,20 @@ func leaderHistory(now time.Time, v *View) Verdict {
 	}
 	h := v.history(now)
 	if slices.Equal(h, v.Store.Cluster.History) {
-		return pass("/history is as it should be")
+		return pass("/history is up to date")
 	}
 	return act("/history lacks the newest timeline", WriteHistory{v.Lease.Leader, h})
 }
 
-// leaderEvent tells the store how this node came to lead, for those who ask when it is gone.
+// leaderEvent records in the store how this node became leader, so that the reason outlives the node.
 func leaderEvent(now time.Time, v *View) Verdict {
 	if v.Succession.Asked.IsZero() || !v.primary() || !v.accepting() || v.Store.Urgent {
-		return pass("it was told, or there is nothing to tell yet")
+		return pass("the change of leader is recorded, or there is none to record yet")
 	}
 	if v.Succession.formerAsked(v) {
-		return pass("the former leader was asked how it is: its answer belongs to the cause")
+		return pass("waiting for the former leader's status, which is part of the cause")
 	}
-	return act("the store is told of the change of leader", WriteEvent{v.Lease.Leader, v.Store.Cluster.Events, v.event(now)})
+	return act("recording the change of leader in the store", WriteEvent{v.Lease.Leader, v.Store.Cluster.Events, v.event(now)})
 }
 
 // history is what /history should hold: our timeline's switches, with what is known of them.
@@ -177,7 +177,7 @@ func leaderCheckpoint(now time.Time, v *View) Verdict {
 
 // leaderCatchUp keeps a primary closed after a crash until a synchronous standby has all of its WAL. Only an operator opens it without one.
 func leaderCatchUp(now time.Time, v *View) Verdict {
-	const closed = "the server has crashed, and is closed until the synchronous standbys have what it has"
+	const closed = "the server crashed, and stays closed until the synchronous standbys have all its WAL"
 	switch {
 	case v.Local.Held.IsZero():
 		return pass("the server is open")
@@ -187,7 +187,7 @@ func leaderCatchUp(now time.Time, v *View) Verdict {
 	return wait("%s: %s (%s)", closed, v.syncKey().Voters, v.openHint())
 }
 
-// leaderFailsafe is the state of a leader that all members have accepted while the store is away.
+// leaderFailsafe is the state of a leader that all members have accepted while the store is unreachable.
 func leaderFailsafe(now time.Time, v *View) Verdict {
 	if !v.Lease.Auth.ByFailsafe || !v.storeUnknown() {
 		return pass("our authority rests on the leader key")

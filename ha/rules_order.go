@@ -6,7 +6,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// orderRules carry out what operators ask of this server: a restart, now or later, or a new copy of the data.
+// orderRules carry out what operators ask of this server: a restart, now or later, or a reinitialization.
 var orderRules = []Rule{
 	{"order.failed", orderFailed},
 	{"order.slow", orderSlow},
@@ -23,14 +23,14 @@ var orderRules = []Rule{
 }
 
 func ordered(_ time.Time, v *View) (bool, string) {
-	return v.Order != nil || v.Scheduled != nil || v.wanted() != nil, "nobody asks for a restart or a new copy"
+	return v.Order != nil || v.Scheduled != nil || v.wanted() != nil, "no restart or reinitialization is requested"
 }
 
-// orderFailed gives an order up whose server did not stop, did not start, or could not be emptied.
+// orderFailed cancels a request if the server did not stop or start, or its data directory could not be emptied.
 func orderFailed(now time.Time, v *View) Verdict {
 	o, why := v.Order, ""
 	if o == nil {
-		return pass("no order is being carried out")
+		return pass("no operator request is in progress")
 	}
 	for _, kind := range []postgres.TaskKind{postgres.TaskStop, postgres.TaskWipe} {
 		if l := v.last(kind); l != nil && l.Fault != nil && l.At.After(o.Since) {
@@ -46,7 +46,7 @@ func orderFailed(now time.Time, v *View) Verdict {
 	return act(string(o.What)+" failed: "+why, append(v.replies(string(o.What)+" failed: "+why), SetOrder{})...)
 }
 
-// orderSlow answers who waits for a restart that takes longer than its timeout. The restart goes on.
+// orderSlow answers a client that waits for a restart that takes longer than its timeout. The restart continues.
 func orderSlow(now time.Time, v *View) Verdict {
 	t := v.Task
 	switch {
@@ -58,33 +58,33 @@ func orderSlow(now time.Time, v *View) Verdict {
 	return act("postgres is still starting", v.replies("postgres is still starting")...)
 }
 
-// orderDone ends an order when the server is again what it should be: it lets clients in, and a new copy, or an old leader, streams.
+// orderDone completes a request when the server accepts connections again. A reinitialized member or a former leader must also stream.
 func orderDone(now time.Time, v *View) Verdict {
 	o, pm := v.Order, v.Local.Obs.Postmaster
 	switch {
 	case o == nil:
-		return pass("no order is being carried out")
+		return pass("no operator request is in progress")
 	case v.Task != nil || v.Local.Stale || pm == nil || v.Local.Obs.SQL == nil:
-		return pass("the server does not let clients in yet")
+		return pass("the server does not accept connections yet")
 	case *pm == o.Before:
 		return pass("the server was not stopped yet")
 	case v.holds() && !v.primary():
 		return pass("the server is about to be a primary again")
 	case v.vacant() && v.standby() && !v.Pause.Since.IsZero() && v.Vacancy.LastName == v.Self.Name:
-		return pass("this server led last, and is to lead again")
+		return pass("this server was the last leader, and will lead again")
 	case v.vacant() && v.standby() && o.What == OrderTransition && v.before(now, o.Since.Add(v.longestTTL(now))):
-		return pass("nobody leads yet")
+		return pass("there is no leader yet")
 	case o.What != OrderRestart && v.standby() && !v.Local.NotStreaming.IsZero():
 		return pass("the server does not stream yet")
 	}
 	return act("done: "+string(o.What), append(v.replies(""), SetOrder{})...)
 }
 
-// orderRefuse answers what cannot be done, and why.
+// orderRefuse refuses a request that cannot be carried out, and says why.
 func orderRefuse(now time.Time, v *View) Verdict {
 	c := v.wanted()
 	if c == nil {
-		return pass("nothing new is asked for")
+		return pass("there is no new request")
 	}
 	why := ""
 	switch a := c.Command.(type) {
@@ -98,16 +98,16 @@ func orderRefuse(now time.Time, v *View) Verdict {
 		}
 	}
 	if why == "" {
-		return pass("what is asked for can be done")
+		return pass("the request can be carried out")
 	}
 	return act("refused: "+why, Reply{Command: c.ID, Refused: why})
 }
 
-// orderSchedule takes note of a restart for later, or forgets the one that it has.
+// orderSchedule schedules a restart, or cancels the scheduled one.
 func orderSchedule(now time.Time, v *View) Verdict {
 	c := v.wanted()
 	if c == nil {
-		return pass("nothing new is asked for")
+		return pass("there is no new request")
 	}
 	switch a := c.Command.(type) {
 	case CancelRestart:
@@ -121,25 +121,26 @@ func orderSchedule(now time.Time, v *View) Verdict {
 			return act("a restart is scheduled for "+a.At.Format(time.RFC3339), ScheduleRestart{s}, Reply{Command: c.ID})
 		}
 	}
-	return pass("it is to be done now")
+	return pass("the restart is due now")
 }
 
-// orderForget forgets a scheduled restart whose server was restarted before, whose time has passed, or whose conditions are not met when it comes.
+// orderForget drops a scheduled restart if the server was already restarted, its time has passed, or its conditions are not met when it is
+// due.
 func orderForget(now time.Time, v *View) Verdict {
 	s, pm := v.Scheduled, v.Local.Obs.Postmaster
 	switch {
 	case s == nil:
 		return pass("no restart is scheduled")
 	case pm != nil && *pm != s.Postmaster:
-		return act("the server was restarted before its scheduled restart, which is forgotten", ScheduleRestart{})
+		return act("dropping the scheduled restart: the server was already restarted", ScheduleRestart{})
 	case v.before(now, s.At):
-		return pass("its time has not come")
+		return pass("the restart is not due yet")
 	case !v.before(now, s.At.Add(v.Settings.LoopWait*3/2)):
 		return act("the time of the scheduled restart has passed", ScheduleRestart{})
 	case !v.meets(s.If):
 		return act("the conditions of the scheduled restart are not met", ScheduleRestart{})
 	}
-	return pass("it is to be done now")
+	return pass("the restart is due now")
 }
 
 // orderDue restarts the server when the time of its scheduled restart has come.
@@ -151,70 +152,70 @@ func orderDue(now time.Time, v *View) Verdict {
 	case v.noRestart(now, Restart{}) != "":
 		return pass("not now: " + v.noRestart(now, Restart{}))
 	}
-	d := v.restart(now, Order{Timeout: s.Timeout}, "the time of the scheduled restart has come")
+	d := v.restart(now, Order{Timeout: s.Timeout}, "the scheduled restart is due")
 	d.Do = append(d.Do, ScheduleRestart{})
 	return d
 }
 
-// orderRestart restarts the server. Its leader key stays: nobody else needs to lead for so long.
+// orderRestart restarts the server. A leader keeps its key: a restart is too short to need another leader.
 func orderRestart(now time.Time, v *View) Verdict {
 	c := v.wanted()
 	if c == nil {
-		return pass("nothing new is asked for")
+		return pass("there is no new request")
 	}
 	a, ok := c.Command.(Restart)
 	if !ok {
-		return pass("no restart is asked for")
+		return pass("no restart is requested")
 	}
-	return v.restart(now, Order{Command: c.ID, Timeout: a.Timeout}, "a restart is asked for")
+	return v.restart(now, Order{Command: c.ID, Timeout: a.Timeout}, "a restart is requested")
 }
 
 // restart takes the order. What is down is started by the rules for that.
 func (v *View) restart(now time.Time, o Order, why string) Verdict {
 	o.What, o.Since = OrderRestart, now
 	if !v.running() {
-		return act(why+": the server is started", SetOrder{&o})
+		return act(why+": starting the server", SetOrder{&o})
 	}
 	o.Before = *v.Local.Obs.Postmaster
 	return act(why, SetOrder{&o})
 }
 
-// orderStop stops the server that is to be restarted. A synchronous standby is released from its duty before.
+// orderStop stops the server that is to be restarted. A synchronous standby is first removed from the synchronous set.
 func orderStop(now time.Time, v *View) Verdict {
 	if pm := v.Local.Obs.Postmaster; !v.doing(OrderRestart) || pm == nil || *pm != v.Order.Before || v.Task != nil {
-		return pass("no server is to be stopped for a restart")
+		return pass("no server needs to stop for a restart")
 	}
 	if until, yes := v.stepsDown(now); yes {
-		return wait("a restart is asked for: waiting until the leader does without this synchronous standby").until(until)
+		return wait("a restart is requested: waiting until the leader no longer needs this synchronous standby").until(until)
 	}
-	return act("the server is stopped, to be started again",
+	return act("stopping the server to restart it",
 		RunTask{Task: v.orderly(now, postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast, Checkpoint: true}), Why: WhyRestart})
 }
 
-// orderMakeRoom ends the work that stands in the way of a new copy that is forced.
+// orderMakeRoom cancels a task that blocks a forced reinitialization.
 func orderMakeRoom(now time.Time, v *View) Verdict {
 	c, t := v.wanted(), v.Task
 	if c == nil || t == nil {
-		return pass("nothing stands in the way")
+		return pass("no task blocks the request")
 	}
 	if _, ok := c.Command.(Reinitialize); !ok {
-		return pass("no new copy is asked for")
+		return pass("no reinitialization is requested")
 	}
 	if t.Cancelled == "" && t.Task.Kind != postgres.TaskStop {
-		return act("a new copy is asked for, whatever is under way", CancelTask{Task: t.ID, Cause: "a new copy is asked for"})
+		return act("a forced reinitialization is requested", CancelTask{Task: t.ID, Cause: "a new copy is asked for"})
 	}
-	return wait("a new copy is asked for: %s has to end first", t.Task.Kind)
+	return wait("a reinitialization is requested: %s has to end first", t.Task.Kind)
 }
 
-// orderReinitialize takes the order for a new copy of the data.
+// orderReinitialize accepts a request to reinitialize.
 func orderReinitialize(now time.Time, v *View) Verdict {
 	c := v.wanted()
 	if c == nil {
-		return pass("nothing new is asked for")
+		return pass("there is no new request")
 	}
 	a, ok := c.Command.(Reinitialize)
 	if !ok {
-		return pass("no new copy is asked for")
+		return pass("no reinitialization is requested")
 	}
 	if asking, why := v.leaderAnswers(now, c.At); asking.matched {
 		return asking
@@ -225,22 +226,23 @@ func orderReinitialize(now time.Time, v *View) Verdict {
 	if v.running() {
 		o.Before = *v.Local.Obs.Postmaster
 	}
-	return act("a new copy is asked for", append(v.replies("a new copy was asked for meanwhile"), Reply{Command: c.ID}, SetOrder{o})...)
+	return act("a reinitialization is requested", append(v.replies("a new copy was asked for meanwhile"), Reply{Command: c.ID}, SetOrder{o})...)
 }
 
-// orderWipe stops the server at once, as nothing of it is kept, and empties the data directory for a new copy, if there still is a leader to copy from.
+// orderWipe stops the server at once, as its data is discarded, and empties the data directory for a reinitialization, if there still is a
+// leader to copy from.
 func orderWipe(now time.Time, v *View) Verdict {
 	l := v.last(postgres.TaskWipe)
 	until, serves := v.stepsDown(now)
 	switch {
 	case !v.doing(OrderReinitialize) || v.Task != nil:
-		return pass("no new copy is to be made now")
+		return pass("no reinitialization is due")
 	case l != nil && l.At.After(v.Order.Since) || v.noData():
 		return pass("the data directory was emptied")
 	case !feeds(v.leaderMember()):
 		return v.keepData(now, "the leader has gone")
 	case serves:
-		return wait("a new copy is asked for: waiting until the leader does without this synchronous standby").until(until)
+		return wait("a reinitialization is requested: waiting until the leader no longer needs this synchronous standby").until(until)
 	}
 	switch asking, why := v.leaderAnswers(now, v.Order.Since); {
 	case asking.matched:
@@ -248,9 +250,9 @@ func orderWipe(now time.Time, v *View) Verdict {
 	case why != "":
 		return v.keepData(now, why)
 	case v.running():
-		return act("the server is stopped for a new copy", RunTask{Task: postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate}, Why: WhyReinitialize})
+		return act("stopping the server to reinitialize it", RunTask{Task: postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate}, Why: WhyReinitialize})
 	}
-	return act("the data directory is emptied for a new copy", RunTask{Task: postgres.Task{Kind: postgres.TaskWipe, Lineage: v.lacking()}, Why: WhyReinitialize})
+	return act("emptying the data directory to reinitialize it", RunTask{Task: postgres.Task{Kind: postgres.TaskWipe, Lineage: v.lacking()}, Why: WhyReinitialize})
 }
 
 // lacking is the leader's log, if ours may hold what that lacks; nil: it has all of ours, or was not asked. What a standby has streamed
@@ -264,7 +266,7 @@ func (v *View) lacking() *postgres.Lineage {
 
 // keepData gives a new copy up before anything is lost. A server that was stopped for it comes back.
 func (v *View) keepData(now time.Time, why string) Verdict {
-	why += ": the data directory is kept"
+	why += ": keeping the data directory"
 	if v.running() {
 		return act(why, SetOrder{})
 	}

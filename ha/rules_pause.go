@@ -8,7 +8,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// pauseRules lay down what would end the server or the machine, when a cluster goes into maintenance mode, and end that mode when its time is over.
+// pauseRules disarm whatever would stop the server or reset the machine when the cluster enters maintenance mode. They also end that mode
+// at its end time.
 var pauseRules = []Rule{
 	{"pause.old-fence", pauseOldFence},
 	{"pause.fence", pauseFence},
@@ -33,24 +34,24 @@ func pausedNow(now time.Time, v *View) (bool, string) {
 	return v.paused(), "the cluster is not in maintenance mode"
 }
 
-// pauseOldFence takes over the fence that an earlier run of this agent may have left: nobody would prolong it, and it would end the server.
+// pauseOldFence takes over the fence that an earlier run of this agent may have left: nobody would extend it, and it would end the server.
 func pauseOldFence(now time.Time, v *View) Verdict {
 	f := &v.Fence
 	switch {
 	case !v.Self.Fenced || !f.Order.At.IsZero() || f.Failures >= fenceTries:
 		return pass("this agent has armed a fence itself, or cannot")
 	case !v.mayWrite() || !v.leads() || v.Local.Obs.Postmaster == nil || !v.before(now, v.order(now).Fast):
-		return pass("no server of ours takes writes under the leader key")
+		return pass("no server of ours accepts writes under the leader key")
 	}
-	return act("an earlier run of this agent may have left a fence: it is taken over, to be dismissed", ArmFence{v.order(now)})
+	return act("an earlier run of this agent may have left a fence: taking it over to disarm it", ArmFence{v.order(now)})
 }
 
-// pauseFence dismisses the fence: in maintenance mode the server outlives its agent, and the store.
+// pauseFence disarms the fence: in maintenance mode the server outlives its agent, and the store.
 func pauseFence(now time.Time, v *View) Verdict {
 	if !v.Self.Fenced || !v.Fence.Armed {
 		return pass("no fence is armed")
 	}
-	return act("the fence is dismissed, so that the server can outlive its agent", DisarmFence{v.Local.Obs.Postmaster})
+	return act("disarming the fence so that the server can outlive its agent", DisarmFence{v.Local.Obs.Postmaster})
 }
 
 // pauseWatchdog stops the watchdog.
@@ -58,7 +59,7 @@ func pauseWatchdog(now time.Time, v *View) Verdict {
 	if w := &v.Watchdog; !w.State.Running || w.State.Endless {
 		return pass("no watchdog runs, or it cannot be stopped")
 	}
-	return act("the watchdog is stopped", DisarmWatchdog{})
+	return act("stopping the watchdog", DisarmWatchdog{})
 }
 
 // pauseWatchdogHold keeps a watchdog alive that cannot be stopped.
@@ -67,30 +68,30 @@ func pauseWatchdogHold(now time.Time, v *View) Verdict {
 	if !w.State.Running || !w.State.Endless || v.before(now, w.Order.At.Add(w.State.Timeout/3)) {
 		return pass("no such watchdog runs, or it was kept alive a moment ago")
 	}
-	return act("the watchdog cannot be stopped: it is kept alive", ArmWatchdog{v.holdWatchdog(now)})
+	return act("the watchdog cannot be stopped: keeping it alive", ArmWatchdog{v.holdWatchdog(now)})
 }
 
-// pauseOver ends maintenance mode when the time is over that it was asked for. The leader sees to that; if nobody leads for long, everybody
-// who knows that the last one does not write.
+// pauseOver ends maintenance mode at its requested end time. The leader does this. After a long time without a leader, any member does that
+// knows that the last leader does not write.
 func pauseOver(now time.Time, v *View) Verdict {
 	switch end := v.Settings.PausedUntil; {
 	case end.IsZero():
-		return pass("it lasts until somebody ends it")
+		return pass("maintenance mode has no end time")
 	case v.before(now, end):
-		return pass("it lasts until " + end.Format(time.RFC3339))
+		return pass("maintenance mode lasts until " + end.Format(time.RFC3339))
 	case !v.holds() && !(v.vacant() && !v.primary() && !v.before(now, v.Vacancy.Since.Add(v.longestTTL(now)))):
-		return pass("the leader ends it, if it comes back soon")
+		return pass("the leader will end maintenance mode if it returns soon")
 	case v.vacant() && !v.lastLeaderStopped(now, v.Vacancy.Since):
-		return pass("whoever led last may still write, and nobody stops that server: it lasts until that member is back, or somebody resumes")
+		return pass("the last leader may still write, and nothing stops its server: maintenance mode lasts until that member returns, or an operator resumes")
 	case v.Store.Cluster.Config == nil || v.Store.Urgent:
 		return pass("the dynamic configuration has to be read first")
 	case bytes.Equal(v.resumed().Raw, v.Store.Cluster.Config.Raw):
-		return pass("it is not asked for in the dynamic configuration, but by the program that this agent is a part of")
+		return pass("maintenance mode is set by the embedding program, not by the dynamic configuration")
 	}
-	return act("the time of maintenance mode is over", v.resumed())
+	return act("maintenance mode has reached its end time", v.resumed())
 }
 
-// pausedDoubt reads before anything else when an acquire or a release had an unknown outcome.
+// pausedDoubt reads the store first when an acquire or a release had an unknown outcome.
 func pausedDoubt(now time.Time, v *View) Verdict {
 	if v.Lease.State != LeaseDoubt && v.Lease.State != LeaseLost {
 		return pass("it is known whether the leader key is ours")
@@ -98,7 +99,7 @@ func pausedDoubt(now time.Time, v *View) Verdict {
 	return act("is the leader key ours?", LoadCluster{})
 }
 
-// pausedStoreAway lets a primary go on without the store.
+// pausedStoreAway lets a primary continue without the store.
 func pausedStoreAway(now time.Time, v *View) Verdict {
 	if v.Store.Problem == "" {
 		return pass("the store answers")
@@ -106,7 +107,7 @@ func pausedStoreAway(now time.Time, v *View) Verdict {
 	return wait("%s; the server is left as it is", v.storeAway())
 }
 
-// pausedRelease gives the leader key up when somebody has stopped the server, or made it a standby. A short restart costs nothing.
+// pausedRelease releases the leader key when somebody has stopped the server, or made it a standby. A short restart costs nothing.
 func pausedRelease(now time.Time, v *View) Verdict {
 	end := v.Local.LastAlive.Add(v.Settings.LoopWait)
 	if v.Local.Crashed.After(v.Local.LastAlive) { // stopped by hand, or so
@@ -118,19 +119,19 @@ func pausedRelease(now time.Time, v *View) Verdict {
 	case v.mayWrite():
 		return pass("the server may write")
 	case !v.running() && v.before(now, end):
-		return wait("somebody has stopped the server: the leader key is kept for a moment").until(end)
+		return wait("the server was stopped manually: keeping the leader key for a moment").until(end)
 	case !v.running() && v.Local.Unswept:
 		return sweepCrashed()
 	}
-	return act("the server is no primary any more: the leader key is released", v.release(v.state()))
+	return act("the server is no longer a primary: releasing the leader key", v.release(v.state()))
 }
 
 func sweepCrashed() Verdict {
-	return act("the server has crashed: what is left of it is swept before another one may lead",
+	return act("the server crashed: killing its leftover processes before another member may lead",
 		RunTask{Task: postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate}, Why: WhyCrash})
 }
 
-// pausedDown leaves a server down that somebody has stopped, and a data directory empty.
+// pausedDown leaves a stopped server stopped, and an empty data directory empty.
 func pausedDown(now time.Time, v *View) Verdict {
 	switch {
 	case v.running():
@@ -140,19 +141,19 @@ func pausedDown(now time.Time, v *View) Verdict {
 	case v.noData():
 		return wait("the data directory is empty, and is filled after maintenance mode")
 	}
-	return wait("the server is down, and is left so: restart this member to start it")
+	return wait("the server is down, and stays down: restart this member to start it")
 }
 
 // pausedSecond leaves a second primary alone: somebody has promoted it by hand. Clients are not sent there.
 func pausedSecond(now time.Time, v *View) Verdict {
 	l := v.other()
 	if !v.mayWrite() || l == nil || l.Name == v.Self.Name {
-		return pass("no other member leads beside this server")
+		return pass("this server is not a second primary")
 	}
-	return wait("this server takes writes, and %s leads: stop one of the two before maintenance mode ends, or this one is stopped then", l.Name)
+	return wait("this server accepts writes, and %s leads: stop one of the two before maintenance mode ends, or this one is stopped then", l.Name)
 }
 
-// pausedLastLeader lets who led last take the key again before another primary does.
+// pausedLastLeader lets the last leader take the key again before another primary does.
 func pausedLastLeader(now time.Time, v *View) Verdict {
 	end, last := v.Vacancy.Since.Add(v.longestTTL(now)), v.Vacancy.LastName
 	if !v.vacant() || !v.primary() || last == "" || last == v.Self.Name || !v.before(now, end) {
@@ -165,11 +166,11 @@ func pausedLastLeader(now time.Time, v *View) Verdict {
 func pausedAcquire(now time.Time, v *View) Verdict {
 	switch {
 	case !v.vacant() || !v.primary() || v.closed():
-		return pass("somebody leads, or the server is no primary")
+		return pass("somebody leads, or the server is not a primary")
 	case v.Store.Urgent:
 		return act("is the leader key still free?", LoadCluster{})
 	case v.sessionTooOld(now):
-		return act("the session is renewed before the leader key is asked for", v.keepSession())
+		return act("renewing the session before acquiring the leader key", v.keepSession())
 	}
 	return act("our server is the primary: asking for the leader key", v.acquire())
 }
@@ -179,7 +180,7 @@ func pausedVacant(now time.Time, v *View) Verdict {
 	if !v.vacant() {
 		return pass("there is a leader key")
 	}
-	return wait("nobody leads, and nobody is elected in maintenance mode: name a candidate, or end it")
+	return wait("there is no leader, and no election in maintenance mode: name a candidate, or end maintenance mode")
 }
 
 // every, except and these say which rules of a section hold in maintenance mode.

@@ -7,7 +7,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// pulseRules keep facts and promises fresh. Each begins something beside what the later rules do.
+// pulseRules keep facts and promises fresh. Their actions run in parallel with those of later rules.
 var pulseRules = []Rule{
 	{"pulse.configure", beside(LaneConfigure, pulseConfigure)},
 	{"pulse.observe", beside(LaneObserve, pulseObserve)},
@@ -27,7 +27,7 @@ var pulseRules = []Rule{
 // retry is the pause between two attempts at an overdue renewal.
 const retry = 100 * time.Millisecond
 
-// pulseConfigure hands changed settings to the server, before anything else is asked of it.
+// pulseConfigure applies changed settings to the server, before anything else is asked of it.
 func pulseConfigure(now time.Time, v *View) Verdict {
 	if v.Configured.Done == v.Configured.Version && !v.newStandbyRole() {
 		return pass("the server knows the settings")
@@ -35,15 +35,15 @@ func pulseConfigure(now time.Time, v *View) Verdict {
 	return act("the settings changed", Configure{v.serverSettings()})
 }
 
-// pulseObserve looks at the server once per loop, and at once when something has happened to it.
+// pulseObserve observes the server once per loop, and at once when something has happened to it.
 func pulseObserve(now time.Time, v *View) Verdict {
 	switch {
 	case v.Local.Stale || !v.Local.Known:
 		return act("something happened to the server", Observe{})
 	case !v.before(now, v.Local.Sent.Add(v.Settings.LoopWait)):
-		return act("it is time for a look", Observe{})
+		return act("the periodic check of the server is due", Observe{})
 	case v.startsAsPrimary() && v.Local.Obs.Postmaster == nil && !v.before(now, v.Local.Sent.Add(5*retry)):
-		return act("a server is being started: the fence has to be told which", Observe{})
+		return act("a server is starting: the fence needs to know its process", Observe{})
 	case !v.before(now, v.resumedLook()) && v.Local.Sent.Before(v.resumedLook()):
 		return act("the standby streams again: does it replay what it gets?", Observe{})
 	}
@@ -58,32 +58,32 @@ func (v *View) resumedLook() time.Time {
 	return v.Local.Resumed.Add(time.Second)
 }
 
-// pulseSweep ends what a server that has crashed left: its backends may go on answering their clients. The guard does that, too, unless it is
-// frozen or gone at that moment (safety 5.4).
+// pulseSweep kills the leftover processes of a crashed server: its backends may continue answering their clients. The guard does that, too,
+// unless it is frozen or gone at that moment (safety 5.4).
 func pulseSweep(now time.Time, v *View) Verdict {
 	if !v.Local.Unswept || v.running() {
-		return pass("no server has crashed, or what it left was swept")
+		return pass("no server crashed, or its leftover processes are gone")
 	}
-	return act("the server has crashed: what is left of it is swept", RunTask{Task: postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate}, Why: WhyCrash})
+	return act("the server has crashed: killing leftover server processes", RunTask{Task: postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate}, Why: WhyCrash})
 }
 
 // hung is when a request to the store counts as one that hangs, beyond what it takes by nature: most are answered within some milliseconds.
 const hung = 3 * retry
 
-// pulseHung gives up a leader's request that hangs while news of the leader key came past it: the store can be reached again, and may have
-// ended our session (safety 1.7). The next request asks.
+// pulseHung cancels a leader's hanging request when a newer notification about the leader key has arrived: the store is reachable again,
+// and may have ended our session (safety 1.7). The next request finds out.
 func pulseHung(now time.Time, v *View) Verdict {
 	switch f := &v.Lanes[LaneStore]; {
 	case v.Lease.State != LeaseHeld || f.ID == 0 || !v.Store.LeaderHint.After(f.Since):
-		return pass("no request is behind the news of the leader key")
+		return pass("no pending request is older than the last notification about the leader key")
 	case v.before(now, f.Since.Add(hung+attempt(v.Session.Pace))):
 		return pass("the request was sent a moment ago")
 	default:
-		return act("the leader key may have changed while a request hangs: it is given up", GiveUpRequest{f.ID, "news of the leader key came past it"})
+		return act("the leader key may have changed while a request hangs: cancelling the request", GiveUpRequest{f.ID, "news of the leader key came past it"})
 	}
 }
 
-// pulseRenew proves to ourselves that we still hold the leader key, in time to try twice. An overdue renewal is repeated at once.
+// pulseRenew confirms that we still hold the leader key, in time to try twice. An overdue renewal is repeated at once.
 func pulseRenew(now time.Time, v *View) Verdict {
 	switch {
 	case v.Lease.State != LeaseHeld:
@@ -91,13 +91,13 @@ func pulseRenew(now time.Time, v *View) Verdict {
 	case v.changed():
 		return pass("the store that could confirm it does not answer any more")
 	case v.lapses(now):
-		return pass("the disk hangs: the leader key is left to others")
+		return pass("the disk hangs: leaving the leader key to others")
 	case v.givesKey():
 		return pass("the leader key is about to be released")
 	case v.before(now, v.renewAt()):
 		return pass("renewed this loop")
 	}
-	return act("the leader key is to be renewed", v.renewal(now))
+	return act("renewing the leader key", v.renewal(now))
 }
 
 // givesKey reports whether nothing but the release of the leader key is left of a hand-over. A renewal that takes its time by nature would
@@ -161,8 +161,8 @@ func (v *View) renewalPublishes(now time.Time, m dcs.MemberData) bool {
 	return !sameMember(&m, &s.Member, v.before(now, s.MemberAt.Add(v.positionPause()-v.Settings.LoopWait)))
 }
 
-// pulseFailsafe asks every member of /failsafe to accept us for another ttl while the store's answer is unknown, from half of the time that
-// the present authority leaves to the rules. An answer of the store is never overruled: a no demotes at once.
+// pulseFailsafe asks every member of /failsafe to accept us for another ttl while the store's answer is unknown. It starts after half of
+// the time that the present authority leaves to the rules. An answer of the store is never overruled: a refusal demotes at once.
 func pulseFailsafe(now time.Time, v *View) Verdict {
 	members := v.inFailsafe()
 	_, listed := v.Failsafe.Members[v.Self.Name] // for certain: over a store without /failsafe, a restart would forget every promise
@@ -181,19 +181,19 @@ func pulseFailsafe(now time.Time, v *View) Verdict {
 	return act("DCS is not accessible: asking every member of /failsafe", AskFailsafe{Members: v.others(members), Ask: v.failsafeAsk(now)})
 }
 
-// pulseFence tells the guard of the new end of our authority, and dismisses it when the server is proven to be down, or in recovery with no
-// promotion asked of it. A fence that was lost over a server that may write is armed again at once.
+// pulseFence tells the guard of the new end of our authority, and disarms it when the server is proven to be down, or in recovery with no
+// promotion requested. A fence that was lost while the server may write is armed again at once.
 func pulseFence(now time.Time, v *View) Verdict {
 	f := &v.Fence
 	switch {
 	case !v.Self.Fenced:
 		return pass("there is no fence")
 	case f.Armed && v.harmless():
-		return act("the server cannot write: the fence is dismissed", DisarmFence{v.Local.Obs.Postmaster})
+		return act("the server cannot write: disarming the fence", DisarmFence{v.Local.Obs.Postmaster})
 	case !v.leads() || !v.mayWrite():
 		return pass("nothing to extend")
 	case v.guarded() && !v.free(LaneWatchdog):
-		return pass("the watchdog is being told: how long we may go on is known in a moment")
+		return pass("waiting for the watchdog's answer, which decides how long we may continue")
 	case v.guarded() && f.Order.Postmaster == nil && v.startsAsPrimary() && v.Local.Obs.Postmaster == nil:
 		return pass("the fence guards the server that is being started; we do not know its process yet")
 	}
@@ -202,7 +202,7 @@ func pulseFence(now time.Time, v *View) Verdict {
 	case !v.before(now, o.Fast):
 		return pass("our authority has ended")
 	case !v.guarded() || o.Kill.After(f.Order.Kill) || (f.Order.Postmaster == nil && o.Postmaster != nil):
-		return act("the fence is told until when we hold authority", ArmFence{o})
+		return act("telling the fence when our authority ends", ArmFence{o})
 	}
 	return pass("the fence knows the end of our authority")
 }
@@ -216,11 +216,11 @@ func pulseSession(now time.Time, v *View) Verdict {
 	case v.foreign() && v.changed():
 		return pass("the store holds another cluster")
 	case !v.Local.Known || !v.nameChecked() || v.slotTaken() != nil:
-		return pass("we have not announced ourselves yet")
+		return pass("our member key is not published yet")
 	case s.ID != "" && s.Failed.IsZero() && v.before(now, s.Sent.Add(v.sessionPeriod())) && v.AskedTTL == v.sessionTTL():
-		return pass("the session was kept this loop")
+		return pass("the session was renewed this loop")
 	}
-	return act("the session is to be kept", v.keepSession())
+	return act("renewing the session", v.keepSession())
 }
 
 // keepSession asks for our session with the ttl that it is to have.
@@ -268,7 +268,7 @@ const (
 	driftLoops = 30
 )
 
-// pulseLoad reads the store when something has changed: at once if anything is decided by it.
+// pulseLoad reads the store when something has changed: at once if a decision depends on it.
 func pulseLoad(now time.Time, v *View) Verdict {
 	s, drift := &v.Store, time.Duration(driftLoops)
 	if v.countsOnStandbys() {
@@ -285,7 +285,7 @@ func pulseLoad(now time.Time, v *View) Verdict {
 	return act("the store has changed", LoadCluster{})
 }
 
-// pulsePublish writes our member key: at once when what others decide by has changed, positions once per loop.
+// pulsePublish writes our member key: at once when a field that affects the decisions of others has changed, positions once per loop.
 func pulsePublish(now time.Time, v *View) Verdict {
 	s := &v.Store
 	if v.Session.ID == "" || !v.Local.Known || v.givesKey() { // the release writes the member key, too
@@ -293,9 +293,9 @@ func pulsePublish(now time.Time, v *View) Verdict {
 	}
 	m := v.member()
 	if !s.MemberAt.IsZero() && sameMember(&m, &s.Member, v.before(now, s.MemberAt.Add(v.positionPause()))) {
-		return pass("published as it is")
+		return pass("the member key is up to date")
 	}
-	return act("our member key is old", Publish{m})
+	return act("our member key is out of date", Publish{m})
 }
 
 // positionPause is how long a position may stand in the member key; a leader's stands in /status, too, with each renewal.
@@ -307,7 +307,7 @@ func (v *View) positionPause() time.Duration {
 }
 
 // pulseSlots keeps a replication slot for each member that streams from us, and for member_slots_ttl after it has gone, so that a standby
-// that is away finds its WAL; and those that the configuration names. A standby that may lead has them all as well, at the positions of the
+// that is absent finds its WAL. It also keeps the configured slots. A standby that may lead has them all as well, at the positions of the
 // leader's. Slots of others are left alone.
 func pulseSlots(now time.Time, v *View) Verdict {
 	switch {
@@ -322,11 +322,11 @@ func pulseSlots(now time.Time, v *View) Verdict {
 	case !changes && a.Advance == nil:
 		return pass("the slots are there")
 	case v.before(now, v.Configured.SlotsAt.Add(v.Settings.LoopWait)) && v.Configured.Slots == a.key():
-		return pass("the slots were seen to this loop")
+		return pass("the slots were updated this loop")
 	case !changes:
-		return act("slots of the leader have let go of some log: ours follow", a)
+		return act("the leader's slots have advanced: advancing ours", a)
 	}
-	return act("slots are to be made or dropped", a)
+	return act("creating or dropping slots", a)
 }
 
 // pulseAnswer answers a command whose answer is known.
@@ -336,9 +336,9 @@ func pulseAnswer(now time.Time, v *View) Verdict {
 		switch cmd := c.Command.(type) {
 		case Look:
 			if !v.Local.Sent.Before(c.At) {
-				return act("a fresh look was asked for", Reply{Command: c.ID})
+				return act("a fresh observation was requested", Reply{Command: c.ID})
 			}
-			rest = act("a fresh look is asked for", Observe{})
+			rest = act("a fresh observation is requested", Observe{})
 		case Await:
 			if p, ok := v.Local.position(); ok && p.LSN >= cmd.LSN {
 				return act("the awaited position is reached", Reply{Command: c.ID})
@@ -354,8 +354,8 @@ func pulseAnswer(now time.Time, v *View) Verdict {
 // awaitPause is the time between two looks at our position while somebody awaits it; a hand-over takes one or two.
 const awaitPause = 5 * time.Millisecond
 
-// pulsePromise answers a leader that asks to be accepted. Whoever accepts does not race for a ttl; so nobody does who leads, who has asked
-// for the leader key and may get it, or who has read that another leads.
+// pulsePromise answers a leader that asks to be accepted. A member that accepts stays out of elections for a ttl. So a member refuses if it
+// leads, has asked for the leader key and may get it, or has read that another member leads.
 func pulsePromise(now time.Time, v *View) Verdict {
 	for _, c := range v.Commands {
 		cmd, ok := c.Command.(Failsafe)

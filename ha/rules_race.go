@@ -6,7 +6,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// raceRules decide among those that may lead: the one that has the most of the log.
+// raceRules choose among the members that may lead: the one with the most WAL wins.
 var raceRules = []Rule{
 	{"vacant.poll", vacantPoll},
 	{"vacant.primary-alive", vacantPrimaryAlive},
@@ -20,20 +20,20 @@ var raceRules = []Rule{
 	{"vacant.acquire", vacantAcquire},
 }
 
-// vacantPoll asks every member how far its log reaches, as of a moment after the vacancy.
+// vacantPoll asks every member for its WAL position, measured after the leader key disappeared.
 func vacantPoll(now time.Time, v *View) Verdict {
 	self, _ := v.Local.position()
 	r := v.race(now, v.Vacancy.Since, self)
 	switch {
 	case len(r.ask) > 0:
-		return act("nobody leads: asking the members", r.ask...)
+		return act("there is no leader: asking the members", r.ask...)
 	case r.pending != "":
 		return wait("waiting for the answer of %s", r.pending)
 	}
 	return pass("all members have answered, or were silent")
 }
 
-// vacantPrimaryAlive keeps out of the race while some member answers as writable.
+// vacantPrimaryAlive keeps out of the election while some member answers as writable.
 func vacantPrimaryAlive(now time.Time, v *View) Verdict {
 	self, _ := v.Local.position()
 	r := v.race(now, v.Vacancy.Since, self)
@@ -43,36 +43,36 @@ func vacantPrimaryAlive(now time.Time, v *View) Verdict {
 	return r.waitFor("%s is still alive and writable", r.writable)
 }
 
-// vacantOwnPosition looks at our own log once more after the answers, so that candidates of a primary that still writes do not
+// vacantOwnPosition reads our own WAL position once more after the answers, so that candidates of a primary that still writes do not
 // disqualify each other.
 func vacantOwnPosition(now time.Time, v *View) Verdict {
 	self, _ := v.Local.position()
 	r := v.race(now, v.Vacancy.Since, self)
 	if !v.Local.Sent.Before(r.heard) && v.Local.Sent.After(v.Vacancy.Since) {
-		return pass("our own position is as young as the answers")
+		return pass("our own position is as recent as the answers")
 	}
-	return act("our own position is read after the answers", Observe{})
+	return act("reading our own position again after the answers", Observe{})
 }
 
-// vacantReceiving waits while WAL still arrives: the old primary lives. It ends when the log rests, or after primary_race_backoff (W if
-// the last leader has a guard, or is not known).
+// vacantReceiving waits while WAL still arrives: the old primary is alive. It ends when no more WAL arrives, or after primary_race_backoff
+// (W if the last leader has a guard, or is not known).
 func vacantReceiving(now time.Time, v *View) Verdict {
 	if v.primary() || v.Vacancy.Moved.IsZero() {
-		return pass("our log rests")
+		return pass("no more WAL arrives")
 	}
 	end := v.Vacancy.Since.Add(v.Settings.PrimaryRaceBackoff)
 	if v.Vacancy.guarded() {
 		end = v.Vacancy.Since.Add(v.longestTTL(now))
 	}
 	if !v.before(now, end) || !v.before(now, v.Vacancy.Moved.Add(5*retry)) {
-		return pass("our log rests, or was waited for long enough")
+		return pass("no more WAL arrives, or we have waited long enough")
 	}
-	return v.watch(now, retry, "WAL still arrives: the old primary may live").until(end)
+	return v.watch(now, retry, "WAL still arrives: the old primary may be alive").until(end)
 }
 
-// vacantBehind keeps a node out of the race while a member that may lead has more of the log, or a newer timeline. Where an operator asked
-// for a failover to this node, the other one has W to take over, as the request may be older than the vacancy: it may wait for this node,
-// or lag too far itself.
+// vacantBehind keeps a node out of the election while a member that may lead has more WAL, or a newer timeline. Where an operator asked for
+// a failover to this node, the other one has W to take over, as the request may be older than the vacancy: it may wait for this node, or
+// lag too far itself.
 func vacantBehind(now time.Time, v *View) Verdict {
 	self, _ := v.Local.position()
 	r := v.race(now, v.Vacancy.Since, self)
@@ -87,8 +87,8 @@ func vacantBehind(now time.Time, v *View) Verdict {
 	return d
 }
 
-// vacantAsynchronous keeps a node out of the race that may lack commits which a synchronous leader has acknowledged. Only an operator who
-// names it can let it lead all the same.
+// vacantAsynchronous excludes from the election a node that may lack commits which a synchronous leader has acknowledged. Only an operator
+// who names it can let it lead anyway.
 func vacantAsynchronous(now time.Time, v *View) Verdict {
 	key := v.syncKey()
 	if key.Leader == "" || v.primary() || v.named(now) {
@@ -100,24 +100,24 @@ func vacantAsynchronous(now time.Time, v *View) Verdict {
 		return pass(why)
 	}
 	r := v.race(now, v.Vacancy.Since, self)
-	return r.waitFor("this node may not lead: %s; if %s cannot come back, tanistctl failover --candidate %s lets it lead all the same, and what it lacks is lost",
+	return r.waitFor("this node may not lead: %s; if %s cannot come back, tanistctl failover --candidate %s lets it lead anyway, and the commits that it lacks are lost",
 		why, key.Voters.With(key.Leader).Without(v.Self.Name), v.Self.Name)
 }
 
-// vacantPriority lets a member with as much log and a higher failover_priority go first, unless an operator named this node.
+// vacantPriority lets a member with as much WAL and a higher failover_priority go first, unless an operator named this node.
 func vacantPriority(now time.Time, v *View) Verdict {
 	self, _ := v.Local.position()
 	r := v.race(now, v.Vacancy.Since, self)
 	switch {
 	case r.tied == "" || v.primary():
-		return pass("no member with as much log has a higher priority")
+		return pass("no member with as much WAL has a higher priority")
 	case v.chosen(now):
 		return pass("an operator named this node")
 	}
 	return r.waitFor("%s has equally tolerable WAL position and a higher priority than this node", r.tied)
 }
 
-// vacantTimeline keeps a node out of the race that is on an older timeline than the cluster has reached: always for a primary that was
+// vacantTimeline excludes from the election a node that is on an older timeline than the cluster has reached: always for a primary that was
 // left behind, for standbys if check_timeline is set.
 func vacantTimeline(now time.Time, v *View) Verdict {
 	h := v.Store.Cluster.History
@@ -132,7 +132,7 @@ func vacantTimeline(now time.Time, v *View) Verdict {
 	return pass("our timeline is older than the cluster's, but check_timeline is off")
 }
 
-// vacantLagging keeps a standby out of the race that is further behind the leader's last known position than maximum_lag_on_failover,
+// vacantLagging excludes from the election a standby that is further behind the leader's last known position than maximum_lag_on_failover,
 // unless an operator named it.
 func vacantLagging(now time.Time, v *View) Verdict {
 	if v.chosen(now) || v.primary() || v.lag() <= v.Settings.MaximumLagOnFailover {

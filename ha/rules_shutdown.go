@@ -7,8 +7,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// shutdownRules end the agent in order: the server is stopped, a leader's key goes to a standby that has everything (the handover
-// rules see to that), and the member key says stopped.
+// shutdownRules shut the agent down cleanly: the server is stopped, a leader's key goes to a standby that has all WAL (the handover rules
+// do that), and the member key says stopped.
 var shutdownRules = []Rule{
 	{"shutdown.leave", shutdownLeave},
 	{"shutdown.cancel", shutdownCancel},
@@ -26,16 +26,16 @@ func shutdownLeave(now time.Time, v *View) Verdict {
 	case !v.paused():
 		return pass("the cluster is not in maintenance mode")
 	case t != nil && t.Cancelled == "":
-		return act("the agent ends", CancelTask{Task: t.ID, Cause: "the agent ends"})
+		return act("shutting down", CancelTask{Task: t.ID, Cause: "the agent ends"})
 	case t != nil:
-		return wait("the agent ends: waiting for %s to end", t.Task.Kind)
+		return wait("shutting down: waiting for %s to end", t.Task.Kind)
 	case v.Fence.Armed || !v.free(LaneFence) || !v.free(LaneWatchdog):
-		return wait("the agent ends: the fence and the watchdog are dismissed first")
+		return wait("shutting down: disarming the fence and the watchdog first")
 	}
-	return v.quit("the agent has ended, and has left the server as it is")
+	return v.quit("the agent has shut down, and has left the server as it is")
 }
 
-// shutdownCancel ends a task that the agent's end makes pointless.
+// shutdownCancel cancels a task that the shutdown makes pointless.
 func shutdownCancel(now time.Time, v *View) Verdict {
 	t := v.Task
 	switch {
@@ -44,29 +44,29 @@ func shutdownCancel(now time.Time, v *View) Verdict {
 	case v.finishing():
 		return v.finish(now)
 	case t.Task.Kind == postgres.TaskStop && t.Text != "":
-		return wait("the agent ends: stopping the server: %s", t.Text)
+		return wait("shutting down: stopping the server: %s", t.Text)
 	case t.Task.Kind == postgres.TaskStop:
-		return wait("the agent ends: stopping the server")
+		return wait("shutting down: stopping the server")
 	case v.Lease.State == LeaseHeld && (t.Task.AsPrimary || t.Task.Kind == postgres.TaskPromote):
-		return wait("the agent ends: a primary is stopped in order once it runs, so that nothing is lost (%s)", t.Task.Kind)
+		return wait("shutting down: waiting for the primary to run, to stop it cleanly and lose nothing (%s)", t.Task.Kind)
 	case t.Cancelled == "":
-		return act("the agent ends", CancelTask{Task: t.ID, Cause: "the agent ends"})
+		return act("shutting down", CancelTask{Task: t.ID, Cause: "the agent ends"})
 	}
-	return wait("the agent ends: waiting for %s to end", t.Task.Kind)
+	return wait("shutting down: waiting for %s to end", t.Task.Kind)
 }
 
 // shutdownStop stops the server.
 func shutdownStop(now time.Time, v *View) Verdict {
 	if !v.Local.Known || v.observedBeforeTask() {
-		return wait("the agent ends: looking whether the server runs")
+		return wait("shutting down: checking whether the server runs")
 	}
 	if !v.running() {
 		return pass("the server is down")
 	}
 	if until, yes := v.stepsDown(now); yes && v.Store.Problem == "" {
-		return wait("the agent ends: waiting until the leader does without this synchronous standby").until(until)
+		return wait("shutting down: waiting until the leader no longer needs this synchronous standby").until(until)
 	}
-	return act("the agent ends: the server is stopped", RunTask{Task: v.orderly(now, postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast}), Why: WhyShutdown})
+	return act("shutting down: stopping the server", RunTask{Task: v.orderly(now, postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast}), Why: WhyShutdown})
 }
 
 // shutdownRelease gives up a leader key that is still ours although the server is down.
@@ -79,7 +79,7 @@ func shutdownRelease(now time.Time, v *View) Verdict {
 	case v.Lease.State == LeaseDoubt:
 		return act("is the leader key still ours?", LoadCluster{})
 	}
-	return act("the agent ends: the leader key is given up", v.release(dcs.StateStopped))
+	return act("shutting down: releasing the leader key", v.release(dcs.StateStopped))
 }
 
 // shutdownPublish says in the member key that the server is stopped.
@@ -88,29 +88,29 @@ func shutdownPublish(now time.Time, v *View) Verdict {
 	case v.Session.ID == "" || v.Store.Problem != "":
 		return pass("DCS is not accessible")
 	case !v.free(LaneStore):
-		return wait("the agent ends: telling the store")
+		return wait("shutting down: updating the store")
 	case v.Store.Member.State == dcs.StateStopped:
-		return pass("the member key says so")
+		return pass("the member key already says stopped")
 	}
-	return act("the member key shall say stopped", Publish{v.memberAs(dcs.StateStopped)})
+	return act("publishing the state stopped in the member key", Publish{v.memberAs(dcs.StateStopped)})
 }
 
-// shutdownWatchdog waits for the last answer of the watchdog, and for its stop, so that an agent that ends in order does not leave it to reset
-// the machine.
+// shutdownWatchdog waits for the last answer of the watchdog, and for its stop, so that it does not reset the machine after a clean
+// shutdown of the agent.
 func shutdownWatchdog(now time.Time, v *View) Verdict {
 	w := &v.Watchdog
 	switch {
 	case !v.free(LaneWatchdog):
-		return wait("the agent ends: waiting for the watchdog")
+		return wait("shutting down: waiting for the watchdog")
 	case !w.State.Running || w.State.Endless || !w.StopFailed.IsZero() || v.watchdogNeeded(now) != "":
-		return pass("the watchdog is stopped, or has to stay on, or does not obey")
+		return pass("the watchdog is stopped, must stay on, or failed to stop")
 	}
-	return act("the agent ends: the watchdog is stopped", DisarmWatchdog{})
+	return act("shutting down: stopping the watchdog", DisarmWatchdog{})
 }
 
 // shutdownQuit ends the node. A request to a store that does not answer is given up: nothing depends on it any more.
 func shutdownQuit(now time.Time, v *View) Verdict {
-	return v.quit("the agent has ended in order")
+	return v.quit("the agent has shut down cleanly")
 }
 
 func (v *View) quit(why string) Verdict {

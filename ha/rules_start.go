@@ -7,7 +7,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// startRules hold a node back until it knows enough to act, and for ever where acting would be wrong.
+// startRules hold a node back until it knows enough to act, and forever where acting would be wrong.
 var startRules = []Rule{
 	{"start.unobserved", startUnobserved},
 	{"start.store-unknown", startStoreUnknown},
@@ -19,7 +19,7 @@ var startRules = []Rule{
 	{"start.dismiss", startDismiss},
 }
 
-// startUnobserved waits for the first look at the server, and until it has been told the settings.
+// startUnobserved waits for the first observation of the server, and until the settings are applied.
 func startUnobserved(now time.Time, v *View) Verdict {
 	switch {
 	case !v.Local.Known:
@@ -27,12 +27,12 @@ func startUnobserved(now time.Time, v *View) Verdict {
 	case v.Configured.Done == 0:
 		return wait("configuring the server: %s", v.Configured.Problem)
 	case v.observedBeforeTask():
-		return wait("%s has ended: looking at what it left", v.LastTask.Task.Kind)
+		return wait("%s has ended: checking the result", v.LastTask.Task.Kind)
 	}
 	return pass("the server was observed")
 }
 
-// startStoreUnknown waits for the first read of the store; a server that runs as a standby goes on, one that is down stays down.
+// startStoreUnknown waits for the first read of the store; a server that runs as a standby continues, one that is down stays down.
 func startStoreUnknown(now time.Time, v *View) Verdict {
 	switch {
 	case v.Store.Known:
@@ -43,8 +43,8 @@ func startStoreUnknown(now time.Time, v *View) Verdict {
 	return wait("reading the store")
 }
 
-// startNameTaken refuses to run when another agent answers under our name: two of one name would share a member key. A server that is found
-// writable here is stopped first: nobody would guard it (safety 5.6).
+// startNameTaken refuses to run when another agent answers under our name: two agents with the same name would share a member key. A server
+// that is found writable here is stopped first: nobody would guard it (safety 5.6).
 func startNameTaken(now time.Time, v *View) Verdict {
 	m := findMember(&v.Store.Cluster, v.Self.Name)
 	switch {
@@ -53,24 +53,25 @@ func startNameTaken(now time.Time, v *View) Verdict {
 	case v.Peers[v.Self.Name].Asking != 0:
 		return wait("asking %s whether another agent uses the name %s", m.Data.APIURL, v.Self.Name)
 	case v.Peers[v.Self.Name].At.IsZero():
-		return act("a member of our name exists: is it alive?", PollPeer{*m})
+		return act("a member with our name exists: is it alive?", PollPeer{*m})
 	case v.mayWrite():
 		return v.demote(now, v.stopBy(now), "another agent runs as "+v.Self.Name+"; stopping the writable PostgreSQL found here")
 	case v.Task != nil:
-		return wait("the name is taken; %s is to end first", v.Task.Task.Kind)
+		return wait("the name is taken; %s must end first", v.Task.Task.Kind)
 	}
 	return act("the name is taken", Quit{Problem: "there is already a node named '" + v.Self.Name + "' running at " + m.Data.APIURL +
 		"; give this one another name, or stop that one"})
 }
 
-// startSlotTaken refuses a new member whose replication slot would be another one's, as of db-2 and db_2: only one of them could stream.
+// startSlotTaken refuses a new member whose replication slot would have the same name as another member's, as with db-2 and db_2: only one
+// of them could stream.
 func startSlotTaken(now time.Time, v *View) Verdict {
 	m := v.slotTaken()
 	if m == nil {
-		return pass("no other member needs our replication slot more")
+		return pass("no other member has a prior claim to our replication slot")
 	}
 	return act("the name of the replication slot is taken", Quit{Problem: "the replication slot of '" + v.Self.Name + "' would be " + postgres.SlotName(v.Self.Name) +
-		", which is that of the member '" + m.Name + "'; give this one another name (capitals count as small letters, dots and dashes as _, and a slot's name is cut to 63 letters)"})
+		", which is that of the member '" + m.Name + "'; give this one another name (uppercase letters count as lowercase, dots and dashes as _, and a slot's name is cut to 63 letters)"})
 }
 
 // slotTaken is the member whose replication slot we would use if we joined. Of two that are new at the same time, the first by name stays. Whoever
@@ -101,33 +102,33 @@ func (v *View) nameChecked() bool {
 	return m == nil || m.Data.APIURL == "" || (!p.At.IsZero() && (!a.Reachable || a.StartID == v.Self.StartID || stranger))
 }
 
-// startOtherCluster ends a node whose data directory belongs to another cluster, and leaves the server as it is. What this node made when
-// another was faster to found the cluster was never opened: it is moved aside.
+// startOtherCluster ends a node whose data directory belongs to another cluster, and leaves the server as it is. If this node bootstrapped
+// it but another node was faster, it was never opened and is moved aside.
 func startOtherCluster(now time.Time, v *View) Verdict {
 	mine, theirs := v.localSystemID(), v.systemID()
 	switch {
 	case mine == "" || theirs == "" || !v.hasData():
 		return pass("nothing to compare")
 	case mine == theirs:
-		return pass("the data directory is of this cluster")
+		return pass("the data directory belongs to this cluster")
 	case v.changed() && v.holds():
-		return pass("another store answers than the one that knows us as leader")
+		return pass("the store that answers is not the one that knows us as leader")
 	case v.changed() && v.Changed.Founded && v.Task == nil:
 		return wait("%s, and it holds another cluster: %s, not %s; waiting for ours", v.Changed.Why, theirs, mine)
 	case v.Task != nil:
-		return pass("the data directory is of another cluster; a task runs on it")
+		return pass("the data directory belongs to another cluster; a task runs on it")
 	case (v.Initialize.Mine != nil || v.Initialize.Founded) && !v.Initialize.Opened:
-		return pass("the data directory was made here, and another cluster was founded meanwhile")
+		return pass("the data directory was made here, and another cluster was bootstrapped meanwhile")
 	case v.closed() && v.running():
-		return act("another cluster was founded, this one was never opened: the server is stopped",
+		return act("another cluster was bootstrapped, this one was never opened: stopping the server",
 			RunTask{Task: postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate}, Why: WhyFound})
 	case v.closed():
-		return act("another cluster was founded, this one was never opened: it is moved aside",
+		return act("another cluster was bootstrapped, this one was never opened: moving it aside",
 			RunTask{Task: postgres.Task{Kind: postgres.TaskWipe, Rename: true}, Why: WhyFound})
 	}
 	return act("system ID mismatch", Quit{Problem: "system ID mismatch, node " + v.Self.Name + " belongs to a different cluster: " + theirs + " != " + mine +
-		"; the data directory was left alone, move it away if this node shall be cloned anew. If all of " + v.Self.Scope +
-		" was restored or founded anew: stop its members, and delete the keys of the old cluster from the store, or choose another scope"})
+		"; the data directory is untouched: move it elsewhere to reinitialize this node. If all of " + v.Self.Scope +
+		" was restored or bootstrapped again: stop its members, and delete the keys of the old cluster from the store, or choose another scope"})
 }
 
 // startDataUnusable waits for the operator when the data directory is not PostgreSQL's, of another version or owner, or does not answer.
@@ -137,10 +138,10 @@ func startDataUnusable(now time.Time, v *View) Verdict {
 		return pass("the data directory can be used")
 	}
 	if v.Self.Fenced && v.Fence.Armed { // it knows whether the server is down, where we see nothing
-		return wait("the data directory cannot be used, and the fence is not dismissed yet: %s", o.Problem)
+		return wait("the data directory cannot be used, and the fence is not disarmed yet: %s", o.Problem)
 	}
 	if v.Lease.State == LeaseHeld && !v.running() {
-		return act("the data directory cannot be used: the leader key is given up", v.release(dcs.StateStopped))
+		return act("the data directory cannot be used: releasing the leader key", v.release(dcs.StateStopped))
 	}
 	return wait("the data directory cannot be used: %s", o.Problem)
 }
@@ -151,7 +152,7 @@ func startDataUnusable(now time.Time, v *View) Verdict {
 func startTakeOver(now time.Time, v *View) Verdict {
 	switch {
 	case v.TookOver || v.holds():
-		return pass("it was asked for already")
+		return pass("the takeover was already tried")
 	case v.changed():
 		return pass("the store was wiped, restored or replaced: what it says of us may come from a backup")
 	case !v.ownOldKey():
@@ -161,7 +162,7 @@ func startTakeOver(now time.Time, v *View) Verdict {
 	case v.Session.ID == "":
 		return wait("the leader key of our earlier run is there; opening a session for it")
 	}
-	return act("the leader key of our earlier run is taken over",
+	return act("taking over the leader key of our earlier run",
 		AcquireKey{dcs.Acquire{Expect: v.expect(), Takeover: v.Store.Cluster.Leader, Member: v.member()}})
 }
 
@@ -175,8 +176,8 @@ func (v *View) ownOldKey() bool {
 	return m != nil && m.Meta.Session == l.Meta.Session && m.Data.APIURL == v.Self.APIURL && m.Data.ConnURL == v.Self.ConnURL && v.nameChecked()
 }
 
-// startDismiss waits until the fence is dismissed before anything is done to a server that is down: it sweeps what a dead postmaster has
-// left, and has to be armed anew for the next one.
+// startDismiss waits until the fence is disarmed before anything is done to a server that is down. The fence kills the leftover processes
+// of a dead postmaster, and has to be armed again for the next one.
 func startDismiss(now time.Time, v *View) Verdict {
 	f := &v.Fence
 	switch {
@@ -187,7 +188,7 @@ func startDismiss(now time.Time, v *View) Verdict {
 	case f.Armed && f.Order.Postmaster == nil && v.holds() && !f.Dismissed:
 		return pass("the fence is armed for the server that is about to be started")
 	case f.Problem != "":
-		return wait("the server is down, and the fence does not let go of it: %s", f.Problem)
+		return wait("the server is down, and the fence cannot be disarmed: %s", f.Problem)
 	}
-	return wait("the server is down: what is left of it is swept, and the fence dismissed")
+	return wait("the server is down: killing its leftover processes and disarming the fence")
 }

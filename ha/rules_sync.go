@@ -7,7 +7,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// syncRules see to it that commits are on synchronous standbys before they are acknowledged, and that /sync says which (docs/safety.md).
+// syncRules ensure that commits are on synchronous standbys before they are acknowledged, and that /sync says which (docs/safety.md).
 var syncRules = []Rule{
 	{"sync.promote", beside(LaneStore, syncPromote)},
 	{"sync.keep", beside(LaneStore, syncKeep)},
@@ -19,13 +19,14 @@ func syncNow(_ time.Time, v *View) (bool, string) {
 	return v.holds() && (v.Settings.Sync.On() || v.Sync.Managed || v.Store.Cluster.Sync != nil || v.Local.Obs.Held), "we do not lead, or replication is asynchronous"
 }
 
-// syncPromote passes the duty on before a new leader takes writes: /sync and synchronous_standby_names name those that the next one is elected among.
+// syncPromote sets up synchronous replication before a new leader accepts writes: /sync and synchronous_standby_names name the candidates
+// for the next election.
 func syncPromote(now time.Time, v *View) Verdict {
 	if v.primary() || !v.standby() || leaderLate(now, v).matched {
-		return pass("the server is a primary, or does not answer, or it is not certain that it shall lead")
+		return pass("the server is a primary, does not answer, or is not certain to lead")
 	}
 	if v.Store.Urgent {
-		return act("what does /sync say?", LoadCluster{})
+		return act("reading /sync", LoadCluster{})
 	}
 	return v.prepared()
 }
@@ -40,7 +41,7 @@ func (v *View) prepared() Verdict {
 	case !key.Equal(s.Key):
 		return v.syncStep(synchronous.Step{Do: synchronous.WriteKey, Key: key, Why: v.Self.Name + " is about to lead"})
 	case v.Settings.Sync.On() && (!v.Sync.Managed || v.Sync.Value != names.String()):
-		return v.syncStep(synchronous.Step{Do: synchronous.SetNames, Names: names, Why: "commits wait for these standbys from the first one on"})
+		return v.syncStep(synchronous.Step{Do: synchronous.SetNames, Names: names, Why: "all commits will wait for these standbys"})
 	}
 	return pass("/sync and synchronous_standby_names are as the next leader needs them")
 }
@@ -53,9 +54,9 @@ func (v *View) unprepared() string {
 	case v.prepared().matched:
 		return "/sync, or synchronous_standby_names, is not ready"
 	case !v.Sync.InForce && v.Configured.Problem != "":
-		return "the server cannot be told synchronous_standby_names: " + v.Configured.Problem
+		return "cannot set synchronous_standby_names: " + v.Configured.Problem
 	case !v.Sync.InForce:
-		return "the server is about to take over synchronous_standby_names"
+		return "the server is about to apply synchronous_standby_names"
 	}
 	return ""
 }
@@ -73,44 +74,44 @@ func (v *View) preparedBy(now time.Time) time.Time {
 	return since.Add(v.longestTTL(now))
 }
 
-// syncKeep takes the next step while the server takes writes: standbys have come or gone, or the settings have changed.
+// syncKeep takes the next step while the server accepts writes: standbys have come or gone, or the settings have changed.
 func syncKeep(now time.Time, v *View) Verdict {
 	if !v.primary() || !v.settled() || v.Local.Stale {
-		return pass("the server is no primary, or has to be looked at first")
+		return pass("the server is not a primary, or must be checked first")
 	}
 	if names := v.returning(now); len(names) > 0 {
 		return pass("the server was just started, and " + names.String() + " may come back in a moment")
 	}
 	d := v.syncStep(synchronous.Next(v.syncState(), v.syncWish()))
 	if d.matched && v.Store.Urgent {
-		return act("what does /sync say?", LoadCluster{})
+		return act("reading /sync", LoadCluster{})
 	}
 	return d
 }
 
-// syncLook looks at the server often while standbys have to catch up, and once a second at other times: commits wait for a standby that has gone until it is
-// noticed.
+// syncLook observes the server often while standbys have to catch up, and once a second at other times: commits wait for a standby that has
+// gone until it is noticed.
 func syncLook(now time.Time, v *View) Verdict {
 	pause := time.Second
 	if v.Sync.Managed && !v.Sync.InForce && !v.Sync.Foreign || v.Local.Obs.Held && v.catchUpProblem() == "" || v.primary() && synchronous.Next(v.syncState(), v.syncWish()).Do == synchronous.Wait {
 		pause = retry
 	}
 	if !v.Settings.Sync.On() || v.before(now, v.Local.Sent.Add(pause)) {
-		return pass("looked at a moment ago")
+		return pass("checked a moment ago")
 	}
 	return act("do the synchronous standbys stream?", Observe{})
 }
 
-// syncOpen lets clients in to a server that has crashed, once the synchronous standbys have what it had: else somebody might read a row that nobody has any more after
-// the next crash.
+// syncOpen opens a crashed server to clients once the synchronous standbys have all its WAL. Otherwise a client could read a row that the
+// next crash loses.
 func syncOpen(now time.Time, v *View) Verdict {
 	switch {
 	case !v.Local.Obs.Held || !v.primary():
 		return pass("no server is kept closed")
 	case !v.Settings.Sync.On():
-		return act("synchronous mode was switched off: clients are let in", RunTask{Task: postgres.Task{Kind: postgres.TaskOpen}, Why: WhyCrash})
+		return act("synchronous mode was switched off: opening the server to clients", RunTask{Task: postgres.Task{Kind: postgres.TaskOpen}, Why: WhyCrash})
 	case !v.caughtUp():
 		return pass("the synchronous standbys have not caught up")
 	}
-	return act("the synchronous standbys have what the server has: clients are let in", RunTask{Task: postgres.Task{Kind: postgres.TaskOpen}, Why: WhyCrash})
+	return act("the synchronous standbys have caught up: opening the server to clients", RunTask{Task: postgres.Task{Kind: postgres.TaskOpen}, Why: WhyCrash})
 }

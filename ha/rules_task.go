@@ -7,7 +7,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// taskRules are consulted while work on the server is under way.
+// taskRules are consulted while work on the server is in progress.
 var taskRules = []Rule{
 	{"task.pointless", taskPointless},
 	{"task.old-leader", taskOldLeader},
@@ -23,11 +23,11 @@ func taskPointless(now time.Time, v *View) Verdict {
 	t := v.Task
 	switch {
 	case t.Cancelled != "":
-		return pass("it is ending")
+		return pass("the task is ending")
 	case t.Task.Kind == postgres.TaskArchive && v.vacant():
-		return act("nobody leads, and this node may be needed: archiving waits", CancelTask{Task: t.ID, Cause: "nobody leads"})
+		return act("there is no leader, and this node may be needed: archiving waits", CancelTask{Task: t.ID, Cause: "nobody leads"})
 	case t.Task.Kind == postgres.TaskArchive && !v.before(now, t.Since.Add(archivePatience)):
-		return act(archiveTooSlow+": this member rejoins without", CancelTask{Task: t.ID, Cause: archiveTooSlow})
+		return act(archiveTooSlow+": this member rejoins without archiving it", CancelTask{Task: t.ID, Cause: archiveTooSlow})
 	case t.Task.Kind == postgres.TaskClone || t.Task.Kind == postgres.TaskRewind:
 		if up, l := t.Task.Upstream, v.other(); up != nil && l != nil && l.Name != up.Name && up.Name != remoteName && findMember(&v.Store.Cluster, up.Name) == nil {
 			return act("the source of the copy has gone: "+up.Name, CancelTask{Task: t.ID, Cause: "its source, " + up.Name + ", has gone"})
@@ -38,16 +38,17 @@ func taskPointless(now time.Time, v *View) Verdict {
 		case v.couldLead(now) != nil:
 			return act("the server takes longer to start than primary_start_timeout", CancelTask{Task: t.ID, Cause: startTooSlow})
 		case len(ask) > 0:
-			return act("the server takes longer to start than primary_start_timeout: who could lead?", ask...)
+			return act("the server takes longer to start than primary_start_timeout: looking for a candidate", ask...)
 		}
 	}
-	return pass("it still makes sense")
+	return pass("the task is still needed")
 }
 
-// taskOldLeader cancels the start of a copy that was never consistent, has let nobody in for a while, and was begun under another leader, or
-// under none. If it lacks the end of its log it waits for ever for an upstream that sends that, and cannot be pointed at one before. Whatever
-// was consistent once gets there by itself, and its recovery is never cut, however long it takes. Nor is one cut that pg_control tells nothing
-// of yet, as while its files are synced or the first of its log comes from an archive: it could not be compared with the leader's log.
+// taskOldLeader cancels the start of a copy that was never consistent, has accepted no connections for a while, and was started under
+// another leader or none. If it lacks the end of its WAL, it waits forever for it, and its upstream cannot be changed in that state. A
+// server that was consistent once recovers by itself and is never interrupted, however long it takes. Nor is a start interrupted while
+// pg_control says nothing about it, for example while files are synced or the first WAL comes from an archive: it could not be compared
+// with the leader's WAL.
 func taskOldLeader(now time.Time, v *View) Verdict {
 	t := v.Task
 	switch end := t.Since.Add(v.Settings.LoopWait); {
@@ -56,7 +57,7 @@ func taskOldLeader(now time.Time, v *View) Verdict {
 	case v.before(now, end):
 		return wait("%s in progress; %s leads now", t.Task.Kind, v.Store.Cluster.Leader.Name)
 	}
-	return act("this copy was never consistent, and its start was begun under another leader: it is started anew",
+	return act("this copy was never consistent, and was started under another leader: restarting it",
 		CancelTask{Task: t.ID, Cause: v.Store.Cluster.Leader.Name + " leads now"})
 }
 
@@ -102,7 +103,7 @@ func taskRunning(now time.Time, v *View) Verdict {
 		return wait("%s is ending: %s", t.Task.Kind, t.Cancelled)
 	case t.Task.Kind == postgres.TaskArchive:
 		end := t.Since.Add(archivePatience)
-		return wait("archiving what the server has left: %s", cmp.Or(t.Text, "looking for it")).until(end)
+		return wait("archiving the server's remaining WAL: %s", cmp.Or(t.Text, "looking for files")).until(end)
 	case t.Text != "":
 		return wait("%s in progress: %s", t.Task.Kind, t.Text)
 	case t.Task.Kind == postgres.TaskStart && t.Task.AsPrimary:

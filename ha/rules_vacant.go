@@ -49,7 +49,7 @@ func vacantHandedOver(now time.Time, v *View) Verdict {
 	return wait("we have handed over: waiting for the new leader").until(end)
 }
 
-// vacantDown starts the server as a standby of nobody: only who runs can tell its position, and it can be promoted at once.
+// vacantDown starts the server as a standby without an upstream: only a running server can report its position and be promoted at once.
 func vacantDown(now time.Time, v *View) Verdict {
 	if v.running() {
 		return pass("the server runs")
@@ -69,37 +69,37 @@ func vacantNotReady(now time.Time, v *View) Verdict {
 	return v.watch(now, pause, v.unanswered())
 }
 
-// vacantStarved restarts a standby that cannot be promoted as it runs. It does not wait for others: nobody leads.
+// vacantStarved restarts a standby that cannot be promoted without a restart. It does not wait for others: there is no leader.
 func vacantStarved(now time.Time, v *View) Verdict {
 	if why := v.starved(); why != "" {
 		return v.feed(why)
 	}
-	return pass("the replay is not paused for want of settings")
+	return pass("no insufficient setting has paused the replay")
 }
 
-// vacantNotAllowed keeps a node out of the race by its own settings.
+// vacantNotAllowed keeps a node out of the election by its own settings.
 func vacantNotAllowed(now time.Time, v *View) Verdict {
 	if v.primary() {
 		return pass("the server is a primary already")
 	}
 	f := v.ownSettings() // the watchdog, which may come back, has a rule of its own
 	if why := f.bar(); why != "" {
-		return wait("this node does not race: it %s", why)
+		return wait("this node stays out of the election: it %s", why)
 	}
 	return pass("this node may lead")
 }
 
-// vacantUnfit keeps a node out of the race whose disk takes no writes: its promotion would fail, or end the server soon after. If nobody
-// else has taken over after W, or an operator names it, it tries all the same.
+// vacantUnfit keeps a node out of the election if its disk accepts no writes: its promotion would fail, or end the server soon after. If
+// nobody else has taken over after W, or an operator names it, it tries anyway.
 func vacantUnfit(now time.Time, v *View) Verdict {
 	why, end := v.unfitDisk(), v.unfitEnd(now).Add(answerAge) // who has room goes first
 	switch {
 	case why == "" || v.primary():
-		return pass("the disks take writes, or the server is a primary already")
+		return pass("the disks accept writes, or the server is a primary already")
 	case v.named(now) || !v.before(now, end):
 		return pass(why + ", but nobody else has taken over, or an operator named this node")
 	}
-	return v.watch(now, time.Second, "this node does not race: "+why).until(end)
+	return v.watch(now, time.Second, "this node stays out of the election: "+why).until(end)
 }
 
 // vacantForbidden leaves the leader key to others for a ttl after the user's pre_promote has refused the promotion of this node. They are told that they need not
@@ -121,32 +121,33 @@ func vacantFenceRefused(now time.Time, v *View) Verdict {
 	return wait("the fence could not be armed: %s; others may lead", v.Fence.Problem).until(end)
 }
 
-// vacantWatchdog keeps a node out of the race that must have a watchdog and cannot arm it. It says so in GET /patroni, so that the others do
-// not wait for it.
+// vacantWatchdog excludes from the election a node that must have a watchdog and cannot arm it. It says so in GET /patroni, so that the
+// others do not wait for it.
 func vacantWatchdog(now time.Time, v *View) Verdict {
 	if v.NoWatchdog(now) {
-		return wait("this node does not race: it %s", v.selfBarred(now))
+		return wait("this node stays out of the election: it %s", v.selfBarred(now))
 	}
 	return pass("the watchdog can be armed, or is not required")
 }
 
-// vacantPromised keeps the promise that was made to a leader while the store was away: it takes its key again, or stops before the promise
-// ends.
+// vacantPromised keeps the promise that was made to a leader while the store was unreachable: it takes its key again, or stops before the
+// promise ends.
 func vacantPromised(now time.Time, v *View) Verdict {
 	p := &v.Failsafe.Promise
 	switch {
 	case !v.before(now, p.Until):
-		return pass("nobody was promised anything")
+		return pass("we made no failsafe promise")
 	case v.handedToUs(now):
 		return pass("the leader has stopped, and handed over to us")
 	case v.looksForEnd(now):
-		return act("the leader has handed over to us: is the end of its log here?", Observe{})
+		return act("the leader has handed over to us: is the end of its WAL here?", Observe{})
 	}
 	return wait("%s was accepted as leader while DCS was not accessible: it goes first", p.To).until(p.Until)
 }
 
-// vacantNotInFailsafe keeps a node out of the race that is not in /failsafe: a leader that is cut off from the store does not ask it. It ends
-// when every member of /failsafe answers and none is a primary. An operator who knows that none of them can write may delete that key.
+// vacantNotInFailsafe excludes from the election a node that is not in /failsafe: a leader that is cut off from the store does not ask it.
+// It ends when every member of /failsafe answers and none is a primary. An operator who knows that none of them can write may delete that
+// key.
 func vacantNotInFailsafe(now time.Time, v *View) Verdict {
 	all := v.Store.Cluster.Failsafe
 	if _, ok := all[v.Self.Name]; ok || len(all) == 0 {
@@ -162,8 +163,8 @@ func vacantNotInFailsafe(now time.Time, v *View) Verdict {
 	return wait("this node is not in /failsafe, and %s may lead without DCS and without asking us (if it cannot, delete /failsafe by hand)", missing)
 }
 
-// vacantFailsafeStart keeps a node out of the race for W after its own start: it may have made a promise that it does not remember. It ends
-// when every member of /failsafe answers and none is a primary, as whoever was promised something is among them.
+// vacantFailsafeStart keeps a node out of the election for W after its own start: it may have made a promise that it does not remember. It
+// ends when every member of /failsafe answers and none is a primary, as any leader that got a promise is among them.
 func vacantFailsafeStart(now time.Time, v *View) Verdict {
 	end := v.Self.Started.Add(v.longestTTL(now))
 	switch {
@@ -174,12 +175,12 @@ func vacantFailsafeStart(now time.Time, v *View) Verdict {
 	case v.handedToUs(now):
 		return pass("the leader has stopped, and handed over to us")
 	case v.looksForEnd(now):
-		return act("the leader has handed over to us: is the end of its log here?", Observe{})
+		return act("the leader has handed over to us: is the end of its WAL here?", Observe{})
 	}
 	ask, missing := v.askFailsafeMembers(now, v.Self.Started)
 	switch {
 	case len(ask) > 0:
-		return act("was one of /failsafe promised something before this agent started?", ask...)
+		return act("checking whether this node made a promise to a member of /failsafe before this agent started", ask...)
 	case missing == "":
 		return pass("every member of /failsafe answers, and none is a primary")
 	}
@@ -189,19 +190,19 @@ func vacantFailsafeStart(now time.Time, v *View) Verdict {
 // vacantSession renews the session first if less than half of it is left.
 func vacantSession(now time.Time, v *View) Verdict {
 	if !v.sessionTooOld(now) {
-		return pass("the session is young enough")
+		return pass("the session was renewed recently")
 	}
-	return act("the session is renewed before a race", v.keepSession())
+	return act("renewing the session before an election", v.keepSession())
 }
 
 // heirPatience is how long the member goes first that a leader has handed over to.
 const heirPatience = time.Second
 
-// vacantHeir lets the member go first that the last leader has released its key for: it has all of its log.
+// vacantHeir gives priority to the member for which the last leader released its key: that member has all the leader's WAL.
 func vacantHeir(now time.Time, v *View) Verdict {
 	last, end := v.Vacancy.Last, v.Vacancy.Since.Add(heirPatience)
 	if last == nil || last.Data.TanistHeir == "" || last.Data.TanistHeir == v.Self.Name || !v.before(now, end) {
-		return pass("the key was released for nobody else, or a while ago")
+		return pass("the key was not released for another member, or was released a while ago")
 	}
 	return wait("%s has handed over to %s", last.Name, last.Data.TanistHeir).until(end)
 }
@@ -227,10 +228,10 @@ func vacantLeaseAlive(now time.Time, v *View) Verdict {
 	return wait("the leader key is gone, but %s may still be writable", last.Name).until(end)
 }
 
-// vacantStoreChanged keeps a candidate out of the race when it has noticed that the store was wiped, restored or replaced: an empty store
-// looks vacant to everybody at once, while the leader lives. It ends after W, or when all members answer that they are not writable. Who
-// was that leader waits, like a leader, for the members that it knew. Everybody is given a moment to announce himself, as this node may
-// have been away for long.
+// vacantStoreChanged keeps a candidate out of the election when it has noticed that the store was wiped, restored or replaced: an empty
+// store looks vacant to everybody at once, while the leader is alive. It ends after W, or when all members answer that they are not
+// writable. The node that was that leader waits, like a leader, for the members that it knew. All members get a moment to announce
+// themselves, because this node may have been disconnected for a long time.
 func vacantStoreChanged(now time.Time, v *View) Verdict {
 	if !v.changed() {
 		return pass("the store is the one in which we knew the cluster")
@@ -241,12 +242,12 @@ func vacantStoreChanged(now time.Time, v *View) Verdict {
 	}
 	if slices.Contains(v.Changed.Leaders, v.Self.Name) {
 		if missing := v.missing(); len(missing) > 0 && !v.named(now) {
-			return wait("%s while we led: waiting for %s, for another leader, or for a failover to %s to be asked for",
+			return wait("%s while we led: waiting for %s, for another leader, or for a request to fail over to %s",
 				v.Changed.Why, strings.Join(missing, ", "), v.Self.Name)
 		}
 	}
 	if !v.before(now, end) {
-		return pass("whatever authority came from the old store is over")
+		return pass("all authority from the old store has ended")
 	}
 	return v.lastLeaders(now, end)
 }
@@ -270,15 +271,15 @@ func vacantCandidateNamed(now time.Time, v *View) Verdict {
 	case asked && v.candidate(m, &p.Answer).Barred() != "":
 		return pass("the named candidate " + f.Candidate + " " + v.candidate(m, &p.Answer).Barred())
 	case asked && f.Leader != "" && comparePositions(p.Answer.Position, self) < 0: // its leader died before the switchover: the rows go first
-		return pass("the named candidate " + f.Candidate + " lacks a part of the log that is here")
+		return pass("the named candidate " + f.Candidate + " lacks part of the WAL that is here")
 	case p.Asking == 0 && (!asked || !v.before(now, p.At.Add(time.Second))):
 		return act("can the named candidate "+f.Candidate+" lead?", PollPeer{*m})
 	}
 	return wait("waiting for %s, the named candidate", f.Candidate).until(end)
 }
 
-// vacantHandedToUs takes a key that the last leader released for us, after it had stopped and we had all of its log: nobody needs
-// to be asked.
+// vacantHandedToUs takes a key that the last leader released for us, after it had stopped and we had all of its WAL: nobody needs to be
+// asked.
 func vacantHandedToUs(now time.Time, v *View) Verdict {
 	switch {
 	case !v.handedToUs(now):
@@ -289,20 +290,21 @@ func vacantHandedToUs(now time.Time, v *View) Verdict {
 	return act("the leader has handed over to us", v.acquire())
 }
 
-// vacantNotFounded lets W pass when the cluster has no /initialize although we have data: the store may have been wiped, and a leader may
-// live. A server that is found running as primary is that leader.
+// vacantNotFounded waits for W when the cluster has no /initialize although we have data: the store may have been wiped, and a leader may
+// be alive. A server that is found running as primary is that leader.
 func vacantNotFounded(now time.Time, v *View) Verdict {
 	end := v.Vacancy.Since.Add(v.longestTTL(now))
 	if v.systemID() != "" || (v.primary() && !v.closed()) || !v.before(now, end) || v.changed() {
 		return pass("the cluster is known in the store, or enough time has passed")
 	}
 	if v.Store.Cluster.Initialize != nil {
-		return wait("somebody founds the cluster %s anew although there is data here; waiting", v.Self.Scope)
+		return wait("another node is bootstrapping the cluster %s again although there is data here; waiting", v.Self.Scope)
 	}
-	return wait("the store does not know the cluster, but there is data here: waiting for a leader that may live").until(end)
+	return wait("the store does not know the cluster, but there is data here: waiting for a leader that may be alive").until(end)
 }
 
-// vacantUnproven refuses a failover in maintenance mode as long as who led last has not said that it cannot write: nobody would stop its server.
+// vacantUnproven refuses a failover in maintenance mode as long as the last leader has not said that it cannot write: nobody would stop its
+// server.
 func vacantUnproven(now time.Time, v *View) Verdict {
 	last := v.Vacancy.LastName
 	switch f := v.Store.Cluster.Failover; {
@@ -313,15 +315,15 @@ func vacantUnproven(now time.Time, v *View) Verdict {
 	case v.Peers[last].Asking != 0:
 		return wait("does %s still write?", last)
 	case f == nil:
-		return wait("%s may still write: nobody would stop it in maintenance mode", cmp.Or(last, "whoever led last"))
+		return wait("%s may still write: nobody would stop it in maintenance mode", cmp.Or(last, "the last leader"))
 	default:
-		why := "in maintenance mode nobody stops " + cmp.Or(last, "whoever led last") + ", which does not say that it cannot write; end maintenance mode for a failover"
+		why := "in maintenance mode nobody stops " + cmp.Or(last, "the last leader") + ", which does not say that it cannot write; end maintenance mode for a failover"
 		return act("the failover is refused: "+why, ClearFailover{f.Version, why})
 	}
 }
 
-// vacantResumed keeps a node out of the race for W after maintenance mode has ended: who led meanwhile has no fence, and may not have heard yet. It ends when
-// that one answers that it does not write.
+// vacantResumed keeps a node out of the election for W after maintenance mode has ended: the leader of that time has no fence, and may not
+// have heard yet. It ends when that leader answers that it does not write.
 func vacantResumed(now time.Time, v *View) Verdict {
 	end, since := v.Pause.Ended.Add(v.longestTTL(now)), v.Pause.Ended
 	if v.Vacancy.Since.After(since) {
@@ -341,9 +343,9 @@ func vacantResumed(now time.Time, v *View) Verdict {
 	return wait("maintenance mode has just ended, and %s may still write", last.Name).until(end)
 }
 
-// vacantNewcomer lets the other members announce themselves before a node races that has seen no leader since it started: after a long
-// outage of the store, all member keys have expired, and those who were there come back at once. After an end of the whole cluster the last
-// leader may be the last to come back, too: who lacks some of what it had waits for it for W.
+// vacantNewcomer makes a node that has seen no leader since its start wait for the other members to announce themselves. After a long
+// outage of the store all member keys have expired, and running members return at once. After a shutdown of the whole cluster the last
+// leader may return last: a node that lacks some of its WAL waits up to W for it.
 func vacantNewcomer(now time.Time, v *View) Verdict {
 	if v.Vacancy.LastName != "" || v.primary() {
 		return pass("we know who led last")
@@ -361,16 +363,16 @@ func vacantNewcomer(now time.Time, v *View) Verdict {
 	return wait("this node has just started: waiting for other members to announce themselves").until(end)
 }
 
-// vacantLeftBehind waits for a leader that has ended in order before anybody had all of its log: it is most likely to come back, with rows
-// that a promotion here would lose for a planned act. It ends when that node's member key goes, or after W;
-// only then are the others asked, so that what they say is young when it counts.
+// vacantLeftBehind waits for a leader that has shut down cleanly before anybody had all of its WAL: it is most likely to come back, with
+// rows that a promotion here would lose for a planned operation. It ends when that node's member key goes, or after W; only then are the
+// others asked, so that their answers are recent.
 func vacantLeftBehind(now time.Time, v *View) Verdict {
 	end, last := v.Vacancy.Since.Add(v.longestTTL(now)), v.Vacancy.LastName
 	switch {
 	case !v.Vacancy.Ended || v.named(now) || v.primary() || v.lag() <= 0:
-		return pass("we lack nothing of a leader that has ended in order")
+		return pass("we lack no WAL of a leader that shut down cleanly")
 	case findMember(&v.Store.Cluster, last) == nil || !v.before(now, end):
 		return pass(last + " does not come back")
 	}
-	return v.watch(now, time.Second, fmt.Sprintf("%s has ended in order with %d bytes of the log that are not here: waiting for it to come back", last, v.lag())).until(end)
+	return v.watch(now, time.Second, fmt.Sprintf("%s has shut down cleanly with %d bytes of WAL that are not here: waiting for it to come back", last, v.lag())).until(end)
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// watchdogRules look after the watchdog, which resets the machine if this agent and its fence are frozen together (safety section 6). It is
+// watchdogRules manage the watchdog, which resets the machine if this agent and its fence are frozen together (safety section 6). It is
 // armed before a server can write, kept alive by confirmed renewals alone, and stopped when nothing can write any more.
 var watchdogRules = []Rule{
 	{"watchdog.check", beside(LaneWatchdog, watchdogCheck)},
@@ -17,20 +17,20 @@ var watchdogRules = []Rule{
 }
 
 func watchdogAsked(_ time.Time, v *View) (bool, string) {
-	return v.Settings.Watchdog.Mode != WatchdogOff || v.Watchdog.State.Running, "no watchdog is asked for"
+	return v.Settings.Watchdog.Mode != WatchdogOff || v.Watchdog.State.Running, "no watchdog is configured"
 }
 
-// watchdogCheck looks once per loop whether the watchdog could be armed, so that a node that must have one knows before it races that it
+// watchdogCheck checks once per loop whether the watchdog could be armed, so that a node that must have one knows before it races that it
 // has none.
 func watchdogCheck(now time.Time, v *View) Verdict {
 	w := &v.Watchdog
 	switch {
 	case v.Self.Watchdog == "" || w.State.Running:
-		return pass("there is none, or it runs")
+		return pass("there is no watchdog, or it is running")
 	case v.before(now, w.Checked.Add(v.Settings.LoopWait)):
-		return pass("looked at this loop")
+		return pass("checked this loop")
 	}
-	return act("could the watchdog be armed?", CheckWatchdog{})
+	return act("checking whether the watchdog can be armed", CheckWatchdog{})
 }
 
 // watchdogRefused demotes a leader that must have a watchdog and cannot arm it.
@@ -47,9 +47,9 @@ func watchdogRefused(now time.Time, v *View) Verdict {
 	return v.demote(now, v.stopBy(now), "demoting self because a watchdog is required: "+why)
 }
 
-// watchdogKeep keeps the watchdog alive, once for each renewal that the store has confirmed, and only if the device then ends before our
+// watchdogKeep keeps the watchdog alive, once for each renewal that the store has confirmed, and only if the device then expires before our
 // authority does. It also arms it for a server that writes already: one that was adopted, or whose watchdog came late. A changed ttl
-// changes what it counts.
+// changes its timeout.
 func watchdogKeep(now time.Time, v *View) Verdict {
 	w := &v.Watchdog
 	o := v.watchdogOrder(now)
@@ -61,11 +61,11 @@ func watchdogKeep(now time.Time, v *View) Verdict {
 	case (!w.State.Running || (v.watchdogTimes().short() && !w.State.Endless)) && v.watchdogTrouble(now) != "":
 		return pass("no watchdog: " + v.watchdogTrouble(now))
 	case !o.Renewal.After(w.Used) && w.State.Running && w.Tried == o.Timeout:
-		return pass("it was kept alive after the last renewal")
+		return pass("the watchdog was kept alive after the last renewal")
 	case !w.Failed.IsZero() && v.before(now, w.Failed.Add(watchdogPause)):
-		return pass("it was not kept alive: " + w.Problem)
+		return pass("the watchdog was not kept alive: " + w.Problem)
 	case !v.watchdogLate(now, o) && (w.State.Running || o.Renewal.After(w.Used)):
-		return act("the leader key is renewed: the watchdog is kept alive", ArmWatchdog{o})
+		return act("the leader key was renewed: keeping the watchdog alive", ArmWatchdog{o})
 	case w.State.Running || !v.holds():
 		return pass("the renewal took so long that the watchdog would outlive it")
 	}
@@ -78,28 +78,28 @@ func watchdogDismiss(now time.Time, v *View) Verdict {
 	w := &v.Watchdog
 	switch {
 	case !w.State.Running || w.State.Endless:
-		return pass("it does not run, or cannot be stopped")
+		return pass("the watchdog does not run, or cannot be stopped")
 	case v.Settings.Watchdog.Mode == WatchdogOff:
-		return act("watchdog.mode is off: the watchdog is stopped", DisarmWatchdog{})
+		return act("watchdog.mode is off: stopping the watchdog", DisarmWatchdog{})
 	case v.Settings.Watchdog.Mode == WatchdogAutomatic && v.watchdogTimes().short():
-		return act("the watchdog is stopped: "+v.watchdogTrouble(now), DisarmWatchdog{})
+		return act("stopping the watchdog: "+v.watchdogTrouble(now), DisarmWatchdog{})
 	}
 	if why := v.watchdogNeeded(now); why != "" {
 		return pass(why)
 	}
-	return act("nothing can write here: the watchdog is stopped", DisarmWatchdog{})
+	return act("nothing can write here: stopping the watchdog", DisarmWatchdog{})
 }
 
-// watchdogHold keeps alive a device that cannot be stopped, while nothing can write here: else each demotion would reset the machine.
+// watchdogHold keeps alive a device that cannot be stopped, while nothing can write here: otherwise each demotion would reset the machine.
 func watchdogHold(now time.Time, v *View) Verdict {
 	w := &v.Watchdog
 	switch {
 	case !w.State.Running || !w.State.Endless:
-		return pass("it does not run, or can be stopped")
+		return pass("the watchdog does not run, or can be stopped")
 	case v.before(now, w.Order.At.Add(w.State.Timeout/3)):
-		return pass("it was kept alive a moment ago")
+		return pass("the watchdog was kept alive a moment ago")
 	case v.watchdogNeeded(now) != "":
 		return pass(v.watchdogNeeded(now))
 	}
-	return act("nothing can write here, and the watchdog cannot be stopped: it is kept alive", ArmWatchdog{v.holdWatchdog(now)})
+	return act("nothing can write here, and the watchdog cannot be stopped: keeping it alive", ArmWatchdog{v.holdWatchdog(now)})
 }

@@ -8,9 +8,9 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 )
 
-// wipedRules say what a leader does whose store was wiped, restored from a backup, or replaced by another one behind the same address
-// (safety 2.7). That its key is gone there says nothing: nobody has taken it. It leads on until its authority ends, and creates the key
-// again only when everybody whom it last knew has come to the same store: of two stores that both live, each must not get a leader.
+// wipedRules apply to a leader whose store was wiped, restored from a backup, or replaced by another one behind the same address (safety
+// 2.7). A missing key there does not mean that another member took it. The leader continues until its authority ends. It creates the key
+// again only when all members that it last knew have appeared in the same store: two live stores must not both get a leader.
 var wipedRules = []Rule{
 	{"wiped.over", wipedOver},
 	{"wiped.foreign", wipedForeign},
@@ -33,21 +33,21 @@ func (v *View) foreign() bool {
 	return mine != "" && theirs != "" && mine != theirs
 }
 
-// wipedOver reads the store when our authority has ended, or nothing is left to protect: what it shows then is believed.
+// wipedOver reads the store when our authority has ended, or nothing is left to protect: the node then trusts what the store shows.
 func wipedOver(now time.Time, v *View) Verdict {
 	if v.authority(now) && v.mayWrite() {
-		return pass("our authority lasts")
+		return pass("our authority is still valid")
 	}
-	return act("our authority, which came from another store, is over: the one that answers now is read", LoadCluster{})
+	return act("our authority from the previous store has ended: reading the store that answers now", LoadCluster{})
 }
 
-// wipedForeign leads on beside the store of another cluster, until our authority ends or our own store is back.
+// wipedForeign keeps leading while the store of another cluster answers, until our authority ends or our own store is back.
 func wipedForeign(now time.Time, v *View) Verdict {
 	if !v.foreign() {
 		return pass("the store knows no other cluster than ours")
 	}
 	end := v.budget().Rule
-	return wait("the store that answers now holds another cluster (%s, ours is %s): leading on by the last word of our own store, which has to come back",
+	return wait("the store that answers now holds another cluster (%s, ours is %s): still leading on the last confirmation from our own store, which must come back",
 		v.systemID(), v.localSystemID()).until(end)
 }
 
@@ -56,25 +56,25 @@ func wipedMembers(now time.Time, v *View) Verdict {
 	missing := v.missing()
 	switch {
 	case len(missing) == 0:
-		return pass("everybody whom we last knew is there")
+		return pass("all previously known members are present")
 	case v.named(now):
-		return pass("an operator says that we shall lead")
+		return pass("an operator named this node as leader")
 	}
 	end := v.budget().Rule
-	return wait("%s: leading on until our authority ends; the leader key is created again when %s is there, or after a failover to %s was asked for",
+	return wait("%s: still leading until our authority ends; the leader key is created again when %s is present, or when a failover to %s is requested",
 		v.Changed.Why, strings.Join(missing, ", "), v.Self.Name).until(end)
 }
 
-// wipedSession renews the session in the new store until it is young, and outlives what the fence knows.
+// wipedSession renews the session in the new store until it is recent and outlasts the fence's deadline.
 func wipedSession(now time.Time, v *View) Verdict {
 	short := v.Session.ID != "" && NewBudget(Authority{Sent: v.Session.Kept, TTL: v.Session.TTL}, v.Settings.LoopWait).Kill.Before(v.Fence.Until)
 	switch {
 	case !v.sessionTooOld(now) && !short:
-		return pass("the session in this store is young")
+		return pass("the session in this store was renewed recently")
 	case short && v.before(now, v.Session.Sent.Add(time.Second)):
-		return wait("the ttl has become shorter: waiting until a session outlives what the fence knows")
+		return wait("the ttl was reduced: waiting until a session outlasts the fence's deadline")
 	}
-	return act(v.Changed.Why+": a session is opened, or renewed, in the store that answers now", v.keepSession())
+	return act(v.Changed.Why+": opening or renewing a session in the store that answers now", v.keepSession())
 }
 
 // wipedAcquire creates the leader key in the new store.
@@ -90,18 +90,18 @@ func wipedAcquire(now time.Time, v *View) Verdict {
 	if v.ownOldKey() {
 		r.Takeover = v.Store.Cluster.Leader
 	}
-	who := "everybody is there"
+	who := "all members are present"
 	if len(v.missing()) > 0 {
-		who = "an operator says that we shall lead"
+		who = "an operator named this node as leader"
 	}
-	return act(v.Changed.Why+", and "+who+": the leader key is created again", AcquireKey{r})
+	return act(v.Changed.Why+", and "+who+": creating the leader key again", AcquireKey{r})
 }
 
 // lastLeaders waits, if this node has followed what happened in the old store, until everybody whom the old store knew, or who has announced himself in this one, answers that he is not writable. The last
 // leader's word alone would do if it were known who that is: somebody who was away may not have heard of the last one.
 func (v *View) lastLeaders(now, end time.Time) Verdict {
 	if v.Changed.Blind {
-		return wait("%s, and we had not heard of it for a while before: whoever led last may live", v.Changed.Why).until(end)
+		return wait("%s, and we had no contact with it for a while before: the last leader may be alive", v.Changed.Why).until(end)
 	}
 	silent := ""
 	for _, name := range v.everybody() {
@@ -116,10 +116,10 @@ func (v *View) lastLeaders(now, end time.Time) Verdict {
 		silent = name
 	}
 	if silent == "" && len(v.Changed.Leaders) > 0 {
-		return pass("everybody whom the old store knew answers that he is not writable")
+		return pass("all members known to the old store answer that they are not writable")
 	}
 	if silent == "" {
-		return wait("%s: whoever led last may live", v.Changed.Why).until(end)
+		return wait("%s: the last leader may be alive", v.Changed.Why).until(end)
 	}
 	return wait("%s: %s may be writable", v.Changed.Why, silent).until(end)
 }

@@ -24,7 +24,7 @@ type Settings struct {
 	PrimaryStartTimeout  time.Duration // how long a crashed primary may take to start in place; 0: hand over
 	PrimaryRaceBackoff   time.Duration // longest wait for WAL that still moves under a leader without a guard
 	PrimaryStopTimeout   time.Duration // in synchronous mode: how long a stop may take before the server is ended at once; 0: as long as it takes
-	HandoverTimeout      time.Duration // how long a standby may take to receive the end of the log of a leader that was stopped
+	HandoverTimeout      time.Duration // how long a standby may take to receive the end of the WAL of a leader that was stopped
 	MaxTimelinesHistory  int           // lines kept in /history; 0: all
 
 	Tags     Tags
@@ -38,14 +38,14 @@ type Settings struct {
 	StandbyCluster bool            // the cluster follows a remote primary, which Standby names
 	Standby        StandbySettings `json:",omitzero"`
 	Sync           SyncSettings    `json:",omitzero"`
-	Failsafe       bool            // failsafe_mode: a leader that all members still accept goes on while the store is away
-	// Fixed: the dynamic configuration has no say on this node, so that its REST API refuses to change it.
+	Failsafe       bool            // failsafe_mode: a leader that all members still accept continues while the store is unreachable
+	// Fixed: the dynamic configuration has no effect on this node, so that its REST API refuses to change it.
 	Fixed  bool `json:",omitempty"`
-	Paused bool // maintenance mode is asked for
-	// PausedUntil is when maintenance mode ends by itself; zero: it does not. It is told by the wall clock, as people tell it.
+	Paused bool // maintenance mode is requested
+	// PausedUntil is when maintenance mode ends by itself; zero: it does not. It is wall-clock time.
 	PausedUntil time.Time `json:",omitzero"`
 	// PausedMembers are the members whose servers are left to their operators, sorted by name. They do not become leader, synchronous
-	// standby or a target for reads. A leader that is named here goes on leading until it hands over.
+	// standby or a target for reads. A leader that is named here continues leading until it hands over.
 	PausedMembers []string `json:",omitempty"`
 }
 
@@ -62,8 +62,8 @@ const (
 // WatchdogSettings say how the watchdog is used.
 type WatchdogSettings struct {
 	Mode WatchdogMode
-	// SafetyMargin is how long before the end of the leader's session the machine is reset at the latest: the device counts the ttl less
-	// this. Below zero: it counts half of the ttl.
+	// SafetyMargin is how long before the end of the leader's session the machine is reset at the latest: the device's timeout is the ttl
+	// minus this. Below zero: half of the ttl.
 	SafetyMargin time.Duration
 }
 

@@ -95,7 +95,7 @@ func (b *settingsReader) overridden(dyn *document.Section, shared, used map[stri
 		}
 	}
 	if len(keys) > 0 {
-		b.Notice("the file of this member counts, and not the dynamic configuration, for %s", strings.Join(keys, ", "))
+		b.Notice("this member's file overrides the dynamic configuration for %s", strings.Join(keys, ", "))
 	}
 }
 
@@ -179,7 +179,7 @@ func (b *settingsReader) splitRecovery(s *document.Section, params map[string]st
 	}
 	for _, name := range document.SortedKeys(given) {
 		if recovery[name] != given[name] {
-			b.Notice("postgresql.recovery_conf.%s: does nothing, as %s stands below postgresql.parameters; write both there", name, strings.Join(document.SortedKeys(recovery), ", "))
+			b.Notice("postgresql.recovery_conf.%s: does nothing, as %s is set below postgresql.parameters; write both there", name, strings.Join(document.SortedKeys(recovery), ", "))
 		}
 	}
 	return server, recovery
@@ -218,7 +218,7 @@ func (b *settingsReader) accessRules(s *document.Section, key string) []string {
 	before := len(s.Reader.Problems)
 	rules := s.Texts(key)
 	if len(s.Reader.Problems) > before {
-		b.Notice("postgresql.%s: a part of it cannot be used, so none is: the rules before stay in force", key)
+		b.Notice("postgresql.%s: part of it is invalid, so all of it is ignored: the previous rules stay in effect", key)
 		return nil
 	}
 	return rules

@@ -47,7 +47,7 @@ func (b *settingsReader) timeouts(s *document.Section) {
 	asked := times{ttl, loop, retry}
 	used := asked.fit(floor)
 	if used != asked && len(b.Fatal) == 0 {
-		b.Notice("ttl %d, loop_wait %d and retry_timeout %d do not fit together (at least %d, %d and %d, and loop_wait + 2 * retry_timeout at most ttl): used are ttl %d, loop_wait %d and retry_timeout %d",
+		b.Notice("ttl %d, loop_wait %d and retry_timeout %d do not fit together (at least %d, %d and %d, and loop_wait + 2 * retry_timeout at most ttl): using ttl %d, loop_wait %d and retry_timeout %d",
 			asked.ttl, asked.loop, asked.retry, floor.ttl, floor.loop, floor.retry, used.ttl, used.loop, used.retry)
 	}
 	b.s.TTL, b.s.LoopWait, b.s.RetryTimeout = inSeconds(used.ttl), inSeconds(used.loop), inSeconds(used.retry)
@@ -74,7 +74,7 @@ func (b *settingsReader) seconds(s *document.Section, key string, def int64) int
 	}
 	if !ok || n > document.Forever || n < -document.Forever {
 		path := s.At(key)
-		b.Fatal = append(b.Fatal, document.Error{Where: s.Reader.Tree.Where(path), What: "must be a whole number of seconds, and is " + s.Reader.Describe(path, v), Hint: "until it is corrected the settings in force stay"})
+		b.Fatal = append(b.Fatal, document.Error{Where: s.Reader.Tree.Where(path), What: "must be a whole number of seconds, and is " + s.Reader.Describe(path, v), Hint: "until it is corrected the current settings stay in effect"})
 		return def
 	}
 	return n

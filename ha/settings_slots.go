@@ -39,7 +39,7 @@ func empty(v any) bool {
 func (b *settingsReader) permanent(set *SlotSettings, list *document.Section) {
 	for _, name := range document.SortedKeys(list.Values) {
 		if !postgres.ValidSlotName(name) {
-			list.Reader.Fail(list.At(name), "is no name of a replication slot", "use small letters, digits and _, at most 63")
+			list.Reader.Fail(list.At(name), "is not a valid replication slot name", "use lowercase letters, digits and _, at most 63")
 			continue
 		}
 		before := len(list.Reader.Problems)
@@ -77,7 +77,7 @@ func permanentSlot(s *document.Section, name string) PermanentSlot {
 func (b *settingsReader) others(s *document.Section, known ...string) {
 	for _, k := range document.SortedKeys(s.Values) {
 		if !slices.Contains(known, k) {
-			b.Notice("%s.%s does nothing: known are %s", document.ShowPath(s.Path), k, strings.Join(known, ", "))
+			b.Notice("%s.%s does nothing: the known keys are %s", document.ShowPath(s.Path), k, strings.Join(known, ", "))
 		}
 	}
 }

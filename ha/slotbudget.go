@@ -43,7 +43,7 @@ func (v *View) slotsKeep() string {
 func (v *View) overBudget() string {
 	worst, kept := v.keeper()
 	if budget := v.Settings.Slots.Budget; budget > 0 && worst != nil && kept > budget {
-		return fmt.Sprintf("on %s the replication slot %s keeps more of the log than slots_budget allows (%d MB): let its consumer catch up, or drop it",
+		return fmt.Sprintf("on %s the replication slot %s keeps more WAL than slots_budget allows (%d MB): let its consumer catch up, or drop it",
 			v.Self.Name, worst.Name, budget>>20)
 	}
 	return ""
@@ -65,12 +65,12 @@ func (v *View) slotWarning() string {
 		return v.overBudget()
 	}
 	kept, room := max(int64(sql.Position().LSN)-int64(worst.RestartLSN), 0), v.Local.Obs.LogRoom
-	what := fmt.Sprintf("on %s the replication slot %s keeps more than %s of the log", v.Self.Name, worst.Name, roughly(kept))
+	what := fmt.Sprintf("on %s the replication slot %s keeps more than %s of WAL", v.Self.Name, worst.Name, roughly(kept))
 	switch {
 	case room != nil && *room <= kept && (worst.Left == nil || *worst.Left >= *room):
 		return fmt.Sprintf("%s, and less than %s are free on its disk: the server stops when that is full. Let its consumer catch up, drop it, or set max_slot_wal_keep_size", what, roughly(2**room))
 	case worst.Left != nil && *worst.Left <= kept/3:
-		return fmt.Sprintf("%s: it is given up after less than %s more (max_slot_wal_keep_size), and its consumer has to begin anew then", what, roughly(2*max(*worst.Left, 0)))
+		return fmt.Sprintf("%s: it is invalidated after less than %s more (max_slot_wal_keep_size), and its consumer must then start over", what, roughly(2*max(*worst.Left, 0)))
 	}
 	return v.overBudget()
 }

@@ -18,12 +18,12 @@ func TestSlotWarning(t *testing.T) {
 		want   string
 	}{
 		"there is room":                        {"extended", size(21 * gb), nil, ""},
-		"half of the room is used":             {"extended", size(20 * gb), nil, "on a the replication slot cdc keeps more than 16 GB of the log, and less than 32 GB are free on its disk: the server stops"},
+		"half of the room is used":             {"extended", size(20 * gb), nil, "on a the replication slot cdc keeps more than 16 GB of WAL, and less than 32 GB are free on its disk: the server stops"},
 		"the disk is full":                     {"extended", size(0), nil, "less than 1 MB are free"},
 		"little log, on a disk full of others": {"reserved", size(0), nil, ""},
 		"nobody knows the room":                {"extended", nil, nil, ""},
 		"the setting ends it before the disk":  {"extended", size(19 * gb), size(10 * gb), ""},
-		"three quarters of the setting":        {"unreserved", size(19 * gb), size(6 * gb), "it is given up after less than 8 GB more (max_slot_wal_keep_size)"},
+		"three quarters of the setting":        {"unreserved", size(19 * gb), size(6 * gb), "it is invalidated after less than 8 GB more (max_slot_wal_keep_size)"},
 		"the setting is beyond the disk":       {"extended", size(9 * gb), size(30 * gb), "less than 16 GB are free"},
 		"given up":                             {"lost", size(0), nil, ""},
 	} {
@@ -62,7 +62,7 @@ func TestSlotsBudget(t *testing.T) {
 			t.Errorf("within the budget: %s", v.slotWarning())
 		}
 		v.Settings.Slots.Budget = 4 * gb
-		if got := v.slotWarning(); !strings.Contains(got, "cdc keeps more of the log than slots_budget allows (4096 MB)") {
+		if got := v.slotWarning(); !strings.Contains(got, "cdc keeps more WAL than slots_budget allows (4096 MB)") {
 			t.Errorf("over the budget: %q", got)
 		}
 	}
@@ -85,14 +85,14 @@ func TestLogicalNotices(t *testing.T) {
 	told("they need wal_level logical")
 	v.Settings.Postgres.Controlled["wal_level"] = "logical"
 	v.Local.Obs.PendingRestart = map[string][2]string{"wal_level": {"replica", "logical"}}
-	told("they need wal_level logical, which takes a restart")
+	told("they need wal_level logical, which requires a restart")
 	if here := v.namedSlots(); len(here) > 0 {
 		t.Errorf("before the restart %v are asked for", here)
 	}
 	v.Local.Obs.PendingRestart = nil
 	told()
 	v.Store.Cluster.Status.Slots = map[string]uint64{"cdc": 5}
-	told("cdc has not come over from the last leader, and is not made anew")
+	told("cdc was not copied from the last leader, and is not recreated")
 	if at := v.slotPositions(false, nil); at["cdc"] != 0 || at["lost:cdc"] != 5 {
 		t.Errorf("the next leader is told of %v", at)
 	}
@@ -100,7 +100,7 @@ func TestLogicalNotices(t *testing.T) {
 	told("this standby has no copy of the logical slots cdc")
 	for _, version := range []int{150018, 180001} { // a cascade has nobody to copy from, whoever copies
 		v.Settings.Tags.ReplicateFrom, v.Local.Obs.SQL.ServerVersion = "b", version
-		told("no copy of the logical slots cdc, as its tag replicatefrom keeps it from the primary")
+		told("no copy of the logical slots cdc, because its tag replicatefrom keeps it from streaming from the primary")
 	}
 	v.Settings.Tags.NoFailover = true
 	told()

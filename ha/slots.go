@@ -12,10 +12,10 @@ import (
 
 // SlotSettings say which replication slots there are, and for how long.
 type SlotSettings struct {
-	TTL       time.Duration   // member_slots_ttl: how long the slot of a member that is away is kept; 0: not at all
+	TTL       time.Duration   // member_slots_ttl: how long the slot of a member that is absent is kept; 0: not at all
 	Permanent []PermanentSlot // slots, in the order of their names
 	Ignore    []SlotMatcher   // ignore_slots: these are never dropped here
-	Budget    int64           `json:",omitempty"` // how many bytes of the log slots may keep before list warns; 0: only the disk counts
+	Budget    int64           `json:",omitempty"` // how many bytes of WAL slots may keep before list warns; 0: only the disk counts
 }
 
 // AbsentSlot is the slot of a member that has no member key.
@@ -185,7 +185,7 @@ func (v *View) retainSlots(now time.Time) []string {
 	return slices.Compact(names)
 }
 
-// SharedSlots are sentences about members of which only one can stream, as their replication slots have one name.
+// SharedSlots are sentences about members of which only one can stream, as their replication slots have the same name.
 func SharedSlots(members []dcs.Member) []string {
 	var out []string
 	first := map[string]string{}
@@ -215,22 +215,22 @@ func (v *View) slotNotices() []string {
 	for _, s := range sql.Slots {
 		for _, n := range named {
 			if n.Name == s.Name && n.Physical() != s.Physical {
-				out = append(out, "the replication slot "+s.Name+" is of another kind than the configuration says, and tanist did not make it: drop it, or give the other one another name")
+				out = append(out, "the replication slot "+s.Name+" is not of the configured type, and tanist did not create it: drop it, or rename the configured one")
 			}
 		}
 		if s.Active || s.WALStatus != "extended" && s.WALStatus != "unreserved" {
 			continue
 		}
-		who := "which tanist did not make, and leaves alone"
+		who := "which tanist did not create, and leaves alone"
 		if a, away := v.AbsentSlots[s.Name]; away {
-			who = "of a member that is away, until " + a.Since.Add(v.Settings.Slots.TTL).Format(time.RFC3339) + " (member_slots_ttl)"
+			who = "of an absent member, until " + a.Since.Add(v.Settings.Slots.TTL).Format(time.RFC3339) + " (member_slots_ttl)"
 		} else if isNamed(named, s.Name) {
 			who = "which the configuration names"
 		} else if v.ours(s) {
 			who = "of a member that does not stream"
 		}
 		held := max(int64(sql.Position().LSN)-int64(s.RestartLSN), 0) >> 20
-		out = append(out, fmt.Sprintf("%d MB of the log are kept for the replication slot %s, %s; max_slot_wal_keep_size bounds that", held, s.Name, who))
+		out = append(out, fmt.Sprintf("%d MB of WAL are kept for the replication slot %s, %s; max_slot_wal_keep_size bounds that", held, s.Name, who))
 	}
 	return out
 }

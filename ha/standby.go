@@ -48,9 +48,9 @@ func (v *View) outdated(now time.Time) string {
 	case v.other() == nil || !feeds(m) || m.Data.State != dcs.StateRunning || v.Local.Obs.SQL.Restores:
 		return ""
 	case v.Local.UpstreamSet && v.Local.Upstream == nil:
-		return "it runs without an upstream, until its log was compared with the leader's"
+		return "it runs without an upstream until its WAL is compared with the leader's"
 	case !v.before(now, silent.Add(v.Settings.TTL)):
-		return "it gets no stream"
+		return "it does not stream"
 	}
 	return ""
 }
@@ -63,7 +63,7 @@ const restartSettle = time.Second
 
 // feed stops a starved standby; it is started with what it needs.
 func (v *View) feed(why string) Verdict {
-	return act("the replay is paused, and goes on after a restart: "+why,
+	return act("the replay is paused, and resumes after a restart: "+why,
 		RunTask{Task: postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast}, Why: WhySettings})
 }
 

@@ -16,7 +16,7 @@ func TestOutdated(t *testing.T) {
 		"it waits for a restart":          {follows + "local standby lsn 0/100 streaming lacks -1s", "its replay is paused until a restart: max_connections is 100 here and 200 on the primary"},
 		"somebody has paused it":          {follows + "local standby lsn 0/100 streaming paused", ""},
 		"no stream for a moment":          {follows + "local standby lsn 0/100 not-streaming -29s", ""},
-		"no stream for long":              {follows + "local standby lsn 0/100 not-streaming -30s", "it gets no stream"},
+		"no stream for long":              {follows + "local standby lsn 0/100 not-streaming -30s", "it does not stream"},
 		"the leader is down, too":         {"me a\nupstream b\nleader b\nmember b primary crashed\nlocal standby lsn 0/100 not-streaming -1h", ""},
 		"nobody leads":                    {"me a\nupstream b\nmember b replica running\nvacant since -1h last b\nlocal standby lsn 0/100 not-streaming -1h", ""},
 		"of nobody":                       {"me a\nupstream none\nleader b\nmember b primary running\nlocal standby lsn 0/100 not-streaming -1s", "it runs without an upstream"},

@@ -27,16 +27,16 @@ type Status struct {
 	Accepting        bool     // the server was last known to accept writes of ordinary clients
 	Settings         Settings
 	Fence            string             // "unfenced", or what guards the server and until when
-	Watchdog         string             // the watchdog, and whether it is armed; "": none is asked for
+	Watchdog         string             // the watchdog, and whether it is armed; "": none is requested
 	NoWatchdog       bool               // this node does not lead: see View.StandsAside
 	Reason           Reason             // of the last decision
-	GaveUp           string             // why this node has stopped to lead, last; "": it leads, or never did in this run
+	GaveUp           string             // why this node last stopped leading; "": it leads, or never did in this run
 	Ails             []postgres.Ailment // what the server and its disks suffer from
 	Notices          []string           // everything an operator should know: settings not honoured, foreign data directory, …
 	Task             string             // what runs on the server, "" if nothing
 	Progress         string             // how far it is, in words; "": it does not say
 	ScheduledRestart *ScheduledRestart  // nil: none
-	Busy             []string           // actions under way, in the order of their lanes: what the node waits for beside time
+	Busy             []string           // actions in progress, in the order of their lanes: what the node waits for beside time
 	NextLoop         time.Time
 	ShuttingDown     bool
 	Named            bool // no other agent runs under our name
@@ -46,7 +46,7 @@ type Status struct {
 	Overruns         int            // how often the decisions after one event did not come to an end: a bug in the rules
 	Member           dcs.MemberData // as we publish it
 
-	// FailsafeUntil is when failsafe mode ends to be active here if nothing prolongs it: a leader's authority by it, or another member's
+	// FailsafeUntil is when failsafe mode stops being active here if nothing extends it: a leader's authority by it, or another member's
 	// promise. Zero: it is not.
 	FailsafeUntil time.Time
 }
@@ -54,7 +54,7 @@ type Status struct {
 // Leads reports whether the node holds the leader key with authority at now.
 func (s *Status) Leads(now time.Time) bool { return s.Authority.Holds(now) }
 
-// FailsafeActive reports whether somebody leads by failsafe mode, as far as this node has to do with it.
+// FailsafeActive reports whether somebody leads by failsafe mode, as far as this node is involved.
 func (s *Status) FailsafeActive(now time.Time) bool { return now.Before(s.FailsafeUntil) }
 
 // Writable reports whether clients may be sent here to write: authority, and a server known to accept writes (safety 12).
@@ -64,8 +64,8 @@ func (s *Status) Writable(now time.Time) bool { return s.Leads(now) && s.Accepti
 type Answer struct {
 	Observed   postgres.Observation // Look, Await; Failsafe: the last one
 	ObservedAt time.Time
-	Promise    time.Duration // Failsafe: how long this node does not race; 0: it has refused
-	Refused    string        // why what was asked for is not done; "": it is
+	Promise    time.Duration // Failsafe: how long this node stays out of the election; 0: it has refused
+	Refused    string        // why the request is refused; "": it is not
 	Off        bool          // Failsafe: because the mode is off
 }
 
@@ -78,7 +78,7 @@ type Look struct{}
 // Await asks to be answered when the local position has reached LSN.
 type Await struct{ LSN postgres.LSN }
 
-// Failsafe asks this node to accept another as leader while the store is away (safety section 10).
+// Failsafe asks this node to accept another as leader while the store is unreachable (safety section 10).
 type Failsafe struct{ Ask FailsafeAsk }
 
 func (Look) command()     {}
@@ -97,7 +97,7 @@ type Asker interface {
 	Glance()
 }
 
-// Explanation answers "why": the last decision, each rule that was passed over and why, and every wait with its end.
+// Explanation answers "why": the last decision, each rule that was skipped and why, and every wait with its end.
 type Explanation struct {
 	Name     string        `json:"name"`
 	At       time.Time     `json:"at"`
@@ -107,7 +107,7 @@ type Explanation struct {
 	Passed   []Skipped     `json:"passed"`
 	Until    *time.Time    `json:"until,omitempty"`        // when the wait of the rule ends at the latest
 	Duty     string        `json:"should_be,omitempty"`    // what its server should be, and why
-	Barred   string        `json:"may_not_lead,omitempty"` // why this node may not lead, whatever its log holds
+	Barred   string        `json:"may_not_lead,omitempty"` // why this node may not lead, whatever its WAL holds
 	Fence    string        `json:"fence"`
 	Watchdog string        `json:"watchdog,omitempty"`
 	Notices  []string      `json:"notices,omitempty"`
@@ -120,5 +120,5 @@ type HistoryItem struct {
 	At       time.Time `json:"at"`
 	Rule     RuleID    `json:"rule"`
 	Sentence string    `json:"sentence"`
-	Trouble  bool      `json:"trouble,omitempty"` // it tells of a failure
+	Trouble  bool      `json:"trouble,omitempty"` // it reports a failure
 }

@@ -36,7 +36,7 @@ const archivePatience = 5 * time.Minute
 // needed: it is given no more time than a standby has to take over.
 func (v *View) finish(now time.Time) Verdict {
 	t := v.Task
-	end, why := t.PhaseAt.Add(archivePatience), "it has had five minutes to archive its log"
+	end, why := t.PhaseAt.Add(archivePatience), "it has had five minutes to archive its WAL"
 	if v.holds() || v.vacant() && v.Shutdown.IsZero() {
 		since := t.PhaseAt
 		if v.vacant() && v.Vacancy.Since.After(since) {
@@ -46,15 +46,15 @@ func (v *View) finish(now time.Time) Verdict {
 			end, why = soon, "nobody else leads"
 		}
 	}
-	text := "the server has shut down, and sends and archives the end of its log"
+	text := "the server has shut down, and sends and archives the end of its WAL"
 	if t.Text != "" {
 		text += ": " + t.Text
 	}
 	switch {
 	case t.Cancelled != "":
-		return wait("the server has shut down, and is being ended: %s", t.Cancelled)
+		return wait("the server has shut down, and its last processes are being stopped: %s", t.Cancelled)
 	case v.before(now, end):
 		return wait("%s", text).until(end)
 	}
-	return act("the server has shut down, and is not waited for any more: "+why, CancelTask{Task: t.ID, Cause: why})
+	return act("the server has shut down; no longer waiting for it: "+why, CancelTask{Task: t.ID, Cause: why})
 }

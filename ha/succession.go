@@ -17,7 +17,7 @@ type Succession struct {
 	Cause  string        `json:",omitempty"`
 	Vacant time.Duration `json:",omitempty"`
 	Asked  time.Time     `json:",omitzero"` // zero: nothing is to be told
-	// Silent says that nobody has told why the former leader leads no more: how it answers, or does not, is a part of the cause.
+	// Silent means that the former leader gave no reason for losing the key: its answer, or the lack of one, is part of the cause.
 	Silent bool `json:",omitempty"`
 }
 
@@ -55,7 +55,7 @@ func (v *View) whyVacant(now time.Time) (why string, silent bool) {
 	return last + " let its leader key expire", true
 }
 
-// departed is the word that a member has left whose agent has ended in order; nil: it has not.
+// departed is the word that a member has left whose agent has shut down cleanly; nil: it has not.
 func (v *View) departed(name string) *dcs.Departure {
 	for i := range v.Store.Cluster.Left {
 		if d := &v.Store.Cluster.Left[i]; d.Name == name && findMember(&v.Store.Cluster, name) == nil {

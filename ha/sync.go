@@ -29,17 +29,17 @@ type SyncSettings struct {
 // On reports whether commits are replicated synchronously.
 func (s SyncSettings) On() bool { return s.Mode != "" && s.Mode != synchronous.Off }
 
-// SyncView is synchronous_standby_names as this node has it told to its server.
+// SyncView is synchronous_standby_names as this node has set it on its server.
 type SyncView struct {
-	Managed bool                `json:",omitempty"` // the value is ours; else it is the user's
+	Managed bool                `json:",omitempty"` // the value is ours; otherwise it is the user's
 	Value   string              `json:",omitempty"` // that it is to have
 	Told    time.Time           `json:",omitzero"`  // since when
 	InForce bool                `json:",omitempty"` // each process of the server has read it
 	Of      postgres.Postmaster `json:",omitzero"`  // the run of the server that this was seen in
 	Shown   bool                `json:",omitempty"` // the server shows the value
 	Differs time.Time           `json:",omitzero"`  // since when it has shown another one; zero: it shows this one
-	Foreign bool                `json:",omitempty"` // a primary went by another one, and /sync may promise what that did not keep
-	At      postgres.LSN        `json:",omitempty"` // what it had written when it was in force first, or, until then, when the value was shown first
+	Foreign bool                `json:",omitempty"` // a primary used another one, and /sync may promise what that did not guarantee
+	At      postgres.LSN        `json:",omitempty"` // what it had written when it was in effect first, or, until then, when the value was shown first
 }
 
 // syncKey is /sync as it binds this cluster: it does as long as it is there. A leader that has heard that synchronous mode is off has deleted it; one that has not
@@ -192,7 +192,7 @@ func (v *View) earlyCommits() []string {
 // syncNotices tell of them, and of names that are not ours.
 func (v *View) syncNotices() (n []string) {
 	if sql := v.Local.Obs.SQL; sql != nil && v.Sync.Foreign && sql.SynchronousStandbyNames != v.Sync.Value {
-		n = append(n, fmt.Sprintf("the server goes by synchronous_standby_names = %q, and not by %q, as it was told: somebody has set that", sql.SynchronousStandbyNames, v.Sync.Value))
+		n = append(n, fmt.Sprintf("the server uses synchronous_standby_names = %q instead of the agent's %q: somebody has overridden it", sql.SynchronousStandbyNames, v.Sync.Value))
 	}
 	for _, who := range v.earlyCommits() {
 		n = append(n, EarlyCommits+who)

@@ -16,7 +16,7 @@ func (Unfenced) Arm(context.Context, FenceOrder) error { return nil }
 // Disarm does nothing.
 func (Unfenced) Disarm(context.Context, *postgres.Postmaster) error { return nil }
 
-// Lost never tells anything.
+// Lost never reports anything.
 func (Unfenced) Lost() <-chan FenceLoss { return nil }
 
 // Describe says "unfenced".

@@ -12,9 +12,9 @@ import (
 type View struct {
 	Self     Self
 	Settings Settings
-	Asked    Timeouts // the times of Settings before Mixed is thought of
-	Mixed    bool     // a member lives that is not tanist
-	// LastTTL is the largest ttl in force before the present one, until it is that long ago (safety: W).
+	Asked    Timeouts // the times of Settings before Mixed is applied
+	Mixed    bool     // a live member does not run tanist
+	// LastTTL is the largest ttl in effect before the present one, until it is that long ago (safety: W).
 	LastTTL         time.Duration
 	LeastTTL        time.Duration // the smallest such; a promise may be as short
 	TTLChanged      time.Time
@@ -30,12 +30,12 @@ type View struct {
 	FailedRequest   dcs.Version                       // of /failover: it could not be done
 	FailedWhy       string
 	RequestSeen     time.Time // when the present /failover was read first
-	ConfigRaw       []byte    // the dynamic configuration in force; nil: none known
-	ConfigRefused   string    `json:",omitempty"` // why the one in the store is not in force; "": it is
+	ConfigRaw       []byte    // the dynamic configuration in effect; nil: none known
+	ConfigRefused   string    `json:",omitempty"` // why the one in the store is not in effect; "": it is
 	PromoteFailures int       // under the present lease
 	Vacancy         Vacancy
 	Newest          postgres.Timeline // the highest number that was ever heard of: a store may forget, or be cut off from us, meanwhile
-	Changed         StoreChange       // another store answers than the one in which we knew the cluster
+	Changed         StoreChange       // the store that answers is not the one in which we knew the cluster
 	Peers           map[string]PeerView
 	Fence           FenceView
 	Failsafe        FailsafeView
@@ -52,19 +52,19 @@ type View struct {
 	Commands        []PendingCommand
 	Order           *Order            `json:",omitempty"` // that is being carried out; nil: none
 	Scheduled       *ScheduledRestart `json:",omitempty"`
-	Shutdown        time.Time         // when the end of the agent was asked for; zero: not
+	Shutdown        time.Time         // when the end of the agent was requested; zero: not
 	Adopted         bool              // the server was found writable when the agent started, and has no authority yet
-	TookOver        bool              // the leader key of our earlier run was asked for
+	TookOver        bool              // the leader key of our earlier run was requested
 	AskedTTL        time.Duration     // the ttl that our session was last asked with
-	Problem         string            // why founding the cluster failed
+	Problem         string            // why bootstrapping the cluster failed
 	Demotions       uint64            // how often the server was stopped because it had no right to write, or nobody guarded it
 	ClockJump       ClockJump         // the last one
 	Killed          time.Time         // last time the server was killed from outside of a task
-	Fatal           string            // why the node cannot go on
+	Fatal           string            // why the node cannot continue
 	Done            bool              // the node has ended
 
-	Now time.Time `json:",omitzero"` // while rules are asked: the time; else zero
-	Due time.Time // while rules are asked: when to ask them again (see before); else zero
+	Now time.Time `json:",omitzero"` // while rules are asked: the time; otherwise zero
+	Due time.Time // while rules are asked: when to ask them again (see before); otherwise zero
 }
 
 // Self is what never changes while the node runs.
@@ -74,18 +74,18 @@ type Self struct {
 	ConnURL, APIURL, ProxyURL     string
 	Started                       time.Time
 	CanFound                      bool   // a bootstrap section exists
-	FoundConfig                   []byte // what is written to /config after founding
+	FoundConfig                   []byte // what is written to /config after bootstrapping
 	Fence                         string // what Fence.Describe said
 	Fenced                        bool   // there is a fence
 	Watchdog                      string // what Watchdog.Describe said; "": there is none
 }
 
-// Flight is an action under way on a lane.
+// Flight is an action in progress on a lane.
 type Flight struct {
 	ID    uint64 // 0: the lane is free
 	Since time.Time
 	Name  string
-	Given bool // up: its answer is not waited for any more
+	Given bool // given up: the node no longer waits for its answer
 }
 
 // StoreView is the cluster as last read, and how the store has answered.
@@ -102,23 +102,23 @@ type StoreView struct {
 	Seen         dcs.Version    // newest version that hints or writes have shown
 	Answered     time.Time      // last answer of any kind
 	Away         time.Time      // when we noticed last that we had not heard of the store: a request failed, or none was made for two loops
-	FailedAt     time.Time      // last request that failed for want of the store; zero after an answer
+	FailedAt     time.Time      // last request that failed because the store was unreachable; zero after an answer
 	FailedWhy    string         // how the first of the requests has failed that were not answered since
 	Refused      time.Time      // last such request
 	LeaderHint   time.Time      // last news of the leader key, or that news may have been missed
-	WriteFailed  time.Time      // last write, but for the member key, that the store refused or lost; zero after one that it took
-	Problem      string         // how the last request has failed for want of the store; "": it was answered
+	WriteFailed  time.Time      // last write, except for the member key, that the store refused or lost; zero after one that it took
+	Problem      string         // how the last request has failed because the store was unreachable; "": it was answered
 	Member       dcs.MemberData // as last published
 	MemberAt     time.Time      // zero: never
 	MemberFailed time.Time
 	MemberRides  bool // it was written with the last renewal
 }
 
-// SessionView is the session that our keys live with.
+// SessionView is the session that our keys are bound to.
 type SessionView struct {
 	ID     string // "": none known
 	TTL    time.Duration
-	Kept   time.Time // when the last keepalive was sent that certainly prolonged it
+	Kept   time.Time // when the last keepalive was sent that certainly extended it
 	Sent   time.Time // when the last keepalive was sent that was answered: the same, but in a store where an answer is no proof yet
 	Proven time.Time // the part of Kept that authority may be dated from: its opening, or a confirmation together with the leader key (safety 2.1)
 	Failed time.Time
@@ -132,10 +132,10 @@ type LeaseState string
 const (
 	LeaseNone  LeaseState = ""      // we do not hold it, as far as we know
 	LeaseHeld  LeaseState = "held"  // the store said so; Auth says until when that may be believed
-	LeaseDoubt LeaseState = "doubt" // an acquire or release of unknown fate: read before anything else
+	LeaseDoubt LeaseState = "doubt" // an acquire or release of unknown outcome: read before anything else
 	LeaseLost  LeaseState = "lost"  // the store said that it is not ours any more
-	// LeasePromised: the key expired while the store was away, and the promises of all members stand in for it until the authority by
-	// failsafe ends. Nobody else can have taken it; it is to be acquired again.
+	// LeasePromised: the key expired while the store was unreachable, and the promises of all members stand in for it until the authority
+	// by failsafe ends. Nobody else can have taken it; it is to be acquired again.
 	LeasePromised LeaseState = "promised"
 )
 
@@ -148,7 +148,7 @@ type Lease struct {
 	Timeline     postgres.Timeline // reserved with it, for the promotion
 	Decided      time.Time         // when the decision to acquire it was made
 	Unconfirmed  bool              // a read showed it: a leader of the store that was deposed may have answered the last keepalive (safety 2.1)
-	Late         bool              // the acquire took so long that its grounds have to be looked at again (safety 3.6)
+	Late         bool              // the acquire took so long that its reasons must be checked again (safety 3.6)
 	Looked       time.Time         // when Late was set: facts older than this do not count
 	Cause        string            // why it was lost
 	Giving       bool              // it was given up, by a request that may still reach the store: it is not ours to use any more
@@ -157,9 +157,9 @@ type Lease struct {
 	RenewProblem string
 }
 
-// ClaimView is the right to found the cluster.
+// ClaimView is the right to bootstrap the cluster.
 type ClaimView struct {
-	Mine    *dcs.Initialize // the life of /initialize that we created; nil: none
+	Mine    *dcs.Initialize // the incarnation of /initialize that we created; nil: none
 	Failed  time.Time
 	Founded bool // the server in our data directory was made under that right
 	Opened  bool // clients may have been let in since: nothing of it is thrown away any more
@@ -173,14 +173,14 @@ type LocalView struct {
 	At             time.Time
 	Before         postgres.Position // position at the observation before
 	BeforeSent     time.Time
-	Stale          bool                // look again
+	Stale          bool                // observe again
 	Disturbed      time.Time           // when something happened to the server while its postmaster lived: what was seen before holds no more
 	PromotionAsked postgres.Postmaster // the postmaster that was told to promote: it may do so minutes later (safety 5.5)
-	Dead           postgres.Postmaster // the postmaster that was last told to have ended
+	Dead           postgres.Postmaster // the postmaster that was last reported to have ended
 	Upstream       *postgres.Upstream  // that the server was last configured with by us; nil: unknown or nobody
 	UpstreamSet    bool
 	Crashed        time.Time // a writable server ended without having been told, and none has run since; zero: no
-	Unswept        bool      // what such a server has left was not ended yet, as far as we know
+	Unswept        bool      // the leftover processes of such a server may still run
 	WasPrimary     bool      // it ran writable when last seen alive
 	Cloned         bool      // a clone filled the data directory, and the server was not started since: nothing of its own is in it
 	Closed         bool      // told by bootstrap: ordinary clients cannot log in yet
@@ -192,22 +192,22 @@ type LocalView struct {
 	LastAlive      time.Time
 	NotStreaming   time.Time // since when a running standby has had no receiver that streams; zero: it streams, or is none
 	Resumed        time.Time // when a running standby was last seen to stream again
-	Elsewhere      Elsewhere `json:",omitzero"` // a stream against our orders
-	Starved        time.Time // since when PostgreSQL has paused the replay for want of settings; zero: it has not
-	Astray         string    // how our log has diverged from a leader's; "" as far as known, and once it streams
-	Outdated       string    // why readers are not to be sent here, as of the last look; see func outdated
+	Elsewhere      Elsewhere `json:",omitzero"` // a stream that we did not configure
+	Starved        time.Time // since when PostgreSQL has paused the replay because of insufficient settings; zero: it has not
+	Astray         string    // how our WAL has diverged from a leader's; "" as far as known, and once it streams
+	Outdated       string    // why readers are not to be sent here, as of the last observation; see func outdated
 	Silent         time.Time // since when a running server has answered no SQL; zero: it answers, or is down
 	Incapable      time.Time // since when the server suffers from something that keeps it from a leader's work; zero: it does not
 	Held           time.Time `json:",omitzero"` // since when a primary has been closed until its standbys catch up; zero: it is not
 	Demoted        bool      // the last stop was a demotion
 	Archived       bool      // what the server has left to archive was archived, or given up, since it ran last
-	ArchiveProblem string    // why the archive lacks a part of our log; "": nothing is known to be missing
+	ArchiveProblem string    // why the archive lacks part of our WAL; "": nothing is known to be missing
 
 	// StoppedFor is when the server was last stopped for each kind of ailment. It is never changed in place.
 	StoppedFor map[postgres.AilmentKind]time.Time `json:",omitempty"`
 }
 
-// TaskView is the task under way.
+// TaskView is the task in progress.
 type TaskView struct {
 	ID          uint64
 	Task        postgres.Task
@@ -245,18 +245,18 @@ func (v *View) observedBeforeTask() bool {
 	return v.LastTask != nil && v.Local.Sent.Before(v.LastTask.At)
 }
 
-// Handover is a stop after which another shall lead.
+// Handover is a stop after which another should lead.
 type Handover struct {
 	Why       Why
-	Candidate string            // "": whoever has everything
+	Candidate string            // "": whoever has all WAL
 	Request   dcs.Version       // of /failover, 0: none
 	Ailment   string            `json:",omitempty"` // what the server suffers from, if that is why, and nobody has asked for it
-	Timeline  postgres.Timeline // that the log ends on; 0: unknown
+	Timeline  postgres.Timeline // that the WAL ends on; 0: unknown
 	End       postgres.LSN      // end of the shutdown checkpoint; 0: not there yet
 	EndAt     time.Time
-	Best      postgres.LSN // furthest position that an asked peer has told since
-	Reached   string       // who has everything
-	ReachedAt time.Time    `json:",omitzero"` // when that was told
+	Best      postgres.LSN // furthest position that an asked peer has reported since
+	Reached   string       // who has all WAL
+	ReachedAt time.Time    `json:",omitzero"` // when that was reported
 	Released  bool
 	Failed    string // why it was given up: start again here
 }
@@ -268,7 +268,7 @@ type Vacancy struct {
 	Last     *dcs.Member  // the last leader, as its member key was when we saw it last; nil: none known
 	LastSeen time.Time
 	LastName string
-	Ended    bool      // the last leader's server was stopped in order, as it said when it released its key
+	Ended    bool      // the last leader's server was stopped cleanly, as it said when it released its key
 	Moved    time.Time // when our own position was last seen to grow during the vacancy
 }
 
@@ -282,7 +282,7 @@ func (l *Vacancy) guarded() bool {
 
 // PeerView is one member as it answered last.
 type PeerView struct {
-	Asking      uint64 // id of the request under way
+	Asking      uint64 // id of the request in progress
 	Sent        time.Time
 	At          time.Time // of the answer below
 	AskedAt     time.Time // when that was asked, or, if it was observed before, when that was
@@ -298,9 +298,9 @@ type FenceView struct {
 	Order     FenceOrder
 	Answered  time.Time // when it acknowledged that
 	Until     time.Time // the latest end that it may have been told of, acknowledged or not; zero: it is not armed
-	Dismissed bool      // it is being dismissed: it guards nobody any more
+	Dismissed bool      // it is being disarmed: it guards nobody any more
 	Lost      string    // why it is gone; "": it is there
-	Suspect   uint64    // an order that was under way when it was lost: its acknowledgement counts for nothing
+	Suspect   uint64    // an order that was in progress when it was lost: its acknowledgement counts for nothing
 	Failed    time.Time
 	Problem   string
 	Failures  int       // orders in a row that were not acknowledged
@@ -315,11 +315,11 @@ type WatchdogView struct {
 	End        time.Time     // the machine is not reset before; zero: the device does not run
 	Failed     time.Time     // last order that was refused; zero after one that was taken
 	Problem    string        // and why
-	Checked    time.Time     // last look whether it could be armed
-	Lacks      string        // what such a look has found missing
+	Checked    time.Time     // last check of whether it could be armed
+	Lacks      string        // what that check found missing
 	Used       time.Time     // the newest renewal that an acknowledged order has rested on
-	Tried      time.Duration // what a device that runs was told last to count
-	StopFailed time.Time     // last order to stop in vain
+	Tried      time.Duration // the timeout last requested of a running device
+	StopFailed time.Time     // last failed attempt to stop it
 }
 
 // ClockJump is a jump of the machine's wall clock against the node's own. Nothing is decided by the wall clock, but a machine that was frozen
@@ -329,7 +329,7 @@ type ClockJump struct {
 	By time.Duration // negative: back
 }
 
-// Rejoin is what we know about our log against the leader's.
+// Rejoin is what we know about our WAL against the leader's.
 type Rejoin struct {
 	Leader    dcs.Version // incarnation of the leader key that the facts below belong to
 	Since     time.Time   // when we saw that incarnation first
@@ -337,12 +337,12 @@ type Rejoin struct {
 	LocalAt   time.Time // when the local side was seen
 	At        time.Time // when the leader was last asked, or the attempt ended
 	Answers   time.Time // since when it answers, and we were pointed at no other upstream
-	Tries     int       // in vain, in a row
-	First     time.Time // when it was asked first in vain
+	Tries     int       // failed attempts in a row
+	First     time.Time // when the first of them failed
 	Failed    time.Time
 	Problem   string
 	Recovered bool         // crash recovery was tried
-	Gone      postgres.LSN `json:",omitempty"` // where our log ends, if the leader has no more of what follows; 0: it has, as far as known
+	Gone      postgres.LSN `json:",omitempty"` // where our WAL ends, if the leader no longer has what follows; 0: it has, as far as known
 	Restarts  int          // because nothing streamed although the logs fit
 	Rewinds   int          // failed rewinds in a row
 	Rewound   int          // rewinds against this leader that succeeded
@@ -351,7 +351,7 @@ type Rejoin struct {
 // ConfiguredView is what the server was told of the settings.
 type ConfiguredView struct {
 	Version uint64 // counts Settings values
-	Sent    uint64 // the version under way
+	Sent    uint64 // the version in progress
 	Done    uint64
 	Failed  time.Time
 	Problem string

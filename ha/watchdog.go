@@ -19,11 +19,11 @@ func (v *View) watchdogNeeded(now time.Time) string {
 	case t != nil && t.Task.Kind == postgres.TaskStop && !v.finishing() && (v.Local.WasPrimary || v.promotionPending() || !v.Local.Obs.Standby):
 		return "the server is being stopped"
 	case !v.running() && !v.Local.Crashed.IsZero() && !v.sweptByFence() && !v.sweptByTask():
-		return "the server has crashed: something of it may be left"
+		return "the server crashed: some of its processes may be left"
 	case v.leads() && v.Shutdown.IsZero() && v.before(now, v.budget().Rule):
 		return "we lead"
 	case v.Local.Stale || v.observedBeforeTask():
-		return "it was not seen yet that nothing can write"
+		return "it is not yet confirmed that nothing can write"
 	}
 	return ""
 }
@@ -123,9 +123,9 @@ func (v *View) watchdogTrouble(now time.Time) string {
 	case v.Self.Watchdog == "":
 		return "this node was built without a watchdog"
 	case t.short():
-		return fmt.Sprintf("watchdog.safety_margin leaves %s for the watchdog to count, which is less than %s", t.asked, t.least)
+		return fmt.Sprintf("watchdog.safety_margin leaves a watchdog timeout of %s, which is less than %s", t.asked, t.least)
 	case v.watchdogMisfit():
-		return fmt.Sprintf("it counts %s, not between %s and %s, and cannot be stopped", w.State.Timeout, t.least, t.most)
+		return fmt.Sprintf("its timeout is %s, not between %s and %s, and it cannot be stopped", w.State.Timeout, t.least, t.most)
 	case v.watchdogGuards():
 		return ""
 	case !w.Failed.IsZero() && v.before(now, w.Failed.Add(v.Settings.TTL)):
@@ -156,7 +156,7 @@ func (v *View) watchdogFirst(now time.Time) Verdict {
 	}
 	o := v.watchdogOrder(now)
 	if !v.watchdogLate(now, o) && o.Renewal.After(v.Watchdog.Used) { // each renewal begins its time once
-		return act("the watchdog is armed before anything can write", ArmWatchdog{o})
+		return act("arming the watchdog before the server can accept writes", ArmWatchdog{o})
 	}
 	return act("too little authority is left for the watchdog: renewing first", v.renewal(now))
 }
@@ -207,7 +207,7 @@ func (v *View) watchdogNotices(now time.Time) []string {
 		n = append(n, "watchdog.mode is required, and "+why+": this node does not lead")
 	}
 	if w.State.Running && w.State.Timeout != w.Order.Timeout {
-		n = append(n, fmt.Sprintf("the watchdog counts %s instead of %s", w.State.Timeout, w.Order.Timeout))
+		n = append(n, fmt.Sprintf("the watchdog's timeout is %s instead of %s", w.State.Timeout, w.Order.Timeout))
 	}
 	if w.State.Running && w.State.Endless {
 		n = append(n, "the watchdog cannot be stopped: the machine is reset if the agent ends")

@@ -62,7 +62,7 @@ func New(ctx context.Context, c Config) (*Agent, error) {
 			return nil, err
 		}
 		for _, w := range warnings {
-			a.log.Warn(w.String())
+			a.log.Warn(w.String(), "event", "config-warning")
 		}
 		a.cfg = cfg
 	}
@@ -167,7 +167,7 @@ func (a *Agent) Reload() error {
 	defer a.reloading.Unlock()
 	next, settings, restart, warnings, err := a.live.reload()
 	for _, w := range warnings {
-		a.log.Warn(w.String())
+		a.log.Warn(w.String(), "event", "config-warning")
 	}
 	if err != nil {
 		a.log.Error("the configuration was not reloaded; the previous one stays in effect", "error", err)

@@ -57,11 +57,11 @@ var states = []state{
 	{"no-new-sessions", "no memory for a new session", leader, "cannot serve new clients", shown, forbidForks, nil, allowForks},
 	{"archive-fails", "archive fails", leader, "archive_command fails", shown, failArchive, nil,
 		func(_ context.Context, p *patient) error { return os.Remove(p.refuse) }},
-	{"slot-lost", "slot has lost its log", leader, "the replication slot forgotten has lost log", shown, loseSlot, nil, dropSlot},
+	{"slot-lost", "slot has lost its log", leader, "the replication slot forgotten has lost WAL", shown, loseSlot, nil, dropSlot},
 	{"replay-paused", "replay paused", standby, "paused the replay", shown,
 		func(ctx context.Context, p *patient) error { return p.sql(ctx, "select pg_wal_replay_pause()") }, nil,
 		func(ctx context.Context, p *patient) error { return p.sql(ctx, "select pg_wal_replay_resume()") }},
-	{"log-gone", "its log is gone on the leader", standby, "no more of the log", "it is cloned anew", removeLog, streams, nil},
+	{"log-gone", "its log is gone on the leader", standby, "no longer has the WAL", "it is cloned anew", removeLog, streams, nil},
 }
 
 // sql runs statements on the patient, one by one.

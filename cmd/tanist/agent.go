@@ -52,9 +52,9 @@ func runAgent(ctx context.Context, from config.Options, how options, stderr io.W
 	if output != nil {
 		defer output.Close()
 	}
-	s.log.Info("tanist "+version.Release, "name", cfg.Name, "scope", cfg.Scope, "pid", os.Getpid())
+	s.log.Info("tanist "+version.Release, "name", cfg.Name, "scope", cfg.Scope, "pid", os.Getpid(), "event", "start")
 	for _, w := range warnings {
-		s.log.Warn(w.String())
+		s.log.Warn(w.String(), "event", "config-warning")
 	}
 	if err := s.openRecord(how.record); err != nil {
 		return err
@@ -116,6 +116,6 @@ func (s *service) closeRecord() {
 		return
 	}
 	if err := s.record.Close(); err != nil {
-		s.log.Warn(err.Error())
+		s.log.Warn("the flight record could not be closed", "error", err)
 	}
 }

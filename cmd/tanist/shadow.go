@@ -64,7 +64,7 @@ func runShadow(ctx context.Context, from config.Options, record string, stderr i
 	if s.record != nil {
 		c.Recorder = s.record
 	}
-	log.Info(fmt.Sprintf("tanist %s follows %s of cluster %s as a shadow: it changes nothing, and logs what it would do", version.Release, cfg.Name, cfg.Scope))
+	log.Info(fmt.Sprintf("tanist %s follows %s of cluster %s as a shadow: it changes nothing, and logs what it would do", version.Release, cfg.Name, cfg.Scope), "event", "start")
 	return shadow.Run(ctx, c)
 }
 

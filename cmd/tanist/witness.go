@@ -84,9 +84,9 @@ func runWitness(ctx context.Context, from config.Options, checks config.Checks, 
 	if output != nil {
 		defer output.Close()
 	}
-	w.log.Info("tanist "+version.Release+", a witness", "name", cfg.EmbedEtcd.Name, "scope", cfg.Scope, "pid", os.Getpid())
+	w.log.Info("tanist "+version.Release+", a witness", "name", cfg.EmbedEtcd.Name, "scope", cfg.Scope, "pid", os.Getpid(), "event", "start")
 	for _, warning := range warnings {
-		w.log.Warn(warning.String())
+		w.log.Warn(warning.String(), "event", "config-warning")
 	}
 	if w.member, err = etcdmember.New(cfg.EmbedEtcd, w.log); err != nil {
 		return err

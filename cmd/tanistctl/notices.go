@@ -45,7 +45,7 @@ func (a *app) notices(c dcs.Cluster) []string {
 			out = append(out, "copy of the data to "+m.Name+": "+m.Data.TanistCopy)
 		}
 		if m.Data.TanistAils != "" {
-			out = append(out, "the server of "+m.Name+" is not well: "+m.Data.TanistAils)
+			out = append(out, "the server of "+m.Name+" is unhealthy: "+m.Data.TanistAils)
 		}
 		if m.Data.TanistSlots != "" {
 			out = append(out, m.Data.TanistSlots)

@@ -17,7 +17,7 @@ const want = `
     0s  c: no action. I am (c), a secondary, and following a leader (a)
     0s  a client writes ten rows to a
     0s  an operator asks for a switchover from a to b
-    0s  a: b has everything: the leader key is released
+    0s  a: b has all WAL: releasing the leader key
     0s  b: promoted self to leader by acquiring session lock
     0s  done after 0s of the harness's time
     0s  a client writes ten rows to b

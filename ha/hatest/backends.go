@@ -7,8 +7,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Backends is the profile in which single backends are killed, so that servers start anew under a postmaster that lives, and servers let the agent
-// in no more, while operators ask for switchovers. No row is lost by any of it, and clients never wait for long.
+// Backends is the profile in which single backends are killed, so that servers restart under a running postmaster, and servers reject the
+// agent's connections, while operators ask for switchovers. No row is lost by any of it, and clients never wait for long.
 const Backends Profile = "backends"
 
 // backendFault is one of these, or two of them at almost the same moment.

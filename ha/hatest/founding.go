@@ -6,8 +6,8 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 )
 
-// Founding is the profile in which everything goes wrong while the cluster is being founded: founders die, freeze and lose their session
-// between initdb and the first client, the store forgets who is at it, and several nodes found at once.
+// Founding is the profile in which everything goes wrong while the cluster is being bootstrapped: bootstrapping nodes die, freeze and lose
+// their session between initdb and the first client, the store forgets which node is bootstrapping, and several nodes bootstrap at once.
 const Founding Profile = "founding"
 
 // foundingTime is how long things go wrong then.

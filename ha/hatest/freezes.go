@@ -7,12 +7,12 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Freezes is the profile of processes that stop for a while, or for good, at the worst moments: agents between a decision and the deed, guards,
-// whole machines; of postmasters that die and leave backends that go on answering, of checkpoints that take long when the guard's time has
-// come, and of promotions that are obeyed long after they were asked for.
+// Freezes is the profile of processes that stop for a while, or for good, at the worst moments: agents between a decision and its action,
+// guards, whole machines; of postmasters that die and leave backends that continue answering, of checkpoints that take long when the
+// guard's time has come, and of promotions that are obeyed long after they were asked for.
 //
-// What no software on the machine can close is left out: the agent and its guard gone or frozen at once over a server that lives. A guard that
-// was killed or frozen under a server that may write is replaced within a tenth of a second, or the server is stopped; until then its
+// What no software on the machine can prevent is left out: the agent and its guard gone or frozen at once while the server runs. A guard
+// that was killed or frozen under a server that may write is replaced within a tenth of a second, or the server is stopped; until then its
 // agent is spared.
 const Freezes Profile = "freezes"
 

@@ -6,11 +6,11 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 )
 
-// Stale is the profile in which a node freezes between its decision to lead and its request, while another leads and stops in order: the
-// node thaws with a session that lives, and a decision that rests on what was (safety 3.6).
+// Stale is the profile in which a node freezes between its decision to lead and its request, while another leads and stops cleanly: the
+// node thaws with a live session, and a decision that is out of date (safety 3.6).
 const Stale Profile = "stale"
 
-// Elections is the profile in which leaders end in order, and the others have to agree at once who follows.
+// Elections is the profile in which leaders shut down cleanly, and the others have to agree at once on a successor.
 const Elections Profile = "elections"
 
 // electionTime is how long that may take when nothing is wrong: the stop, the answers, the promotion.
@@ -79,8 +79,8 @@ func (w *World) electionFault() time.Duration {
 	return w.bounded(60*time.Second, 80*time.Second)
 }
 
-// Cached is the profile in which a node has seen a vacancy, is away while another leads, and comes back to a store that was wiped meanwhile,
-// and which that leader cannot reach (safety 2.2).
+// Cached is the profile in which a node has seen a vacancy, is disconnected while another leads, and comes back to a store that was wiped
+// meanwhile, and which that leader cannot reach (safety 2.2).
 const Cached Profile = "cached"
 
 // cachedFault is one such story.

@@ -6,8 +6,8 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 )
 
-// Lingering is the profile of planned acts on servers that cannot end at once: a replication client that is no member does not read, and holds up
-// the last checkpoint; the archiver is behind, and works on after it.
+// Lingering is the profile of planned operations on servers that cannot end at once: a replication client that is no member does not read,
+// and holds up the last checkpoint; the archiver is behind, and works on after it.
 const Lingering Profile = "lingering"
 
 // lingeringFault is a planned act while clients hang and archives are slow; now and then the store is away meanwhile.

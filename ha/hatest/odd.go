@@ -14,7 +14,7 @@ import (
 
 // Odd is the profile of people and stores that do what nobody expects: keys are deleted and filled with garbage by hand, the ttl changes
 // again and again, a store refuses everything or every write at once, checkpoints take minutes while a switchover waits for them, servers
-// are stopped by hand and start for longer than anybody has patience, members may suddenly not lead any more.
+// are stopped by hand and take too long to start, members may suddenly not lead any more.
 const Odd Profile = "odd"
 
 // oddFault lets one such thing happen, or one of the ordinary faults.

@@ -12,11 +12,11 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 )
 
-// Operators is the profile of people at work: they restart members, now or later, have them copied anew, ask for hand-overs, change settings, stop servers by
-// hand, set tags, build cascades, pause single members, and switch maintenance mode on and off.
-// All of it comes at bad moments: while one order is carried out the next is given, or something fails.
+// Operators is the profile of people at work: they restart members, now or later, have them reinitialized, ask for hand-overs, change
+// settings, stop servers by hand, set tags, build cascades, pause single members, and switch maintenance mode on and off. All of it comes
+// at bad moments: while one order is carried out the next is given, or something fails.
 //
-// They resume as tanistctl does: not while a server takes writes whose agent has not confirmed the pause (safety 9.4).
+// They resume as tanistctl does: not while a server accepts writes whose agent has not confirmed the pause (safety 9.4).
 const Operators Profile = "operators"
 
 // operatorsFault lets somebody do one such thing, or something fail. Half of the time there is more to come at once.

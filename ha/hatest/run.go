@@ -17,10 +17,10 @@ type Profile string
 // Profiles.
 const (
 	Everything Profile = ""        // all faults
-	Planned    Profile = "planned" // operators' requests and orderly stops only: no row may be lost
+	Planned    Profile = "planned" // operators' requests and clean shutdowns only: no row may be lost
 )
 
-// Mutant is a defect on purpose: a simulator that does not find it proves nothing.
+// Mutant is a deliberate defect: a simulator that does not find it proves nothing.
 type Mutant struct {
 	Name  string
 	Event func(now time.Time, e ha.Event) ha.Event // changes what a machine is told

@@ -82,7 +82,7 @@ func (w *World) mayFound(*node) bool {
 	return (w.opts.Profile != Wiped && w.opts.Profile != Cached) || w.eng.Now.Before(epoch.Add(5*time.Second))
 }
 
-// Terms is the profile in which a leader of the store that was deposed goes on answering one node's keepalives, and that node is cut off
+// Terms is the profile in which a leader of the store that was deposed continues answering one node's keepalives, and that node is cut off
 // afterwards (safety 2.1).
 const Terms Profile = "terms"
 
@@ -206,7 +206,7 @@ type StoreMutant struct {
 	AnyGrounds bool
 	// Cache lets an agent believe what it read before it was cut off from the store, for a while after it has come back.
 	Cache    bool
-	OneWrite bool // one answered write proves that the session was prolonged, in a store that keeps sessions as ZooKeeper does
+	OneWrite bool // one answered write proves that the session was extended, in a store that keeps sessions as ZooKeeper does
 	Ageless  bool // an answered keepalive is its own proof, in such a store
 }
 

@@ -19,9 +19,9 @@ import (
 //	s.Do("start a")
 //	out, err := s.Do("advance 10s")
 //
-// It is the way to try a rule of one's own (Options.Rules, and ha.Rulebook.Insert): a failover of a minute takes some milliseconds, and what is checked in
-// every run, such as that no two servers take writes, is checked here, too. Nothing is left to chance: each message and each task takes the middle of the time
-// that it might take. The commands are listed at Do.
+// It is the way to try a custom rule (Options.Rules, and ha.Rulebook.Insert): a failover of a minute takes some milliseconds, and what is
+// checked in every run, such as that no two servers accept writes, is checked here, too. Nothing is left to chance: each message and each
+// task takes the middle of the time that it might take. The commands are listed at Do.
 type Story struct {
 	w    *World
 	told int // how much of the log was returned

@@ -12,8 +12,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Synchronous is the profile of synchronous replication: all faults, while the mode changes now and then, and members are restarted or copied anew. A row whose client was told of it is on every server that
-// is elected (an operator who names one may lose rows).
+// Synchronous is the profile of synchronous replication: all faults, while the mode changes now and then, and members are restarted or
+// reinitialized. A row that was acknowledged is on every server that is elected (an operator who names one may lose rows).
 const Synchronous Profile = "synchronous"
 
 // synchronousModes are what an operator may set.

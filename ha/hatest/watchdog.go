@@ -7,7 +7,7 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 )
 
-// Watched is the profile of agents and guards that are frozen together over a server that lives. Nothing on the machine but its watchdog ends
+// Watched is the profile of agents and guards that are frozen together while the server runs. Nothing on the machine but its watchdog ends
 // that: it is done only to nodes that have one, armed, as they claim to have. Devices break, too.
 const Watched Profile = "watched"
 
@@ -211,7 +211,7 @@ func (d *watchdog) left(a *agent) {
 	d.leaving = a
 	n.w.eng.After(10*time.Millisecond, func() { // what it has begun, it waits for
 		if d.running && d.by == a && n.agent != a && !d.endless && d.failed.Before(d.kept) && n.server.PID() == 0 && !n.server.Orphaned() {
-			n.w.violate("the agent of %s has ended in order, and has left its watchdog to reset the machine", n.name)
+			n.w.violate("the agent of %s has shut down cleanly, and has left its watchdog to reset the machine", n.name)
 		}
 	})
 }

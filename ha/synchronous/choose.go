@@ -8,24 +8,24 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Member is another member than the leader, by what its key and its tags say.
+// Member is a member other than the leader, as its key and tags describe it.
 type Member struct {
 	Name          string
 	Running       bool
 	Never         bool   // it is never synchronous: tag nosync, or sync_priority 0
 	NoFailover    bool   // it may not lead, so that others are better
-	Priority      int    // tag sync_priority: who has more comes first
+	Priority      int    // tag sync_priority: a higher value comes first
 	ReplicateFrom string // tag replicatefrom
 	Place         string // the tag by which synchronous standbys are spread, such as a region; "": it has none
 }
 
-// Policy is by what standbys are chosen.
+// Policy says how standbys are chosen.
 type Policy struct {
 	Mode   Mode
 	Count  int          // synchronous_node_count
 	MaxLag int64        // maximum_lag_on_syncnode in bytes; not above zero: any
 	Place  string       // of the leader; "": standbys are not spread
-	End    postgres.LSN // of the leader's log
+	End    postgres.LSN // of the leader's WAL
 	// Applied says that commits wait until a standby shows them (remote_apply): then it lags by what it has not replayed.
 	Applied bool
 }
@@ -44,10 +44,10 @@ type standby struct {
 	postgres.Sender
 }
 
-// Choose names the standbys that shall be synchronous, and those that could be.
+// Choose names the standbys that should be synchronous, and those that could be.
 //
-// Who can lead comes before who cannot. Then come standbys in other places than the leader's, and in other places than those chosen before: when a place is
-// lost, what was acknowledged is elsewhere. Then count priority, being synchronous already, and having more of the log.
+// Members that can lead come first. Then come standbys in other places than the leader's, and in other places than those chosen before:
+// when a place is lost, what was acknowledged is elsewhere. The next criteria are priority, being synchronous already, and having more WAL.
 //
 // In quorum mode all are chosen, but those that cannot lead, and those at the leader's place, only as far as there are not Count others: a commit that
 // only they had would be lost with the leader, or nobody could take over.

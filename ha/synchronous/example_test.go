@@ -37,7 +37,7 @@ func ExampleNext() {
 	// synchronous_standby_names: ANY 2 (b,c)
 	// synchronous_standby_names: ANY 2 (b,c,d)
 	// /sync: 1 of b,c,d vote
-	// all is as it shall be
+	// nothing to change
 }
 
 // The leader is lost. Two commits were acknowledged that c has not received; b has them.

@@ -6,7 +6,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Nobody stands in synchronous_standby_names where commits shall wait until a standby is there: no standby has this name. It is Patroni's word for it.
+// Nobody is the placeholder in synchronous_standby_names where commits should wait until a standby is there: no standby has this name. It
+// is Patroni's word for it.
 const Nobody = "__patroni_strict_sync_replica_placeholder__"
 
 // group is synchronous_standby_names as arithmetic sees it: num of these names acknowledge a commit.

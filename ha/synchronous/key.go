@@ -2,11 +2,11 @@ package synchronous
 
 import "github.com/tanist-ha/tanist/dcs"
 
-// Key is what /sync says. The zero value is an absent key: replication is asynchronous, and who may lead is none of this package's business.
+// Key is what /sync says. The zero value is an absent key: replication is asynchronous, and this package does not restrict the candidates.
 type Key struct {
-	Leader string // who led last, and has everything; it may always lead again
+	Leader string // the last leader, which has all WAL; it may always lead again
 	Quorum int    // how many others must not be ahead of a candidate
-	Voters Names  // who may lead beside the leader, and is asked; empty: nobody
+	Voters Names  // the voters, which may lead besides the leader; empty: none
 }
 
 // KeyOf reads /sync as the store has it; nil: it is absent.
@@ -17,7 +17,7 @@ func KeyOf(s *dcs.Sync) Key {
 	return Key{s.Leader, s.Quorum, ParseNames(s.Standby)}
 }
 
-// Sync is the key for the store; nil: there shall be none.
+// Sync is the key for the store; nil: there should be none.
 func (k Key) Sync() *dcs.Sync {
 	if k.Leader == "" {
 		return nil
@@ -28,7 +28,7 @@ func (k Key) Sync() *dcs.Sync {
 // Copies is how many of the voters have each acknowledged commit.
 func (k Key) Copies() int { return len(k.Voters) - k.Quorum }
 
-// Equal reports whether both are the same for everybody who reads them.
+// Equal reports whether both are the same foreverybody who reads them.
 func (k Key) Equal(o Key) bool {
 	return compare(k.Leader, o.Leader) == 0 && k.Quorum == o.Quorum && k.Voters.Equal(o.Voters)
 }

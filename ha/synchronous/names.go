@@ -62,7 +62,7 @@ func (n Names) With(names ...string) Names {
 	return all
 }
 
-// Without is the set but for some names.
+// Without returns the set minus some names.
 func (n Names) Without(o ...string) Names {
 	out := NamesOf(o...)
 	return slices.DeleteFunc(slices.Clone(n), out.Has)

@@ -16,29 +16,29 @@ const (
 	Quorum   Mode = "quorum" // some of all standbys have it, and they have to be asked
 )
 
-// Wish is what shall be.
+// Wish is the desired state.
 type Wish struct {
 	Mode   Mode
 	Strict bool  // without a standby commits wait, instead of being acknowledged by the leader alone
-	Count  int   // how many standbys shall have a commit before it is acknowledged
-	Chosen Names // who shall be synchronous, as [Choose] says
-	Active Names // who could be: a standby stays synchronous until the chosen ones have taken its place
+	Count  int   // how many standbys should have a commit before it is acknowledged
+	Chosen Names // the desired synchronous standbys, from [Choose]
+	Active Names // eligible ones: a standby stays synchronous until the chosen ones have taken its place
 
 	// Own is what the configuration itself sets synchronous_standby_names to. It counts while the mode is Off.
 	Own postgres.SyncNames
 }
 
-// State is how things are for the member that leads.
+// State is the current state, as the leader sees it.
 type State struct {
 	Leader string             // that member
 	Key    Key                // as it was read last
 	Names  postgres.SyncNames // as the server was told last
 
-	// InForce says that Names are in force: the senders of all standbys have read them (see [InForce]), and where there were none before, the checkpointer
-	// has, too: until then commits do not wait, however many names there are.
+	// InForce says that Names are in effect: the senders of all standbys have read them (see [InForce]), and where there were none before,
+	// the checkpointer has, too: until then commits do not wait, however many names there are.
 	InForce bool
 
-	// Confirmed are the standbys that have flushed what the server had written when Names were in force, or more.
+	// Confirmed are the standbys that have flushed what the server had written when Names were in effect, or more.
 	Confirmed Names
 }
 
@@ -47,7 +47,7 @@ type Do string
 
 // The steps.
 const (
-	Done      Do = ""           // all is as it shall be
+	Done      Do = ""           // nothing to change
 	Wait      Do = "wait"       // nothing can be done until State changes
 	WriteKey  Do = "write key"  // /sync becomes Step.Key, if it is still State.Key
 	DeleteKey Do = "delete key" // /sync is removed, if it is still State.Key
@@ -69,11 +69,11 @@ func Next(s State, w Wish) Step {
 	case !w.synchronous():
 		return s.end(w)
 	case !s.InForce:
-		return Step{Do: Wait, Why: "the server is about to take over synchronous_standby_names"}
+		return Step{Do: Wait, Why: "the server is about to apply synchronous_standby_names"}
 	}
 	now, key := groupOf(s.Names), s.Key.passedTo(s.Leader)
 	if !now.keeps(key) {
-		return s.write(s.honest(w), "synchronous_standby_names do not keep what /sync promises")
+		return s.write(s.honest(w), "synchronous_standby_names does not guarantee what /sync promises")
 	}
 	if !key.Equal(s.Key) {
 		return s.write(key, s.Leader+" leads now")
@@ -116,14 +116,14 @@ func (s *State) toward(want group, w Wish) Step {
 	same := now.equal(want) && s.Names.Method == want.setting(w.Mode).Method
 	switch {
 	case same && target.Equal(s.Key):
-		return Step{Why: "all is as it shall be"}
+		return Step{Why: "nothing to change"}
 	case !same && want.keeps(s.Key):
 		return s.change(want, w)
 	case now.keeps(target):
 		if !s.known(target) {
 			return Step{Do: Wait, Why: fmt.Sprintf("%d of %s have yet to catch up", want.num, want.names)}
 		}
-		return s.write(target, fmt.Sprintf("%d of %s have each commit", want.num, want.names))
+		return s.write(target, want.sentence("have each commit"))
 	}
 	if rest := now.between(want); len(rest.names) > 0 && !rest.equal(now) {
 		return Step{Do: SetNames, Names: rest.setting(w.Mode), Why: "only " + rest.names.String() + " stay"}
@@ -131,9 +131,17 @@ func (s *State) toward(want group, w Wish) Step {
 	return s.write(Key{Leader: s.Leader}, "no synchronous standby is left")
 }
 
+// sentence says something about the group, for the log: "1 of b,c have each commit".
+func (g group) sentence(predicate string) string {
+	if len(g.names) == 0 {
+		return "there is no synchronous standby"
+	}
+	return fmt.Sprintf("%d of %s %s", g.num, g.names, predicate)
+}
+
 // change sets the names, at once or by way of a group between the two.
 func (s *State) change(want group, w Wish) Step {
-	why := fmt.Sprintf("%d of %s shall have each commit", want.num, want.names)
+	why := want.sentence("must have each commit")
 	if now := groupOf(s.Names); !now.until(want).keeps(s.Key) {
 		want = now.between(want)
 	}
@@ -158,7 +166,7 @@ func (s *State) honest(w Wish) Key {
 
 // hold lets commits wait for a standby to come. Those that were synchronous still have everything, and may lead.
 func (s *State) hold(w Wish) Step {
-	why := "no standby is there, and commits wait for one"
+	why := "no standby is available, and commits wait for one"
 	if len(s.Names.Names) > 0 && groupOf(s.Names).num > 0 {
 		return Step{Why: why}
 	}

@@ -6,12 +6,12 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// BeforePromotion is what /sync and synchronous_standby_names have to be before a member that holds the leader key is promoted. With both in place, the next
-// one is elected by the new leader's word and not by that of the former one. An absent key is to be deleted.
+// BeforePromotion is what /sync and synchronous_standby_names have to be before a member that holds the leader key is promoted. With both
+// in place, the next one is elected by the new leader's /sync and not by that of the former one. An absent key is to be deleted.
 //
-// The names have to be in force before the promotion.
+// The names have to be in effect before the promotion.
 //
-// Without Strict a priority list begins empty: the new leader takes writes at once, and only it may lead until a standby has caught up.
+// Without Strict a priority list begins empty: the new leader accepts writes at once, and only it may lead until a standby has caught up.
 func BeforePromotion(k Key, leader string, w Wish) (Key, postgres.SyncNames) {
 	switch {
 	case !w.synchronous():
@@ -33,12 +33,13 @@ func BeforePromotion(k Key, leader string, w Wish) (Key, postgres.SyncNames) {
 // Answer is what a member said when it was asked who should lead.
 type Answer struct {
 	Name  string
-	Ahead bool // its log reaches further than the candidate's, or is on a newer timeline
+	Ahead bool // its WAL reaches further than the candidate's, or is on a newer timeline
 	Never bool // it may not lead, whatever it has
 }
 
-// Race reports whether a member may lead, by what /sync says and what the others have answered, and why. Who has not answered is left out. An answer counts
-// only if it was asked for when the last leader could not acknowledge anything any more. Whether a member is healthy enough is not asked here.
+// Race reports whether a member may lead, by what /sync says and what the others have answered, and why. A member that has not answered is
+// left out. An answer counts only if it was asked for when the last leader could not acknowledge anything any more. Whether a member is
+// healthy enough is not asked here.
 func (k Key) Race(candidate string, answers []Answer) (may bool, why string) {
 	all := k.Voters.With(k.Leader)
 	if k.Leader == "" {

@@ -13,7 +13,7 @@ func TestGone(t *testing.T) {
 	at := time.Date(2026, 8, 1, 2, 0, 0, 0, time.UTC)
 	c := dcs.Cluster{
 		Members: []dcs.Member{{Name: "n1"}, {Name: "n2"}, {Name: "back"}},
-		Left:    []dcs.Departure{{Name: "left", At: at, Why: "the agent has ended in order"}, {Name: "back"}},
+		Left:    []dcs.Departure{{Name: "left", At: at, Why: "the agent has shut down cleanly"}, {Name: "back"}},
 		Events:  []dcs.Event{{Leader: "old"}, {Leader: "n1", Former: "lost", Cause: "x"}},
 	}
 	absent := func(name, answer string, streams bool) ha.Absent {
@@ -31,7 +31,7 @@ func TestGone(t *testing.T) {
 		return b.String()
 	}
 	want := "killed: its machine answers, and no agent runs there; its server is still running, and receives WAL from n1\n" +
-		"left: its agent has ended in order\n" +
+		"left: its agent has shut down cleanly\n" +
 		"lost: its machine answers, and no agent runs there\n"
 	if got := says(); got != want {
 		t.Errorf("got\n%swant\n%s", got, want)

@@ -132,8 +132,8 @@ func TestStandbyThatDoesNotFollow(t *testing.T) {
 	for want, d := range map[string]dcs.MemberData{
 		"streaming":     {State: dcs.StateRunning, ReplicationState: "streaming"},
 		"replay paused": {State: dcs.StateRunning, ReplicationState: "streaming", TanistPaused: true},
-		"not following": {State: dcs.StateRunning, TanistOutdated: "it gets no stream"},
-		"stopped":       {State: dcs.StateStopped, TanistOutdated: "it gets no stream"},
+		"not following": {State: dcs.StateRunning, TanistOutdated: "it does not stream"},
+		"stopped":       {State: dcs.StateStopped, TanistOutdated: "it does not stream"},
 	} {
 		if got := Of("x", dcs.Cluster{Members: []dcs.Member{member("n1", d)}}).Members[0].State; got != want {
 			t.Errorf("got %q, want %q", got, want)

@@ -42,7 +42,7 @@ func (h *hungArchive) look(r *process.Run, now time.Time, phase func(postgres.Ph
 	}
 	h.told = true
 	text := fmt.Sprintf("waiting for restore_command, process %d (hint: does the archive answer? If it has nothing that this member lacks: kill -9 %d)", pid, pid)
-	h.log.Warn("the promotion is " + text)
+	h.log.Warn("the promotion is "+text, "event", "restore-command-hangs")
 	phase(postgres.Phase{Name: postgres.PhaseProgress, Text: text})
 }
 

@@ -87,7 +87,7 @@ func (s *Server) recoverSingle() error {
 // errNotKept is the end of a rewind whose source does not have the log from the fork on: what was here of it lies on the branch that was left.
 var errNotKept = errors.New("the log from the fork on is not there any more")
 
-// rewind does what pg_rewind does with the data directory of a server that has ended in order. It compares the timelines of the two
+// rewind does what pg_rewind does with the data directory of a server that has shut down cleanly. It compares the timelines of the two
 // latest checkpoints, by their numbers. The log is copied as far as it was when the copy began; the data are those of its end.
 func (s *Server) rewind(up *Server, copied postgres.LSN) error {
 	s.standby, s.copied = true, true

@@ -6,23 +6,23 @@ import (
 
 // Faults are what goes wrong on a server's host for as long as they are set.
 type Faults struct {
-	// So many of the next tasks of their kind fail. A stop that has to be done by a time is not one of them.
+	// This many of the next tasks of their kind fail. A stop that has a deadline is not one of them.
 	Starts, Stops, Promotes, Rewinds int
-	// PrePromotes are so many of the next promotions that the user's command forbids: the server is not asked for them.
+	// PrePromotes is the number of upcoming promotions that the user's command forbids: the server is not asked for them.
 	PrePromotes int
-	// Hang lets a stop that is one of Stops and has to be done by a time change nothing until then; the server is killed at that time.
+	// Hang makes a stop that is one of Stops and has a deadline do nothing until then; the server is killed at the deadline.
 	Hang bool
 
 	Slow           time.Duration // added to each start, stop, clone and rewind
-	Checkpoint     time.Duration // what the checkpoint takes that a stop begins with
-	LastCheckpoint time.Duration // what the one takes that it ends with
+	Checkpoint     time.Duration // duration of the checkpoint at the start of a stop
+	LastCheckpoint time.Duration // duration of the checkpoint at its end
 	LatePromote    time.Duration // how long the startup process takes to obey
 	Unapplied      int           // so many of the newest records a standby has flushed and not replayed; a promotion replays them
 	HungClient     bool          // a replication client that nobody waits for does not read: it holds up the last checkpoint
 	Backlog        time.Duration // what the archiver still has to do when the server has shut down
 }
 
-// CatchUp ends what faults have held up that are over.
+// CatchUp completes work that was delayed by faults that are over.
 func (s *Server) CatchUp() {
 	s.Release()
 	if s.archives {
@@ -31,8 +31,8 @@ func (s *Server) CatchUp() {
 	s.unarchived = min(s.unarchived, archiveStep)
 }
 
-// EndBackends makes the server start anew, as it does when one of its backends has died: the postmaster ends all that is connected, standbys among them,
-// and recovers from the log. Nothing is lost. False: it runs no backends.
+// EndBackends makes the server restart, as it does when one of its backends has died: the postmaster ends all that is connected, standbys
+// among them, and recovers from the WAL. Nothing is lost. False: it runs no backends.
 func (s *Server) EndBackends() bool {
 	if !s.serves() || s.closed {
 		return false
@@ -60,7 +60,7 @@ func (s *Server) EndBackends() bool {
 // Refuse lets the server refuse the logins of its agent, and nobody else's, or accept them again.
 func (s *Server) Refuse(yes bool) { s.refuses = yes }
 
-// StopByHand is an orderly stop by somebody at the machine.
+// StopByHand is a clean shutdown by somebody at the machine.
 func (s *Server) StopByHand() {
 	if s.serves() {
 		s.shutDown()
@@ -68,7 +68,7 @@ func (s *Server) StopByHand() {
 	s.Kill()
 }
 
-// Crash ends the postmaster as SIGKILL does; its backends may live on, and go on answering their clients.
+// Crash ends the postmaster as SIGKILL does; its backends may live on, and continue answering their clients.
 func (s *Server) Crash(orphans bool) {
 	s.Kill()
 	s.orphans = orphans

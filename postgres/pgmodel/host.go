@@ -11,9 +11,9 @@ type Host interface {
 	// Name is what an upstream is called by its Host.
 	Name() string
 	Now() time.Time
-	// Between is a time that something takes; chance, or whoever stands for it, chooses it between two bounds.
+	// Between picks a duration between two bounds, at random or as the simulation decides.
 	Between(least, most time.Duration) time.Duration
-	// Later lets the server do f in d, or when the machine goes on if it is frozen then.
+	// Later lets the server do f in d, or when the machine continues if it is frozen then.
 	Later(d time.Duration, f func())
 	// Frozen reports whether no process runs there now.
 	Frozen() bool
@@ -24,13 +24,13 @@ type Host interface {
 	Promoted()
 }
 
-// Caller is who asks a server's host for a task.
+// Caller is the party that asks a server's host for a task.
 type Caller interface {
-	// At lets the caller do f at t, or when it goes on if it is frozen then; never, if it is dead.
+	// At lets the caller do f at t, or when it continues if it is frozen then; never, if it is dead.
 	At(t time.Time, f func())
-	// Guard is asked before a server goes on that may take writes; false ends it.
+	// Guard is asked before a server continues that may accept writes; false ends it.
 	Guard(pid int) bool
-	// Reached is told of each phase, and Done, once, of the end. The server may go on afterwards.
+	// Reached is told of each phase, and Done, once, of the end. The server may continue afterwards.
 	Reached(postgres.Phase)
 	Done(postgres.Outcome, error)
 }
@@ -38,7 +38,7 @@ type Caller interface {
 // Set is what the servers of one simulation have in common.
 type Set struct {
 	MaxConnections int // as configured: a server takes it when it starts
-	// Unswept is a defect on purpose: nobody ends the backends that a dead postmaster has left.
+	// Unswept is a deliberate defect: nobody ends the backends that a dead postmaster has left.
 	Unswept bool
 	// Broken is told of what no correct caller lets happen, and of contradictions in the model itself.
 	Broken func(format string, args ...any)

@@ -11,8 +11,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Lab is servers without agents, store and faults, which carry out one task after the other. It exists so that a test can hold the model to real servers;
-// a simulator whose PostgreSQL does what no PostgreSQL does proves nothing.
+// Lab is servers without agents, store and faults, which carry out one task after the other. It exists so that a test can check the model
+// against real servers; a simulator whose PostgreSQL does what no PostgreSQL does proves nothing.
 type Lab struct {
 	clock  simclock.Clock
 	rng    *rand.Rand
@@ -108,10 +108,10 @@ var ErrEndless = errors.New("the task did not end")
 // Kill ends the named server's postmaster without any warning.
 func (l *Lab) Kill(name string) { l.server(name).Kill() }
 
-// Restartpoint lets a standby, running or killed a moment ago, have made one of the restartpoints that PostgreSQL makes when it likes.
+// Restartpoint simulates a spontaneous restartpoint on a standby that runs or was just killed.
 func (l *Lab) Restartpoint(name string) { l.server(name).restartpoint() }
 
-// Background lets a primary have written a record that nobody asked for: a page, or else something like the list of running transactions.
+// Background makes a primary write a background record: a page, or else something like the list of running transactions.
 func (l *Lab) Background(name string, page bool) {
 	kind := recordOther
 	if page {
@@ -131,8 +131,8 @@ func (l *Lab) Write(name string, row int) bool {
 }
 
 // Wait commits a row on the named server, whose client then waits for a synchronous standby that never answers; false: the server takes no
-// writes. Until the wait ends nobody sees the row there, although it is in the log, and every standby shows it. It ends with the server, or by
-// EndWaits.
+// writes. Until the wait ends nobody sees the row there, although it is in the WAL, and every standby shows it. It ends with the server, or
+// by EndWaits.
 func (l *Lab) Wait(name string, row int) bool {
 	s := l.server(name)
 	if !s.Writable() {
@@ -156,7 +156,7 @@ func (l *Lab) EndWaits(name string, cancelled bool) (acknowledged bool) {
 	return acknowledged
 }
 
-// Settle lets time pass until nothing moves any more. Its error is a broken promise of the model itself, such as a standby whose log
+// Settle lets time pass until nothing moves any more. Its error is a broken promise of the model itself, such as a standby whose WAL
 // contradicts that of the server that it streams from.
 func (l *Lab) Settle() error {
 	for end := l.clock.Now.Add(time.Second); l.clock.Step(end); {
@@ -164,7 +164,7 @@ func (l *Lab) Settle() error {
 	return l.broken
 }
 
-// Observe is one look at the named server.
+// Observe is one observation of the named server.
 func (l *Lab) Observe(name string) postgres.Observation { return l.server(name).Observe() }
 
 // Lineage is what the named server says of itself over the replication protocol; nil: it does not answer.

@@ -6,7 +6,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Record is one entry of a server's log.
+// Record is one entry of a server's WAL.
 type Record struct {
 	tl   postgres.Timeline
 	lsn  postgres.LSN // where it ends
@@ -96,7 +96,7 @@ func (s *Server) raiseMinimum(tl postgres.Timeline, l postgres.LSN) {
 // Write appends a row and acknowledges it. Rows are positive numbers.
 func (s *Server) Write(row int) { s.write(row) }
 
-// Position is the end of the log.
+// Position is the end of the WAL.
 func (s *Server) Position() postgres.Position { return postgres.Position{Timeline: s.tl, LSN: s.end()} }
 
 // Checkpoint is where the latest checkpoint begins, as pg_control says.
@@ -105,13 +105,13 @@ func (s *Server) Checkpoint() postgres.LSN { return s.checkpoint }
 // Log is what the server has written or received. It does not change when the server writes more.
 func (s *Server) Log() []Record { return s.log[:len(s.log):len(s.log)] }
 
-// Has reports whether the log holds this very record.
+// Has reports whether the WAL holds this very record.
 func (s *Server) Has(r Record) bool {
 	i, ok := slices.BinarySearchFunc(s.log, r, func(x, y Record) int { return int(int64(x.lsn) - int64(y.lsn)) })
 	return ok && s.log[i] == r
 }
 
-// HasRow reports whether the log holds a row.
+// HasRow reports whether the WAL holds a row.
 func (s *Server) HasRow(row int) bool {
 	return slices.ContainsFunc(s.log, func(r Record) bool { return r.Row == row })
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Observe is one look at the server.
+// Observe is one observation of the server.
 func (s *Server) Observe() postgres.Observation {
 	o := postgres.Observation{DataDir: s.dir, Unfinished: s.unfinished}
 	if s.dir == postgres.DataDirEmpty {

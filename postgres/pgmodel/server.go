@@ -76,13 +76,13 @@ func (s *Server) serves() bool { return s.pid != 0 && s.ready && !s.stopping }
 // PID is the postmaster's; 0: none runs.
 func (s *Server) PID() int { return s.pid }
 
-// Orphaned reports whether the postmaster is dead, and backends that it has left go on answering.
+// Orphaned reports whether the postmaster is dead, and backends that it has left continue answering.
 func (s *Server) Orphaned() bool { return s.orphans }
 
-// Starting reports whether the server lets nobody in yet.
+// Starting reports whether the server accepts no connections yet.
 func (s *Server) Starting() bool { return !s.ready && !s.stopping }
 
-// Stopping reports whether the clients were ended, and only the rest of an orderly stop is left.
+// Stopping reports whether the clients were ended, and only the rest of a clean shutdown is left.
 func (s *Server) Stopping() bool { return s.stopping }
 
 // Parting reports whether a primary has written its last checkpoint, and only sends and archives what is left.
@@ -90,25 +90,25 @@ func (s *Server) Parting() bool {
 	return s.pid != 0 && s.stopping && s.state == postgres.ControlShutDown
 }
 
-// Ended is when the last postmaster did.
+// Ended is when the last postmaster exited.
 func (s *Server) Ended() time.Time { return s.endedAt }
 
 // StandbySince is when a running standby has begun to answer; false: it is none.
 func (s *Server) StandbySince() (time.Time, bool) { return s.readyAt, s.serves() && s.inRecovery }
 
-// StreamsFrom reports whether the server receives the log of another.
+// StreamsFrom reports whether the server receives the WAL of another.
 func (s *Server) StreamsFrom(up *Server) bool { return s.streaming && s.upstream == up.host.Name() }
 
-// ReplayPaused reports whether a standby has stopped replaying until it is started with more room.
+// ReplayPaused reports whether a standby has stopped replaying until it is started with larger settings.
 func (s *Server) ReplayPaused() bool { return s.room.paused }
 
-// Unserved reports whether the server is being started as a standby of up, cannot become consistent, and lacks a part of the log that up does not have any
-// more: it has to be made anew.
+// Unserved reports whether the server is being started as a standby of up, cannot become consistent, and lacks part of the WAL that up does
+// not have any more: it has to be reinitialized.
 func (s *Server) Unserved(up *Server) bool {
 	return s.awaited != nil && s.upstream == up.host.Name() && !up.keeps(s.end())
 }
 
-// String tells everything that a person needs who looks for a fault.
+// String describes the full state, for debugging.
 func (s *Server) String() string {
 	return fmt.Sprintf("dir=%s pid=%d recovery=%v tl=%d end=%s up=%s streaming=%v", s.dir, s.pid, s.inRecovery, s.tl, s.end(), s.upstream, s.streaming)
 }

@@ -12,7 +12,7 @@ const (
 	archiveStep      = time.Second            // how long a try to archive what is left takes at most
 )
 
-// PartingTime is what WAL senders are given after the last checkpoint, whoever is not waited for.
+// PartingTime is how long WAL senders that are not waited for may run after the last checkpoint.
 const PartingTime = time.Second
 
 func (j *Job) stop() {

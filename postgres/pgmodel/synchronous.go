@@ -60,7 +60,7 @@ func (s *Server) applied() postgres.LSN {
 	return s.end()
 }
 
-// Acknowledges reports whether the client of a commit that ends at l is told of it now.
+// Acknowledges reports whether the client of a commit that ends at l gets its acknowledgement now.
 func (s *Server) Acknowledges(l postgres.LSN) bool {
 	names := s.sync.names
 	if names.Num == 0 {

@@ -7,7 +7,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Job is a task under way. It goes on if its caller dies, as far as a real one's child processes would.
+// Job is a task in progress. It continues if its caller dies, as far as a real one's child processes would.
 type Job struct {
 	s      *Server
 	by     Caller

@@ -43,7 +43,7 @@ func (d *Door) noteLogin(err error) {
 		if LockedOut(err) {
 			hint = " (hint: the agent needs a line of pg_hba.conf, such as: local all " + d.Roles.Superuser.Username + " peer)"
 		}
-		d.Log.Warn("the server rejects the agent's connections"+hint, "error", err)
+		d.Log.Warn("the server rejects the agent's connections"+hint, "error", err, "event", "lockout")
 		d.lockout.Store(&lockout{err.Error(), time.Now().Add(knockFirst), knockFirst})
 	default:
 		d.lockout.CompareAndSwap(before, &lockout{err.Error(), before.again, before.pause})
