@@ -147,7 +147,7 @@ func tellsOfEarlyCommits(c *cluster) {
 	c.patch(leader, map[string]any{"tanist": map[string]any{"demand_synchronous_commit": true}})
 	c.answers(leader, "/health", http.StatusServiceUnavailable)
 	c.must(session.Close(c.t.Context()))
-	c.query(leader, "drop role app")
+	c.query(leader, "alter role app set synchronous_commit to remote_write") // that waits for a standby
 	c.answers(leader, "/health", http.StatusOK)
 	c.patch(leader, map[string]any{"tanist": map[string]any{"demand_synchronous_commit": nil}})
 }

@@ -18,13 +18,14 @@ var callbackSteps = map[string]func(v *View){
 	"stopping": func(v *View) {
 		v.Task = &TaskView{Task: postgres.Task{Kind: postgres.TaskStop}, Phase: postgres.PhaseSignalled}
 	},
-	"stopped":     func(v *View) { done(v, postgres.TaskStop, nil); down(v) },
-	"not stopped": func(v *View) { done(v, postgres.TaskStop, &Fault{Text: "it does not stop"}) },
-	"crashed":     func(v *View) { down(v); v.Local.Crashed = v.Local.At },
-	"holds":       func(v *View) { v.Lease.State = LeaseHeld },
-	"released":    func(v *View) { v.Lease.State = LeaseNone },
-	"starting":    func(v *View) { v.Task = &TaskView{Task: postgres.Task{Kind: postgres.TaskStart}} },
-	"started":     func(v *View) { done(v, postgres.TaskStart, nil) },
+	"stopped":            func(v *View) { done(v, postgres.TaskStop, nil); down(v) },
+	"stopped on request": func(v *View) { done(v, postgres.TaskStop, nil); v.LastTask.Why = WhyRestart; down(v) },
+	"not stopped":        func(v *View) { done(v, postgres.TaskStop, &Fault{Text: "it does not stop"}) },
+	"crashed":            func(v *View) { down(v); v.Local.Crashed = v.Local.At },
+	"holds":              func(v *View) { v.Lease.State = LeaseHeld },
+	"released":           func(v *View) { v.Lease.State = LeaseNone },
+	"starting":           func(v *View) { v.Task = &TaskView{Task: postgres.Task{Kind: postgres.TaskStart}} },
+	"started":            func(v *View) { done(v, postgres.TaskStart, nil) },
 	"not started": func(v *View) {
 		done(v, postgres.TaskStart, &Fault{Text: "no"})
 		v.Local.StartFailures++
@@ -67,6 +68,7 @@ func TestCallbacks(t *testing.T) {
 		"demoted, then leader again":       "holds, primary: on_start primary, stopping, stopped: on_stop primary, released, starting, standby: on_role_change replica, promoting, primary: on_role_change primary",
 		"a standby is restarted":           "standby: on_start replica, stopping, stopped: on_stop replica, starting, standby: on_start replica",
 		"a primary is restarted":           "holds, primary: on_start primary, stopping, stopped: on_stop primary, starting, primary: on_start primary",
+		"an operator's restart":            "standby: on_start replica, stopping, stopped on request, starting, standby: on_restart replica",
 		"a stop that fails":                "primary: on_start primary, stopping, not stopped, again",
 		"a crash, restarted in place":      "holds, primary: on_start primary, crashed, again, starting, started, primary: on_start primary",
 		"a standby crashes":                "standby: on_start replica, crashed, starting, standby: on_start replica",

@@ -19,7 +19,7 @@ const defaultCatchUp = 30 * time.Second
 // stopped while it was still closed after a crash.
 func (v *View) crashedAhead() bool {
 	c, k := v.Local.Obs.Control, v.syncKey()
-	crashed := c != nil && c.State != postgres.ControlShutDown && k.Leader == v.Self.Name && k.Copies() > 0
+	crashed := c != nil && !v.Local.Obs.Standby && c.State != postgres.ControlShutDown && k.Leader == v.Self.Name && k.Copies() > 0
 	return v.Settings.Sync.On() && (crashed || v.Local.Obs.Held)
 }
 
@@ -43,7 +43,7 @@ func (v *View) catchUpProblem() string {
 }
 
 func (v *View) openHint() string {
-	return "to open it anyway, run: tanistctl edit-config " + v.Self.Scope +
+	return "start or reinitialize a standby, or fail over to a synchronous one; to open it anyway, run: tanistctl edit-config " + v.Self.Scope +
 		" -s synchronous_mode=off; clients may then read rows that are lost if this server fails"
 }
 

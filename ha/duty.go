@@ -96,5 +96,7 @@ func (v *View) cascade(name, from string) *dcs.Member {
 
 // standbyStart is the task that starts the server as a standby: of its upstream, where that is its duty.
 func (v *View) standbyStart(why Why) RunTask {
-	return RunTask{Task: postgres.Task{Kind: postgres.TaskStart, Upstream: v.Duty().Upstream, Copy: v.slotsToCopy()}, Why: why}
+	t := postgres.Task{Kind: postgres.TaskStart, Upstream: v.Duty().Upstream, Copy: v.slotsToCopy()}
+	t.Closed = t.Upstream == nil && v.crashedAhead() // it may be promoted again, with rows that only it has
+	return RunTask{Task: t, Why: why}
 }

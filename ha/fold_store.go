@@ -138,6 +138,7 @@ func (e Loaded) fold(now time.Time, v *View) {
 	foldLeaderSeen(now, v)
 	foldFailsafeSeen(now, v, e.Sent)
 	foldVacancy(now, v, missed)
+	v.Vacancy.Unseen = v.Vacancy.Unseen || missed && v.vacant() && acquiredBetween(&before, &e.Cluster, v.Vacancy.LastName)
 	foldStoreSettled(now, v, was)
 	if v.Rejoin.Leader != leaderLife(&e.Cluster) {
 		v.Rejoin = Rejoin{Leader: leaderLife(&e.Cluster), Since: now}
@@ -208,6 +209,13 @@ func (v *View) lost(cause string) {
 // reads that show nobody are not one vacancy then, and what was heard during the first says nothing about the second.
 func ledBetween(was, is *dcs.Cluster) bool {
 	return was.Reserved.Version != is.Reserved.Version || was.HistoryVersion != is.HistoryVersion || was.FailsafeVersion != is.FailsafeVersion
+}
+
+// acquiredBetween reports whether the leader key was acquired between two reads, and not just used by the known leader. A member of
+// Patroni reserves no timeline: it shows in the history.
+func acquiredBetween(was, is *dcs.Cluster, known string) bool {
+	n := len(is.History)
+	return was.Reserved.Version != is.Reserved.Version || was.HistoryVersion != is.HistoryVersion && n > 0 && is.History[n-1].Leader != known
 }
 
 // foldVacancy remembers who led last, and since when nobody does. missed says that since the last read somebody has led of whom we know nothing.

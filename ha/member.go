@@ -32,6 +32,9 @@ func (v *View) memberAs(state dcs.State) dcs.MemberData {
 	if v.standby() && (v.Order != nil || !v.Shutdown.IsZero()) && v.Settings.Sync.On() { // it asks to be released from synchronous duty
 		m.Tags = with(m.Tags, "nosync", any(true))
 	}
+	if v.memberPaused() && !v.changing() {
+		m.Tags = with(m.Tags, PausedTag, any(true))
+	}
 	m.TanistCopy = v.copying()
 	if !v.leads() && v.other() == nil { // what we read last may still show the key that we gave up
 		m.TanistCause = v.GaveUp

@@ -43,6 +43,9 @@ func (v *View) leadsPaused() bool {
 
 // lastLeaderStopped reports whether it is proven that who led last does not write: it has said so since, or has handed over in order.
 func (v *View) lastLeaderStopped(now, since time.Time) bool {
+	if v.Vacancy.Unseen {
+		return v.handedToUs(now)
+	}
 	p := v.Peers[v.Vacancy.LastName]
 	return v.Vacancy.Ended || v.Vacancy.LastName == v.Self.Name || v.handedToUs(now) || p.Answer.writesNoMore() && !p.AskedAt.Before(since)
 }

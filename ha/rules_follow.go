@@ -30,6 +30,7 @@ var followRules = []Rule{
 	{"follow.upstream", followUpstream},
 	{"follow.stuck", followStuck},
 	{"follow.slots", followSlots},
+	{"follow.sync-names", followSyncNames},
 	{"follow.idle", followIdle},
 }
 
@@ -426,6 +427,20 @@ func followSlots(now time.Time, v *View) Verdict {
 	}
 	return act("restarting to copy the leader's logical slots: "+strings.Join(missing, ", "),
 		RunTask{Task: v.orderly(now, postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast}), Why: WhySlots})
+}
+
+// followSyncNames clears synchronous_standby_names on a standby, where they have no effect. Without strict or quorum mode a promotion then
+// needs no reload. When synchronous mode ends, the setting is the user's again.
+func followSyncNames(_ time.Time, v *View) Verdict {
+	switch on := v.Settings.Sync.On(); {
+	case v.mayWrite() || v.other() == nil:
+		return pass("the server does not follow another member")
+	case on && (!v.Sync.Managed || v.Sync.Value != ""):
+		return act("a standby waits for nobody", SetSyncNames{Managed: true})
+	case !on && v.Sync.Managed && v.Store.Cluster.Sync == nil:
+		return act("synchronous mode has ended", SetSyncNames{})
+	}
+	return pass("synchronous_standby_names is as a standby needs it")
 }
 
 // followIdle is the normal state of a standby.

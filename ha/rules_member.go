@@ -6,13 +6,14 @@ import (
 )
 
 // memberRules leave the server of one paused member to its operator, while the rest of the cluster works as usual. The member is tagged
-// nofailover, noloadbalance and nosync. Of the sections empty, vacant and follow, only the rules for maintenance mode apply to it.
+// nofailover, noloadbalance and nosync. Of the sections order, empty, vacant and follow, only the rules for maintenance mode apply to it.
 var memberRules = []Rule{
 	{"member.down", memberDown},
+	{"member.vacant", memberVacant},
 }
 
-// PausedTag is the tag that a member publishes, with the value true, while [Settings].PausedMembers names it.
-const PausedTag = "tanist_paused"
+// PausedTag is the tag that a member of [Settings].PausedMembers publishes, with the value true, while its agent does no work on the server.
+const PausedTag = "tanist_maintenance"
 
 func memberPausedNow(_ time.Time, v *View) (bool, string) {
 	return v.memberPaused(), "this member is not paused"
@@ -24,6 +25,14 @@ func memberDown(_ time.Time, v *View) Verdict {
 		return pass("the server runs")
 	}
 	return wait("this member is paused, and its server stays down (hint: tanistctl resume %s --member %s)", v.Self.Scope, v.Self.Name)
+}
+
+// memberVacant keeps a paused member out of the election, also if no other member could lead.
+func memberVacant(_ time.Time, v *View) Verdict {
+	if !v.vacant() {
+		return pass("there is a leader key")
+	}
+	return wait("nobody leads, and this member is paused (to let it lead: tanistctl resume %s --member %s)", v.Self.Scope, v.Self.Name)
 }
 
 // memberPaused reports whether the pause of this member is in force. It is not while the member may lead or take writes, so the rules that
@@ -39,7 +48,7 @@ func (s Settings) forMember(name string) Settings {
 	}
 	t := &s.Tags
 	t.NoFailover, t.NoLoadBalance, t.NoSync, t.CloneFrom = true, true, true, false
-	for _, tag := range []string{PausedTag, "nofailover", "noloadbalance", "nosync"} {
+	for _, tag := range []string{"nofailover", "noloadbalance", "nosync"} {
 		t.All = with(t.All, tag, any(true))
 	}
 	delete(t.All, "clonefrom")

@@ -70,7 +70,7 @@ func orderDone(now time.Time, v *View) Verdict {
 		return pass("the server was not stopped yet")
 	case v.holds() && !v.primary():
 		return pass("the server is about to be a primary again")
-	case v.vacant() && v.standby() && !v.Pause.Since.IsZero() && v.Vacancy.LastName == v.Self.Name:
+	case v.vacant() && v.standby() && !v.Pause.Since.IsZero() && v.Vacancy.LastName == v.Self.Name && !v.Vacancy.Unseen:
 		return pass("this server was the last leader, and will lead again")
 	case v.vacant() && v.standby() && o.What == OrderTransition && v.before(now, o.Since.Add(v.longestTTL(now))):
 		return pass("there is no leader yet")

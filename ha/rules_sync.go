@@ -55,6 +55,8 @@ func (v *View) unprepared() string {
 		return "/sync, or synchronous_standby_names, is not ready"
 	case !v.Sync.InForce && v.Configured.Problem != "":
 		return "cannot set synchronous_standby_names: " + v.Configured.Problem
+	case v.Sync.Value == "" && v.standby() && v.Local.Obs.SQL.SynchronousStandbyNames == "":
+		return "" // /sync promises nothing yet, and no commit will wait
 	case !v.Sync.InForce:
 		return "the server is about to apply synchronous_standby_names"
 	}
@@ -92,14 +94,26 @@ func syncKeep(now time.Time, v *View) Verdict {
 // syncLook observes the server often while standbys have to catch up, and once a second at other times: commits wait for a standby that has
 // gone until it is noticed.
 func syncLook(now time.Time, v *View) Verdict {
-	pause := time.Second
-	if v.Sync.Managed && !v.Sync.InForce && !v.Sync.Foreign || v.Local.Obs.Held && v.catchUpProblem() == "" || v.primary() && synchronous.Next(v.syncState(), v.syncWish()).Do == synchronous.Wait {
-		pause = retry
-	}
-	if !v.Settings.Sync.On() || v.before(now, v.Local.Sent.Add(pause)) {
+	if !v.Settings.Sync.On() || v.before(now, v.Local.Sent.Add(v.syncPause())) {
 		return pass("checked a moment ago")
 	}
 	return act("do the synchronous standbys stream?", Observe{})
+}
+
+// syncPause is the time between two of these observations. Clients may be waiting, so it is short at first, and grows with the wait.
+func (v *View) syncPause() time.Duration {
+	since := v.Sync.Told
+	for _, kind := range []postgres.TaskKind{postgres.TaskStart, postgres.TaskPromote} {
+		if l := v.last(kind); l != nil && l.At.After(since) {
+			since = l.At
+		}
+	}
+	pause := max(v.Local.Sent.Sub(since)/4, 2*awaitPause)
+	applying := v.Sync.Managed && !v.Sync.InForce && !v.Sync.Foreign
+	if pause < time.Second && (applying || v.Local.Obs.Held || v.primary() && synchronous.Next(v.syncState(), v.syncWish()).Do == synchronous.Wait) {
+		return pause
+	}
+	return time.Second
 }
 
 // syncOpen opens a crashed server to clients once the synchronous standbys have all its WAL. Otherwise a client could read a row that the

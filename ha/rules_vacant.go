@@ -43,6 +43,9 @@ const handedOverPatience = 5 * time.Second
 // vacantHandedOver lets another take the key that we have just given up.
 func vacantHandedOver(now time.Time, v *View) Verdict {
 	end := v.Vacancy.Since.Add(handedOverPatience)
+	if l := v.LastTask; l != nil && l.Why == WhyCatchUp { // this server is ahead of the standby: if it runs, it wins again
+		end = end.Add(v.longestTTL(now))
+	}
 	if v.Lease.Cause != "released" || v.Vacancy.LastName != v.Self.Name || !v.before(now, end) {
 		return pass("we have not just handed over")
 	}
@@ -307,10 +310,14 @@ func vacantNotFounded(now time.Time, v *View) Verdict {
 // server.
 func vacantUnproven(now time.Time, v *View) Verdict {
 	last := v.Vacancy.LastName
+	if v.Vacancy.Unseen {
+		last = ""
+	}
 	switch f := v.Store.Cluster.Failover; {
 	case v.Pause.Since.IsZero() || v.primary() || v.lastLeaderStopped(now, v.Vacancy.Since):
 		return pass("the cluster is not in maintenance mode, or nobody else can write")
-	case v.Peers[last].Asking == 0 && v.Vacancy.Last != nil && (v.Peers[last].AskedAt.Before(v.Vacancy.Since) || f == nil && !v.before(now, v.Peers[last].At.Add(time.Second))):
+	case last != "" && v.Peers[last].Asking == 0 && v.Vacancy.Last != nil &&
+		(v.Peers[last].AskedAt.Before(v.Vacancy.Since) || f == nil && !v.before(now, v.Peers[last].At.Add(time.Second))):
 		return act("does "+last+" still write?", PollPeer{*v.Vacancy.Last})
 	case v.Peers[last].Asking != 0:
 		return wait("does %s still write?", last)
@@ -335,7 +342,7 @@ func vacantResumed(now time.Time, v *View) Verdict {
 		return pass("maintenance mode has not just ended")
 	case v.primary() || v.lastLeaderStopped(now, since):
 		return pass("nobody else can write")
-	case last == nil:
+	case last == nil || v.Vacancy.Unseen:
 		return wait("maintenance mode has just ended, and whoever led may still write").until(end)
 	case v.Peers[last.Name].Asking == 0 && !v.before(now, v.Peers[last.Name].At.Add(time.Second)):
 		return act("maintenance mode has just ended: does "+last.Name+" still write?", PollPeer{*last})

@@ -39,6 +39,9 @@ func (v *View) outdated(now time.Time) string {
 	if why := v.starved(); why != "" {
 		return "its replay is paused until a restart: " + why
 	}
+	if v.Local.Obs.Held {
+		return "it is closed to clients after a crash, until it follows a leader"
+	}
 	silent, m := v.Local.NotStreaming, v.leaderMember()
 	switch {
 	case silent.IsZero():

@@ -1,6 +1,7 @@
 package ha
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -117,5 +118,66 @@ func TestNamesChangedByHand(t *testing.T) {
 	}
 	if s.v.Store.Cluster.Sync.Standby != "b" || configured() {
 		t.Errorf("/sync is %+v: b has caught up", s.v.Store.Cluster.Sync)
+	}
+}
+
+// syncLeader is a leader in synchronous mode whose server runs.
+func syncLeader() *View {
+	v := &View{Self: Self{Name: "a", Scope: "demo"}, Settings: DefaultSettings(), Lease: Lease{State: LeaseHeld}, Sync: SyncView{Managed: true}}
+	v.Settings.Sync.Mode, v.Local.Known = synchronous.Priority, true
+	up(v, false)
+	return v
+}
+
+func TestSynchronousPerReadsTheTags(t *testing.T) {
+	v := syncLeader()
+	v.Settings.Tags.All = map[string]any{"dc": "east"}
+	for _, m := range [][2]string{{"b", "east"}, {"c", "west"}} {
+		data := dcs.MemberData{State: dcs.StateRunning, Tags: map[string]any{"dc": m[1]}}
+		v.Store.Cluster.Members = append(v.Store.Cluster.Members, dcs.Member{Name: m[0], Data: data})
+		v.Local.Obs.SQL.Senders = append(v.Local.Obs.SQL.Senders, postgres.Sender{Application: m[0], State: "streaming", Flush: 1})
+	}
+	for per, want := range map[string]string{"": "b", "dc": "c"} {
+		v.Settings.Sync.Per = per
+		if got := v.syncWish().Chosen.String(); got != want {
+			t.Errorf("synchronous_per %q: chosen %q, want %q", per, got, want)
+		}
+	}
+}
+
+func TestPrimaryStopTimeout(t *testing.T) {
+	v, now := syncLeader(), time.Now()
+	v.Settings.PrimaryStopTimeout = 10 * time.Second
+	if left := v.orderly(now, postgres.Task{}).By.Sub(now); left*2/3 != 10*time.Second {
+		t.Errorf("the immediate shutdown comes after %v", left*2/3)
+	}
+	v.Settings.Sync.Mode = synchronous.Off
+	if by := v.orderly(now, postgres.Task{}).By; !by.IsZero() {
+		t.Errorf("an asynchronous primary has to stop by %v", by)
+	}
+}
+
+func TestRestartAfterCrash(t *testing.T) {
+	for want, change := range map[string]func(*Settings){
+		"off": func(*Settings) {},
+		"":    func(s *Settings) { s.Paused = true }, // nobody else would restart it
+		"on":  func(s *Settings) { s.Postgres.Parameters = map[string]string{"restart_after_crash": "on"} },
+	} {
+		v := syncLeader()
+		change(&v.Settings)
+		if got := v.serverSettings().Parameters["restart_after_crash"]; got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestClosedServerIsPublished(t *testing.T) {
+	v := syncLeader()
+	v.Local.Held = time.Now()
+	for waited, want := range map[time.Duration]bool{time.Second: false, time.Minute: true} {
+		v.Local.Sent = v.Local.Held.Add(waited)
+		if got := v.member().TanistAils; strings.Contains(got, "synchronous_mode=off") != want {
+			t.Errorf("after %v the member key says %q", waited, got)
+		}
 	}
 }

@@ -268,6 +268,7 @@ type Vacancy struct {
 	Last     *dcs.Member  // the last leader, as its member key was when we saw it last; nil: none known
 	LastSeen time.Time
 	LastName string
+	Unseen   bool      `json:",omitempty"` // the leader key was acquired again after we saw it last: LastName may not be the last leader
 	Ended    bool      // the last leader's server was stopped cleanly, as it said when it released its key
 	Moved    time.Time // when our own position was last seen to grow during the vacancy
 }

@@ -48,7 +48,7 @@ type Task struct {
 	Kind       TaskKind
 	Upstream   *Upstream `json:",omitempty"`
 	AsPrimary  bool      `json:",omitempty"` // start: writable
-	Closed     bool      `json:",omitempty"` // start as primary: only standbys and the agent are let in until TaskOpen, where pg_hba.conf is the agent's
+	Closed     bool      `json:",omitempty"` // start: only standbys and the agent are let in until TaskOpen or TaskFollow, where pg_hba.conf is the agent's
 	Stop       StopMode  `json:",omitempty"`
 	Checkpoint bool      `json:",omitempty"` // stop: checkpoint first, while clients still work
 	// By is when a stop must have ended the server, whatever it takes: its escalation (fast, immediate, SIGKILL) is spread

@@ -275,7 +275,9 @@ func (o options) start(ctx context.Context, programs testcluster.Programs, who s
 		how.AgentArgs = []string{"--unfenced"}
 	}
 	if o.sync && who != alone {
-		how.Dynamic = map[string]any{"synchronous_mode": true}
+		how.Dynamic = map[string]any{"synchronous_mode": true, "postgresql": map[string]any{"parameters": map[string]any{
+			"wal_retrieve_retry_interval": 100, // as the script sets it: after a crash, commits wait until the standby connects again
+		}}}
 	}
 	c, err := testcluster.New(ctx, how)
 	if err != nil {

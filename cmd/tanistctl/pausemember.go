@@ -35,6 +35,10 @@ func (a *app) pauseMember(ctx context.Context, args []string, name string) error
 		return err
 	}
 	fmt.Fprintf(a.out, "Success: %s is paused; its server can be stopped\n", name)
+	c.Members = slices.Delete(c.Members, at, at+1)
+	if _, err := successor(c); err != nil {
+		fmt.Fprintln(a.out, "Notice: until it is resumed, no standby can take over if the leader fails")
+	}
 	return nil
 }
 
@@ -63,13 +67,25 @@ func (a *app) awaitMemberPause(ctx context.Context, scope, name string, limit ti
 		fmt.Sprintf("do not stop its server yet; repeat this command to wait longer, or undo it: tanistctl resume %s --member %s", scope, name)}
 }
 
+// withoutPaused leaves the paused members out of a command for the whole cluster: somebody may be working on their files.
+func (a *app) withoutPaused(c dcs.Cluster, members []dcs.Member) []dcs.Member {
+	paused := overview.PausedMembers(c.Config)
+	return slices.DeleteFunc(slices.Clone(members), func(m dcs.Member) bool {
+		skipped := slices.Contains(paused, m.Name)
+		if skipped {
+			fmt.Fprintf(a.out, "Notice: %s is paused and is skipped; name it to include it\n", m.Name)
+		}
+		return skipped
+	})
+}
+
 // stillNeeded is why the server of a paused member cannot be stopped yet; nil: it can.
 func stillNeeded(c dcs.Cluster, name string) error {
 	switch {
 	case name == leaderOf(c):
 		return errors.New(name + " has become the leader")
 	case !slices.ContainsFunc(c.Members, func(m dcs.Member) bool { return m.Name == name && overview.Truth(m.Data.Tags[ha.PausedTag]) }):
-		return errors.New(name + " has not confirmed the pause")
+		return errors.New(name + " has not confirmed the pause: its agent is down, or still works on the server")
 	case synchronous.KeyOf(c.Sync).Voters.Has(name):
 		return errors.New(name + " is still a synchronous standby: commits wait for it until another one takes its place")
 	}

@@ -70,6 +70,11 @@ func (a *app) restart(ctx context.Context, args []string, r restart) error {
 	if err != nil {
 		return err
 	}
+	if len(names) == 0 {
+		if members = a.withoutPaused(c, members); len(members) == 0 {
+			return nil
+		}
+	}
 	if err := a.settleRestartTime(ctx, &r, c); err != nil {
 		return err
 	}

@@ -24,10 +24,10 @@ func (w *World) checkConduct(a *agent, action ha.Action) {
 		w.checkLeftAlone(a, x)
 		w.checkSchedule(a, x)
 		switch {
-		case x.Task.Kind == postgres.TaskStart && x.Task.AsPrimary:
+		case x.Task.Kind == postgres.TaskStart && x.Task.Upstream == nil:
 			w.restartsCrashed(n)
-		case x.Task.Kind == postgres.TaskStart:
-			n.unshared = nil // what a standby shows is not promised
+		case x.Task.Kind == postgres.TaskStart || x.Task.Kind == postgres.TaskFollow:
+			n.unshared = nil // it follows another leader
 		case x.Why == ha.WhyReinitialize && v.Lease.State == ha.LeaseHeld:
 			w.violate("%s throws its data away while it leads", n.name)
 		}

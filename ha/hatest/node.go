@@ -3,6 +3,7 @@ package hatest
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
@@ -36,7 +37,8 @@ type node struct {
 	noFailover   bool
 	unwritten    int             // so many of the next changes of its server's settings fail, for want of room
 	slowUntil    time.Time       // its server receives nothing until then, and stays connected
-	byHand       bool            // somebody has removed synchronous_standby_names
+	toldNames    string          // synchronous_standby_names, as its agent has set them last
+	byHand       []string        // values that somebody has set since these were last in force
 	beside       bool            // its server takes writes, and so does another: somebody has promoted one by hand
 	patroni      bool            // it behaves as a member of Patroni does (see Mixed)
 	unshared     *pgmodel.Record // the last row of its crashed primary, which no client may see before a standby has it
@@ -289,7 +291,11 @@ func (a *agent) configure(r ha.Request, x ha.Configure) {
 		a.n.unwritten--
 		done.Fault = &ha.Fault{Kind: ha.FaultOther, Text: "no space left on device"}
 	case !x.Settings.KeepSyncNames:
-		a.n.server.SetSyncNames(x.Settings.Parameters["synchronous_standby_names"])
+		names := x.Settings.Parameters["synchronous_standby_names"]
+		if adopted := names == a.n.server.SyncNames() && slices.Contains(a.n.byHand, names); !adopted {
+			a.n.toldNames = names
+		}
+		a.n.server.SetSyncNames(names)
 	}
 	a.n.w.eng.After(time.Millisecond, func() { a.deliver(done) })
 }

@@ -115,9 +115,9 @@ func (w *World) cancelWaits() {
 // restartsCrashed notes the last row of a crashed primary that is started again in synchronous mode: the start makes it visible.
 func (w *World) restartsCrashed(n *node) {
 	c, err := w.cluster()
-	known := n.agent.machine.View().Store.Cluster.Sync
+	known, o := n.agent.machine.View().Store.Cluster.Sync, n.server.Observe()
 	if err != nil || c.Sync == nil || known == nil || known.Version != c.Sync.Version || c.Sync.Leader != n.called ||
-		synchronous.KeyOf(c.Sync).Copies() <= 0 || n.server.Observe().Control.State == postgres.ControlShutDown {
+		synchronous.KeyOf(c.Sync).Copies() <= 0 || o.Standby || o.Control.State == postgres.ControlShutDown {
 		return
 	}
 	for _, r := range slices.Backward(n.server.Log()) {
@@ -132,7 +132,7 @@ func (w *World) restartsCrashed(n *node) {
 func (w *World) checkUnshared(n *node) {
 	shared := slices.ContainsFunc(w.nodes, func(o *node) bool { return o != n && o.server.Has(*n.unshared) })
 	switch {
-	case shared || n.agent != nil && !n.agent.machine.View().Settings.Sync.On():
+	case shared || !n.server.Has(*n.unshared) || n.agent != nil && !n.agent.machine.View().Settings.Sync.On():
 		n.unshared = nil
 	case n.server.Writable() && !n.server.Orphaned():
 		w.violate("%s shows row %d after a crash, which no standby has", n.name, n.unshared.Row)
@@ -154,13 +154,26 @@ func (w *World) setNamesByHand(n *node) {
 		}
 	})
 	w.logf("%s synchronous_standby_names removed by hand: %s", n.name, was)
-	n.byHand = true
-	n.server.SetSyncNames("")
+	n.setByHand("")
 	w.eng.After(w.bounded(10*time.Millisecond, 5*time.Second), func() {
 		w.logf("%s synchronous_standby_names set by hand: %s", n.name, was)
-		n.server.SetSyncNames(was)
-		w.eng.After(time.Second, func() { n.byHand = false }) // its processes have read that
+		n.setByHand(was) // the agent may have chosen other standbys by now
 	})
+}
+
+// setByHand changes synchronous_standby_names behind the agent's back.
+func (n *node) setByHand(names string) {
+	n.byHand = append(n.byHand, names)
+	n.server.SetSyncNames(names)
+}
+
+// waitsByHand reports whether commits wait by names that a person has set, and not by the agent's.
+func (n *node) waitsByHand() bool {
+	names := n.server.WaitsFor()
+	if names == n.toldNames && names == n.server.SyncNames() {
+		n.byHand = nil
+	}
+	return slices.Contains(n.byHand, names)
 }
 
 // commit is one whose client waits.
@@ -201,7 +214,7 @@ func (w *World) acknowledge() {
 		case !s.Acknowledges(x.end):
 			return false
 		}
-		if key != nil && x.node.byHand && x.node.server.WaitsFor() == "" && promised > 0 {
+		if key != nil && x.node.waitsByHand() && promised > 0 {
 			w.early[x.row] = x.node
 		} else if key != nil {
 			w.kept[x.row] = true

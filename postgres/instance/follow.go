@@ -33,6 +33,11 @@ func (i *Instance) follow(ctx context.Context, t postgres.Task) error {
 	} else if !rec {
 		return errors.New("the server is not a standby")
 	}
+	if i.conf.Held() { // its upstream has all that it has
+		if err := i.open(ctx); err != nil {
+			return fmt.Errorf("open the standby: %w", err)
+		}
+	}
 	if t.Upstream != nil {
 		if err := i.roles.WritePassFile(t.Upstream.Host, t.Upstream.Port); err != nil {
 			return err

@@ -66,4 +66,16 @@ func TestCrashedPrimaryComesBackClosed(t *testing.T) {
 	if code := login(); code != "" || n.look().Held {
 		t.Errorf("a client at a server that was closed and is a standby now: %q", code)
 	}
+
+	for _, next := range []postgres.TaskKind{postgres.TaskFollow, postgres.TaskPromote} {
+		n.must(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast})
+		n.must(postgres.Task{Kind: postgres.TaskStart, Closed: true})
+		if code := login(); code != postgres.CodeInvalidAuth {
+			t.Errorf("a client at the closed standby: %q", code)
+		}
+		n.must(postgres.Task{Kind: next})
+		if stays := next == postgres.TaskPromote; n.look().Held != stays || (login() != "") != stays {
+			t.Errorf("after %s: closed %v, a client gets %q", next, n.look().Held, login())
+		}
+	}
 }

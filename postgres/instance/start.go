@@ -60,7 +60,7 @@ func (i *Instance) admit(t postgres.Task) {
 	var err error
 	i.conf.EndOpening()
 	switch i.conf.LearnAccess(); {
-	case t.AsPrimary && t.Closed:
+	case t.Closed:
 		err = i.conf.Hold()
 	case i.conf.Held():
 		err = i.conf.Unhold()

@@ -268,6 +268,7 @@ func (j *Job) follow() {
 			return
 		}
 		j.s.follow(j.task.Upstream)
+		j.s.shut = false
 		j.done(postgres.Outcome{})
 	})
 }
