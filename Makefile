@@ -26,7 +26,7 @@ SEEDS ?= 20000
 # Servers of other projects that tests run, each built from a module of its own: bin/tools/NAME from internal/tools/NAME.
 TOOLS := $(patsubst internal/tools/%/go.mod,bin/tools/%,$(wildcard internal/tools/*/go.mod))
 
-.PHONY: build test test-clusters test-servers test-sim check vet lint demo bench bench-calm bench-failover bench-dcs faults explain faults-synchronous sick points chaos sim test-majors test-upgrade tools packages-test packages-demo clean
+.PHONY: build test test-clusters test-servers test-sim check vet lint demo bench bench-calm bench-failover bench-dcs faults explain faults-synchronous sick points divergences chaos sim test-majors test-upgrade tools packages-test packages-demo clean
 
 build:
 	$(GOBUILD) -o bin/ ./cmd/tanist ./cmd/tanistctl
@@ -107,6 +107,13 @@ sick: packages-test
 POINTS ?= 200
 points: packages-test
 	CI=true $(GOTEST) -timeout 0 -count=1 -v -run TestPoints ./e2e -args -points=$(POINTS) -points.seed=$(SEED)
+
+# Former leaders with WAL that their successors lack: each has to stream again without a person. Bytes and time are compared with pg_rewind
+# and pg_basebackup alone. It needs root, and goes on where it was interrupted. make divergences DIVERGENCES=20 SEED=7
+DIVERGENCES ?= 100
+divergences: packages-test
+	@mkdir -p out/divergences
+	$(GORUN) ./bench/divergences -n $(DIVERGENCES) -seed $(SEED) -json out/divergences/seed-$(SEED).jsonl $(BENCH)
 
 # 30 faults on real processes, and whether `tanistctl events` and `explain` name their causes; it goes on where it was interrupted, and needs root.
 explain: packages-test build

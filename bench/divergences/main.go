@@ -1,0 +1,137 @@
+//go:build linux
+
+// Command divergences makes a leader write WAL that its successor never gets, and checks that it streams again without a person.
+// It compares the bytes and the time of each rejoin with those of pg_rewind and pg_basebackup alone.
+//
+//	make divergences
+//	go run ./bench/divergences [-n 100] [-first 0] [-seed 1] [-json FILE] [-pg-bin DIR] [-logs DIR]
+//
+// Hosts are network namespaces, so it needs root. Rounds that FILE already has are not played again. The exit code is 1 if a round did not
+// end with a streaming standby that has the rows of its leader.
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"slices"
+	"syscall"
+
+	"github.com/tanist-ha/tanist/internal/testcluster"
+)
+
+func main() {
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
+	defer stop()
+	if err := run(ctx, os.Args[1:], os.Stdout); err != nil {
+		fmt.Fprintln(os.Stderr, "divergences:", err)
+		os.Exit(1)
+	}
+}
+
+func run(ctx context.Context, args []string, out io.Writer) error {
+	r := runner{out: out}
+	flags := flag.NewFlagSet("divergences", flag.ContinueOnError)
+	n := flags.Int("n", 100, "number of rounds")
+	first := flags.Int("first", 0, "number of the first round")
+	seed := flags.Uint64("seed", 1, "chooses what happens in each round")
+	file := flags.String("json", "", "file that gets a line for each round; rounds that it has are skipped")
+	flags.StringVar(&r.pgBin, "pg-bin", "", "folder of PostgreSQL's programs (default: version 15, else the newest)")
+	flags.StringVar(&r.logs, "logs", filepath.Join("out", "divergences"), "folder for the logs of rounds that failed")
+	if err := flags.Parse(args); err != nil {
+		return err
+	}
+	earlier, err := readResults(*file)
+	if err != nil {
+		return err
+	}
+	defer r.close()
+	var results []result
+	for round := *first; round < *first+*n; round++ {
+		p := newPlan(*seed, round)
+		if i := slices.IndexFunc(earlier, func(e result) bool { return e.plan == p }); i >= 0 {
+			results = append(results, earlier[i])
+			continue
+		}
+		res, err := r.play(ctx, p)
+		if err != nil {
+			return err
+		}
+		fmt.Fprintln(out, res)
+		if err := appendResult(*file, res); err != nil {
+			return err
+		}
+		results = append(results, res)
+	}
+	return report(out, results)
+}
+
+// runner keeps a cluster for as long as the rounds can use it.
+type runner struct {
+	out         io.Writer
+	pgBin, logs string
+	programs    testcluster.Programs
+	pair        *pair
+}
+
+// attempts is how often a round is begun. On an overloaded machine a leader may lose its key before it has diverged.
+const attempts = 3
+
+// play plays one round. An error means that no divergence could be made; a rejoin that fails is a result.
+func (r *runner) play(ctx context.Context, p plan) (result, error) {
+	for attempt := 1; ; attempt++ {
+		if err := r.prepare(ctx, p.Archive); err != nil {
+			return result{}, err
+		}
+		res, err := r.pair.play(ctx, p)
+		if ctx.Err() != nil || err == nil && res.Problem == "" {
+			return res, ctx.Err()
+		}
+		saved := r.pair.saveLogs(filepath.Join(r.logs, fmt.Sprintf("seed-%d-round-%d-%d", p.Seed, p.Round, attempt)))
+		r.dropPair()
+		if err == nil || saved != nil || attempt == attempts {
+			return res, errors.Join(err, saved)
+		}
+		fmt.Fprintf(r.out, "round %d begins again, as no divergence was made: %v\n", p.Round, err)
+	}
+}
+
+// prepare builds the programs and starts a cluster, unless the last round has left one that fits.
+func (r *runner) prepare(ctx context.Context, archive bool) (err error) {
+	if r.pair != nil && r.pair.archives == archive {
+		return nil
+	}
+	r.dropPair()
+	if r.pgBin == "" {
+		if r.pgBin, err = testcluster.FindPostgres(); err != nil {
+			return err
+		}
+	}
+	if r.programs.Dir == "" {
+		if r.programs, err = testcluster.Build(ctx); err != nil {
+			return err
+		}
+	}
+	r.pair, err = startPair(ctx, r.programs, r.pgBin, archive)
+	return err
+}
+
+func (r *runner) dropPair() {
+	if r.pair == nil {
+		return
+	}
+	if err := r.pair.Close(); err != nil {
+		fmt.Fprintln(r.out, err)
+	}
+	r.pair = nil
+}
+
+func (r *runner) close() {
+	r.dropPair()
+	r.programs.Remove()
+}

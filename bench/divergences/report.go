@@ -1,0 +1,135 @@
+//go:build linux
+
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"text/tabwriter"
+)
+
+// cost is what one way to a standby took. Without bytes it has failed, or was not tried.
+type cost struct {
+	Bytes   int64
+	Seconds float64
+	Failure string `json:",omitempty"`
+}
+
+func (c cost) megabytes() float64 { return float64(c.Bytes) / (1 << 20) }
+func (c cost) seconds() float64   { return c.Seconds }
+
+func (c cost) String() string {
+	if c.Bytes == 0 {
+		return "-"
+	}
+	return fmt.Sprintf("%.0f MB in %.1f s", c.megabytes(), c.Seconds)
+}
+
+// result is what came of a round.
+type result struct {
+	plan
+	Agent, Rewind, Backup cost
+	Cloned                bool   `json:",omitempty"` // the old leader was copied anew
+	LeadsAgain            bool   `json:",omitempty"` // the old leader was elected before it had rejoined: there is nothing to compare
+	Problem               string `json:",omitempty"`
+}
+
+func (r result) String() string {
+	if r.Problem != "" {
+		return fmt.Sprintf("%v: FAILED: %s", r.plan, r.Problem)
+	}
+	return fmt.Sprintf("%v: %v (cloned: %v); pg_rewind %v; pg_basebackup %v", r.plan, r.Agent, r.Cloned, r.Rewind, r.Backup)
+}
+
+// readResults reads the lines of earlier runs. The file need not exist.
+func readResults(file string) ([]result, error) {
+	raw, err := os.ReadFile(file)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, nil
+	}
+	var results []result
+	for line := range bytes.Lines(raw) {
+		var r result
+		if err := json.Unmarshal(line, &r); err != nil {
+			return nil, fmt.Errorf("%s:%d: %w", file, len(results)+1, err)
+		}
+		results = append(results, r)
+	}
+	return results, err
+}
+
+func appendResult(file string, r result) error {
+	if file == "" {
+		return nil
+	}
+	f, err := os.OpenFile(file, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o644)
+	if err != nil {
+		return err
+	}
+	return errors.Join(json.NewEncoder(f).Encode(r), f.Close())
+}
+
+// groups are the rows of the table.
+var groups = []struct {
+	name string
+	has  func(result) bool
+}{
+	{crash, func(r result) bool { return r.KillAfter == 0 && r.Recycled == "" && r.Cause == crash }},
+	{cut, func(r result) bool { return r.KillAfter == 0 && r.Recycled == "" && r.Cause == cut }},
+	{"WAL recycled, archive", func(r result) bool { return r.KillAfter == 0 && r.Recycled != "" && r.Archive }},
+	{"WAL recycled, no archive", func(r result) bool { return r.KillAfter == 0 && r.Recycled != "" && !r.Archive }},
+	{"source killed", func(r result) bool { return r.KillAfter > 0 }},
+	{"all", func(result) bool { return true }},
+}
+
+// report prints medians, and returns an error if a round has failed.
+func report(out io.Writer, results []result) error {
+	good := func(r result) bool { return r.Problem == "" }
+	t := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(t, "\n\trounds\tstream\tcloned\tpg_rewind alone fails\tMB\t/pg_rewind\t/pg_basebackup\tseconds\t/pg_rewind\t/pg_basebackup")
+	for _, g := range groups {
+		all := only(results, g.has)
+		rs := only(all, good)
+		fmt.Fprintf(t, "%s\t%d\t%d\t%d\t%d\t%s\t%s\n", g.name, len(all), len(rs), len(only(rs, func(r result) bool { return r.Cloned })),
+			len(only(rs, func(r result) bool { return r.Rewind.Failure != "" })), columns(rs, cost.megabytes), columns(rs, cost.seconds))
+	}
+	errs := []error{t.Flush()}
+	for _, r := range results {
+		if !good(r) {
+			errs = append(errs, errors.New(r.String()))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func only(results []result, keep func(result) bool) []result {
+	return slices.DeleteFunc(slices.Clone(results), func(r result) bool { return !keep(r) })
+}
+
+// columns are the medians of a quantity, and of its ratios to those of the two programs in the same round.
+func columns(results []result, of func(cost) float64) string {
+	var own, toRewind, toBackup []float64
+	for _, r := range results {
+		own = append(own, of(r.Agent))
+		if r.Rewind.Bytes > 0 {
+			toRewind = append(toRewind, of(r.Agent)/of(r.Rewind))
+		}
+		if r.Backup.Bytes > 0 {
+			toBackup = append(toBackup, of(r.Agent)/of(r.Backup))
+		}
+	}
+	return median(own) + "\t" + median(toRewind) + "\t" + median(toBackup)
+}
+
+func median(values []float64) string {
+	if len(values) == 0 {
+		return "-"
+	}
+	slices.Sort(values)
+	return fmt.Sprintf("%.2f", (values[(len(values)-1)/2]+values[len(values)/2])/2)
+}
