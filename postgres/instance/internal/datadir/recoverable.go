@@ -103,22 +103,17 @@ func (d *Dir) NeverConsistent(c *postgres.Control) (bool, error) {
 	return l != nil && l.method != "pg_start_backup", err
 }
 
-// segmentsOn lists the segments of the log that are here on the way to a timeline, and the last of them.
+// segmentsOn lists the segments of the log that are here on the way to a timeline, and the last of them. Where a timeline begins, only its
+// own file counts: that of its parent goes on with the abandoned branch, and PostgreSQL would replay it if it found no other.
 func (d *Dir) segmentsOn(target postgres.Timeline, h postgres.History, size int) (have map[postgres.LSN]bool, last postgres.LSN, err error) {
 	entries, err := os.ReadDir(filepath.Join(d.Path, "pg_wal"))
 	if err != nil {
 		return nil, 0, err
 	}
-	begin := map[postgres.Timeline]postgres.LSN{}
-	from := postgres.LSN(0)
-	for _, s := range h {
-		begin[s.Parent], from = from, s.LSN
-	}
-	begin[target] = from
 	have = map[postgres.LSN]bool{}
 	for _, e := range entries {
 		t, l, err := postgres.ParseWALFileName(e.Name(), size)
-		if b, passed := begin[t]; err == nil && passed && l+postgres.LSN(size) > b {
+		if err == nil && t == timelineAt(target, h, l+postgres.LSN(size)-1) {
 			have[l], last = true, max(last, l)
 		}
 	}

@@ -49,7 +49,7 @@ func (k *Keeper) keep(ctx context.Context, up postgres.Lineage, limit int64) err
 	if p.bytes() > limit {
 		return fmt.Errorf("%d MB of WAL is more than keep_diverged allows (%d MB)", p.bytes()>>20, limit>>20)
 	}
-	if p.read(ctx, k.Data); p.commits == 0 && p.problem == "" {
+	if p.read(ctx, k.Data); p.commits == 0 && p.problem == "" && p.start == p.from {
 		return nil // a shutdown checkpoint, as a rule: nobody misses it
 	}
 	all := datadir.Beside(k.Data.StateDir, k.Data.Path, ".diverged")

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
 	"slices"
@@ -19,8 +20,9 @@ import (
 type part struct {
 	timeline postgres.Timeline
 	from     postgres.LSN
-	files    []string // of pg_wal
-	segment  int64    // bytes of each
+	start    postgres.LSN // where the files begin: later than from, if the server has recycled the first ones
+	files    []string     // of pg_wal
+	segment  int64        // bytes of each
 
 	commits     int    // transactions that were committed there
 	first, last string // when
@@ -49,7 +51,7 @@ func (k *Keeper) part(ctx context.Context, up postgres.Lineage) (*part, error) {
 	if !known {
 		return nil, fmt.Errorf("the position where timeline %d diverged from the leader's WAL is unknown", timeline)
 	}
-	p := &part{timeline: timeline, from: from, segment: int64(c.WALSegmentSize)}
+	p := &part{timeline: timeline, from: from, start: math.MaxUint64, segment: int64(c.WALSegmentSize)}
 	entries, err := os.ReadDir(filepath.Join(k.Data.Path, "pg_wal"))
 	if err != nil {
 		return nil, err
@@ -57,7 +59,7 @@ func (k *Keeper) part(ctx context.Context, up postgres.Lineage) (*part, error) {
 	for _, e := range entries {
 		t, start, err := postgres.ParseWALFileName(e.Name(), c.WALSegmentSize)
 		if err == nil && t <= timeline && start+postgres.LSN(p.segment) > from && written(filepath.Join(k.Data.Path, "pg_wal", e.Name()), start) {
-			p.files = append(p.files, e.Name())
+			p.files, p.start = append(p.files, e.Name()), min(p.start, max(start, from))
 		}
 	}
 	return p, nil
@@ -99,7 +101,7 @@ func (p *part) read(ctx context.Context, d *datadir.Dir) {
 
 // arguments let pg_waldump read the part from where it begins on the newest timeline: that has a copy of what came before in the same file.
 func (p *part) arguments(folder string) []string {
-	return []string{"--path=" + folder, fmt.Sprintf("--timeline=%d", p.timeline), "--start=" + p.from.String()}
+	return []string{"--path=" + folder, fmt.Sprintf("--timeline=%d", p.timeline), "--start=" + p.start.String()}
 }
 
 // report is what an operator reads who looks for rows.
@@ -107,9 +109,12 @@ func (p *part) report(folder string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "This WAL was discarded when its server became a standby of a leader that does not have it.\n\n")
 	fmt.Fprintf(&b, "timeline:     %d, from %s on\n", p.timeline, p.from)
+	if p.start > p.from {
+		fmt.Fprintf(&b, "missing:      the WAL before %s was already recycled; an archive may have it\n", p.start)
+	}
 	if p.problem != "" {
 		fmt.Fprintf(&b, "transactions: unknown, as pg_waldump failed: %s\n", p.problem)
-	} else {
+	} else if p.commits > 0 {
 		fmt.Fprintf(&b, "transactions: %d committed, from %s to %s\n", p.commits, p.first, p.last)
 	}
 	fmt.Fprintf(&b, "\nTo see what they changed: pg_waldump %s\n", strings.Join(p.arguments(folder), " "))
