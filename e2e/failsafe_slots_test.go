@@ -64,12 +64,13 @@ func (s *siege) slotsMove(third *testcluster.Node) {
 	})
 	end := s.query(s.leader, "select pg_current_wal_flush_lsn()::text")
 	for _, slot := range []string{"permanent_physical", "permanent_logical"} {
-		s.query(s.leader, "select pg_replication_slot_advance($1, $2::text::pg_lsn)", slot, end)
 		for _, n := range s.Nodes {
 			if n == third && slot == "permanent_logical" {
 				continue
 			}
 			eventually(s.t, n.Name+" has moved "+slot, func() (bool, string) {
+				// Again and again: from PostgreSQL 17 on, a copy begins only when the slot has passed the standby's xmin.
+				s.query(s.leader, "select pg_replication_slot_advance($1, pg_current_wal_flush_lsn())", slot)
 				ctx, cancel := s.ctx()
 				defer cancel()
 				rows, err := s.SQL(ctx, n, `select coalesce(confirmed_flush_lsn, restart_lsn) >= $2::text::pg_lsn

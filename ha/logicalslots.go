@@ -98,12 +98,49 @@ func (v *View) logicalHere() []postgres.NamedSlot {
 func (v *View) outlived(s postgres.Slot) bool {
 	sql := v.Local.Obs.SQL
 	switch {
-	case s.Active || !s.Named || s.Synced || !v.mayDrop(s):
+	case s.Active || !s.Named || s.Synced && sql.InRecovery || !v.mayDrop(s):
 		return false
-	case !sql.InRecovery || sql.ServerVersion < syncsSlots && v.copiesSlots() && !s.Lost():
+	case !sql.InRecovery || !v.streamsFromOther() && !s.Lost() || sql.ServerVersion < syncsSlots && v.copiesSlots() && !s.Lost():
 		return !isNamed(v.logicalSlots(), s.Name)
 	}
 	return true
+}
+
+// streamsFromOther reports whether our standby follows another leader. Until then it may be elected, and its slots may be the only ones.
+func (v *View) streamsFromOther() bool {
+	return (v.other() != nil || v.Settings.StandbyCluster) && v.Local.Obs.SQL.Replication() == "streaming"
+}
+
+// blocksSync reports whether s is the original of a failover slot that the leader has taken over. PostgreSQL leaves it on a former primary,
+// where it keeps WAL for ever, and copies no slot to that standby while it is there.
+func (v *View) blocksSync(s postgres.Slot) bool {
+	return s.Failover && !s.Synced && v.streamsFromOther() && v.Store.Cluster.Status.Slots[s.Name] != 0
+}
+
+// superseded reports whether such an original may go, whoever has made it: its consumer has read on at the leader.
+func (v *View) superseded(s postgres.Slot) bool {
+	return v.blocksSync(s) && postgres.LSN(v.Store.Cluster.Status.Slots[s.Name]) > s.Confirmed &&
+		!s.Active && !v.Settings.Paused && !v.ignored(s)
+}
+
+// driftNotices name logical slots that are wrong and stay, as their consumers would lose their positions.
+func (v *View) driftNotices() []string {
+	sql := v.Local.Obs.SQL
+	var out []string
+	for _, s := range sql.Slots {
+		if v.blocksSync(s) && !v.superseded(s) && !v.outlived(s) {
+			out = append(out, "PostgreSQL copies no logical slots to this standby while it has "+s.Name+" from its time as primary: drop it here")
+		}
+	}
+	for _, want := range v.logicalSlots() {
+		s := sql.Slot(want.Name)
+		if s == nil || s.Plugin == "" || sql.InRecovery || s.Database == want.Database && s.Plugin == want.Plugin {
+			continue
+		}
+		out = append(out, fmt.Sprintf("the logical slot %s decodes database %s with %s, but the configuration says %s with %s: "+
+			"a slot cannot be changed, so give the new one another name", s.Name, s.Database, s.Plugin, want.Database, want.Plugin))
+	}
+	return out
 }
 
 // logicalNotices say which logical slots do not do what the configuration asks for.
@@ -112,7 +149,7 @@ func (v *View) logicalNotices() []string {
 	if w := v.cascadeWarning(); w != "" {
 		return []string{w} // as tanistctl says it, so that it shows once
 	}
-	if missing := v.uncopied(); len(missing) > 0 {
+	if missing := v.missingCopies(); len(missing) > 0 {
 		return []string{fmt.Sprintf("this standby has no copy of the logical slots %s: if it is promoted, their consumers must start over", strings.Join(missing, ", "))}
 	}
 	for _, s := range sql.Slots {

@@ -77,7 +77,7 @@ func (v *View) advance(named []postgres.NamedSlot, mirrored []string) map[string
 	for _, s := range sql.Slots {
 		leaders := max(v.Store.Cluster.Status.Slots[s.Name], v.Failsafe.Promise.Slots[s.Name])
 		reached, at := min(postgres.LSN(leaders), sql.Replayed), s.RestartLSN
-		follows := isNamed(named, s.Name) || slices.Contains(mirrored, s.Name) && at+fewestAdvance <= reached
+		follows := isNamed(named, s.Name) || slices.Contains(mirrored, s.Name) && (s.HoldsRows || at+fewestAdvance <= reached)
 		if !s.Physical {
 			at, follows = s.Confirmed, s.Named && !s.Synced && isNamed(v.logicalSlots(), s.Name)
 			reached = min(reached, at+mostAdvance)
@@ -93,7 +93,7 @@ func (v *View) advance(named []postgres.NamedSlot, mirrored []string) map[string
 }
 
 // slotPositions are what the standbys advance their own slots by: those of members, which retained lists, and those of the configuration.
-// all says that members of another kind read them, too.
+// Failover slots are among them for superseded. all says that members of another kind read them, too.
 func (v *View) slotPositions(all bool, retained []string) map[string]uint64 {
 	sql, at := v.Local.Obs.SQL, map[string]uint64{}
 	wanted := func(name string) bool {
@@ -102,7 +102,7 @@ func (v *View) slotPositions(all bool, retained []string) map[string]uint64 {
 	}
 	for _, s := range sql.Slots {
 		switch {
-		case !wanted(s.Name):
+		case !wanted(s.Name) && (!s.Failover || sql.InRecovery):
 		case s.Physical && s.RestartLSN != 0:
 			at[s.Name] = uint64(s.RestartLSN)
 		case s.Confirmed != 0:

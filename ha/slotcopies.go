@@ -22,10 +22,18 @@ func (v *View) slotsToCopy() []string {
 	return names
 }
 
-// uncopied are the logical slots of the leader that our standby could have and has not.
+// uncopied are the missing copies that a restart would take over.
 func (v *View) uncopied() []string {
+	if sql := v.Local.Obs.SQL; sql == nil || sql.ServerVersion >= syncsSlots {
+		return nil
+	}
+	return v.missingCopies()
+}
+
+// missingCopies are the logical slots of the leader that our standby could have and has not.
+func (v *View) missingCopies() []string {
 	sql := v.Local.Obs.SQL
-	if sql == nil || !sql.InRecovery || sql.ServerVersion >= syncsSlots {
+	if !sql.InRecovery {
 		return nil
 	}
 	var names []string

@@ -108,7 +108,7 @@ func (v *View) slotOrder(now time.Time) EnsureSlots {
 	for _, s := range v.Local.Obs.SQL.Slots {
 		switch {
 		case !s.Physical:
-			if v.outlived(s) {
+			if v.outlived(s) || v.superseded(s) {
 				a.Drop = append(a.Drop, s.Name)
 			}
 		case s.Active || !v.mayDrop(s):
@@ -153,7 +153,12 @@ func (v *View) needed(now time.Time, name string) bool {
 
 // changes reports whether slots are to be made, dropped or freed.
 func (a EnsureSlots) changes(have []postgres.Slot) bool {
-	return len(a.Drop) > 0 || len(a.Free) > 0 || a.missing(have)
+	return len(a.Drop) > 0 || len(a.Free) > 0 || a.missing(have) || slices.ContainsFunc(have, a.inherits)
+}
+
+// inherits reports whether a slot of the configuration is PostgreSQL's copy from the former leader, and is not yet noted as ours.
+func (a EnsureSlots) inherits(s postgres.Slot) bool {
+	return s.Synced && !s.Named && slices.ContainsFunc(a.Named, func(n postgres.NamedSlot) bool { return n.Name == s.Name && !n.Physical() })
 }
 
 // missing reports whether a slot has to be made. One of another kind that has its name stays: slotNotices tells of it.
@@ -207,7 +212,7 @@ func (v *View) slotNotices() []string {
 	if sql == nil {
 		return nil
 	}
-	out := v.logicalNotices()
+	out := slices.Concat(v.logicalNotices(), v.driftNotices())
 	if w := v.slotWarning(); w != "" {
 		out = append(out, w) // as tanistctl says it, so that it shows once
 	}

@@ -137,6 +137,7 @@ type Slot struct {
 	Database   string `json:",omitempty"` // of a logical slot
 	Plugin     string `json:",omitempty"` // of a logical slot
 	Synced     bool   `json:",omitempty"` // PostgreSQL itself has copied it from a primary
+	Failover   bool   `json:",omitempty"` // logical: standbys may copy it (PostgreSQL 17)
 	Confirmed  LSN    `json:",omitempty"` // logical: the position that its consumer has confirmed
 	Left       *int64 `json:",omitempty"` // how many bytes of WAL may follow before PostgreSQL invalidates it; nil: there is no limit
 	HoldsRows  bool   `json:",omitempty"` // it keeps old versions of rows from being removed (xmin)

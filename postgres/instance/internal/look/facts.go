@@ -32,7 +32,8 @@ const factsQuery = `SELECT rec.y,
   FROM pg_stat_replication),
  (SELECT json_agg(json_build_object('Name', slot_name, 'Physical', slot_type = 'physical', 'Active', active,
    'RestartLSN', restart_lsn, 'WALStatus', wal_status, 'Database', database, 'Plugin', plugin, 'HoldsRows', xmin IS NOT NULL,
-   'Confirmed', confirmed_flush_lsn, 'Synced', to_jsonb(s) -> 'synced', 'Left', safe_wal_size)) FROM pg_replication_slots s WHERE NOT temporary),
+   'Confirmed', confirmed_flush_lsn, 'Synced', to_jsonb(s) -> 'synced', 'Failover', to_jsonb(s) -> 'failover',
+   'Left', safe_wal_size)) FROM pg_replication_slots s WHERE NOT temporary),
  extract(epoch FROM pg_conf_load_time()), coalesce(current_setting('restore_command', true), '') <> '',
  (SELECT bool_and(coalesce(a.wait_event IN ('CheckpointerMain', 'CheckpointWriteDelay', 'WalSenderMain'), false)) FROM pg_stat_activity a
   WHERE a.backend_type = 'checkpointer' OR a.pid IN (SELECT pid FROM pg_stat_replication WHERE state = 'streaming')),
@@ -168,6 +169,7 @@ func readSlots(r *answer.Row, f *postgres.SQLFacts, made func(slot string) (forM
 	var slots []struct {
 		Name                                string
 		Physical, Active, HoldsRows, Synced bool
+		Failover                            bool
 		RestartLSN, Confirmed, WALStatus    string
 		Database, Plugin                    string
 		Left                                *int64
@@ -177,7 +179,7 @@ func readSlots(r *answer.Row, f *postgres.SQLFacts, made func(slot string) (forM
 		forMember, forName := made(s.Name)
 		f.Slots = append(f.Slots, postgres.Slot{Name: s.Name, Physical: s.Physical, Active: s.Active, RestartLSN: r.Parse(s.RestartLSN),
 			WALStatus: s.WALStatus, Ours: s.Physical && forMember, Named: forName, Database: s.Database, Plugin: s.Plugin, HoldsRows: s.HoldsRows,
-			Confirmed: r.Parse(s.Confirmed), Synced: s.Synced, Left: s.Left})
+			Confirmed: r.Parse(s.Confirmed), Synced: s.Synced, Failover: s.Failover, Left: s.Left})
 	}
 }
 

@@ -59,11 +59,12 @@ func (k *Keeper) Create(ctx context.Context, names []string) error {
 // order is a list of changes that is being carried out. One that fails does not keep the others from being tried.
 type order struct {
 	*Keeper
-	ctx  context.Context
-	conn postgres.Conn
-	have map[string]bool   // the slots that exist
-	in   map[string]string // the databases of the logical ones
-	errs []error
+	ctx    context.Context
+	conn   postgres.Conn
+	have   map[string]bool   // the slots that exist
+	in     map[string]string // the databases of the logical ones
+	synced map[string]bool   // those that PostgreSQL has copied from a primary
+	errs   []error
 }
 
 func (o *order) failed(what string, err error) {
@@ -82,7 +83,7 @@ func (k *Keeper) Change(ctx context.Context, w postgres.SlotOrder, unwanted func
 		return fmt.Errorf("ensure slots: connect: %w", err)
 	}
 	defer answer.Close(conn)
-	o := &order{Keeper: k, ctx: ctx, conn: conn, have: map[string]bool{}, in: map[string]string{}}
+	o := &order{Keeper: k, ctx: ctx, conn: conn, have: map[string]bool{}, in: map[string]string{}, synced: map[string]bool{}}
 	if err := o.drop(unwanted); err != nil {
 		return fmt.Errorf("ensure slots: %w", err)
 	}
@@ -106,11 +107,16 @@ func (k *Keeper) Change(ctx context.Context, w postgres.SlotOrder, unwanted func
 	return nil
 }
 
-// create makes the slots of one kind that the configuration names and that are missing.
+// create makes the slots of one kind that the configuration names and that are missing. One that PostgreSQL has copied from the
+// former leader counts as made here.
 func (o *order) create(slots []postgres.NamedSlot, physical bool) {
 	for _, s := range slots {
-		if s.Physical() == physical && !o.have[s.Name] {
+		switch {
+		case s.Physical() != physical:
+		case !o.have[s.Name]:
 			o.failed("create slot "+s.Name, o.createNamed(s))
+		case !physical && o.synced[s.Name]:
+			o.failed("take over slot "+s.Name, o.remember(nil, []string{named + s.Name}))
 		}
 	}
 }
@@ -148,14 +154,15 @@ func createLogical(s postgres.NamedSlot, major int) string {
 
 // drop drops the slots for which unwanted is true and that nobody uses, and learns which others there are.
 func (o *order) drop(unwanted func(name string, physical bool) bool) error {
-	rows, err := o.conn.Query(o.ctx, "SELECT slot_name, active, wal_status, slot_type = 'physical', database FROM pg_replication_slots WHERE NOT temporary")
+	rows, err := o.conn.Query(o.ctx, "SELECT slot_name, active, wal_status, slot_type = 'physical',"+
+		" to_jsonb(s) @> '{\"synced\": true}', database FROM pg_replication_slots s WHERE NOT temporary")
 	if err != nil {
 		return err
 	}
 	for _, cols := range rows {
 		r := &answer.Row{Cols: cols}
 		name, active, status, physical := r.Text(), r.Bool(), r.Text(), r.Bool()
-		o.have[name] = true
+		o.have[name], o.synced[name] = true, r.Bool()
 		if !physical {
 			o.in[name] = r.Text()
 		}
@@ -198,18 +205,26 @@ func (o *order) advance(name string, to postgres.LSN) error {
 	return err
 }
 
-// free makes a slot anew that keeps the same log, and no old versions of rows: those go with the slot alone. A temporary one keeps the log meanwhile.
+// spare is a temporary slot that keeps the WAL while another one is replaced.
+const spare = "tanist_spare"
+
+// free replaces a slot by one that keeps the same WAL and has no xmin. A copy would inherit the xmin, so it takes a new slot, and that
+// begins at the last restartpoint. A slot that needs older WAL stays as it is until its consumer has caught up.
 func (o *order) free(name string) error {
-	slot, spare := postgres.QuoteLiteral(name), postgres.QuoteLiteral("tanist_spare")
-	err := o.conn.Exec(o.ctx, "SELECT pg_catalog.pg_copy_physical_replication_slot("+slot+", "+spare+", true)")
-	if err != nil {
+	if err := o.conn.Exec(o.ctx, "SELECT pg_catalog.pg_create_physical_replication_slot('"+spare+"', true, true)"); err != nil {
 		return err
 	}
-	if err = dropSlot(o.ctx, o.conn, name); err == nil {
-		err = o.conn.Exec(o.ctx, "SELECT pg_catalog.pg_copy_physical_replication_slot("+spare+", "+slot+", false)")
+	slot := postgres.QuoteLiteral(name)
+	reached, err := o.conn.Query(o.ctx, "SELECT pg_catalog.pg_replication_slot_advance(n.slot_name, s.restart_lsn)"+
+		" FROM pg_replication_slots n, pg_replication_slots s"+
+		" WHERE n.slot_name = '"+spare+"' AND s.slot_name = "+slot+" AND n.restart_lsn <= s.restart_lsn")
+	if err == nil && len(reached) > 0 {
+		if err = dropSlot(o.ctx, o.conn, name); err == nil {
+			err = o.conn.Exec(o.ctx, "SELECT pg_catalog.pg_copy_physical_replication_slot('"+spare+"', "+slot+", false)")
+		}
 	}
 	if answer.Code(err) == postgres.CodeObjectInUse {
 		err = nil
 	}
-	return errors.Join(err, dropSlot(o.ctx, o.conn, "tanist_spare"))
+	return errors.Join(err, dropSlot(o.ctx, o.conn, spare))
 }
