@@ -81,6 +81,10 @@ type Task struct {
 	Methods []ReplicaMethod `json:",omitempty"`
 	// SystemID is that of the cluster which a clone has to belong to, "": unknown. A method may restore the backup of another one.
 	SystemID string `json:",omitempty"`
+	// FromStandby lets a rewind use an Upstream that is in recovery, as all servers of a standby cluster are.
+	FromStandby bool `json:",omitempty"`
+	// OwnArchive is a restore_command that a rewind tries before that of the settings, which may read another cluster's archive.
+	OwnArchive string `json:",omitempty"`
 }
 
 // Upstream is a server to clone, stream or rewind from.

@@ -1,9 +1,11 @@
 package instance
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -83,7 +85,7 @@ func (i *Instance) lineage(ctx context.Context, t postgres.Task) (postgres.Outco
 		return postgres.Outcome{}, errors.New("no upstream is specified")
 	}
 	u := t.Upstream
-	conn, err := i.roles.OpenReplication(ctx, i.roles.Today(i.roles.Replication).Conninfo(u.Host, u.Port, "replication"))
+	conn, err := i.openUpstream(ctx, u)
 	if err != nil {
 		return postgres.Outcome{}, fmt.Errorf("connect to %s for replication: %w", u.Name, err)
 	}
@@ -109,6 +111,30 @@ func (i *Instance) lineage(ctx context.Context, t postgres.Task) (postgres.Outco
 	}
 	l.Gone = t.End != 0 && logGone(ctx, conn, t)
 	return postgres.Outcome{Lineage: l}, nil
+}
+
+// openUpstream opens a replication connection to the server that a standby of u streams from: of several hosts, the primary. The driver's
+// target_session_attrs needs SQL, which such a connection does not take.
+func (i *Instance) openUpstream(ctx context.Context, u *postgres.Upstream) (postgres.Conn, error) {
+	role := i.roles.Today(i.roles.Replication)
+	if !u.Primary || !strings.Contains(u.Host, ",") {
+		return i.roles.OpenReplication(ctx, role.Conninfo(u.Host, u.Port, "replication"))
+	}
+	var errs []error
+	for host := range strings.SplitSeq(u.Host, ",") {
+		conn, err := i.roles.OpenReplication(ctx, role.Conninfo(host, u.Port, "replication"))
+		if err != nil {
+			errs = append(errs, err)
+			continue
+		}
+		standby, err := inHotStandby(ctx, conn)
+		if err == nil && !standby {
+			return conn, nil
+		}
+		answer.Close(conn)
+		errs = append(errs, cmp.Or(err, fmt.Errorf("%s is a standby", host)))
+	}
+	return nil, errors.Join(errs...)
 }
 
 // logPatience is how long a server may take to say that it has no more of the log. One that has it begins to send, and is left.

@@ -13,10 +13,8 @@ import (
 
 // ServerArguments is the command line of the server: what must be the same on all members cannot be changed by a file.
 func (cf *Files) ServerArguments(s postgres.Settings, control *postgres.Control, standby bool) []string {
-	args := []string{"-D", cf.Data.Path, "--config_file=" + cf.Path(".conf")}
-	if cf.Dir != cf.Data.Path {
-		args = append(args, "--data_directory="+cf.Data.Path)
-	}
+	// A data_directory in the files would win over -D, and a clone has the files of its source.
+	args := []string{"-D", cf.Data.Path, "--config_file=" + cf.Path(".conf"), "--data_directory=" + cf.Data.Path}
 	settings := cf.Controlled(s, control, standby)
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		args = append(args, "--"+name+"="+settings[name])

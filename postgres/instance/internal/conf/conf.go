@@ -2,6 +2,7 @@ package conf
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -47,6 +48,7 @@ var fileOnly = []string{"wal_keep_size", "wal_keep_segments"}
 type Stream struct {
 	Conninfo string // primary_conninfo, "" for no upstream
 	Slot     string
+	Archive  string // a restore_command that is tried before that of the settings
 }
 
 // Following is the stream of a standby of u, or of one without an upstream.
@@ -114,6 +116,9 @@ func (cf *Files) recoverySection(s postgres.Settings, st Stream) map[string]stri
 		if !ofStandbys(n) {
 			delete(r, n)
 		}
+	}
+	if st.Archive != "" {
+		r["restore_command"] = "( " + st.Archive + " ) || ( " + cmp.Or(r["restore_command"], "false") + " )"
 	}
 	if _, chosen := s.Parameters[retryInterval]; !chosen {
 		r[retryInterval] = "1s"

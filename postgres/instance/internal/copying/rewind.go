@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tanist-ha/tanist/internal/answer"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/conf"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
@@ -58,11 +59,37 @@ func (c *Copier) Rewind(ctx context.Context, t postgres.Task, phase func(postgre
 	if err := c.Roles.WritePassFile(u.Host, u.Port); err != nil {
 		return err
 	}
-	if err := c.Conf.AsStandby(conf.Following(u, c.Roles.PrimaryConninfo(u))); err != nil {
+	stream := conf.Following(u, c.Roles.PrimaryConninfo(u))
+	stream.Archive = t.OwnArchive
+	if err := c.Conf.AsStandby(stream); err != nil {
 		return err
 	}
 	c.Discarded.Keep(ctx, t.Lineage)
-	return c.runRewind(ctx, u, phase)
+	if t.FromStandby {
+		if err := c.checkpointSource(ctx, u); err != nil {
+			c.Log.Info("no checkpoint on the source: pg_rewind may not see its timeline before the next one", "upstream", u.Name, "error", err)
+		}
+	}
+	return c.runRewind(ctx, t, phase)
+}
+
+// checkpointPatience bounds the wait for a checkpoint on the source of a rewind.
+const checkpointPatience = time.Minute
+
+// checkpointSource brings the timeline in the source's pg_control up to date: before version 16, pg_rewind goes by the last checkpoint.
+// The leader of an ordinary cluster makes one by itself after its promotion.
+func (c *Copier) checkpointSource(ctx context.Context, u *postgres.Upstream) error {
+	if c.Data.Major >= 16 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, checkpointPatience)
+	defer cancel()
+	conn, err := c.Roles.OpenRewind(ctx, u)
+	if err != nil {
+		return err
+	}
+	defer answer.Close(conn)
+	return conn.Exec(ctx, "CHECKPOINT")
 }
 
 // recoverSingle lets the server replay its log in single-user mode, in which nobody can connect, and shut down: pg_rewind
@@ -91,13 +118,14 @@ func (c *Copier) recoverSingle(ctx context.Context, control *postgres.Control) e
 
 // runRewind runs pg_rewind. Once it has begun to change files, an interruption leaves a directory that must not be
 // started: the marker says so.
-func (c *Copier) runRewind(ctx context.Context, u *postgres.Upstream, phase func(postgres.Phase)) error {
+func (c *Copier) runRewind(ctx context.Context, t postgres.Task, phase func(postgres.Phase)) error {
+	u := t.Upstream
 	if err := c.Data.WriteMarker(datadir.Marker{Work: postgres.TaskRewind}); err != nil {
 		return err
 	}
 	begun, progress := false, meter{work: "rewind", phase: phase}
 	cmd := program.Command{
-		Path: c.Data.Programs.Path(program.Rewind), Args: c.rewindArguments(ctx, u), Env: append(c.Roles.ToolEnvironment(), "PGOPTIONS="+c.Roles.RewindOptions()), Dir: c.Data.StateDir,
+		Path: c.Data.Programs.Path(program.Rewind), Args: c.rewindArguments(ctx, t), Env: append(c.Roles.ToolEnvironment(), "PGOPTIONS="+c.Roles.RewindOptions()), Dir: c.Data.StateDir,
 		Line: func(line string) {
 			// The last line before the first change (PostgreSQL source, pg_rewind.c); LC_ALL=C keeps it English.
 			begun = begun || strings.Contains(strings.ToLower(line), "need to copy")
@@ -139,9 +167,11 @@ func (c *Copier) spoilt(err error) error {
 	return err
 }
 
-func (c *Copier) rewindArguments(ctx context.Context, u *postgres.Upstream) []string {
-	source := c.Roles.ToolConninfo(c.Roles.Rewind, u, c.Roles.Database)
-	source["target_session_attrs"] = "read-write"
+func (c *Copier) rewindArguments(ctx context.Context, t postgres.Task) []string {
+	source := c.Roles.ToolConninfo(c.Roles.Rewind, t.Upstream, c.Roles.Database)
+	if !t.FromStandby {
+		source["target_session_attrs"] = "read-write"
+	}
 	args := []string{
 		"--target-pgdata=" + c.Data.Path, "--source-server=" + source.Format(), "--progress", "--no-ensure-shutdown", "--no-sync",
 	}

@@ -1,0 +1,101 @@
+//go:build linux
+
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/tanist-ha/tanist/internal/testcluster"
+)
+
+// standbyOf makes a standby cluster; no agent runs yet. Its method "backup" copies that folder.
+func standbyOf(t *testing.T, nodes int, remote map[string]any, backup string) *cluster {
+	t.Helper()
+	dynamic := quick()
+	dynamic["standby_cluster"] = remote
+	return newCluster(t, testcluster.Options{Nodes: nodes, Scope: "copy", Dynamic: dynamic,
+		Config: func(c *testcluster.Cluster, n *testcluster.Node) (map[string]any, error) {
+			cfg, err := testcluster.BaseConfig(c, n)
+			testcluster.Set(cfg, "postgresql.pg_hba", []any{"local all all trust", "host all,replication all 127.0.0.0/8 trust"})
+			if backup != "" {
+				testcluster.Set(cfg, "postgresql.backup", map[string]any{"no_leader": true, "no_params": true,
+					"command": "cp -a " + backup + "/. " + n.DataDir})
+			}
+			return cfg, err
+		}})
+}
+
+// TestRemoteHosts lists both members of the other cluster, its standby first. The copy follows the primary, and leaves no slot elsewhere.
+func TestRemoteHosts(t *testing.T) {
+	longForm(t)
+	main := startCluster(t, testcluster.Options{Nodes: 2, Dynamic: quick(),
+		Config: func(c *testcluster.Cluster, n *testcluster.Node) (map[string]any, error) {
+			n.PGPort = c.Nodes[0].PGPort
+			return testcluster.BaseConfig(c, n)
+		}})
+	first := main.healthy()
+	second := main.standby(first)
+	c := standbyOf(t, 1, map[string]any{"host": second.Host + "," + first.Host, "port": first.PGPort, "primary_slot_name": "far"}, "")
+	c.must(c.StartAll())
+	n := c.standbyLeader(nil)
+	c.arrives(first, "from_the_first", n)
+	if main.query(second, countSlot("far")) != "0" {
+		t.Error("a slot was made on the remote standby, where it keeps WAL for ever")
+	}
+	main.ctl("switchover", "--candidate", second.Name, "--force")
+	c.arrives(main.newLeader(first), "from_the_second", n)
+}
+
+// TestRemoteWithoutAgent copies a server that no agent runs, and whose configuration is outside of its data directory, as on Debian.
+// Then an agent takes that server over while it runs.
+func TestRemoteWithoutAgent(t *testing.T) {
+	longForm(t)
+	main := newCluster(t, testcluster.Options{Nodes: 2, Dynamic: quick()})
+	source := main.Nodes[0]
+	etc := main.startByHand(source)
+	c := standbyOf(t, 1, map[string]any{"host": source.Host, "port": source.PGPort}, "")
+	n := c.Nodes[0]
+	c.configure(n, map[string]any{"nofailover": true})
+	c.must(n.Start())
+	c.prints("nofailover", "explain", c.Scope, n.Name) // why it makes no first copy
+	c.tag(n, nil)
+	c.arrives(source, "before_the_agent", c.standbyLeader(nil))
+	c.step(n.Stop)
+
+	before, _ := source.Postmaster()
+	cfg, err := testcluster.BaseConfig(main.Cluster, source)
+	main.must(err)
+	testcluster.Set(cfg, "postgresql.config_dir", etc)
+	main.must(source.WriteConfig(cfg))
+	main.must(source.Start())
+	main.newLeader(nil)
+	main.must(main.Nodes[1].Start())
+	main.hasTables("before_the_agent")
+	if now, _ := source.Postmaster(); now != before {
+		t.Error("the server was restarted")
+	}
+}
+
+// startByHand makes and starts a server on the host of n, and returns the folder of its configuration.
+func (c *cluster) startByHand(n *testcluster.Node) string {
+	c.t.Helper()
+	etc, err := n.MakeDir("etc", 0o700)
+	c.must(err)
+	c.run(c.PGBin+"/initdb", "--no-sync", "--username=postgres", n.DataDir)
+	for name, text := range map[string]string{
+		"pg_ident.conf": "",
+		"pg_hba.conf":   "local all all trust\nhost all all 127.0.0.0/8 trust\nhost replication all 127.0.0.0/8 trust\n",
+		"postgresql.conf": fmt.Sprintf("data_directory = '%s'\nlisten_addresses = '%s'\nport = %d\nunix_socket_directories = '%s'\n",
+			n.DataDir, n.Host, n.PGPort, n.SocketDir),
+	} {
+		c.must(os.Remove(filepath.Join(n.DataDir, name)))
+		_, err := n.WriteFile("etc/"+name, text)
+		c.must(err)
+	}
+	c.run(c.PGBin+"/pg_ctl", "start", "-D", etc, "-l", n.Dir+"/server.log")
+	c.query(n, "create role replicator login replication")
+	return etc
+}
