@@ -190,6 +190,7 @@ func slotOutlastsStop(c *cluster) {
 	leader := c.healthy()
 	c.patch(leader, logicalSlot("feed", "postgres"))
 	c.yields(leader, "1", countSlot("feed"))
+	c.arrives(leader, "unread")
 	c.step(c.standby(leader).Stop)
 	c.step(leader.Stop)
 	c.configure(leader, map[string]any{"nofailover": true})
@@ -198,5 +199,5 @@ func slotOutlastsStop(c *cluster) {
 	c.tag(leader, nil)
 	c.newLeader(nil)
 	c.must(c.standby(leader).Start())
-	c.yields(leader, "1", countSlot("feed"))
+	c.yields(leader, "1", "select count(*) from pg_logical_slot_peek_changes('feed', null, null) where data like '%unread: INSERT%'")
 }

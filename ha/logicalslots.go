@@ -2,6 +2,7 @@ package ha
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/tanist-ha/tanist/postgres"
@@ -39,7 +40,15 @@ func (v *View) levelChanges() bool {
 // copiesSlots reports whether our server, while it is a standby, is to copy the logical slots of the leader. It can do so only from a primary, through a slot.
 func (v *View) copiesSlots() bool {
 	t := v.Settings.Tags
-	return len(v.logicalSlots()) > 0 && v.decodes() && !t.NoFailover && !t.NoStream && t.ReplicateFrom == ""
+	return (len(v.logicalSlots()) > 0 && !t.NoFailover || v.hasSyncedCopies()) && v.decodes() && !t.NoStream && t.ReplicateFrom == ""
+}
+
+// hasSyncedCopies reports whether PostgreSQL has copied slots to our standby on our behalf. Only the synchronization can move or drop them,
+// so it stays on when the configuration no longer asks for them.
+func (v *View) hasSyncedCopies() bool {
+	sql := v.Local.Obs.SQL
+	return sql != nil && sql.InRecovery && v.Settings.Postgres.Parameter(postgres.RoleReplica, "sync_replication_slots") == "" &&
+		slices.ContainsFunc(sql.Slots, func(s postgres.Slot) bool { return s.Synced })
 }
 
 // cascadeWarning names the logical slots of the leader that our standby cannot have although it may lead next, and the tag that is why; "":
