@@ -1,6 +1,7 @@
 package ha
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -78,4 +79,31 @@ func (v *View) standbyConf(conf map[string]string) map[string]string {
 		conf["recovery_min_apply_delay"] = s.ApplyDelay
 	}
 	return conf
+}
+
+// standbyParameters are the parameters in a standby cluster. Settings of recovery among them replace recovery_conf as a whole, so those of
+// the standby cluster have to be there as well.
+func (v *View) standbyParameters() map[string]string {
+	s := &v.Settings.Postgres
+	for _, name := range []string{"restore_command", "archive_cleanup_command", "recovery_min_apply_delay", "recovery_end_command"} {
+		if _, set := s.Parameters[name]; set {
+			return v.standbyConf(s.Parameters)
+		}
+	}
+	return s.Parameters
+}
+
+// rewindTask rewinds from the leader, or from the remote server of a standby cluster that has one. The WAL that a former primary has to
+// undo is in its own cluster's archive, not in that of standby_cluster.
+func (v *View) rewindTask() postgres.Task {
+	t := postgres.Task{Kind: postgres.TaskRewind, Upstream: v.leaderUpstream(), Lineage: v.Rejoin.Lineage}
+	if !v.Settings.StandbyCluster {
+		return t
+	}
+	t.Upstream = cmp.Or(v.remote(), t.Upstream)
+	t.FromStandby = !t.Upstream.Primary
+	if s := &v.Settings.Postgres; v.Settings.Standby.RestoreCommand != "" {
+		t.OwnArchive = cmp.Or(s.Parameter(postgres.RoleReplica, "restore_command"), s.RecoveryConf["restore_command"])
+	}
+	return t
 }

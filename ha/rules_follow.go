@@ -216,11 +216,8 @@ func followRewind(now time.Time, v *View) Verdict {
 	if m := v.leaderMember(); m.Data.CheckpointAfterPromote != nil && !*m.Data.CheckpointAfterPromote {
 		return wait("waiting for the leader %s to checkpoint after its promotion", m.Name)
 	}
-	from := v.leaderUpstream()
-	if remote := v.remote(); v.Settings.StandbyCluster && remote != nil {
-		from = remote // pg_rewind needs a primary
-	}
-	return act("running pg_rewind from "+from.Name+": "+d.Reason, RunTask{Task: postgres.Task{Kind: postgres.TaskRewind, Upstream: from, Lineage: v.Rejoin.Lineage}, Why: WhyRejoin})
+	t := v.rewindTask()
+	return act("running pg_rewind from "+t.Upstream.Name+": "+d.Reason, RunTask{Task: t, Why: WhyRejoin})
 }
 
 // followWipe empties a diverged data directory where the configuration allows that; a new clone follows.

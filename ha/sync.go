@@ -147,7 +147,7 @@ func (v *View) serverSettings() postgres.Settings {
 	s := v.Settings.Postgres
 	s.SyncSlots = v.copiesSlots()
 	if v.Settings.StandbyCluster {
-		s.RecoveryConf = v.standbyConf(s.RecoveryConf)
+		s.RecoveryConf, s.Parameters = v.standbyConf(s.RecoveryConf), v.standbyParameters()
 		if v.leadsStandbys() && len(s.Roles) > 0 { // for the server itself, it is one standby of two kinds
 			s.Roles = maps.Clone(s.Roles)
 			s.Roles[postgres.RoleReplica] = s.Roles[postgres.RoleStandbyLeader]
