@@ -202,7 +202,7 @@ func readUpstream(s *situation, w *words) {
 }
 
 // readRejoin: lineage tl N lsn LSN [in-recovery] [sysid ID] [switches N@LSN ...] | [since TIME] [asked TIME] [first TIME] [tries N] [gone
-// LSN] [recovered] [rewinds N] [failed TIME TEXT].
+// LSN] [recovered] [rewinds N] [rewound N] [failed TIME TEXT].
 func readRejoin(s *situation, w *words) {
 	r := &s.v.Rejoin
 	for w.more() {
@@ -233,6 +233,8 @@ func readRejoin(s *situation, w *words) {
 			r.Gone = w.lsn()
 		case "recovered":
 			r.Recovered = true
+		case "rewound":
+			r.Rewound = w.number()
 		case "rewinds":
 			r.Rewinds = w.number()
 		case "failed":
