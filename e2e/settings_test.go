@@ -1,0 +1,92 @@
+//go:build linux
+
+package e2e
+
+import (
+	"context"
+	"errors"
+	"os"
+	"testing"
+
+	"github.com/tanist-ha/tanist/internal/testcluster"
+)
+
+// TestSettings runs a pair that replicates with client certificates, which pg_ident maps to the role.
+func TestSettings(t *testing.T) {
+	longForm(t)
+	c := startCluster(t, testcluster.Options{Nodes: 1, Dynamic: quick(), Config: withClientCertificates})
+	c.tell([]chapter{
+		{"list shows how far a clone is", showsProgress},
+		{"a renewed client certificate", usesRenewedCertificate},
+		{"an old name of a parameter", translatesOldName},
+		{"cluster_type and member_slots_ttl", dropsSlotOfAbsentMember},
+	})
+}
+
+// certify writes the file that has the certificate and the key of a member, and returns its path.
+func certify(c *testcluster.Cluster, n *testcluster.Node, name string) (string, error) {
+	issued, err := c.Authority.Issue(name, n.Host)
+	if err != nil {
+		return "", err
+	}
+	cert, certErr := os.ReadFile(issued.Cert)
+	key, keyErr := os.ReadFile(issued.Key)
+	path, err := n.WriteFile("member.pem", string(cert)+string(key))
+	return path, errors.Join(certErr, keyErr, err, os.Chmod(path, 0o600))
+}
+
+func withClientCertificates(c *testcluster.Cluster, n *testcluster.Node) (map[string]any, error) {
+	pem, err := certify(c, n, "member-"+n.Name)
+	if err != nil {
+		return nil, err
+	}
+	cfg, err := testcluster.BaseConfig(c, n)
+	for path, value := range map[string]any{
+		"parameters.ssl": "on", "parameters.ssl_ca_file": c.Authority.CA(),
+		"parameters.ssl_cert_file": pem, "parameters.ssl_key_file": pem,
+		"authentication.replication": map[string]any{"username": "replicator", "sslmode": "verify-full", "sslrootcert": c.Authority.CA(),
+			"sslcert": pem, "sslkey": pem},
+		"pg_hba":     []any{"local all all trust", "host all all 127.0.0.0/8 trust", "hostssl replication all 127.0.0.0/8 cert map=members"},
+		"pg_ident":   []any{"members /^member- replicator"},
+		"basebackup": []any{map[string]any{"max-rate": "2M"}},
+	} {
+		testcluster.Set(cfg, "postgresql."+path, value)
+	}
+	return cfg, err
+}
+
+func showsProgress(c *cluster) {
+	n, err := c.AddNode("n2")
+	c.must(err)
+	c.must(n.Start())
+	c.prints(" s left", "list")
+	c.healthy()
+}
+
+// usesRenewedCertificate replaces the file of the leader's certificate. After a switchover it streams with the new one.
+func usesRenewedCertificate(c *cluster) {
+	_, err := certify(c.Cluster, c.healthy(), "member-renewed")
+	c.must(err)
+	leader, _ := c.swap()
+	c.yields(leader, "/CN=member-renewed", "select client_dn from pg_stat_ssl join pg_stat_replication using (pid)")
+}
+
+func translatesOldName(c *cluster) {
+	leader := c.healthy()
+	c.patch(leader, parameters(map[string]any{"wal_keep_segments": 20}))
+	c.yields(leader, "320MB", "show wal_keep_size")
+	c.step(func(ctx context.Context) error { return leader.WaitLog(ctx, "wal_keep_size") })
+}
+
+func dropsSlotOfAbsentMember(c *cluster) {
+	leader := c.healthy()
+	n := c.standby(leader)
+	c.step(n.Stop)
+	c.patch(leader, map[string]any{"slots": map[string]any{
+		"here":      map[string]any{"type": "physical", "cluster_type": "primary"},
+		"elsewhere": map[string]any{"type": "physical", "cluster_type": "standby"}}})
+	const names = "select string_agg(slot_name, ' ' order by slot_name) from pg_replication_slots"
+	c.yields(leader, "here "+n.Name, names)
+	c.patch(leader, map[string]any{"member_slots_ttl": "2s"})
+	c.yields(leader, "here", names)
+}
