@@ -21,7 +21,7 @@ func standbyOf(t *testing.T, nodes int, remote map[string]any, backup string) *c
 			cfg, err := testcluster.BaseConfig(c, n)
 			testcluster.Set(cfg, "postgresql.pg_hba", []any{"local all all trust", "host all,replication all 127.0.0.0/8 trust"})
 			if backup != "" {
-				testcluster.Set(cfg, "postgresql.backup", map[string]any{"no_leader": true, "no_params": true,
+				testcluster.Set(cfg, "postgresql.backup", map[string]any{"no_master": true, "no_params": true, // the old name of no_leader
 					"command": "cp -a " + backup + "/. " + n.DataDir})
 			}
 			return cfg, err
@@ -98,4 +98,25 @@ func (c *cluster) startByHand(n *testcluster.Node) string {
 	c.run(c.PGBin+"/pg_ctl", "start", "-D", etc, "-l", n.Dir+"/server.log")
 	c.query(n, "create role replicator login replication")
 	return etc
+}
+
+// TestRemoteArchiveSwap exchanges the roles of two clusters that share nothing but an archive.
+func TestRemoteArchiveSwap(t *testing.T) {
+	longForm(t)
+	main := startCluster(t, testcluster.Options{Nodes: 1, Config: archiving})
+	old := main.healthy()
+	c := standbyOf(t, 1, map[string]any{"restore_command": main.restoreCommand(), "create_replica_methods": []any{"backup"}},
+		main.baseBackup(old))
+	c.must(c.StartAll())
+	n := c.standbyLeader(nil)
+	c.patch(n, parameters(map[string]any{"archive_mode": "on", "archive_command": "cp %p " + main.Dir + "/archive/%f"}))
+	c.becomes(n, "waits for a restart", pending)
+	c.ctl("restart", c.Scope, n.Name, "--force")
+	main.arrives(old, "before")
+	main.ctl("demote-cluster", "--force", "--restore-command", main.restoreCommand())
+	c.holds(n, "before")
+	c.ctl("promote-cluster", "--force")
+	c.arrives(c.healthy(), "later")
+	c.archiveNow(n)
+	main.yields(old, "before later", tableNames)
 }

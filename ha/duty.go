@@ -98,5 +98,6 @@ func (v *View) cascade(name, from string) *dcs.Member {
 func (v *View) standbyStart(why Why) RunTask {
 	t := postgres.Task{Kind: postgres.TaskStart, Upstream: v.Duty().Upstream, Copy: v.slotsToCopy()}
 	t.Closed = t.Upstream == nil && v.crashedAhead() // it may be promoted again, with rows that only it has
+	t.ArchiveEnd = v.archiveOnly() && v.Local.WasPrimary
 	return RunTask{Task: t, Why: why}
 }

@@ -68,7 +68,7 @@ func orderDone(now time.Time, v *View) Verdict {
 		return pass("the server does not accept connections yet")
 	case *pm == o.Before:
 		return pass("the server was not stopped yet")
-	case v.holds() && !v.primary():
+	case v.holds() && !v.primary() && !v.leadsStandbys():
 		return pass("the server is about to be a primary again")
 	case v.vacant() && v.standby() && !v.Pause.Since.IsZero() && v.Vacancy.LastName == v.Self.Name && !v.Vacancy.Unseen:
 		return pass("this server was the last leader, and will lead again")

@@ -81,6 +81,9 @@ type Task struct {
 	Methods []ReplicaMethod `json:",omitempty"`
 	// SystemID is that of the cluster which a clone has to belong to, "": unknown. A method may restore the backup of another one.
 	SystemID string `json:",omitempty"`
+	// ArchiveEnd makes the first start of a former primary as a standby archive the WAL file with its shutdown checkpoint. A cluster that
+	// takes over through the archive would otherwise fork before that record.
+	ArchiveEnd bool `json:",omitempty"`
 	// FromStandby lets a rewind use an Upstream that is in recovery, as all servers of a standby cluster are.
 	FromStandby bool `json:",omitempty"`
 	// OwnArchive is a restore_command that a rewind tries before that of the settings, which may read another cluster's archive.

@@ -45,6 +45,11 @@ func (i *Instance) start(ctx context.Context, t postgres.Task, phase func(postgr
 	if i.conf.SpeakPlainly(false) || back {
 		i.ownWords(ctx, r)
 	}
+	if t.ArchiveEnd && !t.AsPrimary {
+		if err := i.archiver.ArchiveEnd(ctx, control); err != nil {
+			i.log.Warn("the shutdown checkpoint is not archived: this server cannot follow a cluster that is promoted without it", "error", err)
+		}
+	}
 	phase(postgres.Phase{Name: postgres.PhaseReady})
 	i.startedWell()
 	if len(t.Slots) > 0 {

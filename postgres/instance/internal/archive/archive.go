@@ -107,13 +107,43 @@ func (a *Archiver) archiveAll(ctx context.Context, line string, files []string, 
 	return nil
 }
 
-// archiveOne runs archive_command as the archiver does (PostgreSQL documentation, "Setting Up WAL Archiving"), and notes that the file is done.
+// endPatience bounds how long a start waits for ArchiveEnd.
+const endPatience = time.Minute
+
+// ArchiveEnd archives the file with the shutdown checkpoint of c, which PostgreSQL never does as the file is not full. The server must run
+// as a standby by now: then it writes no more on that timeline.
+func (a *Archiver) ArchiveEnd(ctx context.Context, c *postgres.Control) error {
+	if c.State != postgres.ControlShutDown {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, endPatience)
+	defer cancel()
+	line, err := a.archiveCommand(ctx)
+	if err != nil || line == "" {
+		return err
+	}
+	name, err := postgres.WALFileName(c.Timeline, c.Checkpoint, c.WALSegmentSize)
+	if err != nil {
+		return err
+	}
+	return a.run(ctx, line, name)
+}
+
+// archiveOne archives a file, and notes that it is done.
 func (a *Archiver) archiveOne(ctx context.Context, line, name string) error {
+	if err := a.run(ctx, line, name); err != nil {
+		return err
+	}
+	status := filepath.Join(a.Data.Path, "pg_wal", "archive_status", name)
+	return os.Rename(status+".ready", status+".done")
+}
+
+// run runs archive_command as the archiver does (PostgreSQL documentation, "Setting Up WAL Archiving").
+func (a *Archiver) run(ctx context.Context, line, name string) error {
 	text := strings.NewReplacer("%%", "%", "%p", "pg_wal/"+name, "%f", name).Replace(line)
 	c := program.Command{Path: "/bin/sh", Args: []string{"-c", text}, Env: program.Environment(), Dir: a.Data.Path}
 	if err := c.Run(ctx); err != nil {
 		return fmt.Errorf("archive_command: %w", err)
 	}
-	status := filepath.Join(a.Data.Path, "pg_wal", "archive_status", name)
-	return os.Rename(status+".ready", status+".done")
+	return nil
 }
