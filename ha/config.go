@@ -92,7 +92,7 @@ func (c *Config) warnOfScope() {
 	for what, port := range map[string]any{"Store": c.Store, "Postgres": c.Postgres} {
 		if of, ok := port.(Identified); ok {
 			if scope, _ := of.Identity(); scope != c.Scope {
-				c.Logger.Warn(what+" was made for another cluster than the node", "scope", scope, "node", c.Scope)
+				c.Logger.Warn("a port was made for another cluster than the node", "port", what, "scope", scope, "node", c.Scope)
 			}
 		}
 	}

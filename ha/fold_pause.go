@@ -47,7 +47,7 @@ func foldPause(now time.Time, v *View) {
 func (v *View) changesOver() bool {
 	t := v.Task
 	switch {
-	case v.Handover != nil || v.holds() && !v.primary() || v.vacant() && v.inherits():
+	case v.Handover != nil || v.holds() && !v.primary() && !v.leadsStandbys() || v.vacant() && v.inherits():
 		return true
 	case t == nil:
 		return v.hasData() && !v.running()

@@ -142,6 +142,9 @@ func (e Loaded) fold(now time.Time, v *View) {
 	foldStoreSettled(now, v, was)
 	if v.Rejoin.Leader != leaderLife(&e.Cluster) {
 		v.Rejoin = Rejoin{Leader: leaderLife(&e.Cluster), Since: now}
+		if e.Cluster.Leader != nil {
+			s.Outage = Outage{} // the store has served this leader
+		}
 		v.Failsafe.Promise.Slots = nil // the log of the next leader may be another one from there on
 	}
 	foldClaimSeen(v)

@@ -497,7 +497,7 @@ func TestPartsOfAnotherNode(t *testing.T) {
 	log := &logged{}
 	cfg.Store, cfg.Logger = dcs.NewClient(backend, dcs.Options{Name: "a"}), slog.New(slog.NewTextHandler(log, nil))
 	node, err := ha.NewNode(cfg)
-	if err != nil || !strings.Contains(strings.Join(log.lines, "\n"), "Store was made for another cluster than the node") {
+	if err != nil || !strings.Contains(strings.Join(log.lines, "\n"), `another cluster than the node" port=Store`) {
 		t.Fatalf("%v, log: %s", err, log.lines)
 	}
 	if s := node.Status().Settings; s.TTL != 30*time.Second || s.LoopWait != 10*time.Second || s.HandoverTimeout != 5*time.Second {

@@ -74,7 +74,7 @@ func orderDone(now time.Time, v *View) Verdict {
 		return pass("this server was the last leader, and will lead again")
 	case v.vacant() && v.standby() && o.What == OrderTransition && v.before(now, o.Since.Add(v.longestTTL(now))):
 		return pass("there is no leader yet")
-	case o.What != OrderRestart && v.standby() && !v.Local.NotStreaming.IsZero():
+	case o.What != OrderRestart && v.standby() && !v.Local.NotStreaming.IsZero() && !v.Settings.Tags.NoStream && !v.archiveOnly():
 		return pass("the server does not stream yet")
 	}
 	return act("done: "+string(o.What), append(v.replies(""), SetOrder{})...)

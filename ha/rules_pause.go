@@ -116,6 +116,8 @@ func pausedRelease(now time.Time, v *View) Verdict {
 	switch {
 	case !v.holds():
 		return pass("we do not hold the leader key")
+	case v.leadsStandbys() && v.running():
+		return pass("the server of the standby leader runs")
 	case v.mayWrite():
 		return pass("the server may write")
 	case !v.running() && v.before(now, end):

@@ -58,3 +58,14 @@ func TestWhyVacant(t *testing.T) {
 		}
 	}
 }
+
+// An outage of our own is not why a leader that was elected meanwhile loses its key.
+func TestOutageBeforeTheLastLeader(t *testing.T) {
+	now := time.Date(2026, 8, 1, 2, 0, 0, 0, time.UTC)
+	v := View{Self: Self{Name: "a"}, Settings: DefaultSettings(), Store: StoreView{Known: true, FailedAt: now.Add(-time.Minute)}}
+	v = Fold(now, v, Loaded{Cluster: dcs.Cluster{Leader: &dcs.Leader{Name: "b", Meta: dcs.Meta{Created: 7, Session: "s"}}}})
+	v = Fold(now.Add(time.Second), v, Loaded{})
+	if v.storeWasAway() {
+		t.Errorf("the outage %v is taken for the cause", v.Store.Outage)
+	}
+}

@@ -47,7 +47,7 @@ func (s *server) Run(ctx context.Context, t postgres.Task, _ func(postgres.Phase
 
 // describe is a task in words that follow "would".
 func describe(t postgres.Task) string {
-	of := ""
+	of := " nobody"
 	if t.Upstream != nil {
 		of = " " + t.Upstream.Name
 	}
@@ -57,6 +57,9 @@ func describe(t postgres.Task) string {
 	case postgres.TaskOpen:
 		return "let clients into the server"
 	case postgres.TaskClone:
+		if t.Upstream == nil {
+			return "restore the data from a backup"
+		}
 		return "copy the data of" + of
 	case postgres.TaskStart:
 		if t.AsPrimary {
@@ -98,7 +101,7 @@ func outcome(o *postgres.Observation) postgres.Outcome {
 	if c == nil || o.Postmaster != nil || c.State != postgres.ControlShutDown && c.State != postgres.ControlShutDownInRecovery {
 		return postgres.Outcome{}
 	}
-	return postgres.Outcome{Clean: true, End: c.CheckpointEnd}
+	return postgres.Outcome{Clean: true, End: max(c.CheckpointEnd, c.Checkpoint+1)} // pg_controldata tells only where the record begins
 }
 
 // Configure implements ha.Postgres: the agent does it.

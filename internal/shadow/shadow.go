@@ -117,7 +117,7 @@ func (t *teller) would(do string) {
 	} else {
 		t.told[do] = time.Now()
 	}
-	t.log.Log(context.Background(), level, "would "+do)
+	t.log.Log(context.Background(), level, "would "+do, "event", "would")
 }
 
 // peers asks the other members. What answers under our own name is the agent, and no stranger.
