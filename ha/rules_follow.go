@@ -213,7 +213,7 @@ func followRewind(now time.Time, v *View) Verdict {
 	if rewind, _ := v.canRepair(now, d); !yes || !rewind {
 		return pass("nothing to rewind, or it cannot be rewound")
 	}
-	if m := v.leaderMember(); m.Data.CheckpointAfterPromote != nil && !*m.Data.CheckpointAfterPromote {
+	if m := v.leaderMember(); m != nil && m.Data.CheckpointAfterPromote != nil && !*m.Data.CheckpointAfterPromote {
 		return wait("waiting for the leader %s to checkpoint after its promotion", m.Name)
 	}
 	t := v.rewindTask()
@@ -357,7 +357,7 @@ func followStarved(now time.Time, v *View) Verdict {
 func followUpstream(now time.Time, v *View) Verdict {
 	u := v.upstream()
 	switch {
-	case v.archiveOnly() && (!v.standby() || v.Local.UpstreamSet && v.Local.Upstream == nil && !v.misled()):
+	case v.archiveOnly() && (!v.standby() || v.Local.UpstreamSet && v.Local.Upstream == nil && !v.misled() && !v.Local.Obs.Held):
 		return pass("the standby reads only the archive")
 	case v.archiveOnly(): // whom it has streamed from may stream from us now
 		return act("following only the archive", RunTask{Task: postgres.Task{Kind: postgres.TaskFollow}})

@@ -61,7 +61,7 @@ var states = []state{
 	{"replay-paused", "replay paused", standby, "paused the replay", shown,
 		func(ctx context.Context, p *patient) error { return p.sql(ctx, "select pg_wal_replay_pause()") }, nil,
 		func(ctx context.Context, p *patient) error { return p.sql(ctx, "select pg_wal_replay_resume()") }},
-	{"log-gone", "its log is gone on the leader", standby, "no longer has the WAL", "it is cloned anew", removeLog, streams, nil},
+	{"log-gone", "its log is gone on the leader", standby, "no longer has the WAL", "it is cloned anew", removeLog, streamsAfterClone, nil},
 }
 
 // sql runs statements on the patient, one by one.
@@ -261,7 +261,7 @@ func dropSlot(ctx context.Context, p *patient) error {
 
 // removeLog stops the standby until the leader has recycled what it needs: its slot may not keep it.
 func removeLog(ctx context.Context, p *patient) error {
-	if err := p.node.Stop(ctx); err != nil {
+	if err := errors.Join(p.allowClone(ctx, false), p.node.Stop(ctx)); err != nil {
 		return err
 	}
 	l := &patient{ward: p.ward, node: p.other}
@@ -274,7 +274,15 @@ func removeLog(ctx context.Context, p *patient) error {
 	return errors.Join(l.sql(ctx, "alter system reset max_slot_wal_keep_size", "select pg_reload_conf()"), p.node.Start())
 }
 
-func streams(ctx context.Context, p *patient) (bool, string) {
+// allowClone lets agents replace a data directory. While they may, a standby without WAL shows that for some milliseconds only.
+func (p *patient) allowClone(ctx context.Context, yes bool) error {
+	return p.c.PatchConfig(ctx, map[string]any{"postgresql": map[string]any{"remove_data_directory_on_diverged_timelines": yes}})
+}
+
+func streamsAfterClone(ctx context.Context, p *patient) (bool, string) {
+	if err := p.allowClone(ctx, true); err != nil {
+		return false, err.Error()
+	}
 	rows, err := p.c.SQL(ctx, p.other, "select count(*) from pg_stat_replication where state = 'streaming' and application_name <> 'pg_basebackup'")
 	return err == nil && rows[0][0] == "1", fmt.Sprint(rows, err)
 }

@@ -186,10 +186,6 @@ func (p *patient) told(ctx context.Context, text string) (sentence string, err e
 // listed checks that people and programs are told the same.
 func (p *patient) listed(ctx context.Context, text string) error {
 	out, code, err := p.c.Ctl(ctx, "list", p.c.Scope)
-	if kv, _ := p.c.Store.Get(ctx, p.c.Key("members/"+p.node.Name)); err == nil && code == 0 && kv != nil &&
-		!strings.Contains(kv.Value, "tanist_ails") && !strings.Contains(kv.Value, "tanist_paused") {
-		return nil // the agent has begun the cure, and the state is over
-	}
 	if err == nil && (code != 0 || !strings.Contains(out, text)) {
 		err = fmt.Errorf("tanistctl list does not tell %q: exit code %d, %s", text, code, out)
 	}

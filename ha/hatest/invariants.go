@@ -23,7 +23,7 @@ func (w *World) check() {
 	first := (*node)(nil)
 	for _, n := range w.nodes {
 		if !n.server.Writable() {
-			n.beside = n.beside && n.frozen
+			n.beside = n.beside && (n.frozen || !n.server.Observe().Standby) // a restart leaves it a primary
 			continue
 		}
 		if first != nil && !mayBoth(first, n) {
