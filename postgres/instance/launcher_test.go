@@ -197,6 +197,8 @@ func TestServerToBeOfADeadAgent(t *testing.T) {
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- late.Wait() }()
+	// Start returns in the middle of exec, before the kernel shows the arguments by which the sweep knows the process.
+	n.eventually("the late one has its arguments", func(postgres.Observation) bool { return len(proc.CommandLine(late.Process.Pid)) > 0 })
 	n.must(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
 	if _, err := hold.Write([]byte{1}); err != nil {
 		t.Fatal(err)

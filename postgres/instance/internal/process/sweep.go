@@ -85,7 +85,8 @@ func (k *Keeper) Orphans() ([]int, error) {
 	}
 	dir, name := k.Data.Real(), k.Data.Programs.Name(program.Postgres)
 	return slices.DeleteFunc(pids, func(pid int) bool {
-		return !proc.WorksIn(pid, dir) || filepath.Base(proc.Executable(pid)) != name && !k.held(pid)
+		// In this order: during exec a process has no arguments, but it has its new executable by then.
+		return !proc.WorksIn(pid, dir) || !k.held(pid) && filepath.Base(proc.Executable(pid)) != name
 	}), nil
 }
 
