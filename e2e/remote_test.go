@@ -100,18 +100,42 @@ func (c *cluster) startByHand(n *testcluster.Node) string {
 	return etc
 }
 
-// TestRemoteArchiveSwap exchanges the roles of two clusters that share nothing but an archive.
-func TestRemoteArchiveSwap(t *testing.T) {
-	longForm(t)
-	main := startCluster(t, testcluster.Options{Nodes: 1, Config: archiving})
+// archivePair starts a cluster and a standby cluster that share nothing but an archive. Each has one member.
+func archivePair(t *testing.T) (main, c *cluster) {
+	t.Helper()
+	main = startCluster(t, testcluster.Options{Nodes: 1, Config: archiving})
 	old := main.healthy()
-	c := standbyOf(t, 1, map[string]any{"restore_command": main.restoreCommand(), "create_replica_methods": []any{"backup"}},
+	c = standbyOf(t, 1, map[string]any{"restore_command": main.restoreCommand(), "create_replica_methods": []any{"backup"}},
 		main.baseBackup(old))
 	c.must(c.StartAll())
 	n := c.standbyLeader(nil)
 	c.patch(n, parameters(map[string]any{"archive_mode": "on", "archive_command": "cp %p " + main.Dir + "/archive/%f"}))
 	c.becomes(n, "waits for a restart", pending)
 	c.ctl("restart", c.Scope, n.Name, "--force")
+	return main, c
+}
+
+// TestRemoteArchiveForked promotes before it demotes. The former primary says that it has diverged, and its advice works.
+func TestRemoteArchiveForked(t *testing.T) {
+	longForm(t)
+	main, c := archivePair(t)
+	old, n := main.Nodes[0], c.Nodes[0]
+	c.ctl("promote-cluster", "--force")
+	c.arrives(c.healthy(), "later")
+	c.archiveNow(n)
+	main.arrives(old, "lost")
+	main.ctl("demote-cluster", "--force", "--restore-command", main.restoreCommand())
+	main.prints("set standby_cluster.host", "list")
+	main.prints("set standby_cluster.host", "explain", main.Scope, old.Name)
+	main.patch(old, map[string]any{"standby_cluster": map[string]any{"host": n.Host, "port": n.PGPort}})
+	main.yields(old, "later", tableNames)
+}
+
+// TestRemoteArchiveSwap exchanges the roles of the two clusters.
+func TestRemoteArchiveSwap(t *testing.T) {
+	longForm(t)
+	main, c := archivePair(t)
+	old, n := main.Nodes[0], c.Nodes[0]
 	main.arrives(old, "before")
 	main.ctl("demote-cluster", "--force", "--restore-command", main.restoreCommand())
 	c.holds(n, "before")

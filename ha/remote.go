@@ -40,6 +40,16 @@ func (v *View) remote() *postgres.Upstream {
 // cluster that names no server to stream from.
 func (v *View) archiveOnly() bool { return v.leadsStandbys() && v.remote() == nil }
 
+// archiveForked says what to do about a server that has diverged from the archive, where there is no server to rewind from; "": it has not.
+// One that fails to start gives up the leader key, so this holds without a leader, too.
+func (v *View) archiveForked() string {
+	if !v.Local.Obs.Forked || !v.Settings.StandbyCluster || v.remote() != nil || v.other() != nil {
+		return ""
+	}
+	return "it has diverged from the newest timeline in the archive, and gets no rows from it: " +
+		"set standby_cluster.host and port so that it is rewound, or rebuild this cluster from a backup"
+}
+
 // noFirstCopy says why no member can be the first one of a standby cluster; "": one can be.
 func (v *View) noFirstCopy() string {
 	if !v.Settings.StandbyCluster || v.remote() != nil || slices.ContainsFunc(v.Settings.Standby.Methods, needsNoLeader) {
@@ -102,8 +112,8 @@ func (v *View) rewindTask() postgres.Task {
 	}
 	t.Upstream = cmp.Or(v.remote(), t.Upstream)
 	t.FromStandby = !t.Upstream.Primary
-	if s := &v.Settings.Postgres; v.Settings.Standby.RestoreCommand != "" {
-		t.OwnArchive = cmp.Or(s.Parameter(postgres.RoleReplica, "restore_command"), s.RecoveryConf["restore_command"])
+	if s := v.Settings.Postgres.As(postgres.RoleReplica); v.Settings.Standby.RestoreCommand != "" {
+		t.OwnArchive = cmp.Or(s.Parameters["restore_command"], s.RecoveryConf["restore_command"])
 	}
 	return t
 }

@@ -45,3 +45,12 @@ func TestStandbyLeaderSettings(t *testing.T) {
 		t.Errorf("who leads no more is given %q, %q", hba, delay)
 	}
 }
+
+// TestRewindFindsTheArchiveOfReplicas: the cluster's own restore_command may be in parameters_replica.
+func TestRewindFindsTheArchiveOfReplicas(t *testing.T) {
+	v := &View{Settings: Settings{StandbyCluster: true, Standby: StandbySettings{Host: "far", RestoreCommand: "theirs"}}}
+	v.Settings.Postgres.Roles = map[string]postgres.RoleSettings{"replica": {RecoveryConf: map[string]string{"restore_command": "ours"}}}
+	if got := v.rewindTask().OwnArchive; got != "ours" {
+		t.Errorf("the rewind reads %q first", got)
+	}
+}

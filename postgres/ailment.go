@@ -23,6 +23,7 @@ const (
 	ReplayPaused    AilmentKind = "replay-paused"     // a standby receives WAL but does not replay it
 	LogGone         AilmentKind = "log-gone"          // a standby needs WAL that its upstream no longer has
 	SlotLost        AilmentKind = "slot-lost"         // the consumer of a replication slot must be reinitialized
+	ArchiveForked   AilmentKind = "archive-forked"    // a standby leader cannot follow the newest timeline of its archive
 )
 
 // Disk reports whether it is about a disk: such a server cannot be promoted, and should not lead.

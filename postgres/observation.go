@@ -34,6 +34,9 @@ type Observation struct {
 	// Where the end of its WAL is missing it never does, unless an upstream sends that.
 	NeverConsistent bool `json:",omitempty"`
 
+	// Forked says that a standby has found a newer timeline that it cannot follow, as it is past the point where that one branches off.
+	Forked bool `json:",omitempty"`
+
 	// LeftOut are messages about settings that the server rejects and that are not in force.
 	LeftOut []string `json:",omitempty"`
 

@@ -63,3 +63,49 @@ func TestArchiveBehind(t *testing.T) {
 		t.Errorf("progress %+v", p)
 	}
 }
+
+// TestArchiveEndLeavesNoGap demotes a primary while its archive is out of order. The archive then fails once more, and recovers.
+func TestArchiveEndLeavesNoGap(t *testing.T) {
+	cfg := testConfig(t, needServer(t), "a")
+	dir := t.TempDir()
+	script := filepath.Join(dir, "archive.sh")
+	cfg.Settings.Parameters["archive_mode"] = "on"
+	cfg.Settings.Parameters["archive_command"] = "sh " + script + " %p %f"
+	mustWrite(t, script, "exit 127") // the archiver ends without further attempts
+	n := founded(t, cfg)
+	rows := n.look().SQL.Flush
+	n.must(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast})
+	n.awaitExit()
+	c := n.look().Control
+
+	mustWrite(t, script, "! mkdir "+dir+"/failed && cp $1 "+dir+"/$2")
+	n.must(postgres.Task{Kind: postgres.TaskStart, ArchiveEnd: true})
+	for _, at := range []postgres.LSN{rows, c.Checkpoint} {
+		name, _ := postgres.WALFileName(c.Timeline, at, c.WALSegmentSize)
+		if _, err := os.Stat(filepath.Join(dir, name)); err != nil {
+			t.Errorf("the WAL at %s is not archived: %v", at, err)
+		}
+	}
+}
+
+// TestForkIsObserved gives a standby the history of a newer timeline, as restore_command would.
+func TestForkIsObserved(t *testing.T) {
+	n := founded(t, testConfig(t, needServer(t), "a"))
+	n.must(postgres.Task{Kind: postgres.TaskStop})
+	n.awaitExit()
+	c := n.look().Control
+	n.must(postgres.Task{Kind: postgres.TaskStart})
+	check := func() {
+		t.Helper()
+		for _, point := range []postgres.LSN{c.Checkpoint - 8, c.Checkpoint, c.CheckpointEnd} {
+			mustWrite(t, n.data.HistoryPath(2), postgres.History{{Parent: 1, LSN: point, Reason: "test"}}.String())
+			if got := n.look().Forked; got != (point < c.CheckpointEnd) {
+				t.Errorf("the WAL ends at %s, the fork is at %s: forked is %t", c.CheckpointEnd, point, got)
+			}
+		}
+	}
+	check()
+	n.must(postgres.Task{Kind: postgres.TaskStop})
+	n.awaitExit()
+	check()
+}

@@ -47,7 +47,8 @@ func (i *Instance) start(ctx context.Context, t postgres.Task, phase func(postgr
 	}
 	if t.ArchiveEnd && !t.AsPrimary {
 		if err := i.archiver.ArchiveEnd(ctx, control); err != nil {
-			i.log.Warn("the shutdown checkpoint is not archived: this server cannot follow a cluster that is promoted without it", "error", err)
+			i.log.Error("the end of the WAL is not archived: a cluster that is promoted without it may lack rows, and cannot be followed",
+				"error", err)
 		}
 	}
 	phase(postgres.Phase{Name: postgres.PhaseReady})

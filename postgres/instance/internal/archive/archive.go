@@ -111,7 +111,7 @@ func (a *Archiver) archiveAll(ctx context.Context, line string, files []string, 
 const endPatience = time.Minute
 
 // ArchiveEnd archives the file with the shutdown checkpoint of c, which PostgreSQL never does as the file is not full. The server must run
-// as a standby by now: then it writes no more on that timeline.
+// as a standby by now: then it writes no more on that timeline. Files that its archiver left go first: a standby would never archive them.
 func (a *Archiver) ArchiveEnd(ctx context.Context, c *postgres.Control) error {
 	if c.State != postgres.ControlShutDown {
 		return nil
@@ -126,24 +126,21 @@ func (a *Archiver) ArchiveEnd(ctx context.Context, c *postgres.Control) error {
 	if err != nil {
 		return err
 	}
-	return a.run(ctx, line, name)
+	return a.archiveAll(ctx, line, append(a.Data.Unarchived(), name), func(p postgres.Phase) {
+		a.Log.Info("archiving the end of the WAL", "progress", p.Text)
+	})
 }
 
-// archiveOne archives a file, and notes that it is done.
+// archiveOne runs archive_command as the archiver does (PostgreSQL documentation, "Setting Up WAL Archiving"), and marks the file as done.
 func (a *Archiver) archiveOne(ctx context.Context, line, name string) error {
-	if err := a.run(ctx, line, name); err != nil {
-		return err
-	}
-	status := filepath.Join(a.Data.Path, "pg_wal", "archive_status", name)
-	return os.Rename(status+".ready", status+".done")
-}
-
-// run runs archive_command as the archiver does (PostgreSQL documentation, "Setting Up WAL Archiving").
-func (a *Archiver) run(ctx context.Context, line, name string) error {
 	text := strings.NewReplacer("%%", "%", "%p", "pg_wal/"+name, "%f", name).Replace(line)
 	c := program.Command{Path: "/bin/sh", Args: []string{"-c", text}, Env: program.Environment(), Dir: a.Data.Path}
 	if err := c.Run(ctx); err != nil {
 		return fmt.Errorf("archive_command: %w", err)
 	}
-	return nil
+	status := filepath.Join(a.Data.Path, "pg_wal", "archive_status", name)
+	if err := os.Rename(status+".ready", status+".done"); !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	return nil // a file that is not full has no status
 }

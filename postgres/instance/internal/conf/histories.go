@@ -19,6 +19,7 @@ type knownHistories struct {
 	newest postgres.Timeline // the last timeline whose history it finds; 0: any
 	leads  postgres.Timeline // the timeline of the last leader that was asked
 	astray bool              // the last start failed, as recovery went for a timeline that does not come from ours
+	hidden bool              // the server was started without such a timeline
 	away   bool              // the last start failed, as restore_command ended in a way that PostgreSQL ends over
 	other  string            // restore_command of files that are not ours; asked for only after such starts
 }
@@ -30,6 +31,7 @@ func (cf *Files) LimitArchive(ctx context.Context, c *postgres.Control, u *postg
 	a := cf.histories
 	cf.mu.Unlock()
 	reached := max(c.Timeline, c.MinRecoveryTimeline)
+	a.hidden = a.astray && u == nil
 	switch {
 	case u != nil && !u.NoStream:
 		a.newest = max(reached, a.leads)
@@ -55,6 +57,13 @@ func (cf *Files) NoteStart(err error) {
 		strings.Contains(err.Error(), "does not contain minimum recovery point"))
 }
 
+// HidesFork reports whether a newer timeline of the archive is hidden from a standby without an upstream, as it could not start with it.
+func (cf *Files) HidesFork() bool {
+	cf.mu.Lock()
+	defer cf.mu.Unlock()
+	return cf.histories.hidden
+}
+
 // NoteLeader remembers the timeline of a leader.
 func (cf *Files) NoteLeader(t postgres.Timeline) {
 	cf.mu.Lock()
@@ -66,7 +75,7 @@ func (cf *Files) NoteLeader(t postgres.Timeline) {
 func (cf *Files) FollowArchive(u *postgres.Upstream) {
 	cf.mu.Lock()
 	defer cf.mu.Unlock()
-	cf.histories.newest = 0
+	cf.histories.newest, cf.histories.hidden = 0, false
 	if u != nil && !u.NoStream {
 		cf.histories.newest = cf.histories.leads
 	}

@@ -23,6 +23,13 @@ func (d *Dir) HistoryPath(t postgres.Timeline) string {
 	return filepath.Join(d.Path, "pg_wal", postgres.HistoryFileName(t))
 }
 
+// Target is the timeline that a standby with pg_control c goes for, as far as pg_wal tells, and its history.
+func (d *Dir) Target(c *postgres.Control) postgres.Lineage {
+	t := d.newestAfter(max(c.Timeline, c.MinRecoveryTimeline))
+	h, _ := d.historyOf(t) // unreadable: then empty
+	return postgres.Lineage{SystemID: c.SystemID, Timeline: t, History: h}
+}
+
 // ReserveTimeline ensures that the next promotion takes the number want. PostgreSQL takes the first number after the one
 // that it recovers for which there is no history file (PostgreSQL source, findNewestTimeLine), so each number between
 // gets one. They have to stay after the promotion, as standbys ask for all of them.

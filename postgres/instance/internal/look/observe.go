@@ -87,6 +87,7 @@ type diskFacts struct {
 	problem string
 	control *postgres.Control
 	history postgres.History
+	target  postgres.Lineage // of a standby
 	standby bool
 	never   bool   // consistent
 	status  string // of postmaster.pid
@@ -109,6 +110,7 @@ func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 	e.checkup.Begin(r != nil)
 	if r == nil {
 		o.Unarchived, o.Ails = len(d.unarchived), e.checkup.Results(false)
+		o.Forked = e.forked(o, d.target)
 		e.hush()
 		if e.mu.TryLock() { // else the question that was ended has it, for as long as that takes: this look has its deadline
 			e.drop()
@@ -137,7 +139,21 @@ func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 	}
 	o.PendingRestart, o.EarlyCommits = e.pendingRestart(r), e.earlyCommits(r)
 	o.Ails = append(e.checkup.Results(true), e.ails(facts, d.unarchived)...)
+	o.Forked = e.forked(o, d.target)
 	return o
+}
+
+// forked reports whether a standby is past the point where the timeline that it goes for branches off.
+func (e *Observer) forked(o postgres.Observation, target postgres.Lineage) bool {
+	if o.Standby && e.Conf.HidesFork() {
+		return true
+	}
+	s, _, known := postgres.StandingOf(o)
+	if !known || o.NeverConsistent || target.Timeline <= s.Position.Timeline || len(target.History) == 0 {
+		return false
+	}
+	point, passed := target.History.SwitchPoint(s.Position.Timeline)
+	return !passed || s.Position.LSN > point || s.Wrote && s.Position.LSN == point
 }
 
 // ails are what the server itself tells; f is nil where it does not answer.
@@ -206,6 +222,9 @@ func (e *Observer) readDisk(ctx context.Context) diskFacts {
 	d.logRoom = disk.Free(filepath.Join(e.Data.Path, "pg_wal"))
 	d.unarchived = e.Data.Unarchived()
 	d.standby = disk.Exists(filepath.Join(e.Data.Path, "standby.signal"))
+	if d.standby && d.control != nil {
+		d.target = e.Data.Target(d.control)
+	}
 	if f, err := e.Server.ReadPidFile(); err == nil && f != nil {
 		d.status = f.Status
 		if r := e.Server.Last(); r != nil {
