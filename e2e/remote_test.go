@@ -118,13 +118,23 @@ func archivePair(t *testing.T) (main, c *cluster) {
 // TestRemoteArchiveForked promotes before it demotes. The former primary says that it has diverged, and its advice works.
 func TestRemoteArchiveForked(t *testing.T) {
 	longForm(t)
+	t.Run("short", func(t *testing.T) { forkArchive(t, 1) })
+	t.Run("past the checkpoint", func(t *testing.T) { forkArchive(t, 4) })
+}
+
+// forkArchive lets the promoted cluster archive so many files. PostgreSQL prefers them to its own, also for its last checkpoint.
+func forkArchive(t *testing.T, files int) {
+	longForm(t)
 	main, c := archivePair(t)
 	old, n := main.Nodes[0], c.Nodes[0]
 	c.ctl("promote-cluster", "--force")
 	c.arrives(c.healthy(), "later")
-	c.archiveNow(n)
+	for range files {
+		c.query(n, "select pg_logical_emit_message(false, 'x', 'y')")
+		c.archiveNow(n)
+	}
 	main.arrives(old, "lost")
-	main.ctl("demote-cluster", "--force", "--restore-command", main.restoreCommand())
+	main.patch(old, map[string]any{"standby_cluster": map[string]any{"restore_command": main.restoreCommand()}})
 	main.prints("set standby_cluster.host", "list")
 	main.prints("set standby_cluster.host", "explain", main.Scope, old.Name)
 	main.patch(old, map[string]any{"standby_cluster": map[string]any{"host": n.Host, "port": n.PGPort}})

@@ -98,7 +98,7 @@ func TestForkIsObserved(t *testing.T) {
 	check := func() {
 		t.Helper()
 		for _, point := range []postgres.LSN{c.Checkpoint - 8, c.Checkpoint, c.CheckpointEnd} {
-			mustWrite(t, n.data.HistoryPath(2), postgres.History{{Parent: 1, LSN: point, Reason: "test"}}.String())
+			mustWrite(t, n.data.HistoryPath(18), postgres.History{{Parent: 1, LSN: point, Reason: "test"}}.String())
 			if got := n.look().Forked; got != (point < c.CheckpointEnd) {
 				t.Errorf("the WAL ends at %s, the fork is at %s: forked is %t", c.CheckpointEnd, point, got)
 			}

@@ -54,7 +54,8 @@ func (cf *Files) NoteStart(err error) {
 	defer cf.mu.Unlock()
 	cf.histories.away = err != nil && strings.Contains(err.Error(), "could not restore file")
 	cf.histories.astray = err != nil && (strings.Contains(err.Error(), "is not a child of this server's history") ||
-		strings.Contains(err.Error(), "does not contain minimum recovery point"))
+		strings.Contains(err.Error(), "does not contain minimum recovery point") ||
+		strings.Contains(err.Error(), "could not locate a valid checkpoint record")) // it has looked in that timeline's file
 }
 
 // HidesFork reports whether a newer timeline of the archive is hidden from a standby without an upstream, as it could not start with it.

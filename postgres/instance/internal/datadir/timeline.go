@@ -23,11 +23,18 @@ func (d *Dir) HistoryPath(t postgres.Timeline) string {
 	return filepath.Join(d.Path, "pg_wal", postgres.HistoryFileName(t))
 }
 
-// Target is the timeline that a standby with pg_control c goes for, as far as pg_wal tells, and its history.
-func (d *Dir) Target(c *postgres.Control) postgres.Lineage {
-	t := d.newestAfter(max(c.Timeline, c.MinRecoveryTimeline))
+// Target is the newest timeline with a history file in pg_wal. Numbers may be missing: of those in an archive, PostgreSQL keeps the last.
+func (d *Dir) Target() postgres.Lineage {
+	t := postgres.Timeline(1)
+	entries, _ := os.ReadDir(filepath.Join(d.Path, "pg_wal"))
+	for _, e := range entries {
+		if digits, ok := strings.CutSuffix(e.Name(), ".history"); ok && len(digits) == 8 {
+			n, _ := strconv.ParseUint(digits, 16, 32)
+			t = max(t, postgres.Timeline(n))
+		}
+	}
 	h, _ := d.historyOf(t) // unreadable: then empty
-	return postgres.Lineage{SystemID: c.SystemID, Timeline: t, History: h}
+	return postgres.Lineage{Timeline: t, History: h}
 }
 
 // ReserveTimeline ensures that the next promotion takes the number want. PostgreSQL takes the first number after the one

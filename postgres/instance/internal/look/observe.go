@@ -145,7 +145,7 @@ func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 
 // forked reports whether a standby is past the point where the timeline that it goes for branches off.
 func (e *Observer) forked(o postgres.Observation, target postgres.Lineage) bool {
-	if o.Standby && e.Conf.HidesFork() {
+	if o.Standby && o.SQL != nil && e.Conf.HidesFork() {
 		return true
 	}
 	s, _, known := postgres.StandingOf(o)
@@ -222,8 +222,8 @@ func (e *Observer) readDisk(ctx context.Context) diskFacts {
 	d.logRoom = disk.Free(filepath.Join(e.Data.Path, "pg_wal"))
 	d.unarchived = e.Data.Unarchived()
 	d.standby = disk.Exists(filepath.Join(e.Data.Path, "standby.signal"))
-	if d.standby && d.control != nil {
-		d.target = e.Data.Target(d.control)
+	if d.standby {
+		d.target = e.Data.Target()
 	}
 	if f, err := e.Server.ReadPidFile(); err == nil && f != nil {
 		d.status = f.Status
