@@ -97,7 +97,7 @@ faults-synchronous: packages-test build
 	$(GORUN) ./bench/faults -mode synchronous -faults $(FAULTS) -seed $(SEED) -json out/faults/synchronous-$(SEED).jsonl -acks out/faults/acks-$(SEED) $(BENCH); \
 	code=$$?; $(GORUN) ./bench/faults/check out/faults/acks-$(SEED)/*.log && exit $$code
 
-# Servers that are ill and not dead: full, read-only and hanging disks, a postmaster that hangs, an archive that fails ... It prints what is seen of each, after
+# Servers that run but are unhealthy: full, read-only and hanging disks, a postmaster that hangs, an archive that fails ... It prints what is seen of each, after
 # how long, and what is done. It needs root. BENCH='-only disk-full,server-hangs' plays some of them.
 sick: packages-test
 	$(GORUN) ./bench/sick $(BENCH)

@@ -180,7 +180,7 @@ func TestEmbeddingShowsTheExample(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, shown, found := strings.Cut(string(page), "## A client of etcd that you have already\n")
+	_, shown, found := strings.Cut(string(page), "## Using your own etcd client\n")
 	_, shown, _ = strings.Cut(shown, "```go\n")
 	shown, _, closed := strings.Cut(shown, "```")
 	if !found || !closed {
