@@ -56,9 +56,12 @@ var rare = map[string]uint64{
 	"a ZooKeeper keepalive proves itself":                                  291,
 	"own position read before the peers'":                                  639,
 	"maintenance mode ends by itself over a leader that nobody would stop": 10,
+	"a voter leads without votes":                                          11,
+	"a standby enters the sync key before it has caught up":                16,
+	"a restarted agent clears the names":                                   21,
 	"an order to reinitialize is not answered":                             7,
 	"a leader is elected in maintenance mode":                              24,
-	"the sync key is not passed on before a promotion":                     132,
+	"the sync key is not passed on before a promotion":                     137,
 	"a standby counts what it has replayed, not what it has flushed":       14,
 }
 

@@ -135,6 +135,9 @@ func (w *World) promoteByHand(n *node) {
 	if _, standby := n.server.StandbySince(); !standby || !n.paused() {
 		return
 	}
+	if c, err := w.cluster(); err != nil || c.Reserved.Timeline > uint32(n.server.Position().Timeline) {
+		return // a promotion with that number may be under way (C9 of the guarantees)
+	}
 	for _, x := range w.nodes {
 		if x.server.Position().Timeline > n.server.Position().Timeline {
 			return
