@@ -55,6 +55,7 @@ func parseMember(b []byte) (MemberData, []string, error) {
 		ReplicationState: f.str("replication_state"),
 		Tanist:           f.str("tanist"),
 		TanistTTL:        f.number("tanist_ttl"),
+		TanistTimeline:   f.number("tanist_timeline"),
 		TanistFormat:     f.number("tanist_format"),
 		TanistWatchdog:   f.str("tanist_watchdog"),
 		TanistOutdated:   f.str("tanist_outdated"),

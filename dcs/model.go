@@ -126,6 +126,7 @@ type MemberData struct {
 	ScheduledRestart       json.RawMessage          `json:"scheduled_restart,omitempty"`
 	Pause                  bool                     `json:"pause,omitempty"`
 	Tanist                 string                   `json:"tanist,omitempty"`            // the tanist version: a mark that this member is one of ours (safety 11.2)
+	TanistTimeline         uint64                   `json:"tanist_timeline,omitempty"`   // the timeline of a server that is down, if no leader has reserved it
 	TanistFormat           uint64                   `json:"tanist_format,omitempty"`     // MemberFormat of the release that wrote it; 0: the first one
 	TanistTTL              uint64                   `json:"tanist_ttl,omitempty"`        // seconds that the session of its keys was asked for: no authority or guard of its agent's run outlives them
 	TanistWatchdog         string                   `json:"tanist_watchdog,omitempty"`   // WatchdogArmed or WatchdogFailed

@@ -59,6 +59,7 @@ func (v *View) memberPositions(m *dcs.MemberData) {
 	m.TanistAils, m.TanistKept = v.ailing(), v.slotsKeep()
 	s := v.Local.Obs.SQL
 	if s == nil {
+		m.TanistTimeline = v.unreservedTimeline()
 		return
 	}
 	p := s.Position()
@@ -74,6 +75,16 @@ func (v *View) memberPositions(m *dcs.MemberData) {
 		no := false
 		m.CheckpointAfterPromote = &no
 	}
+}
+
+// unreservedTimeline is the timeline in pg_control if no leader has reserved it, as after a promotion by hand; otherwise 0. The next
+// leader must not take that number: nothing could tell the two branches apart.
+func (v *View) unreservedTimeline() uint64 {
+	c := v.Local.Obs.Control
+	if c == nil || uint32(c.Timeline) <= max(v.Store.Cluster.Reserved.Timeline, 1) {
+		return 0
+	}
+	return uint64(c.Timeline)
 }
 
 // copying is what others read of the copy that fills our data directory: how far it is, and what has failed.

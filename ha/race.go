@@ -192,7 +192,8 @@ func newestOf(c *dcs.Cluster) postgres.Timeline {
 		newest = max(newest, postgres.Timeline(c.History[n-1].Timeline)+1)
 	}
 	for i := range c.Members {
-		newest = max(newest, postgres.Timeline(c.Members[i].Data.Timeline))
+		m := &c.Members[i].Data
+		newest = max(newest, postgres.Timeline(m.Timeline), postgres.Timeline(m.TanistTimeline))
 	}
 	return newest
 }
