@@ -168,7 +168,10 @@ func mendsAlteredNames(c *cluster) {
 	}
 	alter(leader, "")
 	mended(leader)
-	c.waitsFor(leader, standby.Name)
+	eventually(c.t, "commits wait for the standby of /sync", func() (bool, string) { // none was synchronous meanwhile, so either may be next
+		names := c.query(leader, "show synchronous_standby_names")
+		return names == c.syncStandby().Name, names
+	})
 	eventually(c.t, "the switchover is accepted", func() (bool, string) { // not while /sync leaves everybody out, and the other standby may be in it next
 		standby = c.syncStandby()
 		alter(standby, "*")

@@ -173,6 +173,9 @@ func TestLogicalSlots(t *testing.T) {
 	}
 	app(a, "CREATE TABLE public.orders AS SELECT 1 AS id")
 	consumed(a, "table public.orders: INSERT: id[integer]:1")
+	if a.data.Major >= 17 {
+		t.Skip("from 17 on PostgreSQL copies the slots itself: TestSlots of package e2e shows that")
+	}
 
 	cfg = testConfig(t, a.cfg.BinDir, "b")
 	cfg.Settings.Controlled["wal_level"], cfg.Settings.SyncSlots = "logical", true
