@@ -52,7 +52,8 @@ func readTags(s *situation, w *words) {
 
 // readSettings: [ttl D] [loop D] [retry D] [lag BYTES] [handover D] [start-timeout D] [check-timeline] [sync MODE] [strict] [sync-count N]
 // [standby-cluster] [archive-only] [remote-backup] [slots] [slots-ttl D] [ignore-slot NAME] [permanent NAME] [permanent-on CLUSTERTYPE
-// NAME] [logical NAME] [archive MODE] [no-rewind] [restores] [wipe] [unknown] restores: a backup can be had without a leader; wipe: a
+// NAME] [logical NAME] [archive MODE] [no-rewind] [restores] [wipe] [unknown] [paused-member NAME]
+// restores: a backup can be had without a leader; wipe: a
 // diverged data directory may be removed; unknown: the server was not told them yet.
 func readSettings(s *situation, w *words) {
 	t := &s.v.Settings
@@ -87,20 +88,6 @@ func readSettings(s *situation, w *words) {
 			t.StandbyCluster, t.Standby = true, ha.StandbySettings{RestoreCommand: "cp /archive/%f %p"}
 		case "remote-backup": // its first member can be made from a backup
 			t.Standby.Methods = []postgres.ReplicaMethod{{Name: "restore", NoLeader: true}}
-		case "slots":
-			t.Postgres.UseSlots = true
-		case "slots-ttl":
-			t.Slots.TTL = w.duration()
-		case "ignore-slot":
-			t.Slots.Ignore = append(t.Slots.Ignore, ha.SlotMatcher{Name: w.next()})
-		case "permanent":
-			t.Slots.Permanent = append(t.Slots.Permanent, ha.PermanentSlot{NamedSlot: postgres.NamedSlot{Name: w.next()}})
-		case "logical": // a permanent slot, with the wal_level that it needs
-			t.Slots.Permanent = append(t.Slots.Permanent, ha.PermanentSlot{NamedSlot: postgres.NamedSlot{Name: w.next(), Database: "app", Plugin: "pgoutput"}})
-			t.Postgres.Controlled = map[string]string{"wal_level": "logical"}
-		case "permanent-on":
-			kind := w.next()
-			t.Slots.Permanent = append(t.Slots.Permanent, ha.PermanentSlot{NamedSlot: postgres.NamedSlot{Name: w.next()}, ClusterType: kind})
 		case "archive":
 			t.Postgres.Parameters = map[string]string{"archive_mode": w.next()}
 		case "restores": // replicas, from a backup, also without a leader
@@ -112,8 +99,30 @@ func readSettings(s *situation, w *words) {
 		case "unknown":
 			s.v.Configured.Sent, s.v.Configured.Done = 0, 0
 		default:
-			w.unknown(x)
+			readSlotSetting(t, x, w)
 		}
+	}
+}
+
+// readSlotSetting reads the word x of the settings if it is about slots. Any other word is an error.
+func readSlotSetting(t *ha.Settings, x string, w *words) {
+	switch x {
+	case "slots":
+		t.Postgres.UseSlots = true
+	case "slots-ttl":
+		t.Slots.TTL = w.duration()
+	case "ignore-slot":
+		t.Slots.Ignore = append(t.Slots.Ignore, ha.SlotMatcher{Name: w.next()})
+	case "permanent":
+		t.Slots.Permanent = append(t.Slots.Permanent, ha.PermanentSlot{NamedSlot: postgres.NamedSlot{Name: w.next()}})
+	case "logical": // a permanent slot, with the wal_level that it needs
+		t.Slots.Permanent = append(t.Slots.Permanent, ha.PermanentSlot{NamedSlot: postgres.NamedSlot{Name: w.next(), Database: "app", Plugin: "pgoutput"}})
+		t.Postgres.Controlled = map[string]string{"wal_level": "logical"}
+	case "permanent-on":
+		kind := w.next()
+		t.Slots.Permanent = append(t.Slots.Permanent, ha.PermanentSlot{NamedSlot: postgres.NamedSlot{Name: w.next()}, ClusterType: kind})
+	default:
+		w.unknown(x)
 	}
 }
 
