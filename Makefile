@@ -65,6 +65,7 @@ lint:
 	$(GO) mod tidy -diff
 	nice $(GOTOOL) staticcheck ./...
 	$(GOTEST) ./internal/layering/
+	$(GOTEST) -run TestSize ./config # it cannot run under the race detector
 	$(GOTEST) -count=1 ./internal/released/ # what it reads is compiled, so that go would not see a change
 
 # Three members on this machine that fail over and switch over. DEMO=--once ends it after the story.

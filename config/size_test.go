@@ -1,3 +1,7 @@
+//go:build !race
+
+// The race detector empties each sync.Pool at random: nine tenths of the memory measured under it are chance. `make lint` runs this test.
+
 package config
 
 import (
@@ -5,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"runtime/debug"
 	"strings"
 	"testing"
 	"time"
@@ -106,7 +111,6 @@ func TestSize(t *testing.T) {
 			before := uint64(0)
 			for _, times := range []int{1, 10, 100} {
 				text := g.text(g.usual * times)
-				read(text)
 				now := allocated(func() { read(text) })
 				if before > 0 && now > dearest*before {
 					t.Errorf("%d entries take %d bytes, and a tenth of them %d", g.usual*times, now, before)
@@ -118,6 +122,9 @@ func TestSize(t *testing.T) {
 }
 
 func allocated(f func()) uint64 {
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // a collection empties the pools, too
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))  // each processor has pools of its own
+	f()                                              // fills them
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
 	f()
