@@ -34,6 +34,8 @@ type Backend struct {
 	links  map[*link]struct{}
 	shapes map[string]shape
 	ticks  map[string]tick // of each server that has told it
+
+	estimated bool // the log has said that a tick is an estimate
 }
 
 // shape is what was below a folder when it was read last.
@@ -172,7 +174,7 @@ func (b *Backend) OpenSession(ctx context.Context, ttl time.Duration) (dcs.Sessi
 	if err != nil {
 		return nil, failed("open session", "", dcs.ErrUnavailable, err)
 	}
-	s := &session{backend: b, tick: tick, link: b.link(max(ttl, minTicks*tick), false), proof: proof{clock: b.cfg.Now, tick: tick}}
+	s := &session{backend: b, asked: ttl, link: b.link(max(ttl, minTicks*tick), false), proof: proof{clock: b.cfg.Now, tick: tick}}
 	opening := b.cfg.Now()
 	_, err = repeat(ctx, s.link, "open session", dcs.ErrUnavailable, func(ctx context.Context, c *conn) (*view, error) {
 		return b.look(ctx, c, nil, nil)

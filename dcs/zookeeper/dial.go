@@ -118,11 +118,11 @@ func (p *pool) choose(n int) (server string, all int) {
 	return p.servers[(p.next+n)%len(p.servers)], len(p.servers)
 }
 
-// others lists all servers but one.
-func (p *pool) others(than string) []string {
+// list returns all servers.
+func (p *pool) list() []string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return slices.DeleteFunc(slices.Clone(p.servers), func(s string) bool { return s == than })
+	return slices.Clone(p.servers)
 }
 
 // won makes server the one to ask first.

@@ -47,8 +47,8 @@
 // KeepAlive is one write, and the session tells by Proven (dcs.Dated) since when it is certain to live: the newest write that was
 // acknowledged a tick or more before another one was sent over the same connection, which then was acknowledged, too. Confirm makes such a
 // pair, and takes a tick (tickTime, two seconds by default). Each server is asked for its tick, and the longest counts: with the
-// four-letter command `conf` if the whitelist allows it, else by the shortest and the longest session that it grants. Sessions end on a
-// tick's boundary, up to one tick late, never early.
+// four-letter command `conf` if the whitelist allows it, else by the shortest and the longest session that it grants. A server that
+// has not answered is asked again with each renewal. Sessions end on a tick's boundary, up to one tick late, never early.
 //
 // To put a key under another session is to delete and create it, in one multi over that session's connection. A transaction binds keys to
 // one session.

@@ -10,9 +10,9 @@ import (
 // and is acknowledged in its turn, has come behind that ping: so the leader has heard of the first.
 type proof struct {
 	clock func() time.Time
-	tick  time.Duration
 
 	mu     sync.Mutex
+	tick   time.Duration
 	proven time.Time // when the newest request was sent that has certainly prolonged the session
 	over   *conn
 	acked  []acked // writes over that connection that are not proven yet
@@ -56,4 +56,20 @@ func (p *proof) age() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return max(0, p.clock().Sub(p.proven))
+}
+
+// takes is the least time between the two writes of a proof.
+func (p *proof) takes() time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.tick
+}
+
+// lengthen makes later proofs take tick, and reports whether that is longer than before.
+func (p *proof) lengthen(tick time.Duration) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	longer := tick > p.tick
+	p.tick = max(p.tick, tick)
+	return longer
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/dcs/zookeeper"
+	"github.com/tanist-ha/tanist/internal/faultproxy"
 	"github.com/tanist-ha/tanist/internal/servertest"
 )
 
@@ -185,14 +186,26 @@ func TestTickNotTold(t *testing.T) {
 	}
 }
 
-// TestTicksDiffer: any server of an ensemble may come to lead it, so the longest tick counts, whichever server is asked first.
+// TestTicksDiffer: any server of an ensemble may come to lead it, so the longest tick counts. That includes a server that does not answer while
+// the session is opened.
 func TestTicksDiffer(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts servers of its own")
 	}
-	servers := servertest.StartZooKeeper(t, servertest.ZooKeeperOptions{Members: 3, Ticks: []time.Duration{200 * time.Millisecond, 700 * time.Millisecond, 200 * time.Millisecond}})
-	x := session(t, open(t, zookeeper.Config{Hosts: servertest.ZooKeeperAddrs(servers), InOrder: true}), time.Second)
-	if p := x.(dcs.Paced).Pace(); p.Takes != 700*time.Millisecond {
-		t.Errorf("a confirmation takes %s", p.Takes)
+	const usual, longest = 500 * time.Millisecond, 700 * time.Millisecond
+	servers := servertest.StartZooKeeper(t, servertest.ZooKeeperOptions{Members: 3, Ticks: []time.Duration{usual, longest, usual},
+		Config: []string{"maxSessionTimeout=60000"}})
+	late := proxy(t, servers[1])
+	late.Set(faultproxy.Cut)
+	b := open(t, zookeeper.Config{Hosts: []string{servers[0].Addr, late.Addr(), servers[2].Addr}, InOrder: true})
+	x := session(t, b, time.Minute)
+	late.Set(faultproxy.Pass)
+	for ctx := within(t, limit); x.(dcs.Paced).Pace().Takes != longest; {
+		if _, err := x.Confirm(ctx, dcs.Txn{}); ctx.Err() != nil {
+			t.Fatalf("a confirmation takes %s: %v", x.(dcs.Paced).Pace().Takes, err)
+		}
+	}
+	if ttl := session(t, b, time.Second).TTL(); ttl != 5*longest {
+		t.Errorf("the shortest session lives for %s", ttl)
 	}
 }

@@ -14,9 +14,11 @@ import (
 type session struct {
 	backend *Backend
 	link    *link
+	asked   time.Duration // the ttl of OpenSession
 	ttl     time.Duration
-	tick    time.Duration
 	proof   proof
+
+	revising sync.Mutex // held while servers are asked for their ticks
 
 	mu    sync.Mutex
 	store string // that has granted it, or accepted it last
@@ -43,7 +45,7 @@ func (s *session) TTL() time.Duration { return min(s.ttl, s.link.granted()) }
 func (s *session) Proven() time.Duration { return s.proof.age() }
 
 // Pace says that a confirmation takes a tick.
-func (s *session) Pace() dcs.Pace { return dcs.Pace{Takes: s.tick} }
+func (s *session) Pace() dcs.Pace { return dcs.Pace{Takes: s.proof.takes()} }
 
 // KeepAlive is one write that changes nothing. It prolongs the session; how much of that is proven already, Proven tells. The version is 0:
 // ZooKeeper's numbers grow with everything that happens in it, and say nothing about the cluster.
@@ -53,6 +55,7 @@ func (s *session) KeepAlive(ctx context.Context) (dcs.Version, error) {
 		return 0, err
 	}
 	defer end()
+	s.reviseTick()
 	_, err = repeat(ctx, s.link, "keepalive", dcs.ErrUnknown, func(ctx context.Context, c *conn) (struct{}, error) {
 		before := s.proof.now()
 		answers, _, err := c.do(ctx, barrier)
@@ -83,6 +86,7 @@ func (s *session) Confirm(ctx context.Context, tx dcs.Txn) (dcs.Applied, error) 
 		return dcs.Applied{}, err
 	}
 	defer end()
+	s.reviseTick()
 	for {
 		c, err := repeat(ctx, s.link, "confirm", dcs.ErrUnavailable, func(ctx context.Context, c *conn) (*conn, error) {
 			_, err := s.backend.try(ctx, c, dcs.Txn{If: tx.If}, &s.proof)
@@ -91,8 +95,8 @@ func (s *session) Confirm(ctx context.Context, tx dcs.Txn) (dcs.Applied, error) 
 		if err != nil {
 			return dcs.Applied{}, s.verdict(ctx, err)
 		}
-		if end, ok := ctx.Deadline(); ok && time.Until(end) < s.tick {
-			return dcs.Applied{}, failed("confirm", c.server, dcs.ErrUnknown, fmt.Errorf("%w: a tick is %s", errNoTime, s.tick)) // the session was prolonged, perhaps
+		if end, ok := ctx.Deadline(); ok && time.Until(end) < s.proof.takes() {
+			return dcs.Applied{}, failed("confirm", c.server, dcs.ErrUnknown, fmt.Errorf("%w: a tick is %s", errNoTime, s.proof.takes())) // the session was prolonged, perhaps
 		}
 		if !s.awaitTick(ctx, c) {
 			if ctx.Err() != nil { // the session was prolonged, perhaps
@@ -112,7 +116,7 @@ func (s *session) Confirm(ctx context.Context, tx dcs.Txn) (dcs.Applied, error) 
 // another pair. Else c is given nearly all the time that is left.
 func (s *session) applyOver(ctx context.Context, c *conn, tx dcs.Txn) (dcs.Applied, error) {
 	limit := third(ctx)
-	if end, ok := ctx.Deadline(); ok && time.Until(end) < limit+s.tick {
+	if end, ok := ctx.Deadline(); ok && time.Until(end) < limit+s.proof.takes() {
 		limit = time.Until(end) * 9 / 10
 	}
 	limited, cancel := context.WithTimeout(ctx, limit)
@@ -134,7 +138,7 @@ func (s *session) applyOver(ctx context.Context, c *conn, tx dcs.Txn) (dcs.Appli
 
 // awaitTick waits for a tick; it reports false if the connection or ctx ends first.
 func (s *session) awaitTick(ctx context.Context, c *conn) bool {
-	timer := time.NewTimer(s.tick)
+	timer := time.NewTimer(s.proof.takes())
 	defer timer.Stop()
 	select {
 	case <-timer.C:

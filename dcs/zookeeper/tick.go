@@ -5,6 +5,7 @@ import (
 	"io"
 	"math"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -22,18 +23,48 @@ func (b *Backend) tickTime(ctx context.Context, ttl time.Duration) (time.Duratio
 		return 0, err
 	}
 	b.learnTick(ctx, raw, first)
-	limited, cancel := context.WithTimeout(ctx, redialEvery) // one that is away is asked before the next session
+	b.learnTicks(ctx, b.untold(), redialEvery) // the session asks slower ones later
+	return b.longestTick(ttl), nil
+}
+
+// untold lists the servers whose tick is not known.
+func (b *Backend) untold() []string {
+	servers := b.pool.list()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return slices.DeleteFunc(servers, func(s string) bool { return b.ticks[s] != tick{} })
+}
+
+// learnTicks asks the servers in parallel, for limit at most.
+func (b *Backend) learnTicks(ctx context.Context, servers []string, limit time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	var all sync.WaitGroup
-	for _, server := range b.pool.others(first) {
+	for _, server := range servers {
 		all.Go(func() {
-			if raw, err := b.pool.connect(limited, server); err == nil {
-				b.learnTick(limited, raw, server)
+			if raw, err := b.pool.connect(ctx, server); err == nil {
+				b.learnTick(ctx, raw, server)
 			}
 		})
 	}
 	all.Wait()
-	return b.longestTick(ttl), nil
+}
+
+// reviseTick asks, in the background, the servers that were down or slow when the session was opened. A session lasts for months, and such a
+// server may come to lead with a longer tick. The caller is a request of the backend.
+func (s *session) reviseTick() {
+	if !s.revising.TryLock() {
+		return
+	}
+	b := s.backend
+	b.life.Go(func() {
+		defer s.revising.Unlock()
+		b.learnTicks(b.life.Context(), b.untold(), dialBudget)
+		if tick := b.longestTick(s.asked); s.proof.lengthen(tick) {
+			b.cfg.Logger.Warn("a ZooKeeper server has a longer tickTime than the others: renewals take longer from now on (hint: "+
+				"give all servers the same tickTime, at most a fifth of ttl)", "tick", tick)
+		}
+	})
 }
 
 // longestTick sums up what the servers have told.
@@ -43,7 +74,8 @@ func (b *Backend) longestTick(ttl time.Duration) time.Duration {
 	var longest time.Duration
 	for server, t := range b.ticks {
 		taken, sure := t.taken(ttl)
-		if !sure {
+		if !sure && !b.estimated {
+			b.estimated = true
 			b.cfg.Logger.Warn("ZooKeeper does not report its tickTime, and its session limits are inconsistent: using an estimate (hint: "+
 				"set zookeeper.tick_time, or add conf to 4lw.commands.whitelist)", "server", server, "tick", taken)
 		}
