@@ -1,6 +1,9 @@
 package postgres
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // Divergence is the answer to: may this server stream from that one?
 type Divergence string
@@ -149,11 +152,9 @@ func olderTimeline(local Standing, up Lineage) Verdict {
 // contradiction finds the first switch before local's timeline in which the two histories differ, and tells the earlier
 // of its two positions. An unknown local history contradicts nothing.
 func contradiction(local Standing, up History) (LSN, bool) {
-	var before History // the upstream's history up to local's timeline
-	for _, s := range up {
-		if s.Parent < local.Position.Timeline {
-			before = append(before, s)
-		}
+	before := up // the upstream's history up to local's timeline; timelines ascend
+	if i := slices.IndexFunc(up, func(s Switch) bool { return s.Parent >= local.Position.Timeline }); i >= 0 {
+		before = up[:i]
 	}
 	if len(local.History) == 0 {
 		return 0, false
