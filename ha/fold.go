@@ -72,6 +72,9 @@ func (ShutdownAsked) fold(now time.Time, v *View) {
 
 func (e Commanded) fold(now time.Time, v *View) {
 	v.Commands = append(v.Commands[:len(v.Commands):len(v.Commands)], PendingCommand{e.ID, e.Command, now})
+	if _, ok := e.Command.(Await); ok {
+		v.Local.Awaited = now
+	}
 }
 
 func (e CommandDropped) fold(_ time.Time, v *View) { v.dropCommand(e.ID) }

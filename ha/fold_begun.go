@@ -13,6 +13,7 @@ type noted interface {
 
 func (LoadCluster) begun(now time.Time, v *View, _ uint64) {
 	v.Store.Stale, v.Store.Urgent, v.Store.Drifted, v.Store.Tried = false, false, false, now
+	v.Store.Covered = v.Store.Hinted
 }
 
 func (a Publish) begun(now time.Time, v *View, _ uint64) {

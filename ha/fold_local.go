@@ -50,6 +50,9 @@ func foldAlive(now time.Time, v *View, old *LocalView) {
 		if old.Obs.Postmaster != nil && v.Task == nil {
 			foldDied(now, v)
 		}
+		if c := l.Obs.Control; !old.Known && c != nil && c.State == postgres.ControlInProduction && !l.Obs.Standby {
+			l.Unswept = true // it crashed before this agent ran, and perhaps without a guard
+		}
 		return
 	}
 	l.LastAlive, l.Crashed, l.Unswept, l.Archived = now, time.Time{}, false, false

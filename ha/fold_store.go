@@ -9,10 +9,14 @@ import (
 
 // fold notes which part of what we know of the store is old.
 func (e Hinted) fold(now time.Time, v *View) {
-	v.Store.Seen = max(v.Store.Seen, e.Hint.Version)
+	v.Store.Seen, v.Store.Hinted = max(v.Store.Seen, e.Hint.Version), e.Hint.Version
 	key := e.Hint.Key
 	member, isMember := strings.CutPrefix(key, "members/")
+	if key == "leader" || key == "" {
+		v.Store.LeaderHint = now
+	}
 	switch {
+	case v.Store.covers(e.Hint):
 	case isMember:
 		foldMemberHint(v, member, e.Hint.Put)
 	case key == "status":
@@ -28,10 +32,13 @@ func (e Hinted) fold(now time.Time, v *View) {
 		v.Store.Urgent = v.Store.Urgent || v.eachWordCounts()
 	default:
 		v.Store.Stale, v.Store.Urgent = true, true
-		if key == "leader" || key == "" {
-			v.Store.LeaderHint = now
-		}
 	}
+}
+
+// covers reports whether the last read shows the change of a hint, or will: a transaction sends a hint for each of its keys. Only an equal
+// version counts, as a store that was restored gives lower ones to new changes.
+func (s *StoreView) covers(h dcs.Hint) bool {
+	return h.Put && h.Version != 0 && (h.Version == s.Covered || h.Version == s.Cluster.Version)
 }
 
 // eachWordCounts reports whether a member's word may decide something: while nobody leads, or somebody hands over.

@@ -295,6 +295,9 @@ func pulsePublish(now time.Time, v *View) Verdict {
 	if !s.MemberAt.IsZero() && sameMember(&m, &s.Member, v.before(now, s.MemberAt.Add(v.positionPause()))) {
 		return pass("the member key is up to date")
 	}
+	if !s.MemberAt.IsZero() && v.hurries(now) {
+		return pass("the change of leader goes first")
+	}
 	return act("our member key is out of date", Publish{m})
 }
 
@@ -315,6 +318,8 @@ func pulseSlots(now time.Time, v *View) Verdict {
 		return pass("not now")
 	case v.mayWrite() && !v.authority(now), v.Lease.State == LeasePromised:
 		return pass("we do not lead")
+	case v.holds() && v.hurries(now) && len(v.namedSlots()) == 0:
+		return pass("the promotion goes first, and creates the members' slots")
 	}
 	a := v.slotOrder(now)
 	changes := a.changes(v.Local.Obs.SQL.Slots)

@@ -29,6 +29,8 @@ func shutdownLeave(now time.Time, v *View) Verdict {
 		return act("shutting down", CancelTask{Task: t.ID, Cause: "the agent ends"})
 	case t != nil:
 		return wait("shutting down: waiting for %s to end", t.Task.Kind)
+	case v.Local.Unswept && !v.running() && (v.LastTask == nil || v.LastTask.At.Before(v.Shutdown)): // one attempt
+		return sweepCrashed()
 	case v.Fence.Armed || !v.free(LaneFence) || !v.free(LaneWatchdog):
 		return wait("shutting down: disarming the fence and the watchdog first")
 	}
@@ -89,6 +91,8 @@ func shutdownPublish(now time.Time, v *View) Verdict {
 		return pass("DCS is not accessible")
 	case !v.free(LaneStore):
 		return wait("shutting down: updating the store")
+	case v.awaitsHeir(now):
+		return wait("shutting down: waiting for %s to take over", v.Store.Member.TanistHeir)
 	case v.Store.Member.State == dcs.StateStopped:
 		return pass("the member key already says stopped")
 	}

@@ -108,7 +108,7 @@ func (v *View) syncPause() time.Duration {
 			since = l.At
 		}
 	}
-	pause := max(v.Local.Sent.Sub(since)/4, 2*awaitPause)
+	pause := max(v.Local.Sent.Sub(since)/8, awaitPause)
 	applying := v.Sync.Managed && !v.Sync.InForce && !v.Sync.Foreign
 	if pause < time.Second && (applying || v.Local.Obs.Held || v.primary() && synchronous.Next(v.syncState(), v.syncWish()).Do == synchronous.Wait) {
 		return pause

@@ -275,6 +275,8 @@ func vacantCandidateNamed(now time.Time, v *View) Verdict {
 		return pass("the named candidate " + f.Candidate + " " + v.candidate(m, &p.Answer).Barred())
 	case asked && f.Leader != "" && comparePositions(p.Answer.Position, self) < 0: // its leader died before the switchover: the rows go first
 		return pass("the named candidate " + f.Candidate + " lacks part of the WAL that is here")
+	case v.Vacancy.Last != nil && v.Vacancy.Last.Data.TanistHeir == f.Candidate && v.before(now, v.Vacancy.Since.Add(hurry)):
+		// It has just answered the last leader, and a question would only delay it.
 	case p.Asking == 0 && (!asked || !v.before(now, p.At.Add(time.Second))):
 		return act("can the named candidate "+f.Candidate+" lead?", PollPeer{*m})
 	}

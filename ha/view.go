@@ -100,6 +100,8 @@ type StoreView struct {
 	Urgent       bool           // and it is of a kind that cannot wait for the next loop
 	Drifted      bool           // members have written their keys since, most likely their positions
 	Seen         dcs.Version    // newest version that hints or writes have shown
+	Hinted       dcs.Version    `json:",omitempty"` // of the last hint
+	Covered      dcs.Version    `json:",omitempty"` // what Hinted was when the last read began: that read shows the whole transaction
 	Answered     time.Time      // last answer of any kind
 	Away         time.Time      // when we noticed last that we had not heard of the store: a request failed, or none was made for two loops
 	FailedAt     time.Time      // last request that failed because the store was unreachable; zero after an answer
@@ -180,6 +182,7 @@ type LocalView struct {
 	Upstream       *postgres.Upstream  // that the server was last configured with by us; nil: unknown or nobody
 	UpstreamSet    bool
 	Crashed        time.Time // a writable server ended without having been told, and none has run since; zero: no
+	Awaited        time.Time `json:",omitzero"` // when a leader that hands over last asked whether all its WAL is here
 	Unswept        bool      // the leftover processes of such a server may still run
 	WasPrimary     bool      // it ran writable when last seen alive
 	Cloned         bool      // a clone filled the data directory, and the server was not started since: nothing of its own is in it

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 
@@ -46,6 +47,11 @@ func ownHandOver(ctx context.Context, s *scene) error {
 		return err
 	}
 	defer conn.Close(context.WithoutCancel(ctx))
+	startup, err := startupProcess(ctx, conn)
+	if err != nil {
+		return err
+	}
+	defer startup.Release()
 	s.begin()
 	if err := s.leader.SignalServer(syscall.SIGINT); err != nil {
 		return err
@@ -57,7 +63,12 @@ func ownHandOver(ctx context.Context, s *scene) error {
 	if _, err := conn.Exec(ctx, "select pg_promote(false)"); err != nil {
 		return err
 	}
-	if err := soon(ctx, s.other.Name+" took no writes", func() bool { return s.w.Newest() > ended }); err != nil {
+	if err := soon(ctx, s.other.Name+" took no writes", func() bool {
+		if s.w.Since()-ended < 20*time.Millisecond { // a standby that has just lost its stream can sleep through the request: repeat it
+			_ = startup.Signal(syscall.SIGUSR2)
+		}
+		return s.w.Newest() > ended
+	}); err != nil {
 		return err
 	}
 	for _, n := range s.c.Nodes {
@@ -69,6 +80,15 @@ func ownHandOver(ctx context.Context, s *scene) error {
 		}
 	}
 	return healthy(ctx, s)
+}
+
+// startupProcess finds the process that replays WAL on a standby.
+func startupProcess(ctx context.Context, conn *pgx.Conn) (*os.Process, error) {
+	var pid int
+	if err := conn.QueryRow(ctx, "select pid from pg_stat_activity where backend_type = 'startup'").Scan(&pid); err != nil {
+		return nil, fmt.Errorf("find the startup process: %w", err)
+	}
+	return os.FindProcess(pid)
 }
 
 // follow makes a server a standby of the new primary, and starts it if it does not run.

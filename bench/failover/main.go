@@ -5,7 +5,7 @@
 //
 //	go run ./bench/failover [-store consul] [-case switchover,stop] [-n 3] [-json rows.jsonl] [-list] [-against DIR] [-patroni DIR] [-sabotage no-guard]
 //
-// Per server, a held connection commits a row every 5 ms, and a fresh one every second; one more client knows all hosts, and GET /primary
+// Per server, a held connection commits a row every 10 ms, and a fresh one every 2 s; one more client knows all hosts, and GET /primary
 // of each node is asked. What they take of the machine is printed; the goal is a fifth. It prints, per case, median, minimum and maximum of
 // the write outage (the longest silence between two acknowledged commits of all clients together), the rows that were acknowledged and are
 // not present at the end, the time in which two servers acknowledged, and the time in which a node answered /primary with 200 while its
@@ -101,7 +101,7 @@ func readOptions(args []string) (o options, err error) {
 	flags.StringVar(&o.against, "against", "", "folder with tanist and tanistctl of another version, to compare with")
 	flags.StringVar(&o.patroni, "patroni", "", "folder with Patroni's package, to run the same cases with it on a cluster beside ours")
 	flags.BoolVar(&o.together, "together", false, "with -against: run both versions of a repetition at the same time, for cases that wait for a TTL")
-	flags.IntVar(&o.slower, "slower", 1, "clients wait `N` times as long between two rows, to leave the processor to other runs")
+	flags.IntVar(&o.slower, "slower", 2, "clients wait `N` times 5 ms between two rows, to leave the processor to other runs")
 	flags.BoolVar(&o.sync, "sync", false, "run with synchronous_mode: no case may lose a row")
 	flags.IntVar(&o.pgbench, "pgbench", 0, "after the cases, compare `N` rounds of pgbench with the cluster that has no agents")
 	if err := flags.Parse(args); err != nil {

@@ -74,6 +74,9 @@ func (w *World) checkDone(a *agent, c ha.Command, pid int) {
 			a.restartAt = time.Time{}
 		}
 	case ha.Restart:
+		if o := a.machine.View().Order; !c.At.IsZero() && o != nil && o.Command == 0 && !a.restartAt.IsZero() {
+			return // the one before is under way, and is judged by its own time
+		}
 		if !c.At.IsZero() {
 			a.restartAt = c.At
 		} else if pid != 0 && a.n.server.PID() == pid && w.opts.Profile == Operators {

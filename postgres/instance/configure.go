@@ -10,6 +10,7 @@ import (
 
 	"github.com/tanist-ha/tanist/internal/answer"
 	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/conf"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
@@ -52,7 +53,7 @@ func (i *Instance) catchUp(ctx context.Context) error {
 	if !i.adopted.Load() {
 		return nil
 	}
-	answer, err := i.loadTime(ctx)
+	answer, err := loadTime(ctx, i.door.Ask)
 	if err != nil {
 		return nil // the next Configure asks again
 	}
@@ -85,7 +86,7 @@ func (i *Instance) ReloadNext() {
 // reload sends SIGHUP and waits until the postmaster has read its files. Only a session that begins afterwards can tell:
 // it has the postmaster's load time. If nobody can be asked, the reload goes on unwatched.
 func (i *Instance) reload(ctx context.Context, r *process.Run) error {
-	before, err := i.loadTime(ctx)
+	before, err := loadTime(ctx, i.door.Ask)
 	if err != nil {
 		defer i.door.KnockSoon()
 		return r.Signal(unix.SIGHUP)
@@ -101,7 +102,7 @@ func (i *Instance) awaitReload(ctx context.Context, r *process.Run, before strin
 	look := proc.Pace{Next: 2 * time.Millisecond, Limit: 50 * time.Millisecond}
 	var lastErr error
 	for look.Wait(ctx, r.Ended) {
-		now, err := i.loadTime(ctx)
+		now, err := loadTime(ctx, i.door.Ask)
 		if err == nil && now != before {
 			return nil
 		}
@@ -116,9 +117,9 @@ func (i *Instance) awaitReload(ctx context.Context, r *process.Run, before strin
 	return fmt.Errorf("reload: the server has not read its configuration: %w", context.Cause(ctx))
 }
 
-// loadTime asks over a fresh connection when the postmaster read its configuration.
-func (i *Instance) loadTime(ctx context.Context) (string, error) {
-	rows, err := i.door.Ask(ctx, "SELECT extract(epoch FROM pg_conf_load_time())")
+// loadTime asks when the postmaster read its configuration. Only a fresh connection can tell.
+func loadTime(ctx context.Context, ask conf.Asker) (string, error) {
+	rows, err := ask(ctx, "SELECT extract(epoch FROM pg_conf_load_time())")
 	if err != nil {
 		return "", err
 	}

@@ -48,15 +48,22 @@ func (h *hungArchive) look(r *process.Run, now time.Time, phase func(postgres.Ph
 
 // restoring finds the program that restore_command runs; 0: there is none.
 func restoring(r *process.Run, scope string) int {
-	for _, pid := range proc.Children(r.ID.PID) {
-		title := strings.TrimPrefix(strings.Join(proc.Arguments(pid), " "), "postgres: ")
-		if !strings.HasPrefix(strings.TrimPrefix(title, scope+": "), "startup") {
-			continue
-		}
+	if pid := startupProcess(r, scope); pid != 0 {
 		for _, shell := range proc.Children(pid) {
 			for _, program := range proc.Children(shell) {
 				return program
 			}
+		}
+	}
+	return 0
+}
+
+// startupProcess finds the process that replays WAL; 0: there is none.
+func startupProcess(r *process.Run, scope string) int {
+	for _, pid := range proc.Children(r.ID.PID) {
+		title := strings.TrimPrefix(strings.Join(proc.Arguments(pid), " "), "postgres: ")
+		if strings.HasPrefix(strings.TrimPrefix(title, scope+": "), "startup") {
+			return pid
 		}
 	}
 	return 0

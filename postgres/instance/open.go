@@ -7,6 +7,10 @@ import (
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/tanist-ha/tanist/internal/answer"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/conf"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
 
 // open carries out TaskOpen: the real pg_hba.conf is put in place, and the server is seen to have taken it.
@@ -18,7 +22,12 @@ func (i *Instance) open(ctx context.Context) error {
 	if !i.conf.Closed() {
 		return nil
 	}
-	before, err := i.loadTime(ctx)
+	conn, err := i.door.Connect(ctx, session.Short) // one for both questions: clients are waiting
+	if err != nil {
+		return err
+	}
+	defer answer.Close(conn)
+	before, err := loadTime(ctx, conn.Query)
 	if err != nil {
 		return err
 	}
@@ -30,7 +39,7 @@ func (i *Instance) open(ctx context.Context) error {
 	if err := i.conf.BeginOpening(); err != nil {
 		return err
 	}
-	if problem, err := i.conf.HBAProblem(ctx); err == nil && problem != "" {
+	if problem, err := conf.HBAProblem(ctx, conn.Query); err == nil && problem != "" {
 		return errors.Join(fmt.Errorf("pg_hba.conf has an error: %s", problem), shut()) // the server would keep the rules that it has
 	}
 	if err := i.conf.Archive(); err != nil {

@@ -116,8 +116,26 @@ func (i *Instance) askToPromote(r *process.Run) error {
 	return nil
 }
 
-// firstNudge is how long a promotion may take before the startup process is woken again; an ordinary one takes 30 to 100 ms.
-const firstNudge = 50 * time.Millisecond
+// firstNudge is how long after the request a startup process that sleeps is woken again.
+const firstNudge = 5 * time.Millisecond
+
+// wake makes a sleeping startup process reload its configuration. A reload of all processes would slow the promotion down. If a signal
+// fails, its process has ended, which the caller sees.
+func wake(r *process.Run, scope string) {
+	pid := startupProcess(r, scope)
+	if pid == 0 {
+		_ = r.Signal(unix.SIGHUP)
+		return
+	}
+	h, err := proc.Open(pid)
+	if err != nil {
+		return
+	}
+	defer h.Close()
+	if p, err := proc.Read(pid); err == nil && p.Parent == r.ID.PID && p.State == 'S' {
+		_ = h.Signal(unix.SIGHUP)
+	}
+}
 
 // awaitProduction waits until pg_control says "in production": the server writes that after it has begun to take writes
 // (PostgreSQL source, StartupXLOG).
@@ -134,7 +152,7 @@ func (i *Instance) awaitProduction(ctx context.Context, r *process.Run, control 
 			return nil
 		}
 		if now := time.Now(); now.After(nudge) {
-			_ = r.Signal(unix.SIGHUP) // if that fails, the server ends, which the loop sees
+			wake(r, i.cfg.Scope)
 			pause = min(2*pause, time.Second)
 			nudge = now.Add(pause)
 			archive.look(r, now, phase)

@@ -18,7 +18,7 @@ func (cf *Files) Adapt(ctx context.Context) (bool, error) {
 	s, _ := cf.Current()
 	cf.tryLibraries(ctx, s)
 	files := []accessFile{
-		{accessRules, cf.HBAPath(), s.HBA, cf.HBAProblem, nil},
+		{accessRules, cf.HBAPath(), s.HBA, cf.hbaProblem, nil},
 		{identMaps, cf.identPath(), s.Ident, cf.identProblem, nil},
 	}
 	for n := range files {
@@ -68,19 +68,24 @@ func (cf *Files) refusesFile(ctx context.Context, f accessFile) (bool, error) {
 
 // HBAProblem is the first error of pg_hba.conf. A hostssl line on a server without TLS (hostgssenc without GSSAPI) is shown as one, but the
 // server only logs it and accepts the file (PostgreSQL source, parse_hba_line). Users have such lines.
-func (cf *Files) HBAProblem(ctx context.Context) (string, error) {
-	return cf.firstError(ctx, "SELECT line_number, error FROM pg_hba_file_rules WHERE error IS NOT NULL AND error NOT LIKE '%record cannot match because%' LIMIT 1")
+func HBAProblem(ctx context.Context, ask Asker) (string, error) {
+	return firstError(ctx, ask, "SELECT line_number, error FROM pg_hba_file_rules WHERE error IS NOT NULL AND error NOT LIKE '%record cannot match because%' LIMIT 1")
 }
 
 func (cf *Files) identProblem(ctx context.Context) (string, error) {
 	if cf.Data.Major < 15 {
 		return "", nil // it has no such view
 	}
-	return cf.firstError(ctx, "SELECT line_number, error FROM pg_ident_file_mappings WHERE error IS NOT NULL LIMIT 1")
+	return firstError(ctx, cf.Ask, "SELECT line_number, error FROM pg_ident_file_mappings WHERE error IS NOT NULL LIMIT 1")
 }
 
-func (cf *Files) firstError(ctx context.Context, query string) (string, error) {
-	rows, err := cf.Ask(ctx, query)
+func (cf *Files) hbaProblem(ctx context.Context) (string, error) { return HBAProblem(ctx, cf.Ask) }
+
+// Asker sends a query to the running server.
+type Asker func(ctx context.Context, query string) ([][]*string, error)
+
+func firstError(ctx context.Context, ask Asker, query string) (string, error) {
+	rows, err := ask(ctx, query)
 	if err != nil || len(rows) == 0 {
 		return "", err
 	}

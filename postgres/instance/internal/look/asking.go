@@ -24,8 +24,11 @@ type asking struct {
 const patience = 10 * time.Second
 
 // ask returns what the server says of itself, if it does so within ctx. That may be the answer to a question of an earlier look, and older
-// than this one.
-func (e *Observer) ask(ctx context.Context, r *process.Run) (facts *postgres.SQLFacts, older time.Duration, err error) {
+// than this one. status is that of postmaster.pid.
+func (e *Observer) ask(ctx context.Context, r *process.Run, status string) (facts *postgres.SQLFacts, older time.Duration, err error) {
+	if status == process.StatusStopping && e.Server.Stops(r) { // a refusal would cost a process, which the shutdown waits for
+		return nil, 0, &postgres.ServerError{Severity: "FATAL", Code: postgres.CodeCannotConnectNow, Message: "the database system is shutting down"}
+	}
 	began := time.Now()
 	a := e.question(r)
 	select {

@@ -73,8 +73,10 @@ func (e *Observer) lookBySQL(ctx context.Context, r *process.Run) (*postgres.SQL
 				e.drop()
 				return nil, err
 			}
-			e.learnPending(ctx, r)
-			e.learnCommits(ctx, r, facts)
+			if facts.InRecovery || !e.Conf.Held() { // else clients wait for this answer
+				e.learnPending(ctx, r)
+				e.learnCommits(ctx, r, facts)
+			}
 			return facts, nil
 		}
 		if !errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil && session.EndedByServer(err) {
@@ -97,7 +99,13 @@ func (e *Observer) query(ctx context.Context, kept bool) ([][]*string, error) {
 		ctx, cancel = context.WithTimeout(ctx, session.Short)
 		defer cancel()
 	}
-	return e.conn.Query(ctx, factsQuery)
+	if !e.prepared { // planning costs several times as much as running
+		if err := e.conn.Exec(ctx, "DEALLOCATE ALL; PREPARE tanist_facts AS "+factsQuery); err != nil {
+			return nil, err
+		}
+		e.prepared = true
+	}
+	return e.conn.Query(ctx, "EXECUTE tanist_facts")
 }
 
 const factsColumns = 25
@@ -201,12 +209,25 @@ func (e *Observer) standbyTimeline(ctx context.Context, of postgres.Postmaster, 
 	if f.Receiver != nil && f.Receiver.Timeline != 0 {
 		*m = timelineMemory{of: of, timeline: f.Receiver.Timeline, upTo: position}
 	}
+	if m.timeline != 0 && position > m.upTo && e.newestTimeline(ctx) == m.timeline {
+		m.upTo = position
+	}
 	if m.timeline == 0 || position > m.upTo {
 		if t, err := e.askTimeline(ctx); err == nil {
 			*m = timelineMemory{of: of, timeline: t, upTo: position}
 		}
 	}
 	return max(m.timeline, known)
+}
+
+// newestTimeline is the highest timeline that a file in pg_wal belongs to; 0: unknown. A standby has the history file of each timeline that it
+// enters. This needs no new connection, which a hand-over would wait for.
+func (e *Observer) newestTimeline(ctx context.Context) postgres.Timeline {
+	rows, err := e.conn.Query(ctx, `SELECT max(('x' || left(f, 8))::bit(32)::bigint) FROM pg_ls_dir('pg_wal') f WHERE f ~ '^[0-9A-F]{8}'`)
+	if err != nil || len(rows) != 1 {
+		return 0
+	}
+	return postgres.Timeline((&answer.Row{Cols: rows[0]}).Int())
 }
 
 // askTimeline asks by IDENTIFY_SYSTEM, which tells a standby's timeline of what it has received or replayed last.

@@ -25,12 +25,13 @@ import (
 type Observer struct {
 	Parts
 
-	mu     sync.Mutex // one look at a time
-	conn   postgres.Conn
-	tell   func()              // says that conn's backend has ended
-	untrip func()              // ends the watch over it
-	of     postgres.Postmaster // whose connection conn is
-	memory timelineMemory
+	mu       sync.Mutex // one look at a time
+	conn     postgres.Conn
+	tell     func()              // says that conn's backend has ended
+	untrip   func()              // ends the watch over it
+	of       postgres.Postmaster // whose connection conn is
+	prepared bool                // conn knows factsQuery
+	memory   timelineMemory
 
 	askMu  sync.Mutex
 	asking *asking // nil: no question is open
@@ -77,7 +78,7 @@ func (e *Observer) drop() {
 	if e.conn != nil {
 		e.untrip()
 		answer.Close(e.conn)
-		e.conn, e.tell, e.untrip = nil, nil, nil
+		e.conn, e.tell, e.untrip, e.prepared = nil, nil, nil, false
 	}
 }
 
@@ -120,7 +121,7 @@ func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 	}
 	o.Postmaster = &postgres.Postmaster{PID: r.ID.PID, Start: r.ID.Start}
 	o.PromotionAsked = d.asked == r.ID
-	facts, older, err := e.ask(ctx, r)
+	facts, older, err := e.ask(ctx, r, d.status)
 	switch {
 	case err == nil:
 		o.SQL, o.Older, o.Accepting = facts, older, postgres.AcceptingYes

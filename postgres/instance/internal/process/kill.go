@@ -36,7 +36,7 @@ func (k *Keeper) Kill(cause string) error {
 		killTree(ctx, h)
 		return k.awaitDeath(ctx, h, f)
 	}
-	if int(k.stopping.Load()) == r.ID.PID && k.harmless(ctx, r) {
+	if k.Stops(r) && k.harmless(ctx, r) {
 		k.Log.Info("not killing the server: it is finishing its shutdown", "pid", r.ID.PID, "cause", cause)
 		return nil
 	}

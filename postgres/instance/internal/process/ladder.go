@@ -61,6 +61,9 @@ func (k *Keeper) Stop(ctx context.Context, r *Run, o Order, phase func(postgres.
 	return k.descend(context.WithoutCancel(ctx), r, l, bye, phase)
 }
 
+// Stops reports whether Stop has told r to end.
+func (k *Keeper) Stops(r *Run) bool { return int(k.stopping.Load()) == r.ID.PID }
+
 // descend waits for the end of the server, sends the signals of the ladder, and tells when pg_control says "shut down":
 // WAL senders may still be sending then, and the archiver at work.
 func (k *Keeper) descend(ctx context.Context, r *Run, l ladder, bye *farewell, phase func(postgres.Phase)) error {

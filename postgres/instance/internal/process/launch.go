@@ -47,7 +47,7 @@ func (k *Keeper) Start(ctx context.Context, l Launch, phase func(postgres.Phase)
 		return nil, errors.Join(errors.New("the server was killed while it was being started"), k.abandon(r))
 	}
 	phase(postgres.Phase{Name: postgres.PhaseStarting})
-	look := proc.Pace{Next: 2 * time.Millisecond, Limit: 20 * time.Millisecond}
+	look := proc.Pace{Next: 2 * time.Millisecond, Limit: 5 * time.Millisecond}
 	for {
 		f, err := k.ReadPidFile()
 		if err == nil && f != nil && f.pid == r.ID.PID {

@@ -6,10 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"path/filepath"
+	"slices"
 	"sync"
 
 	"github.com/tanist-ha/tanist/internal/answer"
 	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
@@ -42,6 +45,10 @@ func createSlot(ctx context.Context, conn postgres.Conn, name string) error {
 
 // Create creates the slots in names that are missing.
 func (k *Keeper) Create(ctx context.Context, names []string) error {
+	missing := func(name string) bool { return !disk.Exists(filepath.Join(k.Server.Data.Path, "pg_replslot", name)) }
+	if !slices.ContainsFunc(names, missing) { // the usual case, and clients may be waiting: no connection
+		return k.remember(nil, names)
+	}
 	conn, err := k.Door.Connect(ctx, session.Short)
 	if err != nil {
 		return err
