@@ -50,8 +50,8 @@ func foldAlive(now time.Time, v *View, old *LocalView) {
 		if old.Obs.Postmaster != nil && v.Task == nil {
 			foldDied(now, v)
 		}
-		if c := l.Obs.Control; !old.Known && c != nil && c.State == postgres.ControlInProduction && !l.Obs.Standby {
-			l.Unswept = true // it crashed before this agent ran, and perhaps without a guard
+		if inProduction(&l.Obs) && (!old.Known || old.Obs.Standby) && !l.Cloned && v.Task == nil {
+			l.Unswept = true // a primary that this agent never saw, and perhaps no guard: it ran earlier, or was promoted by hand
 		}
 		return
 	}
@@ -65,6 +65,11 @@ func foldAlive(now time.Time, v *View, old *LocalView) {
 	} else if v.primary() {
 		l.WasPrimary = true
 	}
+}
+
+// inProduction reports whether the files are those of a primary that runs, or has crashed.
+func inProduction(o *postgres.Observation) bool {
+	return o.Control != nil && o.Control.State == postgres.ControlInProduction && !o.Standby
 }
 
 // foldStreaming notes since when a running standby receives nothing.

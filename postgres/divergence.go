@@ -70,6 +70,8 @@ func StandingOf(o Observation) (Standing, string, bool) {
 	}
 	if s.Position.Timeline == o.Control.Timeline {
 		s.History = o.History
+	} else if o.Target != nil && s.Position.Timeline == o.Target.Timeline {
+		s.History = o.Target.History
 	}
 	return s, "", true
 }

@@ -97,6 +97,9 @@ func TestStandingOf(t *testing.T) {
 	primary.SQL = &postgres.SQLFacts{Timeline: 2, Flush: 500}
 	ahead.SQL = &postgres.SQLFacts{InRecovery: true, Timeline: 3, Replayed: 450}
 	mute.SQL = nil
+	switched, behind := ahead, ahead
+	switched.Target = &postgres.Lineage{Timeline: 3, History: postgres.History{history[0], {Parent: 2, LSN: 400}}}
+	behind.Target = &postgres.Lineage{Timeline: 4, History: switched.Target.History}
 	down := func(c *postgres.Control) postgres.Observation {
 		return postgres.Observation{Control: c, History: history}
 	}
@@ -115,6 +118,8 @@ func TestStandingOf(t *testing.T) {
 		{"crash recovery", down(with(postgres.ControlCrashRecovery, 0, 0)), `the control file says "in crash recovery": it has to recover first`},
 		{"running standby", running, "0/1C2 on timeline 2, 1 switches"},
 		{"running standby on a newer timeline", ahead, "0/1C2 on timeline 3, 0 switches"},
+		{"the same, with its history file", switched, "0/1C2 on timeline 3, 2 switches"},
+		{"the same, with that of another timeline", behind, "0/1C2 on timeline 3, 0 switches"},
 		{"standby that does not answer", mute, "0/15E on timeline 2, 1 switches"},
 		{"running primary", primary, "it runs as a primary"},
 	}

@@ -29,6 +29,9 @@ type Observation struct {
 	// that it needs. PostgreSQL pauses the replay there, and promotes it only after a restart.
 	Lacks   map[string][2]int `json:",omitempty"`
 	History History           `json:",omitempty"` // of Control's timeline, from its history file; empty on timeline 1
+	// Target has Timeline and History of the newest history file of a standby, if that is newer than Control's timeline: the control file
+	// follows a switch only at the next restartpoint.
+	Target *Lineage `json:",omitempty"`
 
 	// NeverConsistent says that the data are a copy, of a base backup or by pg_rewind, whose recovery has not reached consistency yet.
 	// Where the end of its WAL is missing it never does, unless an upstream sends that.

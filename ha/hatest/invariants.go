@@ -85,6 +85,7 @@ func (w *World) promoted(n *node) {
 	w.logf("%s promoted: timeline %d at %s", n.name, at.Timeline, at.LSN)
 	w.watchPromotion(n)
 	w.checkKept(n)
+	w.noteTwin(n)
 	if n.beside {
 		return
 	}
@@ -154,6 +155,10 @@ func (w *World) checkEnd() {
 		if n.server.Writable() {
 			leader = n
 		}
+	}
+	if leader == nil && w.twoBranches() {
+		w.needsPerson = "two branches have acknowledged rows, one of them made by hand"
+		return
 	}
 	if leader == nil {
 		w.violate("nobody is writable three minutes after the last fault: %s", w.situation())

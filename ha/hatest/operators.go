@@ -147,7 +147,9 @@ func (w *World) promoteByHand(n *node) {
 	for _, x := range w.nodes {
 		x.beside = x == n || x.server.Writable()
 	}
-	_ = n.server.PromoteByHand()
+	if n.server.PromoteByHand() == nil {
+		w.byHand = append(w.byHand, handPromotion{n, n.server.Position(), w.eng.Now})
+	}
 }
 
 // mayBoth reports whether two servers may take writes: somebody has promoted one of them by hand, and only one does so under the leader key.

@@ -59,6 +59,7 @@ type Options struct {
 // Result is what a run has shown.
 type Result struct {
 	Violation          string // "": none
+	NeedsPerson        string // why the history ended in a state that the guarantees leave to an operator; "": it did not
 	Log                string // the whole history
 	Hash               string // of Log
 	Rules              map[ha.RuleID]uint64
@@ -112,7 +113,7 @@ func Run(o Options) Result {
 		}
 	}
 	sum := sha256.Sum256([]byte(w.lines.String()))
-	return Result{Violation: w.violation, Log: w.lines.String(), Hash: hex.EncodeToString(sum[:8]), Rules: w.counts,
+	return Result{Violation: w.violation, NeedsPerson: w.needsPerson, Log: w.lines.String(), Hash: hex.EncodeToString(sum[:8]), Rules: w.counts,
 		Steps: w.steps, Ops: w.ops, Fenced: w.fenced, Resets: w.resets, Rows: len(w.rows)}
 }
 
@@ -146,14 +147,14 @@ func (w *World) play() {
 	w.faulty = false
 	w.heal()
 	w.until(end.Add(w.opts.Calm))
-	if w.violation == "" {
+	if w.violation == "" && w.needsPerson == "" {
 		w.checkEnd()
 	}
 }
 
 // until lets events happen up to a time, or to the first violation.
 func (w *World) until(end time.Time) {
-	for w.violation == "" && w.eng.Step(end) {
+	for w.violation == "" && w.needsPerson == "" && w.eng.Step(end) {
 		w.check()
 	}
 }

@@ -46,6 +46,9 @@ func play(t *testing.T, name string, n uint64, rules histogram, options func(see
 	sweep(*firstFlag, n, options, func(seed uint64, r Result) bool {
 		rules.add(r.Rules)
 		steps, fenced, rows = steps+r.Steps, fenced+r.Fenced, rows+r.Rows
+		if r.NeedsPerson != "" {
+			fmt.Printf("%s: seed %d ends with work for an operator: %s\n", name, seed, r.NeedsPerson)
+		}
 		if r.Violation == "" {
 			return false
 		}

@@ -55,6 +55,8 @@ type World struct {
 	stepsInSecond      int
 	counts             map[ha.RuleID]uint64
 	lines              strings.Builder
+	byHand             []handPromotion
+	needsPerson        string
 	violation          string
 	written            time.Time // when a server took writes last; see checkPause
 }

@@ -20,6 +20,9 @@ func (s *Server) Observe() postgres.Observation {
 	o.History = s.files[s.controlTL]
 	o.Standby, o.Closed, o.NeverConsistent = s.standby, s.closed, s.incomplete
 	o.Held = s.shut
+	if newest := s.newestFile(); s.standby && newest > s.controlTL {
+		o.Target = &postgres.Lineage{Timeline: newest, History: s.files[newest]}
+	}
 	if s.pid == 0 {
 		if s.unarchived > 0 {
 			o.Unarchived = 3
@@ -56,4 +59,12 @@ func (s *Server) lineage() (*postgres.Lineage, error) {
 		return nil, errors.New("connection refused")
 	}
 	return &postgres.Lineage{SystemID: s.sysid, Timeline: s.tl, InRecovery: s.inRecovery, LSN: s.end(), History: s.history}, nil
+}
+
+// newestFile is the highest timeline that has a history file.
+func (s *Server) newestFile() (newest postgres.Timeline) {
+	for t := range s.files {
+		newest = max(newest, t)
+	}
+	return newest
 }

@@ -106,6 +106,9 @@ func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 	o.DataDir, o.Problem, o.Control, o.History, o.Standby = d.dataDir, d.problem, d.control, d.history, d.standby
 	o.Unfinished, o.Closed, o.NeverConsistent = d.unfinished, e.Conf.Closed() && !e.Conf.Held(), d.never
 	o.Held = e.Conf.Held()
+	if d.control != nil && d.target.Timeline > d.control.Timeline {
+		o.Target = &d.target
+	}
 	o.LeftOut, o.LogRoom = e.Conf.LeftOut(), d.logRoom
 	r := e.Server.Running()
 	e.checkup.Begin(r != nil)

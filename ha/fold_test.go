@@ -1,0 +1,57 @@
+package ha
+
+import (
+	"testing"
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// The backends of a crashed primary may still acknowledge commits, whether or not this agent has seen that primary run.
+func TestUnseenPrimaryIsSwept(t *testing.T) {
+	files := func(state postgres.ControlState, standby bool) postgres.Observation {
+		return postgres.Observation{DataDir: postgres.DataDirReady, Control: &postgres.Control{State: state}, Standby: standby}
+	}
+	crashed, standby := files(postgres.ControlInProduction, false), files(postgres.ControlArchiveRecovery, true)
+	for name, tc := range map[string]struct {
+		seen []postgres.Observation
+		want bool
+	}{
+		"crashed before the agent started":    {[]postgres.Observation{crashed}, true},
+		"promoted by hand between two checks": {[]postgres.Observation{standby, crashed}, true},
+		"shut down":                           {[]postgres.Observation{files(postgres.ControlShutDown, false)}, false},
+		"a crashed standby":                   {[]postgres.Observation{standby}, false},
+	} {
+		var v View
+		for i, o := range tc.seen {
+			Observed{Observation: o}.fold(time.Unix(int64(i), 0), &v)
+		}
+		if v.Local.Unswept != tc.want {
+			t.Errorf("%s: to be swept: %v", name, v.Local.Unswept)
+		}
+	}
+}
+
+// One transaction costs one read, however many keys it writes. Every other hint costs another.
+func TestHintsOfOneTransaction(t *testing.T) {
+	for name, tc := range map[string]struct {
+		hint dcs.Hint
+		read bool
+	}{
+		"the same transaction": {dcs.Hint{Key: "sync", Version: 7, Put: true}, false},
+		"a later one":          {dcs.Hint{Key: "sync", Version: 8, Put: true}, true},
+		"a restored store":     {dcs.Hint{Key: "sync", Version: 3, Put: true}, true},
+		"no version":           {dcs.Hint{Key: "sync", Put: true}, true},
+		"merged hints":         {dcs.Hint{Version: 7}, true},
+	} {
+		var v View
+		now := time.Unix(1, 0)
+		Hinted{dcs.Hint{Key: "leader", Version: 7, Put: true}}.fold(now, &v)
+		LoadCluster{}.begun(now, &v, 1)
+		Hinted{tc.hint}.fold(now, &v)
+		if v.Store.Urgent != tc.read {
+			t.Errorf("%s: read again: %v", name, v.Store.Urgent)
+		}
+	}
+}

@@ -1,0 +1,42 @@
+package hatest
+
+import (
+	"slices"
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// A promotion by hand can lead to two states that only a person can resolve (C9 of the guarantees). A history ends there, and is counted.
+
+// handPromotion is a promotion that reserved no timeline.
+type handPromotion struct {
+	n    *node
+	at   postgres.Position
+	when time.Time
+}
+
+// noteTwin ends the history if n was promoted to the timeline and position of a promotion by hand that it could not know of.
+func (w *World) noteTwin(n *node) {
+	for _, p := range w.byHand {
+		if p.n != n && p.at == n.server.Position() && !w.couldKnow(n, p) {
+			w.needsPerson = p.n.name + " was promoted by hand, and " + n.name + " at the same position"
+		}
+	}
+}
+
+// couldKnow reports whether the agent beside p has seen it, and could tell n through the store.
+func (w *World) couldKnow(n *node, p handPromotion) bool {
+	if n.agent == nil || p.n.agent == nil || w.apart(n, p.n) || !p.n.agent.machine.View().Local.Sent.After(p.when) {
+		return false
+	}
+	return slices.ContainsFunc(n.agent.machine.View().Store.Cluster.Members, func(m dcs.Member) bool { return m.Name == p.n.called })
+}
+
+// twoBranches reports whether the newest timeline was made by hand and lacks too much of the last leader's WAL to lead.
+func (w *World) twoBranches() bool {
+	return slices.ContainsFunc(w.byHand, func(p handPromotion) bool {
+		return p.n.agent != nil && p.n.server.Position().Timeline == p.at.Timeline && p.n.agent.machine.Decision().Reason.Rule == "vacant.lagging"
+	})
+}
