@@ -254,7 +254,7 @@ func (v *View) notices(now time.Time) []string {
 
 func explanation(now time.Time, v *View, m *Machine, s *Status) *Explanation {
 	e := &Explanation{Name: v.Self.Name, At: now, Role: s.Role, Rule: m.last.Reason.Rule, Sentence: m.last.Reason.Text,
-		Passed: m.last.Trace, Duty: v.Duty().String(), Barred: v.selfBarred(now), Fence: s.Fence, Watchdog: s.Watchdog, Notices: s.Notices, Events: m.history}
+		Passed: m.Decision().Trace, Duty: v.Duty().String(), Barred: v.selfBarred(now), Fence: s.Fence, Watchdog: s.Watchdog, Notices: s.Notices, Events: m.history}
 	if !m.last.Until.IsZero() {
 		e.Until = &m.last.Until
 	}

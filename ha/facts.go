@@ -1,8 +1,6 @@
 package ha
 
 import (
-	"cmp"
-	"strconv"
 	"strings"
 	"time"
 
@@ -162,15 +160,11 @@ func (v *View) upstreamOf(m *dcs.Member) *postgres.Upstream {
 	if m == nil || m.Name == v.Self.Name {
 		return nil
 	}
-	c, err := postgres.ParseConninfo(m.Data.ConnURL)
-	if err != nil || c["host"] == "" {
+	at := addressOf(m.Data.ConnURL)
+	if at.host == "" {
 		return nil
 	}
-	port, err := strconv.Atoi(cmp.Or(c["port"], "5432"))
-	if err != nil {
-		return nil
-	}
-	u := &postgres.Upstream{Name: m.Name, Host: c["host"], Port: port}
+	u := &postgres.Upstream{Name: m.Name, Host: at.host, Port: at.port}
 	if v.Settings.Postgres.UseSlots {
 		u.Slot = postgres.SlotName(v.Self.Name)
 	}

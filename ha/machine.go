@@ -1,6 +1,7 @@
 package ha
 
 import (
+	"slices"
 	"time"
 
 	"github.com/tanist-ha/tanist/postgres"
@@ -43,7 +44,18 @@ func NewMachine(self Self, settings Settings, configRaw []byte, rules *Rulebook)
 func (m *Machine) View() *View { return &m.view }
 
 // Decision is the node's current decision.
-func (m *Machine) Decision() Decision { return m.last }
+func (m *Machine) Decision() Decision {
+	d := m.last
+	d.Trace = slices.Clone(d.Trace) // the next decision overwrites it
+	return d
+}
+
+// Brief is Decision without the trace, which is costly to copy after each event.
+func (m *Machine) Brief() Decision {
+	d := m.last
+	d.Trace = nil
+	return d
+}
 
 // Counts says how often each rule has fired.
 func (m *Machine) Counts() map[RuleID]uint64 { return m.counts }
@@ -62,14 +74,12 @@ func (m *Machine) History() []HistoryItem { return m.history }
 func (m *Machine) Step(now time.Time, e Event) (requests []Request, next time.Time) {
 	m.view.note(now, e)
 	m.chain = m.chain[:0]
-	var trace []Skipped // only that of the last decision is ever seen, so the chain shares one
 	for range MaxSteps {
 		if m.view.Done {
 			return requests, time.Time{}
 		}
 		m.asked = m.view
-		m.last = m.rules.decide(now, &m.asked, trace)
-		trace = m.last.Trace
+		m.last = m.rules.decide(now, &m.asked, m.last.Trace)
 		m.counts[m.last.Reason.Rule]++
 		m.chain = append(m.chain, m.last.Reason.Rule)
 		if len(m.last.Do) == 0 {

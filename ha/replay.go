@@ -44,7 +44,7 @@ func ReplayWith(rules *Rulebook, entries []RecordEntry) []Difference {
 		}
 		began, _ := m.Step(e.At, e.Event)
 		if what, was, is := compareEntries(e, m.Entry(e.At, e.Event, began, nil)); what != "" {
-			differences = append(differences, Difference{Entry: i, At: e.At, Event: typeName(e.Event), What: what, Was: was, Is: is, Passed: m.last.Trace})
+			differences = append(differences, Difference{Entry: i, At: e.At, Event: typeName(e.Event), What: what, Was: was, Is: is, Passed: m.Decision().Trace})
 			m = nil
 		}
 	}

@@ -3,7 +3,6 @@ package ha
 import (
 	"cmp"
 	"fmt"
-	"reflect"
 	"strings"
 	"time"
 
@@ -98,8 +97,11 @@ func followRecover(now time.Time, v *View) Verdict {
 
 // repointed reports whether a running standby has to be pointed at another server than it was.
 func (v *View) repointed() bool {
+	if !v.standby() {
+		return false
+	}
 	u := v.upstream()
-	return v.standby() && u != nil && (v.misled() || !(v.Local.UpstreamSet && reflect.DeepEqual(u, v.Local.Upstream)))
+	return u != nil && (v.misled() || !(v.Local.UpstreamSet && v.Local.Upstream != nil && *u == *v.Local.Upstream))
 }
 
 // followLineage asks the leader for its timeline and history: before a server is started that may hold what the leader lacks, and when a
@@ -452,5 +454,5 @@ func followIdle(now time.Time, v *View) Verdict {
 	if !v.Local.NotStreaming.IsZero() && !v.Settings.Tags.NoStream && !v.archiveOnly() {
 		return v.watch(now, time.Second, idle)
 	}
-	return wait("%s", idle)
+	return Verdict{matched: true, Text: idle}
 }

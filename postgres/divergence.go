@@ -3,6 +3,7 @@ package postgres
 import (
 	"fmt"
 	"slices"
+	"strconv"
 )
 
 // Divergence is the answer to: may this server stream from that one?
@@ -122,7 +123,7 @@ func sameNumber(local Standing, up Lineage) Verdict {
 	if end := max(local.Position.LSN, local.End); local.Wrote && up.LSN != 0 && end > up.LSN {
 		return verdict(DivergenceClone, "it wrote timeline %d up to %s, the upstream has it up to %s only", tl, end, up.LSN)
 	}
-	return verdict(DivergenceNone, "both are on timeline %d", tl)
+	return Verdict{Divergence: DivergenceNone, Reason: "both are on timeline " + strconv.Itoa(int(tl))} // asked at every event
 }
 
 // olderTimeline judges a server on a timeline that should be an ancestor of the upstream's.

@@ -37,6 +37,6 @@ func (w *World) couldKnow(n *node, p handPromotion) bool {
 // twoBranches reports whether the newest timeline was made by hand and lacks too much of the last leader's WAL to lead.
 func (w *World) twoBranches() bool {
 	return slices.ContainsFunc(w.byHand, func(p handPromotion) bool {
-		return p.n.agent != nil && p.n.server.Position().Timeline == p.at.Timeline && p.n.agent.machine.Decision().Reason.Rule == "vacant.lagging"
+		return p.n.agent != nil && p.n.server.Position().Timeline == p.at.Timeline && p.n.agent.machine.Brief().Reason.Rule == "vacant.lagging"
 	})
 }

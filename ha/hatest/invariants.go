@@ -50,10 +50,10 @@ const calmDown = time.Minute
 // of a store that serves.
 func (w *World) checkDemotion(a *agent) {
 	v := a.machine.View()
-	if !w.healed.IsZero() && a.machine.Decision().Reason.Rule == "authority.ending" && w.eng.Now.Sub(w.healed) > calmDown {
+	if a.rule == "authority.ending" && !w.healed.IsZero() && w.eng.Now.Sub(w.healed) > calmDown {
 		w.violate("%s demotes for want of the store, which has served everybody for %s: %s", a.n.name, w.eng.Now.Sub(w.healed), v.Lease.RenewProblem)
 	}
-	if a.machine.Decision().Reason.Rule != "authority.lost" && v.Lease.State != ha.LeaseLost {
+	if a.rule != "authority.lost" && v.Lease.State != ha.LeaseLost {
 		return
 	}
 	c, err := w.cluster()
@@ -145,7 +145,7 @@ func (w *World) stable(a, b *node) bool {
 
 // unserved reports whether a standby waits to be reinitialized (A10), as up lacks a part of the log that it needs, and its agent says so.
 func (n *node) unserved(up *node) bool {
-	return n.server.Unserved(up.server) && n.agent != nil && strings.Contains(n.agent.machine.Decision().Reason.Text, "tanistctl reinit")
+	return n.server.Unserved(up.server) && n.agent != nil && strings.Contains(n.agent.machine.Brief().Reason.Text, "tanistctl reinit")
 }
 
 // checkEnd looks at what must hold after three minutes without faults.
@@ -196,7 +196,7 @@ func (w *World) situation() string {
 	for _, n := range w.nodes {
 		b = fmt.Appendf(b, "[%s %s", n.name, n.server)
 		if n.agent != nil {
-			d := n.agent.machine.Decision().Reason
+			d := n.agent.machine.Brief().Reason
 			b = fmt.Appendf(b, " %s: %s", d.Rule, d.Text)
 		}
 		b = append(b, "] "...)

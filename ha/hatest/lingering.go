@@ -51,7 +51,7 @@ func (w *World) mustEnd(a *agent, asked time.Time) {
 			since = asked
 		}
 		if limit := a.machine.View().Settings.TTL + endingTime; s.PID() == 0 && a.task == 0 && now.Sub(since) > limit {
-			w.violate("%s was asked to end, its server is down for %s, and it has not ended: %s", a.n.name, now.Sub(since), a.machine.Decision().Reason.Text)
+			w.violate("%s was asked to end, its server is down for %s, and it has not ended: %s", a.n.name, now.Sub(since), a.machine.Brief().Reason.Text)
 		}
 		w.mustEnd(a, asked)
 	})

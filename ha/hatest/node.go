@@ -76,6 +76,7 @@ type agent struct {
 	asked   map[uint64]func(ha.Reply) // who waits for the answer to a command
 	ordered map[uint64]ha.Command     // by an operator, and not answered yet
 
+	rule      ha.RuleID // of its last decision
 	restartAt time.Time // for when it has accepted a scheduled restart last; zero: it has not, or that was withdrawn
 
 	rested   time.Time      // when it decided last, by its clock
@@ -161,7 +162,7 @@ func (a *agent) step(e ha.Event) {
 	if w.opts.Mutant.Event != nil {
 		e = w.opts.Mutant.Event(w.eng.Now, e)
 	}
-	before := a.machine.Decision().Reason
+	before := a.machine.Brief().Reason
 	overruns := a.machine.Overruns()
 	start := a.checkpoint()
 	if f := w.opts.Mutant.View; f != nil {
@@ -173,6 +174,7 @@ func (a *agent) step(e ha.Event) {
 	w.checkPunctual(a)
 	a.rested = a.now()
 	requests, next := a.machine.Step(a.rested, e)
+	a.rule = a.machine.Brief().Reason.Rule
 	if w.opts.Record != nil {
 		w.opts.Record(fmt.Sprintf("%s-%d", a.n.name, a.id), a.machine.Entry(w.eng.Now, e, requests, start))
 	}
@@ -184,7 +186,7 @@ func (a *agent) step(e ha.Event) {
 	w.decided(a, before)
 	w.checkWait(a)
 	if a.machine.Overruns() != overruns {
-		w.violate("%s does not come to rest after %T: %v: %s", a.n.name, e, a.machine.Chain(), a.machine.Decision().Reason.Text)
+		w.violate("%s does not come to rest after %T: %v: %s", a.n.name, e, a.machine.Chain(), a.machine.Brief().Reason.Text)
 	}
 	for _, r := range requests {
 		if x, ok := r.Action.(ha.AcquireKey); ok && x.Request.Takeover == nil {

@@ -36,7 +36,7 @@ func (w *World) checkPunctual(a *agent) {
 	if !w.opts.Punctual || a.rested.IsZero() {
 		return
 	}
-	d := a.machine.Decision()
+	d := a.machine.Brief()
 	if late, due := Overdue(w.rules(), a.rested, d, a.machine.View()); late.Reason.Rule != "" {
 		w.violate("%s looks again %s after %s was due, at rest by %s: %s", a.n.name, d.Next.Sub(due), late.Reason.Rule, d.Reason.Rule, late.Reason.Text)
 	}

@@ -59,7 +59,7 @@ const scripted Profile = "scripted"
 // decided writes what an agent has decided into the log.
 func (w *World) decided(a *agent, before ha.Reason) {
 	if w.opts.Profile != scripted {
-		if d := a.machine.Decision().Reason; d.Rule != before.Rule || d.Text != before.Text {
+		if d := a.machine.Brief().Reason; d.Rule != before.Rule || d.Text != before.Text {
 			w.logf("%s %s: %s", a.n.name, d.Rule, d.Text)
 		}
 		return

@@ -12,7 +12,7 @@ type waiting struct{ end, seen time.Time }
 // checkWait holds a node to the end of its waits (safety 15): with the faults over, and what was under way when they ended, none lasts longer than
 // it has said when it began, whatever it says meanwhile.
 func (w *World) checkWait(a *agent) {
-	d, now := a.machine.Decision(), a.now()
+	d, now := a.machine.Brief(), a.now()
 	if w.healed.IsZero() || d.Until.IsZero() {
 		return
 	}

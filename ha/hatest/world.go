@@ -258,10 +258,14 @@ func (n *node) answer() ha.PeerAnswer {
 
 // replicate lets the server of n receive, over and over.
 func (w *World) replicate(n *node) {
-	if !w.eng.Now.Before(n.slowUntil) {
-		n.server.Receive()
+	var again func()
+	again = func() {
+		if !w.eng.Now.Before(n.slowUntil) {
+			n.server.Receive()
+		}
+		w.eng.After(w.bounded(5*time.Millisecond, w.opts.ReplicationDelay), again)
 	}
-	w.eng.After(w.bounded(5*time.Millisecond, w.opts.ReplicationDelay), func() { w.replicate(n) })
+	again()
 }
 
 // bounded is a duration between two bounds.
