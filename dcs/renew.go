@@ -38,20 +38,21 @@ func (c *Client) Renew(ctx context.Context, r Renew) (Held, error) {
 		tx.Count = c.prefix + keyMembers
 	}
 	a, err := c.session.Confirm(ctx, tx)
-	ttl := c.ttl() // the session may have moved to a server that grants it less time
+	ttl := c.ttl()   // the session may have moved to a server that grants it less time
+	pace := c.pace() // and the next attempt may need more
 	if errors.Is(err, ErrConflict) {
 		c.setLeads(false)
 	}
 	c.settle(err)
 	if err != nil {
-		return Held{TTL: ttl}, c.fail("renew", keyLeader, err, "")
+		return Held{TTL: ttl, Pace: pace}, c.fail("renew", keyLeader, err, "")
 	}
 	c.mu.Lock()
 	c.leads, c.status, c.failsafe = true, status, failsafe
 	unheard := tx.Count != "" && a.Count != c.seen.members
 	c.mu.Unlock()
 	published()
-	return Held{Leader: lead, TTL: ttl, Pace: c.pace(), Version: a.Version, Unheard: unheard}, nil
+	return Held{Leader: lead, TTL: ttl, Pace: pace, Version: a.Version, Unheard: unheard}, nil
 }
 
 // publish adds the write of the member key, if it is asked for and needed. published is to be called when it was made.

@@ -72,7 +72,7 @@ func (ShutdownAsked) fold(now time.Time, v *View) {
 
 func (e Commanded) fold(now time.Time, v *View) {
 	v.Commands = append(v.Commands[:len(v.Commands):len(v.Commands)], PendingCommand{e.ID, e.Command, now})
-	if _, ok := e.Command.(Await); ok {
+	if _, ok := e.Command.(Await); ok && now.Sub(v.Local.Awaited) > 2*hurry { // anybody may ask, also without a pause
 		v.Local.Awaited = now
 	}
 }

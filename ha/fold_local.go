@@ -50,7 +50,7 @@ func foldAlive(now time.Time, v *View, old *LocalView) {
 		if old.Obs.Postmaster != nil && v.Task == nil {
 			foldDied(now, v)
 		}
-		if inProduction(&l.Obs) && (!old.Known || old.Obs.Standby) && !l.Cloned && v.Task == nil {
+		if inProduction(&l.Obs) && !inProduction(&old.Obs) && !l.Cloned && v.Task == nil {
 			l.Unswept = true // a primary that this agent never saw, and perhaps no guard: it ran earlier, or was promoted by hand
 		}
 		return

@@ -354,6 +354,7 @@ func (e Renewed) fold(now time.Time, v *View) {
 		v.sessionLost(now)
 	default:
 		v.Lease.RenewFailed, v.Lease.RenewProblem = now, e.Fault.Text
+		v.Session.Pace.Takes = max(v.Session.Pace.Takes, e.Held.Pace.Takes)
 		if ttl := e.Held.TTL; ttl > 0 && !v.Lease.Auth.ByFailsafe {
 			v.Lease.Auth.TTL = min(v.Lease.Auth.TTL, ttl)
 		}

@@ -55,6 +55,9 @@ func foldSyncForeign(now time.Time, v *View) {
 		return // it is about to read them
 	}
 	takesWrites := !v.Local.Obs.SQL.InRecovery
+	if s.Told.IsZero() && s.Value == "" { // we only found it so: to empty it again would break what /sync may promise
+		s.Value = v.Local.Obs.SQL.SynchronousStandbyNames
+	}
 	if s.Shown || takesWrites && !s.Foreign {
 		v.Configured.Version++
 	}

@@ -55,3 +55,17 @@ func TestHintsOfOneTransaction(t *testing.T) {
 		}
 	}
 }
+
+// A new agent finds synchronous_standby_names emptied by hand. When the operator restores them, it must not empty them again.
+func TestRestoredSyncNamesStay(t *testing.T) {
+	var v View
+	v.Settings.Sync.Mode = "on"
+	for i, names := range []string{"", "", "b", "b"} {
+		o := postgres.Observation{Postmaster: &postgres.Postmaster{PID: 1}, SQL: &postgres.SQLFacts{SynchronousStandbyNames: names}}
+		Observed{Observation: o}.fold(time.Unix(int64(i), 0), &v)
+		v.Configured.Done = v.Configured.Version
+	}
+	if got := v.serverSettings().Parameters["synchronous_standby_names"]; got != "b" {
+		t.Errorf("the server is given %q", got)
+	}
+}

@@ -1,6 +1,7 @@
 package ha
 
 import (
+	"slices"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
@@ -23,7 +24,7 @@ func (v *View) hurries(now time.Time) bool {
 		return t != nil && t.Phase == postgres.PhaseSignalled && v.before(now, t.PhaseAt.Add(hurry))
 	case v.holds():
 		promotes := t == nil && v.standby() && !v.observedBeforeTask() || t != nil && t.Task.Kind == postgres.TaskPromote
-		return promotes && !v.Settings.StandbyCluster && v.before(now, v.Lease.Since.Add(hurry))
+		return promotes && v.Store.Member.Role == dcs.RolePromoted && v.before(now, v.Lease.Since.Add(hurry))
 	case t == nil && v.standby():
 		return !v.Local.Awaited.IsZero() && v.before(now, v.Local.Awaited.Add(hurry))
 	}
@@ -37,4 +38,18 @@ func (v *View) awaitsHeir(now time.Time) bool {
 	m := v.leaderMember()
 	tookOver := v.other() != nil && m != nil && feeds(m) && m.Data.Role != dcs.RolePromoted
 	return v.Store.Member.TanistHeir != "" && down && !tookOver && v.before(now, v.Store.MemberAt.Add(hurry))
+}
+
+// slotsCanWait reports whether a promotion may go before an order of slots. A slot that is created afterwards keeps less WAL, which is
+// enough only for the member that has handed over.
+func (v *View) slotsCanWait(now time.Time, a EnsureSlots) bool {
+	if !v.holds() || len(a.Named) > 0 || !v.hurries(now) {
+		return false
+	}
+	for i := range v.Store.Cluster.Members {
+		if m := &v.Store.Cluster.Members[i]; m.Data.TanistHeir == v.Self.Name {
+			a.Want = slices.DeleteFunc(slices.Clone(a.Want), func(slot string) bool { return slot == postgres.SlotName(m.Name) })
+		}
+	}
+	return !a.missing(v.Local.Obs.SQL.Slots)
 }

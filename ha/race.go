@@ -253,7 +253,11 @@ func (v *View) chosen(now time.Time) bool {
 
 // acquire asks for the leader key as things stand.
 func (v *View) acquire() AcquireKey {
-	return AcquireKey{dcs.Acquire{Expect: v.expect(), Member: v.member(), Timeline: uint32(v.nextTimeline())}}
+	m := v.member()
+	if v.standby() && !v.Settings.StandbyCluster {
+		m.Role = dcs.RolePromoted // it stands there before the server can write (safety 3.1)
+	}
+	return AcquireKey{dcs.Acquire{Expect: v.expect(), Member: m, Timeline: uint32(v.nextTimeline())}}
 }
 
 // newcomerTime is how long members of a store that knows nobody are given to announce themselves.

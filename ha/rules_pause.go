@@ -130,7 +130,7 @@ func pausedRelease(now time.Time, v *View) Verdict {
 
 func sweepCrashed() Verdict {
 	return act("the server crashed: killing its leftover processes before another member may lead",
-		RunTask{Task: postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate}, Why: WhyCrash})
+		RunTask{Task: postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate, Leftovers: true}, Why: WhyCrash})
 }
 
 // pausedDown leaves a stopped server stopped, and an empty data directory empty.

@@ -318,14 +318,14 @@ func pulseSlots(now time.Time, v *View) Verdict {
 		return pass("not now")
 	case v.mayWrite() && !v.authority(now), v.Lease.State == LeasePromised:
 		return pass("we do not lead")
-	case v.holds() && v.hurries(now) && len(v.namedSlots()) == 0:
-		return pass("the promotion goes first, and creates the members' slots")
 	}
 	a := v.slotOrder(now)
 	changes := a.changes(v.Local.Obs.SQL.Slots)
 	switch {
 	case !changes && a.Advance == nil:
 		return pass("the slots are there")
+	case v.slotsCanWait(now, a):
+		return pass("the promotion goes first")
 	case v.before(now, v.Configured.SlotsAt.Add(v.Settings.LoopWait)) && v.Configured.Slots == a.key():
 		return pass("the slots were updated this loop")
 	case !changes:

@@ -51,6 +51,7 @@ type Task struct {
 	Closed     bool      `json:",omitempty"` // start: only standbys and the agent are let in until TaskOpen or TaskFollow, where pg_hba.conf is the agent's
 	Stop       StopMode  `json:",omitempty"`
 	Checkpoint bool      `json:",omitempty"` // stop: checkpoint first, while clients still work
+	Leftovers  bool      `json:",omitempty"` // stop: only what a dead postmaster left; it fails if somebody has started a server meanwhile
 	// By is when a stop must have ended the server, whatever it takes: its escalation (fast, immediate, SIGKILL) is spread
 	// over the time until then. Zero: the stop may take as long as the server needs.
 	By time.Time `json:",omitzero"`

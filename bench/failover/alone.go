@@ -59,13 +59,14 @@ func ownHandOver(ctx context.Context, s *scene) error {
 	if err := soon(ctx, "the server of "+s.leader.Name+" did not end", func() bool { _, runs := s.leader.Postmaster(); return !runs }); err != nil {
 		return err
 	}
-	ended := s.w.Since()
+	ended, again := s.w.Since(), 2*time.Millisecond
 	if _, err := conn.Exec(ctx, "select pg_promote(false)"); err != nil {
 		return err
 	}
 	if err := soon(ctx, s.other.Name+" took no writes", func() bool {
-		if s.w.Since()-ended < 20*time.Millisecond { // a standby that has just lost its stream can sleep through the request: repeat it
+		if s.w.Since()-ended > again { // a standby that has just lost its stream can sleep through the request: repeat it
 			_ = startup.Signal(syscall.SIGUSR2)
+			again *= 2
 		}
 		return s.w.Newest() > ended
 	}); err != nil {

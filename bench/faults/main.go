@@ -123,7 +123,7 @@ func parse(args []string) (o *options, list bool, err error) {
 	mode := flags.String("mode", asynchronous, "how the clusters replicate: asynchronous, on, strict, quorum, quorum-strict, or synchronous: the last four in turns")
 	flags.StringVar(&o.acks, "acks", "", "folder for logs of each acknowledgement, which bench/faults/check reads")
 	flags.StringVar(&o.logs, "logs", filepath.Join("out", "faults"), "folder for the logs of rounds that failed")
-	flags.IntVar(&o.slower, "slower", 2, "clients wait so many times as long between rows as in bench/failover")
+	flags.IntVar(&o.slower, "slower", 2, "clients wait `N` times 5 ms between two rows")
 	flags.BoolVar(&o.keep, "keep", false, "leave the clusters' folders behind")
 	flags.StringVar(&o.pgBin, "pg-bin", "", "folder of PostgreSQL's programs (default: version 15, else the newest)")
 	flags.StringVar(&o.sabotage, "sabotage", "", "no-guard: run the agents unfenced, to see that the program sees it")

@@ -136,13 +136,14 @@ func (s *session) applyOver(ctx context.Context, c *conn, tx dcs.Txn) (dcs.Appli
 	}
 }
 
-// awaitTick waits for a tick; it reports false if the connection or ctx ends first.
+// awaitTick waits for a tick; it reports false if the connection or ctx ends first, or the tick has grown meanwhile.
 func (s *session) awaitTick(ctx context.Context, c *conn) bool {
-	timer := time.NewTimer(s.proof.takes())
+	tick := s.proof.takes()
+	timer := time.NewTimer(tick)
 	defer timer.Stop()
 	select {
 	case <-timer.C:
-		return true
+		return s.proof.takes() == tick
 	case <-c.done:
 	case <-ctx.Done():
 	}

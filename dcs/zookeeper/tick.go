@@ -62,7 +62,7 @@ func (s *session) reviseTick() {
 		b.learnTicks(b.life.Context(), b.untold(), dialBudget)
 		if tick := b.longestTick(s.asked); s.proof.lengthen(tick) {
 			b.cfg.Logger.Warn("a ZooKeeper server has a longer tickTime than the others: renewals take longer from now on (hint: "+
-				"give all servers the same tickTime, at most a fifth of ttl)", "tick", tick)
+				"give all servers the same tickTime, and restart this agent if ttl is less than five of these ticks)", "tick", tick)
 		}
 	})
 }

@@ -26,17 +26,24 @@ func (w *World) noteTwin(n *node) {
 	}
 }
 
-// couldKnow reports whether the agent beside p has seen it, and could tell n through the store.
+// couldKnow reports whether n has read of p, or the agent beside p has seen it and could tell n through the store.
 func (w *World) couldKnow(n *node, p handPromotion) bool {
-	if n.agent == nil || p.n.agent == nil || w.apart(n, p.n) || !p.n.agent.machine.View().Local.Sent.After(p.when) {
+	if n.agent == nil {
 		return false
 	}
-	return slices.ContainsFunc(n.agent.machine.View().Store.Cluster.Members, func(m dcs.Member) bool { return m.Name == p.n.called })
+	tells := p.n.agent != nil && !w.apart(n, p.n) && p.n.agent.machine.View().Local.Sent.After(p.when)
+	return slices.ContainsFunc(n.agent.machine.View().Store.Cluster.Members, func(m dcs.Member) bool {
+		return m.Name == p.n.called && (tells || max(uint64(m.Data.Timeline), m.Data.TanistTimeline) >= uint64(p.at.Timeline))
+	})
 }
 
 // twoBranches reports whether the newest timeline was made by hand and lacks too much of the last leader's WAL to lead.
 func (w *World) twoBranches() bool {
-	return slices.ContainsFunc(w.byHand, func(p handPromotion) bool {
-		return p.n.agent != nil && p.n.server.Position().Timeline == p.at.Timeline && p.n.agent.machine.Brief().Reason.Rule == "vacant.lagging"
+	c, err := w.cluster()
+	return err == nil && slices.ContainsFunc(w.byHand, func(p handPromotion) bool {
+		at := p.n.server.Position()
+		newer := slices.ContainsFunc(w.nodes, func(n *node) bool { return n.server.Position().Timeline > p.at.Timeline })
+		return p.n.agent != nil && at.Timeline == p.at.Timeline && !newer &&
+			int64(c.Status.Optime)-int64(at.LSN) > p.n.agent.machine.View().Settings.MaximumLagOnFailover
 	})
 }

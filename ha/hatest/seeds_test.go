@@ -42,12 +42,15 @@ func TestSeeds(t *testing.T) {
 func play(t *testing.T, name string, n uint64, rules histogram, options func(seed uint64) Options) {
 	t.Helper()
 	bad, steps, fenced, rows := 0, 0, 0, 0
-	start := time.Now()
+	start, unfinished := time.Now(), uint64(0)
 	sweep(*firstFlag, n, options, func(seed uint64, r Result) bool {
 		rules.add(r.Rules)
 		steps, fenced, rows = steps+r.Steps, fenced+r.Fenced, rows+r.Rows
 		if r.NeedsPerson != "" {
 			fmt.Printf("%s: seed %d ends with work for an operator: %s\n", name, seed, r.NeedsPerson)
+			if unfinished++; unfinished > 2+n/200 {
+				t.Errorf("%s: %d histories end so: they prove too little", name, unfinished)
+			}
 		}
 		if r.Violation == "" {
 			return false
@@ -93,8 +96,8 @@ func TestKnownSeeds(t *testing.T) {
 			t.Fatalf("testdata/seeds.txt: %q: want a seed and what it found", lines.Text())
 		}
 		t.Run(words[0], func(t *testing.T) {
-			if r := Run(Options{Seed: seed, Profile: Profile(profile)}); r.Violation != "" {
-				t.Errorf("%s\n%s", r.Violation, tail(r.Log))
+			if r := Run(Options{Seed: seed, Profile: Profile(profile)}); r.Violation+r.NeedsPerson != "" {
+				t.Errorf("%s\n%s", r.Violation+r.NeedsPerson, tail(r.Log))
 			}
 		})
 	}

@@ -24,6 +24,9 @@ import (
 // TestCrashWithOrphans kills only the postmaster: a backend in a loop goes on and commits, until the next start sweeps it.
 func TestCrashWithOrphans(t *testing.T) {
 	n := founded(t, testConfig(t, needServer(t), "a"))
+	if _, err := n.try(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate, Leftovers: true}); err == nil {
+		t.Fatal("a sweep of leftovers has stopped a running server")
+	}
 	n.sql("CREATE TABLE public.work (n int)")
 	ctx, cancel := testContext()
 	defer cancel()

@@ -19,6 +19,9 @@ func (i *Instance) stop(ctx context.Context, t postgres.Task, phase func(postgre
 	if r == nil {
 		return i.afterStop(ctx, nil)
 	}
+	if t.Leftovers {
+		return postgres.Outcome{}, fmt.Errorf("a server was started meanwhile, as process %d: it is left running", r.ID.PID)
+	}
 	if t.Stop != postgres.StopImmediate {
 		if err := i.beforeStop(ctx, t); err != nil {
 			return postgres.Outcome{}, err

@@ -22,6 +22,9 @@ func (j *Job) stop() {
 		j.after(time.Millisecond, 10*time.Millisecond, func() { j.done(postgres.Outcome{}) })
 		return
 	}
+	if once := 1; j.task.Leftovers && j.fails(&once, 10*time.Millisecond, "a server was started meanwhile") {
+		return
+	}
 	if s.Faults.Hang && s.Faults.Stops > 0 && !due.IsZero() && j.task.Stop != postgres.StopImmediate {
 		s.Faults.Stops--
 		j.by.At(due, func() { s.quit(pid); j.done(postgres.Outcome{}) })

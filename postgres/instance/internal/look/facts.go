@@ -73,7 +73,7 @@ func (e *Observer) lookBySQL(ctx context.Context, r *process.Run) (*postgres.SQL
 				e.drop()
 				return nil, err
 			}
-			if facts.InRecovery || !e.Conf.Held() { // else clients wait for this answer
+			if facts.InRecovery || !e.Conf.Held() || time.Since(facts.StartedAt) > time.Second { // else it is about to be opened, and clients wait
 				e.learnPending(ctx, r)
 				e.learnCommits(ctx, r, facts)
 			}

@@ -48,7 +48,10 @@ func (k *Keeper) Start(ctx context.Context, l Launch, phase func(postgres.Phase)
 	}
 	phase(postgres.Phase{Name: postgres.PhaseStarting})
 	look := proc.Pace{Next: 2 * time.Millisecond, Limit: 5 * time.Millisecond}
-	for {
+	for began := time.Now(); ; {
+		if time.Since(began) > time.Second {
+			look.Limit = 20 * time.Millisecond // a long recovery
+		}
 		f, err := k.ReadPidFile()
 		if err == nil && f != nil && f.pid == r.ID.PID {
 			r.Remember(f)
