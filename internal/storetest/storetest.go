@@ -4,6 +4,7 @@ package storetest
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -25,11 +26,27 @@ func Within(t testing.TB, d time.Duration) context.Context {
 // Session opens a session.
 func Session(t testing.TB, b dcs.Backend, ttl time.Duration) dcs.Session {
 	t.Helper()
-	x, err := b.OpenSession(Within(t, Limit), ttl)
-	if err != nil {
-		t.Fatal(err)
+	return Prepared(t, b, ttl, func(dcs.Session) error { return nil })
+}
+
+// Prepared opens a session and takes the steps that need it alive. If a busy machine made them outlast its TTL, it begins anew with another
+// session. One that is lost earlier fails the test.
+func Prepared(t testing.TB, b dcs.Backend, ttl time.Duration, steps func(dcs.Session) error) dcs.Session {
+	t.Helper()
+	for tries := 1; ; tries++ {
+		began, promised := time.Now(), ttl
+		x, err := b.OpenSession(Within(t, Limit), ttl)
+		if err == nil {
+			promised = x.TTL()
+			err = steps(x)
+		}
+		if err == nil {
+			return x
+		}
+		if took := time.Since(began); !errors.Is(err, dcs.ErrSessionLost) || took < promised || tries == 10 {
+			t.Fatalf("%s after a session of %s was asked for: %v", took, promised, err)
+		}
 	}
-	return x
 }
 
 // Put writes a key, and returns the version that it has then.
@@ -102,6 +119,23 @@ func WantError(t testing.TB, err, class error, hint string) {
 	}
 	if hint != "" && e.Hint != hint {
 		t.Fatalf("got %v with the hint %q; want the hint %q", err, e.Hint, hint)
+	}
+}
+
+// Unreadable wants a read of prefix to be unavailable with hint, and returns the error. Such a read lasts until its deadline, so d is short. If
+// the time ran out with no word from the server, the read is repeated with more.
+func Unreadable(t testing.TB, b dcs.Backend, prefix string, d time.Duration, hint string) error {
+	t.Helper()
+	for longest := 8 * d; ; d *= 2 {
+		began := time.Now()
+		_, err := b.Read(Within(t, d), prefix)
+		var e *dcs.StoreError
+		unheard := errors.As(err, &e) && time.Since(began) >= d && (e.Hint == "" || strings.Contains(e.Hint, "hang"))
+		if !unheard || hint == "" || e.Hint == hint || d == longest {
+			WantError(t, err, dcs.ErrUnavailable, hint)
+			return err
+		}
+		t.Logf("no answer within %s: %v", d, err)
 	}
 }
 
