@@ -27,14 +27,14 @@ import (
 
 // TestDigest: nodes that belong to a digest are closed to everybody else, who is told what to do.
 func TestDigest(t *testing.T) {
-	s := servertest.StartZooKeeper(t, servertest.ZooKeeperOptions{})[0]
+	s := lasting(t, servertest.ZooKeeperOptions{})
 	hash := sha1.Sum([]byte("tanist:secret"))
 	acl := []zookeeper.ACL{{Scheme: "digest", ID: "tanist:" + base64.StdEncoding.EncodeToString(hash[:]), Perms: zookeeper.PermAll}}
 	auth := func(credential string) []zookeeper.Auth {
 		return []zookeeper.Auth{{Scheme: "digest", Credential: credential}}
 	}
 	b := open(t, zookeeper.Config{Hosts: []string{s.Addr}, ACL: acl, Auth: auth("tanist:secret")})
-	x := session(t, b, 4*time.Second)
+	x := session(t, b, time.Minute)
 	put(t, b, "members/a", "{}", x)
 	if get(t, b, "members/a") == nil {
 		t.Fatal("the owner does not see his key")
@@ -74,11 +74,11 @@ func TestTLS(t *testing.T) {
 	must(t, err)
 	late, err := ca.Expired("late")
 	must(t, err)
-	s := servertest.StartZooKeeper(t, servertest.ZooKeeperOptions{TLS: &servertest.ZooKeeperTLS{CA: ca.File, Server: server}})[0]
+	s := lasting(t, servertest.ZooKeeperOptions{TLS: &servertest.ZooKeeperTLS{CA: ca.File, Server: server}})
 	good := zookeeper.TLS{CAFile: ca.File, CertFile: client.Cert, KeyFile: client.Key}
 
 	b := open(t, zookeeper.Config{Hosts: []string{s.Secure}, TLS: &good})
-	x := session(t, b, 4*time.Second)
+	x := session(t, b, time.Minute)
 	put(t, b, "leader", "a", x)
 	put(t, b, "config", "{}", nil)
 	if _, err := x.Confirm(within(t, limit), dcs.Txn{If: []dcs.Cond{{Key: folder + "leader", Session: x.ID()}}}); err != nil {
@@ -107,8 +107,7 @@ func TestTLS(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			b := open(t, zookeeper.Config{Hosts: []string{tc.at}, TLS: tc.tls})
-			_, err := b.Read(within(t, 2*short), folder)
-			wantError(t, err, dcs.ErrUnavailable, tc.hint)
+			err := unreadable(t, b, folder, 2*short, tc.hint)
 			if !strings.Contains(err.Error(), "(") || tc.tls == nil && !strings.Contains(err.Error(), "use_ssl") { // the server hangs up, or waits for more
 				t.Fatalf("%v gives no hint", err)
 			}
@@ -139,8 +138,7 @@ func TestTLS(t *testing.T) {
 		expired, err := ca.Expired("expired", "127.0.0.1")
 		must(t, err)
 		b := open(t, zookeeper.Config{Hosts: []string{greeterTLS(t, expired)}, TLS: &good})
-		_, err = b.Read(within(t, short), folder)
-		wantError(t, err, dcs.ErrUnavailable, "renew the certificate, or correct the clock")
+		_ = unreadable(t, b, folder, short, "renew the certificate, or correct the clock")
 	})
 }
 
@@ -201,8 +199,7 @@ func TestNotZooKeeper(t *testing.T) {
 			}
 		}()
 		b := open(t, zookeeper.Config{Hosts: []string{l.Addr().String()}})
-		_, err = b.Read(within(t, short), folder)
-		wantError(t, err, dcs.ErrUnavailable, why)
+		_ = unreadable(t, b, folder, short, why)
 	})
 }
 

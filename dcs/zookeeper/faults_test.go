@@ -17,11 +17,11 @@ import (
 // TestLostReply: the request went through and its answer did not: the fate is unknown, and never a conflict.
 func TestLostReply(t *testing.T) {
 	servertest.Slow(t)
-	s := servertest.StartZooKeeper(t, servertest.ZooKeeperOptions{})[0]
+	s := lasting(t, servertest.ZooKeeperOptions{})
 	direct := open(t, zookeeper.Config{Hosts: []string{s.Addr}})
 	p := proxy(t, s)
 	b := open(t, zookeeper.Config{Hosts: []string{p.Addr()}})
-	x := session(t, b, 4*time.Second)
+	x := session(t, b, time.Minute)
 	put(t, b, "members/a", "1", x)
 	hints, err := direct.Watch(within(t, limit), folder)
 	if err != nil {
@@ -226,7 +226,7 @@ func TestWiped(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts servers of its own")
 	}
-	s := servertest.StartZooKeeper(t, servertest.ZooKeeperOptions{})[0]
+	s := lasting(t, servertest.ZooKeeperOptions{})
 	b := open(t, zookeeper.Config{Hosts: []string{s.Addr}})
 	put(t, b, "config", "{}", nil)
 	s.Kill()
@@ -248,7 +248,7 @@ func TestWiped(t *testing.T) {
 	lose(t, func() error { return nil })
 	for name, how := range map[string]func() error{"wiped": s.Wipe, "restored": func() error { return s.Load(backup) }} {
 		t.Run(name, func(t *testing.T) {
-			x := session(t, b, 4*time.Second)
+			x := session(t, b, time.Minute)
 			for range 5 {
 				put(t, b, "leader", "a", x)
 			}
@@ -272,7 +272,7 @@ func TestWiped(t *testing.T) {
 			if now.StoreID == snap.StoreID || now.StoreID == "" {
 				t.Fatalf("the store was %q and is %q", snap.StoreID, now.StoreID)
 			}
-			y := session(t, b, 4*time.Second)
+			y := session(t, b, time.Minute)
 			put(t, b, "leader", "a", y)
 		})
 	}
@@ -285,19 +285,24 @@ func TestSessionExpires(t *testing.T) {
 	}
 	s := servertest.StartZooKeeper(t, servertest.ZooKeeperOptions{})[0]
 	b := open(t, zookeeper.Config{Hosts: []string{s.Addr}})
-	x := session(t, b, time.Second)
-	put(t, b, "leader", "a", x)
-	hints, err := b.Watch(within(t, limit), folder)
-	if err != nil {
-		t.Fatal(err)
-	}
+	var hints <-chan dcs.Hint
+	x := prepared(t, b, time.Second, func(x dcs.Session) error {
+		_, err := b.Apply(within(t, limit), dcs.Txn{Do: []dcs.Write{{Key: folder + "leader", Value: []byte("a"), Session: x}}})
+		if err == nil {
+			hints, err = b.Watch(within(t, limit), folder)
+		}
+		if err == nil {
+			_, err = x.KeepAlive(within(t, limit)) // it has not ended before the watch began
+		}
+		return err
+	})
 	for range hints {
 		break // the end of the session is all that happens
 	}
 	if e := get(t, b, "leader"); e != nil {
 		t.Fatalf("the leader key is still there: %+v", e)
 	}
-	_, err = x.Confirm(within(t, limit), dcs.Txn{If: []dcs.Cond{{Key: folder + "leader", Session: x.ID()}}})
+	_, err := x.Confirm(within(t, limit), dcs.Txn{If: []dcs.Cond{{Key: folder + "leader", Session: x.ID()}}})
 	wantError(t, err, dcs.ErrSessionLost, "")
 	_, err = b.Apply(within(t, limit), dcs.Txn{Do: []dcs.Write{{Key: folder + "leader", Value: []byte("a"), Session: x}}})
 	wantError(t, err, dcs.ErrSessionLost, "")
@@ -308,9 +313,9 @@ func TestSessionExpires(t *testing.T) {
 
 // TestOtherOwner: a key of the right name and value under another session is not ours, and moving it to ours is one transaction (safety 1.3).
 func TestOtherOwner(t *testing.T) {
-	s := servertest.StartZooKeeper(t, servertest.ZooKeeperOptions{})[0]
+	s := lasting(t, servertest.ZooKeeperOptions{})
 	b := open(t, zookeeper.Config{Hosts: []string{s.Addr}})
-	old, fresh := session(t, b, 4*time.Second), session(t, b, 4*time.Second)
+	old, fresh := session(t, b, time.Minute), session(t, b, time.Minute)
 	put(t, b, "leader", "a", old)
 	_, err := fresh.Confirm(within(t, limit), dcs.Txn{If: []dcs.Cond{{Key: folder + "leader", Session: fresh.ID(), Value: []byte("a")}}})
 	wantError(t, err, dcs.ErrConflict, "")

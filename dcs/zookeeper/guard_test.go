@@ -112,13 +112,13 @@ func TestOneMoment(t *testing.T) {
 
 // TestFolders: a folder is no key, empty keys are, and the guard shows nowhere.
 func TestFolders(t *testing.T) {
-	s := servertest.StartZooKeeper(t, servertest.ZooKeeperOptions{})[0]
+	s := lasting(t, servertest.ZooKeeperOptions{})
 	b := open(t, zookeeper.Config{Hosts: []string{s.Addr}})
 	hints, err := b.Watch(within(t, limit), folder)
 	if err != nil {
 		t.Fatal(err)
 	}
-	x := session(t, b, 4*time.Second)
+	x := session(t, b, time.Minute)
 	put(t, b, "members/a", "{}", x)
 	put(t, b, "initialize", "", nil)
 	if err := x.Close(within(t, limit)); err != nil {

@@ -26,10 +26,12 @@ const folder = "/service/main/"
 
 // Steps that the tests of all stores take.
 var (
-	within    = storetest.Within
-	session   = storetest.Session
-	wantError = storetest.WantError
-	closed    = storetest.AwaitEnd
+	within     = storetest.Within
+	session    = storetest.Session
+	prepared   = storetest.Prepared
+	unreadable = storetest.Unreadable
+	wantError  = storetest.WantError
+	closed     = storetest.AwaitEnd
 )
 
 // open returns a handle; an empty folder means the tests' own.
@@ -48,6 +50,13 @@ func open(t testing.TB, cfg zookeeper.Config) *zookeeper.Backend {
 		}
 	})
 	return b
+}
+
+// lasting starts a server that grants sessions of a minute, which outlive a stall of the machine.
+func lasting(t testing.TB, o servertest.ZooKeeperOptions) *servertest.ZooKeeper {
+	t.Helper()
+	o.Config = append(o.Config, "maxSessionTimeout=60000")
+	return servertest.StartZooKeeper(t, o)[0]
 }
 
 func proxy(t testing.TB, s *servertest.ZooKeeper) *faultproxy.Proxy {

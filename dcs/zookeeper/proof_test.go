@@ -3,6 +3,7 @@ package zookeeper_test
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"log/slog"
 	"strings"
 	"testing"
@@ -33,21 +34,27 @@ func TestFrozenFollower(t *testing.T) {
 		}
 	}
 	watcher := open(t, zookeeper.Config{Hosts: others})
-	const tries = 6
+	const tries = 12
 	for i := range tries {
 		b := open(t, zookeeper.Config{Hosts: []string{follower.Addr}})
-		x := session(t, b, 4*time.Second)
 		key := "members/" + string(rune('a'+i))
-		put(t, b, key, "{}", x)
-		created := get(t, watcher, key).Created
-		if _, err := x.Confirm(within(t, limit), dcs.Txn{If: []dcs.Cond{{Key: folder + key, Created: created, Session: x.ID()}}}); err != nil {
-			t.Fatal(err)
-		}
-		<-time.After(x.TTL() / 2) // the session grows old, which is what is measured
-		sent := time.Now()
-		if _, err := x.KeepAlive(within(t, limit)); err != nil {
-			t.Fatal(err)
-		}
+		var sent time.Time
+		x := prepared(t, b, 4*time.Second, func(x dcs.Session) error {
+			a, err := b.Apply(within(t, limit), dcs.Txn{Do: []dcs.Write{{Key: folder + key, Value: []byte("{}"), Session: x}}})
+			if err != nil {
+				return err
+			}
+			if get(t, watcher, key) == nil {
+				return fmt.Errorf("the other servers do not have %s: %w", key, dcs.ErrSessionLost)
+			}
+			if _, err := x.Confirm(within(t, limit), dcs.Txn{If: []dcs.Cond{{Key: folder + key, Created: a.Version, Session: x.ID()}}}); err != nil {
+				return err
+			}
+			<-time.After(x.TTL() / 2) // the session grows old, which is what is measured
+			sent = time.Now()
+			_, err = x.KeepAlive(within(t, limit))
+			return err
+		})
 		if err := follower.Pause(); err != nil {
 			t.Fatal(err)
 		}
@@ -95,9 +102,9 @@ func TestConfirmTakesATick(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts servers of its own")
 	}
-	s := servertest.StartZooKeeper(t, servertest.ZooKeeperOptions{Tick: 600 * time.Millisecond})[0]
+	s := lasting(t, servertest.ZooKeeperOptions{Tick: 600 * time.Millisecond})
 	b := open(t, zookeeper.Config{Hosts: []string{s.Addr}})
-	x := session(t, b, 6*time.Second)
+	x := session(t, b, time.Minute)
 	put(t, b, "leader", "a", x)
 	mine := dcs.Txn{If: []dcs.Cond{{Key: folder + "leader", Session: x.ID()}}}
 	_, err := x.Confirm(within(t, 300*time.Millisecond), mine)
@@ -111,8 +118,9 @@ func TestConfirmTakesATick(t *testing.T) {
 	if _, err := x.Confirm(within(t, limit), mine); err != nil {
 		t.Fatal(err)
 	}
+	age := x.(dcs.Dated).Proven() // first, so that a stall between the two does not age the proof alone
 	took := time.Since(before)
-	if age := x.(dcs.Dated).Proven(); age > took+10*time.Millisecond || took < 600*time.Millisecond {
+	if age > took+10*time.Millisecond || took < 600*time.Millisecond {
 		t.Fatalf("confirmed in %s, and the proof is %s old", took, age)
 	}
 }
@@ -141,17 +149,20 @@ func TestGrantedAnew(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts servers of its own")
 	}
-	servers := servertest.StartZooKeeper(t, servertest.ZooKeeperOptions{Members: 3, Ticks: []time.Duration{500 * time.Millisecond, 100 * time.Millisecond, 100 * time.Millisecond}})
-	x := session(t, open(t, zookeeper.Config{Hosts: servertest.ZooKeeperAddrs(servers), InOrder: true}), 5*time.Second)
-	if x.TTL() != 5*time.Second {
+	servers := servertest.StartZooKeeper(t, servertest.ZooKeeperOptions{Members: 3, Ticks: []time.Duration{time.Second, 500 * time.Millisecond, 500 * time.Millisecond}})
+	other := proxy(t, servers[1])
+	other.Set(faultproxy.Cut) // until the first one fails: on a busy machine it might answer earlier
+	x := session(t, open(t, zookeeper.Config{Hosts: []string{servers[0].Addr, other.Addr()}, InOrder: true}), 20*time.Second)
+	if x.TTL() != 20*time.Second {
 		t.Fatalf("granted %s", x.TTL())
 	}
+	other.Set(faultproxy.Pass)
 	servers[0].Kill()
 	if _, err := x.KeepAlive(within(t, limit)); err != nil {
 		t.Fatal(err)
 	}
-	if x.TTL() != 2*time.Second {
-		t.Errorf("behind a server that grants 2 s, the session is said to live for %s", x.TTL())
+	if x.TTL() != 10*time.Second {
+		t.Errorf("behind a server that grants 10 s, the session is said to live for %s", x.TTL())
 	}
 }
 
