@@ -51,8 +51,7 @@ func TestTLS(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			_, err := open(t, consul.Config{URL: c.url, TLS: c.tls}).Read(within(t, short), "/")
-			wantError(t, err, dcs.ErrUnavailable, c.hint)
+			_ = unreadable(t, open(t, consul.Config{URL: c.url, TLS: c.tls}), "/", short, c.hint)
 		})
 	}
 	t.Run("renewed", func(t *testing.T) {
@@ -72,8 +71,7 @@ func TestTLS(t *testing.T) {
 		}
 		install(mine)
 		b := open(t, consul.Config{URL: srv.URL, TLS: &consul.TLS{CAFile: ca.File, CertFile: files.Cert, KeyFile: files.Key}})
-		_, err := b.Read(within(t, short), "/")
-		wantError(t, err, dcs.ErrUnavailable, badClient)
+		_ = unreadable(t, b, "/", short, badClient)
 		install(client)
 		put(t, b, "/k", "v", nil)
 	})
@@ -110,8 +108,7 @@ func TestExpiredCertificate(t *testing.T) {
 	srv.Config.ErrorLog = log.New(io.Discard, "", 0)
 	srv.StartTLS()
 	t.Cleanup(srv.Close)
-	_, err = open(t, consul.Config{URL: srv.URL, TLS: &consul.TLS{CAFile: ca.File}}).Read(within(t, short), "/")
-	wantError(t, err, dcs.ErrUnavailable, "renew the certificate, or correct the clock")
+	_ = unreadable(t, open(t, consul.Config{URL: srv.URL, TLS: &consul.TLS{CAFile: ca.File}}), "/", short, "renew the certificate, or correct the clock")
 }
 
 // TestAccessControl: a token that may do what it must works; one that may not read does not make the store look empty.

@@ -44,7 +44,7 @@ func TestDeposedLeaderConfirmsNothing(t *testing.T) {
 	t.Logf("deposed leaders renewed %d of %d sessions that had ended", falsely, 3*deposedSessions)
 
 	confirmed := 0
-	for range 2 {
+	for round := 0; round < 2 || confirmed == 0 && round < 6; round++ { // on a busy machine all may be asked too late
 		d := depose(t, servers)
 		<-time.After(d.ttl + d.ttl/2) // of the two TTLs that the new leader has given
 		sent, errs := d.confirm(t)

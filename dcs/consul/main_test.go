@@ -64,14 +64,16 @@ const short = 2 * time.Second
 
 // Steps that the tests of all stores take.
 var (
-	within    = storetest.Within
-	put       = storetest.Put
-	read      = storetest.Read
-	get       = storetest.Get
-	session   = storetest.Session
-	awaitGone = storetest.AwaitGone
-	authority = storetest.Authority
-	issue     = storetest.Issue
+	within     = storetest.Within
+	put        = storetest.Put
+	read       = storetest.Read
+	get        = storetest.Get
+	session    = storetest.Session
+	prepared   = storetest.Prepared
+	unreadable = storetest.Unreadable
+	awaitGone  = storetest.AwaitGone
+	authority  = storetest.Authority
+	issue      = storetest.Issue
 )
 
 // quick is the shared server, emptied.

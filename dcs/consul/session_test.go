@@ -123,17 +123,15 @@ func TestSessionEndsWithItsAgent(t *testing.T) {
 func TestSessionEndsAfterItsTTL(t *testing.T) {
 	srv := quick(t)
 	b := open(t, consul.Config{URL: srv.URL})
-	x := session(t, b, 2*time.Second)
-	put(t, b, "/c/k", "", x)
-	for range 3 {
-		if _, err := x.KeepAlive(within(t, limit)); err != nil {
-			t.Fatal(err)
+	var sent time.Time
+	x := prepared(t, b, 2*time.Second, func(x dcs.Session) error {
+		_, err := b.Apply(within(t, limit), dcs.Txn{Do: []dcs.Write{{Key: "/c/k", Value: []byte{}, Session: x}}})
+		for i := 0; i < 4 && err == nil; i++ {
+			sent = time.Now()
+			_, err = x.KeepAlive(within(t, limit))
 		}
-	}
-	sent := time.Now()
-	if _, err := x.KeepAlive(within(t, limit)); err != nil {
-		t.Fatal(err)
-	}
+		return err
+	})
 	awaitGone(t, b, "/c/k")
 	after := time.Since(sent)
 	if after < x.TTL() {

@@ -280,8 +280,7 @@ func TestExpiredCertificates(t *testing.T) {
 	for _, tool := range []string{"", "etcd36"} { // the older one says "bad certificate"
 		good := servertest.StartEtcd(t, servertest.EtcdOptions{TLS: server, Tool: tool})[0]
 		b := open(t, etcd3.Config{Endpoints: []string{good.Endpoint}, TLS: &etcd3.TLS{CAFile: ca.File, CertFile: old.Cert, KeyFile: old.Key}})
-		_, err = b.Read(within(t, short), "/")
-		wantError(t, err, dcs.ErrUnavailable, "renew the client certificate (cert and key of the etcd section), or correct the clock")
+		err = unreadable(t, b, "/", short, "renew the client certificate (cert and key of the etcd section), or correct the clock")
 		if !strings.Contains(err.Error(), ": the client certificate expired on 2") {
 			t.Errorf("the cause is not said: %v", err)
 		}
@@ -297,8 +296,7 @@ func TestExpiredCertificates(t *testing.T) {
 	}
 	serve(t, l, func(c net.Conn) { _ = c.(*tls.Conn).Handshake() }) // an etcd with such a certificate does not become ready
 	b := open(t, etcd3.Config{Endpoints: []string{"https://" + l.Addr().String()}, TLS: &etcd3.TLS{CAFile: ca.File}})
-	_, err = b.Read(within(t, short), "/")
-	wantError(t, err, dcs.ErrUnavailable, "renew the certificate, or correct the clock")
+	_ = unreadable(t, b, "/", short, "renew the certificate, or correct the clock")
 }
 
 // TestOtherServers: what stands behind the port is no etcd.
@@ -323,8 +321,7 @@ func TestOtherServers(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := open(t, etcd3.Config{Endpoints: []string{c.endpoint}})
-			_, err := b.Read(within(t, short), "/")
-			wantError(t, err, dcs.ErrUnavailable, c.hint)
+			_ = unreadable(t, b, "/", short, c.hint)
 		})
 	}
 }

@@ -168,19 +168,21 @@ func TestFollowMembers(t *testing.T) {
 	servertest.Slow(t)
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{Members: 3})
 	b := open(t, etcd3.Config{Endpoints: servertest.EtcdEndpoints(servers)[:1], FollowMembers: true})
-	x := session(t, b, 2*time.Second) // looks at once, and every 20 s
 	put(t, b, "/k", "v", nil)
-	// The look is over when the member that was told of may die.
-	for known := 0; known < 3; {
-		_, said, err := b.AskLegacy(within(t, limit), "/")
-		if err != nil {
-			t.Fatal(err)
+	prepared(t, b, 2*time.Second, func(x dcs.Session) error { // looks at once, and every 20 s
+		// The look is over when the member that was told of may die.
+		for known := 0; known < 3; {
+			_, said, err := b.AskLegacy(within(t, limit), "/")
+			if err != nil {
+				return err
+			}
+			known = len(said)
+			if _, err := x.KeepAlive(within(t, limit)); err != nil {
+				return err
+			}
 		}
-		known = len(said)
-		if _, err := x.KeepAlive(within(t, limit)); err != nil {
-			t.Fatal(err)
-		}
-	}
+		return nil
+	})
 	servers[0].Kill()
 	if e := get(t, b, "/k"); e == nil {
 		t.Error("the key is missing")
@@ -233,6 +235,5 @@ func TestSRVOverTLS(t *testing.T) {
 	}
 	dns.set("_etcd-client-ssl-odd._tcp.cluster.test.", start("odd", "127.0.0.1"))
 	odd := open(t, etcd3.Config{SRV: "cluster.test", SRVSuffix: "odd", Resolver: dns.resolver(), TLS: files})
-	_, err := odd.Read(within(t, short), "/")
-	wantError(t, err, dcs.ErrUnavailable, "the server's certificate does not name this address")
+	_ = unreadable(t, odd, "/", short, "the server's certificate does not name this address")
 }

@@ -25,14 +25,16 @@ const short = 1500 * time.Millisecond
 
 // Steps that the tests of all stores take.
 var (
-	within    = storetest.Within
-	get       = storetest.Get
-	session   = storetest.Session
-	wantError = storetest.WantError
-	closed    = storetest.AwaitEnd
-	awaitGone = storetest.AwaitGone
-	authority = storetest.Authority
-	issue     = storetest.Issue
+	within     = storetest.Within
+	get        = storetest.Get
+	session    = storetest.Session
+	prepared   = storetest.Prepared
+	unreadable = storetest.Unreadable
+	wantError  = storetest.WantError
+	closed     = storetest.AwaitEnd
+	awaitGone  = storetest.AwaitGone
+	authority  = storetest.Authority
+	issue      = storetest.Issue
 )
 
 func open(t testing.TB, cfg etcd3.Config) *etcd3.Backend {
