@@ -9,6 +9,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
+// AskPatience is how long the guard of another agent may take to answer.
+const AskPatience = askPatience
+
 // Process is the process id of the guard, 0 if there is none.
 func (g *Guard) Process() int {
 	p := g.process()

@@ -8,17 +8,33 @@ import (
 )
 
 func TestFiresInOrder(t *testing.T) {
+	for gap := 200 * time.Millisecond; gap < 15*time.Second; gap *= 4 {
+		if firesInOrder(t, gap) {
+			return
+		}
+	}
+	t.Error("the process never reported both signals")
+}
+
+// firesInOrder reports false if the process was killed, at its time, before it had reported both signals: it needs a processor within gap for that.
+func firesInOrder(t *testing.T, gap time.Duration) bool {
 	g, clock := newGuard(t)
 	s := startSignalLog(t)
 	p := identify(t, s.cmd.Process.Pid)
 	h := hold(t, p.PID)
-	o := order(clock, p, 1100*time.Millisecond, 1300*time.Millisecond, 1500*time.Millisecond)
+	const fast = 1100 * time.Millisecond
+	o := order(clock, p, fast, fast+gap, fast+2*gap)
 	arm(t, g, o)
 	for _, step := range []struct {
 		word string
 		due  time.Time
 	}{{"INT", o.Fast}, {"QUIT", o.Quit}} {
-		if got := await(t, s.more); got != step.word {
+		got := await(t, s.more)
+		if got == "" && !clock.Now().Before(o.Kill) {
+			t.Logf("no %s with %v between the signals", step.word, gap)
+			return false
+		}
+		if got != step.word {
 			t.Fatalf("got %q, want %q", got, step.word)
 		}
 		if now := clock.Now(); now.Before(step.due) {
@@ -32,6 +48,7 @@ func TestFiresInOrder(t *testing.T) {
 	if l := await(t, g.Lost()); !l.Fired {
 		t.Errorf("Lost() = %+v, want Fired", l)
 	}
+	return true
 }
 
 func TestServerIsStoppedAtItsTime(t *testing.T) {

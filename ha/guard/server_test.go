@@ -128,9 +128,9 @@ func TestCheckpointMayFinish(t *testing.T) {
 		p := identify(t, c.PID())
 		checkpointer := child(t, p.PID, "checkpointer")
 		g, clock := newGuard(t)
+		freeze(t, checkpointer)
 		o := order(clock, p, 1300*time.Millisecond, 4300*time.Millisecond, 4500*time.Millisecond)
 		arm(t, g, o)
-		freeze(t, checkpointer)
 		leave := knock(t, c)
 		h := hold(t, p.PID)
 		fired, stop := clock.At(o.Kill.Add(time.Second))
@@ -179,10 +179,10 @@ func TestHungBackendIsKilled(t *testing.T) {
 		frozen := child(t, p.PID, "checkpointer")
 		all := everyone(t, p.PID)
 		g, clock := newGuard(t)
-		o := order(clock, p, 1300*time.Millisecond, 1600*time.Millisecond, 1800*time.Millisecond)
-		arm(t, g, o)
 		freeze(t, hung.pid)
 		freeze(t, frozen)
+		o := order(clock, p, 1300*time.Millisecond, 1600*time.Millisecond, 1800*time.Millisecond)
+		arm(t, g, o)
 		for _, h := range all {
 			h.ended(t)
 		}
@@ -435,64 +435,87 @@ func TestAgentIsKilled(t *testing.T) {
 func TestTakeover(t *testing.T) {
 	for _, state := range []string{"alive", "frozen", "killed"} {
 		t.Run(state, func(t *testing.T) {
-			c := startServer(t, pgtest.BinDir(t))
-			agent, old := startAgent(t, c.PID(), time.Minute, 2*time.Minute, 3*time.Minute)
-			_ = agent.Process.Kill()
-			_ = agent.Wait()
-			h := hold(t, old)
-			switch state {
-			case "frozen":
-				freeze(t, old)
-			case "killed":
-				_ = syscall.Kill(old, syscall.SIGKILL)
-				h.ended(t)
-			}
-			g, clock := newGuard(t)
-			if state == "alive" {
-				before := g.Foreign(t.Context(), *identify(t, c.PID()))
-				g.Started(*identify(t, c.PID()))
-				if after := g.Foreign(t.Context(), *identify(t, c.PID())); before != 1 || after != 0 {
-					t.Errorf("%d guards of other agents are found, and %d for a server of our own", before, after)
+			for range 5 {
+				if takeOver(t, state) {
+					return
 				}
-				g.Started(postgres.Postmaster{})
 			}
-			o := order(clock, identify(t, c.PID()), 1500*time.Millisecond, 30*time.Second, time.Hour)
-			arm(t, g, o)
-			h.ended(t)
-			r := g.State()
-			if got, want := r.Kill, clock.Boottime(o.Kill); got != want {
-				t.Errorf("T_kill %v, want the later one, %v", got, want)
-			}
-			if state == "alive" && r.Fast <= clock.Boottime(o.Fast) {
-				t.Errorf("T_fast %v is the new one, though the old one was later", r.Fast)
-			}
-			if state != "alive" && r.Fast != clock.Boottime(o.Fast) {
-				t.Errorf("T_fast %v, want the new one's", r.Fast)
-			}
-			select {
-			case <-c.Exited():
-				if state == "alive" {
-					t.Error("the server was ended")
-				}
-			default:
-			}
+			t.Error("the later T_fast of the old guard was never taken over")
 		})
 	}
 }
 
-// A guard that has fired cannot be taken over.
-func TestTakeoverFromFiredGuard(t *testing.T) {
-	s := startSignalLog(t)
-	pid := s.cmd.Process.Pid
-	startAgent(t, pid, 1300*time.Millisecond, time.Hour, time.Hour)
-	if got := await(t, s.more); got != "INT" {
-		t.Fatalf("got %q", got)
+// takeOver reports false if a living guard was taken for frozen after its time to answer had passed, as on a busy machine.
+func takeOver(t *testing.T, state string) bool {
+	c := startServer(t, pgtest.BinDir(t))
+	agent, old := startAgent(t, c.PID(), time.Minute, 2*time.Minute, 3*time.Minute)
+	_ = agent.Process.Kill()
+	_ = agent.Wait()
+	h := hold(t, old)
+	switch state {
+	case "frozen":
+		freeze(t, old)
+	case "killed":
+		_ = syscall.Kill(old, syscall.SIGKILL)
+		h.ended(t)
 	}
 	g, clock := newGuard(t)
-	var refused *guard.RefusedError
-	err := g.Arm(t.Context(), order(clock, identify(t, pid), time.Hour, time.Hour, time.Hour))
-	if !errors.As(err, &refused) || !refused.Fired {
-		t.Errorf("Arm = %v", err)
+	if state == "alive" {
+		before := g.Foreign(t.Context(), *identify(t, c.PID()))
+		g.Started(*identify(t, c.PID()))
+		if after := g.Foreign(t.Context(), *identify(t, c.PID())); before != 1 || after != 0 {
+			t.Errorf("%d guards of other agents are found, and %d for a server of our own", before, after)
+		}
+		g.Started(postgres.Postmaster{})
+	}
+	o := order(clock, identify(t, c.PID()), 20*time.Second, 30*time.Second, time.Hour)
+	began := time.Now()
+	arm(t, g, o)
+	slow := time.Since(began) >= guard.AskPatience
+	h.ended(t)
+	r := g.State()
+	if state == "alive" && slow && r.Fast == clock.Boottime(o.Fast) {
+		return false
+	}
+	if got, want := r.Kill, clock.Boottime(o.Kill); got != want {
+		t.Errorf("T_kill %v, want the later one, %v", got, want)
+	}
+	if state == "alive" && r.Fast <= clock.Boottime(o.Fast) {
+		t.Errorf("T_fast %v is the new one, though the old one was later", r.Fast)
+	}
+	if state != "alive" && r.Fast != clock.Boottime(o.Fast) {
+		t.Errorf("T_fast %v, want the new one's", r.Fast)
+	}
+	select {
+	case <-c.Exited():
+		if state == "alive" {
+			t.Error("the server was ended")
+		}
+	default:
+	}
+	return true
+}
+
+// A guard that has fired cannot be taken over.
+func TestTakeoverFromFiredGuard(t *testing.T) {
+	for tries := 1; ; tries++ {
+		s := startSignalLog(t)
+		pid := s.cmd.Process.Pid
+		startAgent(t, pid, 1300*time.Millisecond, time.Hour, time.Hour)
+		if got := await(t, s.more); got != "INT" {
+			t.Fatalf("got %q", got)
+		}
+		g, clock := newGuard(t)
+		var refused *guard.RefusedError
+		began := time.Now()
+		err := g.Arm(t.Context(), order(clock, identify(t, pid), time.Hour, time.Hour, time.Hour))
+		if err == nil && time.Since(began) >= guard.AskPatience && tries < 5 {
+			continue // on a busy machine the old guard was taken for frozen
+		}
+		if !errors.As(err, &refused) || !refused.Fired {
+			t.Errorf("Arm = %v", err)
+		}
+		return
 	}
 }
 
