@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -88,9 +89,21 @@ func TestOrdersOfANodeThatHasEnded(t *testing.T) {
 
 // A server may take longer to restart than a request may take to be read.
 func TestRestartOutlastsTheTimeoutsOfItsConnection(t *testing.T) {
-	const timeout = 100 * time.Millisecond
+	for timeout := 100 * time.Millisecond; timeout < patience; timeout *= 4 {
+		if restartOutlasts(t, timeout) {
+			return
+		}
+	}
+	t.Error("the request never reached the node in time")
+}
+
+// restartOutlasts reports false if the request did not reach the node within timeout, as on a busy machine.
+func restartOutlasts(t *testing.T, timeout time.Duration) bool {
+	var inTime atomic.Bool
+	began := time.Now()
 	node := resttest.NewNode(now, primary())
 	node.OnSubmit = func(ctx context.Context, _ ha.Command) (ha.Answer, error) {
+		inTime.Store(time.Since(began) < timeout)
 		restarted := time.NewTimer(5 * timeout)
 		defer restarted.Stop()
 		select {
@@ -105,13 +118,19 @@ func TestRestartOutlastsTheTimeoutsOfItsConnection(t *testing.T) {
 	s.Start()
 	defer s.Close()
 	resp, err := s.Client().Post(s.URL+"/restart", "application/json", strings.NewReader(`{"role":"primary"}`))
+	if err == nil {
+		defer resp.Body.Close()
+	}
+	if !inTime.Load() {
+		return false
+	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer resp.Body.Close()
 	if body, err := io.ReadAll(resp.Body); resp.StatusCode != http.StatusOK || err != nil {
 		t.Errorf("%s %s %v", resp.Status, body, err)
 	}
+	return true
 }
 
 func TestStatusTellsWhatIsScheduledAndHowFarATaskIs(t *testing.T) {

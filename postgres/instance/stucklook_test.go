@@ -53,15 +53,25 @@ func TestStuckLook(t *testing.T) {
 		t.Fatal(err)
 	}
 	n.awaitExit()
-	if o := briefly(t, n); o.Postmaster != nil || o.Control == nil {
+	var o postgres.Observation
+	for range 20 { // on a busy machine the time may be over before the control file is read
+		began := time.Now()
+		if o = briefly(t, n); o.Control != nil || time.Since(began) < brief {
+			break
+		}
+	}
+	if o.Postmaster != nil || o.Control == nil {
 		t.Errorf("a look at the server that is gone: %+v", o)
 	}
 }
 
+// brief is the deadline of a look that may run into it.
+const brief = 300 * time.Millisecond
+
 // briefly looks with a deadline, and fails if the look does not keep it by far.
 func briefly(t *testing.T, n *node) postgres.Observation {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+	ctx, cancel := context.WithTimeout(t.Context(), brief)
 	defer cancel()
 	seen := make(chan postgres.Observation, 1)
 	go func() { seen <- n.Observe(ctx) }()

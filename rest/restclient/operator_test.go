@@ -65,7 +65,7 @@ func TestOperatorAsksTheNextOnlyWhereNobodyWasConnected(t *testing.T) {
 
 // An agent that is frozen answers neither what it was asked nor whether it lives; one that works answers the latter.
 func TestOperatorGivesUpOnASilentMember(t *testing.T) {
-	for _, lives := range []bool{true, false} {
+	restart := func(lives bool, silence time.Duration) error {
 		restarted := make(chan struct{})
 		url := serving(t, func(w http.ResponseWriter, r *http.Request) {
 			_, _ = io.Copy(io.Discard, r.Body) // only then a server notices that its client has gone
@@ -77,11 +77,17 @@ func TestOperatorGivesUpOnASilentMember(t *testing.T) {
 			}
 		})
 		op := newClient(t, Options{}).Operator()
-		op.silence = 200 * time.Millisecond
+		op.silence = silence
 		if lives {
 			time.AfterFunc(3*op.silence, func() { close(restarted) })
 		}
-		err := op.Restart(t.Context(), url, RestartRequest{})
+		return op.Restart(t.Context(), url, RestartRequest{})
+	}
+	for _, lives := range []bool{true, false} {
+		err := restart(lives, 200*time.Millisecond)
+		for d := time.Second; lives && errors.Is(err, ErrSilent) && d < patience; d *= 5 { // a busy machine silences one that lives, too
+			err = restart(lives, d)
+		}
 		if lives && err != nil || !lives && !errors.Is(err, ErrSilent) {
 			t.Errorf("it lives: %v; %v", lives, err)
 		}

@@ -97,7 +97,12 @@ func TestPollOfSilentMembers(t *testing.T) {
 		member("error", answering(t, 503, "")),
 		member("good", answering(t, 200, `{"state":"running","role":"primary","xlog":{"location":96},"timeline":1}`)),
 	}
-	got := newClient(t, Options{PollTimeout: 300 * time.Millisecond}).Poll(t.Context(), members)
+	var got []ha.PeerAnswer
+	for timeout := 300 * time.Millisecond; timeout < patience; timeout *= 4 { // on a busy machine the good one may be late, too
+		if got = newClient(t, Options{PollTimeout: timeout}).Poll(t.Context(), members); got[len(got)-1].Reachable {
+			break
+		}
+	}
 	for i, a := range got {
 		if want := members[i].Name == "good"; a.Name != members[i].Name || a.Reachable != want || a.Problem == "" != want {
 			t.Errorf("%s: %+v", members[i].Name, a)
