@@ -60,7 +60,7 @@ func (s *Status) FailsafeActive(now time.Time) bool { return now.Before(s.Failsa
 // Writable reports whether clients may be sent here to write: authority, and a server known to accept writes (safety 12).
 func (s *Status) Writable(now time.Time) bool { return s.Leads(now) && s.Accepting }
 
-// Answer is the reply to a Command.
+// Answer is the reply to any Command. [Ask] returns a type for each kind of command instead.
 type Answer struct {
 	Observed   postgres.Observation // Look, Await; Failsafe: the last one
 	ObservedAt time.Time

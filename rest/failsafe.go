@@ -40,7 +40,7 @@ func (h *Handler) postFailsafe(w http.ResponseWriter, r *http.Request) {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), failsafeTimeout)
 	defer cancel()
-	a, err := h.Node.Submit(ctx, ha.Failsafe{Ask: ask})
+	a, err := ha.Ask(ctx, h.Node, ha.Failsafe{Ask: ask})
 	switch {
 	case err != nil:
 		text(w, http.StatusServiceUnavailable, "the node does not answer: "+err.Error())

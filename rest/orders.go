@@ -119,8 +119,8 @@ func (h *Handler) postReinitialize(w http.ResponseWriter, r *http.Request) {
 
 // submit hands a command to the node and waits for its answer, however long a server takes to stop and start: the timeout of the connection is meant for
 // answers that are made at once.
-func (h *Handler) submit(w http.ResponseWriter, r *http.Request, c ha.Command) (ha.Answer, error) {
-	a, err := h.Node.Submit(r.Context(), c)
+func (h *Handler) submit(w http.ResponseWriter, r *http.Request, c ha.CommandFor[ha.OrderReply]) (ha.OrderReply, error) {
+	a, err := ha.Ask(r.Context(), h.Node, c)
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(answerTimeout))
 	return a, err
 }

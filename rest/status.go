@@ -20,7 +20,7 @@ const (
 
 // getPatroni answers the poll of an election.
 func (h *Handler) getPatroni(w http.ResponseWriter, r *http.Request) {
-	var command ha.Command = ha.Look{}
+	var command ha.CommandFor[ha.LookReply] = ha.Look{}
 	timeout := lookTimeout
 	if asked := query(r.URL.RawQuery).get("wait_lsn"); asked != "" {
 		lsn, ok := parseLSN(asked)
@@ -32,7 +32,7 @@ func (h *Handler) getPatroni(w http.ResponseWriter, r *http.Request) {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), timeout)
 	defer cancel()
-	answer, err := h.Node.Submit(ctx, command)
+	answer, err := ha.Ask(ctx, h.Node, command)
 	st := h.status() // after the answer: what it taught the node may be published by now
 	obs, at := st.Observed, st.ObservedAt
 	if err == nil && answer.ObservedAt.After(at) {

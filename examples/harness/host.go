@@ -193,7 +193,7 @@ func (h *host) Failsafe(ctx context.Context, members map[string]string, ask ha.F
 	for name := range members {
 		a := ha.FailsafeAnswer{Name: name, Problem: "no route to host"}
 		if other := h.c.host(name); other.reachable() && h.reachable() {
-			said, err := other.node.Submit(ctx, ha.Failsafe{Ask: ask})
+			said, err := ha.Ask(ctx, other.node, ha.Failsafe{Ask: ask})
 			a.Accepted, a.Promise, a.Problem = err == nil && said.Promise > 0, said.Promise, said.Refused
 		}
 		answers = append(answers, a)
@@ -206,7 +206,7 @@ func (h *host) ask(ctx context.Context, name string) ha.PeerAnswer {
 	if !other.reachable() || !h.reachable() {
 		return ha.PeerAnswer{Name: name, Problem: "no route to host"}
 	}
-	look, err := other.node.Submit(ctx, ha.Look{})
+	look, err := ha.Ask(ctx, other.node, ha.Look{})
 	if err != nil {
 		return ha.PeerAnswer{Name: name, Problem: err.Error()}
 	}

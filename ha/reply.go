@@ -1,0 +1,49 @@
+package ha
+
+import (
+	"context"
+	"time"
+
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// CommandFor is a [Command] whose reply is an R.
+type CommandFor[R any] interface {
+	Command
+	reply(Answer) R
+}
+
+// Ask submits a command to a node and waits for the reply, which has only the fields that this command fills.
+func Ask[R any](ctx context.Context, node Asker, c CommandFor[R]) (R, error) {
+	a, err := node.Submit(ctx, c)
+	return c.reply(a), err
+}
+
+// LookReply answers [Look] and [Await].
+type LookReply struct {
+	Observed   postgres.Observation
+	ObservedAt time.Time
+}
+
+// FailsafeReply answers [Failsafe].
+type FailsafeReply struct {
+	Observed postgres.Observation // the last one
+	Promise  time.Duration        // how long the node stays out of the election; 0: it has refused
+	Refused  string               // why it has refused
+	Off      bool                 // it has refused because the mode is off
+}
+
+// OrderReply answers [Restart], [CancelRestart] and [Reinitialize].
+type OrderReply struct {
+	Refused string // why the order is refused; "": it is not
+}
+
+func (Look) reply(a Answer) LookReply           { return LookReply{a.Observed, a.ObservedAt} }
+func (Await) reply(a Answer) LookReply          { return LookReply{a.Observed, a.ObservedAt} }
+func (Restart) reply(a Answer) OrderReply       { return OrderReply{a.Refused} }
+func (CancelRestart) reply(a Answer) OrderReply { return OrderReply{a.Refused} }
+func (Reinitialize) reply(a Answer) OrderReply  { return OrderReply{a.Refused} }
+
+func (Failsafe) reply(a Answer) FailsafeReply {
+	return FailsafeReply{a.Observed, a.Promise, a.Refused, a.Off}
+}
