@@ -16,6 +16,14 @@ type Candidate struct {
 	SystemID string
 	// Sync is /sync where it binds the cluster: a member that is not in it may lack acknowledged commits. Zero: it does not.
 	Sync synchronous.Key
+	// Cluster is the cluster as it was read, for reasons that hold wherever the question is asked; nil: unknown.
+	Cluster *dcs.Cluster
+}
+
+// CandidateIn is a member of c, with its answer if it was asked. The rules, the REST API and tanistctl all begin here, so a reason that
+// depends on the cluster reaches each of them. SystemID and Sync are left to the caller: an operator may fail over to a member outside /sync.
+func CandidateIn(c *dcs.Cluster, m *dcs.Member, a *PeerAnswer) Candidate {
+	return Candidate{Cluster: c, Member: m, Answer: a}
 }
 
 // Barred says why the member may not lead, as a phrase that follows its name; "": it may, as far as is known.
@@ -65,9 +73,11 @@ func (c Candidate) facts() candidateFacts {
 	return f
 }
 
-// candidate is another member as this node knows it. What a reason has to know of the cluster is given here.
+// candidate is another member as this node knows it.
 func (v *View) candidate(m *dcs.Member, a *PeerAnswer) Candidate {
-	return Candidate{Member: m, Answer: a, SystemID: v.localSystemID()}
+	c := CandidateIn(&v.Store.Cluster, m, a)
+	c.SystemID = v.localSystemID()
+	return c
 }
 
 // elected is another member where it is asked whether it may lead without having been given all of the last leader's log.

@@ -29,3 +29,11 @@ func TestBarred(t *testing.T) {
 		}
 	}
 }
+
+// An operator may fail over to a member outside /sync.
+func TestCandidateIn(t *testing.T) {
+	cluster := dcs.Cluster{Sync: &dcs.Sync{Leader: "a"}, Members: []dcs.Member{{Name: "b"}}}
+	if c := ha.CandidateIn(&cluster, &cluster.Members[0], nil); c.Cluster != &cluster || c.Barred() != "" {
+		t.Errorf("%+v: %q", c, c.Barred())
+	}
+}

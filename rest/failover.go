@@ -139,7 +139,7 @@ func (h *Handler) possible(ctx context.Context, c dcs.Cluster, req change) refus
 	}
 	var all []string
 	reasons := map[string]string{}
-	for _, p := range handover.Ask(ctx, h.Peers, candidates) {
+	for _, p := range handover.Ask(ctx, h.Peers, c, candidates) {
 		if p.Why == "" {
 			return refusal{}
 		}

@@ -25,7 +25,7 @@ func (a *app) foretell(ctx context.Context, c change, cluster dcs.Cluster) error
 	if c.candidate == "" {
 		refused = cmp.Or(needsCandidate(c, cluster), refused)
 	}
-	prospects := handover.Ask(ctx, client, others)
+	prospects := handover.Ask(ctx, client, cluster, others)
 	told := toldPosition(cluster, prospects)
 	for i := range prospects {
 		if p := &prospects[i]; p.Why == "" {

@@ -155,7 +155,7 @@ func (t *turn) again(ctx context.Context, url string, before restclient.Status) 
 // successor is a member that may take the leader's place.
 func successor(c dcs.Cluster) (string, error) {
 	for _, m := range c.Members {
-		if m.Name != leaderOf(c) && (ha.Candidate{Member: &m}).Barred() == "" {
+		if m.Name != leaderOf(c) && ha.CandidateIn(&c, &m, nil).Barred() == "" {
 			return m.Name, nil
 		}
 	}

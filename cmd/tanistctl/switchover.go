@@ -154,7 +154,7 @@ func (a *app) settleCandidate(ctx context.Context, c *change, cluster dcs.Cluste
 	var candidates []string
 	hint := ""
 	for _, m := range cluster.Members {
-		why := ha.Candidate{Member: &m}.Barred()
+		why := ha.CandidateIn(&cluster, &m, nil).Barred()
 		if m.Name != leader && why == "" {
 			candidates = append(candidates, m.Name)
 		}

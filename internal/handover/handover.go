@@ -74,11 +74,11 @@ type Prospect struct {
 	Answer ha.PeerAnswer
 }
 
-// Ask asks members whether they could take over now.
-func Ask(ctx context.Context, peers ha.Peers, members []dcs.Member) []Prospect {
+// Ask asks members of c whether they could take over now.
+func Ask(ctx context.Context, peers ha.Peers, c dcs.Cluster, members []dcs.Member) []Prospect {
 	out := make([]Prospect, len(members))
 	for i, answer := range peers.Poll(ctx, members) {
-		why := ha.Candidate{Member: &members[i], Answer: &answer}.Barred()
+		why := ha.CandidateIn(&c, &members[i], &answer).Barred()
 		switch {
 		case !answer.Reachable:
 			why = "does not answer"
