@@ -35,8 +35,8 @@ func (c Candidate) Barred() string {
 // candidateFacts are what counts when a member is asked whether it may lead.
 type candidateFacts struct {
 	never        bool   // its tags say that it never leads
-	noWatchdog   bool   // it must have a watchdog and cannot arm it
-	lacks        string // why not, where that is known
+	noWatchdog   string // why it cannot arm a watchdog that it must have; known only of this node
+	aside        bool   // it answers that it stands aside: one flag tells all causes of View.StandsAside
 	unfit        string // why its server could not be promoted
 	unasked      bool   // it is not in /failsafe: a leader without a store would not ask it
 	stranger     bool   // its data is of another cluster
@@ -48,8 +48,10 @@ func (f *candidateFacts) bar() string {
 	switch {
 	case f.never:
 		return "is tagged as nofailover"
-	case f.noWatchdog:
-		return "must have a watchdog and cannot arm it" + f.lacks
+	case f.noWatchdog != "":
+		return "must have a watchdog and cannot arm it: " + f.noWatchdog
+	case f.aside:
+		return "stands aside: its watchdog, guard or pre_promote has failed"
 	case f.unfit != "":
 		return "cannot be promoted: " + f.unfit
 	case f.unasked:
@@ -66,7 +68,7 @@ func (f *candidateFacts) bar() string {
 func (c Candidate) facts() candidateFacts {
 	f := candidateFacts{never: neverLeads(c.Member), asynchronous: c.Sync.Leader != "" && !c.Sync.Voters.With(c.Sync.Leader).Has(c.Member.Name)}
 	if a := c.Answer; a != nil {
-		f.never, f.noWatchdog = f.never || a.Tags.NoFailover, a.WatchdogFailed
+		f.never, f.aside = f.never || a.Tags.NoFailover, a.WatchdogFailed
 		f.unfit = a.Unfit
 		f.stranger = a.SystemID != "" && c.SystemID != "" && a.SystemID != c.SystemID
 	}
@@ -98,9 +100,7 @@ func (v *View) barred(now time.Time, m *dcs.Member, a *PeerAnswer) string {
 func (v *View) selfBarred(now time.Time) string {
 	f := v.ownSettings()
 	f.unfit = v.unfitDisk()
-	if why := v.watchdogRefuses(now); why != "" {
-		f.noWatchdog, f.lacks = true, ": "+why
-	}
+	f.noWatchdog = v.watchdogRefuses(now)
 	return f.bar()
 }
 

@@ -13,15 +13,15 @@ func TestBarred(t *testing.T) {
 		answer *ha.PeerAnswer
 		want   string
 	}{
-		"no tags":                             {nil, nil, ""},
-		"nofailover":                          {map[string]any{"nofailover": true}, nil, "is tagged as nofailover"},
-		"as text":                             {map[string]any{"nofailover": "yes"}, nil, "is tagged as nofailover"},
-		"priority 0":                          {map[string]any{"failover_priority": 0.0}, nil, "is tagged as nofailover"},
-		"the tag wins over the priority":      {map[string]any{"nofailover": false, "failover_priority": 0.0}, nil, ""},
-		"its answer is younger than its key":  {nil, &ha.PeerAnswer{Tags: ha.Tags{NoFailover: true}}, "is tagged as nofailover"},
-		"a required watchdog cannot be armed": {nil, &ha.PeerAnswer{WatchdogFailed: true}, "must have a watchdog and cannot arm it"},
-		"it has the data of another cluster":  {nil, &ha.PeerAnswer{SystemID: "8"}, "has the data of another cluster"},
-		"it answers, and may lead":            {nil, &ha.PeerAnswer{Reachable: true, SystemID: "7"}, ""},
+		"no tags":                            {nil, nil, ""},
+		"nofailover":                         {map[string]any{"nofailover": true}, nil, "is tagged as nofailover"},
+		"as text":                            {map[string]any{"nofailover": "yes"}, nil, "is tagged as nofailover"},
+		"priority 0":                         {map[string]any{"failover_priority": 0.0}, nil, "is tagged as nofailover"},
+		"the tag wins over the priority":     {map[string]any{"nofailover": false, "failover_priority": 0.0}, nil, ""},
+		"its answer is younger than its key": {nil, &ha.PeerAnswer{Tags: ha.Tags{NoFailover: true}}, "is tagged as nofailover"},
+		"it answers that it stands aside":    {nil, &ha.PeerAnswer{WatchdogFailed: true}, "stands aside: its watchdog, guard or pre_promote has failed"},
+		"it has the data of another cluster": {nil, &ha.PeerAnswer{SystemID: "8"}, "has the data of another cluster"},
+		"it answers, and may lead":           {nil, &ha.PeerAnswer{Reachable: true, SystemID: "7"}, ""},
 	} {
 		m := dcs.Member{Name: "b", Data: dcs.MemberData{Tags: c.tags, TanistWatchdog: dcs.WatchdogFailed}} // the key's word on what passes may be old
 		if got := (ha.Candidate{Member: &m, Answer: c.answer, SystemID: "7"}).Barred(); got != c.want {

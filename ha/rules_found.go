@@ -92,7 +92,7 @@ func foundFailed(now time.Time, v *View) Verdict {
 		return act("the bootstrap failed: moving its data directory aside",
 			RunTask{Task: postgres.Task{Kind: postgres.TaskWipe, Rename: true}, Why: WhyFound})
 	case !v.free(LaneStore):
-		return wait("the bootstrap failed; the store is busy")
+		return wait("the bootstrap failed; waiting, as %s", v.underWay(LaneStore))
 	case v.Initialize.Mine != nil && v.Store.Problem == "":
 		return act("the bootstrap failed: releasing /initialize", DropInitialize{*v.Initialize.Mine}, Quit{Problem: v.Problem})
 	}

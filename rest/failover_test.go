@@ -58,7 +58,7 @@ func TestHandoverIsRefused(t *testing.T) {
 		"nobody answers":          {"/switchover", `{"leader":"n1"}`, nil, resttest.Peers{}, 412, "switchover is not possible: no good candidates have been found: n2 does not answer, n3 does not answer"},
 		"reports no position":     {"/failover", `{"candidate":"n2"}`, nil, resttest.Peers{"n2": peer(func(a *ha.PeerAnswer) { a.Position.LSN = 0 })}, 412, "failover is not possible: no good candidates have been found: n2 reports no position"},
 		"nofailover":              {"/failover", `{"candidate":"n2"}`, nil, resttest.Peers{"n2": peer(func(a *ha.PeerAnswer) { a.Tags.NoFailover = true })}, 412, "failover is not possible: no good candidates have been found: n2 is tagged as nofailover"},
-		"watchdog failed":         {"/failover", `{"candidate":"n2"}`, nil, resttest.Peers{"n2": peer(func(a *ha.PeerAnswer) { a.WatchdogFailed = true })}, 412, "failover is not possible: no good candidates have been found: n2 must have a watchdog and cannot arm it"},
+		"watchdog failed":         {"/failover", `{"candidate":"n2"}`, nil, resttest.Peers{"n2": peer(func(a *ha.PeerAnswer) { a.WatchdogFailed = true })}, 412, "failover is not possible: no good candidates have been found: n2 stands aside: its watchdog, guard or pre_promote has failed"},
 		"the good one is another": {"/switchover", `{"leader":"n1","candidate":"n2"}`, nil, resttest.Peers{"n3": good}, 412, "switchover is not possible: no good candidates have been found: n2 does not answer"},
 	} {
 		t.Run(name, func(t *testing.T) {
