@@ -26,7 +26,7 @@ SEEDS ?= 20000
 # Servers of other projects that tests run, each built from a module of its own: bin/tools/NAME from internal/tools/NAME.
 TOOLS := $(patsubst internal/tools/%/go.mod,bin/tools/%,$(wildcard internal/tools/*/go.mod))
 
-.PHONY: build test test-clusters test-servers test-sim check vet lint demo bench bench-calm bench-failover bench-dcs faults explain faults-synchronous sick points divergences chaos sim test-majors test-upgrade tools packages-test packages-demo clean
+.PHONY: build test test-clusters test-servers test-sim check vet lint demo bench bench-calm bench-failover bench-dcs faults explain faults-synchronous sick points divergences chaos sim explore test-majors test-upgrade tools packages-test packages-demo clean
 
 build:
 	$(GOBUILD) -o bin/ ./cmd/tanist ./cmd/tanistctl
@@ -136,6 +136,12 @@ chaos: packages-test tools
 # More seeds of the simulator than `make test` runs: make sim SEEDS=100000
 sim:
 	$(GOTEST) -timeout 0 -run 'TestSeeds|TestMutants' -v $(SIM) -args -sim.seeds=$(SEEDS)
+
+# The planner of synchronous replication among failovers: the nearest WORLDS states for each of 7 settings, then WALKS random histories.
+WORLDS ?= 200000
+WALKS ?= 8000
+explore:
+	$(GOTEST) -timeout 24h -count=1 -v -run TestNothingIsLost ./ha/synchronous -args -synchronous.worlds=$(WORLDS) -rapid.checks=$(WALKS) -rapid.steps=60
 
 # The tests that run PostgreSQL, on other majors too: make test-majors PG_BINS=/usr/lib/postgresql/17/bin:/usr/lib/postgresql/18/bin
 test-majors: packages-test tools

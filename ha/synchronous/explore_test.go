@@ -2,6 +2,7 @@ package synchronous
 
 import (
 	"flag"
+	"hash/crc32"
 	"math/rand/v2"
 
 	"github.com/tanist-ha/tanist/postgres"
@@ -10,7 +11,6 @@ import (
 var (
 	worldsFlag  = flag.Int("synchronous.worlds", 5_000, "how many worlds are visited from each wish")
 	membersFlag = flag.Int("synchronous.members", 3, "how many members they have, up to 6")
-	walksFlag   = flag.Uint64("synchronous.walks", 100, "how many random ways of 300 moves are gone")
 )
 
 // rules are what is tried. A mutant replaces some of them.
@@ -134,24 +134,35 @@ func (w *world) told(next world) (text string) {
 	return text
 }
 
+// pick is the move that a lot stands for. The lot ranks the moves by their names, so it mostly picks the same one after earlier moves were
+// left out: that lets a failure shrink.
+func (w *world) pick(lot uint64) move {
+	rng := rand.New(rand.NewPCG(lot, 0))
+	next, rare := move{what: "nothing happens", who: -1, to: *w}, rng.IntN(20) == 0
+	if rng.IntN(60) == 0 {
+		next.to.wish, next.what = wishes[rng.IntN(len(wishes))], "there is another wish"
+		return next
+	}
+	var best, last uint64
+	var ranks rand.PCG
+	w.moves(func(m *move) {
+		if id := uint64(crc32.ChecksumIEEE([]byte(m.what))) + uint64(m.who+1); id != last {
+			last = id
+			ranks.Seed(lot, id)
+		}
+		if rank := ranks.Uint64(); m.rare == rare && rank >= best {
+			best, next = rank, *m
+		}
+	})
+	return next
+}
+
 // way goes a random way, on which wishes change, as long as each agrees.
 func way(members int, seed uint64, each func(w world, by move) bool) {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	w := start(members, wishes[rng.IntN(len(wishes))])
 	for range 300 {
-		n, next, rare := 0, move{who: -1, to: w}, rng.IntN(20) == 0
-		if rng.IntN(60) == 0 {
-			next.to.wish, next.what = wishes[rng.IntN(len(wishes))], "there is another wish"
-		} else {
-			w.moves(func(m *move) {
-				if m.rare != rare {
-					return
-				}
-				if n++; rng.IntN(n) == 0 {
-					next = *m
-				}
-			})
-		}
+		next := w.pick(rng.Uint64())
 		if w = next.to; !each(w, next) {
 			return
 		}

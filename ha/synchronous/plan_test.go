@@ -78,8 +78,10 @@ func TestNextQuorum(t *testing.T) {
 
 		// A new leader waits for standbys to come to it: its caller names them as if they were there.
 		"another leads, nobody is there yet": {"a q1 b,c 1 a,c", "", "a,c", 1, "b", "key b q1 {a,c}"},
+		"another leads, and waits no longer": {"a q1 b,c 1 a,c", "", "", 1, "b", "key b q0 {}, names 0 {}"},
 		// What a leader has acknowledged without names is nowhere else.
-		"somebody has removed the names": {"a q1 b,c 0 -", "c", "c", 1, "b", "key b q0 {}, names 1 {c}, key b q0 {c}"},
+		"somebody has removed the names":    {"a q1 b,c 0 -", "c", "c", 1, "b", "key b q0 {}, names 1 {c}, key b q0 {c}"},
+		"no names, and nobody is confirmed": {"a q1 b,c 0 -", "", "c", 1, "b", "key b q0 {}, names 1 {c}, wait"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			active := ParseNames(c.active)

@@ -1,8 +1,11 @@
 package synchronous
 
 import (
+	"math/rand/v2"
 	"strings"
 	"testing"
+
+	"pgregory.net/rapid"
 )
 
 // TestNothingIsLost goes through whatever may happen to a cluster, and looks after each single event whether somebody may be elected who lacks an
@@ -19,11 +22,30 @@ func TestNothingIsLost(t *testing.T) {
 		}
 	}
 	t.Logf("%d worlds", sum)
-	for seed := range *walksFlag {
-		if story := walk(3+int(seed%3), seed); story != nil {
-			t.Fatalf("seed %d:\n%s", seed, strings.Join(story, "\n"))
-		}
-	}
+}
+
+// TestNothingIsLostAtRandom goes further than that, with more members and wishes that change. A way to a loss is shrunk before it is told.
+func TestNothingIsLostAtRandom(t *testing.T) {
+	moves, elections, known := 0, 0, map[world]bool{}
+	lots := rapid.SliceOf(rapid.Uint64())
+	rapid.Check(t, func(t *rapid.T) {
+		w := start(rapid.IntRange(3, 5).Draw(t, "members"), rapid.SampledFrom(wishes).Draw(t, "wish"))
+		salt := rand.NewPCG(rapid.Uint64().Draw(t, "salt"), 0).Uint64() // rapid prefers small lots: they mean other moves on each way
+		t.Repeat(map[string]func(*rapid.T){"moves": func(t *rapid.T) {
+			for _, lot := range lots.Draw(t, "lots") {
+				m := w.pick(lot ^ salt)
+				if m.to.leader != w.leader {
+					elections++
+				}
+				w, known[m.to], moves = m.to, true, moves+1
+				t.Logf("%s %s\n\t%s", name(m.who), m.what, w)
+				if who := w.lost(); who != "" {
+					t.Fatalf("%s may be elected and lacks an acknowledged commit", who)
+				}
+			}
+		}})
+	})
+	t.Logf("%d moves, %d changes of leader, %d different worlds", moves, elections, len(known))
 }
 
 // TestItComesToRest takes clusters in the middle of whatever happened, lets nothing more happen, and does what [Next] says until it is done.
