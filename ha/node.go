@@ -51,6 +51,8 @@ type Node struct {
 	// noticed are the notices about the settings that the log has.
 	noticed []string
 
+	pausedSince time.Time // when this run first saw its member paused; zero: it is not
+
 	recorded uint64        // entries given to the Recorder
 	skew     time.Duration // of the wall clock, at the last event
 	skewed   bool          // skew is known

@@ -29,7 +29,7 @@ func (v *View) ailNotices() []string {
 	return nil
 }
 
-// pauseForgotten is how long a cluster is in maintenance mode before somebody is reminded of it.
+// pauseForgotten is how long a cluster or a member is in maintenance mode before somebody is reminded of it.
 const pauseForgotten = time.Hour
 
 // pauseNotices remind of a maintenance mode that goes on, and has no end of its own.
@@ -42,6 +42,21 @@ func (v *View) pauseNotices(now time.Time) []string {
 		since.UTC().Format(time.RFC3339), v.Self.Scope)}
 }
 
+// memberPauseNotices remind of a pause of this member that goes on. No rule depends on its age, so the node keeps it and not the view.
+func (n *Node) memberPauseNotices() []string {
+	v := n.machine.View()
+	switch {
+	case !slices.Contains(v.Settings.PausedMembers, v.Self.Name):
+		n.pausedSince = time.Time{}
+	case n.pausedSince.IsZero():
+		n.pausedSince = n.Now()
+	case n.Now().Sub(n.pausedSince) >= pauseForgotten:
+		return []string{fmt.Sprintf("this member has been paused since %s: it is not elected (hint: tanistctl resume %s --member %s)",
+			n.pausedSince.UTC().Format(time.RFC3339), v.Self.Scope, v.Self.Name)}
+	}
+	return nil
+}
+
 // logNotices tells each of these sentences once, when it becomes true.
 func (n *Node) logNotices() {
 	v := n.machine.View()
@@ -49,6 +64,7 @@ func (n *Node) logNotices() {
 	if v.primary() { // one of the members is enough
 		now = append(now, v.pauseNotices(n.Now())...)
 	}
+	now = append(now, n.memberPauseNotices()...)
 	for _, notice := range now {
 		if !slices.Contains(n.noticed, notice) {
 			n.cfg.Logger.Warn(notice, "event", "notice")

@@ -2,6 +2,7 @@ package rest
 
 import (
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -113,6 +114,7 @@ func (s scrape) tanist(release string) {
 	s.gauge("tanist_authority_seconds", "Seconds for which this node may let its server acknowledge commits if nothing renews its authority, 0 without authority.",
 		max(0, authorityLeft(st, s.now)))
 	s.flag("tanist_accepting", "Value is 1 if the server was last known to accept writes of clients, 0 otherwise.", st.Accepting)
+	s.flag("tanist_member_paused", "Value is 1 if this member is paused by name, 0 otherwise.", slices.Contains(st.Settings.PausedMembers, st.Name))
 	s.gauge("tanist_early_commits", "Number of roles, databases and sessions whose synchronous_commit is so low that their commits do "+
 		"not wait for the synchronous standbys.",
 		float64(len(st.EarlyCommits)))

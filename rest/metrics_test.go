@@ -77,11 +77,11 @@ func TestMetrics(t *testing.T) {
 		"stopped, in pause, nobody leads": {
 			with(replica(), func(st *ha.Status) {
 				st.State, st.Observed.SQL, st.Settings.Paused, st.Cluster.Leader = dcs.StateStopped, nil, true, nil
-				st.Settings.Tags.NoFailover = true
+				st.Settings.Tags.NoFailover, st.Settings.PausedMembers = true, []string{st.Name}
 			}),
 			map[string]string{
 				"patroni_version": "40104", "patroni_cluster_unlocked": "1", "patroni_is_paused": "1", "patroni_postgres_state": "12",
-				"patroni_dcs_last_seen": "1.784538902e+09", `tanist_info release="0.1.0"`: "1",
+				"tanist_member_paused": "1", "patroni_dcs_last_seen": "1.784538902e+09", `tanist_info release="0.1.0"`: "1",
 			},
 		},
 	} {

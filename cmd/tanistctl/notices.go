@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/tanist-ha/tanist/dcs"
@@ -56,6 +57,9 @@ func (a *app) notices(c dcs.Cluster) []string {
 		if m.Data.TanistUnfenced {
 			out = append(out, m.Name+" is unfenced: if its agent dies or hangs, its server stays writable after another one is promoted")
 		}
+	}
+	if slices.ContainsFunc(c.Members, func(m dcs.Member) bool { return m.Data.PendingRestart && m.Data.Tanist != "" }) {
+		out = append(out, "a restart is pending: tanistctl config diff shows where each value is from")
 	}
 	out = append(out, leftOut(c.Members)...)
 	if others := patroniMembers(c); len(others) > 0 {
