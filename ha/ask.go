@@ -262,3 +262,9 @@ func explanation(now time.Time, v *View, m *Machine, s *Status) *Explanation {
 }
 
 var _ Asker = (*Node)(nil)
+
+// Ask submits a command to a node and waits for the reply, which has only the fields that this command fills.
+func Ask[R any](ctx context.Context, node Asker, c CommandFor[R]) (R, error) {
+	a, err := node.Submit(ctx, c)
+	return c.reply(a), err
+}

@@ -1,7 +1,6 @@
 package ha
 
 import (
-	"context"
 	"time"
 
 	"github.com/tanist-ha/tanist/postgres"
@@ -11,12 +10,6 @@ import (
 type CommandFor[R any] interface {
 	Command
 	reply(Answer) R
-}
-
-// Ask submits a command to a node and waits for the reply, which has only the fields that this command fills.
-func Ask[R any](ctx context.Context, node Asker, c CommandFor[R]) (R, error) {
-	a, err := node.Submit(ctx, c)
-	return c.reply(a), err
 }
 
 // LookReply answers [Look] and [Await].
