@@ -1,6 +1,8 @@
 package ha
 
 import (
+	"cmp"
+	"strconv"
 	"strings"
 	"time"
 
@@ -160,11 +162,15 @@ func (v *View) upstreamOf(m *dcs.Member) *postgres.Upstream {
 	if m == nil || m.Name == v.Self.Name {
 		return nil
 	}
-	at := addressOf(m.Data.ConnURL)
-	if at.host == "" {
+	c, err := postgres.ParseConninfo(m.Data.ConnURL)
+	if err != nil || c["host"] == "" {
 		return nil
 	}
-	u := &postgres.Upstream{Name: m.Name, Host: at.host, Port: at.port}
+	port, err := strconv.Atoi(cmp.Or(c["port"], "5432"))
+	if err != nil {
+		return nil
+	}
+	u := &postgres.Upstream{Name: m.Name, Host: c["host"], Port: port}
 	if v.Settings.Postgres.UseSlots {
 		u.Slot = postgres.SlotName(v.Self.Name)
 	}

@@ -100,7 +100,7 @@ func place(tags map[string]any, per string) string {
 func (v *View) syncState() synchronous.State {
 	s := synchronous.State{Leader: v.Self.Name, Key: synchronous.KeyOf(v.Store.Cluster.Sync), InForce: !v.Sync.Managed || v.Sync.InForce}
 	if sql := v.Local.Obs.SQL; sql != nil {
-		s.Names = syncNamesOf(sql.SynchronousStandbyNames)
+		s.Names, _ = postgres.ParseSyncNames(sql.SynchronousStandbyNames) // the server has taken it
 		s.Confirmed = synchronous.Confirmed(sql.Senders, v.Sync.At)
 	}
 	if v.Sync.Foreign && v.Settings.Sync.On() { // as if there were no names
