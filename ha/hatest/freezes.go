@@ -135,9 +135,9 @@ func (w *World) freezeHost(n *node, d time.Duration) {
 		return
 	}
 	w.logf("%s host frozen for %s", n.name, d)
-	n.frozen = true
-	if n.agent != nil {
-		n.pausedUntil = w.eng.Now.Add(d)
+	n.frozen, n.frozenUntil = true, w.eng.Now.Add(d)
+	if n.agent != nil && n.pausedUntil.Before(n.frozenUntil) {
+		n.pausedUntil = n.frozenUntil
 	}
 	w.eng.After(d, n.thaw)
 }
@@ -150,7 +150,9 @@ func (n *node) thaw() {
 	w := n.w
 	w.logf("%s host goes on", n.name)
 	n.frozen, n.touched = false, w.eng.Now
-	n.pausedUntil = w.eng.Now
+	if !n.pausedUntil.After(n.frozenUntil) { // else its agent stands still for a reason of its own
+		n.pausedUntil = w.eng.Now
+	}
 	for _, g := range n.guards {
 		g.thaw()
 	}

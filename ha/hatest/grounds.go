@@ -1,6 +1,7 @@
 package hatest
 
 import (
+	"slices"
 	"time"
 
 	"github.com/tanist-ha/tanist/ha"
@@ -15,6 +16,14 @@ const Elections Profile = "elections"
 
 // electionTime is how long that may take when nothing is wrong: the stop, the answers, the promotion.
 const electionTime = 6 * time.Second
+
+// checkOwnPosition holds the winner of an election to have read its own position during the vacancy (safety 3.2). An older one rarely
+// does harm, as each rival's question refreshes it: no affordable number of histories would show the difference.
+func (w *World) checkOwnPosition(a *agent) {
+	if v := a.machine.View(); w.opts.Profile == Branches && slices.Contains(a.machine.Chain(), "vacant.acquire") && v.Local.Sent.Before(v.Vacancy.Since) {
+		w.violate("%s asks for the leader key with a position from before the election", a.n.name)
+	}
+}
 
 // staleFault kills the leader's host, holds the first request for its key back, and lets whoever leads meanwhile stop.
 func (w *World) staleFault() time.Duration {

@@ -37,7 +37,7 @@ var storeMutants = []mutant{
 		return Options{Profile: Wiped, Mutant: Mutant{View: nothingChanged}}
 	}},
 	{"own position read before the peers'", func(t *testing.T) Options { // 3.2
-		return Options{Profile: Elections, Rules: replaced(t, map[ha.RuleID]check{"vacant.own-position": passing})}
+		return Options{Profile: Branches, Rules: replaced(t, map[ha.RuleID]check{"vacant.own-position": passing})}
 	}},
 }
 

@@ -31,6 +31,7 @@ type node struct {
 	weak         bool            // its guard has been killed or frozen, and none was armed since
 	deposed      time.Time       // until then, a leader of the store that was deposed answers its keepalives
 	storeCut     bool            // no message to or from the store
+	frozenUntil  time.Time       // the planned end of its last freeze
 	reachedStore time.Time       // the end of the last cut
 	cut          map[string]bool // no message to that node
 	touched      time.Time       // the last fault that concerned it
@@ -191,6 +192,7 @@ func (a *agent) step(e ha.Event) {
 	for _, r := range requests {
 		if x, ok := r.Action.(ha.AcquireKey); ok && x.Request.Takeover == nil {
 			w.decides(a)
+			w.checkOwnPosition(a)
 		}
 		w.checkConduct(a, r.Action)
 		r.Deadline = a.machineTime(r.Deadline)
