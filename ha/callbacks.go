@@ -34,6 +34,8 @@ func (c callbackState) next(v *View) ([]Notification, callbackState) {
 	switch role := v.role(); {
 	case v.running() && v.Local.Obs.SQL == nil:
 		return nil, c // it does not answer: nothing is known
+	case role == dcs.RolePromoted:
+		return nil, c // the next observation shows a primary
 	case v.running() && !c.up:
 		return c.cameUp(v, role)
 	case v.running() && role != c.role:

@@ -69,3 +69,20 @@ func TestRestoredSyncNamesStay(t *testing.T) {
 		t.Errorf("the server is given %q", got)
 	}
 }
+
+// Between the end of a task and the next observation, the member key must not fall back to what the server was before.
+func TestNoStepBackAfterATask(t *testing.T) {
+	after := func(kind postgres.TaskKind, o postgres.Observation) dcs.MemberData {
+		o.DataDir = postgres.DataDirReady
+		v := View{Local: LocalView{Known: true, Obs: o}, Task: &TaskView{Task: postgres.Task{Kind: kind}}}
+		TaskDone{}.fold(time.Unix(1, 0), &v)
+		return v.member()
+	}
+	standby := postgres.Observation{Postmaster: &postgres.Postmaster{PID: 1}, SQL: &postgres.SQLFacts{InRecovery: true}}
+	if m := after(postgres.TaskPromote, standby); m.Role != dcs.RolePromoted {
+		t.Errorf("after a promotion the role is %q", m.Role)
+	}
+	if m := after(postgres.TaskStart, postgres.Observation{}); m.State != dcs.StateStarting {
+		t.Errorf("after a start the state is %q", m.State)
+	}
+}

@@ -112,12 +112,17 @@ func leftOut(sentences []string) string {
 	return strings.Join(sentences, "; ")
 }
 
+// justDone reports whether a task of this kind has succeeded, and the last observation is still from before.
+func (v *View) justDone(kind postgres.TaskKind) bool {
+	return v.observedBeforeTask() && v.LastTask.Task.Kind == kind && v.LastTask.Fault == nil
+}
+
 // role is the role that we publish.
 func (v *View) role() dcs.Role {
 	switch {
 	case !v.Local.Known || v.noData():
 		return dcs.RoleUninitialized
-	case v.Task != nil && v.Task.Task.Kind == postgres.TaskPromote:
+	case v.Task != nil && v.Task.Task.Kind == postgres.TaskPromote, v.standby() && v.justDone(postgres.TaskPromote):
 		return dcs.RolePromoted
 	case v.holds() && v.restarting() && v.Local.WasPrimary:
 		return dcs.RolePrimary // nobody else needs to lead for so long
@@ -171,7 +176,7 @@ func (v *View) state() dcs.State {
 		}
 	}
 	switch {
-	case v.running() && v.Local.Obs.Accepting == postgres.AcceptingStarting:
+	case v.running() && v.Local.Obs.Accepting == postgres.AcceptingStarting, !v.running() && v.justDone(postgres.TaskStart):
 		return dcs.StateStarting
 	case v.running():
 		return dcs.StateRunning
