@@ -82,8 +82,8 @@ func (g *guard) arm(pid int, o ha.FenceOrder) (refusal string) {
 	case pid != 0 && pid != g.n.server.PID():
 		return "there is no such postmaster"
 	}
-	if g.armed && pid == g.target && !o.Kill.After(g.order.Kill) {
-		return "" // its deadlines only ever grow
+	if g.armed && pid == g.target { // each of its deadlines only ever grows
+		o.Fast, o.Quit, o.Kill = laterOf(o.Fast, g.order.Fast), laterOf(o.Quit, g.order.Quit), laterOf(o.Kill, g.order.Kill)
 	}
 	if pid != g.target && g.target != 0 {
 		g.n.server.Sweep()
@@ -92,6 +92,13 @@ func (g *guard) arm(pid int, o ha.FenceOrder) (refusal string) {
 	g.armed, g.target, g.order = true, pid, o
 	g.set(o.Fast)
 	return ""
+}
+
+func laterOf(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
 }
 
 // disarm lets go of the server, or of what a dead one has left; false: it is called down, and lives.
