@@ -19,8 +19,19 @@ const defaultCatchUp = 30 * time.Second
 // stopped while it was still closed after a crash.
 func (v *View) crashedAhead() bool {
 	c, k := v.Local.Obs.Control, v.syncKey()
-	crashed := c != nil && !v.Local.Obs.Standby && c.State != postgres.ControlShutDown && k.Leader == v.Self.Name && k.Copies() > 0
-	return v.Settings.Sync.On() && (crashed || v.Local.Obs.Held)
+	crashed := c != nil && !v.Local.Obs.Standby && c.State != postgres.ControlShutDown || v.onlyRecovered()
+	eligible := k.Copies() > 0 && (k.Leader == v.Self.Name || k.Voters.Has(v.Self.Name)) // a successor may have failed at once
+	return v.Settings.Sync.On() && (crashed && eligible || v.Local.Obs.Held)
+}
+
+// onlyRecovered reports whether a crashed primary has not run since, but for the recovery that prepares a rewind.
+func (v *View) onlyRecovered() bool {
+	recovered := v.last(postgres.TaskRecover)
+	since := func(kind postgres.TaskKind) bool {
+		l := v.last(kind)
+		return l != nil && l.At.After(recovered.At) && l.Fault == nil
+	}
+	return recovered != nil && v.Local.LastAlive.Before(recovered.At) && !since(postgres.TaskRewind) && !since(postgres.TaskClone)
 }
 
 // caughtUp reports whether as many standbys as /sync promises, and at least one, have all WAL that the server had when it was started.

@@ -49,6 +49,8 @@ func (v *View) prepared() Verdict {
 // unprepared says why a server must not be promoted yet in synchronous mode; "": it may.
 func (v *View) unprepared() string {
 	switch {
+	case !v.Settings.Sync.On() && v.syncKey().Leader != "":
+		return "/sync still promises synchronous replication"
 	case !v.Settings.Sync.On():
 		return ""
 	case v.prepared().matched:
