@@ -89,7 +89,7 @@ func (b *bridge) Write(e zapcore.Entry, fields []zapcore.Field) error {
 		b.died(described("it is no longer a member of its cluster", fields) + "; to let it join again, under a new identity, stop it and empty its data directory")
 	}
 	level := level(e.Level)
-	if b.over() || level == slog.LevelWarn && routine(e.Message) && !b.complaints.last(e.Message, e.Time) {
+	if b.over() || (e.Level == zapcore.WarnLevel || e.Level == zapcore.ErrorLevel) && routine(e.Message) && !b.complaints.last(e.Message, e.Time) {
 		level = slog.LevelDebug
 	}
 	if !b.to.Enabled(context.Background(), level) {
@@ -110,7 +110,7 @@ func (b *bridge) Write(e zapcore.Entry, fields []zapcore.Field) error {
 
 func (b *bridge) Sync() error { return nil }
 
-// routine reports whether etcd warns of something that belongs to a healthy cluster as long as it passes: a slow request, a member that is restarted, the
+// routine reports whether etcd complains of something that belongs to a healthy cluster as long as it passes: a slow request, a member that is restarted, the
 // quorum that is missing until the others are there, and how it is embedded here.
 func routine(message string) bool {
 	return slices.ContainsFunc([]string{
@@ -118,7 +118,9 @@ func routine(message string) bool {
 		"streaming connection with remote peer", "peer became inactive", "prober detected unhealthy status", "failed to find remote peer", "failed to reach the peer URL", "failed to get version", "failed to unmarshal response",
 		"read index", "ReadIndex", "quorum is not active",
 		"Running http and grpc server on single port", "simple token is not cryptographically signed",
-		"Failed to detect schema version", // of a database that was made a moment ago
+		"failed to update cluster version", "failed to publish local member", "failed to get downgrade enabled status",
+		"failed to read body of response", "because current member isn't a leader",
+		"Failed to detect schema version", "failed to update storage version", // of a database that was made a moment ago
 	}, func(part string) bool { return strings.Contains(message, part) })
 }
 

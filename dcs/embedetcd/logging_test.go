@@ -38,6 +38,13 @@ func TestEtcdComplains(t *testing.T) {
 			time.Sleep(5 * time.Second)
 		}
 		told("5 min", 1)
+		log.Error("failed to update storage version") // a new member; etcd tries again after 4 s
+		told("an error that passes", 0)
+		for range 10 {
+			time.Sleep(4 * time.Second)
+			log.Error("failed to update storage version")
+		}
+		told("an error that lasts", 1)
 		log.Error("the disk is broken")
 		log.Warn("a file is damaged")
 		told("what is no routine", 2)
