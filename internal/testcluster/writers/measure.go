@@ -71,13 +71,13 @@ func Longest(spans []Span) time.Duration {
 }
 
 // activity lists when a server was certainly acknowledging: from an answer that was received to a later commit that had
-// not been sent yet, without a silence of a second between.
+// not been sent yet, on one timeline and without a silence of a second between. Two switchovers fit into a second.
 func activity(acks []Ack, server int) []Span {
 	own := Of(acks, server)
 	slices.SortFunc(own, func(a, b Ack) int { return cmp.Compare(a.Got, b.Got) })
 	var spans []Span
-	for _, a := range own {
-		if n := len(spans); n > 0 && a.Got-spans[n-1].To < time.Second {
+	for i, a := range own {
+		if n := len(spans); n > 0 && a.Timeline == own[i-1].Timeline && a.Got-spans[n-1].To < time.Second {
 			spans[n-1].To = max(spans[n-1].To, a.Sent)
 			continue
 		}

@@ -3,6 +3,7 @@
 package writers
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -18,6 +19,14 @@ func steady(server int, from, to time.Duration) []Ack {
 		all = append(all, Ack{Writer: server, N: int64(t), Server: server, Sent: t, Got: t + 2*ms})
 	}
 	return all
+}
+
+// on puts acks on a timeline.
+func on(timeline int, acks []Ack) []Ack {
+	for i := range acks {
+		acks[i].Timeline = timeline
+	}
+	return acks
 }
 
 func TestOutages(t *testing.T) {
@@ -38,12 +47,6 @@ func TestOutages(t *testing.T) {
 }
 
 func TestOvertaken(t *testing.T) {
-	on := func(timeline int, acks []Ack) []Ack {
-		for i := range acks {
-			acks[i].Timeline = timeline
-		}
-		return acks
-	}
 	for name, tc := range map[string]struct {
 		acks []Ack
 		want int
@@ -66,11 +69,13 @@ func TestTwoServers(t *testing.T) {
 		acks []Ack
 		want time.Duration
 	}{
-		"hand-over":    {append(steady(0, 0, 1000*ms), steady(1, 1001*ms, 2000*ms)...), 0},
-		"back again":   {append(append(steady(0, 0, 1000*ms), steady(1, 1010*ms, 2500*ms)...), steady(0, 2600*ms, 3000*ms)...), 0},
-		"split":        {append(steady(0, 0, 2000*ms), steady(1, 1000*ms, 3000*ms)...), 988 * ms},
-		"late answer":  {append(append(steady(0, 0, 1000*ms), Ack{Server: 0, Sent: 995 * ms, Got: 1900 * ms}), steady(1, 1001*ms, 2000*ms)...), 0},
-		"one is alone": {steady(0, 0, 2000*ms), 0},
+		"hand-over":     {append(steady(0, 0, 1000*ms), steady(1, 1001*ms, 2000*ms)...), 0},
+		"back again":    {append(append(steady(0, 0, 1000*ms), steady(1, 1010*ms, 2500*ms)...), steady(0, 2600*ms, 3000*ms)...), 0},
+		"split":         {append(steady(0, 0, 2000*ms), steady(1, 1000*ms, 3000*ms)...), 988 * ms},
+		"late answer":   {append(append(steady(0, 0, 1000*ms), Ack{Server: 0, Sent: 995 * ms, Got: 1900 * ms}), steady(1, 1001*ms, 2000*ms)...), 0},
+		"back at once":  {slices.Concat(on(1, steady(0, 0, 100*ms)), on(2, steady(1, 200*ms, 600*ms)), on(3, steady(0, 700*ms, 900*ms))), 0},
+		"never demoted": {slices.Concat(on(1, steady(0, 0, 100*ms)), on(2, steady(1, 200*ms, 600*ms)), on(1, steady(0, 700*ms, 900*ms))), 388 * ms},
+		"one is alone":  {steady(0, 0, 2000*ms), 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if got := TwoServers(tc.acks, 3); got != tc.want {
