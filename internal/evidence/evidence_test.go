@@ -123,3 +123,14 @@ func TestBroken(t *testing.T)    { t.Error("a word of a test that fails") }
 		t.Fatalf("%v; printed:\n%s", err, &out)
 	}
 }
+
+func TestReasonStandsBesideTheVerdict(t *testing.T) {
+	const reason, verdict = "    a_test.go:7: n1 leads, not n2\n", "--- FAIL: TestA (1.00s)\n"
+	if got := withSummary([]string{reason, verdict}); len(got) != 2 {
+		t.Errorf("short output is repeated: %q", got)
+	}
+	long := reason + "    a_test.go:9: log of n1:\n" + strings.Repeat("        a line\n", 20)
+	if got := strings.Join(withSummary(strings.SplitAfter(long+verdict, "\n")), ""); got != long+"    in short:\n"+reason+verdict {
+		t.Errorf("printed:\n%s", got)
+	}
+}

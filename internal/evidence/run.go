@@ -7,7 +7,9 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
+	"strings"
 )
 
 // event is what `go test -json` says of a test, of a package (Test is "") or of a build.
@@ -104,13 +106,35 @@ func (p *printer) show(e event) {
 	case e.Action == "fail" && e.Test == key[1]: // of a package, too: a panic leaves tests that never end
 		for k, lines := range p.kept {
 			if k[0] == e.Package && (e.Test == "" || k == key) {
-				for _, l := range lines {
-					p.raw(l)
-				}
+				p.raw(strings.Join(withSummary(lines), ""))
 				delete(p.kept, k)
 			}
 		}
 	case (e.Action == "pass" || e.Action == "skip") && e.Test == key[1]:
 		delete(p.kept, key)
 	}
+}
+
+// message matches the first line of what a test logs, unless it is the heading of a server's log.
+var message = regexp.MustCompile(`^\s+\w+\.go:\d+: .*[^:]\n$`)
+
+// withSummary repeats a test's last messages in front of each "--- FAIL" that follows long output. The servers' logs come after the reason for a
+// failure, and an excerpt of the output would show only them.
+func withSummary(lines []string) []string {
+	const screen, most = 10, 8
+	var out, messages []string
+	start := 0
+	for i, line := range lines {
+		if message.MatchString(line) {
+			messages = append(messages, line)
+		}
+		if strings.HasPrefix(strings.TrimSpace(line), "--- FAIL") {
+			if i-start > screen && len(messages) > 0 {
+				out = append(append(out, "    in short:\n"), messages[max(0, len(messages)-most):]...)
+			}
+			start, messages = i, nil
+		}
+		out = append(out, line)
+	}
+	return out
 }
