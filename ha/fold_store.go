@@ -120,7 +120,8 @@ func (e Loaded) fold(now time.Time, v *View) {
 	if foldStoreChanged(now, v, &e.Cluster) {
 		was, missed = nil, false
 	}
-	if !s.Known && !v.Settings.Sync.On() && !v.noData() {
+	syncEnded := s.Cluster.Sync != nil && e.Cluster.Sync == nil && !v.Sync.Managed
+	if (!s.Known || syncEnded) && !v.Settings.Sync.On() && !v.noData() {
 		v.Configured.Version++ // synchronous_standby_names was left as it was until now
 	}
 	before := s.Cluster

@@ -107,7 +107,7 @@ func foundAcquire(now time.Time, v *View) Verdict {
 	case v.Lease.State == LeaseDoubt || v.Store.Urgent:
 		return act("is the leader key ours?", LoadCluster{})
 	case v.sessionTooOld(now):
-		return act("renewing the session before acquiring the leader key", v.keepSession())
+		return act("renewing the session before acquiring the leader key", v.keepSession(now))
 	}
 	r := dcs.Acquire{Member: v.member(), Expect: v.expect(), Timeline: uint32(v.nextTimeline())}
 	r.Expect.IgnoreInitialize, r.Expect.InitializeCreated = false, v.Initialize.Mine.Entry.Created

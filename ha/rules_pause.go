@@ -172,7 +172,7 @@ func pausedAcquire(now time.Time, v *View) Verdict {
 	case v.Store.Urgent:
 		return act("is the leader key still free?", LoadCluster{})
 	case v.sessionTooOld(now):
-		return act("renewing the session before acquiring the leader key", v.keepSession())
+		return act("renewing the session before acquiring the leader key", v.keepSession(now))
 	}
 	return act("our server is the primary: asking for the leader key", v.acquire())
 }

@@ -135,10 +135,7 @@ func (v *View) moveAt() time.Time {
 }
 
 func (v *View) renewal(now time.Time) RenewKey {
-	ttl := v.Settings.TTL
-	if v.before(now, v.moveAt()) {
-		ttl = v.AskedTTL
-	}
+	ttl := v.sessionTTL(now)
 	r := dcs.Renew{Leader: v.Lease.Leader, TTL: ttl, Status: v.status(now), Member: v.member(), Failsafe: v.failsafeNews()}
 	r.Member.TanistTTL = seconds(ttl)
 	r.Publish = v.renewalPublishes(now, r.Member)
@@ -217,26 +214,30 @@ func pulseSession(now time.Time, v *View) Verdict {
 		return pass("the store holds another cluster")
 	case !v.Local.Known || !v.nameChecked() || v.slotTaken() != nil:
 		return pass("our member key is not published yet")
-	case s.ID != "" && s.Failed.IsZero() && v.before(now, s.Sent.Add(v.sessionPeriod())) && v.AskedTTL == v.sessionTTL():
+	case s.ID != "" && s.Failed.IsZero() && v.before(now, s.Sent.Add(v.sessionPeriod())) && v.AskedTTL == v.sessionTTL(now):
 		return pass("the session was renewed this loop")
 	}
-	return act("renewing the session", v.keepSession())
+	return act("renewing the session", v.keepSession(now))
 }
 
 // keepSession asks for our session with the ttl that it is to have.
-func (v *View) keepSession() KeepSession {
-	r := dcs.KeepAlive{TTL: v.sessionTTL(), Member: v.member()}
+func (v *View) keepSession(now time.Time) KeepSession {
+	r := dcs.KeepAlive{TTL: v.sessionTTL(now), Member: v.member()}
 	r.Member.TanistTTL = seconds(r.TTL)
 	return KeepSession{r}
 }
 
 // sessionTTL is that of the session that is to be asked for. The leader key of an earlier run is taken over with no shorter session than it
-// had: that run's guard may let the server live for so long, and another would lead before (safety 1.3 and 5.6).
-func (v *View) sessionTTL() time.Duration {
-	if v.holds() || v.TookOver || !v.ownOldKey() {
-		return v.Settings.TTL
+// had: that run's guard may let the server live for so long, and another would lead before (safety 1.3 and 5.6). No session becomes shorter
+// before moveAt, also while it is unknown whether the key is ours.
+func (v *View) sessionTTL(now time.Time) time.Duration {
+	switch {
+	case !v.holds() && !v.TookOver && v.ownOldKey():
+		return max(v.Settings.TTL, v.keyTTL(v.Self.Name))
+	case v.before(now, v.moveAt()):
+		return v.AskedTTL
 	}
-	return max(v.Settings.TTL, v.keyTTL(v.Self.Name))
+	return v.Settings.TTL
 }
 
 // keyTTL is the ttl that a member's key tells of its session; 0: nothing.

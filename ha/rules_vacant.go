@@ -195,7 +195,7 @@ func vacantSession(now time.Time, v *View) Verdict {
 	if !v.sessionTooOld(now) {
 		return pass("the session was renewed recently")
 	}
-	return act("renewing the session before an election", v.keepSession())
+	return act("renewing the session before an election", v.keepSession(now))
 }
 
 // heirPatience is how long the member goes first that a leader has handed over to.

@@ -74,7 +74,7 @@ func wipedSession(now time.Time, v *View) Verdict {
 	case short && v.before(now, v.Session.Sent.Add(time.Second)):
 		return wait("the ttl was reduced: waiting until a session outlasts the fence's deadline")
 	}
-	return act(v.Changed.Why+": opening or renewing a session in the store that answers now", v.keepSession())
+	return act(v.Changed.Why+": opening or renewing a session in the store that answers now", v.keepSession(now))
 }
 
 // wipedAcquire creates the leader key in the new store.

@@ -40,8 +40,9 @@ func TestNamesStayWhileSyncIsThere(t *testing.T) {
 	if !v.serverSettings().KeepSyncNames {
 		t.Error("the names are given up before /sync")
 	}
-	v.Store.Cluster.Sync = nil
-	if v.serverSettings().KeepSyncNames {
+	now := time.Unix(1000, 0)
+	v = Fold(now, v, Loaded{Sent: now})
+	if v.serverSettings().KeepSyncNames || v.Configured.Version == v.Configured.Done {
 		t.Error("the names stay without /sync")
 	}
 }

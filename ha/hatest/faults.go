@@ -2,6 +2,7 @@ package hatest
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
@@ -249,7 +250,11 @@ func (w *World) endSession() {
 		id := ids[w.rng.IntN(len(ids))]
 		if c, err := w.cluster(); err == nil && c.Leader != nil && c.Leader.Meta.Session == id {
 			// An early end together with an agent that cannot notice is a numbered assumption (safety 1.7).
-			if l := w.node(c.Leader.Name); l.agent == nil || l.storeCut || w.lossy || w.storeDown || w.refuses || w.eng.Now.Before(l.pausedUntil) {
+			blind := func(n *node) bool {
+				leads := n.name == c.Leader.Name || n.called == c.Leader.Name && n.server.PID() != 0 // a namesake may hold the key
+				return leads && (n.agent == nil || n.storeCut || w.eng.Now.Before(n.pausedUntil))
+			}
+			if slices.ContainsFunc(w.nodes, blind) || w.lossy || w.storeDown || w.refuses {
 				return
 			}
 		}
@@ -286,7 +291,7 @@ func (w *World) heal() {
 			n.cut[o.name] = false
 		}
 		if n.pausedUntil.After(w.eng.Now) {
-			n.pausedUntil = w.eng.Now
+			n.backlogUntil, n.pausedUntil = n.pausedUntil, w.eng.Now
 			n.agent.deliver(ha.Tick{})
 		}
 		if n.agent == nil && !n.gone {

@@ -42,7 +42,7 @@ func (w *World) mustEnd(a *agent, asked time.Time) {
 		switch {
 		case !a.alive():
 			return
-		case now.Before(a.n.pausedUntil) || a.n.frozen:
+		case now.Before(a.n.pausedUntil) || now.Before(a.n.backlogUntil) || a.n.frozen:
 			w.mustEnd(a, now)
 			return
 		}

@@ -38,6 +38,7 @@ type node struct {
 	noFailover   bool
 	unwritten    int             // so many of the next changes of its server's settings fail, for want of room
 	slowUntil    time.Time       // its server receives nothing until then, and stays connected
+	backlogUntil time.Time       // the planned end of a pause that was cut short: what the agent put off begins only then
 	toldNames    string          // synchronous_standby_names, as its agent has set them last
 	byHand       []string        // values that somebody has set since these were last in force
 	beside       bool            // its server takes writes, and so does another: somebody has promoted one by hand
