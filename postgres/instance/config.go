@@ -27,7 +27,7 @@ type Config struct {
 	BinDir         string // folder of the PostgreSQL programs; "" searches PATH
 	BinNames       map[string]string
 
-	// StateDir holds three files that must not be in the data directory, named after it: a lock against a second agent,
+	// StateDir holds files that must not be in the data directory, named after it: a lock against a second agent,
 	// a marker of an unfinished clone, rewind or wipe, and the log. The parent of DataDir unless set.
 	StateDir string
 	// LogFile takes what PostgreSQL writes to standard error; StateDir/NAME.log unless set. "inherit" passes the agent's

@@ -150,7 +150,7 @@ func (i *Instance) ownWords(ctx context.Context, r *process.Run) {
 
 // startedWell is done after each start that let clients in.
 func (i *Instance) startedWell() {
-	if err := i.data.RemoveMarker(); err != nil {
+	if err := errors.Join(i.data.RemoveMarker(), i.data.ForgetLocal()); err != nil {
 		i.log.Warn("leftovers could not be removed after the start", "error", err)
 	}
 	i.conf.BackUpConf()

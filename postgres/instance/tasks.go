@@ -110,6 +110,10 @@ func (i *Instance) wipe(ctx context.Context, t postgres.Task) error {
 		i.log.Warn("the old data directory could not be kept; it is emptied instead", "error", err)
 	}
 	if m == nil || m.Whole { // else it tells already what the directory was meant to become
+		i.copies.KeepLocal(ctx)
+		if err := ctx.Err(); err != nil { // it may have kept nothing
+			return err
+		}
 		if err := i.data.WriteMarker(datadir.Marker{Work: postgres.TaskWipe}); err != nil {
 			return err
 		}

@@ -88,13 +88,17 @@ func (c *Copier) baseBackup(ctx context.Context, u *postgres.Upstream, phase fun
 	if !hasCheckpoint {
 		args = append(args, "--checkpoint=fast") // a new member is not made to wait for minutes
 	}
+	local, err := c.Data.ReadLocal()
+	if err != nil {
+		return err
+	}
+	args = append(args, walOption(s.BaseBackup, local)...)
 	progress := meter{work: "base backup", phase: phase}
 	cmd := program.Command{
 		Path: c.Data.Programs.Path(program.BaseBackup), Args: append(args, s.BaseBackup...), Env: c.Roles.ToolEnvironment(),
 		Line: func(line string) { progress.read(line, time.Now()) },
 	}
-	err := c.Hints.Clone(cmd.Run(ctx))
-	if err != nil {
+	if err := c.Hints.Clone(cmd.Run(ctx)); err != nil {
 		return fmt.Errorf("copy from %s (%s): %w", u.Name, session.HostPort(u.Host, u.Port), err)
 	}
 	return nil
@@ -112,6 +116,9 @@ func (c *Copier) finishClone(ctx context.Context) error {
 		return err
 	}
 	if err := c.Conf.EnsureAccessFiles(); err != nil {
+		return err
+	}
+	if err := c.restoreLocal(); err != nil {
 		return err
 	}
 	c.Conf.ReopenCopy()

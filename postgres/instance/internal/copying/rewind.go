@@ -116,11 +116,28 @@ func (c *Copier) recoverSingle(ctx context.Context, control *postgres.Control) e
 	return nil
 }
 
+// beginRewind writes the marker, and returns the files to put back after pg_rewind.
+func (c *Copier) beginRewind(ctx context.Context) (datadir.Local, error) {
+	c.KeepLocal(ctx)
+	local, err := c.Data.ReadLocal()
+	if err != nil {
+		return local, err
+	}
+	if err := c.Data.WriteMarker(datadir.Marker{Work: postgres.TaskRewind}); err != nil {
+		return local, err
+	}
+	if err := c.Data.LoosenLocal(local); err != nil {
+		c.Log.Warn("could not make the TLS files in the data directory writable for pg_rewind", "error", err)
+	}
+	return local, nil
+}
+
 // runRewind runs pg_rewind. Once it has begun to change files, an interruption leaves a directory that must not be
 // started: the marker says so.
 func (c *Copier) runRewind(ctx context.Context, t postgres.Task, phase func(postgres.Phase)) error {
 	u := t.Upstream
-	if err := c.Data.WriteMarker(datadir.Marker{Work: postgres.TaskRewind}); err != nil {
+	local, err := c.beginRewind(ctx)
+	if err != nil {
 		return err
 	}
 	begun, progress := false, meter{work: "rewind", phase: phase}
@@ -132,7 +149,7 @@ func (c *Copier) runRewind(ctx context.Context, t postgres.Task, phase func(post
 			progress.read(line, time.Now())
 		},
 	}
-	err := cmd.Run(ctx)
+	err = errors.Join(cmd.Run(ctx), c.Data.RestoreLocal(local))
 	if err != nil {
 		if advice := c.Hints.Rewind(err.Error()); advice != "" {
 			err = fmt.Errorf("%w (hint: %s)", err, advice)

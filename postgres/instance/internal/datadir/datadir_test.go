@@ -213,3 +213,16 @@ func TestEmptyLeavesWhatIsBesideTheLog(t *testing.T) {
 		t.Errorf("in the data directory: %v, %v", entries, err)
 	}
 }
+
+// TestLinkedDataDirStays: without the link, the next copy would fill the volume that the link was on.
+func TestLinkedDataDirStays(t *testing.T) {
+	dir := t.TempDir()
+	d := &Dir{Path: dir + "/data", StateDir: dir, Major: 15}
+	mustWrite(t, dir+"/volume/PG_VERSION", "15")
+	if err := errors.Join(os.Symlink(dir+"/volume", d.Path), d.WriteMarker(Marker{Work: postgres.TaskWipe})); err != nil {
+		t.Fatal(err)
+	}
+	if err := d.Vacate(); err != nil || !disk.Exists(d.Path) || disk.Exists(dir+"/volume/PG_VERSION") {
+		t.Errorf("want a link to an empty folder (%v)", err)
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"syscall"
 
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
@@ -74,7 +75,7 @@ func (d *Dir) Vacate() error {
 	if hidden, _ := os.ReadDir(d.Path); len(hidden) > 0 {
 		return nil
 	}
-	_ = os.Remove(d.Path) // a mount point stays, as does one that only its owner may remove
+	_ = syscall.Rmdir(d.Path) // a mount point and a link stay, as does a folder that only its owner may remove
 	return nil
 }
 

@@ -1,0 +1,65 @@
+package copying
+
+import (
+	"context"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
+)
+
+// KeepLocal notes what the next copy must not take from its source. A failure is no reason to leave the member without that copy.
+func (c *Copier) KeepLocal(ctx context.Context) {
+	if state, _ := c.Data.Condition(); state == postgres.DataDirEmpty || state == postgres.DataDirUnfinished {
+		return // the note of the first attempt holds
+	}
+	files, err := c.tlsFiles(ctx)
+	if err != nil {
+		c.Log.Warn("could not read the TLS settings: certificates in the data directory are not kept", "error", err)
+	}
+	if err := c.Data.NoteLocal(files); err != nil {
+		c.Log.Warn("could not keep this member's certificates and the location of its pg_wal", "error", err)
+	}
+}
+
+// tlsFiles are the files that the server reads for TLS. By default they are in the data directory.
+func (c *Copier) tlsFiles(ctx context.Context) (files []string, err error) {
+	if ssl, err := c.Conf.AskSetting(ctx, "ssl"); ssl != "on" {
+		return nil, err
+	}
+	for _, name := range []string{"ssl_cert_file", "ssl_key_file", "ssl_ca_file", "ssl_crl_file", "ssl_dh_params_file"} {
+		file, err := c.Conf.AskSetting(ctx, name)
+		if err != nil {
+			return nil, err
+		}
+		if file != "" {
+			files = append(files, file)
+		}
+	}
+	return files, nil
+}
+
+// walOption has pg_basebackup put the WAL where it was, unless the options name a place or pg_basebackup would refuse that one.
+func walOption(options []string, l datadir.Local) []string {
+	if slices.ContainsFunc(options, func(o string) bool { return strings.HasPrefix(o, "--waldir") }) {
+		return nil
+	}
+	if entries, err := os.ReadDir(l.WAL); err != nil || len(entries) > 0 {
+		return nil
+	}
+	return []string{"--waldir=" + l.WAL}
+}
+
+// restoreLocal gives a new copy what KeepLocal has noted.
+func (c *Copier) restoreLocal() error {
+	l, err := c.Data.ReadLocal()
+	if err != nil {
+		return err
+	}
+	if l.WAL != "" && c.Data.LinkedWAL() == "" {
+		c.Log.Warn("pg_wal was a link, and is in the data directory now (hint: to move it back, stop the agent, move its files and make the link)", "was", l.WAL)
+	}
+	return c.Data.RestoreLocal(l)
+}

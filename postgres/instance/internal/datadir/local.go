@@ -1,0 +1,153 @@
+package datadir
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+
+	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
+)
+
+// Local is what belongs to the machine in a data directory, and would be lost with a copy of another server's. It is noted beside the
+// directory before a rewind or a wipe, and until the next successful start, so that it outlives an interruption.
+type Local struct {
+	WAL   string      `json:"wal,omitempty"` // the folder that pg_wal links to
+	Files []localFile `json:"files,omitempty"`
+}
+
+// localFile is a small file, or a link.
+type localFile struct {
+	Name    string      `json:"name"` // relative to the data directory
+	Link    string      `json:"link,omitempty"`
+	Mode    fs.FileMode `json:"mode,omitempty"`
+	Content []byte      `json:"content,omitempty"`
+}
+
+func (d *Dir) localPath() string { return d.Beside(".local-files") }
+
+// NoteLocal replaces the note by where pg_wal is, and by those of the files that exist in the data directory.
+func (d *Dir) NoteLocal(files []string) error {
+	if err := d.ForgetLocal(); err != nil {
+		return err
+	}
+	l := Local{WAL: d.LinkedWAL()}
+	for _, path := range files {
+		name, ok := d.inside(path)
+		if !ok {
+			continue
+		}
+		if f, err := d.readLocalFile(name); err == nil {
+			l.Files = append(l.Files, f)
+		} else if !errors.Is(err, fs.ErrNotExist) {
+			d.Log.Warn("a file of this member cannot be kept: the copy may replace it", "error", err)
+		}
+	}
+	if l.WAL == "" && len(l.Files) == 0 {
+		return nil
+	}
+	raw, err := json.Marshal(l)
+	if err != nil {
+		return err
+	}
+	return disk.Write(d.localPath(), raw, 0o600)
+}
+
+// LinkedWAL is the folder that pg_wal links to; "" if it is no link.
+func (d *Dir) LinkedWAL() string {
+	to, err := os.Readlink(filepath.Join(d.Path, "pg_wal"))
+	if err != nil {
+		return ""
+	}
+	return d.Under(to)
+}
+
+// inside returns the name of a file relative to the data directory, if its folder really is in there.
+func (d *Dir) inside(path string) (name string, ok bool) {
+	folder, err := filepath.EvalSymlinks(filepath.Dir(d.Under(path)))
+	if err != nil {
+		return "", false
+	}
+	name, err = filepath.Rel(d.Real(), filepath.Join(folder, filepath.Base(path)))
+	return name, err == nil && filepath.IsLocal(name)
+}
+
+func (d *Dir) readLocalFile(name string) (localFile, error) {
+	f, path := localFile{Name: name}, d.Under(name)
+	info, err := os.Lstat(path)
+	if err != nil {
+		return f, err
+	}
+	if info.Mode()&fs.ModeSymlink != 0 {
+		f.Link, err = os.Readlink(path)
+		return f, err
+	}
+	f.Mode = info.Mode().Perm()
+	if st, ok := info.Sys().(*syscall.Stat_t); ok && int(st.Uid) != os.Geteuid() {
+		f.Mode = 0o600 // it will be ours, and PostgreSQL lets the group read only a key of root
+	}
+	f.Content, err = os.ReadFile(path)
+	return f, err
+}
+
+// ReadLocal returns what was noted, which may be nothing.
+func (d *Dir) ReadLocal() (l Local, err error) {
+	raw, err := os.ReadFile(d.localPath())
+	if err == nil {
+		err = json.Unmarshal(raw, &l)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return l, fmt.Errorf("read %s: %w (hint: delete it to continue with the files of the source)", d.localPath(), err)
+	}
+	return l, nil
+}
+
+// LoosenLocal replaces the files by writable copies: pg_rewind fails at a link, and at a read-only file. They are not removed, as it may
+// log in with them.
+func (d *Dir) LoosenLocal(l Local) error {
+	for _, f := range l.Files {
+		content, err := os.ReadFile(d.Under(f.Name))
+		if err == nil {
+			err = disk.Write(d.Under(f.Name), content, 0o600)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// RestoreLocal puts the files back, in place of those that a copy has brought.
+func (d *Dir) RestoreLocal(l Local) error {
+	for _, f := range l.Files {
+		if err := d.restoreLocalFile(f); err != nil {
+			return fmt.Errorf("put back this member's %s from %s: %w", f.Name, d.localPath(), err)
+		}
+	}
+	return nil
+}
+
+func (d *Dir) restoreLocalFile(f localFile) error {
+	path := d.Under(f.Name)
+	if now, err := d.readLocalFile(f.Name); err == nil && now.Link == f.Link && now.Mode == f.Mode && string(now.Content) == string(f.Content) {
+		return nil
+	}
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return err
+	}
+	if f.Link == "" {
+		return disk.Write(path, f.Content, f.Mode)
+	}
+	return errors.Join(d.Remove(f.Name), os.Symlink(f.Link, path), disk.SyncFolder(filepath.Dir(path)))
+}
+
+// ForgetLocal deletes the note.
+func (d *Dir) ForgetLocal() error {
+	if err := os.Remove(d.localPath()); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
