@@ -73,6 +73,8 @@ var startHints = hints(
 var rewindHints = hints(
 	`lost\+found`, "the data directory is the root of a volume. As root: rmdir {data}/lost+found; or set postgresql.data_dir to a subdirectory",
 	`could not open target file "([^"]+)": Permission denied`, "pg_rewind has to write to each file of the data directory: make {file} writable for its owner, or keep it elsewhere",
+	`permission denied for function pg_`, "on the leader, grant the user of postgresql.authentication.rewind EXECUTE on pg_ls_dir(text, boolean, boolean), "+
+		"pg_stat_file(text, boolean), pg_read_binary_file(text) and pg_read_binary_file(text, bigint, bigint, boolean); then restart this agent",
 )
 
 const (

@@ -44,3 +44,10 @@ func TestStartHints(t *testing.T) {
 		t.Errorf("%v: no way out", err)
 	}
 }
+
+func TestRewindWithoutGrants(t *testing.T) {
+	words := `pg_rewind: error: could not fetch remote file "global/pg_control": ERROR:  permission denied for function pg_read_binary_file`
+	if got := (&About{}).Rewind(words); !strings.Contains(got, "EXECUTE on pg_ls_dir") {
+		t.Errorf("hint: %q", got)
+	}
+}
