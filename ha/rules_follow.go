@@ -404,7 +404,7 @@ func followStuck(now time.Time, v *View) Verdict {
 	case v.Rejoin.Lineage == nil || !v.before(now, v.Rejoin.At.Add(2*v.Settings.LoopWait)) || v.verdict().Divergence != postgres.DivergenceNone:
 		return pass("the leader has not confirmed that our WAL matches")
 	case v.Rejoin.Restarts >= 2 && !v.Settings.Postgres.RemoveOnDiverged:
-		return wait("this standby does not stream although its WAL matches, and two restarts did not help; run: %s", v.reinit())
+		return wait("this standby does not stream although its WAL matches, and two restarts did not help; if PostgreSQL's log shows no other cause, run: %s", v.reinit())
 	}
 	return act("this standby does not stream although its WAL matches: restarting it",
 		RunTask{Task: v.orderly(now, postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast}), Why: WhyRejoin})

@@ -2,6 +2,7 @@ package instance
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -72,6 +73,32 @@ func TestEnvironment(t *testing.T) {
 	}
 	if tools := strings.Join(bareInstance(t).roles.ToolEnvironment(), "\n"); strings.Contains(tools, "PGHOST") || !strings.Contains(tools, "LC_ALL=C") {
 		t.Error(tools)
+	}
+}
+
+// TestPasswordInTheEnvironment: a PGPASSWORD for a backup tool must not become that of the WAL receiver, unless that has no other.
+func TestPasswordInTheEnvironment(t *testing.T) {
+	t.Setenv("PGPASSWORD", "inherited")
+	i := bareInstance(t)
+	for configured, masked := range map[string]bool{"another": true, "": false} {
+		i.roles.Replication.Password = configured
+		if got := i.roles.PrimaryConninfo(&postgres.Upstream{Host: "a", Port: 1}); strings.Contains(got, "password=''") != masked {
+			t.Errorf("with the replication password %q: %s", configured, got)
+		}
+	}
+}
+
+// TestLinkIsNotPutAside: after a failed bootstrap, the next attempt must be on the same volume.
+func TestLinkIsNotPutAside(t *testing.T) {
+	i, volume := bareInstance(t), filepath.Join(t.TempDir(), "data")
+	if err := errors.Join(os.RemoveAll(i.data.Path), os.MkdirAll(volume+"/base", 0o700), os.Symlink(volume, i.data.Path), i.data.PutAside()); err != nil {
+		t.Fatal(err)
+	}
+	if left, err := os.ReadDir(i.data.Path); err != nil || len(left) > 0 || i.data.Real() != volume {
+		t.Errorf("the data directory is %s, with %v: %v", i.data.Real(), left, err)
+	}
+	if _, err := os.Stat(volume + ".failed/base"); err != nil {
+		t.Error(err)
 	}
 }
 

@@ -19,6 +19,12 @@ func (d *Dir) PutAside() error {
 	if linked := d.linkedFolders(); len(linked) > 0 {
 		return fmt.Errorf("a part of it is in another location: %s", linked[0].path)
 	}
+	if _, err := os.Readlink(d.Path); err == nil { // without the link, the next attempt would be on another volume
+		target := d.Real()
+		if os.Rename(target, target+".failed") == nil { // else the link is moved: nothing is deleted for its sake
+			return errors.Join(os.Mkdir(target, 0o700), disk.SyncFolder(filepath.Dir(target)))
+		}
+	}
 	to := d.Path + ".failed"
 	if err := os.RemoveAll(to); err != nil {
 		return err

@@ -79,6 +79,9 @@ func (r *Roles) PrimaryConninfo(u *postgres.Upstream) string {
 	if r.Major >= 17 {
 		ci["dbname"] = r.Database // slot synchronization logs in to it
 	}
+	if r.Today(r.Replication).Password != "" && os.Getenv("PGPASSWORD") != "" {
+		return ci.Format() + " password=''" // else libpq prefers the variable, which may be a backup tool's, to the password file
+	}
 	return ci.Format()
 }
 
