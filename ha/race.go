@@ -82,7 +82,7 @@ func (v *View) hear(r *race, now, since time.Time, m *dcs.Member, patience time.
 	if p.AskedAt.After(r.heard) {
 		r.heard = p.AskedAt
 	}
-	a := &p.Answer
+	a := p.Answer
 	if !a.Reachable {
 		if p.Asking == 0 && !v.before(now, p.At.Add(answerAge)) {
 			r.silent = append(r.silent, PollPeer{*m})
@@ -94,10 +94,9 @@ func (v *View) hear(r *race, now, since time.Time, m *dcs.Member, patience time.
 	}
 	order := comparePositions(a.Position, self)
 	if a.Unfit != "" && order > 0 && v.awaitsUnfit(now) {
-		healed := *a
-		healed.Unfit, a = "", &healed
+		a.Unfit = ""
 	}
-	if a.Position.LSN == 0 || v.barred(now, m, a) != "" {
+	if a.Position.LSN == 0 || v.barred(now, m, &a) != "" {
 		return
 	}
 	switch {
