@@ -109,6 +109,13 @@ func (v *View) order(now time.Time) FenceOrder {
 	return o
 }
 
+// firesEarly reports whether the guard would begin its steps before o does, because it was told those of a longer ttl: they end later, and
+// begin earlier.
+func (v *View) firesEarly(o FenceOrder) bool {
+	told := v.Fence.Order.Fast
+	return v.Settings.TTL < v.AskedTTL && !told.IsZero() && told.Before(o.Fast)
+}
+
 // arm tells the fence until when we hold authority, before anything may write.
 func (v *View) arm(now time.Time) Verdict {
 	if d := v.renewFirst(now); d.matched {

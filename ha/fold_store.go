@@ -1,6 +1,7 @@
 package ha
 
 import (
+	"cmp"
 	"strings"
 	"time"
 
@@ -342,7 +343,8 @@ func (e Renewed) fold(now time.Time, v *View) {
 	switch {
 	case e.Fault == nil:
 		v.Lease.Leader = e.Held.Leader
-		v.Lease.Auth = Authority{Sent: e.Sent, TTL: e.Held.TTL}
+		// After the ttl was reduced, the session stays long for a while (moveAt), but the guard counts with the new ttl: so must the rules.
+		v.Lease.Auth = Authority{Sent: e.Sent, TTL: min(e.Held.TTL, cmp.Or(v.Settings.TTL, e.Held.TTL))}
 		v.Lease.RenewFailed, v.Lease.RenewProblem, v.Lease.Unconfirmed = time.Time{}, "", false
 		v.Session = SessionView{ID: e.Held.Leader.Session, TTL: e.Held.TTL, Kept: e.Sent, Sent: e.Sent, Proven: e.Sent, Pace: e.Held.Pace}
 		v.Store.Seen = max(v.Store.Seen, e.Held.Version)

@@ -198,7 +198,7 @@ func pulseFence(now time.Time, v *View) Verdict {
 	switch {
 	case !v.before(now, o.Fast):
 		return pass("our authority has ended")
-	case !v.guarded() || o.Kill.After(f.Order.Kill) || (f.Order.Postmaster == nil && o.Postmaster != nil):
+	case !v.guarded() || o.Kill.After(f.Order.Kill) || v.firesEarly(o) || (f.Order.Postmaster == nil && o.Postmaster != nil):
 		return act("telling the fence when our authority ends", ArmFence{o})
 	}
 	return pass("the fence knows the end of our authority")

@@ -3,6 +3,8 @@ package ha
 import (
 	"testing"
 	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
 )
 
 // TestSessionOutlastsTheGuard: the ttl goes from 60 s to 5 s while a guard lets the server live for 50 s more. Whatever we know of the
@@ -17,5 +19,22 @@ func TestSessionOutlastsTheGuard(t *testing.T) {
 				t.Errorf("lease %q, after %v: asks for a session of %v, want %v", state, after, got, want)
 			}
 		}
+	}
+}
+
+// TestRulesComeBeforeTheGuard: while the session is still that of the longer ttl, the guard must not fire before the rules have asked the
+// other members, or have demoted.
+func TestRulesComeBeforeTheGuard(t *testing.T) {
+	now := time.Unix(1000, 0)
+	v := View{Settings: DefaultSettings(), AskedTTL: 30 * time.Second}
+	v.Settings.TTL, v.Lease.State = 5*time.Second, LeaseHeld
+	v.Fence.Order = NewBudget(Authority{Sent: now.Add(-24 * time.Second), TTL: v.AskedTTL}, time.Second).Order()
+	v = Fold(now, v, Renewed{Sent: now, Held: dcs.Held{TTL: v.AskedTTL}})
+	o := v.order(now)
+	if !v.failsafeAt().Before(o.Fast) || !v.budget().Rule.Before(o.Fast) {
+		t.Errorf("the guard fires after %v, the members are asked after %v", o.Fast.Sub(now), v.failsafeAt().Sub(now))
+	}
+	if o.Kill.After(v.Fence.Order.Kill) || !v.firesEarly(o) {
+		t.Errorf("the guard knows %+v, and is not told of %+v", v.Fence.Order, o)
 	}
 }
