@@ -112,7 +112,7 @@ func (s *suite) recovers(t *testing.T, what string, do func(context.Context) err
 	defer cancel()
 	var err error
 	for ctx.Err() == nil {
-		once, done := context.WithTimeout(ctx, 2*short)
+		once, done := context.WithTimeout(s.ctx, 2*short) // also the last one: its error is reported
 		if err = do(once); err == nil {
 			done()
 			return

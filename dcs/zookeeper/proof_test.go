@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -198,7 +199,7 @@ func TestTickNotTold(t *testing.T) {
 }
 
 // TestTicksDiffer: any server of an ensemble may come to lead it, so the longest tick counts. That includes a server that does not answer while
-// the session is opened.
+// the session is opened, and is slow when it is asked next: its raised session limit must not be taken for a tick of 3 s.
 func TestTicksDiffer(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts servers of its own")
@@ -210,13 +211,24 @@ func TestTicksDiffer(t *testing.T) {
 	late.Set(faultproxy.Cut)
 	b := open(t, zookeeper.Config{Hosts: []string{servers[0].Addr, late.Addr(), servers[2].Addr}, InOrder: true})
 	x := session(t, b, time.Minute)
+	holdFirstRequest(t, late)
 	late.Set(faultproxy.Pass)
 	for ctx := within(t, limit); x.(dcs.Paced).Pace().Takes != longest; {
-		if _, err := x.Confirm(ctx, dcs.Txn{}); ctx.Err() != nil {
+		if _, err := x.Confirm(ctx, dcs.Txn{}); ctx.Err() != nil || x.(dcs.Paced).Pace().Takes > longest {
 			t.Fatalf("a confirmation takes %s: %v", x.(dcs.Paced).Pace().Takes, err)
 		}
 	}
 	if ttl := session(t, b, time.Second).TTL(); ttl != 5*longest {
 		t.Errorf("the shortest session lives for %s", ttl)
 	}
+}
+
+// holdFirstRequest leaves the next request through p without an answer.
+func holdFirstRequest(t *testing.T, p *faultproxy.Proxy) {
+	var held atomic.Bool
+	p.Watch(func([]byte) {
+		if !held.Swap(true) {
+			<-t.Context().Done()
+		}
+	})
 }

@@ -121,18 +121,34 @@ func (b *Backend) learnTick(ctx context.Context, raw net.Conn, server string) {
 // askTick asks by the four-letter command `conf`, which the whitelist leaves out by default. Else the configured tick counts, else what the limits of
 // sessions say: they are 2 and 20 ticks, unless somebody has set them.
 func (b *Backend) askTick(ctx context.Context, raw net.Conn, server string) tick {
-	stop := context.AfterFunc(ctx, func() { _ = raw.Close() })
-	defer stop()
-	_ = raw.SetDeadline(time.Now().Add(third(ctx)))
-	if _, err := io.WriteString(raw, "conf"); err == nil {
-		answer, _ := io.ReadAll(io.LimitReader(raw, 1<<16))
-		if told, ok := parseTick(string(answer)); ok {
-			return tick{told, told}
-		}
+	answer := askConf(ctx, raw)
+	if told, ok := parseTick(answer); ok {
+		return tick{told, told}
 	}
 	if b.cfg.Tick != 0 {
 		return tick{b.cfg.Tick, b.cfg.Tick}
 	}
+	t := b.tickOfLimits(ctx, server)
+	if _, sure := t.taken(0); !sure && answer == "" { // a refusal has a text
+		return tick{} // the server was slow or cut off, and may tell the next time: an estimate would stay for good
+	}
+	return t
+}
+
+// askConf returns what the server answers to `conf` in time, which may be nothing.
+func askConf(ctx context.Context, raw net.Conn) string {
+	stop := context.AfterFunc(ctx, func() { _ = raw.Close() })
+	defer stop()
+	_ = raw.SetDeadline(time.Now().Add(third(ctx)))
+	if _, err := io.WriteString(raw, "conf"); err != nil {
+		return ""
+	}
+	answer, _ := io.ReadAll(io.LimitReader(raw, 1<<16))
+	return string(answer)
+}
+
+// tickOfLimits is what a server's shortest and longest session say of its tick; zero: it did not answer.
+func (b *Backend) tickOfLimits(ctx context.Context, server string) tick {
 	shortest, err := b.grant(ctx, server, time.Millisecond)
 	if err != nil {
 		return tick{}
