@@ -200,7 +200,7 @@ func (s *suite) sessionOf(t testing.TB, b dcs.Backend, ttl time.Duration) dcs.Se
 	t.Helper()
 	began := time.Now()
 	x, err := b.OpenSession(s.ctx, ttl)
-	for tries := 1; errors.Is(err, dcs.ErrSessionLost) && time.Since(began) >= ttl && tries < 10; tries++ { // the machine was busy for longer than that
+	for tries := 1; stalled(err, began, min(ttl, s.MinTTL)) && tries < 10; tries++ {
 		began = time.Now()
 		x, err = b.OpenSession(s.ctx, ttl)
 	}
@@ -228,12 +228,18 @@ func (s *suite) alive(t testing.TB, b dcs.Backend, name string) (x dcs.Session, 
 		if err == nil {
 			return x, since(x, sent)
 		}
-		if !errors.Is(err, dcs.ErrSessionLost) || time.Since(opened) < x.TTL() {
+		if !stalled(err, opened, x.TTL()) {
 			t.Fatalf("%s after a session of %s was opened: %v", time.Since(opened), x.TTL(), err)
 		}
 	}
 	t.Fatal("the machine is too busy to keep a session alive")
 	return nil, sent
+}
+
+// stalled reports whether a busy machine explains err: d has passed, and the session has ended or the store gave no answer. A store whose
+// members were stalled elects a new leader, and drops the requests that were under way.
+func stalled(err error, since time.Time, d time.Duration) bool {
+	return time.Since(since) >= d && (errors.Is(err, dcs.ErrSessionLost) || errors.Is(err, dcs.ErrUnknown) || errors.Is(err, dcs.ErrUnavailable))
 }
 
 // refused expects err to be target, and the folder to be as before.
