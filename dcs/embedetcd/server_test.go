@@ -25,15 +25,22 @@ func TestConformance(t *testing.T) {
 	for name, n := range map[string]int{"one": 1, "three": 3} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
+			configs, err := embedetcd.Local(n, t.TempDir(), nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for i := range configs { // on a busy machine, members that share a process would elect anew and drop requests
+				configs[i].Heartbeat, configs[i].Election = 200*time.Millisecond, 2*time.Second
+			}
 			var endpoints []string
-			for _, s := range start(t, n) {
+			for _, s := range startAll(t, configs) {
 				endpoints = append(endpoints, s.Endpoints()...)
 			}
 			dcstest.Run(t, dcstest.Harness{
 				New:         func(t testing.TB) dcs.Backend { return fresh(t, endpoints) },
 				Linked:      func(t testing.TB) (dcs.Backend, dcstest.Link) { return linked(t, endpoints) },
 				Complete:    true,
-				MinTTL:      2 * time.Second,
+				MinTTL:      3 * time.Second,
 				NoLeakCheck: true, // the members are in this process, too
 			})
 		})
