@@ -109,8 +109,8 @@ func (v *View) order(now time.Time) FenceOrder {
 	return o
 }
 
-// firesEarly reports whether the guard would begin its steps before o does, because it was told those of a longer ttl: they end later, and
-// begin earlier.
+// firesEarly reports whether the guard would send its first signal earlier than o says. That happens after the ttl was reduced: an order
+// for the longer ttl leaves more time between the first signal and the kill.
 func (v *View) firesEarly(o FenceOrder) bool {
 	told := v.Fence.Order.Fast
 	return v.Settings.TTL < v.AskedTTL && !told.IsZero() && told.Before(o.Fast)

@@ -227,9 +227,9 @@ func (v *View) keepSession(now time.Time) KeepSession {
 	return KeepSession{r}
 }
 
-// sessionTTL is that of the session that is to be asked for. The leader key of an earlier run is taken over with no shorter session than it
-// had: that run's guard may let the server live for so long, and another would lead before (safety 1.3 and 5.6). No session becomes shorter
-// before moveAt, also while it is unknown whether the key is ours.
+// sessionTTL is the ttl to ask for. The session must outlast the guard's deadline, or another member could lead while our server still
+// writes (safety 1.3 and 5.6). So a takeover keeps the ttl of the earlier run, and no session becomes shorter before moveAt. That also
+// holds while it is unknown whether the key is ours.
 func (v *View) sessionTTL(now time.Time) time.Duration {
 	switch {
 	case !v.holds() && !v.TookOver && v.ownOldKey():

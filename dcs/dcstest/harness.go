@@ -200,7 +200,7 @@ func (s *suite) sessionOf(t testing.TB, b dcs.Backend, ttl time.Duration) dcs.Se
 	t.Helper()
 	began := time.Now()
 	x, err := b.OpenSession(s.ctx, ttl)
-	for tries := 1; stalled(err, began, min(ttl, s.MinTTL)) && tries < 10; tries++ {
+	for tries := 1; stalled(err, began, ttl) && tries < 10; tries++ {
 		began = time.Now()
 		x, err = b.OpenSession(s.ctx, ttl)
 	}

@@ -110,8 +110,8 @@ func (b *bridge) Write(e zapcore.Entry, fields []zapcore.Field) error {
 
 func (b *bridge) Sync() error { return nil }
 
-// routine reports whether etcd complains of something that belongs to a healthy cluster as long as it passes: a slow request, a member that is restarted, the
-// quorum that is missing until the others are there, and how it is embedded here.
+// routine reports whether a complaint of etcd is harmless as long as it passes. Examples are a slow request, a restarted member, a quorum
+// that is not there yet, and the way in which etcd is embedded here.
 func routine(message string) bool {
 	return slices.ContainsFunc([]string{
 		"took too long", "request stats", "slow fdatasync", "buffer is full",

@@ -118,8 +118,8 @@ func (p *printer) show(e event) {
 // message matches the first line of what a test logs, unless it is the heading of a server's log.
 var message = regexp.MustCompile(`^\s+\w+\.go:\d+: .*[^:]\n$`)
 
-// withSummary repeats a test's last messages in front of each "--- FAIL" that follows long output. The servers' logs come after the reason for a
-// failure, and an excerpt of the output would show only them.
+// withSummary repeats a test's last messages before each "--- FAIL" that follows long output.
+// Otherwise an excerpt would show the servers' logs, but not the reason for the failure.
 func withSummary(lines []string) []string {
 	const screen, most = 10, 8
 	var out, messages []string
