@@ -242,7 +242,7 @@ func testRepeated(t *testing.T, s *suite) {
 // leaderChanges are an acquire and a conditional write, whose conditions do not hold any more once they have been made.
 func (s *suite) leaderChanges(t *testing.T, b dcs.Backend, id string) []dcs.Txn {
 	t.Helper()
-	v := s.put(t, b, "sync"+id, "s", nil).Version
+	v := s.create(t, b, "sync"+id, "s")
 	return []dcs.Txn{
 		{If: []dcs.Cond{{Key: s.key("leader" + id), Absent: true}}, Do: []dcs.Write{{Key: s.key("leader" + id), Value: []byte("a")}}},
 		{If: []dcs.Cond{{Key: s.key("sync" + id), Version: v, Created: v}}, Do: []dcs.Write{{Key: s.key("sync" + id), Value: []byte("t")}}},

@@ -180,6 +180,24 @@ func (s *suite) put(t testing.TB, b dcs.Backend, name, value string, x dcs.Sessi
 	return s.must(t, b, dcs.Txn{Do: []dcs.Write{{Key: s.key(name), Value: []byte(value), Session: x}}})
 }
 
+// create writes a new key, and returns its version. Unlike with put, an attempt that arrives after its repetition changes nothing.
+func (s *suite) create(t testing.TB, b dcs.Backend, name, value string) dcs.Version {
+	t.Helper()
+	tx := dcs.Txn{If: []dcs.Cond{{Key: s.key(name), Absent: true}}, Do: []dcs.Write{{Key: s.key(name), Value: []byte(value)}}}
+	for {
+		a, err := b.Apply(s.ctx, tx)
+		if err == nil {
+			return a.Version
+		}
+		if e := s.get(t, b, name); e != nil {
+			return e.Version
+		}
+		if !errors.Is(err, dcs.ErrUnknown) {
+			t.Fatalf("create %s: %v", name, err)
+		}
+	}
+}
+
 func (s *suite) delete(t testing.TB, b dcs.Backend, name string) dcs.Applied {
 	t.Helper()
 	return s.must(t, b, dcs.Txn{Do: []dcs.Write{{Key: s.key(name), Delete: true}}})

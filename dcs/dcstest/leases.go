@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"math/rand/v2"
 	"sync"
 	"testing"
@@ -68,6 +67,7 @@ type leaseHistory struct {
 	id       int
 	b        dcs.Backend
 	start    time.Time
+	limit    time.Duration // of each request
 	ops      []porcupine.Operation
 	acquired int
 }
@@ -79,7 +79,7 @@ func testLeases(t *testing.T, s *suite) {
 	var weather, nodes sync.WaitGroup
 	histories := make([]*leaseHistory, 4)
 	for i := range histories {
-		h := &leaseHistory{suite: s, id: i, start: start}
+		h := &leaseHistory{suite: s, id: i, start: start, limit: max(s.MinTTL/4, 200*time.Millisecond)} // several requests fit in a session
 		histories[i] = h
 		if s.Linked == nil {
 			h.b = s.open(t)
@@ -93,22 +93,14 @@ func testLeases(t *testing.T, s *suite) {
 	nodes.Wait()
 	close(stop)
 	weather.Wait()
-	last := &leaseHistory{suite: s, id: len(histories), b: s.open(t), start: start}
+	last := &leaseHistory{suite: s, id: len(histories), b: s.open(t), start: start, limit: s.Patience} // it needs an answer
 	last.expire(t)
 	var all []porcupine.Operation
 	acquired := 0
 	for _, h := range append(histories, last) {
 		all, acquired = append(all, h.ops...), acquired+h.acquired
 	}
-	switch result, _ := porcupine.CheckOperationsVerbose(leaseModel, all, s.Patience); result {
-	case porcupine.Illegal:
-		for _, op := range all {
-			t.Logf("node %d [%s, %s] %s", op.ClientId, time.Duration(op.Call), time.Duration(op.Return), leaseModel.DescribeOperation(op.Input, op.Output))
-		}
-		t.Fatal("the history is not that of a register with leases")
-	case porcupine.Unknown:
-		t.Fatalf("no verdict on %d operations within %s", len(all), s.Patience)
-	}
+	s.linearizable(t, leaseModel, all)
 	t.Logf("%d operations, %d terms: linearizable", len(all), acquired)
 }
 
@@ -211,9 +203,9 @@ func (h *leaseHistory) lead(x dcs.Session, life string, renewed, until time.Time
 	return renewed, !done || out.unknown || out.no
 }
 
-// request makes one request with a deadline that leaves time for others before a session ends.
+// request makes one request within the participant's limit.
 func request[T any](h *leaseHistory, do func(context.Context) (T, error)) (T, error) {
-	ctx, cancel := context.WithTimeout(h.ctx, max(h.MinTTL/4, 200*time.Millisecond))
+	ctx, cancel := context.WithTimeout(h.ctx, h.limit)
 	defer cancel()
 	return do(ctx)
 }
@@ -257,7 +249,7 @@ func (h *leaseHistory) read() {
 func (h *leaseHistory) add(op leaseOp, out leaseOut, call time.Time, open bool) {
 	end := int64(time.Since(h.start))
 	if open {
-		end = math.MaxInt64
+		end = never
 	}
 	h.ops = append(h.ops, porcupine.Operation{ClientId: h.id, Input: op, Output: out, Call: int64(call.Sub(h.start)), Return: end})
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"math/rand/v2"
 	"runtime"
 	"sync"
@@ -135,15 +134,7 @@ func testLinearizable(t *testing.T, s *suite) {
 			changes++
 		}
 	}
-	switch result, _ := porcupine.CheckOperationsVerbose(casModel, all, s.Patience); result {
-	case porcupine.Illegal:
-		for _, op := range all {
-			t.Logf("client %d [%d, %d] %s", op.ClientId, op.Call, op.Return, casModel.DescribeOperation(op.Input, op.Output))
-		}
-		t.Fatal("the history is not linearizable")
-	case porcupine.Unknown:
-		t.Fatalf("no verdict on %d operations within %s", len(all), s.Patience)
-	}
+	s.linearizable(t, casModel, all)
 	if changes < clients {
 		t.Fatalf("only %d of %d operations changed anything: the history proves little", changes, len(all))
 	}
@@ -184,7 +175,7 @@ func (s *suite) casClient(b dcs.Backend, id, n int, start time.Time) []porcupine
 		}
 		end := int64(time.Since(start))
 		if out.unknown {
-			end = math.MaxInt64
+			end = never
 		}
 		ops = append(ops, porcupine.Operation{ClientId: id, Input: in, Output: out, Call: call, Return: end})
 	}
