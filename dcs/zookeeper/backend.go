@@ -35,7 +35,9 @@ type Backend struct {
 	shapes map[string]shape
 	ticks  map[string]tick // of each server that has told it
 
-	estimated bool // the log has said that a tick is an estimate
+	provisional map[string]tick // the latest estimate for each server
+	tries       map[string]int  // how many estimates were made for it
+	estimated   bool            // the log has said that a tick is an estimate
 }
 
 // shape is what was below a folder when it was read last.
@@ -62,6 +64,7 @@ func New(cfg Config) (*Backend, error) {
 	b := &Backend{
 		cfg: cfg, pool: newPool(cfg), era: &era{logger: cfg.Logger}, root: "/" + top, guard: path.Join(folder, guardName),
 		life: adapter.NewLife(storeName, errClosed), links: map[*link]struct{}{}, shapes: map[string]shape{}, ticks: map[string]tick{},
+		provisional: map[string]tick{}, tries: map[string]int{},
 	}
 	b.base = b.link(baseTimeout, true)
 	return b, nil

@@ -232,3 +232,25 @@ func holdFirstRequest(t *testing.T, p *faultproxy.Proxy) {
 		}
 	})
 }
+
+// TestConfIsSwallowed: `conf` gets no answer at all, as behind a proxy that only passes the client protocol. The tick is then estimated, with
+// a warning. The default of 2 s would make the proof false.
+func TestConfIsSwallowed(t *testing.T) {
+	if testing.Short() {
+		t.Skip("starts a server of its own")
+	}
+	t.Parallel()
+	const tick = 5 * time.Second
+	s := servertest.StartZooKeeper(t, servertest.ZooKeeperOptions{Tick: tick, Config: []string{"maxSessionTimeout=600000"}})[0]
+	p := proxy(t, s)
+	p.Watch(func(request []byte) {
+		if string(request) == "conf" {
+			<-t.Context().Done()
+		}
+	})
+	var log bytes.Buffer
+	x := session(t, open(t, zookeeper.Config{Hosts: []string{p.Addr()}, Logger: slog.New(slog.NewTextHandler(&log, nil))}), 30*time.Second)
+	if got := x.(dcs.Paced).Pace().Takes; got < tick || !strings.Contains(log.String(), "does not report its tickTime") {
+		t.Errorf("the tick is taken for %s; log:\n%s", got, log.String())
+	}
+}

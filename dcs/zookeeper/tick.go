@@ -15,6 +15,9 @@ import (
 // tick is what is known of a server's tickTime: it lies between the two.
 type tick struct{ least, most time.Duration }
 
+// confTries is how often a server that grants sessions may leave `conf` unanswered before the estimate of its tick is final.
+const confTries = 3
+
 // tickTime is the tickTime by which the proof of a session of ttl is made: the longest of the servers that answer, as each of them may come to lead
 // the ensemble, and the leader's is the one that counts. It fails only if no server can be reached.
 func (b *Backend) tickTime(ctx context.Context, ttl time.Duration) (time.Duration, error) {
@@ -67,12 +70,16 @@ func (s *session) reviseTick() {
 	})
 }
 
-// longestTick sums up what the servers have told.
+// longestTick sums up what the servers have told. While none has, their provisional estimates count.
 func (b *Backend) longestTick(ttl time.Duration) time.Duration {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	ticks := b.ticks
+	if len(ticks) == 0 {
+		ticks = b.provisional
+	}
 	var longest time.Duration
-	for server, t := range b.ticks {
+	for server, t := range ticks {
 		taken, sure := t.taken(ttl)
 		if !sure && !b.estimated {
 			b.estimated = true
@@ -109,30 +116,31 @@ func (b *Backend) learnTick(ctx context.Context, raw net.Conn, server string) {
 	if known {
 		return
 	}
-	t := b.askTick(ctx, raw, server)
+	t, final := b.askTick(ctx, raw, server)
 	if t.least == 0 {
 		return
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.ticks[server] = t
+	b.provisional[server] = t
+	if b.tries[server]++; final || b.tries[server] == confTries {
+		b.ticks[server] = t
+	}
 }
 
 // askTick asks by the four-letter command `conf`, which the whitelist leaves out by default. Else the configured tick counts, else what the limits of
 // sessions say: they are 2 and 20 ticks, unless somebody has set them.
-func (b *Backend) askTick(ctx context.Context, raw net.Conn, server string) tick {
+func (b *Backend) askTick(ctx context.Context, raw net.Conn, server string) (t tick, final bool) {
 	answer := askConf(ctx, raw)
 	if told, ok := parseTick(answer); ok {
-		return tick{told, told}
+		return tick{told, told}, true
 	}
 	if b.cfg.Tick != 0 {
-		return tick{b.cfg.Tick, b.cfg.Tick}
+		return tick{b.cfg.Tick, b.cfg.Tick}, true
 	}
-	t := b.tickOfLimits(ctx, server)
-	if _, sure := t.taken(0); !sure && answer == "" { // a refusal has a text
-		return tick{} // the server was slow or cut off, and may tell the next time: an estimate would stay for good
-	}
-	return t
+	t = b.tickOfLimits(ctx, server)
+	_, sure := t.taken(0)
+	return t, sure || answer != "" // a refusal has a text; a server that was slow or cut off may tell the next time
 }
 
 // askConf returns what the server answers to `conf` in time, which may be nothing.
