@@ -91,13 +91,30 @@ func TestPasswordInTheEnvironment(t *testing.T) {
 // TestLinkIsNotPutAside: after a failed bootstrap, the next attempt must be on the same volume.
 func TestLinkIsNotPutAside(t *testing.T) {
 	i, volume := bareInstance(t), filepath.Join(t.TempDir(), "data")
-	if err := errors.Join(os.RemoveAll(i.data.Path), os.MkdirAll(volume+"/base", 0o700), os.Symlink(volume, i.data.Path), i.data.PutAside()); err != nil {
+	if err := errors.Join(os.RemoveAll(i.data.Path), os.Symlink(volume, i.data.Path)); err != nil {
 		t.Fatal(err)
 	}
-	if left, err := os.ReadDir(i.data.Path); err != nil || len(left) > 0 || i.data.Real() != volume {
-		t.Errorf("the data directory is %s, with %v: %v", i.data.Real(), left, err)
+	for _, attempt := range []string{"/first", "/second"} {
+		if err := errors.Join(os.MkdirAll(volume+attempt, 0o700), i.data.PutAside()); err != nil {
+			t.Fatal(err)
+		}
+		if left, err := os.ReadDir(i.data.Path); err != nil || len(left) > 0 || i.data.Real() != volume {
+			t.Errorf("the data directory is %s, with %v: %v", i.data.Real(), left, err)
+		}
+		if _, err := os.Stat(i.data.Path + ".failed" + attempt); err != nil {
+			t.Error(err)
+		}
 	}
-	if _, err := os.Stat(volume + ".failed/base"); err != nil {
+}
+
+// TestStrangerBesideTheVolume: a folder that only has the name of a failed attempt is not deleted.
+func TestStrangerBesideTheVolume(t *testing.T) {
+	i, volume := bareInstance(t), filepath.Join(t.TempDir(), "data")
+	theirs := volume + ".failed/theirs"
+	if err := errors.Join(os.RemoveAll(i.data.Path), os.Symlink(volume, i.data.Path), os.Mkdir(volume, 0o700), os.MkdirAll(theirs, 0o700), i.data.PutAside()); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := os.Stat(theirs); err != nil {
 		t.Error(err)
 	}
 }

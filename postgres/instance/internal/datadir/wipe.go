@@ -19,13 +19,12 @@ func (d *Dir) PutAside() error {
 	if linked := d.linkedFolders(); len(linked) > 0 {
 		return fmt.Errorf("a part of it is in another location: %s", linked[0].path)
 	}
+	to := d.Path + ".failed"
 	if _, err := os.Readlink(d.Path); err == nil { // without the link, the next attempt would be on another volume
-		target := d.Real()
-		if os.Rename(target, target+".failed") == nil { // else the link is moved: nothing is deleted for its sake
+		if target := d.Real(); moveTarget(target, to) { // else the link is moved: nothing is deleted for its sake
 			return errors.Join(os.Mkdir(target, 0o700), disk.SyncFolder(filepath.Dir(target)))
 		}
 	}
-	to := d.Path + ".failed"
 	if err := os.RemoveAll(to); err != nil {
 		return err
 	}
@@ -37,6 +36,20 @@ func (d *Dir) PutAside() error {
 		return err
 	}
 	return disk.SyncFolder(filepath.Dir(d.Path))
+}
+
+// moveTarget renames the folder behind a linked data directory to TARGET.failed, and points link at it. The link shows the way to a person,
+// and tells the next call that the folder is ours to replace.
+func moveTarget(target, link string) bool {
+	aside := target + ".failed"
+	if to, _ := os.Readlink(link); to == aside && os.RemoveAll(aside) != nil {
+		return false
+	}
+	if os.Rename(target, aside) != nil {
+		return false
+	}
+	_ = os.Symlink(aside, link) // it may be there already
+	return true
 }
 
 // Empty deletes what is in the data directory, and in folders elsewhere that it links to as pg_wal and tablespaces. The directory itself
