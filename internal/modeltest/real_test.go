@@ -16,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/tanist-ha/tanist/internal/testmemory"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance"
 	"github.com/tanist-ha/tanist/postgres/pgtest"
@@ -80,6 +81,7 @@ func (r *real) add(binDir, name string) {
 		if err := n.Close(); err != nil {
 			t.Errorf("close %s: %v", name, err)
 		}
+		testmemory.Remove(n.data)
 	})
 }
 

@@ -22,6 +22,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/tanist-ha/tanist/internal/testcluster/procs"
+	"github.com/tanist-ha/tanist/internal/testmemory"
 )
 
 // Node is one host: an agent, its server, an address.
@@ -254,9 +255,7 @@ func (n *Node) Wipe(ctx context.Context) error {
 	if err := n.KillHost(ctx); err != nil {
 		return err
 	}
-	if id, ok := procs.SharedMemory(n.DataDir); ok { // nobody else would remove it
-		_, _ = unix.SysvShmCtl(id, unix.IPC_RMID, nil)
-	}
+	testmemory.Remove(n.DataDir)
 	return os.RemoveAll(n.DataDir)
 }
 

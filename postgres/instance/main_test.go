@@ -15,6 +15,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/tanist-ha/tanist/internal/answer"
+	"github.com/tanist-ha/tanist/internal/testmemory"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
@@ -69,6 +70,7 @@ func needServerAlone(t testing.TB) string {
 func testConfig(t testing.TB, binDir, name string) Config {
 	t.Helper()
 	root := t.TempDir()
+	t.Cleanup(func() { testmemory.Remove(filepath.Join(root, "data")) })
 	socket, err := os.MkdirTemp("", "s")
 	if err != nil {
 		t.Fatal(err)

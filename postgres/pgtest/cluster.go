@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/tanist-ha/tanist/internal/testmemory"
 )
 
 // patience bounds every wait for a program of PostgreSQL. It is a safety net on a loaded machine, not a measure.
@@ -57,7 +59,10 @@ func (c *Cluster) prepare(t testing.TB) {
 	if err != nil {
 		t.Fatalf("make socket folder: %v", err)
 	}
-	t.Cleanup(func() { _ = os.RemoveAll(dir) })
+	t.Cleanup(func() {
+		_ = os.RemoveAll(dir)
+		testmemory.Remove(c.DataDir)
+	})
 	c.SocketDir, c.Port = dir, FreePort(t)
 	c.Configure(t,
 		"listen_addresses = '127.0.0.1'",

@@ -209,24 +209,6 @@ func Postmaster(dir string) (pid int, alive bool) {
 	return pid, err == nil && s.Alive() && InDir(dir)(pid)
 }
 
-// SharedMemory is the id of the System V segment that dir's postmaster.pid names; ok is false where it names none.
-func SharedMemory(dir string) (id int, ok bool) {
-	raw, err := os.ReadFile(filepath.Join(dir, "postmaster.pid"))
-	if err != nil {
-		return 0, false
-	}
-	lines := strings.Split(string(raw), "\n")
-	if len(lines) < 7 {
-		return 0, false
-	}
-	f := strings.Fields(lines[6]) // key and id
-	if len(f) != 2 {
-		return 0, false
-	}
-	id, err = strconv.Atoi(f[1])
-	return id, err == nil
-}
-
 func proc(pid int, file string) string { return "/proc/" + strconv.Itoa(pid) + "/" + file }
 
 // Requests of ioctl(2) on a folder of a file system: its writes hang, in a way that no signal ends, until it is thawed.

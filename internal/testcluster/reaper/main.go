@@ -26,6 +26,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/tanist-ha/tanist/internal/testcluster/procs"
+	"github.com/tanist-ha/tanist/internal/testmemory"
 )
 
 func main() {
@@ -112,10 +113,8 @@ func removeSharedMemory(dir string) {
 		if err != nil {
 			return nil // it may be gone: then there is nothing to read there
 		}
-		if d.Name() == "postmaster.pid" {
-			if id, ok := procs.SharedMemory(filepath.Dir(path)); ok {
-				_, _ = unix.SysvShmCtl(id, unix.IPC_RMID, nil)
-			}
+		if d.IsDir() {
+			testmemory.Remove(path)
 		}
 		return nil
 	})
