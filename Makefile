@@ -42,14 +42,15 @@ test: packages-test vet
 test-clusters:
 	CI=true $(EVIDENCE) run $(RECORD) -timeout 40m -count=1 -p 2 $(CLUSTERS)
 
-# All tests that are neither end-to-end nor the simulator's, under the race detector.
+# All tests that are neither end-to-end nor the simulator's, under the race detector. No `nice`: their stores have leases and elections, which fail
+# if other work on the machine starves them.
 test-servers:
-	CI=true CGO_ENABLED=1 nice -n 5 $(EVIDENCE) run $(RECORD) -timeout 40m -count=1 -race -p 2 $(SERVERS)
+	CI=true CGO_ENABLED=1 $(EVIDENCE) run $(RECORD) -timeout 40m -count=1 -race -p 2 $(SERVERS)
 
-# The simulator alone, in what time the others leave.
+# The simulator alone, with a lower priority: it has no deadlines.
 test-sim: log := $(dir $(RECORD))sim.log
 test-sim:
-	@CI=true nice $(EVIDENCE) run $(RECORD) -timeout 40m -count=1 -v $(SIM) >$(log) 2>&1; code=$$?; cat $(log); exit $$code
+	@CI=true nice -n 5 $(EVIDENCE) run $(RECORD) -timeout 40m -count=1 -v $(SIM) >$(log) 2>&1; code=$$?; cat $(log); exit $$code
 
 # What a reader should not have to look for.
 check: vet lint

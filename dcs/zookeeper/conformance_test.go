@@ -46,10 +46,10 @@ func onWrite(p *faultproxy.Proxy, f func()) {
 	})
 }
 
-// fresh is a handle that the suite closes.
+// fresh is a handle that the suite closes. It knows the tick: if a busy server were late to tell it, the estimate would be seconds.
 func fresh(t testing.TB, hosts ...string) dcs.Backend {
 	t.Helper()
-	b, err := zookeeper.New(zookeeper.Config{Hosts: hosts, Folder: "/tanist-test/"})
+	b, err := zookeeper.New(zookeeper.Config{Hosts: hosts, Folder: "/tanist-test/", Tick: 200 * time.Millisecond})
 	if err != nil {
 		t.Fatal(err)
 	}
