@@ -35,8 +35,8 @@ type Backend struct {
 	shapes map[string]shape
 	ticks  map[string]tick // of each server that has told it
 
-	provisional map[string]tick // the latest estimate for each server
-	tries       map[string]int  // how many estimates were made for it
+	provisional map[string]tick // estimates for servers that left `conf` unanswered
+	tries       map[string]int  // how many estimates were made for each
 	estimated   bool            // the log has said that a tick is an estimate
 }
 

@@ -1,8 +1,10 @@
 package zookeeper
 
 import (
+	"cmp"
 	"context"
 	"io"
+	"maps"
 	"math"
 	"net"
 	"slices"
@@ -15,7 +17,8 @@ import (
 // tick is what is known of a server's tickTime: it lies between the two.
 type tick struct{ least, most time.Duration }
 
-// confTries is how often a server that grants sessions may leave `conf` unanswered before the estimate of its tick is final.
+// confTries is how often a server that grants sessions may leave `conf` unanswered before the estimate of its tick counts beside
+// the ticks that other servers have told. One late answer must not slow a session down for good.
 const confTries = 3
 
 // tickTime is the tickTime by which the proof of a session of ttl is made: the longest of the servers that answer, as each of them may come to lead
@@ -70,15 +73,17 @@ func (s *session) reviseTick() {
 	})
 }
 
-// longestTick sums up what the servers have told. While none has, their provisional estimates count.
+// longestTick sums up what the servers have told. Provisional estimates can only make it longer.
 func (b *Backend) longestTick(ttl time.Duration) time.Duration {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	ticks := b.ticks
-	if len(ticks) == 0 {
-		ticks = b.provisional
-	}
+	ticks := maps.Clone(b.provisional)
+	maps.DeleteFunc(ticks, func(server string, _ tick) bool { return len(b.ticks) > 0 && b.tries[server] < confTries })
+	maps.Copy(ticks, b.ticks)
 	var longest time.Duration
+	if len(b.ticks) == 0 {
+		longest = cmp.Or(b.cfg.Tick, defaultTick)
+	}
 	for server, t := range ticks {
 		taken, sure := t.taken(ttl)
 		if !sure && !b.estimated {
@@ -88,13 +93,7 @@ func (b *Backend) longestTick(ttl time.Duration) time.Duration {
 		}
 		longest = max(longest, taken)
 	}
-	switch {
-	case longest != 0:
-		return longest
-	case b.cfg.Tick != 0:
-		return b.cfg.Tick
-	}
-	return defaultTick
+	return longest
 }
 
 // taken is the tick that is reckoned with. Too long a one costs time, too short a one makes the proof false: so where the limits of sessions differ, as
@@ -122,10 +121,12 @@ func (b *Backend) learnTick(ctx context.Context, raw net.Conn, server string) {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.provisional[server] = t
-	if b.tries[server]++; final || b.tries[server] == confTries {
+	if final {
 		b.ticks[server] = t
+		return
 	}
+	b.provisional[server] = t
+	b.tries[server]++
 }
 
 // askTick asks by the four-letter command `conf`, which the whitelist leaves out by default. Else the configured tick counts, else what the limits of
