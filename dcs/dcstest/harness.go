@@ -184,16 +184,16 @@ func (s *suite) put(t testing.TB, b dcs.Backend, name, value string, x dcs.Sessi
 func (s *suite) create(t testing.TB, b dcs.Backend, name, value string) dcs.Version {
 	t.Helper()
 	tx := dcs.Txn{If: []dcs.Cond{{Key: s.key(name), Absent: true}}, Do: []dcs.Write{{Key: s.key(name), Value: []byte(value)}}}
-	for {
+	for again := false; ; again = true {
 		a, err := b.Apply(s.ctx, tx)
 		if err == nil {
 			return a.Version
 		}
+		if mayBeMade := errors.Is(err, dcs.ErrUnknown) || again && errors.Is(err, dcs.ErrConflict); !mayBeMade {
+			t.Fatalf("create %s: %v", name, err)
+		}
 		if e := s.get(t, b, name); e != nil {
 			return e.Version
-		}
-		if !errors.Is(err, dcs.ErrUnknown) {
-			t.Fatalf("create %s: %v", name, err)
 		}
 	}
 }

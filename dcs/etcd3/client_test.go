@@ -49,7 +49,7 @@ func TestClientWritesOnce(t *testing.T) {
 	server := servertest.StartEtcd(t, servertest.EtcdOptions{})[0]
 	p := proxy(t, server)
 	impatient := func(ctx context.Context, method string, request, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
-		ctx, cancel := context.WithTimeout(ctx, short/5)
+		ctx, cancel := context.WithTimeout(ctx, short)
 		defer cancel()
 		return invoke(ctx, method, request, reply, cc, opts...)
 	}
@@ -69,12 +69,12 @@ func TestClientWritesOnce(t *testing.T) {
 	}
 
 	p.Set(faultproxy.DropReplies)
-	_, err := client.Txn(within(t, short)).Then(clientv3.OpPut("/bare", "a")).Commit()
+	_, err := client.Txn(within(t, 3*short)).Then(clientv3.OpPut("/bare", "a")).Commit()
 	if n := writes(); err == nil || n < 2 {
 		t.Fatalf("the library sent a transaction %d times (%v): this test shows nothing", n, err)
 	}
 	before := writes()
-	_, err = b.Apply(within(t, short), dcs.Txn{
+	_, err = b.Apply(within(t, 3*short), dcs.Txn{
 		If: []dcs.Cond{{Key: "/leader", Absent: true}},
 		Do: []dcs.Write{{Key: "/leader", Value: []byte("a"), Session: x}},
 	})

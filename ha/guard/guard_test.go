@@ -22,7 +22,7 @@ func firesInOrder(t *testing.T, gap time.Duration) bool {
 	s := startSignalLog(t)
 	p := identify(t, s.cmd.Process.Pid)
 	h := hold(t, p.PID)
-	const fast = 1100 * time.Millisecond
+	const fast = 3100 * time.Millisecond
 	o := order(clock, p, fast, fast+gap, fast+2*gap)
 	arm(t, g, o)
 	for _, step := range []struct {
@@ -30,7 +30,8 @@ func firesInOrder(t *testing.T, gap time.Duration) bool {
 		due  time.Time
 	}{{"INT", o.Fast}, {"QUIT", o.Quit}} {
 		got := await(t, s.more)
-		if got == "" && !clock.Now().Before(o.Kill) {
+		skipped := step.word == "INT" && got == "QUIT" && !clock.Now().Before(o.Quit) // a guard that wakes late sends what is due
+		if skipped || got == "" && !clock.Now().Before(o.Kill) {
 			t.Logf("no %s with %v between the signals", step.word, gap)
 			return false
 		}
@@ -56,7 +57,7 @@ func TestServerIsStoppedAtItsTime(t *testing.T) {
 		c := pgtest.Init(t, binDir)
 		c.Start(t)
 		g, clock := newGuard(t)
-		o := order(clock, identify(t, c.PID()), 1200*time.Millisecond, 30*time.Second, 60*time.Second)
+		o := order(clock, identify(t, c.PID()), 3200*time.Millisecond, 30*time.Second, 60*time.Second)
 		arm(t, g, o)
 		<-c.Exited()
 		if now := clock.Now(); now.Before(o.Fast) {

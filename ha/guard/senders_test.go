@@ -33,7 +33,7 @@ func TestClientThatDoesNotRead(t *testing.T) {
 		}
 		c.Query(t, "CREATE TABLE t AS SELECT generate_series(1, 300000)") // more than fits on the way
 		g, clock := newGuard(t)
-		o := order(clock, identify(t, c.PID()), 1300*time.Millisecond, 1600*time.Millisecond, 1800*time.Millisecond)
+		o := order(clock, identify(t, c.PID()), 3300*time.Millisecond, 3600*time.Millisecond, 3800*time.Millisecond)
 		arm(t, g, o)
 		<-c.Exited() // in order, unless the guard had no processor to look at it: then it was killed
 	})

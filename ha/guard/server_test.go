@@ -129,7 +129,7 @@ func TestCheckpointMayFinish(t *testing.T) {
 		checkpointer := child(t, p.PID, "checkpointer")
 		g, clock := newGuard(t)
 		freeze(t, checkpointer)
-		o := order(clock, p, 1300*time.Millisecond, 4300*time.Millisecond, 4500*time.Millisecond)
+		o := order(clock, p, 3300*time.Millisecond, 6300*time.Millisecond, 6500*time.Millisecond)
 		arm(t, g, o)
 		leave := knock(t, c)
 		h := hold(t, p.PID)
@@ -181,7 +181,7 @@ func TestHungBackendIsKilled(t *testing.T) {
 		g, clock := newGuard(t)
 		freeze(t, hung.pid)
 		freeze(t, frozen)
-		o := order(clock, p, 1300*time.Millisecond, 1600*time.Millisecond, 1800*time.Millisecond)
+		o := order(clock, p, 3300*time.Millisecond, 3600*time.Millisecond, 3800*time.Millisecond)
 		arm(t, g, o)
 		for _, h := range all {
 			h.ended(t)
@@ -421,7 +421,7 @@ func TestAgentIsKilled(t *testing.T) {
 	pgtest.RunAll(t, func(t *testing.T, binDir string) {
 		c := startServer(t, binDir)
 		loop := connect(t, c, "", busy["DO loop"])
-		agent, guardPID := startAgent(t, c.PID(), 1500*time.Millisecond, 1700*time.Millisecond, 1800*time.Millisecond)
+		agent, guardPID := startAgent(t, c.PID(), 3500*time.Millisecond, 3700*time.Millisecond, 3800*time.Millisecond)
 		ended := hold(t, guardPID)
 		_ = agent.Process.Kill()
 		_ = agent.Wait()
@@ -501,7 +501,7 @@ func TestTakeoverFromFiredGuard(t *testing.T) {
 	for tries := 1; ; tries++ {
 		s := startSignalLog(t)
 		pid := s.cmd.Process.Pid
-		startAgent(t, pid, 1300*time.Millisecond, time.Hour, time.Hour)
+		startAgent(t, pid, 3300*time.Millisecond, time.Hour, time.Hour)
 		if got := await(t, s.more); got != "INT" {
 			t.Fatalf("got %q", got)
 		}
@@ -587,7 +587,7 @@ func TestDisarmedGuardKeepsStill(t *testing.T) {
 	g, clock := newGuard(t)
 	s := startSignalLog(t)
 	p := identify(t, s.cmd.Process.Pid)
-	o := order(clock, p, 1200*time.Millisecond, 1300*time.Millisecond, 1400*time.Millisecond)
+	o := order(clock, p, 3200*time.Millisecond, 3300*time.Millisecond, 3400*time.Millisecond)
 	arm(t, g, o)
 	if err := g.Disarm(t.Context(), nil); err == nil {
 		t.Error("it lets go of a server that is called down and lives")

@@ -60,7 +60,7 @@ func (w testWriter) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-// order makes an order with deadlines so long from now. The first is a second away or more: a new guard is given half of that to answer,
+// order makes an order with deadlines so long from now. The first is some seconds away: a new guard is given half of that to answer,
 // and on a busy machine it takes that to start one.
 func order(c *bootclock.Clock, p *postgres.Postmaster, fast, quit, kill time.Duration) ha.FenceOrder {
 	now := c.Now()

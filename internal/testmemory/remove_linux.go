@@ -13,7 +13,7 @@ import (
 const (
 	headerMagic  = 679834894
 	controlMagic = 0x9a503d32
-	keys         = 16 // a server takes the first free key, counting from the inode of its data directory
+	keys         = 4 // a server takes the first free key, counting from the inode of its data directory
 )
 
 // header is the content of the System V segment.
@@ -40,6 +40,7 @@ func Remove(dataDir string) {
 		if h := readHeader(id); h.Magic == headerMagic && h.Device == uint64(dir.Dev) && h.Inode == dir.Ino {
 			removeDynamic(h.Control)
 			_, _ = unix.SysvShmCtl(id, unix.IPC_RMID, nil)
+			return
 		}
 	}
 }

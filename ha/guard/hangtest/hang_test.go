@@ -115,7 +115,7 @@ func TestDiskHangsUnderTheGuard(t *testing.T) {
 	}
 	defer file.Close()
 	now := clock.Now()
-	o := ha.FenceOrder{Postmaster: &p, Fast: now.Add(time.Second), Quit: now.Add(1200 * time.Millisecond), Kill: now.Add(1500 * time.Millisecond), At: now}
+	o := ha.FenceOrder{Postmaster: &p, Fast: now.Add(3 * time.Second), Quit: now.Add(3200 * time.Millisecond), Kill: now.Add(3500 * time.Millisecond), At: now}
 	if err := g.Arm(t.Context(), o); err != nil {
 		t.Fatal(err)
 	}

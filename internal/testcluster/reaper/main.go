@@ -113,8 +113,8 @@ func removeSharedMemory(dir string) {
 		if err != nil {
 			return nil // it may be gone: then there is nothing to read there
 		}
-		if d.IsDir() {
-			testmemory.Remove(path)
+		if d.Name() == "pg_wal" {
+			testmemory.Remove(filepath.Dir(path))
 		}
 		return nil
 	})
