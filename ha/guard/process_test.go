@@ -65,6 +65,7 @@ func thaw(t testing.TB, pid int) {
 
 // Claim 5.2: a guard that slept past its deadline finds a later one in its channel, and kills nobody.
 func TestFrozenGuardReadsItsChannelBeforeItFires(t *testing.T) {
+	waitsForDeadline(t)
 	r, s := guard.StartRaw(t), startSignalLog(t)
 	pid := s.cmd.Process.Pid
 	first := armRequest(t, pid, 3200*time.Millisecond, 3300*time.Millisecond, 3400*time.Millisecond)
@@ -88,6 +89,7 @@ func TestFrozenGuardReadsItsChannelBeforeItFires(t *testing.T) {
 
 // Claim 5.2: without a later deadline it fires at once, and refuses what comes then.
 func TestFrozenGuardFiresWhenItThaws(t *testing.T) {
+	waitsForDeadline(t)
 	r, s := guard.StartRaw(t), startSignalLog(t)
 	pid := s.cmd.Process.Pid
 	h := hold(t, pid)
@@ -104,6 +106,7 @@ func TestFrozenGuardFiresWhenItThaws(t *testing.T) {
 }
 
 func TestFiredGuardRefuses(t *testing.T) {
+	waitsForDeadline(t)
 	r, s := guard.StartRaw(t), startSignalLog(t)
 	pid := s.cmd.Process.Pid
 	first := armRequest(t, pid, 3020*time.Millisecond, time.Hour, time.Hour)
@@ -230,6 +233,7 @@ func TestIdleGuardEndsWithItsAgent(t *testing.T) {
 
 // Claim 5.2: the end of the channel changes nothing for an armed guard; when its postmaster ends, it does.
 func TestArmedGuardOutlivesItsAgent(t *testing.T) {
+	waitsForDeadline(t)
 	r, s := guard.StartRaw(t), startSignalLog(t)
 	h, target := hold(t, r.PID()), hold(t, s.cmd.Process.Pid)
 	q := armRequest(t, s.cmd.Process.Pid, 3200*time.Millisecond, 3300*time.Millisecond, 3400*time.Millisecond)
@@ -244,6 +248,7 @@ func TestArmedGuardOutlivesItsAgent(t *testing.T) {
 
 // A guard that was armed for a start holds nobody to it: when the time has come and nobody was attached, it is idle again.
 func TestNobodyIsAttachedInTime(t *testing.T) {
+	waitsForDeadline(t)
 	r, s := guard.StartRaw(t), startSignalLog(t)
 	q := armRequest(t, 0, 3050*time.Millisecond, 3060*time.Millisecond, 3070*time.Millisecond)
 	if a := r.Ask(q); a.State != warden.StateReserved {
@@ -258,6 +263,7 @@ func TestNobodyIsAttachedInTime(t *testing.T) {
 
 // Claim 5.6: a guard that was dismissed leaves the server to its successor, also where its own time has come by then.
 func TestDismissedGuardNeverFires(t *testing.T) {
+	waitsForDeadline(t)
 	r, s := guard.StartRaw(t), startSignalLog(t)
 	first := armRequest(t, s.cmd.Process.Pid, 3200*time.Millisecond, 3300*time.Millisecond, 3400*time.Millisecond)
 	r.Ask(first)

@@ -498,6 +498,7 @@ func takeOver(t *testing.T, state string) bool {
 
 // A guard that has fired cannot be taken over.
 func TestTakeoverFromFiredGuard(t *testing.T) {
+	waitsForDeadline(t)
 	for tries := 1; ; tries++ {
 		s := startSignalLog(t)
 		pid := s.cmd.Process.Pid
@@ -584,6 +585,7 @@ func TestSilentGuardIsReplaced(t *testing.T) {
 }
 
 func TestDisarmedGuardKeepsStill(t *testing.T) {
+	waitsForDeadline(t)
 	g, clock := newGuard(t)
 	s := startSignalLog(t)
 	p := identify(t, s.cmd.Process.Pid)

@@ -60,6 +60,14 @@ func (w testWriter) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
+// waitsForDeadline leaves a test out of the short run.
+func waitsForDeadline(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("waits for a deadline")
+	}
+}
+
 // order makes an order with deadlines so long from now. The first is some seconds away: a new guard is given half of that to answer,
 // and on a busy machine it takes that to start one.
 func order(c *bootclock.Clock, p *postgres.Postmaster, fast, quit, kill time.Duration) ha.FenceOrder {
