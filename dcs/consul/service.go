@@ -64,7 +64,8 @@ func (s Service) registration() (*api.AgentServiceRegistration, error) {
 		return nil, fmt.Errorf("read api_url: %w", err)
 	}
 	role := strings.ReplaceAll(string(s.Role), "_", "-")
-	health.Path = "/" + role
+	// The role takes the place of /patroni, with which each api_url ends: the API may be mounted below a path.
+	health.Path = strings.TrimSuffix(strings.TrimSuffix(health.Path, "/"), "/patroni") + "/" + role
 	tags := append(append([]string{}, s.Tags...), role)
 	if s.Role == dcs.RolePrimary {
 		tags = append(tags, "master") // its name before Patroni 4

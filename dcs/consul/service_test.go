@@ -38,7 +38,7 @@ func TestServiceInTheCatalog(t *testing.T) {
 	srv := quick(t)
 	b := open(t, consul.Config{URL: srv.URL})
 	s := consul.Service{
-		Scope: "my_main", Member: "a", Role: dcs.RolePrimary, ConnURL: "postgres://10.0.0.1:5433/postgres", APIURL: api.URL + "/patroni",
+		Scope: "my_main", Member: "a", Role: dcs.RolePrimary, ConnURL: "postgres://10.0.0.1:5433/postgres",
 		Tags: []string{"blue"}, CheckInterval: time.Second, TTL: 30 * time.Second,
 	}
 	type found struct {
@@ -75,15 +75,15 @@ func TestServiceInTheCatalog(t *testing.T) {
 		}
 	}
 	for _, c := range []struct {
-		role dcs.Role
-		path string
-		tags []string
+		role      dcs.Role
+		api, path string
+		tags      []string
 	}{
-		{dcs.RolePrimary, "/primary", []string{"blue", "primary", "master"}},
-		{dcs.RoleStandbyLeader, "/standby-leader", []string{"blue", "standby-leader"}},
-		{dcs.RoleReplica, "/replica", []string{"blue", "replica"}},
+		{dcs.RolePrimary, "/patroni", "/primary", []string{"blue", "primary", "master"}},
+		{dcs.RoleStandbyLeader, "/patroni/", "/standby-leader", []string{"blue", "standby-leader"}},
+		{dcs.RoleReplica, "/db/a/patroni", "/db/a/replica", []string{"blue", "replica"}}, // mounted below a path
 	} {
-		s.Role = c.role
+		s.Role, s.APIURL = c.role, api.URL+c.api
 		if err := b.Register(within(t, limit), s); err != nil {
 			t.Fatal(err)
 		}
