@@ -35,9 +35,10 @@ this cluster is there, it waits, to avoid a second primary. When Patroni is stop
 puts the cluster into version 3, by its system identifier, and the agents continue.
 
 Run it where a member's configuration and data directory are, or name the identifier.`,
-		Example: `  tanistctl -c /etc/patroni/patroni.yml adopt`,
-		Args:    usage(cobra.MaximumNArgs(1)),
-		RunE:    func(cmd *cobra.Command, args []string) error { return a.adopt(cmd.Context(), args, systemID) },
+		Example:           `  tanistctl -c /etc/patroni/patroni.yml adopt`,
+		Args:              usage(cobra.MaximumNArgs(1)),
+		ValidArgsFunction: a.completeClusters(1),
+		RunE:              func(cmd *cobra.Command, args []string) error { return a.adopt(cmd.Context(), args, systemID) },
 	}
 	cmd.Flags().StringVar(&systemID, "system-identifier", "", "system identifier of the cluster, as pg_controldata prints it; by default "+
 		"it is read from the data directory")

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,7 +34,8 @@ func (a *app) etcdCommand() *cobra.Command {
 		Long: "Removes a member whose machine will not come back under its address. One that lost its disk need not be removed: start " +
 			"it\nwith an empty data directory. A removed member that still runs shuts down. One that was added and has never run has no " +
 			"name: give its ID.",
-		Args: usage(cobra.ExactArgs(1)),
+		Args:              usage(cobra.ExactArgs(1)),
+		ValidArgsFunction: a.completeEtcdMembers,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.removeEtcdMember(cmd.Context(), args[0], force)
 		},
@@ -64,6 +66,23 @@ func (a *app) withEtcd(ctx context.Context, f func(ctx context.Context, c *etcd.
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	return f(ctx, c, files)
+}
+
+// completeEtcdMembers offers the members of the embedded etcd: by name, or by ID if they have never run.
+func (a *app) completeEtcdMembers(cmd *cobra.Command, args []string, _ string) (names []string, _ cobra.ShellCompDirective) {
+	if len(args) > 0 {
+		return nil, cobra.ShellCompDirectiveNoFileComp
+	}
+	ctx, cancel := context.WithTimeout(orBackground(cmd.Context()), completionTimeout)
+	defer cancel()
+	_ = a.withEtcd(ctx, func(ctx context.Context, c *etcd.Cluster, _ *etcd.TLS) error { // a prompt is no place for errors
+		list, err := c.List(ctx)
+		for _, m := range list {
+			names = append(names, cmp.Or(m.Name, fmt.Sprintf("%x", m.ID)))
+		}
+		return err
+	})
+	return names, cobra.ShellCompDirectiveNoFileComp
 }
 
 func etcdFiles(e *config.EmbedEtcd) *etcd.TLS {

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -53,6 +54,14 @@ func TestEtcdMembers(t *testing.T) {
 	list, code := run("members")
 	if code != 0 || strings.Count(list, "healthy") != 3 || strings.Count(list, "leader") != 1 {
 		t.Errorf("members: %d\n%s", code, list)
+	}
+	var offered bytes.Buffer
+	shell := &app{out: &offered, err: io.Discard, environ: []string{"PATRONICTL_CONFIG_FILE=" + file}}
+	for ctx.Err() == nil && !strings.Contains(offered.String(), "m2\n") { // completion gives up soon on a busy machine
+		shell.run(ctx, []string{"__complete", "etcd", "remove", ""})
+	}
+	if ctx.Err() != nil {
+		t.Fatal("remove does not complete the names of members")
 	}
 	_, line, _ := strings.Cut(list, "m2 ")
 	id := strings.Fields(line)[0] // a member that has never run has no other name

@@ -55,6 +55,8 @@ func (a *app) explainCommand() *cobra.Command {
 	cmd.Flags().StringVarP(&format, "format", "f", table.Pretty, "pretty or json")
 	cmd.Flags().IntVarP(&show.events, "events", "n", 5, "how many of the last changes to show")
 	cmd.Flags().BoolVarP(&show.all, "all", "a", false, "show every rule that was passed over, not only those of the situation")
+	formats := cobra.FixedCompletions([]string{table.Pretty, "json"}, cobra.ShellCompDirectiveNoFileComp)
+	_ = cmd.RegisterFlagCompletionFunc("format", formats) // the flag exists
 	return cmd
 }
 

@@ -43,6 +43,7 @@ func (a *app) pauseCommand() *cobra.Command {
 	cmd.Flags().StringVar(&member, "member", "", "pause only the standby `NAME`; the others still fail over")
 	cmd.Flags().DurationVar(&lasts, "for", 0, "how long it lasts, as 90m or 2h; by default until resume")
 	cmd.Flags().BoolVar(&wait, "wait", false, "wait until all members know")
+	_ = cmd.RegisterFlagCompletionFunc("member", a.completeMembers) // the flag exists
 	return cmd
 }
 
@@ -67,6 +68,7 @@ func (a *app) resumeCommand() *cobra.Command {
 	cmd.Flags().BoolVar(&wait, "wait", false, "wait until all members know")
 	cmd.Flags().StringVar(&member, "member", "", "resume only the member `NAME`")
 	cmd.Flags().BoolVar(&force, "force", false, "resume even if the last leader has not confirmed the pause")
+	_ = cmd.RegisterFlagCompletionFunc("member", a.completeMembers) // the flag exists
 	return cmd
 }
 
