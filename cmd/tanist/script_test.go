@@ -57,6 +57,8 @@ const patience = 3 * time.Minute
 //	log NAME PATTERN        wait until it has written a line that matches
 //	signal NAME SIGNAL      TERM or HUP
 //	ended NAME CODE         wait for its end, and compare the exit code
+//
+// The demo's script has more: see demoCommands.
 func TestScripts(t *testing.T) {
 	bin := pgtest.BinDir(t)
 	testscript.Run(t, testscript.Params{
@@ -68,7 +70,7 @@ func TestScripts(t *testing.T) {
 			env.Setenv("PGBIN", bin)
 			return nil
 		},
-		Cmds: commands(nil),
+		Cmds: commands(demoCommands),
 	})
 }
 
@@ -177,6 +179,8 @@ func (w *world) start(ts *testscript.TestScript, args []string) {
 	out, in, err := os.Pipe()
 	ts.Check(err)
 	r.cmd.Stdout, r.cmd.Stderr = in, in
+	// If the tests die, it ends in order. It holds the reading end as well, or its last words would kill it by SIGPIPE.
+	r.cmd.SysProcAttr, r.cmd.ExtraFiles = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}, []*os.File{out}
 	ts.Check(r.cmd.Start())
 	in.Close()
 	w.agents[args[0]] = r

@@ -260,8 +260,10 @@ func (d *demo) other(than *host) *host {
 	return nil
 }
 
+// commands are what the user may try. One kills the leader's agent, so the others ask another member.
 func (d *demo) commands() string {
-	first, leader := d.hosts[0], d.host(d.view.leader())
+	leader := d.host(d.view.leader())
+	standby := d.other(leader)
 	return fmt.Sprintf(`Try, in another terminal:
   export PATRONICTL_CONFIG_FILE=%[2]s
   %[1]s list
@@ -270,7 +272,7 @@ func (d *demo) commands() string {
   curl -s http://%[3]s/cluster
   %[4]s
   kill -9 %[5]d   # the agent of %[6]s alone; the demo starts it again after %[7]s`,
-		d.Command, first.configFile(), first.rest, d.psql(), leader.pid(), leader.name, restartPause)
+		d.Command, standby.configFile(), standby.rest, d.psql(), leader.pid(), leader.name, restartPause)
 }
 
 func (d *demo) say(format string, args ...any) { fmt.Fprintf(d.Out, format+"\n", args...) }

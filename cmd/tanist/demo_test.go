@@ -1,0 +1,167 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"regexp"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/tanist-ha/tanist/config"
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/internal/testcluster/procs"
+	"github.com/tanist-ha/tanist/internal/wire"
+)
+
+// demoCommands are what testdata/demo.txtar needs:
+//
+//	demo                    start it under that name; whatever it has started ends with the script
+//	said                    print what it has written so far
+//	take VARIABLE PATTERN   put the group of a pattern in that text into a variable
+//	crash PID               kill one of its processes
+//	get URL                 wait for status 200, and print the body
+//	members FILE            wait until the store of a configuration file can be read, and print its members
+//	tables                  no table is the same as the one before it
+//	alone                   wait until none of its processes is left
+var demoCommands = map[string]worldCommand{
+	"demo": (*world).demo, "said": (*world).said, "take": (*world).take, "crash": (*world).crash,
+	"get": (*world).get, "members": (*world).members, "tables": (*world).tables, "alone": (*world).alone,
+}
+
+// ofTheScript matches the processes that a script has started, and theirs. PostgreSQL's have no environment left.
+func ofTheScript(ts *testscript.TestScript) procs.Match {
+	return procs.Any(procs.WithEnv("TMPDIR="+ts.Getenv("WORK")), procs.InDir(ts.Getenv("WORK")))
+}
+
+func (w *world) demo(ts *testscript.TestScript, _ []string) {
+	w.start(ts, []string{"demo", "demo"})
+	r, ours := w.agents["demo"], ofTheScript(ts)
+	ts.Defer(func() { // before world.close, whose SIGKILL would orphan the agents
+		_ = r.cmd.Process.Signal(syscall.SIGTERM) // it may have ended
+		select {
+		case <-r.ended:
+		case <-time.After(patience):
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), patience)
+		defer cancel()
+		if err := procs.Kill(ctx, ours); err != nil {
+			ts.Logf("end what the demo has left: %v", err)
+		}
+	})
+}
+
+// story is what the demo has written so far.
+func (w *world) story() string {
+	r := w.agents["demo"]
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return strings.Join(r.lines, "\n") + "\n"
+}
+
+func (w *world) said(ts *testscript.TestScript, _ []string) { fmt.Fprint(ts.Stdout(), w.story()) }
+
+func (w *world) take(ts *testscript.TestScript, args []string) {
+	found := regexp.MustCompile("(?m)" + args[1]).FindStringSubmatch(w.story())
+	if found == nil {
+		ts.Fatalf("nothing matches %q:\n%s", args[1], w.story())
+	}
+	ts.Setenv(args[0], found[1])
+}
+
+func (w *world) crash(ts *testscript.TestScript, args []string) {
+	pid, err := strconv.Atoi(args[0])
+	ts.Check(err)
+	if procs.Signal([]int{pid}, ofTheScript(ts), syscall.SIGKILL) != 1 {
+		ts.Fatalf("%d is no process of the demo", pid)
+	}
+}
+
+// eventually asks until there is an answer, and prints it: the killed agent may have led etcd, which then elects.
+func eventually(ts *testscript.TestScript, ask func(ctx context.Context) ([]byte, error)) {
+	again, timeout := time.NewTicker(200*time.Millisecond), time.After(patience)
+	defer again.Stop()
+	for {
+		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+		answer, err := ask(ctx)
+		cancel()
+		if err == nil {
+			fmt.Fprintf(ts.Stdout(), "%s\n", answer)
+			return
+		}
+		select {
+		case <-again.C:
+		case <-timeout:
+			ts.Fatalf("waited in vain: %v", err)
+		}
+	}
+}
+
+func (w *world) get(ts *testscript.TestScript, args []string) {
+	eventually(ts, func(ctx context.Context) ([]byte, error) {
+		request, err := http.NewRequestWithContext(ctx, http.MethodGet, args[0], nil)
+		ts.Check(err)
+		response, err := http.DefaultClient.Do(request)
+		if err != nil {
+			return nil, err
+		}
+		defer response.Body.Close()
+		if response.StatusCode != http.StatusOK {
+			return nil, errors.New(response.Status)
+		}
+		return io.ReadAll(response.Body)
+	})
+}
+
+// members reads the store as tanistctl does. That program is not at hand: these tests may run as a user who cannot build it.
+func (w *world) members(ts *testscript.TestScript, args []string) {
+	cfg, _, err := config.Load(config.Options{Path: args[0]})
+	ts.Check(err)
+	backend, err := wire.Backend(cfg, nil)
+	ts.Check(err)
+	defer backend.Close()
+	client := dcs.NewClient(backend, dcs.Options{Namespace: cfg.Namespace, Scope: cfg.Scope})
+	defer client.Close(context.Background())
+	eventually(ts, func(ctx context.Context) ([]byte, error) {
+		cluster, err := client.Load(ctx)
+		if err != nil {
+			return nil, err
+		}
+		var names []string
+		for _, m := range cluster.Members {
+			names = append(names, m.Name)
+		}
+		if len(names) == 0 { // on a busy machine all leases may have ended
+			return nil, errors.New("the store shows no member")
+		}
+		return json.Marshal(names)
+	})
+}
+
+func (w *world) tables(ts *testscript.TestScript, _ []string) {
+	tables := regexp.MustCompile(`(?m)^\+ Cluster.*\n(?:(?:\||\+-).*\n)+`).FindAllString(w.story(), -1)
+	if len(tables) < 2 {
+		ts.Fatalf("%d tables: does the pattern still find them?", len(tables))
+	}
+	for i, table := range tables[1:] {
+		if table == tables[i] {
+			ts.Fatalf("a table is printed twice in a row:\n%s", table)
+		}
+	}
+}
+
+func (w *world) alone(ts *testscript.TestScript, _ []string) {
+	eventually(ts, func(context.Context) ([]byte, error) { // a process that was killed takes a moment to go
+		if left := procs.Find(ofTheScript(ts)); len(left) > 0 {
+			return nil, fmt.Errorf("the demo has left the processes %v", left)
+		}
+		return nil, nil
+	})
+}
