@@ -64,6 +64,7 @@ func parseMember(b []byte) (MemberData, []string, error) {
 		TanistSlots:      f.str("tanist_slots"),
 		TanistKept:       f.str("tanist_kept"),
 		TanistAils:       f.str("tanist_ails"),
+		TanistUnarchived: f.str("tanist_unarchived"),
 		TanistEarly:      f.str("tanist_early"),
 		TanistHeir:       f.str("tanist_heir"),
 		TanistCopy:       f.str("tanist_copy"),

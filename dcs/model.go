@@ -139,6 +139,7 @@ type MemberData struct {
 	TanistSlots            string                   `json:"tanist_slots,omitempty"`      // a warning: its replication slots keep so much WAL that disk space runs out, or it lacks some
 	TanistCopy             string                   `json:"tanist_copy,omitempty"`       // progress of the copy that fills its data directory, or why that has failed
 	TanistAils             string                   `json:"tanist_ails,omitempty"`       // problems of its server or its disks, in sentences
+	TanistUnarchived       string                   `json:"tanist_unarchived,omitempty"` // which of its WAL files could not be archived, and why
 	TanistEarly            string                   `json:"tanist_early,omitempty"`      // whose commits do not wait for the synchronous standbys
 	TanistCause            string                   `json:"tanist_cause,omitempty"`      // why it gave the leader key up last
 	TanistHeir             string                   `json:"tanist_heir,omitempty"`       // the member that it has given the leader key up for, because that member has all of its WAL

@@ -241,7 +241,7 @@ func (v *View) notices(now time.Time) []string {
 	}
 	n = append(n, v.ailNotices()...)
 	if p := v.Local.ArchiveProblem; p != "" {
-		n = append(n, "the archive lacks part of the WAL: "+p)
+		n = append(n, "the archive lacks WAL of "+v.Self.Name+": "+p)
 	}
 	if j := v.ClockJump; !j.At.IsZero() {
 		n = append(n, j.String())

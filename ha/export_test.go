@@ -1,6 +1,10 @@
 package ha
 
-import "time"
+import (
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+)
 
 // Endless is an action that takes no time, changes nothing, and may be asked for over and over.
 type Endless struct{ Quit }
@@ -9,6 +13,12 @@ func (Endless) begun(time.Time, *View, uint64) {}
 
 // LeftOut is for tests.
 var LeftOut = leftOut
+
+// Trouble reports whether a decision is logged as a warning.
+var Trouble = (*View).trouble
+
+// Member is the member key of a node whose server runs.
+func Member(v *View) dcs.MemberData { return v.memberAs(dcs.StateRunning) }
 
 // Fit makes ttl, loop_wait and retry_timeout fit together.
 func Fit(ttl, loop, retry, least int64) (fitTTL, fitLoop, fitRetry int64) {

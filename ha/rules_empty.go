@@ -98,11 +98,14 @@ func emptyClone(now time.Time, v *View) Verdict {
 	if src == nil {
 		return wait("the leader %s publishes no address to clone from", lm.Name)
 	}
-	late := ""
+	why := ""
 	for _, m := range v.tooOldToCopy() {
-		late += "; " + m + " is tagged clonefrom, and is too far behind"
+		why += "; " + m + " is tagged clonefrom, and is too far behind"
 	}
-	return act("trying to bootstrap from "+src.Name+late, RunTask{Task: v.clone(src), Why: WhyRejoin})
+	if l := v.last(postgres.TaskClone); l != nil && l.Fault != nil && v.Peers[src.Name].CloneFailed.Before(l.At) {
+		why += "; the last copy failed: " + l.Fault.Text // from another source, so no pause tells it
+	}
+	return act("trying to bootstrap from "+src.Name+why, RunTask{Task: v.clone(src), Why: WhyRejoin})
 }
 
 // clone is the task that copies the cluster from u, or with nil from a backup.

@@ -188,22 +188,33 @@ func followStopToRewind(now time.Time, v *View) Verdict {
 }
 
 // followArchive archives the remaining WAL of a server that was stopped as a primary. No other member can archive these files, a rewind or
-// a clone deletes them, and a standby does not archive. The member rejoins after five minutes at the latest.
+// a clone deletes them, and a standby does not archive. A server that was started without an upstream meanwhile is stopped for it. The
+// member rejoins after five minutes at the latest.
 func followArchive(now time.Time, v *View) Verdict {
-	o := &v.Local.Obs
+	o, tried := &v.Local.Obs, v.last(postgres.TaskArchive)
 	_, diverged := v.diverged()
 	switch {
-	case v.running() || o.Unarchived == 0:
+	case o.Unarchived == 0:
 		return pass("nothing is left to archive, or the server archives it")
-	case v.Local.Archived:
+	case v.running() && !v.rejoinsRunning():
+		return pass("the server is not about to get its first upstream")
+	case v.Local.Archived, v.running() && tried != nil && tried.At.After(v.Rejoin.Since):
 		return pass("archiving was already tried")
 	case v.Rejoin.Lineage == nil:
 		return pass("it is not known which part of our WAL the leader has")
 	case !diverged && v.Settings.Postgres.Parameter(postgres.RoleReplica, "archive_mode") == "always":
 		return pass("a standby archives it, too")
+	case v.running():
+		return act(fmt.Sprintf("stopping the standby to archive %d remaining WAL files before it streams", o.Unarchived),
+			RunTask{Task: v.orderly(now, postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast}), Why: WhyRejoin})
 	}
 	return act(fmt.Sprintf("archiving %d remaining WAL files before this member rejoins", o.Unarchived),
 		RunTask{Task: postgres.Task{Kind: postgres.TaskArchive, Lineage: v.Rejoin.Lineage}, Why: WhyRejoin})
+}
+
+// rejoinsRunning reports whether a standby that got no upstream from us, and does not stream, is about to follow the leader.
+func (v *View) rejoinsRunning() bool {
+	return v.Local.Upstream == nil && !v.Local.NotStreaming.IsZero() && v.repointed() && v.verdict().Divergence == postgres.DivergenceNone
 }
 
 // archiveTooSlow is why archiving is given up for good.
@@ -352,7 +363,7 @@ func followStarved(now time.Time, v *View) Verdict {
 	if first != "" {
 		return wait("the replay is paused: %s; %s restarts first", why, first).until(end)
 	}
-	return v.feed(why)
+	return v.feed(now, why)
 }
 
 // followUpstream points the standby at the leader, or at the member that replicatefrom names.

@@ -306,7 +306,7 @@ func leaderNotReady(now time.Time, v *View) Verdict {
 // leaderStarved restarts a standby that holds the key and cannot be promoted without a restart: it then starts as a standby first.
 func leaderStarved(now time.Time, v *View) Verdict {
 	if why := v.starved(); why != "" {
-		return v.feed(why)
+		return v.feed(now, why)
 	}
 	return pass("no insufficient setting has paused the replay")
 }

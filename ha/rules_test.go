@@ -2,6 +2,7 @@ package ha_test
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/ha/hatest"
+	"github.com/tanist-ha/tanist/postgres"
 )
 
 // TestRules decides in the situations of testdata/rules. Each block is a situation (see hatest.Situation) and what a node does in it:
@@ -53,6 +55,37 @@ func TestRuleCoverage(t *testing.T) {
 		if !covered[id] {
 			t.Errorf("no situation in testdata/rules names the rule %s and needs it", id)
 		}
+	}
+}
+
+// A replication client that hangs must not hold up any clean stop.
+func TestEachFastStopIsBounded(t *testing.T) {
+	eachSituation(t, func(t *testing.T, d *datadriven.TestData, s *hatest.Situation) string {
+		for _, a := range ha.Decide(s.Now, &s.View).Do {
+			if run, ok := a.(ha.RunTask); ok && run.Task.Stop == postgres.StopFast && run.Task.Patience == 0 {
+				t.Errorf("%s: the stop waits for replication clients without a limit", d.Pos)
+			}
+		}
+		return d.Expected
+	})
+}
+
+// A decision that reports a failure is logged as a warning. One of normal operation is not.
+func TestFailuresAreWarnings(t *testing.T) {
+	failure := regexp.MustCompile(`failed (a moment ago|\d+ times): (could not start|pg_basebackup)|the last copy failed|pg_rewind failed|the promotion failed`)
+	normal := regexp.MustCompile(`^(no action\.|following \w+$|starting as a secondary$|trying to bootstrap from \w+$)`)
+	seen := map[bool]int{}
+	eachSituation(t, func(t *testing.T, d *datadriven.TestData, s *hatest.Situation) string {
+		reason := ha.Decide(s.Now, &s.View).Reason
+		if want := failure.MatchString(reason.Text); want || normal.MatchString(reason.Text) {
+			if seen[want]++; ha.Trouble(&s.View, reason) != want {
+				t.Errorf("%s: %q is a warning: %t, want %t", d.Pos, reason.Text, !want, want)
+			}
+		}
+		return d.Expected
+	})
+	if seen[true] == 0 || seen[false] == 0 {
+		t.Errorf("the patterns match %d failures and %d normal decisions", seen[true], seen[false])
 	}
 }
 

@@ -75,7 +75,7 @@ func vacantNotReady(now time.Time, v *View) Verdict {
 // vacantStarved restarts a standby that cannot be promoted without a restart. It does not wait for others: there is no leader.
 func vacantStarved(now time.Time, v *View) Verdict {
 	if why := v.starved(); why != "" {
-		return v.feed(why)
+		return v.feed(now, why)
 	}
 	return pass("no insufficient setting has paused the replay")
 }

@@ -48,7 +48,9 @@ func (v *View) outdated(now time.Time) string {
 		return ""
 	case v.Local.Astray != "":
 		return "it has diverged from the leader: " + v.Local.Astray
-	case v.other() == nil || !feeds(m) || m.Data.State != dcs.StateRunning || v.Local.Obs.SQL.Restores:
+	case v.other() == nil || !feeds(m) || m.Data.State != dcs.StateRunning:
+		return ""
+	case v.Local.Obs.SQL.Restores && (v.Settings.Tags.NoStream || !v.repointed()): // it reads the archive, and gets an upstream only if its WAL fits
 		return ""
 	case v.Local.UpstreamSet && v.Local.Upstream == nil:
 		return "it runs without an upstream until its WAL is compared with the leader's"
@@ -65,9 +67,9 @@ func (v *View) restartPatience() time.Duration { return max(3*v.Settings.LoopWai
 const restartSettle = time.Second
 
 // feed stops a starved standby; it is started with what it needs.
-func (v *View) feed(why string) Verdict {
+func (v *View) feed(now time.Time, why string) Verdict {
 	return act("the replay is paused, and resumes after a restart: "+why,
-		RunTask{Task: postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast}, Why: WhySettings})
+		RunTask{Task: v.orderly(now, postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast}), Why: WhySettings})
 }
 
 // restartsFirst names a standby that restarts now, or is to do so before us; "": nobody.

@@ -20,6 +20,10 @@ func TestOutdated(t *testing.T) {
 		"the leader is down, too":         {"me a\nupstream b\nleader b\nmember b primary crashed\nlocal standby lsn 0/100 not-streaming -1h", ""},
 		"nobody leads":                    {"me a\nupstream b\nmember b replica running\nvacant since -1h last b\nlocal standby lsn 0/100 not-streaming -1h", ""},
 		"of nobody":                       {"me a\nupstream none\nleader b\nmember b primary running\nlocal standby lsn 0/100 not-streaming -1s", "it runs without an upstream"},
+		"it reads the archive":            {follows + "local standby lsn 0/100 restores not-streaming -1h", ""},
+		"the archive alone, by its tag":   {"me a\ntags nostream\nleader b\nmember b primary running\nlocal standby lsn 0/100 restores not-streaming -1h", ""},
+		"of nobody, with an archive":      {"me a\nupstream none\nleader b\nmember b primary running\nlocal standby lsn 0/100 restores not-streaming -1s", "it runs without an upstream"},
+		"adopted, with an archive":        {"me a\nleader b\nmember b primary running\nlocal standby lsn 0/100 restores not-streaming -30s", "it does not stream"},
 		"on a branch that was left":       {follows + diverged + "local standby lsn 0/100 not-streaming -4s", "it has diverged from the leader: the upstream left timeline 1 at 0/90"},
 		"on a timeline of its own":        {follows + "rejoin lineage tl 1 lsn 0/200\ntask lineage\nlocal standby tl 3 lsn 0/100 not-streaming -4s", "it has diverged from the leader: "},
 		"on a branch, and it streams now": {follows + diverged + "local standby lsn 0/100 streaming", ""},
@@ -36,7 +40,20 @@ func TestOutdated(t *testing.T) {
 			if got := s.View.Local.Outdated; !strings.HasPrefix(got, tc.want) || (got == "") != (tc.want == "") {
 				t.Errorf("%s: %q, want %q", name, got, tc.want)
 			}
+			if got := ha.Member(&s.View).TanistOutdated; got != s.View.Local.Outdated { // /replica and list read it there
+				t.Errorf("%s: the member key says %q", name, got)
+			}
 			s.View.Rejoin.Lineage = nil
 		}
+	}
+}
+
+// Files that could not be archived are named in the member key, for list.
+func TestHoleInTheArchiveIsPublished(t *testing.T) {
+	const why = "5 WAL files, from A to E: archive_command is empty"
+	s := situation(t, "me a\nlocal down unarchived 5\nleader b\nmember b primary running\ntask archive", nil)
+	v := ha.Fold(s.Now, s.View, ha.TaskDone{ID: s.View.Task.ID, Fault: &ha.Fault{Kind: ha.FaultOther, Text: why}})
+	if got := ha.Member(&v).TanistUnarchived; got != why {
+		t.Errorf("the member key says %q, want %q", got, why)
 	}
 }

@@ -53,7 +53,7 @@ type Observation struct {
 	// Ails is what is wrong with the server and its disks, although it may run.
 	Ails []Ailment `json:",omitempty"`
 
-	// Unarchived is the number of WAL files that a stopped server left unarchived. A running server archives them itself.
+	// Unarchived is the number of WAL files that wait for the archive while the server is down or a standby. A primary archives them itself.
 	Unarchived int `json:",omitempty"`
 }
 

@@ -48,6 +48,9 @@ func (a *app) notices(c dcs.Cluster) []string {
 		if m.Data.TanistAils != "" {
 			out = append(out, "the server of "+m.Name+" is unhealthy: "+m.Data.TanistAils)
 		}
+		if m.Data.TanistUnarchived != "" {
+			out = append(out, "the archive lacks WAL of "+m.Name+": "+m.Data.TanistUnarchived)
+		}
 		if m.Data.TanistSlots != "" {
 			out = append(out, m.Data.TanistSlots)
 		}

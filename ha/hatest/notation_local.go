@@ -14,7 +14,7 @@ var ourPostmaster = postgres.Postmaster{PID: 100, Start: 100}
 // STATE] [control-tl N] [signal] [sysid ID] [runs] [silent] [lsn LSN] [refuses] [history N@LSN ...] and [seen TIME] [stale] [disturbed
 // TIME] [closed] [held TIME] [streaming] [paused] [lacks TIME] [not-streaming TIME] [crashed TIME] [unswept] [was-primary] [cloned]
 // [start-failed N TIME] [stray-history] [promotion-asked] [asked] [never-consistent] [ails KIND TIME] [silent-since TIME]
-// [relieved KIND TIME] [elsewhere TIME] [unarchived N] [checkpoint LSN] [version N]. A STATE has hyphens.
+// [relieved KIND TIME] [elsewhere TIME] [unarchived N] [restores] [checkpoint LSN] [version N]. A STATE has hyphens.
 func readLocal(s *situation, w *words) {
 	l := &s.v.Local
 	kind := w.next()
@@ -169,6 +169,8 @@ func (s *situation) localState(x string, w *words) bool {
 		o.Postmaster, o.Accepting = &pm, postgres.AcceptingStarting
 	case "silent": // it runs and does not answer
 		o.SQL, o.SQLError, o.Accepting = nil, "timeout", postgres.AcceptingNo
+	case "restores": // it has a restore_command
+		o.SQL.Restores = true
 	case "paused":
 		o.SQL.ReplayPaused = true
 	case "lacks":

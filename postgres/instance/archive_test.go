@@ -38,6 +38,12 @@ func TestArchiveBehind(t *testing.T) {
 		t.Fatalf("%d files are left to archive, want 3 at least", left)
 	}
 
+	n.must(postgres.Task{Kind: postgres.TaskStart}) // as while nobody leads: a standby keeps the files, and does not archive them
+	if left := n.look().Unarchived; left < 3 {
+		t.Fatalf("a standby without an upstream has %d files left to archive, want 3 at least", left)
+	}
+	n.must(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast})
+
 	mustWrite(t, script, "echo the archive is full; exit 1")
 	task := postgres.Task{Kind: postgres.TaskArchive, Lineage: &postgres.Lineage{Timeline: 1}}
 	inVain, giveUp := context.WithCancelCause(t.Context())

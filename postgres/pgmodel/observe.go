@@ -23,10 +23,10 @@ func (s *Server) Observe() postgres.Observation {
 	if newest := s.newestFile(); s.standby && newest > s.controlTL {
 		o.Target = &postgres.Lineage{Timeline: newest, History: s.files[newest]}
 	}
+	if s.unarchived > 0 && (s.pid == 0 || s.inRecovery) {
+		o.Unarchived = 3
+	}
 	if s.pid == 0 {
-		if s.unarchived > 0 {
-			o.Unarchived = 3
-		}
 		return o
 	}
 	o.Postmaster, o.PromotionAsked = &postgres.Postmaster{PID: s.pid, Start: uint64(s.pid)}, s.asked == s.pid

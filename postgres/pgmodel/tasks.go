@@ -267,6 +267,7 @@ func (j *Job) follow() {
 			j.fail(errors.New("the server is not a running standby"))
 			return
 		}
+		j.s.keepsArchive(j.task.Upstream != nil, "given an upstream")
 		j.s.follow(j.task.Upstream)
 		j.s.shut = false
 		j.done(postgres.Outcome{})

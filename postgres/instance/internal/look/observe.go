@@ -129,7 +129,7 @@ func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 	case err == nil:
 		o.SQL, o.Older, o.Accepting = facts, older, postgres.AcceptingYes
 		if facts.InRecovery {
-			o.Lacks = e.lacks(r, d.control)
+			o.Lacks, o.Unarchived = e.lacks(r, d.control), len(d.unarchived)
 		}
 	default:
 		o.SQLError = err.Error()
