@@ -28,7 +28,7 @@ func demoCommand() *cobra.Command {
 		Short: "Run a cluster of three on this machine, and fail it over",
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGINT, syscall.SIGTERM)
+			ctx, stop := demoContext(cmd.Context())
 			defer stop()
 			if os.Geteuid() == 0 {
 				return runDemoUnprivileged(ctx)
@@ -41,6 +41,16 @@ func demoCommand() *cobra.Command {
 	cmd.Flags().BoolVar(&once, "once", false, "exit after the demo scenario")
 	cmd.Flags().BoolVar(&keep, "keep", false, "leave the folder behind, with data and logs")
 	return cmd
+}
+
+// demoContext ends with each signal that would otherwise kill the demo and leave its agents running.
+func demoContext(ctx context.Context) (context.Context, context.CancelFunc) {
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // a write to a closed output returns an error instead
+	ends := []os.Signal{syscall.SIGINT, syscall.SIGTERM}
+	if !signal.Ignored(syscall.SIGHUP) { // as by nohup
+		ends = append(ends, syscall.SIGHUP)
+	}
+	return signal.NotifyContext(ctx, ends...)
 }
 
 // ctlCommand is how the user, in the folder that this was called from, calls the operator's tool.

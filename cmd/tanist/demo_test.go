@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
+	"os/signal"
 	"regexp"
 	"strconv"
 	"strings"
@@ -21,9 +23,10 @@ import (
 	"github.com/tanist-ha/tanist/internal/wire"
 )
 
-// demoCommands are what testdata/demo.txtar needs:
+// demoCommands are what the demo's scripts need:
 //
-//	demo                    start it under that name; whatever it has started ends with the script
+//	demo ARGS...            start it under that name; whatever it has started ends with the script
+//	unplug                  close the pipe that it writes to
 //	said                    print what it has written so far
 //	take VARIABLE PATTERN   put the group of a pattern in that text into a variable
 //	crash PID               kill one of its processes
@@ -33,7 +36,7 @@ import (
 //	alone                   wait until none of its processes is left
 var demoCommands = map[string]worldCommand{
 	"demo": (*world).demo, "said": (*world).said, "take": (*world).take, "crash": (*world).crash,
-	"get": (*world).get, "members": (*world).members, "tables": (*world).tables, "alone": (*world).alone,
+	"get": (*world).get, "members": (*world).members, "tables": (*world).tables, "alone": (*world).alone, "unplug": (*world).unplug,
 }
 
 // ofTheScript matches the processes that a script has started, and theirs. PostgreSQL's have no environment left.
@@ -41,8 +44,11 @@ func ofTheScript(ts *testscript.TestScript) procs.Match {
 	return procs.Any(procs.WithEnv("TMPDIR="+ts.Getenv("WORK")), procs.InDir(ts.Getenv("WORK")))
 }
 
-func (w *world) demo(ts *testscript.TestScript, _ []string) {
-	w.start(ts, []string{"demo", "demo"})
+func (w *world) demo(ts *testscript.TestScript, args []string) {
+	if signal.Ignored(syscall.SIGHUP) { // under nohup: the demo would inherit that, but it does not inherit a handler
+		signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP)
+	}
+	w.start(ts, append([]string{"demo", "demo"}, args...))
 	r, ours := w.agents["demo"], ofTheScript(ts)
 	ts.Defer(func() { // before world.close, whose SIGKILL would orphan the agents
 		_ = r.cmd.Process.Signal(syscall.SIGTERM) // it may have ended
@@ -57,6 +63,8 @@ func (w *world) demo(ts *testscript.TestScript, _ []string) {
 		}
 	})
 }
+
+func (w *world) unplug(ts *testscript.TestScript, _ []string) { ts.Check(w.agents["demo"].out.Close()) }
 
 // story is what the demo has written so far.
 func (w *world) story() string {

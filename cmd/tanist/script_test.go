@@ -109,6 +109,7 @@ type world struct {
 // running is an agent in the background.
 type running struct {
 	cmd   *exec.Cmd
+	out   io.Closer // our end of its output
 	ended chan struct{}
 
 	mu    sync.Mutex
@@ -179,8 +180,7 @@ func (w *world) start(ts *testscript.TestScript, args []string) {
 	out, in, err := os.Pipe()
 	ts.Check(err)
 	r.cmd.Stdout, r.cmd.Stderr = in, in
-	// If the tests die, it ends in order. It holds the reading end as well, or its last words would kill it by SIGPIPE.
-	r.cmd.SysProcAttr, r.cmd.ExtraFiles = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}, []*os.File{out}
+	r.cmd.SysProcAttr, r.out = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}, out // if the tests die, it ends in order
 	ts.Check(r.cmd.Start())
 	in.Close()
 	w.agents[args[0]] = r

@@ -33,6 +33,9 @@ type demo struct {
 
 // Run runs the demo scenario. It returns an error if a step did not succeed; by then everything has been stopped.
 func Run(ctx context.Context, o Options) (err error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	o.Out = output{o.Out, cancel}
 	d := &demo{Options: o}
 	if d.folder, err = os.MkdirTemp("", "tanist-demo-"); err != nil {
 		return fmt.Errorf("make the folder: %w", err)
@@ -42,14 +45,32 @@ func Run(ctx context.Context, o Options) (err error) {
 		return err
 	}
 	defer func() {
+		failed := err != nil && ctx.Err() == nil
+		if err != nil && !failed {
+			err = fmt.Errorf("the demo was interrupted: %w", context.Cause(ctx))
+		}
 		d.say("\nStopping everything ...")
 		d.stopAll()
-		err = errors.Join(err, d.cleanUp(err != nil))
+		err = errors.Join(err, d.cleanUp(failed))
 	}()
 	if err := d.setUp(); err != nil {
 		return err
 	}
 	return d.tell(ctx)
+}
+
+// output ends the demo when nobody reads it any more.
+type output struct {
+	to  io.Writer
+	end context.CancelCauseFunc
+}
+
+func (o output) Write(p []byte) (int, error) {
+	n, err := o.to.Write(p)
+	if err != nil {
+		o.end(err)
+	}
+	return n, err
 }
 
 // cleanUp removes the folder, some hundred MB of it, unless somebody wants to look into it.
