@@ -19,7 +19,12 @@ func TestMemoryOfTheProgram(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds the program")
 	}
-	programs, err := testcluster.Build(t.Context())
+	built, err := testcluster.Build(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer built.Remove()
+	programs, err := built.Replace(built.Dir) // the worst case: a file that was written in one piece is cached in the largest folios
 	if err != nil {
 		t.Fatal(err)
 	}

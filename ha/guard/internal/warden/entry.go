@@ -86,10 +86,12 @@ func guard() {
 	}
 	w.title = unsafe.Slice(unsafe.StringData(os.Args[0]), TitleBytes) // the kernel's own copy: what ps shows
 	w.setTitle()
-	forgetCode()
+	program := programSpans()
+	limitFaults(program)
+	forgetCode(program)
 	touchCode()
 	w.rehearse()
-	w.locked = lockMemory()
+	w.locked = lockMemory(program)
 	w.run()
 	os.Exit(0)
 }

@@ -86,55 +86,82 @@ const (
 	pageFromFile = 1 << 61 // as it is in the file: nobody has written to it
 )
 
-// forgetCode gives back the pages of the program that were read on the way here: the kernel maps sixteen for each that is touched, and the
-// initialisation of the runtime and of other packages touches megabytes that a guard has no use for. They stay in the page cache. A page
-// that was written to (relocations of a program that is linked dynamically) exists nowhere else, and is kept.
-func forgetCode() {
-	forget := func(from, to uintptr) bool {
-		_, _, errno := syscall.Syscall(unix.SYS_MADVISE, from, to-from, unix.MADV_DONTNEED)
-		return errno == 0
+// span is a range of addresses.
+type span struct{ from, to uintptr }
+
+// programSpans are the mappings of code and tables. Code comes first, as it would have to be read from a disk that may hang.
+func programSpans() []span { return append(mappings("r-x"), mappings("r--")...) }
+
+// faultWindow is how much of a file the kernel maps around a page that is touched, unless the page is part of a large folio.
+const faultWindow = 64 << 10
+
+// limitFaults keeps each page fault within faultWindow. Recent kernels map a whole folio of the page cache, up to 2 MB,
+// and a few of those are more than an ordinary user may lock. A fault never goes beyond its mapping, so a harmless flag on every other
+// window cuts the mappings into pieces.
+func limitFaults(program []span) {
+	for _, s := range program {
+		for at := s.from &^ (faultWindow - 1); at < s.to; at += 2 * faultWindow {
+			advise(max(at, s.from), min(at+faultWindow, s.to), unix.MADV_DONTDUMP)
+		}
 	}
-	eachRun("r-x", pagePresent|pageFromFile, forget)
-	eachRun("r--", pagePresent|pageFromFile, forget)
+}
+
+// forgetCode gives back the pages of the program that were read on the way here: the initialisation of the runtime and of other packages
+// touches megabytes that a guard has no use for. They stay in the page cache. A page that was written to (relocations of a program that is
+// linked dynamically) exists nowhere else, and is kept.
+func forgetCode(program []span) {
+	eachRun(program, pagePresent|pageFromFile, func(from, to uintptr) bool { return advise(from, to, unix.MADV_DONTNEED) })
+}
+
+func advise(from, to, advice uintptr) bool {
+	_, _, errno := syscall.Syscall(unix.SYS_MADVISE, from, to-from, advice)
+	return errno == 0
 }
 
 // lockMemory keeps in memory what is there, page by page: Go reserves far more address space than an ordinary user may lock, so mlockall
-// is out of the question. Code comes first, as it would have to be read from a disk that may hang. It reports whether everything was locked.
-func lockMemory() bool {
-	code := eachRun("r-x", pagePresent, lock)
-	tables := eachRun("r--", pagePresent, lock)
-	data := eachRun("rw-", pagePresent, lock)
-	return code && tables && data
+// is out of the question. It reports whether everything was locked.
+func lockMemory(program []span) bool {
+	data := mappings("rw-") // first, so that no page is touched after its turn
+	code := eachRun(program, pagePresent, lock)
+	return eachRun(data, pagePresent, lock) && code
 }
 
-// eachRun calls f for each run of pages, of the mappings that have these permissions, whose entries have all bits of want. It reports whether
-// f always returned true.
-func eachRun(permissions string, want uint64, f func(from, to uintptr) bool) bool {
-	raw, err := os.ReadFile("/proc/self/maps")
-	if err != nil {
-		return false
-	}
+// eachRun calls f for each run of pages in spans whose entries have all bits of want. It reports whether there are spans, and f always
+// returned true.
+func eachRun(spans []span, want uint64, f func(from, to uintptr) bool) bool {
 	fd, err := unix.Open("/proc/self/pagemap", unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return false
 	}
 	defer unix.Close(fd)
-	all := true
-	for line := range strings.Lines(string(raw)) {
-		if from, to, ok := mapping(line, permissions); ok {
-			all = eachRunOf(fd, from, to, want, f) && all
-		}
+	all := len(spans) > 0
+	for _, s := range spans {
+		all = eachRunOf(fd, s.from, s.to, want, f) && all
 	}
 	return all
 }
 
+// mappings lists the mappings that have these permissions; none if that cannot be read.
+func mappings(permissions string) (spans []span) {
+	raw, err := os.ReadFile("/proc/self/maps")
+	if err != nil {
+		return nil
+	}
+	for line := range strings.Lines(string(raw)) {
+		if from, to, ok := mapping(line, permissions); ok {
+			spans = append(spans, span{from, to})
+		}
+	}
+	return spans
+}
+
 // mapping reads a line of /proc/PID/maps if its permissions begin with these. The kernel's own mappings are left out.
 func mapping(line, permissions string) (from, to uintptr, ok bool) {
-	span, rest, _ := strings.Cut(line, " ")
+	addresses, rest, _ := strings.Cut(line, " ")
 	if !strings.HasPrefix(rest, permissions) || strings.Contains(rest, "[v") {
 		return 0, 0, false
 	}
-	first, last, _ := strings.Cut(span, "-")
+	first, last, _ := strings.Cut(addresses, "-")
 	a, err1 := strconv.ParseUint(first, 16, 64)
 	b, err2 := strconv.ParseUint(last, 16, 64)
 	return uintptr(a), uintptr(b), err1 == nil && err2 == nil
