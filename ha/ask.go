@@ -241,7 +241,7 @@ func (v *View) notices(now time.Time) []string {
 	}
 	n = append(n, v.ailNotices()...)
 	if p := v.Local.ArchiveProblem; p != "" {
-		n = append(n, "the archive lacks WAL of "+v.Self.Name+": "+p)
+		n = append(n, "WAL of "+v.Self.Name+" was not archived: "+p) // as tanistctl says it, so that it shows once
 	}
 	if j := v.ClockJump; !j.At.IsZero() {
 		n = append(n, j.String())

@@ -1,6 +1,7 @@
 package ha
 
 import (
+	"fmt"
 	"time"
 
 	"github.com/tanist-ha/tanist/postgres"
@@ -54,6 +55,7 @@ func (a RunTask) begun(now time.Time, v *View, id uint64) {
 	if a.Why == WhySlots {
 		v.Configured.Copied = v.copyAttempt(now)
 	}
+	foldUnarchived(v, a.Task)
 	v.Task = &TaskView{ID: id, Task: a.Task, Why: a.Why, Since: now}
 	foldTaskBegun(now, v, a)
 }
@@ -130,3 +132,19 @@ func (a Reply) begun(_ time.Time, v *View, _ uint64) {
 }
 
 func (a Quit) begun(_ time.Time, v *View, _ uint64) { v.Done, v.Fatal = true, a.Problem }
+
+// foldUnarchived notes the files that a task gives up before they had their turn: reinit and maintenance mode do not wait for the archive.
+func foldUnarchived(v *View, t postgres.Task) {
+	n, when := v.Local.Obs.Unarchived, ""
+	switch {
+	case n == 0 || v.triedArchiving() || v.standbysArchive():
+		return
+	case t.Kind == postgres.TaskWipe && !t.Rename:
+		when = "the data directory was emptied"
+	case t.Kind == postgres.TaskFollow && v.rejoinsRunning():
+		when = "the server began to follow the leader"
+	default:
+		return
+	}
+	v.Local.ArchiveProblem = fmt.Sprintf("%d WAL files were still waiting when %s (hint: if the archive lacks them, take a new base backup)", n, when)
+}

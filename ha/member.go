@@ -35,7 +35,7 @@ func (v *View) memberAs(state dcs.State) dcs.MemberData {
 	if v.memberPaused() && !v.changing() {
 		m.Tags = with(m.Tags, PausedTag, any(true))
 	}
-	m.TanistCopy, m.TanistUnarchived = brief(v.copying()), brief(v.Local.ArchiveProblem)
+	m.TanistCopy, m.TanistUnarchived = v.copying(), v.Local.ArchiveProblem
 	if !v.leads() && v.other() == nil { // what we read last may still show the key that we gave up
 		m.TanistCause = v.GaveUp
 	}
@@ -89,18 +89,14 @@ func (v *View) unreservedTimeline() uint64 {
 
 // copying is what others read of the copy that fills our data directory: how far it is, and what has failed.
 func (v *View) copying() string {
+	const most = 300 // letters
+	text := ""
 	switch t, l := v.Task, v.last(postgres.TaskClone); {
 	case t != nil && (t.Task.Kind == postgres.TaskClone || t.Task.Kind == postgres.TaskBootstrap):
-		return t.Text
+		text = t.Text
 	case t == nil && v.noData() && l != nil && l.Fault != nil:
-		return "failed: " + l.Fault.Text
+		text = "failed: " + l.Fault.Text
 	}
-	return ""
-}
-
-// brief cuts a text for the member key: each member hears of each change of a key.
-func brief(text string) string {
-	const most = 300 // letters
 	if letters := []rune(text); len(letters) > most {
 		text = string(letters[:most]) + "… (explain has the rest)"
 	}

@@ -191,18 +191,18 @@ func followStopToRewind(now time.Time, v *View) Verdict {
 // a clone deletes them, and a standby does not archive. A server that was started without an upstream meanwhile is stopped for it. The
 // member rejoins after five minutes at the latest.
 func followArchive(now time.Time, v *View) Verdict {
-	o, tried := &v.Local.Obs, v.last(postgres.TaskArchive)
+	o := &v.Local.Obs
 	_, diverged := v.diverged()
 	switch {
 	case o.Unarchived == 0:
 		return pass("nothing is left to archive, or the server archives it")
 	case v.running() && !v.rejoinsRunning():
 		return pass("the server is not about to get its first upstream")
-	case v.Local.Archived, v.running() && tried != nil && tried.At.After(v.Rejoin.Since):
+	case v.triedArchiving():
 		return pass("archiving was already tried")
 	case v.Rejoin.Lineage == nil:
 		return pass("it is not known which part of our WAL the leader has")
-	case !diverged && v.Settings.Postgres.Parameter(postgres.RoleReplica, "archive_mode") == "always":
+	case !diverged && v.standbysArchive():
 		return pass("a standby archives it, too")
 	case v.running():
 		return act(fmt.Sprintf("stopping the standby to archive %d remaining WAL files before it streams", o.Unarchived),
@@ -211,14 +211,6 @@ func followArchive(now time.Time, v *View) Verdict {
 	return act(fmt.Sprintf("archiving %d remaining WAL files before this member rejoins", o.Unarchived),
 		RunTask{Task: postgres.Task{Kind: postgres.TaskArchive, Lineage: v.Rejoin.Lineage}, Why: WhyRejoin})
 }
-
-// rejoinsRunning reports whether a standby that got no upstream from us, and does not stream, is about to follow the leader.
-func (v *View) rejoinsRunning() bool {
-	return v.Local.Upstream == nil && !v.Local.NotStreaming.IsZero() && v.repointed() && v.verdict().Divergence == postgres.DivergenceNone
-}
-
-// archiveTooSlow is why archiving is given up for good.
-const archiveTooSlow = "five minutes were not enough to archive what is left"
 
 // followRewind rewinds, once the leader has made its checkpoint.
 func followRewind(now time.Time, v *View) Verdict {

@@ -3,8 +3,10 @@ package ha_test
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/postgres"
 )
 
 // TestOutdated says which running standbys show readers something else than what the leader has.
@@ -46,6 +48,41 @@ func TestOutdated(t *testing.T) {
 			s.View.Rejoin.Lineage = nil
 		}
 	}
+}
+
+// Reinit and maintenance mode do not wait for the archive. They say what they leave out.
+func TestSkippedArchivingIsPublished(t *testing.T) {
+	const cluster = "me a\nleader b\nmember b primary running\nrejoin lineage tl 2 lsn 0/200 switches 1@0/F4\n"
+	const idle = "local standby lsn 0/90 not-streaming -1s unarchived 5\n"
+	wipe, follow := postgres.Task{Kind: postgres.TaskWipe}, postgres.Task{Kind: postgres.TaskFollow, Upstream: &postgres.Upstream{Name: "b"}}
+	for name, tc := range map[string]struct {
+		situation string
+		task      postgres.Task
+		named     bool
+	}{
+		"reinit":                        {"local down lsn 0/90 unarchived 5", wipe, true},
+		"reinit, nothing is left":       {"local down lsn 0/90", wipe, false},
+		"reinit, all members archive":   {"settings archive always\nlocal down lsn 0/90 unarchived 5", wipe, false},
+		"a first upstream":              {idle + "upstream none", follow, true},
+		"a first upstream, after a try": {idle + "upstream none\nlast archive at -2s", follow, false},
+		"another upstream":              {idle + "upstream c", follow, false},
+	} {
+		s := situation(t, cluster+tc.situation, nil)
+		v := ha.Fold(s.Now, s.View, ha.Begun{ID: 7, Sent: s.Now, Action: ha.RunTask{Task: tc.task}})
+		if got := ha.Member(&v).TanistUnarchived; strings.HasPrefix(got, "5 WAL files") != tc.named {
+			t.Errorf("%s: the member key says %q", name, got)
+		}
+	}
+}
+
+// After a restart of the agent, only the server can tell whether it has had an upstream.
+func TestAdoptedStandbyArchives(t *testing.T) {
+	const adopted = "me a\nlocal standby lsn 0/90 not-streaming -1s unarchived 5\nleader b\nmember b primary running\n" +
+		"rejoin lineage tl 2 lsn 0/200 switches 1@0/F4\n"
+	neverStreamed := func(_ time.Time, v *ha.View) { v.Local.Obs.SQL.Received = 0 }
+	decides(t, situation(t, adopted, neverStreamed), "follow.archive: stopping")
+	decides(t, situation(t, adopted, nil), "follow.upstream")
+	decides(t, situation(t, adopted+"tags nostream", neverStreamed), "follow.upstream")
 }
 
 // Files that could not be archived are named in the member key, for list.

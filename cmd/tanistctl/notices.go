@@ -49,7 +49,7 @@ func (a *app) notices(c dcs.Cluster) []string {
 			out = append(out, "the server of "+m.Name+" is unhealthy: "+m.Data.TanistAils)
 		}
 		if m.Data.TanistUnarchived != "" {
-			out = append(out, "the archive lacks WAL of "+m.Name+": "+m.Data.TanistUnarchived)
+			out = append(out, "WAL of "+m.Name+" was not archived: "+m.Data.TanistUnarchived)
 		}
 		if m.Data.TanistSlots != "" {
 			out = append(out, m.Data.TanistSlots)
