@@ -39,7 +39,7 @@ func healthTable() []endpoint {
 			sentence: "clients may write here: the authority of the leader is in force at this moment, and the server is known to accept writes of ordinary clients"},
 		{paths: []string{"/"}, exact: true, ok: probe.primary, sentence: "as `/primary`"},
 		{paths: []string{"replica"}, tags: true, ok: probe.replica,
-			sentence: "the server is a running standby that follows the leader (it has not diverged, its replay does not wait for a restart, and it has not been without a stream for a `ttl` while the leader runs, unless its WAL fits and it reads the archive), without the tag `noloadbalance`, at most `lag` behind (`?lag=1MB`; default: any), and its replication has the state asked (`?replication_state=streaming`)"},
+			sentence: "the server is a running standby that follows the leader (it has not diverged, its replay does not wait for a restart, and it either reads the leader's WAL from the archive or has not been without a stream for a `ttl` while the leader runs), without the tag `noloadbalance`, at most `lag` behind (`?lag=1MB`; default: any), and its replication has the state asked (`?replication_state=streaming`)"},
 		{paths: []string{"read-only"}, without: []string{"sync", "quorum"}, tags: true, ok: probe.readOnly,
 			sentence: "as `/primary`, `/standby-leader` or `/replica`"},
 		{paths: []string{"health"}, tags: true, ok: probe.sound,
