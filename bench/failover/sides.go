@@ -7,8 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"slices"
 	"time"
 
@@ -59,7 +57,7 @@ func (o options) startSides(ctx context.Context, programs testcluster.Programs, 
 		}
 	}
 	if o.patroni != "" {
-		others, err := patroniPrograms(programs, o.patroni)
+		others, err := programs.Patroni(o.patroni)
 		if err != nil {
 			return benches, err
 		}
@@ -74,29 +72,6 @@ func (o options) startSides(ctx context.Context, programs testcluster.Programs, 
 		}
 	}
 	return benches, add(present, programs)
-}
-
-// patroniPrograms are programs that run Patroni under the names of ours: it reads the same configuration, and answers the same requests.
-func patroniPrograms(ours testcluster.Programs, checkout string) (testcluster.Programs, error) {
-	checkout, err := filepath.Abs(checkout)
-	if err != nil {
-		return testcluster.Programs{}, err
-	}
-	if _, err := os.Stat(filepath.Join(checkout, "patroni", "__main__.py")); err != nil {
-		return testcluster.Programs{}, fmt.Errorf("%w (hint: name the folder that has Patroni's package, patroni)", err)
-	}
-	dir, err := os.MkdirTemp("", "tanist-patroni-")
-	if err != nil {
-		return testcluster.Programs{}, err
-	}
-	defer os.RemoveAll(dir)
-	for name, module := range map[string]string{"tanist": "patroni", "tanistctl": "patroni.ctl"} {
-		script := fmt.Sprintf("#!/bin/sh\nPYTHONPATH='%s' exec python3 -m %s \"$@\"\n", checkout, module)
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(script), 0o755); err != nil {
-			return testcluster.Programs{}, err
-		}
-	}
-	return ours.Replace(dir)
 }
 
 // those lists the clusters that a trial is run on.
