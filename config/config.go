@@ -42,7 +42,7 @@ type RestAPI struct {
 	CertFile, KeyFile       string // CertFile set: https
 	KeyFilePassword         Secret
 	CAFile                  string
-	Ciphers                 string // OpenSSL's notation; not honoured
+	Ciphers                 string // of TLS 1.2, in OpenSSL's notation
 	VerifyClient            string // none, optional or required
 	Allowlist               []string
 	AllowlistIncludeMembers bool

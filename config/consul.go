@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/internal/document"
+	"github.com/tanist-ha/tanist/internal/moment"
 )
 
 // Consul is the section consul.
@@ -38,7 +39,7 @@ func (c *Consul) place() *Consul {
 	return &p
 }
 
-func readConsul(s *document.Section) *Consul {
+func readConsul(s *document.Section, env environ) *Consul {
 	if !s.Present() {
 		return nil
 	}
@@ -66,8 +67,9 @@ func readConsul(s *document.Section) *Consul {
 			s.Reader.Fail(s.At("host"), err.Error(), "write HOST or HOST:PORT")
 		}
 	default:
-		s.Reader.Fail(s.Path, "no agent is specified", "write host: HOST:PORT, or url: http://HOST:PORT")
+		c.addressFromEnv(s, env, port)
 	}
+	c.withEnv(s, env)
 	s.Known["url"], s.Known["host"] = true, true
 	c.readServiceCheck(s)
 	if c.Scheme == "http" && (c.CACert != "" || c.Cert != "") {
@@ -97,11 +99,11 @@ func (c *Consul) readURL(s *document.Section, port int) {
 	c.Scheme = u.Scheme
 }
 
-// readServiceCheck reads an interval in Consul's notation, which is Go's: "5s".
+// readServiceCheck reads an interval with its unit: "5s".
 func (c *Consul) readServiceCheck(s *document.Section) {
 	const key = "service_check_interval"
 	text := s.Text(key, "5s")
-	d, err := time.ParseDuration(text)
+	d, err := moment.ParseDuration(text)
 	if err != nil || d < time.Second {
 		s.Wrong(key, "a duration of at least a second", "write it as 5s")
 		return

@@ -36,7 +36,7 @@
 // Everything that is wrong is reported at once, as FILE:LINE: key: what is wrong; what to do. Unknown keys do no harm and are
 // warned about with the nearest known key, or with the place where the key would have an effect. Timeouts of the cluster that
 // do not fit together are adjusted and reported; a dynamic value never ends an agent. Settings that this release does not
-// honour are listed in Settings.Notices: "restapi.ciphers is set and NOT honoured".
+// honour are listed in Settings.Notices: "log.loggers is set and NOT honoured".
 //
 // # Beyond Patroni
 //

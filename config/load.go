@@ -9,6 +9,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/internal/document"
+	"github.com/tanist-ha/tanist/internal/tlsfile"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -26,14 +27,18 @@ func Load(o Options) (*Config, []Warning, error) {
 	c.readTop(root)
 	c.readRestAPI(root.Sub("restapi"))
 	c.readCtl(root.Sub("ctl"))
-	c.readStores(root)
+	c.readStores(root, o.Environ)
 	c.readLog(root.Sub("log"))
 	c.readWatchdog(root.Sub("watchdog"))
 	c.readTags(root)
 	c.readBootstrap(root.Sub("bootstrap"))
 	c.readPostgreSQL(root.Sub("postgresql"))
+	if superuser := &c.PostgreSQL.Authentication.Superuser; superuser.Username == "" {
+		superuser.Username = environ(o.Environ).defaultRole()
+	}
 	root.Done()
 	c.checkSettings(r)
+	c.checkSizes(r)
 	return c, document.InOrder(append(warnings, r.Warnings...), func(w Warning) Where { return w.Where }), document.JoinProblems(r.Problems)
 }
 
@@ -80,6 +85,10 @@ func (c *Config) readRestAPI(s *document.Section) {
 	s.Known["thread_pool_size"] = true
 	c.RestAPI.splitAuth(s)
 	c.RestAPI.checkAuth(s, auth)
+	if c.RestAPI.Ciphers != "" && len(tlsfile.Ciphers(c.RestAPI.Ciphers)) == 0 {
+		s.Reader.Warn(s.At("ciphers"), "permits none of the ciphers that Go offers for TLS 1.2, so clients need TLS 1.3",
+			"add ECDHE+AESGCM for those that lack it")
+	}
 	checkAllowlist(s, c.RestAPI.Allowlist)
 	if c.RestAPI.ConnectAddress == (HostPort{}) && !c.RestAPI.Listen.Wildcard() {
 		c.RestAPI.ConnectAddress = c.RestAPI.Listen
@@ -308,6 +317,8 @@ func readAuthentication(s *document.Section) Authentication {
 	}
 	if auth != s {
 		auth.Done()
+	} else if !s.Has("superuser") {
+		a.Superuser = a.Rewind
 	}
 	return a
 }

@@ -186,7 +186,6 @@ func TestBadInput(t *testing.T) {
 			"p.yml:4: consul.port: must be between 1 and 65535, and is the number 0",
 			`p.yml:5: consul.consistency: must be one of default, consistent, stale, and is the text "strong"`,
 			`p.yml:6: consul.service_check_interval: must be a duration of at least a second, and is the text "soon"; write it as 5s`}},
-		{"consul without an agent", "consul: {scheme: https}\n", []string{"p.yml:1: consul: no agent is specified; write host: HOST:PORT, or url: http://HOST:PORT"}},
 		{"bootstrap", "bootstrap:\n  method: wal_g\n  wal_g: {colour: x}\n  initdb:\n    - pwfile: /x\n    - {a: b, c: d}\n    - encoding: [x]\n  dcs:\n    ttl: often\n", []string{
 			`p.yml:2: bootstrap.method: names "wal_g", and bootstrap.wal_g has no command; write the command there, or remove the method, so that initdb is used`,
 			"p.yml:5: bootstrap.initdb[0].pwfile: the option pwfile is not allowed; the agent sets it itself",

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/synchronous"
 	"github.com/tanist-ha/tanist/internal/document"
 )
@@ -35,8 +36,11 @@ func (c *Config) names(r *document.Reader) {
 	if c.hasData() {
 		refuse = r.Warn
 	}
+	if err := dcs.CheckScope(c.Scope); err != nil && c.Scope != "" {
+		r.Fail(path("scope"), err.Error(), "choose another")
+	}
 	for _, n := range []struct{ key, value, never string }{
-		{"scope", c.Scope, "/"}, {"name", c.Name, "/ "}, {"namespace", c.Namespace, ""},
+		{"scope", c.Scope, ""}, {"name", c.Name, "/ "}, {"namespace", c.Namespace, ""},
 	} {
 		p, what := path(n.key), document.Unseen(n.value)
 		switch {

@@ -14,7 +14,6 @@ import (
 // TestEachKeyHasAnEffectOrIsNamed: what is read into Config is either used by the programs, or named as without effect where it is set.
 func TestEachKeyHasAnEffectOrIsNamed(t *testing.T) {
 	named := map[string]string{ // fields that nothing uses, and a file that sets them
-		"RestAPI.Ciphers":          "restapi: {ciphers: HIGH}",
 		"RestAPI.RequestQueueSize": "restapi: {request_queue_size: 5}",
 		"Log.TracebackLevel":       "log: {traceback_level: DEBUG}",
 		"Log.MaxQueueSize":         "log: {max_queue_size: 10}",

@@ -8,8 +8,7 @@ import (
 
 // unhonouredKeys are keys of the local file that ask for something which this release does not do.
 var unhonouredKeys = []string{
-	"restapi.ciphers", // Go has its own list of safe ciphers
-	"log.loggers",     // names of Python's modules
+	"log.loggers", // names of Python's modules
 }
 
 // needlessKeys tune parts of Patroni that have no counterpart here, so that nobody misses anything.

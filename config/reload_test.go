@@ -15,13 +15,14 @@ func TestNoChangeIsSilent(t *testing.T) {
 		"RestAPI.CertFile":     true, // another file; none at all is another address
 		"RestAPI.KeyFile":      true,
 		"RestAPI.CAFile":       true,
+		"RestAPI.Ciphers":      true,
 		"RestAPI.Allowlist":    true,
 		"Watchdog.Mode":        true,
 		"RestAPI.VerifyClient": true, "RestAPI.KeyFilePassword": true, "RestAPI.AllowlistIncludeMembers": true, "RestAPI.ServerTokens": true,
 		"RestAPI.HTTPExtraHeaders": true, "RestAPI.HTTPSExtraHeaders": true, "Watchdog.SafetyMargin": true,
 		// Without effect, which is said when the file is read.
 		"Log.TracebackLevel": true, "Log.MaxQueueSize": true, "Log.Loggers": true, "Log.Deduplicate": true,
-		"RestAPI.Ciphers": true, "RestAPI.RequestQueueSize": true,
+		"RestAPI.RequestQueueSize": true,
 	}
 	for _, section := range []string{"Log", "RestAPI", "Watchdog", "PostgreSQL"} {
 		kind := reflect.ValueOf(Config{}).FieldByName(section).Type()

@@ -12,6 +12,7 @@ import (
 
 	"github.com/knadh/koanf/v2"
 
+	"github.com/tanist-ha/tanist/internal/bounded"
 	"github.com/tanist-ha/tanist/internal/document"
 )
 
@@ -154,7 +155,7 @@ func listFiles(path string) ([]string, error) {
 }
 
 func readFile(path string) (*document.Tree, []Warning, error) {
-	data, err := os.ReadFile(path)
+	data, err := bounded.ReadFile(path, bounded.Text)
 	if err != nil {
 		return nil, nil, unreadable(path, err)
 	}

@@ -12,18 +12,18 @@ var refusedStores = map[string][2]string{
 // storeReaders reads each store's section into c, in the order in which sections are looked for.
 var storeReaders = []struct {
 	section string
-	read    func(c *Config, s *document.Section)
+	read    func(c *Config, s *document.Section, env environ)
 }{
-	{"etcd3", func(c *Config, s *document.Section) { c.Etcd3 = readEtcd(s, "etcd3") }},
-	{"etcd", func(c *Config, s *document.Section) { c.Etcd3 = readEtcd(s, "etcd") }},
-	{"consul", func(c *Config, s *document.Section) { c.Consul = readConsul(s) }},
-	{"zookeeper", func(c *Config, s *document.Section) { c.ZooKeeper = readZooKeeper(s) }},
-	{"exhibitor", func(c *Config, s *document.Section) { c.ZooKeeper = readExhibitor(s) }},
-	{"embedetcd", func(c *Config, s *document.Section) { c.EmbedEtcd = readEmbedEtcd(s, c) }},
+	{"etcd3", func(c *Config, s *document.Section, _ environ) { c.Etcd3 = readEtcd(s, "etcd3") }},
+	{"etcd", func(c *Config, s *document.Section, _ environ) { c.Etcd3 = readEtcd(s, "etcd") }},
+	{"consul", func(c *Config, s *document.Section, env environ) { c.Consul = readConsul(s, env) }},
+	{"zookeeper", func(c *Config, s *document.Section, _ environ) { c.ZooKeeper = readZooKeeper(s) }},
+	{"exhibitor", func(c *Config, s *document.Section, _ environ) { c.ZooKeeper = readExhibitor(s) }},
+	{"embedetcd", func(c *Config, s *document.Section, _ environ) { c.EmbedEtcd = readEmbedEtcd(s, c) }},
 }
 
 // readStores reads the sections of stores; one at most may be there.
-func (c *Config) readStores(s *document.Section) {
+func (c *Config) readStores(s *document.Section, env environ) {
 	for _, name := range document.SortedKeys(refusedStores) {
 		if s.Has(name) {
 			s.Reader.Fail(s.At(name), refusedStores[name][0], refusedStores[name][1])
@@ -37,7 +37,7 @@ func (c *Config) readStores(s *document.Section) {
 			s.Reader.Fail(s.At(store.section), "a second store, beside "+first, "keep one of the two sections")
 		default:
 			first = store.section
-			store.read(c, s.Sub(store.section))
+			store.read(c, s.Sub(store.section), env)
 		}
 	}
 }

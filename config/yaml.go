@@ -11,6 +11,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/tanist-ha/tanist/internal/bounded"
 	"github.com/tanist-ha/tanist/internal/document"
 )
 
@@ -18,6 +19,7 @@ import (
 const (
 	maxDepth  = 64
 	maxValues = 50_000
+	maxBytes  = 2 * bounded.Text // of all keys and values, with aliases expanded
 )
 
 // yamlReader turns the nodes of one document into a tree. Nodes, not decoded values, because nodes know their lines, and
@@ -27,6 +29,7 @@ type yamlReader struct {
 	errs     []error
 	warnings []Warning
 	values   int
+	bytes    int
 	tooBig   bool
 }
 
@@ -62,10 +65,10 @@ func parseYAML(data []byte) (root *yaml.Node, err error) {
 			root, err = nil, fmt.Errorf("yaml: cannot be read: %v", p)
 		}
 	}()
-	if data, err = readable(data); err != nil {
+	if data, err = readable(document.JSONAsYAML(data)); err != nil {
 		return nil, err
 	}
-	dec := yaml.NewDecoder(bytes.NewReader(data))
+	dec := yaml.NewDecoder(bytes.NewReader(markSlashes(data)))
 	var doc, second yaml.Node
 	if err := dec.Decode(&doc); err != nil {
 		if errors.Is(err, io.EOF) {
@@ -83,6 +86,7 @@ func parseYAML(data []byte) (root *yaml.Node, err error) {
 		return nil, nil
 	}
 	root = doc.Content[0]
+	unmarkSlashes(root)
 	if root.Kind == yaml.ScalarNode && root.Tag == "!!null" && root.Value == "" {
 		return nil, nil
 	}
@@ -151,7 +155,11 @@ func (r *yamlReader) warn(n *yaml.Node, path []string, what, hint string) {
 // value reads a node; ok is false when an error was noted instead.
 func (r *yamlReader) value(n *yaml.Node, path []string, depth int) (v any, ok bool) {
 	r.values++
-	if depth > maxDepth || r.values > maxValues {
+	r.bytes += len(n.Value)
+	if len(path) > 0 {
+		r.bytes += len(path[len(path)-1])
+	}
+	if depth > maxDepth || r.values > maxValues || r.bytes > maxBytes {
 		if !r.tooBig {
 			r.tooBig = true
 			r.fail(n, path, "too deep or too large, perhaps an alias that contains itself", "")

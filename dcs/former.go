@@ -3,6 +3,7 @@ package dcs
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -41,7 +42,8 @@ func (c *Client) checkFormer(ctx context.Context, here Snapshot) error {
 		return &Error{Op: "look for keys of release 0.1.0 below", Key: former, Hint: "the store's user must be allowed to read there", Err: err}
 	}
 	ours, theirs := systemIDIn(c.prefix, here), systemIDIn(former, there)
-	if len(there.Entries) > 0 && (ours == theirs || ours == "" || theirs == "") {
+	found := slices.ContainsFunc(there.Entries, func(e Entry) bool { return !nested(strings.TrimPrefix(e.Key, former)) })
+	if found && (ours == theirs || ours == "" || theirs == "") {
 		return &FormerError{Scope: c.scope, Folder: c.prefix, Former: former}
 	}
 	c.certain.Store(true)

@@ -132,6 +132,9 @@ func (h *hinter) run(ctx context.Context, w watch) {
 func (h *hinter) forward(hints <-chan Hint) (n int) {
 	for hint := range hints {
 		hint.Key = strings.TrimPrefix(hint.Key, h.client.prefix)
+		if nested(hint.Key) {
+			continue
+		}
 		if hint.Key != keyStatus && hint.Key != keyNews {
 			hint.Value = nil // nobody looks at it, and it would be kept with the flight record
 		}

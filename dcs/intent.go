@@ -14,11 +14,8 @@ const hintChanged = "somebody else changed it in the meantime: read it again, th
 // PutConfig writes the dynamic configuration, a JSON object, over the one at version prev. With prev 0 there must be none,
 // or one that is no JSON object and so is shown as none. ErrConflict: somebody else has changed it.
 func (c *Client) PutConfig(ctx context.Context, prev Version, raw []byte) error {
-	if _, problems := decodeConfig(raw); problems != nil {
-		return c.fail("write", keyConfig, errNotObjectGiven, "")
-	}
-	var compact bytes.Buffer
-	if err := json.Compact(&compact, raw); err != nil {
+	value, err := encodeConfig(raw)
+	if err != nil {
 		return c.fail("write", keyConfig, err, "")
 	}
 	cond, err := c.over(ctx, keyConfig, prev, func(v []byte) bool {
@@ -27,10 +24,35 @@ func (c *Client) PutConfig(ctx context.Context, prev Version, raw []byte) error 
 	})
 	if err == nil {
 		_, err = c.backend.Apply(ctx, Txn{
-			If: []Cond{cond}, Do: []Write{{Key: cond.Key, Value: ascii(compact.Bytes())}},
+			If: []Cond{cond}, Do: []Write{{Key: cond.Key, Value: value}},
 		})
 	}
 	return c.fail("write", keyConfig, err, changed(err))
+}
+
+// ErrTooLarge is the error of a dynamic configuration that members would not read.
+var ErrTooLarge = errors.New("the dynamic configuration is too large")
+
+// CheckConfig returns the error that PutConfig has for raw, whatever the store holds.
+func CheckConfig(raw []byte) error {
+	_, err := encodeConfig(raw)
+	return err
+}
+
+// encodeConfig returns a dynamic configuration as it is stored.
+func encodeConfig(raw []byte) ([]byte, error) {
+	if _, problems := decodeConfig(raw); problems != nil {
+		return nil, errNotObjectGiven
+	}
+	var compact bytes.Buffer
+	if err := json.Compact(&compact, raw); err != nil {
+		return nil, err
+	}
+	value := ascii(compact.Bytes())
+	if len(value) > maxValue {
+		return nil, fmt.Errorf("%w: it has %d bytes, and members read at most %d", ErrTooLarge, len(value), maxValue)
+	}
+	return value, nil
 }
 
 var errNotObjectGiven = fmt.Errorf("the configuration %w", errNotObject)

@@ -37,12 +37,3 @@ func Prefix(namespace, scope string) string {
 	}
 	return b.String() + "/"
 }
-
-// belongs reports whether name, below a cluster's folder, is one of its keys.
-func belongs(name string) bool {
-	switch name {
-	case keyInitialize, keyLeader, keyConfig, keyStatus, keyLegacyOptime, keyFailover, keyHistory, keySync, keyFailsafe:
-		return true
-	}
-	return strings.HasPrefix(name, keyMembers)
-}

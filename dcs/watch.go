@@ -7,8 +7,6 @@ import (
 	"iter"
 	"math"
 	"reflect"
-	"slices"
-	"strings"
 	"time"
 )
 
@@ -150,25 +148,4 @@ func (w *watcher) leaders(c *Cluster) (began []string) {
 		w.timeline = now
 	}
 	return began
-}
-
-// Scopes names the clusters that b holds below namespace ("": DefaultNamespace), in order. It reads all of their keys.
-func Scopes(ctx context.Context, b Backend, namespace string) ([]string, error) {
-	folder := Prefix(namespace, "")
-	all, err := b.Read(ctx, folder)
-	if err != nil {
-		return nil, fmt.Errorf("list the clusters below %s: %w", folder, err)
-	}
-	var names []string
-	for _, e := range all.Entries {
-		name, key, deeper := strings.Cut(strings.TrimPrefix(e.Key, folder), "/")
-		if folder == RootNamespace {
-			deeper = belongs(key) // all else in the store is there, too
-		}
-		if deeper && !slices.Contains(names, name) {
-			names = append(names, name)
-		}
-	}
-	slices.Sort(names)
-	return names, nil
 }

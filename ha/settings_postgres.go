@@ -138,7 +138,7 @@ func readParameters(s *document.Section, out map[string]string, take func(name s
 			delete(out, name)
 			continue
 		}
-		text, ok := parameterText(v)
+		text, ok := parameterText(name, v)
 		if !ok {
 			s.Wrong(k, "one value", "write a list as one text: 'a, b'")
 			continue
@@ -148,10 +148,10 @@ func readParameters(s *document.Section, out map[string]string, take func(name s
 }
 
 // parameterText is a scalar as postgresql.conf has it.
-func parameterText(v any) (string, bool) {
+func parameterText(name string, v any) (string, bool) {
 	switch v := v.(type) {
 	case bool:
-		return document.OnOff(v), true
+		return document.BoolParameter(name, v), true
 	case int64, float64:
 		return document.Text(v), true
 	case string:

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -69,8 +70,8 @@ func (b *settingsReader) seconds(s *document.Section, key string, def int64) int
 	case float64: // as Python's int()
 		n, ok = int64(v), math.Abs(v) < document.Forever
 	case string:
-		n, ok = document.IntegerOf(strings.TrimSpace(v), "")
-		ok = ok && strings.Trim(strings.TrimSpace(v), "+-0123456789") == ""
+		decimal, err := strconv.ParseInt(strings.TrimSpace(v), 10, 64) // also with a leading zero
+		n, ok = decimal, err == nil
 	}
 	if !ok || n > document.Forever || n < -document.Forever {
 		path := s.At(key)
@@ -146,7 +147,8 @@ func (b *settingsReader) syncMode(s *document.Section) synchronous.Mode {
 		return synchronous.Quorum
 	case isText && text != "" && !known:
 		at := s.At("synchronous_mode")
-		b.Notice("%s", &document.Error{Where: s.Reader.Tree.Where(at), What: "must be on, off or quorum, and is " + s.Reader.Describe(at, text), Hint: "on is used until it is corrected"})
+		b.Replace(s.Reader.Tree.Where(at), "must be on, off or quorum, and is "+s.Reader.Describe(at, text),
+			"on is used until it is corrected")
 		return synchronous.Priority
 	case s.Boolean("synchronous_mode", false):
 		return synchronous.Priority

@@ -82,7 +82,7 @@ func rawJSON(w http.ResponseWriter, code int, raw []byte) {
 	_, _ = w.Write(raw)
 }
 
-// maxBody bounds what a client may send; the stores refuse larger values anyway.
+// maxBody bounds what a client may send. It is more than is stored, as a body may be indented.
 const maxBody = 2 << 20
 
 // readObject reads the request's body, which must be a JSON object with at least one key. If it is not, the answer has

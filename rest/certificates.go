@@ -19,6 +19,9 @@ type TLS struct {
 	KeyFilePassword string
 	CAFile          string // of the authorities that sign client certificates; "": the system's
 	Verify          Verify
+	// Ciphers limits those of TLS 1.2, in OpenSSL's notation; "": Go's choice. If Go offers none of
+	// them, clients need TLS 1.3.
+	Ciphers string
 }
 
 // certificates hands out the TLS configuration, and reads the files again when they have changed.
@@ -72,6 +75,11 @@ func (c *certificates) load(files TLS) error {
 		return err
 	}
 	conf := &tls.Config{Certificates: []tls.Certificate{cert}, ClientAuth: auth, MinVersion: tls.VersionTLS12, NextProtos: []string{"http/1.1"}}
+	if files.Ciphers != "" {
+		if conf.CipherSuites = tlsfile.Ciphers(files.Ciphers); len(conf.CipherSuites) == 0 {
+			conf.MinVersion = tls.VersionTLS13
+		}
+	}
 	if files.CAFile != "" {
 		if conf.ClientCAs, err = tlsfile.Pool(files.CAFile); err != nil {
 			return err

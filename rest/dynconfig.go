@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/document"
+	"github.com/tanist-ha/tanist/internal/configchange"
 )
 
 // getConfig returns the dynamic configuration as the store holds it: the order of its keys is the same on all members,
@@ -114,11 +114,13 @@ func (h *Handler) refuseUnusable(w http.ResponseWriter, old *dcs.Config, raw []b
 	if old == nil {
 		old = &dcs.Config{}
 	}
-	err := document.CheckChange(old.Raw, raw)
+	err := configchange.Check(old.Raw, raw)
 	if err == nil && h.Check != nil {
 		err = h.Check(raw)
 	}
-	if err != nil {
+	if errors.Is(err, dcs.ErrTooLarge) {
+		page(w, http.StatusRequestEntityTooLarge, "nothing was changed: "+err.Error())
+	} else if err != nil {
 		page(w, http.StatusBadRequest, "nothing was changed: "+err.Error())
 	}
 	return err != nil

@@ -66,7 +66,7 @@ func originsOf(st *ha.Status) origins {
 		for name, value := range from {
 			text := document.Text(value)
 			if b, ok := value.(bool); ok {
-				text = document.OnOff(b)
+				text = document.BoolParameter(name, b)
 			}
 			o.cluster[strings.ToLower(name)] = text
 		}

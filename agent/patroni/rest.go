@@ -37,6 +37,9 @@ func apiConfig(cfg *config.Config, check func(raw []byte) error) (rest.Config, r
 			ServerTokens: r.ServerTokens, HTTPHeaders: r.HTTPExtraHeaders, HTTPSHeaders: r.HTTPSExtraHeaders,
 		}, rest.ServerConfig{
 			Listen: r.Listen.String(),
-			TLS:    rest.TLS{CertFile: r.CertFile, KeyFile: r.KeyFile, KeyFilePassword: string(r.KeyFilePassword), CAFile: r.CAFile, Verify: verify},
+			TLS: rest.TLS{
+				CertFile: r.CertFile, KeyFile: r.KeyFile, KeyFilePassword: string(r.KeyFilePassword), CAFile: r.CAFile,
+				Verify: verify, Ciphers: r.Ciphers,
+			},
 		}
 }

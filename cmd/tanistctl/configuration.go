@@ -53,6 +53,9 @@ func (a *app) configuration() (*config.Config, error) {
 		if err := wire.Override(cfg, url); err != nil {
 			return nil, err
 		}
+		if token, _ := a.getenv("CONSUL_HTTP_TOKEN"); cfg.Consul != nil {
+			cfg.Consul.Token = config.Secret(strings.TrimSpace(token))
+		}
 	}
 	if !cfg.HasStore() {
 		if problems == nil {

@@ -3,10 +3,8 @@ package main
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"strconv"
@@ -18,6 +16,8 @@ import (
 
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/internal/bounded"
+	"github.com/tanist-ha/tanist/internal/configchange"
 	"github.com/tanist-ha/tanist/internal/document"
 )
 
@@ -116,6 +116,9 @@ func (a *app) changeConfig(ctx context.Context, scope string, c dcs.Cluster, e *
 		}
 		return nil
 	}
+	if err := dcs.CheckConfig(next); err != nil { // before a diff of that size is shown
+		return &hinted{err, "nothing was changed"}
+	}
 	if err := a.review(c.Config.Raw, next, before, e.quiet); err != nil {
 		return err
 	}
@@ -137,7 +140,7 @@ func (a *app) review(old, next []byte, before string, quiet bool) error {
 		a.printDiff(string(changes))
 	}
 	settings, err := a.loaded.Dynamic(next)
-	if err = errors.Join(err, document.CheckChange(old, next)); err != nil {
+	if err = errors.Join(err, configchange.Check(old, next)); err != nil {
 		return &hinted{err, "nothing was changed"}
 	}
 	known, _ := a.loaded.Dynamic(old) // what was there before is no news
@@ -244,69 +247,16 @@ func (a *app) edited(ctx context.Context, scope string, raw []byte, text string,
 	return raw, nil
 }
 
-// parametersPath is where the parameters of PostgreSQL are. What follows is one name, also if it has dots.
-const parametersPath = "postgresql.parameters."
-
-// setValue sets one value, given as KEY=VALUE.
-func setValue(raw []byte, within, pair string) ([]byte, error) {
-	key, value, ok := strings.Cut(pair, "=")
-	if !ok || key == "" {
-		return nil, refuse("%q is not KEY=VALUE", pair)
+// readInput reads a file, or the standard input for "-".
+func (a *app) readInput(name string, limit int64) ([]byte, error) {
+	if name == "-" {
+		return bounded.ReadAll("the standard input", a.in, limit)
 	}
-	key = within + key
-	path := strings.Split(key, ".")
-	if name, ok := strings.CutPrefix(key, parametersPath); ok {
-		path = []string{"postgresql", "parameters", name}
-	}
-	section := "value:\n  " + strings.ReplaceAll(value, "\n", "\n  ") + "\n" // on lines of its own the value may be a section, too
-	given, err := config.JSON(key, []byte(section))
-	if err != nil {
-		return nil, err
-	}
-	var read struct{ Value json.RawMessage }
-	if err := json.Unmarshal(given, &read); err != nil {
-		return nil, fmt.Errorf("read the value of %s: %w", key, err)
-	}
-	if len(read.Value) == 0 || string(read.Value) == "null" {
-		path = emptied(raw, path)
-	}
-	if path == nil {
-		return raw, nil
-	}
-	patch := read.Value
-	for i := len(path) - 1; i >= 0; i-- {
-		if patch, err = json.Marshal(map[string]json.RawMessage{path[i]: patch}); err != nil {
-			return nil, fmt.Errorf("set %s: %w", key, err)
-		}
-	}
-	raw, _, err = config.Patch(raw, patch)
-	return raw, err
-}
-
-// emptied is what has to go with the value at path: the section in which it is alone, and so on. nil: there is no such value.
-func emptied(raw []byte, path []string) []string {
-	last := 0
-	for i, name := range path {
-		var section map[string]json.RawMessage
-		if json.Unmarshal(raw, &section) != nil || section[name] == nil {
-			return nil
-		}
-		if len(section) > 1 {
-			last = i
-		}
-		raw = section[name]
-	}
-	return path[:last+1]
+	return bounded.ReadFile(name, limit)
 }
 
 func (a *app) readChanges(name string) ([]byte, error) {
-	var text []byte
-	var err error
-	if name == "-" {
-		text, err = io.ReadAll(a.in)
-	} else {
-		text, err = os.ReadFile(name)
-	}
+	text, err := a.readInput(name, bounded.Text)
 	if err != nil {
 		return nil, fmt.Errorf("read the changes: %w", err)
 	}
@@ -325,7 +275,7 @@ func (a *app) fromEditor(ctx context.Context, scope string, raw []byte, text str
 		return nil, refuse("EDITOR variable is not set. editor or vi are not available")
 	}
 	dir, _ := a.getenv("TMPDIR")
-	f, err := os.CreateTemp(dir, scope+"-config-*.yaml")
+	f, err := os.CreateTemp(dir, strings.ReplaceAll(scope, "/", "-")+"-config-*.yaml")
 	if err != nil {
 		return nil, fmt.Errorf("make a file for the editor: %w", err)
 	}
@@ -341,7 +291,7 @@ func (a *app) fromEditor(ctx context.Context, scope string, raw []byte, text str
 		return nil, fmt.Errorf("edit with %s: %w; nothing was changed", editor, err)
 	}
 	e.draft = f.Name()
-	if left, err := os.ReadFile(e.draft); err == nil && string(left) == text {
+	if left, err := bounded.ReadFile(e.draft, bounded.Text); err == nil && string(left) == text {
 		return raw, nil
 	}
 	return a.readChanges(e.draft)
@@ -350,7 +300,7 @@ func (a *app) fromEditor(ctx context.Context, scope string, raw []byte, text str
 // asYAML shows JSON as people write it, with the keys in their order.
 func asYAML(raw []byte) (string, error) {
 	var doc yaml.Node
-	if err := yaml.Unmarshal(raw, &doc); err != nil {
+	if err := yaml.Unmarshal(document.JSONAsYAML(raw), &doc); err != nil {
 		return "", fmt.Errorf("read the dynamic configuration: %w", err)
 	}
 	plain(&doc)

@@ -41,7 +41,7 @@ func (a *app) pauseCommand() *cobra.Command {
 		},
 	}
 	cmd.Flags().StringVar(&member, "member", "", "pause only the standby `NAME`; the others still fail over")
-	cmd.Flags().DurationVar(&lasts, "for", 0, "how long it lasts, as 90m or 2h; by default until resume")
+	cmd.Flags().Var((*duration)(&lasts), "for", "how long it lasts, as 30min, 2h or 1d; by default until resume")
 	cmd.Flags().BoolVar(&wait, "wait", false, "wait until all members know")
 	_ = cmd.RegisterFlagCompletionFunc("member", a.completeMembers) // the flag exists
 	return cmd

@@ -5,15 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
-	"os"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/internal/bounded"
 	"github.com/tanist-ha/tanist/internal/table"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -101,10 +100,7 @@ func (a *app) settleSQL(q *question) error {
 	case q.hasText:
 		return nil
 	}
-	text, err := io.ReadAll(a.in)
-	if q.file != "-" {
-		text, err = os.ReadFile(q.file)
-	}
+	text, err := a.readInput(q.file, bounded.Bulk)
 	if err != nil {
 		return fmt.Errorf("read the SQL: %w", err)
 	}

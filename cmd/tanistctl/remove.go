@@ -4,11 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/spf13/cobra"
 
-	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/internal/table"
 )
 
@@ -73,26 +71,5 @@ func (a *app) remove(ctx context.Context, scope, format string) error {
 		return &hinted{fmt.Errorf("remove cluster %s: %w", scope, err), "some of its keys may be gone: repeat the command"}
 	}
 	fmt.Fprintf(a.out, "Cluster %s is removed from the store\n", scope)
-	return nil
-}
-
-// removedAtOnce is how many keys are removed in one transaction; stores take at least twice as many.
-const removedAtOnce = 32
-
-// Remove implements remover.
-func (s clusterStore) Remove(ctx context.Context) error {
-	all, err := s.backend.Read(ctx, s.Prefix())
-	if err != nil {
-		return err
-	}
-	for some := range slices.Chunk(all.Entries, removedAtOnce) {
-		var tx dcs.Txn
-		for _, e := range some {
-			tx.Do = append(tx.Do, dcs.Write{Key: e.Key, Delete: true})
-		}
-		if _, err := s.backend.Apply(ctx, tx); err != nil {
-			return err
-		}
-	}
 	return nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/internal/moment"
 	"github.com/tanist-ha/tanist/internal/overview"
 	"github.com/tanist-ha/tanist/internal/restapi"
 	"github.com/tanist-ha/tanist/rest/restclient"
@@ -125,7 +126,9 @@ func (a *app) settleRestartTime(ctx context.Context, r *restart, c dcs.Cluster) 
 		}
 		r.when.At = *when
 	}
-	if r.timeout != "" {
+	if d, unread := moment.ParseDuration(r.timeout); unread == nil && d > 0 {
+		r.when.Timeout = d
+	} else if r.timeout != "" {
 		r.when.Timeout, err = restapi.ParseTimeout(r.timeout)
 	}
 	return err

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"path"
 	"strconv"
 	"strings"
 	"sync"
@@ -134,16 +135,20 @@ const v2KeyNotFound = 100
 
 // legacyNode is a key or folder of version 2.
 type legacyNode struct {
+	Key   string
 	Dir   bool
 	Nodes []legacyNode
 }
 
+// holdsKeys reports whether a cluster's folder has keys of its own. Other folders in it are those
+// of clusters whose scope continues after a slash.
 func (n legacyNode) holdsKeys() bool {
 	if !n.Dir {
 		return true
 	}
 	for _, c := range n.Nodes {
-		if c.holdsKeys() {
+		own := !c.Dir || path.Base(c.Key) == "members" || path.Base(c.Key) == "optime"
+		if own && c.holdsKeys() {
 			return true
 		}
 	}

@@ -24,6 +24,7 @@ func TestLegacy(t *testing.T) {
 	putV2(t, v2, "/service/old/members/a", "{}")
 	putV2(t, v2, "/service/empty/members/a", "{}")
 	deleteV2(t, v2, "/service/empty/members/a")
+	putV2(t, v2, "/service/15/main/config", "{}")
 	nobody := "http://" + servertest.FreeAddress(t)
 	locked := answering(t, http.StatusUnauthorized, `{"message":"Insufficient credentials"}`)
 	other := answering(t, http.StatusOK, "welcome")
@@ -34,6 +35,8 @@ func TestLegacy(t *testing.T) {
 	}{
 		"a cluster":                       {[]string{v2}, "old", etcd3.LegacyFound},
 		"a cluster, and who cannot tell":  {[]string{nobody, plain, v2}, "old", etcd3.LegacyFound},
+		"a scope with a slash":            {[]string{v2}, "15/main", etcd3.LegacyFound},
+		"the scope before its slash":      {[]string{v2}, "15", etcd3.LegacyAbsent},
 		"another cluster":                 {[]string{v2}, "new", etcd3.LegacyAbsent},
 		"one that was removed":            {[]string{v2}, "empty", etcd3.LegacyAbsent},
 		"absent, said for all of them":    {[]string{v2, nobody}, "new", etcd3.LegacyAbsent},

@@ -37,14 +37,17 @@ func Decode(line []byte) (ha.RecordEntry, error) {
 	return e, nil
 }
 
+// longestLine stops the reading of a file that is no flight record, and has no end.
+const longestLine = 64 << 20
+
 // Read returns the entries of a file. Lines that cannot be read, as a crash may leave them, are counted; with each, what follows up to
 // the next checkpoint is left out, as it cannot be replayed.
 func Read(r io.Reader) (entries []ha.RecordEntry, broken int, err error) {
-	in := bufio.NewReader(r)
+	in := bufio.NewScanner(r)
+	in.Buffer(nil, longestLine)
 	whole := true
-	for {
-		line, err := in.ReadBytes('\n')
-		if len(bytes.TrimSpace(line)) > 0 {
+	for in.Scan() {
+		if line := in.Bytes(); len(bytes.TrimSpace(line)) > 0 {
 			e, bad := Decode(line)
 			switch {
 			case bad != nil:
@@ -54,11 +57,9 @@ func Read(r io.Reader) (entries []ha.RecordEntry, broken int, err error) {
 				entries, whole = append(entries, e), true
 			}
 		}
-		if errors.Is(err, io.EOF) {
-			return entries, broken, nil
-		}
-		if err != nil {
-			return entries, broken, fmt.Errorf("read the flight record: %w", err)
-		}
 	}
+	if err := in.Err(); err != nil {
+		return entries, broken, fmt.Errorf("read the flight record: %w", err)
+	}
+	return entries, broken, nil
 }

@@ -12,7 +12,8 @@ import (
 // Patch merges patch into old, two JSON objects, by the rules of Patroni's PATCH /config: null removes a key, an object
 // is merged into an object, anything else replaces what is there if its text form differs (so "1" does not replace 1).
 // The keys of old keep their order and unknown ones stay, because tools compare hashes of this document; new keys come
-// last. The result is compact; if nothing changed it is old itself. An empty old counts as {}.
+// last. A parameter of PostgreSQL is found in any case, and keeps its spelling.
+// The result is compact; if nothing changed it is old itself. An empty old counts as {}.
 func Patch(old, patch []byte) (result []byte, changed bool, err error) {
 	o := &jsonObject{}
 	if len(bytes.TrimSpace(old)) > 0 {
@@ -24,7 +25,7 @@ func Patch(old, patch []byte) (result []byte, changed bool, err error) {
 	if err != nil {
 		return nil, false, fmt.Errorf("read the change: %w", err)
 	}
-	if !o.patch(p) {
+	if !o.patch(nil, p) {
 		return old, false, nil
 	}
 	return o.append(nil), true, nil
@@ -224,9 +225,33 @@ func (o *jsonObject) remove(key string) {
 	}
 }
 
-func (o *jsonObject) patch(p *jsonObject) (changed bool) {
+// oneSpelling returns the key that o has for a parameter, and removes its other spellings.
+func (o *jsonObject) oneSpelling(name string, spellings map[string][]string) (key string, changed bool) {
+	lower := strings.ToLower(name)
+	all := spellings[lower]
+	if len(all) == 0 {
+		all = []string{name}
+	}
+	for _, other := range all[1:] {
+		o.remove(other)
+	}
+	spellings[lower] = all[:1]
+	return all[0], len(all) > 1
+}
+
+// patch merges p into o, which is at path.
+func (o *jsonObject) patch(path []string, p *jsonObject) (changed bool) {
+	spellings := map[string][]string{} // of the keys, by their lower case
+	for _, k := range o.keys {
+		lower := strings.ToLower(k)
+		spellings[lower] = append(spellings[lower], k)
+	}
 	for _, k := range p.keys {
 		v := p.values[k]
+		if HoldsParameters(path) {
+			key, removed := o.oneSpelling(k, spellings)
+			k, changed = key, changed || removed
+		}
 		old, exists := o.values[k]
 		switch {
 		case v.null():
@@ -236,7 +261,7 @@ func (o *jsonObject) patch(p *jsonObject) (changed bool) {
 			o.set(k, v)
 			changed = true
 		case v.object != nil && old.object != nil:
-			changed = old.object.patch(v.object) || changed
+			changed = old.object.patch(append(path, k), v.object) || changed
 		case v.object != nil || v.text() != old.text():
 			o.set(k, v)
 			changed = true

@@ -10,12 +10,19 @@ type Report struct {
 	Cluster  *Tree   // the cluster's document
 	Fatal    []Error // it must not be used
 	Problems []Error // a default is used instead
+	Replaced []Error // something else than the default is used instead, as a notice says
 	notices  []string
 }
 
 // Notice adds a sentence for the operator.
 func (r *Report) Notice(format string, args ...any) {
 	r.notices = append(r.notices, fmt.Sprintf(format, args...))
+}
+
+// Replace notes a value that cannot be used, and what is used instead.
+func (r *Report) Replace(where Where, what, instead string) {
+	r.Replaced = append(r.Replaced, Error{Where: where, What: what})
+	r.Notice("%s", message(where, what, instead))
 }
 
 // Unhonoured says that name was asked for and is not built.

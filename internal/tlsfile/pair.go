@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"os"
 	"sync"
+
+	"github.com/tanist-ha/tanist/internal/bounded"
 )
 
 // Pair names the files of a certificate and its key.
@@ -20,14 +22,14 @@ type Pair struct {
 
 // Load reads the pair.
 func (p Pair) Load() (tls.Certificate, error) {
-	certPEM, err := os.ReadFile(p.CertFile)
+	certPEM, err := bounded.ReadFile(p.CertFile, bounded.Text)
 	if err != nil {
 		return tls.Certificate{}, fmt.Errorf("read certificate: %w", err)
 	}
 	keyFile, keyPEM := p.CertFile, certPEM
 	if p.KeyFile != "" {
 		keyFile = p.KeyFile
-		if keyPEM, err = os.ReadFile(keyFile); err != nil {
+		if keyPEM, err = bounded.ReadFile(keyFile, bounded.Text); err != nil {
 			return tls.Certificate{}, fmt.Errorf("read private key: %w", err)
 		}
 	}
@@ -43,7 +45,7 @@ func (p Pair) Load() (tls.Certificate, error) {
 
 // Pool reads the certificates of the authorities in file.
 func Pool(file string) (*x509.CertPool, error) {
-	raw, err := os.ReadFile(file)
+	raw, err := bounded.ReadFile(file, bounded.Text)
 	if err != nil {
 		return nil, fmt.Errorf("read CA certificates: %w", err)
 	}

@@ -34,6 +34,7 @@ func TestRootNamespace(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
 			cfg := start(t)
+			t.Run("nested scopes", func(t *testing.T) { nestedScopes(ctx, t, cfg) })
 			cfg.Scope = "demo"
 			client := func(namespace string) *dcs.Client {
 				of := cfg

@@ -12,6 +12,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/tanist-ha/tanist/internal/bounded"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -77,7 +78,7 @@ func readLists(file, folder string) (revocationLists, error) {
 	}
 	var all revocationLists
 	for _, path := range files {
-		raw, err := os.ReadFile(path)
+		raw, err := bounded.ReadFile(path, bounded.Bulk)
 		if err != nil {
 			return nil, fmt.Errorf("read a certificate revocation list: %w", err)
 		}

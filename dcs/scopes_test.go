@@ -1,0 +1,73 @@
+package dcs_test
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/dcs/memory"
+)
+
+func putKeys(t *testing.T, b dcs.Backend, keys ...string) {
+	t.Helper()
+	for _, key := range keys {
+		if _, err := b.Apply(t.Context(), dcs.Txn{Do: []dcs.Write{{Key: key, Value: []byte("{}")}}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func TestNoHintsOfNestedScope(t *testing.T) {
+	b := memory.New(memory.Options{}).Backend()
+	c := dcs.NewClient(b, dcs.Options{Scope: "15"})
+	defer c.Close(t.Context())
+	<-c.Hints() // the watch has begun
+	putKeys(t, b, "/service/15/main/leader", "/service/15/main/members/a", "/service/15/members/leader")
+	if hint := <-c.Hints(); hint.Key != "members/leader" {
+		t.Errorf("first hint: %+v", hint)
+	}
+}
+
+func TestNestedScopeIsNoFormerCluster(t *testing.T) {
+	b := memory.New(memory.Options{}).Backend()
+	putKeys(t, b, "/service/15/main/config")
+	if _, err := dcs.NewClient(b, dcs.Options{Namespace: "/", Scope: "15"}).Load(t.Context()); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestRemoveTakesKeysOfOtherTools(t *testing.T) {
+	b := memory.New(memory.Options{}).Backend()
+	const stay = "/service/15/main/config /service/15/main/vip"
+	putKeys(t, b, strings.Fields(stay)...)
+	putKeys(t, b, "/service/15/vip", "/service/15/tool/x", "/service/15/members/leader", "/service/15/optime/leader")
+	if err := dcs.NewClient(b, dcs.Options{Scope: "15"}).Remove(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	all, err := b.Read(t.Context(), "/")
+	var left []string
+	for _, e := range all.Entries {
+		left = append(left, e.Key)
+	}
+	if err != nil || strings.Join(left, " ") != stay {
+		t.Errorf("left: %v, %v", left, err)
+	}
+}
+
+// The limit is that of the stored form, in which ä takes six bytes.
+func TestWhatPutConfigAcceptsIsRead(t *testing.T) {
+	const room = 1<<20 - len(`{"a":""}`)
+	for text, want := range map[string]error{
+		strings.Repeat("x", room):     nil,
+		strings.Repeat("x", room+1):   dcs.ErrTooLarge,
+		strings.Repeat("ä", room/6+1): dcs.ErrTooLarge,
+	} {
+		c := dcs.NewClient(memory.New(memory.Options{}).Backend(), dcs.Options{Scope: "s"})
+		err := c.PutConfig(t.Context(), 0, []byte(`{"a": "`+text+`"}`))
+		cluster, _ := c.Load(t.Context())
+		if !errors.Is(err, want) || (cluster.Config != nil) != (want == nil) {
+			t.Errorf("%d bytes: %v, %v", len(text), err, cluster.Problems)
+		}
+	}
+}

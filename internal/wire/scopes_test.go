@@ -1,0 +1,52 @@
+package wire
+
+import (
+	"context"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/tanist-ha/tanist/config"
+	"github.com/tanist-ha/tanist/dcs"
+)
+
+// nestedScopes runs the clusters 15 and 15/main on one store, and removes the first.
+func nestedScopes(ctx context.Context, t *testing.T, cfg config.Config) {
+	cfg.Namespace = "nested"
+	outer, inner := leaderOf(ctx, t, cfg, "15", "a"), leaderOf(ctx, t, cfg, "15/main", "b")
+	check := func(c *dcs.Client, leader string, members int, clusters ...string) {
+		t.Helper()
+		got, err := c.Load(ctx)
+		if err != nil || got.LeaderName() != leader || len(got.Members) != members || len(got.Problems) > 0 {
+			t.Errorf("%s: %+v, %v", c.Prefix(), got, err)
+		}
+		if names, err := c.Clusters(ctx); err != nil || clusters != nil && !slices.Equal(names, clusters) {
+			t.Errorf("clusters: %v, %v", names, err)
+		}
+	}
+	check(outer, "a", 1, "15", "15/main")
+	check(inner, "b", 1, "15", "15/main")
+	if err := outer.Remove(ctx); err != nil {
+		t.Fatal(err)
+	}
+	check(outer, "", 0, "15/main")
+	check(inner, "b", 1)
+}
+
+func leaderOf(ctx context.Context, t *testing.T, cfg config.Config, scope, name string) *dcs.Client {
+	t.Helper()
+	cfg.Scope, cfg.Name = scope, name
+	store, err := Backend(&cfg, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = store.Close() })
+	c := dcs.NewClient(store, dcs.Options{Namespace: cfg.Namespace, Scope: scope, Name: name})
+	if _, err := c.KeepAlive(ctx, dcs.KeepAlive{TTL: time.Minute}); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.Acquire(ctx, dcs.Acquire{Expect: dcs.Expect{IgnoreInitialize: true}}); err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
