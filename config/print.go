@@ -12,8 +12,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/redact"
 )
 
-// YAML is what the sources say together, without defaults. Stars stand for passwords, and for values that may hold one; commands are
-// shown as they are.
+// YAML is what the sources say together, without defaults. Stars stand for secrets, also for those
+// that a command, a connection string or a line of pg_hba names as such.
 func (c *Config) YAML() ([]byte, error) {
 	var b bytes.Buffer
 	e := yaml.NewEncoder(&b)
@@ -43,13 +43,35 @@ func (c *Config) node(path []string, v any) *yaml.Node {
 	case nil:
 		return leaf(nil)
 	}
-	if document.Hidden(path) {
-		return leaf("***")
-	}
-	if text, ok := v.(string); ok && strings.Contains(text, "://") {
+	text, isText := v.(string)
+	switch scheme, _, isURL := strings.Cut(text, "://"); {
+	case secretAt(path):
+		return leaf(redact.Stars)
+	case isURL && !strings.ContainsAny(scheme, " ="):
 		return leaf(redact.Address(text))
+	case isText:
+		return leaf(redact.Text(text))
 	}
 	return leaf(v)
+}
+
+// plainLoginKeys stand beside passwords, and hold none.
+var plainLoginKeys = []string{"username", "sslcert", "sslkey", "sslrootcert", "sslcrl", "sslcrldir"}
+
+// secretAt reports whether the whole value at path is a secret. It hides less than an error message
+// does, which must expect a value in the wrong place.
+func secretAt(path []string) bool {
+	if len(path) < 2 {
+		return document.Hidden(path)
+	}
+	section, key := path[len(path)-2], path[len(path)-1]
+	switch {
+	case strings.HasPrefix(section, "parameters"), section == "recovery_conf":
+		return redact.SecretName(key)
+	case strings.HasPrefix(section, "pg_hba"), slices.Contains(plainLoginKeys, key):
+		return false
+	}
+	return document.Hidden(path) || redact.SecretName(key)
 }
 
 func leaf(v any) *yaml.Node {

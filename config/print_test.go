@@ -16,7 +16,9 @@ name: n
 restapi: {listen: 10.0.0.1:8008, authentication: {username: admin, password: 12345}}
 etcd3: {hosts: [a:1, b:2], url: "http://u:secret@c:1"}
 postgresql:
-  pg_hba: [local all all trust]
+  pg_hba: [local all all trust, host all all all ldap ldapbindpasswd=x]
+  parameters: {work_mem: 12MB, password_encryption: md5, my.api_key: x, archive_command: TOKEN=x push s3://b/%f}
+  recovery_conf: {restore_command: get %f}
   callbacks: {on_start: "on"}
 tags: {dc: 1.5, nosync: off}
 `
@@ -36,7 +38,7 @@ name: m
 restapi:
   listen: 10.0.0.1:8008
   authentication:
-    username: '***'
+    username: admin
     password: '***'
 etcd3:
   hosts:
@@ -48,7 +50,15 @@ postgresql:
     superuser:
       password: '***'
   pg_hba:
-    - '***'
+    - local all all trust
+    - host all all all ldap ldapbindpasswd=***
+  parameters:
+    work_mem: 12MB
+    password_encryption: md5
+    my.api_key: '***'
+    archive_command: TOKEN=*** push s3://b/%f
+  recovery_conf:
+    restore_command: get %f
   callbacks:
     on_start: "on"
 tags:

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/postgres"
 )
 
 // Status is the last published snapshot. It is never nil and never changes.
@@ -174,7 +175,10 @@ func (v *View) statusAt(now, next time.Time, m *Machine) *Status {
 	if !s.Leads(now) {
 		s.GaveUp = v.GaveUp
 	}
-	s.FailsafeUntil = v.failsafeUntil()
+	s.FailsafeUntil, s.Delayed = v.failsafeUntil(), v.delayed()
+	if l := v.last(postgres.TaskClone); l != nil && l.Fault != nil {
+		s.CloneFailures, s.CloneProblem = v.Local.CloneFailures, l.Fault.Text
+	}
 	if v.Task != nil {
 		s.Task, s.Progress = string(v.Task.Task.Kind), v.Task.Text
 	}

@@ -68,6 +68,9 @@ func (e Commanded) fold(now time.Time, v *View) {
 	if _, ok := e.Command.(Await); ok && now.Sub(v.Local.Awaited) > 2*hurry { // anybody may ask, also without a pause
 		v.Local.Awaited = now
 	}
+	if _, ok := e.Command.(Refresh); ok {
+		v.Store.Stale, v.Store.Urgent = true, true
+	}
 }
 
 func (e CommandDropped) fold(_ time.Time, v *View) { v.dropCommand(e.ID) }

@@ -53,7 +53,7 @@ func foldAlive(now time.Time, v *View, old *LocalView) {
 	l := &v.Local
 	if l.Obs.Postmaster == nil {
 		if old.Obs.Postmaster != nil && v.Task == nil {
-			foldDied(now, v, v.shutDownCleanly())
+			foldDied(now, v, l.Obs.StoppedOutside || v.shutDownCleanly())
 		}
 		if inProduction(&l.Obs) && !inProduction(&old.Obs) && !l.Cloned && v.Task == nil {
 			l.Unswept = true // a primary that this agent never saw, and perhaps no guard: it ran earlier, or was promoted by hand
@@ -297,6 +297,11 @@ func (e TaskDone) fold(now time.Time, v *View) {
 		}
 		v.Local.WasPrimary, v.Local.Cloned, v.Local.Astray = false, e.Fault == nil, ""
 		v.Rejoin.Gone = 0
+		if e.Fault == nil {
+			v.Local.CloneFailures = 0
+		} else if t.Cancelled == "" {
+			v.Local.CloneFailures++
+		}
 	case postgres.TaskWipe:
 		v.Rejoin.Restarts = 0
 		if e.Fault == nil {

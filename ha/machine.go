@@ -167,7 +167,9 @@ func (m *Machine) remember(now time.Time) {
 	if len(m.history) >= maxHistory {
 		m.history = append(m.history[:0:0], m.history[maxHistory/2:]...)
 	}
-	m.history = append(m.history, HistoryItem{At: now, Rule: r.Rule, Sentence: r.Text, Trouble: m.view.trouble(r)})
+	clears := slices.ContainsFunc(m.last.Do, func(a Action) bool { _, ok := a.(ClearFailover); return ok })
+	m.history = append(m.history,
+		HistoryItem{At: now, Rule: r.Rule, Sentence: r.Text, Trouble: m.view.trouble(r), ClearsRequest: clears})
 }
 
 // maxHistory bounds the list of changed decisions.

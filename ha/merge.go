@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/internal/document"
+	"github.com/tanist-ha/tanist/internal/isotime"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -117,7 +118,7 @@ func ownOf(s Settings) map[string]any {
 		own["demand_synchronous_commit"] = true
 	}
 	if !s.PausedUntil.IsZero() {
-		own["pause_until"] = s.PausedUntil.Format(time.RFC3339)
+		own["pause_until"] = isotime.Seconds(s.PausedUntil)
 	}
 	if len(s.PausedMembers) > 0 {
 		members := map[string]any{}

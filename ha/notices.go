@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/tanist-ha/tanist/internal/isotime"
 )
 
 // settingsNotices are the sentences about the configuration: what of it is not in force, or cannot work.
@@ -43,7 +45,7 @@ func (v *View) pauseNotices(now time.Time) []string {
 		return nil
 	}
 	return []string{fmt.Sprintf("maintenance mode has been on since %s: no member takes over if the primary fails (hint: tanistctl resume %s)",
-		since.UTC().Format(time.RFC3339), v.Self.Scope)}
+		isotime.Seconds(since.UTC()), v.Self.Scope)}
 }
 
 // memberPauseNotices remind of a pause of this member that goes on. No rule depends on its age, so the node keeps it and not the view.
@@ -56,7 +58,7 @@ func (n *Node) memberPauseNotices() []string {
 		n.pausedSince = n.Now()
 	case n.Now().Sub(n.pausedSince) >= pauseForgotten:
 		return []string{fmt.Sprintf("this member has been paused since %s: it is not elected (hint: tanistctl resume %s --member %s)",
-			n.pausedSince.UTC().Format(time.RFC3339), v.Self.Scope, v.Self.Name)}
+			isotime.Seconds(n.pausedSince.UTC()), v.Self.Scope, v.Self.Name)}
 	}
 	return nil
 }

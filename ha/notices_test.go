@@ -37,7 +37,7 @@ func TestForgottenPause(t *testing.T) {
 	if n := v.pauseNotices(since.Add(59 * time.Minute)); len(n) != 0 {
 		t.Errorf("within the hour: %q", n)
 	}
-	if n := v.pauseNotices(since.Add(time.Hour)); len(n) != 1 || !strings.Contains(n[0], "since 2026-01-01T00:00:00Z") || !strings.Contains(n[0], "tanistctl resume demo") {
+	if n := v.pauseNotices(since.Add(time.Hour)); len(n) != 1 || !strings.Contains(n[0], "since 2026-01-01T00:00:00+00:00") || !strings.Contains(n[0], "tanistctl resume demo") {
 		t.Errorf("after it: %q", n)
 	}
 	v.Settings.PausedUntil = since.Add(5 * time.Hour)

@@ -2,9 +2,11 @@ package ha
 
 import (
 	"encoding/json"
+	"strings"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/internal/isotime"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -49,7 +51,9 @@ func (s *ScheduledRestart) published() json.RawMessage {
 	if s == nil {
 		return nil
 	}
-	doc := map[string]any{"schedule": s.At.Format(time.RFC3339Nano), "postmaster_start_time": s.Started.Format("2006-01-02 15:04:05.000000-07:00")}
+	doc := map[string]any{
+		"schedule": isotime.Format(s.At), "postmaster_start_time": strings.Replace(isotime.Format(s.Started), "T", " ", 1),
+	}
 	if s.If.Role != "" {
 		doc["role"] = s.If.Role
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/internal/isotime"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -21,7 +22,7 @@ func (v *View) oddRequest(now time.Time, f *dcs.Failover) (text, why string) {
 	case f.Candidate == "" && !v.Pause.Since.IsZero():
 		return "in maintenance mode a switchover needs a named candidate", "no candidate is named"
 	case f.ScheduledAt != nil && !v.before(now, f.ScheduledAt.Add(v.Settings.LoopWait*3/2)):
-		return "the time of the scheduled switchover has passed: " + f.ScheduledAt.Format(time.RFC3339), "its time has passed"
+		return "the time of the scheduled switchover has passed: " + isotime.Seconds(*f.ScheduledAt), "its time has passed"
 	case f.Candidate != "" && findMember(&v.Store.Cluster, f.Candidate) == nil:
 		return "the request names an unknown candidate: " + f.Candidate, "candidate does not exist"
 	case len(v.candidates(f.Candidate)) == 0:

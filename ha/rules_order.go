@@ -3,6 +3,7 @@ package ha
 import (
 	"time"
 
+	"github.com/tanist-ha/tanist/internal/isotime"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -76,7 +77,8 @@ func orderBegun(now time.Time, v *View) Verdict {
 	return act("the reinitialization has begun", v.replies("")...)
 }
 
-// orderDone completes a request when the server accepts connections again. A reinitialized member or a former leader must also stream.
+// orderDone completes a request when the server accepts connections again. A reinitialized member or a former leader must also stream,
+// unless it is delayed on purpose.
 func orderDone(now time.Time, v *View) Verdict {
 	o, pm := v.Order, v.Local.Obs.Postmaster
 	switch {
@@ -92,7 +94,8 @@ func orderDone(now time.Time, v *View) Verdict {
 		return pass("this server was the last leader, and will lead again")
 	case v.vacant() && v.standby() && o.What == OrderTransition && v.before(now, o.Since.Add(v.longestTTL(now))):
 		return pass("there is no leader yet")
-	case o.What != OrderRestart && v.standby() && !v.Local.NotStreaming.IsZero() && !v.Settings.Tags.NoStream && !v.archiveOnly():
+	case o.What != OrderRestart && v.standby() && !v.Local.NotStreaming.IsZero() && !v.Settings.Tags.NoStream && !v.archiveOnly() &&
+		!v.delayed():
 		return pass("the server does not stream yet")
 	}
 	return act("done: "+string(o.What), append(v.replies(""), SetOrder{})...)
@@ -136,7 +139,7 @@ func orderSchedule(now time.Time, v *View) Verdict {
 			if sql := v.Local.Obs.SQL; sql != nil {
 				s.Started = sql.StartedAt
 			}
-			return act("a restart is scheduled for "+a.At.Format(time.RFC3339), ScheduleRestart{s}, Reply{Command: c.ID})
+			return act("a restart is scheduled for "+isotime.Seconds(a.At), ScheduleRestart{s}, Reply{Command: c.ID})
 		}
 	}
 	return pass("the restart is due now")

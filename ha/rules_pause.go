@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tanist-ha/tanist/internal/isotime"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -78,7 +79,7 @@ func pauseOver(now time.Time, v *View) Verdict {
 	case end.IsZero():
 		return pass("maintenance mode has no end time")
 	case v.before(now, end):
-		return pass("maintenance mode lasts until " + end.Format(time.RFC3339))
+		return pass("maintenance mode lasts until " + isotime.Seconds(end))
 	case !v.holds() && !(v.vacant() && !v.primary() && !v.before(now, v.Vacancy.Since.Add(v.longestTTL(now)))):
 		return pass("the leader will end maintenance mode if it returns soon")
 	case v.vacant() && !v.lastLeaderStopped(now, v.Vacancy.Since):

@@ -345,6 +345,10 @@ func pulseAnswer(now time.Time, v *View) Verdict {
 				return act("a fresh observation was requested", Reply{Command: c.ID})
 			}
 			rest = act("a fresh observation is requested", Observe{})
+		case Refresh:
+			if !v.Store.Sent.Before(c.At) {
+				return act("a fresh read of the store was requested", Reply{Command: c.ID})
+			}
 		case Await:
 			if p, ok := v.Local.position(); ok && p.LSN >= cmd.LSN {
 				return act("the awaited position is reached", Reply{Command: c.ID})

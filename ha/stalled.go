@@ -1,6 +1,11 @@
 package ha
 
-import "time"
+import (
+	"cmp"
+	"time"
+
+	"github.com/tanist-ha/tanist/postgres"
+)
 
 // A standby without a stream need not be stuck. It may replay what it has, wait out
 // recovery_min_apply_delay, or read the archive; PostgreSQL starts no receiver meanwhile. It is
@@ -8,6 +13,21 @@ import "time"
 
 // awaitsWAL reports whether the standby has replayed all that it has, and asks for more.
 func (v *View) awaitsWAL() bool { return v.standby() && v.Local.Obs.SQL.AwaitsWAL }
+
+// delayed reports whether the standby has WAL to replay, and a recovery_min_apply_delay that holds
+// it back. After a start it does not stream until it has replayed that.
+func (v *View) delayed() bool {
+	if !v.standby() || v.awaitsWAL() {
+		return false
+	}
+	const name = "recovery_min_apply_delay"
+	s, ofLeader := v.Settings.Postgres.As(postgres.RoleReplica), ""
+	if v.leadsStandbys() {
+		s, ofLeader = v.Settings.Postgres.As(postgres.RoleStandbyLeader), v.Settings.Standby.ApplyDelay
+	}
+	delay, _ := postgres.ParseInt(cmp.Or(ofLeader, s.Parameters[name], s.RecoveryConf[name]), "ms")
+	return delay > 0
+}
 
 // stalledForLong reports whether the standby has got no WAL for a while. Time in which the leader
 // did not answer does not count.

@@ -49,6 +49,10 @@ type Status struct {
 	// FailsafeUntil is when failsafe mode stops being active here if nothing extends it: a leader's authority by it, or another member's
 	// promise. Zero: it is not.
 	FailsafeUntil time.Time
+
+	Delayed       bool   // the server is a standby with recovery_min_apply_delay, and has WAL left to replay
+	CloneFailures int    // how many copies into the data directory have failed in a row
+	CloneProblem  string // why the last of them did
 }
 
 // Leads reports whether the node holds the leader key with authority at now.
@@ -75,6 +79,10 @@ type Command interface{ command() }
 // Look asks for a fresh observation, shared with everyone who asks at the same time.
 type Look struct{}
 
+// Refresh asks the node to read the store. It is answered when the node decides by all that was
+// written before, the dynamic configuration included.
+type Refresh struct{}
+
 // Await asks to be answered when the local position has reached LSN.
 type Await struct{ LSN postgres.LSN }
 
@@ -82,6 +90,7 @@ type Await struct{ LSN postgres.LSN }
 type Failsafe struct{ Ask FailsafeAsk }
 
 func (Look) command()     {}
+func (Refresh) command()  {}
 func (Await) command()    {}
 func (Failsafe) command() {}
 
@@ -121,4 +130,6 @@ type HistoryItem struct {
 	Rule     RuleID    `json:"rule"`
 	Sentence string    `json:"sentence"`
 	Trouble  bool      `json:"trouble,omitempty"` // it reports a failure
+
+	ClearsRequest bool `json:"clears_request,omitempty"` // it deletes a request for a switchover or a failover
 }

@@ -204,6 +204,7 @@ type LocalView struct {
 	// a clone filled the data directory, and the server was not started since: nothing of its own
 	// is in it
 	Cloned        bool
+	CloneFailures int  `json:",omitempty"` // since the last clone that succeeded
 	Closed        bool // told by bootstrap: ordinary clients cannot log in yet
 	StartFailures int  // in a row
 	StartFailed   time.Time

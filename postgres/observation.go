@@ -37,6 +37,9 @@ type Observation struct {
 	// Where the end of its WAL is missing it never does, unless an upstream sends that.
 	NeverConsistent bool `json:",omitempty"`
 
+	// StoppedOutside says that no postmaster runs, and that the last one shut down as Exit.Outside describes.
+	StoppedOutside bool `json:",omitempty"`
+
 	// Forked says that a standby has found a newer timeline that it cannot follow, as it is past the point where that one branches off.
 	Forked bool `json:",omitempty"`
 

@@ -114,6 +114,7 @@ func (h *Handler) document(v *health, obs postgres.Observation) restapi.Status {
 		Tanist: h.Release, TanistStart: st.StartID, TanistWatchdog: st.Watchdog, TanistLeads: st.Leads(h.Node.Now()),
 		TanistReason: reason(st), TanistCause: st.GaveUp,
 		TanistTask: st.Task, TanistProgress: st.Progress, ScheduledRestart: scheduledRestart(st.Member.ScheduledRestart), TanistAils: st.Ails,
+		TanistDelayed: st.Delayed, TanistCloneFailures: st.CloneFailures, TanistCloneProblem: st.CloneProblem,
 	}
 	if !st.StoreSeen.IsZero() {
 		doc.DCSLastSeen = st.StoreSeen.Unix()

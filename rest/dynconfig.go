@@ -52,7 +52,7 @@ func (h *Handler) patchConfig(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if !changed {
-		rawJSON(w, http.StatusOK, c.Config.Raw)
+		h.confirmConfig(w, r, c.Config.Raw)
 		return
 	}
 	if h.refuseUnusable(w, c.Config, merged) {
@@ -69,7 +69,7 @@ func (h *Handler) patchConfig(w http.ResponseWriter, r *http.Request) {
 		page(w, http.StatusServiceUnavailable, "write the dynamic configuration: "+err.Error())
 	default:
 		h.Logger.Info("dynamic configuration patched", "keys", keysOf(patch), "client", r.RemoteAddr)
-		rawJSON(w, http.StatusOK, merged)
+		h.confirmConfig(w, r, merged)
 	}
 }
 
@@ -149,7 +149,7 @@ func (h *Handler) putConfig(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	h.Logger.Info("dynamic configuration replaced", "client", r.RemoteAddr)
-	rawJSON(w, http.StatusOK, raw)
+	h.confirmConfig(w, r, raw)
 }
 
 func (h *Handler) replaceConfig(r *http.Request, raw []byte) error {

@@ -170,6 +170,7 @@ func leaderName(c dcs.Cluster) string {
 func (h *Handler) carryOut(w http.ResponseWriter, r *http.Request, before dcs.Cluster, req change) refusal {
 	wish := dcs.Failover{Leader: req.leader, Candidate: req.candidate, ScheduledAt: req.scheduledAt}
 	wish.AllowSlotLoss = req.allowSlotLoss
+	started := h.Node.Now() // the node may refuse before the write returns
 	if err := h.putFailover(r.Context(), before, wish); err != nil {
 		h.Logger.Warn("the failover key was not written", "err", err)
 		return refusal{code: http.StatusServiceUnavailable, text: "failed to write failover key into DCS"}
@@ -184,7 +185,6 @@ func (h *Handler) carryOut(w http.ResponseWriter, r *http.Request, before dcs.Cl
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(limit + lookTimeout + 10*time.Second))
 	ctx, cancel := context.WithTimeout(r.Context(), limit)
 	defer cancel()
-	started := h.Node.Now()
 	end := h.await(ctx, before, req, patience)
 	if why := h.whyRefused(started); why != "" && end.code != http.StatusOK {
 		end.text += ": " + why
@@ -228,8 +228,7 @@ func (h *Handler) deleteSwitchover(w http.ResponseWriter, r *http.Request) {
 		text(w, http.StatusNotFound, "no switchover is scheduled")
 		return
 	}
-	if st := h.status(); st.Name == c.Failover.Leader && st.Task == string(postgres.TaskStop) &&
-		!c.Failover.ScheduledAt.After(h.Node.Now()) {
+	if h.hasBegun(c.Failover) {
 		text(w, http.StatusConflict, "the switchover has begun")
 		return
 	}
@@ -240,8 +239,17 @@ func (h *Handler) deleteSwitchover(w http.ResponseWriter, r *http.Request) {
 		page(w, http.StatusConflict, "somebody else changed it meanwhile: read it again")
 	case err != nil:
 		text(w, http.StatusServiceUnavailable, "delete the scheduled switchover: "+err.Error())
+	case !h.takeEffect(w, r):
+	case h.hasBegun(c.Failover):
+		text(w, http.StatusConflict, "the switchover has begun")
 	default:
 		h.Logger.Info("scheduled switchover deleted", "client", r.RemoteAddr)
 		text(w, http.StatusOK, "scheduled switchover deleted")
 	}
+}
+
+// hasBegun reports whether this node stops its server for the scheduled switchover f.
+func (h *Handler) hasBegun(f *dcs.Failover) bool {
+	st := h.status()
+	return st.Name == f.Leader && st.Task == string(postgres.TaskStop) && !f.ScheduledAt.After(h.Node.Now())
 }

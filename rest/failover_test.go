@@ -155,10 +155,11 @@ func TestHandoverTellsWhyItFailed(t *testing.T) {
 	node, store := resttest.NewNode(now, st), resttest.NewStore(st.Cluster)
 	store.Written = func(dcs.Cluster) {
 		node.Explanation.Events = []ha.HistoryItem{
-			{At: now.Add(-time.Minute), Rule: "leader.request-odd", Sentence: "an older one"},
-			{At: now.Add(time.Second), Rule: "leader.request-failed", Sentence: "the switchover failed: n2 lacks 96 bytes"},
-			{At: now.Add(2 * time.Second), Rule: "leader.idle", Sentence: "n1 leads"},
+			{At: now.Add(-time.Minute), Rule: "leader.request-odd", Sentence: "an older one", ClearsRequest: true},
+			{At: now.Add(time.Second), Rule: "remote.request", Sentence: "the switchover failed: n2 lacks 96 bytes", ClearsRequest: true},
+			{At: now.Add(2 * time.Second), Rule: "leader.request", Sentence: "switchover: demote, to hand over to n3"},
 		}
+		node.Advance(3 * time.Second) // the refusal comes before the write returns
 		store.Change(func(c *dcs.Cluster) { c.Failover = nil })
 	}
 	cfg := testConfig(node, store)

@@ -103,6 +103,9 @@ func (s scrape) cluster() {
 	st := s.st
 	s.flag("patroni_cluster_unlocked", "Value is 1 if nobody holds the leader key, 0 otherwise.", !st.ClusterAt.IsZero() && st.Cluster.Leader == nil)
 	s.flag("patroni_failsafe_mode_is_active", "Value is 1 if failsafe mode is active, 0 otherwise.", st.FailsafeActive(s.now))
+	s.flag("patroni_failsafe_mode_enabled", "Value is 1 if failsafe_mode is on, 0 otherwise.", st.Settings.Failsafe)
+	_, listed := st.Cluster.Failsafe[st.Name]
+	s.flag("patroni_failsafe_member", "Value is 1 if the key /failsafe lists this node, 0 otherwise.", listed)
 	s.gauge("patroni_dcs_last_seen", "Epoch seconds of the last answer of the store, 0 if there was none.", float64(int64(epoch(st.StoreSeen))))
 	s.flag("patroni_is_paused", "Value is 1 if the cluster is in pause, 0 otherwise.", st.Settings.Paused)
 	s.gauge("patroni_failover_priority", "Failover priority of this node, 0 if it never leads.", failoverPriority(st.Settings.Tags))

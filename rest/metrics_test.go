@@ -110,6 +110,7 @@ func TestMetricNamesAndTypes(t *testing.T) {
 	slices.Sort(got)
 	want := []string{
 		"patroni_cluster_unlocked gauge", "patroni_dcs_last_seen gauge", "patroni_failover_priority gauge", "patroni_failsafe_mode_is_active gauge",
+		"patroni_failsafe_member gauge", "patroni_failsafe_mode_enabled gauge",
 		"patroni_is_paused gauge", "patroni_pending_restart gauge", "patroni_postgres_in_archive_recovery gauge", "patroni_postgres_running gauge",
 		"patroni_postgres_server_version gauge", "patroni_postgres_state gauge", "patroni_postgres_streaming gauge", "patroni_postgres_timeline gauge",
 		"patroni_postmaster_start_time gauge", "patroni_primary gauge", "patroni_quorum_standby gauge", "patroni_replica gauge",
@@ -117,6 +118,7 @@ func TestMetricNamesAndTypes(t *testing.T) {
 		"patroni_xlog_paused gauge", "patroni_xlog_received_location counter", "patroni_xlog_replayed_location counter",
 		"patroni_xlog_replayed_timestamp gauge",
 	}
+	slices.Sort(want)
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("want -, got +:\n%s", diff)
 	}
@@ -131,5 +133,16 @@ func TestBlockedPrimaryIsNotAccepting(t *testing.T) {
 	if got["tanist_accepting"] != "0" || got["patroni_primary"] != "1" ||
 		got[`tanist_ailing kind="commits-blocked"`] != "1" {
 		t.Errorf("got %v", got)
+	}
+}
+
+func TestFailsafeMetrics(t *testing.T) {
+	for listed, want := range map[string]string{"n1": "1", "n2": "0"} {
+		st := primary()
+		st.Settings.Failsafe, st.Cluster.Failsafe = true, map[string]string{listed: "http://a/patroni"}
+		got := scrapeValues(t, ask(handlerFor(t, st), "GET", "/metrics", "").Body.String())
+		if got["patroni_failsafe_mode_enabled"] != "1" || got["patroni_failsafe_member"] != want {
+			t.Errorf("with %s in /failsafe: %v", listed, got)
+		}
 	}
 }

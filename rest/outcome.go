@@ -60,17 +60,12 @@ func (h *Handler) await(ctx context.Context, before dcs.Cluster, req change, pat
 	return end
 }
 
-// refusals are the rules by which a leader clears a request.
-var refusals = map[ha.RuleID]bool{
-	"leader.request": true, "leader.request-failed": true, "leader.request-odd": true, "leader.request-sync": true,
-}
-
-// whyRefused is the sentence with which this node, as the leader, has withdrawn a request since started; "" if it has not,
-// or if the request was sent to a member that does not lead.
+// whyRefused is the sentence with which this node has cleared a request since started; "" if it has
+// not, as when another member has.
 func (h *Handler) whyRefused(started time.Time) string {
 	events := h.Node.Explain().Events
 	for i := len(events) - 1; i >= 0 && !events[i].At.Before(started); i-- {
-		if rule := events[i].Rule; refusals[rule] {
+		if events[i].ClearsRequest {
 			return events[i].Sentence
 		}
 	}

@@ -20,8 +20,9 @@ func routeTable() []route {
 		{"GET", "cluster", false, "Members with roles, positions and lags, read from the store.", (*Handler).getCluster},
 		{"GET", "history", false, "Timeline switches: `[[timeline, position, reason, time, new leader], …]`.", (*Handler).getHistory},
 		{"GET", "config", false, "Dynamic configuration; 502 if there is none.", (*Handler).getConfig},
-		{"PATCH", "config", true, "Merges the body into the dynamic configuration (null removes) and returns all of it; 409 if somebody else changed it meanwhile, 503 if there is none.", (*Handler).patchConfig},
-		{"PUT", "config", true, "Replaces the dynamic configuration.", (*Handler).putConfig},
+		{"PATCH", "config", true, "Merges the body into the dynamic configuration (null removes) and returns all of it, " +
+			"once this member acts on it; 409 if somebody else changed it meanwhile, 503 if there is none.", (*Handler).patchConfig},
+		{"PUT", "config", true, "Replaces the dynamic configuration, and answers once this member acts on it.", (*Handler).putConfig},
 		{"GET", "metrics", false, "Metrics for Prometheus, under Patroni's names.", (*Handler).getMetrics},
 		{"POST", "switchover", true, "Performs a planned change of leader: `{\"leader\":…, \"candidate\":…, \"scheduled_at\":…}`. Answers when the new leader runs. " +
 			"With `\"allow_slot_loss\":true` the candidate may lack logical slots of the leader.", (*Handler).postSwitchover},

@@ -52,7 +52,8 @@ func rootCommand(out, errOut io.Writer, environ []string) *cobra.Command {
 	root.SetVersionTemplate("tanist {{.Version}}\n")
 	root.Flags().BoolVar(&validate, "validate-config", false, "check the configuration and exit")
 	root.Flags().BoolVarP(&ignorePorts, "ignore-listen-port", "i", false, "with --validate-config: ignore ports that are in use")
-	root.Flags().BoolVar(&printed, "print", false, "with --validate-config: print the merged configuration from files and environment, without passwords")
+	root.Flags().BoolVarP(&printed, "print", "p", false,
+		"with --validate-config: print the merged configuration from files and environment, without secrets")
 	root.Flags().BoolVar(&how.unfenced, "unfenced", false, "run without the guard process: if the agent dies or hangs, its server stays writable")
 	root.Flags().BoolVar(&shadowed, "shadow", false, "run beside the agent that keeps this member, tanist's or Patroni's: change nothing, and log what this one would do")
 	root.MarkFlagsMutuallyExclusive("shadow", "unfenced")

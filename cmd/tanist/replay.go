@@ -94,7 +94,7 @@ func describeRecord(out io.Writer, entries []ha.RecordEntry, broken int) (checkp
 	return checkpoints
 }
 
-func moment(t time.Time) string { return t.Format("2006-01-02 15:04:05.000Z07:00") }
+func moment(t time.Time) string { return t.Format("2006-01-02 15:04:05.000-07:00") }
 
 // printDecisions tells the story of the record: each decision that is another one than before.
 func printDecisions(out io.Writer, entries []ha.RecordEntry) {

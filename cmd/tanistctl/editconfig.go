@@ -297,13 +297,14 @@ func (a *app) fromEditor(ctx context.Context, scope string, raw []byte, text str
 	return a.readChanges(e.draft)
 }
 
-// asYAML shows JSON as people write it, with the keys in their order.
+// asYAML shows JSON as people write it, with sorted keys.
 func asYAML(raw []byte) (string, error) {
 	var doc yaml.Node
 	if err := yaml.Unmarshal(document.JSONAsYAML(raw), &doc); err != nil {
 		return "", fmt.Errorf("read the dynamic configuration: %w", err)
 	}
 	plain(&doc)
+	sortKeys(&doc)
 	var b bytes.Buffer
 	e := yaml.NewEncoder(&b)
 	e.SetIndent(2)

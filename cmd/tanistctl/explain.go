@@ -16,6 +16,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/isotime"
 	"github.com/tanist-ha/tanist/internal/overview"
 	"github.com/tanist-ha/tanist/internal/printable"
 	"github.com/tanist-ha/tanist/internal/table"
@@ -213,7 +214,7 @@ func (e explained) print(w io.Writer, show shown) {
 		if d := x.Until.Sub(x.At); d > 0 {
 			left = "at most " + d.Round(100*time.Millisecond).String() + " more"
 		}
-		fmt.Fprintf(w, "  waits until %s (%s)\n", x.Until.Format(time.RFC3339), left)
+		fmt.Fprintf(w, "  waits until %s (%s)\n", isotime.Seconds(*x.Until), left)
 	}
 	if x.Duty != "" {
 		fmt.Fprintf(w, "  its server should be %s\n", x.Duty)
@@ -229,7 +230,7 @@ func (e explained) print(w io.Writer, show shown) {
 	if n := min(show.events, len(x.Events)); n > 0 {
 		fmt.Fprintln(w, "  last changes:")
 		for _, ev := range x.Events[len(x.Events)-n:] {
-			fmt.Fprintf(w, "    %s  %s: %s\n", ev.At.Format("2006-01-02 15:04:05.000Z07:00"), ev.Rule, ev.Sentence)
+			fmt.Fprintf(w, "    %s  %s: %s\n", ev.At.Format("2006-01-02 15:04:05.000-07:00"), ev.Rule, ev.Sentence)
 		}
 	}
 	for _, n := range x.Notices {

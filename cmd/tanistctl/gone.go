@@ -32,7 +32,7 @@ func everKnown(c dcs.Cluster, left []overview.Gone, name string) bool {
 func printGone(w io.Writer, g overview.Gone, events int) {
 	when := "gone"
 	if g.Since != nil {
-		when += " since " + g.Since.Format("2006-01-02 15:04:05Z07:00")
+		when += " since " + g.Since.Format("2006-01-02 15:04:05-07:00")
 	}
 	fmt.Fprintf(w, "%s (%s): %s\n", g.Name, when, g.Sentence)
 	if g.Last != nil {
@@ -45,7 +45,7 @@ func printGone(w io.Writer, g overview.Gone, events int) {
 	if n := min(events, len(g.Events)); n > 0 {
 		fmt.Fprintln(w, "  changes of leader:")
 		for _, e := range g.Events[len(g.Events)-n:] {
-			fmt.Fprintf(w, "    %s  %s leads: %s\n", e.At.Format("2006-01-02 15:04:05.000Z07:00"), e.Leader, e.Cause)
+			fmt.Fprintf(w, "    %s  %s leads: %s\n", e.At.Format("2006-01-02 15:04:05.000-07:00"), e.Leader, e.Cause)
 		}
 	}
 }

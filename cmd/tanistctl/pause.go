@@ -120,10 +120,18 @@ func (a *app) cluster(ctx context.Context, args []string) (scope string, c dcs.C
 
 // lastLeader is who leads, or led last; "" if nothing tells.
 func lastLeader(c dcs.Cluster) string {
-	if leader := leaderOf(c); leader != "" || len(c.History) == 0 {
+	if leader := leaderOf(c); leader != "" {
 		return leader
 	}
-	return c.History[len(c.History)-1].Leader
+	var last dcs.HistoryLine
+	if n := len(c.History); n > 0 {
+		last = c.History[n-1]
+	}
+	// The history lacks the first leader, and those of a standby cluster. The events lack Patroni's.
+	if n := len(c.Events); n > 0 && c.Events[n-1].Timeline > last.Timeline {
+		return c.Events[n-1].Leader
+	}
+	return last.Leader
 }
 
 // confirmsPause reports whether a member has written down that it honours the pause.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,7 +21,8 @@ func (a *app) reinitCommand() *cobra.Command {
 		Use:   "reinit [OPTIONS] [CLUSTER] [MEMBER]...",
 		Short: "Discard the data of standbys and clone them again",
 		Long: "For a standby whose data are damaged, or that cannot follow any more. The leader is never overwritten. With --wait it " +
-			"shows the progress,\nand returns when each standby replicates.",
+			"shows the progress,\nand returns when each standby replicates. " +
+			"It fails after three failed copies, or if the server does not start.",
 		Example: `  tanistctl reinit node2 --wait
   tanistctl reinit batman node2 node3 --from-leader --force`,
 		ValidArgsFunction: a.completeClusterThenMembers,
@@ -122,6 +124,24 @@ type copying struct {
 	said   string // what was printed of it last
 }
 
+// copyTries is how many copies may fail before nobody waits for the next one.
+const copyTries = 3
+
+// failure says why the copy is not expected to complete; "": it is.
+func (c *copying) failure(now restclient.Status) string {
+	earlier := c.before.TanistCloneFailures
+	if now.TanistStart != c.before.TanistStart { // a new agent counts from zero
+		earlier = 0
+	}
+	switch {
+	case now.TanistCloneFailures-earlier >= copyTries:
+		return fmt.Sprintf("%d copies have failed: %s", now.TanistCloneFailures-earlier, now.TanistCloneProblem)
+	case now.State == dcs.StateStartFailed:
+		return "the server does not start on the new copy: " + cmp.Or(now.TanistReason, "see its log")
+	}
+	return ""
+}
+
 // copyLook is how often a member is asked how far its copy is.
 const copyLook = 2 * time.Second
 
@@ -134,12 +154,18 @@ func (a *app) awaitCopies(ctx context.Context, client *restclient.Client, left [
 	fmt.Fprintf(a.out, "Waiting for reinitialize to complete on: %s\n", strings.Join(names, ", "))
 	ticks := time.NewTicker(copyLook)
 	defer ticks.Stop()
+	var failed error
 	for {
 		var still []*copying
 		for _, c := range left {
 			now, err := statusOf(ctx, client, c.member.Data.APIURL)
-			if err == nil && restarted(c.before, now) && (now.ReplicationState != "" || elected(now)) {
+			if err == nil && restarted(c.before, now) && (now.ReplicationState != "" || elected(now) || now.TanistDelayed) {
 				fmt.Fprintf(a.out, "Reinitialize is completed on: %s\n", c.member.Name)
+				continue
+			}
+			if why := c.failure(now); err == nil && why != "" {
+				fmt.Fprintf(a.out, "Failed: reinitialize for member %s: %s; its agent keeps trying\n", c.member.Name, why)
+				failed = errSaid
 				continue
 			}
 			still = append(still, c)
@@ -149,7 +175,7 @@ func (a *app) awaitCopies(ctx context.Context, client *restclient.Client, left [
 			}
 		}
 		if left = still; len(left) == 0 {
-			return nil
+			return failed
 		}
 		select {
 		case <-ctx.Done():

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
@@ -35,18 +36,18 @@ func (a *app) restartInTurn(ctx context.Context, scope string, legs []leg, r res
 		}
 		c, err := a.load(ctx, scope) // who leads may have changed
 		if err != nil {
+			turn.sayRest(legs, "Fix the cause, then continue")
 			return err
 		}
 		next := max(slices.IndexFunc(members, func(m dcs.Member) bool { return m.Name != leaderOf(c) }), 0)
 		done, err := turn.take(ctx, c, members[next].Name, legs[0].inPlace)
 		if ctx.Err() != nil {
+			turn.sayRest(legs, "Continue")
 			return errAborted
 		}
 		if err != nil {
-			left := membersOf(legs)
 			a.reportFailure("restart", members[next].Name, err)
-			fmt.Fprintf(a.out, "Not restarted: %s. Fix the cause, then continue with: tanistctl restart %s %s --rolling\n",
-				namesOf(left), scope, spaced(left))
+			turn.sayRest(legs, "Fix the cause, then continue")
 			return errSaid
 		}
 		fmt.Fprintln(a.out, done)
@@ -91,6 +92,22 @@ type turn struct {
 	restart  restart
 	patience time.Duration
 	applied  uint64 // a position in the log that a standby has to have applied before its restart; 0: any
+}
+
+// sayRest prints the command that restarts the members that are left, under the same conditions.
+func (t *turn) sayRest(legs []leg, advice string) {
+	left, when := membersOf(legs), t.restart.when
+	command := "tanistctl restart " + t.scope + " " + spaced(left) + " --rolling"
+	if when.Pending {
+		command += " --pending"
+	}
+	if when.Below != "" {
+		command += " --pg-version " + when.Below
+	}
+	if when.Timeout > 0 {
+		command += " --timeout " + strconv.FormatFloat(when.Timeout.Seconds(), 'f', -1, 64)
+	}
+	fmt.Fprintf(t.out, "Not restarted: %s. %s with: %s\n", namesOf(left), advice, command)
 }
 
 // take restarts the member, and returns when it is again what it was, or what a leader that hands over becomes. It says what was done.
@@ -167,11 +184,11 @@ func successor(c dcs.Cluster) (string, error) {
 }
 
 // awaitStandby waits until the member runs a server that was started after before was asked, and that streams if it did so, or led.
-// A member that was elected meanwhile has nobody to stream from.
+// A member that was elected meanwhile has nobody to stream from, and a delayed one may not for hours.
 func (t *turn) awaitStandby(ctx context.Context, url string, before restclient.Status) error {
 	streams := before.ReplicationState == "streaming" || before.Role == dcs.RolePrimary
 	return t.await(ctx, url, "it has not come back", func(now restclient.Status) bool {
-		return restarted(before, now) && (now.ReplicationState == "streaming" || !streams || elected(now))
+		return restarted(before, now) && (now.ReplicationState == "streaming" || !streams || elected(now) || now.TanistDelayed)
 	})
 }
 

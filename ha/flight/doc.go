@@ -28,5 +28,7 @@
 // # What it costs
 //
 // Record never blocks: entries that the disk does not take in time are dropped, and counted. The file holds what the node knows: settings
-// of the server, addresses and the cluster's configuration, no passwords of the agent; it is readable by its owner alone.
+// of the server, addresses and the cluster's configuration; it is readable by its owner alone. It has
+// no passwords of the agent. Stars stand for the arguments in a command, and for whatever is named
+// as a secret.
 package flight

@@ -20,7 +20,11 @@ var (
 )
 
 // encoder writes values as the package comment says.
-type encoder struct{ bytes.Buffer }
+type encoder struct {
+	bytes.Buffer
+	hides bool  // secrets are left out
+	at    place // of the value that is being written
+}
 
 func (e *encoder) value(v reflect.Value) error {
 	switch v.Type() {
@@ -31,6 +35,9 @@ func (e *encoder) value(v reflect.Value) error {
 	}
 	switch v.Kind() {
 	case reflect.String:
+		if e.hides {
+			return e.text(e.at.hide(v.String()))
+		}
 		return e.text(v.String())
 	case reflect.Bool:
 		e.WriteString(strconv.FormatBool(v.Bool()))
@@ -86,6 +93,7 @@ func (e *encoder) structure(v reflect.Value) error {
 		if err := e.key(&first, f.Name); err != nil {
 			return err
 		}
+		e.at = place{field: f.Name}
 		if err := e.value(value); err != nil {
 			return fmt.Errorf("%s: %w", f.Name, err)
 		}
@@ -119,11 +127,12 @@ func (e *encoder) mapping(v reflect.Value) error {
 		entries[it.Key().String()] = it.Value()
 	}
 	e.WriteByte('{')
-	first := true
+	first, field := true, e.at.field
 	for _, name := range slices.Sorted(maps.Keys(entries)) {
 		if err := e.key(&first, name); err != nil {
 			return err
 		}
+		e.at = place{field, name}
 		if err := e.value(entries[name]); err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
@@ -155,6 +164,9 @@ func (e *encoder) list(v reflect.Value) error {
 
 // raw writes bytes: a document as text, anything else in base64.
 func (e *encoder) raw(b []byte) error {
+	if e.hides {
+		b = place{}.hideDocument(b)
+	}
 	if utf8.Valid(b) {
 		return e.text(string(b))
 	}

@@ -11,14 +11,16 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 )
 
-// Encode returns the line for e, with its newline.
-func Encode(e ha.RecordEntry) ([]byte, error) {
-	var enc encoder
-	if err := enc.value(reflect.ValueOf(e)); err != nil {
+// Encode returns the line for e, with its newline. Unlike a line of a Recorder's file, it is exact:
+// it has the secrets that the settings hold.
+func Encode(e ha.RecordEntry) ([]byte, error) { return new(encoder).line(e) }
+
+func (e *encoder) line(entry ha.RecordEntry) ([]byte, error) {
+	if err := e.value(reflect.ValueOf(entry)); err != nil {
 		return nil, fmt.Errorf("encode an entry of the flight record: %w", err)
 	}
-	enc.WriteByte('\n')
-	return enc.Bytes(), nil
+	e.WriteByte('\n')
+	return e.Bytes(), nil
 }
 
 // Decode reads one line.

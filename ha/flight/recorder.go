@@ -187,7 +187,7 @@ func (r *Recorder) put(e ha.RecordEntry) error {
 			return err
 		}
 	}
-	line, err := Encode(e)
+	line, err := (&encoder{hides: true}).line(e)
 	if err != nil {
 		return err
 	}

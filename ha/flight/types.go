@@ -24,7 +24,9 @@ var (
 		ha.CheckWatchdog{}, ha.ArmWatchdog{}, ha.DisarmWatchdog{},
 		ha.EndHandover{}, ha.ForgetClaim{}, ha.WriteSync{}, ha.WriteEvent{}, ha.SetSyncNames{}, ha.SetOrder{}, ha.ScheduleRestart{}, ha.Reply{}, ha.Quit{},
 	)
-	commands = index[ha.Command](ha.Look{}, ha.Await{}, ha.Failsafe{}, ha.Restart{}, ha.CancelRestart{}, ha.Reinitialize{})
+	commands = index[ha.Command](
+		ha.Look{}, ha.Refresh{}, ha.Await{}, ha.Failsafe{}, ha.Restart{}, ha.CancelRestart{}, ha.Reinitialize{},
+	)
 
 	unions = map[reflect.Type]map[string]reflect.Type{
 		reflect.TypeFor[ha.Event]():   events,

@@ -92,6 +92,8 @@ func readSettings(s *situation, w *words) {
 			t.Postgres.Parameters = map[string]string{"archive_mode": w.next()}
 		case "restores": // replicas, from a backup, also without a leader
 			t.Postgres.ReplicaMethods = []postgres.ReplicaMethod{{Name: "restore", NoLeader: true}}
+		case "apply-delay":
+			t.Postgres.RecoveryConf = map[string]string{"recovery_min_apply_delay": w.next()}
 		case "no-rewind":
 			t.Postgres.UsePgRewind = false
 		case "wipe":

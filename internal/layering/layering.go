@@ -30,11 +30,13 @@ type Package struct {
 var roots = map[string][]string{
 	"ha": {
 		"dcs", "postgres", "ha/synchronous", "internal/document", "internal/slotloss", "internal/version",
+		"internal/isotime",
 	},
 	"ha/synchronous":      {"dcs", "postgres"},
 	"dcs":                 nil,
 	"postgres":            nil,
 	"internal/document":   {"postgres", "internal/redact", "internal/shellwords"},
+	"internal/isotime":    nil,
 	"internal/redact":     nil,
 	"internal/slotloss":   nil,
 	"internal/version":    nil,

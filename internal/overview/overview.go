@@ -3,6 +3,7 @@
 package overview
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"net/url"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/synchronous"
+	"github.com/tanist-ha/tanist/internal/isotime"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -89,24 +91,29 @@ func Of(scope string, c dcs.Cluster) Cluster {
 	mode := ModeOf(c.Config)
 	out := Cluster{Members: []Member{}, Pause: mode.Paused, Scope: scope}
 	if until := mode.PausedUntil; !until.IsZero() {
-		out.PauseUntil = until.Format(isoFormat(until))
+		out.PauseUntil = isotime.Format(until)
 	}
 	for _, m := range c.Members {
 		out.Members = append(out.Members, memberOf(m, c, mode))
 	}
 	slices.SortFunc(out.Members, func(a, b Member) int { return cmp.Compare(a.Name, b.Name) })
 	if f := c.Failover; f != nil && f.ScheduledAt != nil {
-		out.Scheduled = &Switchover{At: f.ScheduledAt.Format(isoFormat(*f.ScheduledAt)), From: f.Leader, To: f.Candidate}
+		out.Scheduled = &Switchover{At: isotime.Format(*f.ScheduledAt), From: f.Leader, To: f.Candidate}
 	}
 	return out
 }
 
-// isoFormat is the form of Python's isoformat, which scripts may compare: microseconds only if there are any.
-func isoFormat(t time.Time) string {
-	if t.Nanosecond()/1000 == 0 {
-		return "2006-01-02T15:04:05-07:00"
+// withOffset is the scheduled restart of a member key. Releases before 0.3.0 end a time in UTC with Z.
+func withOffset(restart json.RawMessage) json.RawMessage {
+	var doc struct{ Schedule string }
+	if json.Unmarshal(restart, &doc) != nil {
+		return restart
 	}
-	return "2006-01-02T15:04:05.000000-07:00"
+	at, err := time.Parse(time.RFC3339, doc.Schedule)
+	if err != nil {
+		return restart
+	}
+	return bytes.Replace(restart, []byte(doc.Schedule), []byte(isotime.Format(at)), 1)
 }
 
 func memberOf(m dcs.Member, c dcs.Cluster, mode Mode) Member {
@@ -115,7 +122,7 @@ func memberOf(m dcs.Member, c dcs.Cluster, mode Mode) Member {
 	out := Member{
 		Name: m.Name, Role: roleOf(m.Name, leads, c, mode), State: string(d.State), APIURL: d.APIURL, Timeline: d.Timeline,
 		PendingRestart: d.PendingRestart, PendingRestartReason: d.PendingRestartReason,
-		ScheduledRestart: d.ScheduledRestart, Tags: d.Tags,
+		ScheduledRestart: withOffset(d.ScheduledRestart), Tags: d.Tags,
 	}
 	if out.Role != "leader" && d.ReplicationState != "" {
 		out.State = d.ReplicationState

@@ -57,6 +57,10 @@ type Status struct {
 	TanistWAL      WALState           `json:"tanist_wal,omitempty"`      // what XLog proves
 	TanistTimeline uint32             `json:"tanist_timeline,omitempty"` // Timeline, where that is left out
 
+	TanistDelayed       bool   `json:"tanist_delayed,omitempty"`        // it holds its replay back on purpose
+	TanistCloneFailures int    `json:"tanist_clone_failures,omitempty"` // how many copies have failed in a row
+	TanistCloneProblem  string `json:"tanist_clone_problem,omitempty"`  // why the last of them did
+
 	// TanistLogicalSlots are the usable logical slots of the server; nil: unknown, or wal_level allows none.
 	TanistLogicalSlots []string `json:"tanist_logical_slots,omitzero"`
 }

@@ -4,13 +4,14 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/internal/isotime"
 )
 
 // Events is the table of a cluster's changes of leader.
 func Events(events []dcs.Event) Table {
 	t := Table{columns: []string{"Time", "TL", "New Leader", "Before", "Without Leader", "Promotion", "Rule", "Cause"}, right: map[string]bool{"TL": true, "Without Leader": true, "Promotion": true}}
 	for _, e := range events {
-		t.rows = append(t.rows, []any{e.At.Format(time.RFC3339), e.Timeline, e.Leader, e.Former, brief(e.Vacant), brief(e.Promoted), e.Rule, e.Cause})
+		t.rows = append(t.rows, []any{isotime.Seconds(e.At), e.Timeline, e.Leader, e.Former, brief(e.Vacant), brief(e.Promoted), e.Rule, e.Cause})
 	}
 	return t
 }

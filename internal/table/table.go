@@ -77,7 +77,7 @@ func (t Table) printTSV(w io.Writer) error {
 	delimiter := cmp.Or(t.delimiter, "\t")
 	var lines []string
 	if t.columns != nil {
-		lines = append(lines, strings.Join(t.columns, delimiter))
+		lines = append(lines, delimited(t.columns, delimiter))
 	}
 	for _, row := range t.rows {
 		cells := make([]string, len(row))
@@ -88,7 +88,7 @@ func (t Table) printTSV(w io.Writer) error {
 			}
 			cells[i] = text
 		}
-		lines = append(lines, strings.Join(cells, delimiter))
+		lines = append(lines, delimited(cells, delimiter))
 	}
 	_, err := fmt.Fprintln(w, strings.Join(lines, "\n"))
 	return err

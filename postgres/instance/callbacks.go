@@ -8,6 +8,7 @@ import (
 	"sync"
 	"syscall"
 
+	"github.com/tanist-ha/tanist/internal/redact"
 	"github.com/tanist-ha/tanist/internal/shellwords"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
@@ -50,7 +51,7 @@ func (c *Callbacks) Run(command, action, role string) {
 	}
 	words, err := shellwords.Split(command)
 	if err != nil || len(words) == 0 {
-		c.log.Warn("callback cannot be run", "action", action, "command", command, "error", err)
+		c.log.Warn("callback cannot be run", "action", action, "command", redact.Command(command), "error", err)
 		return
 	}
 	line := &c.changes
@@ -82,6 +83,8 @@ func (c *commandLine) runNext(order uint64, previous <-chan struct{}, done chan<
 	if previous != nil {
 		<-previous
 	}
+	// The user's arguments may be secrets; the last three are ours.
+	log := c.log.With("command", redact.Text(argv[0]), "action", argv[len(argv)-3])
 	cmd := exec.Command(argv[0], argv[1:]...)
 	cmd.Env = program.Environment()
 	cmd.Stdout, cmd.Stderr = os.Stderr, os.Stderr // files: no goroutine waits for grandchildren that keep them open
@@ -97,7 +100,7 @@ func (c *commandLine) runNext(order uint64, previous <-chan struct{}, done chan<
 	}
 	c.mu.Unlock()
 	if err != nil {
-		c.log.Warn("callback cannot be run", "command", argv, "error", err)
+		log.Warn("callback cannot be run", "error", redact.Text(err.Error()))
 		return
 	}
 	err = cmd.Wait()
@@ -106,14 +109,14 @@ func (c *commandLine) runNext(order uint64, previous <-chan struct{}, done chan<
 	replaced := c.closed || c.latest != order
 	c.mu.Unlock()
 	if err != nil && replaced {
-		c.log.Debug("callback stopped: a newer event replaces it", "command", argv)
+		log.Debug("callback stopped: a newer event replaces it")
 		return
 	}
 	if err != nil {
-		c.log.Warn("callback failed", "command", argv, "error", err)
+		log.Warn("callback failed", "error", err)
 		return
 	}
-	c.log.Debug("callback ended", "command", argv)
+	log.Debug("callback ended")
 }
 
 // killRunning ends the running command with its children. c.mu is held.

@@ -113,3 +113,17 @@ func TestCallbacksWait(t *testing.T) {
 	cancel()
 	c.Wait(ctx) // does not hang
 }
+
+// The arguments of a callback may be secrets.
+func TestCallbackArgumentsAreNotLogged(t *testing.T) {
+	var log strings.Builder
+	c := NewCallbacks("demo", slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug})))
+	defer c.Close()
+	for _, command := range []string{"false S3", "true S3", "/nonexistent S3", "true 'S3"} {
+		c.Run(command, "on_start", "primary")
+		c.Wait(t.Context())
+	}
+	if said := log.String(); strings.Contains(said, "S3") || strings.Count(said, "action=on_start") != 4 {
+		t.Errorf("the log:\n%s", said)
+	}
+}

@@ -4,7 +4,9 @@ import (
 	"context"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/tanist-ha/tanist/postgres"
@@ -49,4 +51,33 @@ func (s oldServer) Connect(context.Context, postgres.ConnectParams) (postgres.Co
 func (oldServer) Close(context.Context) error { return nil }
 func (oldServer) Query(context.Context, string) ([][]*string, error) {
 	return [][]*string{{new("130020")}}, nil
+}
+
+// TestEndOfAnAdoptedServer: its exit status is unknown, and after an immediate shutdown pg_control
+// looks as after a crash. The two are told apart all the same, by the exit and by an observation.
+func TestEndOfAnAdoptedServer(t *testing.T) {
+	cfg := testConfig(t, needServer(t), "a")
+	cfg.Settings.Parameters["restart_after_crash"] = "off"
+	a := founded(t, cfg)
+	for _, tc := range []struct {
+		signal           syscall.Signal
+		backend, outside bool
+	}{{syscall.SIGQUIT, false, true}, {syscall.SIGKILL, true, false}, {syscall.SIGKILL, false, false}} {
+		if a.look().Postmaster == nil {
+			a.must(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
+		}
+		a.detach()
+		a = newNode(t, cfg)
+		pid := a.look().Postmaster.PID
+		if tc.backend { // the postmaster exits by itself then, and removes postmaster.pid
+			pid, _ = strconv.Atoi(a.sql("SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'"))
+		}
+		if pid == 0 || syscall.Kill(pid, tc.signal) != nil {
+			t.Fatalf("%+v: no process %d", tc, pid)
+		}
+		if exit, o := a.awaitExit(), a.look(); exit.Outside != tc.outside || o.StoppedOutside != tc.outside {
+			t.Errorf("%+v: exit %+v, observed as stopped outside: %v", tc, exit, o.StoppedOutside)
+		}
+	}
+	a.must(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate})
 }

@@ -40,6 +40,10 @@ func TestParameters(t *testing.T) {
 	b := standbyOf(t, a, "b")
 	a.wantDifferences("as it was made", map[string]postgres.Parameter{})
 	b.wantDifferences("a new standby", map[string]postgres.Parameter{})
+	restores := b.settings()
+	restores.RecoveryConf = map[string]string{"restore_command": "cp /nonexistent/%f %p"}
+	b.configure(restores)
+	b.wantDifferences("a standby with an archive", map[string]postgres.Parameter{})
 
 	s := with(a.settings(), "25", "17MB")
 	s.Parameters["work_mem"], s.Parameters["datestyle"], s.Parameters["nonsense"] = "4096kB", "iso", "1"

@@ -54,5 +54,8 @@ func becomesAnotherCluster(t *testing.T, b *node, restore string) {
 	if got := c.sql("SELECT current_setting('archive_command')"); got != altered {
 		t.Errorf("the open server archives by %q", got)
 	}
+	if p, differs := c.differences()["hot_standby"]; differs {
+		t.Errorf("hot_standby of its recovery counts as a difference: %+v", p)
+	}
 	c.must(postgres.Task{Kind: postgres.TaskStop})
 }

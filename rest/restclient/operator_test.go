@@ -115,9 +115,9 @@ func TestPause(t *testing.T) {
 		do   func() error
 		want string
 	}{
-		{"for a while", func() error { return op.Pause(t.Context(), until) }, `{"ttl":30,"pause":true,"tanist":{"pause_until":"2026-07-31T19:00:00Z"}}`},
+		{"for a while", func() error { return op.Pause(t.Context(), until) }, `{"ttl":30,"pause":true,"tanist":{"pause_until":"2026-07-31T19:00:00+00:00"}}`},
 		{"without end", func() error { return op.Pause(t.Context(), time.Time{}) }, `{"ttl":30,"pause":true}`},
-		{"for a while again", func() error { return op.Pause(t.Context(), until) }, `{"ttl":30,"pause":true,"tanist":{"pause_until":"2026-07-31T19:00:00Z"}}`},
+		{"for a while again", func() error { return op.Pause(t.Context(), until) }, `{"ttl":30,"pause":true,"tanist":{"pause_until":"2026-07-31T19:00:00+00:00"}}`},
 		{"over", func() error { return op.Resume(t.Context()) }, `{"ttl":30}`},
 	} {
 		if err := step.do(); err != nil || string(held) != step.want {

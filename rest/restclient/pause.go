@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"net/http"
 	"time"
+
+	"github.com/tanist-ha/tanist/internal/isotime"
 )
 
 // Pause switches maintenance mode on: from then on there is no automatic failover. With until it ends by itself at that time; zero: it
@@ -14,7 +16,7 @@ import (
 func (o *Operator) Pause(ctx context.Context, until time.Time) error {
 	end := any(nil)
 	if !until.IsZero() {
-		end = until.UTC().Format(time.RFC3339)
+		end = isotime.Seconds(until.UTC())
 	}
 	return o.changePause(ctx, true, end)
 }

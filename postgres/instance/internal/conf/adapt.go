@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/tanist-ha/tanist/internal/answer"
+	"github.com/tanist-ha/tanist/internal/redact"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
@@ -90,7 +91,7 @@ func firstError(ctx context.Context, ask Asker, query string) (string, error) {
 		return "", err
 	}
 	v := &answer.Row{Cols: rows[0]}
-	return "line " + v.Text() + ": " + v.Text(), nil
+	return "line " + v.Text() + ": " + redact.Text(v.Text()), nil
 }
 
 // tryLibraries loads what each session is to load after the reload. With one that is missing, nobody but the agent could log in any more.

@@ -33,6 +33,7 @@ type comparison struct {
 	command map[string]string // of the command line, for a standby
 	sizes   map[string]int    // what a standby must have, for its primary has it
 	written map[string]*lines
+	standby bool
 }
 
 // Parameters compares what the server runs with to what is configured. Settings that are not configured are left out.
@@ -60,9 +61,9 @@ func (cf *Files) Parameters(ctx context.Context) ([]postgres.Parameter, error) {
 
 func (cf *Files) comparison(ctx context.Context) comparison {
 	s, follows := cf.Current()
-	c := comparison{given: cf.parameters(s), written: map[string]*lines{}}
+	c := comparison{given: cf.parameters(s), written: map[string]*lines{}, standby: cf.isStandby()}
 	told := []map[string]string{s.Parameters, s.Controlled}
-	if cf.isStandby() {
+	if c.standby {
 		maps.Copy(c.given, cf.recoverySection(s, follows))
 		told = append(told, s.RecoveryConf)
 		if control, err := cf.Data.ReadControl(ctx); err == nil {
@@ -115,6 +116,12 @@ func (c *comparison) compare(r *answer.Row) (p postgres.Parameter, given bool) {
 	show := func(value string) string { return postgres.ShowGUC(kind, unit, value) }
 	setting, builtIn, source, pending := r.Text(), r.Text(), r.Text(), r.Bool()
 	name := strings.ToLower(p.Name)
+	switch {
+	case name == "restore_command":
+		setting = usersCommand(setting)
+	case source == "command line" && !c.standby && (name == "hot_standby" || ofStandbys(name)):
+		return p, false // left from the recovery that made this primary, and without effect on it
+	}
 	in := c.written[name]
 	if in == nil {
 		in = &lines{}

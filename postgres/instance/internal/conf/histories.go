@@ -91,12 +91,27 @@ func (a knownHistories) command(own string, onlySource bool) string {
 		return ""
 	}
 	if a.newest != 0 {
-		own = fmt.Sprintf("f=%%f; case $f in *.history) [ -e %s ] || [ $((0x${f%%%%.history})) -le %d ] || exit 1;; esac; %s", datadir.PromotionNote, a.newest, own)
+		own = fmt.Sprintf("%s%d%s%s", limitBegin, a.newest, limitEnd, own)
 	}
 	if onlySource {
 		return recordErrors + own
 	}
 	return outlive + own
+}
+
+// limitBegin and limitEnd, around the number of a timeline, hide the history files of later ones.
+const (
+	limitBegin = "f=%f; case $f in *.history) [ -e " + datadir.PromotionNote + " ] || [ $((0x${f%%.history})) -le "
+	limitEnd   = " ] || exit 1;; esac; "
+)
+
+// usersCommand is a restore_command without what the method command has put before it.
+func usersCommand(command string) string {
+	command = strings.TrimPrefix(strings.TrimPrefix(command, outlive), recordErrors)
+	if strings.HasPrefix(command, limitBegin) {
+		_, command, _ = strings.Cut(command, limitEnd)
+	}
+	return command
 }
 
 // outlive keeps a standby alive whose archive is out of reach. PostgreSQL takes most failures of restore_command for "there is no such file", and tries

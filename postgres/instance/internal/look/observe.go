@@ -118,7 +118,7 @@ func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 	e.checkup.Begin(r != nil)
 	if r == nil {
 		o.Unarchived, o.Ails = len(d.unarchived), e.checkup.Results(false)
-		o.Forked = e.forked(o, d.target)
+		o.Forked, o.StoppedOutside = e.forked(o, d.target), e.Server.StoppedOutside(ctx)
 		e.hush()
 		if e.mu.TryLock() { // else the question that was ended has it, for as long as that takes: this look has its deadline
 			e.drop()

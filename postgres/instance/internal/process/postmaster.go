@@ -28,6 +28,9 @@ type Run struct {
 	ready  atomic.Bool   // it has let clients in since we started it
 	Ended  chan struct{} // closed when it has ended and, if it is our child, was reaped
 
+	judged  chan struct{} // closed after Ended, when outside is set
+	outside bool          // it has shut down at somebody else's request
+
 	mu     sync.Mutex
 	Astray error    // why it must not be promoted before it was restarted
 	status string   // how it ended; set before ended is closed
@@ -144,10 +147,16 @@ func (k *Keeper) watch(h *proc.Handle, child *os.Process) *Run {
 		handle: h,
 		child:  child,
 		Ended:  make(chan struct{}),
+		judged: make(chan struct{}),
 	}
 	k.current.Store(r)
+	var pidFile *os.File
+	if child == nil {
+		pidFile, _ = os.Open(k.PidFilePath()) // without it, pg_control tells of a clean shutdown
+	}
 	k.Life.Go(func(life context.Context) {
 		defer h.Close()
+		defer pidFile.Close()
 		if err := h.Wait(life); err != nil {
 			return // the Instance was closed; the server goes on
 		}
@@ -156,27 +165,17 @@ func (k *Keeper) watch(h *proc.Handle, child *os.Process) *Run {
 		r.status = status
 		r.mu.Unlock()
 		close(r.Ended)
+		r.outside = k.endedOutside(life, r, pidFile)
+		close(r.judged)
 		problem := k.lastWordsOf(r)
 		if problem == "" || !r.ready.Load() { // what a start has failed on, the start tells
 			k.Log.Info("postmaster exited", "pid", h.PID, "status", status)
 		} else {
 			k.Log.Warn("the server exited unexpectedly", "pid", h.PID, "status", status, "problem", problem)
 		}
-		k.tellExit(postgres.Exit{Postmaster: r.ID, Status: status, Problem: problem, Outside: k.stoppedOutside(life, r)})
+		k.tellExit(postgres.Exit{Postmaster: r.ID, Status: status, Problem: problem, Outside: r.outside})
 	})
 	return r
-}
-
-// stoppedOutside reports whether r has ended in order at somebody else's request. The exit status of
-// an adopted server is unknown: there pg_control tells.
-func (k *Keeper) stoppedOutside(ctx context.Context, r *Run) bool {
-	if status := r.ExitStatus(); r.told.Load() || status != "" {
-		return !r.told.Load() && status == "exit status 0"
-	}
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
-	c, err := k.Data.ReadControl(ctx)
-	return err == nil && (c.State == postgres.ControlShutDown || c.State == postgres.ControlShutDownInRecovery)
 }
 
 // tellExit never blocks: of more ends than anybody reads, the oldest is dropped.

@@ -18,6 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/tanist-ha/tanist/internal/redact"
 	"github.com/tanist-ha/tanist/internal/shellwords"
 )
 
@@ -147,7 +148,7 @@ func (l *lastLines) flush() {
 	if l.each != nil {
 		l.each(line)
 	}
-	if l.lines = append(l.lines, line); len(l.lines) > keptLines {
+	if l.lines = append(l.lines, redact.Text(line)); len(l.lines) > keptLines {
 		l.lines = l.lines[1:]
 	}
 }
@@ -231,7 +232,9 @@ func (s *Set) script(ctx context.Context, line string, args, env []string, gentl
 	}
 	c := Command{
 		Path: words[0], Args: append(words[1:], args...), Env: Environment(env...), Gentle: gentle,
-		Line: func(line string) { s.Log.Info("output of a script", "script", filepath.Base(words[0]), "line", line) },
+		Line: func(line string) {
+			s.Log.Info("output of a script", "script", filepath.Base(words[0]), "line", redact.Text(line))
+		},
 	}
 	return c.Run(ctx)
 }

@@ -1,0 +1,16 @@
+// Package isotime prints times as Patroni does.
+package isotime
+
+import "time"
+
+// Format prints t in the form of Python's isoformat, which clients compare and parse: the offset is
+// a number, never Z, and there are microseconds only if t has any.
+func Format(t time.Time) string {
+	if t.Nanosecond() < 1000 {
+		return Seconds(t)
+	}
+	return t.Format("2006-01-02T15:04:05.000000-07:00")
+}
+
+// Seconds is Format without the fraction of a second.
+func Seconds(t time.Time) string { return t.Format("2006-01-02T15:04:05-07:00") }

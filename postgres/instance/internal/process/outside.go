@@ -1,0 +1,58 @@
+package process
+
+import (
+	"context"
+	"io"
+	"os"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// StoppedOutside reports whether the last postmaster has shut down at somebody else's request. Call
+// it when none runs: an observation may see that before Exits tells of it.
+func (k *Keeper) StoppedOutside(ctx context.Context) bool {
+	r := k.Last()
+	if r == nil || r.Alive() && r.handle.Alive() {
+		return false
+	}
+	select {
+	case <-r.judged:
+		return r.outside
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// endedOutside reports whether r has ended in order at somebody else's request. The exit status of
+// an adopted server is unknown: there its pidFile tells, which may be nil, or pg_control.
+func (k *Keeper) endedOutside(ctx context.Context, r *Run, pidFile *os.File) bool {
+	if status := r.ExitStatus(); r.told.Load() || status != "" {
+		return !r.told.Load() && status == "exit status 0"
+	}
+	if pidFile != nil && shutDownOnRequest(pidFile) {
+		return true
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	c, err := k.Data.ReadControl(ctx)
+	return err == nil && (c.State == postgres.ControlShutDown || c.State == postgres.ControlShutDownInRecovery)
+}
+
+// shutDownOnRequest reads the postmaster.pid that was opened while the server ran. After an
+// immediate shutdown pg_control looks as after a crash. But only a postmaster that is asked to stop
+// writes "stopping" into this file, and only one that exits by itself removes it.
+func shutDownOnRequest(pidFile *os.File) bool {
+	var info unix.Stat_t
+	if unix.Fstat(int(pidFile.Fd()), &info) != nil || info.Nlink > 0 {
+		return false
+	}
+	raw, err := io.ReadAll(pidFile)
+	if err != nil {
+		return false
+	}
+	f, err := parsePidFile(string(raw))
+	return err == nil && f.Status == StatusStopping
+}

@@ -1,0 +1,40 @@
+package rest
+
+import (
+	"context"
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/rest/resttest"
+)
+
+// A change is confirmed only when the node has read the store after it.
+func TestChangeTakesEffectFirst(t *testing.T) {
+	for _, tc := range []struct {
+		method, path, body string
+		writes             bool
+	}{
+		{"PATCH", "/config", `{"ttl":20}`, true},
+		{"PATCH", "/config", `{"ttl":30}`, false}, // as when a client repeats its request
+		{"PUT", "/config", `{"ttl":20}`, true},
+		{"DELETE", "/switchover", "", true},
+	} {
+		for fault, code := range map[error]int{nil: http.StatusOK, context.DeadlineExceeded: http.StatusServiceUnavailable} {
+			st := primary()
+			st.Cluster.Failover = &dcs.Failover{Version: 1, Leader: "n1", ScheduledAt: new(now.Add(time.Second))}
+			node, store := resttest.NewNode(now, st), resttest.NewStore(st.Cluster)
+			written, read := false, false
+			store.Written = func(dcs.Cluster) { written = true }
+			node.OnSubmit = func(_ context.Context, c ha.Command) (ha.Answer, error) {
+				read = c == ha.Refresh{} && written == tc.writes
+				return ha.Answer{}, fault
+			}
+			if w := ask(newHandler(t, testConfig(node, store)), tc.method, tc.path, tc.body); w.Code != code || !read {
+				t.Errorf("%+v with fault %v: %d %s; read afterwards: %v", tc, fault, w.Code, w.Body, read)
+			}
+		}
+	}
+}
