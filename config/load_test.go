@@ -327,7 +327,7 @@ func TestTags(t *testing.T) {
 		{"{nofailover: false, failover_priority: 5}", ha.Tags{FailoverPriority: 5, SyncPriority: 1, All: map[string]any{"nofailover": false, "failover_priority": int64(5)}}, ""},
 		{"{nofailover: true, failover_priority: 5}", ha.Tags{NoFailover: true, SyncPriority: 1, All: map[string]any{"nofailover": true, "failover_priority": int64(5)}},
 			"p.yml:1: tags.nofailover: Conflicting configuration between nofailover: True and failover_priority: 5. Defaulting to nofailover: True"},
-		{"{nosync: false, sync_priority: 0}", ha.Tags{FailoverPriority: 1, SyncPriority: 1, All: map[string]any{"nosync": false, "sync_priority": int64(0)}},
+		{"{nosync: false, sync_priority: 0}", ha.Tags{FailoverPriority: 1, All: map[string]any{"nosync": false, "sync_priority": int64(0)}},
 			"p.yml:1: tags.nosync: Conflicting configuration between nosync: False and sync_priority: 0. Defaulting to nosync: False"},
 		{"{clonefrom: yes, noloadbalance: 'off', replicatefrom: n2, dc: seoul, rack: 7}", ha.Tags{FailoverPriority: 1, SyncPriority: 1, CloneFrom: true, ReplicateFrom: "n2",
 			All: map[string]any{"clonefrom": true, "replicatefrom": "n2", "dc": "seoul", "rack": int64(7)}}, ""},

@@ -35,12 +35,11 @@ func boolOverPriority(s *document.Section, flag, priority string) (set bool, pri
 	if s.Has(priority) && set == (n > 0) {
 		s.Reader.Warn(s.At(flag), fmt.Sprintf("Conflicting configuration between %s: %s and %s: %d. Defaulting to %s: %s",
 			flag, document.Text(set), priority, n, flag, document.Text(set)), "")
-		n = 1
 	}
 	if set {
 		return true, 0
 	}
-	return false, int(n)
+	return false, int(max(n, 0))
 }
 
 // publishedTags leaves out the known boolean tags that are off, except where a priority tag stands beside.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/synchronous"
+	"github.com/tanist-ha/tanist/internal/tags"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -136,24 +137,17 @@ func (v *View) ownSettings() candidateFacts {
 }
 
 // neverLeads reports whether the tags of m keep it from leading.
-func neverLeads(m *dcs.Member) bool {
-	if b, ok := m.Data.Tags["nofailover"]; ok {
-		return truthy(b)
-	}
-	return FailoverPriority(m) <= 0
-}
+func neverLeads(m *dcs.Member) bool { return tags.Failover(m.Data.Tags).Never }
 
-// FailoverPriority is a member's failover_priority, 1 unless set.
-func FailoverPriority(m *dcs.Member) int {
-	if p, ok := number(m.Data.Tags["failover_priority"]); ok {
-		return int(p)
-	}
-	return 1
-}
+// FailoverPriority is a member's failover_priority: 1 unless set, and 0 with nofailover.
+func FailoverPriority(m *dcs.Member) int { return tags.Failover(m.Data.Tags).Priority }
 
-// prefers reports whether a member lacks fewer logical slots than another, or as many and has a
-// higher failover_priority.
+// prefers reports whether a member is a better successor than another. A place in /sync counts
+// first, then the logical slots that it has, then its failover_priority.
 func (v *View) prefers(name, other string) bool {
+	if k := v.syncKey(); k.Lists(name) != k.Lists(other) {
+		return k.Lists(name)
+	}
 	if a, b := v.slotsLostWith(name), v.slotsLostWith(other); a != b {
 		return a < b
 	}
@@ -195,5 +189,9 @@ func (v *View) takesOver(a *PeerAnswer) bool {
 	if m == nil {
 		m = &dcs.Member{Name: a.Name}
 	}
-	return v.candidate(m, a).Barred() == "" && v.heirHasSlots(a)
+	c := v.candidate(m, a)
+	if h := v.Handover; h != nil && h.Request != 0 && h.Candidate == "" { // a switchover can be given up
+		c = v.elected(m, a)
+	}
+	return c.Barred() == "" && v.heirHasSlots(a)
 }

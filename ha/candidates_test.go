@@ -16,6 +16,7 @@ func TestBarred(t *testing.T) {
 		"no tags":                            {nil, nil, ""},
 		"nofailover":                         {map[string]any{"nofailover": true}, nil, "is tagged as nofailover"},
 		"as text":                            {map[string]any{"nofailover": "yes"}, nil, "is tagged as nofailover"},
+		"priority 0 in quotes":               {map[string]any{"failover_priority": "0"}, nil, "is tagged as nofailover"},
 		"priority 0":                         {map[string]any{"failover_priority": 0.0}, nil, "is tagged as nofailover"},
 		"the tag wins over the priority":     {map[string]any{"nofailover": false, "failover_priority": 0.0}, nil, ""},
 		"its answer is younger than its key": {nil, &ha.PeerAnswer{Tags: ha.Tags{NoFailover: true}}, "is tagged as nofailover"},

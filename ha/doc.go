@@ -87,7 +87,8 @@
 //   - "No" and "I don't know" are different answers. A leader key that another holds ends the authority at once; a store that does not
 //     answer ends nothing before its time.
 //   - The leader key is never released while the server may still accept writes.
-//   - A standby that lags behind another one that answers is not promoted, nor one on an older timeline.
+//   - A standby that lags behind another one that answers is not promoted, nor one on an older timeline. A last leader
+//     that is cut off from the store is waited for only for a limited time.
 //   - A planned switchover loses no rows: the key changes hands when the candidate has received the end of the WAL, or not at all.
 //   - A node may be killed between any two steps. It keeps nothing that it needs to be safe; started again, it learns everything again.
 //

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/internal/tags"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -186,29 +187,7 @@ func (v *View) upstreamOf(m *dcs.Member) *postgres.Upstream {
 func joinNames(names []string) string { return strings.Join(names, ",") }
 
 // truthy reads a tag as Patroni does.
-func truthy(x any) bool {
-	switch x := x.(type) {
-	case bool:
-		return x
-	case string:
-		s := strings.ToLower(x)
-		return s == "true" || s == "on" || s == "yes" || s == "1"
-	}
-	n, ok := number(x)
-	return ok && n != 0
-}
-
-func number(x any) (float64, bool) {
-	switch x := x.(type) {
-	case float64:
-		return x, true
-	case int:
-		return float64(x), true
-	case int64:
-		return float64(x), true
-	}
-	return 0, false
-}
+func truthy(x any) bool { return tags.True(x) }
 
 // position is how far our log reaches, if the server answers.
 func (l *LocalView) position() (postgres.Position, bool) {

@@ -59,6 +59,7 @@ func (a RunTask) begun(now time.Time, v *View, id uint64) {
 		v.Configured.Copied = v.copyAttempt(now)
 	}
 	foldUnarchived(v, a.Task)
+	foldLeaderAsStandby(v, a.Task)
 	v.Task = &TaskView{ID: id, Task: a.Task, Why: a.Why, Since: now}
 	foldTaskBegun(now, v, a)
 }
@@ -151,4 +152,16 @@ func foldUnarchived(v *View, t postgres.Task) {
 		return
 	}
 	v.Local.ArchiveProblem = fmt.Sprintf("%d WAL files were still waiting when %s (hint: if the archive lacks them, take a new base backup)", n, when)
+}
+
+// foldLeaderAsStandby notes that the primary of this leader key is started as a standby. Its
+// timeline is used, so its promotion reserves another one with a renewal (C9).
+func foldLeaderAsStandby(v *View, t postgres.Task) {
+	if t.Kind != postgres.TaskStart || t.AsPrimary || !v.holds() || v.Lease.Late || v.Settings.StandbyCluster {
+		return
+	}
+	if v.Local.WasPrimary {
+		v.Lease.Spent = max(v.Lease.Timeline, postgres.Timeline(v.Store.Cluster.Reserved.Timeline))
+		v.Lease.Reserves = reserveTries
+	}
 }

@@ -216,6 +216,7 @@ func foldTaskBegun(now time.Time, v *View, a RunTask) {
 				}
 				v.noteHandoverSlots(h)
 				v.Handover = h
+				v.Store.Stale, v.Store.Urgent = true, true // a leader at rest has an old list of members
 			}
 		}
 	case postgres.TaskOpen:

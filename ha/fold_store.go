@@ -44,7 +44,7 @@ func (s *StoreView) covers(h dcs.Hint) bool {
 
 // eachWordCounts reports whether a member's word may decide something: while nobody leads, or somebody hands over.
 func (v *View) eachWordCounts() bool {
-	return v.Store.Cluster.Leader == nil || v.Store.Cluster.Failover != nil
+	return v.Store.Cluster.Leader == nil || v.Store.Cluster.Failover != nil || v.Handover != nil && v.holds()
 }
 
 // countsOnStandbys reports whether we choose synchronous standbys, by what the members say of themselves: commits may wait for one that is

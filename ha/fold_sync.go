@@ -30,6 +30,9 @@ func foldSyncSeen(now time.Time, v *View) {
 	if s.Foreign && synchronous.KeyOf(v.Store.Cluster.Sync).Copies() <= 0 && !v.Store.Urgent && v.free(LaneStore) {
 		s.Foreign, s.Shown, s.InForce = false, false, false // from here on it is as if the names were new
 	}
+	if s.AtLeast {
+		s.At, s.AtLeast = sql.Position().LSN, sql.LowerBound
+	}
 	if s.InForce || s.Foreign {
 		s.Shown = true
 		return
@@ -40,7 +43,7 @@ func foldSyncSeen(now time.Time, v *View) {
 		s.InForce = true
 	}
 	if !s.Shown || s.InForce {
-		s.Shown, s.At = true, sql.Position().LSN
+		s.Shown, s.At, s.AtLeast = true, sql.Position().LSN, sql.LowerBound
 	}
 }
 

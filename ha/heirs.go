@@ -1,6 +1,7 @@
 package ha
 
 import (
+	"slices"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
@@ -39,6 +40,14 @@ func (v *View) handoverEnd() time.Time {
 		extra = min(h.Advanced.Sub(h.EndAt), handoverGrace)
 	}
 	return h.EndAt.Add(v.Settings.HandoverTimeout + extra)
+}
+
+// awaitsSynchronousHeir reports whether only a member outside /sync has all WAL so far, while one
+// in /sync still has time to receive it (safety 7.5).
+func (v *View) awaitsSynchronousHeir(now time.Time) bool {
+	h, key := v.Handover, v.syncKey()
+	return h.Reached != "" && !key.Lists(h.Reached) && slices.ContainsFunc(v.heirs(h.Candidate), key.Lists) &&
+		v.before(now, v.handoverEnd())
 }
 
 // askHeir is what a candidate is asked. The first question waits for the end of the WAL. If that takes

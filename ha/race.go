@@ -129,7 +129,7 @@ func (v *View) hear(r *race, now, since time.Time, m *dcs.Member, patience time.
 		return
 	}
 	switch {
-	case a.Position.LSN == 0:
+	case a.Position.LSN == 0, v.cutOffLeader(now, m.Name):
 	case order > 0:
 		r.ahead, r.by = m.Name, a.Position
 	case order == 0 && FailoverPriority(m) > v.Settings.Tags.FailoverPriority && m.Name != v.Vacancy.LastName:

@@ -15,7 +15,7 @@ func StandardRules() *Rulebook {
 		{Name: "pause", Applies: pausedNow, Rules: pauseRules, Beside: true, Paused: every},
 		{Name: "handover", Applies: handingOver, Rules: handoverRules, Paused: every},
 		{Name: "shutdown", Applies: shuttingDown, Rules: shutdownRules, Paused: these("shutdown.leave")},
-		{Name: "start", Applies: always, Rules: startRules, Paused: except("start.other-cluster", "start.dismiss", "start.stopped-outside")},
+		{Name: "start", Applies: always, Rules: startRules, Paused: except("start.other-cluster", "start.dismiss", "start.stopped-outside", "start.read-only")},
 		{Name: "order", Applies: ordered, Rules: orderRules, Paused: except("order.due"), local: true},
 		{Name: "failsafe", Applies: isPromised, Rules: failsafeRules},
 		{Name: "task", Applies: taskRuns, Rules: taskRules, Paused: these("task.running")},

@@ -72,7 +72,7 @@ func handoverStopping(now time.Time, v *View) Verdict {
 const heirMoment = 2 * retry
 
 // handoverRelease gives the key to a standby that has all of our WAL: the first one, unless one with a higher failover_priority has it a
-// moment later.
+// moment later. A member outside /sync gets it only if none in /sync has the WAL within handover_timeout.
 func handoverRelease(now time.Time, v *View) Verdict {
 	h := v.Handover
 	switch {
@@ -80,12 +80,18 @@ func handoverRelease(now time.Time, v *View) Verdict {
 		return pass("no standby has reported that it has all WAL")
 	case v.Lease.State != LeaseHeld:
 		return pass("we do not hold the leader key")
+	case v.awaitsSynchronousHeir(now):
+		return pass(h.Reached + " has all WAL, but a synchronous standby goes first")
 	}
 	if end := h.ReachedAt.Add(v.heirPatience()); v.before(now, end) {
 		for _, m := range v.candidates(h.Candidate) {
-			if v.Peers[m.Name].Asking != 0 && v.prefers(m.Name, h.Reached) {
+			switch p := v.Peers[m.Name]; {
+			case !v.prefers(m.Name, h.Reached):
+			case p.Asking != 0:
 				return wait("%s has all WAL; waiting briefly for %s, which has %s",
 					h.Reached, m.Name, v.advantage(m.Name)).until(end)
+			case p.Sent.Before(h.EndAt) && p.AskedAt.Before(h.EndAt): // the store has shown it only now
+				return act("asking whether "+m.Name+" has all our WAL, too", v.askHeir(m))
 			}
 		}
 	}
@@ -95,12 +101,15 @@ func handoverRelease(now time.Time, v *View) Verdict {
 // handoverAwait asks the candidates to answer as soon as they have all of our WAL.
 func handoverAwait(now time.Time, v *View) Verdict {
 	h := v.Handover
-	if v.Lease.State != LeaseHeld || h.Reached != "" {
+	if v.Lease.State != LeaseHeld || h.Reached != "" && !v.awaitsSynchronousHeir(now) {
 		return pass("nobody has to be asked")
 	}
 	var ask []Action
 	for _, m := range v.candidates(h.Candidate) {
 		p := v.Peers[m.Name]
+		if h.Reached != "" && !v.syncKey().Lists(m.Name) {
+			continue
+		}
 		if p.Asking == 0 && (p.AskedAt.Before(h.EndAt) || !v.before(now, p.At.Add(retry))) && v.before(now, v.handoverEnd()) {
 			ask = append(ask, v.askHeir(m))
 		}
@@ -125,6 +134,9 @@ func handoverGiveUp(now time.Time, v *View) Verdict {
 		return wait("no standby has all WAL; waiting for the server to stop before restarting it")
 	}
 	why := "the candidate lacks " + missing(h) + " of the log"
+	if h.Best >= h.End {
+		why = "no standby that may take over has reported the end of the log"
+	}
 	if h.Advanced.Sub(h.EndAt) >= handoverGrace {
 		why += ", and receives it too slowly: raise tanist.handover_timeout"
 	}
@@ -158,6 +170,9 @@ func handoverWaiting(now time.Time, v *View) Verdict {
 	end := v.handoverEnd()
 	if v.Lease.State == LeaseDoubt {
 		return v.wasReleased(now, end)
+	}
+	if h.Reached != "" {
+		return wait("waiting for a synchronous standby to receive the WAL up to %s", h.End).until(end)
 	}
 	return wait("waiting for a standby to receive the WAL up to %s", h.End).until(end)
 }

@@ -283,25 +283,21 @@ func leaderStart(now time.Time, v *View) Verdict {
 		return wait("we hold the leader key, and there is no data to start: %s", v.Local.Obs.Problem)
 	}
 	start := act("had the session lock, starting as a secondary first", v.standbyStart(WhyCrash))
-	if v.hindrance(now, start.Do) != "" {
-		return start // nothing is prepared for it yet
+	if v.Local.Obs.Standby || v.Lease.Late || v.hindrance(now, start.Do) != "" {
+		return start // it needs no authority, or nothing is prepared for it yet
 	}
 	if d := v.renewFirst(now); d.matched {
 		return d
 	}
-	t := postgres.Task{Kind: postgres.TaskStart, AsPrimary: !v.Local.Obs.Standby && !v.Lease.Late, Slots: v.wantSlots(now)}
-	t.Closed = t.AsPrimary && v.crashedAhead()
-	if t.AsPrimary && !v.armed(now) {
+	if !v.armed(now) {
 		return v.arm(now)
 	}
-	if t.AsPrimary {
-		why := "starting primary after failure"
-		if v.doing(OrderRestart) || v.shutDownCleanly() || !v.Local.Halted.IsZero() {
-			why = "starting the primary again"
-		}
-		return act(why, RunTask{Task: t, Why: WhyCrash})
+	why := "starting primary after failure"
+	if v.doing(OrderRestart) || v.shutDownCleanly() || !v.Local.Halted.IsZero() {
+		why = "starting the primary again"
 	}
-	return start
+	t := postgres.Task{Kind: postgres.TaskStart, AsPrimary: true, Slots: v.wantSlots(now), Closed: v.crashedAhead()}
+	return act(why, RunTask{Task: t, Why: WhyCrash})
 }
 
 // leaderNotReady waits for a server that runs and does not answer, or restarts. Health checks say 503 meanwhile.

@@ -104,7 +104,7 @@ func pulseRenew(now time.Time, v *View) Verdict {
 // stand in its way, and the next one behind it.
 func (v *View) givesKey() bool {
 	h := v.Handover
-	return h != nil && h.Reached != "" && !h.Released && v.Lease.State == LeaseHeld
+	return h != nil && h.Reached != "" && !h.Released && v.Lease.State == LeaseHeld && !v.awaitsSynchronousHeir(v.Now)
 }
 
 // renewAt is when the next renewal is due.

@@ -18,6 +18,7 @@ var startRules = []Rule{
 	{"start.take-over", startTakeOver},
 	{"start.dismiss", startDismiss},
 	{"start.stopped-outside", startStoppedOutside},
+	{"start.read-only", startReadOnly},
 }
 
 // startUnobserved waits for the first observation of the server, and until the settings are applied.
@@ -206,4 +207,20 @@ func startStoppedOutside(now time.Time, v *View) Verdict {
 	}
 	const why = "the server was shut down outside the agent: waiting a moment for it to be started again"
 	return v.watch(now, retry, why).until(end)
+}
+
+// startReadOnly starts the server of a leader that has lost the store as a standby without an
+// upstream, so that reads continue. That needs no authority; only the promotion waits for a renewal.
+func startReadOnly(now time.Time, v *View) Verdict {
+	switch {
+	case v.running() || v.Task != nil || !v.hasData():
+		return pass("the server runs, or cannot be started now")
+	case v.Settings.StandbyCluster || v.memberPaused():
+		return pass("this is a standby cluster, or this member is paused")
+	case !v.lostStore(now):
+		return pass("we did not lead last, or may still get an answer from the store")
+	}
+	start := v.standbyStart(WhyCrash)
+	start.Task.Upstream, start.Task.Closed = nil, v.crashedAhead()
+	return act("demoted self because DCS is not accessible and I was a leader: starting as a secondary", start)
 }

@@ -75,8 +75,10 @@ func (v *View) unprepared() string {
 // preparation. The leader of a standby cluster may have held the key for days.
 func (v *View) preparedBy(now time.Time) time.Time {
 	since := v.Lease.Since
-	if v.Sync.Told.After(since) {
-		since = v.Sync.Told
+	for _, step := range []time.Time{v.Sync.Told, v.Local.Started, v.Store.Outage.To} {
+		if step.After(since) {
+			since = step
+		}
 	}
 	if v.prepared().matched && v.Store.WriteFailed.IsZero() {
 		since = now

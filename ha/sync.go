@@ -8,6 +8,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/synchronous"
+	"github.com/tanist-ha/tanist/internal/tags"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -40,6 +41,8 @@ type SyncView struct {
 	Differs time.Time           `json:",omitzero"`  // since when it has shown another one; zero: it shows this one
 	Foreign bool                `json:",omitempty"` // a primary used another one, and /sync may promise what that did not guarantee
 	At      postgres.LSN        `json:",omitempty"` // what it had written when it was in effect first, or, until then, when the value was shown first
+
+	AtLeast bool `json:",omitempty"` // At is a lower bound: a restarted standby may not know its end
 }
 
 // syncKey is /sync as it binds this cluster: it does as long as it is there. A leader that has heard that synchronous mode is off has deleted it; one that has not
@@ -79,24 +82,17 @@ func (v *View) syncWish() synchronous.Wish {
 
 // member is another member as the choice of synchronous standbys sees it.
 func (s *SyncSettings) member(m *dcs.Member) synchronous.Member {
-	priority, set := number(m.Data.Tags["sync_priority"])
-	if !set {
-		priority = 1
-	}
-	never := priority <= 0
-	if tag, said := m.Data.Tags["nosync"]; said { // where the two contradict each other, this one counts
-		never, priority = truthy(tag), max(priority, 1)
-	}
-	return synchronous.Member{Name: m.Name, Running: m.Data.State == dcs.StateRunning, Never: never,
-		NoFailover: neverLeads(m), Priority: int(priority), ReplicateFrom: replicateFrom(m), Place: place(m.Data.Tags, s.Per)}
+	rank := tags.Sync(m.Data.Tags)
+	return synchronous.Member{Name: m.Name, Running: m.Data.State == dcs.StateRunning, Never: rank.Never,
+		NoFailover: neverLeads(m), Priority: rank.Priority, ReplicateFrom: replicateFrom(m), Place: place(m.Data.Tags, s.Per)}
 }
 
 // place is the value of the tag by which standbys are spread.
-func place(tags map[string]any, per string) string {
-	if tags[per] == nil {
+func place(all map[string]any, per string) string {
+	if all[per] == nil {
 		return ""
 	}
-	return fmt.Sprint(tags[per])
+	return fmt.Sprint(all[per])
 }
 
 // syncState is how things are for package synchronous.

@@ -20,9 +20,11 @@ func TestSyncTags(t *testing.T) {
 		{nil, false, 1},
 		{map[string]any{"sync_priority": 2.0}, false, 2},
 		{map[string]any{"sync_priority": 0.0}, true, 0},
-		{map[string]any{"nosync": true}, true, 1},
-		{map[string]any{"nosync": true, "sync_priority": 2.0}, true, 2},
-		{map[string]any{"nosync": false, "sync_priority": 0.0}, false, 1},
+		{map[string]any{"nosync": true}, true, 0},
+		{map[string]any{"nosync": true, "sync_priority": 2.0}, true, 0},
+		{map[string]any{"nosync": false, "sync_priority": 0.0}, false, 0},
+		{map[string]any{"sync_priority": "0"}, true, 0},
+		{map[string]any{"sync_priority": "2"}, false, 2},
 	} {
 		m := (&SyncSettings{}).member(&dcs.Member{Data: dcs.MemberData{Tags: tt.tags}})
 		if m.Never != tt.never || m.Priority != tt.priority {
@@ -180,5 +182,24 @@ func TestClosedServerIsPublished(t *testing.T) {
 		if got := v.member().TanistAils; strings.Contains(got, "synchronous_mode=off") != want {
 			t.Errorf("after %v the member key says %q", waited, got)
 		}
+	}
+}
+
+// A restarted standby may be promoted before it knows where its WAL ends. Its standbys are
+// confirmed by the real end.
+func TestLowerBoundConfirmsNoStandby(t *testing.T) {
+	v := View{Sync: SyncView{Managed: true, Value: "b"}}
+	for _, sql := range []postgres.SQLFacts{
+		{InRecovery: true, LowerBound: true, Replayed: 100},
+		{InRecovery: true, LowerBound: true, Replayed: 200},
+		{Flush: 900},
+		{Flush: 950},
+	} {
+		sql.SynchronousStandbyNames, sql.SyncSettled = "b", true
+		v.Local.Obs.SQL = &sql
+		foldSyncSeen(v.Local.At, &v)
+	}
+	if !v.Sync.InForce || v.Sync.At != 900 {
+		t.Errorf("%+v, want the names in force at 900", v.Sync)
 	}
 }

@@ -270,6 +270,9 @@ func (w *World) checkKept(n *node) {
 // checkGivenUp holds a leader that gives the key up before its promotion to leave /sync as it found it: else those who could have led
 // instead may not.
 func (w *World) checkGivenUp(a *agent, e ha.Event) {
+	if sql := a.machine.View().Local.Obs.SQL; sql != nil && !sql.InRecovery {
+		a.found = nil // it was promoted; it may run as a standby again under the same key
+	}
 	_, acquired := e.(ha.Acquired)
 	_, released := e.(ha.Released)
 	if w.opts.Profile != Synchronous || !acquired && !released {

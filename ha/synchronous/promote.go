@@ -12,6 +12,8 @@ import (
 // The names have to be in effect before the promotion.
 //
 // Without Strict a priority list begins empty: the new leader accepts writes at once, and only it may lead until a standby has caught up.
+// With Strict the former leader stays in it if no other name is left: it has every acknowledged commit,
+// and can be elected if the new leader is lost before a standby joins.
 func BeforePromotion(k Key, leader string, w Wish) (Key, postgres.SyncNames) {
 	switch {
 	case !w.synchronous():
@@ -20,8 +22,9 @@ func BeforePromotion(k Key, leader string, w Wish) (Key, postgres.SyncNames) {
 		return Key{Leader: leader}, postgres.SyncNames{}
 	}
 	next := k.passedTo(leader)
-	if former := next.Voters.Without(k.Leader); w.Mode == Priority && k.Quorum == 0 && k.Voters.Has(leader) {
-		next = promise(leader, len(former), former) // each of them has everything: nobody waits for the former leader
+	others := next.Voters.Without(k.Leader)
+	if w.Mode == Priority && k.Quorum == 0 && k.Voters.Has(leader) && len(others) > 0 {
+		next = promise(leader, len(others), others) // each of them has everything: nobody waits for the former leader
 	}
 	g := group{next.Copies(), next.Voters}
 	if w.Strict {

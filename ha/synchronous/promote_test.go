@@ -17,7 +17,8 @@ func TestBeforePromotion(t *testing.T) {
 		{Key{"a", 1, NamesOf("b", "c")}, "d", Wish{Mode: Quorum}, Key{"d", 0, nil}, ""}, // by force
 		{Key{"a", 0, NamesOf("b", "c")}, "b", Wish{Mode: Priority}, Key{"b", 0, nil}, ""},
 		{Key{"a", 0, NamesOf("b", "c")}, "b", Wish{Mode: Priority, Strict: true}, Key{"b", 0, NamesOf("c")}, "c"},
-		{Key{"a", 0, NamesOf("b")}, "b", Wish{Mode: Priority, Strict: true}, Key{"b", 0, nil}, Nobody},
+		{Key{"a", 0, NamesOf("b")}, "b", Wish{Mode: Priority, Strict: true}, Key{"b", 0, NamesOf("a")}, "a"},
+		{Key{"a,1", 0, NamesOf("b")}, "b", Wish{Mode: Priority, Strict: true}, Key{"b", 0, nil}, Nobody},
 		{Key{"a", 1, NamesOf("b", "c")}, "b", Wish{Mode: Priority, Strict: true}, Key{"b", 1, NamesOf("a", "c")}, "1 (a,c)"}, // it was a quorum
 		{Key{"a", 0, NamesOf("b")}, "b", Wish{Mode: Off}, Key{}, ""},
 		{Key{}, "b", Wish{Own: group{1, NamesOf("x")}.setting(Priority)}, Key{}, "x"},

@@ -9,6 +9,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/internal/overview"
+	"github.com/tanist-ha/tanist/internal/tags"
 )
 
 // The two ways to ask for another leader, as sentences spell them.
@@ -64,7 +65,7 @@ func cannotJoin(c dcs.Cluster, named []dcs.Member) string {
 		return "is not a member"
 	case slices.ContainsFunc(c.Members, patroni):
 		return "is asynchronous, and the leader runs Patroni"
-	case overview.Truth(named[0].Data.Tags["nosync"]):
+	case tags.Sync(named[0].Data.Tags).Never:
 		return "cannot become one, as it is tagged as nosync"
 	}
 	return ""

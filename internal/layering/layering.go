@@ -30,13 +30,14 @@ type Package struct {
 var roots = map[string][]string{
 	"ha": {
 		"dcs", "postgres", "ha/synchronous", "internal/document", "internal/slotloss", "internal/version",
-		"internal/isotime",
+		"internal/isotime", "internal/tags",
 	},
 	"ha/synchronous":      {"dcs", "postgres"},
 	"dcs":                 nil,
 	"postgres":            nil,
 	"internal/document":   {"postgres", "internal/redact", "internal/shellwords"},
 	"internal/isotime":    nil,
+	"internal/tags":       {"internal/document"},
 	"internal/redact":     nil,
 	"internal/slotloss":   nil,
 	"internal/version":    nil,

@@ -136,7 +136,7 @@ func TestParseTags(t *testing.T) {
 		{map[string]any{"failover_priority": 5.0}, false, 5, "priority"},
 		{map[string]any{"failover_priority": "7"}, false, 7, "priority as text"},
 		{map[string]any{"failover_priority": -1.0}, true, 0, "below 0"},
-		{map[string]any{"nofailover": false, "failover_priority": 0.0}, false, 1, "nofailover given wins"},
+		{map[string]any{"nofailover": false, "failover_priority": 0.0}, false, 0, "nofailover given wins"},
 		{map[string]any{"nofailover": true, "failover_priority": 3.0}, true, 0, "nofailover given wins"},
 	} {
 		if got := parseTags(tc.in); got.NoFailover != tc.noFailover || got.FailoverPriority != tc.priority {
