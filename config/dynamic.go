@@ -55,7 +55,8 @@ func (c *Config) checkSettings(r *document.Reader) {
 		if p.OfMember() {
 			r.Problems = append(r.Problems, p)
 		} else {
-			r.Warnings = append(r.Warnings, Warning{Where: p.Where, What: p.What, Hint: "the default would be used"})
+			hint := report.Consequence(p, "the default would be used")
+			r.Warnings = append(r.Warnings, Warning{Where: p.Where, What: p.What, Hint: hint})
 		}
 	}
 }

@@ -38,9 +38,14 @@ func foreignSlotIsAdopted(c *cluster) {
 func switchoverWouldLoseSlot(c *cluster) {
 	leader := c.healthy()
 	n := c.standby(leader)
-	c.tag(n, map[string]any{"replicatefrom": "nobody"}) // it streams from the leader, and has no copies
-	c.yields(n, "0", countSlot("feed"))
 	c.arrives(leader, "not_consumed")
+	c.query(leader, "checkpoint")
+	c.arrives(leader, "checkpointed", n)
+	c.query(n, "checkpoint") // no new copy begins while the consumer is behind this point
+	c.tag(n, map[string]any{"nofailover": true})
+	c.yields(n, "0", countSlot("feed"))
+	c.tag(n, nil)
+	c.prints(n.Name+" has no copy of the logical slots feed", "list")
 	switchover := func(flags ...string) (string, int) {
 		ctx, cancel := c.ctx()
 		defer cancel()
@@ -55,7 +60,6 @@ func switchoverWouldLoseSlot(c *cluster) {
 		c.t.Fatalf("exit status %d: %s", code, out)
 	}
 	c.prints(leader.Name+" still has the logical slot feed", "list")
-	c.tag(n, nil)
 	c.swap()
 	c.yields(leader, "1",
 		"select count(*) from pg_logical_slot_peek_changes('feed', null, null) where data like '%not_consumed: INSERT%'")

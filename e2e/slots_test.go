@@ -92,6 +92,12 @@ func countSlot(name string) string {
 // consumeUntil reads from a logical slot of the leader until a count on the standby is 1. A slot that stands still may never be copied.
 func (c *cluster) consumeUntil(leader *testcluster.Node, slot, count string) {
 	c.t.Helper()
+	c.consumeUntilOn(leader, c.standby(leader), slot, count)
+}
+
+// consumeUntilOn is consumeUntil for one of several standbys.
+func (c *cluster) consumeUntilOn(leader, standby *testcluster.Node, slot, count string) {
+	c.t.Helper()
 	c.yields(leader, "1", countSlot(slot))
 	major := pgtest.Major(c.t, c.PGBin)
 	eventually(c.t, "1 on the standby: "+count, func() (bool, string) {
@@ -99,7 +105,7 @@ func (c *cluster) consumeUntil(leader *testcluster.Node, slot, count string) {
 			c.query(leader, "select pg_log_standby_snapshot()") // lets the slot's xmin move now, and not within 15 s
 		}
 		c.query(leader, "select pg_replication_slot_advance($1, pg_current_wal_lsn()), pg_current_xact_id()::text", slot)
-		rows, err := c.SQL(c.t.Context(), c.standby(leader), count)
+		rows, err := c.SQL(c.t.Context(), standby, count)
 		return err == nil && rows[0][0] == "1", fmt.Sprint(rows, err)
 	})
 }

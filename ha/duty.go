@@ -97,6 +97,7 @@ func (v *View) cascade(name, from string) *dcs.Member {
 // standbyStart is the task that starts the server as a standby: of its upstream, where that is its duty.
 func (v *View) standbyStart(why Why) RunTask {
 	t := postgres.Task{Kind: postgres.TaskStart, Upstream: v.Duty().Upstream, Copy: v.slotsToCopy()}
+	t.CopyFrom = v.copySource(t.Upstream)
 	t.Closed = t.Upstream == nil && v.crashedAhead() // it may be promoted again, with rows that only it has
 	t.ArchiveEnd = v.archiveOnly() && v.Local.WasPrimary
 	return RunTask{Task: t, Why: why}

@@ -36,6 +36,9 @@ type FailsafeView struct {
 	Failed  time.Time         // when a round failed; zero after one in which all accepted
 	Problem string            // and why
 	Promise Promise           // the last one that this node made
+
+	// Reached are the positions that members gave when they last accepted us as their leader.
+	Reached map[string]postgres.LSN `json:",omitempty"`
 }
 
 // Promise is this node's promise to stay out of elections while another leads by failsafe mode. It is timed by this node's clock.

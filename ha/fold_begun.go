@@ -84,6 +84,7 @@ func (a Configure) begun(_ time.Time, v *View, _ uint64) {
 		c.Version++ // so that it is tried again if it fails
 	}
 	c.StandbySlots, c.KeptStandbySlots = a.Settings.StandbySlots, a.Settings.KeepStandbySlots
+	c.Feedback = a.Settings.Feedback
 	c.Sent, c.Leading = c.Version, v.leadsStandbys()
 }
 

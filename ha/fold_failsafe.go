@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/tanist-ha/tanist/postgres"
 )
 
 // gone notes that the leader key is there no more. A key that has outlived its session while the store was away is no news to a leader that
@@ -89,6 +91,12 @@ func (e FailsafeAnswered) fold(now time.Time, v *View) {
 	f.Asked = nil
 	if !v.storeUnknown() || !v.mayWrite() || !v.before(now, v.budget().Rule) {
 		return
+	}
+	f.Reached = map[string]postgres.LSN{}
+	for _, a := range e.Answers {
+		if a.Accepted {
+			f.Reached[a.Name] = a.LSN
+		}
 	}
 	ttl, problem := v.shortestTTL(now), ""
 	names := slices.Sorted(maps.Keys(v.others(v.inFailsafe())))

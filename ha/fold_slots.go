@@ -22,7 +22,9 @@ func foldSlots(now time.Time, v *View, was *dcs.Cluster) {
 		}
 	}
 	for i := range was.Members {
-		note(postgres.SlotName(was.Members[i].Name), replicateFrom(&was.Members[i]))
+		if m := &was.Members[i]; !streamless(m) {
+			note(postgres.SlotName(m.Name), replicateFrom(m))
+		}
 	}
 	if !v.holds() { // else it is our own list
 		for _, name := range v.Store.Cluster.Status.RetainSlots {
@@ -40,6 +42,11 @@ func foldSlots(now time.Time, v *View, was *dcs.Cluster) {
 		delete(absent, postgres.SlotName(v.Store.Cluster.Members[i].Name))
 	}
 	delete(absent, postgres.SlotName(v.Self.Name))
+	for name := range absent {
+		if v.permanentPhysical(name) { // it goes when it leaves the configuration
+			absent[name] = AbsentSlot{}
+		}
+	}
 	if v.AbsentSlots = absent; len(absent) == 0 {
 		v.AbsentSlots = nil
 	}

@@ -154,6 +154,7 @@ func (e Loaded) fold(now time.Time, v *View) {
 		if e.Cluster.Leader != nil {
 			s.Outage = Outage{} // the store has served this leader
 		}
+		v.Failsafe.Reached = nil
 		v.Failsafe.Promise.Slots = nil // the log of the next leader may be another one from there on
 	}
 	foldClaimSeen(v)

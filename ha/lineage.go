@@ -15,7 +15,7 @@ func (v *View) lineageWanted(now time.Time) bool {
 			return v.verdict().Divergence == postgres.DivergenceUnknown
 		}
 		silent := v.Local.NotStreaming
-		return v.standby() && !silent.IsZero() && !v.before(now, v.lineageAt())
+		return v.standby() && !silent.IsZero() && !v.comparedForArchive() && !v.before(now, v.lineageAt())
 	}
 	if v.Local.Cloned {
 		return false
@@ -27,6 +27,14 @@ func (v *View) lineageWanted(now time.Time) bool {
 		return false // only a start, as a standby of nobody, brings its log to an end that can be compared
 	}
 	return v.Rejoin.Lineage == nil || v.verdict().Divergence == postgres.DivergenceUnknown
+}
+
+// comparedForArchive reports whether a standby that never streams knows the history of the leader's
+// present timeline. The lack of a stream is no reason to ask again.
+func (v *View) comparedForArchive() bool {
+	l, m := v.Rejoin.Lineage, v.leaderMember()
+	return v.Settings.Tags.NoStream && !v.leadsStandbys() && l != nil && m != nil &&
+		postgres.Timeline(m.Data.Timeline) <= l.Timeline && v.verdict().Divergence != postgres.DivergenceUnknown
 }
 
 // lineageAt is when the log of a running standby without a stream is to be compared with the leader's; zero: it streams.

@@ -3,7 +3,6 @@ package ha
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -41,10 +40,16 @@ func (v *View) levelChanges() bool {
 	return changes
 }
 
-// copiesSlots reports whether our server, while it is a standby, is to copy the logical slots of the leader. It can do so only from a primary, through a slot.
+// copiesSlots reports whether our server, while it is a standby, is to have copies of the leader's
+// logical slots.
 func (v *View) copiesSlots() bool {
 	t := v.Settings.Tags
-	return (len(v.logicalSlots()) > 0 && !t.NoFailover || v.hasSyncedCopies()) && v.decodes() && !t.NoStream && t.ReplicateFrom == ""
+	wanted := len(v.logicalSlots()) > 0 && !t.NoFailover || t.ReplicateFrom == "" && v.hasSyncedCopies()
+	if !wanted || !v.decodes() {
+		return false
+	}
+	obstacle, _ := v.copyObstacle()
+	return obstacle == ""
 }
 
 // hasSyncedCopies reports whether PostgreSQL has copied slots to our standby on our behalf. Only the synchronization can move or drop them,
@@ -53,29 +58,6 @@ func (v *View) hasSyncedCopies() bool {
 	sql := v.Local.Obs.SQL
 	return sql != nil && sql.InRecovery && v.Settings.Postgres.Parameter(postgres.RoleReplica, "sync_replication_slots") == "" &&
 		slices.ContainsFunc(sql.Slots, func(s postgres.Slot) bool { return s.Synced })
-}
-
-// cascadeWarning names the logical slots of the leader that our standby cannot have although it may lead next, and the tag that is why; "":
-// there are none.
-func (v *View) cascadeWarning() string {
-	t, sql, tag := v.Settings.Tags, v.Local.Obs.SQL, "replicatefrom"
-	if t.NoStream {
-		tag = "nostream"
-	}
-	if sql == nil || !sql.InRecovery || t.NoFailover || !t.NoStream && t.ReplicateFrom == "" || !v.decodes() {
-		return ""
-	}
-	var names []string
-	for _, s := range v.logicalSlots() {
-		if v.Store.Cluster.Status.Slots[s.Name] != 0 && sql.Slot(s.Name) == nil {
-			names = append(names, s.Name)
-		}
-	}
-	if len(names) == 0 {
-		return ""
-	}
-	return fmt.Sprintf("%s has no copy of the logical slots %s, because its tag %s keeps it from streaming from the primary: "+
-		"if it is promoted, their consumers must start over. Tag it nofailover, or remove that tag", v.Self.Name, strings.Join(names, ", "), tag)
 }
 
 // lostSlot stands in /status before the name of a slot that an earlier leader had and the present one has not. No slot can be called so.
@@ -120,7 +102,7 @@ func (v *View) outlived(s postgres.Slot) bool {
 		return false
 	case s.Lost():
 		return true
-	case v.copiesSlots() && !s.Failover && !v.leaderMarks(syncedSlot, s.Name):
+	case v.copiesAllSlots(), v.copiesSlots() && !s.Failover && !v.leaderMarks(syncedSlot, s.Name):
 		return false // a copy that we advance
 	}
 	return v.streamsFromOther() && v.leaderHas(s) // otherwise it may be the only one
@@ -134,6 +116,9 @@ func (v *View) streamsFromOther() bool {
 // blocksSync reports whether s is the original of a failover slot that the leader has taken over. PostgreSQL leaves it on a former primary,
 // where it keeps WAL for ever, and copies no slot to that standby while it is there.
 func (v *View) blocksSync(s postgres.Slot) bool {
+	if v.copiesAllSlots() && isNamed(v.logicalSlots(), s.Name) {
+		return false // it is our copy
+	}
 	return s.Failover && !s.Synced && v.streamsFromOther() && v.Store.Cluster.Status.Slots[s.Name] != 0
 }
 

@@ -48,7 +48,7 @@ func TestMergeKeepsWhatIsSet(t *testing.T) {
 	for _, s := range []reflect.Value{reflect.ValueOf(base), reflect.ValueOf(base.Postgres)} { // what is added has to be set above, and kept by Merge
 		for f, v := range s.Fields() {
 			mayBeZero := []string{
-				"Fixed", "UsePgRewind", "UseSlots", "KeepSyncNames", "OwnSyncNames", "SyncSlots", "Mistyped",
+				"Fixed", "UsePgRewind", "UseSlots", "KeepSyncNames", "OwnSyncNames", "SyncSlots", "Mistyped", "Feedback",
 			}
 			if v.IsZero() && !slices.Contains(mayBeZero, f.Name) &&
 				f.Name != "StandbyCluster" && f.Name != "OnlyArchive" && !strings.HasSuffix(f.Name, "StandbySlots") {

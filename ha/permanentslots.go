@@ -43,17 +43,24 @@ func (v *View) namedSlots() []postgres.NamedSlot {
 	if !v.Settings.Postgres.UseSlots || v.Settings.Tags.NoFailover && !v.holds() {
 		return nil
 	}
-	kind := ofPrimary
-	if v.Settings.StandbyCluster {
-		kind = ofStandby
-	}
 	var named []postgres.NamedSlot
 	for _, p := range v.Settings.Slots.Permanent {
-		if p.Physical() && p.Name != postgres.SlotName(v.Self.Name) && (p.ClusterType == "" || p.ClusterType == kind) {
+		if v.physicalHere(p) && p.Name != postgres.SlotName(v.Self.Name) {
 			named = append(named, p.NamedSlot)
 		}
 	}
 	return append(named, v.logicalHere()...)
+}
+
+// physicalHere reports whether a slot of the configuration is a physical one of our kind of cluster.
+func (v *View) physicalHere(p PermanentSlot) bool {
+	return p.Physical() && (p.ClusterType == "" || (p.ClusterType == ofStandby) == v.Settings.StandbyCluster)
+}
+
+// permanentPhysical reports whether the configuration asks for a physical slot of that name.
+func (v *View) permanentPhysical(slot string) bool {
+	return slices.ContainsFunc(v.Settings.Slots.Permanent,
+		func(p PermanentSlot) bool { return p.Name == slot && v.physicalHere(p) })
 }
 
 func isNamed(named []postgres.NamedSlot, slot string) bool {
@@ -80,21 +87,39 @@ func (v *View) adoptable(s postgres.Slot, named []postgres.NamedSlot) bool {
 // use, and an idle cluster costs nothing.
 const fewestAdvance = 16 << 20
 
-// advance says how far the slots of a standby may go: as far as their twins on the leader are. Who reads from those is not known here.
-func (v *View) advance(named []postgres.NamedSlot, mirrored []string) map[string]postgres.LSN {
+// slotTarget is how far an unused slot may go; 0: it stays. A standby follows the leader's slot. A
+// leader follows the member, if that may stream from another server.
+func (v *View) slotTarget(s postgres.Slot) postgres.LSN {
 	sql := v.Local.Obs.SQL
-	if !sql.InRecovery || v.leadsStandbys() {
-		return nil
+	end := sql.Replayed
+	if !sql.InRecovery {
+		end = sql.Flush
 	}
-	to := map[string]postgres.LSN{}
-	for _, s := range sql.Slots {
-		leaders := max(v.Store.Cluster.Status.Slots[s.Name], v.Failsafe.Promise.Slots[s.Name])
-		reached, at := min(postgres.LSN(leaders), sql.Replayed), s.RestartLSN
-		follows := isNamed(named, s.Name) || slices.Contains(mirrored, s.Name) && (s.HoldsRows || at+fewestAdvance <= reached)
+	following := sql.InRecovery && !v.leadsStandbys()
+	if at := max(v.Store.Cluster.Status.Slots[s.Name], v.Failsafe.Promise.Slots[s.Name]); following && at != 0 {
+		return min(postgres.LSN(at), end)
+	}
+	if m := v.slotOwner(s.Name); s.Physical && m != nil && (following || replicateFrom(m) != "") {
+		return min(v.memberReached(m), end)
+	}
+	return 0
+}
+
+// advance says how far the unused slots of an order go. followed are the slots of members that do not
+// stream from this server.
+func (v *View) advance(a EnsureSlots, followed []string) map[string]postgres.LSN {
+	to, leading := map[string]postgres.LSN{}, !v.Local.Obs.SQL.InRecovery || v.leadsStandbys()
+	for _, s := range v.Local.Obs.SQL.Slots {
+		if s.Active || s.Lost() || s.Physical && s.RestartLSN == 0 {
+			continue
+		}
+		reached, at := v.slotTarget(s), s.RestartLSN
+		follows := isNamed(a.Named, s.Name) || leading && slices.Contains(a.Want, s.Name) ||
+			slices.Contains(followed, s.Name) && (s.HoldsRows || at+fewestAdvance <= reached)
 		if !s.Physical {
 			at, follows = s.Confirmed, s.Named && !s.Synced && isNamed(v.logicalSlots(), s.Name)
 		}
-		if follows && !s.Active && !s.Lost() && at < reached {
+		if follows && at < reached {
 			to[s.Name] = reached
 		}
 	}

@@ -119,6 +119,9 @@ func followLineage(now time.Time, v *View) Verdict {
 		return pass("the leader publishes no address")
 	}
 	t := postgres.Task{Kind: postgres.TaskLineage, Upstream: v.leaderUpstream()}
+	if u := v.upstream(); u == nil || u.NoStream || u.Name != t.Upstream.Name {
+		t.Upstream.Slot = "" // the task would create it, and we do not stream from there
+	}
 	stalled := v.awaitsWAL() && !v.Local.NotStreaming.IsZero() && v.Local.Obs.SQL.Received != 0
 	if u := v.upstream(); stalled && !v.Local.Obs.SQL.Restores && u != nil && u.Name == t.Upstream.Name {
 		p := v.Local.Obs.SQL.Position()
@@ -421,9 +424,9 @@ func followStuck(now time.Time, v *View) Verdict {
 		RunTask{Task: v.orderly(now, postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast}), Why: WhyRejoin})
 }
 
-// followSlots restarts a standby that has no copy of a logical slot of the leader, unless that is a
-// failover slot: PostgreSQL loads other copies only at startup. If restarts do not help, they
-// become less frequent.
+// followSlots restarts a standby that has no copy of a logical slot of the leader: PostgreSQL loads
+// copies only at startup. It copies failover slots itself, unless the standby has the tag
+// replicatefrom. If restarts do not help, they become less frequent.
 func followSlots(now time.Time, v *View) Verdict {
 	missing, next := v.uncopied(), v.copyAttempt(now)
 	switch {
@@ -431,6 +434,8 @@ func followSlots(now time.Time, v *View) Verdict {
 		return pass("no copy of a logical slot is missing")
 	case !v.Local.NotStreaming.IsZero() || !v.leaderReady():
 		return pass("cannot copy logical slots yet: the standby does not stream")
+	case v.Store.Problem != "":
+		return pass("cannot copy logical slots now: without the store, no other standby can replace this one")
 	case !v.logReaches(missing):
 		return pass("cannot copy logical slots yet: their consumers need WAL that is not here")
 	case next.Tries > 1 && v.before(now, v.Configured.Copied.At.Add(copyPause<<min(next.Tries-2, 8))):

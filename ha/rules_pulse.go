@@ -30,6 +30,10 @@ const retry = 100 * time.Millisecond
 // pulseConfigure applies changed settings to the server, before anything else is asked of it.
 func pulseConfigure(now time.Time, v *View) Verdict {
 	if v.Configured.Done == v.Configured.Version && !v.newStandbyRole() {
+		if !v.leads() && v.relaysFeedback() != v.Configured.Feedback {
+			return act("copies of logical slots in the cascade have changed: setting hot_standby_feedback",
+				Configure{v.serverSettings()})
+		}
 		return v.configureStandbySlots()
 	}
 	return act("the settings changed", Configure{v.serverSettings()})
@@ -275,6 +279,9 @@ func pulseLoad(now time.Time, v *View) Verdict {
 	if v.countsOnStandbys() {
 		drift = 1 // a position may hide that a synchronous standby asks to be released
 	}
+	if v.advancesCascades() {
+		drift = 1 // our slots keep WAL until we read these positions
+	}
 	switch {
 	case s.Known && !s.Stale && !s.Drifted:
 		return pass("nothing has changed")
@@ -310,9 +317,10 @@ func (v *View) positionPause() time.Duration {
 	return v.Settings.LoopWait
 }
 
-// pulseSlots keeps a replication slot for each member that streams from us, and for member_slots_ttl after it has gone, so that a standby
-// that is absent finds its WAL. It also keeps the configured slots. A standby that may lead has them all as well, at the positions of the
-// leader's. Slots of others are left alone.
+// pulseSlots keeps a replication slot for each member, and for member_slots_ttl after it has gone, so
+// that a standby that is absent finds its WAL. The leader advances the slot of a member that streams
+// from a standby. It also keeps the configured slots. A standby that may lead has them all as well,
+// at the positions of the leader's. Slots of others are left alone.
 func pulseSlots(now time.Time, v *View) Verdict {
 	switch {
 	case v.Task != nil || v.Local.Obs.SQL == nil || v.Local.Closed:
@@ -329,6 +337,8 @@ func pulseSlots(now time.Time, v *View) Verdict {
 		return pass("the promotion goes first")
 	case v.before(now, v.Configured.SlotsAt.Add(v.Settings.LoopWait)) && v.Configured.Slots == a.key():
 		return pass("the slots were updated this loop")
+	case !changes && (v.primary() || v.leadsStandbys()):
+		return act("members that stream from a standby have advanced: advancing their slots", a)
 	case !changes:
 		return act("the leader's slots have advanced: advancing ours", a)
 	}

@@ -16,12 +16,14 @@ func (b *settingsReader) slots(s *document.Section) SlotSettings {
 	set := SlotSettings{TTL: inSeconds(s.Integer("member_slots_ttl", 1800, 0, document.Forever, "s"))}
 	set.Budget = s.Sub("tanist").Integer("slots_budget", 0, 0, 1<<30, "MB") << 20
 	for _, key := range slotKeys {
-		list := s.Optional(key)
+		before := len(s.Reader.Problems)
+		list := optional(s, key)
+		b.Instead("no slot is dropped until it is corrected", s.Reader.Problems[before:])
 		switch {
 		case set.Permanent != nil || set.Ignore != nil: // an older name has named some
 		case len(list.Values) > 0:
 			b.permanent(&set, list)
-		case asksForOne(s.Values, key) && !empty(s.Get(key)):
+		case !empty(s.Get(key)):
 			set.Ignore = []SlotMatcher{{Type: physicalSlot}, {Type: logicalSlot}} // it cannot be read: nothing is dropped for that
 		}
 	}
@@ -29,27 +31,42 @@ func (b *settingsReader) slots(s *document.Section) SlotSettings {
 	return set
 }
 
+// empty reports whether a value is false by Python's rules, as Patroni reads it.
 func empty(v any) bool {
-	list, isList := v.([]any)
-	m, isMap := v.(map[string]any)
-	return isList && len(list) == 0 || isMap && len(m) == 0
+	switch v := v.(type) {
+	case []any:
+		return len(v) == 0
+	case map[string]any:
+		return len(v) == 0
+	}
+	return v == nil || v == false || v == "" || v == int64(0) || v == 0.0
+}
+
+// optional is the section below a key. Any empty value stands for one without keys.
+func optional(s *document.Section, key string) *document.Section {
+	if empty(s.Get(key)) {
+		return &document.Section{Reader: s.Reader, Path: s.At(key), Known: map[string]bool{}}
+	}
+	return s.Sub(key)
 }
 
 // permanent reads the slots that the configuration names. One that cannot be read is neither made nor dropped.
 func (b *settingsReader) permanent(set *SlotSettings, list *document.Section) {
 	for _, name := range document.SortedKeys(list.Values) {
+		before := len(list.Reader.Problems)
 		if !postgres.ValidSlotName(name) {
 			list.Reader.Fail(list.At(name), "is not a valid replication slot name", "use lowercase letters, digits and _, at most 63")
+			b.Instead("no slot is created", list.Reader.Problems[before:])
 			continue
 		}
-		before := len(list.Reader.Problems)
-		one := list.Sub(name)
+		one := optional(list, name)
 		p := permanentSlot(one, name)
 		b.others(one, "type", "cluster_type", "database", "plugin")
 		if len(list.Reader.Problems) == before {
 			set.Permanent = append(set.Permanent, p)
 		} else {
 			set.Ignore = append(set.Ignore, SlotMatcher{Name: name})
+			b.Instead("the slot is left alone: it is not created, advanced or dropped", list.Reader.Problems[before:])
 		}
 	}
 }
@@ -85,7 +102,7 @@ func (b *settingsReader) others(s *document.Section, known ...string) {
 // ignoreSlots reads the slots that are never dropped here.
 func (b *settingsReader) ignoreSlots(s *document.Section) (ignore []SlotMatcher) {
 	list, ok := s.Get("ignore_slots").([]any)
-	if !ok && asksForOne(s.Values, "ignore_slots") {
+	if !ok && !empty(s.Get("ignore_slots")) {
 		s.WrongKind("ignore_slots", "a list", "write one item per line, each after `- `")
 	}
 	for i, entry := range list {

@@ -98,10 +98,8 @@ func TestLogicalNotices(t *testing.T) {
 	}
 	v.Local.Obs.SQL.InRecovery = true
 	told("has no copy of the logical slots cdc")
-	for _, version := range []int{150018, 180001} { // a cascade has nobody to copy from, whoever copies
-		v.Settings.Tags.ReplicateFrom, v.Local.Obs.SQL.ServerVersion = "b", version
-		told("no copy of the logical slots cdc, because its tag replicatefrom keeps it from streaming from the primary")
-	}
+	v.Settings.Tags.NoStream = true
+	told("no copy of the logical slots cdc, because its tag nostream keeps it from streaming from the primary")
 	v.Settings.Tags.NoFailover = true
 	told()
 	v.Settings.Tags = Tags{}

@@ -29,13 +29,17 @@ func (v *View) uncopied() []string {
 	if sql == nil {
 		return nil
 	}
+	if v.copiesAllSlots() {
+		return v.missingCopies()
+	}
 	if l := v.leaderMember(); sql.ServerVersion < syncsSlots || l != nil && l.Data.Tanist == "" {
 		return v.missingCopies() // Patroni makes no failover slots
 	}
 	return slices.DeleteFunc(v.missingCopies(), func(name string) bool { return !v.leaderMarks(copiedSlot, name) })
 }
 
-// missingCopies are the logical slots of the leader that our standby could have and has not.
+// missingCopies are the logical slots of the leader that our standby could have and has not. A
+// copy that PostgreSQL has made does not count where its synchronization is off: nothing advances it.
 func (v *View) missingCopies() []string {
 	sql := v.Local.Obs.SQL
 	if !sql.InRecovery {
@@ -43,7 +47,8 @@ func (v *View) missingCopies() []string {
 	}
 	var names []string
 	for _, name := range v.slotsToCopy() {
-		if v.Store.Cluster.Status.Slots[name] != 0 && sql.Slot(name) == nil {
+		s := sql.Slot(name)
+		if v.Store.Cluster.Status.Slots[name] != 0 && (s == nil || s.Synced && v.copiesAllSlots()) {
 			names = append(names, name)
 		}
 	}
@@ -73,8 +78,10 @@ func (v *View) copyAttempt(now time.Time) CopyAttempt {
 }
 
 // logReaches reports whether our log is likely to reach back to what the consumers of slots need: a copy is taken over only then. We have all of it from the last
-// checkpoint on.
+// checkpoint on, and what a copy that is to be replaced has kept.
 func (v *View) logReaches(slots []string) bool {
 	c := v.Local.Obs.Control
-	return c != nil && !slices.ContainsFunc(slots, func(s string) bool { return postgres.LSN(v.Store.Cluster.Status.Slots[s]) <= c.Checkpoint })
+	return c != nil && !slices.ContainsFunc(slots, func(s string) bool {
+		return v.Local.Obs.SQL.Slot(s) == nil && postgres.LSN(v.Store.Cluster.Status.Slots[s]) <= c.Checkpoint
+	})
 }

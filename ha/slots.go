@@ -20,7 +20,7 @@ type SlotSettings struct {
 
 // AbsentSlot is the slot of a member that has no member key.
 type AbsentSlot struct {
-	Since time.Time // when that was noticed
+	Since time.Time // when that was noticed; zero: the slot is not kept for the member
 	From  string    // whom the member streamed from by its tag replicatefrom; "": the leader
 }
 
@@ -45,6 +45,9 @@ func streamless(m *dcs.Member) bool {
 
 // streamsHere reports whether a member whose tag replicatefrom is from streams from this node.
 func (v *View) streamsHere(name, from string) bool {
+	if l := v.Store.Cluster.Leader; l != nil && l.Name == name && !v.holds() {
+		return false // the tag of a leader has no effect
+	}
 	if m := v.cascade(name, from); m != nil {
 		return m.Name == v.Self.Name
 	}
@@ -83,7 +86,7 @@ func (v *View) wantSlots(now time.Time) []string {
 // else the slot of a member that is away would begin with a failover, and the member would not find the log that it needs.
 func (v *View) mirrored() []string {
 	st := &v.Store.Cluster.Status
-	if !v.standby() || v.holds() || !v.Settings.Postgres.UseSlots || v.Settings.Slots.TTL == 0 || v.Settings.Tags.NoFailover {
+	if !v.standby() || v.holds() || !v.keepsAllSlots() {
 		return nil
 	}
 	var names []string
@@ -93,18 +96,30 @@ func (v *View) mirrored() []string {
 			names = append(names, name)
 		}
 	}
+	// A new leader publishes a slot only after it has made it. Until then ours may be the only one.
+	for _, s := range v.Local.Obs.SQL.Slots {
+		if s.Physical && !slices.Contains(names, s.Name) && v.slotOwner(s.Name) != nil {
+			names = append(names, s.Name)
+		}
+	}
 	return names
+}
+
+// unusedHere reports whether nobody is expected to stream through a slot on this server: it only
+// follows the leader's slot, or the position of a member that streams from a standby.
+func (v *View) unusedHere(slot string, named []postgres.NamedSlot, followed []string) bool {
+	return (isNamed(named, slot) || slices.Contains(followed, slot)) &&
+		(v.Local.Obs.SQL.InRecovery || v.cascades(v.slotOwner(slot)))
 }
 
 // slotOrder is what has to be done to the slots of this server.
 func (v *View) slotOrder(now time.Time) EnsureSlots {
-	a, mirrored := EnsureSlots{Want: v.wantSlots(now), Named: v.namedSlots()}, v.mirrored()
-	a.Advance = v.advance(a.Named, mirrored)
-	for _, name := range mirrored {
-		if !slices.Contains(a.Want, name) && !isNamed(a.Named, name) {
-			a.Want = append(a.Want, name)
-		}
-	}
+	a := EnsureSlots{Want: v.wantSlots(now), Named: v.namedSlots()}
+	followed := append(v.mirrored(), v.cascadedSlots(now)...)
+	a.Want = append(a.Want, v.fitting(slices.DeleteFunc(slices.Clone(followed), func(name string) bool {
+		return slices.Contains(a.Want, name) || isNamed(a.Named, name)
+	}), a)...)
+	a.Advance = v.advance(a, followed)
 	for _, s := range v.Local.Obs.SQL.Slots {
 		if v.adoptable(s, a.Named) {
 			a.Adopt = append(a.Adopt, s.Name)
@@ -122,8 +137,10 @@ func (v *View) slotOrder(now time.Time) EnsureSlots {
 			if _, away := v.AbsentSlots[s.Name]; away {
 				a.Want = slices.DeleteFunc(a.Want, func(name string) bool { return name == s.Name })
 			}
-		case (isNamed(a.Named, s.Name) || slices.Contains(mirrored, s.Name)) && s.HoldsRows && v.Local.Obs.SQL.InRecovery:
-			a.Free = append(a.Free, s.Name) // it is of our time as primary: the new one would keep these rows for ever
+		case s.RestartLSN == 0 && v.unusedHere(s.Name, a.Named, followed):
+			a.Drop = append(a.Drop, s.Name) // it keeps no WAL and cannot be advanced: it is made anew
+		case s.HoldsRows && v.unusedHere(s.Name, a.Named, followed):
+			a.Free = append(a.Free, s.Name) // its last user has left: the primary would keep these rows for ever
 		case slices.Contains(a.Want, s.Name), isNamed(a.Named, s.Name):
 		case v.needed(now, s.Name):
 			a.Leave = append(a.Leave, s.Name)
@@ -169,11 +186,15 @@ func (a EnsureSlots) missing(have []postgres.Slot) bool {
 		slices.ContainsFunc(a.Named, func(n postgres.NamedSlot) bool { return !there(n.Name) })
 }
 
-// retainSlots lists the member slots that the next leader has to make as well, sorted.
+// retainSlots lists the member slots that the next leader has to make as well, sorted. It leaves out
+// those that the configuration names.
 func (v *View) retainSlots(now time.Time) []string {
+	if v.Settings.Slots.TTL == 0 || !v.Settings.Postgres.UseSlots {
+		return []string{}
+	}
 	names := []string{}
-	if v.Settings.Slots.TTL == 0 {
-		return names
+	if !v.Settings.Tags.NoStream { // our last read may be older than our member key
+		names = append(names, postgres.SlotName(v.Self.Name))
 	}
 	for i := range v.Store.Cluster.Members {
 		if m := &v.Store.Cluster.Members[i]; !streamless(m) {
@@ -186,7 +207,7 @@ func (v *View) retainSlots(now time.Time) []string {
 		}
 	}
 	slices.Sort(names)
-	return slices.Compact(names)
+	return slices.DeleteFunc(slices.Compact(names), v.permanentPhysical)
 }
 
 // SharedSlots are sentences about members of which only one can stream, as their replication slots have the same name.
@@ -223,7 +244,7 @@ func (v *View) slotNotices() []string {
 			continue
 		}
 		who := "which tanist did not create, and leaves alone"
-		if a, away := v.AbsentSlots[s.Name]; away {
+		if a := v.AbsentSlots[s.Name]; !a.Since.IsZero() {
 			who = "of an absent member, until " + a.Since.Add(v.Settings.Slots.TTL).Format(time.RFC3339) + " (member_slots_ttl)"
 		} else if isNamed(named, s.Name) {
 			who = "which the configuration names"

@@ -23,6 +23,9 @@ func (v *View) slotFailures() []string {
 		out = append(out, fmt.Sprintf("%s cannot keep its replication slots: %s "+
 			"(hint: check slots and max_replication_slots in the configuration)", me, strings.TrimSpace(problem)))
 	}
+	if shortage := v.slotShortage(); shortage != "" {
+		out = append(out, shortage)
+	}
 	for _, s := range v.logicalSlots() {
 		switch have := sql.Slot(s.Name); {
 		case !sql.InRecovery && v.stranded(s.Name):

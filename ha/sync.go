@@ -158,7 +158,7 @@ func (v *View) syncBefore() *dcs.Sync {
 // serverSettings are those that the server is given: the cluster's, with synchronous_standby_names as we want them.
 func (v *View) serverSettings() postgres.Settings {
 	s := v.Settings.Postgres
-	s.SyncSlots = v.copiesSlots()
+	s.SyncSlots, s.Feedback = v.syncsSlotsItself(), v.relaysFeedback()
 	s.StandbySlots, s.KeepStandbySlots = v.standbySlots()
 	if v.Settings.StandbyCluster {
 		s.RecoveryConf, s.Parameters = v.standbyConf(s.RecoveryConf), v.standbyParameters()

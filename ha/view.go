@@ -406,6 +406,7 @@ type ConfiguredView struct {
 
 	StandbySlots     string `json:",omitempty"` // synchronized_standby_slots as it was sent last
 	KeptStandbySlots bool   `json:",omitempty"` // it was left as the files had it
+	Feedback         bool   `json:",omitempty"` // Settings.Feedback as it was sent last
 }
 
 // PendingCommand waits for an answer.

@@ -41,6 +41,9 @@ type Settings struct {
 	OnlyArchive string `json:",omitempty"`
 	// StandbySlots is synchronized_standby_slots from PostgreSQL 17 on, unless the user sets that.
 	StandbySlots string `json:",omitempty"`
+	// Feedback turns hot_standby_feedback on for a standby, as SyncSlots does: for copies of logical
+	// slots on it or below it in a cascade.
+	Feedback bool `json:",omitempty"`
 	// KeepStandbySlots leaves it as postgresql.conf has it: what it should be is not known yet.
 	KeepStandbySlots bool `json:",omitempty"`
 }

@@ -99,6 +99,9 @@ type Task struct {
 	// that still take WAL. It is set for a hand-over, which may take as long again to shorten the
 	// padding of its last WAL segment while clients work.
 	Grace time.Duration `json:",omitempty"`
+	// CopyFrom is the primary that has the slots of Copy, for a standby that may stream from another
+	// standby. PostgreSQL copies nothing there, so failover slots are taken over too.
+	CopyFrom *Upstream `json:",omitempty"`
 	// OwnArchive is a restore_command that a rewind tries before that of the settings, which may read another cluster's archive.
 	OwnArchive string `json:",omitempty"`
 }

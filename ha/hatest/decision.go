@@ -150,6 +150,9 @@ func formatTask(now time.Time, a ha.RunTask) string {
 	}
 	word(len(t.Slots) > 0, "slots %s", strings.Join(t.Slots, " "))
 	word(len(t.Copy) > 0, "copying slots %s", strings.Join(t.Copy, " "))
+	if t.CopyFrom != nil {
+		word(true, "from %s", t.CopyFrom.Name)
+	}
 	for _, m := range t.Methods {
 		word(true, "by %s", m.Name)
 	}

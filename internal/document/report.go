@@ -1,6 +1,7 @@
 package document
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 )
@@ -12,7 +13,21 @@ type Report struct {
 	Problems []Error // a default is used instead
 	Replaced []Error // something else than the default is used instead, as a notice says
 	notices  []string
+	instead  map[Where]string
 }
+
+// Instead says what happens because of problems, where no default takes the place of the value.
+func (r *Report) Instead(what string, problems []Error) {
+	if r.instead == nil {
+		r.instead = map[Where]string{}
+	}
+	for _, p := range problems {
+		r.instead[p.Where] = what
+	}
+}
+
+// Consequence is what Instead was told of a problem, or else usual.
+func (r *Report) Consequence(p Error, usual string) string { return cmp.Or(r.instead[p.Where], usual) }
 
 // Notice adds a sentence for the operator.
 func (r *Report) Notice(format string, args ...any) {
@@ -39,7 +54,7 @@ func (r *Report) Finish(checked bool) ([]string, error) {
 	}
 	for _, p := range r.Problems {
 		if !p.OfMember() { // else it was reported when the member's file was loaded
-			r.Notice("%s", message(p.Where, p.What, "the default is used"))
+			r.Notice("%s", message(p.Where, p.What, r.Consequence(p, "the default is used")))
 		}
 	}
 	all := &Reader{Tree: r.Cluster}

@@ -5,14 +5,17 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"maps"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/tanist-ha/tanist/internal/answer"
 	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/slots"
 )
 
 // slotPatience bounds the creation of slots by a task that cannot be cancelled any more; KeepSlots makes up for it.
@@ -42,7 +45,9 @@ func (i *Instance) copySlots(ctx context.Context, control *postgres.Control, t p
 	}
 	states, err := i.readSlots(ctx, t)
 	maps.DeleteFunc(states, func(_ string, state []byte) bool { return !i.holdsLog(control, state) })
-	if err := errors.Join(err, i.slots.Install(states)); err != nil {
+	s, _ := i.conf.Current()
+	limit, _ := strconv.Atoi(s.Controlled["max_replication_slots"]) // 0 if it is not set
+	if err := errors.Join(err, i.slots.Install(states, limit)); err != nil {
 		i.log.Warn("logical replication slots could not be copied from the leader", "slots", t.Copy, "error", err)
 	}
 }
@@ -65,15 +70,19 @@ func (i *Instance) holdsLog(control *postgres.Control, state []byte) bool {
 	return err == nil && len(there) > 0
 }
 
-// readSlots reads the states of logical slots as the primary has them on its disk. It leaves out
-// failover slots: PostgreSQL copies those itself.
+// readSlots reads the states of logical slots as the primary has them on its disk. Without t.CopyFrom
+// it leaves out failover slots: PostgreSQL copies those itself.
 func (i *Instance) readSlots(ctx context.Context, t postgres.Task) (map[string][]byte, error) {
-	if t.Upstream == nil {
+	source, kind := t.CopyFrom, ""
+	if source == nil {
+		source, kind = t.Upstream, ` AND NOT to_jsonb(s) @> '{"failover": true}'`
+	}
+	if source == nil {
 		return nil, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, copyPatience)
 	defer cancel()
-	conn, err := i.roles.OpenRewind(ctx, t.Upstream)
+	conn, err := i.roles.OpenRewind(ctx, source)
 	if err != nil {
 		return nil, err
 	}
@@ -83,20 +92,27 @@ func (i *Instance) readSlots(ctx context.Context, t postgres.Task) (map[string][
 		names = append(names, postgres.QuoteLiteral(n))
 	}
 	rows, err := conn.Query(ctx, "SELECT slot_name, pg_catalog.encode(pg_catalog.pg_read_binary_file('pg_replslot/' || slot_name || '/state', 0, 65536, false), 'hex')"+
+		`, to_jsonb(s) @> '{"synced": true}'`+
 		" FROM pg_catalog.pg_replication_slots s WHERE NOT pg_catalog.pg_is_in_recovery()"+
-		" AND slot_type = 'logical' AND NOT temporary AND wal_status <> 'lost'"+
-		` AND NOT to_jsonb(s) @> '{"failover": true}'`+
+		" AND slot_type = 'logical' AND NOT temporary AND wal_status <> 'lost'"+kind+
 		" AND slot_name IN ("+strings.Join(names, ", ")+")")
 	if err != nil {
 		return nil, err
 	}
 	states := map[string][]byte{}
+	var errs []error
 	for _, cols := range rows {
 		r := &answer.Row{Cols: cols}
 		name := r.Text()
-		if states[name], err = hex.DecodeString(r.Text()); err != nil {
-			return nil, err
+		state, err := hex.DecodeString(r.Text())
+		if synced := r.Bool(); err == nil && synced {
+			state, err = slots.Unsynced(state)
 		}
+		if err != nil {
+			errs = append(errs, fmt.Errorf("slot %s: %w", name, err))
+			continue
+		}
+		states[name] = state
 	}
-	return states, nil
+	return states, errors.Join(errs...)
 }

@@ -123,11 +123,11 @@ func (cf *Files) recoverySection(s postgres.Settings, st Stream) map[string]stri
 	if _, chosen := s.Parameters[retryInterval]; !chosen {
 		r[retryInterval] = "1s"
 	}
-	if s.SyncSlots {
+	if s.SyncSlots || s.Feedback {
 		r["hot_standby_feedback"] = "on" // else the primary removes what the copies need
-		if cf.Data.Major >= 17 {
-			r["sync_replication_slots"] = "on"
-		}
+	}
+	if s.SyncSlots && cf.Data.Major >= 17 {
+		r["sync_replication_slots"] = "on"
 	}
 	r["recovery_target_timeline"] = "latest"
 	r["primary_conninfo"], r["primary_slot_name"] = st.Conninfo, st.Slot

@@ -3,22 +3,43 @@ package slots
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
 // Install puts the states of logical slots, by name, where a server that is down reads them at its
-// start. Slots of those names that are not ours stay.
-func (k *Keeper) Install(states map[string][]byte) error {
+// start. Slots of those names that are not ours stay. limit is max_replication_slots, 0 if unknown:
+// PostgreSQL does not start with more slots than that.
+func (k *Keeper) Install(states map[string][]byte, limit int) error {
+	if len(states) == 0 {
+		return nil
+	}
+	folder := filepath.Join(k.Server.Data.Path, "pg_replslot")
+	entries, err := os.ReadDir(folder)
+	if err != nil {
+		return err
+	}
 	var errs []error
-	for name, state := range states {
-		dir := filepath.Join(k.Server.Data.Path, "pg_replslot", name)
-		if _, ours := k.Made(name); postgres.ValidSlotName(name) && (ours || !disk.Exists(dir)) {
-			errs = append(errs, k.install(name, dir, state))
+	count := len(entries)
+	for _, name := range slices.Sorted(maps.Keys(states)) {
+		dir := filepath.Join(folder, name)
+		_, ours := k.Made(name)
+		switch exists := disk.Exists(dir); {
+		case !postgres.ValidSlotName(name), exists && !ours:
+			continue
+		case !exists && limit > 0 && count >= limit:
+			errs = append(errs, fmt.Errorf("copy slot %s: all %d replication slots are in use "+
+				"(hint: raise max_replication_slots)", name, limit))
+			continue
+		case !exists:
+			count++
 		}
+		errs = append(errs, k.install(name, dir, states[name]))
 	}
 	return errors.Join(errs...)
 }

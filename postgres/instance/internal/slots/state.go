@@ -1,0 +1,36 @@
+package slots
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"slices"
+)
+
+// The layout of a slot's state file in PostgreSQL 17 and 18 (ReplicationSlotOnDisk).
+const (
+	checksumAt   = 4
+	versionAt    = 8 // the checksum covers the file from here on
+	syncedAt     = 193
+	stateSize    = 200
+	stateVersion = 5
+)
+
+// Unsynced returns the state of a slot without the flag "synced". A slot that began as PostgreSQL's
+// own copy keeps that flag after a promotion, and a standby refuses to advance or drop such a slot.
+// No SQL clears the flag.
+func Unsynced(state []byte) ([]byte, error) {
+	order := binary.NativeEndian
+	if len(state) != stateSize || order.Uint32(state[versionAt:]) != stateVersion {
+		return nil, fmt.Errorf("its state file of %d bytes has an unknown format", len(state))
+	}
+	sum := func(b []byte) uint32 { return crc32.Checksum(b[versionAt:], crc32.MakeTable(crc32.Castagnoli)) }
+	if order.Uint32(state[checksumAt:]) != sum(state) || state[syncedAt] > 1 {
+		return nil, errors.New("its state file is damaged")
+	}
+	state = slices.Clone(state)
+	state[syncedAt] = 0
+	order.PutUint32(state[checksumAt:], sum(state))
+	return state, nil
+}
