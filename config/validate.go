@@ -18,6 +18,7 @@ type Checks struct {
 	Files    bool // certificates and keys can be read
 	Ports    bool // nobody listens on the ports yet; not for an agent that takes over a running server
 	Logins   bool // TLS and GSSAPI options with which a role cannot connect are errors; with Files alone, warnings
+	Slots    bool // permanent slots that use up max_replication_slots are an error, not a warning
 }
 
 // programs are those that an agent runs.
@@ -32,6 +33,7 @@ func (c *Config) Validate(checks Checks) ([]Warning, error) {
 	c.required(r)
 	c.addresses(r)
 	c.directories(r)
+	c.checkSlots(r, checks.Slots)
 	if checks.Programs {
 		c.checkPrograms(r)
 	}

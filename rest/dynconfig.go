@@ -12,6 +12,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/internal/configchange"
+	"github.com/tanist-ha/tanist/internal/slotroom"
 )
 
 // getConfig returns the dynamic configuration as the store holds it: the order of its keys is the same on all members,
@@ -115,6 +116,9 @@ func (h *Handler) refuseUnusable(w http.ResponseWriter, old *dcs.Config, raw []b
 		old = &dcs.Config{}
 	}
 	err := configchange.Check(old.Raw, raw)
+	if st := h.status(); err == nil {
+		err = slotroom.CheckChange(old.Raw, raw, st.Settings, st.Cluster.Members)
+	}
 	if err == nil && h.Check != nil {
 		err = h.Check(raw)
 	}

@@ -76,7 +76,8 @@ func versionCommand() *cobra.Command {
 
 // validateConfig says what is wrong with the configuration, all of it at once.
 func validateConfig(w io.Writer, from config.Options, ports bool) (*config.Config, error) {
-	cfg, warnings, err := config.LoadAgent(from, config.Checks{Programs: true, Files: true, Ports: ports, Logins: true})
+	checks := config.Checks{Programs: true, Files: true, Ports: ports, Logins: true, Slots: true}
+	cfg, warnings, err := config.LoadAgent(from, checks)
 	for _, warning := range warnings {
 		fmt.Fprintf(w, "warning: %s\n", warning)
 	}

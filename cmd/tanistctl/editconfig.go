@@ -19,6 +19,7 @@ import (
 	"github.com/tanist-ha/tanist/internal/bounded"
 	"github.com/tanist-ha/tanist/internal/configchange"
 	"github.com/tanist-ha/tanist/internal/document"
+	"github.com/tanist-ha/tanist/internal/slotroom"
 )
 
 // configWriter is a store that can change the dynamic configuration.
@@ -121,6 +122,10 @@ func (a *app) changeConfig(ctx context.Context, scope string, c dcs.Cluster, e *
 	}
 	if err := a.review(c.Config.Raw, next, before, e.quiet); err != nil {
 		return err
+	}
+	inForce, _ := a.loaded.Dynamic(c.Config.Raw) // an unusable configuration has no slots
+	if err := slotroom.CheckChange(c.Config.Raw, next, inForce, c.Members); err != nil {
+		return &hinted{err, "nothing was changed"}
 	}
 	if err := a.agreeToEdit(ctx, e); err != nil {
 		return err

@@ -1,0 +1,20 @@
+package config
+
+import (
+	"github.com/tanist-ha/tanist/internal/document"
+	"github.com/tanist-ha/tanist/internal/slotroom"
+)
+
+// checkSlots reports permanent slots of bootstrap.dcs that leave no room for a standby. strict makes
+// that an error. An agent must still start: its cluster may have had other settings for long.
+func (c *Config) checkSlots(r *document.Reader, strict bool) {
+	s, _ := c.settings(c.bootstrapTree()) // Load has reported what cannot be used
+	need, at := slotroom.Of(s, []string{c.Name}), path("bootstrap", "dcs", "slots")
+	switch {
+	case need.Permanent == 0 || need.Lack() < 0:
+	case need.Lack() > 0 && strict:
+		r.Fail(at, need.String(), need.Hint())
+	default:
+		r.Warn(at, need.String(), need.Hint())
+	}
+}
