@@ -9,7 +9,7 @@ import (
 // that an error. An agent must still start: its cluster may have had other settings for long.
 func (c *Config) checkSlots(r *document.Reader, strict bool) {
 	s, _ := c.settings(c.bootstrapTree()) // Load has reported what cannot be used
-	need, at := slotroom.Of(s, []string{c.Name}), path("bootstrap", "dcs", "slots")
+	need, at := slotroom.Of(s, []string{c.Name}), path("bootstrap.dcs.slots")
 	switch {
 	case need.Permanent == 0 || need.Lack() < 0:
 	case need.Lack() > 0 && strict:
