@@ -135,6 +135,18 @@ func TestRetainedSlots(t *testing.T) {
 	}
 }
 
+// On etcd no hint tells of a member's new position.
+func TestLeaderReadsThePositionsOfACascade(t *testing.T) {
+	for tag, want := range map[string]bool{"replicatefrom=b": true, "clonefrom": false} {
+		v := leaderAmong(tagged("b"), tagged("c", tag))
+		v.Settings.LoopWait, v.Store.Sent = time.Second, someTime
+		v.Local.Obs.SQL.Slots = []postgres.Slot{{Name: "c", Physical: true, Ours: true, RestartLSN: 1}}
+		if reads := len(pulseLoad(someTime.Add(3*time.Second), v).Do) > 0; reads != want {
+			t.Errorf("%s: it reads: %t", tag, reads)
+		}
+	}
+}
+
 // While the store is away, the answers of failsafe mode stand in for the member keys.
 func TestCascadedSlotAdvancesInFailsafeMode(t *testing.T) {
 	v := leaderAmong(tagged("b"), tagged("c", "replicatefrom=b"))

@@ -44,10 +44,34 @@ func (v *View) cascades(m *dcs.Member) bool {
 	return m != nil && m.Name != v.Self.Name && !streamless(m) && !v.streamsHere(m.Name, replicateFrom(m))
 }
 
-// advancesCascades reports whether we lead and need the positions in the keys of members.
-func (v *View) advancesCascades() bool {
-	return v.holds() && v.Settings.Postgres.UseSlots &&
-		slices.ContainsFunc(v.Store.Cluster.Members, func(m dcs.Member) bool { return replicateFrom(&m) != "" })
+// followsMemberKeys reports whether an unused slot here advances by the position in a member key.
+func (v *View) followsMemberKeys() bool {
+	sql := v.Local.Obs.SQL
+	return sql != nil && slices.ContainsFunc(sql.Slots, func(s postgres.Slot) bool { return v.followedMember(s) != nil })
+}
+
+// followedMember is the member by whose position an unused slot advances; nil: there is none. A standby
+// prefers the position of the leader's slot, but earlier releases keep none for a cascading member.
+func (v *View) followedMember(s postgres.Slot) *dcs.Member {
+	if !s.Physical || s.Active || v.leadersPosition(s.Name) != 0 {
+		return nil
+	}
+	m := v.slotOwner(s.Name)
+	if m != nil && v.atTheTop() && replicateFrom(m) == "" {
+		return nil // it streams through this slot when it can
+	}
+	return m
+}
+
+// atTheTop reports whether our server is the one that the other members get their WAL from.
+func (v *View) atTheTop() bool { return !v.Local.Obs.SQL.InRecovery || v.leadsStandbys() }
+
+// leadersPosition is where a slot is on the leader that our standby follows; 0: unknown.
+func (v *View) leadersPosition(slot string) postgres.LSN {
+	if v.atTheTop() {
+		return 0
+	}
+	return postgres.LSN(max(v.Store.Cluster.Status.Slots[slot], v.Failsafe.Promise.Slots[slot]))
 }
 
 // slotOwner is the other member that would stream through a slot; nil: there is none.

@@ -95,26 +95,19 @@ func (v *View) slotTarget(s postgres.Slot) postgres.LSN {
 	if !sql.InRecovery {
 		end = sql.Flush
 	}
-	following := sql.InRecovery && !v.leadsStandbys()
-	if at := max(v.Store.Cluster.Status.Slots[s.Name], v.Failsafe.Promise.Slots[s.Name]); following && at != 0 {
-		return min(postgres.LSN(at), end)
-	}
-	if m := v.slotOwner(s.Name); s.Physical && m != nil && (following || replicateFrom(m) != "") {
-		return min(v.memberReached(m), end)
-	}
-	return 0
+	return min(max(v.leadersPosition(s.Name), v.memberReached(v.followedMember(s))), end)
 }
 
 // advance says how far the unused slots of an order go. followed are the slots of members that do not
 // stream from this server.
 func (v *View) advance(a EnsureSlots, followed []string) map[string]postgres.LSN {
-	to, leading := map[string]postgres.LSN{}, !v.Local.Obs.SQL.InRecovery || v.leadsStandbys()
+	to := map[string]postgres.LSN{}
 	for _, s := range v.Local.Obs.SQL.Slots {
 		if s.Active || s.Lost() || s.Physical && s.RestartLSN == 0 {
 			continue
 		}
 		reached, at := v.slotTarget(s), s.RestartLSN
-		follows := isNamed(a.Named, s.Name) || leading && slices.Contains(a.Want, s.Name) ||
+		follows := isNamed(a.Named, s.Name) || v.atTheTop() && slices.Contains(a.Want, s.Name) ||
 			slices.Contains(followed, s.Name) && (s.HoldsRows || at+fewestAdvance <= reached)
 		if !s.Physical {
 			at, follows = s.Confirmed, s.Named && !s.Synced && isNamed(v.logicalSlots(), s.Name)

@@ -279,10 +279,9 @@ func pulseLoad(now time.Time, v *View) Verdict {
 	if v.countsOnStandbys() {
 		drift = 1 // a position may hide that a synchronous standby asks to be released
 	}
-	if v.advancesCascades() {
-		drift = 1 // our slots keep WAL until we read these positions
-	}
 	switch {
+	case s.Known && v.followsMemberKeys() && !v.before(now, s.Sent.Add(calmLoops*v.Settings.LoopWait)):
+		return act("replication slots follow the positions in member keys", LoadCluster{}) // no hint may tell of them
 	case s.Known && !s.Stale && !s.Drifted:
 		return pass("nothing has changed")
 	case s.Known && !s.Urgent && v.before(now, s.Sent.Add(calmLoops*v.Settings.LoopWait)):
@@ -337,7 +336,7 @@ func pulseSlots(now time.Time, v *View) Verdict {
 		return pass("the promotion goes first")
 	case v.before(now, v.Configured.SlotsAt.Add(v.Settings.LoopWait)) && v.Configured.Slots == a.key():
 		return pass("the slots were updated this loop")
-	case !changes && (v.primary() || v.leadsStandbys()):
+	case !changes && v.atTheTop():
 		return act("members that stream from a standby have advanced: advancing their slots", a)
 	case !changes:
 		return act("the leader's slots have advanced: advancing ours", a)
