@@ -38,3 +38,21 @@ func TestChangeTakesEffectFirst(t *testing.T) {
 		}
 	}
 }
+
+// A configuration that somebody else has written is shown only when the node has read it.
+func TestConfigIsShownInEffect(t *testing.T) {
+	st := primary()
+	node, store := resttest.NewNode(now, st), resttest.NewStore(st.Cluster)
+	reads := 0
+	node.OnSubmit = func(context.Context, ha.Command) (ha.Answer, error) { reads++; return ha.Answer{}, nil }
+	h := newHandler(t, testConfig(node, store))
+	if ask(h, "GET", "/config", ""); reads != 0 {
+		t.Error("the node reads what it knows")
+	}
+	if err := store.PutConfig(t.Context(), st.Cluster.Config.Version, []byte(`{"ttl":20}`)); err != nil {
+		t.Fatal(err)
+	}
+	if w := ask(h, "GET", "/config", ""); reads != 1 || !contains(w.Body.String(), "20") {
+		t.Errorf("%s after %d reads", w.Body, reads)
+	}
+}

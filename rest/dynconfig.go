@@ -26,6 +26,9 @@ func (h *Handler) getConfig(w http.ResponseWriter, r *http.Request) {
 		page(w, http.StatusBadGateway, "there is no dynamic configuration")
 		return
 	}
+	if known := h.status().Cluster.Config; known == nil || known.Version != c.Config.Version {
+		_ = h.refresh(r) // the client may count on what it is shown; a failure is no reason to show nothing
+	}
 	rawJSON(w, http.StatusOK, c.Config.Raw)
 }
 

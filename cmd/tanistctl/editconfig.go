@@ -5,8 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"os/exec"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -130,7 +132,7 @@ func (a *app) changeConfig(ctx context.Context, scope string, c dcs.Cluster, e *
 	if err := a.agreeToEdit(ctx, e); err != nil {
 		return err
 	}
-	return a.writeConfig(ctx, scope, c.Config.Version, next)
+	return a.writeConfig(ctx, scope, c, next)
 }
 
 // review shows what changes, refuses what no member could use, and says what would have no effect.
@@ -198,7 +200,7 @@ func (a *app) agreeToEdit(ctx context.Context, e *edit) error {
 	return a.agree(ctx, "Apply these changes?", errNotApplied.Error())
 }
 
-func (a *app) writeConfig(ctx context.Context, scope string, prev dcs.Version, next []byte) error {
+func (a *app) writeConfig(ctx context.Context, scope string, c dcs.Cluster, next []byte) error {
 	s, err := a.store(ctx, scope)
 	if err != nil {
 		return err
@@ -209,14 +211,28 @@ func (a *app) writeConfig(ctx context.Context, scope string, prev dcs.Version, n
 	}
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	switch err := w.PutConfig(ctx, prev, next); {
+	switch err := w.PutConfig(ctx, c.Config.Version, next); {
 	case errors.Is(err, dcs.ErrConflict):
 		return refuse("Config modification aborted due to concurrent changes")
 	case err != nil:
 		return &hinted{fmt.Errorf("write the dynamic configuration: %w", err), "check with show-config whether it was applied before trying again"}
 	}
+	a.tellLeader(ctx, c)
 	fmt.Fprintln(a.out, "Configuration changed")
 	return nil
+}
+
+// tellLeader returns when the leader acts on the stored configuration, as it does before it answers
+// GET /config. A leader that cannot be asked is no error: its watch tells it a moment later.
+func (a *app) tellLeader(ctx context.Context, c dcs.Cluster) {
+	at := slices.IndexFunc(c.Members, func(m dcs.Member) bool { return m.Name == leaderOf(c) && m.Data.Tanist != "" })
+	client, err := a.members()
+	if at < 0 || err != nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	defer cancel()
+	_, _ = client.Do(ctx, http.MethodGet, c.Members[at].Data.APIURL, "/config", nil)
 }
 
 // edited is the configuration after all changes: replace, then apply, then the single values; without any, what the editor leaves.
