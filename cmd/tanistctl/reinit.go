@@ -159,12 +159,14 @@ func (a *app) awaitCopies(ctx context.Context, client *restclient.Client, left [
 		var still []*copying
 		for _, c := range left {
 			now, err := statusOf(ctx, client, c.member.Data.APIURL)
-			if err == nil && restarted(c.before, now) && (now.ReplicationState != "" || elected(now) || now.TanistDelayed) {
+			works := now.ReplicationState != "" || elected(now) || now.TanistDelayed
+			if err == nil && restarted(c.before, now) && works {
 				fmt.Fprintf(a.out, "Reinitialize is completed on: %s\n", c.member.Name)
 				continue
 			}
 			if why := c.failure(now); err == nil && why != "" {
-				fmt.Fprintf(a.out, "Failed: reinitialize for member %s: %s; its agent keeps trying\n", c.member.Name, why)
+				fmt.Fprintf(a.out, "Failed: reinitialize for member %s: %s; its agent keeps trying\n",
+					c.member.Name, why)
 				failed = errSaid
 				continue
 			}

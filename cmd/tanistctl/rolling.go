@@ -188,7 +188,8 @@ func successor(c dcs.Cluster) (string, error) {
 func (t *turn) awaitStandby(ctx context.Context, url string, before restclient.Status) error {
 	streams := before.ReplicationState == "streaming" || before.Role == dcs.RolePrimary
 	return t.await(ctx, url, "it has not come back", func(now restclient.Status) bool {
-		return restarted(before, now) && (now.ReplicationState == "streaming" || !streams || elected(now) || now.TanistDelayed)
+		return restarted(before, now) &&
+			(now.ReplicationState == "streaming" || !streams || elected(now) || now.TanistDelayed)
 	})
 }
 

@@ -40,7 +40,8 @@ func (p place) hideSetting(value string) string {
 		return ""
 	case p.key != "" && redact.SecretName(p.key):
 		return redact.Stars
-	case slices.Contains(commandNames, p.field), slices.Contains(commandNames, p.key), strings.HasSuffix(p.key, "_command"):
+	case slices.Contains(commandNames, p.field), slices.Contains(commandNames, p.key),
+		strings.HasSuffix(p.key, "_command"):
 		return redact.Command(value)
 	}
 	return redact.Text(value)

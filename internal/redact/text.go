@@ -18,7 +18,8 @@ const word = `(?:"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'|\\.|\S)+`
 var (
 	secretName = regexp.MustCompile(`(?i)^` + secretWord + `$`)
 	// harmlessName matches settings of PostgreSQL that are about secrets, and hold none.
-	harmlessName = regexp.MustCompile(`(?i)^(password_encryption|passwordcheck\..*|md5_password_warnings|.*_supports_reload)$`)
+	harmlessName = regexp.MustCompile(
+		`(?i)^(password_encryption|passwordcheck\..*|md5_password_warnings|.*_supports_reload)$`)
 	// secretForms have the part that is kept as their first group, and the secret as their second.
 	secretForms = []*regexp.Regexp{
 		regexp.MustCompile(`(?i)("-*` + secretWord + `\s*=\s*)([^"]+)`),
