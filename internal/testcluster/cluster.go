@@ -59,14 +59,14 @@ type Cluster struct {
 	Address   string     // of the harness, the store and HAProxy
 
 	hub    *namespace // nil on loopback
-	cred   *syscall.Credential
-	base   order // what every process has in common
+	base   order      // what every process has in common
 	reaper *exec.Cmd
 	leash  io.Closer // the reaper acts when it is closed
 	http   *http.Client
 	client *http.Transport
-	made   int // hosts
-	spares int // programs of Spawn
+	login  string // libpq's options for all connections of the harness, after the others
+	made   int    // hosts
+	spares int    // programs of Spawn
 }
 
 // New makes the folder, the network and the configuration files, and starts the store. No agent runs yet.
@@ -111,7 +111,6 @@ func (c *Cluster) prepare(ctx context.Context) error {
 	if err := c.leashReaper(); err != nil {
 		return err
 	}
-	c.cred = cred
 	c.base = order{dir: c.Dir, cred: cred, env: append([]string{
 		"PATH=" + os.Getenv("PATH") + ":/usr/sbin:/sbin:/usr/bin:/bin",
 		"HOME=" + c.Dir, "USER=" + me.Username, "LANG=C.UTF-8", "TMPDIR=" + c.Dir, c.marker()}, c.Env...)}
@@ -278,13 +277,19 @@ func (c *Cluster) StartAll() error {
 // Run runs a program to its end where the harness lives, as the cluster's user, and returns both outputs together and the
 // exit code; -1: it was ended by ctx or a signal.
 func (c *Cluster) Run(ctx context.Context, args ...string) (output string, code int, err error) {
-	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
-	cmd.Env, cmd.Dir = c.base.env, c.Dir
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Credential: c.cred}
+	o := c.base
+	o.args = args
+	return run(ctx, o)
+}
+
+func run(ctx context.Context, o order) (output string, code int, err error) {
+	cmd := exec.CommandContext(ctx, o.args[0], o.args[1:]...)
+	cmd.Env, cmd.Dir = o.env, o.dir
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Credential: o.cred}
 	cmd.WaitDelay = 5 * time.Second
 	var out lockedBuffer
 	cmd.Stdout, cmd.Stderr = &out, &out
-	if err := c.hub.do(cmd.Start); err != nil {
+	if err := o.launch(cmd); err != nil {
 		return "", -1, err
 	}
 	err = cmd.Wait()

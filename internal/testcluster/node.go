@@ -40,6 +40,8 @@ type Node struct {
 	ns     *namespace
 	agent  atomic.Pointer[process] // nil until the first start
 	cgroup string                  // made by the first FreezeHost
+
+	volumes []volume
 }
 
 // PGAddress is the server's host:port.
@@ -96,13 +98,20 @@ func (n *Node) Start() error {
 	}
 	o.args = append([]string{n.Program(), n.ConfigFile}, n.c.AgentArgs...)
 	o.dir, o.logFile, o.ns, o.caps = n.Dir, n.LogFile, n.hostNetwork(), n.c.Capabilities
-	o.env = append(append([]string{}, o.env...), n.marker())
+	o.env, o.volumes = append(append([]string{}, o.env...), n.marker()), n.volumes
 	agent, err := start(o)
 	if err != nil {
 		return err
 	}
 	n.agent.Store(agent)
 	return nil
+}
+
+// Run is Cluster.Run on this host.
+func (n *Node) Run(ctx context.Context, args ...string) (output string, code int, err error) {
+	o := n.c.base
+	o.args, o.dir, o.ns, o.volumes = args, n.Dir, n.hostNetwork(), n.volumes
+	return run(ctx, o)
 }
 
 // Program is the agent's program on this host. Each host has one of its own, so that a guard, which has neither the environment nor the

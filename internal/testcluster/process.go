@@ -31,6 +31,7 @@ type order struct {
 	cred    *syscall.Credential
 	env     []string
 	caps    []uintptr
+	volumes []volume
 }
 
 func start(o order) (*process, error) {
@@ -42,7 +43,7 @@ func start(o order) (*process, error) {
 	p := &process{cmd: exec.Command(o.args[0], o.args[1:]...), done: make(chan struct{})}
 	p.cmd.Dir, p.cmd.Env, p.cmd.Stdout, p.cmd.Stderr = o.dir, o.env, log, log
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Credential: o.cred, AmbientCaps: o.caps}
-	if err := o.ns.do(p.cmd.Start); err != nil {
+	if err := o.launch(p.cmd); err != nil {
 		return nil, fmt.Errorf("start %s: %w", o.args[0], err)
 	}
 	go func() {
@@ -50,6 +51,11 @@ func start(o order) (*process, error) {
 		close(p.done)
 	}()
 	return p, nil
+}
+
+// launch starts cmd in the network and with the volumes of the order.
+func (o order) launch(cmd *exec.Cmd) error {
+	return withVolumes(o.volumes, func() error { return o.ns.do(cmd.Start) })
 }
 
 // running reports whether the process has not been reaped yet. A nil process never runs.
@@ -137,6 +143,14 @@ func poll(ctx context.Context, interval time.Duration, what string, ok func() (b
 		case <-tick.C:
 		}
 	}
+}
+
+// Await calls check until it returns nil or ctx ends. The error has the last reason.
+func Await(ctx context.Context, what string, check func(context.Context) error) error {
+	return poll(ctx, 250*time.Millisecond, what, func() (bool, string) {
+		err := check(ctx)
+		return err == nil, fmt.Sprint(err)
+	})
 }
 
 // tail keeps the end of a text.

@@ -6,6 +6,7 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
@@ -51,6 +52,24 @@ func (a *Authority) CA() string { return filepath.Join(a.dir, "ca.pem") }
 // Issue makes a certificate for name that serves and connects, valid for the addresses. The key is readable by everyone:
 // these are tests, and several users read it.
 func (a *Authority) Issue(name string, addresses ...string) (*TLSFiles, error) {
+	return a.issue(name, []string{name, "localhost"}, addresses)
+}
+
+// IssueCommonName is Issue for a certificate without alternative names, as PostgreSQL's manual makes.
+func (a *Authority) IssueCommonName(name string) (*TLSFiles, error) { return a.issue(name, nil, nil) }
+
+// Identify makes the harness show this certificate to servers and agents, and use TLS with servers.
+func (c *Cluster) Identify(files *TLSFiles) error {
+	pair, err := tls.LoadX509KeyPair(files.Cert, files.Key)
+	if err != nil {
+		return err
+	}
+	c.client.TLSClientConfig.Certificates = []tls.Certificate{pair}
+	c.login = fmt.Sprintf(" sslmode=require sslcert=%s sslkey=%s", files.Cert, files.Key)
+	return nil
+}
+
+func (a *Authority) issue(name string, hosts, addresses []string) (*TLSFiles, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, err
@@ -59,7 +78,7 @@ func (a *Authority) Issue(name string, addresses ...string) (*TLSFiles, error) {
 	a.next++
 	t.KeyUsage = x509.KeyUsageDigitalSignature
 	t.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
-	t.DNSNames = []string{name, "localhost"}
+	t.DNSNames = hosts
 	for _, ip := range addresses {
 		t.IPAddresses = append(t.IPAddresses, net.ParseIP(ip))
 	}

@@ -1,0 +1,184 @@
+//go:build linux
+
+package setups
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+)
+
+// Campaign plays set-ups until every pair of its traits has met every operation.
+type Campaign struct {
+	Seed   uint64
+	Traits []Trait // that the machine can play
+	Jobs   int     // set-ups at a time
+	Shrink bool    // otherwise a failure is reported as it is, and its pairs are not tried again
+	// Dir has the journal, from which an interrupted campaign goes on, and the logs of failures.
+	Dir      string
+	Progress io.Writer
+	// Play is the function Play, on some machine.
+	Play func(ctx context.Context, script Script, logs string) (*Failure, error)
+}
+
+// Result is what a campaign has done, also before it was interrupted.
+type Result struct {
+	Passed   []Script
+	Findings []Finding
+	Pairs    int // of traits, in set-ups that have passed
+	Seconds  int // the sum over all set-ups
+}
+
+// outcome is what a job reports. Without an entry, a known finding explains its failure.
+type outcome struct {
+	script Script
+	entry  *entry
+	err    error
+}
+
+// Run plays what the journal does not have yet.
+func (c Campaign) Run(ctx context.Context) (Result, error) {
+	journal := filepath.Join(c.Dir, "journal.jsonl")
+	if err := os.MkdirAll(c.Dir, 0o755); err != nil {
+		return Result{}, err
+	}
+	entries, err := readJournal(journal)
+	if err != nil {
+		return Result{}, err
+	}
+	p := newPlan(c.Seed, c.Traits)
+	for _, e := range entries {
+		c.learn(p, e)
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	outcomes := make(chan outcome)
+	for running := 0; ; running-- {
+		for ; running < c.Jobs && ctx.Err() == nil; running++ {
+			script, ok := p.next()
+			if !ok {
+				break
+			}
+			p.take(script.Traits, 1)
+			go func() { outcomes <- c.job(ctx, script, journal) }()
+		}
+		if running == 0 {
+			return resultOf(entries), context.Cause(ctx)
+		}
+		o := <-outcomes
+		p.take(o.script.Traits, -1)
+		if o.err == nil && o.entry != nil {
+			entries = append(entries, *o.entry)
+			c.learn(p, *o.entry)
+			c.tell(*o.entry, len(p.open()))
+			o.err = appendJournal(journal, *o.entry)
+		}
+		if o.err != nil {
+			cancel(fmt.Errorf("%s: %w", o.script, o.err))
+		}
+	}
+}
+
+func (c Campaign) learn(p *plan, e entry) {
+	switch {
+	case e.Passed != nil:
+		p.take(e.Passed.Traits, 1)
+	case c.Shrink:
+		p.findings = append(p.findings, *e.Finding)
+	default:
+		p.take(e.Finding.Script.Traits, 1)
+	}
+}
+
+func (c Campaign) tell(e entry, open int) {
+	if e.Passed != nil {
+		fmt.Fprintf(c.Progress, "ok   %3d s  %s (%d pairs to begin)\n", e.Seconds, strings.Join(e.Passed.Traits, ","), open)
+		return
+	}
+	fmt.Fprintf(c.Progress, "FAIL %3d s  %s\n", e.Seconds, e.Finding)
+}
+
+func (f Finding) String() string {
+	once := ""
+	if f.Once {
+		once = " (it passed when it was played again)"
+	}
+	return fmt.Sprintf("%s\n\t%s%s\n\tlogs: %s", f.Script, strings.ReplaceAll(f.Failure.String(), "\n", "\n\t"), once, f.Logs)
+}
+
+// job plays a script, and shrinks its failure.
+func (c Campaign) job(ctx context.Context, script Script, journal string) outcome {
+	began := time.Now()
+	found, err := c.Try(ctx, script)
+	if found != nil && c.Shrink {
+		first, explained := *found, false
+		*found = shrink(first, func(smaller Script) (again *Finding) {
+			// Jobs beside this one may have met the same fault, and be done with it.
+			if explained = explained || isKnown(journal, first); err == nil && !explained {
+				again, err = c.Try(ctx, smaller)
+			}
+			return again
+		})
+		if explained || isKnown(journal, *found) {
+			return outcome{script: script, err: err}
+		}
+	}
+	e := &entry{Finding: found, Seconds: int(time.Since(began).Seconds())}
+	if found == nil {
+		e.Passed = &script
+	}
+	return outcome{script, e, err}
+}
+
+// Try plays one script; nil: it passes.
+func (c Campaign) Try(ctx context.Context, script Script) (*Finding, error) {
+	logs := filepath.Join(c.Dir, fmt.Sprintf("logs-%.4x", sha256.Sum256([]byte(script.String()))))
+	failure, err := c.Play(ctx, script, logs)
+	if err != nil || failure == nil {
+		return nil, err
+	}
+	return &Finding{Script: script, Failure: *failure, Logs: logs}, nil
+}
+
+// isKnown reports whether the journal has a finding with some of these traits, at the same operation.
+func isKnown(journal string, f Finding) bool {
+	entries, _ := readJournal(journal) // a line that is being written only costs another try
+	return slices.ContainsFunc(entries, func(e entry) bool {
+		return e.Finding != nil && e.Finding.within(f.Script.Traits) && e.Finding.Failure.Operation == f.Failure.Operation
+	})
+}
+
+func resultOf(entries []entry) Result {
+	var r Result
+	pairs := map[pair]bool{}
+	for _, e := range entries {
+		r.Seconds += e.Seconds
+		if e.Passed == nil {
+			r.Findings = append(r.Findings, *e.Finding)
+			continue
+		}
+		r.Passed = append(r.Passed, *e.Passed)
+		for _, p := range pairsOf(e.Passed.Traits) {
+			pairs[p] = true
+		}
+	}
+	r.Pairs = len(pairs)
+	return r
+}
+
+// Planned lists the set-ups that a campaign plays if none fails.
+func Planned(seed uint64, traits []Trait) []Script {
+	p := newPlan(seed, traits)
+	var scripts []Script
+	for script, ok := p.next(); ok; script, ok = p.next() {
+		p.take(script.Traits, 1)
+		scripts = append(scripts, script)
+	}
+	return scripts
+}

@@ -1,0 +1,191 @@
+//go:build linux
+
+package setups
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// Point is one of the four things that the judge checks after each operation.
+type Point string
+
+const (
+	// Rows: no acknowledged row is lost but as the guarantees allow, and no two servers acknowledge.
+	Rows Point = "rows"
+	// Healed: every member streams and admits clients, slots move, and the archive has no hole.
+	Healed Point = "healed"
+	// Undisturbed: nothing was restarted, rewound or cloned without need.
+	Undisturbed Point = "undisturbed"
+	// Answered: commands do what they report, list says what is wrong, and a sound cluster is quiet.
+	Answered Point = "answered"
+)
+
+// judge returns the first point that does not hold, with the reason.
+func (s *setup) judge(ctx context.Context) (Point, error) {
+	if point, err := s.awaitHealed(ctx); err != nil {
+		return point, err
+	}
+	if err := s.judgeRows(ctx); err != nil {
+		return Rows, err
+	}
+	if err := s.awaitChecks(ctx, Rows); err != nil {
+		return Rows, err
+	}
+	if err := inOrder(ctx, s.awaitNoNotice, s.judgeLogs); err != nil {
+		return Answered, err
+	}
+	return Undisturbed, s.judgeRestarts()
+}
+
+// awaitHealed waits until clients commit, and all that follows the primary has caught up.
+func (s *setup) awaitHealed(ctx context.Context) (Point, error) {
+	return Healed, inOrder(ctx, s.awaitCommits, s.awaitStreaming, func(ctx context.Context) error {
+		if err := s.awaitChecks(ctx, Healed); err != nil {
+			return err
+		}
+		return s.awaitStreaming(ctx) // a standby may have been restarted for a copy of a slot
+	})
+}
+
+func (s *setup) awaitChecks(ctx context.Context, point Point) error {
+	for _, c := range s.checks {
+		if c.point != point {
+			continue
+		}
+		if err := s.await(ctx, c.what, c.holds); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// awaitStreaming sets a mark in the WAL, and waits until each member whose agent runs has reached it.
+func (s *setup) awaitStreaming(ctx context.Context) error {
+	err := s.await(ctx, "a client to log in on the primary", func(ctx context.Context) (err error) {
+		s.turn.mark, err = s.primary().value(ctx, "select pg_current_wal_flush_lsn()::text")
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	for _, m := range s.members {
+		if !m.Running() || m == s.primary() {
+			continue
+		}
+		if err := s.await(ctx, m.Name+" to stream", m.streams); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (m *member) streams(ctx context.Context) error {
+	if m.delayed { // after a restart or a change of the leader, it streams only an hour later
+		return m.answers(ctx, "true", "select pg_is_in_recovery()")
+	}
+	from := m.s.turn.leader
+	switch {
+	case m == from:
+		from = m.s.source
+	case m.upstream != nil && m.upstream.Running():
+		from = m.upstream
+	}
+	return m.answers(ctx, "streaming from "+from.Host+", caught up: true", `
+		select format('%%s from %%s, caught up: %%s', status, sender_host, (pg_last_wal_replay_lsn() >= '%s')::text)
+		from pg_stat_wal_receiver`, m.s.turn.mark)
+}
+
+// judgeRestarts compares what was done to each member with what the operation needs.
+func (s *setup) judgeRestarts() error {
+	var errs []error
+	for _, m := range s.members {
+		replaced, errReplaced := m.replaced()
+		rewound, errRewound := m.rewound()
+		starts, errStarts := m.startsInTurn()
+		errs = append(errs, errReplaced, errRewound, errStarts)
+		allowed := s.turn.starts[m]
+		for _, more := range s.exempt.restarts {
+			allowed += more(m)
+		}
+		switch {
+		case replaced && m != s.turn.cloned:
+			errs = append(errs, fmt.Errorf("%s got a new copy", m.Name))
+		case rewound && !replaced && s.turn.lostHost == nil:
+			errs = append(errs, fmt.Errorf("%s was rewound", m.Name))
+		case starts > allowed && !s.turn.foreign:
+			errs = append(errs, fmt.Errorf("the server of %s was started %d times; %d may be needed",
+				m.Name, starts, allowed))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// notices are the messages below the table of list.
+func (s *setup) notices(ctx context.Context) ([]string, error) {
+	out, err := s.ctl(ctx, "list")
+	var found []string
+	for line := range strings.Lines(out) {
+		if text, ok := strings.CutPrefix(strings.TrimSpace(line), "Notice: "); ok {
+			found = append(found, text)
+		}
+	}
+	return found, err
+}
+
+// explained returns trouble, unless a notice of list has the word.
+func (s *setup) explained(ctx context.Context, trouble error, word string) error {
+	notices, err := s.notices(ctx)
+	if slices.ContainsFunc(notices, func(n string) bool { return strings.Contains(n, word) }) {
+		return nil
+	}
+	return errors.Join(fmt.Errorf("%w; list says %q", trouble, notices), err)
+}
+
+// awaitCommitsOrNotice is for a cluster that lacks a member: commits go on, or list says why not.
+func (s *setup) awaitCommitsOrNotice(ctx context.Context) error {
+	committed := s.ledger.fromNow()
+	return s.await(ctx, "commits, or list to say why they stall", func(ctx context.Context) error {
+		if err := committed(ctx); err != nil {
+			return s.explained(ctx, err, "commits")
+		}
+		return nil
+	})
+}
+
+func (s *setup) awaitNoNotice(ctx context.Context) error {
+	return s.await(ctx, "list to show no notice", func(ctx context.Context) error {
+		notices, err := s.notices(ctx)
+		return errors.Join(err, unexpected(notices, s.exempt.notices))
+	})
+}
+
+var aboveInfo = regexp.MustCompile(`(?m)^.{0,40}\b(WARNING|ERROR|CRITICAL)\b.*$`)
+
+// judgeLogs looks for lines above INFO, unless something was broken on purpose.
+func (s *setup) judgeLogs(context.Context) error {
+	if s.turn.faulty || s.turn.foreign {
+		return nil
+	}
+	for _, m := range s.members {
+		lines := aboveInfo.FindAllString(m.Log()[s.turn.before[m].logLength:], -1)
+		if err := unexpected(lines, s.exempt.warnings); err != nil {
+			return fmt.Errorf("%s has logged: %w", m.Name, err)
+		}
+	}
+	return nil
+}
+
+// unexpected returns the first line that no pattern allows.
+func unexpected(lines []string, allowed []*regexp.Regexp) error {
+	for _, line := range lines {
+		if !slices.ContainsFunc(allowed, func(p *regexp.Regexp) bool { return p.MatchString(line) }) {
+			return errors.New(line)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,144 @@
+//go:build linux
+
+package setups
+
+import (
+	"math/rand/v2"
+	"slices"
+)
+
+const (
+	// mostTraits keeps a set-up small enough to be understood, and to be shrunk in a few minutes.
+	mostTraits = 14
+	// drafts is how many set-ups are drawn, of which the one with the most new pairs is taken.
+	drafts = 40
+)
+
+// pair is two traits in the order of Traits.
+type pair [2]string
+
+// plan chooses set-ups until every pair of traits that can be combined was in one.
+type plan struct {
+	seed     uint64
+	traits   []Trait
+	taken    map[pair]int // by set-ups that have passed, or are being played
+	findings []Finding
+}
+
+func newPlan(seed uint64, traits []Trait) *plan {
+	return &plan{seed: seed, traits: traits, taken: map[pair]int{}}
+}
+
+// pairsOf lists the pairs of names that are in the order of Traits.
+func pairsOf(names []string) []pair {
+	var pairs []pair
+	for i, a := range names {
+		for _, b := range names[i+1:] {
+			pairs = append(pairs, pair{a, b})
+		}
+	}
+	return pairs
+}
+
+// take counts the pairs of a set-up as covered (1), or gives them back (-1).
+func (p *plan) take(traits []string, count int) {
+	for _, pair := range pairsOf(traits) {
+		p.taken[pair] += count
+	}
+}
+
+// open lists the pairs that still need a set-up.
+func (p *plan) open() [][]Trait {
+	var open [][]Trait
+	for i, a := range p.traits {
+		for _, b := range p.traits[i+1:] {
+			if p.taken[pair{a.Name, b.Name}] == 0 && p.fits([]Trait{a}, b) {
+				open = append(open, []Trait{a, b})
+			}
+		}
+	}
+	return open
+}
+
+// next returns a set-up with pairs that are open; false: there is none. The choice depends only on
+// the seed and on what is open, so that an interrupted campaign goes on with the same plan.
+func (p *plan) next() (Script, bool) {
+	open := p.open()
+	if len(open) == 0 {
+		return Script{}, false
+	}
+	random := rand.New(rand.NewPCG(p.seed, uint64(len(open))))
+	isOpen := map[pair]bool{}
+	for _, two := range open {
+		isOpen[pair{two[0].Name, two[1].Name}], isOpen[pair{two[1].Name, two[0].Name}] = true, true
+	}
+	var best []Trait
+	most := -1
+	for range drafts {
+		if traits, gain := p.draft(open[random.IntN(len(open))], isOpen, random); gain > most {
+			best, most = traits, gain
+		}
+	}
+	names := traitNames(p.traits)
+	names = slices.DeleteFunc(names, func(name string) bool { return !slices.Contains(traitNames(best), name) })
+	return Script{Traits: names, Operations: p.operations(names, random)}, true
+}
+
+// draft adds to a pair the traits that bring the most open pairs, and counts these.
+func (p *plan) draft(first []Trait, isOpen map[pair]bool, random *rand.Rand) (traits []Trait, total int) {
+	traits = slices.Clone(first)
+	for len(traits) < mostTraits {
+		var best Trait
+		most := 0
+		for _, i := range random.Perm(len(p.traits)) {
+			gain := 0
+			for _, t := range traits {
+				if isOpen[pair{t.Name, p.traits[i].Name}] {
+					gain++
+				}
+			}
+			if gain > most && p.fits(traits, p.traits[i]) {
+				best, most = p.traits[i], gain
+			}
+		}
+		if most == 0 {
+			break
+		}
+		traits, total = append(traits, best), total+most
+	}
+	return traits, total
+}
+
+// fits reports whether t can join the traits, without making a set-up that is known to be unplayable.
+func (p *plan) fits(traits []Trait, t Trait) bool {
+	if slices.ContainsFunc(traits, func(other Trait) bool { return other.Name == t.Name || Conflict(t, other) != "" }) {
+		return false
+	}
+	failing := p.failingOperations(append(traitNames(traits), t.Name))
+	return !slices.Contains(failing, startOperation) && !slices.Contains(failing, Operations()[0].Name)
+}
+
+// failingOperations are those that a set-up is known to fail at.
+func (p *plan) failingOperations(traits []string) []string {
+	var failing []string
+	for _, f := range p.findings {
+		if f.within(traits) {
+			failing = append(failing, f.Failure.Operation)
+		}
+	}
+	return failing
+}
+
+// operations are all in a random order, the join first. One that is known to fail is left out, so that
+// a fault does not hide those behind it.
+func (p *plan) operations(traits []string, random *rand.Rand) []string {
+	var names []string
+	for _, o := range Operations() {
+		if !slices.Contains(p.failingOperations(traits), o.Name) {
+			names = append(names, o.Name)
+		}
+	}
+	rest := names[1:]
+	random.Shuffle(len(rest), func(i, j int) { rest[i], rest[j] = rest[j], rest[i] })
+	return names
+}

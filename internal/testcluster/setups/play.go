@@ -1,0 +1,97 @@
+//go:build linux
+
+package setups
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+)
+
+// Script is a set-up, and what is played on it.
+type Script struct {
+	Traits     []string `json:"traits"`
+	Operations []string `json:"operations"` // after the start; the first is the join
+}
+
+// String is the command that plays the script.
+func (s Script) String() string {
+	traits := strings.Join(s.Traits, ",")
+	if traits == "" {
+		traits = "none"
+	}
+	return fmt.Sprintf("make setups TRAITS=%s OPERATIONS=%s", traits, strings.Join(s.Operations, ","))
+}
+
+// Failure is the verdict on a script that did not pass.
+type Failure struct {
+	Operation string `json:"operation"` // or "start"
+	Point     Point  `json:"point"`
+	Reason    string `json:"reason"`
+}
+
+func (f *Failure) String() string { return fmt.Sprintf("%s: %s: %s", f.Operation, f.Point, f.Reason) }
+
+const startOperation = "start"
+
+// Play builds the set-up, plays the operations, and returns the first failure; nil: there was none.
+// The logs of a failure are saved in the folder logs. An error says that nothing can be concluded.
+func Play(ctx context.Context, m Machine, script Script, logs string) (failure *Failure, err error) {
+	traits, err := TraitsNamed(script.Traits)
+	if err != nil {
+		return nil, err
+	}
+	operations, err := operationsNamed(script.Operations)
+	if err != nil {
+		return nil, err
+	}
+	if err := playable(m, traits); err != nil {
+		return nil, err
+	}
+	s := newSetup(m, traits)
+	defer func() {
+		if failure == nil {
+			logs = ""
+		}
+		err = errors.Join(err, ctx.Err(), s.close(logs))
+	}()
+	if err := s.build(ctx); err != nil {
+		return nil, fmt.Errorf("build the set-up: %w", err)
+	}
+	if err := s.start(ctx); err != nil {
+		return &Failure{startOperation, Healed, err.Error()}, nil
+	}
+	for _, o := range operations {
+		if point, err := s.play(ctx, o); err != nil {
+			return &Failure{o.Name, point, err.Error()}, nil
+		}
+	}
+	return nil, nil
+}
+
+// play plays one operation, and has it judged.
+func (s *setup) play(ctx context.Context, o Operation) (Point, error) {
+	if err := s.beginTurn(); err != nil {
+		return Healed, err
+	}
+	defer s.turn.end()
+	for _, a := range s.around {
+		if err := inOrder(ctx, a.before); err != nil {
+			return Healed, err
+		}
+	}
+	if err := o.play(s, ctx); err != nil {
+		return Answered, err
+	}
+	var err error
+	if s.turn.leader, err = s.awaitLeader(ctx, nil); err != nil {
+		return Healed, err
+	}
+	for _, a := range s.around {
+		if err := inOrder(ctx, a.after); err != nil {
+			return Healed, err
+		}
+	}
+	return s.judge(ctx)
+}

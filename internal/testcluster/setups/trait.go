@@ -1,0 +1,84 @@
+//go:build linux
+
+package setups
+
+import (
+	"fmt"
+	"slices"
+)
+
+// Trait is a small, named piece of a real set-up.
+type Trait struct {
+	Name  string
+	About string
+
+	choice   string            // a set-up has at most one trait of a choice; "": none
+	excludes map[string]string // traits or choices that it cannot be combined with, and why
+	needs    func(Machine) error
+	apply    func(*setup)
+}
+
+// Traits lists all traits. They are applied in this order: one may build on those before it.
+func Traits() []Trait {
+	return slices.Concat(
+		platformTraits(), topologyTraits(), layoutTraits(), accessTraits(), modeTraits(),
+		workloadTraits(), slotTraits(), archiveTraits(), originTraits(),
+	)
+}
+
+// Conflict says why two traits cannot be combined; "": they can.
+func Conflict(a, b Trait) string {
+	if a.choice != "" && a.choice == b.choice {
+		return "a set-up has one " + a.choice
+	}
+	for _, pair := range [][2]Trait{{a, b}, {b, a}} {
+		for _, key := range []string{pair[1].Name, pair[1].choice} {
+			if why := pair[0].excludes[key]; why != "" {
+				return why
+			}
+		}
+	}
+	return ""
+}
+
+// Missing says what the machine lacks for the trait; nil: nothing.
+func (t Trait) Missing(m Machine) error {
+	if t.needs == nil {
+		return nil
+	}
+	return t.needs(m)
+}
+
+// TraitsNamed finds traits, and returns them in the order of Traits.
+func TraitsNamed(names []string) ([]Trait, error) {
+	found := slices.DeleteFunc(Traits(), func(t Trait) bool { return !slices.Contains(names, t.Name) })
+	for _, name := range names {
+		if !slices.Contains(traitNames(found), name) {
+			return nil, fmt.Errorf("there is no trait %q (hint: -list names them)", name)
+		}
+	}
+	return found, nil
+}
+
+func traitNames(traits []Trait) []string {
+	var names []string
+	for _, t := range traits {
+		names = append(names, t.Name)
+	}
+	return names
+}
+
+// playable refuses traits that cannot be combined, or not be played on this machine.
+func playable(m Machine, traits []Trait) error {
+	for i, t := range traits {
+		if err := t.Missing(m); err != nil {
+			return fmt.Errorf("trait %s: %w", t.Name, err)
+		}
+		for _, other := range traits[:i] {
+			if why := Conflict(t, other); why != "" {
+				return fmt.Errorf("%s and %s cannot be combined: %s", other.Name, t.Name, why)
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,136 @@
+//go:build linux
+
+package setups
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+)
+
+// archiveTraits are WAL archives that all members share.
+func archiveTraits() []Trait {
+	withPgBackRest := func(name, about string, apply func(*setup)) Trait {
+		return Trait{Name: name, About: about, choice: "archive", needs: needsPgBackRest, apply: apply}
+	}
+	return []Trait{
+		{Name: "archive", About: "WAL is copied to a shared folder", choice: "archive", apply: copyArchive},
+		withPgBackRest("pgbackrest", "pgBackRest, which also makes the standbys", func(s *setup) { pgBackRest(s, "") }),
+		withPgBackRest("pgbackrest-async", "the same, asynchronous", func(s *setup) { pgBackRest(s, "archive-async=y") }),
+		withPgBackRest("pgbackrest-failing", "the same; it takes no WAL during each operation", failingPgBackRest),
+	}
+}
+
+const archiveFolder = "archive"
+
+func (s *setup) archiveDir() string { return filepath.Join(s.Dir, archiveFolder) }
+
+func (m *member) archiveWith(push, get string) {
+	m.set("postgresql.parameters.archive_mode", "on")
+	m.set("postgresql.parameters.archive_command", push)
+	m.set("postgresql.recovery_conf.restore_command", get)
+}
+
+// copyArchive never overwrites a file, and accepts one that it has already, as PostgreSQL's manual asks.
+func copyArchive(s *setup) {
+	s.eachHost(func(m *member) error {
+		dir, err := s.MakeDir(archiveFolder)
+		push := fmt.Sprintf("cmp -s %%p %[1]s/%%f || { test ! -f %[1]s/%%f && cp %%p %[2]s && mv %[2]s %[1]s/%%f; }",
+			dir, m.Dir+"/archiving.$$")
+		m.archiveWith(push, "cp "+dir+"/%f %p")
+		return err
+	})
+	s.checkArchive(func(name string) string { return name })
+}
+
+// oldestPgBackRest is the first release that knows a version of PostgreSQL (source: its release notes).
+var oldestPgBackRest = map[int]string{14: "2.35", 15: "2.41", 16: "2.46", 17: "2.53", 18: "2.55"}
+
+func (m Machine) pgBackRest() string { return cmp.Or(m.PgBackRest, "pgbackrest") }
+
+func needsPgBackRest(m Machine) error {
+	out, err := exec.Command(m.pgBackRest(), "version").Output()
+	if err != nil {
+		return fmt.Errorf("run pgBackRest: %w (hint: install pgbackrest, or set PGBACKREST)", err)
+	}
+	version := strings.TrimSpace(strings.TrimPrefix(string(out), "pgBackRest"))
+	for _, p := range m.Postgres {
+		if version < oldestPgBackRest[p.Major] {
+			return fmt.Errorf("pgBackRest %s does not know PostgreSQL %d (hint: set PGBACKREST to a newer one)",
+				version, p.Major)
+		}
+	}
+	return nil
+}
+
+func (m *member) pgBackRest(args string) string {
+	return fmt.Sprintf("%s --config=%s/pgbackrest.conf --stanza=main %s", m.s.machine.pgBackRest(), m.Dir, args)
+}
+
+func pgBackRest(s *setup, option string) {
+	s.eachHost(func(m *member) error { return m.configurePgBackRest(option) })
+	s.atStart(func(ctx context.Context) error {
+		for _, command := range []string{"stanza-create", "--type=full --start-fast backup"} {
+			if _, err := s.primary().run(ctx, strings.Fields(s.primary().pgBackRest(command))...); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	s.checkArchive(func(name string) string {
+		if strings.HasSuffix(name, ".history") {
+			return "archive/main/*/" + name
+		}
+		return "archive/main/*/*/" + name + "-*[0-9a-f]"
+	})
+}
+
+func (m *member) configurePgBackRest(option string) error {
+	repository, err := m.s.MakeDir(archiveFolder)
+	if err != nil {
+		return err
+	}
+	lines := []string{
+		"[global]", option,
+		"repo1-path=" + repository, "repo1-retention-full=1", "repo1-bundle=y", "compress-type=none",
+		"lock-path=" + m.Dir + "/lock", "spool-path=" + m.Dir + "/spool", "log-path=" + m.Dir, "log-level-file=off",
+		"[main]",
+		"pg1-path=" + m.dataDir, fmt.Sprintf("pg1-port=%d", m.PGPort), "pg1-socket-path=" + m.SocketDir,
+		"pg1-user=postgres",
+	}
+	if m.walDir != "" {
+		lines = append(lines, "link-map=pg_wal="+m.walDir)
+	}
+	m.archiveWith(m.pgBackRest("archive-push %p"), m.pgBackRest(`archive-get %f "%p"`))
+	m.set("postgresql.create_replica_methods", []string{"pgbackrest", "basebackup"})
+	m.set("postgresql.pgbackrest", map[string]any{"command": m.pgBackRest("restore"), "no_params": true})
+	_, err = m.WriteFile("pgbackrest.conf", strings.Join(lines, "\n")+"\n")
+	return err
+}
+
+// failingPgBackRest closes the repository for writing, so that each operation meets unarchived WAL.
+func failingPgBackRest(s *setup) {
+	setMode := func(mode fs.FileMode) error {
+		return filepath.WalkDir(s.archiveDir(), func(path string, entry fs.DirEntry, err error) error {
+			if err != nil || !entry.IsDir() {
+				return err
+			}
+			return os.Chmod(path, mode)
+		})
+	}
+	fail := func(ctx context.Context) error {
+		if err := setMode(0o550); err != nil {
+			return err
+		}
+		return s.primary().exec(ctx, "select pg_switch_wal()")
+	}
+	s.eachOperation(fail, func(context.Context) error { return setMode(0o750) })
+	s.cleanUp = append(s.cleanUp, func() { _ = setMode(0o750) }) // else the folder may stay behind
+	s.allowWarning(`(?i)archiv`)
+	pgBackRest(s, "archive-async=y")
+}

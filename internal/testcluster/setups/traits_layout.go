@@ -1,0 +1,107 @@
+//go:build linux
+
+package setups
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+)
+
+// layoutTraits say where the files are.
+func layoutTraits() []Trait {
+	return []Trait{
+		{
+			Name: "config-dir", About: "Debian's layout; config_dir does not exist yet",
+			choice: "config_dir", apply: func(s *setup) { s.eachHost(configDir) },
+		},
+		{
+			Name: "config-dir-made", About: "Debian's layout; config_dir exists, and is empty",
+			choice: "config_dir", apply: func(s *setup) { s.eachHost(madeConfigDir) },
+		},
+		{Name: "linked-dirs", About: "data_dir and pg_wal are links", apply: linkedDirs},
+		{
+			Name: "closed-parent", About: "the folder above data_dir belongs to root",
+			needs: needsRoot, apply: func(s *setup) { s.eachHost(closedParent) },
+		},
+		{Name: "tablespace", About: "the clients' table is in a tablespace", needs: needsRoot, apply: tablespace},
+	}
+}
+
+func configDir(m *member) error {
+	m.set("postgresql.config_dir", filepath.Join(m.Dir, "etc", "main"))
+	_, err := m.MakeDir("etc", 0o755)
+	return err
+}
+
+func madeConfigDir(m *member) error {
+	if err := configDir(m); err != nil {
+		return err
+	}
+	_, err := m.MakeDir("etc/main", 0o755)
+	return err
+}
+
+func linkedDirs(s *setup) {
+	s.eachHost(func(m *member) (err error) {
+		if m.DataDir, err = m.MakeDir("srv/volume", 0o700); err != nil {
+			return err
+		}
+		if m.walDir, err = m.MakeDir("wal", 0o700); err != nil {
+			return err
+		}
+		m.add("bootstrap", "initdb", map[string]any{"waldir": m.walDir})
+		m.add("postgresql", "basebackup", map[string]any{"waldir": m.walDir})
+		return os.Symlink(m.DataDir, m.dataDir)
+	})
+	s.check(Healed, "the links to stay", func(context.Context) error {
+		var errs []error
+		for _, m := range s.members {
+			errs = append(errs, leadsTo(m.dataDir, m.DataDir), leadsTo(filepath.Join(m.DataDir, "pg_wal"), m.walDir))
+		}
+		return errors.Join(errs...)
+	})
+}
+
+func leadsTo(link, want string) error {
+	target, err := os.Readlink(link)
+	if err == nil && target != want {
+		return fmt.Errorf("%s leads to %s, not to %s", link, target, want)
+	}
+	return err
+}
+
+func closedParent(m *member) error {
+	if m.DataDir == m.dataDir {
+		if _, err := m.MakeDir("srv/data", 0o700); err != nil {
+			return err
+		}
+	}
+	return os.Chown(filepath.Dir(m.dataDir), 0, 0)
+}
+
+func tablespace(s *setup) {
+	var path string
+	s.eachHost(func(m *member) (err error) {
+		if path, _, err = m.MountVolume("tablespaces"); err != nil {
+			return err
+		}
+		_, err = m.MakeDir("tablespaces/fast", 0o700)
+		return err
+	})
+	s.atStart(func(ctx context.Context) error {
+		return s.primary().exec(ctx,
+			"create tablespace fast location '"+path+"/fast'",
+			"alter table bench set tablespace fast")
+	})
+	s.check(Healed, "the table to be read on each member", func(ctx context.Context) error {
+		for _, m := range s.members {
+			if err := m.answers(ctx, "true", "select count(*) > 0 from bench"); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}

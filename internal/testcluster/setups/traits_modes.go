@@ -1,0 +1,126 @@
+//go:build linux
+
+package setups
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+// modeTraits are settings that change what the agents do.
+func modeTraits() []Trait {
+	return []Trait{
+		synchronousTrait("synchronous", "on", false),
+		synchronousTrait("synchronous-strict", "on", true),
+		synchronousTrait("quorum", "quorum", false),
+		synchronousTrait("quorum-strict", "quorum", true),
+		{Name: "failsafe", About: "failsafe_mode", apply: failsafe},
+		{Name: "remove-data", About: "both remove_data_directory_* settings", apply: removeData},
+		{Name: "callbacks", About: "all callbacks, pre_promote and before_stop", apply: callbacks},
+	}
+}
+
+func synchronousTrait(name, mode string, strict bool) Trait {
+	return Trait{
+		Name:   name,
+		About:  fmt.Sprintf("synchronous_mode: %s, synchronous_mode_strict: %t", mode, strict),
+		choice: "synchronous mode",
+		apply: func(s *setup) {
+			s.set("synchronous_mode", mode)
+			s.set("synchronous_mode_strict", strict)
+			if s.source != nil { // a standby cluster ignores the mode
+				return
+			}
+			s.synchronous = true
+			s.check(Healed, "a synchronous standby", s.hasSynchronousStandby)
+		},
+	}
+}
+
+func (s *setup) hasSynchronousStandby(ctx context.Context) error {
+	const query = "select count(*) > 0 from pg_stat_replication where sync_state in ('sync', 'quorum')"
+	if err := s.turn.leader.answers(ctx, "true", query); err != nil {
+		return err
+	}
+	var sync struct {
+		Leader   string
+		Standbys string `json:"sync_standby"`
+	}
+	if err := s.readKey(ctx, "sync", &sync); err != nil {
+		return err
+	}
+	if sync.Leader != s.turn.leader.Name || sync.Standbys == "" {
+		return fmt.Errorf("/sync is %+v", sync)
+	}
+	return nil
+}
+
+// readKey reads a JSON document of the cluster from the store.
+func (s *setup) readKey(ctx context.Context, name string, into any) error {
+	kv, err := s.Store.Get(ctx, s.Key(name))
+	if err != nil {
+		return err
+	}
+	if kv == nil {
+		return fmt.Errorf("there is no key /%s", name)
+	}
+	return json.Unmarshal([]byte(kv.Value), into)
+}
+
+func failsafe(s *setup) {
+	s.set("failsafe_mode", true)
+	s.check(Healed, "/failsafe to list all members", func(ctx context.Context) error {
+		var listed map[string]string
+		if err := s.readKey(ctx, "failsafe", &listed); err != nil || len(listed) == len(s.members) {
+			return err
+		}
+		return fmt.Errorf("it has %v", listed)
+	})
+}
+
+func removeData(s *setup) {
+	s.set("postgresql.remove_data_directory_on_rewind_failure", true)
+	s.set("postgresql.remove_data_directory_on_diverged_timelines", true)
+}
+
+// callbacks note the role that they are told, as one does that moves a service address.
+func callbacks(s *setup) {
+	const calls = "callbacks.log"
+	s.eachHost(func(m *member) error {
+		script, err := m.WriteFile("callback.sh", `echo "$1 $2" >>`+filepath.Join(m.Dir, calls)+"\n")
+		for _, event := range []string{"on_start", "on_stop", "on_restart", "on_reload", "on_role_change"} {
+			m.set("postgresql.callbacks."+event, "/bin/sh "+script)
+		}
+		m.set("postgresql.pre_promote", "/bin/true")
+		m.set("postgresql.before_stop", "/bin/true")
+		return err
+	})
+	s.check(Answered, "the last callback to have the member's role", func(context.Context) error {
+		for _, m := range s.members {
+			text, err := os.ReadFile(filepath.Join(m.Dir, calls))
+			if err != nil {
+				return err
+			}
+			lines := strings.Split(strings.TrimSpace(string(text)), "\n")
+			last := lines[len(lines)-1]
+			if strings.HasPrefix(last, "on_stop") || !strings.HasSuffix(last, " "+m.role()) {
+				return fmt.Errorf("%s is the %s, and was last told %q", m.Name, m.role(), last)
+			}
+		}
+		return nil
+	})
+}
+
+func (m *member) role() string {
+	switch {
+	case m != m.s.turn.leader:
+		return "replica"
+	case m.s.source != nil:
+		return "standby_leader"
+	}
+	return "primary"
+}

@@ -1,0 +1,99 @@
+//go:build linux
+
+package setups
+
+import (
+	"context"
+	"errors"
+)
+
+// originTraits say who ran the cluster before. The last member joins with the programs under test,
+// and then the others move over, as the manual says.
+func originTraits() []Trait {
+	return []Trait{
+		originTrait("from-patroni", "patroni", "PATRONI is not set", (*setup).moveFromPatroni, map[string]string{
+			"embedetcd": "Patroni has no embedded etcd",
+		}),
+		originTrait("from-0.1.0", "732c243", "RELEASE does not name 732c243", (*setup).upgrade, map[string]string{}),
+		originTrait("from-0.2.0", "c1d8c39", "RELEASE does not name c1d8c39", (*setup).upgrade, map[string]string{}),
+	}
+}
+
+func originTrait(name, predecessor, missing string, move func(*setup, context.Context) error,
+	excludes map[string]string) Trait {
+	return Trait{
+		Name:     name,
+		About:    "the cluster is taken over, one member at a time",
+		choice:   "predecessor",
+		excludes: excludes,
+		needs: func(m Machine) error {
+			if _, ok := m.Predecessors[predecessor]; !ok {
+				return errors.New(missing)
+			}
+			return nil
+		},
+		apply: func(s *setup) {
+			programs := s.machine.Predecessors[predecessor]
+			s.predecessor = &programs
+			s.takeOver = func(ctx context.Context) error {
+				s.turn.foreign = true
+				return move(s, ctx)
+			}
+		},
+	}
+}
+
+// oldStandbys are the standbys that the predecessor runs.
+func (s *setup) oldStandbys() []*member {
+	var old []*member
+	for _, m := range s.members[:len(s.members)-1] {
+		if m != s.turn.leader {
+			old = append(old, m)
+		}
+	}
+	return old
+}
+
+func (s *setup) moveFromPatroni(ctx context.Context) error {
+	leader := s.turn.leader
+	for _, m := range s.oldStandbys() {
+		if err := m.replaceAgent(ctx); err != nil {
+			return err
+		}
+	}
+	// Patroni hands over also to a standby that lacks a slot.
+	if err := s.awaitChecks(ctx, Healed); err != nil {
+		return err
+	}
+	if err := s.switchover(ctx, s.candidate(ctx)); err != nil {
+		return err
+	}
+	return inOrder(ctx, s.awaitStreaming, leader.replaceAgent)
+}
+
+// replaceAgent stops a standby's agent in order, and starts the one under test.
+func (m *member) replaceAgent(ctx context.Context) error {
+	if err := m.stop(ctx); err != nil {
+		return err
+	}
+	if err := m.Install(m.s.machine.Programs); err != nil {
+		return err
+	}
+	if err := m.Start(); err != nil {
+		return err
+	}
+	return m.s.awaitStreaming(ctx)
+}
+
+// upgrade replaces the agents without a stop of the servers, the leader's last.
+func (s *setup) upgrade(ctx context.Context) error {
+	for _, m := range append(s.oldStandbys(), s.turn.leader) {
+		if err := m.Install(s.machine.Programs); err != nil {
+			return err
+		}
+		if err := m.restartAgent(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,120 @@
+//go:build linux
+
+package setups
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+)
+
+// turn is one operation on a set-up: what was there before, and what the operation says it may cost.
+type turn struct {
+	number       int
+	leader       *member // before the operation, and when it is judged, after it
+	formerLeader *member // before the operation
+	before       map[*member]*snapshot
+	mark         string // a WAL position after the operation, which all must reach
+
+	starts   map[*member]int // of servers, that the operation needs
+	cloned   *member         // gets a new copy
+	lostHost *member
+	crashed  bool // the leader's server
+	faulty   bool // something broke, so that warnings are due
+	foreign  bool // other programs ran the members: their logs and restarts are not judged
+}
+
+// snapshot is what the judge remembers of a member, to tell afterwards what was done to it.
+type snapshot struct {
+	starts    int
+	logLength int
+	// version is PG_VERSION, which only a new copy replaces. While it is open, no other file can get
+	// its inode. nil: there was no data.
+	version *os.File
+}
+
+// markerFile names the member. pg_rewind replaces it by that of its source.
+const markerFile = "setups-marker"
+
+func (s *setup) beginTurn() error {
+	leader := s.turn.leader
+	s.turn = &turn{
+		number:       s.turn.number + 1,
+		leader:       leader,
+		formerLeader: leader,
+		before:       map[*member]*snapshot{},
+		starts:       map[*member]int{},
+	}
+	for _, m := range s.members {
+		before, err := m.snapshot()
+		if err != nil {
+			return fmt.Errorf("look at %s: %w", m.Name, err)
+		}
+		s.turn.before[m] = before
+	}
+	return nil
+}
+
+func (t *turn) end() {
+	for _, before := range t.before {
+		if before.version != nil {
+			_ = before.version.Close() // it was only read
+		}
+	}
+}
+
+func (m *member) snapshot() (_ *snapshot, err error) {
+	if !m.Running() {
+		return &snapshot{}, nil
+	}
+	now := &snapshot{logLength: len(m.Log())}
+	if now.starts, err = m.serverStarts(); err != nil {
+		return nil, err
+	}
+	marker, err := filepath.Rel(m.Dir, filepath.Join(m.DataDir, markerFile))
+	if err != nil {
+		return nil, err
+	}
+	if _, err := m.WriteFile(marker, m.Name); err != nil {
+		return nil, err
+	}
+	now.version, err = os.Open(filepath.Join(m.DataDir, "PG_VERSION"))
+	return now, err
+}
+
+func (m *member) serverStarts() (int, error) {
+	log, err := os.ReadFile(m.serverLog())
+	return bytes.Count(log, []byte("LOG:  starting PostgreSQL")), err
+}
+
+// startsInTurn counts how often the member's server was started since the operation began.
+func (m *member) startsInTurn() (int, error) {
+	starts, err := m.serverStarts()
+	return starts - m.s.turn.before[m].starts, err
+}
+
+// replaced tells whether the member has got a new copy since the operation began.
+func (m *member) replaced() (bool, error) {
+	version := m.s.turn.before[m].version
+	if version == nil {
+		return true, nil
+	}
+	old, errOld := version.Stat()
+	now, errNow := os.Stat(version.Name())
+	if err := errors.Join(errOld, errNow); err != nil {
+		return false, err
+	}
+	return !os.SameFile(old, now), nil
+}
+
+// rewound tells whether the member has got the files of another since the operation began.
+func (m *member) rewound() (bool, error) {
+	name, err := os.ReadFile(filepath.Join(m.DataDir, markerFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		return true, nil
+	}
+	return string(name) != m.Name, err
+}

@@ -1,0 +1,59 @@
+//go:build linux
+
+package testcluster
+
+import (
+	"fmt"
+	"runtime"
+
+	"golang.org/x/sys/unix"
+)
+
+// volume is a folder of one host that its processes see under a path that all hosts have.
+type volume struct{ source, path string }
+
+// MountVolume gives the host a folder of its own under a path that is the same on all hosts, as
+// tablespaces need. It returns that path, and where the harness finds the folder. It needs root, and
+// holds for processes that are started later.
+func (n *Node) MountVolume(name string) (path, source string, err error) {
+	if path, err = n.c.MakeDir(name); err != nil {
+		return "", "", err
+	}
+	if source, err = n.MakeDir(name, 0o700); err != nil {
+		return "", "", err
+	}
+	n.volumes = append(n.volumes, volume{source, path})
+	return path, source, nil
+}
+
+// withVolumes runs f on a thread that sees the volumes. What f starts goes on seeing them.
+func withVolumes(volumes []volume, f func() error) error {
+	if len(volumes) == 0 {
+		return f()
+	}
+	done := make(chan error, 1)
+	go func() {
+		runtime.LockOSThread() // and never unlocked: the thread ends with the goroutine
+		if err := mountPrivately(volumes); err != nil {
+			done <- err
+			return
+		}
+		done <- f()
+	}()
+	return <-done
+}
+
+func mountPrivately(volumes []volume) error {
+	if err := unix.Unshare(unix.CLONE_NEWNS); err != nil {
+		return fmt.Errorf("make a mount namespace: %w", err)
+	}
+	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
+		return fmt.Errorf("make the mounts private: %w", err)
+	}
+	for _, v := range volumes {
+		if err := unix.Mount(v.source, v.path, "", unix.MS_BIND, ""); err != nil {
+			return fmt.Errorf("mount %s at %s: %w", v.source, v.path, err)
+		}
+	}
+	return nil
+}
