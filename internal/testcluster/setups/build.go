@@ -35,6 +35,7 @@ func newSetup(m Machine, traits []Trait) *setup {
 		"host replication all all scram-sha-256",
 		"host all all all scram-sha-256",
 	}
+	s.allowWarning("this etcd may expire sessions early") // true of the one in Debian 12
 	for i := range plainMembers {
 		s.addMember(fmt.Sprintf("plain%d", i+1), nil)
 	}
@@ -78,7 +79,6 @@ func (s *setup) prepare(m *member) (err error) {
 	}
 	m.set("bootstrap.dcs", maps.Clone(s.settings))
 	m.set("bootstrap.pg_hba", s.rules)
-	m.add("bootstrap", "initdb", "no-sync")
 	m.set("postgresql.basebackup", []any{map[string]any{"checkpoint": "fast"}})
 	if m.tags != nil {
 		m.set("tags", m.tags)
@@ -105,7 +105,7 @@ func (s *setup) start(ctx context.Context) (err error) {
 				return err
 			}
 		}
-		if err := m.Start(); err != nil {
+		if err := m.start(ctx); err != nil {
 			return err
 		}
 		// The first host makes the data, unless it needs the others for a store.

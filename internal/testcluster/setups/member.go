@@ -26,6 +26,8 @@ type member struct {
 	upstream *member // it streams from this standby; nil: from the leader
 	dataDir  string  // as configured; Node.DataDir is where the files are
 	walDir   string  // "": in the data directory
+
+	expectExit func() // of the agent
 }
 
 // addMember adds a member with these tags.
@@ -43,6 +45,21 @@ func (m *member) add(section, key string, item any) {
 	values := m.config[section].(map[string]any)
 	list, _ := values[key].([]any)
 	values[key] = append(list, item)
+}
+
+// start starts the agent. If that exits before expectExit is called, the set-up fails at once.
+func (m *member) start(ctx context.Context) error {
+	if err := m.Start(); err != nil {
+		return err
+	}
+	ctx, m.expectExit = context.WithCancel(ctx)
+	go func() {
+		if code, _ := m.Exit(ctx); ctx.Err() == nil { // its only error is the end of ctx
+			lines := strings.Split(strings.TrimSpace(m.Log()), "\n")
+			m.s.abort(fmt.Errorf("the agent of %s has exited with status %d: %s", m.Name, code, lines[len(lines)-1]))
+		}
+	}()
+	return nil
 }
 
 func (m *member) mayLead() bool { return m.tags["nofailover"] == nil }

@@ -57,7 +57,7 @@ func operationsNamed(names []string) ([]Operation, error) {
 func (s *setup) join(ctx context.Context) error {
 	last := s.members[len(s.members)-1]
 	s.turn.cloned, s.turn.starts[last] = last, 1
-	if err := last.Start(); err != nil {
+	if err := last.start(ctx); err != nil {
 		return err
 	}
 	return inOrder(ctx, s.awaitStreaming, s.takeOver)
@@ -100,6 +100,7 @@ func (s *setup) orderlyStop(ctx context.Context) error {
 func (m *member) stop(ctx context.Context) error {
 	ctx, cancel := m.s.patient(ctx)
 	defer cancel()
+	m.expectExit()
 	if err := m.Stop(ctx); err != nil {
 		return err
 	}
@@ -118,7 +119,7 @@ func (s *setup) returnAfterFailover(ctx context.Context, old *member) (err error
 	if err := s.awaitCommitsOrNotice(ctx); err != nil {
 		return err
 	}
-	return old.Start()
+	return old.start(ctx)
 }
 
 func (s *setup) crash(ctx context.Context) error {
@@ -166,6 +167,7 @@ func (s *setup) vanish(ctx context.Context, m *member) error {
 			return err
 		}
 	}
+	m.expectExit()
 	return m.KillHost(ctx)
 }
 
@@ -181,10 +183,11 @@ func (s *setup) restartAgents(ctx context.Context) error {
 
 // restartAgent kills the agent alone, and waits until the next one has taken the server over.
 func (m *member) restartAgent(ctx context.Context) error {
+	m.expectExit()
 	if err := m.KillAgent(ctx); err != nil {
 		return err
 	}
-	if err := m.Start(); err != nil {
+	if err := m.start(ctx); err != nil {
 		return err
 	}
 	path := "/health"

@@ -29,15 +29,22 @@ func newPlan(seed uint64, traits []Trait) *plan {
 	return &plan{seed: seed, traits: traits, taken: map[pair]int{}}
 }
 
-// pairsOf lists the pairs of names that are in the order of Traits.
+// pairsOf lists the pairs that a set-up covers.
 func pairsOf(names []string) []pair {
+	traits := slices.DeleteFunc(Traits(), func(t Trait) bool { return !slices.Contains(names, t.Name) })
 	var pairs []pair
-	for i, a := range names {
-		for _, b := range names[i+1:] {
-			pairs = append(pairs, pair{a, b})
+	for i, a := range traits {
+		for _, b := range traits[i+1:] {
+			if a.masks || b.masks || !masked(traits) {
+				pairs = append(pairs, pair{a.Name, b.Name})
+			}
 		}
 	}
 	return pairs
+}
+
+func masked(traits []Trait) bool {
+	return slices.ContainsFunc(traits, func(t Trait) bool { return t.masks })
 }
 
 // take counts the pairs of a set-up as covered (1), or gives them back (-1).
@@ -91,13 +98,7 @@ func (p *plan) draft(first []Trait, isOpen map[pair]bool, random *rand.Rand) (tr
 		var best Trait
 		most := 0
 		for _, i := range random.Perm(len(p.traits)) {
-			gain := 0
-			for _, t := range traits {
-				if isOpen[pair{t.Name, p.traits[i].Name}] {
-					gain++
-				}
-			}
-			if gain > most && p.fits(traits, p.traits[i]) {
+			if gain := gainOf(p.traits[i], traits, isOpen); gain > most && p.fits(traits, p.traits[i]) {
 				best, most = p.traits[i], gain
 			}
 		}
@@ -107,6 +108,19 @@ func (p *plan) draft(first []Trait, isOpen map[pair]bool, random *rand.Rand) (tr
 		traits, total = append(traits, best), total+most
 	}
 	return traits, total
+}
+
+// gainOf counts the open pairs that a set-up covers more with another trait.
+func gainOf(next Trait, traits []Trait, isOpen map[pair]bool) (gain int) {
+	if next.masks && !masked(traits) {
+		return 0 // it would take away those that are there
+	}
+	for _, t := range traits {
+		if isOpen[pair{t.Name, next.Name}] && (t.masks || next.masks || !masked(traits)) {
+			gain++
+		}
+	}
+	return gain
 }
 
 // fits reports whether t can join the traits, without making a set-up that is known to be unplayable.

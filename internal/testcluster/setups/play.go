@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os" //DEBUG
 	"strings"
 )
 
@@ -50,12 +51,14 @@ func Play(ctx context.Context, m Machine, script Script, logs string) (failure *
 		return nil, err
 	}
 	s := newSetup(m, traits)
-	defer func() {
+	defer func(interrupted func() error) {
 		if failure == nil {
 			logs = ""
 		}
-		err = errors.Join(err, ctx.Err(), s.close(logs))
-	}()
+		s.abort(nil)
+		err = errors.Join(err, interrupted(), s.close(logs))
+	}(ctx.Err)
+	ctx, s.abort = context.WithCancelCause(ctx)
 	if err := s.build(ctx); err != nil {
 		return nil, fmt.Errorf("build the set-up: %w", err)
 	}
@@ -64,10 +67,15 @@ func Play(ctx context.Context, m Machine, script Script, logs string) (failure *
 	}
 	for _, o := range operations {
 		if point, err := s.play(ctx, o); err != nil {
+			if os.Getenv("GO_ON") != "" && point != Healed && !strings.Contains(err.Error(), "exit") { //DEBUG
+				fmt.Printf("SOFT %v %s: %s: %.700s\n", script.Traits, o.Name, point, err) //DEBUG
+				failure = &Failure{o.Name, point, "soft"}                                 //DEBUG
+				continue                                                                  //DEBUG
+			} //DEBUG
 			return &Failure{o.Name, point, err.Error()}, nil
 		}
 	}
-	return nil, nil
+	return failure, nil
 }
 
 // play plays one operation, and has it judged.

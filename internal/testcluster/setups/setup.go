@@ -39,6 +39,7 @@ type setup struct {
 	cleanUp []func()
 
 	*testcluster.Cluster
+	abort  context.CancelCauseFunc // ends all waits
 	ledger *ledger
 	turn   *turn // the operation that is being played or judged
 }

@@ -14,8 +14,11 @@ type Trait struct {
 
 	choice   string            // a set-up has at most one trait of a choice; "": none
 	excludes map[string]string // traits or choices that it cannot be combined with, and why
-	needs    func(Machine) error
-	apply    func(*setup)
+	// masks says that other traits do less beside this one, or are set up by another program. Their
+	// pairs need another set-up.
+	masks bool
+	needs func(Machine) error
+	apply func(*setup)
 }
 
 // Traits lists all traits. They are applied in this order: one may build on those before it.

@@ -26,6 +26,7 @@ func originTrait(name, predecessor, missing string, move func(*setup, context.Co
 		About:    "the cluster is taken over, one member at a time",
 		choice:   "predecessor",
 		excludes: excludes,
+		masks:    true,
 		needs: func(m Machine) error {
 			if _, ok := m.Predecessors[predecessor]; !ok {
 				return errors.New(missing)
@@ -79,7 +80,7 @@ func (m *member) replaceAgent(ctx context.Context) error {
 	if err := m.Install(m.s.machine.Programs); err != nil {
 		return err
 	}
-	if err := m.Start(); err != nil {
+	if err := m.start(ctx); err != nil {
 		return err
 	}
 	return m.s.awaitStreaming(ctx)

@@ -10,7 +10,7 @@ func topologyTraits() []Trait {
 		{Name: "nofailover", About: "a standby that never leads", apply: nofailoverStandby},
 		{Name: "cascaded", About: "a standby that streams from another one", apply: cascadedStandby},
 		{Name: "delayed", About: "a standby that replays an hour late", apply: delayedStandby},
-		{Name: "standby-cluster", About: "the cluster copies another one", apply: standbyCluster},
+		{Name: "standby-cluster", About: "the cluster copies another one", masks: true, apply: standbyCluster},
 		{Name: "long-names", About: "names of over 63 bytes, with letters outside ASCII", apply: longNames},
 	}
 }
