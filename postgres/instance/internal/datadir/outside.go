@@ -90,7 +90,7 @@ func (d *Dir) usedByAnother(folder string) string {
 		}
 		other := &Dir{Path: dir}
 		for _, l := range other.linkedFolders() {
-			if to, err := filepath.EvalSymlinks(l.path); err == nil && to == real {
+			if to, err := filepath.EvalSymlinks(l.path); err == nil && to == real && !proc.SeesAnotherFile(pid, real) {
 				return fmt.Sprintf("the server on %s (process %d)", dir, pid)
 			}
 		}

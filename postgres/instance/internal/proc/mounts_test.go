@@ -53,6 +53,9 @@ func TestWorksInAnotherMountNamespace(t *testing.T) {
 			if got := WorksIn(cmd.Process.Pid, here); got != c.want {
 				t.Errorf("WorksIn says %t", got)
 			}
+			if got := SeesAnotherFile(cmd.Process.Pid, here); got == c.want {
+				t.Errorf("SeesAnotherFile says %t", got)
+			}
 		})
 	}
 }

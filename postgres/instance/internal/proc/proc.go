@@ -108,6 +108,14 @@ func WorksIn(pid int, dir string) bool {
 	return err == nil && os.SameFile(here, there)
 }
 
+// SeesAnotherFile reports whether path is known to lead a process to another file than us, as it does
+// in a container with a volume of its own.
+func SeesAnotherFile(pid int, path string) bool {
+	there, errThere := os.Stat(procPath(pid, "root") + path)
+	here, errHere := os.Stat(path)
+	return errThere == nil && errHere == nil && !os.SameFile(here, there)
+}
+
 // Arguments is the command line of a process. PostgreSQL's children overwrite it by a title.
 func Arguments(pid int) []string {
 	raw := CommandLine(pid)
