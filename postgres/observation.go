@@ -43,7 +43,7 @@ type Observation struct {
 	// Forked says that a standby has found a newer timeline that it cannot follow, as it is past the point where that one branches off.
 	Forked bool `json:",omitempty"`
 
-	// LeftOut are messages about settings that the server rejects and that are not in force.
+	// LeftOut are messages about settings that are not in force: rejected, or overridden.
 	LeftOut []string `json:",omitempty"`
 
 	// EarlyCommits says whose commits are acknowledged before a synchronous standby has them, as synchronous_commit is lowered for them, as

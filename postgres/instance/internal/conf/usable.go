@@ -36,6 +36,8 @@ type verdict struct {
 	heard   map[string][2]string // by name: a value that a running server has refused, and why
 
 	sentences atomic.Pointer[[]string] // the same for people; a look at the server does not wait for it
+
+	written atomic.Pointer[map[string]string] // granted, for such a look
 }
 
 // usable returns s without what PostgreSQL refuses, and tells the log of that once. Where there was a value before, that one stays.
@@ -87,6 +89,7 @@ func (cf *Files) granted(asked map[string]string) map[string]string {
 		sentences = append(sentences, "PostgreSQL rejects "+name+", so "+v.refused[name])
 	}
 	v.sentences.Store(&sentences)
+	v.written.Store(new(v.granted))
 	return v.granted
 }
 

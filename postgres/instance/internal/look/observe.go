@@ -99,6 +99,7 @@ type diskFacts struct {
 	unarchived []string
 	asked      postgres.Postmaster // told to promote
 	logRoom    *int64
+	overridden []string // see conf.Files.Overridden
 
 	restoreFile, restoreError string // see conf.Files.RestoreError
 }
@@ -113,7 +114,7 @@ func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 	if d.control != nil && d.target.Timeline > d.control.Timeline {
 		o.Target = &d.target
 	}
-	o.LeftOut, o.LogRoom = e.Conf.LeftOut(), d.logRoom
+	o.LeftOut, o.LogRoom = append(e.Conf.LeftOut(), d.overridden...), d.logRoom
 	r := e.Server.Running()
 	e.checkup.Begin(r != nil)
 	if r == nil {
@@ -234,7 +235,7 @@ func (e *Observer) readDisk(ctx context.Context) diskFacts {
 		return diskFacts{dataDir: postgres.DataDirUnreadable, problem: "the data directory cannot be read: " + err.Error()}
 	}
 	d.logRoom = disk.Free(filepath.Join(e.Data.Path, "pg_wal"))
-	d.unarchived = e.Data.Unarchived()
+	d.unarchived, d.overridden = e.Data.Unarchived(), e.Conf.Overridden()
 	d.standby = disk.Exists(filepath.Join(e.Data.Path, "standby.signal"))
 	if d.standby {
 		d.target = e.Data.Target()
