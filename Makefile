@@ -26,7 +26,7 @@ SEEDS ?= 20000
 # Servers of other projects that tests run, each built from a module of its own: bin/tools/NAME from internal/tools/NAME.
 TOOLS := $(patsubst internal/tools/%/go.mod,bin/tools/%,$(wildcard internal/tools/*/go.mod))
 
-.PHONY: build test test-clusters test-servers test-sim check vet lint demo bench bench-calm bench-failover bench-dcs faults explain faults-synchronous sick points divergences chaos sim explore test-majors test-upgrade test-setups tools packages-test packages-demo clean
+.PHONY: build test test-clusters test-servers test-sim check vet lint demo bench bench-calm bench-failover bench-dcs faults explain faults-synchronous sick points divergences chaos sim explore test-majors test-upgrade test-setups setups tools packages-test packages-demo clean
 
 build:
 	$(GOBUILD) -o bin/ ./cmd/tanist ./cmd/tanistctl
@@ -157,6 +157,13 @@ test-upgrade: packages-test tools $(RELEASE:%=bin/release/%/tanist)
 # The end-to-end tests of set-ups that `make test` has no time for. On another major: make test-setups PG_BINS=DIR
 test-setups: packages-test tools
 	CI=true THOROUGH=1 $(GOTEST) -timeout 0 -count=1 -v -run TestSetup ./e2e
+
+# Operations on clusters with the traits of real set-ups, until every pair of traits has met every operation. It goes on
+# where it was interrupted, and prints each failure as a command: make setups TRAITS=tls,quorum OPERATIONS=join,crash
+# More traits by PG_BINS=DIR:DIR, PATRONI=DIR and PGBACKREST=PROGRAM. BENCH=-list shows them and the plan.
+setups: packages-test tools $(RELEASE:%=bin/release/%/tanist)
+	$(GORUN) ./internal/quickinitdb $(GORUN) ./bench/setups -seed $(SEED) -traits '$(TRAITS)' -operations '$(OPERATIONS)' \
+		-patroni '$(PATRONI)' -releases '$(subst $() ,:,$(RELEASE:%=bin/release/%))' $(BENCH)
 
 # The programs of an earlier release, from the history: make bin/release/c1d8c39/tanist bench-failover BENCH='-against bin/release/c1d8c39'
 bin/release/%/tanist:

@@ -4,6 +4,7 @@ package setups
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -115,6 +116,11 @@ func (s *setup) start(ctx context.Context) (err error) {
 			}
 		}
 	}
+	if s.Kind == testcluster.EmbedEtcdStore {
+		if err := s.members[len(s.members)-1].createStore(ctx); err != nil {
+			return err
+		}
+	}
 	s.turn = &turn{}
 	if s.turn.leader, err = s.awaitLeader(ctx, nil); err != nil {
 		return err
@@ -123,6 +129,27 @@ func (s *setup) start(ctx context.Context) (err error) {
 		return err
 	}
 	return inOrder(ctx, s.onStart...)
+}
+
+// createStore runs the agent until the embedded etcd exists, which needs all of its first members. The
+// agent can get no data meanwhile, so that it joins later as in any other set-up.
+func (m *member) createStore(ctx context.Context) error {
+	config := maps.Clone(m.config)
+	delete(config, "bootstrap")
+	postgresql := maps.Clone(config["postgresql"].(map[string]any))
+	postgresql["create_replica_methods"], postgresql["none"] = []string{"none"}, map[string]any{"command": "false"}
+	config["postgresql"] = postgresql
+	if err := errors.Join(m.WriteConfig(config), m.start(ctx)); err != nil {
+		return err
+	}
+	err := m.s.await(ctx, "the embedded etcd", func(ctx context.Context) error {
+		if !m.says(ctx, "/liveness") {
+			return fmt.Errorf("%s does not answer", m.Name)
+		}
+		_, err := m.s.Store.Get(ctx, "health")
+		return err
+	})
+	return errors.Join(err, m.stop(ctx), m.WriteConfig(m.config))
 }
 
 func (m *member) isPrimary(ctx context.Context) error {

@@ -97,7 +97,8 @@ func (m *member) configurePgBackRest(option string) error {
 	}
 	lines := []string{
 		"[global]", option,
-		"repo1-path=" + repository, "repo1-retention-full=1", "repo1-bundle=y", "compress-type=none",
+		"repo1-path=" + repository, "repo1-retention-full=1", "expire-auto=n",
+		"repo1-bundle=y", "compress-type=none",
 		"lock-path=" + m.Dir + "/lock", "spool-path=" + m.Dir + "/spool", "log-path=" + m.Dir, "log-level-file=off",
 		"[main]",
 		"pg1-path=" + m.dataDir, fmt.Sprintf("pg1-port=%d", m.PGPort), "pg1-socket-path=" + m.SocketDir,

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 )
 
 // layoutTraits say where the files are.
@@ -20,6 +21,10 @@ func layoutTraits() []Trait {
 		{
 			Name: "config-dir-made", About: "Debian's layout; config_dir exists, and is empty",
 			choice: "config_dir", apply: func(s *setup) { s.eachHost(madeConfigDir) },
+		},
+		{
+			Name: "config-dir-filled", About: "Debian's layout; config_dir has files, as after pg_createcluster",
+			choice: "config_dir", apply: func(s *setup) { s.eachHost(filledConfigDir) },
 		},
 		{Name: "linked-dirs", About: "data_dir and pg_wal are links", apply: linkedDirs},
 		{
@@ -42,6 +47,19 @@ func madeConfigDir(m *member) error {
 	}
 	_, err := m.MakeDir("etc/main", 0o755)
 	return err
+}
+
+func filledConfigDir(m *member) error {
+	errs := []error{madeConfigDir(m)}
+	for name, text := range map[string]string{
+		"postgresql.conf": "log_line_prefix = '%m [%p] %q%u@%d '\n",
+		"pg_hba.conf":     strings.Join(m.s.rules, "\n") + "\n",
+		"pg_ident.conf":   "",
+	} {
+		_, err := m.WriteFile("etc/main/"+name, text)
+		errs = append(errs, err)
+	}
+	return errors.Join(errs...)
 }
 
 func linkedDirs(s *setup) {

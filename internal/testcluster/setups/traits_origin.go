@@ -4,38 +4,46 @@ package setups
 
 import (
 	"context"
-	"errors"
+	"fmt"
+	"maps"
 )
 
 // originTraits say who ran the cluster before. The last member joins with the programs under test,
 // and then the others move over, as the manual says.
 func originTraits() []Trait {
-	return []Trait{
-		originTrait("from-patroni", "patroni", "PATRONI is not set", (*setup).moveFromPatroni, map[string]string{
-			"embedetcd": "Patroni has no embedded etcd",
-		}),
-		originTrait("from-0.1.0", "732c243", "RELEASE does not name 732c243", (*setup).upgrade, map[string]string{}),
-		originTrait("from-0.2.0", "c1d8c39", "RELEASE does not name c1d8c39", (*setup).upgrade, map[string]string{}),
+	const emptyConfigDir = "the predecessor makes no usable standby with a config_dir that has no files"
+	patroni := originTrait("from-patroni", "patroni", (*setup).moveFromPatroni)
+	patroni.excludes = map[string]string{
+		"embedetcd":       "Patroni has no embedded etcd",
+		"config-dir":      emptyConfigDir,
+		"config-dir-made": emptyConfigDir,
 	}
+	first := originTrait("from-0.1.0", "732c243", (*setup).upgrade)
+	second := originTrait("from-0.2.0", "c1d8c39", (*setup).upgrade)
+	second.excludes = map[string]string{
+		"config-dir":      emptyConfigDir,
+		"config-dir-made": emptyConfigDir,
+		"closed-parent":   "that release cannot bootstrap below a folder that is not writable",
+		"tls-common-name": "that release does not accept a Common Name",
+	}
+	first.excludes = maps.Clone(second.excludes)
+	return []Trait{patroni, first, second}
 }
 
-func originTrait(name, predecessor, missing string, move func(*setup, context.Context) error,
-	excludes map[string]string) Trait {
+func originTrait(name, predecessor string, move func(*setup, context.Context) error) Trait {
 	return Trait{
-		Name:     name,
-		About:    "the cluster is taken over, one member at a time",
-		choice:   "predecessor",
-		excludes: excludes,
-		masks:    true,
+		Name:   name,
+		About:  "the cluster is taken over, one member at a time",
+		choice: "predecessor",
+		masks:  true,
 		needs: func(m Machine) error {
 			if _, ok := m.Predecessors[predecessor]; !ok {
-				return errors.New(missing)
+				return fmt.Errorf("the programs of %s are not given (hint: set PATRONI, and RELEASE)", predecessor)
 			}
 			return nil
 		},
 		apply: func(s *setup) {
-			programs := s.machine.Predecessors[predecessor]
-			s.predecessor = &programs
+			s.predecessor = new(s.machine.Predecessors[predecessor])
 			s.takeOver = func(ctx context.Context) error {
 				s.turn.foreign = true
 				return move(s, ctx)

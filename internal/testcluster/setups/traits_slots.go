@@ -44,11 +44,9 @@ func adoptedSlots(s *setup) {
 	s.set("ignore_slots", []any{map[string]any{"name": "adopted_physical"}, map[string]any{"name": "adopted_logical"}})
 	statements := []string{"select pg_create_physical_replication_slot('adopted_physical', true)"}
 	slots := map[string]any{"adopted_physical": physicalSlot()}
-	s.consumePhysical("adopted_physical")
 	if s.source == nil {
 		statements = append(statements, "select pg_create_logical_replication_slot('adopted_logical', 'test_decoding')")
 		slots["adopted_logical"] = logicalSlot("test_decoding")
-		s.consumeLogical("adopted_logical")
 	}
 	s.atStart(func(ctx context.Context) error {
 		if err := s.turn.leader.exec(ctx, statements...); err != nil {
@@ -56,6 +54,10 @@ func adoptedSlots(s *setup) {
 		}
 		return s.patch(ctx, map[string]any{"slots": slots, "ignore_slots": nil})
 	})
+	s.consumePhysical("adopted_physical")
+	if s.source == nil {
+		s.consumeLogical("adopted_logical")
+	}
 }
 
 // patch changes the settings of the running cluster.
