@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os" //DEBUG
 	"strings"
 )
 
@@ -67,15 +66,10 @@ func Play(ctx context.Context, m Machine, script Script, logs string) (failure *
 	}
 	for _, o := range operations {
 		if point, err := s.play(ctx, o); err != nil {
-			if os.Getenv("GO_ON") != "" && point != Healed && !strings.Contains(err.Error(), "exit") { //DEBUG
-				fmt.Printf("SOFT %v %s: %s: %.700s\n", script.Traits, o.Name, point, err) //DEBUG
-				failure = &Failure{o.Name, point, "soft"}                                 //DEBUG
-				continue                                                                  //DEBUG
-			} //DEBUG
 			return &Failure{o.Name, point, err.Error()}, nil
 		}
 	}
-	return failure, nil
+	return nil, nil
 }
 
 // play plays one operation, and has it judged.
