@@ -47,7 +47,8 @@ func consulAddress(text string, port int) (scheme string, host HostPort, ok bool
 // withEnv takes the token from its variable if there is none, and names what the section overrules.
 func (c *Consul) withEnv(s *document.Section, env environ) {
 	overruled := func(key, variable string) {
-		s.Reader.Warn(s.At(key), "is used, although "+variable+" differs, which Patroni prefers", "remove one of the two")
+		s.Reader.Warn(s.At(key), "is used, although "+variable+" differs, which Patroni prefers",
+			"remove one of the two")
 	}
 	switch token := Secret(env.get("CONSUL_HTTP_TOKEN")); {
 	case c.Token == "":

@@ -115,7 +115,9 @@ func TestConsulVariables(t *testing.T) {
 		cfg, warnings, err := loadBeside("consul: "+c.section, variables...)
 		if err != nil {
 			t.Errorf("%+v: %v", c, err)
-		} else if got := cfg.Consul.URL() + " " + string(cfg.Consul.Token); got != c.want || len(warnings) != c.warnings {
+			continue
+		}
+		if got := cfg.Consul.URL() + " " + string(cfg.Consul.Token); got != c.want || len(warnings) != c.warnings {
 			t.Errorf("%+v: %s, %v", c, got, warnings)
 		}
 	}
@@ -130,6 +132,8 @@ func TestEscapesOfJSON(t *testing.T) {
 	for text, want := range map[string]string{
 		"{\n\t\"a\": \"\\/bin \\ud83d\\udc18 \\\\/\"\n}": `{"a":"/bin 🐘 \\/"}`,
 		"{\"a\"\n:\"\u0085\x7f\",\"" + long + "\":1}":    "{\"a\":\"\u0085\x7f\",\"" + long + "\":1}",
+		`{"a": 1.0, "b": [2.50]}`:                        `{"a":1.0,"b":[2.5]}`,
+		"{\"a\": \"Latin-1: \xe4\"}":                     "", // refused
 		`{a: "\/x \\/", b: 's/\//x/', c: x2f\/}`:         `{"a":"/x \\/","b":"s/\\//x/","c":"x2f\\/"}`,
 	} {
 		if got, err := JSON("file", []byte(text)); string(got) != want {

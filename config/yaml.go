@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
 
@@ -65,7 +66,10 @@ func parseYAML(data []byte) (root *yaml.Node, err error) {
 			root, err = nil, fmt.Errorf("yaml: cannot be read: %v", p)
 		}
 	}()
-	if data, err = readable(document.JSONAsYAML(data)); err != nil {
+	if utf8.Valid(data) { // else readable names the encoding
+		data = document.JSONAsYAML(data)
+	}
+	if data, err = readable(data); err != nil {
 		return nil, err
 	}
 	dec := yaml.NewDecoder(bytes.NewReader(markSlashes(data)))

@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/internal/document"
@@ -19,6 +20,9 @@ func setValue(raw []byte, within, pair string) ([]byte, error) {
 	key, text, ok := strings.Cut(pair, "=")
 	if key = strings.TrimSpace(key); !ok || key == "" {
 		return nil, refuse("%q is not KEY=VALUE", pair)
+	}
+	if !utf8.ValidString(pair) {
+		return nil, refuse("the value of %q is not UTF-8", key)
 	}
 	key = within + key
 	path, patch, err := readAssignment(key, text)

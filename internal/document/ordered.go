@@ -1,6 +1,7 @@
 package document
 
 import (
+	"encoding/json"
 	"math"
 	"slices"
 )
@@ -23,13 +24,15 @@ func (t *Tree) OrderedJSON(path []string, m map[string]any) []byte {
 	return o.append(nil)
 }
 
-// jsonSafe replaces what JSON cannot hold, infinite numbers, by their text.
+// jsonSafe replaces what JSON cannot hold, infinite numbers, by their text. It keeps the point
+// of 1.0, which matters where a parameter is text.
 func jsonSafe(v any) any {
 	switch v := v.(type) {
 	case float64:
 		if math.IsInf(v, 0) || math.IsNaN(v) {
 			return Text(v)
 		}
+		return json.Number(Text(v))
 	case []any:
 		out := make([]any, len(v))
 		for i, e := range v {
