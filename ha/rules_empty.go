@@ -16,6 +16,7 @@ var emptyRules = []Rule{
 	{"empty.initialize-stale", emptyInitializeStale},
 	{"empty.clone", emptyClone},
 	{"empty.restore", emptyRestore},
+	{"empty.remote", emptyRemote},
 	{"empty.waiting", emptyWaiting},
 }
 
@@ -144,6 +145,22 @@ func emptyRestore(now time.Time, v *View) Verdict {
 		return wait("there is no leader: waiting for a member that has the data before restoring a backup").until(end)
 	}
 	return act("there is no leader: trying to bootstrap from a backup", RunTask{Task: v.clone(nil), Why: WhyRejoin})
+}
+
+// emptyRemote copies the remote cluster again if a standby cluster has had no leader for twice W. Its
+// members may have lost their data in failed rewinds, or lag, or fail to start, and none of them
+// follows the remote cluster without the leader key.
+func emptyRemote(now time.Time, v *View) Verdict {
+	switch end := v.Vacancy.Since.Add(2 * v.longestTTL(now)); {
+	case !v.Settings.StandbyCluster || v.noFirstCopy() != "":
+		return pass("there is no remote cluster to copy")
+	case !v.vacant() || v.systemID() == "" && !v.Changed.Founded:
+		return pass("there is a leader, or the cluster was not bootstrapped yet")
+	case v.before(now, end):
+		return wait("the standby cluster has no leader: waiting for one before copying the remote cluster").until(end)
+	}
+	return act("the standby cluster has no leader: copying the remote cluster again",
+		RunTask{Task: v.clone(v.remote()), Why: WhyRejoin})
 }
 
 // cloneSource is the member to clone from that has not failed, or failed longest ago.

@@ -21,6 +21,7 @@ var leaderRules = []Rule{
 	{"leader.fence-refused", leaderFenceRefused},
 	{"leader.watchdog", leaderWatchdog},
 	{"leader.start", leaderStart},
+	{"leader.incomplete", leaderIncomplete},
 	{"leader.not-ready", leaderNotReady},
 	{"leader.starved", leaderStarved},
 	{"leader.promote-failed", leaderPromoteFailed},
@@ -298,6 +299,26 @@ func leaderStart(now time.Time, v *View) Verdict {
 	}
 	t := postgres.Task{Kind: postgres.TaskStart, AsPrimary: true, Slots: v.wantSlots(now), Closed: v.crashedAhead()}
 	return act(why, RunTask{Task: t, Why: WhyCrash})
+}
+
+// leaderIncomplete releases the leader key if the server is a copy that does not become consistent
+// within W, and a standby could lead. A standby cluster that is promoted just after its leader was
+// rewound gets there: the rest of the WAL is on the remote primary, which may be gone.
+func leaderIncomplete(now time.Time, v *View) Verdict {
+	const why = "this copy was never consistent, and cannot be promoted"
+	switch {
+	case !v.holds() || v.Settings.StandbyCluster || !v.foundStarting() || v.mayWrite():
+		return pass("no incomplete copy has to be promoted")
+	case v.Local.Silent.IsZero() || v.before(now, v.Local.Silent.Add(v.longestTTL(now))):
+		return pass("the copy may still become consistent")
+	}
+	if v.couldLead(now) != nil {
+		return act(why+": releasing the leader key", v.release(dcs.StateStartFailed))
+	}
+	if ask, _ := v.askCandidates(now); len(ask) > 0 {
+		return act(why+": looking for a candidate", ask...)
+	}
+	return pass(why + ", but nobody else could lead")
 }
 
 // leaderNotReady waits for a server that runs and does not answer, or restarts. Health checks say 503 meanwhile.

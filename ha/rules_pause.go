@@ -16,6 +16,7 @@ var pauseRules = []Rule{
 	{"pause.fence", pauseFence},
 	{"pause.watchdog", pauseWatchdog},
 	{"pause.watchdog-hold", pauseWatchdogHold},
+	{"pause.config", pauseConfig},
 	{"pause.over", pauseOver},
 }
 
@@ -41,8 +42,10 @@ func pauseOldFence(now time.Time, v *View) Verdict {
 	switch {
 	case !v.Self.Fenced || !f.Order.At.IsZero() || f.Failures >= fenceTries:
 		return pass("this agent has armed a fence itself, or cannot")
-	case !v.mayWrite() || !v.leads() || v.Local.Obs.Postmaster == nil || !v.before(now, v.order(now).Fast):
-		return pass("no server of ours accepts writes under the leader key")
+	case !v.mayWrite() && (!v.TookOver || v.Settings.StandbyCluster): // else it may have been armed for a promotion
+		return pass("the server cannot write, and was not about to be promoted")
+	case !v.leads() || v.Local.Obs.Postmaster == nil || !v.before(now, v.order(now).Fast):
+		return pass("no server of ours runs under the leader key")
 	}
 	return act("an earlier run of this agent may have left a fence: taking it over to disarm it", ArmFence{v.order(now)})
 }
@@ -70,6 +73,19 @@ func pauseWatchdogHold(now time.Time, v *View) Verdict {
 		return pass("no such watchdog runs, or it was kept alive a moment ago")
 	}
 	return act("the watchdog cannot be stopped: keeping it alive", ArmWatchdog{v.holdWatchdog(now)})
+}
+
+// pauseConfig writes the dynamic configuration that is in effect, if the store has lost it and nobody
+// leads. Without it nobody could end maintenance mode. A member that has read the end of the mode goes
+// first: it may lead after W.
+func pauseConfig(now time.Time, v *View) Verdict {
+	switch {
+	case v.Store.Cluster.Config != nil || !v.vacant() || v.foreign():
+		return pass("/config exists, or is for a leader to write")
+	case v.before(now, v.Vacancy.Since.Add(2*v.longestTTL(now))):
+		return pass("/config is missing, and a leader may come and write it")
+	}
+	return leaderConfig(now, v)
 }
 
 // pauseOver ends maintenance mode at its requested end time. The leader does this. After a long time without a leader, any member does that

@@ -11,6 +11,7 @@ import (
 var taskRules = []Rule{
 	{"task.pointless", taskPointless},
 	{"task.old-leader", taskOldLeader},
+	{"task.incomplete", taskIncomplete},
 	{"task.running", taskRunning},
 }
 
@@ -60,6 +61,9 @@ func taskOldLeader(now time.Time, v *View) Verdict {
 	return act("this copy was never consistent, and was started under another leader: restarting it",
 		CancelTask{Task: t.ID, Cause: v.Store.Cluster.Leader.Name + " leads now"})
 }
+
+// taskIncomplete is leader.incomplete for a start that this agent has begun.
+func taskIncomplete(now time.Time, v *View) Verdict { return leaderIncomplete(now, v) }
 
 // asksOldLeader reports whether a standby is being started whose upstream does not lead any more, or is nobody. Who leads again may have been rewound
 // meanwhile: unless it is on the timeline that the copy was made of, its log is compared anew.

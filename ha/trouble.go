@@ -11,6 +11,8 @@ var troubles = map[RuleID]bool{
 	"vacant.fence-refused": true, "follow.unrelated": true, "follow.incomplete": true,
 	"follow.stop-to-rewind": true, "follow.wipe": true, "follow.stuck": true, "leader.catch-up-failed": true,
 	"leader.restore-fails": true,
+
+	"leader.incomplete": true, "task.incomplete": true,
 }
 
 // trouble reports whether a decision tells of a failure: then its line in the log is a warning.
