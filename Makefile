@@ -134,9 +134,12 @@ bench-dcs: packages-test tools build
 chaos: packages-test tools
 	CI=true CHAOS=1 $(GOTEST) -timeout 0 -count=1 -v -run 'Guard|Failsafe|TestStores|TestRenewals' ./e2e/
 
-# More seeds of the simulator than `make test` runs: make sim SEEDS=100000
+# More seeds of the simulator than `make test` runs, 3.3 times SEEDS in all: make sim SEEDS=100000. It goes on where it
+# was interrupted, as long as the code is the same; SIM_RECORD=FILE names the record of another version to go on with.
+SIM_RECORD ?= out/sim/$(shell GOFLAGS='$(GOFLAGS)' CGO_ENABLED=0 $(GO) list -test -export -f '{{.BuildID}}' $(SIM) | cksum | cut -d' ' -f1).jsonl
 sim:
-	$(GOTEST) -timeout 0 -run 'TestSeeds|TestMutants' -v $(SIM) -args -sim.seeds=$(SEEDS)
+	$(GOTEST) -timeout 0 -count=1 -run 'TestSeeds|TestUnfiredRules|TestMutants' -v $(SIM) \
+		-args -sim.seeds=$(SEEDS) -sim.record=$(abspath $(SIM_RECORD))
 
 # The planner of synchronous replication among failovers: the nearest WORLDS states for each of 7 settings, then WALKS random histories.
 WORLDS ?= 200000

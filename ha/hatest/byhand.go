@@ -47,3 +47,10 @@ func (w *World) twoBranches() bool {
 			int64(c.Status.Optime)-int64(at.LSN) > p.n.agent.machine.View().Settings.MaximumLagOnFailover
 	})
 }
+
+// contested reports whether n acknowledges as, or beside, a server that was promoted by hand. Only one
+// of the two branches survives, so nothing is promised for such rows (A5).
+func (w *World) contested(n *node, key *dcs.Sync) bool {
+	rival := func(o *node) bool { return o != n && o.beside }
+	return n.beside && (key.Leader != n.called || slices.ContainsFunc(w.nodes, rival))
+}

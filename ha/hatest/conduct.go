@@ -11,7 +11,7 @@ import (
 // checkConduct holds an action to what operators have told its agent: pauses, tags and schedules. Embedders' stories may have rules
 // that decide otherwise.
 func (w *World) checkConduct(a *agent, action ha.Action) {
-	if w.opts.Profile != Operators && w.opts.Profile != Synchronous {
+	if !w.plays(Operators) && !w.plays(Synchronous) && !w.plays(Combined) && !w.plays(StandbyCluster) {
 		return
 	}
 	n, v := a.n, a.machine.View()
@@ -23,6 +23,7 @@ func (w *World) checkConduct(a *agent, action ha.Action) {
 	case ha.RunTask:
 		w.checkLeftAlone(a, x)
 		w.checkSchedule(a, x)
+		w.checkStaysStandby(a, x.Task)
 		switch {
 		case x.Task.Kind == postgres.TaskStart && x.Task.Upstream == nil:
 			w.restartsCrashed(n)
@@ -79,7 +80,7 @@ func (w *World) checkDone(a *agent, c ha.Command, pid int) {
 		}
 		if !c.At.IsZero() {
 			a.restartAt = c.At
-		} else if pid != 0 && a.n.server.PID() == pid && w.opts.Profile == Operators {
+		} else if pid != 0 && a.n.server.PID() == pid && w.plays(Operators) {
 			w.violate("%s reports a restart as done, and its postmaster is still %d", a.n.name, pid)
 		}
 	}

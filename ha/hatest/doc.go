@@ -27,6 +27,10 @@
 // connections, operators at work ([Operators]), synchronous replication ([Synchronous]), members of
 // Patroni ([Mixed]), standbys that are restarted just before an election ("restarted").
 //
+// In the profile [Combined] each seed draws a mix of several features, as most faults are found where
+// two of them meet. [StandbyCluster] copies a source cluster, and is promoted and demoted. The rules
+// that no profile reaches are listed, with the reasons, in testdata/unfired.txt.
+//
 // What is left out rests on the numbered assumptions of docs/guarantees.md: an agent is not hit while its server may continue under a
 // session that the store has ended early (A1) or while a new guard takes the place of one that was killed or frozen (A4), and the guard of
 // a machine that thaws acts before the server answers (A3). Nothing fails in the moment between the end of maintenance mode and the return
@@ -38,7 +42,7 @@
 // server accepts writes; nothing half-made is started; no key is released before /status says how far the WAL reached; no standby's WAL
 // contradicts the WAL that it streams from; a node does not demote because of an answer that the store never gave; no guard ends a server
 // in maintenance mode; a promoted server holds every row, acknowledged a while ago, that a standby in its reach held when it decided to
-// lead; no event causes an endless chain of decisions. At the end: one leader, writable, everybody streams from it, every command is
+// lead; no event causes an endless chain of decisions. At the end: one leader, writable, everybody streams from it, no node waits, every command is
 // answered, and after a run with planned operations only no row is missing. While the store alone is unreachable in failsafe mode, the
 // primary stays writable. No agent does what operators have forbidden or have ordered for later, and a crashed synchronous primary shows no
 // row that only it has.

@@ -25,11 +25,13 @@ func failsafeConfig(seed uint64) string {
 
 // failsafeWorld is what a world remembers for failsafe mode.
 type failsafeWorld struct {
-	commands uint64
-	wanted   bool      // such an expectation is to come next
-	stays    *node     // the primary that has to stay writable; nil: no such expectation
-	until    time.Time // as long as that
-	calm     int       // how often that was expected
+	commands   uint64
+	wanted     bool      // such an expectation is to come next
+	stays      *node     // the primary that has to stay writable; nil: no such expectation
+	until      time.Time // as long as that
+	from, back time.Time // the begin and the end of the outage
+	disturbed  bool      // something else has happened since
+	calm       int       // how often that was expected
 }
 
 // askFailsafe carries a round to the members: each gets a command, and answers or is silent.
@@ -61,7 +63,7 @@ func (w *World) askFailsafe(a *agent, r ha.Request, x ha.AskFailsafe) {
 // failsafeArrives hands the question to a member, if it gets there, and its answer back, if that does.
 func (w *World) failsafeArrives(a *agent, name string, ask ha.FailsafeAsk, said func(ha.FailsafeAnswer)) {
 	back := w.bounded(300*time.Microsecond, 5*time.Millisecond)
-	if w.opts.Profile == Failsafe && w.failsafe.stays == nil && w.rng.IntN(8) == 0 {
+	if w.plays(Failsafe) && w.failsafe.stays == nil && w.rng.IntN(8) == 0 {
 		back = w.bounded(0, 2*time.Second)
 	}
 	if w.opts.SlowAnswers {
@@ -204,6 +206,10 @@ func (w *World) switchConfig() {
 	}
 	raw := fmt.Sprintf(`{"ttl":%d,"loop_wait":%d,"retry_timeout":2,"failsafe_mode":%v}`,
 		[]int{5, 20, 30}[w.rng.IntN(3)], 1+w.rng.IntN(3), w.rng.IntN(4) != 0)
+	if w.plays(Combined) { // the other settings stay
+		w.configure(func(doc map[string]any) { _ = json.Unmarshal([]byte(raw), &doc) })
+		return
+	}
 	w.logf("operator: %s", raw)
 	if w.admin.PutConfig(context.Background(), c.Config.Version, []byte(raw)) == nil {
 		w.touchAll()
@@ -218,7 +224,8 @@ func (w *World) calmOutage() bool {
 	}
 	away := w.bounded(5*time.Second, 60*time.Second)
 	w.failsafe.stays, w.failsafe.until = p, w.eng.Now.Add(away+20*time.Second)
-	w.failsafe.calm++
+	w.failsafe.from, w.failsafe.back = w.eng.Now, w.eng.Now.Add(away)
+	w.failsafe.calm, w.failsafe.disturbed = w.failsafe.calm+1, false
 	w.logf("all are well: %s shall stay writable", p.name)
 	w.outage(away)
 	if w.rng.IntN(2) == 0 { // the loop of the leader stands still for a while that its guard allows for
@@ -265,7 +272,7 @@ func (w *World) well(p *node) bool {
 		}
 	}
 	l := p.agent.machine.View()
-	return l.Lease.State == ha.LeaseHeld && l.Handover == nil && l.Store.Cluster.Failover == nil
+	return l.Lease.State == ha.LeaseHeld && l.Handover == nil && l.Scheduled == nil && l.Store.Cluster.Failover == nil
 }
 
 // checkFailsafe holds the cluster to the promise of failsafe mode: the store alone was away, and clients did not notice.
@@ -275,7 +282,17 @@ func (w *World) checkFailsafe(writable *node) {
 		f.stays = nil
 		return
 	}
-	if f.stays != writable {
+	for _, n := range w.nodes {
+		f.disturbed = f.disturbed || n.touched.After(f.from) && !n.touched.Equal(f.back)
+	}
+	if f.stays != writable && !w.disturbed() {
 		w.violate("%s is not writable any more, although the store alone was away and all members were well: %s", f.stays.name, w.situation())
 	}
+}
+
+// disturbed reports whether a fault or an order that another feature had planned earlier fell into
+// a calm outage. Then the store was not the only thing away.
+func (w *World) disturbed() bool {
+	f := &w.failsafe
+	return w.plays(Combined) && (f.disturbed || f.stays.frozen || f.stays.paused())
 }

@@ -24,6 +24,10 @@ func (w *World) profileFault(n *node) time.Duration {
 	case Planned:
 		w.plannedFault(n)
 		return w.bounded(5*time.Second, 60*time.Second)
+	case Combined:
+		return w.combinedFault(n)
+	case StandbyCluster:
+		return w.standbyClusterFault(n)
 	case Founding:
 		return w.foundingFault(n)
 	case Freezes:
@@ -282,7 +286,7 @@ func (w *World) heal() {
 	w.resumeMembers()
 	w.touchAll()
 	for _, n := range w.nodes {
-		n.storeCut, n.server.Faults = false, pgmodel.Faults{}
+		n.storeCut, n.unarmed, n.server.Faults = false, 0, pgmodel.Faults{}
 		for _, g := range n.guards {
 			g.until = w.eng.Now
 			g.thaw()

@@ -116,7 +116,7 @@ func (n *node) spared() bool {
 	if n.weak && n.server.PID() == 0 && !n.server.Orphaned() {
 		n.weak = false
 	}
-	return n.weak || n.deceived()
+	return n.weak || n.deceived() || n.resuming()
 }
 
 // deceived reports whether the node's server may go on writing under a session that the store has ended early: an agent that dies or freezes
@@ -194,7 +194,7 @@ func (w *World) sharpFault(a *agent, r ha.Request) {
 		w.restartAgent(n, w.bounded(5*time.Second, 60*time.Second))
 		return
 	}
-	if w.opts.Profile != Freezes || !w.faulty || n.spared() || w.eng.Now.Before(n.pausedUntil) || !sharp(r.Action) || w.rng.IntN(12) != 0 {
+	if !w.plays(Freezes) || !w.faulty || n.spared() || w.eng.Now.Before(n.pausedUntil) || !sharp(r.Action) || w.rng.IntN(12) != 0 {
 		return
 	}
 	n.touched = w.eng.Now

@@ -191,7 +191,7 @@ func (g *guard) fire(now time.Time) {
 	if now.Before(g.newest) {
 		w.violate("the guard of %s fires although it was told of a later end: nobody has done anything wrong", g.n.name)
 	}
-	if g.n.paused() && g.n.agent.machine.View().Order == nil {
+	if g.n.paused() && g.n.agent.machine.View().Order == nil && !g.n.frozenInPause() {
 		w.violate("the guard of %s ends its server in maintenance mode", g.n.name)
 	}
 	g.fired = true
@@ -247,6 +247,11 @@ func (f *fence) arm(r ha.Request, o ha.FenceOrder) {
 	}
 	if w.opts.NoFence {
 		w.eng.After(time.Millisecond, func() { answer("") })
+		return
+	}
+	if n := f.a.n; n.unarmed > 0 && !n.server.Writable() && (f.guard == nil || !f.guard.armed) {
+		n.unarmed--
+		w.eng.After(time.Millisecond, func() { answer("the guard cannot be started") })
 		return
 	}
 	pid := 0
@@ -425,4 +430,11 @@ func (n *node) paused() bool {
 	}
 	p := n.agent.machine.View().Pause
 	return !p.Since.IsZero() || !p.Ended.IsZero() && n.agent.now().Sub(p.Ended) < time.Second
+}
+
+// frozenInPause reports whether the agent was frozen between the begin of maintenance mode and the
+// dismissal of its guard, which then still acts (C18).
+func (n *node) frozenInPause() bool {
+	v := n.agent.machine.View()
+	return (v.Fence.Armed || v.Lanes[ha.LaneFence].ID != 0) && n.w.eng.Now.Sub(n.pausedUntil) < time.Second
 }

@@ -16,7 +16,9 @@ func (n *node) Frozen() bool                                    { return n.froze
 func (n *node) Between(least, most time.Duration) time.Duration { return n.w.bounded(least, most) }
 
 // Reaches reports whether messages get to another node and back.
-func (n *node) Reaches(name string) bool { return !n.cut[name] && !n.w.node(name).cut[n.name] }
+func (n *node) Reaches(name string) bool {
+	return !n.cut[name] && (name == sourceHost || !n.w.node(name).cut[n.name])
+}
 
 // Later lets f, which the server does, happen in d, or when the host goes on if it is frozen then.
 func (n *node) Later(d time.Duration, f func()) {
@@ -83,7 +85,7 @@ func (c call) Done(o postgres.Outcome, err error) {
 	}
 	w := c.a.n.w
 	w.eng.After(time.Millisecond, func() { c.a.deliver(e) })
-	if w.opts.Profile == Freezes && w.rng.IntN(6) == 0 { // told twice: whoever believes the second takes it for the end of another task
+	if w.plays(Freezes) && w.rng.IntN(6) == 0 { // told twice: whoever believes the second takes it for the end of another task
 		w.eng.After(w.bounded(2*time.Millisecond, 3*time.Second), func() { c.a.deliver(e) })
 	}
 }

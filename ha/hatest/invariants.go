@@ -83,6 +83,9 @@ const settled = 3 * time.Second
 func (w *World) promoted(n *node) {
 	s, at := n.server, n.server.Position()
 	w.logf("%s promoted: timeline %d at %s", n.name, at.Timeline, at.LSN)
+	if n.agent != nil {
+		n.agent.found = nil
+	}
 	w.watchPromotion(n)
 	w.checkKept(n)
 	w.checkComplete(n)
@@ -98,7 +101,7 @@ func (w *World) promoted(n *node) {
 		return
 	}
 	a := n.agent
-	if a == nil || w.opts.Profile == Synchronous { // there, who is ahead may have what was never acknowledged
+	if a == nil || w.plays(Synchronous) { // there, who is ahead may have what was never acknowledged
 		return // it obeys a request of an agent that is gone: who was asked then is not known
 	}
 	for _, e := range a.electors {
@@ -146,12 +149,26 @@ func (w *World) stable(a, b *node) bool {
 }
 
 // unserved reports whether a standby waits to be reinitialized (A10), as up lacks a part of the log that it needs, and its agent says so.
-func (n *node) unserved(up *node) bool {
-	return n.server.Unserved(up.server) && n.agent != nil && strings.Contains(n.agent.machine.Brief().Reason.Text, "tanistctl reinit")
+func (n *node) unserved(up *pgmodel.Server) bool {
+	return n.server.Unserved(up) && n.agent != nil && strings.Contains(n.agent.machine.Brief().Reason.Text, "tanistctl reinit")
 }
 
 // checkEnd looks at what must hold after three minutes without faults.
 func (w *World) checkEnd() {
+	if w.followsSource() {
+		w.checkStandbyEnd()
+	} else {
+		w.checkPrimaryEnd()
+	}
+	if w.needsPerson == "" {
+		w.checkAnswered()
+		w.checkWaiting()
+		w.checkAtRest()
+	}
+}
+
+// checkPrimaryEnd looks for one writable leader, from which everybody streams.
+func (w *World) checkPrimaryEnd() {
 	var leader *node
 	for _, n := range w.nodes {
 		if n.server.Writable() {
@@ -176,12 +193,10 @@ func (w *World) checkEnd() {
 		if n != leader && !n.gone && n.server.ReplayPaused() {
 			w.violate("the replay of %s is paused three minutes after the last fault: %s", n.name, w.situation())
 		}
-		if n != leader && !n.gone && !n.server.StreamsFrom(leader.server) && !n.unserved(leader) {
+		if n != leader && !n.gone && !n.server.StreamsFrom(leader.server) && !n.unserved(leader.server) {
 			w.violate("%s does not stream from %s three minutes after the last fault: %s", n.name, leader.name, w.situation())
 		}
 	}
-	w.checkAnswered()
-	w.checkWaiting()
 	if w.opts.Profile == Planned || w.opts.Profile == Backends {
 		for _, r := range w.rows {
 			if w.eng.Now.Sub(r.at) > settled && !r.leftBehind && !leader.server.HasRow(r.row) {

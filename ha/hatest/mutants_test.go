@@ -39,6 +39,12 @@ var mutants = []mutant{
 		return Options{Profile: Resized, Rules: replaced(t, map[ha.RuleID]check{
 			"follow.starved": passing, "vacant.starved": passing, "leader.starved": passing})}
 	}},
+	{"a wait without a deadline never ends", func(t *testing.T) Options {
+		return Options{Profile: Planned, Rules: replaced(t, map[ha.RuleID]check{
+			"leader.failsafe": func(time.Time, *ha.View) ha.Verdict { return ha.Wait("mutant: waiting", time.Time{}) }})}
+	}},
+	{"a standby cluster without data is not copied again", without(StandbyCluster, "empty.remote")},
+	{"a demoted cluster keeps its primary", without(StandbyCluster, "remote.demote")},
 	{"fence off", func(*testing.T) Options { return Options{NoFence: true} }},
 }
 
@@ -47,6 +53,7 @@ var rare = map[string]uint64{
 	"authority dated from the reply":                                       81,
 	"cluster opened before /initialize says which it is":                   22,
 	"a standby that needs a restart is left paused":                        9,
+	"a standby cluster without data is not copied again":                   5,
 	"guard armed after promote":                                            11,
 	"T grown on an unconfirmed renewal":                                    44,
 	"takeover with a new T":                                                131,
@@ -84,35 +91,45 @@ func TestMutants(t *testing.T) {
 		storeMutants, stopMutants, operatorMutants, boundMutants, syncMutants)
 	for _, m := range allMutants {
 		t.Run(m.name, func(t *testing.T) {
-			o := m.options(t)
-			tried, caught := uint64(0), uint64(0)
-			why, from := "", max(rare[m.name], 1)
-			if seeds() > defaultSeeds {
-				from = 1
-			}
-			sweep(from, mutantSeeds(), func(uint64) Options { return o }, func(seed uint64, r Result) bool {
-				tried++
-				if r.Violation != "" && (caught == 0 || seed < caught) {
-					caught, why = seed, r.Violation
+			once(t, fmt.Sprintf("mutant %s, %d seeds", m.name, seeds()), func() tally {
+				catch(t, m)
+				if t.Failed() {
+					return tally{Violations: 1}
 				}
-				return caught != 0
-			})
-			if caught == 0 {
-				t.Fatalf("not caught within %d seeds", tried)
-			}
-			fmt.Printf("mutant %q: caught by seed %d: %.160s\n", m.name, caught, why)
-			first, n := caught, uint64(1)
-			if seeds() > defaultSeeds {
-				first, n = 1, caught
-			}
-			sweep(first, n, func(uint64) Options { return Options{Profile: o.Profile, SlowAnswers: o.SlowAnswers, Config: o.Config} }, func(seed uint64, r Result) bool {
-				if r.Violation != "" {
-					t.Errorf("the unchanged code does not pass seed %d: %s\n%s", seed, r.Violation, tail(r.Log))
-				}
-				return r.Violation != ""
+				return tally{}
 			})
 		})
 	}
+}
+
+func catch(t *testing.T, m mutant) {
+	o := m.options(t)
+	tried, caught := uint64(0), uint64(0)
+	why, from := "", max(rare[m.name], 1)
+	if seeds() > defaultSeeds {
+		from = 1
+	}
+	sweep(from, mutantSeeds(), func(uint64) Options { return o }, func(seed uint64, r Result) bool {
+		tried++
+		if r.Violation != "" && (caught == 0 || seed < caught) {
+			caught, why = seed, r.Violation
+		}
+		return caught != 0
+	})
+	if caught == 0 {
+		t.Fatalf("not caught within %d seeds", tried)
+	}
+	fmt.Printf("mutant %q: caught by seed %d: %.160s\n", m.name, caught, why)
+	first, n := caught, uint64(1)
+	if seeds() > defaultSeeds {
+		first, n = 1, caught
+	}
+	sweep(first, n, func(uint64) Options { return Options{Profile: o.Profile, SlowAnswers: o.SlowAnswers, Config: o.Config} }, func(seed uint64, r Result) bool {
+		if r.Violation != "" {
+			t.Errorf("the unchanged code does not pass seed %d: %s\n%s", seed, r.Violation, tail(r.Log))
+		}
+		return r.Violation != ""
+	})
 }
 
 // datedFromReply dates authority from the moment in which its confirmation is looked at (safety 1.2).

@@ -37,6 +37,7 @@ type node struct {
 	touched      time.Time       // the last fault that concerned it
 	noFailover   bool
 	unwritten    int             // so many of the next changes of its server's settings fail, for want of room
+	unarmed      int             // so many of the next guards cannot be started
 	slowUntil    time.Time       // its server receives nothing until then, and stays connected
 	backlogUntil time.Time       // the planned end of a pause that was cut short: what the agent put off begins only then
 	toldNames    string          // synchronous_standby_names, as its agent has set them last
@@ -44,6 +45,7 @@ type node struct {
 	beside       bool            // its server takes writes, and so does another: somebody has promoted one by hand
 	patroni      bool            // it behaves as a member of Patroni does (see Mixed)
 	unshared     *pgmodel.Record // the last row of its crashed primary, which no client may see before a standby has it
+	config       []byte          // the dynamic configuration that its last agent has saved
 	gone         bool            // for good
 	from         string          // whom it shall stream from; "": the leader
 	tags         map[string]any  // of the user's own
@@ -67,6 +69,7 @@ type agent struct {
 	cache    *dcs.Cluster // for the mutant that believes it
 
 	waits    map[ha.RuleID]waiting
+	idle     time.Time    // when it had nothing to do or to wait for last
 	decided  time.Time    // when it decided to ask for the leader key last
 	electors []elector    // whom it had to hear then
 	found    *dcs.Cluster // when it acquired the leader key for a server that had to be promoted; nil: it did not
@@ -98,14 +101,21 @@ func (n *node) startAgent() {
 	self := ha.Self{Name: n.called, Scope: "sim", Version: "4.1.4", Release: "sim", StartID: fmt.Sprintf("%s-%d", n.name, a.id),
 		ConnURL: "postgres://" + n.name + ":5432/postgres", APIURL: "http://" + n.name + ":8008/patroni",
 		Started: a.now(), CanFound: w.mayFound(n), Fence: "guard", Fenced: true, Watchdog: n.watchdog.name()}
-	settings, _ := n.parse(w.config)
+	config := w.config
+	if n.config != nil && (w.plays(Combined) || w.plays(StandbyCluster)) {
+		config = n.config
+	}
+	settings, _ := n.parse(config)
 	a.fence = &fence{a: a, spareAt: w.eng.Now.Add(w.bounded(20*time.Millisecond, 80*time.Millisecond))}
 	rules := w.opts.Rules
 	if n.patroni {
 		self.Release, self.Fence, self.Fenced, rules = "", "", false, patroniRules()
 	}
-	a.machine = ha.NewMachine(self, settings, w.config, rules)
+	a.machine = ha.NewMachine(self, settings, config, rules)
 	n.agent = a
+	if n.frozen { // it starts when its host goes on
+		n.pausedUntil = n.frozenUntil
+	}
 	w.logf("%s agent %d starts", n.name, a.id)
 	a.deliver(ha.Tick{})
 }

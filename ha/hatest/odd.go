@@ -84,7 +84,7 @@ func (w *World) setTTL(ttl int) {
 	}
 	raw := fmt.Appendf(nil, `{"ttl":%d,"loop_wait":%d,"retry_timeout":%d,"primary_start_timeout":%d}`, ttl, max(ttl/4, 1), max(ttl/4, 1),
 		[]int{0, 10, 300}[w.rng.IntN(3)])
-	if w.pausedBy(c.Config.Raw) { // that stays
+	if w.pausedBy(c.Config.Raw) || w.plays(Combined) { // the other settings stay
 		w.configure(func(doc map[string]any) { _ = json.Unmarshal(raw, &doc) })
 		return
 	}

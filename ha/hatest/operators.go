@@ -166,11 +166,21 @@ func (w *World) resume() {
 	if err != nil || c.Config == nil || !w.pausedBy(c.Config.Raw) {
 		return
 	}
-	if p := w.writableNode(); p != nil && (!confirmsPause(c, p.called) || !w.hears(p)) {
+	unaware := func(p *node) bool { return p.mayWrite() && (!confirmsPause(c, p.called) || !w.hears(p)) }
+	if slices.ContainsFunc(w.nodes, unaware) {
 		w.eng.After(time.Second, w.resume)
 		return
 	}
+	if w.plays(Combined) && w.rng.IntN(2) == 0 { // as Patroni's tools do: the end time stays
+		w.configure(func(doc map[string]any) { delete(doc, "pause") })
+		return
+	}
 	w.configure(unpaused)
+}
+
+// mayWrite reports whether the server of n takes writes, or will when its host goes on.
+func (n *node) mayWrite() bool {
+	return n.server.Writable() || n.frozen && n.server.PID() != 0 && !n.server.Observe().Standby
 }
 
 func confirmsPause(c dcs.Cluster, name string) bool {
@@ -184,16 +194,18 @@ func (w *World) hears(n *node) bool {
 
 // resuming reports whether maintenance mode is over and a server that may write has no guard yet: what happens to its agent or to its link now nobody can
 // make good, which is a numbered assumption (safety 9.4).
-func (w *World) resuming() bool {
-	p := w.writableNode()
-	if p == nil || p.agent == nil || p.agent.machine.View().Pause.Ended.IsZero() && !p.paused() {
+func (w *World) resuming() bool { return slices.ContainsFunc(w.nodes, (*node).resuming) }
+
+func (n *node) resuming() bool {
+	w := n.w
+	if !n.server.Writable() || n.agent == nil || n.agent.machine.View().Pause.Ended.IsZero() && !n.paused() {
 		return false
 	}
 	c, err := w.cluster()
 	if err != nil || c.Config == nil || w.pausedBy(c.Config.Raw) {
 		return false
 	}
-	return !slices.ContainsFunc(p.guards, func(g *guard) bool { return !g.dead && g.armed && g.lives() })
+	return !slices.ContainsFunc(n.guards, func(g *guard) bool { return !g.dead && g.armed && g.lives() })
 }
 
 // pausedBy reports whether a dynamic configuration asks for maintenance mode.

@@ -39,7 +39,7 @@ type Mutant struct {
 // Options are the parameters of a run. The zero value of each but Seed means the default.
 type Options struct {
 	Seed             uint64
-	Nodes            int           // default 3; in the profiles Operators, Synchronous and Mixed 2 to 7, by the seed
+	Nodes            int           // default 3; in the profiles Operators, Synchronous and Mixed 2 to 7, in Combined 1 to 7, by the seed
 	Faults           time.Duration // default 8 minutes
 	Calm             time.Duration // default 3 minutes
 	ReplicationDelay time.Duration // longest pause between two receptions; default 60 ms
@@ -108,7 +108,15 @@ func Run(o Options) Result {
 			o.Config = strings.Replace(o.Config, "}", `,"failsafe_mode":true}`, 1)
 		}
 	}
+	var mix []feature
+	switch o.Profile {
+	case Combined:
+		mix, o.Config = drawMix(o.Seed, o.Config)
+	case StandbyCluster:
+		o.Config = string(edited([]byte(o.Config), followSource))
+	}
 	w := newWorld(o)
+	w.mix = mix
 	w.play()
 	for _, n := range w.nodes {
 		if n.agent != nil {
@@ -122,10 +130,13 @@ func Run(o Options) Result {
 
 // defaultNodes is the size of the cluster. Large ones are rare, as a history costs about the square of its size.
 func (o *Options) defaultNodes() int {
+	if o.Profile == Combined && o.Seed%31 == 0 {
+		return 1
+	}
 	switch o.Profile {
 	case Namesakes:
 		return 4
-	case Operators, Synchronous, Mixed:
+	case Operators, Synchronous, Mixed, Combined:
 		sizes := [29]int{3, 3, 2, 3, 4, 3, 2, 5, 3, 2, 3, 3, 2, 6, 3, 2, 3, 4, 3, 2, 3, 3, 2, 7, 3, 2, 3, 2, 3} // a prime: each meets each configuration
 		return sizes[o.Seed%uint64(len(sizes))]
 	}
@@ -134,6 +145,13 @@ func (o *Options) defaultNodes() int {
 
 // play starts everybody, lets things go wrong, and then lets them heal.
 func (w *World) play() {
+	w.logMix()
+	if w.plays(StandbyCluster) {
+		w.source = newSource(w)
+	}
+	if w.plays(Combined) {
+		w.eng.After(0, w.supervise)
+	}
 	for _, n := range w.nodes {
 		w.eng.After(w.bounded(0, 2*time.Second), n.startAgent)
 		w.eng.After(w.bounded(0, time.Second), func() { w.replicate(n) })

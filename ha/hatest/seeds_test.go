@@ -2,6 +2,7 @@ package hatest
 
 import (
 	"bufio"
+	"cmp"
 	"fmt"
 	"os"
 	"strconv"
@@ -21,57 +22,82 @@ func TestSeeds(t *testing.T) {
 		}
 		return
 	}
-	rules := histogram{}
-	if *profileFlag == "everything" {
-		play(t, "all faults", seeds(), rules, func(uint64) Options { return Options{} })
-		rules.print(os.Stdout)
-		return
-	}
 	if *profileFlag != "" {
-		play(t, "profile "+*profileFlag, seeds(), rules, func(uint64) Options { return Options{Profile: Profile(*profileFlag)} })
+		p := Profile(strings.TrimPrefix(*profileFlag, "everything"))
+		play(t, p, *firstFlag, seeds()).print(os.Stdout)
 		return
 	}
-	play(t, "all faults", seeds(), rules, func(uint64) Options { return Options{} })
-	for _, p := range []Profile{
-		Planned, Founding, Odd, Late, Branches, Stuck, Lingering, Freezes, Failsafe, Watched,
-		Wiped, Terms, Touches, Stale, Elections, Cached, Namesakes, Resized, Backends,
-		Operators, Synchronous, Mixed, restarted,
-	} {
-		play(t, "profile "+string(p), max(seeds()/10, 4), rules, func(uint64) Options { return Options{Profile: p} })
+	rules := histogram{}
+	for _, p := range profiles {
+		rules.add(play(t, p, *firstFlag, share(p)))
 	}
 	rules.print(os.Stdout)
 }
 
-// play runs a sweep, fails for each violation, and says what was run.
-func play(t *testing.T, name string, n uint64, rules histogram, options func(seed uint64) Options) {
+// profiles are all that are played.
+var profiles = []Profile{
+	Combined, StandbyCluster, Everything, Planned, Founding, Odd, Late, Branches, Stuck, Lingering, Freezes,
+	Failsafe, Watched, Wiped, Terms, Touches, Stale, Elections, Cached, Namesakes, Resized, Backends,
+	Operators, Synchronous, Mixed, restarted,
+}
+
+// share is how many seeds a profile gets. Combined and StandbyCluster have the ordinary faults too,
+// so they take their part from Everything.
+func share(p Profile) uint64 {
+	switch p {
+	case Everything:
+		return seeds() * 3 / 4
+	case Combined:
+		return max(seeds()*3/20, 4)
+	}
+	return max(seeds()/10, 4)
+}
+
+// partSize is how many seeds are recorded as one.
+const partSize = 50
+
+// play runs n seeds of a profile in parts, fails for each violation, and says what was run.
+func play(t *testing.T, p Profile, first, n uint64) histogram {
 	t.Helper()
-	bad, steps, fenced, rows := 0, 0, 0, 0
-	start, unfinished := time.Now(), uint64(0)
-	sweep(*firstFlag, n, options, func(seed uint64, r Result) bool {
-		rules.add(r.Rules)
-		steps, fenced, rows = steps+r.Steps, fenced+r.Fenced, rows+r.Rows
+	name := "profile " + cmp.Or(string(p), "everything")
+	sum, start := tally{Rules: histogram{}}, time.Now()
+	for from := first; from < first+n && sum.Violations < 10; from += partSize {
+		size := min(partSize, first+n-from)
+		sum.add(once(t, fmt.Sprintf("%s, %d seeds from %d", name, size, from), func() tally {
+			return playPart(t, name, p, from, size)
+		}))
+	}
+	if sum.Unfinished > 2+n/200 {
+		t.Errorf("%s: %d histories end with work for an operator: they prove too little", name, sum.Unfinished)
+	}
+	fmt.Printf("%s: %d seeds from %d, %d steps, %d rows acknowledged, fenced %d times, %d violations, %.1f s\n",
+		name, sum.Seeds, first, sum.Steps, sum.Rows, sum.Fenced, sum.Violations, time.Since(start).Seconds())
+	return sum.Rules
+}
+
+func playPart(t *testing.T, name string, p Profile, first, n uint64) tally {
+	t.Helper()
+	part := tally{Rules: histogram{}}
+	sweep(first, n, func(uint64) Options { return Options{Profile: p} }, func(seed uint64, r Result) bool {
+		part.add(tally{Seeds: 1, Steps: r.Steps, Rows: r.Rows, Fenced: r.Fenced, Rules: r.Rules})
 		if r.NeedsPerson != "" {
 			fmt.Printf("%s: seed %d ends with work for an operator: %s\n", name, seed, r.NeedsPerson)
-			if unfinished++; unfinished > 2+n/200 {
-				t.Errorf("%s: %d histories end so: they prove too little", name, unfinished)
-			}
+			part.Unfinished++
 		}
-		if r.Violation == "" {
-			return false
+		if r.Violation != "" {
+			part.Violations++
+			t.Errorf("%s: seed %d: %s\nits history ends with:\n%s", name, seed, r.Violation, tail(r.Log))
 		}
-		bad++
-		t.Errorf("%s: seed %d: %s\nits history ends with:\n%s", name, seed, r.Violation, tail(r.Log))
-		return bad >= 10
+		return part.Violations >= 10
 	})
-	fmt.Printf("%s: %d seeds from %d, %d steps, %d rows acknowledged, fenced %d times, %d violations, %.1f s\n",
-		name, n, *firstFlag, steps, rows, fenced, bad, time.Since(start).Seconds())
+	return part
 }
 
 // TestSeedTwice shows that a seed is its history, byte for byte.
 func TestSeedTwice(t *testing.T) {
 	t.Parallel()
 	for seed := uint64(1); seed <= min(6, 1+seeds()/20); seed++ {
-		for _, p := range []Profile{Everything, Late} {
+		for _, p := range []Profile{Combined, Late} {
 			one, two := Run(Options{Seed: seed, Profile: p}), Run(Options{Seed: seed, Profile: p})
 			if one.Log != two.Log || one.Hash != two.Hash {
 				t.Errorf("seed %d, profile %q: two runs differ: %s and %s", seed, p, one.Hash, two.Hash)

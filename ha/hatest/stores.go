@@ -79,7 +79,7 @@ func (w *World) restore() {
 // mayFound reports whether a node may found clusters. One whose data directory is empty believes an empty store: an operator takes the bootstrap
 // section away when the cluster is there (a numbered assumption of the guarantees).
 func (w *World) mayFound(*node) bool {
-	return (w.opts.Profile != Wiped && w.opts.Profile != Cached) || w.eng.Now.Before(epoch.Add(5*time.Second))
+	return (!w.plays(Wiped) && w.opts.Profile != Cached) || w.eng.Now.Before(epoch.Add(5*time.Second))
 }
 
 // Terms is the profile in which a leader of the store that was deposed continues answering one node's keepalives, and that node is cut off

@@ -21,6 +21,7 @@ var (
 	seedsFlag   = flag.Uint64("sim.seeds", defaultSeeds, "how many seeds TestSeeds runs")
 	firstFlag   = flag.Uint64("sim.first", 1, "the first seed of TestSeeds")
 	seedFlag    = flag.Uint64("sim.seed", 0, "run this seed alone and print its history")
+	recordFlag  = flag.String("sim.record", "", "note the parts that have passed in this file, and skip those that it has")
 	profileFlag = flag.String("sim.profile", "", "play this profile of faults alone; everything is that of all faults")
 )
 

@@ -187,7 +187,7 @@ type commit struct {
 }
 
 func (w *World) commit(n *node, row int) {
-	if w.opts.Profile == Synchronous {
+	if w.plays(Synchronous) {
 		w.commits = append(w.commits, commit{row, n.server.Position().LSN, n, n.server.PID(), w.eng.Now})
 	}
 }
@@ -203,11 +203,11 @@ func (n *node) observe() postgres.Observation {
 
 // acknowledge tells the clients whose commits are where they have to be. Without /sync nothing is promised, also not for what was acknowledged before.
 func (w *World) acknowledge() {
-	if w.opts.Profile != Synchronous {
+	if !w.plays(Synchronous) {
 		return
 	}
 	key := w.syncKey()
-	if key == nil || w.kept == nil {
+	if key == nil || w.kept == nil || w.followsSource() {
 		w.kept, w.early = map[int]bool{}, map[int]*node{}
 	}
 	promised := synchronous.KeyOf(key).Copies()
@@ -224,9 +224,11 @@ func (w *World) acknowledge() {
 		case !s.Acknowledges(x.end):
 			return false
 		}
-		if key != nil && x.node.waitsByHand() && promised > 0 {
+		switch {
+		case key == nil || w.contested(x.node, key):
+		case x.node.waitsByHand() && promised > 0:
 			w.early[x.row] = x.node
-		} else if key != nil {
+		default:
 			w.kept[x.row] = true
 		}
 		return true
@@ -253,7 +255,7 @@ func (w *World) checkKept(n *node) {
 		here[r.Row] = true
 	}
 	c, err := w.cluster()
-	forced := w.eng.Now.Before(w.operatorUntil) || err == nil && c.Failover != nil && c.Failover.Leader == ""
+	forced := n.beside || w.eng.Now.Before(w.operatorUntil) || err == nil && c.Failover != nil && c.Failover.Leader == ""
 	for _, row := range slices.Sorted(maps.Keys(w.kept)) {
 		if here[row] {
 			continue
@@ -275,11 +277,11 @@ func (w *World) checkGivenUp(a *agent, e ha.Event) {
 	}
 	_, acquired := e.(ha.Acquired)
 	_, released := e.(ha.Released)
-	if w.opts.Profile != Synchronous || !acquired && !released {
+	if !w.plays(Synchronous) || !acquired && !released {
 		return
 	}
 	o := a.n.server.Observe()
-	waits := o.Standby && o.SQL != nil && !o.PromotionAsked
+	waits := !a.machine.View().Settings.StandbyCluster && o.Standby && o.SQL != nil && !o.PromotionAsked
 	c, err := w.cluster()
 	if err != nil {
 		return
@@ -297,9 +299,9 @@ func (w *World) checkGivenUp(a *agent, e ha.Event) {
 	}
 }
 
-// checkWaiting holds the cluster to acknowledge again when the faults are over.
+// checkWaiting holds the cluster to acknowledge again when the faults are over. A single member has no standby.
 func (w *World) checkWaiting() {
-	if len(w.commits) > 0 && w.eng.Now.Sub(w.commits[0].at) > time.Minute {
+	if len(w.nodes) > 1 && len(w.commits) > 0 && w.eng.Now.Sub(w.commits[0].at) > time.Minute {
 		w.violate("a commit on %s has waited for %.0f s, with the faults over: %s", w.commits[0].node.name, w.eng.Now.Sub(w.commits[0].at).Seconds(), w.situation())
 	}
 }

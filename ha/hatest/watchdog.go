@@ -50,7 +50,7 @@ func newWatchdog(n *node) *watchdog {
 	if d.rng.IntN(3) == 0 {
 		d.settings.Mode = ha.WatchdogRequired
 	}
-	if d.rng.IntN(2) == 0 || ttl <= 5*time.Second || o.Profile == Odd || o.Profile == Freezes {
+	if d.rng.IntN(2) == 0 || ttl <= 5*time.Second || o.Profile == Odd || o.Profile == Freezes || o.Profile == Combined {
 		d.settings.SafetyMargin = -time.Second
 	}
 	d.broken = d.rng.IntN(5) == 0 && n.name != "a"

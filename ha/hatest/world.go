@@ -30,6 +30,9 @@ type World struct {
 	admin *dcs.Client
 	nodes []*node
 
+	mix    []feature // of the profile Combined
+	source *source   // of a standby cluster; nil: there is none
+
 	storeKind
 	config        []byte
 	servers       pgmodel.Set
@@ -68,7 +71,7 @@ type World struct {
 type ack struct {
 	row  int
 	at   time.Time
-	node *node
+	node *node // nil: the source of a standby cluster
 
 	leftBehind bool // it was lost as C7 allows
 }
@@ -100,16 +103,18 @@ func newWorld(o Options) *World {
 // parse reads the few dynamic settings that the simulator uses.
 func (w *World) parse(raw []byte) (ha.Settings, error) {
 	c := struct {
-		TTL       float64 `json:"ttl"`
-		LoopWait  float64 `json:"loop_wait"`
-		Retry     float64 `json:"retry_timeout"`
-		Lag       int64   `json:"maximum_lag_on_failover"`
-		StartTime float64 `json:"primary_start_timeout"`
-		Failsafe  bool    `json:"failsafe_mode"`
-		Pause     bool    `json:"pause"`
-		Sync      string  `json:"synchronous_mode"`
-		Strict    bool    `json:"synchronous_mode_strict"`
-		Count     int     `json:"synchronous_node_count"`
+		TTL       float64            `json:"ttl"`
+		LoopWait  float64            `json:"loop_wait"`
+		Retry     float64            `json:"retry_timeout"`
+		Lag       int64              `json:"maximum_lag_on_failover"`
+		StartTime float64            `json:"primary_start_timeout"`
+		Failsafe  bool               `json:"failsafe_mode"`
+		Timeline  bool               `json:"check_timeline"`
+		Pause     bool               `json:"pause"`
+		Sync      string             `json:"synchronous_mode"`
+		Strict    bool               `json:"synchronous_mode_strict"`
+		Count     int                `json:"synchronous_node_count"`
+		Standby   ha.StandbySettings `json:"standby_cluster"`
 		Tanist    struct {
 			PauseUntil time.Time       `json:"pause_until"`
 			Members    map[string]bool `json:"paused_members"`
@@ -118,9 +123,13 @@ func (w *World) parse(raw []byte) (ha.Settings, error) {
 	if err := json.Unmarshal(raw, &c); raw != nil && err != nil {
 		return ha.Settings{}, err
 	}
+	if c.Standby.Host != "" {
+		c.Sync = ""
+	}
 	d := func(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
 	return ha.Settings{TTL: d(c.TTL), LoopWait: d(c.LoopWait), RetryTimeout: d(c.Retry), MaximumLagOnFailover: c.Lag,
 		PrimaryStartTimeout: d(c.StartTime), Failsafe: c.Failsafe, Paused: c.Pause, PausedUntil: c.Tanist.PauseUntil, PrimaryRaceBackoff: 2 * time.Second, HandoverTimeout: 5 * time.Second,
+		StandbyCluster: c.Standby.Host != "", Standby: c.Standby, CheckTimeline: c.Timeline,
 		PausedMembers: slices.Sorted(maps.Keys(c.Tanist.Members)),
 		Sync:          ha.SyncSettings{Mode: synchronous.Mode(c.Sync), Strict: c.Strict, Count: max(c.Count, 1)},
 		Tags:          ha.Tags{FailoverPriority: 1}, Postgres: postgres.Settings{UsePgRewind: true, RemoveOnDiverged: true, RemoveOnRewindFailure: true}}, nil
@@ -295,12 +304,16 @@ func (w *World) write() {
 			w.commit(n, row)
 		}
 	}
+	if w.source != nil {
+		w.source.write()
+	}
 	w.acknowledge()
 	w.eng.After(w.bounded(20*time.Millisecond, 300*time.Millisecond), w.write)
 }
 
-// collect keeps the counts of an agent that ends.
+// collect keeps the counts and the dynamic configuration of an agent that ends.
 func (w *World) collect(a *agent) {
+	a.n.config = a.machine.View().ConfigRaw
 	for r, n := range a.machine.Counts() {
 		w.counts[r] += n
 	}

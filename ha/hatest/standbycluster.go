@@ -1,0 +1,133 @@
+package hatest
+
+import (
+	"bytes"
+	"time"
+
+	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/pgmodel"
+)
+
+// StandbyCluster is the profile of a cluster that copies another one, the source. The source crashes,
+// is cut off and fails over, also with the loss of rows. An operator promotes the cluster, with the
+// source stopped or lost, and demotes it again, before or after the source is promoted. The ordinary
+// faults happen meanwhile. No member may be promoted in a standby cluster, and in the end all have
+// the source's WAL.
+const StandbyCluster Profile = "standby-cluster"
+
+// followSource makes a dynamic configuration that of a standby cluster.
+func followSource(doc map[string]any) {
+	doc["standby_cluster"] = map[string]any{"host": sourceHost, "port": 5432}
+}
+
+// standbyClusterFault lets something happen to the source, or changes the role of the cluster.
+func (w *World) standbyClusterFault(n *node) time.Duration {
+	switch s, draw := w.source, w.rng.IntN(12); {
+	case draw >= 7 || s.changing || !w.founded():
+		w.fault(n)
+	case !s.leads:
+		w.demoteCluster()
+	case draw == 0:
+		s.restart()
+	case draw == 1:
+		s.cutOff(n)
+	case draw <= 3:
+		s.failOver()
+	case draw == 4:
+		w.promoteCluster()
+	default:
+		w.request(n)
+	}
+	return w.bounded(500*time.Millisecond, 25*time.Second)
+}
+
+// founded reports whether a member has led. Before that, a promotion would found an unrelated cluster.
+func (w *World) founded() bool {
+	c, err := w.cluster()
+	return err == nil && c.Initialize != nil && c.Initialize.SystemID != "" && c.Leader != nil
+}
+
+// promoteCluster ends the source, cleanly or not, and lets the cluster take writes.
+func (w *World) promoteCluster() {
+	s := w.source
+	w.logf("operator: promotes the cluster")
+	if w.rng.IntN(2) == 0 {
+		s.primary.server.StopByHand()
+	}
+	s.primary.server.PowerOff()
+	s.spare.server.PowerOff()
+	s.leads = false
+	w.setClusterRole()
+}
+
+// demoteCluster makes the source a copy of the leader, and then exchanges the roles. An impatient
+// operator promotes the source while the cluster still takes writes.
+func (w *World) demoteCluster() {
+	s, leader := w.source, w.writableNode()
+	if leader == nil {
+		return
+	}
+	s.changing = true
+	s.primary.copy(leader.name, func(err error) {
+		if err != nil || !w.faulty {
+			s.changing = false
+			return
+		}
+		w.logf("operator: demotes the cluster")
+		s.leads = true
+		w.setClusterRole()
+		w.eng.After(w.bounded(0, 20*time.Second), s.promote)
+	})
+}
+
+// setClusterRole makes the dynamic configuration say what the operator wants, if there is one.
+func (w *World) setClusterRole() {
+	c, err := w.cluster()
+	switch {
+	case err != nil || c.Config == nil || bytes.Contains(c.Config.Raw, []byte("standby_cluster")) == w.followsSource():
+	case w.source.leads:
+		w.configure(followSource)
+	default:
+		w.configure(func(doc map[string]any) { delete(doc, "standby_cluster") })
+	}
+}
+
+// followsSource reports whether the cluster is meant to be a standby cluster now.
+func (w *World) followsSource() bool { return w.source != nil && w.source.leads }
+
+// checkStaysStandby holds an agent to make no server writable while it knows of a standby cluster.
+func (w *World) checkStaysStandby(a *agent, t postgres.Task) {
+	if a.machine.View().Settings.StandbyCluster && (t.Kind == postgres.TaskPromote || t.AsPrimary) {
+		w.violate("%s makes its server a primary in a standby cluster", a.n.name)
+	}
+}
+
+// checkStandbyEnd is checkEnd for a standby cluster.
+func (w *World) checkStandbyEnd() {
+	c, err := w.cluster()
+	if err != nil || c.Leader == nil || w.writableNode() != nil {
+		w.violate("three minutes after the last fault the standby cluster has no leader, or a primary: %s", w.situation())
+		return
+	}
+	leader, source := w.node(c.Leader.Name), w.source.primary.server
+	for _, n := range w.nodes {
+		up := leader.server
+		if n == leader {
+			up = source
+		}
+		if !n.unserved(up) && (!n.server.StreamsFrom(up) || !w.hasSettledWAL(n.server, source)) {
+			w.violate("%s does not follow the source three minutes after the last fault: %s", n.name, w.situation())
+		}
+	}
+}
+
+// hasSettledWAL reports whether a server has the last row that the source wrote a while ago.
+func (w *World) hasSettledWAL(s, source *pgmodel.Server) bool {
+	log := source.Log()
+	for i := len(log) - 1; i >= 0; i-- {
+		if r := log[i]; r.Row > 0 && w.eng.Now.Sub(w.rows[r.Row-1].at) > settled {
+			return s.Has(r)
+		}
+	}
+	return false
+}
