@@ -53,7 +53,7 @@ func TestReplay(t *testing.T) {
 		out       string // a pattern
 	}{
 		"the same": {recorded(t, nil), false, "", false, `(?s)^3 events of a in cluster demo, written by release 0\.0\.1; .*comes out the same\.\n$`},
-		"a story":  {recorded(t, nil), true, "", false, `(?m)^2026-08-01 02:00:00\.000Z  [a-z]+\.[a-z-]+: `},
+		"a story":  {recorded(t, nil), true, "", false, `(?m)^2026-08-01 02:00:00\.000\+00:00  [a-z]+\.[a-z-]+: `},
 		"another rule": {recorded(t, func(e *ha.RecordEntry) { e.Rule, e.Text = "start.gone", "it was so" }), false, errDiffers.Error(), false,
 			`(?s)first difference, in event 3, at 2026-08-01 02:00:02.*recorded: start\.gone: it was so\n  now: .*what had happened: \{"Tick"`},
 		"of 732c243":    {"../../ha/flight/testdata/732c243.flight", false, "*", false, `^[67]\d events of `},
