@@ -94,27 +94,36 @@ func (i *Instance) lineage(ctx context.Context, t postgres.Task) (postgres.Outco
 		return postgres.Outcome{}, fmt.Errorf("connect to %s for replication: %w", u.Name, err)
 	}
 	defer answer.Close(conn)
-	id, err := answer.Identify(ctx, conn)
+	l, err := readLineage(ctx, conn)
 	if err != nil {
 		return postgres.Outcome{}, err
 	}
 	if err := i.ownSlot(ctx, conn, u); err != nil {
 		i.log.Warn("the replication slot of this member could not be created on its upstream", "upstream", u.Name, "slot", u.Slot, "error", err)
 	}
-	l := &postgres.Lineage{SystemID: id.SystemID, Timeline: id.Timeline, LSN: id.LSN}
-	if id.Timeline > 1 {
-		if l.History, err = answer.History(ctx, conn, id.Timeline); err != nil {
-			return postgres.Outcome{}, err
-		}
-	}
-	if l.InRecovery, err = inHotStandby(ctx, conn); err != nil {
-		return postgres.Outcome{}, err
-	}
 	if !l.InRecovery {
 		i.conf.NoteLeader(l.Timeline)
 	}
 	l.Gone = t.End != 0 && (i.historyGone(ctx, conn, t.Timeline, l.Timeline) || logGone(ctx, conn, t))
 	return postgres.Outcome{Lineage: l}, nil
+}
+
+// readLineage asks a server for its timeline and history. Its role is asked first: one that is promoted
+// in between would otherwise pass for a primary of its old timeline, and its standbys for diverged.
+func readLineage(ctx context.Context, conn postgres.Conn) (*postgres.Lineage, error) {
+	inRecovery, err := inHotStandby(ctx, conn)
+	if err != nil {
+		return nil, err
+	}
+	id, err := answer.Identify(ctx, conn)
+	if err != nil {
+		return nil, err
+	}
+	l := &postgres.Lineage{SystemID: id.SystemID, Timeline: id.Timeline, LSN: id.LSN, InRecovery: inRecovery}
+	if id.Timeline > 1 {
+		l.History, err = answer.History(ctx, conn, id.Timeline)
+	}
+	return l, err
 }
 
 // openUpstream opens a replication connection to the server that a standby of u streams from: of several hosts, the primary. The driver's
