@@ -139,7 +139,11 @@ func (t *turn) take(ctx context.Context, c dcs.Cluster, name string, inPlace boo
 		return "", fmt.Errorf("switchover before its restart: %w", err)
 	}
 	fmt.Fprintf(t.out, "%s %s\n", t.timestamp(), said)
-	return "Success: restart on member " + name + ", which is a standby now", t.awaitStandby(ctx, url, before)
+	done := "Success: restart on member " + name + ", which is a standby now"
+	if before.Role == dcs.RoleStandbyLeader { // it hands over without a stop
+		return done, t.again(ctx, url, before)
+	}
+	return done, t.awaitStandby(ctx, url, before)
 }
 
 // again restarts the member, which stays what it is.
