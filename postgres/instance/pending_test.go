@@ -2,6 +2,7 @@ package instance
 
 import (
 	"os"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -93,4 +94,15 @@ func appendTo(t *testing.T, path, text string) {
 		t.Fatal(err)
 	}
 	mustWrite(t, path, string(raw)+text)
+}
+
+// PostgreSQL cuts and rewrites such a cluster_name, which is no reason for a restart.
+func TestScopeThatPostgreSQLRewrites(t *testing.T) {
+	cfg := testConfig(t, needServer(t), "a")
+	cfg.Scope = "größe-" + strings.Repeat("x", 60)
+	a := founded(t, cfg)
+	if got := a.sql("show cluster_name"); got != a.conf.ClusterName() {
+		t.Errorf("PostgreSQL shows %q, and we expect %q", got, a.conf.ClusterName())
+	}
+	a.wantPending("after the start", nil)
 }

@@ -147,13 +147,13 @@ func wake(r *process.Run, scope string) {
 func (i *Instance) awaitProduction(ctx context.Context, r *process.Run, control *os.File, phase func(postgres.Phase)) error {
 	look := proc.Pace{Next: time.Millisecond, Limit: 4 * time.Millisecond} // load balancers wait for what follows
 	nudge, pause := time.Now().Add(firstNudge), firstNudge
-	archive := hungArchive{scope: i.cfg.Scope, log: i.log}
+	archive := hungArchive{scope: i.conf.ClusterName(), log: i.log}
 	for look.Wait(ctx, r.Ended) {
 		if state, err := datadir.PeekState(control); err == nil && state == postgres.ControlInProduction {
 			return nil
 		}
 		if now := time.Now(); now.After(nudge) {
-			wake(r, i.cfg.Scope)
+			wake(r, i.conf.ClusterName())
 			pause = min(2*pause, time.Second)
 			nudge = now.Add(pause)
 			archive.look(r, now, phase)

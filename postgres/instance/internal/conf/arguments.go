@@ -33,7 +33,7 @@ func (cf *Files) Controlled(s postgres.Settings, control *postgres.Control, stan
 	for _, n := range fileOnly {
 		delete(all, n)
 	}
-	all["listen_addresses"], all["port"], all["cluster_name"] = cf.Listen, strconv.Itoa(cf.Port), cf.Scope
+	all["listen_addresses"], all["port"], all["cluster_name"] = cf.Listen, strconv.Itoa(cf.Port), cf.ClusterName()
 	if _, chosen := s.Parameters[initSync]; !chosen && syncfsTellsErrors() {
 		all[initSync] = "syncfs"
 	}

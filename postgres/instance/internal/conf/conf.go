@@ -64,6 +64,13 @@ func (cf *Files) Path(suffix string) string {
 	return filepath.Join(cf.Dir, cf.BaseName+suffix)
 }
 
+// ClusterName is the scope as PostgreSQL shows it in cluster_name and in the titles of its processes.
+// It cuts and rewrites that name as it does an application_name, and leaves the result as it is.
+func (cf *Files) ClusterName() string {
+	name := postgres.ApplicationName(cf.Scope, cf.Data.Major*10000)
+	return name[:min(len(name), postgres.MaxApplicationName)]
+}
+
 // parameters are all settings of postgresql.conf but those of recovery.
 func (cf *Files) parameters(s postgres.Settings) map[string]string {
 	p := maps.Clone(s.Parameters)
@@ -74,7 +81,7 @@ func (cf *Files) parameters(s postgres.Settings) map[string]string {
 	for _, n := range recoveryNames {
 		delete(p, n)
 	}
-	p["listen_addresses"], p["port"], p["cluster_name"] = cf.Listen, strconv.Itoa(cf.Port), cf.Scope
+	p["listen_addresses"], p["port"], p["cluster_name"] = cf.Listen, strconv.Itoa(cf.Port), cf.ClusterName()
 	if s.KeepSyncNames {
 		if written, ours := cf.readConf(); ours && written[syncNames] != "" {
 			p[syncNames] = written[syncNames]
