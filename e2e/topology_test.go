@@ -253,7 +253,7 @@ func waitsForTheLeader(c *cluster) {
 	c.step(leader.Stop)
 	for _, n := range standbys {
 		c.step(func(ctx context.Context) error {
-			return n.WaitLog(ctx, "this node stays out of the election: it is tagged as nofailover")
+			return n.WaitLog(ctx, "following a different leader because I am not allowed to promote")
 		})
 	}
 	c.must(leader.Start())

@@ -1,6 +1,7 @@
 package ha
 
 import (
+	"strings"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
@@ -87,7 +88,7 @@ func (v *View) undecidedEnd(now time.Time, name string) time.Time {
 		return time.Time{}
 	case name == last && a.GaveUp != "" && !v.mayLack(): // it has made way for others
 		return time.Time{}
-	case works && v.mayLack() && (last == "" || last == name):
+	case works && v.mayLack() && (last == "" || last == name) && !strings.Contains(a.GaveUp, startTooSlow):
 		return since.Add(max(v.longestTTL(now), v.Settings.PrimaryStartTimeout))
 	case works || v.mayLack():
 		return since.Add(v.longestTTL(now))

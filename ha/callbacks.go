@@ -23,11 +23,16 @@ type callbackState struct {
 //   - on_start when the server came up in its old role, and when the agent finds it running;
 //   - on_stop, with the role that it had, when the agent has stopped it, and on_restart in place of both when an operator has asked for a restart;
 //   - on_role_change alone when it came up in another role than a primary's (a demoted leader follows), when it was promoted, and, with
-//     "demoted", when a primary failed to start and its leader key was given up;
+//     "demoted", when a primary failed to start and its leader key is about to be released;
 //   - on_reload when the server that runs was reloaded for changed settings, or because the agent was.
 //
 // Nothing is told of a server that is still closed, or while work on it is under way.
 func (c callbackState) next(v *View) ([]Notification, callbackState) {
+	led := c.role == dcs.RolePrimary || c.role == dcs.RoleStandbyLeader
+	if led && v.Lease.Giving && !v.running() && v.Local.StartFailures > 0 { // it cannot wait for an observation
+		c.role, c.up = dcs.RoleDemoted, false
+		return v.notify("on_role_change", dcs.RoleDemoted), c
+	}
 	if !v.Local.Known || v.Local.Closed || v.Local.Stale || v.changing() {
 		return nil, c
 	}

@@ -24,6 +24,7 @@ var callbackSteps = map[string]func(v *View){
 	"crashed":            func(v *View) { down(v); v.Local.Crashed = v.Local.At },
 	"holds":              func(v *View) { v.Lease.State = LeaseHeld },
 	"released":           func(v *View) { v.Lease.State = LeaseNone },
+	"releasing":          func(v *View) { v.Lease.State, v.Lease.Giving = LeaseDoubt, true },
 	"starting":           func(v *View) { v.Task = &TaskView{Task: postgres.Task{Kind: postgres.TaskStart}} },
 	"started":            func(v *View) { done(v, postgres.TaskStart, nil) },
 	"not started": func(v *View) {
@@ -74,6 +75,7 @@ func TestCallbacks(t *testing.T) {
 		"a standby crashes":                "standby: on_start replica, crashed, starting, standby: on_start replica",
 		"a crash after an earlier restart": "holds, primary: on_start primary, stopping, stopped: on_stop primary, primary: on_start primary, crashed, primary: on_start primary",
 		"a failed start":                   "holds, primary: on_start primary, crashed, starting, not started, again, released: on_role_change demoted, again, starting, standby: on_role_change replica",
+		"a failed start, unseen":           "holds, primary: on_start primary, crashed, not started, unseen, releasing: on_role_change demoted, seen, released",
 		"a crash that is handed over":      "holds, primary: on_start primary, crashed, released, again, starting, standby: on_role_change replica",
 		"the agent ends":                   "holds, primary: on_start primary, shutdown, stopping, stopped: on_stop primary, released, again",
 		"a standby that never ran":         "again, starting, not started, not started",

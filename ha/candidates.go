@@ -172,13 +172,20 @@ func (v *View) candidates(named string) []dcs.Member {
 // candidatesLeft reports whether any candidate may still answer.
 func (v *View) candidatesLeft(named string) bool { return len(v.candidates(named)) > 0 }
 
-// couldLead finds a member that answered lately as a standby that may lead; nil: none is known.
+// couldLead finds a member that answered lately as a standby that may lead; nil: none is known. In
+// quorum mode enough of them have to answer to elect one without this node's vote.
 func (v *View) couldLead(now time.Time) *dcs.Member {
+	votes := 0
 	for _, m := range v.candidates("") {
 		p := v.Peers[m.Name]
-		if a := &p.Answer; a.Reachable && a.InRecovery && v.before(now, p.AskedAt.Add(v.Settings.LoopWait)) && v.elected(&m, a).Barred() == "" {
+		a := &p.Answer
+		if !a.Reachable || !a.InRecovery || !v.before(now, p.AskedAt.Add(v.Settings.LoopWait)) || v.elected(&m, a).Barred() != "" {
+			continue
+		}
+		if votes >= v.syncKey().Quorum {
 			return &m
 		}
+		votes++
 	}
 	return nil
 }

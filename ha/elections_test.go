@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/ha/hatest"
 )
 
@@ -35,12 +36,23 @@ func (s *story) do(commands ...string) string {
 		if err != nil {
 			s.t.Fatal(err)
 		}
-		s.log += out
+		s.log += strings.TrimPrefix(out, "nothing happens\n")
 	}
 	if strings.Contains(s.log, "VIOLATION") {
 		s.t.Fatalf("an invariant is broken:\n%s", s.log)
 	}
 	return s.log[before:]
+}
+
+// until lets time pass in small steps until the text is printed.
+func (s *story) until(text string) {
+	s.t.Helper()
+	for range 60_000 {
+		if strings.Contains(s.do("advance 1ms"), text) {
+			return
+		}
+	}
+	s.t.Fatalf("no %q within a minute:\n%s", text, s.log)
 }
 
 // shows requires each text in the status of the cluster.
@@ -86,8 +98,7 @@ func TestDemotedLeaderKeepsItsKey(t *testing.T) {
 	for _, settings := range []string{"", `"synchronous_mode":"on"`, `"synchronous_mode":"quorum"`} {
 		s := newStory(t, settings, "b")
 		s.do("store down")
-		for !strings.Contains(s.do("advance 100ms"), "authority.ending") {
-		}
+		s.until("authority.ending")
 		s.do("advance 1200ms")
 		s.shows("leader key: a", "a: standby, timeline 1")
 		if out := s.do("store up", "advance 5s"); strings.Contains(out, "releasing") {
@@ -145,4 +156,51 @@ func TestFormerLeaderStaysInSync(t *testing.T) {
 	s.shows("leader key: b", `synchronous: "a"`)
 	s.do("kill host b", "start a", "advance 70s")
 	s.shows("leader key: a", "a: primary", `synchronous: "b"`)
+}
+
+// The leader is alone in /failsafe, and its server does not start at once after a restart.
+func TestUnlistedMemberWaitsForPositions(t *testing.T) {
+	s := newStory(t, `"failsafe_mode":true`, "b")
+	s.do("stop b", "advance 45s", "stop a", "advance 5s", "start b", "advance 40s")
+	s.do("fail starts a 4", "start a", "advance 5s")
+	s.shows("leader key: nobody")
+	s.do("advance 60s")
+	s.shows("leader key: a", "b: standby, timeline 2, streams from a")
+}
+
+// The last leader starts as a standby, and has WAL that the candidate lacks.
+func TestStartTimeoutIsSpentOnce(t *testing.T) {
+	for gaveUp, want := range map[string]ha.RuleID{
+		"lost the leader key": "vacant.undecided",
+		"failed to start postgres: the start took longer than primary_start_timeout": "vacant.acquire",
+	} {
+		s, err := hatest.ParseSituation("me b\nlocal standby lsn 0/90\noptime 0/95\nvacant since -70s last a\n" +
+			"member a demoted starting\npeer a down state starting undecided -60s")
+		if err != nil {
+			t.Fatal(err)
+		}
+		a := s.View.Peers["a"]
+		a.Answer.GaveUp = gaveUp
+		s.View.Peers["a"] = a
+		if got := ha.Decide(s.Now, &s.View).Reason; got.Rule != want {
+			t.Errorf("%s: %+v, want %s", gaveUp, got, want)
+		}
+	}
+}
+
+// With one of two voters gone, the other cannot be elected without the leader's vote.
+func TestNoHandOverWithoutQuorum(t *testing.T) {
+	s := newStory(t, `"synchronous_mode":"quorum","primary_start_timeout":0`, "b", "c")
+	s.do("kill host c", "kill server a", "advance 8s")
+	s.shows("leader key: a", "a: primary, timeline 1")
+}
+
+func TestCountOfZero(t *testing.T) {
+	for _, strict := range []string{"true", "false"} {
+		raw := `{"synchronous_mode":"on","synchronous_node_count":0,"synchronous_mode_strict":` + strict + `}`
+		s, err := ha.Merge(ha.DefaultSettings(), []byte(raw))
+		if err != nil || s.Sync.Count != 1 || len(s.Notices) > 0 {
+			t.Errorf("%s: count %d, %v, %v", raw, s.Sync.Count, s.Notices, err)
+		}
+	}
 }

@@ -25,3 +25,14 @@ func Fit(ttl, loop, retry, least int64) (fitTTL, fitLoop, fitRetry int64) {
 	t := times{ttl, loop, retry}.fit(times{least, 1, 1})
 	return t.ttl, t.loop, t.retry
 }
+
+// PatroniLog returns a function that says what a node logs in Patroni's words after each step.
+func PatroniLog() func(v *View, chain ...RuleID) string {
+	var p patroniLog
+	return func(v *View, chain ...RuleID) (text string) {
+		for _, line := range p.next(v, chain) {
+			text += line.level.String() + " " + line.text + "\n"
+		}
+		return text
+	}
+}

@@ -216,6 +216,25 @@ func (v *View) askFailsafeMembers(now, since time.Time) (ask []Action, missing s
 	return ask, missing
 }
 
+// awaitFailsafePositions waits until each member of /failsafe that has data reports its position.
+// A leader in failsafe mode publishes none, so nothing else shows what this node lacks.
+func (v *View) awaitFailsafePositions(now time.Time) Verdict {
+	all := v.Store.Cluster.Failsafe
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		p := v.Peers[name]
+		if a := &p.Answer; a.Position.LSN != 0 || a.NoData || a.State == dcs.StateCreating {
+			continue
+		}
+		why := "this node is not in /failsafe, and " + name + " has not reported its WAL position " +
+			"(if its server cannot start, delete /failsafe by hand)"
+		if p.Asking == 0 && !v.before(now, p.At.Add(undecidedPause)) {
+			return act(why, PollPeer{v.failsafePeer(name, all[name])})
+		}
+		return wait("%s", why)
+	}
+	return pass("every member of /failsafe answers, and none is a primary")
+}
+
 // leftOutOfFailsafe reports whether a member is kept out of the race because it is not in /failsafe, for longer than anybody needs to wait for it. A node
 // that is not in /failsafe either may lead no sooner than that one, and compares itself with it as with any other.
 func (v *View) leftOutOfFailsafe(now time.Time, name string) bool {

@@ -338,6 +338,9 @@ func foldStarted(now time.Time, v *View, t *TaskView, e TaskDone) {
 		v.Local.Cloned = false // who leads now may not be whom it was cloned from: pg_control tells where it stands
 	}
 	v.Local.StartFailed, v.Local.StartProblem = now, e.Fault.Text
+	if t.Cancelled == startTooSlow { // candidates read this, and do not grant that time again
+		v.Local.StartProblem = "the start took longer than " + startTooSlow
+	}
 }
 
 // foldStopped takes the server for down only where the task says so; an observation follows in any case.

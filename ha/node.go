@@ -49,6 +49,7 @@ type Node struct {
 	absent absences
 	logged int // decisions of the machine's history that the teller was given
 	teller teller
+	lines  patroniLog
 	cached []byte
 	// noticed are the notices about the settings that the log has.
 	noticed []string
@@ -272,6 +273,9 @@ func (n *Node) begin(root context.Context, r Request) {
 	}
 	group.Go(func() {
 		defer cancel(nil)
+		if _, ok := r.Action.(ReleaseKey); ok {
+			n.awaitCallbacks(ctx)
+		}
 		if !r.Deadline.IsZero() {
 			var end context.CancelFunc
 			ctx, end = context.WithTimeout(ctx, r.Deadline.Sub(r.Sent))
@@ -283,6 +287,15 @@ func (n *Node) begin(root context.Context, r Request) {
 		}
 		n.send(to, e)
 	})
+}
+
+// awaitCallbacks waits for a second at most until the commands that were asked for have started.
+func (n *Node) awaitCallbacks(ctx context.Context) {
+	if hooks, ok := n.cfg.Hooks.(interface{ WaitStarted(context.Context) }); ok {
+		ctx, cancel := context.WithTimeout(ctx, time.Second)
+		defer cancel()
+		hooks.WaitStarted(ctx)
+	}
 }
 
 // send hands an event to Run, as long as that takes any.
@@ -308,6 +321,9 @@ func (n *Node) log(requests []Request) {
 	for _, r := range requests {
 		n.cfg.Logger.Debug("begin", "action", r.Action.Name())
 	}
+	for _, line := range n.lines.next(n.machine.View(), n.machine.Chain()) {
+		n.cfg.Logger.Log(context.Background(), line.level, line.text, "event", "state")
+	}
 	h := n.machine.History()
 	for fresh := min(n.machine.remembered-n.logged, len(h)); fresh > 0; fresh-- {
 		n.teller.tell(h[len(h)-fresh])
@@ -322,7 +338,7 @@ func (n *Node) logOverrun(e Event, pause time.Duration) {
 	for _, id := range n.machine.Chain() {
 		rules = append(rules, string(id))
 	}
-	n.cfg.Logger.Error("one event caused an endless chain of decisions: a bug in the rules; continuing after a pause",
+	n.cfg.Logger.Error("one event caused an endless chain of decisions: please report it as a BUG; continuing after a pause",
 		"event", fmt.Sprintf("%T", e), "pause", pause, "rules", strings.Join(rules, " "))
 }
 

@@ -212,6 +212,9 @@ type WatchdogState struct {
 // Hooks is notified of the server's state changes, whether or not a command is configured for it. Notify must return at once. An
 // implementation that runs commands may end a running one when a newer notification comes, except for on_reload, which changes nothing that
 // the others tell.
+//
+// If it also has the method WaitStarted(context.Context), the leader key is released only when that has returned, or after a second. So the
+// command that gives up a service address starts before that of the next leader.
 type Hooks interface {
 	Notify(n Notification)
 }

@@ -19,6 +19,7 @@ type race struct {
 	ahead    string   // a member that may lead and has more of the log
 	by       postgres.Position
 	tied     string    // a member that may lead, has as much, and a higher failover_priority
+	priority int       // of that member
 	heard    time.Time // when the last answer that counts was asked for
 	silent   []Action  // polls of members whose silence or lack of an exact position is no news any more
 
@@ -133,7 +134,7 @@ func (v *View) hear(r *race, now, since time.Time, m *dcs.Member, patience time.
 	case order > 0:
 		r.ahead, r.by = m.Name, a.Position
 	case order == 0 && FailoverPriority(m) > v.Settings.Tags.FailoverPriority && m.Name != v.Vacancy.LastName:
-		r.tied = m.Name
+		r.tied, r.priority = m.Name, FailoverPriority(m)
 	}
 }
 

@@ -33,6 +33,12 @@ func authorityOverdue(now time.Time, v *View) Verdict {
 	return act("the server did not stop in time: killing it", KillServer{Cause: "stop overdue"})
 }
 
+// The beginnings of two reasons for a demotion.
+const (
+	lostKey     = "lost the leader key: "
+	withoutLock = "demoting self because I do not have the lock"
+)
+
 // overdue is how long a stop may miss its time before the server is killed from outside of the task.
 const overdue = 300 * time.Millisecond
 
@@ -44,7 +50,7 @@ func authorityLost(now time.Time, v *View) Verdict {
 	if v.Lease.State != LeaseLost {
 		return pass("the store has not said that we lost the leader key")
 	}
-	return v.demote(now, v.stopBy(now), "lost the leader key: "+v.Lease.Cause)
+	return v.demote(now, v.stopBy(now), lostKey+v.Lease.Cause)
 }
 
 // authorityEnding demotes cleanly when the leader key could not be renewed and the authority is about to end. Until then an unreachable
@@ -79,7 +85,7 @@ func authorityNone(now time.Time, v *View) Verdict {
 	case v.Adopted && v.before(now, v.grace()) && v.other().Name == v.Self.Name && !v.nameChecked():
 		return pass("the server was found running; checking whether the leader key with our name is ours")
 	}
-	return v.demote(now, v.stopBy(now), "demoting self because I do not have the lock and my server is writable")
+	return v.demote(now, v.stopBy(now), withoutLock+" and my server is writable")
 }
 
 // authorityUnguarded demotes a writable server that nothing would stop if this agent froze. Either its fence was lost and could not be

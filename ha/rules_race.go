@@ -96,7 +96,7 @@ func vacantBehind(now time.Time, v *View) Verdict {
 	if r.ahead == "" || v.named(now) && !v.before(now, end) {
 		return pass("no member that may lead is ahead, or it has not taken over, and an operator named this node")
 	}
-	d := r.waitFor("Wal position of %s (%s) is ahead of my wal position (%s)", r.ahead, r.by, self)
+	d := r.waitFor("Wal position of %s is ahead of my wal position: it has %s, this node %s", r.ahead, r.by, self)
 	if v.named(now) {
 		return d.until(end)
 	}
@@ -133,7 +133,7 @@ func vacantPriority(now time.Time, v *View) Verdict {
 	case v.chosen(now):
 		return pass("an operator named this node")
 	}
-	return r.waitFor("%s has equally tolerable WAL position and a higher priority than this node", r.tied)
+	return r.waitFor("%s", priorityLine(r.tied, r.priority, v.Settings.Tags.FailoverPriority))
 }
 
 // vacantTimeline excludes from the election a node that is on an older timeline than the cluster has reached: always for a primary that was

@@ -61,8 +61,8 @@ func startNameTaken(now time.Time, v *View) Verdict {
 	case v.Task != nil:
 		return wait("the name is taken; %s must end first", v.Task.Task.Kind)
 	}
-	return act("the name is taken", Quit{Problem: "there is already a node named '" + v.Self.Name + "' running at " + m.Data.APIURL +
-		"; give this one another name, or stop that one"})
+	return act("the name is taken", Quit{Problem: "Can't start; there is already a node named '" + v.Self.Name +
+		"' running at " + m.Data.APIURL + "; give this one another name, or stop that one"})
 }
 
 // startSlotTaken refuses a new member whose replication slot would have the same name as another member's, as with db-2 and db_2: only one

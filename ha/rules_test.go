@@ -20,7 +20,7 @@ import (
 //	me a
 //	local standby tl 2 lsn 0/90
 //	----
-//	vacant.behind: Wal position of c (0/95 on timeline 2) is ahead of my wal position (0/90 on timeline 2)
+//	vacant.behind: Wal position of c is ahead of my wal position: it has 0/95 on timeline 2, this node 0/90 on timeline 2
 //	  next +1.51s
 //
 // With -rewrite the answers are written anew; the difference is for review.

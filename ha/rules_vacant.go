@@ -107,7 +107,7 @@ func vacantNotAllowed(now time.Time, v *View) Verdict {
 	}
 	f := v.ownSettings() // the watchdog, which may come back, has a rule of its own
 	if why := f.bar(); why != "" {
-		return wait("this node stays out of the election: it %s", why)
+		return wait("%s: this node %s", notAllowedLine, why)
 	}
 	return pass("this node may lead")
 }
@@ -169,8 +169,8 @@ func vacantPromised(now time.Time, v *View) Verdict {
 }
 
 // vacantNotInFailsafe excludes from the election a node that is not in /failsafe: a leader that is cut off from the store does not ask it.
-// It ends when every member of /failsafe answers and none is a primary. An operator who knows that none of them can write may delete that
-// key.
+// It ends when every member of /failsafe answers, none is a primary, and each that has data reports its WAL position. An operator who
+// knows that none of them can write may delete that key.
 func vacantNotInFailsafe(now time.Time, v *View) Verdict {
 	all := v.Store.Cluster.Failsafe
 	if _, ok := all[v.Self.Name]; ok || len(all) == 0 {
@@ -181,7 +181,7 @@ func vacantNotInFailsafe(now time.Time, v *View) Verdict {
 	case len(ask) > 0:
 		return act("this node is not in /failsafe: does one of its members lead without DCS?", ask...)
 	case missing == "":
-		return pass("every member of /failsafe answers, and none is a primary")
+		return v.awaitFailsafePositions(now)
 	}
 	return wait("this node is not in /failsafe, and %s may lead without DCS and without asking us (if it cannot, delete /failsafe by hand)", missing)
 }

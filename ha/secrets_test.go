@@ -30,6 +30,7 @@ func TestRecordHasNoSecrets(t *testing.T) {
 			cfg.Parse = func(raw []byte) (ha.Settings, error) { return ha.Merge(ha.DefaultSettings(), raw) }
 		})
 		r.leading()
+		r.until("/config", func(s *ha.Status) bool { return s.Cluster.Config != nil })
 		r.end()
 		if err := rec.Close(); err != nil {
 			t.Fatal(err)

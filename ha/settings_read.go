@@ -131,8 +131,9 @@ func (b *settingsReader) standby(s *document.Section) {
 // sync reads how commits are replicated.
 func (b *settingsReader) sync(s *document.Section) {
 	b.s.Sync = SyncSettings{Mode: b.syncMode(s), Strict: s.Boolean("synchronous_mode_strict", false),
-		Count: int(s.Integer("synchronous_node_count", 1, 1, math.MaxInt32, "")), MaxLag: s.Integer("maximum_lag_on_syncnode", -1, -1, math.MaxInt64, ""),
-		Per: s.Sub("tanist").Text("synchronous_per", ""), Demand: s.Sub("tanist").Boolean("demand_synchronous_commit", false)}
+		Count:  max(int(s.Integer("synchronous_node_count", 1, 0, math.MaxInt32, "")), 1),
+		MaxLag: s.Integer("maximum_lag_on_syncnode", -1, -1, math.MaxInt64, ""),
+		Per:    s.Sub("tanist").Text("synchronous_per", ""), Demand: s.Sub("tanist").Boolean("demand_synchronous_commit", false)}
 	b.s.Sync.CatchUp = inSeconds(s.Sub("tanist").Integer("catch_up_timeout", 0, 1, document.Forever, "s"))
 	b.s.PrimaryStopTimeout = inSeconds(s.Integer(document.Alias(s, "primary_stop_timeout", "master_stop_timeout"), 0, 0, document.Forever, "s"))
 }

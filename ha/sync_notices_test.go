@@ -68,3 +68,18 @@ func TestFallBackIsLogged(t *testing.T) {
 		}
 	}
 }
+
+func TestStrictModeWarnsOnce(t *testing.T) {
+	const warning = "WARN No active replication connections from Patroni members and synchronous_mode_strict is requested"
+	p, step, log := newSyncPrimary(SyncSettings{Mode: synchronous.Priority, Strict: true}, "b"), PatroniLog(), ""
+	for second := range 20 {
+		if second == 2 {
+			p.disconnect("b")
+		}
+		p.run(time.Second)
+		log += step(&p.v)
+	}
+	if strings.Count(log, warning) != 1 {
+		t.Errorf("logged:\n%s", log)
+	}
+}

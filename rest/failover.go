@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
@@ -74,7 +73,7 @@ func (h *Handler) handOver(w http.ResponseWriter, r *http.Request, action string
 	if no == (refusal{}) {
 		no = h.carryOut(w, r, c, req)
 	}
-	h.Logger.Info("answered a request", "action", req.action, "code", no.code, "answer", no.text)
+	h.Logger.Info("answered a request", "action", req.action, "code", no.code, "answer", no.text, "reasons", no.reasons)
 	if no.reasons != "" {
 		w.Header().Set(restapi.ReasonsHeader, no.reasons)
 	}
@@ -141,7 +140,6 @@ func (h *Handler) possible(ctx context.Context, c dcs.Cluster, req change) refus
 	if why != "" {
 		return no(why)
 	}
-	var all []string
 	reasons := map[string]string{}
 	for _, p := range handover.Ask(ctx, h.Peers, c, candidates) {
 		if p.Why == "" && req.action == handover.Switchover && !req.allowSlotLoss {
@@ -150,11 +148,10 @@ func (h *Handler) possible(ctx context.Context, c dcs.Cluster, req change) refus
 		if p.Why == "" {
 			return refusal{}
 		}
-		all = append(all, p.Name+" "+p.Why)
 		reasons[p.Name] = p.Why
 	}
-	nobody := no(req.action + " is not possible: no good candidates have been found: " + strings.Join(all, ", "))
-	told, _ := json.Marshal(reasons) // strings: cannot fail
+	nobody := no(req.action + " is not possible: no good candidates have been found") // clients compare the whole text
+	told, _ := json.Marshal(reasons)                                                  // strings: cannot fail
 	nobody.reasons = string(told)
 	return nobody
 }

@@ -2,8 +2,10 @@ package rest
 
 import (
 	"context"
+	"net/http/httptest"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -71,11 +73,11 @@ func TestHandoverIsRefused(t *testing.T) {
 		"no synchronous standby":               {"/switchover", `{"leader":"n1"}`, sync(""), all, 412, "switchover is not possible: can not find sync_standby"},
 		"alone": {"/switchover", `{"leader":"n1"}`, func(c *dcs.Cluster) { c.Members = c.Members[:1] }, all, 412,
 			"switchover is not possible: cluster does not have members except leader"},
-		"nobody answers":          {"/switchover", `{"leader":"n1"}`, nil, resttest.Peers{}, 412, "switchover is not possible: no good candidates have been found: n2 does not answer, n3 does not answer"},
-		"reports no position":     {"/failover", `{"candidate":"n2"}`, nil, resttest.Peers{"n2": peer(func(a *ha.PeerAnswer) { a.Position.LSN = 0 })}, 412, "failover is not possible: no good candidates have been found: n2 reports no position"},
-		"nofailover":              {"/failover", `{"candidate":"n2"}`, nil, resttest.Peers{"n2": peer(func(a *ha.PeerAnswer) { a.Tags.NoFailover = true })}, 412, "failover is not possible: no good candidates have been found: n2 is tagged as nofailover"},
-		"watchdog failed":         {"/failover", `{"candidate":"n2"}`, nil, resttest.Peers{"n2": peer(func(a *ha.PeerAnswer) { a.WatchdogFailed = true })}, 412, "failover is not possible: no good candidates have been found: n2 stands aside: its watchdog, guard or pre_promote has failed"},
-		"the good one is another": {"/switchover", `{"leader":"n1","candidate":"n2"}`, nil, resttest.Peers{"n3": good}, 412, "switchover is not possible: no good candidates have been found: n2 does not answer"},
+		"nobody answers":          {"/switchover", `{"leader":"n1"}`, nil, resttest.Peers{}, 412, "switchover is not possible: no good candidates have been found\n{\"n2\":\"does not answer\",\"n3\":\"does not answer\"}"},
+		"reports no position":     {"/failover", `{"candidate":"n2"}`, nil, resttest.Peers{"n2": peer(func(a *ha.PeerAnswer) { a.Position.LSN = 0 })}, 412, "failover is not possible: no good candidates have been found\n{\"n2\":\"reports no position\"}"},
+		"nofailover":              {"/failover", `{"candidate":"n2"}`, nil, resttest.Peers{"n2": peer(func(a *ha.PeerAnswer) { a.Tags.NoFailover = true })}, 412, "failover is not possible: no good candidates have been found\n{\"n2\":\"is tagged as nofailover\"}"},
+		"watchdog failed":         {"/failover", `{"candidate":"n2"}`, nil, resttest.Peers{"n2": peer(func(a *ha.PeerAnswer) { a.WatchdogFailed = true })}, 412, "failover is not possible: no good candidates have been found\n{\"n2\":\"stands aside: its watchdog, guard or pre_promote has failed\"}"},
+		"the good one is another": {"/switchover", `{"leader":"n1","candidate":"n2"}`, nil, resttest.Peers{"n3": good}, 412, "switchover is not possible: no good candidates have been found\n{\"n2\":\"does not answer\"}"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			st := primary()
@@ -86,11 +88,16 @@ func TestHandoverIsRefused(t *testing.T) {
 			store.Written = func(dcs.Cluster) { t.Error("something was written") }
 			cfg := testConfig(resttest.NewNode(now, st), store)
 			cfg.Peers = tc.peers
-			if w := ask(newHandler(t, cfg), "POST", tc.target, tc.body); w.Code != tc.code || w.Body.String() != tc.text {
-				t.Errorf("%d %q, want %d %q", w.Code, w.Body, tc.code, tc.text)
+			if w := ask(newHandler(t, cfg), "POST", tc.target, tc.body); w.Code != tc.code || withReasons(w) != tc.text {
+				t.Errorf("%d %q, want %d %q", w.Code, withReasons(w), tc.code, tc.text)
 			}
 		})
 	}
+}
+
+// withReasons is the body of an answer, and on a second line the header with the reasons.
+func withReasons(w *httptest.ResponseRecorder) string {
+	return strings.TrimSpace(w.Body.String() + "\n" + w.Header().Get("X-Tanist-Reasons"))
 }
 
 // What the cluster does with the request ends it: a changed leader, or a request that is gone.

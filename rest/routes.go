@@ -25,7 +25,8 @@ func routeTable() []route {
 		{"PUT", "config", true, "Replaces the dynamic configuration, and answers once this member acts on it.", (*Handler).putConfig},
 		{"GET", "metrics", false, "Metrics for Prometheus, under Patroni's names.", (*Handler).getMetrics},
 		{"POST", "switchover", true, "Performs a planned change of leader: `{\"leader\":…, \"candidate\":…, \"scheduled_at\":…}`. Answers when the new leader runs. " +
-			"With `\"allow_slot_loss\":true` the candidate may lack logical slots of the leader.", (*Handler).postSwitchover},
+			"With `\"allow_slot_loss\":true` the candidate may lack logical slots of the leader. " +
+			"If no candidate is fit (412), the header `X-Tanist-Reasons` has the reason for each, as JSON.", (*Handler).postSwitchover},
 		{"POST", "failover", true, "Makes the candidate leader, even if there is no leader: `{\"candidate\":…}`. Answers when the new leader runs.", (*Handler).postFailover},
 		{"DELETE", "switchover", true, "Deletes a scheduled switchover; 404 if there is none, 409 from a leader that has begun it.", (*Handler).deleteSwitchover},
 		{"GET", "failsafe", false, "Members of failsafe mode as last read from the store; 502 if there are none.", (*Handler).getFailsafe},

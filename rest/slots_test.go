@@ -36,7 +36,7 @@ func TestSwitchoverAndLogicalSlots(t *testing.T) {
 			"n3": peer(func(a *ha.PeerAnswer) { a.LogicalSlots = []string{"cdc"} }),
 		}
 		w := ask(newHandler(t, cfg), "POST", tc.target, tc.body)
-		if w.Code != tc.code || strings.Contains(w.Body.String(), "logical slot cdc") != (tc.code == 412) {
+		if w.Code != tc.code || strings.Contains(withReasons(w), "logical slot cdc") != (tc.code == 412) {
 			t.Errorf("%s: %d %q, want %d", tc.body, w.Code, w.Body, tc.code)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/tanist-ha/tanist/agent/patroni"
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/ha/flight"
+	"github.com/tanist-ha/tanist/internal/logging"
 	"github.com/tanist-ha/tanist/internal/version"
 )
 
@@ -56,6 +57,26 @@ func runAgent(ctx context.Context, from config.Options, how options, stderr io.W
 	for _, w := range warnings {
 		s.log.Warn(w.String(), "event", "config-warning")
 	}
+	if err = s.run(ctx, from, cfg, how, signals); err != nil {
+		s.logFatal(err)
+	}
+	return err
+}
+
+// logFatal puts what ends the agent into the log, which may be a file that stderr does not reach.
+func (s *service) logFatal(err error) {
+	attrs := []any{"event", "fatal"}
+	var advice interface{ Hint() string }
+	if errors.As(err, &advice) && advice.Hint() != "" {
+		attrs = append(attrs, "hint", advice.Hint())
+	}
+	s.log.Log(context.Background(), logging.LevelCritical, err.Error(), attrs...)
+}
+
+// run makes the agent and waits for its end.
+func (s *service) run(
+	ctx context.Context, from config.Options, cfg *config.Config, how options, signals <-chan os.Signal,
+) error {
 	if err := s.openRecord(how.record); err != nil {
 		return err
 	}

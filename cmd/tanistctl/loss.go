@@ -24,6 +24,7 @@ func (a *app) lossOf(ctx context.Context, cluster dcs.Cluster, candidate string)
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
 	known, has := postgres.LSN(cluster.Status.Optime), postgres.LSN(0)
+	exact := false
 	for i, answer := range client.Poll(ctx, cluster.Members) {
 		m := &cluster.Members[i]
 		if m.Name == leaderOf(cluster) && answer.Writable {
@@ -35,14 +36,15 @@ func (a *app) lossOf(ctx context.Context, cluster dcs.Cluster, candidate string)
 		}
 		known = max(known, position)
 		if m.Name == candidate {
-			has = position
+			has, exact = position, answer.Position.LSN != 0 && !answer.LowerBound
 		}
 	}
-	return lossText(candidate, has, known, synchronous), nil
+	return lossText(candidate, has, known, exact, synchronous), nil
 }
 
-// lossText compares the log that the candidate has with the end that is known.
-func lossText(candidate string, has, known postgres.LSN, synchronous bool) string {
+// lossText compares the log that the candidate has with the end that is known. Unless exact,
+// the candidate may have more: it still replays its own WAL, or only its member key has told.
+func lossText(candidate string, has, known postgres.LSN, exact, synchronous bool) string {
 	acknowledged := ""
 	if synchronous {
 		acknowledged = ". It is not a synchronous standby: acknowledged rows may be lost"
@@ -50,6 +52,9 @@ func lossText(candidate string, has, known postgres.LSN, synchronous bool) strin
 	switch {
 	case has == 0:
 		return fmt.Sprintf("it is unknown how much WAL %s has: what it lacks is lost%s", candidate, acknowledged)
+	case !exact && (has < known || synchronous):
+		return fmt.Sprintf("%s has WAL up to %s at least, and the known WAL ends at %s: what it lacks is lost%s",
+			candidate, has, known, acknowledged)
 	case has < known:
 		return fmt.Sprintf("%s lacks the last %d bytes of the known WAL (%s to %s), and they are lost%s",
 			candidate, known-has, has, known, acknowledged)

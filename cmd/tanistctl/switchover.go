@@ -283,7 +283,7 @@ func (a *app) request(ctx context.Context, c change, cluster dcs.Cluster, when *
 	case ctx.Err() != nil:
 		return errAborted
 	case errors.As(err, &no):
-		fmt.Fprintf(a.out, "%s failed, details: %d, %s\n", table.Title(c.action), no.Code, no.Reason)
+		fmt.Fprintf(a.out, "%s failed, details: %d, %s\n", table.Title(c.action), no.Code, no.Details())
 		return errSaid
 	case err != nil:
 		fmt.Fprintf(a.err, "Warning: %v\n", err)

@@ -51,6 +51,6 @@ func ExampleParseSituation() {
 	}
 	fmt.Print(hatest.FormatDecision(s.Now, ha.Decide(s.Now, &s.View)))
 	// Output:
-	// vacant.behind: Wal position of c (0/95 on timeline 2) is ahead of my wal position (0/90 on timeline 2)
+	// vacant.behind: Wal position of c is ahead of my wal position: it has 0/95 on timeline 2, this node 0/90 on timeline 2
 	//   next +1.51s
 }

@@ -31,6 +31,7 @@ type commandLine struct {
 	closed  bool
 	running *exec.Cmd     // nil: none
 	done    chan struct{} // closed when running was reaped
+	started chan struct{} // closed when the newest order has started, or never will
 	latest  uint64        // number of the newest order: older ones that have not begun are dropped
 	wg      sync.WaitGroup
 }
@@ -70,14 +71,14 @@ func (c *commandLine) run(argv []string) {
 	}
 	c.killRunning()
 	previous := c.done
-	c.done = make(chan struct{})
+	c.started, c.done = make(chan struct{}), make(chan struct{})
 	c.latest++
 	c.wg.Add(1)
-	go c.runNext(c.latest, previous, c.done, argv)
+	go c.runNext(c.latest, previous, c.started, c.done, argv)
 }
 
 // runNext waits for the end of the command before it and then runs argv, unless a newer order has come.
-func (c *commandLine) runNext(order uint64, previous <-chan struct{}, done chan<- struct{}, argv []string) {
+func (c *commandLine) runNext(order uint64, previous <-chan struct{}, started, done chan<- struct{}, argv []string) {
 	defer c.wg.Done()
 	defer close(done)
 	if previous != nil {
@@ -92,9 +93,11 @@ func (c *commandLine) runNext(order uint64, previous <-chan struct{}, done chan<
 	c.mu.Lock()
 	if c.closed || c.latest != order {
 		c.mu.Unlock()
+		close(started)
 		return
 	}
 	err := cmd.Start()
+	close(started)
 	if err == nil {
 		c.running = cmd
 	}
@@ -129,19 +132,24 @@ func (c *commandLine) killRunning() {
 // Wait returns when no command runs or waits to be run, or when ctx ends. Before Close it gives the last command, usually
 // on_stop, the time to do its work.
 func (c *Callbacks) Wait(ctx context.Context) {
-	c.changes.wait(ctx)
-	c.reloads.wait(ctx)
+	c.changes.wait(ctx, &c.changes.done)
+	c.reloads.wait(ctx, &c.reloads.done)
 }
 
-func (c *commandLine) wait(ctx context.Context) {
+// WaitStarted returns when the newest command other than on_reload has started or cannot start, or
+// when ctx ends.
+func (c *Callbacks) WaitStarted(ctx context.Context) { c.changes.wait(ctx, &c.changes.started) }
+
+// wait waits for one of the channels of c.
+func (c *commandLine) wait(ctx context.Context, field *chan struct{}) {
 	c.mu.Lock()
-	done := c.done
+	closed := *field
 	c.mu.Unlock()
-	if done == nil {
+	if closed == nil {
 		return
 	}
 	select {
-	case <-done:
+	case <-closed:
 	case <-ctx.Done():
 	}
 }

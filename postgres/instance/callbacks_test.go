@@ -127,3 +127,19 @@ func TestCallbackArgumentsAreNotLogged(t *testing.T) {
 		t.Errorf("the log:\n%s", said)
 	}
 }
+
+func TestCallbacksWaitStarted(t *testing.T) {
+	c := NewCallbacks("main", nil)
+	defer c.Close()
+	c.WaitStarted(t.Context()) // nothing was asked for
+	for range 3 {              // each has to end the one before
+		c.Run(`sh -c "sleep 60"`, "on_role_change", "demoted")
+		c.WaitStarted(t.Context())
+		c.changes.mu.Lock()
+		running := c.changes.running != nil
+		c.changes.mu.Unlock()
+		if !running {
+			t.Error("the command does not run yet")
+		}
+	}
+}

@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"html"
+	"maps"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -37,7 +39,21 @@ type Refusal struct {
 	Members map[string]string // the reason for each member by name, if the refusal concerns several; nil: not reported
 }
 
-func (r *Refusal) Error() string { return fmt.Sprintf("refused with status %d: %s", r.Code, r.Reason) }
+func (r *Refusal) Error() string {
+	return fmt.Sprintf("refused with status %d: %s", r.Code, r.Details())
+}
+
+// Details is Reason, followed by the reason for each member.
+func (r *Refusal) Details() string {
+	var each []string
+	for _, name := range slices.Sorted(maps.Keys(r.Members)) {
+		each = append(each, name+" "+r.Members[name])
+	}
+	if len(each) == 0 || strings.Contains(r.Reason, each[0]) { // before 0.3.0, Reason had them
+		return r.Reason
+	}
+	return r.Reason + ": " + strings.Join(each, ", ")
+}
 
 // connectTimeout bounds how long an operator's command waits for a connection: the host of the leader may be down.
 const connectTimeout = 5 * time.Second
@@ -125,7 +141,7 @@ func sentence(a Answer, err error) (string, error) {
 	}
 	no := &Refusal{Code: a.Code, Reason: said(a.Body)}
 	if told := a.Header.Get(restapi.ReasonsHeader); told != "" && json.Unmarshal([]byte(told), &no.Members) != nil {
-		no.Members = nil // the sentence has them, too
+		no.Members = nil
 	}
 	return "", no
 }

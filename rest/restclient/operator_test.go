@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -34,11 +35,14 @@ func TestOperatorIsRefused(t *testing.T) {
 	op := newClient(t, Options{}).Operator(nobody, url)
 	_, err := op.Switchover(t.Context(), HandoverRequest{Leader: "n1"})
 	want := &Refusal{
-		Code: 412, Reason: "switchover is not possible: no good candidates have been found: n2 does not answer, n3 does not answer",
+		Code: 412, Reason: "switchover is not possible: no good candidates have been found",
 		Members: map[string]string{"n2": "does not answer", "n3": "does not answer"},
 	}
 	if diff := cmp.Diff(want, refused(t, err)); diff != "" {
 		t.Errorf("want -, got +:\n%s", diff)
+	}
+	if !strings.HasSuffix(err.Error(), "have been found: n2 does not answer, n3 does not answer") {
+		t.Errorf("the reasons are missing: %v", err)
 	}
 	if _, err := op.Failover(t.Context(), HandoverRequest{}); refused(t, err).Reason != "the body is an empty JSON object." {
 		t.Errorf("a page around the reason: %v", err)
