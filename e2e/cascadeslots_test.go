@@ -24,7 +24,6 @@ func TestSetupCascadeSlots(t *testing.T) {
 		c.consumeUntilOn(relay, last, "feed", countSlot("feed"))
 		c.healthy()
 		c.tag(relay, map[string]any{"nofailover": true})
-		// From PostgreSQL 17 on, the slot of the next leader has the flag "synced".
 		c.step(func(ctx context.Context) error { return c.Switchover(ctx, relay, leader) })
 		c.healthy()
 		c.yields(relay, "off", "show hot_standby_feedback")
@@ -32,7 +31,9 @@ func TestSetupCascadeSlots(t *testing.T) {
 		c.tag(last, map[string]any{"replicatefrom": relay.Name})
 		c.sends(relay, last)
 		synced := pgtest.Major(t, binDir) >= 17
-		if !synced { // it has to be copied through the cascade, as PostgreSQL's own copy has
+		if synced { // a plain copy of such a slot could not be advanced
+			c.yields(leader, "1", countSlot("feed")+" and synced")
+		} else { // make the agent copy the slot again, as it does for PostgreSQL's own copy
 			c.yields(last, "1", "select count(pg_drop_replication_slot('feed'))")
 		}
 		c.yields(relay, "on", "show hot_standby_feedback")
