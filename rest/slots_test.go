@@ -41,3 +41,11 @@ func TestSwitchoverAndLogicalSlots(t *testing.T) {
 		}
 	}
 }
+
+func TestSlotsWithoutRoomAreRefused(t *testing.T) {
+	const body = `{"slots":{"a":0,"b":0,"c":0,"d":0},"postgresql":{"parameters":{"max_replication_slots":4}}}`
+	w := ask(handlerFor(t, primary()), "PUT", "/config", body)
+	if w.Code != 400 || !strings.Contains(w.Body.String(), "raise max_replication_slots") {
+		t.Errorf("%d %q", w.Code, w.Body)
+	}
+}
