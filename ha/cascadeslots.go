@@ -47,7 +47,8 @@ func (v *View) cascades(m *dcs.Member) bool {
 // followsMemberKeys reports whether an unused slot here advances by the position in a member key.
 func (v *View) followsMemberKeys() bool {
 	sql := v.Local.Obs.SQL
-	return sql != nil && slices.ContainsFunc(sql.Slots, func(s postgres.Slot) bool { return v.followedMember(s) != nil })
+	return sql != nil &&
+		slices.ContainsFunc(sql.Slots, func(s postgres.Slot) bool { return v.followedMember(s) != nil })
 }
 
 // followedMember is the member by whose position an unused slot advances; nil: there is none. A standby

@@ -22,7 +22,8 @@ func TestCheckChange(t *testing.T) {
 		"named after members":     {doc("4", ""), doc("4", two+`,"db_1":0,"db_2":0,"db_3":0`), false},
 		"of another kind":         {doc("4", ""), doc("4", two+`,"z":{"cluster_type":"standby"}`), false},
 		"the limit is lowered":    {doc("10", three), doc("4", three), true},
-		"the limit is removed":    {doc("20", ""), `{"slots":{` + three + `,"a":0,"b":0,"c":0,"d":0,"e":0,"f":0}}`, true},
+		"the limit is removed": {doc("20", ""),
+			`{"slots":{` + three + `,"a":0,"b":0,"c":0,"d":0,"e":0,"f":0}}`, true},
 		"the limit is raised too": {doc("4", two), doc("5", three), false},
 		"the lack is old":         {doc("4", three), `{"pause":true,` + doc("4", three)[1:], false},
 	} {
