@@ -198,10 +198,20 @@ func (v *View) refusal(now time.Time, name string) string {
 	return ""
 }
 
+// failsafeVoters are the members that a leader without the store asks. If the store was wiped or
+// restored, that leader has not noticed: an old /failsafe that left this node out still counts.
+func (v *View) failsafeVoters() map[string]string {
+	old := v.Changed.Failsafe
+	if _, listed := old[v.Self.Name]; len(old) > 0 && !listed {
+		return old
+	}
+	return v.Store.Cluster.Failsafe
+}
+
 // askFailsafeMembers lists the polls that are due to know that no other member of /failsafe is a primary, and names one of whom that is not
 // known since then; "": it is known of all. One whose server has crashed says that it is a primary all the same.
 func (v *View) askFailsafeMembers(now, since time.Time) (ask []Action, missing string) {
-	all := v.others(v.Store.Cluster.Failsafe)
+	all := v.others(v.failsafeVoters())
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		p := v.Peers[name]
 		a := &p.Answer

@@ -10,15 +10,16 @@ import (
 
 // StoreChange is what is remembered of the store in which we knew the cluster, while another one answers in which there is no leader yet.
 type StoreChange struct {
-	Since   time.Time // when it was noticed last; zero: no such thing has happened, or it is over
-	Why     string
-	Known   []dcs.Member // its members
-	Leaders []string     // possible leaders there: the last one, and those of stores that came and went since
-	Blind   bool         // we had not heard of it for a while before: others may have led there whom we do not know
-	Founded bool         // it knew the cluster's system identifier
-	StoreID string
-	Version dcs.Version
-	Read    dcs.Version // that the first read of the present store showed
+	Since    time.Time // when it was noticed last; zero: no such thing has happened, or it is over
+	Why      string
+	Known    []dcs.Member      // its members
+	Leaders  []string          // possible leaders there: the last one, and those of stores that came and went since
+	Failsafe map[string]string `json:",omitempty"` // its /failsafe: a leader that has not noticed the change asks these
+	Blind    bool              // we had not heard of it for a while before: others may have led there whom we do not know
+	Founded  bool              // it knew the cluster's system identifier
+	StoreID  string
+	Version  dcs.Version
+	Read     dcs.Version // that the first read of the present store showed
 }
 
 // storeChanged says how a read shows that the store is not the one of the read before; "": it is.
@@ -59,6 +60,9 @@ func foldStoreChanged(now time.Time, v *View, is *dcs.Cluster) bool {
 		c.led(v.Vacancy.LastName)
 	} else {
 		c.knew(was.Members)
+	}
+	if len(was.Failsafe) > 0 && c.Failsafe == nil {
+		c.Failsafe = was.Failsafe
 	}
 	if was.Leader != nil {
 		c.led(was.Leader.Name)

@@ -82,10 +82,14 @@ func (v *View) memberPositions(m *dcs.MemberData) {
 // leader must not take that number: nothing could tell the two branches apart.
 func (v *View) unreservedTimeline() uint64 {
 	c := v.Local.Obs.Control
-	if c == nil || uint32(c.Timeline) <= max(v.Store.Cluster.Reserved.Timeline, 1) {
+	if c == nil {
 		return 0
 	}
-	return uint64(c.Timeline)
+	// Until the first checkpoint after a promotion, only the minimum recovery point is on the new timeline.
+	if t := max(c.Timeline, c.MinRecoveryTimeline); uint32(t) > max(v.Store.Cluster.Reserved.Timeline, 1) {
+		return uint64(t)
+	}
+	return 0
 }
 
 // copying is what others read of the copy that fills our data directory: how far it is, and what has failed.

@@ -3,6 +3,7 @@ package ha
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -172,16 +173,22 @@ func vacantPromised(now time.Time, v *View) Verdict {
 // It ends when every member of /failsafe answers, none is a primary, and each that has data reports its WAL position. An operator who
 // knows that none of them can write may delete that key.
 func vacantNotInFailsafe(now time.Time, v *View) Verdict {
-	all := v.Store.Cluster.Failsafe
+	all := v.failsafeVoters()
 	if _, ok := all[v.Self.Name]; ok || len(all) == 0 {
 		return pass("we are in /failsafe, or there is none")
 	}
 	ask, missing := v.askFailsafeMembers(now, v.Vacancy.Since)
+	remembered := !maps.Equal(all, v.Store.Cluster.Failsafe) // there is no key that an operator could delete
 	switch {
 	case len(ask) > 0:
 		return act("this node is not in /failsafe: does one of its members lead without DCS?", ask...)
 	case missing == "":
 		return v.awaitFailsafePositions(now)
+	case remembered && v.named(now):
+		return pass("the store has lost /failsafe, and an operator named this node")
+	case remembered:
+		return wait("this node was not in /failsafe when the store lost it, and %s may lead without DCS "+
+			"(if it cannot: tanistctl failover --candidate %s)", missing, v.Self.Name)
 	}
 	return wait("this node is not in /failsafe, and %s may lead without DCS and without asking us (if it cannot, delete /failsafe by hand)", missing)
 }

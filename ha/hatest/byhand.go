@@ -54,3 +54,10 @@ func (w *World) contested(n *node, key *dcs.Sync) bool {
 	rival := func(o *node) bool { return o != n && o.beside }
 	return n.beside && (key.Leader != n.called || slices.ContainsFunc(w.nodes, rival))
 }
+
+// stopByHand is pg_ctl stop, by somebody at the machine.
+func (n *node) stopByHand() {
+	n.w.logf("%s stopped by hand", n.name)
+	n.stoppedByHand = n.server.PID()
+	n.server.StopByHand()
+}

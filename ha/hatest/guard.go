@@ -191,7 +191,7 @@ func (g *guard) fire(now time.Time) {
 	if now.Before(g.newest) {
 		w.violate("the guard of %s fires although it was told of a later end: nobody has done anything wrong", g.n.name)
 	}
-	if g.n.paused() && g.n.agent.machine.View().Order == nil && !g.n.frozenInPause() {
+	if g.n.paused() && g.n.agent.machine.View().Order == nil && !g.overlooked() {
 		w.violate("the guard of %s ends its server in maintenance mode", g.n.name)
 	}
 	g.fired = true
@@ -432,9 +432,15 @@ func (n *node) paused() bool {
 	return !p.Since.IsZero() || !p.Ended.IsZero() && n.agent.now().Sub(p.Ended) < time.Second
 }
 
-// frozenInPause reports whether the agent was frozen between the begin of maintenance mode and the
-// dismissal of its guard, which then still acts (C18).
-func (n *node) frozenInPause() bool {
+// overlooked reports whether the agent had no chance to dismiss this guard in maintenance mode: it was
+// frozen, or it is a new one that has not taken the leader key over. The guard then still acts (C18).
+func (g *guard) overlooked() bool {
+	n := g.n
 	v := n.agent.machine.View()
-	return (v.Fence.Armed || v.Lanes[ha.LaneFence].ID != 0) && n.w.eng.Now.Sub(n.pausedUntil) < time.Second
+	if g.by != n.agent {
+		return v.Lease.State != ha.LeaseHeld || n.agent.now().Sub(v.Lease.Since) < time.Second || n.justFrozen()
+	}
+	return n.justFrozen()
 }
+
+func (n *node) justFrozen() bool { return n.w.eng.Now.Sub(n.pausedUntil) < time.Second }

@@ -93,7 +93,8 @@ func readVacant(s *situation, w *words) {
 	}
 }
 
-// readChanged: TIME [leader NAME]... [knew NAME]... [back] [blind]: when it was noticed that another store answers, and whom the old one knew.
+// readChanged: TIME [leader NAME]... [knew NAME]... [failsafe NAME]... [back] [blind]: when it was noticed
+// that another store answers, and whom the old one knew.
 func readChanged(s *situation, w *words) {
 	c := &s.v.Changed
 	c.Since, c.Why, c.Founded, c.StoreID = w.time(), "the store was wiped", true, "old"
@@ -106,6 +107,12 @@ func readChanged(s *situation, w *words) {
 			s.v.Store.Cluster.StoreID = c.StoreID
 		case "leader":
 			c.Leaders = append(c.Leaders, w.next())
+		case "failsafe":
+			if c.Failsafe == nil {
+				c.Failsafe = map[string]string{}
+			}
+			name := w.next()
+			c.Failsafe[name] = apiURL(name)
 		case "knew":
 			name := w.next()
 			c.Known = append(c.Known, dcs.Member{Name: name, Meta: dcs.Meta{Session: "old-" + name},

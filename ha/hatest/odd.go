@@ -36,8 +36,7 @@ func (w *World) oddFault(n *node) {
 		w.eng.After(w.bounded(10*time.Second, 60*time.Second), func() { n.server.Faults.Checkpoint = 0 })
 		w.request(n)
 	case 7:
-		w.logf("%s stopped by hand", n.name)
-		n.server.StopByHand()
+		n.stopByHand()
 	case 8:
 		n.server.Faults.Slow = w.bounded(time.Second, 40*time.Second)
 		w.logf("%s is slow by %s", n.name, n.server.Faults.Slow)

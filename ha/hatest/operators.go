@@ -45,8 +45,7 @@ func (w *World) operatorsFault(n *node) time.Duration {
 			w.order(x, ha.Restart{})
 		}
 	case 11:
-		w.logf("%s stopped by hand", n.name)
-		n.server.StopByHand()
+		n.stopByHand()
 	case 12, 13:
 		w.maintain()
 	case 14:
@@ -92,7 +91,7 @@ func (w *World) maintain() {
 			during(func(d time.Duration) { x.touched = w.eng.Now; x.killAgent(); w.restartAgent(x, d) })
 		}
 	case 2:
-		during(func(time.Duration) { w.stopAgent(n) })
+		during(func(time.Duration) { n.touched = w.eng.Now; w.stopAgent(n) })
 	case 3:
 		during(func(time.Duration) { w.promoteByHand(n) })
 	}
@@ -105,9 +104,8 @@ func (w *World) pauseMember(n *node) {
 	w.eng.After(lasts, w.resumeMembers)
 	w.eng.After(w.bounded(0, lasts*3/2), func() {
 		if w.faulty && !w.resuming() {
-			w.logf("%s stopped by hand", n.name)
 			n.touched = w.eng.Now
-			n.server.StopByHand()
+			n.stopByHand()
 		}
 	})
 }

@@ -2,6 +2,8 @@ package hatest
 
 import (
 	"bytes"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/tanist-ha/tanist/postgres"
@@ -104,6 +106,10 @@ func (w *World) checkStaysStandby(a *agent, t postgres.Task) {
 
 // checkStandbyEnd is checkEnd for a standby cluster.
 func (w *World) checkStandbyEnd() {
+	if !slices.ContainsFunc(w.nodes, (*node).mayStart) {
+		w.needsPerson = "no member of the standby cluster can start, as all have left the source's timelines"
+		return
+	}
 	c, err := w.cluster()
 	if err != nil || c.Leader == nil || w.writableNode() != nil {
 		w.violate("three minutes after the last fault the standby cluster has no leader, or a primary: %s", w.situation())
@@ -119,6 +125,12 @@ func (w *World) checkStandbyEnd() {
 			w.violate("%s does not follow the source three minutes after the last fault: %s", n.name, w.situation())
 		}
 	}
+}
+
+// mayStart is false for a standby with a restartpoint beyond a timeline switch that it knows of.
+func (n *node) mayStart() bool {
+	return n.agent == nil || n.server.PID() != 0 && !n.server.Starting() ||
+		!strings.Contains(n.agent.machine.View().Local.StartProblem, "requested timeline")
 }
 
 // hasSettledWAL reports whether a server has the last row that the source wrote a while ago.
