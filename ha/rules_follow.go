@@ -441,7 +441,11 @@ func followSlots(now time.Time, v *View) Verdict {
 	case next.Tries > 1 && v.before(now, v.Configured.Copied.At.Add(copyPause<<min(next.Tries-2, 8))):
 		return pass("a restart to copy logical slots did not help")
 	}
-	return act("restarting to copy the leader's logical slots: "+strings.Join(missing, ", "),
+	why := "restarting to copy the leader's logical slots: " + strings.Join(missing, ", ")
+	if v.syncDuty() { // an order lets the leader replace this standby first
+		return v.restart(now, Order{}, why)
+	}
+	return act(why,
 		RunTask{Task: v.orderly(now, postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast}), Why: WhySlots})
 }
 

@@ -77,11 +77,34 @@ func (v *View) copyAttempt(now time.Time) CopyAttempt {
 	return a
 }
 
-// logReaches reports whether our log is likely to reach back to what the consumers of slots need: a copy is taken over only then. We have all of it from the last
-// checkpoint on, and what a copy that is to be replaced has kept.
+// logReaches reports whether our WAL reaches back to what the consumers of slots need: a copy is
+// taken over only then. A copy that is to be replaced has kept it.
 func (v *View) logReaches(slots []string) bool {
-	c := v.Local.Obs.Control
+	c, published := v.Local.Obs.Control, v.Store.Cluster.Status.Slots
 	return c != nil && !slices.ContainsFunc(slots, func(s string) bool {
-		return v.Local.Obs.SQL.Slot(s) == nil && postgres.LSN(v.Store.Cluster.Status.Slots[s]) <= c.Checkpoint
+		if v.Local.Obs.SQL.Slot(s) != nil {
+			return false
+		}
+		if restart, ok := published[restartOfSlot+s]; ok {
+			return postgres.LSN(restart) < v.oldestWAL()
+		}
+		// Patroni and earlier releases tell only the confirmed position, which is an upper bound.
+		return postgres.LSN(published[s]) <= c.Checkpoint
 	})
+}
+
+// oldestWAL is a position from which on our standby certainly has the WAL: by its last checkpoint,
+// and by its slots.
+func (v *View) oldestWAL() postgres.LSN {
+	c := v.Local.Obs.Control
+	oldest := c.Checkpoint
+	for _, s := range v.Local.Obs.SQL.Slots {
+		if s.RestartLSN != 0 && !s.Lost() {
+			oldest = min(oldest, s.RestartLSN)
+		}
+	}
+	if size := postgres.LSN(c.WALSegmentSize); size != 0 {
+		return oldest - oldest%size
+	}
+	return oldest
 }

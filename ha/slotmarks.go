@@ -16,6 +16,9 @@ const (
 	copiedSlot = "copied:" // another one, which the agents copy
 )
 
+// restartOfSlot and a slot's name are the key of the position from which its consumer needs WAL.
+const restartOfSlot = "restart:"
+
 // lastingSlots are the logical slots of our primary that the next leader should have: those of the
 // configuration, and the failover slots of applications.
 func (v *View) lastingSlots() []postgres.Slot {
@@ -41,6 +44,9 @@ func (v *View) markSlots(positions map[string]uint64) {
 			mark = syncedSlot
 		}
 		positions[mark+s.Name] = uint64(v.Lease.Leader.Created)
+		if s.RestartLSN != 0 && isNamed(v.logicalSlots(), s.Name) {
+			positions[restartOfSlot+s.Name] = uint64(s.RestartLSN)
+		}
 	}
 }
 

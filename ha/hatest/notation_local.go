@@ -284,6 +284,8 @@ func readSlot(s *situation, w *words) {
 			x.Confirmed = w.lsn()
 		case "leader": // where its twin on the leader is
 			s.slotStatus(x.Name, uint64(w.lsn()))
+		case "leader-restart": // from where its consumer on the leader needs WAL
+			s.slotStatus("restart:"+x.Name, uint64(w.lsn()))
 		case "marked": // synced or copied, by the present leader
 			s.slotStatus(w.next()+":"+x.Name, 10)
 		case "old-mark": // by the leader before
