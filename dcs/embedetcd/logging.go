@@ -137,7 +137,7 @@ func (c *complaints) last(message string, now time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	k := c.known[message]
-	if k == nil || now.Sub(k.newest) > 2*soon {
+	if k == nil || now.Sub(k.newest) > soon/2 { // etcd repeats within seconds what lasts
 		k = &complaint{first: now}
 		if c.known == nil {
 			c.known = map[string]*complaint{}

@@ -32,6 +32,9 @@ func TestEtcdComplains(t *testing.T) {
 			time.Sleep(5 * time.Second)
 		}
 		told("25 s", 0)
+		time.Sleep(20 * time.Second)
+		log.Warn("prober detected unhealthy status")
+		told("the next member is restarted", 0)
 		time.Sleep(time.Hour)
 		for range 60 { // a member is away for five minutes
 			log.Warn("prober detected unhealthy status")
