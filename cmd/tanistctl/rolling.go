@@ -10,6 +10,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/ha/synchronous"
 	"github.com/tanist-ha/tanist/internal/overview"
 	"github.com/tanist-ha/tanist/internal/restapi"
 	"github.com/tanist-ha/tanist/rest/restclient"
@@ -127,6 +128,9 @@ func (t *turn) take(ctx context.Context, c dcs.Cluster, name string, inPlace boo
 	if name != leaderOf(c) || inPlace {
 		return "Success: restart on member " + name, t.again(ctx, url, before)
 	}
+	if c, err = t.awaitSynchronousSuccessor(ctx, c); err != nil {
+		return "", err
+	}
 	candidate, err := successor(c)
 	if err != nil {
 		return "", err
@@ -144,6 +148,39 @@ func (t *turn) take(ctx context.Context, c dcs.Cluster, name string, inPlace boo
 		return done, t.again(ctx, url, before)
 	}
 	return done, t.awaitStandby(ctx, url, before)
+}
+
+// syncPatience is how long a standby that was restarted may take to be synchronous again.
+const syncPatience = time.Minute
+
+// awaitSynchronousSuccessor waits until /sync lists a standby that may lead, as a switchover goes to
+// no other. If none comes, the leader's refusal says why.
+func (t *turn) awaitSynchronousSuccessor(ctx context.Context, c dcs.Cluster) (_ dcs.Cluster, err error) {
+	limit := time.NewTimer(min(t.patience, syncPatience))
+	defer limit.Stop()
+	ticks := time.NewTicker(memberLook)
+	defer ticks.Stop()
+	for err == nil && lacksSynchronousSuccessor(c) {
+		select {
+		case <-ctx.Done():
+			return c, errAborted
+		case <-limit.C:
+			return c, nil
+		case <-ticks.C:
+			c, err = t.load(ctx, t.scope)
+		}
+	}
+	return c, err
+}
+
+func lacksSynchronousSuccessor(c dcs.Cluster) bool {
+	if c.Sync == nil || c.Sync.Leader == "" {
+		return false
+	}
+	voters := synchronous.ParseNames(c.Sync.Standby)
+	return !slices.ContainsFunc(c.Members, func(m dcs.Member) bool {
+		return voters.Has(m.Name) && ha.CandidateIn(&c, &m, nil).Barred() == ""
+	})
 }
 
 // again restarts the member, which stays what it is.
