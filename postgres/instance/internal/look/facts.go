@@ -223,8 +223,12 @@ func (e *Observer) standbyTimeline(ctx context.Context, of postgres.Postmaster, 
 		*m = timelineMemory{of: of}
 	}
 	position := max(f.Received, f.Replayed)
-	if f.Receiver != nil && f.Receiver.Timeline != 0 {
-		*m = timelineMemory{of: of, timeline: f.Receiver.Timeline, upTo: position}
+	switch r := f.Receiver; {
+	case r == nil || r.Timeline == 0:
+	case r.Status == "streaming":
+		*m = timelineMemory{of: of, timeline: r.Timeline, upTo: position}
+	case r.Timeline >= m.timeline: // it idles at the end of a timeline while the next comes from the archive
+		*m = timelineMemory{of: of, timeline: r.Timeline, upTo: f.Received}
 	}
 	if m.timeline != 0 && position > m.upTo && e.newestTimeline(ctx) == m.timeline {
 		m.upTo = position

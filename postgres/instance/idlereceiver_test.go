@@ -1,0 +1,46 @@
+package instance
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// A WAL receiver that has reached the end of a timeline idles, and still shows that timeline while the
+// replay goes on with the next one from the archive.
+func TestTimelineBesideAnIdleReceiver(t *testing.T) {
+	a := founded(t, testConfig(t, needServer(t), "a"))
+	b, c := standbyOf(t, a, "b"), standbyOf(t, a, "c")
+	c.must(postgres.Task{Kind: postgres.TaskStop})
+	a.must(postgres.Task{Kind: postgres.TaskStop})
+	b.must(postgres.Task{Kind: postgres.TaskPromote})
+	b.sql("create table public.t ()")
+	segment := b.sql("select pg_walfile_name(pg_switch_wal())")
+	next := b.sql("select pg_walfile_name(pg_current_wal_insert_lsn())")
+
+	archive := t.TempDir()
+	wal, err := os.ReadFile(filepath.Join(b.cfg.DataDir, "pg_wal", segment))
+	if err != nil {
+		t.Fatal(err)
+	}
+	mustWrite(t, filepath.Join(archive, segment), string(wal))
+	if err := unix.Mkfifo(filepath.Join(archive, next), 0o600); err != nil { // the replay stays there
+		t.Fatal(err)
+	}
+	s := c.settings()
+	s.RecoveryConf = map[string]string{"restore_command": fmt.Sprintf("cp %s/%%f %%p", archive)}
+	c.configure(s)
+	c.must(postgres.Task{Kind: postgres.TaskLineage, Upstream: b.upstream()})
+	c.must(postgres.Task{Kind: postgres.TaskStart, Upstream: b.upstream()})
+	o := c.eventually("the replay of the archived segment", func(o postgres.Observation) bool {
+		return o.SQL != nil && o.SQL.Received != 0 && o.SQL.Replayed > o.SQL.Received && o.SQL.Replayed%(16<<20) == 0
+	})
+	if o.SQL.Receiver == nil || o.SQL.Timeline != 2 {
+		t.Errorf("timeline %d at %s, receiver %+v", o.SQL.Timeline, o.SQL.Replayed, o.SQL.Receiver)
+	}
+}
