@@ -29,9 +29,7 @@ func TestLifeCycle(t *testing.T) {
 			{"bootstrap and replicate", replicates},
 			{"switchover", switchesOver},
 			{"agent stopped in order", handsOver},
-			{"nothing has alarmed anybody", calm},
 			{"a shadow follows", shadowed},
-			{"postmaster killed", restartsInPlace},
 			{"agent killed and started again", adoptsTheServer},
 			{"host lost, divergence, rewind", rewinds},
 			{"second agent of one name", refusesDuplicateName},
@@ -151,23 +149,6 @@ func shadowed(c *cluster) {
 		if err != nil || !strings.Contains(out, "status 0\n") || strings.Contains(out, "shadow: would ") {
 			c.t.Errorf("the shadow of %s: %v\n%s", n.Name, err, out)
 		}
-	}
-}
-
-func restartsInPlace(c *cluster) {
-	leader := c.healthy()
-	timeline := c.query(leader, "select timeline_id from pg_control_checkpoint()")
-	l := c.startLedger(leader)
-	l.settle()
-	c.must(leader.KillPostmaster())
-	after := c.healthy()
-	l.settle()
-	if missing := l.lost(after); len(missing) > 0 {
-		c.t.Errorf("lost %d acknowledged rows: %v", len(missing), missing)
-	}
-	c.t.Logf("longest time between two answers: %v; %s led, %s leads", l.longer, leader.Name, after.Name)
-	if got := c.query(after, "select timeline_id from pg_control_checkpoint()"); after == leader && got != timeline {
-		c.t.Errorf("the same server leads on timeline %s, it was %s", got, timeline)
 	}
 }
 

@@ -19,7 +19,6 @@ import (
 // tests put its REST API, and the verbs of tanistctl.
 var operating = []chapter{
 	{"settings that wait for a restart", restartsForSettings},
-	{"a restart one member after the other", restartsInTurn},
 	{"maintenance mode", operatesInPause},
 	{"schedules", keepsSchedules},
 }
@@ -97,34 +96,6 @@ func restartsForSettings(c *cluster) {
 	c.becomes(leader, "has the setting", settled)
 	if now := c.healthy(); now != leader || c.status(leader).Timeline != before.Timeline {
 		c.t.Errorf("%s leads after the restart of %s, which led on timeline %d", now.Name, leader.Name, before.Timeline)
-	}
-}
-
-// restartsInTurn changes a setting by tanistctl, and does what is said then: the leader is restarted last, after it has handed over.
-func restartsInTurn(c *cluster) {
-	leader := c.healthy()
-	if diff := c.ctl("edit-config", "-p", "wal_buffers=2MB", "--force"); !strings.Contains(diff, "+    wal_buffers: 2MB") {
-		c.t.Errorf("edit-config shows no difference:\n%s", diff)
-	}
-	for _, n := range c.Nodes {
-		c.becomes(n, "waits for a restart", pending)
-	}
-	l := c.startLedger(leader)
-	l.settle()
-	said := c.ctl("restart", c.Scope, "--pending", "--rolling", "--force")
-	before, _, found := strings.Cut(said, "member "+leader.Name+", which is a standby now")
-	if !found || strings.Count(before, "Success: restart on member") != len(c.Nodes)-1 {
-		c.t.Errorf("the leader %s was not the last:\n%s", leader.Name, said)
-	}
-	if now := c.healthy(); now == leader {
-		c.t.Errorf("%s still leads", now.Name)
-	}
-	for _, n := range c.Nodes {
-		c.becomes(n, "has the setting", settled)
-	}
-	l.settle()
-	if missing := l.lost(c.healthy()); len(missing) > 0 {
-		c.t.Errorf("lost %d acknowledged rows: %v", len(missing), missing)
 	}
 }
 

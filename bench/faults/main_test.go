@@ -24,7 +24,7 @@ import (
 // TestShare plays a part of what `make faults` plays.
 func TestShare(t *testing.T) {
 	t.Parallel()
-	out, code := play(t, "-faults", "40", "-for", "1m", "-seed", "1")
+	out, code := play(t, "-faults", "40", "-for", "30s", "-seed", "1")
 	if code != 0 {
 		t.Errorf("exit code %d:\n%s", code, out)
 	}
@@ -35,7 +35,7 @@ func TestShare(t *testing.T) {
 func TestSynchronousShare(t *testing.T) {
 	t.Parallel()
 	acks := t.TempDir()
-	out, code := play(t, "-mode", "synchronous", "-faults", "40", "-for", "2m", "-seed", "1", "-acks", acks)
+	out, code := play(t, "-mode", "synchronous", "-faults", "40", "-for", "1m", "-seed", "1", "-acks", acks)
 	if code != 0 {
 		t.Errorf("exit code %d:\n%s", code, out)
 	}

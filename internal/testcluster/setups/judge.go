@@ -27,8 +27,8 @@ const (
 
 // judge returns the first point that does not hold, with the reason.
 func (s *setup) judge(ctx context.Context) (Point, error) {
-	if point, err := s.awaitHealed(ctx); err != nil {
-		return point, err
+	if err := s.awaitHealed(ctx); err != nil {
+		return Healed, err
 	}
 	if err := s.judgeRows(ctx); err != nil {
 		return Rows, err
@@ -43,8 +43,8 @@ func (s *setup) judge(ctx context.Context) (Point, error) {
 }
 
 // awaitHealed waits until clients commit, and all that follows the primary has caught up.
-func (s *setup) awaitHealed(ctx context.Context) (Point, error) {
-	return Healed, inOrder(ctx, s.awaitCommits, s.awaitStreaming, func(ctx context.Context) error {
+func (s *setup) awaitHealed(ctx context.Context) error {
+	return inOrder(ctx, s.awaitCommits, s.awaitStreaming, func(ctx context.Context) error {
 		if err := s.awaitChecks(ctx, Healed); err != nil {
 			return err
 		}
@@ -151,7 +151,9 @@ func (s *setup) awaitCommitsOrNotice(ctx context.Context) error {
 	committed := s.ledger.fromNow()
 	return s.await(ctx, "commits, or list to say why they stall", func(ctx context.Context) error {
 		if err := committed(ctx); err != nil {
-			return s.explained(ctx, err, "commits")
+			err = s.explained(ctx, err, "commits")
+			s.turn.faulty = s.turn.faulty || err == nil
+			return err
 		}
 		return nil
 	})

@@ -18,23 +18,26 @@ import (
 type Operation struct {
 	Name  string
 	About string
-	play  func(*setup, context.Context) error
+	turns turns
 }
+
+// turns are the parts of an operation. Each is judged.
+type turns []func(*setup, context.Context) error
 
 // Operations lists all operations. The join comes first; the others work in any order.
 func Operations() []Operation {
 	return []Operation{
-		{"join", "the last member is cloned", (*setup).join},
-		{"switchover", "to a standby, and back", (*setup).switchoverAndBack},
-		{"stop", "the leader's agent is stopped in order, and started later", (*setup).orderlyStop},
-		{"crash", "the leader's postmaster is killed", (*setup).crash},
-		{"lost-host", "the leader's host vanishes, and comes back after the failover", (*setup).loseHost},
-		{"restart-agents", "each agent is killed, and takes its server over", (*setup).restartAgents},
-		{"restart", "the leader's server is restarted in place", (*setup).restartLeader},
-		{"rolling-restart", "max_connections is raised, and all restart in turn", (*setup).rollingRestart},
-		{"reinit", "a standby gets a new copy", (*setup).reinit},
-		{"pause", "a standby is stopped by hand in maintenance mode", (*setup).pauseAndResume},
-		{"settings", "work_mem is changed", (*setup).changeSettings},
+		{"join", "the last member is cloned", turns{(*setup).join}},
+		{"switchover", "to a standby, and back", turns{(*setup).switchoverAway, (*setup).switchoverBack}},
+		{"stop", "the leader's agent is stopped in order, and started later", turns{(*setup).orderlyStop}},
+		{"crash", "the leader's postmaster is killed", turns{(*setup).crash}},
+		{"lost-host", "the leader's host vanishes, and comes back after the failover", turns{(*setup).loseHost}},
+		{"restart-agents", "each agent is killed, and takes its server over", turns{(*setup).restartAgents}},
+		{"restart", "the leader's server is restarted in place", turns{(*setup).restartLeader}},
+		{"rolling-restart", "max_connections is raised, and all restart in turn", turns{(*setup).rollingRestart}},
+		{"reinit", "a standby gets a new copy", turns{(*setup).reinit}},
+		{"pause", "a standby is stopped by hand in maintenance mode", turns{(*setup).pauseAndResume}},
+		{"settings", "work_mem is changed", turns{(*setup).changeSettings}},
 	}
 }
 
@@ -63,15 +66,10 @@ func (s *setup) join(ctx context.Context) error {
 	return inOrder(ctx, s.awaitStreaming, s.takeOver)
 }
 
-func (s *setup) switchoverAndBack(ctx context.Context) error {
-	first := s.turn.leader
-	if err := s.switchover(ctx, s.candidate(ctx)); err != nil {
-		return err
-	}
-	if _, err := s.awaitHealed(ctx); err != nil {
-		return fmt.Errorf("before the way back: %w", err)
-	}
-	return s.switchover(ctx, first)
+func (s *setup) switchoverAway(ctx context.Context) error { return s.switchover(ctx, s.candidate(ctx)) }
+
+func (s *setup) switchoverBack(ctx context.Context) error {
+	return s.switchover(ctx, s.turn.formerLeader)
 }
 
 func (s *setup) switchover(ctx context.Context, to *member) error {
@@ -128,7 +126,13 @@ func (s *setup) crash(ctx context.Context) error {
 	if err := m.KillPostmaster(); err != nil {
 		return err
 	}
-	return s.await(ctx, "a restart", m.restarted)
+	if err := s.await(ctx, "a restart", m.restarted); err != nil {
+		return err
+	}
+	if leader, err := s.awaitLeader(ctx, nil); err != nil || leader == m {
+		return err
+	}
+	return fmt.Errorf("%s has lost the leadership, although its server could be restarted", m.Name)
 }
 
 // restarted fails unless the server was started since the operation began, and admits clients.
@@ -236,7 +240,8 @@ func (s *setup) rollingRestart(ctx context.Context) error {
 			return fmt.Errorf("the rolling restart has reported success: %w", err)
 		}
 	}
-	return nil
+	_, err = s.awaitLeader(ctx, s.turn.leader) // it hands over, so that writes go on
+	return err
 }
 
 func (s *setup) reinit(ctx context.Context) error {

@@ -72,25 +72,38 @@ func Play(ctx context.Context, m Machine, script Script, logs string) (failure *
 	return nil, nil
 }
 
-// play plays one operation, and has it judged.
-func (s *setup) play(ctx context.Context, o Operation) (Point, error) {
+func (s *setup) play(ctx context.Context, o Operation) (point Point, err error) {
+	for _, act := range o.turns {
+		if point, err = s.playTurn(ctx, act); err != nil {
+			break
+		}
+	}
+	return point, err
+}
+
+// playTurn lets something happen, and has it judged.
+func (s *setup) playTurn(ctx context.Context, act func(*setup, context.Context) error) (Point, error) {
 	if err := s.beginTurn(); err != nil {
 		return Healed, err
 	}
 	defer s.turn.end()
-	for _, a := range s.around {
+	around := s.around
+	if s.predecessor != nil && s.turn.number == 1 {
+		around = nil // an open transaction or a failing archive would hold up the move
+	}
+	for _, a := range around {
 		if err := inOrder(ctx, a.before); err != nil {
 			return Healed, err
 		}
 	}
-	if err := o.play(s, ctx); err != nil {
+	if err := act(s, ctx); err != nil {
 		return Answered, err
 	}
 	var err error
 	if s.turn.leader, err = s.awaitLeader(ctx, nil); err != nil {
 		return Healed, err
 	}
-	for _, a := range s.around {
+	for _, a := range around {
 		if err := inOrder(ctx, a.after); err != nil {
 			return Healed, err
 		}

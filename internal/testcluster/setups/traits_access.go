@@ -67,7 +67,7 @@ func includedRules(s *setup) {
 }
 
 func addressCertificate(m *member) (*testcluster.TLSFiles, error) {
-	return m.s.Authority.Issue("server-"+m.Host, m.Host)
+	return m.s.Authority.Issue(m.Host, m.Host) // libpq 14 matches an address only as a name
 }
 
 func commonNameCertificate(m *member) (*testcluster.TLSFiles, error) {

@@ -27,6 +27,9 @@ func originTraits() []Trait {
 		"tls-common-name": "that release does not accept a Common Name",
 	}
 	first.excludes = maps.Clone(second.excludes)
+	for _, name := range []string{"standby-cluster", "slots", "receivewal", "subscriber"} {
+		first.excludes[name] = "0.1.0 has no standby clusters, and makes no permanent slots"
+	}
 	return []Trait{patroni, first, second}
 }
 

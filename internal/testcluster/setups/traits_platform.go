@@ -27,7 +27,12 @@ func storeTrait(kind testcluster.Kind) Trait {
 		Name:   string(kind),
 		About:  "the store; without such a trait it is etcd",
 		choice: "store",
-		apply:  func(s *setup) { s.options.Kind = kind },
+		apply: func(s *setup) {
+			s.options.Kind = kind
+			if kind == testcluster.ConsulStore {
+				s.set("ttl", 20) // the least that it grants
+			}
+		},
 	}
 }
 

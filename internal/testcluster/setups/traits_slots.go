@@ -72,7 +72,7 @@ func (s *setup) patch(ctx context.Context, change map[string]any) error {
 }
 
 func (s *setup) consumePhysical(slot string) {
-	s.checkSlot(slot, "restart_lsn", func(ctx context.Context) error {
+	s.checkPhysicalSlot(slot, func(ctx context.Context) error {
 		_, err := s.turn.leader.value(ctx, `select pg_replication_slot_advance(slot_name, '%[2]s')
 			from pg_replication_slots where slot_name = '%[1]s' and restart_lsn < '%[2]s'`, slot, s.turn.mark)
 		return err
@@ -89,14 +89,17 @@ func (s *setup) consumeLogical(slot string) {
 func (s *setup) checkLogicalSlot(slot string, consume step) {
 	s.parameter("wal_level", "logical")
 	s.atStart(func(ctx context.Context) error { return s.awaitSlot(ctx, slot) })
-	s.checkSlot(slot, "confirmed_flush_lsn", func(ctx context.Context) error {
-		// PostgreSQL's own copies begin at a record of running transactions, which is rare otherwise.
-		if s.postgres.Major >= 17 {
-			if err := s.turn.leader.exec(ctx, "select pg_log_standby_snapshot()"); err != nil {
-				return err
-			}
+	moves := s.slotMoves(slot, "confirmed_flush_lsn", consume)
+	s.check(Healed, "the slot "+slot+" to move", func(ctx context.Context) error {
+		err := moves(ctx)
+		if err == nil {
+			return nil
 		}
-		return inOrder(ctx, consume)
+		// A copy begins at a record of the running transactions, which comes only every 15 s.
+		if s.postgres.Major >= 16 {
+			return errors.Join(err, s.turn.leader.exec(ctx, "select pg_log_standby_snapshot()"))
+		}
+		return errors.Join(err, s.turn.leader.exec(ctx, "checkpoint"))
 	})
 	// A standby without the slot gets its file, which PostgreSQL reads only when it starts.
 	s.allowRestarts(func(m *member) int {
@@ -114,9 +117,13 @@ func (s *setup) awaitSlot(ctx context.Context, slot string) error {
 	})
 }
 
-// checkSlot demands that the slot moves on each member that may lead. consume may be nil.
-func (s *setup) checkSlot(slot, position string, consume step) {
-	s.check(Healed, "the slot "+slot+" to move", func(ctx context.Context) error {
+func (s *setup) checkPhysicalSlot(slot string, consume step) {
+	s.check(Healed, "the slot "+slot+" to move", s.slotMoves(slot, "restart_lsn", consume))
+}
+
+// slotMoves demands that the slot reaches the mark on each member that may lead. consume may be nil.
+func (s *setup) slotMoves(slot, position string, consume step) step {
+	return func(ctx context.Context) error {
 		if err := inOrder(ctx, consume); err != nil {
 			return err
 		}
@@ -136,8 +143,11 @@ func (s *setup) checkSlot(slot, position string, consume step) {
 			}
 		}
 		return nil
-	})
+	}
 }
+
+// slowConsumer is logged of a consumer that holds up a stop for half a second (guarantee C15).
+const slowConsumer = "disconnecting a replication client"
 
 // consumerDSN finds the primary among all members, and gives up a host that has vanished.
 func (s *setup) consumerDSN() string {
@@ -153,6 +163,7 @@ func (s *setup) consumerDSN() string {
 func receiveWAL(s *setup) {
 	const slot = "receivewal"
 	s.set("slots."+slot, physicalSlot())
+	s.allowWarning(slowConsumer)
 	var ended <-chan struct{}
 	s.atStart(func(ctx context.Context) error {
 		dir, err := s.MakeDir("received")
@@ -163,7 +174,7 @@ func receiveWAL(s *setup) {
 			"--directory", dir, "--slot", slot, "--synchronous", "--status-interval=1")
 		return err
 	})
-	s.checkSlot(slot, "restart_lsn", func(context.Context) error {
+	s.checkPhysicalSlot(slot, func(context.Context) error {
 		select {
 		case <-ended:
 			return errors.New("pg_receivewal has exited")

@@ -26,6 +26,7 @@ type subscription struct {
 
 func subscriber(s *setup) {
 	sub := &subscription{s: s}
+	s.allowWarning(slowConsumer)
 	s.atStart(func(ctx context.Context) error { return inOrder(ctx, sub.startServer, sub.publish) })
 	s.checkLogicalSlot(subscriberSlot, nil)
 	s.atStart(sub.subscribe)

@@ -11,11 +11,13 @@ import (
 	"path/filepath"
 )
 
-// turn is one operation on a set-up: what was there before, and what the operation says it may cost.
+// turn is one operation on a set-up, or a part of one:
+// what was there before, and what the operation says it may cost.
 type turn struct {
 	number       int
 	leader       *member // before the operation, and when it is judged, after it
-	formerLeader *member // before the operation
+	formerLeader *member // when the turn before began
+	firstLeader  *member // when this one began
 	before       map[*member]*snapshot
 	mark         string // a WAL position after the operation, which all must reach
 
@@ -44,7 +46,8 @@ func (s *setup) beginTurn() error {
 	s.turn = &turn{
 		number:       s.turn.number + 1,
 		leader:       leader,
-		formerLeader: leader,
+		formerLeader: s.turn.firstLeader,
+		firstLeader:  leader,
 		before:       map[*member]*snapshot{},
 		starts:       map[*member]int{},
 	}
