@@ -29,7 +29,8 @@ func (v *View) memberAs(state dcs.State) dcs.MemberData {
 		}
 	}
 	m.TanistWatchdog, m.TanistUnfenced = v.watchdogWord(), !v.Self.Fenced
-	if v.standby() && (v.Order != nil || !v.Shutdown.IsZero()) && v.Settings.Sync.On() { // it asks to be released from synchronous duty
+	leaves := v.Order != nil && v.other() != nil || v.standby() && !v.Shutdown.IsZero()
+	if leaves && v.Settings.Sync.On() { // it asks to be released from synchronous duty
 		m.Tags = with(m.Tags, "nosync", any(true))
 	}
 	if v.memberPaused() && !v.changing() {

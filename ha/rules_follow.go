@@ -442,7 +442,7 @@ func followSlots(now time.Time, v *View) Verdict {
 		return pass("a restart to copy logical slots did not help")
 	}
 	why := "restarting to copy the leader's logical slots: " + strings.Join(missing, ", ")
-	if v.syncDuty() { // an order lets the leader replace this standby first
+	if v.Settings.Sync.On() { // with an order, the leader does not count on this standby
 		return v.restart(now, Order{}, why)
 	}
 	return act(why,

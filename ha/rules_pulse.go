@@ -284,7 +284,7 @@ func pulseLoad(now time.Time, v *View) Verdict {
 		return act("replication slots follow the positions in member keys", LoadCluster{}) // no hint may tell of them
 	case s.Known && !s.Stale && !s.Drifted:
 		return pass("nothing has changed")
-	case s.Known && !s.Urgent && v.before(now, s.Sent.Add(calmLoops*v.Settings.LoopWait)):
+	case s.Known && !s.Urgent && v.before(now, s.Sent.Add(min(calmLoops, drift)*v.Settings.LoopWait)):
 		return pass("what has changed can wait")
 	case s.Known && !s.Stale && v.before(now, s.Sent.Add(drift*v.Settings.LoopWait)):
 		return pass("only members' positions have changed")

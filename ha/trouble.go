@@ -1,6 +1,10 @@
 package ha
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/tanist-ha/tanist/postgres"
+)
 
 // troubles are the rules that decide only when something has failed. Others may report a failure in their sentence.
 var troubles = map[RuleID]bool{
@@ -24,10 +28,10 @@ func (v *View) trouble(r Reason) bool {
 		return v.Handover != nil && v.Handover.Best != 0
 	}
 	faults := []string{v.Problem, v.Local.StartProblem, v.Fence.Problem, v.Watchdog.Problem, archiveTooSlow, standbyLost}
-	if v.LastTask != nil && v.LastTask.Fault != nil {
+	if v.LastTask != nil && v.LastTask.Fault != nil && v.LastTask.Task.Kind != postgres.TaskLineage {
 		faults = append(faults, v.LastTask.Fault.Text)
 	}
-	if v.Rejoin.Tries == 0 || v.Rejoin.Tries > 2 { // a leader that starts does not answer at once
+	if v.Rejoin.Tries == 0 || v.Rejoin.Tries > 2 { // a leader that starts or stops does not answer at once
 		faults = append(faults, v.Rejoin.Problem)
 	}
 	for _, f := range faults {

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/tanist-ha/tanist/postgres"
 )
 
 // What fails over and over is told once, as a warning, and again after a while; the way out of it, and what fails next, are told at once.
@@ -51,4 +53,17 @@ func TestTeller(t *testing.T) {
 	told("another failure, and the way out", "WARN follow.start, INFO follow.idle")
 	attempt(1)
 	told("anew", "INFO follow.start, INFO task.running, WARN follow.start")
+}
+
+// A leader that is stopped for a switchover refuses the comparison. That is a warning only if it lasts.
+func TestFailedComparisonIsNoTroubleAtFirst(t *testing.T) {
+	const refusal = "the database system is shutting down"
+	var v View
+	v.LastTask = &TaskOutcome{Task: postgres.Task{Kind: postgres.TaskLineage}, Fault: &Fault{Text: refusal}}
+	for tries, want := range map[int]bool{1: false, 3: true} {
+		v.Rejoin = Rejoin{Tries: tries, Problem: refusal}
+		if got := v.trouble(Reason{Rule: "follow.lineage", Text: "not compared: " + refusal}); got != want {
+			t.Errorf("after %d tries: %t", tries, got)
+		}
+	}
 }

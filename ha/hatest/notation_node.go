@@ -144,6 +144,8 @@ func readStore(s *situation, w *words) {
 			t.Stale = true
 		case "urgent":
 			t.Stale, t.Urgent = true, true
+		case "drifted": // a member key was written, and the hint does not say what
+			t.Drifted = true
 		case "tried":
 			t.Tried = w.time()
 		case "failed":

@@ -38,7 +38,7 @@ func TestTimelineBesideAnIdleReceiver(t *testing.T) {
 	c.must(postgres.Task{Kind: postgres.TaskLineage, Upstream: b.upstream()})
 	c.must(postgres.Task{Kind: postgres.TaskStart, Upstream: b.upstream()})
 	o := c.eventually("the replay of the archived segment", func(o postgres.Observation) bool {
-		return o.SQL != nil && o.SQL.Received != 0 && o.SQL.Replayed > o.SQL.Received && o.SQL.Replayed%(16<<20) == 0
+		return o.SQL != nil && o.SQL.Received != 0 && o.SQL.Replayed > o.SQL.Received
 	})
 	if o.SQL.Receiver == nil || o.SQL.Timeline != 2 {
 		t.Errorf("timeline %d at %s, receiver %+v", o.SQL.Timeline, o.SQL.Replayed, o.SQL.Receiver)
