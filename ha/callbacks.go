@@ -86,7 +86,8 @@ func (c callbackState) wentDown(v *View) ([]Notification, callbackState) {
 
 // changing reports whether a task is under way that changes what callbacks tell.
 func (v *View) changing() bool {
-	return v.Task != nil && v.Task.Task.Kind != postgres.TaskCheckpoint && v.Task.Task.Kind != postgres.TaskLineage
+	return v.Task != nil && v.Task.Task.Kind != postgres.TaskCheckpoint && v.Task.Task.Kind != postgres.TaskLineage &&
+		!touchesOnlyConnections(v.Task.Task.Kind)
 }
 
 // notify is what is told of action, with the user's command if there is one.

@@ -71,6 +71,9 @@ func (e Commanded) fold(now time.Time, v *View) {
 	if _, ok := e.Command.(Refresh); ok {
 		v.Store.Stale, v.Store.Urgent = true, true
 	}
+	if _, ok := e.Command.(CheckStream); ok {
+		v.Local.Prompted = now
+	}
 }
 
 func (e CommandDropped) fold(_ time.Time, v *View) { v.dropCommand(e.ID) }

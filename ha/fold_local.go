@@ -221,6 +221,10 @@ func foldTaskBegun(now time.Time, v *View, a RunTask) {
 		}
 	case postgres.TaskOpen:
 		v.Initialize.Opened = true
+	case postgres.TaskEndSender:
+		for _, name := range a.Task.Receivers {
+			v.peer(name, func(p *PeerView) { p.SenderEnded = now })
+		}
 	case postgres.TaskPromote, postgres.TaskStart:
 		if p := v.Local.Obs.Postmaster; a.Task.Kind == postgres.TaskPromote && p != nil {
 			v.Local.PromotionAsked = *p

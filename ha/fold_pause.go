@@ -51,6 +51,8 @@ func (v *View) changesOver() bool {
 		return true
 	case t == nil:
 		return v.hasData() && !v.running()
+	case touchesOnlyConnections(t.Task.Kind):
+		return false
 	}
 	return t.Task.Kind != postgres.TaskCheckpoint && t.Task.Kind != postgres.TaskLineage && t.Task.Kind != postgres.TaskFollow
 }

@@ -70,6 +70,8 @@ func (v *View) asked(a Action) string {
 	switch a := a.(type) {
 	case PollPeer:
 		name = a.Member.Name
+	case PromptPeer:
+		name = a.Member.Name
 	case AwaitPeer:
 		name = a.Member.Name
 	}

@@ -196,7 +196,7 @@ func (v *View) deadline(now time.Time, a Action) time.Time {
 			return now.Add(primaryTimeout) // a hung server has to be told from a working one (safety section 12)
 		}
 		return now.Add(observeTimeout)
-	case PollPeer:
+	case PollPeer, PromptPeer:
 		return now.Add(pollTimeout)
 	case AwaitPeer:
 		return now.Add(awaitTimeout)
@@ -209,7 +209,7 @@ func (v *View) deadline(now time.Time, a Action) time.Time {
 	case EnsureSlots:
 		return now.Add(slotsTimeout)
 	case RunTask:
-		if a.Task.Kind == postgres.TaskLineage {
+		if a.Task.Kind == postgres.TaskLineage || touchesOnlyConnections(a.Task.Kind) {
 			return now.Add(slotsTimeout)
 		}
 		return time.Time{}

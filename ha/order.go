@@ -117,7 +117,7 @@ func (v *View) engaged() string {
 		return string(v.Order.What)
 	case v.Handover != nil:
 		return string(v.Handover.Why)
-	case t == nil:
+	case t == nil || touchesOnlyConnections(t.Task.Kind):
 		return ""
 	case t.Task.Kind == postgres.TaskCheckpoint || t.Task.Kind == postgres.TaskLineage || t.Task.Kind == postgres.TaskFollow:
 		return ""

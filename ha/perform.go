@@ -104,6 +104,8 @@ func (n *Node) perform(ctx context.Context, r Request) Event {
 		return TaskDone{ID: r.ID, Outcome: out, Fault: faultOf(err)}
 	case PollPeer:
 		return PeerAnswered{ID: r.ID, Sent: r.Sent, Answer: n.poll(ctx, a)}
+	case PromptPeer:
+		return PeerAnswered{ID: r.ID, Sent: r.Sent, Answer: n.prompt(ctx, a)}
 	case AwaitPeer:
 		answer, err := n.cfg.Peers.Await(ctx, a.Member, a.LSN)
 		if err != nil {

@@ -24,7 +24,7 @@ func StandardRules() *Rulebook {
 		{Name: "empty", Applies: isEmpty, Rules: emptyRules, local: true},
 		{Name: "wiped", Applies: wiped, Rules: wipedRules, Paused: every},
 		{Name: "paused", Applies: pausedNow, Rules: pausedRules, Paused: every},
-		{Name: "sync", Applies: syncNow, Rules: syncRules, Beside: true, Paused: except("sync.promote")},
+		{Name: "sync", Applies: syncNow, Rules: syncRules, Beside: true, Paused: except("sync.promote", "sync.old-sender", "sync.prompt")},
 		{Name: "remote", Applies: followsRemote, Rules: remoteRules, Paused: except("remote.demote")},
 		{Name: "leader", Applies: holdsKey, Rules: slices.Concat(leaderRules, leadingRules), Paused: these("leader.system-id", "leader.not-ready",
 			"leader.request-failed", "leader.request-odd", "leader.config", "leader.history", "leader.checkpoint", "leader.catch-up", "leader.idle")},

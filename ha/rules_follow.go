@@ -27,6 +27,7 @@ var followRules = []Rule{
 	{"follow.not-ready", followNotReady},
 	{"follow.starved", followStarved},
 	{"follow.upstream", followUpstream},
+	{"follow.reconnect", followReconnect},
 	{"follow.stuck", followStuck},
 	{"follow.slots", followSlots},
 	{"follow.sync-names", followSyncNames},

@@ -349,7 +349,7 @@ func pulseAnswer(now time.Time, v *View) Verdict {
 	rest := pass("nobody waits for an answer")
 	for _, c := range v.Commands {
 		switch cmd := c.Command.(type) {
-		case Look:
+		case Look, CheckStream:
 			if !v.Local.Sent.Before(c.At) {
 				return act("a fresh observation was requested", Reply{Command: c.ID})
 			}

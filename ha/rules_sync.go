@@ -14,6 +14,8 @@ var syncRules = []Rule{
 	{"sync.keep", beside(LaneStore, syncKeep)},
 	{"sync.look", beside(LaneObserve, syncLook)},
 	{"sync.open", syncOpen},
+	{"sync.old-sender", beside(LanePostgres, syncOldSender)},
+	{"sync.prompt", beside(LanePeer, syncPrompt)},
 }
 
 func syncNow(_ time.Time, v *View) (bool, string) {
@@ -93,6 +95,9 @@ func syncKeep(now time.Time, v *View) Verdict {
 	}
 	if names := v.returning(now); len(names) > 0 {
 		return pass("the server was just started, and " + names.String() + " may come back in a moment")
+	}
+	if name := v.reconnecting(now); name != "" {
+		return pass(name + " is about to reconnect")
 	}
 	d := v.syncStep(synchronous.Next(v.syncState(), v.syncWish()))
 	if d.matched && v.Store.Urgent {

@@ -235,6 +235,9 @@ type LocalView struct {
 	Archived       bool      // what the server has left to archive was archived, or given up, since it ran last
 	ArchiveProblem string    // why the archive lacks part of our WAL; "": nothing is known to be missing
 
+	// Prompted is when the leader last reported that our stream stands still.
+	Prompted time.Time `json:",omitzero"`
+
 	// StoppedFor is when the server was last stopped for each kind of ailment. It is never changed in place.
 	StoppedFor map[postgres.AilmentKind]time.Time `json:",omitempty"`
 }
@@ -330,6 +333,8 @@ type PeerView struct {
 	Seen        time.Time `json:",omitzero"` // when its server was observed, if that was before it was asked
 	Steady      time.Time `json:",omitzero"` // since when its answers have had the same position
 	Undecided   time.Time `json:",omitzero"` // since when it has answered without an exact position
+	Prompted    time.Time `json:",omitzero"` // when it was last told that its stream stands still
+	SenderEnded time.Time `json:",omitzero"` // when we last ended a WAL sender that it had given up
 }
 
 // FenceView is the guard as it has acknowledged.

@@ -138,6 +138,9 @@ type Receiver struct {
 	Host     string
 	Port     int
 	Slot     string
+	// Silent says that it waits for its sender, and has had no message for two seconds. That is
+	// normal while the upstream writes nothing.
+	Silent bool `json:",omitempty"`
 }
 
 // Sender is one row of pg_stat_replication.
@@ -145,6 +148,8 @@ type Sender struct {
 	User, Application, ClientAddr, State, SyncState string
 	SyncPriority                                    int
 	Flush, Replay                                   LSN
+
+	PID int `json:",omitempty"` // 0: unknown
 }
 
 // Slot is one row of pg_replication_slots.

@@ -41,6 +41,11 @@ const (
 	// TaskArchive archives what a server that is down has left to archive, as far as it belongs to Lineage: it runs archive_command until nothing is
 	// left, or the task is cancelled.
 	TaskArchive TaskKind = "archive"
+	// TaskReconnect ends a silent WAL receiver, so that PostgreSQL starts a new one. It does nothing
+	// unless a new connection shows that Upstream has more WAL.
+	TaskReconnect TaskKind = "reconnect"
+	// TaskEndSender ends the WAL sender Sender, if its flush position is still End.
+	TaskEndSender TaskKind = "end sender"
 )
 
 // Task is one order to the server.
@@ -104,6 +109,8 @@ type Task struct {
 	CopyFrom *Upstream `json:",omitempty"`
 	// OwnArchive is a restore_command that a rewind tries before that of the settings, which may read another cluster's archive.
 	OwnArchive string `json:",omitempty"`
+	// Sender is the process id of the WAL sender to end. Receivers names its member.
+	Sender int `json:",omitempty"`
 }
 
 // Upstream is a server to clone, stream or rewind from.

@@ -16,7 +16,8 @@ type route struct {
 // routeTable lists the routes; docs/rest.md shows it.
 func routeTable() []route {
 	table := []route{
-		{"GET", "patroni", false, "Status of this node, on one fresh observation. `?wait_lsn=X` answers when the position has reached X, or after one second.", (*Handler).getPatroni},
+		{"GET", "patroni", false, "Status of this node, on one fresh observation. `?wait_lsn=X` answers when the position has reached X, or after one second. " +
+			"With `?check_stream=1` a standby reconnects if it finds its stream stalled.", (*Handler).getPatroni},
 		{"GET", "cluster", false, "Members with roles, positions and lags, read from the store.", (*Handler).getCluster},
 		{"GET", "history", false, "Timeline switches: `[[timeline, position, reason, time, new leader], …]`.", (*Handler).getHistory},
 		{"GET", "config", false, "Dynamic configuration; 502 if there is none.", (*Handler).getConfig},

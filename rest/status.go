@@ -22,6 +22,9 @@ const (
 func (h *Handler) getPatroni(w http.ResponseWriter, r *http.Request) {
 	var command ha.CommandFor[ha.LookReply] = ha.Look{}
 	timeout := lookTimeout
+	if query(r.URL.RawQuery).get("check_stream") != "" {
+		command = ha.CheckStream{}
+	}
 	if asked := query(r.URL.RawQuery).get("wait_lsn"); asked != "" {
 		lsn, ok := parseLSN(asked)
 		if !ok {

@@ -21,11 +21,12 @@ var (
 		ha.WriteInitialize{}, ha.DropInitialize{}, ha.WriteConfig{}, ha.ClearFailover{}, ha.WriteHistory{}, ha.RunTask{}, ha.CancelTask{},
 		ha.GiveUpRequest{},
 		ha.KillServer{}, ha.Observe{}, ha.Configure{}, ha.EnsureSlots{}, ha.PollPeer{}, ha.AwaitPeer{}, ha.AskFailsafe{}, ha.ArmFence{}, ha.DisarmFence{},
-		ha.CheckWatchdog{}, ha.ArmWatchdog{}, ha.DisarmWatchdog{},
+		ha.CheckWatchdog{}, ha.ArmWatchdog{}, ha.DisarmWatchdog{}, ha.PromptPeer{},
 		ha.EndHandover{}, ha.ForgetClaim{}, ha.WriteSync{}, ha.WriteEvent{}, ha.SetSyncNames{}, ha.SetOrder{}, ha.ScheduleRestart{}, ha.Reply{}, ha.Quit{},
 	)
 	commands = index[ha.Command](
 		ha.Look{}, ha.Refresh{}, ha.Await{}, ha.Failsafe{}, ha.Restart{}, ha.CancelRestart{}, ha.Reinitialize{},
+		ha.CheckStream{},
 	)
 
 	unions = map[reflect.Type]map[string]reflect.Type{

@@ -270,6 +270,8 @@ func (a *agent) begin(r ha.Request) {
 		w.eng.After(time.Millisecond, func() { a.deliver(ha.SlotsEnsured{ID: r.ID}) })
 	case ha.PollPeer:
 		w.poll(a, r, x.Member, 0)
+	case ha.PromptPeer:
+		w.poll(a, r, x.Member, 0)
 	case ha.AwaitPeer:
 		w.poll(a, r, x.Member, x.LSN)
 	case ha.ArmFence:

@@ -186,6 +186,10 @@ func readPeer(s *situation, w *words) {
 			a.NoData = true
 		case "gave-up":
 			a.GaveUp = "it could not start"
+		case "prompted": // when it was asked
+			p.Sent, p.Prompted = p.AskedAt, p.AskedAt
+		case "sender-ended":
+			p.SenderEnded = w.time()
 		case "not-streaming":
 			a.NotStreaming = true
 		case "nofailover":

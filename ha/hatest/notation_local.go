@@ -186,6 +186,10 @@ func (s *situation) localState(x string, w *words) bool {
 		s.v.Local.Starved, o.SQL.ReplayPaused, o.Lacks = w.time(), true, map[string][2]int{"max_connections": {100, 200}}
 	case "refuses": // it lets clients in, but not the agent
 		o.SQL, o.SQLError, o.Refused = nil, "sorry, too many clients already", true
+	case "silent-stream": // it has replayed all, and its receiver gets nothing
+		o.SQL.Receiver.Silent, o.SQL.AwaitsWAL = true, true
+	case "prompted":
+		s.v.Local.Prompted = w.time()
 	case "streaming":
 		o.SQL.Receiver = &postgres.Receiver{Status: "streaming", Timeline: o.SQL.Timeline, Port: 5432}
 	default:

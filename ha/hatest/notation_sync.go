@@ -47,10 +47,15 @@ func readSender(s *situation, w *words) {
 	}
 	x := postgres.Sender{Application: name, State: "streaming", Flush: sql.Flush}
 	for w.more() {
-		if word := w.next(); word != "lsn" {
+		switch word := w.next(); word {
+		case "lsn":
+			x.Flush = w.lsn()
+		case "stalled": // TIME: since when commits have waited for it
+			x.PID, x.SyncPriority, sql.CommitsWait = 200, 1, true
+			s.v.Standbys = map[string]ha.StandbyProgress{name: {Flush: x.Flush, Since: w.time(), Lacks: sql.Flush}}
+		default:
 			w.unknown(word)
 		}
-		x.Flush = w.lsn()
 	}
 	sql.Senders = append(sql.Senders, x)
 }

@@ -55,6 +55,10 @@ func (i *Instance) Run(ctx context.Context, t postgres.Task, phase func(postgres
 		err = i.archiver.Archive(ctx, t, phase)
 	case postgres.TaskCheckpoint:
 		err = i.checkpoint(ctx)
+	case postgres.TaskReconnect:
+		err = i.reconnect(ctx, t)
+	case postgres.TaskEndSender:
+		err = i.endSender(ctx, t)
 	default:
 		err = errors.New("unknown task")
 	}

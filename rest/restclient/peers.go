@@ -29,6 +29,13 @@ func (c *Client) Poll(ctx context.Context, members []dcs.Member) []ha.PeerAnswer
 	return answers
 }
 
+var _ ha.Prompter = (*Client)(nil)
+
+// Prompt implements ha.Prompter. Patroni and earlier releases answer as to a poll.
+func (c *Client) Prompt(ctx context.Context, m dcs.Member) ha.PeerAnswer {
+	return c.poll(ctx, m, "check_stream=1")
+}
+
 // awaitPause is the shortest time between two questions about a position; members of Patroni are polled with it.
 const awaitPause = 100 * time.Millisecond
 

@@ -28,7 +28,8 @@ const factsQuery = `SELECT rec.y,
  current_setting('server_version_num'), extract(epoch FROM pg_postmaster_start_time()),
  current_setting('synchronous_standby_names'),
  (SELECT json_agg(json_build_object('User', usename, 'Application', application_name, 'ClientAddr', host(client_addr),
-   'State', state, 'SyncState', sync_state, 'SyncPriority', sync_priority, 'Flush', flush_lsn, 'Replay', replay_lsn))
+   'State', state, 'SyncState', sync_state, 'SyncPriority', sync_priority, 'Flush', flush_lsn, 'Replay', replay_lsn,
+   'PID', pid))
   FROM pg_stat_replication),
  (SELECT json_agg(json_build_object('Name', slot_name, 'Physical', slot_type = 'physical', 'Active', active,
    'RestartLSN', restart_lsn, 'WALStatus', wal_status, 'Database', database, 'Plugin', plugin, 'HoldsRows', xmin IS NOT NULL,
@@ -44,10 +45,18 @@ const factsQuery = `SELECT rec.y,
    - coalesce(current_setting('reserved_connections', true)::int, 0),
   'ArchiveFailed', (SELECT last_failed_wal FROM pg_stat_archiver WHERE last_failed_time > coalesce(last_archived_time, '-infinity')),
   'BadPages', (SELECT sum(checksum_failures) FROM pg_stat_database)),
- rec.y AND EXISTS (SELECT FROM pg_stat_activity
-  WHERE backend_type = 'startup' AND wait_event IN ('RecoveryWalStream', 'RecoveryRetrieveRetryInterval')),
+ rec.y AND ` + AwaitsWAL + `, ` + ReceiverIsSilent + `,
  CASE WHEN NOT rec.y AND ` + commitsWait + ` THEN txid_current() END
 FROM (SELECT pg_is_in_recovery() AS y) rec LEFT JOIN pg_stat_get_wal_receiver() r ON true`
+
+// AwaitsWAL is true while a standby has replayed all that it has, and asks for more.
+const AwaitsWAL = `EXISTS (SELECT FROM pg_stat_activity
+ WHERE backend_type = 'startup' AND wait_event IN ('RecoveryWalStream', 'RecoveryRetrieveRetryInterval'))`
+
+// ReceiverIsSilent is postgres.Receiver.Silent for the row r of pg_stat_wal_receiver. A receiver
+// that waits for its disk is not silent.
+const ReceiverIsSilent = `(r.last_msg_receipt_time < now() - interval '2 s'
+ AND EXISTS (SELECT FROM pg_stat_activity a WHERE a.pid = r.pid AND a.wait_event = 'WalReceiverMain'))`
 
 // commitsWait is true while a commit waits for a standby. That also proves that the checkpointer knows
 // of a list, which is all that it has to know: a long checkpoint then holds up no change of the list.
@@ -120,7 +129,7 @@ func (e *Observer) query(ctx context.Context, kept bool) ([][]*string, error) {
 	return e.conn.Query(ctx, "EXECUTE tanist_facts")
 }
 
-const factsColumns = 26
+const factsColumns = 27
 
 func (e *Observer) readFacts(ctx context.Context, of *process.Run, rows [][]*string) (*postgres.SQLFacts, error) {
 	if len(rows) != 1 || len(rows[0]) != factsColumns {
@@ -155,7 +164,7 @@ func (e *Observer) readFacts(ctx context.Context, of *process.Run, rows [][]*str
 	e.loaded, f.Restores = r.Text(), r.Bool()
 	f.SyncSettled = r.Bool()
 	r.JSON(&f.Health)
-	f.AwaitsWAL = r.Bool()
+	f.AwaitsWAL, rcv.Silent = r.Bool(), r.Bool()
 	f.CommitsWait = r.Text() != ""
 	if r.Err != nil {
 		return nil, fmt.Errorf("read facts: %w", r.Err)
@@ -177,14 +186,14 @@ func (e *Observer) readFacts(ctx context.Context, of *process.Run, rows [][]*str
 func readSenders(r *answer.Row, f *postgres.SQLFacts) {
 	var senders []struct {
 		User, Application, ClientAddr, State, SyncState string
-		SyncPriority                                    int
+		SyncPriority, PID                               int
 		Flush, Replay                                   string
 	}
 	r.JSON(&senders)
 	for _, s := range senders {
 		f.Senders = append(f.Senders, postgres.Sender{
 			User: s.User, Application: s.Application, ClientAddr: s.ClientAddr, State: s.State, SyncState: s.SyncState,
-			SyncPriority: s.SyncPriority, Flush: r.Parse(s.Flush), Replay: r.Parse(s.Replay),
+			SyncPriority: s.SyncPriority, Flush: r.Parse(s.Flush), Replay: r.Parse(s.Replay), PID: s.PID,
 		})
 	}
 }

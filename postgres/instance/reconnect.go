@@ -1,0 +1,142 @@
+package instance
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/tanist-ha/tanist/internal/answer"
+	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/look"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
+)
+
+const (
+	// resignal is the time between two signals to a process that is to end or to wake up.
+	resignal = 200 * time.Millisecond
+	// wakeFor is how long a standby is woken to connect, while the old sender may hold its slot.
+	wakeFor = 2 * time.Second
+)
+
+// reconnect carries out TaskReconnect.
+func (i *Instance) reconnect(ctx context.Context, t postgres.Task) error {
+	if t.Upstream == nil {
+		return errors.New("no upstream is specified")
+	}
+	upstream, err := i.openUpstream(ctx, t.Upstream)
+	if err != nil {
+		return fmt.Errorf("connect to %s for replication: %w", t.Upstream.Name, err)
+	}
+	id, err := answer.Identify(ctx, upstream)
+	answer.Close(upstream)
+	if err != nil {
+		return err
+	}
+	conn, err := i.door.Connect(ctx, session.Short)
+	if err != nil {
+		return fmt.Errorf("connect: %w", err)
+	}
+	defer answer.Close(conn)
+	receiver, err := askPID(ctx, conn, fmt.Sprintf(
+		"SELECT pid FROM pg_stat_wal_receiver r WHERE flushed_lsn < '%s' AND %s AND %s",
+		id.LSN, look.ReceiverIsSilent, look.AwaitsWAL))
+	if err != nil || receiver == 0 {
+		return err
+	}
+	if err := i.endChild(ctx, receiver); err != nil {
+		return fmt.Errorf("end the WAL receiver: %w", err)
+	}
+	return i.wakeUntilStreaming(ctx, conn)
+}
+
+// wakeUntilStreaming cuts wal_retrieve_retry_interval short for a while. After that, PostgreSQL
+// keeps trying by itself.
+func (i *Instance) wakeUntilStreaming(ctx context.Context, conn postgres.Conn) error {
+	const waiting = `SELECT pid FROM pg_stat_activity WHERE backend_type = 'startup'
+ AND NOT EXISTS (SELECT FROM pg_stat_wal_receiver)`
+	pause, end := proc.Pace{Next: resignal, Limit: resignal}, time.Now().Add(wakeFor)
+	for pause.Wait(ctx, nil) && time.Now().Before(end) {
+		pid, err := askPID(ctx, conn, waiting)
+		if err != nil || pid == 0 {
+			return err
+		}
+		startup, err := i.openChild(pid)
+		if err == nil {
+			err = startup.Signal(unix.SIGHUP)
+			startup.Close()
+		}
+		if err != nil {
+			return fmt.Errorf("wake the startup process: %w", err)
+		}
+	}
+	return nil
+}
+
+// endSender carries out TaskEndSender.
+func (i *Instance) endSender(ctx context.Context, t postgres.Task) error {
+	conn, err := i.door.Connect(ctx, session.Short)
+	if err != nil {
+		return fmt.Errorf("connect: %w", err)
+	}
+	defer answer.Close(conn)
+	sender, err := askPID(ctx, conn,
+		fmt.Sprintf("SELECT pid FROM pg_stat_replication WHERE pid = %d AND flush_lsn = '%s'", t.Sender, t.End))
+	if err != nil || sender == 0 {
+		return err
+	}
+	return i.endChild(ctx, sender)
+}
+
+// askPID runs a query for one process; 0: there is none.
+func askPID(ctx context.Context, conn postgres.Conn, query string) (int, error) {
+	rows, err := conn.Query(ctx, query)
+	if err != nil {
+		return 0, fmt.Errorf("query the replication processes: %w", err)
+	}
+	if len(rows) == 0 {
+		return 0, nil
+	}
+	row := &answer.Row{Cols: rows[0]}
+	pid := row.Int()
+	return pid, row.Err
+}
+
+// openChild opens a process of the running server.
+func (i *Instance) openChild(pid int) (*proc.Handle, error) {
+	h, err := proc.Open(pid)
+	if err != nil {
+		return nil, err
+	}
+	r := i.server.Running()
+	if p, err := proc.Read(pid); err != nil || r == nil || p.Parent != r.ID.PID {
+		h.Close()
+		return nil, fmt.Errorf("process %d does not belong to the server: %w", pid, unix.ESRCH)
+	}
+	return h, nil
+}
+
+// endChild ends a process of the server in order, and waits for that. One signal is not enough for
+// a WAL sender with a full socket: it would wait to send its last message.
+func (i *Instance) endChild(ctx context.Context, pid int) error {
+	h, err := i.openChild(pid)
+	if errors.Is(err, unix.ESRCH) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer h.Close()
+	for pause := (proc.Pace{Next: 5 * time.Millisecond, Limit: resignal}); h.Alive(); {
+		if err := h.Signal(unix.SIGTERM); err != nil && !errors.Is(err, unix.ESRCH) {
+			return fmt.Errorf("signal process %d: %w", pid, err)
+		}
+		if !pause.Wait(ctx, nil) {
+			return fmt.Errorf("process %d does not end: %w", pid, context.Cause(ctx))
+		}
+	}
+	return nil
+}
