@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/tanist-ha/tanist/postgres"
 )
 
 // Whom a standby streams from is the agent's to say. ALTER SYSTEM SET primary_conninfo, or primary_slot_name, wins over that unnoticed: the
@@ -29,6 +31,8 @@ func (v *View) streamsElsewhere() string {
 	}
 	r := v.Local.Obs.SQL.Receiver
 	switch {
+	case v.Local.Obs.SQL.UpstreamChanged:
+		return "another upstream or none"
 	case r == nil || r.Status != "streaming" || r.Host == "":
 		return ""
 	case u != nil && !u.NoStream && slices.Contains(strings.Split(u.Host, ","), r.Host) && r.Port == u.Port && r.Slot == u.Slot:
@@ -42,5 +46,32 @@ func (v *View) streamsElsewhere() string {
 // misled reports whether the server has to be told again whom to follow.
 func (v *View) misled() bool {
 	e := &v.Local.Elsewhere
-	return e.From != "" && !e.Corrected && !v.Local.Sent.Before(e.Since.Add(elsewherePatience))
+	return v.signalGone() || e.From != "" && !e.Corrected && !v.Local.Sent.Before(e.Since.Add(elsewherePatience))
+}
+
+// misledBy says what somebody did to a standby that is misled.
+func (v *View) misledBy() string {
+	if v.signalGone() {
+		return "somebody has deleted standby.signal"
+	}
+	return "somebody has made this standby stream from " + v.Local.Elsewhere.From
+}
+
+// signalGone reports whether a standby has lacked standby.signal for a while. It would come up
+// writable after a restart by hand, and PostgreSQL would end at its promotion. A promotion deletes
+// the file itself, so nothing is done in maintenance mode, where people may promote.
+func (v *View) signalGone() bool {
+	since := v.Local.NoSignal
+	return !since.IsZero() && !v.paused() && v.Local.Sent.Sub(since) >= elsewherePatience
+}
+
+// foldSignal notes since when a standby that we configured streams without standby.signal.
+func foldSignal(v *View) {
+	switch l := &v.Local; {
+	case !v.standby() || l.Obs.Standby || l.Obs.DataDir != postgres.DataDirReady || !l.UpstreamSet ||
+		l.Obs.SQL.Receiver == nil: // a promotion ends the receiver first
+		l.NoSignal = time.Time{}
+	case l.NoSignal.IsZero():
+		l.NoSignal = l.Sent
+	}
 }

@@ -36,6 +36,7 @@ func (e Observed) fold(now time.Time, v *View) {
 	foldStreaming(now, v)
 	foldStalled(now, v, old.Obs.SQL)
 	foldElsewhere(now, v)
+	foldSignal(v)
 	foldSilent(now, v)
 	foldLowerBound(now, v)
 	foldIncapable(now, v)
@@ -284,6 +285,7 @@ func (e TaskDone) fold(now time.Time, v *View) {
 			v.Local.Disturbed = now // it may be open all the same: a look tells
 		}
 	case postgres.TaskFollow:
+		v.Local.NoSignal = time.Time{}
 		v.Local.Upstream, v.Local.UpstreamSet, v.Local.Elsewhere.Corrected = t.Task.Upstream, e.Fault == nil, v.Local.Elsewhere.From != ""
 		if !v.Rejoin.Answers.IsZero() {
 			v.Rejoin.Answers = now

@@ -50,7 +50,7 @@ type Node struct {
 	logged int // decisions of the machine's history that the teller was given
 	teller teller
 	lines  patroniLog
-	cached []byte
+	cached cachedConfig
 	// noticed are the notices about the settings that the log has.
 	noticed []string
 
@@ -88,7 +88,7 @@ func NewNode(cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := &Node{cfg: cfg, events: make(chan Event, 256), acks: make(chan Event, 1), cached: raw, ended: make(chan struct{}), teller: teller{log: cfg.Logger}}
+	n := &Node{cfg: cfg, events: make(chan Event, 256), acks: make(chan Event, 1), cached: cachedConfig{raw: raw}, ended: make(chan struct{}), teller: teller{log: cfg.Logger}}
 	n.commands.waiting = map[uint64]chan Answer{}
 	n.machine = NewMachine(cfg.self(), settings, raw, cfg.Rules)
 	n.store = StoreLane{Store: cfg.Store, Parse: cfg.Parse, Raw: raw}
@@ -231,7 +231,7 @@ func (n *Node) take(root context.Context, e Event) time.Time {
 	for _, r := range requests {
 		n.begin(root, r)
 	}
-	n.saveConfig()
+	n.saveConfig(now)
 	return next
 }
 
@@ -340,21 +340,6 @@ func (n *Node) logOverrun(e Event, pause time.Duration) {
 	}
 	n.cfg.Logger.Error("one event caused an endless chain of decisions: please report it as a BUG; continuing after a pause",
 		"event", fmt.Sprintf("%T", e), "pause", pause, "rules", strings.Join(rules, " "))
-}
-
-// saveConfig keeps the dynamic configuration for the next start, once there is a data directory to keep it in.
-func (n *Node) saveConfig() {
-	v := n.machine.View()
-	if n.cfg.Cache == nil || !v.running() || string(v.ConfigRaw) == string(n.cached) {
-		return
-	}
-	raw := v.ConfigRaw
-	n.cached = raw
-	n.work.Go(func() {
-		if err := n.cfg.Cache.Save(raw); err != nil {
-			n.cfg.Logger.Warn("the dynamic configuration could not be cached", "error", err)
-		}
-	})
 }
 
 // eventClock dates a node's events. The rules order facts by their times, so no two events may have

@@ -389,7 +389,7 @@ func followUpstream(now time.Time, v *View) Verdict {
 	case v.primary():
 		return wait("a primary is being demoted")
 	case v.misled():
-		return act("following "+u.Name+" again: somebody has made this standby stream from "+v.Local.Elsewhere.From,
+		return act("following "+u.Name+" again: "+v.misledBy(),
 			RunTask{Task: postgres.Task{Kind: postgres.TaskFollow, Upstream: u}})
 	}
 	return act("following "+u.Name, RunTask{Task: postgres.Task{Kind: postgres.TaskFollow, Upstream: u}})

@@ -235,6 +235,8 @@ type LocalView struct {
 	Archived       bool      // what the server has left to archive was archived, or given up, since it ran last
 	ArchiveProblem string    // why the archive lacks part of our WAL; "": nothing is known to be missing
 
+	// NoSignal is since when a streaming standby has lacked standby.signal; zero: it has the file.
+	NoSignal time.Time `json:",omitzero"`
 	// Prompted is when the leader last reported that our stream stands still.
 	Prompted time.Time `json:",omitzero"`
 

@@ -122,6 +122,9 @@ type SQLFacts struct {
 	Stored LSN `json:",omitempty"`
 	// LowerBound says that the standby may have more WAL than Position tells, or a newer timeline.
 	LowerBound bool `json:",omitempty"`
+	// UpstreamChanged says that a standby has no WAL receiver, and that somebody has changed its
+	// primary_conninfo or primary_slot_name.
+	UpstreamChanged bool `json:",omitempty"`
 }
 
 // Health holds a server's counters that indicate problems.

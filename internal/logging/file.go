@@ -55,12 +55,29 @@ func (f *File) open() error {
 func (f *File) Write(p []byte) (int, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	f.follow()
 	if f.size > 0 && f.written > 0 && f.written+int64(len(p)) > f.size {
 		f.turnOver()
 	}
 	n, err := f.file.Write(p)
 	f.written += int64(n)
 	return n, err
+}
+
+// follow goes by the name again if somebody has moved, deleted or emptied the file, as logrotate
+// does. If no new file can be opened, the present one stays in use.
+func (f *File) follow() {
+	open, err := f.file.Stat()
+	if err != nil {
+		return // it is closed
+	}
+	if named, err := os.Stat(f.name); err == nil && os.SameFile(open, named) {
+		f.written = open.Size()
+		return
+	}
+	if previous := f.file; f.open() == nil {
+		previous.Close()
+	}
 }
 
 // turnOver renames the files and starts a new one; on any error the present one stays in use.

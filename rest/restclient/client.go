@@ -42,6 +42,7 @@ type Client struct{ way atomic.Pointer[way] }
 type way struct {
 	http *http.Client
 	opt  Options
+	ca   string // tlsfile.Stamp of opt.CACert before it was read
 }
 
 // New reads the certificates and returns a client.
@@ -66,6 +67,7 @@ func newWay(opt Options) (*way, error) {
 	if opt.PollTimeout == 0 {
 		opt.PollTimeout = defaultPollTimeout
 	}
+	ca := tlsfile.Stamp(opt.CACert)
 	conf, err := tlsConfig(opt)
 	if err != nil {
 		return nil, fmt.Errorf("client certificates: %w", err)
@@ -76,7 +78,21 @@ func newWay(opt Options) (*way, error) {
 		MaxResponseHeaderBytes: 64 << 10,
 		// Proxy stays nil: members are asked directly, whatever the environment says about the web.
 	}
-	return &way{http: &http.Client{Transport: transport, CheckRedirect: noRedirect}, opt: opt}, nil
+	return &way{http: &http.Client{Transport: transport, CheckRedirect: noRedirect}, opt: opt, ca: ca}, nil
+}
+
+// renewAuthorities reads CACert again if a member's certificate was refused and the file has
+// changed. It reports whether a second attempt may help.
+func (c *Client) renewAuthorities(used *way, refusal error) bool {
+	var unknown x509.UnknownAuthorityError
+	if !errors.As(refusal, &unknown) || tlsfile.Stamp(used.opt.CACert) == used.ca {
+		return false
+	}
+	w, err := newWay(used.opt)
+	if err == nil { // else the file may be half written, and the refusal is reported
+		c.way.CompareAndSwap(used, w)
+	}
+	return err == nil
 }
 
 // noRedirect takes a redirection for the answer: a member does not send one, and a password must not follow it.
@@ -151,6 +167,9 @@ func (c *Client) Do(ctx context.Context, method, apiURL, target string, body []b
 		req.SetBasicAuth(way.opt.Username, way.opt.Password)
 	}
 	resp, err := way.http.Do(req)
+	if err != nil && c.renewAuthorities(way, err) {
+		return c.Do(ctx, method, apiURL, target, body) // the handshake has failed, so nothing was sent
+	}
 	if err != nil {
 		return Answer{}, err // names method and address already
 	}

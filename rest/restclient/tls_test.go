@@ -157,3 +157,20 @@ func TestChange(t *testing.T) {
 		t.Errorf("asked with the password %q", password)
 	}
 }
+
+func TestRenewedAuthorityIsRead(t *testing.T) {
+	_, ca := newAuthority(t)
+	s := httptest.NewTLSServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	defer s.Close()
+	c := newClient(t, Options{CACert: ca})
+	if _, err := c.Do(t.Context(), http.MethodGet, s.URL+"/patroni", "/patroni", nil); err == nil {
+		t.Fatal("a certificate of another authority is accepted")
+	}
+	renewed := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw})
+	if err := os.WriteFile(ca, renewed, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := c.Do(t.Context(), http.MethodGet, s.URL+"/patroni", "/patroni", nil); err != nil {
+		t.Error(err)
+	}
+}

@@ -160,7 +160,8 @@ func (d *Dir) Sync() error {
 	return nil // the agent has created nothing in a parent that it may not read
 }
 
-// Real is the data directory as the kernel names it. It is looked up once: Kill must not ask a disk that hangs.
+// Real is the data directory as the kernel names it. It is remembered until Resolve: Kill must
+// not ask a disk that hangs.
 func (d *Dir) Real() string {
 	if known := d.real.Load(); known != nil {
 		return *known
@@ -171,4 +172,11 @@ func (d *Dir) Real() string {
 	}
 	d.real.Store(&real)
 	return real
+}
+
+// Resolve looks up Real again. An operator may move the directory and point a link at it.
+func (d *Dir) Resolve() {
+	if real, err := filepath.EvalSymlinks(d.Path); err == nil {
+		d.real.Store(&real)
+	}
 }

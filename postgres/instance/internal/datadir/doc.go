@@ -6,6 +6,7 @@ package datadir
 import (
 	"log/slog"
 	"os"
+	"sync"
 	"sync/atomic"
 
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
@@ -20,8 +21,9 @@ type Dir struct {
 	Programs  *program.Set
 	Log       *slog.Logger
 
-	lock *os.File               // nil: nobody is kept out
-	real atomic.Pointer[string] // Path as the kernel names it; nil: not looked up yet
+	lockMu sync.Mutex             // guards lock
+	lock   *os.File               // nil: nobody is kept out
+	real   atomic.Pointer[string] // Path as the kernel names it; nil: not looked up yet
 
 	filling atomic.Bool // what appears in it is made by us
 

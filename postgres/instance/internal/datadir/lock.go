@@ -15,9 +15,38 @@ var ErrLocked = errors.New("another agent manages this data directory")
 // replaces the directory. Where no file can be made there, the directory itself is locked: then it cannot be replaced
 // either, only its content. The lock ends with the process and is not inherited by PostgreSQL.
 func (d *Dir) Lock() error {
+	d.lockMu.Lock()
+	defer d.lockMu.Unlock()
 	if d.lock != nil {
 		return nil
 	}
+	return d.takeLock()
+}
+
+// KeepLock locks again if somebody has deleted the locked file, and reports whether that was so.
+// A second agent would create a new file and lock that.
+func (d *Dir) KeepLock() (lost bool, err error) {
+	d.lockMu.Lock()
+	defer d.lockMu.Unlock()
+	old := d.lock
+	if old == nil {
+		return false, nil
+	}
+	held, err := old.Stat()
+	if err != nil || held.IsDir() { // a locked data directory cannot be replaced
+		return false, err
+	}
+	if named, err := os.Stat(old.Name()); err == nil && os.SameFile(held, named) {
+		return false, nil
+	}
+	if err := d.takeLock(); err != nil {
+		return true, err
+	}
+	return true, old.Close()
+}
+
+// takeLock is called with lockMu held.
+func (d *Dir) takeLock() error {
 	_ = os.MkdirAll(d.StateDir, 0o700) // a failure shows in the next line
 	path := d.Beside(".lock")
 	if d.Displaced {
@@ -43,8 +72,12 @@ func (d *Dir) Lock() error {
 
 // Unlock releases the lock.
 func (d *Dir) Unlock() error {
-	if d.lock == nil {
+	d.lockMu.Lock()
+	defer d.lockMu.Unlock()
+	lock := d.lock
+	if lock == nil {
 		return nil
 	}
-	return d.lock.Close()
+	d.lock = nil
+	return lock.Close()
 }

@@ -174,6 +174,7 @@ func (e *Observer) readFacts(ctx context.Context, of *process.Run, rows [][]*str
 			f.Receiver = &rcv
 		}
 		f.Timeline = e.standbyTimeline(ctx, of.ID, f, known)
+		f.UpstreamChanged = e.upstreamChanged(ctx, f)
 		if f.Received == 0 {
 			e.findWALEnd(ctx, of.ID, f)
 		}

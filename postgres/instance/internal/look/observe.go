@@ -41,6 +41,7 @@ type Observer struct {
 	diskMu  sync.Mutex
 	disk    chan diskFacts       // the look at the disk that is under way; nil: none
 	control datadir.ControlCache // owned by that look
+	unkept  map[string]bool      // owned by it, too: own files that could not be restored
 
 	loaded  string                  // when the server has read its configuration, as the last look told
 	pending atomic.Pointer[pending] // what was learnt of it then; nil: nothing yet
@@ -64,7 +65,10 @@ type Parts struct {
 
 // New makes an Observer.
 func New(p Parts) *Observer {
-	return &Observer{Parts: p, checkup: checkup.Checkup{Data: p.Data, Door: p.Door, Life: p.Life}, disturbed: make(chan postgres.Postmaster, 1)}
+	return &Observer{
+		Parts: p, checkup: checkup.Checkup{Data: p.Data, Door: p.Door, Life: p.Life},
+		disturbed: make(chan postgres.Postmaster, 1), unkept: map[string]bool{},
+	}
 }
 
 // Close releases what is kept between observations.
@@ -211,6 +215,7 @@ func (e *Observer) lookAtDisk(ctx context.Context) diskFacts {
 }
 
 func (e *Observer) readDisk(ctx context.Context) diskFacts {
+	e.keepOwnFiles()
 	var d diskFacts
 	d.dataDir, d.unfinished, d.problem = e.Data.Look()
 	if d.dataDir != postgres.DataDirReady && d.dataDir != postgres.DataDirUnfinished {

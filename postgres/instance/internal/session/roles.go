@@ -43,6 +43,7 @@ type Roles struct {
 
 	noSuperuser atomic.Bool                       // the superuser may not choose what only one may
 	passwords   atomic.Pointer[map[string]string] // by role: those that have changed since the start
+	passFile    passFile
 }
 
 // ChangePasswords gives new passwords, by role.
@@ -111,7 +112,15 @@ func (r *Roles) WritePassFile(host string, port int) error {
 			fmt.Fprintf(&b, "%s:%d:*:%s:%s\n", escapePass(h), port, escapePass(c.Username), escapePass(c.Password))
 		}
 	}
-	if _, err := disk.WriteIfChanged(r.PgPass, b.Bytes(), 0o600); err != nil {
+	r.passFile.mu.Lock()
+	defer r.passFile.mu.Unlock()
+	r.passFile.lines = b.Bytes()
+	return r.writeSecrets()
+}
+
+// writeSecrets writes the files that Secrets names. passFile.mu is held.
+func (r *Roles) writeSecrets() error {
+	if _, err := disk.WriteIfChanged(r.PgPass, r.passFile.lines, 0o600); err != nil {
 		return fmt.Errorf("write the password file: %w (hint: postgresql.pgpass must name a file in a folder that the agent may write to)", err)
 	}
 	if err := os.Chmod(r.PgPass, 0o600); err != nil { // libpq ignores a file that others may read

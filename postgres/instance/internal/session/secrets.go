@@ -6,6 +6,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
@@ -60,4 +61,26 @@ func (r *Roles) writeServiceFile() error {
 		return fmt.Errorf("write the passphrases of TLS keys: %w", err)
 	}
 	return os.Chmod(r.serviceFile(), 0o600)
+}
+
+// passFile is what WritePassFile has written last.
+type passFile struct {
+	mu    sync.Mutex
+	lines []byte
+}
+
+// KeepPassFile writes the password file again if libpq would no longer find our lines in it, and
+// reports whether it had to. A WAL receiver reads it at each connection, and /tmp is often cleaned.
+func (r *Roles) KeepPassFile() (lost bool, err error) {
+	r.passFile.mu.Lock()
+	defer r.passFile.mu.Unlock()
+	if len(r.passFile.lines) == 0 {
+		return false, nil
+	}
+	raw, readErr := os.ReadFile(r.PgPass)
+	info, statErr := os.Stat(r.PgPass)
+	if readErr == nil && statErr == nil && info.Mode().Perm()&0o077 == 0 && bytes.Contains(raw, r.passFile.lines) {
+		return false, nil
+	}
+	return true, r.writeSecrets()
 }

@@ -49,10 +49,27 @@ func (k *Keeper) remember(have map[string]bool, making []string) error {
 	if maps.Equal(made, k.made) {
 		return nil
 	}
-	text := strings.Join(slices.Sorted(maps.Keys(made)), "\n") + "\n"
-	if err := disk.Write(k.File, []byte(text), 0o600); err != nil {
+	if err := k.write(made); err != nil {
 		return err
 	}
 	k.made = made
 	return nil
+}
+
+func (k *Keeper) write(made map[string]bool) error {
+	return disk.Write(k.File, []byte(strings.Join(slices.Sorted(maps.Keys(made)), "\n")+"\n"), 0o600)
+}
+
+// KeepFile writes the file again if it is gone, and reports whether it was. Without it, the next
+// agent would never drop the slot of a member that has left.
+func (k *Keeper) KeepFile() (lost bool, err error) {
+	if disk.Exists(k.File) { // without the lock: observations need that, also while the disk hangs
+		return false, nil
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if len(k.made) == 0 || disk.Exists(k.File) {
+		return false, nil
+	}
+	return true, k.write(k.made)
 }

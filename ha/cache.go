@@ -1,0 +1,52 @@
+package ha
+
+import (
+	"bytes"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// cacheCheck is how often the Cache is read back. A clone or a rewind replaces its file, and a
+// write fails while the disk is full.
+const cacheCheck = time.Minute
+
+// cachedConfig is the node's side of Config.Cache.
+type cachedConfig struct {
+	raw     []byte    // what it should hold; owned by Run
+	checked time.Time // owned by Run
+
+	latest  atomic.Pointer[[]byte] // raw, until a writer takes it
+	writing sync.Mutex
+	failed  bool // the last write has; with writing held
+}
+
+// saveConfig keeps the dynamic configuration for the next start, once there is a data directory to
+// keep it in.
+func (n *Node) saveConfig(now time.Time) {
+	v, c := n.machine.View(), &n.cached
+	due := v.Store.Cluster.Config != nil && now.Sub(c.checked) >= cacheCheck
+	if n.cfg.Cache == nil || !v.running() || bytes.Equal(v.ConfigRaw, c.raw) && !due {
+		return
+	}
+	raw := v.ConfigRaw
+	c.raw, c.checked = raw, now
+	if c.latest.Swap(&raw) == nil { // else a writer is waiting, as behind a disk that hangs
+		n.work.Go(n.writeCache)
+	}
+}
+
+func (n *Node) writeCache() {
+	c := &n.cached
+	c.writing.Lock()
+	defer c.writing.Unlock()
+	raw := *c.latest.Swap(nil)
+	if bytes.Equal(n.cfg.Cache.Load(), raw) {
+		return
+	}
+	err := n.cfg.Cache.Save(raw)
+	if err != nil && !c.failed {
+		n.cfg.Logger.Warn("the dynamic configuration could not be cached", "error", err)
+	}
+	c.failed = err != nil
+}

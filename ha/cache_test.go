@@ -1,0 +1,54 @@
+package ha_test
+
+import (
+	"errors"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/tanist-ha/tanist/ha"
+)
+
+// fileCache is a Cache whose file others can replace, and whose disk can be full.
+type fileCache struct {
+	mu    sync.Mutex
+	raw   []byte
+	full  bool
+	saves int
+}
+
+func (c *fileCache) Load() []byte {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.raw
+}
+
+func (c *fileCache) Save(raw []byte) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.full {
+		return errors.New("the disk is full")
+	}
+	c.raw = raw
+	c.saves++
+	return nil
+}
+
+func TestCacheIsCheckedAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cache := &fileCache{}
+		r := begin(t, &toy{}, func(cfg *ha.Config) { cfg.Cache = cache })
+		r.leading()
+		for _, full := range []bool{true, false} {
+			cache.mu.Lock()
+			cache.raw, cache.full, cache.saves = []byte(`{"ttl": 99}`), full, 0
+			cache.mu.Unlock()
+			time.Sleep(5 * time.Minute)
+		}
+		r.end()
+		if string(cache.raw) != "{}" || cache.saves != 1 {
+			t.Errorf("the cache holds %s after %d writes", cache.raw, cache.saves)
+		}
+	})
+}
