@@ -66,5 +66,6 @@ func (c *Config) settings(t *document.Tree) (ha.Settings, *document.Report) {
 	s, report := ha.ReadSettings(t, c.source())
 	s.Tags, s.Watchdog = c.Tags, c.Watchdog.settings()
 	c.withoutEffect(report)
+	c.socketBesideData(s.Postgres, report)
 	return s, report
 }

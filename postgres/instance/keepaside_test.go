@@ -16,6 +16,7 @@ import (
 func flakyArchive(t *testing.T, cfg *Config) (archive string) {
 	archive = t.TempDir()
 	mustWrite(t, archive+"/push", `[ ! -e `+archive+`/hangs ] || exec sleep 600
+[ ! -e `+archive+`/refuses-$2 ] || exit 1
 [ ! -e `+archive+`/fails -a -e "${1%/*}/archive_status/$2.ready" ] && cp "`+cfg.DataDir+`/$1" `+archive+`/$2`)
 	cfg.Settings.Parameters["archive_mode"] = "on"
 	cfg.Settings.Parameters["archive_command"] = "sh " + archive + "/push %p %f"
@@ -72,6 +73,15 @@ func TestUnarchivedWALIsKeptAside(t *testing.T) {
 		if err := os.Remove(filepath.Join(cfg.DataDir, "pg_wal", name)); err != nil {
 			t.Fatal(err)
 		}
+	}
+	if err := os.Rename(archive+"/fails", archive+"/refuses-"+want[0]); err != nil {
+		t.Fatal(err)
+	}
+	n.eventually("a refused file does not block the next", func(o postgres.Observation) bool {
+		return slices.Equal(segmentsIn(archive), want[1:]) && len(o.Ails) == 1
+	})
+	if err := os.Rename(archive+"/refuses-"+want[0], archive+"/fails"); err != nil {
+		t.Fatal(err)
 	}
 	repairUnderANewAgent(t, n, archive)
 	if got := segmentsIn(archive); !slices.Equal(got, want) {

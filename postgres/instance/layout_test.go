@@ -180,6 +180,31 @@ func TestLinksOutliveCopies(t *testing.T) {
 	}
 }
 
+// TestLinkedRulesOutliveTheRewindOfAClosedServer: while it is closed, the link has another name.
+func TestLinkedRulesOutliveTheRewindOfAClosedServer(t *testing.T) {
+	a := founded(t, testConfig(t, needServer(t), "a"))
+	b := standbyOf(t, a, "b")
+	b.must(postgres.Task{Kind: postgres.TaskPromote})
+	b.must(postgres.Task{Kind: postgres.TaskCheckpoint})
+	a.must(postgres.Task{Kind: postgres.TaskStop})
+	s, rules := a.settings(), filepath.Join(t.TempDir(), "pg_hba.conf")
+	mustWrite(t, rules, strings.Join(s.HBA, "\n")+"\n")
+	s.HBA = nil
+	a.configure(s)
+	if err := disk.Link(rules, a.conf.HBAPath()); err != nil {
+		t.Fatal(err)
+	}
+	if err := a.conf.Hold(); err != nil {
+		t.Fatal(err)
+	}
+	a.conf.LearnAccess()
+	a.must(postgres.Task{Kind: postgres.TaskRewind, Upstream: b.upstream()})
+	a.must(postgres.Task{Kind: postgres.TaskStart, Upstream: b.upstream()})
+	if got, err := os.Readlink(a.conf.HBAPath()); got != rules || a.awaitStreaming().Held {
+		t.Errorf("pg_hba.conf leads to %q (%v), or the server is closed", got, err)
+	}
+}
+
 // TestConfigDirInsideTheDataDirectory: initdb and pg_basebackup need an empty data directory, so such
 // a config_dir is created after them.
 func TestConfigDirInsideTheDataDirectory(t *testing.T) {

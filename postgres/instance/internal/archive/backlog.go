@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -84,8 +85,9 @@ func (a *Archiver) list() (folder string, files []string) {
 	return folder, files
 }
 
-// next is the file whose turn it is. Without one the folder is removed, and the work ends.
-func (a *Archiver) next() (folder, name string, held bool) {
+// next is the first file after the one that failed last, or else the first of all: a file that the
+// archive keeps refusing must not block the others. Without one the folder is removed, and the work ends.
+func (a *Archiver) next(failed string) (folder, name string, held bool) {
 	b := &a.backlog
 	b.files.Lock()
 	defer b.files.Unlock()
@@ -95,7 +97,7 @@ func (a *Archiver) next() (folder, name string, held bool) {
 			_ = os.Remove(empty)
 		}
 	} else {
-		name = files[0]
+		name = files[(slices.Index(files, failed)+1)%len(files)]
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -106,8 +108,8 @@ func (a *Archiver) next() (folder, name string, held bool) {
 // work archives the files one after the other, until none is left or the agent ends.
 func (a *Archiver) work(ctx context.Context) {
 	first := proc.Pace{Next: time.Second, Limit: archivePause}
-	for again := first; ctx.Err() == nil; {
-		folder, name, held := a.next()
+	for again, failed := first, ""; ctx.Err() == nil; {
+		folder, name, held := a.next(failed)
 		if name == "" {
 			a.Log.Info("all WAL that was kept aside is archived")
 			return
@@ -118,7 +120,7 @@ func (a *Archiver) work(ctx context.Context) {
 				again = first
 				continue
 			}
-			if ctx.Err() == nil && a.backlog.fail() {
+			if failed = name; ctx.Err() == nil && a.backlog.fail() {
 				a.Log.Warn("WAL that was kept aside is not archived yet (hint: repair the archive, and keep the folder)",
 					"file", name, "folder", folder, "error", err)
 			}

@@ -123,3 +123,18 @@ func (cf *Files) ReopenCopy() {
 func (cf *Files) DropSaved() {
 	_, _ = os.Remove(cf.HBAPath()+OpenSuffix), os.Remove(cf.identPath()+OpenSuffix)
 }
+
+// SavedLinks lists the access files of a closed server if one of the saved files is a link. A copy
+// has to keep them all, so that the link is put back when the server is opened.
+func (cf *Files) SavedLinks() []string {
+	hba, ident := cf.HBAPath(), cf.identPath()
+	if !cf.Closed() || !isLink(hba+OpenSuffix) && !isLink(ident+OpenSuffix) {
+		return nil
+	}
+	return []string{hba + OpenSuffix, ident + OpenSuffix, hba, ident}
+}
+
+func isLink(path string) bool {
+	_, err := os.Readlink(path)
+	return err == nil
+}

@@ -146,7 +146,7 @@ func (cf *Files) AdoptCopy() error {
 	}
 	if cf.Dir == cf.Data.Path && cf.ranElsewhere() {
 		for _, path := range []string{cf.HBAPath(), cf.identPath(), cf.Path(".base.conf")} {
-			if _, err := os.Readlink(path); err == nil {
+			if isLink(path) || slices.Contains(cf.SavedLinks(), path) {
 				continue
 			}
 			if _, err := cf.inherit(path); err != nil {

@@ -21,7 +21,7 @@ func (c *Copier) KeepLocal(ctx context.Context) {
 	if err != nil {
 		c.Log.Warn("could not read the TLS settings: certificates in the data directory are not kept", "error", err)
 	}
-	if err := c.Data.NoteLocal(append(files, c.Data.OwnLinks()...)); err != nil {
+	if err := c.Data.NoteLocal(slices.Concat(files, c.Data.OwnLinks(), c.Conf.SavedLinks())); err != nil {
 		c.Log.Warn("could not keep this member's certificates, links and the location of its pg_wal", "error", err)
 	}
 }
