@@ -5,8 +5,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/tanist-ha/tanist/postgres"
 )
 
 // Whom a standby streams from is the agent's to say. ALTER SYSTEM SET primary_conninfo, or primary_slot_name, wins over that unnoticed: the
@@ -63,15 +61,4 @@ func (v *View) misledBy() string {
 func (v *View) signalGone() bool {
 	since := v.Local.NoSignal
 	return !since.IsZero() && !v.paused() && v.Local.Sent.Sub(since) >= elsewherePatience
-}
-
-// foldSignal notes since when a standby that we configured streams without standby.signal.
-func foldSignal(v *View) {
-	switch l := &v.Local; {
-	case !v.standby() || l.Obs.Standby || l.Obs.DataDir != postgres.DataDirReady || !l.UpstreamSet ||
-		l.Obs.SQL.Receiver == nil: // a promotion ends the receiver first
-		l.NoSignal = time.Time{}
-	case l.NoSignal.IsZero():
-		l.NoSignal = l.Sent
-	}
 }

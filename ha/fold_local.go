@@ -111,6 +111,17 @@ func foldElsewhere(now time.Time, v *View) {
 	}
 }
 
+// foldSignal notes since when a standby that we configured streams without standby.signal.
+func foldSignal(v *View) {
+	switch l := &v.Local; {
+	case !v.standby() || l.Obs.Standby || l.Obs.DataDir != postgres.DataDirReady || !l.UpstreamSet ||
+		l.Obs.SQL.Receiver == nil: // a promotion ends the receiver first
+		l.NoSignal = time.Time{}
+	case l.NoSignal.IsZero():
+		l.NoSignal = l.Sent
+	}
+}
+
 // foldSilent notes since when a server that runs answers no SQL.
 func foldSilent(now time.Time, v *View) {
 	switch o := &v.Local.Obs; {

@@ -395,6 +395,24 @@ func followUpstream(now time.Time, v *View) Verdict {
 	return act("following "+u.Name, RunTask{Task: postgres.Task{Kind: postgres.TaskFollow, Upstream: u}})
 }
 
+// followReconnect replaces a silent replication connection when the leader reports that commits
+// wait. The standby must have replayed all its WAL, or PostgreSQL would start no new receiver.
+func followReconnect(now time.Time, v *View) Verdict {
+	l, last := &v.Local, v.last(postgres.TaskReconnect)
+	switch {
+	case l.Prompted.IsZero() || now.Sub(l.Prompted) > time.Second || l.Sent.Before(l.Prompted):
+		return pass("the leader does not report a stalled stream")
+	case !v.awaitsWAL() || l.Obs.SQL.Receiver == nil || !l.Obs.SQL.Receiver.Silent || l.Upstream == nil:
+		return pass("the standby gets WAL, is busy with it, or has no stream")
+	case last != nil && last.Fault == nil && last.Task.End == l.Obs.SQL.Received && now.Sub(last.At) < reconnectAgain:
+		return pass("reconnecting did not help")
+	case last != nil && last.Fault != nil && now.Sub(last.At) < time.Second:
+		return pass("reconnecting failed a moment ago: " + last.Fault.Text)
+	}
+	t := postgres.Task{Kind: postgres.TaskReconnect, Upstream: l.Upstream, End: l.Obs.SQL.Received}
+	return act("commits wait, and the stream from "+l.Upstream.Name+" is silent: reconnecting", RunTask{Task: t})
+}
+
 // followStuck restarts a stalled standby whose WAL matches the leader's, twice at most. It may aim at
 // a timeline that was abandoned, or hold WAL of one; after a restart the next comparison shows this.
 // Restarts that do not help prove nothing. The standby is reinitialized only if the leader no longer

@@ -2,6 +2,7 @@ package ha
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/tanist-ha/tanist/ha/synchronous"
@@ -11,10 +12,10 @@ import (
 // syncRules ensure that commits are on synchronous standbys before they are acknowledged, and that /sync says which (docs/safety.md).
 var syncRules = []Rule{
 	{"sync.promote", beside(LaneStore, syncPromote)},
+	{"sync.old-sender", beside(LanePostgres, syncOldSender)},
 	{"sync.keep", beside(LaneStore, syncKeep)},
 	{"sync.look", beside(LaneObserve, syncLook)},
 	{"sync.open", syncOpen},
-	{"sync.old-sender", beside(LanePostgres, syncOldSender)},
 	{"sync.prompt", beside(LanePeer, syncPrompt)},
 }
 
@@ -143,4 +144,46 @@ func syncOpen(now time.Time, v *View) Verdict {
 		return pass("the synchronous standbys have not caught up")
 	}
 	return act("the synchronous standbys have caught up: opening the server to clients", RunTask{Task: postgres.Task{Kind: postgres.TaskOpen}, Why: WhyCrash})
+}
+
+// syncOldSender ends a WAL sender that commits wait for, when its standby has given up the
+// connection. The sender would learn that only by TCP's next retransmission, and holds the slot.
+func syncOldSender(now time.Time, v *View) Verdict {
+	if !v.seesWaitingCommits() {
+		return pass("no commit is known to wait")
+	}
+	senders := v.memberSenders()
+	for _, s := range senders {
+		if s.PID != 0 && v.givenUp(now, s, senders) {
+			t := postgres.Task{
+				Kind: postgres.TaskEndSender, Sender: s.PID, End: s.Flush, Receivers: []string{s.Application},
+			}
+			return act(s.Application+" has given up its stalled connection: ending the WAL sender", RunTask{Task: t})
+		}
+	}
+	return pass("no standby has given up a stalled connection")
+}
+
+// syncPrompt prompts the standbys that stand still, while commits wait and no other standby can
+// take their place. One whose link works again then reconnects.
+func syncPrompt(now time.Time, v *View) Verdict {
+	if !v.seesWaitingCommits() {
+		return pass("no commit is known to wait")
+	}
+	senders := v.memberSenders()
+	blocks := func(s postgres.Sender) bool {
+		p := v.Standbys[s.Application]
+		return acknowledges(s) && p.still(v.Local.Sent) && v.holdsUpCommits(s) && !v.overtaken(p)
+	}
+	if !slices.ContainsFunc(senders, blocks) {
+		return pass("no stalled standby holds up commits")
+	}
+	for _, s := range senders {
+		m, peer := findMember(&v.Store.Cluster, s.Application), v.Peers[s.Application]
+		stalled := m != nil && s.PID != 0 && v.Standbys[m.Name].still(v.Local.Sent)
+		if stalled && peer.Asking == 0 && !v.before(now, peer.Sent.Add(promptPause)) {
+			return act("commits wait, and the stream of "+m.Name+" stands still", PromptPeer{*m})
+		}
+	}
+	return pass("the stalled standbys were prompted a moment ago")
 }

@@ -64,6 +64,7 @@ func TestUnarchivedWALIsKeptAside(t *testing.T) {
 	}
 	leader := &postgres.Lineage{Timeline: 2, History: postgres.History{{Parent: 1, LSN: 0x3000028}}}
 	n.must(postgres.Task{Kind: postgres.TaskArchive, Lineage: leader, KeepAside: true})
+	n.configure(n.settings()) // archiving begins when the settings are known
 	n.eventually("the failure is reported", func(o postgres.Observation) bool {
 		return strings.HasPrefix(o.KeptAside, "2 WAL files") &&
 			len(o.Ails) == 1 && o.Ails[0].Kind == postgres.ArchiveBacklog
