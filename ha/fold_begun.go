@@ -58,6 +58,9 @@ func (a RunTask) begun(now time.Time, v *View, id uint64) {
 	if a.Why == WhySlots || a.Why == WhyRestart && len(v.uncopied()) > 0 {
 		v.Configured.Copied = v.copyAttempt(now)
 	}
+	if a.Task.Kind == postgres.TaskClone || a.Task.Kind == postgres.TaskRewind {
+		v.Configured.Copied = CopyAttempt{} // the slots go with the data: the last restart may have helped
+	}
 	foldUnarchived(v, a.Task)
 	foldLeaderAsStandby(v, a.Task)
 	v.Task = &TaskView{ID: id, Task: a.Task, Why: a.Why, Since: now}

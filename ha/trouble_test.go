@@ -59,7 +59,7 @@ func TestTeller(t *testing.T) {
 func TestFailedComparisonIsNoTroubleAtFirst(t *testing.T) {
 	const refusal = "the database system is shutting down"
 	var v View
-	v.LastTask = &TaskOutcome{Task: postgres.Task{Kind: postgres.TaskLineage}, Fault: &Fault{Text: refusal}}
+	v.LastTask = &TaskResult{Task: postgres.Task{Kind: postgres.TaskLineage}, Fault: &Fault{Text: refusal}}
 	for tries, want := range map[int]bool{1: false, 3: true} {
 		v.Rejoin = Rejoin{Tries: tries, Problem: refusal}
 		if got := v.trouble(Reason{Rule: "follow.lineage", Text: "not compared: " + refusal}); got != want {

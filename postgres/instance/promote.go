@@ -45,6 +45,9 @@ func (i *Instance) promote(ctx context.Context, t postgres.Task, phase func(post
 	}
 	ctx = context.WithoutCancel(ctx)
 	i.slots.Interrupt()
+	if err := i.data.ExcludeSuperseded(); err != nil {
+		i.log.Warn("the last segment of an earlier timeline may hold up the archive", "error", err)
+	}
 	if err := i.askToPromote(r); err != nil {
 		return err
 	}

@@ -164,11 +164,14 @@ func (s *setup) primary() *member {
 	return s.turn.leader
 }
 
-// candidate is a standby that may lead, a synchronous one if there is one.
+func (s *setup) mayTakeOver(m *member) bool { return m.mayLead() && (m.upstream == nil || !s.synchronous) }
+
+// candidate is a standby that may lead, a synchronous one if there is one. A cascaded standby is
+// never synchronous, and so cannot take over in that mode.
 func (s *setup) candidate(ctx context.Context) *member {
 	var found *member
 	for _, m := range s.members {
-		if m != s.turn.leader && m.mayLead() && (found == nil || m.says(ctx, "/sync")) {
+		if m != s.turn.leader && s.mayTakeOver(m) && (found == nil || m.says(ctx, "/sync")) {
 			found = m
 		}
 	}

@@ -69,6 +69,9 @@ func (s *setup) join(ctx context.Context) error {
 func (s *setup) switchoverAway(ctx context.Context) error { return s.switchover(ctx, s.candidate(ctx)) }
 
 func (s *setup) switchoverBack(ctx context.Context) error {
+	if !s.mayTakeOver(s.turn.formerLeader) {
+		return s.switchoverAway(ctx)
+	}
 	return s.switchover(ctx, s.turn.formerLeader)
 }
 

@@ -36,6 +36,9 @@ func synchronousTrait(name, mode string, strict bool) Trait {
 				return
 			}
 			s.synchronous = true
+			if strict { // true while the only standby that can be synchronous is restarted
+				s.allowWarning("No active replication connections|too few synchronous standbys confirm")
+			}
 			s.check(Healed, "a synchronous standby", s.hasSynchronousStandby)
 		},
 	}
