@@ -36,7 +36,7 @@ func newSetup(m Machine, traits []Trait) *setup {
 		"host replication all all scram-sha-256",
 		"host all all all scram-sha-256",
 	}
-	s.allowWarning("this etcd may expire sessions early") // true of the one in Debian 12
+	s.allowWarning("this etcd may expire sessions early")                      // true of the one in Debian 12
 	s.allowWarning("does not answer|too long|took so long|on time|overloaded") // true of a busy machine
 	for i := range plainMembers {
 		s.addMember(fmt.Sprintf("plain%d", i+1), nil)

@@ -164,7 +164,9 @@ func (s *setup) primary() *member {
 	return s.turn.leader
 }
 
-func (s *setup) mayTakeOver(m *member) bool { return m.mayLead() && (m.upstream == nil || !s.synchronous) }
+func (s *setup) mayTakeOver(m *member) bool {
+	return m.mayLead() && (m.upstream == nil || !s.synchronous)
+}
 
 // candidate is a standby that may lead, a synchronous one if there is one. A cascaded standby is
 // never synchronous, and so cannot take over in that mode.
