@@ -22,7 +22,7 @@ func TestPassphraseOfKey(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	server, err := ca.Issue("server", "127.0.0.1")
+	server, err := ca.Issue("127.0.0.1", "127.0.0.1") // libpq 14 finds an address only in the Common Name
 	if err != nil {
 		t.Fatal(err)
 	}

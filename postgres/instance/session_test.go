@@ -34,6 +34,9 @@ func unkindTo(major int) map[string]string {
 	if major >= 17 {
 		s["transaction_timeout"] = "10min" // with much less nobody gets in: a login is a transaction, too
 	}
+	if major < 15 {
+		s["session_preload_libraries"] = "plpgsql" // its WAL senders load them, too: nobody could stream
+	}
 	return s
 }
 

@@ -100,6 +100,8 @@ func TestNamedSlots(t *testing.T) {
 		}
 	}
 	before := slot(b, "archive").RestartLSN
+	// pg_receivewal 14 does not ask where the slot is: it goes on from the files that it has.
+	mustWrite(t, filepath.Join(archive, a.sql("SELECT pg_walfile_name(pg_current_wal_lsn())")+".partial"), "")
 	for range 3 {
 		a.sql("SELECT pg_logical_emit_message(false, 'x', 'x')")
 		receive(a)

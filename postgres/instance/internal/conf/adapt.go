@@ -75,7 +75,7 @@ func HBAProblem(ctx context.Context, ask Asker) (string, error) {
 
 func (cf *Files) identProblem(ctx context.Context) (string, error) {
 	if cf.Data.Major < 15 {
-		return "", nil // it has no such view
+		return cf.identProblemWithoutView(ctx)
 	}
 	return firstError(ctx, cf.Ask, "SELECT line_number, error FROM pg_ident_file_mappings WHERE error IS NOT NULL LIMIT 1")
 }
