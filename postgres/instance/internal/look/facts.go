@@ -40,6 +40,7 @@ const factsQuery = `SELECT rec.y,
   WHERE a.backend_type = 'checkpointer' AND NOT (` + commitsWait +
 	` AND current_setting('synchronous_standby_names') <> '')
    OR a.pid IN (SELECT pid FROM pg_stat_replication WHERE state = 'streaming' AND sync_priority > 0)) IS NOT FALSE,
+ (SELECT max(pid) FROM pg_stat_activity WHERE backend_type = 'checkpointer'),
  json_build_object('Clients', (SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'client backend'),
   'Room', current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int
    - coalesce(current_setting('reserved_connections', true)::int, 0),
@@ -87,6 +88,7 @@ func (e *Observer) lookBySQL(ctx context.Context, r *process.Run) (*postgres.SQL
 			}
 			e.conn, e.tell, e.untrip = conn, tell, untrip
 		}
+		e.checkpointer.probe(r.ID)
 		rows, err := e.query(ctx, again)
 		if err == nil {
 			facts, err := e.readFacts(ctx, r, rows)
@@ -162,13 +164,15 @@ func (e *Observer) readFacts(ctx context.Context, of *process.Run, rows [][]*str
 	readSenders(r, f)
 	readSlots(r, f, e.Slots.Made)
 	e.loaded, f.Restores = r.Text(), r.Bool()
-	f.SyncSettled = r.Bool()
+	idle, checkpointer := r.Bool(), r.Int()
 	r.JSON(&f.Health)
 	f.AwaitsWAL, rcv.Silent = r.Bool(), r.Bool()
 	f.CommitsWait = r.Text() != ""
 	if r.Err != nil {
 		return nil, fmt.Errorf("read facts: %w", r.Err)
 	}
+	slept := e.checkpointer.confirm(checkpointer)
+	f.SyncSettled = idle && (slept || f.CommitsWait || f.SynchronousStandbyNames == "")
 	if f.InRecovery {
 		if rcv.Status != "" {
 			f.Receiver = &rcv

@@ -35,6 +35,8 @@ type Observer struct {
 	memory   timelineMemory
 	scan     walScan
 
+	checkpointer checkpointer
+
 	askMu  sync.Mutex
 	asking *asking // nil: no question is open
 
