@@ -18,7 +18,8 @@ func TestBadIdentMapsAreLeftOut(t *testing.T) {
 		s := n.settings()
 		s.Ident = []string{line}
 		n.configure(s)
-		if said := strings.Join(n.look().LeftOut, "\n"); (said == "") != (problem == "") || !strings.Contains(said, problem) {
+		said := strings.Join(n.look().LeftOut, "\n")
+		if (said == "") != (problem == "") || !strings.Contains(said, problem) {
 			t.Errorf("%s: left out: %q, want %q", line, said, problem)
 		}
 	}
