@@ -272,7 +272,8 @@ func (w *World) well(p *node) bool {
 		}
 	}
 	l := p.agent.machine.View()
-	return l.Lease.State == ha.LeaseHeld && l.Handover == nil && l.Scheduled == nil && !l.Settings.Paused && l.Store.Cluster.Failover == nil
+	return l.Lease.State == ha.LeaseHeld && l.Handover == nil &&
+		l.Scheduled == nil && !l.Settings.Paused && l.Store.Cluster.Failover == nil
 }
 
 // checkFailsafe holds the cluster to the promise of failsafe mode: the store alone was away, and clients did not notice.

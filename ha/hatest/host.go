@@ -34,7 +34,8 @@ func (n *node) Later(d time.Duration, f func()) {
 // Ended tells the agent and the guards that a postmaster has ended.
 func (n *node) Ended(pid int) {
 	if a := n.agent; a != nil {
-		exit := postgres.Exit{Postmaster: postgres.Postmaster{PID: pid, Start: uint64(pid)}, Outside: pid == n.stoppedByHand}
+		exit := postgres.Exit{Postmaster: postgres.Postmaster{PID: pid, Start: uint64(pid)}}
+		exit.Outside = pid == n.stoppedByHand
 		n.w.eng.After(time.Millisecond, func() { a.deliver(ha.Exited{Exit: exit}) })
 	}
 	for _, g := range n.guards {

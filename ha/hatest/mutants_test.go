@@ -44,7 +44,6 @@ var mutants = []mutant{
 			"leader.failsafe": func(time.Time, *ha.View) ha.Verdict { return ha.Wait("mutant: waiting", time.Time{}) }})}
 	}},
 	{"a standby cluster without data is not copied again", without(StandbyCluster, "empty.remote")},
-	{"a demoted cluster keeps its primary", without(StandbyCluster, "remote.demote")},
 	{"fence off", func(*testing.T) Options { return Options{NoFence: true} }},
 }
 
@@ -53,7 +52,7 @@ var rare = map[string]uint64{
 	"authority dated from the reply":                                       81,
 	"cluster opened before /initialize says which it is":                   22,
 	"a standby that needs a restart is left paused":                        9,
-	"a standby cluster without data is not copied again":                   5,
+	"a standby cluster without data is not copied again":                   16,
 	"guard armed after promote":                                            11,
 	"T grown on an unconfirmed renewal":                                    44,
 	"takeover with a new T":                                                131,

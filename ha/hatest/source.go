@@ -27,7 +27,8 @@ type sourceServer struct {
 
 // newSource bootstraps the source. It runs before the first agent starts.
 func newSource(w *World) *source {
-	s := &source{w: w, leads: true, primary: &sourceServer{w: w, name: sourceHost}, spare: &sourceServer{w: w, name: "spare"}}
+	s := &source{w: w, leads: true}
+	s.primary, s.spare = &sourceServer{w: w, name: sourceHost}, &sourceServer{w: w, name: "spare"}
 	s.primary.server, s.spare.server = w.servers.Add(s.primary), w.servers.Add(s.spare)
 	s.change(s.primary, postgres.Task{Kind: postgres.TaskBootstrap}, postgres.Task{Kind: postgres.TaskOpen})
 	for s.changing && w.eng.Step(epoch.Add(time.Minute)) {

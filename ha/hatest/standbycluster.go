@@ -112,7 +112,7 @@ func (w *World) checkStandbyEnd() {
 	}
 	c, err := w.cluster()
 	if err != nil || c.Leader == nil || w.writableNode() != nil {
-		w.violate("three minutes after the last fault the standby cluster has no leader, or a primary: %s", w.situation())
+		w.violate("in the end the standby cluster has no leader, or a primary: %s", w.situation())
 		return
 	}
 	leader, source := w.node(c.Leader.Name), w.source.primary.server

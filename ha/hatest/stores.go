@@ -49,7 +49,7 @@ func (w *World) wipedFault(n *node) {
 
 // wipe empties the store, while things go wrong.
 func (w *World) wipe() {
-	if !w.faulty || w.eng.Now.Before(w.wiped.Add(w.bounded(30*time.Second, 3*time.Minute))) {
+	if !w.faulty || !w.ran || w.eng.Now.Before(w.wiped.Add(w.bounded(30*time.Second, 3*time.Minute))) {
 		return
 	}
 	w.wiped = w.eng.Now
@@ -62,7 +62,7 @@ func (w *World) wipe() {
 // what it shows is all that such an agent has (a numbered assumption of the guarantees).
 func (w *World) restore() {
 	for _, n := range w.nodes {
-		if n.agent == nil || !n.agent.machine.View().Store.Known || w.eng.Now.Before(n.pausedUntil) {
+		if !w.ran || n.agent == nil || !n.agent.machine.View().Store.Known || w.eng.Now.Before(n.pausedUntil) {
 			return
 		}
 	}
@@ -79,7 +79,7 @@ func (w *World) restore() {
 // mayFound reports whether a node may found clusters. One whose data directory is empty believes an empty store: an operator takes the bootstrap
 // section away when the cluster is there (a numbered assumption of the guarantees).
 func (w *World) mayFound(*node) bool {
-	return (!w.plays(Wiped) && w.opts.Profile != Cached) || w.eng.Now.Before(epoch.Add(5*time.Second))
+	return (!w.plays(Wiped) && w.opts.Profile != Cached) || !w.ran || w.eng.Now.Before(epoch.Add(5*time.Second))
 }
 
 // Terms is the profile in which a leader of the store that was deposed continues answering one node's keepalives, and that node is cut off

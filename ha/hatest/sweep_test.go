@@ -21,7 +21,7 @@ var (
 	seedsFlag   = flag.Uint64("sim.seeds", defaultSeeds, "how many seeds TestSeeds runs")
 	firstFlag   = flag.Uint64("sim.first", 1, "the first seed of TestSeeds")
 	seedFlag    = flag.Uint64("sim.seed", 0, "run this seed alone and print its history")
-	recordFlag  = flag.String("sim.record", "", "note the parts that have passed in this file, and skip those that it has")
+	recordFlag  = flag.String("sim.record", "", "a file of the parts that have passed; they are skipped")
 	profileFlag = flag.String("sim.profile", "", "play this profile of faults alone; everything is that of all faults")
 )
 

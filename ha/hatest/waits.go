@@ -21,7 +21,7 @@ func (w *World) checkWait(a *agent) {
 	d, now := a.machine.Brief(), a.now()
 	switch {
 	case d.Reason.Rule == "leader.idle" || d.Reason.Rule == "follow.idle":
-		a.idle = w.eng.Now
+		a.idle, w.ran = w.eng.Now, true
 	case d.Reason.Rule == "none" || d.Reason.Text == "":
 		w.violate("%s waits, and does not say for what: %s", a.n.name, d.Reason.Rule)
 	case !d.Until.IsZero() && len(d.Do) == 0 && now.After(d.Until.Add(waitSlack)):
@@ -33,7 +33,8 @@ func (w *World) checkWait(a *agent) {
 	first, ok := a.waits[d.Reason.Rule]
 	vacancy := a.machine.View().Vacancy.Since
 	switch {
-	case !ok || !first.vacancy.Equal(vacancy) || now.After(first.seen.Add(waitSlack)) || w.eng.Now.Before(w.healed.Add(waitSlack)):
+	case !ok || !first.vacancy.Equal(vacancy),
+		now.After(first.seen.Add(waitSlack)) || w.eng.Now.Before(w.healed.Add(waitSlack)):
 		first.end = d.Until
 	case now.After(first.end.Add(waitSlack)):
 		w.violate("%s waits longer than it has said, by %.1f s: %s: %s", a.n.name, now.Sub(first.end).Seconds(), d.Reason.Rule, d.Reason.Text)

@@ -31,6 +31,7 @@ type World struct {
 	nodes []*node
 
 	mix    []feature // of the profile Combined
+	ran    bool      // the cluster was founded, and a member has come to rest
 	source *source   // of a standby cluster; nil: there is none
 
 	storeKind
