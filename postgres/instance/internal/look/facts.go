@@ -131,7 +131,7 @@ func (e *Observer) query(ctx context.Context, kept bool) ([][]*string, error) {
 	return e.conn.Query(ctx, "EXECUTE tanist_facts")
 }
 
-const factsColumns = 27
+const factsColumns = 28
 
 func (e *Observer) readFacts(ctx context.Context, of *process.Run, rows [][]*string) (*postgres.SQLFacts, error) {
 	if len(rows) != 1 || len(rows[0]) != factsColumns {
