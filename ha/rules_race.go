@@ -2,6 +2,8 @@ package ha
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/tanist-ha/tanist/postgres"
@@ -17,6 +19,7 @@ var raceRules = []Rule{
 	{"vacant.behind", vacantBehind},
 	{"vacant.asynchronous", vacantAsynchronous},
 	{"vacant.priority", vacantPriority},
+	{"vacant.listed-first", vacantListedFirst},
 	{"vacant.timeline", vacantTimeline},
 	{"vacant.lagging", vacantLagging},
 	{"vacant.undecided", vacantUndecided},
@@ -134,6 +137,28 @@ func vacantPriority(now time.Time, v *View) Verdict {
 		return pass("an operator named this node")
 	}
 	return r.waitFor("%s", priorityLine(r.tied, r.priority, v.Settings.Tags.FailoverPriority))
+}
+
+// vacantListedFirst lets a member of /failsafe with as much WAL go before a node that is not listed.
+// That node has joined without a leader, so it lacks the logical slots. It ends W after the member
+// has reported its position. A higher failover_priority and an operator's choice count for more.
+func vacantListedFirst(now time.Time, v *View) Verdict {
+	all := v.Store.Cluster.Failsafe
+	if _, listed := all[v.Self.Name]; listed || len(all) == 0 || v.primary() || v.chosen(now) {
+		return pass("we are in /failsafe, there is none, or an operator named this node")
+	}
+	self, _ := v.Local.position()
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		p, m := v.Peers[name], v.failsafePeer(name, all[name])
+		equal := p.Answer.Reachable && comparePositions(p.Answer.Position, self) == 0
+		if !equal || v.barred(now, &m, &p.Answer) != "" || FailoverPriority(&m) < v.Settings.Tags.FailoverPriority {
+			continue
+		}
+		if end := p.Steady.Add(v.longestTTL(now)); v.before(now, end) {
+			return wait("this node is not in /failsafe: %s is, has as much WAL, and goes first", name).until(end)
+		}
+	}
+	return pass("no member of /failsafe with as much WAL is about to lead")
 }
 
 // vacantTimeline excludes from the election a node that is on an older timeline than the cluster has reached: always for a primary that was

@@ -38,8 +38,14 @@ func (v *View) uncopied() []string {
 	return slices.DeleteFunc(v.missingCopies(), func(name string) bool { return !v.leaderMarks(copiedSlot, name) })
 }
 
-// missingCopies are the logical slots of the leader that our standby could have and has not. A
-// copy that PostgreSQL has made does not count where its synchronization is off: nothing advances it.
+// outdatedCopy reports whether a copy in a cascade has to be replaced. PostgreSQL's synchronization
+// is off there, so nothing advances a copy that it has made, or clears a failover flag that the
+// leader's slot has lost.
+func (v *View) outdatedCopy(s *postgres.Slot) bool {
+	return v.copiesAllSlots() && (s.Synced || s.Failover && v.leaderMarks(copiedSlot, s.Name))
+}
+
+// missingCopies are the logical slots of the leader that our standby could have and has not.
 func (v *View) missingCopies() []string {
 	sql := v.Local.Obs.SQL
 	if !sql.InRecovery {
@@ -48,7 +54,7 @@ func (v *View) missingCopies() []string {
 	var names []string
 	for _, name := range v.slotsToCopy() {
 		s := sql.Slot(name)
-		if v.Store.Cluster.Status.Slots[name] != 0 && (s == nil || s.Synced && v.copiesAllSlots()) {
+		if v.Store.Cluster.Status.Slots[name] != 0 && (s == nil || v.outdatedCopy(s)) {
 			names = append(names, name)
 		}
 	}

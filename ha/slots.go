@@ -168,6 +168,9 @@ func (v *View) ours(s postgres.Slot) bool {
 // needed reports whether an existing slot of an absent member is kept although this node would not make it: it led when the member was there last, and may
 // lead again.
 func (v *View) needed(now time.Time, name string) bool {
+	if v.Settings.Tags.NoFailover && v.streamsFromOther() && !v.holds() {
+		return false // it will not lead
+	}
 	s, away := v.AbsentSlots[name]
 	return away && v.Settings.Postgres.UseSlots && v.kept(now, s)
 }

@@ -4,11 +4,13 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/tanist-ha/tanist/postgres"
 )
 
 // slotWarnings are what list and explain say about the slots of this member, one line each.
 func (v *View) slotWarnings() []string {
-	all := append(v.slotFailures(), v.slotWarning(), v.cascadeWarning(), v.copyWarning())
+	all := append(v.slotFailures(), v.slotWarning(), v.cascadeWarning(), v.copyWarning(), v.patroniWarning())
 	return slices.DeleteFunc(all, func(w string) bool { return w == "" })
 }
 
@@ -53,4 +55,22 @@ func (v *View) copyWarning() string {
 	}
 	return fmt.Sprintf("%s has no copy of the logical slots %s: if it is promoted, their consumers must start over",
 		v.Self.Name, strings.Join(missing, ", "))
+}
+
+// patroniWarning names the slots of our primary that members of Patroni do not look after.
+func (v *View) patroniWarning() string {
+	if !v.Mixed || v.Settings.Postgres.Parameter(postgres.RoleReplica, "sync_replication_slots") != "" {
+		return ""
+	}
+	var names []string
+	for _, s := range v.lastingSlots() {
+		if s.Failover && isNamed(v.logicalSlots(), s.Name) {
+			names = append(names, s.Name)
+		}
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("Patroni neither copies nor advances the failover slots %s on its members: "+
+		"move these to tanist; to go back to Patroni, clear the slots' failover flag first", strings.Join(names, ", "))
 }

@@ -180,6 +180,8 @@ func readPeer(s *situation, w *words) {
 			a.LowerBound = true
 		case "unverified": // TIME: since when its position has stood still
 			a.Unverified, p.Steady = true, w.time()
+		case "steady": // TIME: since when it has reported this position
+			p.Steady = w.time()
 		case "seen": // TIME: of the observation that the answer rests on
 			p.Seen = w.time()
 		case "no-data":
