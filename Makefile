@@ -157,6 +157,13 @@ RELEASE ?= 732c243 c1d8c39
 test-upgrade: packages-test tools $(RELEASE:%=bin/release/%/tanist)
 	CI=true TANIST_RELEASE=$(subst $() ,:,$(RELEASE:%=$(CURDIR)/bin/release/%)) $(GOTEST) -count=1 -v -run TestUpgrade ./e2e
 
+# Moves a cluster of Patroni 4.1 to tanist and back, and plays the same scenarios on both. docs/patroni.md says what DIR is.
+# make test-patroni PATRONI=DIR PG_BINS=DIR:DIR
+.PHONY: test-patroni
+test-patroni: packages-test
+	@test -n "$(PATRONI)" || { echo "name the folder of Patroni 4.1: make test-patroni PATRONI=DIR" >&2; exit 2; }
+	CI=true PATRONI="$(abspath $(PATRONI))" $(GOTEST) -timeout 0 -count=1 -v -run TestPatroni ./e2e
+
 # The end-to-end tests of set-ups that `make test` has no time for. On another major: make test-setups PG_BINS=DIR
 test-setups: packages-test tools
 	CI=true THOROUGH=1 $(GOTEST) -timeout 0 -count=1 -v -run TestSetup ./e2e

@@ -38,6 +38,11 @@ func (g gateway) Get(ctx context.Context, key string) (*KV, error) {
 	return &kvs[0], nil
 }
 
+// Below reads all keys in a folder, at one moment. Its name has no slash at the end.
+func (g gateway) Below(ctx context.Context, folder string) ([]KV, error) {
+	return g.read(ctx, map[string]any{"key": b64(folder + "/"), "range_end": b64(folder + "0")}) // 0 follows /
+}
+
 // Put implements Store.
 func (g gateway) Put(ctx context.Context, key, value string) error {
 	return g.call(ctx, "/v3/kv/put", map[string]any{"key": b64(key), "value": b64(value)}, nil)
