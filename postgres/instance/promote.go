@@ -163,6 +163,9 @@ func (i *Instance) awaitProduction(ctx context.Context, r *process.Run, control 
 			if pause == time.Second && i.observer.NeedsRestart(ctx, r) {
 				return errors.New("PostgreSQL cannot be promoted before a restart: settings are smaller than those of its last primary")
 			}
+			if pause == time.Second {
+				i.unblockReplay(ctx)
+			}
 		}
 	}
 	return fmt.Errorf("the server exited (%s) while it was being promoted (hint: its log is %s)", r.ExitStatus(), i.cfg.LogFile)

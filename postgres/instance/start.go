@@ -28,6 +28,7 @@ func (i *Instance) start(ctx context.Context, t postgres.Task, phase func(postgr
 	s, _ := i.conf.Current()
 	from, back := i.conf.Startable(s)
 	i.admit(t)
+	i.conf.MakeStatsFolder(ctx)
 	l := process.Launch{Args: i.conf.ServerArguments(from, control, !t.AsPrimary), Kills: kills, Locks: i.conf.SocketLocks(ctx)}
 	if t.AsPrimary {
 		l.Launcher = i.cfg.Launcher

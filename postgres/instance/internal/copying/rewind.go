@@ -102,6 +102,7 @@ func (c *Copier) recoverSingle(ctx context.Context, control *postgres.Control) e
 	if err := c.Data.Remove("standby.signal", "recovery.signal", "postmaster.pid"); err != nil {
 		return err
 	}
+	c.Conf.MakeStatsFolder(ctx)
 	args := append([]string{"--single"}, c.Conf.ServerArguments(s, control, false)...)
 	for name, least := range control.SharedMemory() {
 		args = append(args, "--"+name+"="+strconv.Itoa(least))

@@ -59,6 +59,7 @@ func (f *Founder) found(ctx context.Context, phase func(postgres.Phase)) (postgr
 		return out, err
 	}
 	s, _ := f.Conf.Current()
+	f.Conf.MakeStatsFolder(ctx)
 	l := process.Launch{Args: f.Conf.ServerArguments(s, nil, false), Kills: kills, Locks: f.Conf.SocketLocks(ctx)}
 	if f.Method != nil {
 		l.Args, l.Recovers = append(l.Args, f.Conf.RecoveryArguments()...), true

@@ -33,6 +33,7 @@ func (k *Keeper) Start(ctx context.Context, l Launch, phase func(postgres.Phase)
 	if err := os.Remove(k.PidFilePath()); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err // the sweep has proved that nobody is behind it
 	}
+	k.makeSocketFolders(l.Locks)
 	k.dropStaleLocks(l.Locks)
 	log, err := k.openServerLog()
 	if err != nil {

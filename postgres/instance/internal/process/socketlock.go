@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )
@@ -19,6 +20,13 @@ import (
 // PostgreSQL has a lock file beside each of its sockets, and refuses to start while some process has the pid that is in it. Of a server that
 // was killed that may be a zombie, for as long as its parent does not reap it (process 1 of a container may never), or another program that
 // was given the pid. A loss of power leaves the file empty. So what is proven to be stale goes before a start.
+
+// makeSocketFolders creates those that are missing, as a folder below /run is after a reboot.
+func (k *Keeper) makeSocketFolders(locks []string) {
+	for _, lock := range locks {
+		disk.MakeMissing(filepath.Dir(lock), 0o755, k.Log)
+	}
+}
 
 // dropStaleLocks removes those of locks that a dead server has left. What it cannot tell is left to PostgreSQL.
 func (k *Keeper) dropStaleLocks(locks []string) {

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"net"
 	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -120,6 +121,7 @@ func (r *Roles) WritePassFile(host string, port int) error {
 
 // writeSecrets writes the files that Secrets names. passFile.mu is held.
 func (r *Roles) writeSecrets() error {
+	disk.MakeMissing(filepath.Dir(r.PgPass), 0o755, r.Log)
 	if _, err := disk.WriteIfChanged(r.PgPass, r.passFile.lines, 0o600); err != nil {
 		return fmt.Errorf("write the password file: %w (hint: postgresql.pgpass must name a file in a folder that the agent may write to)", err)
 	}

@@ -62,6 +62,8 @@ func (r *Roles) superuser() map[string]string {
 		"log_statement": "none", "log_duration": "off", "log_min_duration_statement": "-1", "log_min_duration_sample": "-1",
 		"log_transaction_sample_rate": "0", "log_min_error_statement": "panic", "log_statement_stats": "off", "log_parser_stats": "off",
 		"log_planner_stats": "off", "log_executor_stats": "off", "pgaudit.log": "none", "auto_explain.log_min_duration": "-1",
+		// A tracked statement waits while the extension rewrites its file of texts.
+		"pg_stat_statements.track": "none",
 		// Errors are passed on to people, and those of pg_hba.conf are looked through.
 		"lc_messages": "C",
 	})
