@@ -175,7 +175,11 @@ func (s *setup) vanish(ctx context.Context, m *member) error {
 		}
 	}
 	m.expectExit()
-	return m.KillHost(ctx)
+	errs := []error{m.KillHost(ctx)}
+	for _, reboot := range s.onReboot {
+		errs = append(errs, reboot(m))
+	}
+	return errors.Join(errs...)
 }
 
 func (s *setup) restartAgents(ctx context.Context) error {

@@ -74,7 +74,7 @@ func Play(ctx context.Context, m Machine, script Script, logs string) (failure *
 
 func (s *setup) play(ctx context.Context, o Operation) (point Point, err error) {
 	for _, act := range o.turns {
-		if point, err = s.playTurn(ctx, act); err != nil {
+		if point, err = s.playTurn(ctx, o.Name, act); err != nil {
 			break
 		}
 	}
@@ -82,11 +82,12 @@ func (s *setup) play(ctx context.Context, o Operation) (point Point, err error) 
 }
 
 // playTurn lets something happen, and has it judged.
-func (s *setup) playTurn(ctx context.Context, act func(*setup, context.Context) error) (Point, error) {
+func (s *setup) playTurn(ctx context.Context, operation string, act func(*setup, context.Context) error) (Point, error) {
 	if err := s.beginTurn(); err != nil {
 		return Healed, err
 	}
 	defer s.turn.end()
+	s.turn.operation = operation
 	around := s.around
 	if s.predecessor != nil && s.turn.number == 1 {
 		around = nil // an open transaction or a failing archive would hold up the move

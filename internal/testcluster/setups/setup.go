@@ -31,12 +31,13 @@ type setup struct {
 	predecessor *testcluster.Programs
 	takeOver    step
 
-	onHost  []func(*member) error // prepare each host and its configuration, also the source
-	onStart []step                // when the first members stream
-	around  []aroundOperation
-	checks  []check
-	exempt  exemptions
-	cleanUp []func()
+	onHost   []func(*member) error // prepare each host and its configuration, also the source
+	onStart  []step                // when the first members stream
+	onReboot []func(*member) error // when a host has vanished
+	around   []aroundOperation
+	checks   []check
+	exempt   exemptions
+	cleanUp  []func()
 
 	*testcluster.Cluster
 	abort  context.CancelCauseFunc // ends all waits

@@ -26,6 +26,7 @@ func Traits() []Trait {
 	return slices.Concat(
 		platformTraits(), topologyTraits(), layoutTraits(), accessTraits(), modeTraits(),
 		workloadTraits(), slotTraits(), archiveTraits(), originTraits(),
+		hostTraits(), administrationTraits(), joinTraits(),
 	)
 }
 

@@ -15,6 +15,7 @@ import (
 // what was there before, and what the operation says it may cost.
 type turn struct {
 	number       int
+	operation    string
 	leader       *member // before the operation, and when it is judged, after it
 	formerLeader *member // when the turn before began
 	firstLeader  *member // when this one began

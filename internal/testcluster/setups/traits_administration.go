@@ -1,0 +1,212 @@
+//go:build linux
+
+package setups
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+// administrationTraits are things that administrators and their tools do to running servers.
+func administrationTraits() []Trait {
+	noPromotion := map[string]string{"standby-cluster": "it is about a promotion"}
+	return []Trait{
+		{Name: "backup-running", About: "the primary is in backup mode during each operation", apply: runningBackup},
+		{
+			Name: "replay-paused", About: "the standbys' replay is paused when the leader goes",
+			choice: "reason why the replay stands still", excludes: noPromotion, apply: pausedReplay,
+		},
+		{
+			Name: "replay-blocked", About: "a query blocks the standbys' replay when the leader goes",
+			choice: "reason why the replay stands still", excludes: noPromotion, apply: blockedReplay,
+		},
+		{Name: "rewind-role", About: "pg_rewind has a role of its own, with a statement_timeout", apply: rewindRole},
+		{
+			Name: "connections-full", About: "an application takes all connections that it can get",
+			excludes: map[string]string{"rewind-role": "that role gets no connection on a full server"},
+			apply:    fullConnections,
+		},
+		{
+			Name: "connections-lowered", About: "the rolling restart lowers max_connections",
+			excludes: map[string]string{
+				"delayed":         "it keeps the larger value until it has replayed the change",
+				"standby-cluster": "no member may have less than the source",
+			},
+			// Report: https://github.com/patroni/patroni/issues/633
+			apply: func(s *setup) { s.parameter("max_connections", 150) },
+		},
+		{Name: "pg-stat-statements", About: "the extension is loaded", apply: statementStatistics},
+	}
+}
+
+// sessions are the connections that a trait holds during an operation.
+type sessions []*pgx.Conn
+
+func newSessions(s *setup) *sessions {
+	held := &sessions{}
+	s.cleanUp = append(s.cleanUp, held.close)
+	return held
+}
+
+// open runs statements in a new session, which stays.
+func (held *sessions) open(ctx context.Context, m *member, statements string) error {
+	ctx, cancel := m.s.patient(ctx)
+	defer cancel()
+	conn, err := m.connect(ctx)
+	if err != nil {
+		return err
+	}
+	*held = append(*held, conn)
+	_, err = conn.Exec(ctx, statements)
+	return err
+}
+
+func (held *sessions) close() {
+	for _, conn := range *held {
+		_ = conn.Close(context.Background()) // the operation may have ended the session
+	}
+	*held = nil
+}
+
+func (held *sessions) end(context.Context) error {
+	held.close()
+	return nil
+}
+
+// runningBackup is exclusive on PostgreSQL 14, where a crash then leaves a backup_label behind.
+// Report: https://github.com/patroni/patroni/issues/2254
+func runningBackup(s *setup) {
+	if s.postgres.Major >= 15 {
+		held := newSessions(s)
+		s.eachOperation(func(ctx context.Context) error {
+			return held.open(ctx, s.primary(), "select pg_backup_start('nightly', true)")
+		}, held.end)
+		return
+	}
+	s.eachOperation(func(ctx context.Context) error {
+		return s.primary().exec(ctx, "select pg_start_backup('nightly', true)")
+	}, func(ctx context.Context) error {
+		return s.await(ctx, "the backup to end", func(ctx context.Context) error {
+			return s.primary().exec(ctx, "select pg_stop_backup(true, false) where pg_is_in_backup()")
+		})
+	})
+}
+
+// beforeFailover lists the standbys that may lead, if the operation takes the leader away.
+func (s *setup) beforeFailover() (standbys []*member) {
+	for _, m := range s.members {
+		if (s.turn.operation == "stop" || s.turn.operation == "lost-host") && m != s.turn.firstLeader && m.mayLead() {
+			standbys = append(standbys, m)
+		}
+	}
+	return standbys
+}
+
+// pausedReplay is what people do for a snapshot of the file system.
+// Report: https://github.com/patroni/patroni/issues/1691
+func pausedReplay(s *setup) {
+	onStandbys := func(statement string) step {
+		return func(ctx context.Context) error {
+			for _, m := range s.beforeFailover() {
+				err := s.await(ctx, m.Name+" to answer", func(ctx context.Context) error {
+					return m.exec(ctx, statement)
+				})
+				if err != nil {
+					return err
+				}
+			}
+			return nil
+		}
+	}
+	s.eachOperation(onStandbys("select pg_wal_replay_pause()"),
+		onStandbys("select pg_wal_replay_resume() where pg_is_in_recovery()"))
+}
+
+// blockedReplay lets queries on standbys take any time, as people do for pg_dump.
+// Report: https://github.com/cityofaustin/atd-data-tech/issues/11380
+func blockedReplay(s *setup) {
+	s.parameter("max_standby_streaming_delay", -1)
+	s.parameter("max_standby_archive_delay", -1)
+	s.atStart(func(ctx context.Context) error { return s.primary().exec(ctx, "create table dumped ()") })
+	held := newSessions(s)
+	s.eachOperation(func(ctx context.Context) error {
+		for _, m := range s.beforeFailover() {
+			if err := held.open(ctx, m, "begin; select from dumped"); err != nil {
+				return err
+			}
+		}
+		return s.primary().exec(ctx, "truncate dumped")
+	}, held.end)
+	s.allowWarning(`block the promotion`)
+}
+
+// rewindRole has only the grants that the agent gives it, and a timeout that no statement can meet.
+// Reports: https://github.com/patroni/patroni/issues/3685, https://github.com/patroni/patroni/pull/1155
+func rewindRole(s *setup) {
+	const role = "rewinder"
+	s.eachHost(func(m *member) error {
+		m.set("postgresql.authentication.rewind", map[string]any{"username": role, "password": "rewind-secret"})
+		if users, err := os.ReadFile(filepath.Join(m.Dir, "users.conf")); err == nil { // of hba-includes
+			if _, err := m.WriteFile("users.conf", string(users)+role+"\n"); err != nil {
+				return err
+			}
+		}
+		if s.login == "" {
+			return nil
+		}
+		return m.logInWithTLS("rewind", role)
+	})
+	s.atStart(func(ctx context.Context) error {
+		return s.primary().exec(ctx, "alter role "+role+" set statement_timeout = 1")
+	})
+}
+
+// fullConnections reserves most connections for superusers, so that a few sessions fill the rest.
+// Report: https://github.com/sorintlab/stolon/issues/691
+func fullConnections(s *setup) {
+	s.parameter("superuser_reserved_connections", 80)
+	s.allowWarning(`ordinary clients are refused`)
+	s.atStart(func(ctx context.Context) error { return s.primary().exec(ctx, "create role application login") })
+	s.atStart(s.awaitStreaming) // a standby leader needs the role too
+	held := newSessions(s)
+	s.eachOperation(func(ctx context.Context) error { return held.fill(ctx, s.turn.leader) }, held.end)
+}
+
+// fill connects as the application until the server refuses it.
+func (held *sessions) fill(ctx context.Context, m *member) error {
+	const tooManyConnections = "53300"
+	ctx, cancel := m.s.patient(ctx)
+	defer cancel()
+	for {
+		conn, err := pgx.Connect(ctx,
+			fmt.Sprintf("host=%s port=%d user=application dbname=postgres", m.SocketDir, m.PGPort))
+		if refusal, ok := errors.AsType[*pgconn.PgError](err); ok && refusal.Code == tooManyConnections {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		*held = append(*held, conn)
+	}
+}
+
+// statementStatistics demands that the extension does not track the agent's queries. Each tracked
+// one waits while the extension rewrites its file of texts, which may take many seconds.
+// Report: https://github.com/patroni/patroni/issues/3646
+func statementStatistics(s *setup) {
+	s.parameter("shared_preload_libraries", "pg_stat_statements")
+	s.atStart(func(ctx context.Context) error { return s.primary().exec(ctx, "create extension pg_stat_statements") })
+	if s.predecessor != nil { // its queries stay in the statistics
+		return
+	}
+	s.check(Healed, "the agent's queries to bypass pg_stat_statements", func(ctx context.Context) error {
+		return s.turn.leader.answers(ctx, "0",
+			"select count(*) from pg_stat_statements where strpos(query, 'pg_control_recovery') > 0")
+	})
+}
