@@ -82,7 +82,13 @@ func (s *setup) switchover(ctx context.Context, to *member) error {
 		return err
 	}
 	s.turn.leader = to
-	if err := to.answers(ctx, strconv.FormatBool(s.source != nil), "select pg_is_in_recovery()"); err != nil {
+	hasRole := func(ctx context.Context) error {
+		return to.answers(ctx, strconv.FormatBool(s.source != nil), "select pg_is_in_recovery()")
+	}
+	if s.turn.foreign { // Patroni answers when the candidate has the key
+		return s.await(ctx, "the promotion", hasRole)
+	}
+	if err := hasRole(ctx); err != nil {
 		return fmt.Errorf("the switchover has reported success: %w", err)
 	}
 	return nil

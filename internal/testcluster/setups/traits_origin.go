@@ -27,6 +27,7 @@ func originTraits() []Trait {
 		"tls-common-name": "that release does not accept a Common Name",
 	}
 	first.excludes = maps.Clone(second.excludes)
+	second.excludes["long-names"] = "in the synchronous modes of 0.2.0, commits hang with such names"
 	for _, name := range []string{"standby-cluster", "slots", "receivewal", "subscriber"} {
 		first.excludes[name] = "0.1.0 has no standby clusters, and makes no permanent slots"
 	}

@@ -2,7 +2,11 @@
 
 package setups
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/tanist-ha/tanist/internal/testcluster"
+)
 
 // topologyTraits are the kinds of members, and of clusters.
 func topologyTraits() []Trait {
@@ -49,6 +53,9 @@ func standbyCluster(s *setup) {
 			return nil
 		}
 		m.set("scope", "source")
+		if s.Kind == testcluster.EmbedEtcdStore { // both clusters share it
+			m.set("embedetcd.initial_cluster_token", s.Scope)
+		}
 		m.set("bootstrap.dcs.synchronous_mode", nil)
 		m.set("bootstrap.dcs.slots", map[string]any{slot: map[string]any{"type": "physical"}})
 		return nil
