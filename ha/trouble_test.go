@@ -60,10 +60,10 @@ func TestFailedComparisonIsNoTroubleAtFirst(t *testing.T) {
 	const refusal = "the database system is shutting down"
 	var v View
 	v.LastTask = &TaskResult{Task: postgres.Task{Kind: postgres.TaskLineage}, Fault: &Fault{Text: refusal}}
-	for tries, want := range map[int]bool{1: false, 3: true} {
-		v.Rejoin = Rejoin{Tries: tries, Problem: refusal}
+	for since, want := range map[time.Duration]bool{2 * time.Second: false, lineagePatience: true} {
+		v.Rejoin = Rejoin{Tries: 4, First: v.Now.Add(-since), Problem: refusal}
 		if got := v.trouble(Reason{Rule: "follow.lineage", Text: "not compared: " + refusal}); got != want {
-			t.Errorf("after %d tries: %t", tries, got)
+			t.Errorf("after %v: %t", since, got)
 		}
 	}
 }

@@ -44,7 +44,13 @@ func (i *Instance) copySlots(ctx context.Context, control *postgres.Control, t p
 		return
 	}
 	states, err := i.readSlots(ctx, t)
-	maps.DeleteFunc(states, func(_ string, state []byte) bool { return !i.holdsLog(control, state) })
+	maps.DeleteFunc(states, func(name string, state []byte) bool {
+		lacking := !i.holdsLog(control, state)
+		if lacking {
+			i.log.Info("a logical slot is not copied yet: its consumer needs WAL that is not here", "slot", name)
+		}
+		return lacking
+	})
 	s, _ := i.conf.Current()
 	limit, _ := strconv.Atoi(s.Controlled["max_replication_slots"]) // 0 if it is not set
 	if err := errors.Join(err, i.slots.Install(states, limit)); err != nil {

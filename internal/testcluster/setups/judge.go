@@ -175,6 +175,9 @@ func (s *setup) judgeLogs(context.Context) error {
 	}
 	for _, m := range s.members {
 		lines := aboveInfo.FindAllString(m.Log()[s.turn.before[m].logLength:], -1)
+		if s.turn.number == 1 { // an embedded etcd has missed the member that joins
+			lines = slices.DeleteFunc(lines, func(line string) bool { return strings.Contains(line, "component=etcd") })
+		}
 		if err := unexpected(lines, s.exempt.warnings); err != nil {
 			return fmt.Errorf("%s has logged: %w", m.Name, err)
 		}
