@@ -35,7 +35,10 @@ func TestRichSetups(t *testing.T) {
 	for name, rich := range richSetups {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			script := setups.Script{Traits: strings.Split(rich.traits, ","), Operations: strings.Split(rich.operations, ",")}
+			script := setups.Script{
+				Traits:     strings.Split(rich.traits, ","),
+				Operations: strings.Split(rich.operations, ","),
+			}
 			needTraits(t, m, script.Traits)
 			logs := t.TempDir()
 			failure, err := setups.Play(t.Context(), m, script, logs)

@@ -31,7 +31,8 @@ func (v *View) trouble(r Reason) bool {
 	if v.LastTask != nil && v.LastTask.Fault != nil && v.LastTask.Task.Kind != postgres.TaskLineage {
 		faults = append(faults, v.LastTask.Fault.Text)
 	}
-	if v.Rejoin.Tries == 0 || v.Now.Sub(v.Rejoin.First) > lineagePatience/2 { // a leader that starts or stops does not answer at once
+	// A leader that starts or stops does not answer at once.
+	if v.Rejoin.Tries == 0 || v.Now.Sub(v.Rejoin.First) > lineagePatience/2 {
 		faults = append(faults, v.Rejoin.Problem)
 	}
 	for _, f := range faults {

@@ -53,13 +53,14 @@ func (i *Instance) endArchiver(ctx context.Context, r *process.Run) {
 	if len(i.data.Unarchived()) == 0 || !i.archiver.CanKeepAside(ctx) {
 		return
 	}
-	pid := childTitled(r, i.conf.ClusterName(), "archiver")
+	archiver := func() int { return childTitled(r, i.conf.ClusterName(), "archiver") }
+	pid := archiver()
 	if pid == 0 {
 		return
 	}
 	i.log.Info("not waiting for the archiver: its files are archived later", "files", len(i.data.Unarchived()))
 	_ = unix.Kill(pid, unix.SIGTERM)
-	if (&proc.Pace{Next: archive.CommandGrace}).Wait(ctx, r.Ended) && childTitled(r, i.conf.ClusterName(), "archiver") == pid {
+	if (&proc.Pace{Next: archive.CommandGrace}).Wait(ctx, r.Ended) && archiver() == pid {
 		_ = unix.Kill(-pid, unix.SIGTERM) // it leads a process group
 	}
 }

@@ -98,7 +98,8 @@ func (c Campaign) learn(p *plan, e entry) {
 
 func (c Campaign) tell(e entry, open int) {
 	if e.Passed != nil {
-		fmt.Fprintf(c.Progress, "ok   %3d s  %s (%d pairs to begin)\n", e.Seconds, strings.Join(e.Passed.Traits, ","), open)
+		traits := strings.Join(e.Passed.Traits, ",")
+		fmt.Fprintf(c.Progress, "ok   %3d s  %s (%d pairs to begin)\n", e.Seconds, traits, open)
 		return
 	}
 	fmt.Fprintf(c.Progress, "FAIL %3d s  %s\n", e.Seconds, e.Finding)
@@ -109,7 +110,8 @@ func (f Finding) String() string {
 	if f.Once {
 		once = " (it passed when it was played again)"
 	}
-	return fmt.Sprintf("%s\n\t%s%s\n\tlogs: %s", f.Script, strings.ReplaceAll(f.Failure.String(), "\n", "\n\t"), once, f.Logs)
+	reason := strings.ReplaceAll(f.Failure.String(), "\n", "\n\t")
+	return fmt.Sprintf("%s\n\t%s%s\n\tlogs: %s", f.Script, reason, once, f.Logs)
 }
 
 // job plays a script, and shrinks its failure.
@@ -150,7 +152,8 @@ func (c Campaign) Try(ctx context.Context, script Script) (*Finding, error) {
 func isKnown(journal string, f Finding) bool {
 	entries, _ := readJournal(journal) // a line that is being written only costs another try
 	return slices.ContainsFunc(entries, func(e entry) bool {
-		return e.Finding != nil && e.Finding.within(f.Script.Traits) && e.Finding.Failure.Operation == f.Failure.Operation
+		known := e.Finding
+		return known != nil && known.within(f.Script.Traits) && known.Failure.Operation == f.Failure.Operation
 	})
 }
 

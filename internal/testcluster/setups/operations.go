@@ -22,7 +22,9 @@ type Operation struct {
 }
 
 // turns are the parts of an operation. Each is judged.
-type turns []func(*setup, context.Context) error
+type turns []action
+
+type action func(*setup, context.Context) error
 
 // Operations lists all operations. The join comes first; the others work in any order.
 func Operations() []Operation {

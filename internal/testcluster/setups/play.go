@@ -82,7 +82,7 @@ func (s *setup) play(ctx context.Context, o Operation) (point Point, err error) 
 }
 
 // playTurn lets something happen, and has it judged.
-func (s *setup) playTurn(ctx context.Context, operation string, act func(*setup, context.Context) error) (Point, error) {
+func (s *setup) playTurn(ctx context.Context, operation string, act action) (Point, error) {
 	if err := s.beginTurn(); err != nil {
 		return Healed, err
 	}

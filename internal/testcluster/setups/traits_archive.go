@@ -21,12 +21,15 @@ func archiveTraits() []Trait {
 	return []Trait{
 		{Name: "archive", About: "WAL is copied to a shared folder", choice: "archive", apply: copyArchive},
 		withPgBackRest("pgbackrest", "pgBackRest, which also makes the standbys", func(s *setup) { pgBackRest(s, "") }),
-		withPgBackRest("pgbackrest-async", "the same, asynchronous", func(s *setup) { pgBackRest(s, "archive-async=y") }),
+		withPgBackRest("pgbackrest-async", "the same, asynchronous", func(s *setup) { pgBackRest(s, asynchronous) }),
 		withPgBackRest("pgbackrest-failing", "the same; it takes no WAL during each operation", failingPgBackRest),
 	}
 }
 
-const archiveFolder = "archive"
+const (
+	archiveFolder = "archive"
+	asynchronous  = "archive-async=y" // an option of pgBackRest
+)
 
 func (s *setup) archiveDir() string { return filepath.Join(s.Dir, archiveFolder) }
 
@@ -133,5 +136,5 @@ func failingPgBackRest(s *setup) {
 	s.eachOperation(fail, func(context.Context) error { return setMode(0o750) })
 	s.cleanUp = append(s.cleanUp, func() { _ = setMode(0o750) }) // else the folder may stay behind
 	s.allowWarning(`(?i)archiv`)
-	pgBackRest(s, "archive-async=y")
+	pgBackRest(s, asynchronous)
 }

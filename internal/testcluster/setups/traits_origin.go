@@ -34,7 +34,7 @@ func originTraits() []Trait {
 	return []Trait{patroni, first, second}
 }
 
-func originTrait(name, predecessor string, move func(*setup, context.Context) error) Trait {
+func originTrait(name, predecessor string, move action) Trait {
 	return Trait{
 		Name:   name,
 		About:  "the cluster is taken over, one member at a time",
