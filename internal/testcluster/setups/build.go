@@ -136,7 +136,7 @@ func (s *setup) start(ctx context.Context) (err error) {
 // agent can get no data meanwhile, so that it joins later as in any other set-up.
 func (m *member) createStore(ctx context.Context) error {
 	config := maps.Clone(m.config)
-	delete(config, "bootstrap")
+	config["tags"] = map[string]any{"nofailover": true} // it does not bootstrap
 	postgresql := maps.Clone(config["postgresql"].(map[string]any))
 	postgresql["create_replica_methods"], postgresql["none"] = []string{"none"}, map[string]any{"command": "false"}
 	config["postgresql"] = postgresql

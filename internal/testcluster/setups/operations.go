@@ -255,6 +255,9 @@ func (s *setup) rollingRestart(ctx context.Context) error {
 			return fmt.Errorf("the rolling restart has reported success: %w", err)
 		}
 	}
+	if s.has("connections-lowered") { // the leader goes first then, in place
+		return nil
+	}
 	_, err = s.awaitLeader(ctx, s.turn.leader) // it hands over, so that writes go on
 	return err
 }
