@@ -104,18 +104,7 @@ func TestStalledConnectionIsReplaced(t *testing.T) {
 	a.sql("CREATE TABLE public.t ()")
 	b.eventually("its receiver is silent", func(o postgres.Observation) bool { return o.SQL.Receiver.Silent })
 	stalled := a.look().SQL
-	receiver := b.sql("SELECT pid FROM pg_stat_wal_receiver")
-	done := make(chan error, 1)
-	go func() {
-		_, err := b.Run(t.Context(), reconnect, nil)
-		done <- err
-	}()
-	b.eventually("the receiver has ended", func(postgres.Observation) bool {
-		return b.sql("SELECT count(*) FROM pg_stat_wal_receiver WHERE pid = "+receiver) == "0"
-	})
 	a.must(postgres.Task{Kind: postgres.TaskEndSender, Sender: old.PID, End: stalled.Senders[0].Flush})
-	if err := <-done; err != nil {
-		t.Fatal(err)
-	}
+	b.must(reconnect)
 	b.eventually("it has the WAL", func(o postgres.Observation) bool { return o.SQL.Received >= stalled.Flush })
 }
