@@ -41,6 +41,15 @@ func (v *View) streamsElsewhere() string {
 	return fmt.Sprintf("%s:%d with the slot %s", r.Host, r.Port, r.Slot)
 }
 
+// leftoverStream is the stream that the standby had when it was given its upstream. PostgreSQL ends it
+// only when the replay needs more WAL, which may be hours later on a paused or delayed standby.
+func (v *View) leftoverStream(now time.Time) Elsewhere {
+	if from := v.streamsElsewhere(); from != "" {
+		return Elsewhere{From: from, Since: now, Corrected: true}
+	}
+	return Elsewhere{}
+}
+
 // misled reports whether the server has to be told again whom to follow.
 func (v *View) misled() bool {
 	e := &v.Local.Elsewhere

@@ -297,7 +297,8 @@ func (e TaskDone) fold(now time.Time, v *View) {
 		}
 	case postgres.TaskFollow:
 		v.Local.NoSignal = time.Time{}
-		v.Local.Upstream, v.Local.UpstreamSet, v.Local.Elsewhere.Corrected = t.Task.Upstream, e.Fault == nil, v.Local.Elsewhere.From != ""
+		v.Local.Upstream, v.Local.UpstreamSet = t.Task.Upstream, e.Fault == nil
+		v.Local.Elsewhere = v.leftoverStream(now)
 		if !v.Rejoin.Answers.IsZero() {
 			v.Rejoin.Answers = now
 		}
