@@ -14,4 +14,12 @@
 // same timeline number, is left out: what follows then is undefined, and the rules of package ha must not let it happen.
 //
 //	go test ./internal/modeltest -run TestModel -v -args -model.seed=7 -model.ops=200
+//
+// TestStates compares every field of an observation, also in states that pass by themselves: a server
+// that starts, recovers, stops, is promoted, connects, replays its own WAL, reads the archive, is
+// paused, has a dead link or a logical consumer. A FIFO, a frozen process or a listener that does not
+// answer holds the real server there. The table in facts_test.go says how each field is compared, or
+// why it is not, and TestEveryFactIsListed fails for a field that it lacks.
+//
+//	go test ./internal/modeltest -run TestStates/./standby -args -model.patience=20s
 package modeltest

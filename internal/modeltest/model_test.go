@@ -24,6 +24,8 @@ var (
 	seedsFlag = flag.Uint64("model.seeds", 1, "how many seeds")
 	fileFlag  = flag.String("model.script", "", "run the script in this file instead")
 	opsFlag   = flag.Int("model.ops", 200, "operations in the script of a seed")
+
+	patienceFlag = flag.Duration("model.patience", patience, "how long TestStates waits for a state")
 )
 
 func TestMain(m *testing.M) {
@@ -35,6 +37,7 @@ func TestModel(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts PostgreSQL servers")
 	}
+	t.Parallel()
 	if *fileFlag != "" {
 		pgtest.RunAll(t, func(t *testing.T, binDir string) { play(t, binDir, *fileFlag) })
 		return

@@ -28,8 +28,9 @@ const patience = 4 * time.Minute
 
 // real is a set of PostgreSQL servers, each driven by the code that drives them in production.
 type real struct {
-	t     testing.TB
-	nodes map[string]*node
+	t      testing.TB
+	nodes  map[string]*node
+	silent int // the port of silentUpstream
 }
 
 type node struct {
@@ -38,6 +39,7 @@ type node struct {
 	port                 int
 	conn                 postgres.Conn // of an ordinary client; nil: none yet
 	waits                []*wait
+	settings             postgres.Settings
 }
 
 func newReal(t testing.TB, binDir string, names []string) *real {
@@ -57,14 +59,15 @@ func (r *real) add(binDir, name string) {
 	t.Cleanup(func() { _ = os.RemoveAll(socket) })
 	n := &node{name: name, data: filepath.Join(t.TempDir(), "data"), port: pgtest.FreePort(t), bin: binDir}
 	n.log = filepath.Join(filepath.Dir(n.data), name+".log")
+	n.settings = settings(socket)
 	n.Instance, err = instance.New(instance.Config{
 		Name: name, Scope: "model", DataDir: n.data, BinDir: binDir, LogFile: n.log, ListenAddresses: "127.0.0.1", Port: n.port,
 		Superuser:   instance.Credentials{Username: "postgres"},
 		Replication: instance.Credentials{Username: "replicator"},
-		InitDB:      []string{"--encoding=UTF8", "--locale=C", "--auth=trust"},
+		InitDB:      []string{"--encoding=UTF8", "--locale=C", "--auth=trust", "--data-checksums"},
 		Connector:   pgxdriver.Connector{},
 		Logger:      slog.New(slog.DiscardHandler),
-		Settings:    settings(socket),
+		Settings:    n.settings,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -128,12 +131,7 @@ func (r *real) apply(o op) (acknowledged bool, out postgres.Outcome, err error) 
 		err := n.killPostmaster(ctx)
 		return n.collect(ctx), out, err
 	}
-	t := o.task
-	if t.Upstream != nil {
-		u := *t.Upstream
-		u.Host, u.Port = "127.0.0.1", r.nodes[u.Name].port
-		t.Upstream = &u
-	}
+	t := r.addressed(o.task)
 	if t.Kind != postgres.TaskOpen && t.Kind != postgres.TaskFollow && t.Kind != postgres.TaskCheckpoint && t.Kind != postgres.TaskPromote {
 		n.disconnect()
 	}
@@ -145,6 +143,20 @@ func (r *real) apply(o op) (acknowledged bool, out postgres.Outcome, err error) 
 		acknowledged = n.collect(ctx)
 	}
 	return acknowledged, out, err
+}
+
+// addressed is a task with the real address of its upstream.
+func (r *real) addressed(t postgres.Task) postgres.Task {
+	if t.Upstream == nil {
+		return t
+	}
+	u := *t.Upstream
+	u.Host, u.Port = "127.0.0.1", r.silent
+	if u.Name != silentUpstream {
+		u.Port = r.nodes[u.Name].port
+	}
+	t.Upstream = &u
+	return t
 }
 
 // killPostmaster leaves its children to themselves, as the kernel does that is out of memory.

@@ -16,7 +16,7 @@ func (s *Server) bootstrap() {
 	s.dir, s.sysid, s.tl = postgres.DataDirReady, fmt.Sprintf("70000000000000%05d", pid), 1
 	s.files = map[postgres.Timeline]postgres.History{}
 	s.state, s.pid, s.ready, s.closed = postgres.ControlInProduction, pid, true, true
-	s.room = room{has: s.set.MaxConnections, needs: s.set.MaxConnections}
+	s.room, s.startedAt = room{has: s.set.MaxConnections, needs: s.set.MaxConnections}, s.host.Now()
 	s.writeCheckpoint()
 }
 

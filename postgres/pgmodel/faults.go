@@ -2,6 +2,8 @@ package pgmodel
 
 import (
 	"time"
+
+	"github.com/tanist-ha/tanist/postgres"
 )
 
 // Faults are what goes wrong on a server's host for as long as they are set.
@@ -22,6 +24,9 @@ type Faults struct {
 	Reread     time.Duration
 	HungClient bool          // a replication client that nobody waits for does not read: it holds up the last checkpoint
 	Backlog    time.Duration // what the archiver still has to do when the server has shut down
+	// HungArchive is a restore_command that does not return. It holds up the start of a standby,
+	// and keeps one that has no stream from connecting.
+	HungArchive bool
 }
 
 // CatchUp completes work that was delayed by faults that are over.
@@ -40,7 +45,11 @@ func (s *Server) EndBackends() bool {
 		return false
 	}
 	pid := s.pid
-	s.ready, s.anew = false, true
+	s.ready, s.anew, s.streaming, s.recovery, s.unconfirmed = false, true, false, recovery{}, 0
+	s.links = deadLinks{}
+	if !s.inRecovery {
+		s.state = postgres.ControlCrashRecovery
+	}
 	takes := s.host.Between(20*time.Millisecond, time.Second)
 	for _, o := range s.set.servers {
 		if o.StreamsFrom(s) {
@@ -54,6 +63,7 @@ func (s *Server) EndBackends() bool {
 		s.ready, s.anew, s.readyAt = true, false, s.host.Now()
 		if !s.inRecovery {
 			s.writeCheckpoint()
+			s.state = postgres.ControlInProduction
 		}
 	})
 	return true
@@ -78,8 +88,14 @@ func (s *Server) Crash(orphans bool) {
 
 // PowerOff ends every process.
 func (s *Server) PowerOff() {
+	for _, o := range s.set.servers {
+		if o == s || o.StreamsFrom(s) {
+			o.loseLink()
+		}
+	}
 	s.orphans = false
 	s.Kill()
+	s.links.off = true
 }
 
 // Interrupt is what SIGINT does: the clients end, and the server ends after its checkpoint.
@@ -89,12 +105,10 @@ func (s *Server) Interrupt() {
 	}
 	pid := s.pid
 	s.stopping = true
-	s.host.Later(s.host.Between(20*time.Millisecond, 400*time.Millisecond)+s.Faults.Slow+s.Faults.LastCheckpoint, s.unheld(func() {
-		if s.pid == pid {
-			s.shutDown()
-			s.part(pid)
-		}
-	}))
+	s.lastCheckpoint(func() {
+		s.shutDown()
+		s.part(pid)
+	})
 }
 
 // Sweep ends the backends that a dead postmaster has left.

@@ -101,6 +101,24 @@ func (l *Lab) Run(name string, t postgres.Task) (postgres.Outcome, error) {
 	return v.out, nil
 }
 
+// Begin starts a task on the named server, and does not wait for its end.
+func (l *Lab) Begin(name string, t postgres.Task) *Job { return l.server(name).Run(&visitor{l: l}, t) }
+
+// Server is the named server.
+func (l *Lab) Server(name string) *Server { return l.server(name) }
+
+// SetMaxConnections changes the configuration of all servers.
+func (l *Lab) SetMaxConnections(n int) { l.set.MaxConnections = n }
+
+// Ship completes the WAL segment of a primary, and lets a standby on its timeline restore it from
+// the archive.
+func (l *Lab) Ship(from, to string) {
+	up, s := l.server(from), l.server(to)
+	up.switchSegment()
+	s.log = append(s.log, up.log[len(s.log):]...)
+	s.replay()
+}
+
 // ErrEndless is the error of a task that had not ended after a simulated minute, and was cancelled then: the start of a standby whose
 // upstream does not send what makes its data consistent.
 var ErrEndless = errors.New("the task did not end")
@@ -158,8 +176,11 @@ func (l *Lab) EndWaits(name string, cancelled bool) (acknowledged bool) {
 
 // Settle lets time pass until nothing moves any more. Its error is a broken promise of the model itself, such as a standby whose WAL
 // contradicts that of the server that it streams from.
-func (l *Lab) Settle() error {
-	for end := l.clock.Now.Add(time.Second); l.clock.Step(end); {
+func (l *Lab) Settle() error { return l.Pass(time.Second) }
+
+// Pass lets time pass. Its error is that of Settle.
+func (l *Lab) Pass(d time.Duration) error {
+	for end := l.clock.Now.Add(d); l.clock.Step(end); {
 	}
 	return l.broken
 }

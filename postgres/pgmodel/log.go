@@ -94,7 +94,12 @@ func (s *Server) raiseMinimum(tl postgres.Timeline, l postgres.LSN) {
 }
 
 // Write appends a row and acknowledges it. Rows are positive numbers.
-func (s *Server) Write(row int) { s.write(row) }
+func (s *Server) Write(row int) {
+	s.write(row)
+	if !s.Acknowledges(s.end()) {
+		s.unconfirmed = s.end()
+	}
+}
 
 // Position is the end of the WAL.
 func (s *Server) Position() postgres.Position { return postgres.Position{Timeline: s.tl, LSN: s.end()} }

@@ -9,10 +9,11 @@ import (
 // Observe is one observation of the server.
 func (s *Server) Observe() postgres.Observation {
 	o := postgres.Observation{DataDir: s.dir, Unfinished: s.unfinished}
-	if s.dir == postgres.DataDirEmpty {
+	if s.sysid == "" { // a base backup brings pg_control last
 		return o
 	}
 	o.Control = &postgres.Control{SystemID: s.sysid, State: s.state, Timeline: s.controlTL, Checkpoint: s.checkpoint, WALLogHints: true,
+		Checksums: true, MaxConnections: s.room.needs,
 		MinRecoveryEnd: s.minRecovery.LSN, MinRecoveryTimeline: s.minRecovery.Timeline}
 	if s.state == postgres.ControlShutDown || s.state == postgres.ControlShutDownInRecovery {
 		o.Control.CheckpointEnd = s.checkpoint + recordSize
@@ -39,18 +40,15 @@ func (s *Server) Observe() postgres.Observation {
 		o.Refused, o.SQLError, o.LockedOut = true, "no pg_hba.conf entry", "no pg_hba.conf entry"
 		return o
 	}
-	o.SQL = &postgres.SQLFacts{InRecovery: s.inRecovery, Timeline: s.tl, ServerVersion: 150000}
+	o.SQL = &postgres.SQLFacts{InRecovery: s.inRecovery, Timeline: s.tl, ServerVersion: 150000, StartedAt: s.startedAt}
 	if s.inRecovery {
-		s.observePosition(o.SQL)
-		if s.streaming {
-			o.SQL.Receiver = &postgres.Receiver{Status: "streaming", Host: s.upstream, Port: 5432, Slot: s.slot}
-		}
-		s.observeRoom(&o)
-		o.SQL.AwaitsWAL = s.applied() == s.end() && !o.SQL.ReplayPaused
+		s.observeRecovery(o.SQL)
 	} else {
 		o.SQL.Flush = s.end()
 	}
+	s.observeRoom(&o)
 	s.observeSync(o.SQL)
+	o.SQL.Restores = s.inRecovery && s.Faults.HungArchive
 	return o
 }
 

@@ -23,22 +23,22 @@ func (s *Server) start(asPrimary bool, up *postgres.Upstream) error {
 	s.standby, s.inRecovery = !asPrimary, true
 	s.takeRoom(asPrimary)
 	s.readSyncNames()
-	s.received = false
+	s.startedAt, s.recovery, s.links = s.host.Now(), recovery{}, deadLinks{}
 	s.follow(up)
 	s.target = max(s.controlTL, s.minRecovery.Timeline)
-	if asPrimary {
-		return nil
+	if !asPrimary {
+		return s.aim()
 	}
-	if err := s.aim(); err != nil {
-		return err
+	if s.state != postgres.ControlShutDown {
+		s.state = postgres.ControlCrashRecovery
 	}
-	s.enterRecovery()
 	return nil
 }
 
-// enterRecovery writes into pg_control that the server replays as a standby.
+// enterRecovery writes into pg_control that the server replays as a standby. Until then, which is
+// after its first requests to the archive, pg_control is as the last server has left it.
 func (s *Server) enterRecovery() {
-	crashed := s.state == postgres.ControlInProduction && s.backup == nil && s.minRecovery.LSN == 0
+	crashed := s.state != postgres.ControlShutDown && s.backup == nil && s.minRecovery.LSN == 0
 	if s.backup != nil { // what the backup began with is the latest checkpoint now
 		s.checkpoint, s.controlTL, s.backup = s.backup.LSN, s.backup.Timeline, nil
 	}
@@ -54,7 +54,7 @@ func (s *Server) enterRecovery() {
 func (s *Server) started(asPrimary bool) {
 	s.ready, s.inRecovery, s.readyAt, s.copied, s.incomplete = true, !asPrimary, s.host.Now(), false, false
 	if !asPrimary {
-		s.rereadEnds = s.readyAt.Add(s.Faults.Reread)
+		s.beginReread()
 		s.replay()
 		return
 	}
@@ -62,7 +62,7 @@ func (s *Server) started(asPrimary bool) {
 		s.writeCheckpoint() // crash recovery ends with one
 	}
 	s.tellRoom()
-	s.state = postgres.ControlInProduction
+	s.state, s.unarchived = postgres.ControlInProduction, 0 // a primary archives what is left
 }
 
 // Kill ends the postmaster without a shutdown checkpoint.
@@ -75,7 +75,7 @@ func (s *Server) Kill() {
 	if s.archives {
 		s.unarchived, s.tried = s.backlogEnds.Sub(s.host.Now()), false
 	}
-	s.held, s.archives, s.endedAt = nil, false, s.host.Now()
+	s.held, s.archives, s.endedAt, s.unconfirmed = nil, false, s.host.Now(), 0
 	s.host.Ended(pid)
 	for _, f := range gone {
 		s.host.Later(time.Millisecond, f)

@@ -9,20 +9,28 @@ import (
 // follow points the server at another.
 func (s *Server) follow(up *postgres.Upstream) {
 	s.upstream, s.slot, s.onlyPrimary, s.streaming = "", "", false, false
+	s.links.up = nil
 	if up != nil {
 		s.upstream, s.slot, s.onlyPrimary = up.Host, up.Slot, up.Primary
-		s.received = true
 	}
 }
 
 // Receive lets the WAL receiver of a standby, and of one that starts, get what is there now.
 func (s *Server) Receive() {
+	s.dropDeadLinks()
+	if s.unconfirmed != 0 && s.Acknowledges(s.unconfirmed) {
+		s.unconfirmed = 0
+	}
 	if s.pid == 0 || (!s.ready && s.awaited == nil) || !s.inRecovery || s.stopping || s.host.Frozen() || s.unread() > 0 {
 		return
 	}
-	if up := s.set.server(s.upstream); up == nil || !s.host.Reaches(s.upstream) {
-		s.streaming = false
-	} else if !up.host.Frozen() {
+	up := s.set.server(s.upstream)
+	reached := up != nil && s.host.Reaches(s.upstream)
+	switch {
+	case !s.streaming && !s.startsReceiver(reached && s.answers(up, false)):
+	case !reached:
+		s.loseLink()
+	case !up.host.Frozen():
 		s.pull(up)
 		s.proceed()
 	}
@@ -124,6 +132,7 @@ func (s *Server) receive(up *Server, to postgres.LSN) {
 	}
 	for ; i < len(up.log) && up.log[i].lsn <= to; i++ {
 		s.log = append(s.log, up.log[i])
+		s.recovery.received = s.end() // what it is sent again does not move it
 	}
 	s.arrive()
 	s.replay()

@@ -1,6 +1,10 @@
 package pgmodel
 
-import "github.com/tanist-ha/tanist/postgres"
+import (
+	"strconv"
+
+	"github.com/tanist-ha/tanist/postgres"
+)
 
 // room is what a server has of the settings that its standbys need as well.
 type room struct {
@@ -29,7 +33,7 @@ func (s *Server) tellRoom() {
 
 // replay looks at what a running standby has received, up to a record that asks for more than it has.
 func (s *Server) replay() {
-	if s.pid == 0 || !s.inRecovery || s.room.paused {
+	if s.pid == 0 || !s.inRecovery || s.paused() {
 		return
 	}
 	i := len(s.log)
@@ -49,9 +53,12 @@ func (s *Server) replay() {
 	}
 }
 
-// observeRoom adds to an observation of a standby that its replay is paused.
+// observeRoom adds to an observation what a restart would change.
 func (s *Server) observeRoom(o *postgres.Observation) {
 	if s.room.paused {
-		o.SQL.ReplayPaused, o.Lacks = true, map[string][2]int{"max_connections": {s.room.has, s.room.needs}}
+		o.Lacks = map[string][2]int{"max_connections": {s.room.has, s.room.needs}}
+	}
+	if wanted := s.set.MaxConnections; s.room.has != wanted {
+		o.PendingRestart = map[string][2]string{"max_connections": {strconv.Itoa(s.room.has), strconv.Itoa(wanted)}}
 	}
 }

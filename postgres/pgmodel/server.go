@@ -60,8 +60,10 @@ type Server struct {
 	archives    bool      // it has shut down, and its archiver works on
 	backlogEnds time.Time // when that is done
 	endedAt     time.Time
-	received    bool      // it has had an upstream, so that it has a receive position
-	rereadEnds  time.Time // until when a standby replays the WAL that it had before its start
+	startedAt   time.Time
+	recovery    recovery
+	links       deadLinks
+	unconfirmed postgres.LSN // the end of the last commit that waits for a standby; 0: none does
 
 	unarchived time.Duration // what it has left to archive takes so long; 0: nothing is left
 	tried      bool          // an agent has tried to archive that

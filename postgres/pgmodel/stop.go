@@ -87,10 +87,23 @@ func (j *Job) signalled(pid int) {
 	var ended postgres.Outcome
 	j.ifGone(func() { j.done(ended) })
 	j.letOutsidersGo()
-	s.host.Later(s.host.Between(20*time.Millisecond, 400*time.Millisecond)+s.Faults.Slow+s.Faults.LastCheckpoint, s.unheld(func() {
+	s.lastCheckpoint(func() {
+		ended = postgres.Outcome{Clean: true, End: s.shutDown()}
+		j.drain(pid, ended.End)
+	})
+}
+
+// lastCheckpoint calls done when the shutdown checkpoint is due to end, unless the server has died.
+// pg_control of a primary says "shutting down" meanwhile.
+func (s *Server) lastCheckpoint(done func()) {
+	pid := s.pid
+	if s.state == postgres.ControlInProduction && !s.inRecovery && !s.Faults.HungClient {
+		s.state = postgres.ControlShuttingDown
+	}
+	takes := s.host.Between(20*time.Millisecond, 400*time.Millisecond) + s.Faults.Slow + s.Faults.LastCheckpoint
+	s.host.Later(takes, s.unheld(func() {
 		if s.pid == pid {
-			ended = postgres.Outcome{Clean: true, End: s.shutDown()}
-			j.drain(pid, ended.End)
+			done()
 		}
 	}))
 }

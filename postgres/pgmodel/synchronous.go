@@ -52,14 +52,6 @@ func (s *Server) readSyncNames() {
 	s.sync.enforce()
 }
 
-// applied is how far a standby has replayed what it has flushed.
-func (s *Server) applied() postgres.LSN {
-	if n := s.Faults.Unapplied; n > 0 && n < len(s.log) {
-		return s.log[len(s.log)-1-n].lsn
-	}
-	return s.end()
-}
-
 // Acknowledges reports whether the client of a commit that ends at l gets its acknowledgement now.
 func (s *Server) Acknowledges(l postgres.LSN) bool {
 	names := s.sync.names
@@ -68,47 +60,73 @@ func (s *Server) Acknowledges(l postgres.LSN) bool {
 	}
 	connected, have := 0, 0
 	for _, name := range names.Names {
-		o := s.set.server(name)
-		if o == nil || !s.sendsTo(o) {
+		flush, _, sends := s.sendsTo(s.set.server(name))
+		if !sends {
 			continue
 		}
 		if connected++; names.Method == postgres.SyncFirst && connected > names.Num {
 			break
 		}
-		if o.end() >= l {
+		if flush >= l {
 			have++
 		}
 	}
 	return have >= names.Num
 }
 
-func (s *Server) sendsTo(o *Server) bool {
-	return o.pid != 0 && o.ready && !o.stopping && o.StreamsFrom(s)
-}
-
-// observeSync is what a look tells of synchronous replication.
-func (s *Server) observeSync(f *postgres.SQLFacts) {
-	f.SynchronousStandbyNames, f.SyncSettled = s.sync.shown, s.sync.shown == s.sync.force
-	names := s.sync.names
-	for _, o := range s.set.servers {
-		if s.sendsTo(o) {
-			name := o.host.Name()
-			priority := slices.Index(names.Names, name) + 1
-			f.Senders = append(f.Senders, postgres.Sender{Application: name, State: "streaming", Flush: o.end(), Replay: o.applied(),
-				SyncPriority: priority, SyncState: syncState(names, priority)})
+// sendsTo reports whether the server has a WAL sender for o, and what o has confirmed to it.
+func (s *Server) sendsTo(o *Server) (flush, replay postgres.LSN, sends bool) {
+	if o != nil && o.pid != 0 && !o.stopping && o.StreamsFrom(s) {
+		return o.end(), o.applied(), true
+	}
+	for _, l := range s.links.down {
+		if l.peer == o {
+			return l.flush, l.replay, true
 		}
 	}
+	return 0, 0, false
 }
 
-// syncState is what pg_stat_replication calls a standby with this priority.
-func syncState(names postgres.SyncNames, priority int) string {
-	switch {
-	case priority == 0:
-		return "async"
-	case names.Method != postgres.SyncFirst:
-		return "quorum"
-	case priority <= names.Num:
-		return "sync"
+// hungClient is the application name of the client of Faults.HungClient.
+const hungClient = "consumer"
+
+// observeSync is what an observation tells of WAL senders and synchronous replication.
+func (s *Server) observeSync(f *postgres.SQLFacts) {
+	f.SynchronousStandbyNames, f.SyncSettled = s.sync.shown, s.sync.shown == s.sync.force
+	f.CommitsWait = len(s.waiting) > 0 || s.unconfirmed != 0 && !s.Acknowledges(s.unconfirmed)
+	for _, o := range s.set.servers {
+		if flush, replay, sends := s.sendsTo(o); sends {
+			f.Senders = append(f.Senders, postgres.Sender{Application: o.host.Name(), Flush: flush, Replay: replay})
+		}
 	}
-	return "potential"
+	if s.Faults.HungClient && !s.inRecovery {
+		f.Senders = append(f.Senders, postgres.Sender{Application: hungClient, Flush: startLSN})
+	}
+	for i := range f.Senders {
+		w := &f.Senders[i]
+		w.State = "streaming"
+		w.SyncPriority, w.SyncState = s.rank(w.Application, f.Senders)
+	}
+}
+
+// rank is the priority and the state that pg_stat_replication shows for one of the senders.
+func (s *Server) rank(name string, senders []postgres.Sender) (priority int, state string) {
+	names := s.sync.names
+	before := slices.Index(names.Names, name)
+	switch {
+	case before < 0 || s.inRecovery:
+		return 0, "async"
+	case names.Method != postgres.SyncFirst:
+		return 1, "quorum"
+	}
+	ahead := 0
+	for _, w := range senders {
+		if slices.Contains(names.Names[:before], w.Application) {
+			ahead++
+		}
+	}
+	if ahead < names.Num {
+		return before + 1, "sync"
+	}
+	return before + 1, "potential"
 }

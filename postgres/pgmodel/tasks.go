@@ -201,10 +201,23 @@ func (j *Job) start() {
 			s.started(true)
 			j.done(postgres.Outcome{})
 		default:
-			s.awaited = func() { s.started(false); j.done(postgres.Outcome{}) }
-			s.proceed()
+			j.recoverAsStandby(pid)
 		}
 	})
+}
+
+// recoverAsStandby ends the start of a standby when the archive has answered and the data are consistent.
+func (j *Job) recoverAsStandby(pid int) {
+	s := j.s
+	switch {
+	case s.pid != pid || s.stopping:
+	case s.Faults.HungArchive:
+		s.host.Later(100*time.Millisecond, func() { j.recoverAsStandby(pid) })
+	default:
+		s.enterRecovery()
+		s.awaited = func() { s.started(false); j.done(postgres.Outcome{}) }
+		s.proceed()
+	}
 }
 
 func (j *Job) promote() {
@@ -271,7 +284,7 @@ func (j *Job) follow() {
 			return
 		}
 		j.s.keepsArchive(j.task.Upstream != nil, "given an upstream")
-		j.s.follow(j.task.Upstream)
+		j.s.repoint(j.task.Upstream)
 		j.s.shut = false
 		j.done(postgres.Outcome{})
 	})
@@ -284,7 +297,12 @@ func (j *Job) recover() {
 			return
 		}
 		j.s.Sweep()
-		j.finish(postgres.Outcome{}, j.s.recoverSingle())
+		end := j.s.end()
+		err := j.s.recoverSingle()
+		if j.s.end() > end { // it has completed a segment
+			j.s.unarchived, j.s.tried = max(j.s.unarchived, time.Millisecond), false
+		}
+		j.finish(postgres.Outcome{}, err)
 	})
 }
 

@@ -140,7 +140,7 @@ func (s *Server) promote(want postgres.Timeline) error {
 	s.tl = s.newest(s.target) + 1
 	s.target = s.tl
 	s.files[s.tl] = s.history
-	s.inRecovery, s.standby, s.streaming = false, false, false
+	s.inRecovery, s.standby, s.streaming, s.links.up = false, false, false, nil
 	s.write(recordOther)
 	s.minRecovery = postgres.Position{Timeline: s.tl, LSN: s.end()}
 	s.state = postgres.ControlInProduction
