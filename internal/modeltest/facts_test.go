@@ -22,6 +22,8 @@ type fact struct {
 	show func(v reflect.Value, o *postgres.Observation) string
 	// stated: the model lacks the field, so the real server is held to what the story states.
 	stated bool
+	// partial: the model sets the field in only some of the states in which a real server does.
+	partial bool
 	// test of package instance or e2e that checks the field on a real server, as the model lacks it.
 	test string
 }
@@ -52,6 +54,7 @@ var (
 )
 
 func stated(f fact) fact        { f.stated = true; return f }
+func partial(f fact) fact       { f.partial = true; return f }
 func testedBy(name string) fact { return fact{test: name} }
 
 // facts has every field of postgres.Observation.
@@ -125,6 +128,7 @@ var facts = map[string]fact{
 	"SQL.SynchronousStandbyNames": exact,
 	"SQL.SyncSettled":             exact,
 	"SQL.CommitsWait":             exact,
+	"SQL.UpstreamChanged":         testedBy("TestChangesBehindTheAgent"),
 	"SQL.ServerVersion": stated(fact{show: func(v reflect.Value, _ *postgres.Observation) string {
 		return fmt.Sprint(v.Int() / 10000)
 	}}),
@@ -143,6 +147,7 @@ var facts = map[string]fact{
 	"SQL.Receiver.Host":     exact,
 	"SQL.Receiver.Port":     exact,
 	"SQL.Receiver.Slot":     exact,
+	"SQL.Receiver.Silent":   partial(exact),
 
 	"SQL.Senders.Application":  exact,
 	"SQL.Senders.State":        exact,
@@ -150,6 +155,7 @@ var facts = map[string]fact{
 	"SQL.Senders.SyncPriority": exact,
 	"SQL.Senders.Flush":        place,
 	"SQL.Senders.Replay":       place,
+	"SQL.Senders.PID":          testedBy("TestStalledConnectionIsReplaced"),
 
 	// The model has no slots.
 	"SQL.Slots.Name":       stated(exact),

@@ -295,6 +295,8 @@ func losesLinks(s *story) {
 	s.syncNames("a", "b")
 	s.do("wait a 5", "cancel a")
 	s.syncNames("a", "")
+	s.check(s.model.Pass(2 * time.Second))
+	s.settle("the receiver is silent")
 
 	timeouts := func(value string) {
 		for _, name := range []string{"a", "c"} {

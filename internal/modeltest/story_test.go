@@ -205,6 +205,9 @@ func (s *story) differences(name string, model, real postgres.Observation) strin
 			continue
 		}
 		want, got := read(&model, path), read(&real, path)
+		if f.partial && want == "" {
+			continue
+		}
 		if f.stated && want != absent && model.DataDir != postgres.DataDirEmpty {
 			want = s.states[name+" "+path]
 		}

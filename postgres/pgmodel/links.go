@@ -13,6 +13,9 @@ import (
 // linkTimeout is the default of wal_receiver_timeout and wal_sender_timeout.
 const linkTimeout = time.Minute
 
+// silentAfter is how long a WAL receiver has had no message when it is shown as silent.
+const silentAfter = 2 * time.Second
+
 // deadLinks are the streams that a server shows although nothing moves through them.
 type deadLinks struct {
 	up   *deadLink  // that of its WAL receiver; nil: none
@@ -35,6 +38,13 @@ func (s *Server) loseLink() {
 	up, until := s.set.server(s.upstream), s.host.Now().Add(linkTimeout)
 	s.streaming, s.links.up = false, &deadLink{peer: up, host: s.upstream, until: until}
 	up.links.down = append(up.links.down, deadLink{s, s.host.Name(), until, s.end(), s.applied()})
+}
+
+// receiverIsSilent is true only for a dead link. A real receiver is also silent while its upstream
+// writes nothing.
+func (s *Server) receiverIsSilent() bool {
+	l := s.links.up
+	return l != nil && !s.streaming && !s.host.Now().Before(l.until.Add(silentAfter-linkTimeout))
 }
 
 // dropDeadLinks forgets the streams whose end the server has noticed.

@@ -110,6 +110,7 @@ func (s *Server) observeRecovery(f *postgres.SQLFacts) {
 	}
 	if s.streaming || s.links.up != nil {
 		f.Receiver = &postgres.Receiver{Status: "streaming", Timeline: s.tl, Host: s.upstream, Port: 5432, Slot: s.slot}
+		f.Receiver.Silent = s.receiverIsSilent()
 	}
 	f.AwaitsWAL = f.Replayed == s.end() && !f.ReplayPaused && (f.Receiver != nil || !s.Faults.HungArchive)
 }
