@@ -103,6 +103,7 @@ var facts = map[string]fact{
 	"Control.Checksums":           exact,
 	"Control.WALLogHints":         exact,
 	"Control.MaxConnections":      exact,
+	"Control.WALSegmentSize":      stated(set),
 	// Package instance makes NeverConsistent and Lacks of these, and finds WAL files by them.
 	"Control.BackupStart":        unread,
 	"Control.BackupEnd":          unread,
@@ -112,7 +113,6 @@ var facts = map[string]fact{
 	"Control.MaxPreparedXacts":   unread,
 	"Control.MaxLocksPerXact":    unread,
 	"Control.CatalogVersion":     unread,
-	"Control.WALSegmentSize":     unread,
 
 	"SQL.InRecovery":              exact,
 	"SQL.Timeline":                exact,
@@ -140,7 +140,6 @@ var facts = map[string]fact{
 	"SQL.Health.ArchiveFailed": unread,
 	"SQL.Health.BadPages":      unread,
 	"SQL.Senders.User":         unread,
-	"SQL.Senders.ClientAddr":   unread,
 
 	"SQL.Receiver.Status":   exact,
 	"SQL.Receiver.Timeline": exact,
@@ -150,6 +149,7 @@ var facts = map[string]fact{
 	"SQL.Receiver.Silent":   partial(exact),
 
 	"SQL.Senders.Application":  exact,
+	"SQL.Senders.ClientAddr":   set,
 	"SQL.Senders.State":        exact,
 	"SQL.Senders.SyncState":    exact,
 	"SQL.Senders.SyncPriority": exact,

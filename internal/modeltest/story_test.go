@@ -33,7 +33,7 @@ func newStory(t *testing.T, binDir string, varied *sync.Map) *story {
 	s.model.SetMaxConnections(20)
 	for _, name := range s.model.Names() {
 		s.configure(name, func(c *postgres.Settings) { c.Parameters["synchronous_standby_names"] = "" })
-		s.state(name, "SQL.ServerVersion", strconv.Itoa(s.major), "LogRoom", "set")
+		s.state(name, "SQL.ServerVersion", strconv.Itoa(s.major), "LogRoom", "set", "Control.WALSegmentSize", "set")
 	}
 	return s
 }

@@ -104,7 +104,7 @@ func (s *Server) observeSync(f *postgres.SQLFacts) {
 	}
 	for i := range f.Senders {
 		w := &f.Senders[i]
-		w.State = "streaming"
+		w.State, w.ClientAddr = "streaming", w.Application // a simulated host has the name of its member
 		w.SyncPriority, w.SyncState = s.rank(w.Application, f.Senders)
 	}
 }
