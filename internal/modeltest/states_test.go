@@ -125,7 +125,7 @@ func diesInLastCheckpoint(s *story) {
 	xid, err := strconv.Atoi(s.sql("a", "SELECT transaction FROM pg_prepared_xacts"))
 	s.check(err)
 	file := fmt.Sprintf("%08X", xid)
-	if s.major >= 18 {
+	if s.major >= 17 {
 		file = fmt.Sprintf("%016X", xid)
 	}
 	undo := s.block(s.file("a", "pg_twophase", file))
