@@ -1,6 +1,7 @@
 package instance
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -29,9 +30,7 @@ func TestTimelineBesideAnIdleReceiver(t *testing.T) {
 		t.Fatal(err)
 	}
 	mustWrite(t, filepath.Join(archive, segment), string(wal))
-	if err := unix.Mkfifo(filepath.Join(archive, next), 0o600); err != nil { // the replay stays there
-		t.Fatal(err)
-	}
+	holdReaders(t, filepath.Join(archive, next))
 	s := c.settings()
 	s.RecoveryConf = map[string]string{"restore_command": fmt.Sprintf("cp %s/%%f %%p", archive)}
 	c.configure(s)
@@ -43,4 +42,20 @@ func TestTimelineBesideAnIdleReceiver(t *testing.T) {
 	if o.SQL.Receiver == nil || o.SQL.Timeline != 2 {
 		t.Errorf("timeline %d at %s, receiver %+v", o.SQL.Timeline, o.SQL.Replayed, o.SQL.Receiver)
 	}
+}
+
+// holdReaders makes a pipe whose readers wait until the test ends.
+func holdReaders(t *testing.T, path string) {
+	if err := unix.Mkfifo(path, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	pipe, err := os.OpenFile(path, os.O_RDWR, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := errors.Join(os.Remove(path), pipe.Close()); err != nil {
+			t.Error(err)
+		}
+	})
 }
