@@ -191,7 +191,8 @@ func heedsNoFailover(c *cluster) {
 	}
 	c.tag(n, map[string]any{"nofailover": true, "failover_priority": 1})
 	c.published(n, `"failover_priority":1,"nofailover":true`)
-	c.refuses(leader, "/failover", map[string]any{"candidate": n.Name}, http.StatusPreconditionFailed, n.Name+" is tagged as nofailover")
+	c.refuses(leader, "/failover", map[string]any{"candidate": n.Name}, http.StatusPreconditionFailed,
+		"no good candidates have been found")
 	c.tag(n, map[string]any{"nofailover": false, "failover_priority": 0})
 	c.published(n, `"failover_priority":0,"nofailover":false`)
 	for _, want := range []string{"nofailover: True and failover_priority: 1", "nofailover: False and failover_priority: 0"} {

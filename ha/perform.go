@@ -154,3 +154,13 @@ func ensureSlots(ctx context.Context, p Postgres, a EnsureSlots) error {
 	}
 	return p.EnsureSlots(ctx, want)
 }
+
+func (n *Node) prompt(ctx context.Context, a PromptPeer) PeerAnswer {
+	p, ok := n.cfg.Peers.(Prompter)
+	if !ok {
+		return n.poll(ctx, PollPeer(a))
+	}
+	answer := p.Prompt(ctx, a.Member)
+	answer.Name = a.Member.Name
+	return answer
+}

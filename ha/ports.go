@@ -244,3 +244,9 @@ type Recorder interface {
 //
 // TTL, LoopWait, RetryTimeout and HandoverTimeout of 0 stand for those of DefaultSettings.
 type Parse func(raw []byte) (Settings, error)
+
+// Prompter is an optional interface of [Peers]. Without it, standbys are only polled.
+type Prompter interface {
+	// Prompt is Poll of one member, which also gets the command [CheckStream].
+	Prompt(ctx context.Context, m dcs.Member) PeerAnswer
+}

@@ -1,7 +1,6 @@
 package ha
 
 import (
-	"context"
 	"slices"
 	"time"
 
@@ -25,12 +24,6 @@ const (
 	reconnectAgain = time.Minute
 )
 
-// Prompter is an optional interface of [Peers]. Without it, standbys are only polled.
-type Prompter interface {
-	// Prompt is Poll of one member, which also gets the command [CheckStream].
-	Prompt(ctx context.Context, m dcs.Member) PeerAnswer
-}
-
 // PromptPeer is PollPeer, and tells a standby that commits wait while its stream stands still.
 type PromptPeer struct{ Member dcs.Member }
 
@@ -50,16 +43,6 @@ type CheckStream struct{}
 
 func (CheckStream) command()                 {}
 func (CheckStream) reply(a Answer) LookReply { return Look{}.reply(a) }
-
-func (n *Node) prompt(ctx context.Context, a PromptPeer) PeerAnswer {
-	p, ok := n.cfg.Peers.(Prompter)
-	if !ok {
-		return n.poll(ctx, PollPeer(a))
-	}
-	answer := p.Prompt(ctx, a.Member)
-	answer.Name = a.Member.Name
-	return answer
-}
 
 // givenUp reports whether a standby that was prompted no longer uses this sender: it says that it
 // has no stream, or it has another sender, as is possible without a slot.

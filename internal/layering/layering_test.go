@@ -21,6 +21,7 @@ import (
 var shell = []string{
 	"ports.go", "status.go", "unfenced.go", // declare ports, whose methods take a context
 	"node.go", "ask.go", "perform.go", "fault.go", "teller.go", "roles.go", // run the machine, turn outcomes into events, and log
+	"cache.go", // writes the cached configuration beside the loop
 }
 
 // root is where the module begins.

@@ -72,7 +72,9 @@ func linkedDirs(s *setup) {
 		}
 		m.add("bootstrap", "initdb", map[string]any{"waldir": m.walDir})
 		m.add("postgresql", "basebackup", map[string]any{"waldir": m.walDir})
-		return os.Symlink(m.DataDir, m.dataDir)
+		// Not as root: pgBackRest 2.45 gives the files that it restores to the owner of the link.
+		_, err = m.run(context.Background(), "ln", "-s", m.DataDir, m.dataDir)
+		return err
 	})
 	s.check(Healed, "the links to stay", func(context.Context) error {
 		var errs []error
