@@ -31,7 +31,7 @@ const want = `
    30s  a has 30 rows on timeline 3
    30s  b has 30 rows on timeline 3
    30s  c has 30 rows on timeline 3
-   35s  all nodes have shut down cleanly
+   30s  all nodes have shut down cleanly
 `
 
 func TestStory(t *testing.T) {
