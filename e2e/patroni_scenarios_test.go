@@ -27,7 +27,7 @@ var deliberateDifferences = map[string]struct {
 		"also `tanist`, `events`, `left/NAME` and `news`"},
 	"own-fields": {`\w+/members/n\d\.tanist(_format|_ttl)?: - \| .*`, true,
 		"fields whose names begin with `tanist`"},
-	"marks": {`\w+/status\.slots\.(copied|synced):\w+: - \| POSITION`, true,
+	"marks": {`\w+/status\.slots\.(copied|synced|restart):\w+: - \| POSITION`, true,
 		"such as `synced:NAME`"},
 	"failover-flag": {`n\d failover slot (feed|orders): - \| true`, true,
 		"It is a failover slot"},
