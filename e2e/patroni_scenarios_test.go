@@ -29,6 +29,8 @@ var deliberateDifferences = map[string]struct {
 		"fields whose names begin with `tanist`"},
 	"marks": {`\w+/status\.slots\.(copied|synced|restart):\w+: - \| POSITION`, true,
 		"such as `synced:NAME`"},
+	"absent-xmin": {`n\d slot n\d: physical with xmin \| physical`, true,
+		"A former leader was seen to keep the `xmin` for a member that is away"},
 	"failover-flag": {`n\d failover slot (feed|orders): - \| true`, true,
 		"It is a failover slot"},
 	"retained": {`demo/status\.retain_slots: \[n1( n\d)*\] \| (-|\[n2( n3)?\])`, false,
