@@ -6,6 +6,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/dcs/memory"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/ha/synchronous"
 )
 
 // Wiped is the profile in which the store loses everything, or is restored from a backup, while links, agents and hosts fail: an empty store
@@ -72,8 +73,18 @@ func (w *World) restore() {
 	}
 	w.logf("the store is restored from a backup")
 	w.touchAll()
+	before := synchronous.KeyOf(w.syncKey())
 	w.store.Restore(w.backup)
-	w.backedUp = false
+	w.backedUp, w.syncRead = false, false
+	if key := w.syncKey(); !before.Equal(synchronous.KeyOf(key)) {
+		w.outdatedSync = key
+	}
+}
+
+// isOutdated reports whether /sync is still an earlier one that a backup has brought back. It may
+// name a member that lacks commits, so C17 promises nothing until a leader writes it again.
+func (w *World) isOutdated(key *dcs.Sync) bool {
+	return key != nil && w.outdatedSync != nil && *key == *w.outdatedSync
 }
 
 // mayFound reports whether a node may found clusters. One whose data directory is empty believes an empty store: an operator takes the bootstrap
@@ -232,5 +243,7 @@ type storeKind struct {
 	holdBack bool // the next request for the leader key
 	backup   memory.Copy
 	backedUp bool
-	wiped    time.Time // last time
+
+	outdatedSync *dcs.Sync // see isOutdated
+	wiped        time.Time // last time
 }

@@ -207,6 +207,9 @@ func (w *World) acknowledge() {
 		return
 	}
 	key := w.syncKey()
+	if w.isOutdated(key) {
+		key = nil
+	}
 	if key == nil || w.kept == nil || w.followsSource() {
 		w.kept, w.early = map[int]bool{}, map[int]*node{}
 	}
