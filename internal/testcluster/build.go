@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 )
 
 // MissingError says that a program of somebody else is not installed.
@@ -45,7 +46,7 @@ func (p Programs) Replace(dir string) (Programs, error) {
 			program, err = os.ReadFile(from)
 		}
 		if err == nil {
-			err = os.WriteFile(filepath.Join(to, filepath.Base(from)), program, 0o755)
+			err = writeProgram(filepath.Join(to, filepath.Base(from)), program)
 		}
 	}
 	if err != nil {
@@ -53,6 +54,14 @@ func (p Programs) Replace(dir string) (Programs, error) {
 		return Programs{}, fmt.Errorf("take the programs of a release: %w", err)
 	}
 	return other, nil
+}
+
+// writeProgram writes an executable file. No process is forked meanwhile: it would inherit the open
+// file, and a start of the program would fail with "text file busy".
+func writeProgram(path string, content []byte) error {
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	return os.WriteFile(path, content, 0o755)
 }
 
 // Tanist is the agent.

@@ -134,7 +134,7 @@ func (n *Node) Install(p Programs) error {
 	if err != nil {
 		return err
 	}
-	if err := os.WriteFile(n.Program()+".new", raw, 0o755); err != nil {
+	if err := writeProgram(n.Program()+".new", raw); err != nil {
 		return err
 	}
 	return os.Rename(n.Program()+".new", n.Program())

@@ -29,7 +29,7 @@ func (p Programs) Patroni(dir string) (Programs, error) {
 	defer os.RemoveAll(scripts)
 	for name, command := range map[string]string{"tanist": agent, "tanistctl": ctl} {
 		script := "#!/bin/sh\n" + command + " \"$@\"\n"
-		if err := os.WriteFile(filepath.Join(scripts, name), []byte(script), 0o755); err != nil {
+		if err := writeProgram(filepath.Join(scripts, name), []byte(script)); err != nil {
 			return Programs{}, err
 		}
 	}
