@@ -193,15 +193,19 @@ func TestLogicalSlots(t *testing.T) {
 	if s := b.awaitStreaming().SQL.Slot("cdc"); s != nil {
 		t.Errorf("the log of a new copy does not reach back to what the consumer needs, and there is %+v", s)
 	}
-	begin := b.look().Control.Checkpoint
-	a.eventually("the consumer to need no log from before the copy", func(o postgres.Observation) bool {
+	b.must(postgres.Task{Kind: postgres.TaskStop})
+	a.sql("SELECT pg_switch_wal()")
+	app(a, "CREATE TABLE public.later ()")
+	begin := a.look().SQL.Position().LSN
+	a.eventually("the consumer to reach a segment that the standby has yet to get", func(o postgres.Observation) bool {
 		a.sql("CHECKPOINT") // it tells the slot which transactions run
 		consumed(a, "")
 		return o.SQL.Slot("cdc").RestartLSN > begin
 	})
-	b.must(postgres.Task{Kind: postgres.TaskStop})
 	b.must(start)
-	b.awaitStreaming()
+	if b.awaitStreaming().SQL.Slot("cdc") == nil {
+		t.Fatal("the slot was not copied")
+	}
 	app(a, "INSERT INTO public.orders VALUES (2)")
 	consumed(a, "table public.orders: INSERT: id[integer]:2")
 	reached := a.look().SQL.Slot("cdc").Confirmed
