@@ -91,7 +91,7 @@ func TestCopyOfAFailoverSlot(t *testing.T) {
 	}
 	v.Settings.Tags.ReplicateFrom, v.Local.Obs.SQL.Slots[0].Synced = "b", true
 	v.Local.Obs.Control = &postgres.Control{Checkpoint: 250}
-	if missing := v.uncopied(); len(missing) != 1 || !v.logReaches(missing) {
+	if missing := v.copyable(); len(missing) != 1 {
 		t.Errorf("PostgreSQL's copy, which nothing advances now, is not replaced: %q", missing)
 	}
 }

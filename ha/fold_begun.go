@@ -55,7 +55,7 @@ func (a ReleaseKey) begun(now time.Time, v *View, _ uint64) {
 }
 
 func (a RunTask) begun(now time.Time, v *View, id uint64) {
-	if a.Why == WhySlots || a.Why == WhyRestart && len(v.uncopied()) > 0 {
+	if a.Why == WhySlots || a.Why == WhyRestart && len(v.copyable()) > 0 {
 		v.Configured.Copied = v.copyAttempt(now)
 	}
 	if a.Task.Kind == postgres.TaskClone || a.Task.Kind == postgres.TaskRewind {

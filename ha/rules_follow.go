@@ -447,15 +447,15 @@ func followStuck(now time.Time, v *View) Verdict {
 // copies only at startup. It copies failover slots itself, unless the standby has the tag
 // replicatefrom. If restarts do not help, they become less frequent.
 func followSlots(now time.Time, v *View) Verdict {
-	missing, next := v.uncopied(), v.copyAttempt(now)
+	missing, next := v.copyable(), v.copyAttempt(now)
 	switch {
-	case len(missing) == 0:
+	case len(v.uncopied()) == 0:
 		return pass("no copy of a logical slot is missing")
 	case !v.Local.NotStreaming.IsZero() || !v.leaderReady():
 		return pass("cannot copy logical slots yet: the standby does not stream")
 	case v.Store.Problem != "":
 		return pass("cannot copy logical slots now: without the store, no other standby can replace this one")
-	case !v.logReaches(missing):
+	case len(missing) == 0:
 		return pass("cannot copy logical slots yet: their consumers need WAL that is not here")
 	case next.Tries > 1 && v.before(now, v.Configured.Copied.At.Add(copyPause<<min(next.Tries-2, 8))):
 		return pass("a restart to copy logical slots did not help")

@@ -75,7 +75,7 @@ const copyPause = 10 * time.Minute
 func (v *View) copyAttempt(now time.Time) CopyAttempt {
 	a := CopyAttempt{At: now, Tries: 1}
 	if l := v.Store.Cluster.Leader; l != nil {
-		a.For = l.Name + ": " + joinNames(v.uncopied())
+		a.For = l.Name + ": " + joinNames(v.copyable())
 	}
 	if last := v.Configured.Copied; last.For == a.For {
 		a.Tries += last.Tries
@@ -83,20 +83,27 @@ func (v *View) copyAttempt(now time.Time) CopyAttempt {
 	return a
 }
 
-// logReaches reports whether our WAL reaches back to what the consumers of slots need: a copy is
+// copyable are the missing copies for which our WAL reaches back far enough. A slot whose consumer
+// is idle must not keep the others from being copied.
+func (v *View) copyable() []string {
+	return slices.DeleteFunc(v.uncopied(), func(slot string) bool { return !v.logReaches(slot) })
+}
+
+// logReaches reports whether our WAL reaches back to what the consumer of a slot needs: a copy is
 // taken over only then. A copy that is to be replaced has kept it.
-func (v *View) logReaches(slots []string) bool {
-	c, published := v.Local.Obs.Control, v.Store.Cluster.Status.Slots
-	return c != nil && !slices.ContainsFunc(slots, func(s string) bool {
-		if v.Local.Obs.SQL.Slot(s) != nil {
-			return false
-		}
-		if restart, ok := published[restartOfSlot+s]; ok {
-			return postgres.LSN(restart) < v.oldestWAL()
-		}
-		// Patroni and earlier releases tell only the confirmed position, which is an upper bound.
-		return postgres.LSN(published[s]) <= c.Checkpoint
-	})
+func (v *View) logReaches(slot string) bool {
+	control, published := v.Local.Obs.Control, v.Store.Cluster.Status.Slots
+	if control == nil {
+		return false
+	}
+	if v.Local.Obs.SQL.Slot(slot) != nil {
+		return true
+	}
+	if restart, ok := published[restartOfSlot+slot]; ok {
+		return postgres.LSN(restart) >= v.oldestWAL()
+	}
+	// Patroni and earlier releases tell only the confirmed position, which is an upper bound.
+	return postgres.LSN(published[slot]) > control.Checkpoint
 }
 
 // oldestWAL is a position from which on our standby certainly has the WAL: by its last checkpoint,

@@ -63,13 +63,13 @@ func (i *Instance) copySlots(ctx context.Context, control *postgres.Control, t p
 const restartAt = 96
 
 // holdsLog reports whether our WAL reaches back to what the consumer of a slot needs: a copy of the
-// data begins with its backup. WAL after our last checkpoint counts, also if it has yet to arrive.
+// data begins with its backup. WAL that the start will replay counts, also if it has yet to arrive.
 func (i *Instance) holdsLog(control *postgres.Control, state []byte) bool {
 	if len(state) < restartAt+8 {
 		return false
 	}
 	from := postgres.LSN(binary.NativeEndian.Uint64(state[restartAt:]))
-	if from >= control.Checkpoint {
+	if start, err := i.data.ReplaysFrom(control); err == nil && from >= start {
 		return true
 	}
 	file, err := postgres.WALFileName(1, from, control.WALSegmentSize)

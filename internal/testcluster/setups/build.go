@@ -7,8 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/tanist-ha/tanist/internal/testcluster"
 )
@@ -177,7 +179,26 @@ func (s *setup) close(logs string) error {
 	return s.Cluster.Close()
 }
 
+// saveExplanations writes down why each agent does what it does, or why it does not answer.
+func (s *setup) saveExplanations() error {
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	defer cancel()
+	for _, m := range s.members {
+		_, reply, err := m.Ask(ctx, http.MethodGet, "/explain", nil)
+		if err != nil {
+			reply = err.Error()
+		}
+		if err := os.WriteFile(filepath.Join(m.Dir, "explain.log"), []byte(reply), 0o644); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func (s *setup) saveLogs(to string) error {
+	if err := s.saveExplanations(); err != nil {
+		return err
+	}
 	for _, pattern := range []string{"*.log", "host*/*.log", "host*/*.yml", "host*/srv/*.log"} {
 		files, _ := filepath.Glob(filepath.Join(s.Dir, pattern)) // the patterns are well formed
 		for _, file := range files {

@@ -155,6 +155,19 @@ type backupLabel struct {
 	method            string // streamed, pg_rewind or pg_start_backup
 }
 
+// ReplaysFrom returns a position from which on the next start replays all WAL. The control file of
+// a restored backup may be older than the backup, so its label comes first.
+func (d *Dir) ReplaysFrom(control *postgres.Control) (postgres.LSN, error) {
+	label, err := d.readBackupLabel()
+	if err != nil {
+		return 0, err
+	}
+	if label != nil {
+		return label.start, nil
+	}
+	return control.Checkpoint, nil
+}
+
 // readBackupLabel returns nil if there is none.
 func (d *Dir) readBackupLabel() (*backupLabel, error) {
 	f, err := os.Open(filepath.Join(d.Path, "backup_label"))
