@@ -38,11 +38,34 @@ func administrationTraits() []Trait {
 				"delayed":         "it keeps the larger value until it has replayed the change",
 				"standby-cluster": "no member may have less than the source",
 			},
-			// Report: https://github.com/patroni/patroni/issues/633
-			apply: func(s *setup) { s.parameter("max_connections", 150) },
+			apply: loweredConnections,
 		},
 		{Name: "pg-stat-statements", About: "the extension is loaded", apply: statementStatistics},
 	}
+}
+
+// loweredConnections starts with more connections than the rolling restart sets.
+// Report: https://github.com/patroni/patroni/issues/633
+func loweredConnections(s *setup) {
+	s.parameter("max_connections", 150)
+	// A copy from a backup that is older than the change can start only with the larger value.
+	// list says that a restart is pending, and the operator makes it.
+	s.eachOperation(nil, func(ctx context.Context) error {
+		m := s.turn.cloned
+		if m == nil || s.turn.number == 1 {
+			return nil
+		}
+		if err := s.awaitHealed(ctx); err != nil {
+			return err
+		}
+		want, err := s.turn.leader.value(ctx, "show max_connections")
+		if err != nil || m.answers(ctx, want, "show max_connections") == nil {
+			return err
+		}
+		s.turn.starts[m]++
+		_, err = s.ctl(ctx, "restart", s.Scope, m.Name, "--pending", "--force")
+		return err
+	})
 }
 
 // sessions are the connections that a trait holds during an operation.
