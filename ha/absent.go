@@ -5,18 +5,9 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/postgres"
 )
-
-// Absent is a member whose key is gone from the store, as another member remembers it.
-type Absent struct {
-	Name  string         `json:"name"`
-	Since time.Time      `json:"since"` // when its key was first missing
-	Last  dcs.MemberData `json:"last"`  // its key as it was read last
-	// Streams reports that its server is alive and streams from ours.
-	Streams bool   `json:"streams,omitempty"`
-	Answer  string `json:"answer,omitempty"` // how its agent answers, in a sentence; "": it was not asked
-}
 
 // absences is what a node remembers of members that are gone. Nothing is decided by it.
 type absences struct {
@@ -33,9 +24,9 @@ func (a *absences) note(s *StoreView, self string) {
 	if s.At.Equal(a.read) {
 		return
 	}
-	left := slices.DeleteFunc(slices.Clone(a.gone), func(g Absent) bool { return findMember(&s.Cluster, g.Name) != nil })
+	left := slices.DeleteFunc(slices.Clone(a.gone), func(g Absent) bool { return state.FindMember(&s.Cluster, g.Name) != nil })
 	for _, m := range a.present {
-		if m.Name != self && findMember(&s.Cluster, m.Name) == nil {
+		if m.Name != self && state.FindMember(&s.Cluster, m.Name) == nil {
 			left = append(left, Absent{Name: m.Name, Since: s.At, Last: m.Data})
 		}
 	}
@@ -56,17 +47,4 @@ func (a *absences) list(l *LocalView) []Absent {
 		}
 	}
 	return out
-}
-
-// Account is how a member has answered, as part of a sentence that begins with its name.
-func (a *PeerAnswer) Account() string {
-	switch {
-	case a.Reachable && a.Says != "":
-		return "its agent answers, and says: " + a.Says
-	case a.Reachable:
-		return "its agent answers, and says that its server is " + string(a.State)
-	case a.Silence != "":
-		return a.Silence
-	}
-	return "it does not answer: " + a.Problem
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha/internal/rules"
+	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -30,7 +32,7 @@ func (n *Node) Glance() {
 // Reload makes s the settings, after the local file was read again. A node that has ended ignores it.
 func (n *Node) Reload(s Settings) {
 	select {
-	case n.events <- SettingsChanged{s}:
+	case n.events <- SettingsChanged{Settings: s}:
 	case <-n.ended:
 	}
 }
@@ -79,7 +81,7 @@ func (n *Node) unanswered(id uint64, ch <-chan Answer, err error) (Answer, error
 
 // abandoned finds a command in the view that nobody waits for any more: its CommandDropped found no room in the queue.
 func (n *Node) abandoned() (id uint64, found bool) {
-	pending := n.machine.View().Commands
+	pending := n.machine.view.Commands
 	if len(pending) == 0 {
 		return 0, false
 	}
@@ -107,7 +109,7 @@ func (n *Node) reply(now time.Time, r Reply) {
 	if ch == nil {
 		return
 	}
-	l := &n.machine.View().Local
+	l := &n.machine.view.Local
 	a := Answer{Observed: l.Obs, ObservedAt: l.Sent, Refused: r.Refused, Off: r.Off}
 	if r.Promise != nil {
 		a.Promise = r.Promise.Until.Sub(now)
@@ -137,8 +139,8 @@ func (n *Node) Wait(ctx context.Context, ok func(*Status) bool) (*Status, error)
 
 // publish makes the view visible, and tells the hooks what has changed.
 func (n *Node) publish(now, next time.Time) {
-	v := n.machine.View()
-	s := v.statusAt(now, next, n.machine)
+	v := &n.machine.view
+	s := statusAt(v, now, next, n.machine)
 	n.status.Store(s)
 	n.roles.add(s)
 	n.absent.note(&v.Store, v.Self.Name)
@@ -158,38 +160,38 @@ func (n *Node) publish(now, next time.Time) {
 }
 
 // statusAt is the view for others.
-func (v *View) statusAt(now, next time.Time, m *Machine) *Status {
+func statusAt(v *state.View, now, next time.Time, m *Machine) *Status {
 	s := &Status{
 		Name: v.Self.Name, Scope: v.Self.Scope, StartID: v.Self.StartID, At: now,
-		State: v.state(), Role: v.role(), Observed: v.Local.Obs, ObservedAt: v.Local.Sent,
+		State: rules.State(v), Role: rules.Role(v), Observed: v.Local.Obs, ObservedAt: v.Local.Sent,
 		Cluster: v.Store.Cluster, ClusterAt: v.Store.At, StoreSeen: v.Store.Answered, StoreProblem: v.Store.Problem,
-		Accepting: v.accepting(), Settings: v.Settings, Fence: v.describeFence(), Watchdog: v.describeWatchdog(now), NoWatchdog: v.StandsAside(now), Reason: m.last.Reason,
-		Ails: v.ails(), EarlyCommits: v.earlyCommits(), Notices: v.notices(now), NextLoop: next, ShuttingDown: !v.Shutdown.IsZero(), Named: v.nameChecked(), Member: v.member(),
+		Accepting: rules.Accepting(v), Settings: v.Settings, Fence: describeFence(v), Watchdog: rules.DescribeWatchdog(now, v), NoWatchdog: rules.StandsAside(now, v), Reason: m.last.Reason,
+		Ails: rules.Ails(v), EarlyCommits: rules.EarlyCommitters(v), Notices: rules.Notices(now, v), NextLoop: next, ShuttingDown: !v.Shutdown.IsZero(), Named: v.NameChecked(), Member: rules.Member(v),
 	}
-	if v.leads() {
+	if v.Leads() {
 		s.Authority = v.Lease.Auth
 	}
-	if v.leadsPaused() {
+	if rules.LeadsPaused(v) {
 		s.Authority = Authority{Sent: now, TTL: v.Settings.TTL, ByPause: true}
 	}
 	if !s.Leads(now) {
 		s.GaveUp = v.GaveUp
 	}
-	s.FailsafeUntil, s.Delayed = v.failsafeUntil(), v.delayed()
-	if l := v.last(postgres.TaskClone); l != nil && l.Fault != nil {
+	s.FailsafeUntil, s.Delayed = rules.FailsafeUntil(v), rules.Delayed(v)
+	if l := v.Last(postgres.TaskClone); l != nil && l.Fault != nil {
 		s.CloneFailures, s.CloneProblem = v.Local.CloneFailures, l.Fault.Text
 	}
 	if v.Task != nil {
 		s.Task, s.Progress = string(v.Task.Task.Kind), v.Task.Text
 	}
-	s.Busy, s.ScheduledRestart = v.busy(), v.Scheduled
+	s.Busy, s.ScheduledRestart = busy(v), v.Scheduled
 	s.RuleCounts = maps.Clone(m.counts)
 	s.FenceFired, s.Demotions, s.Overruns = v.Fence.Fired, v.Demotions, m.overruns
 	return s
 }
 
 // busy lists the actions under way.
-func (v *View) busy() []string {
+func busy(v *state.View) []string {
 	var names []string
 	for _, f := range v.Lanes {
 		if f.ID != 0 {
@@ -199,14 +201,14 @@ func (v *View) busy() []string {
 	lanes := len(names)
 	for name, p := range v.Peers {
 		if p.Asking != 0 {
-			names = append(names, PollPeer{dcs.Member{Name: name}}.Name())
+			names = append(names, PollPeer{Member: dcs.Member{Name: name}}.Name())
 		}
 	}
 	slices.Sort(names[lanes:])
 	return names
 }
 
-func (v *View) describeFence() string {
+func describeFence(v *state.View) string {
 	switch {
 	case !v.Fence.Unguarded.IsZero():
 		return v.Self.Fence + ": the server has had no guard since " + v.Fence.Unguarded.Format(time.RFC3339Nano)
@@ -218,48 +220,9 @@ func (v *View) describeFence() string {
 	return v.Self.Fence
 }
 
-// notices is everything that an operator should know.
-func (v *View) notices(now time.Time) []string {
-	n := append(v.settingsNotices(), v.watchdogNotices(now)...)
-	n = append(n, v.pauseNotices(now)...)
-	n = append(n, v.slotNotices()...)
-	if !v.Settings.Sync.Demand { // else they are among those of the settings, which are logged
-		n = append(n, v.syncNotices()...)
-	}
-	n = append(n, v.Store.Cluster.Problems...)
-	if v.Self.ConnURL == "" {
-		n = append(n, "this node publishes no ConnURL: no other member can clone its server or stream from it")
-	}
-	if v.Self.APIURL == "" {
-		n = append(n, "this node publishes no APIURL: the other members treat it as dead in an election")
-	}
-	if v.changed() {
-		n = append(n, v.Changed.Why+"; that store has no leader yet")
-	}
-	n = append(n, v.Local.Obs.LeftOut...)
-	if v.Local.Obs.Problem != "" {
-		n = append(n, v.Local.Obs.Problem)
-	}
-	if why := v.Local.Obs.LockedOut; why != "" {
-		n = append(n, "the server of "+v.Self.Name+" rejects its agent's connections: "+why) // as tanistctl says it, so that it shows once
-	}
-	n = append(n, v.ailNotices()...)
-	n = append(n, v.standbyNotices()...)
-	if p := v.unarchived(); p != "" {
-		n = append(n, "WAL of "+v.Self.Name+" was not archived: "+p) // as tanistctl says it, so that it shows once
-	}
-	if j := v.ClockJump; !j.At.IsZero() {
-		n = append(n, j.String())
-	}
-	if v.Configured.Problem != "" {
-		n = append(n, "the settings could not be applied to the server: "+v.Configured.Problem)
-	}
-	return n
-}
-
-func explanation(now time.Time, v *View, m *Machine, s *Status) *Explanation {
+func explanation(now time.Time, v *state.View, m *Machine, s *Status) *Explanation {
 	e := &Explanation{Name: v.Self.Name, At: now, Role: s.Role, Rule: m.last.Reason.Rule, Sentence: m.last.Reason.Text,
-		Passed: m.Decision().Trace, Duty: v.Duty().String(), Barred: v.selfBarred(now), Fence: s.Fence, Watchdog: s.Watchdog, Notices: s.Notices, Events: m.history}
+		Passed: m.Decision().Trace, Duty: rules.Duty(v).String(), Barred: rules.SelfBarred(now, v), Fence: s.Fence, Watchdog: s.Watchdog, Notices: s.Notices, Events: m.history}
 	if !m.last.Until.IsZero() {
 		e.Until = &m.last.Until
 	}
@@ -271,5 +234,5 @@ var _ Asker = (*Node)(nil)
 // Ask submits a command to a node and waits for the reply, which has only the fields that this command fills.
 func Ask[R any](ctx context.Context, node Asker, c CommandFor[R]) (R, error) {
 	a, err := node.Submit(ctx, c)
-	return c.reply(a), err
+	return state.ReplyTo(c, a), err
 }

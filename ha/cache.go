@@ -24,9 +24,9 @@ type cachedConfig struct {
 // saveConfig keeps the dynamic configuration for the next start, once there is a data directory to
 // keep it in.
 func (n *Node) saveConfig(now time.Time) {
-	v, c := n.machine.View(), &n.cached
+	v, c := &n.machine.view, &n.cached
 	due := v.Store.Cluster.Config != nil && now.Sub(c.checked) >= cacheCheck
-	if n.cfg.Cache == nil || !v.running() || bytes.Equal(v.ConfigRaw, c.raw) && !due {
+	if n.cfg.Cache == nil || !v.Running() || bytes.Equal(v.ConfigRaw, c.raw) && !due {
 		return
 	}
 	raw := v.ConfigRaw

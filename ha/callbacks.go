@@ -4,6 +4,8 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha/internal/rules"
+	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -27,40 +29,40 @@ type callbackState struct {
 //   - on_reload when the server that runs was reloaded for changed settings, or because the agent was.
 //
 // Nothing is told of a server that is still closed, or while work on it is under way.
-func (c callbackState) next(v *View) ([]Notification, callbackState) {
+func (c callbackState) next(v *state.View) ([]Notification, callbackState) {
 	led := c.role == dcs.RolePrimary || c.role == dcs.RoleStandbyLeader
-	if led && v.Lease.Giving && !v.running() && v.Local.StartFailures > 0 { // it cannot wait for an observation
+	if led && v.Lease.Giving && !v.Running() && v.Local.StartFailures > 0 { // it cannot wait for an observation
 		c.role, c.up = dcs.RoleDemoted, false
-		return v.notify("on_role_change", dcs.RoleDemoted), c
+		return notify(v, "on_role_change", dcs.RoleDemoted), c
 	}
-	if !v.Local.Known || v.Local.Closed || v.Local.Stale || v.changing() {
+	if !v.Local.Known || v.Local.Closed || v.Local.Stale || rules.Changing(v) {
 		return nil, c
 	}
-	switch role := v.role(); {
-	case v.running() && v.Local.Obs.SQL == nil:
+	switch role := rules.Role(v); {
+	case v.Running() && v.Local.Obs.SQL == nil:
 		return nil, c // it does not answer: nothing is known
 	case role == dcs.RolePromoted:
 		return nil, c // the next observation shows a primary
-	case v.running() && !c.up:
+	case v.Running() && !c.up:
 		return c.cameUp(v, role)
-	case v.running() && role != c.role:
+	case v.Running() && role != c.role:
 		c.role, c.told = role, true
-		return v.notify("on_role_change", role), c
-	case v.running() && c.reloads != v.Configured.Reloads:
+		return notify(v, "on_role_change", role), c
+	case v.Running() && c.reloads != v.Configured.Reloads:
 		c.reloads = v.Configured.Reloads
-		return v.notify("on_reload", role), c
-	case v.running():
+		return notify(v, "on_reload", role), c
+	case v.Running():
 		return nil, c
 	case c.up:
 		return c.wentDown(v)
 	case c.role == dcs.RolePrimary && role == dcs.RoleDemoted && v.Local.StartFailures > 0:
 		c.role = dcs.RoleDemoted
-		return v.notify("on_role_change", dcs.RoleDemoted), c
+		return notify(v, "on_role_change", dcs.RoleDemoted), c
 	}
 	return nil, c
 }
 
-func (c callbackState) cameUp(v *View, role dcs.Role) ([]Notification, callbackState) {
+func (c callbackState) cameUp(v *state.View, role dcs.Role) ([]Notification, callbackState) {
 	action := "on_start"
 	if c.restarts {
 		action = "on_restart"
@@ -68,29 +70,23 @@ func (c callbackState) cameUp(v *View, role dcs.Role) ([]Notification, callbackS
 	if c.told && role != c.role && (c.role == dcs.RolePrimary || c.role == dcs.RoleDemoted) {
 		action = "on_role_change"
 	}
-	return v.notify(action, role), callbackState{role: role, up: true, since: v.Local.At, told: true, reloads: v.Configured.Reloads}
+	return notify(v, action, role), callbackState{role: role, up: true, since: v.Local.At, told: true, reloads: v.Configured.Reloads}
 }
 
 // wentDown keeps the role, so that a leader that comes back as a standby has changed it. A crash tells nothing.
-func (c callbackState) wentDown(v *View) ([]Notification, callbackState) {
+func (c callbackState) wentDown(v *state.View) ([]Notification, callbackState) {
 	c.up = false
-	l := v.last(postgres.TaskStop)
+	l := v.Last(postgres.TaskStop)
 	if l == nil || l.Fault != nil || !l.At.After(c.since) {
 		return nil, c
 	}
 	if c.restarts = l.Why == WhyRestart; !c.restarts {
-		return v.notify("on_stop", c.role), c
+		return notify(v, "on_stop", c.role), c
 	}
 	return nil, c
 }
 
-// changing reports whether a task is under way that changes what callbacks tell.
-func (v *View) changing() bool {
-	return v.Task != nil && v.Task.Task.Kind != postgres.TaskCheckpoint && v.Task.Task.Kind != postgres.TaskLineage &&
-		!touchesOnlyConnections(v.Task.Task.Kind)
-}
-
 // notify is what is told of action, with the user's command if there is one.
-func (v *View) notify(action string, role dcs.Role) []Notification {
+func notify(v *state.View, action string, role dcs.Role) []Notification {
 	return []Notification{{Action: action, Role: role, Command: v.Settings.Postgres.Callbacks[action]}}
 }

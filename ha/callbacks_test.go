@@ -5,53 +5,54 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
 // callbackSteps are changes of a view, one second apart.
-var callbackSteps = map[string]func(v *View){
-	"standby": func(v *View) { up(v, true) },
-	"primary": func(v *View) { up(v, false) },
-	"silent":  func(v *View) { v.Local.Obs.SQL = nil; v.Local.Obs.SQLError = "timeout" },
-	"closed":  func(v *View) { up(v, false); v.Local.Closed = true },
-	"opened":  func(v *View) { v.Local.Closed = false },
-	"stopping": func(v *View) {
+var callbackSteps = map[string]func(v *state.View){
+	"standby": func(v *state.View) { up(v, true) },
+	"primary": func(v *state.View) { up(v, false) },
+	"silent":  func(v *state.View) { v.Local.Obs.SQL = nil; v.Local.Obs.SQLError = "timeout" },
+	"closed":  func(v *state.View) { up(v, false); v.Local.Closed = true },
+	"opened":  func(v *state.View) { v.Local.Closed = false },
+	"stopping": func(v *state.View) {
 		v.Task = &TaskView{Task: postgres.Task{Kind: postgres.TaskStop}, Phase: postgres.PhaseSignalled}
 	},
-	"stopped":            func(v *View) { done(v, postgres.TaskStop, nil); down(v) },
-	"stopped on request": func(v *View) { done(v, postgres.TaskStop, nil); v.LastTask.Why = WhyRestart; down(v) },
-	"not stopped":        func(v *View) { done(v, postgres.TaskStop, &Fault{Text: "it does not stop"}) },
-	"crashed":            func(v *View) { down(v); v.Local.Crashed = v.Local.At },
-	"holds":              func(v *View) { v.Lease.State = LeaseHeld },
-	"released":           func(v *View) { v.Lease.State = LeaseNone },
-	"releasing":          func(v *View) { v.Lease.State, v.Lease.Giving = LeaseDoubt, true },
-	"starting":           func(v *View) { v.Task = &TaskView{Task: postgres.Task{Kind: postgres.TaskStart}} },
-	"started":            func(v *View) { done(v, postgres.TaskStart, nil) },
-	"not started": func(v *View) {
+	"stopped":            func(v *state.View) { done(v, postgres.TaskStop, nil); down(v) },
+	"stopped on request": func(v *state.View) { done(v, postgres.TaskStop, nil); v.LastTask.Why = WhyRestart; down(v) },
+	"not stopped":        func(v *state.View) { done(v, postgres.TaskStop, &Fault{Text: "it does not stop"}) },
+	"crashed":            func(v *state.View) { down(v); v.Local.Crashed = v.Local.At },
+	"holds":              func(v *state.View) { v.Lease.State = LeaseHeld },
+	"released":           func(v *state.View) { v.Lease.State = LeaseNone },
+	"releasing":          func(v *state.View) { v.Lease.State, v.Lease.Giving = LeaseDoubt, true },
+	"starting":           func(v *state.View) { v.Task = &TaskView{Task: postgres.Task{Kind: postgres.TaskStart}} },
+	"started":            func(v *state.View) { done(v, postgres.TaskStart, nil) },
+	"not started": func(v *state.View) {
 		done(v, postgres.TaskStart, &Fault{Text: "no"})
 		v.Local.StartFailures++
 	},
-	"promoting":  func(v *View) { v.Task = &TaskView{Task: postgres.Task{Kind: postgres.TaskPromote}} },
-	"promoted":   func(v *View) { done(v, postgres.TaskPromote, nil) }, // not observed yet
-	"checkpoint": func(v *View) { v.Task = &TaskView{Task: postgres.Task{Kind: postgres.TaskCheckpoint}} },
-	"rewound":    func(v *View) { done(v, postgres.TaskRewind, nil); v.Local.WasPrimary = false },
-	"again":      func(*View) {},
-	"shutdown":   func(v *View) { v.Shutdown = v.Local.At },
-	"reloaded":   func(v *View) { v.Configured.Reloads++ },
-	"unseen":     func(v *View) { v.Local.Stale = true },
-	"seen":       func(v *View) { v.Local.Stale = false },
+	"promoting":  func(v *state.View) { v.Task = &TaskView{Task: postgres.Task{Kind: postgres.TaskPromote}} },
+	"promoted":   func(v *state.View) { done(v, postgres.TaskPromote, nil) }, // not observed yet
+	"checkpoint": func(v *state.View) { v.Task = &TaskView{Task: postgres.Task{Kind: postgres.TaskCheckpoint}} },
+	"rewound":    func(v *state.View) { done(v, postgres.TaskRewind, nil); v.Local.WasPrimary = false },
+	"again":      func(*state.View) {},
+	"shutdown":   func(v *state.View) { v.Shutdown = v.Local.At },
+	"reloaded":   func(v *state.View) { v.Configured.Reloads++ },
+	"unseen":     func(v *state.View) { v.Local.Stale = true },
+	"seen":       func(v *state.View) { v.Local.Stale = false },
 }
 
-func up(v *View, recovery bool) {
+func up(v *state.View, recovery bool) {
 	v.Task = nil
 	v.Local.WasPrimary, v.Local.StartFailures, v.Local.Crashed = !recovery, 0, time.Time{}
 	v.Local.Obs.Postmaster = &postgres.Postmaster{PID: 1}
 	v.Local.Obs.SQL, v.Local.Obs.Accepting = &postgres.SQLFacts{InRecovery: recovery}, postgres.AcceptingYes
 }
 
-func down(v *View) { v.Local.Obs.Postmaster, v.Local.Obs.SQL = nil, nil }
+func down(v *state.View) { v.Local.Obs.Postmaster, v.Local.Obs.SQL = nil, nil }
 
-func done(v *View, kind postgres.TaskKind, f *Fault) {
+func done(v *state.View, kind postgres.TaskKind, f *Fault) {
 	v.Task = nil
 	v.LastTask = &TaskResult{Task: postgres.Task{Kind: kind}, Fault: f, At: v.Local.At}
 }
@@ -84,7 +85,7 @@ func TestCallbacks(t *testing.T) {
 		"reloaded and promoted":            "standby: on_start replica, promoting, reloaded, primary: on_role_change primary, again: on_reload primary, again",
 	} {
 		t.Run(name, func(t *testing.T) {
-			v := &View{Local: LocalView{Known: true, Obs: postgres.Observation{DataDir: postgres.DataDirReady}}}
+			v := &state.View{Local: LocalView{Known: true, Obs: postgres.Observation{DataDir: postgres.DataDirReady}}}
 			v.Settings.Postgres.Callbacks = map[string]string{"on_start": "c", "on_stop": "c", "on_role_change": "c"}
 			var state callbackState
 			for i, step := range strings.Split(story, ", ") {
@@ -111,7 +112,7 @@ func TestCallbacks(t *testing.T) {
 
 // What happens is told whether or not a command is configured for it: who embeds a node learns of it by Hooks.
 func TestCallbacksThatAreNotConfigured(t *testing.T) {
-	v := &View{Local: LocalView{Known: true, Obs: postgres.Observation{DataDir: postgres.DataDirReady}}}
+	v := &state.View{Local: LocalView{Known: true, Obs: postgres.Observation{DataDir: postgres.DataDirReady}}}
 	up(v, false)
 	notes, state := callbackState{}.next(v)
 	if len(notes) != 1 || notes[0] != (Notification{Action: "on_start", Role: "primary"}) {

@@ -1,9 +1,6 @@
 package ha
 
-import (
-	"fmt"
-	"time"
-)
+import "time"
 
 // WallClock is what a [Clock] may offer beside its own time: how far the machine's wall clock is ahead of it. A node reads it with each
 // event. Nothing is decided by the wall clock; but a hypervisor that froze the machine may leave no other trace, so a jump is logged, and a
@@ -25,15 +22,4 @@ func (n *Node) jumped() (ClockJumped, bool) {
 	by, known := skew-n.skew, n.skewed
 	n.skew, n.skewed = skew, true
 	return ClockJumped{By: by}, known && by.Abs() >= clockJumpLimit
-}
-
-func (j ClockJump) String() string {
-	if j.At.IsZero() {
-		return "the wall clock has not jumped"
-	}
-	way := "ahead"
-	if j.By < 0 {
-		way = "back"
-	}
-	return fmt.Sprintf("the wall clock jumped %s by %s at %s; no decision depends on it", way, j.By.Abs().Round(time.Millisecond), j.At.Format(time.RFC3339))
 }

@@ -1,37 +1,25 @@
 package ha
 
 import (
-	"time"
-
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha/internal/rules"
 )
 
-// Endless is an action that takes no time, changes nothing, and may be asked for over and over.
-type Endless struct{ Quit }
-
-func (Endless) begun(time.Time, *View, uint64) {}
-
 // LeftOut is for tests.
-var LeftOut = leftOut
+var LeftOut = rules.LeftOut
 
 // Trouble reports whether a decision is logged as a warning.
-var Trouble = (*View).trouble
+func Trouble(v *View, r Reason) bool { return rules.Trouble(v.state(), r) }
 
 // Member is the member key of a node whose server runs.
-func Member(v *View) dcs.MemberData { return v.memberAs(dcs.StateRunning) }
-
-// Fit makes ttl, loop_wait and retry_timeout fit together.
-func Fit(ttl, loop, retry, least int64) (fitTTL, fitLoop, fitRetry int64) {
-	t := times{ttl, loop, retry}.fit(times{least, 1, 1})
-	return t.ttl, t.loop, t.retry
-}
+func Member(v *View) dcs.MemberData { return rules.MemberAs(v.state(), dcs.StateRunning) }
 
 // PatroniLog returns a function that says what a node logs in Patroni's words after each step.
 func PatroniLog() func(v *View, chain ...RuleID) string {
-	var p patroniLog
+	var p rules.PatroniLog
 	return func(v *View, chain ...RuleID) (text string) {
-		for _, line := range p.next(v, chain) {
-			text += line.level.String() + " " + line.text + "\n"
+		for _, line := range p.Next(v.state(), chain) {
+			text += line.Level.String() + " " + line.Text + "\n"
 		}
 		return text
 	}

@@ -8,35 +8,6 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// FaultKind says what is known after a request that did not succeed.
-type FaultKind string
-
-// Kinds of faults. Only FaultUnknown leaves open whether the request had its effect.
-const (
-	FaultConflict    FaultKind = "conflict"     // the store answered: a condition does not hold; nothing was written
-	FaultUnknown     FaultKind = "unknown"      // it may have happened
-	FaultUnavailable FaultKind = "unavailable"  // it certainly did not happen
-	FaultSessionLost FaultKind = "session lost" // the session is lost, and its keys with it
-	FaultRefused     FaultKind = "refused"      // a command of the user forbids it; nothing was done
-	FaultOther       FaultKind = "error"
-)
-
-// Fault is an error as a value that a flight record can hold. A nil *Fault is success.
-type Fault struct {
-	Kind FaultKind
-	Text string
-}
-
-// Is reports whether f is a fault of that kind; a nil f is none.
-func (f *Fault) Is(k FaultKind) bool { return f != nil && f.Kind == k }
-
-func (f *Fault) String() string {
-	if f == nil {
-		return "ok"
-	}
-	return f.Text
-}
-
 // faultOf classifies err by the errors of package dcs. A context that ended leaves the outcome unknown.
 func faultOf(err error) *Fault {
 	if err == nil {

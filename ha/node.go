@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"fmt"
 	"log/slog"
 	"strings"
 	"sync"
@@ -13,6 +12,8 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha/internal/rules"
+	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/internal/version"
 )
 
@@ -49,7 +50,7 @@ type Node struct {
 	absent absences
 	logged int // decisions of the machine's history that the teller was given
 	teller teller
-	lines  patroniLog
+	lines  rules.PatroniLog
 	cached cachedConfig
 	// noticed are the notices about the settings that the log has.
 	noticed []string
@@ -146,7 +147,7 @@ func (n *Node) loop(ctx, root context.Context) error {
 	done := ctx.Done()
 	var giveUp <-chan struct{}
 	next := n.step(root, Tick{})
-	for !n.machine.View().Done {
+	for !n.machine.view.Done {
 		timer, release := n.cfg.Clock.At(next)
 		var e Event
 		select {
@@ -158,13 +159,13 @@ func (n *Node) loop(ctx, root context.Context) error {
 			case e = <-n.acks:
 			case e = <-n.events:
 			case x := <-exits:
-				e = Exited{x}
+				e = Exited{Exit: x}
 			case p := <-disturbed:
-				e = Disturbed{p}
+				e = Disturbed{Postmaster: p}
 			case h := <-hints:
-				e = Hinted{h}
+				e = Hinted{Hint: h}
 			case loss := <-lost:
-				e = FenceLost{loss}
+				e = FenceLost{Loss: loss}
 			case <-done:
 				done, e = nil, ShutdownAsked{}
 				if t := n.cfg.ShutdownTimeout; t > 0 {
@@ -183,7 +184,7 @@ func (n *Node) loop(ctx, root context.Context) error {
 			next = n.step(root, CommandDropped{ID: id})
 		}
 	}
-	if p := n.machine.View().Fatal; p != "" {
+	if p := n.machine.view.Fatal; p != "" {
 		return errors.New(p)
 	}
 	return nil
@@ -205,7 +206,7 @@ func (n *Node) waitTask(d time.Duration) {
 func (n *Node) step(root context.Context, e Event) time.Time {
 	if jump, ok := n.jumped(); ok {
 		n.take(root, jump)
-		n.cfg.Logger.Warn(n.machine.View().ClockJump.String(), "event", "clock-jump")
+		n.cfg.Logger.Warn(n.machine.view.ClockJump.String(), "event", "clock-jump")
 	}
 	return n.take(root, e)
 }
@@ -259,7 +260,7 @@ func (n *Node) begin(root context.Context, r Request) {
 		})
 		return
 	}
-	if r.Action.lane() == LaneNow {
+	if state.LaneOf(r.Action) == LaneNow {
 		return // it is done
 	}
 	ctx, cancel := context.WithCancelCause(root)
@@ -268,7 +269,7 @@ func (n *Node) begin(root context.Context, r Request) {
 		n.tasks.id, n.tasks.cancel = r.ID, cancel
 		group = &n.task
 	}
-	if r.Action.lane() == LaneStore {
+	if state.LaneOf(r.Action) == LaneStore {
 		n.request.id, n.request.cancel = r.ID, cancel
 	}
 	group.Go(func() {
@@ -282,7 +283,7 @@ func (n *Node) begin(root context.Context, r Request) {
 			defer end()
 		}
 		e, to := n.perform(ctx, r), n.events
-		if r.Action.lane() == LaneFence {
+		if state.LaneOf(r.Action) == LaneFence {
 			to = n.acks
 		}
 		n.send(to, e)
@@ -321,8 +322,8 @@ func (n *Node) log(requests []Request) {
 	for _, r := range requests {
 		n.cfg.Logger.Debug("begin", "action", r.Action.Name())
 	}
-	for _, line := range n.lines.next(n.machine.View(), n.machine.Chain()) {
-		n.cfg.Logger.Log(context.Background(), line.level, line.text, "event", "state")
+	for _, line := range n.lines.Next(&n.machine.view, n.machine.Chain()) {
+		n.cfg.Logger.Log(context.Background(), line.Level, line.Text, "event", "state")
 	}
 	h := n.machine.History()
 	for fresh := min(n.machine.remembered-n.logged, len(h)); fresh > 0; fresh-- {
@@ -339,7 +340,7 @@ func (n *Node) logOverrun(e Event, pause time.Duration) {
 		rules = append(rules, string(id))
 	}
 	n.cfg.Logger.Error("one event caused an endless chain of decisions: please report it as a BUG; continuing after a pause",
-		"event", fmt.Sprintf("%T", e), "pause", pause, "rules", strings.Join(rules, " "))
+		"event", "ha."+typeName(e), "pause", pause, "rules", strings.Join(rules, " "))
 }
 
 // eventClock dates a node's events. The rules order facts by their times, so no two events may have

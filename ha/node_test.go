@@ -432,6 +432,9 @@ func TestLog(t *testing.T) {
 	})
 }
 
+// endless is an action that takes no time, changes nothing, and may be asked for over and over.
+type endless struct{ ha.Reply }
+
 // Rules that never come to rest are named in one line for each event that they do it after, and the node goes on (safety 14.4).
 func TestOverrunIsLogged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -439,7 +442,7 @@ func TestOverrunIsLogged(t *testing.T) {
 		right := checkOf("leader.idle")
 		rules, err := ha.StandardRules().Replace("leader.idle", func(now time.Time, v *ha.View) ha.Verdict {
 			if broken.Load() {
-				return ha.Act("never content", ha.Endless{})
+				return ha.Act("never content", endless{})
 			}
 			return right(now, v)
 		})

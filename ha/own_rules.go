@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 )
 
 // Place is where a custom rule stands in a rulebook.
@@ -52,12 +51,4 @@ func (b *Rulebook) Insert(at Place, rules ...Rule) (*Rulebook, error) {
 		return n, nil
 	}
 	return nil, fmt.Errorf("insert rule: there is no rule named %q to insert it next to", at.id)
-}
-
-// Wait lets a custom rule keep the node from what the rules below would do, and says why. The rule is asked again after each event, and at
-// until; from then on it counts as passed. Zero: the wait has no end of its own.
-func Wait(why string, until time.Time) Verdict {
-	d := wait("%s", why).until(until)
-	d.lapses = !until.IsZero()
-	return d
 }

@@ -25,7 +25,7 @@ type Checkpoint struct {
 const checkpointEvery = 256
 
 // Checkpoint is the machine as it is now.
-func (m *Machine) Checkpoint() *Checkpoint { return &Checkpoint{View: m.view, NextID: m.nextID} }
+func (m *Machine) Checkpoint() *Checkpoint { return &Checkpoint{View: View(m.view), NextID: m.nextID} }
 
 // Entry describes the last Step, which was given at and e and has returned began. start is the Checkpoint from before that step, or nil.
 func (m *Machine) Entry(at time.Time, e Event, began []Request, start *Checkpoint) RecordEntry {

@@ -37,7 +37,7 @@ func ReplayWith(rules *Rulebook, entries []RecordEntry) []Difference {
 	var m *Machine // nil: waiting for an entry with a Start
 	for i, e := range entries {
 		if e.Start != nil {
-			m = &Machine{rules: rules, counts: map[RuleID]uint64{}, view: e.Start.View, nextID: e.Start.NextID}
+			m = &Machine{rules: rules, counts: map[RuleID]uint64{}, view: *e.Start.View.state(), nextID: e.Start.NextID}
 		}
 		if m == nil {
 			continue
@@ -87,4 +87,4 @@ func requestText(r Request) string {
 	return string(raw)
 }
 
-func typeName(e Event) string { return strings.TrimPrefix(fmt.Sprintf("%T", e), "ha.") }
+func typeName(e Event) string { return strings.TrimPrefix(fmt.Sprintf("%T", e), "state.") }

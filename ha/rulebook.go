@@ -3,37 +3,27 @@ package ha
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
+
+	"github.com/tanist-ha/tanist/ha/internal/rules"
+	"github.com/tanist-ha/tanist/ha/internal/state"
 )
 
-// Rule is one row of the rulebook. Its comment in the source is its documentation for operators.
-type Rule struct {
-	ID    RuleID
-	Check func(now time.Time, v *View) Verdict
-}
+// Rulebook is the ordered list of rules: sections in order, rules in order, first match wins. It is a value, so that a test can
+// replace a rule by a broken one.
+type Rulebook struct{ Sections []Section }
 
-// beside is the check of a rule whose actions, all of them on one lane, go on beside everything else: while they cannot begin, the next rules speak.
-func beside(lane Lane, check func(now time.Time, v *View) Verdict) func(now time.Time, v *View) Verdict {
-	return func(now time.Time, v *View) Verdict {
-		if !v.free(lane) {
-			return pass(v.Lanes[lane].Name + " is in progress")
-		}
-		d := check(now, v)
-		d.beside = true
-		return d
-	}
-}
-
-// Section is a run of rules for one situation. Applies reports whether the section is looked at; its answer is the reason why not.
+// Section is a run of rules for one situation.
 type Section struct {
-	Name    string
+	Name string
+	// Applies reports whether the section is looked at, or why not.
 	Applies func(now time.Time, v *View) (bool, string)
 	Rules   []Rule
-	// Beside says that the actions of its rules run in parallel with everything else: while one cannot start, the next rules are evaluated.
-	// In other sections the node waits for it.
+	// Beside says that the actions of its rules run in parallel with everything else: while one
+	// cannot start, the next rules are evaluated. In other sections the node waits for it.
 	Beside bool
-	// Paused says which of its rules hold in maintenance mode; nil: none. The rulebook applies it, so that no rule has to ask.
+	// Paused says which of its rules hold in maintenance mode; nil: none. The rulebook applies it,
+	// so that no rule has to ask.
 	Paused func(RuleID) bool
 
 	local bool   // Paused also applies while this member alone is paused
@@ -48,19 +38,33 @@ func (s *Section) id() RuleID {
 	return RuleID(s.Name + ".*")
 }
 
-// Rulebook is the ordered list of rules: sections in order, rules in order, first match wins. It is a value, so that a test can
-// replace a rule by a broken one.
-type Rulebook struct{ Sections []Section }
+// StandardRules is the rulebook that every node uses. docs/rules.md says what each rule does.
+func StandardRules() *Rulebook {
+	b := &Rulebook{}
+	for _, s := range rules.Standard() {
+		b.Sections = append(b.Sections, publicSection(s))
+	}
+	return b
+}
 
-// Verdict is what one rule says.
-type Verdict struct {
-	matched bool
-	beside  bool      // if the actions cannot begin now, the next rules speak
-	lapses  bool      // it counts until Until
-	Text    string    // why it matched, or why it passed
-	Do      []Action  // what to begin; empty: wait
-	Next    time.Time // when to decide again at the latest, if nothing happens; zero: the next heartbeat (see View.before)
-	Until   time.Time // when this wait ends at the latest (safety section 15); zero: it is not a wait, or ends by the act of another
+// publicSection makes a standard section take a [View].
+func publicSection(s rules.Section) Section {
+	public := Section{
+		Name:    s.Name,
+		Applies: func(now time.Time, v *View) (bool, string) { return s.Applies(now, v.state()) },
+		Beside:  s.Beside,
+		Paused:  s.Paused,
+		local:   s.Local,
+	}
+	public.all = public.id()
+	for _, r := range s.Rules {
+		check := r.Check
+		public.Rules = append(public.Rules, Rule{
+			ID:    r.ID,
+			Check: func(now time.Time, v *View) Verdict { return check(now, v.state()) },
+		})
+	}
+	return public
 }
 
 // Decision is the next step, and why.
@@ -72,52 +76,21 @@ type Decision struct {
 	Trace  []Skipped
 }
 
-// pass says that the rule does not apply, and why.
-func pass(why string) Verdict { return Verdict{Text: why} }
-
-// act begins actions, as soon as their lanes are free and the pause after a failure is over: the rulebook sees to that.
-func act(text string, do ...Action) Verdict { return Verdict{matched: true, Text: text, Do: do} }
-
-// wait ends the chain: there is nothing to do until something happens, or the answer of a rule that was asked changes with the time.
-func wait(format string, args ...any) Verdict {
-	return Verdict{matched: true, Text: sentence(format, args)}
-}
-
-// hindered is what becomes of a verdict whose actions cannot begin now.
-func (d Verdict) hindered(why string, beside bool) Verdict {
-	mark := "; waiting, as "
-	if strings.HasSuffix(d.Text, "?") {
-		mark = " Waiting, as "
-	}
-	d.matched, d.Text, d.Do = !d.beside && !beside, d.Text+mark+why, nil
-	return d
-}
-
-// until marks the wait as ending at t at the latest.
-func (d Verdict) until(t time.Time) Verdict { d.Until = t; return d }
-
-func sentence(format string, args []any) string {
-	if len(args) == 0 {
-		return format
-	}
-	return fmt.Sprintf(format, args...)
-}
-
 // Decide names the next step by the standard rules. It changes nothing.
 func Decide(now time.Time, v *View) Decision { return StandardRules().Decide(now, v) }
 
 // Decide names the next step, and when to decide again: as soon as a rule that was asked could answer otherwise, only because time has
 // passed.
 func (b *Rulebook) Decide(now time.Time, v *View) Decision {
-	asked := *v
+	asked := *v.state()
 	return b.decide(now, &asked, nil)
 }
 
 // decide is Decide over a view of its own, in which it notes when to look again. It overwrites trace, if one is given.
-func (b *Rulebook) decide(now time.Time, v *View, trace []Skipped) Decision {
+func (b *Rulebook) decide(now time.Time, v *state.View, trace []Skipped) Decision {
 	v.Now, v.Due = now, now.Add(v.Settings.LoopWait)
 	trace = slices.Grow(trace[:0], 72)
-	clusterPaused, memberPaused := v.paused(), v.memberPaused()
+	clusterPaused, memberPaused := v.Paused(), rules.MemberPaused(v)
 	prefix, inMaintenance := "", "this member is paused"
 	if clusterPaused {
 		prefix, inMaintenance = "PAUSE: ", "the cluster is in maintenance mode"
@@ -129,7 +102,7 @@ func (b *Rulebook) decide(now time.Time, v *View, trace []Skipped) Decision {
 			trace = append(trace, Skipped{s.id(), inMaintenance})
 			continue
 		}
-		if ok, why := s.Applies(now, v); !ok {
+		if ok, why := s.Applies(now, (*View)(v)); !ok {
 			trace = append(trace, Skipped{s.id(), why})
 			continue
 		}
@@ -139,19 +112,11 @@ func (b *Rulebook) decide(now time.Time, v *View, trace []Skipped) Decision {
 				trace = append(trace, Skipped{r.ID, inMaintenance})
 				continue
 			}
-			d := r.Check(now, v)
-			if why := v.hindrance(now, d.Do); why != "" {
-				d = d.hindered(why, s.Beside)
-			}
-			if d.lapses && !v.before(now, d.Until) {
-				d = pass(d.Text + ": waited long enough")
-			}
-			v.before(now, d.Next) // a time that has passed means: what is waited for comes as an event
-			if !d.matched {
+			d := r.Check(now, (*View)(v))
+			if !rules.Decides(now, v, &d, s.Beside) {
 				trace = append(trace, Skipped{r.ID, d.Text})
 				continue
 			}
-			v.before(now, d.Until)
 			return Decision{Reason: Reason{Rule: r.ID, Text: prefix + d.Text}, Do: d.Do, Next: v.Due, Until: d.Until, Trace: trace}
 		}
 	}
@@ -186,18 +151,4 @@ func (b *Rulebook) Replace(id RuleID, check func(now time.Time, v *View) Verdict
 		return nil, fmt.Errorf("replace rule: there is no rule named %q", id)
 	}
 	return n, nil
-}
-
-// Pass lets a custom rule say that it does not apply, and why.
-func Pass(why string) Verdict { return pass(why) }
-
-// Act begins actions from a custom rule.
-func Act(text string, do ...Action) Verdict { return act(text, do...) }
-
-// earliest returns the earlier of two times, where zero means never.
-func earliest(a, b time.Time) time.Time {
-	if a.IsZero() || (!b.IsZero() && b.Before(a)) {
-		return b
-	}
-	return a
 }

@@ -58,7 +58,7 @@ func TestRulesList(t *testing.T) {
 	}
 }
 
-// TestRulesStandWhereTheyAreListed holds each rule to the file that lists it, rules_SECTION.go where a section has one list, and what notes an event or the
+// TestRulesStandWhereTheyAreListed holds each rule to the file that lists it, internal/rules/SECTION.go where a section has one list, and what notes an event or the
 // beginning of an action to a file fold*.go.
 func TestRulesStandWhereTheyAreListed(t *testing.T) {
 	s := readSource(t)
@@ -68,7 +68,7 @@ func TestRulesStandWhereTheyAreListed(t *testing.T) {
 		}
 	}
 	for name, file := range s.file {
-		if strings.HasPrefix(name, "fold") && !strings.HasPrefix(file, "fold") {
+		if strings.HasPrefix(name, "fold") && !strings.HasPrefix(filepath.Base(file), "fold") {
 			t.Errorf("%s stands in %s", name, file)
 		}
 	}
@@ -86,7 +86,7 @@ type source struct {
 func readSource(t *testing.T) *source {
 	t.Helper()
 	s := &source{funcs: map[string]*ast.FuncDecl{}, check: map[string]string{}, sections: map[string]string{}, actions: map[string]bool{}, file: map[string]string{}}
-	files, err := filepath.Glob("*.go")
+	files, err := filepath.Glob("internal/*/*.go")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -177,8 +177,11 @@ func (s *source) begins(name string) []string {
 		ast.Inspect(f.Body, func(n ast.Node) bool {
 			switch n := n.(type) {
 			case *ast.CompositeLit:
-				if id, ok := n.Type.(*ast.Ident); ok && s.actions[id.Name] {
+				if id, ok := n.Type.(*ast.Ident); ok && s.actions[id.Name] { // in package state
 					found[actionName(id.Name, n)] = true
+				}
+				if sel, ok := n.Type.(*ast.SelectorExpr); ok && s.actions[sel.Sel.Name] {
+					found[actionName(sel.Sel.Name, n)] = true
 				}
 				if sel, ok := n.Type.(*ast.SelectorExpr); ok && sel.Sel.Name == "Task" { // kept in a variable, or made by a helper
 					found[actionName("RunTask", n)] = true
@@ -193,9 +196,11 @@ func (s *source) begins(name string) []string {
 			case *ast.CallExpr:
 				switch f := n.Fun.(type) {
 				case *ast.Ident:
-					walk(f.Name)
+					if f.Name != "assessRace" { // what it finds missing is begun by its caller
+						walk(f.Name)
+					}
 				case *ast.SelectorExpr:
-					if x, ok := f.X.(*ast.Ident); ok && x.Name == "v" && f.Sel.Name != "race" {
+					if x, ok := f.X.(*ast.Ident); ok && x.Name == "v" {
 						walk(f.Sel.Name)
 					}
 				}

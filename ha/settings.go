@@ -1,84 +1,82 @@
 package ha
 
 import (
-	"time"
-
-	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/ha/internal/rules"
+	"github.com/tanist-ha/tanist/ha/internal/settings"
+	"github.com/tanist-ha/tanist/internal/document"
 )
+
+// PausedTag is the tag that a member of [Settings].PausedMembers publishes, with the value true, while its agent does no work on the server.
+const PausedTag = rules.PausedTag
+
+// DefaultSettings are the starting point for embedders with their own [Parse]. They are Patroni's: ttl 30 s, loop_wait 10 s, retry_timeout
+// 10 s, maximum_lag_on_failover 1 MiB, primary_start_timeout 300 s, 5 s for the end of a hand-over, a replication slot for each member,
+// kept for 30 minutes after it has gone, the controlled settings of PostgreSQL at their defaults; but a server that diverged is rewound
+// (use_pg_rewind). pg_hba.conf stays as initdb makes it, which lets no standby of another machine in: see [postgres.Settings].HBA.
+func DefaultSettings() Settings { return settings.DefaultSettings() }
+
+// Always is the [Parse] of a node whose settings are s whatever the dynamic configuration says. Its REST API refuses PATCH and PUT /config, as
+// they would change nothing; with [Merge] in its place they do.
+func Always(s Settings) Parse { return settings.Always(s) }
+
+// Merge lays the cluster's dynamic configuration, raw, over base: base is in effect where raw says nothing, and what an operator changes
+// there counts. It makes the [Parse] of a program that has its settings from code:
+//
+//	Parse: func(raw []byte) (ha.Settings, error) { return ha.Merge(settings, raw) },
+//
+// Times of base are taken in whole seconds. base.Tags and base.Watchdog belong to the node and always stay. Keys that do nothing, values that cannot be used
+// and what this release does not honour are named in Settings.Notices. An error means that nothing of raw may be used: it is not a JSON object, or ttl,
+// loop_wait or retry_timeout is not a whole number.
+func Merge(base Settings, raw []byte) (Settings, error) { return settings.Merge(base, raw) }
+
+// PermanentSlot is a slot that the configuration names: it is there whether somebody uses it or not.
+type PermanentSlot = settings.PermanentSlot
+
+// SlotMatcher names slots that are left alone: those that match all its fields; "" matches anything.
+type SlotMatcher = settings.SlotMatcher
+
+// Parse turns the dynamic configuration (raw JSON of /config, nil if absent) and the local file into Settings. A value that cannot be used
+// is replaced by its default and is reported in Settings.Notices; an error keeps everything that was in effect.
+//
+// TTL, LoopWait, RetryTimeout and HandoverTimeout of 0 stand for those of DefaultSettings.
+type Parse = settings.Parse
+
+// StandbySettings name the primary of another cluster, and its archive.
+type StandbySettings = settings.StandbySettings
 
 // Settings is everything that may change while a node runs: the cluster's dynamic configuration, merged with the local
 // file. It is a value; its maps and slices are not changed after it was handed over.
-type Settings struct {
-	TTL          time.Duration // of the leader's session; at least 20 s unless MinimumTTL says less
-	LoopWait     time.Duration // heartbeat; at least 1 s
-	RetryTimeout time.Duration // bound of one operation on the store; at least 3 s
-	// MinimumTTL is what tanist.minimum_ttl of the dynamic configuration allows TTL to be; 0: 20 s. With it LoopWait and
-	// RetryTimeout may be 1 s.
-	MinimumTTL time.Duration
-	// WithPatroni are the three times as a cluster that holds Patroni members must have them (safety 11.2): at least 20, 1
-	// and 3 s, whatever MinimumTTL says.
-	WithPatroni Timeouts
-
-	MaximumLagOnFailover int64         // bytes a candidate may be behind the last known position of the leader
-	CheckTimeline        bool          // a candidate must be on the newest known timeline
-	PrimaryStartTimeout  time.Duration // how long a crashed primary may take to start in place; 0: hand over
-	PrimaryRaceBackoff   time.Duration // longest wait for WAL that still moves under a leader without a guard
-	PrimaryStopTimeout   time.Duration // in synchronous mode: how long a stop may take before the server is ended at once; 0: as long as it takes
-	HandoverTimeout      time.Duration // how long a standby may take to receive the end of the WAL of a leader that was stopped
-	MaxTimelinesHistory  int           // lines kept in /history; 0: all
-
-	Tags     Tags
-	Postgres postgres.Settings
-	Watchdog WatchdogSettings
-	Slots    SlotSettings
-
-	// Notices are sentences about settings that this release does not honour, or that were adjusted; they are shown at each
-	// start, in list and in explain.
-	Notices        []string
-	StandbyCluster bool            // the cluster follows a remote primary, which Standby names
-	Standby        StandbySettings `json:",omitzero"`
-	Sync           SyncSettings    `json:",omitzero"`
-	Failsafe       bool            // failsafe_mode: a leader that all members still accept continues while the store is unreachable
-	// Fixed: the dynamic configuration has no effect on this node, so that its REST API refuses to change it.
-	Fixed  bool `json:",omitempty"`
-	Paused bool // maintenance mode is requested
-	// PausedUntil is when maintenance mode ends by itself; zero: it does not. It is wall-clock time.
-	PausedUntil time.Time `json:",omitzero"`
-	// PausedMembers are the members whose servers are left to their operators, sorted by name. They do not become leader, synchronous
-	// standby or a target for reads. A leader that is named here continues leading until it hands over.
-	PausedMembers []string `json:",omitempty"`
-}
+type Settings = settings.Settings
 
 // WatchdogMode says what a node does about its watchdog.
-type WatchdogMode string
+type WatchdogMode = settings.WatchdogMode
 
 // Modes of the watchdog.
 const (
-	WatchdogOff       WatchdogMode = ""          // it is left alone
-	WatchdogAutomatic WatchdogMode = "automatic" // it is armed where it can be
-	WatchdogRequired  WatchdogMode = "required"  // a node that cannot arm it does not lead
+	WatchdogOff       = settings.WatchdogOff
+	WatchdogAutomatic = settings.WatchdogAutomatic
+	WatchdogRequired  = settings.WatchdogRequired
 )
 
 // WatchdogSettings say how the watchdog is used.
-type WatchdogSettings struct {
-	Mode WatchdogMode
-	// SafetyMargin is how long before the end of the leader's session the machine is reset at the latest: the device's timeout is the ttl
-	// minus this. Below zero: half of the ttl.
-	SafetyMargin time.Duration
-}
+type WatchdogSettings = settings.WatchdogSettings
 
 // Timeouts are the times that decide how fast a failure is noticed.
-type Timeouts struct{ TTL, LoopWait, RetryTimeout time.Duration }
+type Timeouts = settings.Timeouts
 
 // Tags are the member's own tags.
-type Tags struct {
-	NoFailover       bool
-	FailoverPriority int // tie-break at equal positions; 1 unless set
-	NoLoadBalance    bool
-	CloneFrom        bool
-	NoSync           bool
-	SyncPriority     int // 1 unless set; 0 with NoSync
-	NoStream         bool
-	ReplicateFrom    string
-	All              map[string]any // as published, after filtering
+type Tags = settings.Tags
+
+// RecoveryParameters are settings of standbys, which older files keep in recovery_conf.
+var RecoveryParameters = settings.RecoveryParameters
+
+// ReadSettings is for package config, which reads members' files; programs call [Merge]. There is no other reader of these keys. Notices are in the report.
+func ReadSettings(cluster, member *document.Tree) (Settings, *document.Report) {
+	return settings.ReadSettings(cluster, member)
 }
+
+// SlotSettings say which replication slots there are, and for how long.
+type SlotSettings = settings.SlotSettings
+
+// SyncSettings say how commits are replicated.
+type SyncSettings = settings.SyncSettings

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/tanist-ha/tanist/ha/internal/rules"
+	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -58,11 +60,11 @@ func TestTeller(t *testing.T) {
 // A leader that is stopped for a switchover refuses the comparison. That is a warning only if it lasts.
 func TestFailedComparisonIsNoTroubleAtFirst(t *testing.T) {
 	const refusal = "the database system is shutting down"
-	var v View
+	var v state.View
 	v.LastTask = &TaskResult{Task: postgres.Task{Kind: postgres.TaskLineage}, Fault: &Fault{Text: refusal}}
-	for since, want := range map[time.Duration]bool{2 * time.Second: false, lineagePatience: true} {
+	for since, want := range map[time.Duration]bool{2 * time.Second: false, rules.LineagePatience: true} {
 		v.Rejoin = Rejoin{Tries: 4, First: v.Now.Add(-since), Problem: refusal}
-		if got := v.trouble(Reason{Rule: "follow.lineage", Text: "not compared: " + refusal}); got != want {
+		if got := rules.Trouble(&v, Reason{Rule: "follow.lineage", Text: "not compared: " + refusal}); got != want {
 			t.Errorf("after %v: %t", since, got)
 		}
 	}

@@ -50,7 +50,11 @@ func assign(doc any, v reflect.Value) error {
 	return assignScalar(doc, v)
 }
 
-func mismatch(doc any, v reflect.Value) error { return fmt.Errorf("a %T is not a %s", doc, v.Type()) }
+// mismatch calls the type as package ha exports it.
+func mismatch(doc any, v reflect.Value) error {
+	name := strings.NewReplacer("state.", "ha.", "settings.", "ha.").Replace(v.Type().String())
+	return fmt.Errorf("a %T is not a %s", doc, name)
+}
 
 func assignScalar(doc any, v reflect.Value) error {
 	switch x := doc.(type) {

@@ -29,7 +29,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // receivers lists the types in the source of package ha that have a method of that name.
 func receivers(t *testing.T, method string) []string {
 	t.Helper()
-	files, err := filepath.Glob("../*.go")
+	files, err := filepath.Glob("../internal/state/*.go")
 	if err != nil || len(files) == 0 {
 		t.Fatal("the source of package ha is not where it was", err)
 	}

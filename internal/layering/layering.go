@@ -30,18 +30,24 @@ type Package struct {
 var roots = map[string][]string{
 	"ha": {
 		"dcs", "postgres", "ha/synchronous", "internal/document", "internal/slotloss", "internal/version",
-		"internal/isotime", "internal/tags",
+		"internal/isotime", "internal/tags", "ha/internal/rules", "ha/internal/state", "ha/internal/settings",
 	},
-	"ha/synchronous":      {"dcs", "postgres"},
-	"dcs":                 nil,
-	"postgres":            nil,
-	"internal/document":   {"postgres", "internal/redact", "internal/shellwords"},
-	"internal/isotime":    nil,
-	"internal/tags":       {"internal/document"},
-	"internal/redact":     nil,
-	"internal/slotloss":   nil,
-	"internal/version":    nil,
-	"internal/shellwords": nil,
+	"ha/internal/rules": {
+		"dcs", "postgres", "ha/synchronous", "ha/internal/state", "ha/internal/settings", "internal/slotloss",
+		"internal/document", "internal/isotime", "internal/tags",
+	},
+	"ha/internal/state":    {"dcs", "postgres", "ha/synchronous", "ha/internal/settings", "internal/tags"},
+	"ha/internal/settings": {"dcs", "postgres", "ha/synchronous", "internal/document", "internal/isotime", "internal/tags"},
+	"ha/synchronous":       {"dcs", "postgres"},
+	"dcs":                  nil,
+	"postgres":             nil,
+	"internal/document":    {"postgres", "internal/redact", "internal/shellwords"},
+	"internal/isotime":     nil,
+	"internal/tags":        {"internal/document"},
+	"internal/redact":      nil,
+	"internal/slotloss":    nil,
+	"internal/version":     nil,
+	"internal/shellwords":  nil,
 }
 
 // CheckImports returns a sentence for each import that breaks rule 1 or 2.

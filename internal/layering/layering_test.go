@@ -57,7 +57,8 @@ func TestModuleKeepsTheImportRules(t *testing.T) {
 func TestDecidingFilesArePure(t *testing.T) {
 	seen := 0
 	eachGoFile(t, func(dir, name string, file *ast.File, fset *token.FileSet) {
-		if dir != "ha" || strings.HasSuffix(name, "_test.go") || slices.Contains(shell, name) {
+		decides := within("ha/internal", dir) || dir == "ha" && !slices.Contains(shell, name)
+		if !decides || strings.HasSuffix(name, "_test.go") {
 			return
 		}
 		seen++
@@ -97,7 +98,7 @@ func TestCheckImports(t *testing.T) {
 	}{
 		"ha may import the other roots":       {Package{"ha", []string{"fmt", m + "dcs", m + "postgres"}}, nil},
 		"dcs may not import postgres":         {Package{"dcs", []string{m + "postgres"}}, []string{"dcs imports " + m + "postgres: a root imports only the standard library"}},
-		"ha may not import an adapter":        {Package{"ha", []string{m + "rest"}}, []string{"ha imports " + m + "rest: a root imports only the standard library, dcs, postgres, ha/synchronous, internal/document, internal/slotloss, internal/version, internal/isotime, internal/tags"}},
+		"ha may not import an adapter":        {Package{"ha", []string{m + "rest"}}, []string{"ha imports " + m + "rest: a root imports only the standard library, dcs, postgres, ha/synchronous, internal/document, internal/slotloss, internal/version, internal/isotime, internal/tags, ha/internal/rules, ha/internal/state, ha/internal/settings"}},
 		"a root may not import a library":     {Package{"postgres", []string{"golang.org/x/sys/unix"}}, []string{"postgres imports golang.org/x/sys/unix: a root imports nothing outside the standard library and this module's roots"}},
 		"an adapter may import roots and all": {Package{"dcs/etcd3", []string{m + "dcs", "go.etcd.io/etcd/client/v3", m + "internal/atomicfile"}}, nil},
 		"an adapter may import its children":  {Package{"rest", []string{m + "rest/restclient"}}, nil},

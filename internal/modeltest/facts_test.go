@@ -231,7 +231,7 @@ func TestEveryFactIsListed(t *testing.T) {
 			t.Errorf("Observation.%s is not in the table of facts: compare it, or say why not", path)
 		}
 	}
-	selected := selectors(t, "../../ha/*.go", "../../ha/synchronous/*.go")
+	selected := selectors(t, "../../ha/*.go", "../../ha/internal/*/*.go", "../../ha/synchronous/*.go")
 	for path, f := range facts {
 		name := path[strings.LastIndex(path, ".")+1:]
 		switch {

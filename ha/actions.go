@@ -1,0 +1,133 @@
+package ha
+
+import "github.com/tanist-ha/tanist/ha/internal/state"
+
+// Action is one step that a decision asks for. Each belongs to a lane, and a lane does one thing at a time; every action
+// that was begun ends in exactly one event that carries its id.
+type Action = state.Action
+
+// Lane is a queue of one: what runs on it never waits for what runs on another.
+type Lane = state.Lane
+
+// The lanes. Peers have a lane each, by name, and are not listed; laneNow is for what is done at once.
+const (
+	LaneNow       = state.LaneNow
+	LaneStore     = state.LaneStore
+	LanePostgres  = state.LanePostgres
+	LaneObserve   = state.LaneObserve
+	LaneFence     = state.LaneFence
+	LaneConfigure = state.LaneConfigure
+	LaneSlots     = state.LaneSlots
+	LaneFailsafe  = state.LaneFailsafe
+	LaneWatchdog  = state.LaneWatchdog
+	LanePeer      = state.LanePeer
+)
+
+// Actions on the store. What they send is taken from the view when they begin, so that it cannot be older than the decision.
+type (
+	// LoadCluster reads everything, linearizably.
+	LoadCluster = state.LoadCluster
+	// KeepSession extends the session of the member key.
+	KeepSession = state.KeepSession
+	// AcquireKey asks for the leader key.
+	AcquireKey = state.AcquireKey
+	// RenewKey asks for proof that the leader key is ours.
+	RenewKey = state.RenewKey
+	// ReleaseKey releases the leader key; from the moment it begins there is no authority.
+	ReleaseKey = state.ReleaseKey
+	// Publish writes the member key.
+	Publish = state.Publish
+	// ClaimInitialize takes the right to bootstrap the cluster.
+	ClaimInitialize = state.ClaimInitialize
+	// WriteInitialize writes the system identifier over what was read.
+	WriteInitialize = state.WriteInitialize
+	// DropInitialize gives up the right to bootstrap the cluster.
+	DropInitialize = state.DropInitialize
+	// WriteConfig writes the dynamic configuration where there is none.
+	WriteConfig = state.WriteConfig
+	// ClearFailover empties a request that is done or cannot be done.
+	ClearFailover = state.ClearFailover
+	// WriteEvent records in the store how this node became leader.
+	WriteEvent = state.WriteEvent
+	// WriteSync writes /sync, or deletes it.
+	WriteSync = state.WriteSync
+	// WriteHistory publishes the list of timeline switches.
+	WriteHistory = state.WriteHistory
+)
+
+// Actions on the server.
+type (
+	// RunTask begins work on the server.
+	RunTask = state.RunTask
+	// CancelTask asks the running task to end; it still ends by its own event.
+	CancelTask = state.CancelTask
+	// GiveUpRequest ends the request to the store that is in progress; its own event follows, with an unknown outcome.
+	GiveUpRequest = state.GiveUpRequest
+	// KillServer kills the server immediately.
+	KillServer = state.KillServer
+	// Observe observes the server.
+	Observe = state.Observe
+	// Configure applies the settings to the server.
+	Configure = state.Configure
+	// EnsureSlots maintains the slots of members, and those that the configuration names.
+	EnsureSlots = state.EnsureSlots
+)
+
+// Actions on others.
+type (
+	// PollPeer asks a member for its status.
+	PollPeer = state.PollPeer
+	// AwaitPeer asks a member to say when it has received the WAL up to LSN.
+	AwaitPeer = state.AwaitPeer
+	// AskFailsafe asks each member of /failsafe, except for us, to accept us as leader while the store is unreachable: POST /failsafe.
+	AskFailsafe = state.AskFailsafe
+	// ArmFence tells the guard until when the server may be writable.
+	ArmFence = state.ArmFence
+	// DisarmFence tells it that the server is down or in recovery.
+	DisarmFence = state.DisarmFence
+	// CheckWatchdog checks whether the watchdog could be armed.
+	CheckWatchdog = state.CheckWatchdog
+	// ArmWatchdog starts the watchdog, or keeps it alive.
+	ArmWatchdog = state.ArmWatchdog
+	// DisarmWatchdog stops it.
+	DisarmWatchdog = state.DisarmWatchdog
+	// EndHandover forgets the hand-over: it is done, or (with Why) it has failed and its request is to be cleared.
+	EndHandover = state.EndHandover
+	// ForgetClaim forgets the right to bootstrap the cluster.
+	ForgetClaim = state.ForgetClaim
+	// SetSyncNames says what synchronous_standby_names is to be. Without Managed, the user's own value holds again.
+	SetSyncNames = state.SetSyncNames
+	// SetOrder takes an order; nil: it is over.
+	SetOrder = state.SetOrder
+	// ScheduleRestart schedules a restart; nil cancels it.
+	ScheduleRestart = state.ScheduleRestart
+	// Reply answers a command.
+	Reply = state.Reply
+	// Quit ends the node: with Problem, because going on would be wrong.
+	Quit = state.Quit
+)
+
+// Why says what a task is part of, where that matters for what follows it.
+type Why = state.Why
+
+// Reasons for tasks.
+const (
+	WhyDemote       = state.WhyDemote
+	WhySwitchover   = state.WhySwitchover
+	WhyShutdown     = state.WhyShutdown
+	WhyCrash        = state.WhyCrash
+	WhyCatchUp      = state.WhyCatchUp
+	WhyRejoin       = state.WhyRejoin
+	WhyFound        = state.WhyFound
+	WhySettings     = state.WhySettings
+	WhySlots        = state.WhySlots
+	WhyRestart      = state.WhyRestart
+	WhyReinitialize = state.WhyReinitialize
+	WhyStandby      = state.WhyStandby
+)
+
+// Request is an action that the machine has begun.
+type Request = state.Request
+
+// PromptPeer is PollPeer, and tells a standby that commits wait while its stream stands still.
+type PromptPeer = state.PromptPeer

@@ -1,0 +1,148 @@
+package rules
+
+import (
+	"time"
+
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// authorityRules stop a server that may write without authority (safety sections 1 and 4). They come before all other rules.
+var authorityRules = []Rule{
+	{"authority.overdue", authorityOverdue},
+	{"authority.lost", authorityLost},
+	{"authority.ending", authorityEnding},
+	{"authority.none", authorityNone},
+	{"authority.unguarded", authorityUnguarded},
+}
+
+// authorityOverdue kills the server if its stop, or a task that was cancelled for the stop, does not end in time.
+func authorityOverdue(now time.Time, v *state.View) Verdict {
+	t := v.Task
+	if t == nil {
+		return pass("no task runs")
+	}
+	switch {
+	case t.Task.Kind == postgres.TaskStop && !t.Task.By.IsZero() && !v.Before(now, t.Task.By.Add(overdue)):
+	case t.Cancelled != "" && t.Task.Kind != postgres.TaskStop && !v.Before(now, cancelledBy(v).Add(overdue)):
+	default:
+		return pass("the running task is not overdue")
+	}
+	if v.Before(now, v.Killed.Add(time.Second)) {
+		return pass("the server was killed a moment ago")
+	}
+	return act("the server did not stop in time: killing it", state.KillServer{Cause: "stop overdue"})
+}
+
+// The beginnings of two reasons for a demotion.
+const (
+	LostKey     = "lost the leader key: "
+	WithoutLock = "demoting self because I do not have the lock"
+)
+
+// overdue is how long a stop may miss its time before the server is killed from outside of the task.
+const overdue = 300 * time.Millisecond
+
+// cancelledBy is when a cancelled task must have ended.
+func cancelledBy(v *state.View) time.Time { return v.Task.CancelledAt }
+
+// authorityLost demotes at once when the store has said that the leader key is not ours any more: another may lead already.
+func authorityLost(now time.Time, v *state.View) Verdict {
+	if v.Lease.State != state.LeaseLost {
+		return pass("the store has not said that we lost the leader key")
+	}
+	return demote(v, now, stopBy(now, v), LostKey+v.Lease.Cause)
+}
+
+// authorityEnding demotes cleanly when the leader key could not be renewed and the authority is about to end. Until then an unreachable
+// store causes no downtime.
+func authorityEnding(now time.Time, v *state.View) Verdict {
+	if !v.Leads() {
+		return pass("we do not hold the leader key")
+	}
+	b := v.Budget()
+	if v.Before(now, b.Rule) {
+		return pass("our authority is still valid")
+	}
+	if w := &v.Watchdog; v.Lease.RenewFailed.IsZero() && b.End.Before(v.Lease.Auth.End()) {
+		return demote(v, now, b.Kill, "demoting self before the watchdog resets the machine: it was not kept alive: "+w.Problem)
+	}
+	if lapses(now, v) {
+		return demote(v, now, b.Kill, "demoting self because "+unfitDisk(v))
+	}
+	return demote(v, now, b.Kill, "demoting self because DCS is not accessible and I was a leader"+failsafeProblem(v))
+}
+
+// authorityNone demotes a writable server that never had authority: one that somebody promoted by hand, or that was found running when
+// the agent started and whose leader key could not be confirmed in time.
+func authorityNone(now time.Time, v *state.View) Verdict {
+	switch {
+	case v.Leads():
+		return pass("we hold the leader key")
+	case v.Adopted && v.Before(now, grace(v)) && v.Other() == nil:
+		return pass("the server was found running; confirming our authority")
+	case v.Adopted && v.Before(now, grace(v)) && v.OwnOldKey():
+		return pass("the server was found running; taking over the leader key of our earlier run")
+	case v.Adopted && v.Before(now, grace(v)) && v.Other().Name == v.Self.Name && !v.NameChecked():
+		return pass("the server was found running; checking whether the leader key with our name is ours")
+	}
+	return demote(v, now, stopBy(now, v), WithoutLock+" and my server is writable")
+}
+
+// authorityUnguarded demotes a writable server that nothing would stop if this agent froze. Either its fence was lost and could not be
+// armed again at once, or the server was found running or was promoted by hand, and no fence accepts it.
+func authorityUnguarded(now time.Time, v *state.View) Verdict {
+	f := &v.Fence
+	switch {
+	case f.Unguarded.IsZero():
+		return pass("the fence guards the server, or there is none")
+	case !v.Leads():
+		return pass("without the leader key, no fence is armed")
+	case v.Before(now, guardBy(v)):
+		return pass("the fence is being armed")
+	}
+	why := f.Problem
+	if why == "" {
+		why = f.Lost
+	}
+	if why == "" {
+		why = "it does not answer"
+	}
+	return demote(v, now, earliest(stopBy(now, v), v.Budget().Kill), "demoting self because my server has no guard: the fence cannot be armed: "+why)
+}
+
+// stopTime is what a stop may take at the given ttl.
+func stopTime(ttl time.Duration) time.Duration {
+	return state.NewBudget(state.Authority{TTL: ttl}, ttl).Stop
+}
+
+// stopBy is by when a server that may not write has to be down: a stop that was already under way is given no more time than one
+// that begins now.
+func stopBy(now time.Time, v *state.View) time.Time {
+	if t := v.Task; t != nil && t.Task.Kind == postgres.TaskStop && t.Cancelled != "" {
+		now = t.CancelledAt
+	}
+	return now.Add(stopTime(v.Settings.TTL))
+}
+
+// demote stops the server by the given time; a task that stands in the way is cancelled first. So is a stop for a hand-over: its checkpoint,
+// and the user's before_stop, run while clients still work, and may take minutes.
+func demote(v *state.View, now, by time.Time, why string) Verdict {
+	t := v.Task
+	switch {
+	case t == nil:
+		return act(why, state.RunTask{Task: orderly(now, v, postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast, By: by}), Why: state.WhyDemote})
+	case t.Task.Kind == postgres.TaskStop && (t.Why == state.WhyDemote || !v.Killed.Before(t.Since)):
+		return pass("the server is being stopped")
+	case t.Task.Kind == postgres.TaskStop && t.Cancelled != "":
+		// It had signalled the server before it could be cancelled: the clients are going. What may not outlive the
+		// authority is killed.
+		if v.Before(now, by) {
+			return pass("the server is being stopped")
+		}
+		return act("our authority is ending and the server is still stopping: killing it", state.KillServer{Cause: why})
+	case t.Cancelled != "":
+		return pass("the blocking task is ending")
+	}
+	return act(why, state.CancelTask{Task: t.ID, Cause: why})
+}

@@ -1,0 +1,247 @@
+package rules
+
+import (
+	"slices"
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// emptyRules fill an empty data directory: by bootstrapping a cluster, or by cloning.
+var emptyRules = []Rule{
+	{"empty.remains", emptyRemains},
+	{"empty.give-up-key", emptyGiveUpKey},
+	{"empty.claim", emptyClaim},
+	{"empty.initialize-stale", emptyInitializeStale},
+	{"empty.clone", emptyClone},
+	{"empty.restore", emptyRestore},
+	{"empty.remote", emptyRemote},
+	{"empty.waiting", emptyWaiting},
+}
+
+// emptyRemains stops a server that runs on an unfinished data directory: its agent died while it made or cloned it.
+func emptyRemains(now time.Time, v *state.View) Verdict {
+	if !v.Running() {
+		return pass("no server runs on the data directory")
+	}
+	return act("a server runs on an unfinished data directory: stopping it",
+		state.RunTask{Task: postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate}, Why: state.WhyFound})
+}
+
+// emptyGiveUpKey releases a leader key that we hold while the data directory is empty.
+func emptyGiveUpKey(now time.Time, v *state.View) Verdict {
+	switch {
+	case v.Lease.State == state.LeaseNone || v.Lease.State == state.LeaseLost:
+		return pass("we do not hold the leader key")
+	case v.Lease.State == state.LeaseDoubt:
+		return act("is the leader key ours?", state.LoadCluster{})
+	}
+	return act("there is no data here: releasing the leader key", Release(v, dcs.StateStopped))
+}
+
+// emptyClaim takes the right to bootstrap the cluster, if nobody has it and there is no leader.
+func emptyClaim(now time.Time, v *state.View) Verdict {
+	switch {
+	case !v.Vacant():
+		return pass("there is a leader to clone from")
+	case v.Store.Cluster.Initialize != nil:
+		return pass("the cluster is already bootstrapped, or a bootstrap is in progress")
+	case v.StoreChanged() && v.Changed.Founded:
+		return pass("the store has forgotten the cluster, or holds another one: " + v.Changed.Why)
+	case memberWithData(v) != nil:
+		return pass("the store has forgotten a cluster whose data " + memberWithData(v).Name + " has")
+	case !v.Self.CanFound:
+		return pass("no bootstrap section: this node does not bootstrap clusters")
+	case SelfBarred(now, v) != "":
+		return pass("this node does not bootstrap clusters: it " + SelfBarred(now, v))
+	case v.Local.Obs.DataDir == postgres.DataDirUnfinished && v.Local.Obs.Unfinished == postgres.TaskRewind:
+		return pass("the data directory is half rewound: it may be the only copy")
+	case v.Local.Obs.DataDir == postgres.DataDirUnfinished && (v.Local.Obs.Unfinished == postgres.TaskClone || v.Local.Obs.Unfinished == postgres.TaskWipe):
+		return pass("a " + string(v.Local.Obs.Unfinished) + " was started here: a cluster exists, but the store has forgotten it; to bootstrap a new one, remove the data directory")
+	case noFirstCopy(v) != "":
+		return wait("%s", noFirstCopy(v))
+	case v.Session.ID == "":
+		return wait("publishing our member key first")
+	case v.Store.Urgent:
+		return act("has the cluster been bootstrapped meanwhile?", state.LoadCluster{})
+	}
+	return act("nobody has bootstrapped the cluster yet", state.ClaimInitialize{})
+}
+
+// emptyInitializeStale says what an operator has to do when a bootstrapping node died and left /initialize empty.
+func emptyInitializeStale(now time.Time, v *state.View) Verdict {
+	i := v.Store.Cluster.Initialize
+	switch {
+	case !v.Vacant() || i == nil || i.SystemID != "":
+		return pass("nobody is bootstrapping the cluster")
+	case i.Entry.Session != "":
+		return wait("waiting for leader to bootstrap; if that node dies, /initialize expires with its session")
+	}
+	for _, m := range v.Store.Cluster.Members {
+		if m.Data.State == dcs.StateInitializing && m.Name != v.Self.Name && m.Data.Role == dcs.RoleUninitialized {
+			return wait("waiting for leader to bootstrap (%s may be doing it)", m.Name)
+		}
+	}
+	return wait("/initialize is empty and no bootstrap is in progress: the bootstrapping node died; if so, delete the key /initialize of this cluster")
+}
+
+// emptyClone copies the data of a member: one tagged clonefrom, else the leader. A source that failed is tried again last.
+func emptyClone(now time.Time, v *state.View) Verdict {
+	lm := v.LeaderMember()
+	if v.Other() == nil || lm == nil {
+		return pass("there is no leader")
+	}
+	if !state.Feeds(lm) {
+		return wait("waiting for the leader %s to run", lm.Name)
+	}
+	src := cloneSource(v)
+	if src == nil {
+		return wait("the leader %s publishes no address to clone from", lm.Name)
+	}
+	why := ""
+	for _, m := range tooOldToCopy(v) {
+		why += "; " + m + " is tagged clonefrom, and is too far behind"
+	}
+	if l := v.Last(postgres.TaskClone); l != nil && l.Fault != nil && v.Peers[src.Name].CloneFailed.Before(l.At) {
+		why += "; the last copy failed: " + l.Fault.Text // from another source, so no pause tells it
+	}
+	return act("trying to bootstrap from "+src.Name+why, state.RunTask{Task: clone(v, src), Why: state.WhyRejoin})
+}
+
+// clone is the task that copies the cluster from u, or with nil from a backup.
+func clone(v *state.View, u *postgres.Upstream) postgres.Task {
+	t := postgres.Task{Kind: postgres.TaskClone, Upstream: u, SystemID: v.SystemID()}
+	if lm := v.LeaderMember(); u != nil && u.Name != state.RemoteName && lm != nil && u.Name != lm.Name {
+		t.Timeline = postgres.Timeline(lm.Data.Timeline)
+	}
+	switch {
+	case u == nil && v.Settings.StandbyCluster, u != nil && u.Name == state.RemoteName:
+		t.Methods = v.Settings.Standby.Methods
+	case u != nil && copiesLeader(v): // a backup is not the leader's present state
+		t.Methods = []postgres.ReplicaMethod{{Name: postgres.MethodBaseBackup}}
+	}
+	return t
+}
+
+func needsNoLeader(m postgres.ReplicaMethod) bool {
+	return m.NoLeader && m.Name != postgres.MethodBaseBackup
+}
+
+// emptyRestore makes a copy from a backup when there is no leader and no member has the data, if there is a method that needs no leader. A
+// machine that only restarts gets a ttl to come back: it has more than a backup.
+func emptyRestore(now time.Time, v *state.View) Verdict {
+	switch i := v.Store.Cluster.Initialize; {
+	case !slices.ContainsFunc(v.Settings.Postgres.ReplicaMethods, needsNoLeader):
+		return pass("every method to create replicas needs a leader")
+	case !v.Vacant() || v.Settings.StandbyCluster || i == nil || i.SystemID == "" || v.StoreChanged():
+		return pass("there is a leader, or the cluster was not bootstrapped yet")
+	case memberWithData(v) != nil:
+		return pass(memberWithData(v).Name + " has the data, and may lead soon")
+	case v.Local.Obs.DataDir == postgres.DataDirUnfinished && v.Local.Obs.Unfinished == postgres.TaskRewind:
+		return pass("the data directory is half rewound: it may be the only copy")
+	}
+	if end := v.Vacancy.Since.Add(v.LongestTTL(now)); v.Before(now, end) {
+		return wait("there is no leader: waiting for a member that has the data before restoring a backup").until(end)
+	}
+	return act("there is no leader: trying to bootstrap from a backup", state.RunTask{Task: clone(v, nil), Why: state.WhyRejoin})
+}
+
+// emptyRemote copies the remote cluster again if a standby cluster has had no leader for twice W. Its
+// members may have lost their data in failed rewinds, or lag, or fail to start, and none of them
+// follows the remote cluster without the leader key.
+func emptyRemote(now time.Time, v *state.View) Verdict {
+	switch end := v.Vacancy.Since.Add(2 * v.LongestTTL(now)); {
+	case !v.Settings.StandbyCluster || noFirstCopy(v) != "":
+		return pass("there is no remote cluster to copy")
+	case !v.Vacant() || v.SystemID() == "" && !v.Changed.Founded:
+		return pass("there is a leader, or the cluster was not bootstrapped yet")
+	case v.Before(now, end):
+		return wait("the standby cluster has no leader: waiting for one before copying the remote cluster").until(end)
+	}
+	return act("the standby cluster has no leader: copying the remote cluster again",
+		state.RunTask{Task: clone(v, v.Remote()), Why: state.WhyRejoin})
+}
+
+// cloneSource is the member to clone from that has not failed, or failed longest ago.
+func cloneSource(v *state.View) *postgres.Upstream {
+	var best *postgres.Upstream
+	consider := func(m *dcs.Member) {
+		u := v.UpstreamOf(m)
+		if u == nil {
+			return
+		}
+		u.Slot = ""
+		if best == nil || v.Peers[u.Name].CloneFailed.Before(v.Peers[best.Name].CloneFailed) {
+			best = u
+		}
+	}
+	leader := v.LeaderMember()
+	for i := range v.Store.Cluster.Members {
+		m := &v.Store.Cluster.Members[i]
+		if offersCopies(v, m) && !lagsToCopy(v, m) {
+			consider(m)
+		}
+	}
+	consider(leader)
+	return best
+}
+
+// offersCopies reports whether a member is tagged as a source of copies, and may be one now.
+func offersCopies(v *state.View, m *dcs.Member) bool {
+	return m.Name != v.LeaderMember().Name && !copiesLeader(v) && state.Truthy(m.Data.Tags["clonefrom"]) && m.Data.State == dcs.StateRunning
+}
+
+// mostCopyLag is how far the source of a copy may be behind the leader: about as much log as that keeps by default (max_wal_size). With
+// less the copy would not find the log that it needs next. Both positions may be a loop old.
+const mostCopyLag = 1 << 30
+
+// lagsToCopy reports whether a copy of m would be of little use.
+func lagsToCopy(v *state.View, m *dcs.Member) bool {
+	return m.Data.Timeline != 0 && m.Data.Timeline < v.LeaderMember().Data.Timeline ||
+		m.Data.XLogLocation+mostCopyLag < v.Store.Cluster.Status.Optime
+}
+
+// tooOldToCopy names the members that are tagged as a source of copies, and are none.
+func tooOldToCopy(v *state.View) (names []string) {
+	for i := range v.Store.Cluster.Members {
+		if m := &v.Store.Cluster.Members[i]; offersCopies(v, m) && lagsToCopy(v, m) {
+			names = append(names, m.Name)
+		}
+	}
+	return names
+}
+
+// emptyWaiting waits for a leader to clone from.
+func emptyWaiting(now time.Time, v *state.View) Verdict {
+	if v.Local.Obs.DataDir == postgres.DataDirUnfinished {
+		return wait("waiting for leader to bootstrap; the data directory is unfinished and is never started: %s", v.Local.Obs.Problem)
+	}
+	return wait("waiting for leader to bootstrap")
+}
+
+// cloneFault is how the last clone failed, for a sentence.
+func cloneFault(v *state.View) string {
+	l := v.Last(postgres.TaskClone)
+	if l == nil {
+		return "unknown"
+	}
+	return l.Fault.String()
+}
+
+// memberWithData is another member that may lead and has something to lead with. Where there is one, nobody founds a cluster: the store
+// was wiped, and the cluster is that member's.
+func memberWithData(v *state.View) *dcs.Member {
+	for i := range v.Store.Cluster.Members {
+		m := &v.Store.Cluster.Members[i]
+		if m.Meta.Session == "" && v.Store.Sent.Sub(v.Vacancy.Since) >= v.LongestTTL(v.Store.Sent) {
+			continue // nobody ends a key without a session: it does not stand in the way for ever (safety 2.8)
+		}
+		if m.Name != v.Self.Name && v.Candidate(m, nil).Barred() == "" && m.Data.Role != "" && m.Data.Role != dcs.RoleUninitialized &&
+			m.Data.State != dcs.StateCreating && m.Data.State != dcs.StateInitializing {
+			return m
+		}
+	}
+	return nil
+}

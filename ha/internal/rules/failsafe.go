@@ -1,0 +1,188 @@
+package rules
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha/internal/state"
+)
+
+// Failsafe mode (safety section 10): while the store is away, a leader whom every member of /failsafe still accepts goes on. Its rules
+// stand in several sections: pulse (asking and answering), leader, failsafe (below) and vacant (keeping promises).
+
+// failsafeRules apply to a leader whose key expired while the store was unreachable, and whose members have promised not to start an
+// election.
+var failsafeRules = []Rule{
+	{"failsafe.over", failsafeOver},
+	{"failsafe.read", failsafeRead},
+	{"failsafe.acquire", failsafeAcquire},
+}
+
+func isPromised(_ time.Time, v *state.View) (bool, string) {
+	return v.Lease.State == state.LeasePromised, "we do not lead on failsafe promises"
+}
+
+// failsafeOver stops leading on promises when the server is down or the promises have expired, and reads the store again.
+func failsafeOver(now time.Time, v *state.View) Verdict {
+	if v.Promised(now) {
+		return pass("failsafe promises replace the leader key")
+	}
+	return act("the leader key has expired: who leads?", state.LoadCluster{})
+}
+
+// failsafeRead reads the store before the key is asked for again: another may hold it after all.
+func failsafeRead(now time.Time, v *state.View) Verdict {
+	switch {
+	case !v.Store.Urgent && v.Session.ID != "":
+		return pass("the store was read, and there is a session")
+	case v.Store.Urgent:
+		return act("the leader key has expired, all members have accepted us since: is it still free?", state.LoadCluster{})
+	}
+	return wait("the leader key has expired, all members have accepted us since: opening a session for it")
+}
+
+// failsafeAcquire takes the leader key again when the store is back: nobody else races while the promises last.
+func failsafeAcquire(now time.Time, v *state.View) Verdict {
+	return act("the store is back, and all members have kept their promise: asking for the leader key again", acquire(v))
+}
+
+// failsafeNews is what the next renewal writes to /failsafe: all members, ourselves among them; nothing, if the mode was turned off; nil: it
+// is as it should be. It changes only under an authority that rests on the leader key: while promises stand in for that, nobody may come
+// into /failsafe who has not promised anything.
+func failsafeNews(v *state.View) map[string]string {
+	if !v.Lease.RenewFailed.IsZero() || v.Lease.Auth.ByFailsafe {
+		return nil
+	}
+	want := map[string]string{}
+	if v.Settings.Failsafe {
+		want[v.Self.Name] = v.Self.APIURL
+		for i := range v.Store.Cluster.Members {
+			if m := &v.Store.Cluster.Members[i]; m.Name != v.Self.Name && m.Data.APIURL != "" {
+				want[m.Name] = m.Data.APIURL
+			}
+		}
+	}
+	if maps.Equal(want, v.InFailsafe()) {
+		return nil
+	}
+	return want
+}
+
+// FailsafeUntil is when failsafe mode ends to be active, as far as this node has to do with it.
+func FailsafeUntil(v *state.View) time.Time {
+	if v.Leads() && v.Lease.Auth.ByFailsafe {
+		return v.Lease.Auth.End()
+	}
+	return v.Failsafe.Promise.Until
+}
+
+// failsafeProblem is why the last round was in vain, for the reason of a demotion.
+func failsafeProblem(v *state.View) string {
+	if v.Failsafe.Problem == "" {
+		return ""
+	}
+	return "; failsafe mode: " + v.Failsafe.Problem
+}
+
+// ask is what we say of ourselves to the members.
+func failsafeAsk(now time.Time, v *state.View) state.FailsafeAsk {
+	a := state.FailsafeAsk{Name: v.Self.Name, ConnURL: v.Self.ConnURL, APIURL: v.Self.APIURL, Slots: map[string]uint64{}}
+	if s := status(now, v); s != nil {
+		a.Slots = s.Slots
+	}
+	return a
+}
+
+// failsafePeer is a member of /failsafe, also if its member key has expired.
+func failsafePeer(v *state.View, name, apiURL string) dcs.Member {
+	if m := state.FindMember(&v.Store.Cluster, name); m != nil {
+		return *m
+	}
+	return dcs.Member{Name: name, Data: dcs.MemberData{APIURL: apiURL}}
+}
+
+// failsafeAt is when the members are asked next.
+func failsafeAt(v *state.View) time.Time {
+	b := v.Budget()
+	at := v.Lease.Auth.Sent.Add(b.Rule.Sub(v.Lease.Auth.Sent) / 2)
+	if again := v.Failsafe.Failed.Add(max(3*state.Retry, b.Period/10)); again.After(at) {
+		return again
+	}
+	return at
+}
+
+// refusal says why a leader is not accepted; "": it is.
+func refusal(now time.Time, v *state.View, name string) string {
+	l, p := v.Store.Cluster.Leader, &v.Failsafe.Promise
+	switch {
+	case name == "" || name == v.Self.Name:
+		return "the name is missing, or mine"
+	case v.MayWrite() || v.Leads():
+		return "Running as a leader"
+	case v.Lease.State == state.LeaseDoubt || v.Initialize.Mine != nil || v.Initialize.Founded:
+		return "I have asked for the leader key myself"
+	case l != nil && l.Name != name:
+		return "The leader key is held by " + l.Name
+	case l == nil && p.To != name && v.Before(now, p.Until):
+		return "I have accepted " + p.To
+	}
+	return ""
+}
+
+// failsafeVoters are the members that a leader without the store asks. If the store was wiped or
+// restored, that leader has not noticed: an old /failsafe that left this node out still counts.
+func failsafeVoters(v *state.View) map[string]string {
+	old := v.Changed.Failsafe
+	if _, listed := old[v.Self.Name]; len(old) > 0 && !listed {
+		return old
+	}
+	return v.Store.Cluster.Failsafe
+}
+
+// askFailsafeMembers lists the polls that are due to know that no other member of /failsafe is a primary, and names one of whom that is not
+// known since then; "": it is known of all. One whose server has crashed says that it is a primary all the same.
+func askFailsafeMembers(v *state.View, now, since time.Time) (ask []state.Action, missing string) {
+	all := v.Others(failsafeVoters(v))
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		p := v.Peers[name]
+		a := &p.Answer
+		if writesNoMore(a) && a.Role != dcs.RolePrimary && a.Role != dcs.RolePromoted && !p.AskedAt.Before(since) {
+			continue
+		}
+		missing = name
+		if p.Asking == 0 && (p.At.IsZero() || p.AskedAt.Before(since) || !v.Before(now, p.At.Add(time.Second))) {
+			ask = append(ask, state.PollPeer{Member: failsafePeer(v, name, all[name])})
+		}
+	}
+	return ask, missing
+}
+
+// awaitFailsafePositions waits until each member of /failsafe that has data reports its position.
+// A leader in failsafe mode publishes none, so nothing else shows what this node lacks.
+func awaitFailsafePositions(now time.Time, v *state.View) Verdict {
+	all := v.Store.Cluster.Failsafe
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		p := v.Peers[name]
+		if a := &p.Answer; a.Position.LSN != 0 || a.NoData || a.State == dcs.StateCreating {
+			continue
+		}
+		why := "this node is not in /failsafe, and " + name + " has not reported its WAL position " +
+			"(if its server cannot start, delete /failsafe by hand)"
+		if p.Asking == 0 && !v.Before(now, p.At.Add(state.UndecidedPause)) {
+			return act(why, state.PollPeer{Member: failsafePeer(v, name, all[name])})
+		}
+		return wait("%s", why)
+	}
+	return pass("every member of /failsafe answers, and none is a primary")
+}
+
+// leftOutOfFailsafe reports whether a member is kept out of the race because it is not in /failsafe, for longer than anybody needs to wait for it. A node
+// that is not in /failsafe either may lead no sooner than that one, and compares itself with it as with any other.
+func leftOutOfFailsafe(now time.Time, v *state.View, name string) bool {
+	all := v.Store.Cluster.Failsafe
+	_, ok := all[name]
+	_, we := all[v.Self.Name]
+	return we && !ok && len(all) > 0 && !v.Before(now, v.Vacancy.Since.Add(v.LongestTTL(now)))
+}

@@ -1,0 +1,482 @@
+package rules
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// followRules say what a node does while somebody else leads.
+var followRules = []Rule{
+	{"follow.own-key", followOwnKey},
+	{"follow.leader-unready", followLeaderUnready},
+	{"follow.recover", followRecover},
+	{"follow.lineage", followLineage},
+	{"follow.unrelated", followUnrelated},
+	{"follow.stop-to-rewind", followStopToRewind},
+	{"follow.archive", followArchive},
+	{"follow.rewind", followRewind},
+	{"follow.wipe", followWipe},
+	{"follow.incomplete", followIncomplete},
+	{"follow.start", followStart},
+	{"follow.found-starting", followFoundStarting},
+	{"follow.not-ready", followNotReady},
+	{"follow.starved", followStarved},
+	{"follow.upstream", followUpstream},
+	{"follow.reconnect", followReconnect},
+	{"follow.stuck", followStuck},
+	{"follow.slots", followSlots},
+	{"follow.sync-names", followSyncNames},
+	{"follow.idle", followIdle},
+}
+
+// notStreamingPatience is how long a running standby may be without a stream before its log is compared with the leader's.
+const notStreamingPatience = 3 * time.Second
+
+// followOwnKey waits until a leader key expires that has our name but is not ours: a name is no proof.
+func followOwnKey(now time.Time, v *state.View) Verdict {
+	l := v.Other()
+	if l == nil || l.Name != v.Self.Name {
+		return pass("the leader key has another name")
+	}
+	if l.Meta.Session == "" {
+		return wait("the leader key names this node but has no session: it never expires; delete the key /leader of this cluster")
+	}
+	// Whoever holds that session was an earlier run of this agent, which has ended before this one began, or is another agent.
+	end := v.Self.Started.Add(max(v.LongestTTL(now), keyTTL(v, v.Self.Name)))
+	if !v.Before(now, end) {
+		return wait("the leader key names this node, but under a session that is not ours; another agent of this name keeps it, or a backup of the store brought it back: waiting for it to expire")
+	}
+	return wait("the leader key names this node, but under a session that is not ours: waiting for it to expire").until(end)
+}
+
+// unreadyPatience is how long a running standby waits for a leader to say that it is a primary. Its agent may have died with the promotion
+// done: what its server acknowledges until the guard ends it must not stay without a standby.
+const unreadyPatience = time.Second
+
+// followLeaderUnready waits for a leader that is not a running primary yet, or publishes nothing. A standby that runs asks the leader's
+// server after a second.
+func followLeaderUnready(now time.Time, v *state.View) Verdict {
+	l, m := v.Other(), v.LeaderMember()
+	switch {
+	case v.LeadsStandbys():
+		return pass("we lead, and follow the remote primary")
+	case l == nil:
+		return wait("no leader is known")
+	case m == nil && l.Meta.Session == "":
+		return wait("the leader key names %q, which has no member key, and has no session: it never expires; delete the key /leader of this cluster", l.Name)
+	case m == nil:
+		return wait("the leader %s has no member key", l.Name)
+	case v.Running() && !v.Repointed():
+		return pass("the server runs, and streams from the right member")
+	case state.Feeds(m) && m.Data.State == dcs.StateRunning && m.Data.Role != dcs.RolePromoted:
+		return pass("the leader runs")
+	}
+	asked := v.Rejoin.Since.Add(unreadyPatience)
+	if v.Standby() && !v.Rejoin.Since.IsZero() && !v.Before(now, asked) {
+		return pass("the leader does not report that it runs as primary: asking its server")
+	}
+	return wait("waiting for the leader %s to run as primary", l.Name)
+}
+
+// followRecover runs crash recovery in single-user mode, so that the server's WAL can be compared. It is tried once; a standby start does
+// the same.
+func followRecover(now time.Time, v *state.View) Verdict {
+	c := v.Local.Obs.Control
+	if v.Running() || c == nil || v.Rejoin.Recovered {
+		return pass("no crash recovery is needed")
+	}
+	if v.Local.Obs.Standby || (c.State != postgres.ControlInProduction && c.State != postgres.ControlShuttingDown && c.State != postgres.ControlCrashRecovery) {
+		return pass("the server shut down cleanly, or was a standby")
+	}
+	return act("doing crash recovery in a single user mode", state.RunTask{Task: postgres.Task{Kind: postgres.TaskRecover}, Why: state.WhyRejoin})
+}
+
+// followLineage asks the leader for its timeline and history: before a server is started that may hold what the leader lacks, and when a
+// running standby gets no stream.
+func followLineage(now time.Time, v *state.View) Verdict {
+	r := &v.Rejoin
+	switch {
+	case !lineageWanted(now, v):
+		return pass("our WAL was compared with the leader's, or the server streams")
+	case !r.At.IsZero() && v.Before(now, r.At.Add(lineagePause(v))):
+		return wait("our WAL could not be compared with the leader's: %s", cmp.Or(r.Problem, v.Verdict().Reason))
+	case comparedInVain(now, v):
+		return pass("the comparison with the leader has been failing for a while: " + r.Problem)
+	case v.LeaderUpstream() == nil:
+		return pass("the leader publishes no address")
+	}
+	t := postgres.Task{Kind: postgres.TaskLineage, Upstream: v.LeaderUpstream()}
+	if u := v.Upstream(); u == nil || u.NoStream || u.Name != t.Upstream.Name {
+		t.Upstream.Slot = "" // the task would create it, and we do not stream from there
+	}
+	stalled := awaitsWAL(v) && !v.Local.NotStreaming.IsZero() && v.Local.Obs.SQL.Received != 0
+	if u := v.Upstream(); stalled && !v.Local.Obs.SQL.Restores && u != nil && u.Name == t.Upstream.Name {
+		p := v.Local.Obs.SQL.Position()
+		t.End, t.Timeline = p.LSN, p.Timeline
+	}
+	return act("comparing our WAL history with the leader's", state.RunTask{Task: t, Why: state.WhyRejoin})
+}
+
+// followUnrelated changes nothing when the leader belongs to another cluster.
+func followUnrelated(now time.Time, v *state.View) Verdict {
+	if d := v.Verdict(); d.Divergence == postgres.DivergenceUnrelated {
+		return wait("the leader belongs to another cluster: %s", d.Reason)
+	}
+	return pass("the leader belongs to our cluster, or was not asked")
+}
+
+// diverged reports whether our log has to be rewound or replaced.
+func diverged(v *state.View) (postgres.Verdict, bool) {
+	d := v.Verdict()
+	return d, d.Divergence == postgres.DivergenceRewind || d.Divergence == postgres.DivergenceClone
+}
+
+// maxRewinds is how often a data directory is rewound against one leader, with or without success: one that was rewound and has diverged
+// all the same is not helped by doing it again.
+const maxRewinds = 3
+
+// rewindAgain is when pg_rewind is tried again after it has failed maxRewinds times, without having changed anything: what it lacked (a
+// connection of the leader's, a right, a line of pg_hba.conf) may be there by now. The pause doubles with each failure, up to an hour.
+func rewindAgain(r *state.Rejoin) time.Time {
+	return r.Failed.Add(min(time.Minute<<min(r.Rewinds-maxRewinds, 10), time.Hour))
+}
+
+// canRepair reports whether a diverged data directory may be rewound or replaced.
+func canRepair(now time.Time, v *state.View, d postgres.Verdict) (rewind, clone bool) {
+	c, s, r := v.Local.Obs.Control, &v.Settings.Postgres, &v.Rejoin
+	rewind = d.Divergence == postgres.DivergenceRewind && s.UsePgRewind && c != nil && (c.Checksums || c.WALLogHints) && r.Rewound < maxRewinds &&
+		(r.Rewinds < maxRewinds || !v.Before(now, rewindAgain(r)))
+	clone = s.RemoveOnDiverged || (s.RemoveOnRewindFailure && (r.Rewinds > 0 || r.Rewound > 0))
+	return rewind, clone
+}
+
+// reinit is the command that makes this member a new copy.
+func reinit(v *state.View) string {
+	return fmt.Sprintf("tanistctl reinit %s %s", v.Self.Scope, v.Self.Name)
+}
+
+// followStopToRewind stops a running standby whose WAL diverged.
+func followStopToRewind(now time.Time, v *state.View) Verdict {
+	d, yes := diverged(v)
+	if !yes || !v.Running() {
+		return pass("nothing to stop")
+	}
+	if rewind, clone := canRepair(now, v, d); !rewind && !clone {
+		if failed := rewindProblem(v); failed != "" {
+			return wait("this standby diverged from the leader and cannot stream: %s%s; run: %s", d.Reason, failed, reinit(v))
+		}
+		return wait("this standby diverged from the leader and cannot stream: %s; set use_pg_rewind, or run: %s", d.Reason, reinit(v))
+	}
+	return act("diverged from the leader: "+d.Reason, state.RunTask{Task: orderly(now, v, postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast}), Why: state.WhyRejoin})
+}
+
+// followArchive saves the unarchived WAL of a server that was stopped as a primary. No other member can
+// archive these files, a rewind or a clone deletes them, and a standby does not archive. They are kept
+// aside and archived in the background; if that is impossible, the member rejoins after five minutes
+// at the latest. A server that was started without an upstream meanwhile is stopped for it.
+func followArchive(now time.Time, v *state.View) Verdict {
+	o := &v.Local.Obs
+	_, diverged := diverged(v)
+	switch {
+	case o.Unarchived == 0:
+		return pass("nothing is left to archive, or the server archives it")
+	case v.Running() && !v.RejoinsRunning():
+		return pass("the server is not about to get its first upstream")
+	case v.TriedArchiving():
+		return pass("archiving was already tried")
+	case v.Rejoin.Lineage == nil:
+		return pass("it is not known which part of our WAL the leader has")
+	case !diverged && v.StandbysArchive():
+		return pass("a standby archives it, too")
+	case v.Running():
+		return act(fmt.Sprintf("stopping the standby to archive %d remaining WAL files before it streams", o.Unarchived),
+			state.RunTask{Task: orderly(now, v, postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast}), Why: state.WhyRejoin})
+	}
+	return act(fmt.Sprintf("saving %d remaining WAL files for the archive before this member rejoins", o.Unarchived),
+		state.RunTask{
+			Task: postgres.Task{Kind: postgres.TaskArchive, Lineage: v.Rejoin.Lineage, KeepAside: true},
+			Why:  state.WhyRejoin,
+		})
+}
+
+// followRewind rewinds, once the leader has made its checkpoint.
+func followRewind(now time.Time, v *state.View) Verdict {
+	d, yes := diverged(v)
+	if rewind, _ := canRepair(now, v, d); !yes || !rewind {
+		return pass("nothing to rewind, or it cannot be rewound")
+	}
+	if m := v.LeaderMember(); m != nil && m.Data.CheckpointAfterPromote != nil && !*m.Data.CheckpointAfterPromote {
+		return wait("waiting for the leader %s to checkpoint after its promotion", m.Name)
+	}
+	t := rewindTask(v)
+	return act("running pg_rewind from "+t.Upstream.Name+": "+d.Reason, state.RunTask{Task: t, Why: state.WhyRejoin})
+}
+
+// followWipe empties a data directory that provably cannot follow the leader, where the configuration
+// allows that; a new clone follows. The proofs: its WAL has diverged, the leader has removed the WAL
+// that it needs next, or PostgreSQL refuses its timelines.
+func followWipe(now time.Time, v *state.View) Verdict {
+	d, yes := diverged(v)
+	gone := logGone(v) && d.Divergence == postgres.DivergenceNone && v.Settings.Postgres.RemoveOnDiverged
+	stray := strayHistory(v) && leaderIsSource(v)
+	if !yes && (v.Running() || !stray && !gone) {
+		return pass("our WAL is a part of the leader's")
+	}
+	if _, clone := canRepair(now, v, d); !clone {
+		return pass("the configuration does not allow removing the data directory: " + d.Reason)
+	}
+	if gone {
+		return act("reinitializing: the leader no longer has the WAL that this standby needs",
+			state.RunTask{Task: postgres.Task{Kind: postgres.TaskWipe}, Why: state.WhyRejoin})
+	}
+	why := d.Reason
+	if !yes {
+		why = v.Local.StartProblem
+	}
+	return act("reinitializing due to diverged timelines: "+why,
+		state.RunTask{Task: postgres.Task{Kind: postgres.TaskWipe, Lineage: v.Rejoin.Lineage}, Why: state.WhyRejoin})
+}
+
+// strayHistory reports whether PostgreSQL itself says that the log does not fit, where it was not seen to have diverged: it takes the newest
+// timeline that it finds a history file of, in pg_wal or in the archive, also one that was left. Such a server never starts again.
+func strayHistory(v *state.View) bool {
+	problem := v.Local.StartProblem
+	return v.LeaderReady() && v.Verdict().Divergence != postgres.DivergenceUnrelated && v.Local.StartFailures >= 3 &&
+		(strings.Contains(problem, "is not a child of this server's history") || strings.Contains(problem, "does not contain minimum recovery point"))
+}
+
+// followIncomplete keeps a copy down if it was never consistent and its WAL is not known to be part of the leader's. It may lack the end of
+// its own WAL, which only a server with that WAL can send: without an upstream it would wait forever. (A base backup that was never
+// started, and of which pg_control says nothing, has that WAL.) Without a leader the copy is started anyway, see vacant.down and
+// task.old-leader.
+func followIncomplete(now time.Time, v *state.View) Verdict {
+	d := v.Verdict()
+	_, _, known := postgres.StandingOf(v.Local.Obs)
+	switch {
+	case v.Running() || !v.Local.Obs.NeverConsistent || !known:
+		return pass("the server runs, or was consistent once, or was never started")
+	case d.Divergence == postgres.DivergenceNone:
+		return pass("our WAL is part of the leader's")
+	case d.Divergence == postgres.DivergenceUnknown:
+		return wait("this copy was never consistent, and stays down until it is compared with the leader's WAL: %s", d.Reason)
+	}
+	return wait("this copy was never consistent, and has diverged from the leader: %s; run: %s", d.Reason, reinit(v))
+}
+
+// followStart starts the server as a standby of its upstream.
+func followStart(now time.Time, v *state.View) Verdict {
+	if v.Running() {
+		return pass("the server runs")
+	}
+	if strayHistory(v) && v.Local.StartFailed.After(v.Rejoin.Since) {
+		return wait("PostgreSQL cannot start on this data directory while %s leads: %s%s; run: %s", v.Store.Cluster.Leader.Name, v.Local.StartProblem, rewindProblem(v), reinit(v))
+	}
+	if d := Duty(v); d.Upstream == nil {
+		return act("starting as a secondary without an upstream: "+d.Why+rewindProblem(v), standbyStart(v, state.WhyRejoin))
+	}
+	return act("starting as a secondary", standbyStart(v, state.WhyRejoin))
+}
+
+// rewindProblem adds to a reason why the last rewind failed.
+func rewindProblem(v *state.View) string {
+	if v.Rejoin.Rewinds == 0 {
+		return ""
+	}
+	return "; pg_rewind failed: " + v.Rejoin.Problem
+}
+
+// foundStarting reports whether a copy that was never consistent runs and lets nobody in, without a start of ours being under way.
+func foundStarting(v *state.View) bool {
+	o := &v.Local.Obs
+	return v.Running() && o.SQL == nil && o.Accepting == postgres.AcceptingStarting && o.NeverConsistent
+}
+
+// followFoundStarting restarts an incomplete copy as a standby of the leader, if the agent found it starting and it accepts no connections.
+// Its upstream is unknown and cannot be changed in that state. A server that was consistent once is left alone.
+func followFoundStarting(now time.Time, v *state.View) Verdict {
+	end := v.Self.Started.Add(v.Settings.LoopWait)
+	switch {
+	case !foundStarting(v):
+		return pass("no incomplete copy is starting")
+	case v.Verdict().Divergence != postgres.DivergenceNone || !v.LeaderReady():
+		return pass("this copy was not compared with the leader's WAL")
+	case v.Before(now, end):
+		return pass("the server may still begin to accept connections")
+	case !v.Before(now, v.Local.Sent.Add(time.Second)):
+		return act("checking whether this copy accepts connections now", state.Observe{})
+	}
+	return act("restarting the standby: its upstream is unknown, and it was never consistent",
+		state.RunTask{Task: orderly(now, v, postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast}), Why: state.WhyRejoin})
+}
+
+// lookPause is between two looks at a server that does not answer for long: half a second, and ever more. Its recovery may take hours, or a person who
+// lets the agent in, and each look is a line in its log.
+func lookPause(v *state.View) time.Duration {
+	pause := 5 * state.Retry
+	if !v.Local.Silent.IsZero() {
+		pause = min(max(pause, v.Local.Sent.Sub(v.Local.Silent)/4), v.Settings.LoopWait)
+	}
+	return pause
+}
+
+// followNotReady waits for a standby that does not answer yet.
+func followNotReady(now time.Time, v *state.View) Verdict {
+	if v.Local.Obs.SQL != nil {
+		return pass("the server answers")
+	}
+	return watch(now, v, lookPause(v), unanswered(v))
+}
+
+// followStarved restarts a standby whose replay PostgreSQL has paused, because settings of its primary are larger than its own. The restart
+// applies the larger values. Standbys restart one at a time, ordered by name.
+func followStarved(now time.Time, v *state.View) Verdict {
+	why, since := v.Starved(), v.Local.Starved
+	if why == "" {
+		return pass("no insufficient setting has paused the replay")
+	}
+	settled, end := since.Add(restartSettle), since.Add(restartPatience(v))
+	first := restartsFirst(v)
+	switch {
+	case v.Before(now, settled):
+		return wait("the replay is paused: %s; do other standbys need a restart, too?", why).until(settled)
+	case !v.Before(now, end):
+		first = ""
+	case v.Store.Sent.Before(settled) || first != "" && !v.Before(now, v.Store.Sent.Add(time.Second)):
+		return act("the replay is paused: "+why+"; do other standbys restart?", state.LoadCluster{}).until(end)
+	}
+	if first != "" {
+		return wait("the replay is paused: %s; %s restarts first", why, first).until(end)
+	}
+	return feed(now, v, why)
+}
+
+// followUpstream points the standby at the leader, or at the member that replicatefrom names.
+func followUpstream(now time.Time, v *state.View) Verdict {
+	u := v.Upstream()
+	switch {
+	case v.ArchiveOnly() && (!v.Standby() || v.Local.UpstreamSet && v.Local.Upstream == nil && !v.Misled() && !v.Local.Obs.Held):
+		return pass("the standby reads only the archive")
+	case v.ArchiveOnly(): // whom it has streamed from may stream from us now
+		return act("following only the archive", state.RunTask{Task: postgres.Task{Kind: postgres.TaskFollow}})
+	case u == nil:
+		return wait("the leader publishes no address to stream from")
+	case !v.Repointed():
+		return pass("the standby streams from the right member")
+	case v.Verdict().Divergence != postgres.DivergenceNone:
+		return wait("not following %s until our WAL is compared with the leader's: %s", u.Name, v.Verdict().Reason)
+	case v.Primary():
+		return wait("a primary is being demoted")
+	case v.Misled():
+		return act("following "+u.Name+" again: "+misledBy(v),
+			state.RunTask{Task: postgres.Task{Kind: postgres.TaskFollow, Upstream: u}})
+	}
+	return act("following "+u.Name, state.RunTask{Task: postgres.Task{Kind: postgres.TaskFollow, Upstream: u}})
+}
+
+// followReconnect replaces a silent replication connection when the leader reports that commits
+// wait. The standby must have replayed all its WAL, or PostgreSQL would start no new receiver.
+func followReconnect(now time.Time, v *state.View) Verdict {
+	l, last := &v.Local, v.Last(postgres.TaskReconnect)
+	switch {
+	case l.Prompted.IsZero() || now.Sub(l.Prompted) > time.Second || l.Sent.Before(l.Prompted):
+		return pass("the leader does not report a stalled stream")
+	case !awaitsWAL(v) || l.Obs.SQL.Receiver == nil || !l.Obs.SQL.Receiver.Silent || l.Upstream == nil:
+		return pass("the standby gets WAL, is busy with it, or has no stream")
+	case last != nil && last.Fault == nil && last.Task.End == l.Obs.SQL.Received && now.Sub(last.At) < reconnectAgain:
+		return pass("reconnecting did not help")
+	case last != nil && last.Fault != nil && now.Sub(last.At) < time.Second:
+		return pass("reconnecting failed a moment ago: " + last.Fault.Text)
+	}
+	t := postgres.Task{Kind: postgres.TaskReconnect, Upstream: l.Upstream, End: l.Obs.SQL.Received}
+	return act("commits wait, and the stream from "+l.Upstream.Name+" is silent: reconnecting", state.RunTask{Task: t})
+}
+
+// followStuck restarts a stalled standby whose WAL matches the leader's, twice at most. It may aim at
+// a timeline that was abandoned, or hold WAL of one; after a restart the next comparison shows this.
+// Restarts that do not help prove nothing. The standby is reinitialized only if the leader no longer
+// has the WAL, and remove_data_directory_on_diverged_timelines allows it.
+func followStuck(now time.Time, v *state.View) Verdict {
+	switch {
+	case v.Standby() && logGone(v) && !v.Settings.Postgres.RemoveOnDiverged:
+		return watch(now, v, time.Second, "the leader no longer has the WAL that this standby needs; run: "+reinit(v))
+	case v.Standby() && logGone(v):
+		return act("the leader no longer has the WAL that this standby needs: stopping the server to reinitialize it",
+			state.RunTask{Task: orderly(now, v, postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast}), Why: state.WhyRejoin})
+	case !stalledForLong(now, v):
+		return pass("the standby streams, has WAL to replay, or got some recently")
+	case v.Settings.Tags.NoStream || v.ArchiveOnly():
+		return pass("the standby reads only the archive, because of its tag nostream or the standby cluster's settings")
+	case pausedByHand(v):
+		return pass("replay was paused manually: the standby follows again when replay resumes")
+	case v.Rejoin.Lineage == nil || !v.Before(now, v.Rejoin.At.Add(2*v.Settings.LoopWait)) || v.Verdict().Divergence != postgres.DivergenceNone:
+		return pass("the leader has not confirmed that our WAL matches")
+	case v.Local.Obs.SQL.Restores && onLeadersTimeline(v):
+		return watch(now, v, time.Second, "this standby does not stream, and waits for the archive"+stallAdvice(v))
+	case v.Rejoin.Restarts >= 2:
+		return watch(now, v, time.Second, "this standby does not stream, and two restarts did not help"+stallAdvice(v))
+	case !awaitsWAL(v):
+		return pass("the standby is not waiting for WAL right now")
+	}
+	return act("this standby does not stream although its WAL matches: restarting it",
+		state.RunTask{Task: orderly(now, v, postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast}), Why: state.WhyRejoin})
+}
+
+// followSlots restarts a standby that has no copy of a logical slot of the leader: PostgreSQL loads
+// copies only at startup. It copies failover slots itself, unless the standby has the tag
+// replicatefrom. If restarts do not help, they become less frequent.
+func followSlots(now time.Time, v *state.View) Verdict {
+	missing, next := v.Copyable(), v.CopyAttempt(now)
+	switch {
+	case len(v.Uncopied()) == 0:
+		return pass("no copy of a logical slot is missing")
+	case !v.Local.NotStreaming.IsZero() || !v.LeaderReady():
+		return pass("cannot copy logical slots yet: the standby does not stream")
+	case v.Store.Problem != "":
+		return pass("cannot copy logical slots now: without the store, no other standby can replace this one")
+	case len(missing) == 0:
+		return pass("cannot copy logical slots yet: their consumers need WAL that is not here")
+	case next.Tries > 1 && v.Before(now, v.Configured.Copied.At.Add(copyPause<<min(next.Tries-2, 8))):
+		return pass("a restart to copy logical slots did not help")
+	}
+	why := "restarting to copy the leader's logical slots: " + strings.Join(missing, ", ")
+	if v.Settings.Sync.On() { // with an order, the leader does not count on this standby
+		return restart(now, v, state.Order{}, why)
+	}
+	return act(why,
+		state.RunTask{Task: orderly(now, v, postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast}), Why: state.WhySlots})
+}
+
+// followSyncNames clears synchronous_standby_names on a standby, where they have no effect. Without strict or quorum mode a promotion then
+// needs no reload. When synchronous mode ends, the setting is the user's again.
+func followSyncNames(_ time.Time, v *state.View) Verdict {
+	switch on := v.Settings.Sync.On(); {
+	case v.MayWrite() || v.Other() == nil:
+		return pass("the server does not follow another member")
+	case on && (!v.Sync.Managed || v.Sync.Value != ""):
+		return act("a standby waits for nobody", state.SetSyncNames{Managed: true})
+	case !on && v.Sync.Managed && v.Store.Cluster.Sync == nil:
+		return act("synchronous mode has ended", state.SetSyncNames{})
+	}
+	return pass("synchronous_standby_names is as a standby needs it")
+}
+
+// followIdle is the normal state of a standby.
+func followIdle(now time.Time, v *state.View) Verdict {
+	idle := "no action. I am (" + v.Self.Name + "), a secondary, and following a leader (" + v.Store.Cluster.Leader.Name + ")"
+	switch {
+	case v.LeadsStandbys():
+		idle = "no action. I am (" + v.Self.Name + "), the standby leader with the lock"
+	case v.Settings.StandbyCluster:
+		idle = strings.Replace(idle, "a leader", "a standby leader", 1)
+	}
+	if !v.Local.NotStreaming.IsZero() && !v.Settings.Tags.NoStream && !v.ArchiveOnly() {
+		return watch(now, v, time.Second, idle)
+	}
+	return Verdict{matched: true, Text: idle}
+}

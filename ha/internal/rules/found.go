@@ -1,0 +1,168 @@
+package rules
+
+import (
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// foundRules bootstrap a new cluster while we hold /initialize. Its server stays closed to ordinary clients until the leader key is ours
+// and the fence is armed, so that a bootstrapping node that was frozen for an hour cannot come back as a second primary (safety 5.3).
+var foundRules = []Rule{
+	{"found.claim-lost", foundClaimLost},
+	{"found.bootstrap", foundBootstrap},
+	{"found.failed", foundFailed},
+	{"found.acquire", foundAcquire},
+	{"found.write-system-id", foundWriteSystemID},
+	{"found.watchdog", foundWatchdog},
+	{"found.arm", foundArm},
+	{"found.open", foundOpen},
+	{"found.done", foundDone},
+}
+
+// foundClaimLost gives up when somebody deleted or took over /initialize, when somebody else leads, or when a member with data has come
+// back to a store that had forgotten it: the data created here is not the cluster. It was never opened, so it holds no client data.
+func foundClaimLost(now time.Time, v *state.View) Verdict {
+	why := claimLost(v)
+	switch {
+	case why == "":
+		return pass("the right to bootstrap the cluster is ours")
+	case v.Initialize.Opened || (v.SystemID() != "" && v.SystemID() == v.LocalSystemID()):
+		return act("the cluster was bootstrapped here", state.ForgetClaim{})
+	case v.Running():
+		return act(why+": stopping the server",
+			state.RunTask{Task: postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate}, Why: state.WhyFound})
+	case v.HasData():
+		return act(why+": moving the new data directory aside",
+			state.RunTask{Task: postgres.Task{Kind: postgres.TaskWipe, Rename: true}, Why: state.WhyFound})
+	case v.Initialize.Mine == nil:
+		return act(why, state.ForgetClaim{})
+	}
+	return act(why+": releasing /initialize", state.DropInitialize{Mine: *v.Initialize.Mine}, state.ForgetClaim{})
+}
+
+// claimLost says why we may not found the cluster any more; "": we may.
+func claimLost(v *state.View) string {
+	switch {
+	case v.Lease.State == state.LeaseHeld || v.Lease.State == state.LeaseDoubt:
+		return ""
+	case v.Other() != nil:
+		return "somebody else leads"
+	case v.Initialize.Mine == nil:
+		return "the right to bootstrap the cluster is lost"
+	}
+	if m := memberWithData(v); m != nil {
+		return m.Name + " has the data of a cluster that the store has forgotten"
+	}
+	return ""
+}
+
+// foundBootstrap creates the cluster.
+func foundBootstrap(now time.Time, v *state.View) Verdict {
+	if !v.NoData() || v.Problem != "" {
+		return pass("the bootstrap has finished, or has failed")
+	}
+	if v.Local.Obs.DataDir == postgres.DataDirUnfinished {
+		return act("moving aside what an interrupted "+string(v.Local.Obs.Unfinished)+" left behind",
+			state.RunTask{Task: postgres.Task{Kind: postgres.TaskWipe, Rename: true}, Why: state.WhyFound})
+	}
+	remote := v.Remote()
+	switch {
+	case noFirstCopy(v) != "":
+		return wait("%s", noFirstCopy(v))
+	case v.Settings.StandbyCluster && remote == nil:
+		return act("trying to bootstrap a new standby cluster from a backup", state.RunTask{Task: clone(v, nil), Why: state.WhyFound})
+	case v.Settings.StandbyCluster:
+		return act("trying to bootstrap a new standby cluster from "+remote.Host, state.RunTask{Task: clone(v, remote), Why: state.WhyFound})
+	}
+	return act("trying to bootstrap a new cluster", state.RunTask{Task: postgres.Task{Kind: postgres.TaskBootstrap}, Why: state.WhyFound})
+}
+
+// foundFailed cleans up after a failed bootstrap: the data directory is kept under another name, /initialize is freed, the agent ends
+// with the reason.
+func foundFailed(now time.Time, v *state.View) Verdict {
+	switch {
+	case v.Problem == "":
+		return pass("the bootstrap has not failed")
+	case v.Running():
+		return act("the bootstrap failed: stopping the server",
+			state.RunTask{Task: postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate}, Why: state.WhyFound})
+	case (v.HasData() || v.Local.Obs.DataDir == postgres.DataDirUnfinished) && v.LastTask.Task.Kind != postgres.TaskWipe:
+		return act("the bootstrap failed: moving its data directory aside",
+			state.RunTask{Task: postgres.Task{Kind: postgres.TaskWipe, Rename: true}, Why: state.WhyFound})
+	case !v.Free(state.LaneStore):
+		return wait("the bootstrap failed; waiting, as %s", underWay(v, state.LaneStore))
+	case v.Initialize.Mine != nil && v.Store.Problem == "":
+		return act("the bootstrap failed: releasing /initialize", state.DropInitialize{Mine: *v.Initialize.Mine}, state.Quit{Problem: v.Problem})
+	}
+	return act("the bootstrap failed", state.Quit{Problem: v.Problem})
+}
+
+// foundAcquire takes the leader key, only if it is absent and /initialize is still the one that we created.
+func foundAcquire(now time.Time, v *state.View) Verdict {
+	switch {
+	case v.Holds():
+		return pass("the leader key is ours")
+	case v.Lease.State == state.LeaseDoubt || v.Store.Urgent:
+		return act("is the leader key ours?", state.LoadCluster{})
+	case sessionTooOld(now, v):
+		return act("renewing the session before acquiring the leader key", keepSession(now, v))
+	}
+	r := dcs.Acquire{Member: Member(v), Expect: expect(v), Timeline: uint32(nextTimeline(v))}
+	r.Expect.IgnoreInitialize, r.Expect.InitializeCreated = false, v.Initialize.Mine.Entry.Created
+	return act("the cluster is created: acquiring the leader key", state.AcquireKey{Request: r})
+}
+
+// foundWriteSystemID publishes the system identifier, without a session, before anybody can write: from now on the cluster is this one,
+// whatever happens to the node that bootstrapped it.
+func foundWriteSystemID(now time.Time, v *state.View) Verdict {
+	switch {
+	case v.SystemID() != "":
+		return pass("/initialize has the system identifier")
+	case v.Store.Urgent:
+		return act("reading /initialize", state.LoadCluster{})
+	}
+	return act("initialized a new cluster", state.WriteInitialize{Prev: v.Store.Cluster.Initialize, SystemID: v.LocalSystemID()})
+}
+
+// foundWatchdog arms the watchdog before a new cluster's server is opened. Where it is required and cannot be armed the server stays closed.
+func foundWatchdog(now time.Time, v *state.View) Verdict {
+	if !v.Running() || !v.Closed() {
+		return pass("the server is open or down")
+	}
+	if why := watchdogRefuses(now, v); why != "" {
+		return wait("the cluster is created, but stays closed: a watchdog is required, and %s", why)
+	}
+	return watchdogFirst(now, v)
+}
+
+// foundArm arms the fence before the server is opened.
+func foundArm(now time.Time, v *state.View) Verdict {
+	if !v.Running() || !v.Closed() || armed(now, v) {
+		return pass("the fence is armed, or the server is open or down")
+	}
+	return arm(now, v)
+}
+
+// foundOpen opens the server to clients. A server that has died meanwhile is started and opened like that of any leader.
+func foundOpen(now time.Time, v *state.View) Verdict {
+	if !v.Running() || !v.Closed() {
+		return pass("the server is open or down")
+	}
+	return open(now, v)
+}
+
+// open lets clients into our closed server.
+func open(now time.Time, v *state.View) Verdict {
+	if d := renewFirst(now, v); d.matched {
+		return d
+	}
+	return act("the leader key is ours: opening the server to clients", state.RunTask{Task: postgres.Task{Kind: postgres.TaskOpen}, Why: state.WhyFound})
+}
+
+// foundDone forgets the claim: from here on we are an ordinary leader.
+func foundDone(now time.Time, v *state.View) Verdict {
+	return act("the cluster is bootstrapped", state.ForgetClaim{})
+}

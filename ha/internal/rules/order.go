@@ -1,0 +1,465 @@
+package rules
+
+import (
+	"encoding/json"
+	"strings"
+	"time"
+
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/internal/isotime"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// orderRules carry out what operators ask of this server: a restart, now or later, or a reinitialization.
+var orderRules = []Rule{
+	{"order.failed", orderFailed},
+	{"order.slow", orderSlow},
+	{"order.begun", orderBegun},
+	{"order.done", orderDone},
+	{"order.refuse", orderRefuse},
+	{"order.schedule", orderSchedule},
+	{"order.forget", orderForget},
+	{"order.due", orderDue},
+	{"order.restart", orderRestart},
+	{"order.stop", orderStop},
+	{"order.make-room", orderMakeRoom},
+	{"order.reinitialize", orderReinitialize},
+	{"order.wipe", orderWipe},
+}
+
+func ordered(_ time.Time, v *state.View) (bool, string) {
+	return v.Order != nil || v.Scheduled != nil || wanted(v) != nil, "no restart or reinitialization is requested"
+}
+
+// orderFailed cancels a request if the server did not stop or start, or its data directory could not be emptied.
+func orderFailed(now time.Time, v *state.View) Verdict {
+	o, why := v.Order, ""
+	if o == nil {
+		return pass("no operator request is in progress")
+	}
+	for _, kind := range []postgres.TaskKind{postgres.TaskStop, postgres.TaskWipe} {
+		if l := v.Last(kind); l != nil && l.Fault != nil && l.At.After(o.Since) {
+			why = l.Fault.Text
+		}
+	}
+	if v.Local.StartFailures > 0 && v.Local.StartFailed.After(o.Since) {
+		why = v.Local.StartProblem
+	}
+	if why == "" {
+		return pass("nothing has gone wrong")
+	}
+	return act(string(o.What)+" failed: "+why, append(replies(v, string(o.What)+" failed: "+why), state.SetOrder{})...)
+}
+
+// orderSlow answers a client that waits for a restart that takes longer than its timeout. The restart continues.
+func orderSlow(now time.Time, v *state.View) Verdict {
+	t := v.Task
+	switch {
+	case t == nil || t.Task.Kind != postgres.TaskStart || !doing(v, state.OrderRestart) || v.Before(now, t.Since.Add(startLimit(v))):
+		return pass("no restart takes too long")
+	case len(replies(v, "")) == 0:
+		return pass("nobody waits for it any more")
+	}
+	return act("postgres is still starting", replies(v, "postgres is still starting")...)
+}
+
+// orderBegun answers a request to reinitialize once the work is under way, or the first copy has
+// failed at its start. The order goes on in both cases.
+func orderBegun(now time.Time, v *state.View) Verdict {
+	if !doing(v, state.OrderReinitialize) || len(replies(v, "")) == 0 {
+		return pass("nobody waits for a reinitialization to begin")
+	}
+	l, began := v.Last(postgres.TaskClone), reinitializeBegan(v)
+	switch {
+	case l != nil && l.At.After(v.Order.Since) && l.Fault != nil:
+		why := "the copy failed, and will be tried again: " + l.Fault.Text
+		return act(why, replies(v, why)...)
+	case began.IsZero() || v.Before(now, began.Add(beginMoment)):
+		return pass("the reinitialization may still fail to begin")
+	}
+	return act("the reinitialization has begun", replies(v, "")...)
+}
+
+// orderDone completes a request when the server accepts connections again. A reinitialized member or a former leader must also stream,
+// unless it is delayed on purpose.
+func orderDone(now time.Time, v *state.View) Verdict {
+	o, pm := v.Order, v.Local.Obs.Postmaster
+	switch {
+	case o == nil:
+		return pass("no operator request is in progress")
+	case v.Task != nil || v.Local.Stale || pm == nil || v.Local.Obs.SQL == nil:
+		return pass("the server does not accept connections yet")
+	case *pm == o.Before:
+		return pass("the server was not stopped yet")
+	case v.Holds() && !v.Primary() && !v.LeadsStandbys():
+		return pass("the server is about to be a primary again")
+	case v.Vacant() && v.Standby() && !v.Pause.Since.IsZero() && v.Vacancy.LastName == v.Self.Name && !v.Vacancy.Unseen:
+		return pass("this server was the last leader, and will lead again")
+	case v.Vacant() && v.Standby() && o.What == state.OrderTransition && v.Before(now, o.Since.Add(v.LongestTTL(now))):
+		return pass("there is no leader yet")
+	case o.What != state.OrderRestart && v.Standby() && !v.Local.NotStreaming.IsZero() && !v.Settings.Tags.NoStream && !v.ArchiveOnly() &&
+		!Delayed(v):
+		return pass("the server does not stream yet")
+	}
+	return act("done: "+string(o.What), append(replies(v, ""), state.SetOrder{})...)
+}
+
+// orderRefuse refuses a request that cannot be carried out, and says why.
+func orderRefuse(now time.Time, v *state.View) Verdict {
+	c := wanted(v)
+	if c == nil {
+		return pass("there is no new request")
+	}
+	why := ""
+	switch a := c.Command.(type) {
+	case state.Restart:
+		why = noRestart(now, v, a)
+	case state.Reinitialize:
+		why = noReinitialize(v, a)
+	case state.CancelRestart:
+		if v.Scheduled == nil {
+			why = "no restart is scheduled"
+		}
+	}
+	if why == "" {
+		return pass("the request can be carried out")
+	}
+	return act("refused: "+why, state.Reply{Command: c.ID, Refused: why})
+}
+
+// orderSchedule schedules a restart, or cancels the scheduled one.
+func orderSchedule(now time.Time, v *state.View) Verdict {
+	c := wanted(v)
+	if c == nil {
+		return pass("there is no new request")
+	}
+	switch a := c.Command.(type) {
+	case state.CancelRestart:
+		return act("the scheduled restart is withdrawn", state.ScheduleRestart{}, state.Reply{Command: c.ID})
+	case state.Restart:
+		if !a.At.IsZero() {
+			s := &state.ScheduledRestart{Restart: a, Postmaster: *v.Local.Obs.Postmaster}
+			if sql := v.Local.Obs.SQL; sql != nil {
+				s.Started = sql.StartedAt
+			}
+			return act("a restart is scheduled for "+isotime.Seconds(a.At), state.ScheduleRestart{Restart: s}, state.Reply{Command: c.ID})
+		}
+	}
+	return pass("the restart is due now")
+}
+
+// orderForget drops a scheduled restart if the server was already restarted, its time has passed, or its conditions are not met when it is
+// due.
+func orderForget(now time.Time, v *state.View) Verdict {
+	s, pm := v.Scheduled, v.Local.Obs.Postmaster
+	switch {
+	case s == nil:
+		return pass("no restart is scheduled")
+	case pm != nil && *pm != s.Postmaster:
+		return act("dropping the scheduled restart: the server was already restarted", state.ScheduleRestart{})
+	case v.Before(now, s.At):
+		return pass("the restart is not due yet")
+	case !v.Before(now, s.At.Add(v.Settings.LoopWait*3/2)):
+		return act("the time of the scheduled restart has passed", state.ScheduleRestart{})
+	case !meets(v, s.If):
+		return act("the conditions of the scheduled restart are not met", state.ScheduleRestart{})
+	}
+	return pass("the restart is due now")
+}
+
+// orderDue restarts the server when the time of its scheduled restart has come.
+func orderDue(now time.Time, v *state.View) Verdict {
+	s := v.Scheduled
+	switch {
+	case s == nil || v.Before(now, s.At):
+		return pass("no restart is due")
+	case noRestart(now, v, state.Restart{}) != "":
+		return pass("not now: " + noRestart(now, v, state.Restart{}))
+	}
+	d := restart(now, v, state.Order{Timeout: s.Timeout}, "the scheduled restart is due")
+	d.Do = append(d.Do, state.ScheduleRestart{})
+	return d
+}
+
+// orderRestart restarts the server. A leader keeps its key: a restart is too short to need another leader.
+func orderRestart(now time.Time, v *state.View) Verdict {
+	c := wanted(v)
+	if c == nil {
+		return pass("there is no new request")
+	}
+	a, ok := c.Command.(state.Restart)
+	if !ok {
+		return pass("no restart is requested")
+	}
+	return restart(now, v, state.Order{Command: c.ID, Timeout: a.Timeout}, "a restart is requested")
+}
+
+// restart takes the order. What is down is started by the rules for that.
+func restart(now time.Time, v *state.View, o state.Order, why string) Verdict {
+	o.What, o.Since = state.OrderRestart, now
+	if !v.Running() {
+		return act(why+": starting the server", state.SetOrder{Order: &o})
+	}
+	o.Before = *v.Local.Obs.Postmaster
+	return act(why, state.SetOrder{Order: &o})
+}
+
+// orderStop stops the server that is to be restarted. A synchronous standby is first removed from the synchronous set.
+func orderStop(now time.Time, v *state.View) Verdict {
+	if pm := v.Local.Obs.Postmaster; !doing(v, state.OrderRestart) || pm == nil || *pm != v.Order.Before || v.Task != nil {
+		return pass("no server needs to stop for a restart")
+	}
+	if until, yes := stepsDown(now, v); yes {
+		return wait("a restart is requested: waiting until the leader no longer needs this synchronous standby").until(until)
+	}
+	return act("stopping the server to restart it",
+		state.RunTask{Task: orderly(now, v, postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast, Checkpoint: true}), Why: state.WhyRestart})
+}
+
+// orderMakeRoom cancels a task that blocks a forced reinitialization.
+func orderMakeRoom(now time.Time, v *state.View) Verdict {
+	c, t := wanted(v), v.Task
+	if c == nil || t == nil {
+		return pass("no task blocks the request")
+	}
+	if _, ok := c.Command.(state.Reinitialize); !ok {
+		return pass("no reinitialization is requested")
+	}
+	if t.Cancelled == "" && t.Task.Kind != postgres.TaskStop {
+		return act("a forced reinitialization is requested", state.CancelTask{Task: t.ID, Cause: "a new copy is asked for"})
+	}
+	return wait("a reinitialization is requested: %s has to end first", t.Task.Kind)
+}
+
+// orderReinitialize accepts a request to reinitialize.
+func orderReinitialize(now time.Time, v *state.View) Verdict {
+	c := wanted(v)
+	if c == nil {
+		return pass("there is no new request")
+	}
+	a, ok := c.Command.(state.Reinitialize)
+	if !ok {
+		return pass("no reinitialization is requested")
+	}
+	if asking, why := leaderAnswers(v, now, c.At); asking.matched {
+		return asking
+	} else if why != "" {
+		return act("refused: "+why, state.Reply{Command: c.ID, Refused: why})
+	}
+	o := &state.Order{What: state.OrderReinitialize, Since: now, Command: c.ID, FromLeader: a.FromLeader}
+	if v.Running() {
+		o.Before = *v.Local.Obs.Postmaster
+	}
+	return act("a reinitialization is requested",
+		append(replies(v, "a new copy was asked for meanwhile"), state.SetOrder{Order: o})...)
+}
+
+// orderWipe stops the server at once, as its data is discarded, and empties the data directory for a reinitialization, if there still is a
+// leader to copy from.
+func orderWipe(now time.Time, v *state.View) Verdict {
+	l := v.Last(postgres.TaskWipe)
+	until, serves := stepsDown(now, v)
+	switch {
+	case !doing(v, state.OrderReinitialize) || v.Task != nil:
+		return pass("no reinitialization is due")
+	case l != nil && l.At.After(v.Order.Since) || v.NoData():
+		return pass("the data directory was emptied")
+	case !state.Feeds(v.LeaderMember()):
+		return keepData(now, v, "the leader has gone")
+	case serves:
+		return wait("a reinitialization is requested: waiting until the leader no longer needs this synchronous standby").until(until)
+	}
+	switch asking, why := leaderAnswers(v, now, v.Order.Since); {
+	case asking.matched:
+		return asking
+	case why != "":
+		return keepData(now, v, why)
+	case v.Running():
+		return act("stopping the server to reinitialize it", state.RunTask{Task: postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate}, Why: state.WhyReinitialize})
+	}
+	return act("emptying the data directory to reinitialize it", state.RunTask{Task: postgres.Task{Kind: postgres.TaskWipe, Lineage: lacking(v)}, Why: state.WhyReinitialize})
+}
+
+// lacking is the leader's log, if ours may hold what that lacks; nil: it has all of ours, or was not asked. What a standby has streamed
+// since is not lacking.
+func lacking(v *state.View) *postgres.Lineage {
+	if v.Verdict().Divergence == postgres.DivergenceNone {
+		return nil
+	}
+	return v.Rejoin.Lineage
+}
+
+// keepData gives a new copy up before anything is lost. A server that was stopped for it comes back.
+func keepData(now time.Time, v *state.View, why string) Verdict {
+	why += ": keeping the data directory"
+	if v.Running() {
+		return act(why, append(replies(v, why), state.SetOrder{})...)
+	}
+	return act(why, append(replies(v, why), state.SetOrder{Order: &state.Order{What: state.OrderRestart, Since: now}})...)
+}
+
+// published is a scheduled restart as the member key has it; nil: there is none.
+func published(s *state.ScheduledRestart) json.RawMessage {
+	if s == nil {
+		return nil
+	}
+	doc := map[string]any{
+		"schedule": isotime.Format(s.At), "postmaster_start_time": strings.Replace(isotime.Format(s.Started), "T", " ", 1),
+	}
+	if s.If.Role != "" {
+		doc["role"] = s.If.Role
+	}
+	if s.If.Below != 0 {
+		doc["postgres_version"] = postgres.Version(s.If.Below).String()
+	}
+	if s.If.Pending {
+		doc["restart_pending"] = true
+	}
+	if s.Timeout != 0 {
+		doc["timeout"] = int(s.Timeout.Seconds())
+	}
+	raw, _ := json.Marshal(doc) // plain values: cannot fail
+	return raw
+}
+
+// doing reports whether an order of that kind is being carried out.
+func doing(v *state.View, what state.OrderKind) bool { return v.Order != nil && v.Order.What == what }
+
+// wanted is the oldest command that concerns the server's life and was not taken up yet; nil: there is none.
+func wanted(v *state.View) *state.PendingCommand {
+	for i := range v.Commands {
+		c := &v.Commands[i]
+		if v.Order != nil && v.Order.Command == c.ID {
+			continue
+		}
+		switch c.Command.(type) {
+		case state.Restart, state.CancelRestart, state.Reinitialize:
+			return c
+		}
+	}
+	return nil
+}
+
+// engaged names the work on the server that a new order would have to wait for; "": there is none, or only for a moment.
+func engaged(v *state.View) string {
+	switch t := v.Task; {
+	case v.Order != nil && v.Order.What != state.OrderTransition: // which ends by itself, or is replaced
+		return string(v.Order.What)
+	case v.Handover != nil:
+		return string(v.Handover.Why)
+	case t == nil || state.TouchesOnlyConnections(t.Task.Kind):
+		return ""
+	case t.Task.Kind == postgres.TaskCheckpoint || t.Task.Kind == postgres.TaskLineage || t.Task.Kind == postgres.TaskFollow:
+		return ""
+	default:
+		return string(t.Task.Kind)
+	}
+}
+
+// meets reports whether the server is as a restart wants it to be.
+func meets(v *state.View, want state.RestartIf) bool {
+	s := v.Local.Obs.SQL
+	switch {
+	case want.Role != "" && want.Role != Role(v):
+		return false
+	case want.Below != 0 && (s == nil || s.ServerVersion >= want.Below):
+		return false
+	}
+	return !want.Pending || len(v.Local.Obs.PendingRestart) > 0
+}
+
+// noRestart says why a restart is refused, in Patroni's words where it has some; "": it is not.
+func noRestart(now time.Time, v *state.View, r state.Restart) string {
+	switch {
+	case !r.At.IsZero() && v.Scheduled != nil:
+		return "Another restart is already scheduled"
+	case !r.At.IsZero() && v.Settings.Paused:
+		return "Can't schedule restart in the paused state"
+	case !r.At.IsZero() && !v.Running():
+		return "the server is down: there is nothing to restart later"
+	case !r.At.IsZero():
+		return ""
+	case engaged(v) != "":
+		return engaged(v) + " already in progress"
+	case !v.HasData():
+		return "there is no data here to start a server on"
+	case !meets(v, r.If):
+		return "restart conditions are not satisfied"
+	case v.Running() && v.Local.Obs.Accepting == postgres.AcceptingStarting:
+		return "postgres is still starting"
+	case v.MayWrite() && !v.Leads():
+		return "this server accepts writes without the leader key: it would not restart as a primary"
+	case v.MayWrite() && !v.Authority(now):
+		return "DCS is not accessible: the server could not be started again as a primary"
+	}
+	return ""
+}
+
+// noReinitialize says why a new copy is refused; "": it is not. The leader has to be there to copy from before anything is thrown away.
+func noReinitialize(v *state.View, r state.Reinitialize) string {
+	switch {
+	case v.Leads() || v.Lease.State == state.LeaseDoubt:
+		return "I am the leader, can not reinitialize"
+	case v.Other() == nil:
+		return "Cluster has no leader, can not reinitialize"
+	case !state.Feeds(v.LeaderMember()) || v.LeaderUpstream() == nil:
+		return "the leader " + v.Other().Name + " does not run: there would be nothing to copy"
+	case engaged(v) != "" && !r.Force:
+		return engaged(v) + " already in progress"
+	case v.MayWrite():
+		return "this server accepts writes"
+	}
+	return ""
+}
+
+// replies answers who waits for the present order, if somebody still does.
+func replies(v *state.View, refused string) []state.Action {
+	if v.Order == nil || v.Order.Command == 0 {
+		return nil
+	}
+	r := state.Reply{Command: v.Order.Command, Refused: refused}
+	if unawaited(v, r) {
+		return nil
+	}
+	return []state.Action{r}
+}
+
+// leaderAnswers asks the leader before data are thrown away that only it can give back: its member key says for a while that it runs after its host has gone.
+// matched: that is under way.
+func leaderAnswers(v *state.View, now, since time.Time) (asking Verdict, why string) {
+	m := v.LeaderMember()
+	p := v.Peers[m.Name]
+	switch {
+	case p.Asking != 0:
+		return wait("a reinitialization is requested: does %s run?", m.Name), ""
+	case p.AskedAt.Before(since) || !v.Before(now, p.At.Add(answerAge)):
+		return act("a reinitialization is requested: does "+m.Name+" run?", state.PollPeer{Member: *m}), ""
+	case !p.Answer.Reachable:
+		return pass(""), "the leader " + m.Name + " does not answer: there may be nothing to copy"
+	case !p.Answer.Writable && !v.Settings.StandbyCluster:
+		return pass(""), "the leader " + m.Name + " does not accept writes: there may be nothing to copy"
+	}
+	return pass(m.Name + " runs"), ""
+}
+
+// copiesLeader reports whether a new copy has to come from the leader itself: somebody asked for that, or the leader counts on this member to have what others may lack.
+func copiesLeader(v *state.View) bool {
+	return v.Order != nil && v.Order.FromLeader || v.SyncKey().Voters.Has(v.Self.Name)
+}
+
+// beginMoment is how long the work of a reinitialization must go without a failure to count as begun.
+// Missing permissions and refused connections show sooner.
+const beginMoment = time.Second
+
+// reinitializeBegan is when the work on the data directory began; zero: it has not.
+func reinitializeBegan(v *state.View) time.Time {
+	switch t, l := v.Task, v.Last(postgres.TaskWipe); {
+	case t != nil && t.Task.Kind == postgres.TaskWipe:
+		return t.Since
+	case l != nil && l.At.After(v.Order.Since):
+		return l.At
+	case v.NoData():
+		return v.Order.Since
+	}
+	return time.Time{}
+}

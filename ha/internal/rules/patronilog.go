@@ -1,0 +1,134 @@
+package rules
+
+import (
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+
+	"github.com/tanist-ha/tanist/ha/internal/state"
+)
+
+// Monitoring and test suites search the log for some of Patroni's lines. Where a rule has the same
+// meaning, its sentence has these words. The other lines are derived here, with Patroni's levels.
+// Patroni repeats them in each loop; here each is logged when it becomes true.
+
+type LogLine struct {
+	Level slog.Level
+	Text  string
+}
+
+// PatroniLog remembers what was logged.
+type PatroniLog struct {
+	states []LogLine // that were true at the last step
+	held   bool      // the leader key was ours at the last step
+	owner  string    // of the leader key, as logged last
+	leader string    // the last owner that was somebody
+
+	// What has happened since that one was seen first.
+	rules []state.RuleID // that have decided in an election
+	named string         // the candidate of a request
+}
+
+// Next returns the lines for one step, in which the given rules have decided.
+func (p *PatroniLog) Next(v *state.View, chain []state.RuleID) []LogLine {
+	for _, id := range chain {
+		if strings.HasPrefix(string(id), "vacant.") && !slices.Contains(p.rules, id) {
+			p.rules = append(p.rules, id)
+		}
+	}
+	if f := v.Store.Cluster.Failover; f != nil {
+		p.named = f.Candidate
+	}
+	lines := p.ownerLines(v)
+	if v.Holds() && !p.held && v.Primary() && !v.Closed() {
+		lines = append(lines, resultLine(v, "acquired session lock as a leader"))
+	}
+	states := stateLines(v)
+	for _, line := range states {
+		if !slices.Contains(p.states, line) {
+			lines = append(lines, line)
+		}
+	}
+	p.states, p.held = states, v.Holds()
+	return lines
+}
+
+// ownerLines tell of a change of the leader key.
+func (p *PatroniLog) ownerLines(v *state.View) []LogLine {
+	l, owner := v.Store.Cluster.Leader, "None"
+	if l != nil {
+		owner = l.Name
+	}
+	if !v.Store.Known || owner == p.owner {
+		return nil
+	}
+	lines := []LogLine{{slog.LevelInfo, "Lock owner: " + owner + "; I am " + v.Self.Name}}
+	if l != nil {
+		if p.owner != "" && owner != v.Self.Name && v.Standby() {
+			lines = append(lines, p.whyFollowing(v)...)
+		}
+		p.leader, p.rules, p.named = owner, nil, ""
+	}
+	p.owner = owner
+	return lines
+}
+
+// whyFollowing says why another member has become the leader. After a hand-over a standby may
+// never have seen the key vacant, so that no rule of the election has said it.
+func (p *PatroniLog) whyFollowing(v *state.View) (lines []LogLine) {
+	decided := func(ids ...state.RuleID) bool {
+		return slices.ContainsFunc(ids, func(id state.RuleID) bool { return slices.Contains(p.rules, id) })
+	}
+	switch {
+	case decided("vacant.not-allowed"):
+		return nil
+	case v.Settings.Tags.NoFailover:
+		return []LogLine{resultLine(v, notAllowedLine)}
+	case decided("vacant.acquire"):
+		return []LogLine{resultLine(v, "following new leader after trying and failing to obtain lock")}
+	}
+	m, ours := v.LeaderMember(), v.Settings.Tags.FailoverPriority
+	if m != nil && state.FailoverPriority(m) > ours && m.Name != p.named && m.Name != p.leader &&
+		!decided("vacant.priority", "vacant.behind", "vacant.asynchronous", "vacant.lagging") {
+		lines = append(lines, LogLine{slog.LevelInfo, priorityLine(m.Name, state.FailoverPriority(m), ours)})
+	}
+	return append(lines, resultLine(v, "following a different leader because i am not the healthiest node"))
+}
+
+// stateLines are those that are true now.
+func stateLines(v *state.View) (lines []LogLine) {
+	if v.Initialize.Founded && v.SystemID() != "" && v.SystemID() == v.LocalSystemID() {
+		lines = append(lines, LogLine{slog.LevelInfo, "initialized a new cluster"})
+	}
+	if s := &v.Store; s.Problem != "" && s.Refused.Sub(s.FailedAt) >= v.Settings.RetryTimeout {
+		lines = append(lines, LogLine{slog.LevelError, "Error communicating with DCS"},
+			resultLine(v, "DCS is not accessible"))
+	}
+	if t := v.Task; t != nil && t.Why == state.WhyDemote && strings.HasPrefix(v.GaveUp, WithoutLock) {
+		lines = append(lines, resultLine(v, WithoutLock+" and I was a leader"))
+	}
+	if l := v.LastTask; l != nil && l.Why == state.WhyDemote && l.Fault == nil && strings.HasPrefix(v.GaveUp, LostKey) {
+		lines = append(lines, LogLine{slog.LevelInfo, "demoted self because failed to update leader lock in DCS"})
+	}
+	if s := v.Settings.Sync; s.On() && s.Strict && CommitsBlocked(v) != "" && len(v.SyncWish().Active) == 0 {
+		lines = append(lines, LogLine{slog.LevelWarn, "No active replication connections from Patroni members " +
+			"and synchronous_mode_strict is requested. Commits will be delayed."})
+	}
+	return lines
+}
+
+// resultLine is what Patroni logs at the end of a loop.
+func resultLine(v *state.View, text string) LogLine {
+	if v.Paused() {
+		text = "PAUSE: " + text
+	}
+	return LogLine{slog.LevelInfo, text}
+}
+
+const notAllowedLine = "following a different leader because I am not allowed to promote"
+
+func priorityLine(other string, theirs, ours int) string {
+	return fmt.Sprintf("%s has equally tolerable WAL position and priority %d, while this node has priority %d",
+		other, theirs, ours)
+}

@@ -1,0 +1,151 @@
+package rules
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// remoteRules say what the holder of a standby cluster's leader key does besides following the remote primary, which the follow rules
+// handle.
+var remoteRules = []Rule{
+	{"remote.doubt", remoteDoubt},
+	{"remote.system-id", remoteSystemID},
+	{"remote.config", beside(state.LaneStore, remoteConfig)},
+	{"remote.start-failed", remoteStartFailed},
+	{"remote.request", remoteRequest},
+	{"remote.demote", remoteDemote},
+}
+
+func followsRemote(_ time.Time, v *state.View) (bool, string) {
+	return v.Settings.StandbyCluster && (v.Holds() || v.Lease.State == state.LeaseDoubt), "we do not lead a standby cluster"
+}
+
+// remoteDoubt reads the store first when an acquire or a release had an unknown outcome.
+func remoteDoubt(now time.Time, v *state.View) Verdict {
+	if v.Lease.State != state.LeaseDoubt {
+		return pass("the leader key is ours for certain")
+	}
+	return act("is the leader key ours?", state.LoadCluster{})
+}
+
+// remoteSystemID writes /initialize where it is missing, before anybody bootstraps another cluster.
+func remoteSystemID(now time.Time, v *state.View) Verdict { return leaderSystemID(now, v) }
+
+// remoteConfig writes the dynamic configuration where it is missing.
+func remoteConfig(now time.Time, v *state.View) Verdict { return leaderConfig(now, v) }
+
+// remoteStartFailed leaves the leader key to others when the server cannot be started: its WAL may have diverged from the remote primary's.
+func remoteStartFailed(now time.Time, v *state.View) Verdict {
+	if v.Running() || v.Local.StartFailures < 3 {
+		return pass("the server runs, or was not tried three times")
+	}
+	return act("the server failed to start three times: releasing the leader key", Release(v, dcs.StateStartFailed))
+}
+
+// remoteRequest gives the leader key to the member that an operator wants to lead. No server has to stop for that.
+func remoteRequest(now time.Time, v *state.View) Verdict {
+	f := v.Store.Cluster.Failover
+	for _, check := range []func(time.Time, *state.View) Verdict{leaderRequestFailed, leaderRequestOdd, leaderRequestPoll} {
+		if d := check(now, v); d.matched {
+			return d
+		}
+	}
+	if !v.RequestDue(now, f) || v.Store.Urgent || !v.Standby() {
+		return pass("no switchover is due")
+	}
+	good, why := goodCandidate(now, v, f)
+	if good == "" {
+		return act("no good candidate answers: clearing the request: "+why, state.ClearFailover{Version: f.Version, Why: "no good candidates: " + why})
+	}
+	return act("switchover: releasing the leader key for "+good, Release(v, dcs.StateRunning))
+}
+
+// remoteDemote makes a primary a standby of the remote one, when the configuration makes its cluster a standby cluster. What it has to archive is archived
+// before it follows.
+func remoteDemote(now time.Time, v *state.View) Verdict {
+	if !v.Primary() {
+		return pass("the server is not a primary")
+	}
+	stop := postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast, Checkpoint: true}
+	stop.ArchiveEnd = v.ArchiveOnly()
+	return act("demoting to a standby cluster", state.RunTask{Task: orderly(now, v, stop), Why: state.WhyStandby})
+}
+
+// A standby cluster copies the primary of another cluster. Whoever holds its leader key streams from there, and the others from him.
+
+// onlyArchive is the restore_command of a standby cluster that names no server to stream from.
+func onlyArchive(v *state.View) string {
+	if v.Remote() != nil {
+		return ""
+	}
+	return v.Settings.Standby.RestoreCommand
+}
+
+// archiveForked says what to do about a server that has diverged from the archive, where there is no server to rewind from; "": it has not.
+// One that fails to start gives up the leader key, so this holds without a leader, too.
+func archiveForked(v *state.View) string {
+	if !v.Local.Obs.Forked || !v.Settings.StandbyCluster || v.Remote() != nil || v.Other() != nil {
+		return ""
+	}
+	return "it has diverged from the newest timeline in the archive, and gets no rows from it: " +
+		"set standby_cluster.host and port so that it is rewound, or rebuild this cluster from a backup"
+}
+
+// noFirstCopy says why no member can be the first one of a standby cluster; "": one can be.
+func noFirstCopy(v *state.View) string {
+	if !v.Settings.StandbyCluster || v.Remote() != nil || slices.ContainsFunc(v.Settings.Standby.Methods, needsNoLeader) {
+		return ""
+	}
+	return "the first copy of a standby cluster without a host comes from a backup, and standby_cluster.create_replica_methods names no method here that has no_leader: true"
+}
+
+// standbyConf are the settings of recovery that a standby cluster adds.
+func standbyConf(v *state.View, conf map[string]string) map[string]string {
+	s := &v.Settings.Standby
+	conf = maps.Clone(conf)
+	if conf == nil {
+		conf = map[string]string{}
+	}
+	for name, value := range map[string]string{"restore_command": s.RestoreCommand, "archive_cleanup_command": s.ArchiveCleanup} {
+		if value != "" {
+			conf[name] = value
+		}
+	}
+	if s.ApplyDelay != "" && v.Holds() {
+		conf["recovery_min_apply_delay"] = s.ApplyDelay
+	}
+	return conf
+}
+
+// standbyParameters are the parameters in a standby cluster. Settings of recovery among them replace recovery_conf as a whole, so those of
+// the standby cluster have to be there as well.
+func standbyParameters(v *state.View) map[string]string {
+	s := &v.Settings.Postgres
+	for _, name := range []string{"restore_command", "archive_cleanup_command", "recovery_min_apply_delay", "recovery_end_command"} {
+		if _, set := s.Parameters[name]; set {
+			return standbyConf(v, s.Parameters)
+		}
+	}
+	return s.Parameters
+}
+
+// rewindTask rewinds from the leader, or from the remote server of a standby cluster that has one. The WAL that a former primary has to
+// undo is in its own cluster's archive, not in that of standby_cluster.
+func rewindTask(v *state.View) postgres.Task {
+	t := postgres.Task{Kind: postgres.TaskRewind, Upstream: v.LeaderUpstream(), Lineage: v.Rejoin.Lineage}
+	if !v.Settings.StandbyCluster {
+		return t
+	}
+	t.Upstream = cmp.Or(v.Remote(), t.Upstream)
+	t.FromStandby = !t.Upstream.Primary
+	if s := v.Settings.Postgres.As(postgres.RoleReplica); v.Settings.Standby.RestoreCommand != "" {
+		t.OwnArchive = cmp.Or(s.Parameters["restore_command"], s.RecoveryConf["restore_command"])
+	}
+	return t
+}

@@ -1,0 +1,31 @@
+package rules
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tanist-ha/tanist/ha/internal/settings"
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/ha/synchronous"
+)
+
+// TestRefusalOfAStreamingCandidate: the hint must not send the operator after a stream that works.
+func TestRefusalOfAStreamingCandidate(t *testing.T) {
+	priority := settings.SyncSettings{Mode: synchronous.Priority}
+	replaced := stallScene(priority, "b", "c")
+	replaced.still = []string{"b"}
+	replaced.run(state.StallPatience + time.Second)
+	replaced.still = nil
+	replaced.run(time.Second)
+	for want, p := range map[string]*syncPrimary{
+		"has held up commits":   replaced,
+		"cannot tell it from B": stallScene(priority, "b", "B"),
+	} {
+		p.v.Peers = map[string]state.PeerView{"b": {At: p.now, Answer: state.PeerAnswer{Reachable: true, InRecovery: true}}}
+		got := p.v.CannotJoin(&p.v.Store.Cluster.Members[0], p.v.SyncWish().Active)
+		if !strings.Contains(got, want) {
+			t.Errorf("b %s, want: %s", got, want)
+		}
+	}
+}

@@ -1,0 +1,126 @@
+package rules
+
+import (
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// shutdownRules shut the agent down cleanly: the server is stopped, a leader's key goes to a standby that has all WAL (the handover rules
+// do that), and the member key says stopped.
+var shutdownRules = []Rule{
+	{"shutdown.leave", shutdownLeave},
+	{"shutdown.cancel", shutdownCancel},
+	{"shutdown.stop", shutdownStop},
+	{"shutdown.release", shutdownRelease},
+	{"shutdown.publish", shutdownPublish},
+	{"shutdown.watchdog", shutdownWatchdog},
+	{"shutdown.quit", shutdownQuit},
+}
+
+// shutdownLeave ends the agent of a cluster in maintenance mode, and leaves its server as it is.
+func shutdownLeave(now time.Time, v *state.View) Verdict {
+	t := v.Task
+	switch {
+	case !v.Paused():
+		return pass("the cluster is not in maintenance mode")
+	case t != nil && t.Cancelled == "":
+		return act("shutting down", state.CancelTask{Task: t.ID, Cause: "the agent ends"})
+	case t != nil:
+		return wait("shutting down: waiting for %s to end", t.Task.Kind)
+	case v.Local.Unswept && !v.Running() && (v.LastTask == nil || v.LastTask.At.Before(v.Shutdown)): // one attempt
+		return sweepCrashed()
+	case v.Fence.Armed || !v.Free(state.LaneFence) || !v.Free(state.LaneWatchdog):
+		return wait("shutting down: disarming the fence and the watchdog first")
+	}
+	return quit(v, "the agent has shut down, and has left the server as it is")
+}
+
+// shutdownCancel cancels a task that the shutdown makes pointless.
+func shutdownCancel(now time.Time, v *state.View) Verdict {
+	t := v.Task
+	switch {
+	case t == nil:
+		return pass("no task runs")
+	case v.Finishing():
+		return finish(now, v)
+	case t.Task.Kind == postgres.TaskStop && t.Text != "":
+		return wait("shutting down: stopping the server: %s", t.Text)
+	case t.Task.Kind == postgres.TaskStop:
+		return wait("shutting down: stopping the server")
+	case v.Lease.State == state.LeaseHeld && (t.Task.AsPrimary || t.Task.Kind == postgres.TaskPromote):
+		return wait("shutting down: waiting for the primary to run, to stop it cleanly and lose nothing (%s)", t.Task.Kind)
+	case t.Cancelled == "":
+		return act("shutting down", state.CancelTask{Task: t.ID, Cause: "the agent ends"})
+	}
+	return wait("shutting down: waiting for %s to end", t.Task.Kind)
+}
+
+// shutdownStop stops the server.
+func shutdownStop(now time.Time, v *state.View) Verdict {
+	if !v.Local.Known || observedBeforeTask(v) {
+		return wait("shutting down: checking whether the server runs")
+	}
+	if !v.Running() {
+		return pass("the server is down")
+	}
+	if until, yes := stepsDown(now, v); yes && v.Store.Problem == "" {
+		return wait("shutting down: waiting until the leader no longer needs this synchronous standby").until(until)
+	}
+	return act("shutting down: stopping the server", state.RunTask{Task: handOverStop(now, v, "", false), Why: state.WhyShutdown})
+}
+
+// shutdownRelease gives up a leader key that is still ours although the server is down.
+func shutdownRelease(now time.Time, v *state.View) Verdict {
+	switch {
+	case v.Lease.State == state.LeaseNone || v.Lease.State == state.LeaseLost || v.Lease.State == state.LeasePromised:
+		return pass("we do not hold the leader key")
+	case v.Store.Problem != "" && !v.Before(now, v.Shutdown.Add(v.Settings.RetryTimeout)):
+		return pass("DCS is not accessible: the leader key is left to expire")
+	case v.Lease.State == state.LeaseDoubt:
+		return act("is the leader key still ours?", state.LoadCluster{})
+	}
+	return act("shutting down: releasing the leader key", Release(v, dcs.StateStopped))
+}
+
+// shutdownPublish says in the member key that the server is stopped.
+func shutdownPublish(now time.Time, v *state.View) Verdict {
+	switch {
+	case v.Session.ID == "" || v.Store.Problem != "":
+		return pass("DCS is not accessible")
+	case !v.Free(state.LaneStore):
+		return wait("shutting down: updating the store")
+	case awaitsHeir(now, v):
+		return wait("shutting down: waiting for %s to take over", v.Store.Member.TanistHeir)
+	case v.Store.Member.State == dcs.StateStopped:
+		return pass("the member key already says stopped")
+	}
+	return act("publishing the state stopped in the member key", state.Publish{Member: MemberAs(v, dcs.StateStopped)})
+}
+
+// shutdownWatchdog waits for the last answer of the watchdog, and for its stop, so that it does not reset the machine after a clean
+// shutdown of the agent.
+func shutdownWatchdog(now time.Time, v *state.View) Verdict {
+	w := &v.Watchdog
+	switch {
+	case !v.Free(state.LaneWatchdog):
+		return wait("shutting down: waiting for the watchdog")
+	case !w.State.Running || w.State.Endless || !w.StopFailed.IsZero() || watchdogNeeded(now, v) != "":
+		return pass("the watchdog is stopped, must stay on, or failed to stop")
+	}
+	return act("shutting down: stopping the watchdog", state.DisarmWatchdog{})
+}
+
+// shutdownQuit ends the node. A request to a store that does not answer is given up: nothing depends on it any more.
+func shutdownQuit(now time.Time, v *state.View) Verdict {
+	return quit(v, "the agent has shut down cleanly")
+}
+
+func quit(v *state.View, why string) Verdict {
+	if f := &v.Lanes[state.LaneStore]; f.ID != 0 && !f.Given {
+		return act(why, state.GiveUpRequest{Request: f.ID, Cause: "the agent ends"}, state.Quit{})
+	}
+	return act(why, state.Quit{})
+}

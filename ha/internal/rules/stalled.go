@@ -1,0 +1,62 @@
+package rules
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// A standby without a stream need not be stuck. It may replay what it has, wait out
+// recovery_min_apply_delay, or read the archive; PostgreSQL starts no receiver meanwhile. It is
+// stalled only if its startup process asks for more WAL and gets none.
+
+// awaitsWAL reports whether the standby has replayed all that it has, and asks for more.
+func awaitsWAL(v *state.View) bool { return v.Standby() && v.Local.Obs.SQL.AwaitsWAL }
+
+// Delayed reports whether the standby has WAL to replay, and a recovery_min_apply_delay that holds
+// it back. After a start it does not stream until it has replayed that.
+func Delayed(v *state.View) bool {
+	if !v.Standby() || awaitsWAL(v) {
+		return false
+	}
+	const name = "recovery_min_apply_delay"
+	s, ofLeader := v.Settings.Postgres.As(postgres.RoleReplica), ""
+	if v.LeadsStandbys() {
+		s, ofLeader = v.Settings.Postgres.As(postgres.RoleStandbyLeader), v.Settings.Standby.ApplyDelay
+	}
+	delay, _ := postgres.ParseInt(cmp.Or(ofLeader, s.Parameters[name], s.RecoveryConf[name]), "ms")
+	return delay > 0
+}
+
+// stalledForLong reports whether the standby has got no WAL for a while. Time in which the leader
+// did not answer does not count.
+func stalledForLong(now time.Time, v *state.View) bool {
+	since := v.Local.Stalled
+	if since.IsZero() || !v.Standby() {
+		return false
+	}
+	if v.Rejoin.Answers.After(since) {
+		since = v.Rejoin.Answers
+	}
+	return !v.Before(now, since.Add(max(3*v.Settings.LoopWait, 5*notStreamingPatience)))
+}
+
+// leaderIsSource reports whether the leader has answered as a primary of our own cluster, so that a
+// new copy can be expected to succeed.
+func leaderIsSource(v *state.View) bool {
+	l := v.Rejoin.Lineage
+	return l != nil && !l.InRecovery && l.SystemID == v.LocalSystemID()
+}
+
+// onLeadersTimeline reports whether the standby is on the timeline of Rejoin.Lineage, and aims at no
+// other. A restart would not change where it looks for WAL.
+func onLeadersTimeline(v *state.View) bool {
+	o, leader := &v.Local.Obs, v.Rejoin.Lineage.Timeline
+	return o.SQL.Timeline == leader && (o.Target == nil || o.Target.Timeline == leader)
+}
+
+func stallAdvice(v *state.View) string {
+	return "; if PostgreSQL's log shows no other cause, run: " + reinit(v)
+}

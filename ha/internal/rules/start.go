@@ -1,0 +1,205 @@
+package rules
+
+import (
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// startRules hold a node back until it knows enough to act, and forever where acting would be wrong.
+var startRules = []Rule{
+	{"start.unobserved", startUnobserved},
+	{"start.store-unknown", startStoreUnknown},
+	{"start.name-taken", startNameTaken},
+	{"start.slot-taken", startSlotTaken},
+	{"start.other-cluster", startOtherCluster},
+	{"start.data-unusable", startDataUnusable},
+	{"start.take-over", startTakeOver},
+	{"start.dismiss", startDismiss},
+	{"start.stopped-outside", startStoppedOutside},
+	{"start.read-only", startReadOnly},
+}
+
+// startUnobserved waits for the first observation of the server, and until the settings are applied.
+func startUnobserved(now time.Time, v *state.View) Verdict {
+	switch {
+	case !v.Local.Known:
+		return wait("looking at the data directory")
+	case v.Configured.Done == 0:
+		return wait("configuring the server: %s", v.Configured.Problem)
+	case observedBeforeTask(v):
+		return wait("%s has ended: checking the result", v.LastTask.Task.Kind)
+	}
+	return pass("the server was observed")
+}
+
+// startStoreUnknown waits for the first read of the store; a server that runs as a standby continues, one that is down stays down.
+func startStoreUnknown(now time.Time, v *state.View) Verdict {
+	switch {
+	case v.Store.Known:
+		return pass("the store was read")
+	case v.Store.Problem != "":
+		return wait("DCS is not accessible, trying again: %s", v.Store.Problem)
+	}
+	return wait("reading the store")
+}
+
+// startNameTaken refuses to run when another agent answers under our name: two agents with the same name would share a member key. A server
+// that is found writable here is stopped first: nobody would guard it (safety 5.6).
+func startNameTaken(now time.Time, v *state.View) Verdict {
+	m := state.FindMember(&v.Store.Cluster, v.Self.Name)
+	switch {
+	case v.NameChecked():
+		return pass("nobody else answers under our name")
+	case v.Peers[v.Self.Name].Asking != 0:
+		return wait("asking %s whether another agent uses the name %s", m.Data.APIURL, v.Self.Name)
+	case v.Peers[v.Self.Name].At.IsZero():
+		return act("a member with our name exists: is it alive?", state.PollPeer{Member: *m})
+	case v.MayWrite():
+		return demote(v, now, stopBy(now, v), "another agent runs as "+v.Self.Name+"; stopping the writable PostgreSQL found here")
+	case v.Task != nil:
+		return wait("the name is taken; %s must end first", v.Task.Task.Kind)
+	}
+	return act("the name is taken", state.Quit{Problem: "Can't start; there is already a node named '" + v.Self.Name +
+		"' running at " + m.Data.APIURL + "; give this one another name, or stop that one"})
+}
+
+// startSlotTaken refuses a new member whose replication slot would have the same name as another member's, as with db-2 and db_2: only one
+// of them could stream.
+func startSlotTaken(now time.Time, v *state.View) Verdict {
+	m := slotTaken(v)
+	if m == nil {
+		return pass("no other member has a prior claim to our replication slot")
+	}
+	return act("the name of the replication slot is taken", state.Quit{Problem: "the replication slot of '" + v.Self.Name + "' would be " + postgres.SlotName(v.Self.Name) +
+		", which is that of the member '" + m.Name + "'; give this one another name (uppercase letters count as lowercase, dots and dashes as _, and a slot's name is cut to 63 letters)"})
+}
+
+// slotTaken is the member whose replication slot we would use if we joined. Of two that are new at the same time, the first by name stays. Whoever
+// has data may be needed and is let in; notices tell of the two.
+func slotTaken(v *state.View) *dcs.Member {
+	if !v.Settings.Postgres.UseSlots || !v.NoData() || v.Task != nil || v.Initialize.Mine != nil {
+		return nil
+	}
+	for i := range v.Store.Cluster.Members {
+		m := &v.Store.Cluster.Members[i]
+		second := v.Session.ID == "" || (m.Data.XLogLocation == 0 && m.Name < v.Self.Name)
+		if m.Name != v.Self.Name && second && postgres.SlotName(m.Name) == postgres.SlotName(v.Self.Name) {
+			return m
+		}
+	}
+	return nil
+}
+
+// startOtherCluster ends a node whose data directory belongs to another cluster, and leaves the server as it is. If this node bootstrapped
+// it but another node was faster, it was never opened and is moved aside.
+func startOtherCluster(now time.Time, v *state.View) Verdict {
+	mine, theirs := v.LocalSystemID(), v.SystemID()
+	switch {
+	case mine == "" || theirs == "" || !v.HasData():
+		return pass("nothing to compare")
+	case mine == theirs:
+		return pass("the data directory belongs to this cluster")
+	case v.StoreChanged() && v.Holds():
+		return pass("the store that answers is not the one that knows us as leader")
+	case v.StoreChanged() && v.Changed.Founded && v.Task == nil:
+		return wait("%s, and it holds another cluster: %s, not %s; waiting for ours", v.Changed.Why, theirs, mine)
+	case v.Task != nil:
+		return pass("the data directory belongs to another cluster; a task runs on it")
+	case (v.Initialize.Mine != nil || v.Initialize.Founded) && !v.Initialize.Opened:
+		return pass("the data directory was made here, and another cluster was bootstrapped meanwhile")
+	case v.Closed() && v.Running():
+		return act("another cluster was bootstrapped, this one was never opened: stopping the server",
+			state.RunTask{Task: postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate}, Why: state.WhyFound})
+	case v.Closed():
+		return act("another cluster was bootstrapped, this one was never opened: moving it aside",
+			state.RunTask{Task: postgres.Task{Kind: postgres.TaskWipe, Rename: true}, Why: state.WhyFound})
+	}
+	return act("system ID mismatch", state.Quit{Problem: "system ID mismatch, node " + v.Self.Name + " belongs to a different cluster: " + theirs + " != " + mine +
+		"; the data directory is untouched: move it elsewhere to reinitialize this node. If all of " + v.Self.Scope +
+		" was restored or bootstrapped again: stop its members, and delete the keys of the old cluster from the store, or choose another scope"})
+}
+
+// startDataUnusable waits for the operator when the data directory is not PostgreSQL's, of another version or owner, or does not answer.
+func startDataUnusable(now time.Time, v *state.View) Verdict {
+	o := &v.Local.Obs
+	if o.DataDir != postgres.DataDirForeign && o.DataDir != postgres.DataDirUnreadable {
+		return pass("the data directory can be used")
+	}
+	if v.Self.Fenced && v.Fence.Armed { // it knows whether the server is down, where we see nothing
+		return wait("the data directory cannot be used, and the fence is not disarmed yet: %s", o.Problem)
+	}
+	if v.Lease.State == state.LeaseHeld && !v.Running() {
+		return act("the data directory cannot be used: releasing the leader key", Release(v, dcs.StateStopped))
+	}
+	return wait("the data directory cannot be used: %s", o.Problem)
+}
+
+// startTakeOver re-binds the leader key that an earlier run of this agent left, so that a crash of the agent alone costs nothing. A name
+// is no proof: the old session must also be on our member key with our own addresses, nobody else may answer under our name, and the
+// data directory must be the cluster's (safety 1.6). Otherwise the key is left to expire.
+func startTakeOver(now time.Time, v *state.View) Verdict {
+	switch {
+	case v.TookOver || v.Holds():
+		return pass("the takeover was already tried")
+	case v.StoreChanged():
+		return pass("the store was wiped, restored or replaced: what it says of us may come from a backup")
+	case !v.OwnOldKey():
+		return pass("no leader key of an earlier run of ours")
+	case !v.HasData() || v.SystemID() == "" || v.SystemID() != v.LocalSystemID():
+		return pass("the data directory is not the cluster's")
+	case v.Session.ID == "":
+		return wait("the leader key of our earlier run is there; opening a session for it")
+	}
+	return act("taking over the leader key of our earlier run",
+		state.AcquireKey{Request: dcs.Acquire{Expect: expect(v), Takeover: v.Store.Cluster.Leader, Member: Member(v)}})
+}
+
+// startDismiss waits until the fence is disarmed before anything is done to a server that is down. The fence kills the leftover processes
+// of a dead postmaster, and has to be armed again for the next one.
+func startDismiss(now time.Time, v *state.View) Verdict {
+	f := &v.Fence
+	switch {
+	case !v.Self.Fenced || v.Running() || v.Task != nil:
+		return pass("a server runs, or nothing guards it")
+	case !f.Armed && (v.Holds() || v.Free(state.LaneFence)):
+		return pass("the fence is not armed")
+	case f.Armed && f.Order.Postmaster == nil && v.Holds() && !f.Dismissed:
+		return pass("the fence is armed for the server that is about to be started")
+	case f.Problem != "":
+		return wait("the server is down, and the fence cannot be disarmed: %s", f.Problem)
+	}
+	return wait("the server is down: killing its leftover processes and disarming the fence")
+}
+
+// outsidePatience is how long somebody who has shut the server down gets to start it again.
+const outsidePatience = 2 * time.Second
+
+// startStoppedOutside waits for a moment after somebody else has shut the server down: pg_ctl restart
+// starts it again, and a second start would collide with that. The new server is adopted.
+func startStoppedOutside(now time.Time, v *state.View) Verdict {
+	end := v.Local.Halted.Add(outsidePatience)
+	if v.Local.Halted.IsZero() || v.Running() || v.Task != nil || !v.Before(now, end) {
+		return pass("nobody else has just shut the server down")
+	}
+	const why = "the server was shut down outside the agent: waiting a moment for it to be started again"
+	return watch(now, v, state.Retry, why).until(end)
+}
+
+// startReadOnly starts the server of a leader that has lost the store as a standby without an
+// upstream, so that reads continue. That needs no authority; only the promotion waits for a renewal.
+func startReadOnly(now time.Time, v *state.View) Verdict {
+	switch {
+	case v.Running() || v.Task != nil || !v.HasData():
+		return pass("the server runs, or cannot be started now")
+	case v.Settings.StandbyCluster || MemberPaused(v):
+		return pass("this is a standby cluster, or this member is paused")
+	case !lostStore(now, v):
+		return pass("we did not lead last, or may still get an answer from the store")
+	}
+	start := standbyStart(v, state.WhyCrash)
+	start.Task.Upstream, start.Task.Closed = nil, crashedAhead(v)
+	return act("demoted self because DCS is not accessible and I was a leader: starting as a secondary", start)
+}

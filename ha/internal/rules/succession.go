@@ -1,0 +1,95 @@
+package rules
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// Succeeds is what there is to tell when this node asks for the leader key.
+func Succeeds(now time.Time, v *state.View, rule state.RuleID) state.Succession {
+	s := state.Succession{Rule: rule, Former: v.Vacancy.LastName, Asked: now}
+	s.Cause, s.Silent = WhyVacant(now, v)
+	if sql := v.Local.Obs.SQL; sql != nil && !sql.LowerBound && v.SystemID() != "" {
+		s.LeftBehind = max(lag(v), 0)
+	}
+	if !v.Vacancy.Since.IsZero() {
+		s.Vacant = now.Sub(v.Vacancy.Since)
+	}
+	return s
+}
+
+// WhyVacant says why nobody leads, as far as that was told. silent is true where the last leader has said nothing.
+func WhyVacant(now time.Time, v *state.View) (why string, silent bool) {
+	last, m, f := v.Vacancy.LastName, v.Vacancy.Last, v.Store.Cluster.Failover
+	switch {
+	case v.SystemID() == "" || last == "" && len(v.Store.Cluster.History) == 0 && v.Initialize.Mine != nil:
+		return "the cluster was founded", false
+	case last == "":
+		return "nobody led when this node started", false
+	case v.RequestDue(now, f) && f.Leader != "":
+		return "a switchover from " + f.Leader + " was asked for", false
+	case v.RequestDue(now, f):
+		return "a failover to " + f.Candidate + " was asked for", false
+	case m != nil && m.Data.TanistCause != "":
+		return last + " has given the leader key up: " + m.Data.TanistCause, false
+	case v.Departed(last) != nil:
+		return last + " has given the leader key up: its agent was stopped", false
+	case StoreWasAway(v):
+		return fmt.Sprintf("DCS was not accessible for %v, and the leader key of %s has expired", v.Store.Outage.To.Sub(v.Store.Outage.From).Round(time.Second), last), false
+	case last == v.Self.Name:
+		return "the leader key was lost, and is ours again", false
+	}
+	return last + " let its leader key expire", true
+}
+
+// WhyReleased is why this node gives the leader key up: what has begun the hand-over, or what its last step says.
+func WhyReleased(v *state.View, step string) string {
+	h, problem := v.Handover, cmp.Or(v.Local.StartProblem, v.Local.Obs.Problem)
+	switch {
+	case h != nil && h.Why == state.WhyShutdown, !v.Shutdown.IsZero():
+		return "its agent was stopped"
+	case h != nil && h.Why == state.WhySwitchover:
+		return cmp.Or(h.Ailment, "a switchover was asked for")
+	case problem != "" && !strings.Contains(step, problem):
+		return step + ": " + problem
+	}
+	return step
+}
+
+// StoreWasAway reports whether the store had been away for long when it showed no leader key: nobody could keep one.
+func StoreWasAway(v *state.View) bool {
+	o, long := v.Store.Outage, v.Settings.TTL/2
+	return o.To.Sub(o.From) > long && v.Before(v.Vacancy.Since, o.To.Add(long))
+}
+
+// formerAsked reports whether an answer of the former leader is on its way, which belongs to the cause.
+func formerAsked(s *state.Succession, v *state.View) bool {
+	return s.Silent && v.Peers[s.Former].Asking != 0
+}
+
+// event is what this node tells the store once its server takes writes.
+func event(now time.Time, v *state.View) dcs.Event {
+	s, sql := &v.Succession, v.Local.Obs.SQL
+	cause := s.Cause
+	if p := v.Peers[s.Former]; s.Silent && !p.At.IsZero() && !p.AskedAt.Before(s.Asked.Add(-s.Vacant)) {
+		a := p.Answer
+		a.Says = cmp.Or(a.GaveUp, a.Says) // it may do something else by now
+		cause += ": " + a.Account()
+	}
+	if s.LeftBehind > 0 {
+		cause += fmt.Sprintf("; at least %d bytes of WAL were left behind", s.LeftBehind)
+	}
+	for _, kind := range []postgres.TaskKind{postgres.TaskPromote, postgres.TaskStart} { // the former leader's answer may have come later
+		if l := v.Last(kind); l != nil && l.At.After(s.Asked) {
+			now = l.At
+		}
+	}
+	return dcs.Event{At: now.UTC().Truncate(time.Millisecond), Leader: v.Self.Name, Former: s.Former, Timeline: uint32(sql.Timeline), Cause: cause, Rule: string(s.Rule),
+		Vacant: s.Vacant, Promoted: now.Sub(s.Asked)}
+}

@@ -1,0 +1,92 @@
+package rules
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/ha/synchronous"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// blockedPatience is how long a primary may lack the standbys that its commits need before that is
+// reported. Standbys need a moment to reconnect after a switchover or a restart.
+const blockedPatience = 5 * time.Second
+
+// CommitsBlocked says why commits hang; "": they do not.
+func CommitsBlocked(v *state.View) string {
+	if v.CommitsBlocked.IsZero() || !v.Primary() || v.Local.Sent.Sub(v.CommitsBlocked) < blockedPatience {
+		return ""
+	}
+	hint := "start a standby, or repair its link"
+	switch {
+	case !v.Settings.Sync.On():
+		hint += ", or change synchronous_standby_names"
+	case v.Settings.Sync.Strict:
+		hint += ", or let commits go on without one: tanistctl edit-config " + v.Self.Scope +
+			" -s synchronous_mode_strict=false"
+	}
+	return "commits wait, as too few synchronous standbys confirm them (hint: " + hint + ")"
+}
+
+// StandbyNotices name the members that a synchronous primary does not choose, where no tag says why.
+func StandbyNotices(v *state.View) (notices []string) {
+	if !v.Settings.Sync.On() || !v.Primary() || v.Local.Obs.SQL == nil {
+		return nil
+	}
+	for i := range v.Store.Cluster.Members {
+		name := v.Store.Cluster.Members[i].Name
+		switch problem := v.NameProblem(name); {
+		case name == v.Self.Name:
+		case problem != "":
+			notices = append(notices,
+				fmt.Sprintf("%s is never a synchronous standby: %s (hint: give it another name)", name, problem))
+		case connections(v, name) > 1:
+			notices = append(notices, name+" is not a synchronous standby: several replication connections use its name")
+		case !v.Standbys[name].Stalled.IsZero():
+			notices = append(notices, name+" stopped confirming WAL while commits waited: "+
+				"other standbys are preferred until it has kept up for "+state.StallProbation.String())
+		}
+	}
+	return notices
+}
+
+// connections is how many WAL senders the server would count under the name of a member.
+func connections(v *state.View, member string) (n int) {
+	for _, s := range v.Local.Obs.SQL.Senders {
+		if s.Flush != 0 && v.ShownAs(member, s.Application) {
+			n++
+		}
+	}
+	return n
+}
+
+// ChangesSync reports whether a leader changes its synchronous standbys, or /sync. That is logged.
+func ChangesSync(v *state.View, do []state.Action) bool {
+	return v.Holds() && slices.ContainsFunc(do, func(a state.Action) bool {
+		_, names := a.(state.SetSyncNames)
+		_, key := a.(state.WriteSync)
+		return names || key
+	})
+}
+
+// standbyLost marks a fall back to asynchronous commits that nobody has asked for. It is a warning.
+const standbyLost = " (hint: check the standbys and their links)"
+
+// fallBack ends the sentence of the step by which commits stop waiting in synchronous mode. The step
+// is expected after a promotion, when strict mode ends, and when a standby has asked to be released.
+func fallBack(v *state.View) string {
+	const effect = ": commits are asynchronous until one streams"
+	promotion := v.Last(postgres.TaskPromote)
+	expected := promotion != nil && v.Local.Sent.Sub(promotion.At) < blockedPatience
+	names, _ := postgres.ParseSyncNames(v.Sync.Value) // the server has taken it
+	for _, name := range memberNames(v, names, nil).Names {
+		m := state.FindMember(&v.Store.Cluster, name)
+		expected = expected || name == synchronous.Nobody || m != nil && state.Member(&v.Settings.Sync, m).Never
+	}
+	if expected {
+		return effect
+	}
+	return effect + standbyLost
+}

@@ -1,0 +1,88 @@
+package rules
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tanist-ha/tanist/ha/internal/settings"
+	"github.com/tanist-ha/tanist/ha/synchronous"
+)
+
+func TestBlockedCommitsAreReported(t *testing.T) {
+	strict := settings.SyncSettings{Mode: synchronous.Priority, Strict: true}
+	for name, tt := range map[string]struct {
+		settings settings.SyncSettings
+		fault    func(*syncPrimary)
+	}{
+		"strict, the standby is gone": {strict, func(p *syncPrimary) { p.disconnect("b") }},
+		"the only standby stalls": {
+			settings.SyncSettings{Mode: synchronous.Quorum},
+			func(p *syncPrimary) { p.still = []string{"b"} },
+		},
+		"the user's own list": {settings.SyncSettings{}, func(p *syncPrimary) {
+			p.names, p.writes = "b", true
+			p.v.Settings.Postgres.Parameters = map[string]string{"synchronous_standby_names": "b"}
+			p.disconnect("b")
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := newSyncPrimary(tt.settings, "b")
+			reported := func(want bool) {
+				t.Helper()
+				for _, text := range []string{Member(&p.v).TanistAils, strings.Join(Notices(p.now, &p.v), "\n")} {
+					if strings.Contains(text, "commits wait") != want {
+						t.Fatalf("want a report: %t; got %q", want, text)
+					}
+				}
+			}
+			p.run(time.Second)
+			tt.fault(p)
+			p.run(blockedPatience / 2)
+			reported(false)
+			p.run(blockedPatience)
+			reported(true)
+			p.disconnect("b")
+			p.connect("b")
+			p.still = nil
+			p.run(time.Second)
+			reported(false)
+		})
+	}
+}
+
+// TestFallBackIsLogged: it is a warning, unless the standby has asked to be released.
+func TestFallBackIsLogged(t *testing.T) {
+	for _, asked := range []bool{false, true} {
+		p := newSyncPrimary(settings.SyncSettings{Mode: synchronous.Priority}, "b")
+		p.run(time.Second)
+		if !slices.ContainsFunc(p.steps, func(r Reason) bool { return strings.HasSuffix(r.Text, "wait for 1 of b") }) {
+			t.Errorf("the new synchronous standby is not logged: %v", p.steps)
+		}
+		p.v.Store.Cluster.Members[0].Data.Tags = map[string]any{"nosync": asked}
+		p.disconnect("b")
+		p.run(time.Second)
+		last := p.steps[len(p.steps)-1]
+		if !strings.Contains(last.Text, "commits are asynchronous") || Trouble(&p.v, last) == asked {
+			t.Errorf("asked %t: logged %q, as a warning: %t", asked, last.Text, Trouble(&p.v, last))
+		}
+	}
+}
+
+func TestStrictModeWarnsOnce(t *testing.T) {
+	const warning = "WARN No active replication connections from Patroni members and synchronous_mode_strict is requested"
+	p, lines, log := newSyncPrimary(settings.SyncSettings{Mode: synchronous.Priority, Strict: true}, "b"), PatroniLog{}, ""
+	for second := range 20 {
+		if second == 2 {
+			p.disconnect("b")
+		}
+		p.run(time.Second)
+		for _, line := range lines.Next(&p.v, nil) {
+			log += line.Level.String() + " " + line.Text + "\n"
+		}
+	}
+	if strings.Count(log, warning) != 1 {
+		t.Errorf("logged:\n%s", log)
+	}
+}

@@ -1,0 +1,136 @@
+package rules
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha/internal/settings"
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/ha/synchronous"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// syncPrimary plays the server of the leader a, and carries out the steps of the planner on it.
+type syncPrimary struct {
+	v       state.View
+	now     time.Time
+	end     postgres.LSN
+	names   string
+	senders []postgres.Sender
+	still   []string // the flush position of these senders does not move
+	busy    []string // these senders are never idle
+	version int
+	writes  bool // clients commit, so that some commit waits in each observation
+	steps   []Reason
+}
+
+// newSyncPrimary has a streaming standby for each of the members.
+func newSyncPrimary(sync settings.SyncSettings, members ...string) *syncPrimary {
+	p := &syncPrimary{now: time.Unix(1000, 0), end: 1000, version: 150000}
+	p.v.Self.Name, p.v.Settings = "a", settings.DefaultSettings()
+	p.v.Settings.Sync, p.v.Lease.State, p.v.Store.Known = sync, state.LeaseHeld, true
+	for _, name := range members {
+		m := dcs.Member{Name: name, Data: dcs.MemberData{State: dcs.StateRunning}}
+		p.v.Store.Cluster.Members = append(p.v.Store.Cluster.Members, m)
+		p.connect(name)
+	}
+	return p
+}
+
+func (p *syncPrimary) connect(name string) {
+	name = state.AsShown(postgres.ApplicationName(name, p.version))
+	p.senders = append(p.senders, postgres.Sender{Application: name, State: "streaming", Flush: p.end})
+}
+
+func (p *syncPrimary) disconnect(name string) {
+	p.senders = slices.DeleteFunc(p.senders, func(s postgres.Sender) bool { return s.Application == name })
+}
+
+// facts writes some WAL, and reports what the server shows then.
+func (p *syncPrimary) facts() *postgres.SQLFacts {
+	p.end += 100
+	f := &postgres.SQLFacts{Flush: p.end, SynchronousStandbyNames: p.names, SyncSettled: true, ServerVersion: p.version}
+	names, _ := postgres.ParseSyncNames(p.names)
+	listed := synchronous.NamesOf(state.ShownNames(names).Names...)
+	for i := range p.senders {
+		s := &p.senders[i]
+		if s.Flush != 0 && !slices.Contains(p.still, s.Application) {
+			s.Flush = p.end
+		}
+		s.SyncPriority, s.SyncState = 0, "async"
+		if s.Flush != 0 && (listed.Has("*") || listed.Has(s.Application)) {
+			s.SyncPriority, s.SyncState = 1, "sync"
+			f.SyncSettled = f.SyncSettled && !slices.Contains(p.busy, s.Application)
+		}
+	}
+	f.Senders, f.CommitsWait = slices.Clone(p.senders), p.writes && p.names != ""
+	return f
+}
+
+// run observes the server ten times a second, and takes a step each time.
+func (p *syncPrimary) run(d time.Duration) {
+	for end := p.now.Add(d); p.now.Before(end); {
+		p.now = p.now.Add(100 * time.Millisecond)
+		seen := postgres.Observation{Postmaster: &postgres.Postmaster{PID: 1}, SQL: p.facts()}
+		p.v = state.Fold(p.now, p.v, state.Observed{Sent: p.now, Observation: seen})
+		d := syncStep(&p.v, synchronous.Next(syncState(&p.v), p.v.SyncWish()))
+		if ChangesSync(&p.v, d.Do) {
+			p.steps = append(p.steps, Reason{Rule: "sync.keep", Text: d.Text})
+		}
+		for _, a := range d.Do {
+			switch a := a.(type) {
+			case state.WriteSync:
+				p.v.Store.Cluster.Sync = a.Sync
+			case state.SetSyncNames:
+				p.v.Apply(p.now, state.Begun{ID: 0, Sent: p.now, Action: a})
+				p.names = a.Value
+			}
+		}
+		p.v.Configured.Done = p.v.Configured.Version
+	}
+}
+
+// want checks synchronous_standby_names and the voters of /sync.
+func (p *syncPrimary) want(t *testing.T, names, voters string) {
+	t.Helper()
+	if got := synchronous.KeyOf(p.v.Store.Cluster.Sync).Voters.String(); p.names != names || got != voters {
+		t.Fatalf("names %q and voters %q, want %q and %q", p.names, got, names, voters)
+	}
+}
+
+// TestSyncReplacesAnyValue starts synchronous mode beside a busy consumer that confirms nothing and
+// a base backup, whatever synchronous_standby_names was before.
+func TestSyncReplacesAnyValue(t *testing.T) {
+	for _, before := range []string{"", "*", "ANY 2 (*)", "cdc", "b, cdc", "2 (b, b)", "backup", "gone"} {
+		t.Run(before, func(t *testing.T) {
+			p := newSyncPrimary(settings.SyncSettings{Mode: synchronous.Priority}, "b")
+			p.connect("cdc")
+			p.senders = append(p.senders, postgres.Sender{Application: "backup", State: "backup"})
+			p.names, p.still, p.busy = before, []string{"cdc"}, []string{"cdc"}
+			p.run(time.Second)
+			p.want(t, "b", "b")
+			p.disconnect("b")
+			p.run(time.Second)
+			p.want(t, "", "")
+		})
+	}
+}
+
+// TestStrictModeTakesNoOtherClient: a consumer that an earlier value names is not a standby.
+func TestStrictModeTakesNoOtherClient(t *testing.T) {
+	p := newSyncPrimary(settings.SyncSettings{Mode: synchronous.Priority, Strict: true})
+	p.connect("cdc")
+	p.names = "cdc"
+	p.run(time.Second)
+	p.want(t, synchronous.Nobody, "")
+}
+
+// TestSyncRepairsAnyStandby: the agent finds a value under which /sync promises too much.
+func TestSyncRepairsAnyStandby(t *testing.T) {
+	p := newSyncPrimary(settings.SyncSettings{Mode: synchronous.Priority}, "b")
+	p.names, p.v.Store.Cluster.Sync = "*", &dcs.Sync{Leader: "a", Standby: "b"}
+	p.run(time.Second)
+	p.want(t, "b", "b")
+}

@@ -1,0 +1,122 @@
+package rules
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tanist-ha/tanist/ha/internal/settings"
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/ha/synchronous"
+)
+
+// stallScene is a primary under load whose standbys are preferred in the order b, c, d.
+func stallScene(settings settings.SyncSettings, members ...string) *syncPrimary {
+	p := newSyncPrimary(settings, members...)
+	for i := range p.v.Store.Cluster.Members {
+		p.v.Store.Cluster.Members[i].Data.Tags = map[string]any{"sync_priority": float64(9 - i)}
+	}
+	p.writes = true
+	p.run(time.Second)
+	return p
+}
+
+func TestStalledStandbyIsReplaced(t *testing.T) {
+	priority, quorum := synchronous.Priority, synchronous.Quorum
+	for name, tt := range map[string]struct {
+		settings               settings.SyncSettings
+		members, still         string
+		names, voters, noticed string
+	}{
+		"one of two":          {settings.SyncSettings{Mode: priority}, "b c", "b", "c", "c", "b"},
+		"strict":              {settings.SyncSettings{Mode: priority, Strict: true}, "b c", "b", "c", "c", "b"},
+		"two of three":        {settings.SyncSettings{Mode: priority, Count: 2}, "b c d", "b", "2 (c,d)", "c,d", "b"},
+		"the next one, too":   {settings.SyncSettings{Mode: priority}, "b c d", "b c", "d", "d", "b"},
+		"a quorum of all":     {settings.SyncSettings{Mode: quorum, Count: 2}, "b c", "b", "ANY 1 (c)", "c", "b"},
+		"a quorum without it": {settings.SyncSettings{Mode: quorum}, "b c", "b", "ANY 1 (b,c)", "b,c", ""},
+		"the only one":        {settings.SyncSettings{Mode: priority}, "b", "b", "b", "b", ""},
+		"all":                 {settings.SyncSettings{Mode: priority}, "b c", "b c", "b", "b", ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := stallScene(tt.settings, strings.Fields(tt.members)...)
+			p.still = strings.Fields(tt.still)
+			p.run(state.StallPatience + time.Second)
+			p.want(t, tt.names, tt.voters)
+			if got, _, _ := strings.Cut(Member(&p.v).TanistStandbys, " "); got != tt.noticed {
+				t.Errorf("the member key says %q", Member(&p.v).TanistStandbys)
+			}
+			p.run(time.Minute)
+			p.want(t, tt.names, tt.voters)
+		})
+	}
+}
+
+func TestStandbyIsNotReplacedWithoutCause(t *testing.T) {
+	for name, happen := range map[string]func(*syncPrimary){
+		"no commit waits": func(p *syncPrimary) { p.writes, p.still = false, []string{"b"} },
+		"the other is cut off a moment later": func(p *syncPrimary) {
+			p.still = []string{"b"}
+			p.run(time.Second)
+			p.still = []string{"b", "c"}
+		},
+		"the other may not be synchronous": func(p *syncPrimary) {
+			p.still, p.v.Store.Cluster.Members[1].Data.Tags["nosync"] = []string{"b"}, true
+		},
+		"it is slow": func(p *syncPrimary) {
+			p.still = []string{"b"}
+			for range 10 {
+				p.run(state.StallPatience / 2)
+				p.senders[0].Flush++
+			}
+			p.still = nil
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := stallScene(settings.SyncSettings{Mode: synchronous.Priority}, "b", "c")
+			happen(p)
+			p.run(2 * state.StallPatience)
+			p.want(t, "b", "b")
+		})
+	}
+}
+
+// TestFlappingLink: the preferred standby returns only after its link has worked for a while, or
+// when it is the last one.
+func TestFlappingLink(t *testing.T) {
+	p := stallScene(settings.SyncSettings{Mode: synchronous.Priority}, "b", "c")
+	for range 4 {
+		p.still = []string{"b"}
+		p.run(2 * state.StallPatience)
+		p.still = nil
+		p.run(state.StallProbation / 2)
+		p.want(t, "c", "c")
+	}
+	p.run(state.StallProbation)
+	p.want(t, "b", "b")
+
+	p.still = []string{"b"}
+	p.run(2 * state.StallPatience)
+	p.still = nil
+	p.disconnect("c")
+	p.run(time.Second)
+	p.want(t, "b", "b")
+}
+
+// TestStallBeforeTheListIsInForce: a new agent does not wait for the stalled standby to confirm the list.
+func TestStallBeforeTheListIsInForce(t *testing.T) {
+	p := stallScene(settings.SyncSettings{Mode: synchronous.Priority}, "b", "c")
+	p.still, p.v.Sync, p.v.Standbys = []string{"b"}, state.SyncView{}, nil
+	p.run(state.StallPatience + time.Second)
+	p.want(t, "c", "c")
+}
+
+// TestSecondStallDuringProbation: the standby that was replaced is back, and its successor stalls.
+func TestSecondStallDuringProbation(t *testing.T) {
+	p := stallScene(settings.SyncSettings{Mode: synchronous.Priority}, "b", "c")
+	p.still = []string{"b"}
+	p.run(2 * state.StallPatience)
+	p.want(t, "c", "c")
+	p.still = []string{"c"}
+	p.run(2 * state.StallPatience)
+	p.want(t, "b", "b")
+}

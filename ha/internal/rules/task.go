@@ -1,0 +1,125 @@
+package rules
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// taskRules are consulted while work on the server is in progress.
+var taskRules = []Rule{
+	{"task.pointless", taskPointless},
+	{"task.old-leader", taskOldLeader},
+	{"task.incomplete", taskIncomplete},
+	{"task.running", taskRunning},
+}
+
+// taskPointless cancels work that has lost its purpose: a clone or rewind whose source has gone while somebody else leads, and a start as
+// primary that takes longer than primary_start_timeout while somebody else could lead.
+func taskPointless(now time.Time, v *state.View) Verdict {
+	t := v.Task
+	switch {
+	case t.Cancelled != "":
+		return pass("the task is ending")
+	case t.Task.Kind == postgres.TaskArchive && v.Vacant():
+		return act("there is no leader, and this node may be needed: archiving waits", state.CancelTask{Task: t.ID, Cause: "nobody leads"})
+	case t.Task.Kind == postgres.TaskArchive && !v.Before(now, t.Since.Add(archivePatience)):
+		return act(state.ArchiveTooSlow+": this member rejoins without archiving it", state.CancelTask{Task: t.ID, Cause: state.ArchiveTooSlow})
+	case t.Task.Kind == postgres.TaskClone || t.Task.Kind == postgres.TaskRewind:
+		if up, l := t.Task.Upstream, v.Other(); up != nil && l != nil && l.Name != up.Name && up.Name != state.RemoteName && state.FindMember(&v.Store.Cluster, up.Name) == nil {
+			return act("the source of the copy has gone: "+up.Name, state.CancelTask{Task: t.ID, Cause: "its source, " + up.Name + ", has gone"})
+		}
+	case t.Task.Kind == postgres.TaskStart && t.Task.AsPrimary && v.Holds() && !v.Before(now, t.Since.Add(startLimit(v))):
+		ask, _ := askCandidates(now, v)
+		switch {
+		case couldLead(now, v) != nil:
+			return act("the server takes longer to start than primary_start_timeout", state.CancelTask{Task: t.ID, Cause: state.StartTooSlow})
+		case len(ask) > 0:
+			return act("the server takes longer to start than primary_start_timeout: looking for a candidate", ask...)
+		}
+	}
+	return pass("the task is still needed")
+}
+
+// taskOldLeader cancels the start of a copy that was never consistent, has accepted no connections for a while, and was started under
+// another leader or none. If it lacks the end of its WAL, it waits forever for it, and its upstream cannot be changed in that state. A
+// server that was consistent once recovers by itself and is never interrupted, however long it takes. Nor is a start interrupted while
+// pg_control says nothing about it, for example while files are synced or the first WAL comes from an archive: it could not be compared
+// with the leader's WAL.
+func taskOldLeader(now time.Time, v *state.View) Verdict {
+	t := v.Task
+	switch end := t.Since.Add(v.Settings.LoopWait); {
+	case t.Cancelled != "" || !v.Local.Obs.NeverConsistent || !asksOldLeader(v):
+		return pass("no start of an incomplete copy under another leader")
+	case v.Before(now, end):
+		return wait("%s in progress; %s leads now", t.Task.Kind, v.Store.Cluster.Leader.Name)
+	}
+	return act("this copy was never consistent, and was started under another leader: restarting it",
+		state.CancelTask{Task: t.ID, Cause: v.Store.Cluster.Leader.Name + " leads now"})
+}
+
+// taskIncomplete is leader.incomplete for a start that this agent has begun.
+func taskIncomplete(now time.Time, v *state.View) Verdict { return leaderIncomplete(now, v) }
+
+// asksOldLeader reports whether a standby is being started whose upstream does not lead any more, or is nobody. Who leads again may have been rewound
+// meanwhile: unless it is on the timeline that the copy was made of, its log is compared anew.
+func asksOldLeader(v *state.View) bool {
+	t, u, l := v.Task, v.Upstream(), v.LeaderMember()
+	if t.Task.Kind != postgres.TaskStart || t.Task.AsPrimary || v.Other() == nil || u == nil || !v.LeaderReady() {
+		return false
+	}
+	if _, _, known := postgres.StandingOf(v.Local.Obs); !known {
+		return false // it would be started of nobody again, and cut again before it got on
+	}
+	if t.Task.Upstream == nil {
+		return true
+	}
+	c, from := v.Local.Obs.Control, t.Task.Upstream.Name
+	if from == u.Name || from == l.Name {
+		return t.Since.Before(v.Rejoin.Since) && c != nil && postgres.Timeline(l.Data.Timeline) != c.MinRecoveryTimeline
+	}
+	return true
+}
+
+// startLimit is how long a primary may take to start while others could lead. With primary_start_timeout 0 nobody could when it was begun:
+// it gets a fair chance.
+func startLimit(v *state.View) time.Duration {
+	if doing(v, state.OrderRestart) && v.Order.Timeout > 0 {
+		return v.Order.Timeout
+	}
+	if v.Settings.PrimaryStartTimeout == 0 {
+		return time.Minute
+	}
+	return v.Settings.PrimaryStartTimeout
+}
+
+// taskRunning waits for the end of the task; the leader key is renewed meanwhile.
+func taskRunning(now time.Time, v *state.View) Verdict {
+	t := v.Task
+	switch {
+	case v.Finishing():
+		return finish(now, v)
+	case t.Cancelled != "":
+		return wait("%s is ending: %s", t.Task.Kind, t.Cancelled)
+	case t.Task.Kind == postgres.TaskArchive:
+		end := t.Since.Add(archivePatience)
+		return wait("archiving the server's remaining WAL: %s", cmp.Or(t.Text, "looking for files")).until(end)
+	case t.Text != "":
+		return wait("%s in progress: %s", t.Task.Kind, t.Text)
+	case t.Task.Kind == postgres.TaskStart && t.Task.AsPrimary:
+		end := t.Since.Add(startLimit(v))
+		if !v.Before(now, end) {
+			return wait("starting the primary, for longer than primary_start_timeout, as nobody else could lead")
+		}
+		return wait("starting the primary").until(end)
+	case t.Task.Kind == postgres.TaskStart && (v.Local.Obs.NeverConsistent || v.Rejoin.Rewound > 0):
+		end := t.Since.Add(3 * v.Settings.LoopWait)
+		if v.Before(now, end) {
+			return wait("start in progress")
+		}
+		return wait("start in progress: this copy has not replayed enough to be consistent; if PostgreSQL's own log says that a WAL segment has been removed, run: %s", reinit(v))
+	}
+	return wait("%s in progress", t.Task.Kind)
+}

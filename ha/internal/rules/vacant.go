@@ -1,0 +1,418 @@
+package rules
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// vacantRules say what a node with data does while nobody holds the leader key (safety section 3).
+var vacantRules = []Rule{
+	{"vacant.handed-over", vacantHandedOver},
+	{"vacant.resume", vacantResume},
+	{"vacant.down", vacantDown},
+	{"vacant.not-ready", vacantNotReady},
+	{"vacant.starved", vacantStarved},
+	{"vacant.not-allowed", vacantNotAllowed},
+	{"vacant.unfit", vacantUnfit},
+	{"vacant.forbidden", vacantForbidden},
+	{"vacant.fence-refused", vacantFenceRefused},
+	{"vacant.watchdog", vacantWatchdog},
+	{"vacant.promised", vacantPromised},
+	{"vacant.not-in-failsafe", vacantNotInFailsafe},
+	{"vacant.failsafe-start", vacantFailsafeStart},
+	{"vacant.session", vacantSession},
+	{"vacant.candidate-named", vacantCandidateNamed},
+	{"vacant.heir", vacantHeir},
+	{"vacant.lease-alive", vacantLeaseAlive},
+	{"vacant.store-changed", vacantStoreChanged},
+	{"vacant.handed-to-us", vacantHandedToUs},
+	{"vacant.not-founded", vacantNotFounded},
+	{"vacant.unproven", vacantUnproven},
+	{"vacant.resumed", vacantResumed},
+	{"vacant.newcomer", vacantNewcomer},
+	{"vacant.left-behind", vacantLeftBehind},
+}
+
+// handedOverPatience is how long the node that has given the key up stays out of the race for it.
+const handedOverPatience = 5 * time.Second
+
+// vacantHandedOver lets another take the key that we have just given up.
+func vacantHandedOver(now time.Time, v *state.View) Verdict {
+	end := v.Vacancy.Since.Add(handedOverPatience)
+	if l := v.LastTask; l != nil && l.Why == state.WhyCatchUp { // this server is ahead of the standby: if it runs, it wins again
+		end = end.Add(v.LongestTTL(now))
+	}
+	if v.Lease.Cause != "released" || v.Vacancy.LastName != v.Self.Name || !v.Before(now, end) {
+		return pass("we have not just handed over")
+	}
+	return wait("we have handed over: waiting for the new leader").until(end)
+}
+
+// vacantResume asks for the leader key before the server is started, if this node led last, shut
+// down cleanly, and is alone. The server then starts as the primary, and keeps its unlogged tables
+// (safety 3.7).
+func vacantResume(now time.Time, v *state.View) Verdict {
+	if why := noResume(now, v); why != "" {
+		return pass(why)
+	}
+	end := v.Vacancy.Since.Add(newcomerTime(v))
+	switch {
+	case v.Vacancy.LastName == "" && v.Before(now, end):
+		return wait("this node led last: waiting for other members to announce themselves").until(end)
+	case sessionTooOld(now, v):
+		return act("renewing the session before acquiring the leader key", keepSession(now, v))
+	case v.Store.Urgent:
+		return act("is the leader key still free?", state.LoadCluster{})
+	}
+	return act("nobody has led since our clean shutdown: asking for the leader key", resumeAcquire(v))
+}
+
+// vacantDown starts the server as a standby without an upstream: only a running server can report its position and be promoted at once.
+func vacantDown(now time.Time, v *state.View) Verdict {
+	if v.Running() {
+		return pass("the server runs")
+	}
+	return act("starting as a secondary", standbyStart(v, ""))
+}
+
+// vacantNotReady waits until the server answers with its position.
+func vacantNotReady(now time.Time, v *state.View) Verdict {
+	if v.Local.Obs.SQL != nil {
+		return pass("the server answers")
+	}
+	pause := state.Retry
+	if v.Local.Obs.Refused {
+		pause = lookPause(v)
+	}
+	return watch(now, v, pause, unanswered(v))
+}
+
+// vacantStarved restarts a standby that cannot be promoted without a restart. It does not wait for others: there is no leader.
+func vacantStarved(now time.Time, v *state.View) Verdict {
+	if why := v.Starved(); why != "" {
+		return feed(now, v, why)
+	}
+	return pass("no insufficient setting has paused the replay")
+}
+
+// vacantNotAllowed keeps a node out of the election by its own settings.
+func vacantNotAllowed(now time.Time, v *state.View) Verdict {
+	if v.Primary() {
+		return pass("the server is a primary already")
+	}
+	f := ownSettings(v) // the watchdog, which may come back, has a rule of its own
+	if why := f.Bar(); why != "" {
+		return wait("%s: this node %s", notAllowedLine, why)
+	}
+	return pass("this node may lead")
+}
+
+// vacantUnfit keeps a node out of the election if its disk accepts no writes: its promotion would fail, or end the server soon after. If
+// nobody else has taken over after W, or an operator names it, it tries anyway.
+func vacantUnfit(now time.Time, v *state.View) Verdict {
+	why, end := unfitDisk(v), unfitEnd(now, v).Add(answerAge) // who has room goes first
+	switch {
+	case why == "" || v.Primary():
+		return pass("the disks accept writes, or the server is a primary already")
+	case named(now, v) || !v.Before(now, end):
+		return pass(why + ", but nobody else has taken over, or an operator named this node")
+	}
+	return watch(now, v, time.Second, "this node stays out of the election: "+why).until(end)
+}
+
+// vacantForbidden leaves the leader key to others for a ttl after the user's pre_promote has refused the promotion of this node. They are told that they need not
+// wait for it.
+func vacantForbidden(now time.Time, v *state.View) Verdict {
+	end := forbidden(now, v)
+	if end.IsZero() {
+		return pass("pre_promote has not refused")
+	}
+	return wait("others may lead: %s", v.Last(postgres.TaskPromote).Fault).until(end)
+}
+
+// vacantFenceRefused lets others go first for a loop when our fence could not be armed a moment ago.
+func vacantFenceRefused(now time.Time, v *state.View) Verdict {
+	end := unfenced(now, v)
+	if end.IsZero() {
+		return pass("the fence can be armed, as far as known")
+	}
+	return wait("the fence could not be armed: %s; others may lead", v.Fence.Problem).until(end)
+}
+
+// vacantWatchdog excludes from the election a node that must have a watchdog and cannot arm it. It says so in GET /patroni, so that the
+// others do not wait for it.
+func vacantWatchdog(now time.Time, v *state.View) Verdict {
+	if NoWatchdog(now, v) {
+		return wait("this node stays out of the election: it %s", SelfBarred(now, v))
+	}
+	return pass("the watchdog can be armed, or is not required")
+}
+
+// vacantPromised keeps the promise that was made to a leader while the store was unreachable: it takes its key again, or stops before the
+// promise ends.
+func vacantPromised(now time.Time, v *state.View) Verdict {
+	p := &v.Failsafe.Promise
+	switch {
+	case !v.Before(now, p.Until):
+		return pass("we made no failsafe promise")
+	case handedToUs(now, v):
+		return pass("the leader has stopped, and handed over to us")
+	case looksForEnd(now, v):
+		return act("the leader has handed over to us: is the end of its WAL here?", state.Observe{})
+	}
+	return wait("%s was accepted as leader while DCS was not accessible: it goes first", p.To).until(p.Until)
+}
+
+// vacantNotInFailsafe excludes from the election a node that is not in /failsafe: a leader that is cut off from the store does not ask it.
+// It ends when every member of /failsafe answers, none is a primary, and each that has data reports its WAL position. An operator who
+// knows that none of them can write may delete that key.
+func vacantNotInFailsafe(now time.Time, v *state.View) Verdict {
+	all := failsafeVoters(v)
+	if _, ok := all[v.Self.Name]; ok || len(all) == 0 {
+		return pass("we are in /failsafe, or there is none")
+	}
+	ask, missing := askFailsafeMembers(v, now, v.Vacancy.Since)
+	remembered := !maps.Equal(all, v.Store.Cluster.Failsafe) // there is no key that an operator could delete
+	switch {
+	case len(ask) > 0:
+		return act("this node is not in /failsafe: does one of its members lead without DCS?", ask...)
+	case missing == "":
+		return awaitFailsafePositions(now, v)
+	case remembered && named(now, v):
+		return pass("the store has lost /failsafe, and an operator named this node")
+	case remembered:
+		return wait("this node was not in /failsafe when the store lost it, and %s may lead without DCS "+
+			"(if it cannot: tanistctl failover --candidate %s)", missing, v.Self.Name)
+	}
+	return wait("this node is not in /failsafe, and %s may lead without DCS and without asking us (if it cannot, delete /failsafe by hand)", missing)
+}
+
+// vacantFailsafeStart keeps a node out of the election for W after its own start: it may have made a promise that it does not remember. It
+// ends when every member of /failsafe answers and none is a primary, as any leader that got a promise is among them.
+func vacantFailsafeStart(now time.Time, v *state.View) Verdict {
+	end := v.Self.Started.Add(v.LongestTTL(now))
+	switch {
+	case !v.Before(now, end):
+		return pass("no promise can be older than this run of the agent")
+	case len(v.Store.Cluster.Failsafe) == 0:
+		return pass("there is no /failsafe")
+	case handedToUs(now, v):
+		return pass("the leader has stopped, and handed over to us")
+	case looksForEnd(now, v):
+		return act("the leader has handed over to us: is the end of its WAL here?", state.Observe{})
+	}
+	ask, missing := askFailsafeMembers(v, now, v.Self.Started)
+	switch {
+	case len(ask) > 0:
+		return act("checking whether this node made a promise to a member of /failsafe before this agent started", ask...)
+	case missing == "":
+		return pass("every member of /failsafe answers, and none is a primary")
+	}
+	return wait("this agent may have accepted a leader before it started, and %s may be that one", missing).until(end)
+}
+
+// vacantSession renews the session first if less than half of it is left.
+func vacantSession(now time.Time, v *state.View) Verdict {
+	if !sessionTooOld(now, v) {
+		return pass("the session was renewed recently")
+	}
+	return act("renewing the session before an election", keepSession(now, v))
+}
+
+// heirPatience is how long the member goes first that a leader has handed over to.
+const heirPatience = time.Second
+
+// vacantHeir gives priority to the member for which the last leader released its key: that member has all the leader's WAL.
+func vacantHeir(now time.Time, v *state.View) Verdict {
+	last, end := v.Vacancy.Last, v.Vacancy.Since.Add(heirPatience)
+	if last == nil || last.Data.TanistHeir == "" || last.Data.TanistHeir == v.Self.Name || !v.Before(now, end) {
+		return pass("the key was not released for another member, or was released a while ago")
+	}
+	return wait("%s has handed over to %s", last.Name, last.Data.TanistHeir).until(end)
+}
+
+// vacantLeaseAlive waits while the last leader's member key still says that its server runs as primary: a store may end a session
+// early, and that server may not know yet. It ends when the key goes or says otherwise, when that node answers that it is not
+// writable, or after W (safety 3.1).
+func vacantLeaseAlive(now time.Time, v *state.View) Verdict {
+	last := lastPrimary(v)
+	if last == nil {
+		return pass("no other member says that it runs as primary")
+	}
+	end := v.Vacancy.Since.Add(v.LongestTTL(now))
+	p := v.Peers[last.Name]
+	switch {
+	case !v.Before(now, end):
+		return pass("the last leader's authority is over, whatever its member key says")
+	case writesNoMore(&p.Answer) && !p.AskedAt.Before(v.Vacancy.Since):
+		return pass(last.Name + " answers that it is not writable")
+	case p.Asking == 0 && (p.AskedAt.Before(v.Vacancy.Since) || !v.Before(now, p.At.Add(time.Second))):
+		return act("is "+last.Name+" still writable?", state.PollPeer{Member: *last})
+	}
+	return wait("the leader key is gone, but %s may still be writable", last.Name).until(end)
+}
+
+// vacantStoreChanged keeps a candidate out of the election when it has noticed that the store was wiped, restored or replaced: an empty
+// store looks vacant to everybody at once, while the leader is alive. It ends after W, or when all members answer that they are not
+// writable. The node that was that leader waits, like a leader, for the members that it knew. All members get a moment to announce
+// themselves, because this node may have been disconnected for a long time.
+func vacantStoreChanged(now time.Time, v *state.View) Verdict {
+	if !v.StoreChanged() {
+		return pass("the store is the one in which we knew the cluster")
+	}
+	end := v.Changed.Since.Add(v.LongestTTL(now))
+	if soon := v.Changed.Since.Add(newcomerTime(v)); v.Before(now, soon) {
+		return wait("%s: waiting for other members to announce themselves", v.Changed.Why).until(end)
+	}
+	if slices.Contains(v.Changed.Leaders, v.Self.Name) {
+		if missing := missingMembers(v); len(missing) > 0 && !named(now, v) {
+			return wait("%s while we led: waiting for %s, for another leader, or for a request to fail over to %s",
+				v.Changed.Why, strings.Join(missing, ", "), v.Self.Name)
+		}
+	}
+	if !v.Before(now, end) {
+		return pass("all authority from the old store has ended")
+	}
+	return lastLeaders(v, now, end)
+}
+
+// vacantCandidateNamed lets the candidate of a switchover or failover go first, as long as it answers as a standby that may lead.
+func vacantCandidateNamed(now time.Time, v *state.View) Verdict {
+	f := v.Store.Cluster.Failover
+	if f == nil || f.Candidate == "" || f.Candidate == v.Self.Name || !v.RequestDue(now, f) || f.Version == v.FailedRequest {
+		return pass("no other candidate is named")
+	}
+	m := state.FindMember(&v.Store.Cluster, f.Candidate)
+	end := v.Vacancy.Since.Add(v.LongestTTL(now))
+	p := v.Peers[f.Candidate]
+	asked := !p.At.IsZero() && !p.AskedAt.Before(v.Vacancy.Since)
+	self, _ := state.Position(&v.Local)
+	switch {
+	case m == nil || !v.Before(now, end) || v.Candidate(m, nil).Barred() != "":
+		return pass("the named candidate " + f.Candidate + " cannot lead")
+	case f.Leader != "" && v.Elected(m, nil).Barred() != "": // its leader died before it was made synchronous
+		return pass("the named candidate " + f.Candidate + " " + v.Elected(m, nil).Barred())
+	case asked && (!p.Answer.Reachable || !p.Answer.InRecovery):
+		return pass("the named candidate " + f.Candidate + " does not answer as a standby")
+	case asked && v.Candidate(m, &p.Answer).Barred() != "":
+		return pass("the named candidate " + f.Candidate + " " + v.Candidate(m, &p.Answer).Barred())
+	case asked && f.Leader != "" && comparePositions(p.Answer.Position, self) < 0: // its leader died before the switchover: the rows go first
+		return pass("the named candidate " + f.Candidate + " lacks part of the WAL that is here")
+	case v.Vacancy.Last != nil && v.Vacancy.Last.Data.TanistHeir == f.Candidate && v.Before(now, v.Vacancy.Since.Add(state.Hurry)):
+		// It has just answered the last leader, and a question would only delay it.
+	case p.Asking == 0 && (!asked || !v.Before(now, p.At.Add(time.Second))):
+		return act("can the named candidate "+f.Candidate+" lead?", state.PollPeer{Member: *m})
+	}
+	return wait("waiting for %s, the named candidate", f.Candidate).until(end)
+}
+
+// vacantHandedToUs takes a key that the last leader released for us, after it had stopped and we had all of its WAL: nobody needs to be
+// asked.
+func vacantHandedToUs(now time.Time, v *state.View) Verdict {
+	switch {
+	case !handedToUs(now, v):
+		return pass("the key was not released for us")
+	case v.Store.Urgent:
+		return act("the leader has handed over to us: is its key still free?", state.LoadCluster{})
+	}
+	return act("the leader has handed over to us", acquire(v))
+}
+
+// vacantNotFounded waits for W when the cluster has no /initialize although we have data: the store may have been wiped, and a leader may
+// be alive. A server that is found running as primary is that leader.
+func vacantNotFounded(now time.Time, v *state.View) Verdict {
+	end := v.Vacancy.Since.Add(v.LongestTTL(now))
+	if v.SystemID() != "" || (v.Primary() && !v.Closed()) || !v.Before(now, end) || v.StoreChanged() {
+		return pass("the cluster is known in the store, or enough time has passed")
+	}
+	if v.Store.Cluster.Initialize != nil {
+		return wait("another node is bootstrapping the cluster %s again although there is data here; waiting", v.Self.Scope)
+	}
+	return wait("the store does not know the cluster, but there is data here: waiting for a leader that may be alive").until(end)
+}
+
+// vacantUnproven refuses a failover in maintenance mode as long as the last leader has not said that it cannot write: nobody would stop its
+// server.
+func vacantUnproven(now time.Time, v *state.View) Verdict {
+	last := v.Vacancy.LastName
+	if v.Vacancy.Unseen {
+		last = ""
+	}
+	switch f := v.Store.Cluster.Failover; {
+	case v.Pause.Since.IsZero() || v.Primary() || lastLeaderStopped(v, now, v.Vacancy.Since):
+		return pass("the cluster is not in maintenance mode, or nobody else can write")
+	case last != "" && v.Peers[last].Asking == 0 && v.Vacancy.Last != nil &&
+		(v.Peers[last].AskedAt.Before(v.Vacancy.Since) || f == nil && !v.Before(now, v.Peers[last].At.Add(time.Second))):
+		return act("does "+last+" still write?", state.PollPeer{Member: *v.Vacancy.Last})
+	case v.Peers[last].Asking != 0:
+		return wait("does %s still write?", last)
+	case f == nil:
+		return wait("%s may still write: nobody would stop it in maintenance mode", cmp.Or(last, "the last leader"))
+	default:
+		why := "in maintenance mode nobody stops " + cmp.Or(last, "the last leader") + ", which does not say that it cannot write; end maintenance mode for a failover"
+		return act("the failover is refused: "+why, state.ClearFailover{Version: f.Version, Why: why})
+	}
+}
+
+// vacantResumed keeps a node out of the election for W after maintenance mode has ended: the leader of that time has no fence, and may not
+// have heard yet. It ends when that leader answers that it does not write.
+func vacantResumed(now time.Time, v *state.View) Verdict {
+	end, since := v.Pause.Ended.Add(v.LongestTTL(now)), v.Pause.Ended
+	if v.Vacancy.Since.After(since) {
+		since = v.Vacancy.Since
+	}
+	last := v.Vacancy.Last
+	switch {
+	case v.Pause.Ended.IsZero() || !v.Before(now, end):
+		return pass("maintenance mode has not just ended")
+	case v.Primary() || lastLeaderStopped(v, now, since):
+		return pass("nobody else can write")
+	case last == nil || v.Vacancy.Unseen:
+		return wait("maintenance mode has just ended, and whoever led may still write").until(end)
+	case v.Peers[last.Name].Asking == 0 && !v.Before(now, v.Peers[last.Name].At.Add(time.Second)):
+		return act("maintenance mode has just ended: does "+last.Name+" still write?", state.PollPeer{Member: *last})
+	}
+	return wait("maintenance mode has just ended, and %s may still write", last.Name).until(end)
+}
+
+// vacantNewcomer makes a node that has seen no leader since its start wait for the other members to announce themselves. After a long
+// outage of the store all member keys have expired, and running members return at once. After a shutdown of the whole cluster the last
+// leader may return last: a node that lacks some of its WAL waits up to W for it.
+func vacantNewcomer(now time.Time, v *state.View) Verdict {
+	if v.Vacancy.LastName != "" || v.Primary() {
+		return pass("we know who led last")
+	}
+	lag, end := lag(v), v.Vacancy.Since.Add(newcomerTime(v))
+	if lag > 0 {
+		end = v.Vacancy.Since.Add(v.LongestTTL(now))
+	}
+	switch {
+	case !v.Before(now, end):
+		return pass("we have waited for the others")
+	case lag > 0:
+		return watch(now, v, time.Second, fmt.Sprintf("this node has just started, and lacks %d bytes of what the last leader had: waiting for other members to announce themselves", lag)).until(end)
+	}
+	return wait("this node has just started: waiting for other members to announce themselves").until(end)
+}
+
+// vacantLeftBehind waits for a leader that has shut down cleanly before anybody had all of its WAL:
+// it is most likely to come back, with rows that a promotion here would lose for a planned
+// operation. It ends after W, or in synchronous mode when that node's member key goes; only then
+// are the others asked, so that their answers are recent.
+func vacantLeftBehind(now time.Time, v *state.View) Verdict {
+	end, last := v.Vacancy.Since.Add(v.LongestTTL(now)), v.Vacancy.LastName
+	switch {
+	case !v.Vacancy.Ended || named(now, v) || v.Primary() || lag(v) <= 0:
+		return pass("we lack no WAL of a leader that shut down cleanly")
+	case state.FindMember(&v.Store.Cluster, last) == nil && v.SyncKey().Leader != "" || !v.Before(now, end):
+		return pass(last + " does not come back")
+	}
+	return watch(now, v, time.Second, fmt.Sprintf("%s has shut down cleanly with %d bytes of WAL that are not here: waiting for it to come back", last, lag(v))).until(end)
+}

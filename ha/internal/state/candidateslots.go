@@ -1,0 +1,68 @@
+package state
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/tanist-ha/tanist/dcs"
+)
+
+// A logical slot that the next leader lacks is lost, and its consumer must start over. So each
+// hand-over prefers a standby that has the slots. A switchover demands one, unless the operator insists.
+
+// MissingSlots lists the logical slots that would be lost if the member led, by what the leader has
+// last published. It is empty if the member has not said which slots it has.
+func (c Candidate) MissingSlots() []string {
+	if c.Cluster == nil || c.Answer == nil {
+		return nil
+	}
+	return Lacks(c.Answer, markedSlots(c.Cluster.Status))
+}
+
+// Lacks lists those of the slots that the member is known not to have.
+func Lacks(a *PeerAnswer, slots []string) []string {
+	if a.LogicalSlots == nil {
+		return nil
+	}
+	return slices.DeleteFunc(slots, func(name string) bool { return slices.Contains(a.LogicalSlots, name) })
+}
+
+// LastingSlotNames are the names of lastingSlots, as last published if the server does not answer.
+func (v *View) LastingSlotNames() []string {
+	if v.Local.Obs.SQL == nil {
+		return markedSlots(v.Store.Cluster.Status)
+	}
+	var names []string
+	for _, s := range v.LastingSlots() {
+		names = append(names, s.Name)
+	}
+	return names
+}
+
+// NeedsSlots reports whether f is an operator's switchover that must keep all logical slots. A
+// leader that hands over by its own decision is never refused.
+func (v *View) NeedsSlots(f *dcs.Failover) bool {
+	return f != nil && f == v.Store.Cluster.Failover && f.Leader != "" && !f.AllowSlotLoss
+}
+
+// noteHandoverSlots records the slots in a hand-over that begins: a stopped server cannot be asked.
+func noteHandoverSlots(v *View, h *Handover) {
+	h.Slots = JoinNames(v.LastingSlotNames())
+	h.NeedsSlots = h.Slots != "" && h.Request != 0 && v.NeedsSlots(v.Store.Cluster.Failover)
+}
+
+// SlotsLostWith counts the slots that are lost if the hand-over goes to a member, by its last answer.
+func (v *View) SlotsLostWith(member string) int {
+	h := v.Handover
+	if h == nil || h.Slots == "" {
+		return 0
+	}
+	answer := v.Peers[member].Answer
+	return len(Lacks(&answer, strings.Split(h.Slots, ",")))
+}
+
+// heirHasSlots reports whether the member that gave this answer has the slots that the hand-over needs.
+func heirHasSlots(v *View, a *PeerAnswer) bool {
+	h := v.Handover
+	return h == nil || !h.NeedsSlots || len(Lacks(a, strings.Split(h.Slots, ","))) == 0
+}

@@ -1,0 +1,200 @@
+package state
+
+import (
+	"maps"
+	"time"
+
+	"github.com/tanist-ha/tanist/ha/internal/settings"
+)
+
+// Fold records what happened at now. It remembers facts and holds no policy.
+func Fold(now time.Time, v View, e Event) View {
+	v.Apply(now, e)
+	return v
+}
+
+// Apply is Fold in place.
+func (v *View) Apply(now time.Time, e Event) {
+	if end, ok := e.(ending); ok {
+		id, lane, fault := end.ends()
+		if !ends(v, id, lane, e) {
+			return // it belongs to an earlier action
+		}
+		if lane != LanePeer {
+			foldEnded(now, v, lane, fault)
+		}
+	}
+	e.fold(now, v)
+	if v.Lease.State == LeaseHeld {
+		v.Adopted = false
+	}
+	foldGuarded(now, v)
+	foldPause(now, v)
+}
+
+func (Tick) fold(time.Time, *View) {}
+
+func (e SettingsChanged) fold(now time.Time, v *View) { FoldSettings(now, v, e.Settings) }
+
+func (e Configured) fold(now time.Time, v *View) {
+	c := &v.Configured
+	if e.Fault != nil {
+		c.Failed, c.Problem = now, e.Fault.Text
+		return
+	}
+	c.Failed, c.Problem, c.Done, v.Local.Stale = time.Time{}, "", c.Sent, true
+	if e.Reloaded {
+		c.Reloads++
+	}
+}
+
+func (e Disturbed) fold(now time.Time, v *View) {
+	if e.Postmaster != v.Local.Dead {
+		v.Local.Stale, v.Local.Disturbed = true, now
+	}
+}
+
+func (e ClockJumped) fold(now time.Time, v *View) {
+	v.ClockJump = ClockJump{At: now, By: e.By}
+	v.Store.Stale, v.Store.Urgent, v.Local.Stale = true, true, true
+}
+
+func (ShutdownAsked) fold(now time.Time, v *View) {
+	if v.Shutdown.IsZero() {
+		v.Shutdown = now
+	}
+}
+
+func (e Commanded) fold(now time.Time, v *View) {
+	v.Commands = append(v.Commands[:len(v.Commands):len(v.Commands)], PendingCommand{e.ID, e.Command, now})
+	if _, ok := e.Command.(Await); ok && now.Sub(v.Local.Awaited) > 2*Hurry { // anybody may ask, also without a pause
+		v.Local.Awaited = now
+	}
+	if _, ok := e.Command.(Refresh); ok {
+		v.Store.Stale, v.Store.Urgent = true, true
+	}
+	if _, ok := e.Command.(CheckStream); ok {
+		v.Local.Prompted = now
+	}
+}
+
+func (e CommandDropped) fold(_ time.Time, v *View) { v.dropCommand(e.ID) }
+
+// foldEnded frees a lane, and notes whether its action has failed.
+func foldEnded(now time.Time, v *View, lane Lane, f *Fault) {
+	name := v.Lanes[lane].Name
+	v.Lanes[lane] = Flight{}
+	if _, before := v.Failed[name]; f == nil && !before {
+		return
+	}
+	failed := maps.Clone(v.Failed)
+	if failed == nil {
+		failed = map[string]time.Time{}
+	}
+	if delete(failed, name); f != nil {
+		failed[name] = now
+	}
+	if v.Failed = failed; len(failed) == 0 {
+		v.Failed = nil
+	}
+}
+
+// ends reports whether the action id is the one under way.
+func ends(v *View, id uint64, lane Lane, e Event) bool {
+	if lane == LanePeer {
+		return v.Peers[e.(PeerAnswered).Answer.Name].Asking == id
+	}
+	return v.Lanes[lane].ID == id
+}
+
+// fold notes that an action is under way.
+func (e Begun) fold(now time.Time, v *View) {
+	lane := e.Action.lane()
+	if lane != LaneNow && lane != LanePeer {
+		v.Lanes[lane] = Flight{ID: e.ID, Since: now, Name: e.Action.Name()}
+	}
+	if a, ok := e.Action.(noted); ok {
+		a.begun(now, v, e.ID)
+	}
+}
+
+// peer changes what is remembered of one member, in a copy of the map.
+func (v *View) peer(name string, change func(*PeerView)) {
+	p := v.Peers[name]
+	change(&p)
+	v.Peers = settings.WithParameter(v.Peers, name, p)
+}
+
+func (v *View) dropCommand(id uint64) {
+	var keep []PendingCommand
+	for _, c := range v.Commands {
+		if c.ID != id {
+			keep = append(keep, c)
+		}
+	}
+	v.Commands = keep
+}
+
+// FoldSettings makes s the settings in force. While a member lives that is not tanist, the times are those that Patroni counts with.
+func FoldSettings(now time.Time, v *View, s settings.Settings) {
+	s = settings.ForMember(settings.WithDefaults(s), v.Self.Name)
+	v.Asked = settings.Timeouts{TTL: s.TTL, LoopWait: s.LoopWait, RetryTimeout: s.RetryTimeout}
+	if v.Mixed && s.WithPatroni.TTL != 0 {
+		s.TTL, s.LoopWait, s.RetryTimeout = s.WithPatroni.TTL, s.WithPatroni.LoopWait, s.WithPatroni.RetryTimeout
+	}
+	if s.TTL != v.Settings.TTL && v.Settings.TTL != 0 {
+		v.LastTTL, v.LeastTTL, v.TTLChanged = max(v.Settings.TTL, v.LongestTTL(now)), min(v.Settings.TTL, v.shortestTTL(now)), now
+	}
+	foldClusterRole(v, s.StandbyCluster)
+	v.Settings = s
+	v.Configured.Version++
+}
+
+// foldMixed notes whether members of another kind live in the cluster, and lets the times follow (safety 11.2).
+func foldMixed(now time.Time, v *View) {
+	mixed := false
+	for i := range v.Store.Cluster.Members {
+		m := &v.Store.Cluster.Members[i]
+		mixed = mixed || (m.Name != v.Self.Name && m.Data.Tanist == "" && m.Meta.Session != "") // without a session: somebody's manual put
+	}
+	if mixed == v.Mixed {
+		return
+	}
+	v.Mixed = mixed
+	s := v.Settings
+	s.TTL, s.LoopWait, s.RetryTimeout = v.Asked.TTL, v.Asked.LoopWait, v.Asked.RetryTimeout
+	FoldSettings(now, v, s)
+}
+
+// fold records what a member said, or that it was silent.
+func (e PeerAnswered) fold(now time.Time, v *View) {
+	before := v.Peers[e.Answer.Name]
+	v.peer(e.Answer.Name, func(p *PeerView) {
+		p.record(now, &e)
+		// What rests on an older look, as the server has not answered since, is asked again once,
+		// and then taken as a lower bound (safety 3.2).
+		seen, old := now.Add(-e.Answer.Age), p.Old
+		if p.Old = e.Answer.Reachable && seen.Before(e.Sent); p.Old && !old {
+			p.AskedAt = seen
+		}
+		switch {
+		case e.Answer.Reachable:
+			p.SilentSince = time.Time{}
+		case p.SilentSince.IsZero():
+			p.SilentSince = e.Sent
+		}
+	})
+	v.Newest = max(v.Newest, e.Answer.Position.Timeline)
+	if h := v.Handover; h != nil && h.concerns(&e) {
+		n := *h
+		n.Best = max(n.Best, e.Answer.Position.LSN)
+		if h.advances(before, &e.Answer) {
+			n.Advanced = now
+		}
+		if e.Answer.Reachable && e.Answer.Position.LSN >= h.End && takesOver(v, &e.Answer) &&
+			(h.Reached == "" || v.Lease.State == LeaseHeld && v.Prefers(e.Answer.Name, h.Reached)) {
+			n.Reached, n.ReachedAt = e.Answer.Name, now
+		}
+		v.Handover = &n
+	}
+}

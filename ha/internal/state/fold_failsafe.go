@@ -1,0 +1,123 @@
+package state
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// gone notes that the leader key is there no more. A key that has outlived its session while the store was away is no news to a leader that
+// every member has accepted since, and none of them can have taken it. Anything else is a no.
+func (v *View) gone(now time.Time, cause string) {
+	l, s := &v.Lease, &v.Session
+	expired := s.ID != "" && !v.Before(now, s.Kept.Add(s.TTL))
+	if !l.Auth.ByFailsafe || !v.Before(now, v.Budget().Rule) || !expired || v.Handover != nil || !v.MayWrite() {
+		v.lost(cause)
+		return
+	}
+	v.Lease = Lease{State: LeasePromised, Auth: l.Auth, Since: l.Since, Timeline: l.Timeline, Cause: cause}
+	v.Store.Stale, v.Store.Urgent = true, true
+}
+
+// foldPromised compares what a linearizable read shows with a key that has expired under our promises.
+func foldPromised(now time.Time, v *View, mine bool) {
+	c := &v.Store.Cluster
+	switch {
+	case mine: // an acquire whose answer was lost
+		auth := v.Lease.Auth
+		v.Lease = Lease{State: LeaseHeld, Leader: c.Leader.Meta, Since: now, Decided: v.Lease.Decided, Timeline: v.Lease.Timeline,
+			Auth: laterEnd(auth, v.Proven())}
+		v.Failsafe.Doubt = nil
+	case c.Leader != nil:
+		v.lost("the store shows another leader key")
+	case !knows(v, c.Failsafe):
+		v.lost("the leader key is gone, and /failsafe is not the one that was asked by")
+	case !v.Promised(now):
+		v.Lease = Lease{Cause: v.Lease.Cause}
+	}
+}
+
+// knows reports whether /failsafe, as read, has this node in it and nobody whom it has not asked.
+func knows(v *View, read map[string]string) bool {
+	known := v.InFailsafe()
+	for name := range read {
+		if _, ok := known[name]; !ok {
+			return false
+		}
+	}
+	_, ok := read[v.Self.Name]
+	return ok
+}
+
+// foldFailsafeSeen notes /failsafe as a read that was sent at that time has shown it.
+func foldFailsafeSeen(now time.Time, v *View, sent time.Time) {
+	v.Failsafe.Members = v.Store.Cluster.Failsafe
+	v.settleFailsafe(now, sent)
+}
+
+// settleFailsafe ends the doubt about a write that has had all the time in which it could arrive.
+func (v *View) settleFailsafe(now, sent time.Time) {
+	if v.Failsafe.Doubt != nil && sent.Sub(v.Failsafe.DoubtAt) >= v.LongestTTL(now) {
+		v.Failsafe.Doubt = nil
+	}
+}
+
+// foldFailsafeWritten notes what became of the /failsafe that a renewal wrote.
+func foldFailsafeWritten(now time.Time, v *View, e Renewed) {
+	f := &v.Failsafe
+	written := f.Writing
+	f.Writing = nil
+	switch {
+	case e.Fault == nil:
+		if written != nil {
+			f.Members = written
+		}
+		f.Failed, f.Problem = time.Time{}, ""
+		v.settleFailsafe(now, e.Sent)
+	case e.Fault.Kind == FaultConflict || e.Fault.Kind == FaultSessionLost:
+	case len(written) > 0:
+		d := maps.Clone(written)
+		maps.Copy(d, f.Doubt)
+		f.Doubt, f.DoubtAt = d, now
+	}
+}
+
+// fold counts the answers of a round. Only all of them together are authority, only while the one before still lasts (else somebody
+// may have led meanwhile), and only in place of a store that does not answer.
+func (e FailsafeAnswered) fold(now time.Time, v *View) {
+	f := &v.Failsafe
+	f.Asked = nil
+	if !v.StoreUnknown() || !v.MayWrite() || !v.Before(now, v.Budget().Rule) {
+		return
+	}
+	f.Reached = map[string]postgres.LSN{}
+	for _, a := range e.Answers {
+		if a.Accepted {
+			f.Reached[a.Name] = a.LSN
+		}
+	}
+	ttl, problem := v.shortestTTL(now), ""
+	names := slices.Sorted(maps.Keys(v.Others(v.InFailsafe())))
+	for _, name := range names {
+		i := slices.IndexFunc(e.Answers, func(a FailsafeAnswer) bool { return a.Name == name })
+		switch {
+		case i < 0:
+			problem = name + " was not asked"
+		case !e.Answers[i].Accepted:
+			problem = name + ": " + e.Answers[i].Problem
+		case e.Answers[i].Promise > 0:
+			ttl = min(ttl, e.Answers[i].Promise)
+		}
+		if problem != "" {
+			f.Failed, f.Problem = now, problem
+			return
+		}
+	}
+	f.Failed, f.Problem = now, "the promises are too short"
+	if a := (Authority{Sent: e.Sent, TTL: ttl, ByFailsafe: true}); a.End().After(v.Lease.Auth.End()) {
+		v.Lease.Auth = a
+		f.Failed, f.Problem = time.Time{}, ""
+	}
+}

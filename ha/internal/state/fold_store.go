@@ -1,0 +1,418 @@
+package state
+
+import (
+	"cmp"
+	"strings"
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+)
+
+// fold notes which part of what we know of the store is old.
+func (e Hinted) fold(now time.Time, v *View) {
+	v.Store.Seen, v.Store.Hinted = max(v.Store.Seen, e.Hint.Version), e.Hint.Version
+	key := e.Hint.Key
+	member, isMember := strings.CutPrefix(key, "members/")
+	if key == "leader" || key == "" {
+		v.Store.LeaderHint = now
+	}
+	switch {
+	case v.Store.covers(e.Hint):
+	case isMember:
+		foldMemberHint(v, member, e.Hint.Put)
+	case key == "status":
+		foldStatusHint(v, e.Hint)
+	case key == "news":
+		v.Store.Stale = true
+		newcomer := v.Lease.State == LeaseHeld && FindMember(&v.Store.Cluster, string(e.Hint.Value)) == nil // it needs a slot
+		v.Store.Urgent = v.Store.Urgent || newcomer || v.eachWordCounts() || v.CountsOnStandbys()
+	case key == "events", strings.HasPrefix(key, "left/"):
+		v.Store.Stale = true
+	case key == "history", key == "failsafe", key == "optime/leader":
+		v.Store.Stale = true
+		v.Store.Urgent = v.Store.Urgent || v.eachWordCounts()
+	default:
+		v.Store.Stale, v.Store.Urgent = true, true
+	}
+}
+
+// covers reports whether the last read shows the change of a hint, or will: a transaction sends a hint for each of its keys. Only an equal
+// version counts, as a store that was restored gives lower ones to new changes.
+func (s *StoreView) covers(h dcs.Hint) bool {
+	return h.Put && h.Version != 0 && (h.Version == s.Covered || h.Version == s.Cluster.Version)
+}
+
+// eachWordCounts reports whether a member's word may decide something: while nobody leads, or somebody hands over.
+func (v *View) eachWordCounts() bool {
+	return v.Store.Cluster.Leader == nil || v.Store.Cluster.Failover != nil || v.Handover != nil && v.Holds()
+}
+
+// CountsOnStandbys reports whether we choose synchronous standbys, by what the members say of themselves: commits may wait for one that is
+// about to go.
+func (v *View) CountsOnStandbys() bool { return v.Lease.State == LeaseHeld && v.Settings.Sync.On() }
+
+// foldMemberHint: a member key was written, which put says for certain, or deleted.
+func foldMemberHint(v *View, member string, put bool) {
+	s := &v.Store
+	l, known := s.Cluster.Leader, FindMember(&s.Cluster, member)
+	switch {
+	case member == v.Self.Name:
+		s.Stale, s.Drifted = s.Stale || !put, true // written by us, most of the time
+		return
+	case known == nil, known.Data.State != dcs.StateRunning && v.CountsOnStandbys():
+		s.Stale, s.Urgent = true, true // a new member needs a slot, and one that runs by now may become a synchronous standby
+	case put:
+		s.Drifted = true
+	default:
+		s.Stale = true
+	}
+	if v.eachWordCounts() || l.Name == member && !v.LeaderReady() { // a new leader, until it runs as primary
+		s.Stale, s.Urgent = true, true
+	}
+}
+
+// foldStatusHint: the leader has written its status, once per loop while there is a writer. Where the hint brings it, nothing has to be read.
+func foldStatusHint(v *View, h dcs.Hint) {
+	s := &v.Store
+	switch {
+	case v.Lease.State == LeaseHeld: // our own
+	case v.eachWordCounts():
+		s.Stale, s.Urgent = true, true
+	case h.Value == nil:
+		s.Stale = true
+	case s.Known && h.Version > s.Cluster.Version:
+		if status, ok := dcs.DecodeStatus(h.Value); ok {
+			s.Cluster.Status = status
+		}
+	}
+}
+
+// answered notes that the store serves, or does not.
+func (v *View) answered(now time.Time, f *Fault) {
+	if a := v.Store.Answered; f == nil && !a.IsZero() && !v.Before(now, a.Add(2*v.Settings.LoopWait)) {
+		v.Store.Away = now // this process stood still
+	}
+	if f == nil || f.Kind == FaultConflict || f.Kind == FaultSessionLost {
+		if !v.Store.FailedAt.IsZero() {
+			v.Store.Outage = Outage{v.Store.FailedAt, now}
+		}
+		v.Store.Answered, v.Store.FailedAt, v.Store.Problem = now, time.Time{}, ""
+		return
+	}
+	if v.Store.FailedAt.IsZero() {
+		v.Store.FailedAt, v.Store.FailedWhy = now, f.Text
+	}
+	v.Store.Refused, v.Store.Away = now, now
+	v.Store.Problem = f.Text
+	v.Store.Stale = true
+}
+
+func (e Loaded) fold(now time.Time, v *View) {
+	v.answered(now, e.Fault)
+	if e.Fault != nil {
+		v.Store.Urgent = true
+		return
+	}
+	s := &v.Store
+	if f := e.Cluster.Failover; f != nil && (s.Cluster.Failover == nil || s.Cluster.Failover.Version != f.Version) {
+		v.RequestSeen = now
+	}
+	was, missed := s.Cluster.Leader, s.Known && ledBetween(&s.Cluster, &e.Cluster)
+	if foldStoreChanged(now, v, &e.Cluster) {
+		was, missed = nil, false
+	}
+	syncEnded := s.Cluster.Sync != nil && e.Cluster.Sync == nil && !v.Sync.Managed
+	if (!s.Known || syncEnded) && !v.Settings.Sync.On() && !v.NoData() {
+		v.Configured.Version++ // synchronous_standby_names was left as it was until now
+	}
+	before := s.Cluster
+	s.Known, s.Cluster, s.Sent, s.At = true, e.Cluster, e.Sent, now
+	FoldSlots(now, v, &before)
+	s.Seen = max(s.Seen, e.Cluster.Version)
+	if e.Settings != nil {
+		FoldSettings(now, v, *e.Settings)
+		v.ConfigRefused = ""
+	}
+	if e.Refused != "" {
+		v.ConfigRefused = e.Refused
+	}
+	if e.Cluster.Config != nil && v.ConfigRefused == "" { // what cannot be used must not take the place of the last good one
+		v.ConfigRaw = e.Cluster.Config.Raw
+	}
+	v.Newest = max(v.Newest, NewestOf(&e.Cluster))
+	foldMixed(now, v)
+	if m := FindMember(&e.Cluster, v.Self.Name); v.Session.ID != "" && (m == nil || m.Meta.Session != v.Session.ID) {
+		v.Store.MemberAt = time.Time{} // somebody has deleted our member key
+	}
+	foldLeaderSeen(now, v)
+	foldFailsafeSeen(now, v, e.Sent)
+	foldVacancy(now, v, missed)
+	v.Vacancy.Unseen = v.Vacancy.Unseen || missed && v.Vacant() && acquiredBetween(&before, &e.Cluster, v.Vacancy.LastName)
+	foldStoreSettled(now, v, was)
+	if v.Rejoin.Leader != leaderLife(&e.Cluster) {
+		v.Rejoin = Rejoin{Leader: leaderLife(&e.Cluster), Since: now}
+		if e.Cluster.Leader != nil {
+			s.Outage = Outage{} // the store has served this leader
+		}
+		v.Failsafe.Reached = nil
+		v.Failsafe.Promise.Slots = nil // the log of the next leader may be another one from there on
+	}
+	foldClaimSeen(v)
+	foldPauseRead(now, v)
+}
+
+// foldClaimSeen compares what a linearizable read shows of /initialize with what we thought. One that is empty and lives with our own
+// session is ours, also if the answer to our claim was lost: nobody else would ever touch it.
+func foldClaimSeen(v *View) {
+	i, mine := v.Store.Cluster.Initialize, v.Initialize.Mine
+	switch {
+	case mine != nil && (i == nil || i.Entry.Created != mine.Entry.Created):
+		v.Initialize.Mine = nil
+	case mine == nil && i != nil && i.SystemID == "" && v.Session.ID != "" && i.Entry.Session == v.Session.ID:
+		v.Initialize.Mine = i
+	}
+}
+
+// foldLeaderSeen compares what a linearizable read shows of the leader key with what we thought.
+func foldLeaderSeen(now time.Time, v *View) {
+	l := v.Store.Cluster.Leader
+	mine := v.mine(l)
+	switch {
+	case v.Lease.State == LeaseHeld && v.StoreChanged() && mine:
+		v.Lease = leaseOf(now, v, l.Meta) // it was created again, and the answer to that was lost
+	case v.Lease.State == LeaseHeld && leadsOn(now, v):
+	case v.Lease.State == LeaseHeld && !mine && l != nil && l.Name == v.Self.Name && !v.Lease.RenewFailed.IsZero() && !v.StoreChanged():
+		// A renewal of unknown fate may have moved the key to another session of ours: the next renewal tells.
+	case v.Lease.State == LeaseHeld && l == nil:
+		v.gone(now, "the store shows another leader key, or none")
+	case v.Lease.State == LeaseHeld && (!mine || l.Meta.Created != v.Lease.Leader.Created):
+		v.lost("the store shows another leader key, or none")
+	case v.Lease.State == LeasePromised:
+		foldPromised(now, v, mine)
+	case v.Lease.State == LeaseDoubt && mine:
+		// It is dated from the session's last confirmation, whatever became of the acquire (safety 1.4).
+		v.Lease.State, v.Lease.Leader, v.Lease.Since = LeaseHeld, l.Meta, now
+		v.Lease.Auth = v.Proven()
+		v.Lease.Late, v.Lease.Looked, v.Lease.Unconfirmed = true, now, true
+	case v.Lease.State == LeaseDoubt || v.Lease.State == LeaseLost:
+		if !mine {
+			v.Lease = Lease{Cause: v.Lease.Cause}
+			v.TookOver = v.TookOver && !(l != nil && l.Name == v.Self.Name) // it did not happen: once more
+		}
+	case v.Lease.State == LeaseNone && mine:
+		v.Lease = leaseOf(now, v, l.Meta)
+	}
+}
+
+// leaseOf is the lease by a leader key that was found to live with our session.
+func leaseOf(now time.Time, v *View, l dcs.Meta) Lease {
+	return Lease{State: LeaseHeld, Leader: l, Since: now, Decided: now, Late: true, Looked: now, Unconfirmed: true, Auth: v.Proven()}
+}
+
+// Proven is the authority that a leader key gives which lives with our session. A keepalive alone proves nothing: a leader of the store that
+// was deposed may have answered it.
+func (v *View) Proven() Authority { return Authority{Sent: v.Session.Proven, TTL: v.Session.TTL} }
+
+func (v *View) lost(cause string) {
+	v.Lease = Lease{State: LeaseLost, Cause: cause}
+	v.Store.Stale, v.Store.Urgent = true, true
+}
+
+// ledBetween reports whether somebody has led between two reads: each leader writes one of these keys, at the latest when it acquires. Two
+// reads that show nobody are not one vacancy then, and what was heard during the first says nothing about the second.
+func ledBetween(was, is *dcs.Cluster) bool {
+	return was.Reserved.Version != is.Reserved.Version || was.HistoryVersion != is.HistoryVersion || was.FailsafeVersion != is.FailsafeVersion
+}
+
+// acquiredBetween reports whether the leader key was acquired between two reads, and not just used by the known leader. A member of
+// Patroni reserves no timeline: it shows in the history.
+func acquiredBetween(was, is *dcs.Cluster, known string) bool {
+	n := len(is.History)
+	return was.Reserved.Version != is.Reserved.Version || was.HistoryVersion != is.HistoryVersion && n > 0 && is.History[n-1].Leader != known
+}
+
+// foldVacancy remembers who led last, and since when nobody does. missed says that since the last read somebody has led of whom we know nothing.
+func foldVacancy(now time.Time, v *View, missed bool) {
+	c := &v.Store.Cluster
+	switch {
+	case c.Leader != nil:
+		v.Vacancy = Vacancy{Known: c.Members, LastName: c.Leader.Name, LastSeen: now, Last: FindMember(c, c.Leader.Name)}
+		return
+	case missed && !v.Vacancy.Since.IsZero():
+		v.Vacancy = Vacancy{Known: v.Vacancy.Known, Since: now}
+	}
+	if v.Vacancy.Since.IsZero() {
+		v.Vacancy.Since, v.Vacancy.Moved = now, time.Time{}
+	}
+	if m := FindMember(c, v.Vacancy.LastName); m != nil {
+		v.Vacancy.Last = m
+		v.Vacancy.Ended = v.Vacancy.Ended || m.Data.Role == dcs.RoleDemoted && m.Data.State == dcs.StateStopped
+	}
+	if d := v.Departed(v.Vacancy.LastName); d != nil { // an agent that exits deletes its member key
+		v.Vacancy.Ended = v.Vacancy.Ended || d.Role == dcs.RoleDemoted && d.State == dcs.StateStopped
+	}
+}
+
+func leaderLife(c *dcs.Cluster) dcs.Version {
+	if c.Leader == nil {
+		return 0
+	}
+	return c.Leader.Meta.Created
+}
+
+func (e SessionKept) fold(now time.Time, v *View) {
+	v.answered(now, e.Fault)
+	if e.Fault != nil {
+		v.Session.Failed = now
+		if e.Fault.Kind == FaultSessionLost {
+			v.sessionLost(now)
+		}
+		return
+	}
+	if e.Alive.Session != v.Session.ID && v.Lease.State == LeaseHeld && !v.StoreChanged() {
+		v.gone(now, "our session ended")
+	}
+	if e.Alive.Session != v.Session.ID {
+		v.Store.Stale, v.Store.Urgent = true, true // a store that has forgotten our session may have forgotten more
+	}
+	kept, proven := e.Sent.Add(-e.Alive.Age), v.Session.Proven
+	if e.Alive.Session != v.Session.ID {
+		proven = kept // it was opened by a write
+	}
+	v.Session = SessionView{ID: e.Alive.Session, TTL: e.Alive.TTL, Kept: kept, Sent: e.Sent, Proven: proven, Pace: e.Alive.Pace}
+	if e.Alive.Version > v.Store.Seen {
+		v.Store.Stale, v.Store.Seen = true, e.Alive.Version
+	}
+}
+
+func (v *View) sessionLost(now time.Time) {
+	if v.Lease.State == LeaseHeld && !v.StoreChanged() {
+		v.gone(now, "our session ended")
+	}
+	v.Session = SessionView{}
+	v.Store.MemberAt = time.Time{}
+}
+
+func (e Acquired) fold(now time.Time, v *View) {
+	v.answered(now, e.Fault)
+	decided, timeline := v.Lease.Decided, v.Lease.Timeline
+	before, held := v.Lease.Auth, v.Lease.State == LeasePromised
+	if held && e.Fault != nil {
+		v.Store.Stale, v.Store.Urgent = true, true // a read shows what became of it; the promises stand
+		if e.Fault.Kind == FaultSessionLost {
+			v.sessionLost(now)
+		}
+		return
+	}
+	switch {
+	case e.Fault == nil:
+		v.PromoteFailures, v.Changed = 0, StoreChange{}
+		v.Failsafe.Doubt = nil // a write of a former life of the key cannot come any more
+		began := e.Sent.Add(-e.Held.Age)
+		v.Session = SessionView{ID: e.Held.Leader.Session, TTL: e.Held.TTL, Kept: began, Sent: e.Sent, Proven: began, Pace: e.Held.Pace} // an acquire confirms the session
+		v.Lease = Lease{State: LeaseHeld, Leader: e.Held.Leader, Since: now, Decided: decided, Timeline: timeline,
+			Auth: Authority{Sent: began, TTL: e.Held.TTL}}
+		if held {
+			v.Lease.Auth = laterEnd(before, v.Lease.Auth)
+		}
+		if !v.Before(now, decided.Add(time.Second)) {
+			v.Lease.Late, v.Lease.Looked = true, now
+		}
+	case e.Fault.Kind == FaultUnknown:
+		// Nothing is known until a read shows it: the lease stays in doubt.
+	case v.Lease.State == LeaseHeld:
+		// The key could not be created again in a store that was wiped: our authority lasts as long as it did.
+		if e.Fault.Kind == FaultSessionLost {
+			v.sessionLost(now)
+		}
+	case e.Fault.Kind == FaultSessionLost:
+		v.Lease = Lease{}
+		v.sessionLost(now)
+	default:
+		v.Lease = Lease{}
+		v.TookOver = v.TookOver && e.Fault.Kind == FaultConflict // what did not reach the store is tried again
+	}
+	v.Store.Stale, v.Store.Urgent = true, true
+}
+
+func (e Renewed) fold(now time.Time, v *View) {
+	v.answered(now, e.Fault)
+	foldFailsafeWritten(now, v, e)
+	if v.Store.MemberRides && e.Fault != nil {
+		v.Store.MemberAt, v.Store.MemberFailed = time.Time{}, now
+	}
+	if v.Lease.State != LeaseHeld {
+		return
+	}
+	switch {
+	case e.Fault == nil:
+		v.Lease.Leader = e.Held.Leader
+		// After the ttl was reduced, the session stays long for a while (moveAt), but the guard counts with the new ttl: so must the rules.
+		v.Lease.Auth = Authority{Sent: e.Sent, TTL: min(e.Held.TTL, cmp.Or(v.Settings.TTL, e.Held.TTL))}
+		v.Lease.RenewFailed, v.Lease.RenewProblem, v.Lease.Unconfirmed = time.Time{}, "", false
+		v.Session = SessionView{ID: e.Held.Leader.Session, TTL: e.Held.TTL, Kept: e.Sent, Sent: e.Sent, Proven: e.Sent, Pace: e.Held.Pace}
+		v.Store.Seen = max(v.Store.Seen, e.Held.Version)
+		if e.Held.Unheard {
+			v.Store.Stale, v.Store.Urgent = true, true
+		}
+	case e.Fault.Kind == FaultConflict:
+		v.lost("the store says that the leader key is not ours any more: " + e.Fault.Text)
+	case e.Fault.Kind == FaultSessionLost:
+		v.sessionLost(now)
+	default:
+		v.Lease.RenewFailed, v.Lease.RenewProblem = now, e.Fault.Text
+		v.Session.Pace.Takes = max(v.Session.Pace.Takes, e.Held.Pace.Takes)
+		if ttl := e.Held.TTL; ttl > 0 && !v.Lease.Auth.ByFailsafe {
+			v.Lease.Auth.TTL = min(v.Lease.Auth.TTL, ttl)
+		}
+	}
+}
+
+func (e Released) fold(now time.Time, v *View) {
+	v.answered(now, e.Fault)
+	v.Store.Stale, v.Store.Urgent = true, true
+	switch {
+	case e.Fault == nil || e.Fault.Kind == FaultConflict || e.Fault.Kind == FaultSessionLost:
+		v.Lease = Lease{Cause: "released"}
+		if v.Handover != nil {
+			h := *v.Handover
+			h.Released = true
+			v.Handover = &h
+		}
+	case e.Fault.Kind == FaultUnknown:
+		// In doubt until read.
+	default:
+		// Nothing was written: the key is still ours, but authority has to be proven anew.
+		v.Lease.State = LeaseDoubt
+	}
+}
+
+func (e Claimed) fold(now time.Time, v *View) {
+	v.answered(now, e.Fault)
+	v.Store.Stale, v.Store.Urgent = true, true
+	if e.Fault != nil {
+		v.Initialize.Failed = now
+		return
+	}
+	i := e.Initialize
+	v.Initialize = ClaimView{Mine: &i}
+}
+
+func (e Wrote) fold(now time.Time, v *View) {
+	v.answered(now, e.Fault)
+	if e.What == (Publish{}).Name() {
+		if e.Fault != nil {
+			v.Store.MemberAt, v.Store.MemberFailed = time.Time{}, now
+		}
+		if e.Fault.Is(FaultSessionLost) {
+			v.sessionLost(now)
+		}
+		return
+	}
+	v.Store.WriteFailed = time.Time{}
+	if e.Fault != nil {
+		v.Store.WriteFailed = now
+	}
+	// What was written, or refused, has to be seen before it is written again.
+	v.Store.Stale, v.Store.Urgent = true, true
+}

@@ -1,0 +1,128 @@
+package state
+
+import (
+	"slices"
+
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// Logical slots of the configuration are made on the primary. The standbys have copies, and a consumer goes on at the next primary. Where there was none, the next
+// leader does not make the slot anew: it would lack what was written in between, and nothing would tell the consumer so.
+
+// SyncsSlots is the first version whose standbys copy logical slots by themselves (sync_replication_slots).
+const SyncsSlots = 170000
+
+// LogicalSlots are those of the configuration.
+func (v *View) LogicalSlots() []postgres.NamedSlot {
+	if !v.Settings.Postgres.UseSlots || v.Settings.StandbyCluster {
+		return nil
+	}
+	var slots []postgres.NamedSlot
+	for _, p := range v.Settings.Slots.Permanent {
+		if !p.Physical() {
+			slots = append(slots, p.NamedSlot)
+		}
+	}
+	return slots
+}
+
+// Decodes reports whether the log is to hold what logical slots need.
+// A mistyped wal_level leaves the server with the one before, so its slots are still looked after.
+func (v *View) Decodes() bool {
+	s := &v.Settings.Postgres
+	return s.Controlled["wal_level"] == "logical" || slices.Contains(s.Mistyped, "wal_level")
+}
+
+// LevelChanges reports whether the server gets another wal_level at its next start.
+func (v *View) LevelChanges() bool {
+	_, changes := v.Local.Obs.PendingRestart["wal_level"]
+	return changes
+}
+
+// CopiesSlots reports whether our server, while it is a standby, is to have copies of the leader's
+// logical slots.
+func (v *View) CopiesSlots() bool {
+	t := v.Settings.Tags
+	wanted := len(v.LogicalSlots()) > 0 && !t.NoFailover || t.ReplicateFrom == "" && hasSyncedCopies(v)
+	if !wanted || !v.Decodes() {
+		return false
+	}
+	obstacle, _ := v.CopyObstacle()
+	return obstacle == ""
+}
+
+// hasSyncedCopies reports whether PostgreSQL has copied slots to our standby on our behalf. Only the synchronization can move or drop them,
+// so it stays on when the configuration no longer asks for them.
+func hasSyncedCopies(v *View) bool {
+	sql := v.Local.Obs.SQL
+	return sql != nil && sql.InRecovery && v.Settings.Postgres.Parameter(postgres.RoleReplica, "sync_replication_slots") == "" &&
+		slices.ContainsFunc(sql.Slots, func(s postgres.Slot) bool { return s.Synced })
+}
+
+// LostSlot stands in /status before the name of a slot that an earlier leader had and the present one has not. No slot can be called so.
+const LostSlot = "lost:"
+
+// LastSeen is how far the consumer of a slot had come under a leader before us, by the /status that it has left; 0: there was no such slot.
+func (v *View) LastSeen(slot string) uint64 {
+	at := v.Store.Cluster.Status.Slots
+	return max(at[slot], at[LostSlot+slot])
+}
+
+// Stranded reports whether a slot was on a leader before us, and is not here.
+func (v *View) Stranded(slot string) bool {
+	return v.LastSeen(slot) != 0 && v.Local.Obs.SQL.Slot(slot) == nil
+}
+
+// logicalHere are the logical slots that this server has to have by our doing.
+func logicalHere(v *View) []postgres.NamedSlot {
+	if v.Local.Obs.SQL.InRecovery || !v.Decodes() || v.LevelChanges() {
+		return nil
+	}
+	var here []postgres.NamedSlot
+	for _, s := range v.LogicalSlots() {
+		if !v.Stranded(s.Name) {
+			here = append(here, s)
+		}
+	}
+	return here
+}
+
+// Outlived reports whether a logical slot of ours is of no use any more: the configuration does not
+// name it, or it is on a standby that cannot keep it as a copy. There it would keep WAL for ever.
+// One that was lost stays on a primary: its consumer has to learn of that.
+func (v *View) Outlived(s postgres.Slot) bool {
+	sql := v.Local.Obs.SQL
+	switch {
+	case s.Active || !s.Named || s.Synced && sql.InRecovery || !v.mayDrop(s):
+		return false
+	case !IsNamed(v.LogicalSlots(), s.Name):
+		return true
+	case !sql.InRecovery:
+		return false
+	case s.Lost():
+		return true
+	case v.CopiesAllSlots(), v.CopiesSlots() && !s.Failover && !v.leaderMarks(SyncedSlot, s.Name):
+		return false // a copy that we advance
+	}
+	return v.streamsFromOther() && leaderHas(v, s) // otherwise it may be the only one
+}
+
+// streamsFromOther reports whether our standby follows another leader. Until then it may be elected, and its slots may be the only ones.
+func (v *View) streamsFromOther() bool {
+	return (v.Other() != nil || v.Settings.StandbyCluster) && v.Local.Obs.SQL.Replication() == "streaming"
+}
+
+// BlocksSync reports whether s is the original of a failover slot that the leader has taken over. PostgreSQL leaves it on a former primary,
+// where it keeps WAL for ever, and copies no slot to that standby while it is there.
+func (v *View) BlocksSync(s postgres.Slot) bool {
+	if v.CopiesAllSlots() && IsNamed(v.LogicalSlots(), s.Name) {
+		return false // it is our copy
+	}
+	return s.Failover && !s.Synced && v.streamsFromOther() && v.Store.Cluster.Status.Slots[s.Name] != 0
+}
+
+// Superseded reports whether such an original may go, whoever has made it: its consumer has read on at the leader.
+func (v *View) Superseded(s postgres.Slot) bool {
+	return v.BlocksSync(s) && postgres.LSN(v.Store.Cluster.Status.Slots[s.Name]) > s.Confirmed &&
+		!s.Active && !v.Settings.Paused && !v.ignored(s)
+}

@@ -1,0 +1,55 @@
+package state
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+)
+
+// Starved says why PostgreSQL itself has paused the replay: settings of this standby are smaller than its primary's. Only a restart gives it what it
+// needs, and only after one can it be promoted. "" if it has not; a pause that somebody asked for, a conflict and recovery_min_apply_delay are none.
+func (v *View) Starved() string {
+	o := &v.Local.Obs
+	if !v.Standby() || !o.SQL.ReplayPaused || len(o.Lacks) == 0 {
+		return ""
+	}
+	var parts []string
+	for _, name := range slices.Sorted(maps.Keys(o.Lacks)) {
+		parts = append(parts, fmt.Sprintf("%s is %d here and %d on the primary", name, o.Lacks[name][0], o.Lacks[name][1]))
+	}
+	return strings.Join(parts, ", ")
+}
+
+// outdated says why this standby does not show what the leader has, so that nobody is sent here to read. "" if it does, or if nobody has anything
+// newer: without a leader that runs, standbys go on to serve.
+func outdated(now time.Time, v *View) string {
+	if !v.Standby() {
+		return ""
+	}
+	if why := v.Starved(); why != "" {
+		return "its replay is paused until a restart: " + why
+	}
+	if v.Local.Obs.Held {
+		return "it is closed to clients after a crash, until it follows a leader"
+	}
+	silent, m := v.Local.NotStreaming, v.LeaderMember()
+	switch {
+	case silent.IsZero():
+		return ""
+	case v.Local.Astray != "":
+		return "it has diverged from the leader: " + v.Local.Astray
+	case v.Other() == nil || !Feeds(m) || m.Data.State != dcs.StateRunning:
+		return ""
+	case v.Local.Obs.SQL.Restores && (v.Settings.Tags.NoStream || !v.Repointed()): // it reads the archive, and gets an upstream only if its WAL fits
+		return ""
+	case v.Local.UpstreamSet && v.Local.Upstream == nil:
+		return "it runs without an upstream until its WAL is compared with the leader's"
+	case !v.Before(now, silent.Add(v.Settings.TTL)):
+		return "it does not stream"
+	}
+	return ""
+}

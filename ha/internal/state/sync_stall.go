@@ -1,0 +1,102 @@
+package state
+
+import (
+	"slices"
+	"time"
+
+	"github.com/tanist-ha/tanist/ha/synchronous"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// A standby behind a cut link is shown as streaming until wal_sender_timeout, and commits wait for
+// it. The leader notices that its flush position stands still, and stops choosing it. Only the choice
+// changes: package synchronous takes the same steps as for a standby that has gone.
+
+const (
+	// stallPatience is how long the flush position of a standby may stand still behind our WAL.
+	StallPatience = 2 * time.Second
+	// stallProbation is how long a replaced standby has to keep moving before it is chosen again.
+	StallProbation = 15 * time.Second
+)
+
+// StandbyProgress is how the flush position of a member's standby moves, as its primary sees it.
+type StandbyProgress struct {
+	Flush   postgres.LSN `json:",omitempty"` // 0: it does not stream
+	Since   time.Time    `json:",omitzero"`  // when it was first seen there behind our WAL; zero: it has all
+	Lacks   postgres.LSN `json:",omitempty"` // the end of our WAL at that time
+	Waited  bool         `json:",omitempty"` // commits have waited since then
+	Stalled time.Time    `json:",omitzero"`  // it has held up commits, and last stood still then; zero: no probation
+}
+
+// Still reports whether the standby had stood still for too long at the time of an observation.
+func Still(p StandbyProgress, at time.Time) bool {
+	return !p.Since.IsZero() && at.Sub(p.Since) >= StallPatience
+}
+
+// next is the progress after an observation that shows the standby at flush.
+func (p StandbyProgress) next(at time.Time, flush postgres.LSN, sql *postgres.SQLFacts) StandbyProgress {
+	switch {
+	case flush == 0 || flush >= sql.Flush:
+		p = StandbyProgress{Flush: flush, Stalled: p.Stalled}
+	case flush != p.Flush || p.Since.IsZero():
+		p = StandbyProgress{Flush: flush, Since: at, Lacks: sql.Flush, Waited: sql.CommitsWait, Stalled: p.Stalled}
+	default:
+		p.Waited = p.Waited || sql.CommitsWait
+	}
+	switch {
+	case p.Stalled.IsZero():
+	case Still(p, at):
+		p.Stalled = at
+	case at.Sub(p.Stalled) >= StallProbation:
+		p.Stalled = time.Time{}
+	}
+	return p
+}
+
+// HoldsUpCommits reports whether the standbys that are ahead of this one are too few to acknowledge.
+func (v *View) HoldsUpCommits(s postgres.Sender) bool {
+	names, _ := postgres.ParseSyncNames(v.Local.Obs.SQL.SynchronousStandbyNames) // the server has taken it
+	ahead := 0
+	for _, other := range v.Local.Obs.SQL.Senders {
+		if Acknowledges(other) && other.Flush > s.Flush {
+			ahead++
+		}
+	}
+	return ahead < names.Num
+}
+
+// Acknowledges reports whether the server counts a sender for synchronous commits.
+func Acknowledges(s postgres.Sender) bool { return s.SyncPriority > 0 && s.State == "streaming" }
+
+// Overtaken reports whether an eligible standby has the WAL that this one lacks, and still moves.
+// If all are cut off, the list stays: those in /sync are the only ones that could take over.
+func (v *View) Overtaken(p StandbyProgress) bool {
+	active := v.SyncWish().Active
+	for name, other := range v.Standbys {
+		eligible := active.Has(name) || !other.Stalled.IsZero() // one on probation is better than none
+		if eligible && other.Flush >= p.Lacks && (other.Since.IsZero() || other.Since.Equal(v.Local.Sent)) {
+			return true
+		}
+	}
+	return false
+}
+
+// chooseMoving is synchronous.Choose without the standbys that stand still. A listed one stays until it
+// has held up commits. One on probation is chosen only if there is no other.
+func chooseMoving(v *View, members []synchronous.Member, p synchronous.Policy) (chosen, active synchronous.Names) {
+	senders := v.MemberSenders()
+	settled := slices.Clone(members)
+	for i := range members {
+		m, progress := &members[i], v.Standbys[members[i].Name]
+		listed := slices.ContainsFunc(senders, func(s postgres.Sender) bool {
+			return s.Application == m.Name && Acknowledges(s)
+		})
+		onProbation := !progress.Stalled.IsZero()
+		m.Never = m.Never || Still(progress, v.Local.Sent) && (onProbation || !listed)
+		settled[i].Never = m.Never || onProbation
+	}
+	if chosen, active = synchronous.Choose(settled, senders, p); len(chosen) > 0 {
+		return chosen, active
+	}
+	return synchronous.Choose(members, senders, p)
+}
