@@ -1,0 +1,161 @@
+package instance
+
+import (
+	"context"
+	"encoding/binary"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/tanist-ha/tanist/internal/answer"
+	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/slots"
+)
+
+// copyTimeout bounds how long a start waits for the files of the primary's logical slots.
+const copyTimeout = 3 * time.Second
+
+// copySlots copies the logical slots that t names before a start as a standby. A slot that cannot
+// be copied does not keep the server from starting.
+func (i *Instance) copySlots(ctx context.Context, control *postgres.Control, t postgres.Task) {
+	if len(t.Copy) == 0 {
+		return
+	}
+	states, err := i.fetchSlots(ctx, control, t)
+	s, _ := i.conf.Current()
+	limit, _ := strconv.Atoi(s.Controlled["max_replication_slots"]) // 0 if it is not set
+	if err := errors.Join(err, i.slots.Install(states, limit)); err != nil {
+		i.log.Warn("logical replication slots could not be copied from the leader", "slots", t.Copy, "error", err)
+	}
+}
+
+// fetchSlots returns the state files of the slots that can be decoded here, and puts their
+// snapshots in place. Without t.CopyFrom it leaves out failover slots: PostgreSQL copies those.
+func (i *Instance) fetchSlots(
+	ctx context.Context, control *postgres.Control, t postgres.Task,
+) (map[string][]byte, error) {
+	source, filter := t.CopyFrom, ""
+	if source == nil {
+		source, filter = t.Upstream, ` AND NOT to_jsonb(s) @> '{"failover": true}'`
+	}
+	if source == nil {
+		return nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
+	defer cancel()
+	conn, err := i.roles.OpenRewind(ctx, source)
+	if err != nil {
+		return nil, err
+	}
+	defer answer.Close(conn)
+	states, err := readSlotStates(ctx, conn, t.Copy, filter)
+	for name, state := range states {
+		restart := postgres.LSN(binary.NativeEndian.Uint64(state[restartOffset:]))
+		if !i.holdsLog(control, restart) {
+			i.log.Info("a logical slot is not copied yet: its consumer needs WAL that is not here", "slot", name)
+			delete(states, name)
+		} else if errSnapshot := i.copySnapshot(ctx, conn, name, restart); errSnapshot != nil {
+			err = errors.Join(err, fmt.Errorf("slot %s: copy its snapshot: %w", name, errSnapshot))
+			delete(states, name)
+		}
+	}
+	return states, err
+}
+
+// restartOffset is where the state file of a slot has its restart_lsn, in PostgreSQL 14 to 18.
+const restartOffset = 96
+
+// readSlotStates reads the state files of logical slots as the primary has them on its disk.
+func readSlotStates(ctx context.Context, conn postgres.Conn, wanted []string, filter string) (map[string][]byte, error) {
+	var names []string
+	for _, n := range wanted {
+		names = append(names, postgres.QuoteLiteral(n))
+	}
+	rows, err := conn.Query(ctx, `SELECT slot_name, pg_catalog.encode(
+			pg_catalog.pg_read_binary_file('pg_replslot/' || slot_name || '/state', 0, 65536, false), 'hex'),
+			to_jsonb(s) @> '{"synced": true}'
+		FROM pg_catalog.pg_replication_slots s
+		WHERE NOT pg_catalog.pg_is_in_recovery() AND slot_type = 'logical' AND NOT temporary
+			AND wal_status <> 'lost' AND slot_name IN (`+strings.Join(names, ", ")+")"+filter)
+	if err != nil {
+		return nil, err
+	}
+	states := map[string][]byte{}
+	var errs []error
+	for _, cols := range rows {
+		r := &answer.Row{Cols: cols}
+		name := r.Text()
+		state, err := hex.DecodeString(r.Text())
+		if synced := r.Bool(); err == nil && synced {
+			state, err = slots.Unsynced(state)
+		}
+		if err == nil && len(state) < restartOffset+8 {
+			err = fmt.Errorf("its state file has only %d bytes", len(state))
+		}
+		if err != nil {
+			errs = append(errs, fmt.Errorf("slot %s: %w", name, err))
+			continue
+		}
+		states[name] = state
+	}
+	return states, errors.Join(errs...)
+}
+
+// holdsLog reports whether our WAL reaches back to a position: a copy of the data begins with its
+// backup. WAL that the start will replay counts, also if it has yet to arrive.
+func (i *Instance) holdsLog(control *postgres.Control, from postgres.LSN) bool {
+	if start, err := i.data.ReplaysFrom(control); err == nil && from >= start {
+		return true
+	}
+	file, err := postgres.WALFileName(1, from, control.WALSegmentSize)
+	if err != nil {
+		return false
+	}
+	there, err := filepath.Glob(filepath.Join(i.cfg.DataDir, "pg_wal", "????????"+file[8:])) // any timeline
+	return err == nil && len(there) > 0
+}
+
+// maxSnapshot bounds a snapshot file, which has four bytes for each recent change of the catalog.
+const maxSnapshot = 16 << 20
+
+// copySnapshot copies the snapshot that PostgreSQL has saved at a slot's restart_lsn. Without it,
+// decoding waits for the transactions that ran there, and silently skips all commits until then
+// (PostgreSQL source: snapbuild.c). A slot that has not moved since its creation has none, and
+// needs none.
+func (i *Instance) copySnapshot(ctx context.Context, conn postgres.Conn, slot string, restart postgres.LSN) error {
+	path := fmt.Sprintf("pg_logical/snapshots/%X-%X.snap", uint32(restart>>32), uint32(restart))
+	rows, err := conn.Query(ctx, fmt.Sprintf(`SELECT restart_lsn = '%s',
+			pg_catalog.encode(pg_catalog.pg_read_binary_file('%s', 0, %d, true), 'hex')
+		FROM pg_catalog.pg_replication_slots WHERE slot_name = %s`,
+		restart, path, maxSnapshot, postgres.QuoteLiteral(slot)))
+	if err != nil {
+		return err
+	}
+	if len(rows) != 1 {
+		return errors.New("the slot was dropped meanwhile")
+	}
+	r := &answer.Row{Cols: rows[0]}
+	unmoved := r.Bool()
+	snapshot, err := hex.DecodeString(r.Text())
+	switch {
+	case err != nil:
+		return err
+	case len(snapshot) == maxSnapshot:
+		return fmt.Errorf("%s has more than %d bytes", path, maxSnapshot)
+	case len(snapshot) == 0 && unmoved:
+		return nil
+	case len(snapshot) == 0:
+		return errors.New("the slot has moved meanwhile") // a checkpoint may have removed the file
+	}
+	path = filepath.Join(i.cfg.DataDir, path)
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return err
+	}
+	return disk.Write(path, snapshot, 0o600)
+}
