@@ -173,7 +173,7 @@ func (s *setup) mayTakeOver(m *member) bool {
 func (s *setup) candidate(ctx context.Context) *member {
 	var found *member
 	for _, m := range s.members {
-		if m != s.turn.leader && s.mayTakeOver(m) && (found == nil || m.says(ctx, "/sync")) {
+		if m != s.turn.leader && s.mayTakeOver(m) && (found == nil || m.says(ctx, "/sync") || m.says(ctx, "/quorum")) {
 			found = m
 		}
 	}

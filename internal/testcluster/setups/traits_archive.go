@@ -79,7 +79,12 @@ func pgBackRest(s *setup, option string) {
 	s.eachHost(func(m *member) error { return m.configurePgBackRest(option) })
 	s.atStart(func(ctx context.Context) error {
 		for _, command := range []string{"stanza-create", "--type=full --start-fast backup"} {
-			if _, err := s.primary().run(ctx, strings.Fields(s.primary().pgBackRest(command))...); err != nil {
+			// An asynchronous archive-push may hold pgBackRest's lock.
+			err := s.await(ctx, "pgBackRest's "+command, func(ctx context.Context) error {
+				_, err := s.primary().run(ctx, strings.Fields(s.primary().pgBackRest(command))...)
+				return err
+			})
+			if err != nil {
 				return err
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"github.com/tanist-ha/tanist/internal/testcluster"
@@ -73,9 +74,13 @@ func interruptedClone(s *setup) {
 		if err := errors.Join(m.WriteConfig(slow), m.start(ctx)); err != nil {
 			return err
 		}
+		// The agent notes a tablespace's folder up to 100 ms after it appears. One that it has not
+		// noted is left to the operator, so the clone gets until its first report of progress.
 		err := s.await(ctx, "the clone to begin", func(context.Context) error {
-			_, err := os.Stat(filepath.Join(m.DataDir, "pg_wal", "archive_status"))
-			return err
+			if !regexp.MustCompile(`base backup: [0-9.]+ of`).MatchString(m.Log()) {
+				return errors.New("it has reported no progress")
+			}
+			return nil
 		})
 		m.expectExit()
 		return errors.Join(err, m.KillAgent(ctx), m.WriteConfig(m.config))

@@ -78,10 +78,23 @@ func (s *setup) moveFromPatroni(ctx context.Context) error {
 	if err := s.awaitChecks(ctx, Healed); err != nil {
 		return err
 	}
+	if err := s.await(ctx, "Patroni to name a candidate in /sync", s.hasVotingCandidate); err != nil {
+		return err
+	}
 	if err := s.switchover(ctx, s.candidate(ctx)); err != nil {
 		return err
 	}
 	return inOrder(ctx, s.awaitStreaming, leader.replaceAgent)
+}
+
+// hasVotingCandidate: in a synchronous mode Patroni refuses a switchover to a member outside /sync,
+// and adds a restarted one only after a loop or two.
+func (s *setup) hasVotingCandidate(ctx context.Context) error {
+	m := s.candidate(ctx)
+	if !s.synchronous || s.source != nil || m.says(ctx, "/sync") || m.says(ctx, "/quorum") {
+		return nil
+	}
+	return fmt.Errorf("%s is not in it", m.Name)
 }
 
 // replaceAgent stops a standby's agent in order, and starts the one under test.
