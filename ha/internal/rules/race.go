@@ -94,8 +94,11 @@ func vacantReceiving(now time.Time, v *state.View) Verdict {
 
 // vacantBehind keeps a node out of the election while a member that may lead has more WAL, or a newer timeline. Where an operator asked for
 // a failover to this node, the other one has W to take over, as the request may be older than the vacancy: it may wait for this node, or
-// lag too far itself.
+// lag too far itself. The candidate of a switchover in a standby cluster need not be the furthest.
 func vacantBehind(now time.Time, v *state.View) Verdict {
+	if switchesStandbyLeader(v) && chosen(now, v) {
+		return pass("we are the candidate of a switchover, and the remote primary has all WAL")
+	}
 	self, _ := state.Position(&v.Local)
 	r := assessRace(v, now, v.Vacancy.Since, self)
 	end := v.Vacancy.Since.Add(v.LongestTTL(now) + answerAge)

@@ -79,6 +79,18 @@ func remoteDemote(now time.Time, v *state.View) Verdict {
 
 // A standby cluster copies the primary of another cluster. Whoever holds its leader key streams from there, and the others from him.
 
+// switchesStandbyLeader reports whether a standby cluster is in a switchover whose last leader still
+// streams from the remote primary. WAL then keeps arriving, so the candidate may always be a little
+// behind. Nothing is lost by that: it gets the rest from the remote primary.
+func switchesStandbyLeader(v *state.View) bool {
+	f := v.Store.Cluster.Failover
+	if !v.Settings.StandbyCluster || f == nil || f.Leader == "" || f.Leader != v.Vacancy.LastName {
+		return false
+	}
+	last := state.FindMember(&v.Store.Cluster, f.Leader)
+	return last != nil && last.Data.ReplicationState == "streaming"
+}
+
 // onlyArchive is the restore_command of a standby cluster that names no server to stream from.
 func onlyArchive(v *state.View) string {
 	if v.Remote() != nil {

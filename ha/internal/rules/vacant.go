@@ -303,7 +303,8 @@ func vacantCandidateNamed(now time.Time, v *state.View) Verdict {
 		return pass("the named candidate " + f.Candidate + " does not answer as a standby")
 	case asked && v.Candidate(m, &p.Answer).Barred() != "":
 		return pass("the named candidate " + f.Candidate + " " + v.Candidate(m, &p.Answer).Barred())
-	case asked && f.Leader != "" && comparePositions(p.Answer.Position, self) < 0: // its leader died before the switchover: the rows go first
+	case asked && f.Leader != "" && comparePositions(p.Answer.Position, self) < 0 && !switchesStandbyLeader(v):
+		// Its leader died before the switchover: the rows go first.
 		return pass("the named candidate " + f.Candidate + " lacks part of the WAL that is here")
 	case v.Vacancy.Last != nil && v.Vacancy.Last.Data.TanistHeir == f.Candidate && v.Before(now, v.Vacancy.Since.Add(state.Hurry)):
 		// It has just answered the last leader, and a question would only delay it.

@@ -47,7 +47,22 @@ func (v *View) Upstream() *postgres.Upstream {
 // intermediate is the member that the tag replicatefrom names, while it runs; nil: the leader is streamed from, also by members whose tags
 // name each other in a ring, as none of them would get anything.
 func intermediate(v *View) *dcs.Member {
-	return v.cascade(v.Self.Name, v.Settings.Tags.ReplicateFrom)
+	m := v.cascade(v.Self.Name, v.Settings.Tags.ReplicateFrom)
+	if m != nil && catchesUpFromArchive(m) && streamsFromLeader(v) {
+		return nil // we may be its synchronous standby, and m has nothing new for us yet
+	}
+	return m
+}
+
+// catchesUpFromArchive reports whether a member that is meant to stream still reads the archive.
+func catchesUpFromArchive(m *dcs.Member) bool {
+	return m.Data.ReplicationState == "in archive recovery" && !Streamless(m)
+}
+
+func streamsFromLeader(v *View) bool {
+	leader, upstream, sql := v.Store.Cluster.Leader, v.Local.Upstream, v.Local.Obs.SQL
+	return leader != nil && upstream != nil && upstream.Name == leader.Name &&
+		sql != nil && sql.Replication() == "streaming"
 }
 
 // cascade is what intermediate is for a member with that name and tag.
