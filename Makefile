@@ -11,16 +11,16 @@ GOTEST := $(GO) test -timeout 30m
 GOTOOL := $(GO) tool -modfile=internal/tools/go.mod
 GORUN := $(GO) run
 # Runs tests as `go test`, and remembers which have passed: docs/evidence.md is held to it.
-EVIDENCE := $(GORUN) ./internal/evidence
+EVIDENCE := $(GORUN) ./internal/check/evidence
 RECORD := out/tests.json
 
 # What `make test` runs side by side. The simulator computes: under the race detector it would take most of the time that there is. The end-to-end
 # tests wait, and run the product in processes of its own, where a race detector in the test sees nothing. The others run under it, those that take
 # long first.
 SIM := ./ha/hatest/...
-CLUSTERS := ./e2e ./bench/... ./internal/testcluster/...
+CLUSTERS := ./e2e ./bench/... ./internal/testing/testcluster/...
 SERVERS = ./postgres/instance ./ha/guard ./dcs/embedetcd ./dcs/zookeeper ./dcs/etcd3 ./dcs/consul \
-	$$($(GO) list ./... | grep -v -e /ha/hatest -e /e2e -e /bench/ -e /internal/testcluster)
+	$$($(GO) list ./... | grep -v -e /ha/hatest -e /e2e -e /bench/ -e /internal/testing/testcluster)
 SEEDS ?= 20000
 
 # Servers of other projects that tests run, each built from a module of its own: bin/tools/NAME from internal/tools/NAME.
@@ -35,7 +35,7 @@ build:
 # same time do not see each other's results.
 test: packages-test vet
 	@mkdir -p $(dir $(RECORD)) && rm -f $(RECORD) $(TOOLS:=.failed)
-	TESTTOOLS=building $(GORUN) ./internal/quickinitdb $(MAKE) -j5 tools test-clusters test-servers test-sim lint
+	TESTTOOLS=building $(GORUN) ./internal/testing/quickinitdb $(MAKE) -j5 tools test-clusters test-servers test-sim lint
 	$(EVIDENCE) check $(RECORD) docs/evidence.md
 
 # The end-to-end tests alone.
@@ -65,9 +65,9 @@ vet:
 lint:
 	$(GO) mod tidy -diff
 	nice $(GOTOOL) staticcheck ./...
-	$(GOTEST) ./internal/layering/
+	$(GOTEST) ./internal/check/layering/
 	$(GOTEST) -run TestSize ./config # it cannot run under the race detector
-	$(GOTEST) -count=1 ./internal/released/ # what it reads is compiled, so that go would not see a change
+	$(GOTEST) -count=1 ./internal/check/released/ # what it reads is compiled, so that go would not see a change
 
 # Three members on this machine that fail over and switch over. DEMO=--once ends it after the story.
 demo: packages-demo
@@ -172,7 +172,7 @@ test-setups: packages-test tools
 # where it was interrupted, and prints each failure as a command: make setups TRAITS=tls,quorum OPERATIONS=join,crash
 # More traits by PG_BINS=DIR:DIR, PATRONI=DIR and PGBACKREST=PROGRAM. BENCH=-list shows them and the plan.
 setups: packages-test tools $(RELEASE:%=bin/release/%/tanist)
-	$(GORUN) ./internal/quickinitdb $(GORUN) ./bench/setups -seed $(SEED) -traits '$(TRAITS)' -operations '$(OPERATIONS)' \
+	$(GORUN) ./internal/testing/quickinitdb $(GORUN) ./bench/setups -seed $(SEED) -traits '$(TRAITS)' -operations '$(OPERATIONS)' \
 		-patroni '$(PATRONI)' -releases '$(subst $() ,:,$(RELEASE:%=bin/release/%))' $(BENCH)
 
 # The programs of an earlier release, from the history: make bin/release/c1d8c39/tanist bench-failover BENCH='-against bin/release/c1d8c39'
@@ -182,7 +182,7 @@ bin/release/%/tanist:
 	$(GO) build -C $(@D)/source -ldflags='-s -w' -o $(CURDIR)/$(@D)/ ./cmd/tanist ./cmd/tanistctl
 	@rm -rf $(@D)/source
 
-# Minutes the first time: Consul is a large program. Tests that need one of them wait for it while `make test` builds it (internal/testtools).
+# Minutes the first time: Consul is a large program. Tests that need one of them wait for it while `make test` builds it (internal/testing/testtools).
 tools: $(TOOLS)
 
 bin/tools/%: internal/tools/%/go.mod internal/tools/%/go.sum

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/tanist-ha/tanist/ha"
-	"github.com/tanist-ha/tanist/internal/document"
+	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
 // methodKeys are for the agent, or are said by it. All others are arguments of the command.

@@ -3,7 +3,7 @@ package config
 import (
 	"strings"
 
-	"github.com/tanist-ha/tanist/internal/document"
+	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
 // Consul's own variables count only where the file says nothing. Patroni prefers them to the file,

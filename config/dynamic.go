@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/tanist-ha/tanist/ha"
-	"github.com/tanist-ha/tanist/internal/document"
+	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
 // Dynamic merges the dynamic configuration, JSON as the store holds it under /config, with the local file into what is

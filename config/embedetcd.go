@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tanist-ha/tanist/internal/document"
-	"github.com/tanist-ha/tanist/internal/redact"
+	"github.com/tanist-ha/tanist/internal/input/document"
+	"github.com/tanist-ha/tanist/internal/output/redact"
 )
 
 // EmbedEtcd is the section embedetcd, which Patroni does not have: an etcd member that runs inside the agent, so that

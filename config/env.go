@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tanist-ha/tanist/internal/document"
+	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
 const envPrefix = "PATRONI_"

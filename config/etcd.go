@@ -4,7 +4,7 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/tanist-ha/tanist/internal/document"
+	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
 // Etcd3 is the section etcd3, or etcd, which is read alike and spoken to over version 3 of the protocol.

@@ -3,7 +3,7 @@ package config
 import (
 	"path/filepath"
 
-	"github.com/tanist-ha/tanist/internal/document"
+	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
 // folder reads the path of a folder. A relative one is taken from where the program was started, as in Patroni.

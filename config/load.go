@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/document"
-	"github.com/tanist-ha/tanist/internal/tlsfile"
+	"github.com/tanist-ha/tanist/internal/input/document"
+	"github.com/tanist-ha/tanist/internal/input/tlsfile"
 	"github.com/tanist-ha/tanist/postgres"
 )
 

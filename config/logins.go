@@ -6,9 +6,9 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/tanist-ha/tanist/internal/document"
-	"github.com/tanist-ha/tanist/internal/libpq"
-	"github.com/tanist-ha/tanist/internal/tlsfile"
+	"github.com/tanist-ha/tanist/internal/input/document"
+	"github.com/tanist-ha/tanist/internal/input/tlsfile"
+	"github.com/tanist-ha/tanist/internal/server/libpq"
 	"github.com/tanist-ha/tanist/postgres"
 )
 

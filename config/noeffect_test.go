@@ -19,7 +19,7 @@ func TestEachKeyHasAnEffectOrIsNamed(t *testing.T) {
 		"Log.MaxQueueSize":         "log: {max_queue_size: 10}",
 		"Log.Deduplicate":          "log: {deduplicate_heartbeat_logs: true}",
 	}
-	used := selectors(t, "../agent/patroni", "../internal/etcdmember", "../cmd/tanist", "../cmd/tanistctl", "../internal/wire", ".")
+	used := selectors(t, "../agent/patroni", "../internal/assembly/etcdmember", "../cmd/tanist", "../cmd/tanistctl", "../internal/assembly/wire", ".")
 	for _, field := range fields(reflect.TypeFor[Config](), "") {
 		name := field[strings.LastIndexByte(field, '.')+1:]
 		if used[name] == (named[field] != "") {

@@ -3,7 +3,7 @@ package config
 import (
 	"strings"
 
-	"github.com/tanist-ha/tanist/internal/document"
+	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
 // unhonouredKeys are keys of the local file that ask for something which this release does not do.

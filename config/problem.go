@@ -1,6 +1,6 @@
 package config
 
-import "github.com/tanist-ha/tanist/internal/document"
+import "github.com/tanist-ha/tanist/internal/input/document"
 
 type (
 	// Where is the place that a message speaks of: Source, the file as it was named, "environment", or "dynamic configuration"; Line, counted from 1, 0 where

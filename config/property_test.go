@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/ha"
-	"github.com/tanist-ha/tanist/internal/document"
+	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
 // A value that the dynamic configuration asks for is in force, or a sentence names it. The first test tries each key with each kind of value, the

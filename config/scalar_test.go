@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/tanist-ha/tanist/internal/document"
+	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
 // The expected values were produced by PyYAML 6.0.3, the reader that Patroni uses: str(yaml.safe_load(text)) and the

@@ -12,8 +12,8 @@ import (
 
 	"github.com/knadh/koanf/v2"
 
-	"github.com/tanist-ha/tanist/internal/bounded"
-	"github.com/tanist-ha/tanist/internal/document"
+	"github.com/tanist-ha/tanist/internal/input/bounded"
+	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
 // Options says where the configuration is.

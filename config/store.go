@@ -1,6 +1,6 @@
 package config
 
-import "github.com/tanist-ha/tanist/internal/document"
+import "github.com/tanist-ha/tanist/internal/input/document"
 
 // refusedStores are sections of Patroni that this release does not serve, each with a sentence.
 var refusedStores = map[string][2]string{

@@ -12,8 +12,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/tanist-ha/tanist/internal/bounded"
-	"github.com/tanist-ha/tanist/internal/document"
+	"github.com/tanist-ha/tanist/internal/input/bounded"
+	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
 // Bounds of a document. A configuration is far below them; they stop files that refer to themselves.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/tanist-ha/tanist/internal/document"
+	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
 func TestDocumentsKeepValuesAndLines(t *testing.T) {

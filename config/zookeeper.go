@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/document"
-	"github.com/tanist-ha/tanist/internal/redact"
+	"github.com/tanist-ha/tanist/internal/input/document"
+	"github.com/tanist-ha/tanist/internal/output/redact"
 )
 
 // ZooKeeper is the section zookeeper, or exhibitor, which names Exhibitor's hosts instead of ZooKeeper's.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/tanist-ha/tanist/internal/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
 // TestBackendIsKilled kills one backend, as the kernel does when memory runs out: the postmaster lives, ends all clients, and starts anew on the same

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tanist-ha/tanist/internal/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
 // TestGarbageInKeys writes nonsense, and one very large value, where a healthy cluster keeps its state.

@@ -6,7 +6,7 @@ import (
 	"context"
 	"testing"
 
-	"github.com/tanist-ha/tanist/internal/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tanist-ha/tanist/internal/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
 // TestConsulCatalog: with register_service each member is found in Consul's catalog by its role, which follows a switchover; Consul's own

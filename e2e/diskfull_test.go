@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tanist-ha/tanist/internal/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
 // TestDiskFullAtPromote fills the disk of the only standby and then loses the leader: it cannot be promoted, says why, loses nothing, and leads

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tanist-ha/tanist/internal/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
 // storeAwayWithSlots is storeAway for a cluster in which the third member streams from the second. The slots of the configuration move on

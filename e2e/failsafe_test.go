@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/faultproxy"
-	"github.com/tanist-ha/tanist/internal/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/faultproxy"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
 // TestFailsafe takes the store away from a cluster in failsafe mode, for longer than a ttl: its leader goes on exactly as long as every member

@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/faultproxy"
-	"github.com/tanist-ha/tanist/internal/testcluster"
-	"github.com/tanist-ha/tanist/internal/testcluster/writers"
+	"github.com/tanist-ha/tanist/internal/testing/faultproxy"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
 )
 
 // scenario is one way in which an agent or its guard goes while a server lives.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
 // TestGuardProcess disturbs the guard of a healthy leader, and hands a server from agent to agent. Nobody outside may notice.

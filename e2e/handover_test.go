@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/faultproxy"
-	"github.com/tanist-ha/tanist/internal/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/faultproxy"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
 func handoverCluster(t *testing.T, o testcluster.Options) *cluster {

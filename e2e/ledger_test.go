@@ -11,7 +11,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/tanist-ha/tanist/internal/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
 // ledger writes numbered rows through a client that knows all hosts, and remembers what was acknowledged.

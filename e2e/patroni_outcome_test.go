@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tanist-ha/tanist/internal/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
 // outcome is what a scenario leaves behind, as names and values: each field of each key in the

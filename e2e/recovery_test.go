@@ -8,7 +8,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/tanist-ha/tanist/internal/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
 // recovering is what becomes of a leader whose server crashes and does not come back at once, as chapters of TestLifeCycle.

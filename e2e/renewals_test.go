@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
 // TestRenewals: a primary keeps its place as long as the store lets it renew: with the shortest session that the store grants, and through

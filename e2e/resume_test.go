@@ -5,7 +5,7 @@ package e2e
 import (
 	"testing"
 
-	"github.com/tanist-ha/tanist/internal/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
 // TestOnlyMemberKeepsUnloggedTables: a clean restart of its agent starts the server as the primary.

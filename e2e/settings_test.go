@@ -8,7 +8,7 @@ import (
 	"os"
 	"testing"
 
-	"github.com/tanist-ha/tanist/internal/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
 // TestSettings runs a pair that replicates with client certificates, which pg_ident maps to the role.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tanist-ha/tanist/internal/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
 // TestSharedMemoryChanges: a standby must not have less room in shared memory than the primary whose log it replays. So a smaller value

@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/tanist-ha/tanist/internal/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
 // TestStandbyCluster copies one cluster by another, loses the one that leads the copies, makes the copy a cluster of its own, and turns it back.

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
 // storeTTL is the session of the leader in these stories: on each store long enough for it to choose another leader on a busy machine.

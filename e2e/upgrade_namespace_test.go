@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tanist-ha/tanist/internal/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
 // TestUpgradeNamespace upgrades a cluster whose files say `namespace: /`, which an earlier release took for service. The first member of

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tanist-ha/tanist/internal/servertest"
-	"github.com/tanist-ha/tanist/internal/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/servertest"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
 // TestWitness: two PostgreSQL machines and a witness survive the loss of either machine; the witness can be lost, too, also with its disk.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/ha/internal/rules"
-	"github.com/tanist-ha/tanist/internal/isotime"
+	"github.com/tanist-ha/tanist/internal/output/isotime"
 )
 
 // memberPauseNotices remind of a pause of this member that goes on. No rule depends on its age, so the node keeps it and not the view.

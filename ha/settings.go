@@ -3,7 +3,7 @@ package ha
 import (
 	"github.com/tanist-ha/tanist/ha/internal/rules"
 	"github.com/tanist-ha/tanist/ha/internal/settings"
-	"github.com/tanist-ha/tanist/internal/document"
+	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
 // PausedTag is the tag that a member of [Settings].PausedMembers publishes, with the value true, while its agent does no work on the server.

@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/tlsfile"
+	"github.com/tanist-ha/tanist/internal/input/tlsfile"
 )
 
 // TLS names the files of the server's certificate. The zero value serves plain HTTP.

@@ -3,8 +3,8 @@ package rest
 import (
 	"net/http"
 
-	"github.com/tanist-ha/tanist/internal/overview"
-	"github.com/tanist-ha/tanist/internal/restapi"
+	"github.com/tanist-ha/tanist/internal/cluster/overview"
+	"github.com/tanist-ha/tanist/internal/cluster/restapi"
 )
 
 // getCluster shows the cluster as the store holds it now.

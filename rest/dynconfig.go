@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/configchange"
-	"github.com/tanist-ha/tanist/internal/slotroom"
+	"github.com/tanist-ha/tanist/internal/cluster/configchange"
+	"github.com/tanist-ha/tanist/internal/cluster/slotroom"
 )
 
 // getConfig returns the dynamic configuration as the store holds it: the order of its keys is the same on all members,

@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/handover"
-	"github.com/tanist-ha/tanist/internal/moment"
-	"github.com/tanist-ha/tanist/internal/overview"
-	"github.com/tanist-ha/tanist/internal/restapi"
+	"github.com/tanist-ha/tanist/internal/cluster/handover"
+	"github.com/tanist-ha/tanist/internal/cluster/overview"
+	"github.com/tanist-ha/tanist/internal/cluster/restapi"
+	"github.com/tanist-ha/tanist/internal/input/moment"
 	"github.com/tanist-ha/tanist/postgres"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/ha"
-	"github.com/tanist-ha/tanist/internal/restapi"
+	"github.com/tanist-ha/tanist/internal/cluster/restapi"
 )
 
 // getFailsafe shows what the store last told, so that it answers while the store is away.

@@ -11,8 +11,8 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
-	"github.com/tanist-ha/tanist/internal/overview"
-	"github.com/tanist-ha/tanist/internal/restapi"
+	"github.com/tanist-ha/tanist/internal/cluster/overview"
+	"github.com/tanist-ha/tanist/internal/cluster/restapi"
 )
 
 // postRestart restarts the server of this node, now or later. It answers when clients are let in again.

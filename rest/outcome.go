@@ -7,7 +7,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
-	"github.com/tanist-ha/tanist/internal/handover"
+	"github.com/tanist-ha/tanist/internal/cluster/handover"
 )
 
 // await waits until another leader runs, or the request is gone without one. It wakes when the node

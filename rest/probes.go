@@ -4,7 +4,7 @@ import (
 	"net/http"
 
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/restapi"
+	"github.com/tanist-ha/tanist/internal/cluster/restapi"
 )
 
 // serveLiveness reports whether the agent's loop runs.

@@ -19,9 +19,9 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/ha/watchdog"
-	"github.com/tanist-ha/tanist/internal/etcdmember"
+	"github.com/tanist-ha/tanist/internal/assembly/etcdmember"
+	"github.com/tanist-ha/tanist/internal/assembly/wire"
 	"github.com/tanist-ha/tanist/internal/version"
-	"github.com/tanist-ha/tanist/internal/wire"
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
 

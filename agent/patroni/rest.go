@@ -5,8 +5,8 @@ import (
 	"reflect"
 
 	"github.com/tanist-ha/tanist/config"
+	"github.com/tanist-ha/tanist/internal/assembly/wire"
 	"github.com/tanist-ha/tanist/internal/version"
-	"github.com/tanist-ha/tanist/internal/wire"
 	"github.com/tanist-ha/tanist/rest"
 )
 

@@ -12,8 +12,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/tanist-ha/tanist/internal/faultproxy"
-	"github.com/tanist-ha/tanist/internal/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/faultproxy"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
 // result is one steady state, as a line of JSON. Rates are per minute.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/testcluster"
-	"github.com/tanist-ha/tanist/internal/wire"
+	"github.com/tanist-ha/tanist/internal/assembly/wire"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
 // wakeup says how soon a change of a key is known to a loop, as a line of JSON. Times are in milliseconds.

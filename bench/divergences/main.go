@@ -22,7 +22,7 @@ import (
 	"slices"
 	"syscall"
 
-	"github.com/tanist-ha/tanist/internal/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
 func main() {

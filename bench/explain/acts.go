@@ -12,7 +12,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
 // act plays a fault on a healthy cluster.

@@ -5,7 +5,7 @@
 //	make explain
 //	go run ./bench/explain [-faults leader-host-lost,switchover] [-json results.jsonl] [-keep]
 //
-// The faults, and the causes that `tanistctl events` and `tanistctl explain` have to name, are the table internal/causes/faults.md. The
+// The faults, and the causes that `tanistctl events` and `tanistctl explain` have to name, are the table internal/testing/causes/faults.md. The
 // exit code is 0 if all of them were named. With -json, faults whose cause was named before are not played again: so a run that was
 // interrupted is resumed.
 package main
@@ -24,7 +24,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/causes"
+	"github.com/tanist-ha/tanist/internal/testing/causes"
 )
 
 func main() {
@@ -84,7 +84,7 @@ func choose(names string) (chosen []causes.Fault, err error) {
 	for name := range strings.SplitSeq(names, ",") {
 		f, err := causes.Find(name)
 		if err != nil {
-			return nil, fmt.Errorf("%w (hint: internal/causes/faults.md has them all)", err)
+			return nil, fmt.Errorf("%w (hint: internal/testing/causes/faults.md has them all)", err)
 		}
 		chosen = append(chosen, f)
 	}

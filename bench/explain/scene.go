@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/causes"
-	"github.com/tanist-ha/tanist/internal/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/causes"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
 // scene is the cluster that the faults are played on.

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
 // linkTrials are those in which hosts are healthy, and a link between them is not.

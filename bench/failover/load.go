@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/testcluster/procs"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/procs"
 )
 
 // share is how much of the machine the benchmark may take: what it takes, nobody else has, and its figures say less about the cluster.

@@ -9,7 +9,7 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/testcluster/writers"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
 )
 
 // yardstick is what one side needs in a trial.

@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/testcluster"
-	"github.com/tanist-ha/tanist/internal/testcluster/writers"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
 )
 
 // result is one repetition of a trial, as a line of JSON. Times are in seconds.

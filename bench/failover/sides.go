@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
 // side is who looks after a cluster.

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tanist-ha/tanist/internal/testcluster/writers"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
 )
 
 // ackLog is where the clients of one cluster write down each answer as it comes, for the program check, which says what the lines mean.

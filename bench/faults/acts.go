@@ -12,8 +12,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/testcluster"
-	"github.com/tanist-ha/tanist/internal/testcluster/procs"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/procs"
 )
 
 // act does something to a running cluster.

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/testcluster"
-	"github.com/tanist-ha/tanist/internal/testcluster/writers"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
 )
 
 // ledger is everything that a cluster has acknowledged in all its rounds, each row with server and timeline.

@@ -16,8 +16,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/tanist-ha/tanist/internal/testcluster"
-	"github.com/tanist-ha/tanist/internal/testcluster/writers"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 

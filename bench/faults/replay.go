@@ -9,7 +9,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
 // ballast writes WAL that takes a second or more to replay. Its commit waits for no standby.

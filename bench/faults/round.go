@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/testcluster/writers"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
 )
 
 // record is what came of a round, as a line of JSON. Times are in seconds.

@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/testcluster"
-	"github.com/tanist-ha/tanist/internal/testcluster/writers"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
 )
 
 // stage is the cluster that a chapter is played on, and all that its clients were told.

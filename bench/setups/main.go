@@ -1,7 +1,7 @@
 //go:build linux
 
 // Command setups plays operations on clusters with the traits of real set-ups, so that every pair of
-// traits meets every operation. Package internal/testcluster/setups has the traits and the judge.
+// traits meets every operation. Package internal/testing/testcluster/setups has the traits and the judge.
 //
 //	make setups PG_BINS=DIR:DIR PATRONI=DIR              the whole plan; it goes on where it stopped
 //	make setups TRAITS=tls,quorum OPERATIONS=join,crash  one set-up, as a failure prints it
@@ -23,7 +23,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/testcluster/setups"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/setups"
 )
 
 var errFailed = errors.New("a set-up has failed")

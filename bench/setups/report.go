@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/testcluster/setups"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/setups"
 )
 
 func printList(out io.Writer, plan []setups.Script) {

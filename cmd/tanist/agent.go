@@ -11,9 +11,9 @@ import (
 
 	"github.com/tanist-ha/tanist/agent"
 	"github.com/tanist-ha/tanist/agent/patroni"
+	"github.com/tanist-ha/tanist/cmd/tanist/internal/logging"
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/ha/flight"
-	"github.com/tanist-ha/tanist/internal/logging"
 	"github.com/tanist-ha/tanist/internal/version"
 )
 

@@ -19,8 +19,8 @@ import (
 
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/testcluster/procs"
-	"github.com/tanist-ha/tanist/internal/wire"
+	"github.com/tanist-ha/tanist/internal/assembly/wire"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/procs"
 )
 
 // demoCommands are what the demo's scripts need:

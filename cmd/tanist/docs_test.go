@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/tanist-ha/tanist/config"
-	"github.com/tanist-ha/tanist/internal/etcdmember"
+	"github.com/tanist-ha/tanist/internal/assembly/etcdmember"
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 

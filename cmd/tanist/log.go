@@ -7,8 +7,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/tanist-ha/tanist/cmd/tanist/internal/logging"
 	"github.com/tanist-ha/tanist/config"
-	"github.com/tanist-ha/tanist/internal/logging"
 )
 
 // newLogger makes the logger of the section log. file is nil if lines go to stderr.

@@ -13,9 +13,9 @@ import (
 	"github.com/coreos/go-systemd/v22/daemon"
 	"github.com/spf13/cobra"
 
+	"github.com/tanist-ha/tanist/cmd/tanist/internal/logging"
 	"github.com/tanist-ha/tanist/config"
-	"github.com/tanist-ha/tanist/internal/etcdmember"
-	"github.com/tanist-ha/tanist/internal/logging"
+	"github.com/tanist-ha/tanist/internal/assembly/etcdmember"
 	"github.com/tanist-ha/tanist/internal/version"
 )
 

@@ -12,7 +12,7 @@ import (
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/dcs/etcd3"
-	"github.com/tanist-ha/tanist/internal/wire"
+	"github.com/tanist-ha/tanist/internal/assembly/wire"
 )
 
 var errNoConfig = &hinted{wire.ErrNoStore, "name the configuration file with -c, or the store with -d etcd3://HOST:PORT"}

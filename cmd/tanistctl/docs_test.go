@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/pflag"
 
-	"github.com/tanist-ha/tanist/internal/shellwords"
+	"github.com/tanist-ha/tanist/internal/input/shellwords"
 )
 
 // The page about the tool has each of its commands.

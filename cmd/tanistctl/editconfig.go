@@ -18,10 +18,10 @@ import (
 
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/bounded"
-	"github.com/tanist-ha/tanist/internal/configchange"
-	"github.com/tanist-ha/tanist/internal/document"
-	"github.com/tanist-ha/tanist/internal/slotroom"
+	"github.com/tanist-ha/tanist/internal/cluster/configchange"
+	"github.com/tanist-ha/tanist/internal/cluster/slotroom"
+	"github.com/tanist-ha/tanist/internal/input/bounded"
+	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
 // configWriter is a store that can change the dynamic configuration.

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs/embedetcd"
-	"github.com/tanist-ha/tanist/internal/servertest"
+	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
 // TestEtcdMembers: the members are shown; one that lives is not removed by accident; one that is gone is, once etcd agrees.

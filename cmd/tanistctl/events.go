@@ -3,7 +3,7 @@ package main
 import (
 	"github.com/spf13/cobra"
 
-	"github.com/tanist-ha/tanist/internal/table"
+	"github.com/tanist-ha/tanist/cmd/internal/table"
 )
 
 func (a *app) eventsCommand() *cobra.Command {

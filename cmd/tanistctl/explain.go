@@ -14,12 +14,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/tanist-ha/tanist/cmd/internal/table"
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
-	"github.com/tanist-ha/tanist/internal/isotime"
-	"github.com/tanist-ha/tanist/internal/overview"
-	"github.com/tanist-ha/tanist/internal/printable"
-	"github.com/tanist-ha/tanist/internal/table"
+	"github.com/tanist-ha/tanist/internal/cluster/overview"
+	"github.com/tanist-ha/tanist/internal/output/isotime"
+	"github.com/tanist-ha/tanist/internal/output/printable"
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/tanist-ha/tanist/internal/table"
+	"github.com/tanist-ha/tanist/cmd/internal/table"
 )
 
 // format is how a table is printed. It is a pflag.Value.

@@ -6,10 +6,10 @@ import (
 	"io"
 	"slices"
 
+	"github.com/tanist-ha/tanist/cmd/internal/table"
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
-	"github.com/tanist-ha/tanist/internal/overview"
-	"github.com/tanist-ha/tanist/internal/table"
+	"github.com/tanist-ha/tanist/internal/cluster/overview"
 )
 
 // gone is what the store and the members that have answered know of those whose keys are gone: of the named ones, or of all.

@@ -9,9 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/tanist-ha/tanist/cmd/internal/table"
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/overview"
-	"github.com/tanist-ha/tanist/internal/table"
+	"github.com/tanist-ha/tanist/internal/cluster/overview"
 )
 
 // watchFlags are -W and -w of the commands that can repeat themselves.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/tanist-ha/tanist/internal/table"
+	"github.com/tanist-ha/tanist/cmd/internal/table"
 )
 
 // remover is a store from which a whole cluster can be removed.

@@ -12,9 +12,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/moment"
-	"github.com/tanist-ha/tanist/internal/overview"
-	"github.com/tanist-ha/tanist/internal/restapi"
+	"github.com/tanist-ha/tanist/internal/cluster/overview"
+	"github.com/tanist-ha/tanist/internal/cluster/restapi"
+	"github.com/tanist-ha/tanist/internal/input/moment"
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
 

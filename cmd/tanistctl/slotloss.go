@@ -7,8 +7,8 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
-	"github.com/tanist-ha/tanist/internal/handover"
-	"github.com/tanist-ha/tanist/internal/slotloss"
+	"github.com/tanist-ha/tanist/internal/cluster/handover"
+	"github.com/tanist-ha/tanist/internal/cluster/slotloss"
 )
 
 // mayLoseSlots reports whether the change goes ahead although the candidate lacks logical slots.

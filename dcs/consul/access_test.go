@@ -18,8 +18,8 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/dcs/consul"
-	"github.com/tanist-ha/tanist/internal/servertest"
-	"github.com/tanist-ha/tanist/internal/testcert"
+	"github.com/tanist-ha/tanist/internal/testing/servertest"
+	"github.com/tanist-ha/tanist/internal/testing/testcert"
 )
 
 // TestTLS: both sides show certificates; what does not fit is one sentence that says where to look; renewed files are taken up.

@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/consul/api"
 
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/adapter"
+	"github.com/tanist-ha/tanist/dcs/internal/adapter"
 )
 
 // Backend is a dcs.Backend on Consul. It is safe for concurrent use.

@@ -9,7 +9,7 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/tanist-ha/tanist/internal/redact"
+	"github.com/tanist-ha/tanist/internal/output/redact"
 )
 
 // Config says where a Consul agent is and how to authenticate. URL is required; everything else has a useful zero value.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/dcs/consul"
-	"github.com/tanist-ha/tanist/internal/servertest"
+	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
 // TestDeposedLeaderConfirmsNothing (safety 1.1, 2.3): a leader of Consul that was frozen and has been replaced answers renewals after its

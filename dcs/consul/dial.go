@@ -9,8 +9,8 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/reach"
-	"github.com/tanist-ha/tanist/internal/tlsfile"
+	"github.com/tanist-ha/tanist/internal/input/tlsfile"
+	"github.com/tanist-ha/tanist/internal/output/reach"
 )
 
 const (

@@ -6,7 +6,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs/consul"
 	"github.com/tanist-ha/tanist/dcs/dcstest"
-	"github.com/tanist-ha/tanist/internal/servertest"
+	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
 // TestLayout holds names (without the leading slash), values and sessions of a cluster's keys to Patroni's, as Consul's own interface shows them.

@@ -12,9 +12,9 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/dcs/consul"
-	"github.com/tanist-ha/tanist/internal/faultproxy"
-	"github.com/tanist-ha/tanist/internal/servertest"
-	"github.com/tanist-ha/tanist/internal/storetest"
+	"github.com/tanist-ha/tanist/dcs/internal/storetest"
+	"github.com/tanist-ha/tanist/internal/testing/faultproxy"
+	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
 func TestMain(m *testing.M) {

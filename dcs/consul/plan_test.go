@@ -13,7 +13,7 @@ import (
 	"github.com/hashicorp/consul/api"
 
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/adapter"
+	"github.com/tanist-ha/tanist/dcs/internal/adapter"
 )
 
 type named string

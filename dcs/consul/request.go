@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/adapter"
-	"github.com/tanist-ha/tanist/internal/reach"
+	"github.com/tanist-ha/tanist/dcs/internal/adapter"
+	"github.com/tanist-ha/tanist/internal/output/reach"
 )
 
 const (

@@ -13,7 +13,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/dcs/consul"
-	"github.com/tanist-ha/tanist/internal/servertest"
+	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
 // TestSessionAsConsulShowsIt (safety 2.3): half of the ttl, at least what the servers grant, which is said; keys are deleted with it; a lock

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/faultproxy"
+	"github.com/tanist-ha/tanist/internal/testing/faultproxy"
 )
 
 // Fault is a state of the connection between a handle and its store.

@@ -15,7 +15,7 @@ import (
 	"go.etcd.io/etcd/server/v3/embed"
 
 	"github.com/tanist-ha/tanist/dcs/embedetcd/members"
-	"github.com/tanist-ha/tanist/internal/redact"
+	"github.com/tanist-ha/tanist/internal/output/redact"
 )
 
 // Config describes one member. Name, DataDir, ClientURLs and PeerURLs are required.

@@ -9,8 +9,8 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/tanist-ha/tanist/dcs/embedetcd"
-	"github.com/tanist-ha/tanist/internal/faultproxy"
-	"github.com/tanist-ha/tanist/internal/storetest"
+	"github.com/tanist-ha/tanist/dcs/internal/storetest"
+	"github.com/tanist-ha/tanist/internal/testing/faultproxy"
 )
 
 // TestMain looks for forgotten goroutines. Two kinds are etcd's own: those that a breakdown at the start leaves (TestDamagedData), and

@@ -14,7 +14,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs/dcstest"
 	"github.com/tanist-ha/tanist/dcs/embedetcd"
 	"github.com/tanist-ha/tanist/dcs/etcd3"
-	"github.com/tanist-ha/tanist/internal/servertest"
+	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
 // TestConformance holds dcs/etcd3 to the contract on embedded members, one and three of them, each behind proxies.

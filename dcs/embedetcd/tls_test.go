@@ -9,8 +9,8 @@ import (
 	"github.com/tanist-ha/tanist/dcs/embedetcd"
 	"github.com/tanist-ha/tanist/dcs/embedetcd/members"
 	"github.com/tanist-ha/tanist/dcs/etcd3"
-	"github.com/tanist-ha/tanist/internal/servertest"
-	"github.com/tanist-ha/tanist/internal/testcert"
+	"github.com/tanist-ha/tanist/internal/testing/servertest"
+	"github.com/tanist-ha/tanist/internal/testing/testcert"
 )
 
 // secure describes n members that speak TLS to each other and to clients.

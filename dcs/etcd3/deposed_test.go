@@ -12,7 +12,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/dcs/etcd3"
-	"github.com/tanist-ha/tanist/internal/servertest"
+	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
 // TestDeposedLeaderConfirmsNothing (safety 1.1, 2.1): a leader of etcd that was cut off and frozen, and has been replaced meanwhile, answers

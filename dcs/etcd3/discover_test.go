@@ -15,7 +15,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/dcs/etcd3"
-	"github.com/tanist-ha/tanist/internal/servertest"
+	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
 // nameServer answers on a UDP port of this machine: SRV records by name, and 127.0.0.1 for each of their targets.

@@ -8,7 +8,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs/dcstest"
 	"github.com/tanist-ha/tanist/dcs/etcd3"
-	"github.com/tanist-ha/tanist/internal/servertest"
+	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
 // TestLayout holds names, values and leases of a cluster's keys to Patroni's, as etcd's own HTTP interface shows them.

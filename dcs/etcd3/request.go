@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/reach"
+	"github.com/tanist-ha/tanist/internal/output/reach"
 )
 
 // kind says what may be done with a request.

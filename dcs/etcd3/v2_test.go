@@ -11,7 +11,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs/embedetcd"
 	"github.com/tanist-ha/tanist/dcs/etcd3"
-	"github.com/tanist-ha/tanist/internal/servertest"
+	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
 // TestLegacy looks for a cluster in the keyspace of version 2 (safety 11.3): on Debian's etcd 3.4 with and without version 2, on one that

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/servertest"
+	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
 func TestRevokesWhenDeposed(t *testing.T) {

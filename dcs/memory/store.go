@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/adapter"
+	"github.com/tanist-ha/tanist/dcs/internal/adapter"
 )
 
 // Options configures a Store. The zero value is a store in real time.

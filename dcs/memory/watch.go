@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/adapter"
+	"github.com/tanist-ha/tanist/dcs/internal/adapter"
 )
 
 // watch is one reader of hints. The store's lock guards it.

@@ -21,8 +21,8 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/dcs/zookeeper"
-	"github.com/tanist-ha/tanist/internal/servertest"
-	"github.com/tanist-ha/tanist/internal/testcert"
+	"github.com/tanist-ha/tanist/internal/testing/servertest"
+	"github.com/tanist-ha/tanist/internal/testing/testcert"
 )
 
 // TestDigest: nodes that belong to a digest are closed to everybody else, who is told what to do.

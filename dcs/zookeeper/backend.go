@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/adapter"
+	"github.com/tanist-ha/tanist/dcs/internal/adapter"
 )
 
 // guardName is the node in the folder by which transactions guard each other. Patroni passes over names that it does not know.

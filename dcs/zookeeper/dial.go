@@ -16,8 +16,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/tanist-ha/tanist/internal/reach"
-	"github.com/tanist-ha/tanist/internal/tlsfile"
+	"github.com/tanist-ha/tanist/internal/input/tlsfile"
+	"github.com/tanist-ha/tanist/internal/output/reach"
 )
 
 const (

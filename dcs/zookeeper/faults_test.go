@@ -10,8 +10,8 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/dcs/zookeeper"
-	"github.com/tanist-ha/tanist/internal/faultproxy"
-	"github.com/tanist-ha/tanist/internal/servertest"
+	"github.com/tanist-ha/tanist/internal/testing/faultproxy"
+	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
 // TestLostReply: the request went through and its answer did not: the fate is unknown, and never a conflict.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs/dcstest"
 	"github.com/tanist-ha/tanist/dcs/zookeeper"
-	"github.com/tanist-ha/tanist/internal/servertest"
+	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
 // TestLayout holds names, values and lifetimes of a cluster's znodes to Patroni's, as a client of the plainest kind sees them. Beside them lies our

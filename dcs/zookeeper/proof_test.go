@@ -12,8 +12,8 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/dcs/zookeeper"
-	"github.com/tanist-ha/tanist/internal/faultproxy"
-	"github.com/tanist-ha/tanist/internal/servertest"
+	"github.com/tanist-ha/tanist/internal/testing/faultproxy"
+	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
 // TestFrozenFollower: a follower that freezes right after it has answered a write takes with it that the session was active: the session ends

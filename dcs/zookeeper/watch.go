@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/adapter"
+	"github.com/tanist-ha/tanist/dcs/internal/adapter"
 )
 
 // eventCreated is the kind of event that a new node makes.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tanist-ha/tanist/internal/redact"
+	"github.com/tanist-ha/tanist/internal/output/redact"
 )
 
 // A record is passed on to find a fault, so its file holds no secrets. A value is hidden in the same

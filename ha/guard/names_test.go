@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/testcluster/procs"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster/procs"
 )
 
 // People end an agent that hangs by `pkill -9 tanist`, `pkill -f /usr/bin/tanist` or `killall tanist`. A guard that goes with it leaves a server

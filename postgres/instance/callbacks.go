@@ -8,8 +8,8 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/tanist-ha/tanist/internal/redact"
-	"github.com/tanist-ha/tanist/internal/shellwords"
+	"github.com/tanist-ha/tanist/internal/input/shellwords"
+	"github.com/tanist-ha/tanist/internal/output/redact"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )

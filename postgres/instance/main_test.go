@@ -14,8 +14,8 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/tanist-ha/tanist/internal/answer"
-	"github.com/tanist-ha/tanist/internal/testmemory"
+	"github.com/tanist-ha/tanist/internal/server/answer"
+	"github.com/tanist-ha/tanist/internal/testing/testmemory"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"

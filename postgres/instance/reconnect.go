@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/tanist-ha/tanist/internal/answer"
+	"github.com/tanist-ha/tanist/internal/server/answer"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/look"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"

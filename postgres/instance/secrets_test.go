@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/tanist-ha/tanist/internal/testcert"
+	"github.com/tanist-ha/tanist/internal/testing/testcert"
 	"github.com/tanist-ha/tanist/postgres"
 )
 

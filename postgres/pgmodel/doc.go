@@ -7,5 +7,5 @@
 //
 // The servers of one simulation belong to a [Set], which tells their processes and records from each other.
 //
-// Package ha/hatest runs clusters of such servers. A [Lab] has servers alone; package internal/modeltest checks it against real ones.
+// Package ha/hatest runs clusters of such servers. A [Lab] has servers alone; package internal/testing/modeltest checks it against real ones.
 package pgmodel

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/simclock"
+	"github.com/tanist-ha/tanist/internal/testing/simclock"
 	"github.com/tanist-ha/tanist/postgres"
 )
 

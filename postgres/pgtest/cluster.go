@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/testmemory"
+	"github.com/tanist-ha/tanist/internal/testing/testmemory"
 )
 
 // patience bounds every wait for a program of PostgreSQL. It is a safety net on a loaded machine, not a measure.

@@ -12,7 +12,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
-	"github.com/tanist-ha/tanist/internal/bounded"
+	"github.com/tanist-ha/tanist/internal/input/bounded"
 	"github.com/tanist-ha/tanist/postgres"
 )
 

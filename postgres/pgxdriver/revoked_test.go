@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/testcert"
+	"github.com/tanist-ha/tanist/internal/testing/testcert"
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 	"github.com/tanist-ha/tanist/postgres/pgxdriver"
 )

@@ -8,7 +8,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
 
-	"github.com/tanist-ha/tanist/internal/rolepassword"
+	"github.com/tanist-ha/tanist/postgres/internal/rolepassword"
 )
 
 // normalize makes SCRAM work with each password that PostgreSQL takes: pgx normalizes passwords in its own way. All other methods need the

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/ha"
-	"github.com/tanist-ha/tanist/internal/restapi"
+	"github.com/tanist-ha/tanist/internal/cluster/restapi"
 )
 
 // Status is the answer of GET /patroni.

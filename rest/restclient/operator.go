@@ -13,8 +13,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/reach"
-	"github.com/tanist-ha/tanist/internal/restapi"
+	"github.com/tanist-ha/tanist/internal/cluster/restapi"
+	"github.com/tanist-ha/tanist/internal/output/reach"
 )
 
 // Operator carries the commands of operators to the members of a cluster. Its methods are calls: they return when a member has done what

@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/isotime"
+	"github.com/tanist-ha/tanist/internal/output/isotime"
 )
 
 // Pause switches maintenance mode on: from then on there is no automatic failover. With until it ends by itself at that time; zero: it

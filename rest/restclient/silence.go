@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
-	"github.com/tanist-ha/tanist/internal/reach"
+	"github.com/tanist-ha/tanist/internal/output/reach"
 )
 
 // connected notes whether a request made with the returned context has reached somebody.

@@ -2,7 +2,7 @@ package restclient
 
 import (
 	"github.com/tanist-ha/tanist/ha"
-	"github.com/tanist-ha/tanist/internal/tags"
+	"github.com/tanist-ha/tanist/internal/cluster/tags"
 )
 
 // parseTags reads the tags that a member tells.

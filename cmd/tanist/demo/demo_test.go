@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/tanist-ha/tanist/dcs"
-	"github.com/tanist-ha/tanist/internal/overview"
+	"github.com/tanist-ha/tanist/internal/cluster/overview"
 )
 
 // The commands tell the user to kill the leader's agent, so curl must ask another one. A real run shows one leader only, by chance.

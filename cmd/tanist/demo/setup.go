@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/config"
-	"github.com/tanist-ha/tanist/internal/freeport"
+	"github.com/tanist-ha/tanist/internal/testing/freeport"
 )
 
 // ttl is the lease of the leader. It is short so that the story is: below 20 s a cluster must allow it by minimum_ttl.

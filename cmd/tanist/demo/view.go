@@ -9,10 +9,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tanist-ha/tanist/cmd/internal/table"
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/dcs/etcd3"
-	"github.com/tanist-ha/tanist/internal/overview"
-	"github.com/tanist-ha/tanist/internal/table"
+	"github.com/tanist-ha/tanist/internal/cluster/overview"
 )
 
 // view is the cluster as the store shows it, printed when it looks different.

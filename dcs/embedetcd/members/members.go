@@ -24,8 +24,8 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 
-	"github.com/tanist-ha/tanist/internal/redact"
-	"github.com/tanist-ha/tanist/internal/tlsfile"
+	"github.com/tanist-ha/tanist/internal/input/tlsfile"
+	"github.com/tanist-ha/tanist/internal/output/redact"
 )
 
 // TLS names PEM files. As a member's own they are read at each handshake, and with CAFile whoever connects must show a certificate of that authority.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/tanist-ha/tanist/ha/bootclock"
 	"github.com/tanist-ha/tanist/ha/guard"
-	"github.com/tanist-ha/tanist/internal/testcluster"
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
 // The guard of the real program: it becomes a guard before its heavy packages take memory. What is not private is shared with the agent,

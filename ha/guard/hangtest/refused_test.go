@@ -19,7 +19,7 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/ha/bootclock"
 	"github.com/tanist-ha/tanist/ha/guard"
-	"github.com/tanist-ha/tanist/internal/sysfault"
+	"github.com/tanist-ha/tanist/internal/testing/sysfault"
 	"github.com/tanist-ha/tanist/postgres"
 )
 

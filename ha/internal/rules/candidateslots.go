@@ -5,7 +5,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/internal/state"
-	"github.com/tanist-ha/tanist/internal/slotloss"
+	"github.com/tanist-ha/tanist/internal/cluster/slotloss"
 )
 
 // lacksSlots says why a request cannot go to the member that gave this answer; "": it can.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/internal/state"
-	"github.com/tanist-ha/tanist/internal/isotime"
+	"github.com/tanist-ha/tanist/internal/output/isotime"
 )
 
 // oddRequest says why a request is not to be carried out; "": it is, when its time has come.

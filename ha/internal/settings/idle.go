@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tanist-ha/tanist/internal/document"
+	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
 // fileOnly are keys below postgresql that Patroni takes from the dynamic configuration, too, and this release from the member's file alone.

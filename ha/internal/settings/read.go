@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/ha/synchronous"
-	"github.com/tanist-ha/tanist/internal/document"
+	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
 // settingsReader turns the dynamic configuration of a cluster, with the file of a member over it, into Settings.

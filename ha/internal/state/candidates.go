@@ -3,7 +3,7 @@ package state
 import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/synchronous"
-	"github.com/tanist-ha/tanist/internal/tags"
+	"github.com/tanist-ha/tanist/internal/cluster/tags"
 )
 
 // Candidate is a member that is checked for whether it may lead, regardless of its WAL position.

@@ -5,7 +5,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/tanist-ha/tanist/internal/finishing"
+	"github.com/tanist-ha/tanist/internal/server/finishing"
 )
 
 // The ladder ends a server in steps, each due at its time, and then sweeps up what is left. It never waits for longer than

@@ -6,7 +6,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/tanist-ha/tanist/internal/finishing"
+	"github.com/tanist-ha/tanist/internal/server/finishing"
 )
 
 // Whether a server only finishes its shutdown is found as package finishing says.

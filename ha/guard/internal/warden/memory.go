@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/tanist-ha/tanist/internal/finishing"
+	"github.com/tanist-ha/tanist/internal/server/finishing"
 )
 
 // rehearse goes through what firing will need, on this very process and with signal 0, so that code, tables and buffers are in memory before

@@ -6,8 +6,8 @@ import (
 	"os"
 	"strings"
 
-	"github.com/tanist-ha/tanist/internal/answer"
-	"github.com/tanist-ha/tanist/internal/redact"
+	"github.com/tanist-ha/tanist/internal/output/redact"
+	"github.com/tanist-ha/tanist/internal/server/answer"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )

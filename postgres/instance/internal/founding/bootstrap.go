@@ -8,14 +8,14 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tanist-ha/tanist/internal/answer"
-	"github.com/tanist-ha/tanist/internal/rolepassword"
+	"github.com/tanist-ha/tanist/internal/server/answer"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
+	"github.com/tanist-ha/tanist/postgres/internal/rolepassword"
 )
 
 // Bootstrap carries out TaskBootstrap. The server that it leaves running is closed: nobody but the superuser on this

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/tanist-ha/tanist/internal/answer"
+	"github.com/tanist-ha/tanist/internal/server/answer"
 	"github.com/tanist-ha/tanist/postgres"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/checkup"
 	"github.com/tanist-ha/tanist/postgres/instance/internal/conf"

@@ -3,7 +3,7 @@ package look
 import (
 	"context"
 
-	"github.com/tanist-ha/tanist/internal/answer"
+	"github.com/tanist-ha/tanist/internal/server/answer"
 	"github.com/tanist-ha/tanist/postgres"
 )
 

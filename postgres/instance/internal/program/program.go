@@ -18,8 +18,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/tanist-ha/tanist/internal/redact"
-	"github.com/tanist-ha/tanist/internal/shellwords"
+	"github.com/tanist-ha/tanist/internal/input/shellwords"
+	"github.com/tanist-ha/tanist/internal/output/redact"
 )
 
 // Set is the programs of one installed PostgreSQL.

@@ -1,0 +1,19 @@
+package table
+
+import (
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/internal/output/isotime"
+)
+
+// Events is the table of a cluster's changes of leader.
+func Events(events []dcs.Event) Table {
+	t := Table{columns: []string{"Time", "TL", "New Leader", "Before", "Without Leader", "Promotion", "Rule", "Cause"}, right: map[string]bool{"TL": true, "Without Leader": true, "Promotion": true}}
+	for _, e := range events {
+		t.rows = append(t.rows, []any{isotime.Seconds(e.At), e.Timeline, e.Leader, e.Former, brief(e.Vacant), brief(e.Promoted), e.Rule, e.Cause})
+	}
+	return t
+}
+
+func brief(d time.Duration) string { return d.Round(10 * time.Millisecond).String() }

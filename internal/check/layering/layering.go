@@ -1,0 +1,127 @@
+// Package layering checks that the packages of this module import each other only in the directions that the design
+// allows, so that someone who imports ha, dcs or postgres links those and nothing else:
+//
+//  1. The roots ha, ha/synchronous, dcs, postgres and the few internal packages that they share import the standard library and each other, as roots says.
+//  2. An adapter (every other importable package) imports the roots, internal packages and its own sub-packages, but
+//     never another adapter. Its parts, in its folder internal, may import each other. The packages agent and agent/patroni, commands, benchmarks,
+//     examples, test support (packages named ...test) and tests put adapters together.
+//  3. The files of ha that fold and decide use no package that waits, shares or looks at the outside, and no clock.
+//
+// The rules are functions over plain values; the test of this package reads the module and applies them.
+package layering
+
+import (
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+)
+
+// Module is the path of the module that is checked.
+const Module = "github.com/tanist-ha/tanist"
+
+// Package is one folder of Go files that are not tests.
+type Package struct {
+	Dir     string   // relative to the module's root, with slashes; "" is the root
+	Imports []string // import paths
+}
+
+// roots lists the packages of rule 1 and what each may import of this module.
+var roots = map[string][]string{
+	"ha": {
+		"dcs", "postgres", "ha/synchronous", "internal/input/document", "internal/cluster/slotloss", "internal/version",
+		"internal/output/isotime", "internal/cluster/tags", "ha/internal/rules", "ha/internal/state", "ha/internal/settings",
+	},
+	"ha/internal/rules": {
+		"dcs", "postgres", "ha/synchronous", "ha/internal/state", "ha/internal/settings", "internal/cluster/slotloss",
+		"internal/input/document", "internal/output/isotime", "internal/cluster/tags",
+	},
+	"ha/internal/state":         {"dcs", "postgres", "ha/synchronous", "ha/internal/settings", "internal/cluster/tags"},
+	"ha/internal/settings":      {"dcs", "postgres", "ha/synchronous", "internal/input/document", "internal/output/isotime", "internal/cluster/tags"},
+	"ha/synchronous":            {"dcs", "postgres"},
+	"dcs":                       nil,
+	"postgres":                  nil,
+	"internal/input/document":   {"postgres", "internal/output/redact", "internal/input/shellwords"},
+	"internal/output/isotime":   nil,
+	"internal/cluster/tags":     {"internal/input/document"},
+	"internal/output/redact":    nil,
+	"internal/cluster/slotloss": nil,
+	"internal/version":          nil,
+	"internal/input/shellwords": nil,
+}
+
+// CheckImports returns a sentence for each import that breaks rule 1 or 2.
+func CheckImports(packages []Package) []string {
+	var broken []string
+	for _, p := range packages {
+		for _, imported := range p.Imports {
+			if why := forbidden(p.Dir, imported); why != "" {
+				broken = append(broken, fmt.Sprintf("%s imports %s: %s", p.Dir, imported, why))
+			}
+		}
+	}
+	slices.Sort(broken)
+	return broken
+}
+
+// forbidden says why the package in dir may not import imported, or "".
+func forbidden(dir, imported string) string {
+	target, ours := strings.CutPrefix(imported, Module+"/")
+	if allowed, isRoot := roots[dir]; isRoot {
+		switch {
+		case ours && !slices.Contains(allowed, target):
+			return "a root imports only " + strings.Join(append([]string{"the standard library"}, allowed...), ", ")
+		case !ours && !standard(imported):
+			return "a root imports nothing outside the standard library and this module's roots"
+		}
+		return ""
+	}
+	switch {
+	case !ours:
+		return ""
+	case dir == assembly && within("dcs", target) && target != "dcs":
+		return "the package agent links no store: its caller passes one"
+	case dir == assembly && target == "config":
+		return "the package agent reads no configuration files: its caller does"
+	case target == fileReader && !within("cmd", dir) && !within("examples", dir):
+		return "only a command links all stores and the reader of files"
+	case freeToImport(dir):
+		return ""
+	}
+	_, targetIsRoot := roots[target]
+	switch {
+	case targetIsRoot, within("internal", target), within(dir, target):
+		return ""
+	case within("cmd", target), within("examples", target):
+		return "nothing imports a command or an example"
+	case strings.Contains(target, "/internal/"):
+		return "" // the compiler confines it to the folder above internal
+	case within("internal", dir):
+		return "internal packages that libraries share import only the roots"
+	}
+	return "adapters do not import each other; let a command put them together"
+}
+
+// freeToImport reports whether dir is a place where adapters are put together.
+func freeToImport(dir string) bool {
+	return dir == assembly || dir == fileReader || within("cmd", dir) || within("bench", dir) || within("examples", dir) || strings.HasSuffix(path.Base(dir), "test") ||
+		slices.Contains(wiring, dir)
+}
+
+// assembly is the one importable package that puts adapters together. It links no store and no reader of files: its caller does.
+const assembly = "agent"
+
+// fileReader runs an agent by a configuration file. It links all stores.
+const fileReader = "agent/patroni"
+
+// wiring lists the internal packages that serve the commands only.
+var wiring = []string{"internal/assembly/wire", "internal/assembly/etcdmember"}
+
+// within reports whether dir is parent or lies below it.
+func within(parent, dir string) bool { return dir == parent || strings.HasPrefix(dir, parent+"/") }
+
+// standard reports whether an import path belongs to the standard library: its first element has no dot.
+func standard(imported string) bool {
+	first, _, _ := strings.Cut(imported, "/")
+	return !strings.Contains(first, ".")
+}

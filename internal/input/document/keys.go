@@ -1,0 +1,165 @@
+package document
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/tanist-ha/tanist/internal/input/shellwords"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// SourceDynamic is how messages name the document that the store holds under /config.
+const SourceDynamic = "dynamic configuration"
+
+// DynamicKeys are the keys at the top level of the dynamic configuration.
+var DynamicKeys = []string{
+	"ttl", "loop_wait", "retry_timeout", "maximum_lag_on_failover", "maximum_lag_on_syncnode", "max_timelines_history",
+	"check_timeline", "primary_start_timeout", "master_start_timeout", "primary_stop_timeout", "master_stop_timeout",
+	"primary_race_backoff", "synchronous_mode", "synchronous_mode_strict", "synchronous_node_count", "failsafe_mode", "pause",
+	"standby_cluster", "member_slots_ttl", "slots", "permanent_slots", "permanent_replication_slots", "ignore_slots",
+	"postgresql", "tanist",
+}
+
+func isDynamicKey(k string) bool { return k != "postgresql" && slices.Contains(DynamicKeys, k) }
+
+// Forever bounds times, in seconds, so that they can be computed with.
+const Forever = 10 * 365 * 86400
+
+// Alias returns the newer name of a key if it has a value, else the older.
+func Alias(s *Section, newer, older string) string {
+	if s.Values[newer] != nil {
+		return newer
+	}
+	return older
+}
+
+// warnAlias names a key that is there under an old name, and says whether it counts.
+func warnAlias(s *Section, newer, older string) {
+	switch {
+	case s.Values[older] == nil:
+	case s.Values[newer] == nil:
+		s.Reader.Warn(s.At(older), "is an old name, and counts as "+newer, "write the new one")
+	case !SameValue(s.Values[newer], s.Values[older]):
+		s.Reader.Warn(s.At(older), "does nothing beside "+newer+", its newer name", "remove one of the two")
+	}
+}
+
+// ofCluster reports whether the section belongs to the cluster's document, or to what that begins with.
+func (s *Section) ofCluster() bool {
+	return s.Reader.Tree.Source == SourceDynamic || len(s.Path) > 0 && s.Path[0] == "bootstrap"
+}
+
+// standbyKeys are those below standby_cluster.
+var standbyKeys = []string{"host", "port", "primary_slot_name", "restore_command", "archive_cleanup_command", "recovery_min_apply_delay", "create_replica_methods"}
+
+// CheckDynamicKeys warns of keys of the dynamic configuration that do nothing.
+func CheckDynamicKeys(dcs *Section) {
+	for _, k := range DynamicKeys {
+		dcs.Known[k] = true
+	}
+	warnAlias(dcs, "primary_start_timeout", "master_start_timeout")
+	warnAlias(dcs, "primary_stop_timeout", "master_stop_timeout")
+	own := dcs.Sub("tanist")
+	for _, k := range []string{"minimum_ttl", "handover_timeout", "catch_up_timeout", "pause_until", "paused_members", "synchronous_per",
+		"demand_synchronous_commit", "keep_diverged", "slots_budget"} {
+		own.Known[k] = true
+	}
+	own.Done()
+	standby := dcs.Optional("standby_cluster")
+	for _, k := range standbyKeys {
+		standby.Known[k] = true
+	}
+	standby.Done()
+	pg := dcs.Sub("postgresql")
+	MarkSettings(pg)
+	for _, k := range LocalOnly {
+		if pg.Has(k) {
+			pg.Reader.Warn(pg.At(k), "does nothing here: it is taken from the local file only", "write it below postgresql")
+		}
+	}
+	pg.Done()
+	dcs.Done()
+}
+
+// LocalOnly are keys below postgresql that the dynamic configuration cannot set.
+var LocalOnly = []string{"connect_address", "proxy_address", "listen", "config_dir", "data_dir", "pgpass", "authentication"}
+
+// SharedKeys are keys below postgresql that may stand in the local file and in the dynamic configuration. The local
+// value replaces the dynamic one as a whole, but for parameters, which are merged.
+var SharedKeys = []string{
+	"parameters", "pg_hba", "pg_ident", "recovery_conf", "use_pg_rewind", "rewind", "remove_data_directory_on_rewind_failure",
+	"remove_data_directory_on_diverged_timelines", "use_slots", "create_replica_methods", "create_replica_method", "basebackup",
+	"callbacks", "pre_promote", "before_stop", "pg_ctl_timeout", "use_unix_socket", "use_unix_socket_repl", "krbsrvname",
+	"custom_conf", "config_base_name",
+}
+
+// Roles are those for which a server may have settings of its own.
+var Roles = []string{postgres.RolePrimary, postgres.RoleReplica, postgres.RoleStandbyLeader}
+
+// RoleKeys replace or extend their base keys on members of one role.
+func RoleKeys() []string {
+	var keys []string
+	for _, base := range []string{"parameters_", "pg_hba_", "pg_ident_"} {
+		for _, role := range Roles {
+			keys = append(keys, base+role)
+		}
+	}
+	return keys
+}
+
+// MarkSettings makes known what settings are read from, the methods of replica creation included.
+func MarkSettings(s *Section) {
+	for _, k := range slices.Concat(SharedKeys, RoleKeys(), LocalOnly) {
+		s.Known[k] = true
+	}
+	warnAlias(s, "create_replica_methods", "create_replica_method")
+	for _, k := range SortedKeys(s.Values) {
+		m, ok := s.Values[k].(map[string]any)
+		if ok && m["command"] != nil {
+			s.Known[k] = true
+		}
+		warnAlias(&Section{Reader: s.Reader, Path: s.At(k), Values: m}, "no_leader", "no_master")
+	}
+	if calls, ok := s.Values["callbacks"].(map[string]any); ok {
+		(&Section{Reader: s.Reader, Path: s.At("callbacks"), Values: calls, Known: setOf(CallbackNames)}).Done()
+	}
+	if params, ok := s.Values["parameters"].(map[string]any); ok {
+		warnTwice(&Section{Reader: s.Reader, Path: s.At("parameters"), Values: params})
+	}
+	for _, key := range []string{"create_replica_methods", "create_replica_method"} {
+		if list, ok := s.Values[key].([]any); ok {
+			for _, m := range list {
+				s.Known[Text(m)] = true
+			}
+		}
+	}
+}
+
+// warnTwice names parameters that are passed over because they stand there in another spelling as well.
+func warnTwice(params *Section) {
+	if params.ofCluster() { // a member's own does nothing, under either name
+		warnAlias(params, "wal_keep_size", "wal_keep_segments")
+	}
+	last := map[string]string{} // by the name in lower case: the spelling that counts (see readParameters)
+	for _, k := range SortedKeys(params.Values) {
+		lower := strings.ToLower(k)
+		if other, twice := last[lower]; twice && !SameValue(params.Values[other], params.Values[k]) {
+			params.Reader.Warn(params.At(other), "does nothing, as "+k+" is the same parameter", "remove one of the two")
+		}
+		last[lower] = k
+	}
+}
+
+// CallbackNames are the events that commands may be run for.
+var CallbackNames = []string{"on_start", "on_stop", "on_restart", "on_reload", "on_role_change"}
+
+// QuotesOf says what is wrong with the quotes of a command, "" for nothing.
+func QuotesOf(command string) string {
+	if _, err := shellwords.Split(command); err != nil {
+		return "a quote or a backslash at the end is left open: the command cannot be run"
+	}
+	if slices.ContainsFunc([]rune(command), func(c rune) bool { return strings.ContainsRune("“”„‘’", c) }) {
+		return "has the curly quotes of a word processor, which a shell treats as ordinary characters; write \" or '"
+	}
+	return ""
+}

@@ -1,0 +1,288 @@
+package modeltest
+
+import (
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// fact says how one field of postgres.Observation is checked. With neither show nor test, no rule
+// may read the field.
+type fact struct {
+	// show turns a value that is not zero into what must be the same on both sides.
+	show func(v reflect.Value, o *postgres.Observation) string
+	// stated: the model lacks the field, so the real server is held to what the story states.
+	stated bool
+	// partial: the model sets the field in only some of the states in which a real server does.
+	partial bool
+	// test of package instance or e2e that checks the field on a real server, as the model lacks it.
+	test string
+}
+
+var (
+	exact = fact{show: func(v reflect.Value, _ *postgres.Observation) string { return fmt.Sprint(v) }}
+	// set is for values that mean nothing by themselves: process ids, times, messages.
+	set = fact{show: func(reflect.Value, *postgres.Observation) string { return "set" }}
+	// place compares a position with the end of the server's own WAL. TestModel compares the
+	// positions of different servers.
+	place = fact{show: func(v reflect.Value, o *postgres.Observation) string {
+		switch at, end := postgres.LSN(v.Uint()), o.SQL.Position().LSN; {
+		case at < end:
+			return "behind"
+		case at > end:
+			return "ahead"
+		}
+		return "at the end"
+	}}
+	parents = fact{show: func(v reflect.Value, _ *postgres.Observation) string {
+		var all []postgres.Timeline
+		for _, sw := range v.Interface().(postgres.History) {
+			all = append(all, sw.Parent)
+		}
+		return fmt.Sprint(all)
+	}}
+	unread = fact{}
+)
+
+func stated(f fact) fact        { f.stated = true; return f }
+func partial(f fact) fact       { f.partial = true; return f }
+func testedBy(name string) fact { return fact{test: name} }
+
+// facts has every field of postgres.Observation.
+var facts = map[string]fact{
+	"DataDir":         exact,
+	"Unfinished":      exact,
+	"Standby":         exact,
+	"PromotionAsked":  exact,
+	"Accepting":       exact,
+	"Refused":         exact,
+	"Closed":          exact,
+	"Held":            exact,
+	"PendingRestart":  exact,
+	"Lacks":           exact,
+	"NeverConsistent": exact,
+	"SQLError":        set,
+	"LockedOut":       set,
+	"Unarchived":      set,
+	"History":         parents,
+
+	// The model has no real files, disks, roles or settings.
+	"Problem":        testedBy("TestServersOfOthers"),
+	"LogRoom":        stated(set),
+	"EarlyCommits":   testedBy("TestSynchronous"),
+	"Older":          testedBy("TestSlowLogin"),
+	"StoppedOutside": testedBy("TestEndOfAnAdoptedServer"),
+	"LeftOut":        testedBy("TestAnyConfiguration"),
+	"KeptAside":      testedBy("TestUnarchivedWALIsKeptAside"),
+	"Forked":         testedBy("TestForkIsObserved"),
+	"Ails.Kind":      testedBy("TestPromotionNeedsTheWholeArchive"),
+	"Ails.Cause":     testedBy("TestPromotionNeedsTheWholeArchive"),
+
+	"Postmaster.PID":   set,
+	"Postmaster.Start": set,
+
+	"Target.Timeline": exact,
+	"Target.History":  parents,
+
+	"Control.SystemID":            set,
+	"Control.State":               exact,
+	"Control.Timeline":            exact,
+	"Control.Checkpoint":          set,
+	"Control.CheckpointEnd":       set,
+	"Control.MinRecoveryEnd":      set,
+	"Control.MinRecoveryTimeline": exact,
+	"Control.Checksums":           exact,
+	"Control.WALLogHints":         exact,
+	"Control.MaxConnections":      exact,
+	"Control.WALSegmentSize":      stated(set),
+	// Package instance makes NeverConsistent and Lacks of these, and finds WAL files by them.
+	"Control.BackupStart":        unread,
+	"Control.BackupEnd":          unread,
+	"Control.BackupEndRequired":  unread,
+	"Control.MaxWorkerProcesses": unread,
+	"Control.MaxWALSenders":      unread,
+	"Control.MaxPreparedXacts":   unread,
+	"Control.MaxLocksPerXact":    unread,
+	"Control.CatalogVersion":     unread,
+
+	"SQL.InRecovery":              exact,
+	"SQL.Timeline":                exact,
+	"SQL.Flush":                   place,
+	"SQL.Received":                place,
+	"SQL.Replayed":                place,
+	"SQL.Stored":                  place,
+	"SQL.LowerBound":              exact,
+	"SQL.ReplayPaused":            exact,
+	"SQL.AwaitsWAL":               exact,
+	"SQL.Restores":                exact,
+	"SQL.StartedAt":               set,
+	"SQL.SynchronousStandbyNames": exact,
+	"SQL.SyncSettled":             exact,
+	"SQL.CommitsWait":             exact,
+	"SQL.UpstreamChanged":         testedBy("TestChangesBehindTheAgent"),
+	"SQL.ServerVersion": stated(fact{show: func(v reflect.Value, _ *postgres.Observation) string {
+		return fmt.Sprint(v.Int() / 10000)
+	}}),
+	// These are shown to people, or become Ails.
+	"SQL.LatestEnd":            unread,
+	"SQL.ReplayedAt":           unread,
+	"SQL.Health.Clients":       unread,
+	"SQL.Health.Room":          unread,
+	"SQL.Health.ArchiveFailed": unread,
+	"SQL.Health.BadPages":      unread,
+	"SQL.Senders.User":         unread,
+
+	"SQL.Receiver.Status":   exact,
+	"SQL.Receiver.Timeline": exact,
+	"SQL.Receiver.Host":     exact,
+	"SQL.Receiver.Port":     exact,
+	"SQL.Receiver.Slot":     exact,
+	"SQL.Receiver.Silent":   partial(exact),
+
+	"SQL.Senders.Application":  exact,
+	"SQL.Senders.ClientAddr":   set,
+	"SQL.Senders.State":        exact,
+	"SQL.Senders.SyncState":    exact,
+	"SQL.Senders.SyncPriority": exact,
+	"SQL.Senders.Flush":        place,
+	"SQL.Senders.Replay":       place,
+	"SQL.Senders.PID":          testedBy("TestStalledConnectionIsReplaced"),
+
+	// The model has no slots.
+	"SQL.Slots.Name":       stated(exact),
+	"SQL.Slots.Physical":   stated(exact),
+	"SQL.Slots.Active":     stated(exact),
+	"SQL.Slots.RestartLSN": stated(set),
+	"SQL.Slots.WALStatus":  stated(exact),
+	"SQL.Slots.Ours":       stated(exact),
+	"SQL.Slots.Named":      stated(exact),
+	"SQL.Slots.Database":   stated(exact),
+	"SQL.Slots.Plugin":     stated(exact),
+	"SQL.Slots.Confirmed":  stated(set),
+	"SQL.Slots.Left":       stated(set),
+	"SQL.Slots.HoldsRows":  stated(exact),
+	"SQL.Slots.Failover":   stated(exact),
+	"SQL.Slots.Synced":     testedBy("TestSlots"),
+}
+
+// neverSet are fields that an observation leaves empty: a Lineage has them as the result of a task.
+var neverSet = []string{"Target.SystemID", "Target.InRecovery", "Target.LSN", "Target.Gone"}
+
+// absent is shown for a field of a part that the observation lacks.
+const absent = "absent"
+
+// read shows a field. The values of a list are joined by commas.
+func read(o *postgres.Observation, path string) string {
+	values := []reflect.Value{reflect.ValueOf(*o)}
+	for name := range strings.SplitSeq(path, ".") {
+		parts := values
+		values = nil
+		for _, part := range parts {
+			switch {
+			case part.Kind() == reflect.Slice:
+				for _, element := range part.Seq2() {
+					values = append(values, element.FieldByName(name))
+				}
+			case part.Kind() == reflect.Pointer && part.IsNil():
+				return absent
+			default:
+				values = append(values, reflect.Indirect(part).FieldByName(name))
+			}
+		}
+	}
+	shown := make([]string, len(values))
+	for i, v := range values {
+		if !v.IsZero() && (v.Kind() != reflect.Slice || v.Len() > 0) {
+			shown[i] = facts[path].show(v, o)
+		}
+	}
+	return strings.Join(shown, ",")
+}
+
+// fieldsOf lists the paths of all fields of a type of package postgres.
+func fieldsOf(t reflect.Type, path string) []string {
+	if t != reflect.TypeFor[postgres.History]() && (t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice) {
+		t = t.Elem()
+	}
+	if t.Kind() != reflect.Struct || t.PkgPath() == "time" {
+		return []string{path[1:]}
+	}
+	var all []string
+	for f := range t.Fields() {
+		all = append(all, fieldsOf(f.Type, path+"."+f.Name)...)
+	}
+	return all
+}
+
+// TestEveryFactIsListed fails for a field that nothing checks, and for a reason that is no longer true.
+func TestEveryFactIsListed(t *testing.T) {
+	fields := fieldsOf(reflect.TypeFor[postgres.Observation](), "")
+	for _, path := range fields {
+		if _, listed := facts[path]; !listed && !slices.Contains(neverSet, path) {
+			t.Errorf("Observation.%s is not in the table of facts: compare it, or say why not", path)
+		}
+	}
+	selected := selectors(t, "../../../ha/*.go", "../../../ha/internal/*/*.go", "../../../ha/synchronous/*.go")
+	for path, f := range facts {
+		name := path[strings.LastIndex(path, ".")+1:]
+		switch {
+		case !slices.Contains(fields, path):
+			t.Errorf("Observation.%s does not exist", path)
+		case f.test != "" && !hasTest(t, f.test):
+			t.Errorf("Observation.%s: there is no %s", path, f.test)
+		case f.test == "" && f.show == nil && selected[name]:
+			t.Errorf("Observation.%s is listed as unread, and package ha reads a field %s", path, name)
+		}
+	}
+}
+
+// selectors are the names that follow a dot in the files, tests apart.
+func selectors(t *testing.T, patterns ...string) map[string]bool {
+	names := map[string]bool{}
+	for _, path := range glob(t, patterns...) {
+		if strings.HasSuffix(path, "_test.go") {
+			continue
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.SkipObjectResolution)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for node := range ast.Preorder(file) {
+			if s, ok := node.(*ast.SelectorExpr); ok {
+				names[s.Sel.Name] = true
+			}
+		}
+	}
+	return names
+}
+
+func hasTest(t *testing.T, name string) bool {
+	tests := glob(t, "../../../postgres/instance/*_test.go", "../../../e2e/*_test.go")
+	return slices.ContainsFunc(tests, func(path string) bool {
+		source, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return strings.Contains(string(source), "\nfunc "+name+"(")
+	})
+}
+
+func glob(t *testing.T, patterns ...string) (paths []string) {
+	for _, pattern := range patterns {
+		found, err := filepath.Glob(pattern)
+		if len(found) == 0 {
+			t.Fatalf("no files match %s: %v", pattern, err)
+		}
+		paths = append(paths, found...)
+	}
+	return paths
+}

@@ -1,0 +1,310 @@
+//go:build linux
+
+package setups
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+)
+
+// Operation is something that happens to a cluster. It notes in the turn what it may cost, and checks
+// that each command has done its work when it reports success.
+type Operation struct {
+	Name  string
+	About string
+	turns turns
+}
+
+// turns are the parts of an operation. Each is judged.
+type turns []action
+
+type action func(*setup, context.Context) error
+
+// Operations lists all operations. The join comes first; the others work in any order.
+func Operations() []Operation {
+	return []Operation{
+		{"join", "the last member is cloned", turns{(*setup).join}},
+		{"switchover", "to a standby, and back", turns{(*setup).switchoverAway, (*setup).switchoverBack}},
+		{"stop", "the leader's agent is stopped in order, and started later", turns{(*setup).orderlyStop}},
+		{"crash", "the leader's postmaster is killed", turns{(*setup).crash}},
+		{"lost-host", "the leader's host vanishes, and comes back after the failover", turns{(*setup).loseHost}},
+		{"restart-agents", "each agent is killed, and takes its server over", turns{(*setup).restartAgents}},
+		{"restart", "the leader's server is restarted in place", turns{(*setup).restartLeader}},
+		{"rolling-restart", "max_connections is raised, and all restart in turn", turns{(*setup).rollingRestart}},
+		{"reinit", "a standby gets a new copy", turns{(*setup).reinit}},
+		{"pause", "a standby is stopped by hand in maintenance mode", turns{(*setup).pauseAndResume}},
+		{"settings", "work_mem is changed", turns{(*setup).changeSettings}},
+	}
+}
+
+func operationsNamed(names []string) ([]Operation, error) {
+	all := Operations()
+	if len(names) == 0 || names[0] != all[0].Name || slices.Contains(names[1:], all[0].Name) {
+		return nil, errors.New("the operations must begin with join, and have it once")
+	}
+	var found []Operation
+	for _, name := range names {
+		i := slices.IndexFunc(all, func(o Operation) bool { return o.Name == name })
+		if i < 0 {
+			return nil, fmt.Errorf("there is no operation %q (hint: -list names them)", name)
+		}
+		found = append(found, all[i])
+	}
+	return found, nil
+}
+
+func (s *setup) join(ctx context.Context) error {
+	last := s.members[len(s.members)-1]
+	s.turn.cloned, s.turn.starts[last] = last, 1
+	if err := last.start(ctx); err != nil {
+		return err
+	}
+	return inOrder(ctx, s.awaitStreaming, s.takeOver)
+}
+
+func (s *setup) switchoverAway(ctx context.Context) error { return s.switchover(ctx, s.candidate(ctx)) }
+
+func (s *setup) switchoverBack(ctx context.Context) error {
+	if !s.mayTakeOver(s.turn.formerLeader) {
+		return s.switchoverAway(ctx)
+	}
+	return s.switchover(ctx, s.turn.formerLeader)
+}
+
+func (s *setup) switchover(ctx context.Context, to *member) error {
+	from := s.turn.leader
+	s.turn.starts[from]++
+	if _, err := s.ctl(ctx, "switchover", "--leader", from.Name, "--candidate", to.Name, "--force"); err != nil {
+		return err
+	}
+	s.turn.leader = to
+	hasRole := func(ctx context.Context) error {
+		return to.answers(ctx, strconv.FormatBool(s.source != nil), "select pg_is_in_recovery()")
+	}
+	if s.turn.foreign { // Patroni answers when the candidate has the key
+		return s.await(ctx, "the promotion", hasRole)
+	}
+	if err := hasRole(ctx); err != nil {
+		return fmt.Errorf("the switchover has reported success: %w", err)
+	}
+	return nil
+}
+
+func (s *setup) orderlyStop(ctx context.Context) error {
+	old := s.turn.leader
+	s.turn.starts[old]++
+	if err := old.stop(ctx); err != nil {
+		return err
+	}
+	return s.returnAfterFailover(ctx, old)
+}
+
+// stop ends the agent in order, which must leave no server behind.
+func (m *member) stop(ctx context.Context) error {
+	ctx, cancel := m.s.patient(ctx)
+	defer cancel()
+	m.expectExit()
+	if err := m.Stop(ctx); err != nil {
+		return err
+	}
+	code, err := m.Exit(ctx)
+	if _, runs := m.Postmaster(); err == nil && (code != 0 || runs) {
+		return fmt.Errorf("the agent of %s has exited with status %d; its server runs: %t", m.Name, code, runs)
+	}
+	return err
+}
+
+// returnAfterFailover starts the former leader when the others have gone on without it.
+func (s *setup) returnAfterFailover(ctx context.Context, old *member) (err error) {
+	if s.turn.leader, err = s.awaitLeader(ctx, old); err != nil {
+		return err
+	}
+	if err := s.awaitCommitsOrNotice(ctx); err != nil {
+		return err
+	}
+	return old.start(ctx)
+}
+
+func (s *setup) crash(ctx context.Context) error {
+	m := s.turn.leader
+	s.turn.faulty, s.turn.crashed, s.turn.starts[m] = true, true, 1
+	if err := m.KillPostmaster(); err != nil {
+		return err
+	}
+	if err := s.await(ctx, "a restart", m.restarted); err != nil {
+		return err
+	}
+	if leader, err := s.awaitLeader(ctx, nil); err != nil || leader == m {
+		return err
+	}
+	return fmt.Errorf("%s has lost the leadership, although its server could be restarted", m.Name)
+}
+
+// restarted fails unless the server was started since the operation began, and admits clients.
+func (m *member) restarted(ctx context.Context) error {
+	if starts, err := m.startsInTurn(); err != nil || starts == 0 {
+		return errors.Join(fmt.Errorf("the server of %s was not restarted", m.Name), err)
+	}
+	return m.exec(ctx, "select 1")
+}
+
+func (s *setup) loseHost(ctx context.Context) (err error) {
+	old := s.turn.leader
+	s.turn.faulty, s.turn.lostHost = true, old
+	for _, m := range s.members {
+		s.turn.starts[m] = 1 // a standby that was ahead of the new leader is rewound
+	}
+	s.turn.starts[old]++ // it may start before it learns that it has diverged
+	if err := s.vanish(ctx, old); err != nil {
+		return err
+	}
+	if _, err := s.awaitLeader(ctx, old); err != nil {
+		return err
+	}
+	if s.Layout == testcluster.Namespaces {
+		if err := old.Heal(); err != nil {
+			return err
+		}
+	}
+	return s.returnAfterFailover(ctx, old)
+}
+
+// vanish ends all processes of a host. Where the network allows it, no connection is reset.
+func (s *setup) vanish(ctx context.Context, m *member) error {
+	if s.Layout == testcluster.Namespaces {
+		if err := m.Partition(); err != nil {
+			return err
+		}
+	}
+	m.expectExit()
+	errs := []error{m.KillHost(ctx)}
+	for _, reboot := range s.onReboot {
+		errs = append(errs, reboot(m))
+	}
+	return errors.Join(errs...)
+}
+
+func (s *setup) restartAgents(ctx context.Context) error {
+	s.turn.faulty = true
+	for _, m := range s.members {
+		if err := m.restartAgent(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// restartAgent kills the agent alone, and waits until the next one has taken the server over.
+func (m *member) restartAgent(ctx context.Context) error {
+	m.expectExit()
+	if err := m.KillAgent(ctx); err != nil {
+		return err
+	}
+	if err := m.start(ctx); err != nil {
+		return err
+	}
+	path := "/health"
+	if m == m.s.turn.leader {
+		path = "/leader"
+	}
+	return m.s.await(ctx, "the new agent of "+m.Name, func(ctx context.Context) error {
+		if !m.says(ctx, path) {
+			return fmt.Errorf("it does not answer %s with 200", path)
+		}
+		_, err := m.s.ctl(ctx, "list") // with an embedded etcd, the store needs it before the next goes
+		return err
+	})
+}
+
+func (s *setup) restartLeader(ctx context.Context) error {
+	m := s.turn.leader
+	s.turn.starts[m] = 1
+	if _, err := s.ctl(ctx, "restart", s.Scope, m.Name, "--force"); err != nil {
+		return err
+	}
+	return m.restarted(ctx)
+}
+
+func (s *setup) rollingRestart(ctx context.Context) error {
+	want := strconv.Itoa(100 + s.turn.number)
+	if _, err := s.ctl(ctx, "edit-config", "-p", "max_connections="+want, "--force"); err != nil {
+		return err
+	}
+	err := s.await(ctx, "list to show a pending restart of each member", func(ctx context.Context) error {
+		out, err := s.ctl(ctx, "list")
+		if err == nil && strings.Count(out, "->"+want) < len(s.members) {
+			return errors.New(out)
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if _, err := s.ctl(ctx, "restart", "--pending", "--rolling", "--force"); err != nil {
+		return err
+	}
+	for _, m := range s.members {
+		s.turn.starts[m] = 1
+		if err := m.answers(ctx, want, "show max_connections"); err != nil {
+			return fmt.Errorf("the rolling restart has reported success: %w", err)
+		}
+	}
+	if s.has("connections-lowered") { // the leader goes first then, in place
+		return nil
+	}
+	_, err = s.awaitLeader(ctx, s.turn.leader) // it hands over, so that writes go on
+	return err
+}
+
+func (s *setup) reinit(ctx context.Context) error {
+	m := s.candidate(ctx)
+	s.turn.cloned, s.turn.starts[m] = m, 1
+	if _, err := s.ctl(ctx, "reinit", s.Scope, m.Name, "--force", "--wait"); err != nil {
+		return err
+	}
+	if replaced, err := m.replaced(); err != nil || !replaced {
+		return errors.Join(fmt.Errorf("reinit has reported success, and %s has no new copy", m.Name), err)
+	}
+	return nil
+}
+
+func (s *setup) pauseAndResume(ctx context.Context) error {
+	m := s.candidate(ctx)
+	s.turn.starts[m] = 1
+	s.turn.faulty = true // a standby goes away unannounced
+	if _, err := s.ctl(ctx, "pause", "--wait"); err != nil {
+		return err
+	}
+	if _, err := m.run(ctx, s.PGBin+"/pg_ctl", "stop", "--mode=fast", "--pgdata", m.DataDir); err != nil {
+		return err
+	}
+	if err := s.awaitCommitsOrNotice(ctx); err != nil {
+		return err
+	}
+	if _, runs := m.Postmaster(); runs {
+		return fmt.Errorf("the server of %s was started in maintenance mode", m.Name)
+	}
+	_, err := s.ctl(ctx, "resume", "--wait")
+	return err
+}
+
+func (s *setup) changeSettings(ctx context.Context) error {
+	want := fmt.Sprintf("%dMB", 10+s.turn.number)
+	if _, err := s.ctl(ctx, "edit-config", "-p", "work_mem="+want, "--force"); err != nil {
+		return err
+	}
+	return s.await(ctx, "the setting to be in effect, or list to say why not", func(ctx context.Context) error {
+		for _, m := range s.members {
+			if err := m.answers(ctx, want, "show work_mem"); err != nil {
+				return s.explained(ctx, err, "work_mem")
+			}
+		}
+		return nil
+	})
+}

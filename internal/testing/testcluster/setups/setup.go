@@ -1,0 +1,128 @@
+//go:build linux
+
+package setups
+
+import (
+	"context"
+	"regexp"
+	"slices"
+
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+)
+
+// step is work on a running cluster.
+type step func(context.Context) error
+
+// setup is a cluster with traits. The traits fill the first part; then it is built and played on.
+type setup struct {
+	machine  Machine
+	postgres Postgres
+	options  testcluster.Options
+	settings map[string]any // bootstrap.dcs
+	rules    []string       // of pg_hba.conf
+	members  []*member      // the last one joins later
+	source   *member        // what a standby cluster copies; nil: the cluster has a primary
+	traits   []string
+
+	nameFormat  string // makes the members' names
+	login       string // more options of libpq that clients need
+	synchronous bool
+	// predecessor runs the first members until takeOver; nil: the programs under test do.
+	predecessor *testcluster.Programs
+	takeOver    step
+
+	onHost   []func(*member) error // prepare each host and its configuration, also the source
+	onStart  []step                // when the first members stream
+	onReboot []func(*member) error // when a host has vanished
+	around   []aroundOperation
+	checks   []check
+	exempt   exemptions
+	cleanUp  []func()
+
+	*testcluster.Cluster
+	abort  context.CancelCauseFunc // ends all waits
+	ledger *ledger
+	turn   *turn // the operation that is being played or judged
+}
+
+// aroundOperation is what a trait does before and after each operation. Either may be nil.
+type aroundOperation struct{ before, after step }
+
+// check is something that must become true after each operation. It is asked until it returns nil.
+type check struct {
+	point Point
+	what  string
+	holds step
+}
+
+// exemptions are what the traits declare to be no fault.
+type exemptions struct {
+	notices  []*regexp.Regexp // of list
+	warnings []*regexp.Regexp // in the agents' logs
+	// restarts counts the starts that a member may need in an operation besides those of the operation.
+	restarts []func(*member) int
+}
+
+func (s *setup) has(trait string) bool { return slices.Contains(s.traits, trait) }
+
+// set changes the settings of the cluster.
+func (s *setup) set(path string, value any) { testcluster.Set(s.settings, path, value) }
+
+// parameter sets a parameter of PostgreSQL for the cluster.
+func (s *setup) parameter(name string, value any) { s.set("postgresql.parameters."+name, value) }
+
+func (s *setup) eachHost(prepare func(*member) error) { s.onHost = append(s.onHost, prepare) }
+
+func (s *setup) atStart(do step) { s.onStart = append(s.onStart, do) }
+
+func (s *setup) eachOperation(before, after step) {
+	s.around = append(s.around, aroundOperation{before, after})
+}
+
+func (s *setup) check(point Point, what string, holds step) {
+	s.checks = append(s.checks, check{point, what, holds})
+}
+
+func (s *setup) allowNotice(pattern string) {
+	s.exempt.notices = append(s.exempt.notices, regexp.MustCompile(pattern))
+}
+
+func (s *setup) allowWarning(pattern string) {
+	s.exempt.warnings = append(s.exempt.warnings, regexp.MustCompile(pattern))
+}
+
+func (s *setup) allowRestarts(count func(*member) int) {
+	s.exempt.restarts = append(s.exempt.restarts, count)
+}
+
+// hosts are the members and the source.
+func (s *setup) hosts() []*member {
+	if s.source == nil {
+		return s.members
+	}
+	return append([]*member{s.source}, s.members...)
+}
+
+// await waits until holds returns nil, for the machine's patience at most.
+func (s *setup) await(ctx context.Context, what string, holds step) error {
+	ctx, cancel := s.patient(ctx)
+	defer cancel()
+	return testcluster.Await(ctx, what, holds)
+}
+
+func (s *setup) patient(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(ctx, s.machine.Patience)
+}
+
+// inOrder runs steps until one fails.
+func inOrder(ctx context.Context, steps ...step) error {
+	for _, do := range steps {
+		if do == nil {
+			continue
+		}
+		if err := do(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,157 @@
+//go:build linux
+
+package setups
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+)
+
+// accessTraits say who may connect, and how.
+func accessTraits() []Trait {
+	return []Trait{
+		{
+			Name: "tls", About: "TLS with client certificates: PostgreSQL, the REST API and etcd",
+			choice: "kind of TLS", apply: func(s *setup) { withTLS(s, addressCertificate) },
+		},
+		{
+			Name: "tls-common-name", About: "the same, and servers are verified by a Common Name only",
+			choice: "kind of TLS", apply: func(s *setup) { withTLS(s, commonNameCertificate) },
+		},
+		{
+			Name: "hba-bootstrap", About: "access rules from bootstrap.pg_hba, as without such a trait",
+			choice: "source of pg_hba.conf", apply: func(*setup) {},
+		},
+		{
+			Name: "hba-settings", About: "access rules from the cluster's settings",
+			choice: "source of pg_hba.conf", apply: rulesFromSettings,
+		},
+		{
+			Name: "hba-includes", About: "access rules that include files of each host",
+			choice: "source of pg_hba.conf", apply: includedRules,
+		},
+	}
+}
+
+func rulesFromSettings(s *setup) {
+	s.set("postgresql.pg_hba", s.rules)
+	s.eachHost(func(m *member) error {
+		m.set("bootstrap.pg_hba", nil)
+		return nil
+	})
+}
+
+// includedRules uses include from PostgreSQL 16 on, and before that a file with the names of users.
+func includedRules(s *setup) {
+	s.eachHost(func(m *member) error {
+		m.set("bootstrap.pg_hba", nil)
+		if s.postgres.Major >= 16 {
+			file, err := m.WriteFile("rules.conf", strings.Join(s.rules[1:], "\n")+"\n")
+			m.set("postgresql.pg_hba", []string{s.rules[0], "include " + file})
+			return err
+		}
+		file, err := m.WriteFile("users.conf", "postgres\nreplicator\n")
+		rules := []string{s.rules[0]}
+		for _, rule := range s.rules[1:] {
+			fields := strings.Fields(rule)
+			fields[2] = "@" + file
+			rules = append(rules, strings.Join(fields, " "))
+		}
+		m.set("postgresql.pg_hba", rules)
+		return err
+	})
+}
+
+func addressCertificate(m *member) (*testcluster.TLSFiles, error) {
+	return m.s.Authority.Issue(m.Host, m.Host) // libpq 14 matches an address only as a name
+}
+
+func commonNameCertificate(m *member) (*testcluster.TLSFiles, error) {
+	return m.s.Authority.IssueCommonName(m.Host)
+}
+
+func withTLS(s *setup, serverCertificate func(*member) (*testcluster.TLSFiles, error)) {
+	s.rules = []string{
+		s.rules[0],
+		"hostssl replication all all cert",
+		"hostssl all all all scram-sha-256 clientcert=verify-full",
+	}
+	s.options.EtcdTLS = func(a *testcluster.Authority, address string) (*testcluster.TLSFiles, error) {
+		return a.Issue("etcd", address)
+	}
+	s.eachHost(func(m *member) error {
+		server, err := serverCertificate(m)
+		if err != nil {
+			return err
+		}
+		return errors.Join(m.servePostgresTLS(server), m.logInWithTLS("superuser", "postgres"),
+			m.logInWithTLS("replication", "replicator"), m.useTLSBetweenAgents())
+	})
+}
+
+// private copies a key to the host, with the owner and mode that PostgreSQL demands.
+func (m *member) private(name, key string) (string, error) {
+	text, err := os.ReadFile(key)
+	if err != nil {
+		return "", err
+	}
+	file, err := m.WriteFile(name+".key", string(text))
+	return file, errors.Join(err, os.Chmod(file, 0o600))
+}
+
+func (m *member) servePostgresTLS(files *testcluster.TLSFiles) error {
+	key, err := m.private("server", files.Key)
+	m.set("postgresql.parameters.ssl", "on")
+	m.set("postgresql.parameters.ssl_ca_file", files.CA)
+	m.set("postgresql.parameters.ssl_cert_file", files.Cert)
+	m.set("postgresql.parameters.ssl_key_file", key)
+	return err
+}
+
+// logInWithTLS gives a role of postgresql.authentication its certificate. Clients use the superuser's.
+func (m *member) logInWithTLS(role, user string) error {
+	files, err := m.s.Authority.IssueCommonName(user)
+	if err != nil {
+		return err
+	}
+	text, err := os.ReadFile(files.Cert)
+	if err != nil {
+		return err
+	}
+	cert, errCert := m.WriteFile(user+".crt", string(text))
+	key, errKey := m.private(user, files.Key)
+	section := "postgresql.authentication." + role
+	m.set(section+".sslmode", "verify-full")
+	m.set(section+".sslrootcert", files.CA)
+	m.set(section+".sslcert", cert)
+	m.set(section+".sslkey", key)
+	if err := errors.Join(errCert, errKey); err != nil || role != "superuser" {
+		return err
+	}
+	m.s.login = fmt.Sprintf("sslmode=require sslcert=%s sslkey=%s", cert, key)
+	return m.s.Identify(&testcluster.TLSFiles{Cert: cert, Key: key})
+}
+
+func (m *member) useTLSBetweenAgents() error {
+	files, err := m.s.Authority.Issue("agent-"+m.Host, m.Host)
+	if err != nil {
+		return err
+	}
+	m.Scheme = "https"
+	m.set("restapi.cafile", files.CA)
+	m.set("restapi.certfile", files.Cert)
+	m.set("restapi.keyfile", files.Key)
+	m.set("restapi.verify_client", "required")
+	m.set("ctl", map[string]any{"cacert": files.CA, "certfile": files.Cert, "keyfile": files.Key})
+	if m.s.Kind == testcluster.EtcdStore {
+		m.set("etcd3.protocol", "https")
+		m.set("etcd3.cacert", files.CA)
+		m.set("etcd3.cert", files.Cert)
+		m.set("etcd3.key", files.Key)
+	}
+	return nil
+}

@@ -1,0 +1,98 @@
+//go:build linux
+
+package setups
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+)
+
+// joinTraits are what has happened on the last member's host before it joins.
+func joinTraits() []Trait {
+	const choice = "past of the last member"
+	return []Trait{
+		{
+			Name: "restored-by-hand", About: "the last member starts on a base backup that a person has made",
+			choice: choice, apply: restoredByHand,
+		},
+		{
+			Name: "clone-interrupted", About: "the last member's agent was killed during its first clone",
+			choice: choice, apply: interruptedClone,
+		},
+	}
+}
+
+func (s *setup) lastMember() *member { return s.members[len(s.members)-1] }
+
+// restoredByHand has a backup_label, no standby.signal, and a pg_control that says "in production".
+// Report: https://github.com/patroni/patroni/issues/3576
+func restoredByHand(s *setup) {
+	s.atStart(func(ctx context.Context) error {
+		m, from := s.lastMember(), s.turn.leader
+		source := fmt.Sprintf("host=%s port=%d user=postgres password=%s %s",
+			from.Host, from.PGPort, testcluster.SuperuserPassword, s.login)
+		args := []string{s.PGBin + "/pg_basebackup", "-d", source, "-D", m.DataDir, "--checkpoint=fast", "--no-sync"}
+		if m.walDir != "" {
+			args = append(args, "--waldir", m.walDir)
+		}
+		_, err := m.run(ctx, args...)
+		return err
+	})
+	s.allowWarning(`the server has crashed.*rule=pulse.sweep`) // as pg_control of a backup says
+	s.check(Healed, "the backup to be used", func(context.Context) error {
+		if s.turn.number > 1 {
+			return nil
+		}
+		// The agent's own copy would be younger than the marker of the first turn, and have it.
+		name, err := os.ReadFile(filepath.Join(s.lastMember().DataDir, markerFile))
+		if errors.Is(err, os.ErrNotExist) {
+			return nil
+		}
+		return errors.Join(fmt.Errorf("it was replaced by the files of %s", name), err)
+	})
+}
+
+// interruptedClone kills the agent alone. Its pg_basebackup must not go on beside the next one.
+// Report: https://github.com/patroni/patroni/issues/3224
+func interruptedClone(s *setup) {
+	s.atStart(func(ctx context.Context) error {
+		m := s.lastMember()
+		slow := maps.Clone(m.config)
+		postgresql := maps.Clone(slow["postgresql"].(map[string]any))
+		postgresql["create_replica_methods"] = []string{"basebackup"}
+		slow["postgresql"] = postgresql
+		options := postgresql["basebackup"].([]any)
+		postgresql["basebackup"] = append([]any{map[string]any{"max-rate": "32k"}}, options...)
+		if err := errors.Join(m.WriteConfig(slow), m.start(ctx)); err != nil {
+			return err
+		}
+		// The agent notes a tablespace's folder up to 100 ms after it appears. One that it has not
+		// noted is left to the operator, so the clone gets until its first report of progress.
+		err := s.await(ctx, "the clone to begin", func(context.Context) error {
+			if !regexp.MustCompile(`base backup: [0-9.]+ of`).MatchString(m.Log()) {
+				return errors.New("it has reported no progress")
+			}
+			return nil
+		})
+		m.expectExit()
+		return errors.Join(err, m.KillAgent(ctx), m.WriteConfig(m.config))
+	})
+	s.allowWarning(`terminated a program left by an earlier agent`)
+	s.check(Healed, "the first pg_basebackup to end", func(context.Context) error {
+		for _, pid := range s.lastMember().Processes() {
+			command, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid)) // it may have ended
+			if strings.Contains(string(command), "--max-rate") {
+				return fmt.Errorf("it runs as process %d", pid)
+			}
+		}
+		return nil
+	})
+}

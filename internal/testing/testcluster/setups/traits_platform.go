@@ -1,0 +1,50 @@
+//go:build linux
+
+package setups
+
+import (
+	"fmt"
+
+	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+)
+
+const oldestMajor, newestMajor = 14, 18
+
+// platformTraits are the stores and the versions of PostgreSQL.
+func platformTraits() []Trait {
+	var all []Trait
+	for _, kind := range testcluster.Kinds {
+		all = append(all, storeTrait(kind))
+	}
+	for major := oldestMajor; major <= newestMajor; major++ {
+		all = append(all, versionTrait(major))
+	}
+	return all
+}
+
+func storeTrait(kind testcluster.Kind) Trait {
+	return Trait{
+		Name:   string(kind),
+		About:  "the store; without such a trait it is etcd",
+		choice: "store",
+		apply: func(s *setup) {
+			s.options.Kind = kind
+			if kind == testcluster.ConsulStore {
+				s.set("ttl", 20) // the least that it grants
+			}
+		},
+	}
+}
+
+func versionTrait(major int) Trait {
+	return Trait{
+		Name:   fmt.Sprintf("postgres%d", major),
+		About:  "the version; without such a trait it is the first of PG_BINS",
+		choice: "version",
+		needs: func(m Machine) error {
+			_, err := m.postgres(major)
+			return err
+		},
+		apply: func(s *setup) { s.postgres, _ = s.machine.postgres(major) }, // needs has found it
+	}
+}
