@@ -1,6 +1,7 @@
-// Package agent puts a whole node together from one struct: the store's client, the PostgreSQL server of this machine, the guard that ends it in time,
-// the clock, the other nodes, and the REST API. Each part is made with the defaults of the command tanist, which is built on this package, and each can be
-// yours instead.
+// Package agent puts a whole node together from one struct: the store's client, the PostgreSQL
+// server of this machine, the guard that ends it in time, the clock, the other nodes, and the REST
+// API. Each part is made with the defaults of the command tanist, which is built on this package,
+// and each can be yours instead.
 //
 //	func main() {
 //		guard.Main() // the first line: this program is its own guard
@@ -44,8 +45,8 @@ type Agent struct {
 	once     sync.Once
 }
 
-// New makes the parts, adopts the PostgreSQL server if it runs, and opens the address of the REST API. It waits for no other machine. After it, call Run or
-// Close.
+// New makes the parts, adopts the PostgreSQL server if it runs, and opens the address of the REST
+// API. It waits for no other machine. After it, call Run or Close.
 func New(ctx context.Context, cfg Config) (*Agent, error) {
 	cfg, err := cfg.complete()
 	if err != nil {
@@ -108,14 +109,16 @@ func (a *Agent) assemble(ctx context.Context, cfg Config) (err error) {
 // Node returns the node, which makes the decisions and reports the state: Status, Wait, Explain.
 func (a *Agent) Node() *ha.Node { return a.node }
 
-// Handler is the REST API, for a server of the caller's own. Others must reach it at Config.Node.APIURL.
+// Handler is the REST API, for a server of the caller's own. Others must reach it at
+// Config.Node.APIURL.
 func (a *Agent) Handler() http.Handler { return a.handler }
 
 // Store returns the node's store client.
 func (a *Agent) Store() *dcs.Client { return a.store }
 
-// ReloadREST makes the API take access and headers from api, and its server certificates and verification from files: see
-// rest.Handler.Renew and rest.Server.ChangeTLS. An error in files leaves access as it is, too.
+// ReloadREST makes the API take access and headers from api, and its server certificates and
+// verification from files: see rest.Handler.Renew and rest.Server.ChangeTLS. An error in files
+// leaves access as it is, too.
 func (a *Agent) ReloadREST(api rest.Config, files rest.TLS) error {
 	if a.server != nil {
 		if err := a.server.ChangeTLS(files); err != nil {
@@ -125,9 +128,10 @@ func (a *Agent) ReloadREST(api rest.Config, files rest.TLS) error {
 	return a.handler.Renew(api)
 }
 
-// Reload sets the settings that apply where the dynamic configuration has no value, and rereads the files that they name. passwords are the
-// new ones of the agent's roles, nil for none. If one part fails, the others are still reloaded. Where Config.REST.Reload calls it, POST
-// /reload does so, too.
+// Reload sets the settings that apply where the dynamic configuration has no value, and rereads the
+// files that they name. passwords are the new ones of the agent's roles, nil for none. If one part
+// fails, the others are still reloaded. Where Config.REST.Reload calls it, POST /reload does so,
+// too.
 func (a *Agent) Reload(settings ha.Settings, passwords map[string]string) error {
 	err := a.postgres.ChangePasswords(passwords)
 	a.postgres.ReloadNext()

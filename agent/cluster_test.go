@@ -57,7 +57,8 @@ func becomes(t *testing.T, o agent.Config, path string, want int, ended <-chan e
 	}
 }
 
-// run keeps an agent until ctx ends. With OwnServer, its API is a part of another server, below /db.
+// run keeps an agent until ctx ends. With OwnServer, its API is a part of another server, below
+// /db.
 func run(ctx context.Context, etcd string, o agent.Config) (err error) {
 	if o.Store, err = etcd3.New(etcd3.Config{Endpoints: []string{etcd}}); err != nil {
 		return err
@@ -110,7 +111,8 @@ func killServer(t *testing.T, o agent.Config) {
 	}
 }
 
-// Two agents share a cluster: one with a server of its own, and one whose API is below a path of another server.
+// Two agents share a cluster: one with a server of its own, and one whose API is below a path of
+// another server.
 func TestAgent(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts etcd and PostgreSQL servers")

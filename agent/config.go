@@ -18,31 +18,38 @@ import (
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
 
-// Config configures an agent. The first four fields are required, and of Postgres the data directory and the credentials. Unset fields of
-// the nested structs get defaults; set fields are kept.
+// Config configures an agent. The first four fields are required, and of Postgres the data
+// directory and the credentials. Unset fields of the nested structs get defaults; set fields are
+// kept.
 type Config struct {
 	Name  string // of the node, unique in its cluster
 	Scope string // name of the cluster
 	Host  string // address of this machine, as the other nodes and clients reach it
-	// Store is the store backend: etcd3.New, consul.New, zookeeper.New. The caller owns it and closes it after Run.
+	// Store is the store backend: etcd3.New, consul.New, zookeeper.New. The caller owns it and
+	// closes it after Run.
 	Store     dcs.Backend
 	Namespace string // folder of all clusters in the store; "": dcs.DefaultNamespace, "/": none (dcs.RootNamespace)
 
-	// Settings apply where the cluster's dynamic configuration has no value; nil: ha.DefaultSettings with DefaultHBA. Node.Parse, where it
-	// is set, decides instead.
+	// Settings apply where the cluster's dynamic configuration has no value; nil:
+	// ha.DefaultSettings with DefaultHBA. Node.Parse, where it is set, decides instead.
 	Settings *ha.Settings
-	// Postgres is the local server: DataDir, Superuser and Replication at least. It listens at Host and port 5432 unless it says otherwise.
+	// Postgres is the local server: DataDir, Superuser and Replication at least. It listens at Host
+	// and port 5432 unless it says otherwise.
 	Postgres instance.Config
-	// Node holds further node options: rules, hooks, a flight record. Without BootstrapConfig it bootstraps the cluster with the defaults.
+	// Node holds further node options: rules, hooks, a flight record. Without BootstrapConfig it
+	// bootstraps the cluster with the defaults.
 	Node ha.Config
-	// REST is the API, and Server how it is served: at port 8008 of Host unless Listen says otherwise.
+	// REST is the API, and Server how it is served: at port 8008 of Host unless Listen says
+	// otherwise.
 	REST   rest.Config
 	Server rest.ServerConfig
-	// Watchdog is the device that resets the machine as a last resort. It is opened when the settings ask for one, and only by a leader.
+	// Watchdog is the device that resets the machine as a last resort. It is opened when the
+	// settings ask for one, and only by a leader.
 	Watchdog watchdog.Config
 	// OwnServer means that the caller serves Agent.Handler at Node.APIURL.
 	OwnServer bool
-	// Unfenced runs without a guard: if the agent is killed or hangs, its server stays writable after another one is promoted.
+	// Unfenced runs without a guard: if the agent is killed or hangs, its server stays writable
+	// after another one is promoted.
 	Unfenced bool
 	// Logger is for all parts that have none of their own; nil: slog.Default.
 	Logger *slog.Logger

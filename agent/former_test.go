@@ -19,8 +19,9 @@ import (
 	"github.com/tanist-ha/tanist/rest"
 )
 
-// TestFormerNamespace upgrades members of a cluster whose namespace is "/". Release 0.1.0 kept its keys below /service/: an agent of
-// today leads no second cluster beside its members, nor after them, and goes on with their keys when it is told to.
+// TestFormerNamespace upgrades members of a cluster whose namespace is "/". Release 0.1.0 kept its
+// keys below /service/: an agent of today leads no second cluster beside its members, nor after
+// them, and goes on with their keys when it is told to.
 func TestFormerNamespace(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts etcd and a PostgreSQL server")

@@ -30,8 +30,9 @@ func Run(ctx context.Context, cfg Config) error {
 	return a.Run(ctx)
 }
 
-// Run runs the node until ctx ends: then PostgreSQL is stopped, and the leader key handed over. It returns an error if the node must not
-// continue; PostgreSQL is then left as it was. It closes the agent.
+// Run runs the node until ctx ends: then PostgreSQL is stopped, and the leader key handed over. It
+// returns an error if the node must not continue; PostgreSQL is then left as it was. It closes the
+// agent.
 func (a *Agent) Run(ctx context.Context) error {
 	defer func() { _ = a.Close() }()
 	ctx, stop := context.WithCancel(ctx)
@@ -53,8 +54,9 @@ func (a *Agent) Run(ctx context.Context) error {
 	return errors.Join(err, unserved)
 }
 
-// refuseFormer ends an agent whose cluster may be elsewhere in the store, before it touches the server. Where the store does not answer in
-// time, the node begins all the same: it reads nothing and leads nothing until this is certain.
+// refuseFormer ends an agent whose cluster may be elsewhere in the store, before it touches the
+// server. Where the store does not answer in time, the node begins all the same: it reads nothing
+// and leads nothing until this is certain.
 func (a *Agent) refuseFormer(ctx context.Context) error {
 	scope, _ := a.store.Identity()
 	if a.store.Prefix() != dcs.Prefix(dcs.RootNamespace, scope) {
@@ -113,7 +115,8 @@ func (a *Agent) depart(ctx context.Context, ended error) {
 	}
 }
 
-// Close releases what New has made, and leaves PostgreSQL and an armed guard as they are. Run does it, too.
+// Close releases what New has made, and leaves PostgreSQL and an armed guard as they are. Run does
+// it, too.
 func (a *Agent) Close() (err error) {
 	a.once.Do(func() {
 		if a.server != nil {

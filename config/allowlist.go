@@ -9,7 +9,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
-// hostName is a name that DNS may know; one whose last label is a number is an address that went wrong.
+// hostName is a name that DNS may know; one whose last label is a number is an address that went
+// wrong.
 var hostName = regexp.MustCompile(`^[\pL\pN_](?:[\pL\pN_.-]*[.-])?(?:[\pL\pN_-]*\pL[\pL\pN_-]*)\.?$`)
 
 // checkAllowlist warns of entries of restapi.allowlist that admit nobody.

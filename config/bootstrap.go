@@ -12,7 +12,8 @@ import (
 // methodKeys are for the agent, or are said by it. All others are arguments of the command.
 var methodKeys = []string{"command", "no_params", "keep_existing_recovery_conf", "recovery_conf", "scope", "datadir"}
 
-// readBootstrapMethod reads the method that makes a new cluster from the section that it names; nil: initdb.
+// readBootstrapMethod reads the method that makes a new cluster from the section that it names;
+// nil: initdb.
 func readBootstrapMethod(s *document.Section) *BootstrapMethod {
 	name := s.Text("method", "initdb")
 	if name == "initdb" || name == "" {

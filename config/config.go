@@ -10,8 +10,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Config is what one agent or tool reads from its file and environment. It stays as it is until the file is read again;
-// what the cluster's dynamic configuration says comes from Dynamic.
+// Config is what one agent or tool reads from its file and environment. It stays as it is until the
+// file is read again; what the cluster's dynamic configuration says comes from Dynamic.
 type Config struct {
 	Path      string // as it was given to Load; "" for the environment alone
 	Scope     string // name of the cluster
@@ -60,7 +60,8 @@ func (r RestAPI) Scheme() string {
 	return "http"
 }
 
-// Ctl is the section ctl: how this program speaks to REST APIs. What it leaves out is taken from restapi.
+// Ctl is the section ctl: how this program speaks to REST APIs. What it leaves out is taken from
+// restapi.
 type Ctl struct {
 	Insecure          bool // do not verify the server's certificate
 	CACert            string
@@ -108,7 +109,8 @@ func (w *Watchdog) settings() ha.WatchdogSettings {
 	return s
 }
 
-// Bootstrap is the section bootstrap: how a cluster is created. It has no effect on one that exists.
+// Bootstrap is the section bootstrap: how a cluster is created. It has no effect on one that
+// exists.
 type Bootstrap struct {
 	DCS           []byte           // bootstrap.dcs as JSON, keys in the order of the file; never nil
 	Method        *BootstrapMethod // makes the data directory; nil: initdb
@@ -135,8 +137,8 @@ type User struct {
 	Options  []string // as CREATE ROLE takes them: createdb, createrole
 }
 
-// PostgreSQL is what is fixed about the local server while the agent runs; the rest of the section postgresql is part of
-// what Dynamic returns.
+// PostgreSQL is what is fixed about the local server while the agent runs; the rest of the section
+// postgresql is part of what Dynamic returns.
 type PostgreSQL struct {
 	ListenHosts    []string // "*" stands alone
 	ListenPort     int
@@ -151,25 +153,28 @@ type PostgreSQL struct {
 	Database       string            // for maintenance; "postgres" unless set
 	PgPass         string            // path of the password file; "" for the agent's choice
 	KrbSrvName     string
-	// UseUnixSocket: the agent's own connections go through a socket; UseUnixSocketRepl: those for replication, too.
+	// UseUnixSocket: the agent's own connections go through a socket; UseUnixSocketRepl: those for
+	// replication, too.
 	UseUnixSocket, UseUnixSocketRepl bool
 	Authentication                   Authentication
 }
 
-// Authentication holds the roles that the agents use. Rewind is empty where pg_rewind runs as the superuser.
+// Authentication holds the roles that the agents use. Rewind is empty where pg_rewind runs as the
+// superuser.
 type Authentication struct {
 	Superuser, Replication, Rewind Credentials
 }
 
-// Credentials are a role, its password, and libpq's settings for its connections: sslmode, sslcert and so on.
+// Credentials are a role, its password, and libpq's settings for its connections: sslmode, sslcert
+// and so on.
 type Credentials struct {
 	Username string
 	Password Secret
 	Options  postgres.Conninfo // hides its secrets when printed
 }
 
-// Program is the path of one of PostgreSQL's programs, by its usual name: "pg_ctl". Where ProgramFolder is "" it is a bare name, to be
-// searched on PATH.
+// Program is the path of one of PostgreSQL's programs, by its usual name: "pg_ctl". Where
+// ProgramFolder is "" it is a bare name, to be searched on PATH.
 func (p PostgreSQL) Program(name string) string {
 	if other := p.BinName[name]; other != "" {
 		name = other

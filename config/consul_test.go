@@ -36,7 +36,8 @@ func TestConsulSection(t *testing.T) {
 	}
 }
 
-// TestConsulReload: a running agent takes up a new token and what the catalog should show, and nothing else.
+// TestConsulReload: a running agent takes up a new token and what the catalog should show, and
+// nothing else.
 func TestConsulReload(t *testing.T) {
 	old := mustLoad(t, "consul: {host: a, token: t}\n")
 	for _, section := range []string{

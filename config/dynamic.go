@@ -7,13 +7,14 @@ import (
 	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
-// Dynamic merges the dynamic configuration, JSON as the store holds it under /config, with the local file into what is
-// in force. raw nil stands for a cluster that has none yet: bootstrap.dcs is used. It is an ha.Parse.
+// Dynamic merges the dynamic configuration, JSON as the store holds it under /config, with the
+// local file into what is in force. raw nil stands for a cluster that has none yet: bootstrap.dcs
+// is used. It is an ha.Parse.
 //
-// Timeouts that do not fit together are adjusted; a value that cannot be used is replaced by its default; settings that
-// this release does not honour are ignored. Each is reported in Settings.Notices. An error means that nothing of raw may
-// be used and the previous settings stay in effect: raw is not a JSON object, or ttl, loop_wait or retry_timeout is not
-// a whole number.
+// Timeouts that do not fit together are adjusted; a value that cannot be used is replaced by its
+// default; settings that this release does not honour are ignored. Each is reported in
+// Settings.Notices. An error means that nothing of raw may be used and the previous settings stay
+// in effect: raw is not a JSON object, or ttl, loop_wait or retry_timeout is not a whole number.
 func (c *Config) Dynamic(raw []byte) (s ha.Settings, err error) {
 	t := c.bootstrapTree()
 	if raw != nil {
@@ -46,8 +47,9 @@ func (c *Config) bootstrapTree() *document.Tree {
 	return t
 }
 
-// checkSettings finds at load what is wrong with the settings of the local file and of bootstrap.dcs. A wrong value there
-// is an error where it is local and a warning where the cluster would go on with a default.
+// checkSettings finds at load what is wrong with the settings of the local file and of
+// bootstrap.dcs. A wrong value there is an error where it is local and a warning where the cluster
+// would go on with a default.
 func (c *Config) checkSettings(r *document.Reader) {
 	_, report := c.settings(c.bootstrapTree())
 	r.Problems = append(r.Problems, report.Fatal...)

@@ -156,7 +156,8 @@ func TestSlots(t *testing.T) {
 	}
 }
 
-// Settings of one role: parameters are merged, the member's over the cluster's; lists replace each other.
+// Settings of one role: parameters are merged, the member's over the cluster's; lists replace each
+// other.
 func TestSettingsOfRoles(t *testing.T) {
 	c := mustLoad(t, minimal+"  parameters_primary: {Work_Mem: 1MB, jit: null}\n  pg_hba_replica: [a, b]\n"+
 		"  rewind: [debug, {sync-method: fsync}]\n")
@@ -326,7 +327,8 @@ func TestSegmentsBecomeASize(t *testing.T) {
 	}
 }
 
-// Whatever the store holds, a member goes on: settings or an error, no panic, and times that can be computed with.
+// Whatever the store holds, a member goes on: settings or an error, no panic, and times that can be
+// computed with.
 func FuzzDynamic(f *testing.F) {
 	for _, raw := range []string{`{}`, `{"ttl":5,"tanist":{"minimum_ttl":"5"}}`, `{"postgresql":[]}`, `{"postgresql":{"parameters":1,"basebackup":{"a":null}}}`,
 		`{"slots":[],"standby_cluster":1,"postgresql":{"callbacks":[],"recovery_conf":{"a":{}}}}`, `{"a\u0000b":1}`} {

@@ -12,8 +12,9 @@ import (
 	"github.com/tanist-ha/tanist/internal/output/redact"
 )
 
-// EmbedEtcd is the section embedetcd, which Patroni does not have: an etcd member that runs inside the agent, so that
-// three machines need no separate store. A witness (tanist witness) reads it, too.
+// EmbedEtcd is the section embedetcd, which Patroni does not have: an etcd member that runs inside
+// the agent, so that three machines need no separate store. A witness (tanist witness) reads it,
+// too.
 //
 //	embedetcd:
 //	  name: node1                      # in the etcd cluster; the member's own name unless set
@@ -116,7 +117,8 @@ func (e *EmbedEtcd) samePort(urls []string, port string) []string {
 	return out
 }
 
-// hosts are the client addresses of all members: the store is there as long as a majority of them is, whatever has become of our own.
+// hosts are the client addresses of all members: the store is there as long as a majority of them
+// is, whatever has become of our own.
 func (e *EmbedEtcd) hosts(s *document.Section) []string {
 	others := e.urls(s, "hosts", 2379)
 	if !s.Has("hosts") && len(e.ClientAdvertise) > 0 {

@@ -7,10 +7,12 @@ import (
 	"unicode/utf8"
 )
 
-// laterYAML finds the version of YAML at the head of a document. Patroni reads 1.2 as it reads 1.1, and the library refuses it.
+// laterYAML finds the version of YAML at the head of a document. Patroni reads 1.2 as it reads 1.1,
+// and the library refuses it.
 var laterYAML = regexp.MustCompile(`\A((?:\x{FEFF})?(?:[ \t]*(?:#[^\n]*)?\r?\n)*%YAML[ \t]+1\.)[0-9]+`)
 
-// readable returns data for the library, or says in which encoding it seems to be. UTF-8 and UTF-16 with its mark are read.
+// readable returns data for the library, or says in which encoding it seems to be. UTF-8 and UTF-16
+// with its mark are read.
 func readable(data []byte) ([]byte, error) {
 	if bytes.HasPrefix(data, []byte("\xff\xfe")) || bytes.HasPrefix(data, []byte("\xfe\xff")) {
 		if wide := bytes.HasPrefix(data, []byte("\xff\xfe\x00\x00")); !wide {
@@ -37,7 +39,8 @@ func readable(data []byte) ([]byte, error) {
 	return data, nil
 }
 
-// legacyEncoding guesses the code page of a text that is not UTF-8: its name, and what iconv calls it.
+// legacyEncoding guesses the code page of a text that is not UTF-8: its name, and what iconv calls
+// it.
 func legacyEncoding(data []byte) (name, tool string) {
 	if isShiftJIS(data) {
 		return "Shift-JIS", "CP932"
@@ -83,7 +86,8 @@ func legacyEncoding(data []byte) (name, tool string) {
 	return "Latin-1 (ISO 8859-1) or Windows-1252", "WINDOWS-1252"
 }
 
-// isShiftJIS reports whether data can be read as that, and has two of its characters of two bytes side by side, which other code pages hardly give.
+// isShiftJIS reports whether data can be read as that, and has two of its characters of two bytes
+// side by side, which other code pages hardly give.
 func isShiftJIS(data []byte) bool {
 	beside, previous := false, false
 	for i := 0; i < len(data); i++ {

@@ -27,8 +27,8 @@ type envVar struct {
 	kind kind
 }
 
-// known lists the variables of fixed name, in the order in which they are applied. Sections of stores follow a pattern
-// instead (storeVar).
+// known lists the variables of fixed name, in the order in which they are applied. Sections of
+// stores follow a pattern instead (storeVar).
 func knownEnv() []envVar {
 	var vars []envVar
 	add := func(prefix string, section []string, k kind, names string) {
@@ -117,7 +117,8 @@ func readEnv(environ []string) (*document.Tree, []Warning, error) {
 	apply := func(v envVar) {
 		text, ok := set[v.name]
 		delete(set, v.name)
-		if !ok || text == "" || strings.TrimSpace(text) == "" && !strings.HasSuffix(v.name, "PASSWORD") { // which may be spaces
+		// which may be spaces
+		if !ok || text == "" || strings.TrimSpace(text) == "" && !strings.HasSuffix(v.name, "PASSWORD") {
 			return
 		}
 		if err := setEnv(t, v, text); err != nil {
@@ -206,8 +207,9 @@ func indented(text string) string {
 	return "\n  " + strings.ReplaceAll(text, "\n", "\n  ")
 }
 
-// Scrub returns the environment for PostgreSQL and for the commands that the agent runs: without PATRONI_* (passwords
-// are among them), KUBERNETES_* and NOTIFY_SOCKET, and with PG_MALLOC_ARENA_MAX under its real name, MALLOC_ARENA_MAX.
+// Scrub returns the environment for PostgreSQL and for the commands that the agent runs: without
+// PATRONI_* (passwords are among them), KUBERNETES_* and NOTIFY_SOCKET, and with
+// PG_MALLOC_ARENA_MAX under its real name, MALLOC_ARENA_MAX.
 func Scrub(environ []string) []string {
 	out := make([]string, 0, len(environ))
 	for _, e := range environ {

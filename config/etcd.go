@@ -7,7 +7,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
-// Etcd3 is the section etcd3, or etcd, which is read alike and spoken to over version 3 of the protocol.
+// Etcd3 is the section etcd3, or etcd, which is read alike and spoken to over version 3 of the
+// protocol.
 type Etcd3 struct {
 	Hosts             []HostPort // empty where SRV finds them
 	SRV, SRVSuffix    string     // domain whose DNS names the servers, and what their records' names end with
@@ -113,7 +114,8 @@ func (e *Etcd3) readURL(s *document.Section, key string, port int) {
 	e.addURL(s, key, s.Text(key, ""), port)
 }
 
-// addURL takes address, protocol and credentials out of a URL. Messages do not repeat it, as it may hold a password.
+// addURL takes address, protocol and credentials out of a URL. Messages do not repeat it, as it may
+// hold a password.
 func (e *Etcd3) addURL(s *document.Section, key, text string, port int) {
 	u, err := url.Parse(text)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" {

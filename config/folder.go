@@ -6,7 +6,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
-// folder reads the path of a folder. A relative one is taken from where the program was started, as in Patroni.
+// folder reads the path of a folder. A relative one is taken from where the program was started, as
+// in Patroni.
 func folder(s *document.Section, key string) string {
 	text := s.Text(key, "")
 	if what := document.Unseen(text); what != "" {

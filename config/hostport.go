@@ -16,8 +16,8 @@ type HostPort struct {
 	Port int
 }
 
-// ParseHostPort splits HOST:PORT at the last colon. IPv6 addresses may stand in brackets, and must where no port
-// follows. port is used where none is written; 0 demands one.
+// ParseHostPort splits HOST:PORT at the last colon. IPv6 addresses may stand in brackets, and must
+// where no port follows. port is used where none is written; 0 demands one.
 func ParseHostPort(s string, port int) (HostPort, error) {
 	s = strings.Trim(s, document.Blanks)
 	if what := document.Unseen(s); what != "" {
@@ -50,7 +50,8 @@ func ParseHostPort(s string, port int) (HostPort, error) {
 	return HostPort{host, port}, nil
 }
 
-// plainHosts reports whether host is a name or an address, or several with commas between them, as one may listen on several.
+// plainHosts reports whether host is a name or an address, or several with commas between them, as
+// one may listen on several.
 func plainHosts(host string) bool {
 	for part := range strings.SplitSeq(host, ",") {
 		part, _, _ = strings.Cut(strings.Trim(part, "[]"), "%") // the zone of a link-local address

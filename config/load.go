@@ -13,9 +13,10 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Load reads, merges and types the configuration. The error joins everything that is wrong (each an *Error). Config is
-// not nil where the sources could be read at all, so that Validate can add what it finds; otherwise use it only without
-// an error. Load demands no key: a tool needs less than an agent, whose demands are in Validate.
+// Load reads, merges and types the configuration. The error joins everything that is wrong (each an
+// *Error). Config is not nil where the sources could be read at all, so that Validate can add what
+// it finds; otherwise use it only without an error. Load demands no key: a tool needs less than an
+// agent, whose demands are in Validate.
 func Load(o Options) (*Config, []Warning, error) {
 	t, warnings, err := readSources(o)
 	if err != nil {
@@ -173,7 +174,8 @@ func (c *Config) readLog(s *document.Section) {
 	s.Done()
 }
 
-// level reads one of Python's log levels; WARN and FATAL are the older spellings of WARNING and CRITICAL.
+// level reads one of Python's log levels; WARN and FATAL are the older spellings of WARNING and
+// CRITICAL.
 func level(s *document.Section, key, def string) string {
 	levels := []string{"debug", "info", "warning", "error", "critical", "warn", "fatal"}
 	levels = slices.Insert(slices.DeleteFunc(levels, func(l string) bool { return strings.EqualFold(l, def) }), 0, strings.ToLower(def))
@@ -323,7 +325,8 @@ func readAuthentication(s *document.Section) Authentication {
 	return a
 }
 
-// readListen reads HOST[,HOST…]:PORT. IPv6 addresses may stand in brackets; only the last one, which the port follows, must.
+// readListen reads HOST[,HOST…]:PORT. IPv6 addresses may stand in brackets; only the last one,
+// which the port follows, must.
 func (p *PostgreSQL) readListen(s *document.Section) {
 	p.ListenPort = 5432
 	if !s.Has("listen") {
@@ -406,7 +409,8 @@ func readUsers(s *document.Section) []User {
 	return out
 }
 
-// LoadAgent is Load, and Validate of what was read: the error joins everything that keeps an agent from running.
+// LoadAgent is Load, and Validate of what was read: the error joins everything that keeps an agent
+// from running.
 func LoadAgent(o Options, checks Checks) (*Config, []Warning, error) {
 	return loadValid(o, func(c *Config) ([]Warning, error) { return c.Validate(checks) })
 }

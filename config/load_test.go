@@ -54,7 +54,8 @@ func mustLoad(t testing.TB, text string) *Config {
 	return c
 }
 
-// The files are users' own. What is said about them, and what becomes of them, is in testdata/golden.
+// The files are users' own. What is said about them, and what becomes of them, is in
+// testdata/golden.
 func TestFilesInUseLoad(t *testing.T) {
 	for _, name := range []string{"app-cluster-node1", "on-premises-node1", "three-regions-seoul"} {
 		t.Run(name, func(t *testing.T) {
@@ -347,7 +348,8 @@ func TestTags(t *testing.T) {
 	}
 }
 
-// Addresses stand in brackets or not, as in Patroni; the port is the last one's. PostgreSQL cannot listen twice on one.
+// Addresses stand in brackets or not, as in Patroni; the port is the last one's. PostgreSQL cannot
+// listen twice on one.
 func TestListenAddresses(t *testing.T) {
 	for listen, want := range map[string]string{
 		"127.0.0.1, ::1, [::1]:5432": "127.0.0.1,::1 5432",
@@ -383,7 +385,8 @@ func TestOldLayouts(t *testing.T) {
 	}
 }
 
-// TestNamespace: only an absent namespace is the default; "/" and an empty one are the root of the store, as for Patroni.
+// TestNamespace: only an absent namespace is the default; "/" and an empty one are the root of the
+// store, as for Patroni.
 func TestNamespace(t *testing.T) {
 	for text, want := range map[string]string{
 		"": "/service/demo/", "namespace:": "/service/demo/", "namespace: /db/": "/db/demo/", "namespace: a/b": "/a/b/demo/",
@@ -396,7 +399,8 @@ func TestNamespace(t *testing.T) {
 	}
 }
 
-// TestListenEverywhere: the REST API listens at all addresses where no host is named; no other key takes that.
+// TestListenEverywhere: the REST API listens at all addresses where no host is named; no other key
+// takes that.
 func TestListenEverywhere(t *testing.T) {
 	for text, want := range map[string]string{`":8008"`: "*:8008", `" :8008"`: "*:8008", `"[::]:8008"`: "[::]:8008"} {
 		if got := mustLoad(t, "restapi: {listen: "+text+"}\n").RestAPI.Listen.String(); got != want {

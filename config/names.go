@@ -29,8 +29,9 @@ func quoted(text string) bool {
 	return false
 }
 
-// names refuses what makes a cluster or a member look like another one. A blank within a scope and all letters are allowed: clusters are called so. A
-// node that has data already goes on under the name that it had.
+// names refuses what makes a cluster or a member look like another one. A blank within a scope and
+// all letters are allowed: clusters are called so. A node that has data already goes on under the
+// name that it had.
 func (c *Config) names(r *document.Reader) {
 	refuse := r.Fail
 	if c.hasData() {

@@ -11,7 +11,8 @@ import (
 	"testing"
 )
 
-// TestEachKeyHasAnEffectOrIsNamed: what is read into Config is either used by the programs, or named as without effect where it is set.
+// TestEachKeyHasAnEffectOrIsNamed: what is read into Config is either used by the programs, or
+// named as without effect where it is set.
 func TestEachKeyHasAnEffectOrIsNamed(t *testing.T) {
 	named := map[string]string{ // fields that nothing uses, and a file that sets them
 		"RestAPI.RequestQueueSize": "restapi: {request_queue_size: 5}",
@@ -100,7 +101,8 @@ func selectors(t *testing.T, dirs ...string) map[string]bool {
 						assigned[left] = true
 					}
 				case *ast.SelectorExpr:
-					if !assigned[n] && !strings.Contains(name, "reload.go") { // which compares all that it cannot change
+					// which compares all that it cannot change
+					if !assigned[n] && !strings.Contains(name, "reload.go") {
 						used[n.Sel.Name] = true
 					}
 				}

@@ -8,7 +8,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// TestYAML: file and environment are shown together, and read again they say the same, but for what is hidden.
+// TestYAML: file and environment are shown together, and read again they say the same, but for what
+// is hidden.
 func TestYAML(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "p.yml")
 	text := `scope: "010"

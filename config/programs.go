@@ -8,14 +8,16 @@ import (
 	"strings"
 )
 
-// programFolders is where distributions keep the programs of a major version, which are on no PATH: Debian, then Red Hat.
+// programFolders is where distributions keep the programs of a major version, which are on no PATH:
+// Debian, then Red Hat.
 var programFolders = []string{"/usr/lib/postgresql/%/bin", "/usr/pgsql-%/bin"}
 
 // supportedMajors are the versions of PostgreSQL that an agent runs, the newest first.
 var supportedMajors = []string{"18", "17", "16", "15", "14"}
 
-// ProgramFolder is where PostgreSQL's programs are: bin_dir, "" if they are on PATH, else the distribution's folder of the version that the
-// data directory has, or of the newest that is installed.
+// ProgramFolder is where PostgreSQL's programs are: bin_dir, "" if they are on PATH, else the
+// distribution's folder of the version that the data directory has, or of the newest that is
+// installed.
 func (p PostgreSQL) ProgramFolder() string {
 	if p.BinDir != "" {
 		return p.BinDir
@@ -38,7 +40,8 @@ func (p PostgreSQL) ProgramFolder() string {
 	return ""
 }
 
-// onPath reports whether PATH has all programs that an agent runs. Debian has some of them there, and not the server.
+// onPath reports whether PATH has all programs that an agent runs. Debian has some of them there,
+// and not the server.
 func onPath() bool {
 	return !slices.ContainsFunc(programs, func(name string) bool {
 		_, err := exec.LookPath(name)

@@ -14,10 +14,12 @@ import (
 	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
-// A value that the dynamic configuration asks for is in force, or a sentence names it. The first test tries each key with each kind of value, the
-// second whole documents of good, wrong and mistyped entries: what is good in them stays in force, whatever stands beside it.
+// A value that the dynamic configuration asks for is in force, or a sentence names it. The first
+// test tries each key with each kind of value, the second whole documents of good, wrong and
+// mistyped entries: what is good in them stays in force, whatever stands beside it.
 
-// TestEachValueCountsOrIsNamed: alone in a document, a value changes the settings or is named, unless it asks for what is in force anyway.
+// TestEachValueCountsOrIsNamed: alone in a document, a value changes the settings or is named,
+// unless it asks for what is in force anyway.
 func TestEachValueCountsOrIsNamed(t *testing.T) {
 	c := mustLoad(t, minimal)
 	without := dynamic(t, c, `{}`)
@@ -45,7 +47,8 @@ func TestEachValueCountsOrIsNamed(t *testing.T) {
 	}
 }
 
-// keysToTry are the keys that are read from a dynamic configuration, with some of what can stand below them, and some that are not.
+// keysToTry are the keys that are read from a dynamic configuration, with some of what can stand
+// below them, and some that are not.
 func keysToTry() [][]string {
 	paths := [][]string{{"banana"}, {"postgresql", "banana"}, {"tanist", "banana"}, {"postgresql", "callbacks", "on_strat"}, {"tanist", "minimum_ttl"}, {"tanist", "handover_timeout"}}
 	for _, k := range document.DynamicKeys {
@@ -128,8 +131,9 @@ var entries = []entry{
 	wrong("postgresql/recovery_conf/recovery_target_time", `"2020-01-01"`),
 }
 
-// TestGoodValuesOutliveWrongOnes plays documents by seed: good entries are in force, all others are named, and no sentence quotes a secret. A document
-// with a fatal entry is refused as a whole, for that entry.
+// TestGoodValuesOutliveWrongOnes plays documents by seed: good entries are in force, all others are
+// named, and no sentence quotes a secret. A document with a fatal entry is refused as a whole, for
+// that entry.
 func TestGoodValuesOutliveWrongOnes(t *testing.T) {
 	c := mustLoad(t, minimal)
 	for seed := range uint64(1000) {

@@ -14,8 +14,8 @@ func (a Authentication) roles() Authentication {
 // listen is what postgresql.listen stands for.
 func (p PostgreSQL) listen() string { return p.ListenAddresses() + ":" + strconv.Itoa(p.ListenPort) }
 
-// RestartNeeded names the keys in which next, read again from the same place, differs from c and that a running agent
-// cannot change: it keeps the old values until it is restarted.
+// RestartNeeded names the keys in which next, read again from the same place, differs from c and
+// that a running agent cannot change: it keeps the old values until it is restarted.
 func (c *Config) RestartNeeded(next *Config) []string {
 	var keys []string
 	log, pg, api := [2]Log{c.Log, next.Log}, [2]PostgreSQL{c.PostgreSQL, next.PostgreSQL}, [2]RestAPI{c.RestAPI, next.RestAPI}

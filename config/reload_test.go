@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// TestNoChangeIsSilent changes each field of the local sections alone: it is taken up by a reload, which live lists, or it is named as
-// pending.
+// TestNoChangeIsSilent changes each field of the local sections alone: it is taken up by a reload,
+// which live lists, or it is named as pending.
 func TestNoChangeIsSilent(t *testing.T) {
 	live := map[string]bool{
 		"Log.Level":            true,

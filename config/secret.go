@@ -2,7 +2,8 @@ package config
 
 import "github.com/tanist-ha/tanist/internal/input/document"
 
-// Secret is a password. It prints as stars in logs, in JSON and in %v; convert it with string() to use it.
+// Secret is a password. It prints as stars in logs, in JSON and in %v; convert it with string() to
+// use it.
 type Secret string
 
 // String hides the secret.

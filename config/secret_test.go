@@ -10,8 +10,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// TestPasswordsWithLineEnds: the one at the end, which editors and mounted files add, is left out and said; one inside is refused. No message shows
-// the password.
+// TestPasswordsWithLineEnds: the one at the end, which editors and mounted files add, is left out
+// and said; one inside is refused. No message shows the password.
 func TestPasswordsWithLineEnds(t *testing.T) {
 	const (
 		dropped = "password: ends in a line break, which is removed"

@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// The same is written wherever a secret belongs, as people type it. Whatever is wrong with it, nothing repeats it.
+// The same is written wherever a secret belongs, as people type it. Whatever is wrong with it,
+// nothing repeats it.
 func TestNoMessageQuotesASecret(t *testing.T) {
 	places := map[string]string{ // each in a section of its own, so that a file may have it twice
 		"superuser":        "postgresql: {listen: 10.0.0.1, authentication: {superuser: {username: a, password: %s}}}",

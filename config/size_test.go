@@ -1,6 +1,7 @@
 //go:build !race
 
-// The race detector empties each sync.Pool at random: nine tenths of the memory measured under it are chance. `make lint` runs this test.
+// The race detector empties each sync.Pool at random: nine tenths of the memory measured under it
+// are chance. `make lint` runs this test.
 
 package config
 
@@ -20,11 +21,13 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// What people write, and what a cluster collects, may grow: ten times as much costs at most twelve times the time and memory.
+// What people write, and what a cluster collects, may grow: ten times as much costs at most twelve
+// times the time and memory.
 
 const dearest = 12
 
-// grown is one input in growing sizes: how many entries are usual, and what reads a text of so many.
+// grown is one input in growing sizes: how many entries are usual, and what reads a text of so
+// many.
 type grown struct {
 	name  string
 	usual int
@@ -132,8 +135,8 @@ func allocated(f func()) uint64 {
 	return after.TotalAlloc - before.TotalAlloc
 }
 
-// BenchmarkSize prints what a byte of input costs, and how many times as much as a tenth of the input each size takes. The time is that of the processors:
-// others may use the machine.
+// BenchmarkSize prints what a byte of input costs, and how many times as much as a tenth of the
+// input each size takes. The time is that of the processors: others may use the machine.
 func BenchmarkSize(b *testing.B) {
 	for _, g := range growing {
 		var before, memoryBefore float64 // of a tenth

@@ -5,8 +5,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
-// checkSlots reports permanent slots of bootstrap.dcs that leave no room for a standby. strict makes
-// that an error. An agent must still start: its cluster may have had other settings for long.
+// checkSlots reports permanent slots of bootstrap.dcs that leave no room for a standby. strict
+// makes that an error. An agent must still start: its cluster may have had other settings for long.
 func (c *Config) checkSlots(r *document.Reader, strict bool) {
 	s, _ := c.settings(c.bootstrapTree()) // Load has reported what cannot be used
 	need, at := slotroom.Of(s, []string{c.Name}), path("bootstrap.dcs.slots")

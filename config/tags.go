@@ -9,7 +9,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
-// readTags reads the section tags. Unknown tags are published as they are, and can be asked for with ?tag_NAME=VALUE.
+// readTags reads the section tags. Unknown tags are published as they are, and can be asked for
+// with ?tag_NAME=VALUE.
 func (c *Config) readTags(root *document.Section) {
 	s := root.Sub("tags")
 	t := ha.Tags{
@@ -24,8 +25,8 @@ func (c *Config) readTags(root *document.Section) {
 	c.Tags = t
 }
 
-// boolOverPriority reads a pair of tags that say the same: a priority of 0 or less means the boolean. Where they
-// contradict each other the boolean counts.
+// boolOverPriority reads a pair of tags that say the same: a priority of 0 or less means the
+// boolean. Where they contradict each other the boolean counts.
 func boolOverPriority(s *document.Section, flag, priority string) (set bool, prio int) {
 	n := s.Integer(priority, 1, math.MinInt32, math.MaxInt32, "")
 	if !s.Has(flag) {
@@ -42,7 +43,8 @@ func boolOverPriority(s *document.Section, flag, priority string) (set bool, pri
 	return false, int(max(n, 0))
 }
 
-// publishedTags leaves out the known boolean tags that are off, except where a priority tag stands beside.
+// publishedTags leaves out the known boolean tags that are off, except where a priority tag stands
+// beside.
 func publishedTags(s *document.Section) map[string]any {
 	beside := map[string]string{"nofailover": "failover_priority", "nosync": "sync_priority", "clonefrom": "", "noloadbalance": "", "nostream": ""}
 	out := map[string]any{}
@@ -71,7 +73,8 @@ func publishedTags(s *document.Section) map[string]any {
 // tagNames are the tags that mean something here.
 var tagNames = []string{"nofailover", "failover_priority", "nosync", "sync_priority", "clonefrom", "noloadbalance", "nostream", "replicatefrom"}
 
-// tagMeant finds the tag that name is a spelling of, or nearly: who mistypes nofailover has a member that may lead. "": it is one of the user's own, or right.
+// tagMeant finds the tag that name is a spelling of, or nearly: who mistypes nofailover has a
+// member that may lead. "": it is one of the user's own, or right.
 func tagMeant(name string) string {
 	plain := func(s string) []rune {
 		return []rune(strings.NewReplacer("_", "", "-", "").Replace(strings.ToLower(s)))

@@ -125,7 +125,8 @@ func TestAddressesAsPeoplePasteThem(t *testing.T) {
 	}
 }
 
-// Credentials that cannot be used are refused: they would leave the routes that change something open.
+// Credentials that cannot be used are refused: they would leave the routes that change something
+// open.
 func TestCredentialsOfRESTThatProtectNothing(t *testing.T) {
 	for _, auth := range []string{
 		"authentication: {username: admin}", "authentication: {password: x}", `authentication: {username: "", password: ""}`, "authentication: {username: , password: }",

@@ -49,8 +49,9 @@ func (c *Config) Validate(checks Checks) ([]Warning, error) {
 	return document.InOrder(r.Warnings, func(w Warning) Where { return w.Where }), document.JoinProblems(r.Problems)
 }
 
-// ValidateWitness reports what a witness lacks: it runs a member of the store and no PostgreSQL, so it needs no more than scope and
-// embedetcd. Other sections are allowed and ignored: a file may be shared with the agents.
+// ValidateWitness reports what a witness lacks: it runs a member of the store and no PostgreSQL, so
+// it needs no more than scope and embedetcd. Other sections are allowed and ignored: a file may be
+// shared with the agents.
 func (c *Config) ValidateWitness(checks Checks) ([]Warning, error) {
 	of := &Config{Scope: c.Scope, Name: c.Name, EmbedEtcd: c.EmbedEtcd, PostgreSQL: PostgreSQL{DataDir: c.PostgreSQL.DataDir}, tree: c.tree}
 	r := &document.Reader{Tree: c.source()}
@@ -76,8 +77,8 @@ func (c *Config) ValidateWitness(checks Checks) ([]Warning, error) {
 
 func path(dotted string) []string { return strings.Split(dotted, ".") }
 
-// written reports whether the sources have something at path, so that what Load has refused is not reported as missing,
-// too.
+// written reports whether the sources have something at path, so that what Load has refused is not
+// reported as missing, too.
 func (c *Config) written(p []string) bool { return c.value(p) != nil }
 
 // value is what the sources have at p, nil for nothing.
@@ -183,7 +184,8 @@ func (c *Config) directories(r *document.Reader) {
 	}
 }
 
-// etcdApart refuses data directories of etcd and PostgreSQL in each other, by whatever path they are named.
+// etcdApart refuses data directories of etcd and PostgreSQL in each other, by whatever path they
+// are named.
 func (c *Config) etcdApart(r *document.Reader) {
 	e, pg := c.EmbedEtcd, real(c.PostgreSQL.DataDir)
 	if e == nil || e.DataDir == "" {

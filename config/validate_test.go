@@ -91,7 +91,8 @@ func TestValidateLooksAround(t *testing.T) {
 	}
 }
 
-// Without bin_dir, the programs are found where distributions keep them: of the version of the data, else of the newest.
+// Without bin_dir, the programs are found where distributions keep them: of the version of the
+// data, else of the newest.
 func TestProgramFolder(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("PATH", dir)
@@ -145,7 +146,8 @@ func TestHostPort(t *testing.T) {
 	}
 }
 
-// TestEmbeddedEtcdDefaults: clients are served where members are, so that the members can be each other's store.
+// TestEmbeddedEtcdDefaults: clients are served where members are, so that the members can be each
+// other's store.
 func TestEmbeddedEtcdDefaults(t *testing.T) {
 	c := mustLoad(t, "scope: s\nname: n1\nembedetcd:\n  data_dir: /e\n  peer_listen: 10.0.0.1:2390\n  hosts: 'db1:2379, db2:2399'\n"+
 		"  initial_cluster: {n1: 10.0.0.1:2390, n2: 10.0.0.2:2390, n3: 10.0.0.3:2390}\n  auto_compaction_mode: revision\n  auto_compaction_retention: 1000\n  quota_backend_bytes: 33554432\n")

@@ -29,7 +29,8 @@ func TestWatchdog(t *testing.T) {
 		"watchdog: {mode: 'false'}":                     settings(ha.WatchdogOff, 5*time.Second),
 		"watchdog: {mode: false}":                       settings(ha.WatchdogOff, 5*time.Second),
 	} {
-		s := dynamic(t, mustLoad(t, minimal+text+"\n"), `{"watchdog":{"mode":"required","safety_margin":1}}`) // the local file alone counts
+		// the local file alone counts
+		s := dynamic(t, mustLoad(t, minimal+text+"\n"), `{"watchdog":{"mode":"required","safety_margin":1}}`)
 		if diff := cmp.Diff(want, s.Watchdog); diff != "" {
 			t.Errorf("%q: %s", text, diff)
 		}

@@ -16,15 +16,16 @@ import (
 	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
-// Bounds of a document. A configuration is far below them; they stop files that refer to themselves.
+// Bounds of a document. A configuration is far below them; they stop files that refer to
+// themselves.
 const (
 	maxDepth  = 64
 	maxValues = 50_000
 	maxBytes  = 2 * bounded.Text // of all keys and values, with aliases expanded
 )
 
-// yamlReader turns the nodes of one document into a tree. Nodes, not decoded values, because nodes know their lines, and
-// because the library decodes by YAML 1.2 what Patroni reads by 1.1.
+// yamlReader turns the nodes of one document into a tree. Nodes, not decoded values, because nodes
+// know their lines, and because the library decodes by YAML 1.2 what Patroni reads by 1.1.
 type yamlReader struct {
 	tree     *document.Tree
 	errs     []error
@@ -123,7 +124,8 @@ func syntaxError(source string, data []byte, err error) error {
 		"colon, or an open quote at that line or the one before"}
 }
 
-// unseenNear names a character that nobody sees in a line of data or the one before, "" for none. Tabs are left to the usual advice.
+// unseenNear names a character that nobody sees in a line of data or the one before, "" for none.
+// Tabs are left to the usual advice.
 func unseenNear(data []byte, line int) string {
 	lines := strings.Split(strings.NewReplacer("\r", "", "\t", "").Replace(string(data)), "\n")
 	for _, n := range []int{line - 1, line - 2} {
@@ -193,7 +195,8 @@ func (r *yamlReader) value(n *yaml.Node, path []string, depth int) (v any, ok bo
 	}
 }
 
-// note remembers where the value at path was written. A mapping's key line is noted by mapping itself.
+// note remembers where the value at path was written. A mapping's key line is noted by mapping
+// itself.
 func (r *yamlReader) note(n *yaml.Node, path []string) {
 	key := document.JoinPath(path)
 	p := document.Place{Source: r.tree.Source, Line: n.Line, Seq: len(r.tree.Places)}
@@ -261,8 +264,8 @@ func isMerge(k *yaml.Node) bool {
 	return k.Kind == yaml.ScalarNode && k.Value == "<<" && (k.Style == 0 || k.Tag == "!!merge")
 }
 
-// merge puts the mappings that `<<` names into m; earlier ones win, and the mapping's own keys, read later, win over
-// all.
+// merge puts the mappings that `<<` names into m; earlier ones win, and the mapping's own keys,
+// read later, win over all.
 func (r *yamlReader) merge(n *yaml.Node, path []string, depth int, m map[string]any) {
 	sources := []*yaml.Node{n}
 	if n.Kind == yaml.SequenceNode {

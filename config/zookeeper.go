@@ -9,7 +9,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/output/redact"
 )
 
-// ZooKeeper is the section zookeeper, or exhibitor, which names Exhibitor's hosts instead of ZooKeeper's.
+// ZooKeeper is the section zookeeper, or exhibitor, which names Exhibitor's hosts instead of
+// ZooKeeper's.
 type ZooKeeper struct {
 	Hosts             []HostPort // empty where Exhibitor is asked
 	Exhibitor         *Exhibitor // nil: Hosts counts
@@ -69,7 +70,8 @@ func readZooKeeper(s *document.Section) *ZooKeeper {
 	return z
 }
 
-// readExhibitor reads the section exhibitor, which may hold all of zookeeper's settings beside its own.
+// readExhibitor reads the section exhibitor, which may hold all of zookeeper's settings beside its
+// own.
 func readExhibitor(s *document.Section) *ZooKeeper {
 	if !s.Present() {
 		return nil
@@ -120,8 +122,8 @@ func readZooKeeperAccess(s *document.Section) *ZooKeeper {
 	return z
 }
 
-// readACL reads the permissions of one principal. Patroni takes every principal for the name of a client certificate (x509); a known scheme
-// before a colon says otherwise.
+// readACL reads the permissions of one principal. Patroni takes every principal for the name of a
+// client certificate (x509); a known scheme before a colon says otherwise.
 func (z *ZooKeeper) readACL(s *document.Section, principal string) {
 	a := ZooKeeperACL{Scheme: "x509", ID: principal}
 	if scheme, id, ok := strings.Cut(principal, ":"); ok && slices.Contains(aclSchemes, scheme) {

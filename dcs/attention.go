@@ -6,12 +6,15 @@ import (
 	"errors"
 )
 
-// attentive reports whether this node has to hear each word of the members, by what was read last. Everybody does while nobody leads, while a
-// switchover or failover is asked for, and until a new leader runs as primary; and a leader of members that say nothing in /news: Patroni's.
+// attentive reports whether this node has to hear each word of the members, by what was read last.
+// Everybody does while nobody leads, while a switchover or failover is asked for, and until a new
+// leader runs as primary; and a leader of members that say nothing in /news: Patroni's.
 //
-// Others do not. With fifteen members each of which writes its position once per loop, telling each of them to each is most of what the store
-// sends. What is lost is made up for: the member says in /news that something else than its position has changed, which all hear, deletions
-// are told in any case, and a leader counts the members with each renewal (Held.Unheard), so that one that Patroni runs gets its slot.
+// Others do not. With fifteen members each of which writes its position once per loop, telling each
+// of them to each is most of what the store sends. What is lost is made up for: the member says in
+// /news that something else than its position has changed, which all hear, deletions are told in
+// any case, and a leader counts the members with each renewal (Held.Unheard), so that one that
+// Patroni runs gets its slot.
 func (c *Client) attentive(cluster *Cluster) bool {
 	l := cluster.Leader
 	if l == nil || cluster.Failover != nil {
@@ -34,7 +37,8 @@ func (m *MemberData) settled() bool {
 		(m.CheckpointAfterPromote == nil || *m.CheckpointAfterPromote)
 }
 
-// quiet is the backend, if it can leave members' positions out and this client is a node's; else nil.
+// quiet is the backend, if it can leave members' positions out and this client is a node's; else
+// nil.
 func (c *Client) quiet() QuietWatcher {
 	if q, ok := c.backend.(QuietWatcher); ok && c.name != "" {
 		return q
@@ -42,8 +46,8 @@ func (c *Client) quiet() QuietWatcher {
 	return nil
 }
 
-// Attentive reports whether the node is notified of each write of a member key at the moment. It is for simulators that deliver hints
-// themselves.
+// Attentive reports whether the node is notified of each write of a member key at the moment. It is
+// for simulators that deliver hints themselves.
 func (c *Client) Attentive() bool {
 	if c.quiet() == nil {
 		return true
@@ -53,8 +57,8 @@ func (c *Client) Attentive() bool {
 	return !c.hints.calm
 }
 
-// tell adds to a write of the member key what tells those who do not listen to member keys, if more than the position has changed. made is
-// to be called when the write was made.
+// tell adds to a write of the member key what tells those who do not listen to member keys, if more
+// than the position has changed. made is to be called when the write was made.
 func (c *Client) tell(m MemberData, tx *Txn) (made func(), err error) {
 	if c.quiet() == nil {
 		return func() {}, nil
@@ -70,11 +74,13 @@ func (c *Client) tell(m MemberData, tx *Txn) (made func(), err error) {
 	return func() { c.told = data }, nil
 }
 
-// proveEvery is how many keepalives a node that does not hear everything lets pass before it makes sure that the leader key is what it heard.
+// proveEvery is how many keepalives a node that does not hear everything lets pass before it makes
+// sure that the leader key is what it heard.
 const proveEvery = 6
 
-// proof is a comparison of the leader key with the one that was read last. Of a store that has moved on that says nothing to a node that does
-// not hear of members' positions; but a watch that was lost in silence shows in nothing else (safety 2.2).
+// proof is a comparison of the leader key with the one that was read last. Of a store that has
+// moved on that says nothing to a node that does not hear of members' positions; but a watch that
+// was lost in silence shows in nothing else (safety 2.2).
 type proof struct {
 	cond    Cond
 	reached Version // that the store had reached
@@ -105,7 +111,8 @@ func (c *Client) proven(p *proof, err error) {
 	}
 }
 
-// putMemberProving is putMember after a keepalive's answer, with the proof that is due: in one transaction if the member key is written.
+// putMemberProving is putMember after a keepalive's answer, with the proof that is due: in one
+// transaction if the member key is written.
 func (c *Client) putMemberProving(ctx context.Context, m MemberData, data []byte, reached Version) error {
 	p := c.due(reached)
 	if p != nil && c.wrote && c.standsAs(data) {

@@ -47,7 +47,8 @@ func renewAt(n *node, h dcs.Held, position uint64) dcs.Held {
 	return h
 }
 
-// TestQuietLeader: a leader hears its members' positions only while one of them is Patroni's, and counts the members with each renewal.
+// TestQuietLeader: a leader hears its members' positions only while one of them is Patroni's, and
+// counts the members with each renewal.
 func TestQuietLeader(t *testing.T) {
 	w, a, b, h := settled(t)
 	if a.Attentive() || b.Attentive() {
@@ -75,7 +76,8 @@ func TestQuietLeader(t *testing.T) {
 	}
 }
 
-// TestRenewPublishes: the member key goes with the renewal, costs no request, and is not written by one that is no leader any more.
+// TestRenewPublishes: the member key goes with the renewal, costs no request, and is not written by
+// one that is no leader any more.
 func TestRenewPublishes(t *testing.T) {
 	w, a, _, h := settled(t)
 	h = renewAt(a, h, 2)
@@ -92,7 +94,8 @@ func TestRenewPublishes(t *testing.T) {
 	w.equal(a.load().Members[0].Data.XLogLocation, uint64(2))
 }
 
-// TestProofRides: a standby that writes its position compares the leader key in the same transaction, when that is due.
+// TestProofRides: a standby that writes its position compares the leader key in the same
+// transaction, when that is due.
 func TestProofRides(t *testing.T) {
 	w, a, b, h := settled(t)
 	proofs := 0

@@ -14,22 +14,24 @@ var (
 	ErrConflict = errors.New("condition does not hold")
 	// ErrUnknown: the outcome of the request is unknown; it may have happened, or may still happen.
 	ErrUnknown = errors.New("outcome unknown")
-	// ErrSettled is an ErrUnknown that the store has answered: it has carried the request out or never will, and does not tell which. A
-	// linearizable read shows it. (etcd, for a write that its quota refuses.)
+	// ErrSettled is an ErrUnknown that the store has answered: it has carried the request out or
+	// never will, and does not tell which. A linearizable read shows it. (etcd, for a write that
+	// its quota refuses.)
 	ErrSettled = fmt.Errorf("%w, though settled", ErrUnknown)
 	// ErrUnavailable: the store did not serve the request, and it certainly had no effect.
 	ErrUnavailable = errors.New("store unavailable")
-	// ErrSessionLost: the session has ended; this is final, open another. A store other than the one that granted the session (it was
-	// wiped, restored, or stands behind the same address) knows nothing of it: where the backend can tell, Apply and Confirm return
-	// ErrUnknown then, and only Session.KeepAlive returns ErrSessionLost, as another session has to be opened.
+	// ErrSessionLost: the session has ended; this is final, open another. A store other than the
+	// one that granted the session (it was wiped, restored, or stands behind the same address)
+	// knows nothing of it: where the backend can tell, Apply and Confirm return ErrUnknown then,
+	// and only Session.KeepAlive returns ErrSessionLost, as another session has to be opened.
 	ErrSessionLost = errors.New("session lost")
 )
 
 // Version identifies one write of the store. Zero means "none".
 type Version int64
 
-// Incarnation identifies one life of a key: from its creation to its deletion. A key that was deleted
-// and created again has another incarnation, even under the same name, value and session.
+// Incarnation identifies one life of a key: from its creation to its deletion. A key that was
+// deleted and created again has another incarnation, even under the same name, value and session.
 type Incarnation struct {
 	Key     string
 	Created Version
@@ -70,7 +72,8 @@ type Write struct {
 type Txn struct {
 	If []Cond
 	Do []Write
-	// Count is a prefix below which the keys are counted at the same moment; "": none. A QuietWatcher does that, others need not.
+	// Count is a prefix below which the keys are counted at the same moment; "": none. A
+	// QuietWatcher does that, others need not.
 	Count string
 }
 
@@ -97,71 +100,81 @@ type Hint struct {
 
 // Backend is all that a store must provide; package dcs builds the rest on it.
 //
-// Every method honours its context, is safe for concurrent use, and reports a request whose outcome it does not
-// know as ErrUnknown, never as ErrConflict. Errors wrap one of the Err values of this package.
+// Every method honours its context, is safe for concurrent use, and reports a request whose outcome
+// it does not know as ErrUnknown, never as ErrConflict. Errors wrap one of the Err values of this
+// package.
 type Backend interface {
-	// Read returns every key below prefix, and sees all writes that finished before the call (linearizable).
+	// Read returns every key below prefix, and sees all writes that finished before the call
+	// (linearizable).
 	Read(ctx context.Context, prefix string) (Snapshot, error)
 	// Apply carries out tx.
 	Apply(ctx context.Context, tx Txn) (Applied, error)
 	// OpenSession starts a session that ends by itself if it is not kept alive for TTL().
 	OpenSession(ctx context.Context, ttl time.Duration) (Session, error)
-	// Watch sends a hint for each change below prefix that happened after the call returned; hints may be merged
-	// but not lost. The channel is closed when the watch is lost or ctx is done: read again, then watch again.
+	// Watch sends a hint for each change below prefix that happened after the call returned; hints
+	// may be merged but not lost. The channel is closed when the watch is lost or ctx is done: read
+	// again, then watch again.
 	Watch(ctx context.Context, prefix string) (<-chan Hint, error)
 	// Close ends background work. Sessions that are still open are left to expire.
 	Close() error
 }
 
-// Operable is an optional interface for a Backend that knows how operators remove a key with the store's own tool.
+// Operable is an optional interface for a Backend that knows how operators remove a key with the
+// store's own tool.
 type Operable interface {
 	// DeleteCommand is a command line that deletes key, as hints show it.
 	DeleteCommand(key string) string
 }
 
-// Session is a lease on keys: they are deleted with it. It ends when it was not kept alive for TTL, when it is
-// closed, and, on some stores, early.
+// Session is a lease on keys: they are deleted with it. It ends when it was not kept alive for TTL,
+// when it is closed, and, on some stores, early.
 type Session interface {
 	ID() string
 	// TTL is what the store granted. The session does not end by itself before TTL has passed since
 	// the moment before the last successful KeepAlive (or Confirm, or the opening) was called.
 	TTL() time.Duration
-	// KeepAlive renews the session once. Nothing else may renew it in the background. It returns the version that
-	// the store had reached (0 where it does not say).
+	// KeepAlive renews the session once. Nothing else may renew it in the background. It returns
+	// the version that the store had reached (0 where it does not say).
 	KeepAlive(ctx context.Context) (Version, error)
-	// Confirm prolongs the session and then applies tx such that success proves both: that this session was
-	// prolonged by the store's present leadership, and that tx's conditions held after that.
+	// Confirm prolongs the session and then applies tx such that success proves both: that this
+	// session was prolonged by the store's present leadership, and that tx's conditions held after
+	// that.
 	Confirm(ctx context.Context, tx Txn) (Applied, error)
 	// Close ends the session now; its keys are deleted.
 	Close(ctx context.Context) error
 }
 
-// Dated is a capability of a Session, found by assertion, for stores in which the answer to one request does not prove yet that the session
-// was prolonged (ZooKeeper). KeepAlive is then one request, and promises nothing by itself; Confirm keeps the whole promise, and may take longer.
+// Dated is a capability of a Session, found by assertion, for stores in which the answer to one
+// request does not prove yet that the session was prolonged (ZooKeeper). KeepAlive is then one
+// request, and promises nothing by itself; Confirm keeps the whole promise, and may take longer.
 type Dated interface {
-	// Proven returns how long ago the newest request was sent that has certainly prolonged the session: it does not end by itself before
-	// TTL has passed since then. The opening counts.
+	// Proven returns how long ago the newest request was sent that has certainly prolonged the
+	// session: it does not end by itself before TTL has passed since then. The opening counts.
 	Proven() time.Duration
 }
 
-// Paced is a capability of a Session, found by assertion, for stores that constrain the timing of its renewals.
+// Paced is a capability of a Session, found by assertion, for stores that constrain the timing of
+// its renewals.
 type Paced interface {
 	Pace() Pace
 }
 
 // Pace is what a store requires of the renewals of a session. Zero means no requirement.
 type Pace struct {
-	// Takes is how long a Confirm takes however fast the store answers (ZooKeeper: a tick). One with less time until its deadline cannot succeed.
+	// Takes is how long a Confirm takes however fast the store answers (ZooKeeper: a tick). One
+	// with less time until its deadline cannot succeed.
 	Takes time.Duration
-	// Every is the longest time that shall pass between two renewals (Consul: a quarter of the session's TTL, as safety 2.3 says).
+	// Every is the longest time that shall pass between two renewals (Consul: a quarter of the
+	// session's TTL, as safety 2.3 says).
 	Every time.Duration
 }
 
-// QuietWatcher is a Backend whose watch can be spared the noise of keys that change all the time: every member's position, sent to every
-// member, would cost the store the square of their number.
+// QuietWatcher is a Backend whose watch can be spared the noise of keys that change all the time:
+// every member's position, sent to every member, would cost the store the square of their number.
 //
 // A caller may still need to detect new keys, so a QuietWatcher also implements Txn.Count.
 type QuietWatcher interface {
-	// WatchQuietly is Watch, without the puts of keys below quiet, a part of prefix. Their deletions are reported.
+	// WatchQuietly is Watch, without the puts of keys below quiet, a part of prefix. Their
+	// deletions are reported.
 	WatchQuietly(ctx context.Context, prefix, quiet string) (<-chan Hint, error)
 }

@@ -14,14 +14,16 @@ import (
 
 // Options identifies the cluster and the node of a client.
 type Options struct {
-	Namespace string       // folder of all clusters; empty: DefaultNamespace; "/": RootNamespace
-	Scope     string       // name of the cluster; without one the client names the clusters that there are, and refuses everything else
-	Name      string       // name of this node; may be empty for a client that only reads or sends requests (a tool)
-	Logger    *slog.Logger // nil: no logging
+	Namespace string // folder of all clusters; empty: DefaultNamespace; "/": RootNamespace
+	// name of the cluster; without one the client names the clusters that there are, and refuses
+	// everything else
+	Scope  string
+	Name   string       // name of this node; may be empty for a client that only reads or sends requests (a tool)
+	Logger *slog.Logger // nil: no logging
 }
 
-// Client is one node's access to the store. It is safe for concurrent use; requests that concern the session and the
-// keys that are bound to it are serialized.
+// Client is one node's access to the store. It is safe for concurrent use; requests that concern
+// the session and the keys that are bound to it are serialized.
 type Client struct {
 	backend Backend
 	all     Backend // the same, also for a client without a scope
@@ -73,8 +75,8 @@ type seen struct {
 	left    bool // our own departure
 }
 
-// NewClient returns a client for one node of one cluster. It makes no request. The caller owns the backend: Close does
-// not close it.
+// NewClient returns a client for one node of one cluster. It makes no request. The caller owns the
+// backend: Close does not close it.
 func NewClient(b Backend, o Options) *Client {
 	log := o.Logger
 	if log == nil {
@@ -165,7 +167,8 @@ func (c *Client) Load(ctx context.Context) (Cluster, error) {
 	return cluster, nil
 }
 
-// learn notes what a read says about our own keys: what was changed by others must be written again.
+// learn notes what a read says about our own keys: what was changed by others must be written
+// again.
 func (c *Client) learn(cluster *Cluster, snap Snapshot) {
 	if snap.StoreID == c.seen.storeID && snap.Version < c.seen.version {
 		return // overtaken by a later read
@@ -212,8 +215,8 @@ func (c *Client) ours(l *Leader, x Session) bool {
 	return l != nil && l.Name == c.name && l.Meta.Session == x.ID()
 }
 
-// carries reports whether the session may carry a key beside the member key: the leader key, or /initialize while we
-// bootstrap. Our requests, or the last Load, say so.
+// carries reports whether the session may carry a key beside the member key: the leader key, or
+// /initialize while we bootstrap. Our requests, or the last Load, say so.
 func (c *Client) carries() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -266,8 +269,9 @@ func (c *Client) lost() {
 	c.member, c.status, c.failsafe = nil, nil, nil
 }
 
-// Close ends the session, so that the member key disappears, and the goroutine behind Hints. If the leader key is, or may
-// be, ours, the session is left to expire: only Release may delete that key, once the server has stopped.
+// Close ends the session, so that the member key disappears, and the goroutine behind Hints. If the
+// leader key is, or may be, ours, the session is left to expire: only Release may delete that key,
+// once the server has stopped.
 func (c *Client) Close(ctx context.Context) error {
 	c.hints.stop()
 	if err := c.enter(ctx, "close"); err != nil {
@@ -298,7 +302,8 @@ func (c *Client) Close(ctx context.Context) error {
 	return nil
 }
 
-// closeOld ends superseded sessions. Nothing that we need is bound to them; one that cannot be ended expires.
+// closeOld ends superseded sessions. Nothing that we need is bound to them; one that cannot be
+// ended expires.
 func (c *Client) closeOld(ctx context.Context) {
 	for _, x := range c.old {
 		if err := x.Close(ctx); err != nil && !errors.Is(err, ErrSessionLost) {

@@ -208,7 +208,8 @@ type faultCase struct {
 	fate func(n *node) func(int, memory.Op) memory.Fate
 }
 
-// eachFault counts the requests that do makes of an established standby (or leader) and returns a case for each and each fate.
+// eachFault counts the requests that do makes of an established standby (or leader) and returns a
+// case for each and each fate.
 func eachFault(t *testing.T, do func(*node)) []faultCase {
 	n := newWorld(t).node("a")
 	n.alive(ttl)
@@ -250,7 +251,8 @@ func TestAcquireOneWinner(t *testing.T) {
 	w.equal(c.Members[1].Meta.Version, c.Leader.Meta.Version)
 }
 
-// TestAcquireExpect holds safety claim 3.6: a decision that rests on what has changed since does not win.
+// TestAcquireExpect holds safety claim 3.6: a decision that rests on what has changed since does
+// not win.
 func TestAcquireExpect(t *testing.T) {
 	all := map[string]string{"sync": `{"leader":"x"}`, "failsafe": "{}", "history": "[]", "initialize": "7543210987654321001"}
 	for key, value := range all {
@@ -331,7 +333,8 @@ func TestAcquireOfUnknownFate(t *testing.T) {
 	}
 }
 
-// TestTakeover holds safety claim 1.6: an earlier run's keys are re-bound, and only by who has the proof.
+// TestTakeover holds safety claim 1.6: an earlier run's keys are re-bound, and only by who has the
+// proof.
 func TestTakeover(t *testing.T) {
 	w := newWorld(t)
 	first := w.node("a")
@@ -423,7 +426,8 @@ func TestRenewCost(t *testing.T) {
 	w.equal(a.load().Status, dcs.Status{Optime: 6})
 }
 
-// TestRenewWiped holds safety claim 2.7: a store that was wiped, or another one, knows nothing of the key, and its answer is no no.
+// TestRenewWiped holds safety claim 2.7: a store that was wiped, or another one, knows nothing of
+// the key, and its answer is no no.
 func TestRenewWiped(t *testing.T) {
 	w := newWorld(t)
 	a := w.node("a")
@@ -501,8 +505,9 @@ func TestRenewUnknown(t *testing.T) {
 	}
 }
 
-// TestRenewOtherTTL holds safety claim 1.3, with every single request of the chain going wrong in every way: the leader
-// key is never gone, never answered with a no, and ends up under one session of the new TTL.
+// TestRenewOtherTTL holds safety claim 1.3, with every single request of the chain going wrong in
+// every way: the leader key is never gone, never answered with a no, and ends up under one session
+// of the new TTL.
 func TestRenewOtherTTL(t *testing.T) {
 	cases := eachFault(t, func(n *node) {
 		if _, err := n.renew(n.acquire(), 10*time.Second); err != nil {
@@ -605,8 +610,9 @@ func TestRebindArrivesLate(t *testing.T) {
 	}
 }
 
-// TestRebindWithoutRoom: a store whose room ends while the keys are to move takes no write that would settle the move, and needs none: its refusal
-// says that the attempt is over, and a read what became of it. The leader goes on under the session that has the key.
+// TestRebindWithoutRoom: a store whose room ends while the keys are to move takes no write that
+// would settle the move, and needs none: its refusal says that the attempt is over, and a read what
+// became of it. The leader goes on under the session that has the key.
 func TestRebindWithoutRoom(t *testing.T) {
 	for fate, took := range map[memory.Fate]bool{memory.Full: false, memory.FullNow: true} {
 		t.Run(fmt.Sprint("carried out ", took), func(t *testing.T) {
@@ -649,7 +655,8 @@ func TestRebindWithoutRoom(t *testing.T) {
 	}
 }
 
-// While the leader key is ours, KeepAlive leaves the session alone; when it is not any more, it follows the ttl.
+// While the leader key is ours, KeepAlive leaves the session alone; when it is not any more, it
+// follows the ttl.
 func TestKeepAliveOfALeader(t *testing.T) {
 	w := newWorld(t)
 	a := w.node("a")
@@ -745,7 +752,8 @@ func TestUnknownWriteIsWrittenAgain(t *testing.T) {
 	}
 }
 
-// An acquire of unknown fate may have made the session carry the leader key, which another ttl must not end.
+// An acquire of unknown fate may have made the session carry the leader key, which another ttl must
+// not end.
 func TestUnknownAcquireKeepsTheSession(t *testing.T) {
 	w := newWorld(t)
 	a := w.node("a")

@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// MarshalJSON writes the request as Patroni does: only the fields that are set, and time with its offset.
+// MarshalJSON writes the request as Patroni does: only the fields that are set, and time with its
+// offset.
 func (f Failover) MarshalJSON() ([]byte, error) {
 	var out struct {
 		Leader      string `json:"leader,omitempty"`
@@ -26,8 +27,9 @@ func (f Failover) MarshalJSON() ([]byte, error) {
 	return Marshal(out)
 }
 
-// decodeFailover returns nil for "no request". A request of which any part cannot be understood is none: without its
-// leader it would be a failover instead of a switchover, and without its time it would happen now.
+// decodeFailover returns nil for "no request". A request of which any part cannot be understood is
+// none: without its leader it would be a failover instead of a switchover, and without its time it
+// would happen now.
 func decodeFailover(value []byte) (*Failover, []string) {
 	value = bytes.TrimSpace(value)
 	if len(value) == 0 {

@@ -5,7 +5,8 @@ import (
 	"fmt"
 )
 
-// MarshalJSON writes [timeline, lsn, reason], with the time and the leader's name behind them where they are known.
+// MarshalJSON writes [timeline, lsn, reason], with the time and the leader's name behind them where
+// they are known.
 func (l HistoryLine) MarshalJSON() ([]byte, error) {
 	line := []any{l.Timeline, l.LSN, l.Reason}
 	if l.Timestamp != "" || l.Leader != "" {
@@ -17,7 +18,8 @@ func (l HistoryLine) MarshalJSON() ([]byte, error) {
 	return Marshal(line)
 }
 
-// UnmarshalJSON reads a line of three, four or five fields; longer ones may come from later versions.
+// UnmarshalJSON reads a line of three, four or five fields; longer ones may come from later
+// versions.
 func (l *HistoryLine) UnmarshalJSON(b []byte) error {
 	var raw []json.RawMessage
 	if json.Unmarshal(b, &raw) != nil || raw == nil {
@@ -52,8 +54,8 @@ func (h History) MarshalJSON() ([]byte, error) {
 	return Marshal([]HistoryLine(h))
 }
 
-// Timeline is the cluster's timeline as the key tells it: one more than the last switch, 1 for an empty history, and 0
-// for a key that is absent or garbage (a nil History).
+// Timeline is the cluster's timeline as the key tells it: one more than the last switch, 1 for an
+// empty history, and 0 for a key that is absent or garbage (a nil History).
 func (h History) Timeline() uint32 {
 	switch {
 	case h == nil:
@@ -64,7 +66,8 @@ func (h History) Timeline() uint32 {
 	return h[len(h)-1].Timeline + 1
 }
 
-// decodeHistory leaves out the lines that cannot be understood. It is nil for garbage, and empty for [].
+// decodeHistory leaves out the lines that cannot be understood. It is nil for garbage, and empty
+// for [].
 func decodeHistory(value []byte) (History, []string) {
 	var raw []json.RawMessage
 	if json.Unmarshal(value, &raw) != nil || raw == nil {

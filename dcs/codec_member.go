@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// UnmarshalJSON reads what a member published, whoever wrote it: unknown fields are ignored, and fields of a wrong type are
-// left empty. It fails only if b is not a JSON object.
+// UnmarshalJSON reads what a member published, whoever wrote it: unknown fields are ignored, and
+// fields of a wrong type are left empty. It fails only if b is not a JSON object.
 func (m *MemberData) UnmarshalJSON(b []byte) error {
 	data, _, err := parseMember(b)
 	if err != nil {
@@ -20,7 +20,8 @@ func (m *MemberData) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// decodeMember reads the value of a member key, in today's form or in the one that Patroni wrote before 1.0.
+// decodeMember reads the value of a member key, in today's form or in the one that Patroni wrote
+// before 1.0.
 func decodeMember(value []byte) (MemberData, []string) {
 	if bytes.HasPrefix(value, []byte("postgres")) {
 		data, err := legacyMember(string(value))
@@ -95,7 +96,8 @@ func parseMember(b []byte) (MemberData, []string, error) {
 	return m, f.problems(), nil
 }
 
-// tags reads an object of any values. One that JSON allows and Go's numbers cannot hold is left out.
+// tags reads an object of any values. One that JSON allows and Go's numbers cannot hold is left
+// out.
 func (f *fields) tags(name string) map[string]any {
 	var raw map[string]json.RawMessage
 	if !f.read(name, &raw) || len(raw) == 0 {
@@ -113,7 +115,8 @@ func (f *fields) tags(name string) map[string]any {
 	return tags
 }
 
-// pendingChanges reads settings and their old and new values, which some versions wrote as numbers or booleans.
+// pendingChanges reads settings and their old and new values, which some versions wrote as numbers
+// or booleans.
 func (f *fields) pendingChanges(name string) map[string]PendingChange {
 	var raw map[string]map[string]json.RawMessage
 	if !f.read(name, &raw) || len(raw) == 0 {

@@ -6,8 +6,8 @@ import (
 	"fmt"
 )
 
-// DecodeStatus reads the value of /status, as a hint brings it. What cannot be understood is absent; ok is false if nothing can be
-// understood.
+// DecodeStatus reads the value of /status, as a hint brings it. What cannot be understood is
+// absent; ok is false if nothing can be understood.
 func DecodeStatus(value []byte) (s Status, ok bool) {
 	if len(value) > maxValue {
 		return Status{}, false
@@ -16,7 +16,8 @@ func DecodeStatus(value []byte) (s Status, ok bool) {
 	return s, len(problems) == 0
 }
 
-// decodeStatus reads /status: an object, or the bare position that Patroni wrote at first (also as /optime/leader).
+// decodeStatus reads /status: an object, or the bare position that Patroni wrote at first (also as
+// /optime/leader).
 func decodeStatus(value []byte) (Status, []string) {
 	value = bytes.TrimSpace(value)
 	if len(value) == 0 {
@@ -56,8 +57,8 @@ func (f *fields) slots(name string) map[string]uint64 {
 	return slots
 }
 
-// decodeFailsafe reads name to api_url. One wrong value spoils the whole: with a member left out, a leader would keep on
-// without having asked everybody.
+// decodeFailsafe reads name to api_url. One wrong value spoils the whole: with a member left out, a
+// leader would keep on without having asked everybody.
 func decodeFailsafe(value []byte) (map[string]string, []string) {
 	var m map[string]*string
 	if json.Unmarshal(value, &m) != nil || m == nil {
@@ -82,7 +83,8 @@ func decodeConfig(value []byte) (json.RawMessage, []string) {
 	return json.RawMessage(value), nil
 }
 
-// decodeReserved reads tanist's own key. Garbage counts as nothing reserved; the next leader writes over it.
+// decodeReserved reads tanist's own key. Garbage counts as nothing reserved; the next leader writes
+// over it.
 func decodeReserved(value []byte) (Reserved, []string) {
 	var r Reserved
 	if json.Unmarshal(value, &r) != nil {

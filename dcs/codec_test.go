@@ -213,7 +213,8 @@ type operable struct{ *memory.Backend }
 
 func (operable) DeleteCommand(key string) string { return "store-tool rm " + key }
 
-// TestWithoutSession holds safety claim 2.8: keys that never expire are reported, with how to clear them.
+// TestWithoutSession holds safety claim 2.8: keys that never expire are reported, with how to clear
+// them.
 func TestWithoutSession(t *testing.T) {
 	store := memory.New(memory.Options{})
 	for _, key := range []string{"leader", "members/b"} {

@@ -9,8 +9,9 @@ import (
 	"github.com/tanist-ha/tanist/dcs/memory"
 )
 
-// TestDatedSession: in a store whose answers prove nothing at once, a keepalive tells since when the session is certain to live, and an acquire is one
-// write while that proof is young, and a confirmation when it is not (safety 1.4 and 2.4).
+// TestDatedSession: in a store whose answers prove nothing at once, a keepalive tells since when
+// the session is certain to live, and an acquire is one write while that proof is young, and a
+// confirmation when it is not (safety 1.4 and 2.4).
 func TestDatedSession(t *testing.T) {
 	w := newWorld(t)
 	w.store = memory.New(memory.Options{Now: func() time.Time { return w.now }, Tick: 2 * time.Second})

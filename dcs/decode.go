@@ -6,11 +6,12 @@ import (
 	"strings"
 )
 
-// maxValue is the largest value that is decoded. Nothing of a cluster comes near it; etcd takes requests of 1.5 MB.
+// maxValue is the largest value that is decoded. Nothing of a cluster comes near it; etcd takes
+// requests of 1.5 MB.
 const maxValue = 1 << 20
 
-// Decode makes a Cluster of what a store holds below prefix (see Prefix). It never fails: what cannot be understood is
-// absent, and a sentence about it is in Problems.
+// Decode makes a Cluster of what a store holds below prefix (see Prefix). It never fails: what
+// cannot be understood is absent, and a sentence about it is in Problems.
 func Decode(prefix string, snap Snapshot) Cluster {
 	return new(decoder).decode(prefix, snap)
 }
@@ -138,7 +139,8 @@ func (d *decoder) key(c *Cluster, name string, e *Entry) {
 	}
 }
 
-// decodeName reads the leader key. A text that cannot be a name is shortened; it is nobody's, and the key is held all the same.
+// decodeName reads the leader key. A text that cannot be a name is shortened; it is nobody's, and
+// the key is held all the same.
 func decodeName(value []byte) (string, []string) {
 	if len(value) <= 512 {
 		return string(value), nil
@@ -154,7 +156,8 @@ func decodeSystemID(value []byte) (string, []string) {
 	return string(value[:min(len(value), 64)]), []string{"its value " + quote(string(value)) + " is not a system identifier"}
 }
 
-// ValidSystemID reports whether s can be the system identifier of PostgreSQL, by Patroni's measure: ten digits or more.
+// ValidSystemID reports whether s can be the system identifier of PostgreSQL, by Patroni's measure:
+// ten digits or more.
 func ValidSystemID(s string) bool {
 	if len(s) < 10 || len(s) > 20 {
 		return false

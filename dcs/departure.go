@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Departure is the record that a member writes when its agent shuts down cleanly. Unlike the member key, it stays in the store until the
-// member is back.
+// Departure is the record that a member writes when its agent shuts down cleanly. Unlike the member
+// key, it stays in the store until the member is back.
 type Departure struct {
 	Name  string    `json:"-"`
 	At    time.Time `json:"at"`
@@ -26,8 +26,8 @@ func decodeDeparture(value []byte) (Departure, []string) {
 	return d, nil
 }
 
-// Depart writes this node's departure record, and removes those of the members named in forget: names of containers never come back.
-// Call it before Close.
+// Depart writes this node's departure record, and removes those of the members named in forget:
+// names of containers never come back. Call it before Close.
 func (c *Client) Depart(ctx context.Context, d Departure, forget ...string) error {
 	value, err := Marshal(d)
 	if err != nil {
@@ -50,7 +50,8 @@ func (c *Client) Depart(ctx context.Context, d Departure, forget ...string) erro
 	return c.fail("write", keyLeft+c.name, err, "")
 }
 
-// returned adds to a write of the member key that the node's departure is over, if the store still has word of one.
+// returned adds to a write of the member key that the node's departure is over, if the store still
+// has word of one.
 func (c *Client) returned(tx *Txn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

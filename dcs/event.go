@@ -10,13 +10,14 @@ import (
 
 // Event is a change of leader, as the new one saw it. It stays when the nodes are gone.
 type Event struct {
-	At       time.Time     `json:"at"`               // when the new leader began to accept writes
-	Leader   string        `json:"leader"`           // the new one
-	Former   string        `json:"former,omitempty"` // the previous leader; "": none known to the new one
-	Timeline uint32        `json:"timeline"`
-	Cause    string        `json:"cause"`                // why the former one no longer leads, in a sentence
-	Rule     string        `json:"rule,omitempty"`       // by which the new one asked for the leader key
-	Vacant   time.Duration `json:"vacant_ns,omitempty"`  // from the moment in which it saw that nobody led to the leader key
+	At       time.Time `json:"at"`               // when the new leader began to accept writes
+	Leader   string    `json:"leader"`           // the new one
+	Former   string    `json:"former,omitempty"` // the previous leader; "": none known to the new one
+	Timeline uint32    `json:"timeline"`
+	Cause    string    `json:"cause"`          // why the former one no longer leads, in a sentence
+	Rule     string    `json:"rule,omitempty"` // by which the new one asked for the leader key
+	// from the moment in which it saw that nobody led to the leader key
+	Vacant   time.Duration `json:"vacant_ns,omitempty"`
 	Promoted time.Duration `json:"promote_ns,omitempty"` // from there to the first writes
 }
 
@@ -32,7 +33,8 @@ func decodeEvents(value []byte) ([]Event, []string) {
 	return list, nil
 }
 
-// AddEvent appends to the events that the last Load showed, only while leader is still our incarnation of the leader key.
+// AddEvent appends to the events that the last Load showed, only while leader is still our
+// incarnation of the leader key.
 func (c *Client) AddEvent(ctx context.Context, leader Meta, known []Event, e Event) error {
 	if leader.Created == 0 {
 		return c.fail("write", keyEvents, errors.New("the leader key's creation version is missing"), "")

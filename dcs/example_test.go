@@ -10,7 +10,8 @@ import (
 	"github.com/tanist-ha/tanist/dcs/memory"
 )
 
-// Two nodes, one leader key. The loser is told "no", not "maybe"; the winner proves its key, and gives it up.
+// Two nodes, one leader key. The loser is told "no", not "maybe"; the winner proves its key, and
+// gives it up.
 func Example() {
 	ctx := context.Background()
 	store := memory.New(memory.Options{})
@@ -54,7 +55,8 @@ func ExampleClient_Watch() {
 	ctx := context.Background()
 	store := memory.New(memory.Options{})
 	leads := func(name string) {
-		_, err := store.Backend().Apply(ctx, dcs.Txn{Do: []dcs.Write{{Key: "/service/main/leader", Value: []byte(name)}}}) // as an agent does
+		// as an agent does
+		_, err := store.Backend().Apply(ctx, dcs.Txn{Do: []dcs.Write{{Key: "/service/main/leader", Value: []byte(name)}}})
 		if err != nil {
 			fmt.Println(err)
 		}

@@ -7,12 +7,14 @@ import (
 	"strings"
 )
 
-// RootNamespace keeps clusters directly below the store's root, as /SCOPE/. Release 0.1.0 took it for DefaultNamespace.
+// RootNamespace keeps clusters directly below the store's root, as /SCOPE/. Release 0.1.0 took it
+// for DefaultNamespace.
 const RootNamespace = "/"
 
-// FormerError says that keys of a cluster are where release 0.1.0 kept those of RootNamespace. Members of both releases would lead two
-// clusters, and a first member of this release would know nothing of what the others had agreed on; so nobody reads or leads the
-// cluster below Folder until a person has said which one counts.
+// FormerError says that keys of a cluster are where release 0.1.0 kept those of RootNamespace.
+// Members of both releases would lead two clusters, and a first member of this release would know
+// nothing of what the others had agreed on; so nobody reads or leads the cluster below Folder until
+// a person has said which one counts.
 type FormerError struct {
 	Scope  string
 	Folder string // where the keys belong
@@ -30,8 +32,8 @@ func (e *FormerError) Hint() string {
 		"them: PATRONI_NAMESPACE=%[2]s tanistctl remove %[3]s; if they belong to another cluster, choose another scope here", e.Former, DefaultNamespace, e.Scope)
 }
 
-// checkFormer looks once for a cluster at the former place. One with another system identifier than the cluster at the right place is
-// another cluster, and no concern of ours.
+// checkFormer looks once for a cluster at the former place. One with another system identifier than
+// the cluster at the right place is another cluster, and no concern of ours.
 func (c *Client) checkFormer(ctx context.Context, here Snapshot) error {
 	former := Prefix(DefaultNamespace, c.scope)
 	if c.folder != RootNamespace || c.certain.Load() {

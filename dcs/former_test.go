@@ -8,7 +8,8 @@ import (
 	"github.com/tanist-ha/tanist/dcs/memory"
 )
 
-// TestFormer: with the namespace "/", a cluster is read only where no keys below /service/ may be its own.
+// TestFormer: with the namespace "/", a cluster is read only where no keys below /service/ may be
+// its own.
 func TestFormer(t *testing.T) {
 	const id, other = "7000000000000000001", "7000000000000000002"
 	for name, c := range map[string]struct {
@@ -42,7 +43,8 @@ func TestFormer(t *testing.T) {
 	}
 }
 
-// TestFormerIsLookedForOnce: what was certain once costs no second request, and what was not known is asked again.
+// TestFormerIsLookedForOnce: what was certain once costs no second request, and what was not known
+// is asked again.
 func TestFormerIsLookedForOnce(t *testing.T) {
 	b := memory.New(memory.Options{}).Backend()
 	reads, cut := 0, true

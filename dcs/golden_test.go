@@ -44,7 +44,8 @@ func pairs(values map[string]string) (all []string) {
 	return all
 }
 
-// TestGoldenPatroni decodes what Patroni 4.1 writes, without a word of complaint, and writes the same bytes for the same content.
+// TestGoldenPatroni decodes what Patroni 4.1 writes, without a word of complaint, and writes the
+// same bytes for the same content.
 func TestGoldenPatroni(t *testing.T) {
 	values := goldens(t, "patroni")
 	c := cluster(pairs(values)...)
@@ -133,7 +134,8 @@ func TestGoldenLegacy(t *testing.T) {
 	}
 }
 
-// TestLayout holds the client on a store in memory to the golden files; the real stores have tests of the same name.
+// TestLayout holds the client on a store in memory to the golden files; the real stores have tests
+// of the same name.
 func TestLayout(t *testing.T) {
 	store := memory.New(memory.Options{})
 	dcstest.Layout(t, store.Backend(), nil, func(t testing.TB, folder string) map[string]dcstest.Stored {
@@ -149,7 +151,8 @@ func TestLayout(t *testing.T) {
 	})
 }
 
-// TestGoldenTime: the time of a scheduled switchover in each spelling that Patroni or its users write.
+// TestGoldenTime: the time of a scheduled switchover in each spelling that Patroni or its users
+// write.
 func TestGoldenTime(t *testing.T) {
 	at := time.Date(2026, 3, 1, 11, 0, 0, 0, time.UTC)
 	for _, text := range []string{"2026-03-01T12:00:00+01:00", "2026-03-01 12:00+01", "2026-03-01T11:00:00Z", "2026-03-01T12:00:00.000000+0100"} {

@@ -16,8 +16,9 @@ const (
 // hintsKept is how many hints wait for a reader before they become one.
 const hintsKept = 16
 
-// hinter owns the goroutines that watch: one for everything, or, where the backend can leave members' puts out, one for all the rest and
-// one for the members, which runs while they matter (see Client.attentive).
+// hinter owns the goroutines that watch: one for everything, or, where the backend can leave
+// members' puts out, one for all the rest and one for the members, which runs while they matter
+// (see Client.attentive).
 type hinter struct {
 	client *Client
 
@@ -36,12 +37,13 @@ type hinter struct {
 // watch is a way to watch.
 type watch func(ctx context.Context) (<-chan Hint, error)
 
-// Hints reports what has changed, with names relative to the cluster's folder ("leader", "members/a"). The zero Hint says that anything
-// may have changed: it comes after each (re-)start of the watch, and in the place of hints that were not read. The channel is never
-// closed, and never blocks anything. The first call starts the goroutine that Close ends.
+// Hints reports what has changed, with names relative to the cluster's folder ("leader",
+// "members/a"). The zero Hint says that anything may have changed: it comes after each (re-)start
+// of the watch, and in the place of hints that were not read. The channel is never closed, and
+// never blocks anything. The first call starts the goroutine that Close ends.
 //
-// On backends that can leave it out, the noise of other members' positions is not sent to a standby of a leader that runs as primary. What
-// else changes in a member key is: see Client.attentive.
+// On backends that can leave it out, the noise of other members' positions is not sent to a standby
+// of a leader that runs as primary. What else changes in a member key is: see Client.attentive.
 func (c *Client) Hints() <-chan Hint { return c.hints.start() }
 
 func (h *hinter) start() <-chan Hint {
@@ -144,7 +146,8 @@ func (h *hinter) forward(hints <-chan Hint) (n int) {
 	return n
 }
 
-// send does not block: nobody else sends meanwhile, so that after emptying a full channel there is room.
+// send does not block: nobody else sends meanwhile, so that after emptying a full channel there is
+// room.
 func (h *hinter) send(hint Hint) {
 	h.sending.Lock()
 	defer h.sending.Unlock()

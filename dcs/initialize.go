@@ -6,9 +6,10 @@ import (
 	"fmt"
 )
 
-// Initialize creates /initialize, empty: the right to bootstrap the cluster. ErrConflict: somebody else has it, or had it.
-// The key is bound to this node's session until SetInitialize makes it permanent, so that a bootstrapping node that dies
-// leaves the right to others instead of an empty key that nobody may touch.
+// Initialize creates /initialize, empty: the right to bootstrap the cluster. ErrConflict: somebody
+// else has it, or had it. The key is bound to this node's session until SetInitialize makes it
+// permanent, so that a bootstrapping node that dies leaves the right to others instead of an empty
+// key that nobody may touch.
 func (c *Client) Initialize(ctx context.Context) (Initialize, error) {
 	if err := c.enter(ctx, "initialize"); err != nil {
 		return Initialize{}, err
@@ -33,7 +34,8 @@ func (c *Client) Initialize(ctx context.Context) (Initialize, error) {
 	return Initialize{Entry: Meta{Version: a.Version, Created: a.Version, Session: c.session.ID()}}, nil
 }
 
-// SetInitialize writes the system identifier over prev, in exactly the state in which prev was read; nil: over nothing.
+// SetInitialize writes the system identifier over prev, in exactly the state in which prev was
+// read; nil: over nothing.
 func (c *Client) SetInitialize(ctx context.Context, prev *Initialize, systemID string) error {
 	if !ValidSystemID(systemID) {
 		return fmt.Errorf("set %s%s: %s is not a system identifier", c.prefix, keyInitialize, quote(systemID))
@@ -50,8 +52,8 @@ func (c *Client) SetInitialize(ctx context.Context, prev *Initialize, systemID s
 	return c.fail("set", keyInitialize, err, "")
 }
 
-// CancelInitialize deletes /initialize if it is still this life of it, and nobody has written it since. It leaves alone
-// what another bootstrap created in the meantime.
+// CancelInitialize deletes /initialize if it is still this life of it, and nobody has written it
+// since. It leaves alone what another bootstrap created in the meantime.
 func (c *Client) CancelInitialize(ctx context.Context, mine Initialize) error {
 	key := c.prefix + keyInitialize
 	if mine.Entry.Created == 0 {

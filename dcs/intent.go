@@ -11,8 +11,9 @@ import (
 // hintChanged is for people whose change met another one.
 const hintChanged = "somebody else changed it in the meantime: read it again, then repeat the change"
 
-// PutConfig writes the dynamic configuration, a JSON object, over the one at version prev. With prev 0 there must be none,
-// or one that is no JSON object and so is shown as none. ErrConflict: somebody else has changed it.
+// PutConfig writes the dynamic configuration, a JSON object, over the one at version prev. With
+// prev 0 there must be none, or one that is no JSON object and so is shown as none. ErrConflict:
+// somebody else has changed it.
 func (c *Client) PutConfig(ctx context.Context, prev Version, raw []byte) error {
 	value, err := encodeConfig(raw)
 	if err != nil {
@@ -65,8 +66,8 @@ func changed(err error) string {
 	return ""
 }
 
-// over is the condition that key is still at version prev; for 0, that it is absent, or as it is now, if that counts as
-// empty.
+// over is the condition that key is still at version prev; for 0, that it is absent, or as it is
+// now, if that counts as empty.
 func (c *Client) over(ctx context.Context, name string, prev Version, empty func([]byte) bool) (Cond, error) {
 	key := c.prefix + name
 	if prev != 0 {
@@ -98,14 +99,15 @@ func (c *Client) entry(ctx context.Context, name string) (*Entry, error) {
 	return nil, nil
 }
 
-// noRequest reports whether the value of /failover asks for nothing, or for nothing that can be understood.
+// noRequest reports whether the value of /failover asks for nothing, or for nothing that can be
+// understood.
 func noRequest(value []byte) bool {
 	f, _ := decodeFailover(value)
 	return f == nil
 }
 
-// PutFailover asks for a switchover (f.Leader is set) or a failover, over the request at version prev. With prev 0 there
-// must be no request. ErrConflict: there is one, or it has changed.
+// PutFailover asks for a switchover (f.Leader is set) or a failover, over the request at version
+// prev. With prev 0 there must be no request. ErrConflict: there is one, or it has changed.
 func (c *Client) PutFailover(ctx context.Context, prev Version, f Failover) error {
 	if f.Leader == "" && f.Candidate == "" {
 		return fmt.Errorf("write %s%s: neither leader nor candidate is named", c.prefix, keyFailover)
@@ -125,7 +127,8 @@ func (c *Client) PutFailover(ctx context.Context, prev Version, f Failover) erro
 	return c.fail("write", keyFailover, err, hint)
 }
 
-// ClearFailover empties /failover, as Patroni does when a request is done, if it is still at version prev.
+// ClearFailover empties /failover, as Patroni does when a request is done, if it is still at
+// version prev.
 func (c *Client) ClearFailover(ctx context.Context, prev Version) error {
 	if prev == 0 {
 		return nil // absent: nothing to clear
@@ -138,7 +141,8 @@ func (c *Client) ClearFailover(ctx context.Context, prev Version) error {
 	return c.fail("clear", keyFailover, err, "")
 }
 
-// DeleteFailover removes the request at version prev; with 0, whichever there is. It is the operator's way to cancel.
+// DeleteFailover removes the request at version prev; with 0, whichever there is. It is the
+// operator's way to cancel.
 func (c *Client) DeleteFailover(ctx context.Context, prev Version) error {
 	key := c.prefix + keyFailover
 	tx := Txn{Do: []Write{{Key: key, Delete: true}}}

@@ -10,7 +10,8 @@ import (
 	"unicode/utf8"
 )
 
-// Marshal renders v as Patroni writes JSON: without spaces, in ASCII only, and with <, > and & as they are.
+// Marshal renders v as Patroni writes JSON: without spaces, in ASCII only, and with <, > and & as
+// they are.
 func Marshal(v any) ([]byte, error) {
 	var buf bytes.Buffer
 	enc := json.NewEncoder(&buf)
@@ -49,7 +50,8 @@ var (
 	errNotArray  = errors.New("is not a JSON array")
 )
 
-// fields reads a JSON object without trusting it: a field of the wrong type is absent, and its name is noted.
+// fields reads a JSON object without trusting it: a field of the wrong type is absent, and its name
+// is noted.
 type fields struct {
 	obj map[string]json.RawMessage
 	bad []string

@@ -8,15 +8,16 @@ import (
 	"time"
 )
 
-// KeepAlive prolongs this node's session and keeps its member key with it. It opens a session if there is none, if it was
-// lost, or if it was asked for another TTL; the member key then moves to the new one before the old one is closed. With
-// nothing new to say it is one request.
+// KeepAlive prolongs this node's session and keeps its member key with it. It opens a session if
+// there is none, if it was lost, or if it was asked for another TTL; the member key then moves to
+// the new one before the old one is closed. With nothing new to say it is one request.
 //
-// While the leader key is ours, a changed TTL is left to Renew, which moves both keys in one transaction; while we
-// bootstrap, it waits.
+// While the leader key is ours, a changed TTL is left to Renew, which moves both keys in one
+// transaction; while we bootstrap, it waits.
 //
-// A member key that an earlier run of this node left, together with the leader key and under the same session, is not
-// touched before the takeover (see Acquire.Takeover) or the end of that session: it is the proof that the leader key was ours.
+// A member key that an earlier run of this node left, together with the leader key and under the
+// same session, is not touched before the takeover (see Acquire.Takeover) or the end of that
+// session: it is the proof that the leader key was ours.
 func (c *Client) KeepAlive(ctx context.Context, r KeepAlive) (Alive, error) {
 	if c.name == "" || r.TTL <= 0 {
 		return Alive{}, fmt.Errorf("keepalive: name %q and ttl %s: both are needed", c.name, r.TTL)
@@ -52,7 +53,8 @@ func (c *Client) KeepAlive(ctx context.Context, r KeepAlive) (Alive, error) {
 	return c.replace(ctx, r, data)
 }
 
-// age is how long ago the TTL began that is certain, for a session that cannot say it of its last request.
+// age is how long ago the TTL began that is certain, for a session that cannot say it of its last
+// request.
 func (c *Client) age() time.Duration {
 	if d, ok := c.session.(Dated); ok {
 		return d.Proven()
@@ -68,7 +70,8 @@ func (c *Client) pace() Pace {
 	return Pace{}
 }
 
-// keeps reports whether the present session serves for ttl: it was asked for that, or it carries more than the member key.
+// keeps reports whether the present session serves for ttl: it was asked for that, or it carries
+// more than the member key.
 func (c *Client) keeps(ctx context.Context, ttl time.Duration) (bool, error) {
 	if c.session == nil {
 		return false, nil
@@ -85,7 +88,8 @@ func (c *Client) keeps(ctx context.Context, ttl time.Duration) (bool, error) {
 	return c.stillCarries(ctx)
 }
 
-// replace opens a session in the place of the present one, which may be nil and does not carry the leader key.
+// replace opens a session in the place of the present one, which may be nil and does not carry the
+// leader key.
 func (c *Client) replace(ctx context.Context, r KeepAlive, data []byte) (Alive, error) {
 	x, err := c.backend.OpenSession(ctx, r.TTL)
 	if err != nil {
@@ -108,12 +112,14 @@ func (c *Client) adopt(x Session, asked time.Duration) {
 	c.session, c.asked, c.member = x, asked, nil
 }
 
-// putMember writes the member key under the session if it does not stand so already, then ends superseded sessions.
+// putMember writes the member key under the session if it does not stand so already, then ends
+// superseded sessions.
 func (c *Client) putMember(ctx context.Context, m MemberData, data []byte) error {
 	return c.putMemberIf(ctx, m, data, nil)
 }
 
-// putMemberIf is putMember, which where it writes compares what proof says first, if that is not nil.
+// putMemberIf is putMember, which where it writes compares what proof says first, if that is not
+// nil.
 func (c *Client) putMemberIf(ctx context.Context, m MemberData, data []byte, proof *proof) error {
 	if !c.wrote {
 		if _, err := c.Load(ctx); err != nil {
@@ -175,7 +181,8 @@ func (c *Client) settle(err error) {
 	}
 }
 
-// leftBehind reports whether the last Load showed leader and member key of our name under one session that is not ours.
+// leftBehind reports whether the last Load showed leader and member key of our name under one
+// session that is not ours.
 func (c *Client) leftBehind() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -184,8 +191,9 @@ func (c *Client) leftBehind() bool {
 		l.Meta.Session == m.Session && (c.session == nil || m.Session != c.session.ID())
 }
 
-// PutMember publishes this node's member key under its session; an unchanged value is not written again. It needs a
-// session: KeepAlive comes first. Like KeepAlive it leaves the key alone that an earlier run left as leader.
+// PutMember publishes this node's member key under its session; an unchanged value is not written
+// again. It needs a session: KeepAlive comes first. Like KeepAlive it leaves the key alone that an
+// earlier run left as leader.
 func (c *Client) PutMember(ctx context.Context, m MemberData) error {
 	data, err := encodeMember(m)
 	if err != nil {

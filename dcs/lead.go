@@ -7,15 +7,17 @@ import (
 	"time"
 )
 
-// Acquire creates the leader key under this node's session, or, with Takeover, moves the one that an earlier run of this
-// node left. ErrConflict: somebody holds the key, or something that the decision rested on has changed. ErrUnknown: it may
-// have happened; Load before another try, as the key may be ours already.
+// Acquire creates the leader key under this node's session, or, with Takeover, moves the one that
+// an earlier run of this node left. ErrConflict: somebody holds the key, or something that the
+// decision rested on has changed. ErrUnknown: it may have happened; Load before another try, as the
+// key may be ours already.
 //
-// It prolongs the session: success is dated, like a renewal's, from the moment before the call; or, in a store where that takes time and the session is
-// proven to be young, from Held.Age before the answer.
+// It prolongs the session: success is dated, like a renewal's, from the moment before the call; or,
+// in a store where that takes time and the session is proven to be young, from Held.Age before the
+// answer.
 //
-// A zero in Expect stands for a key that is absent or, in the last Load, empty. With Takeover, Expect is not compared:
-// the life of the key proves that nobody else has led.
+// A zero in Expect stands for a key that is absent or, in the last Load, empty. With Takeover,
+// Expect is not compared: the life of the key proves that nobody else has led.
 func (c *Client) Acquire(ctx context.Context, r Acquire) (Held, error) {
 	data, err := encodeMember(r.Member)
 	if err != nil {
@@ -50,17 +52,21 @@ func (c *Client) Acquire(ctx context.Context, r Acquire) (Held, error) {
 	return h, err
 }
 
-// take carries out the transaction that takes the leader key, and tells how old the proof is that the session lives.
+// take carries out the transaction that takes the leader key, and tells how old the proof is that
+// the session lives.
 func (c *Client) take(ctx context.Context, tx Txn) (Applied, time.Duration, error) {
 	if d, ok := c.session.(Dated); ok && d.Proven() < c.ttl()/2 {
 		a, err := c.backend.Apply(ctx, tx)
 		return a, d.Proven(), err
 	}
-	a, err := c.session.Confirm(ctx, tx) // a keepalive before it may have been answered by a leader of the store that was deposed (safety 2.1)
+	// a keepalive before it may have been answered by a leader of the store that was deposed
+	// (safety 2.1)
+	a, err := c.session.Confirm(ctx, tx)
 	return a, 0, err
 }
 
-// acquisition is the transaction that takes the leader key; created tells whether it creates the key.
+// acquisition is the transaction that takes the leader key; created tells whether it creates the
+// key.
 func (c *Client) acquisition(r Acquire, data []byte) (tx Txn, created bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -129,7 +135,8 @@ func (c *Client) readLeader(ctx context.Context) (Meta, error) {
 	return c.lead, nil
 }
 
-// setLeads notes whether the leader key may be bound to the session. What a former term wrote is forgotten.
+// setLeads notes whether the leader key may be bound to the session. What a former term wrote is
+// forgotten.
 func (c *Client) setLeads(yes bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -145,8 +152,9 @@ func (c *Client) mine(l Meta) Cond {
 	return Cond{Key: c.prefix + keyLeader, Created: l.Created, Session: l.Session, Value: []byte(c.name)}
 }
 
-// Release gives the leader key up: last status, member key and the deletion are one transaction, so that nobody can see
-// the vacancy and still find a primary in our member key. ErrConflict: the key was not ours any more.
+// Release gives the leader key up: last status, member key and the deletion are one transaction, so
+// that nobody can see the vacancy and still find a primary in our member key. ErrConflict: the key
+// was not ours any more.
 func (c *Client) Release(ctx context.Context, r Release) error {
 	data, err := encodeMember(r.Member)
 	if err != nil {
@@ -193,7 +201,8 @@ func (c *Client) Release(ctx context.Context, r Release) error {
 	return c.fail("release", keyLeader, err, "")
 }
 
-// encodeStatus fills in the slots that s is silent about with the last known ones, as Patroni does: nil is silence.
+// encodeStatus fills in the slots that s is silent about with the last known ones, as Patroni does:
+// nil is silence.
 func (c *Client) encodeStatus(s Status) ([]byte, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

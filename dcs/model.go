@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// Cluster is everything the store holds about one cluster, decoded. It is a value: nobody changes it after Load.
+// Cluster is everything the store holds about one cluster, decoded. It is a value: nobody changes
+// it after Load.
 type Cluster struct {
 	Version         Version // of the read
 	StoreID         string
@@ -34,7 +35,8 @@ func (c *Cluster) LeaderName() string {
 	return c.Leader.Name
 }
 
-// APIURLs are the addresses of the members' REST APIs, the leader's first: whom to ask about the cluster, or to change it.
+// APIURLs are the addresses of the members' REST APIs, the leader's first: whom to ask about the
+// cluster, or to change it.
 func (c *Cluster) APIURLs() (urls []string) {
 	for _, m := range c.Members {
 		switch {
@@ -48,7 +50,8 @@ func (c *Cluster) APIURLs() (urls []string) {
 	return urls
 }
 
-// Initialize is the key that settles who may bootstrap: empty while that goes on, then the system identifier.
+// Initialize is the key that settles who may bootstrap: empty while that goes on, then the system
+// identifier.
 type Initialize struct {
 	SystemID string
 	Entry    Meta
@@ -106,7 +109,8 @@ const (
 	StateCrashed       State = "crashed"
 )
 
-// MemberData is the JSON of a member key. Unknown fields are ignored; a field of the wrong type is treated as absent.
+// MemberData is the JSON of a member key. Unknown fields are ignored; a field of the wrong type is
+// treated as absent.
 type MemberData struct {
 	ConnURL                string                   `json:"conn_url"`
 	APIURL                 string                   `json:"api_url"`
@@ -125,17 +129,28 @@ type MemberData struct {
 	Timeline               uint32                   `json:"timeline,omitempty"`
 	ScheduledRestart       json.RawMessage          `json:"scheduled_restart,omitempty"`
 	Pause                  bool                     `json:"pause,omitempty"`
-	Tanist                 string                   `json:"tanist,omitempty"`            // the tanist version: a mark that this member is one of ours (safety 11.2)
-	TanistTimeline         uint64                   `json:"tanist_timeline,omitempty"`   // the timeline of a server that is down, if no leader has reserved it
-	TanistFormat           uint64                   `json:"tanist_format,omitempty"`     // MemberFormat of the release that wrote it; 0: the first one
-	TanistTTL              uint64                   `json:"tanist_ttl,omitempty"`        // seconds that the session of its keys was asked for: no authority or guard of its agent's run outlives them
-	TanistWatchdog         string                   `json:"tanist_watchdog,omitempty"`   // WatchdogArmed or WatchdogFailed
-	TanistUnfenced         bool                     `json:"tanist_unfenced,omitempty"`   // no guard would end its server if its agent died
-	TanistOutdated         string                   `json:"tanist_outdated,omitempty"`   // why a standby does not show what the leader has
-	TanistPaused           bool                     `json:"tanist_paused,omitempty"`     // its replay is paused
-	TanistLockedOut        string                   `json:"tanist_locked_out,omitempty"` // why its server refuses new sessions of its agent
-	TanistLeftOut          string                   `json:"tanist_left_out,omitempty"`   // settings that its server rejects, in sentences
-	TanistKept             string                   `json:"tanist_kept,omitempty"`       // how much WAL its replication slots keep, if it is a lot
+	// the tanist version: a mark that this member is one of ours (safety 11.2)
+	Tanist string `json:"tanist,omitempty"`
+	// the timeline of a server that is down, if no leader has reserved it
+	TanistTimeline uint64 `json:"tanist_timeline,omitempty"`
+	// MemberFormat of the release that wrote it; 0: the first one
+	TanistFormat uint64 `json:"tanist_format,omitempty"`
+	// seconds that the session of its keys was asked for: no authority or guard of its agent's run
+	// outlives them
+	TanistTTL uint64 `json:"tanist_ttl,omitempty"`
+	// WatchdogArmed or WatchdogFailed
+	TanistWatchdog string `json:"tanist_watchdog,omitempty"`
+	// no guard would end its server if its agent died
+	TanistUnfenced bool `json:"tanist_unfenced,omitempty"`
+	// why a standby does not show what the leader has
+	TanistOutdated string `json:"tanist_outdated,omitempty"`
+	TanistPaused   bool   `json:"tanist_paused,omitempty"` // its replay is paused
+	// why its server refuses new sessions of its agent
+	TanistLockedOut string `json:"tanist_locked_out,omitempty"`
+	// settings that its server rejects, in sentences
+	TanistLeftOut string `json:"tanist_left_out,omitempty"`
+	// how much WAL its replication slots keep, if it is a lot
+	TanistKept string `json:"tanist_kept,omitempty"`
 	// warnings about its replication slots, one per line
 	TanistSlots string `json:"tanist_slots,omitempty"`
 	// progress of the copy that fills its data directory, or why that has failed
@@ -151,8 +166,8 @@ type MemberData struct {
 	TanistHeir string `json:"tanist_heir,omitempty"`
 }
 
-// MemberFormat is the version of the rules that a member of this release publishes. The first release, which publishes none, writes no
-// /sync and elects without it.
+// MemberFormat is the version of the rules that a member of this release publishes. The first
+// release, which publishes none, writes no /sync and elects without it.
 const MemberFormat = 2
 
 // What a member says of its watchdog.
@@ -210,9 +225,10 @@ type HistoryLine struct {
 // History is the /history key: a JSON array of arrays.
 type History []HistoryLine
 
-// Reserved is the key that is tanist's own. Timeline is the highest timeline number that any leader has reserved: a promotion takes the next
-// one in the transaction that acquires the leader key, so that two servers never call two branches by one number. (PostgreSQL
-// picks the number from what it finds locally; a node that never heard of its predecessor's promotion would pick it again.)
+// Reserved is the key that is tanist's own. Timeline is the highest timeline number that any leader
+// has reserved: a promotion takes the next one in the transaction that acquires the leader key, so
+// that two servers never call two branches by one number. (PostgreSQL picks the number from what it
+// finds locally; a node that never heard of its predecessor's promotion would pick it again.)
 type Reserved struct {
 	Version  Version `json:"-"`
 	Timeline uint32  `json:"timeline"`

@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// move is an attempt to move leader and member key from the present session to another, of which the answer is missing.
+// move is an attempt to move leader and member key from the present session to another, of which
+// the answer is missing.
 type move struct {
 	to    Session
 	asked time.Duration
@@ -15,8 +16,9 @@ type move struct {
 	over  bool // it cannot happen any more, if it has not
 }
 
-// rebind moves leader and member key to a session of the asked TTL, and returns the leader key as it is then. If no such
-// session can be opened, the present one goes on: a changed setting must not cost the leadership.
+// rebind moves leader and member key to a session of the asked TTL, and returns the leader key as
+// it is then. If no such session can be opened, the present one goes on: a changed setting must not
+// cost the leadership.
 func (c *Client) rebind(ctx context.Context, r Renew, lead Meta) (Meta, error) {
 	data, err := encodeMember(r.Member)
 	if err != nil {
@@ -77,7 +79,8 @@ func (c *Client) moved(m *move) {
 	c.log.Info("leader and member key moved to another session", "from", came, "to", m.to.ID(), "ttl", m.asked)
 }
 
-// resolve finds out what came of an attempt to move, and makes sure that it cannot happen later. Then nothing is moving.
+// resolve finds out what came of an attempt to move, and makes sure that it cannot happen later.
+// Then nothing is moving.
 func (c *Client) resolve(ctx context.Context) error {
 	m := c.moving
 	if m == nil {

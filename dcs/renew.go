@@ -7,12 +7,14 @@ import (
 	"fmt"
 )
 
-// Renew proves that the leader key is still ours, and prolongs its session. Success is a yes, which the caller dates from
-// the moment before the call. ErrConflict and ErrSessionLost are a no: the key is gone, belongs to another node, or was
-// recreated. Everything else is unknown: try again. With nothing to write it costs a keepalive and one compare.
+// Renew proves that the leader key is still ours, and prolongs its session. Success is a yes, which
+// the caller dates from the moment before the call. ErrConflict and ErrSessionLost are a no: the
+// key is gone, belongs to another node, or was recreated. Everything else is unknown: try again.
+// With nothing to write it costs a keepalive and one compare.
 //
-// A TTL other than the session's opens a new session, moves leader and member key to it in one transaction, and counts
-// only after a renewal of that session; the old one is closed last. It waits while /initialize is bound to the session.
+// A TTL other than the session's opens a new session, moves leader and member key to it in one
+// transaction, and counts only after a renewal of that session; the old one is closed last. It
+// waits while /initialize is bound to the session.
 func (c *Client) Renew(ctx context.Context, r Renew) (Held, error) {
 	if err := c.enter(ctx, "renew"); err != nil {
 		return Held{}, err
@@ -58,7 +60,8 @@ func (c *Client) Renew(ctx context.Context, r Renew) (Held, error) {
 	return Held{Leader: lead, TTL: ttl, Pace: pace, Version: a.Version, Unheard: unheard}, nil
 }
 
-// publish adds the write of the member key, if it is asked for and needed. published is to be called when it was made.
+// publish adds the write of the member key, if it is asked for and needed. published is to be
+// called when it was made.
 func (c *Client) publish(r Renew, tx *Txn) (published func(), err error) {
 	data, err := encodeMember(r.Member)
 	if err != nil || !r.Publish || c.standsAs(data) {
@@ -70,7 +73,8 @@ func (c *Client) publish(r Renew, tx *Txn) (published func(), err error) {
 	return func() { made(); c.stands(data) }, err
 }
 
-// news adds the writes of what changed since it was written last, and returns both values as they stand afterwards.
+// news adds the writes of what changed since it was written last, and returns both values as they
+// stand afterwards.
 func (c *Client) news(r Renew, tx *Txn) (status, failsafe []byte, err error) {
 	c.mu.Lock()
 	status, failsafe = c.status, c.failsafe
@@ -98,8 +102,9 @@ func (c *Client) news(r Renew, tx *Txn) (status, failsafe []byte, err error) {
 	return status, failsafe, nil
 }
 
-// present turns the leader key as the caller held it last into what it is now: a re-bind may have moved it since. It
-// fails with ErrConflict if the key cannot be ours, and with ErrSessionLost if there is no session.
+// present turns the leader key as the caller held it last into what it is now: a re-bind may have
+// moved it since. It fails with ErrConflict if the key cannot be ours, and with ErrSessionLost if
+// there is no session.
 func (c *Client) present(ctx context.Context, held Meta) (Meta, error) {
 	if c.session == nil {
 		return Meta{}, ErrSessionLost

@@ -6,15 +6,17 @@ import "time"
 type Alive struct {
 	Session string        // id of the session that our member key is bound to
 	TTL     time.Duration // the smaller of asked and granted: what authority may be counted from (safety 1.3)
-	Age     time.Duration // how long before this answer the TTL began that is certain: 0 means with the call (see Dated)
-	Pace    Pace          `json:",omitzero"` // of renewals of that session
-	Version Version       // that the store had reached, 0 if it does not say: newer than our Cluster means "read again"
-	Opened  bool          // the session is new (first call, another ttl, or the old one was lost)
+	// how long before this answer the TTL began that is certain: 0 means with the call (see Dated)
+	Age     time.Duration
+	Pace    Pace    `json:",omitzero"` // of renewals of that session
+	Version Version // that the store had reached, 0 if it does not say: newer than our Cluster means "read again"
+	Opened  bool    // the session is new (first call, another ttl, or the old one was lost)
 }
 
-// KeepAlive asks to prolong this node's session (one for the member key and the leader key), opening one if there is
-// none, if it was lost, or if TTL differs from the one it was opened with. A new session carries the member key over.
-// While this node holds the leader key, a changed TTL is the business of Renew, which moves both keys in one transaction.
+// KeepAlive asks to prolong this node's session (one for the member key and the leader key),
+// opening one if there is none, if it was lost, or if TTL differs from the one it was opened with.
+// A new session carries the member key over. While this node holds the leader key, a changed TTL is
+// the business of Renew, which moves both keys in one transaction.
 type KeepAlive struct {
 	TTL    time.Duration
 	Member MemberData
@@ -22,8 +24,10 @@ type KeepAlive struct {
 
 // Acquire asks for the leader key.
 type Acquire struct {
-	Expect   Expect  // what the decision to race was made on; any difference is ErrConflict (safety 3.6)
-	Takeover *Leader // not nil: re-bind exactly this life of the key, which an earlier run of this node left (safety 1.6)
+	Expect Expect // what the decision to race was made on; any difference is ErrConflict (safety 3.6)
+	// not nil: re-bind exactly this life of the key, which an earlier run of this node left (safety
+	// 1.6)
+	Takeover *Leader
 	Member   MemberData
 	Timeline uint32 // to reserve in the same transaction (see Reserved); 0: none
 }
@@ -38,17 +42,18 @@ type Expect struct {
 
 // Held is the leader key as we hold it.
 type Held struct {
-	Leader  Meta          // its incarnation and session
-	TTL     time.Duration // of the session; also beside an error, if it may have become shorter
-	Age     time.Duration // how long before this answer the TTL began that is certain: 0 means with the call (see Dated)
-	Pace    Pace          `json:",omitzero"` // of renewals of that session
-	Version Version       // that the store had reached
-	Unheard bool          // there are more or fewer members than the last Load has shown: it is time for another
+	Leader Meta          // its incarnation and session
+	TTL    time.Duration // of the session; also beside an error, if it may have become shorter
+	// how long before this answer the TTL began that is certain: 0 means with the call (see Dated)
+	Age     time.Duration
+	Pace    Pace    `json:",omitzero"` // of renewals of that session
+	Version Version // that the store had reached
+	Unheard bool    // there are more or fewer members than the last Load has shown: it is time for another
 }
 
-// Renew asks for proof that the leader key is still ours, prolonging its session; a changed Status is written in the same
-// transaction, and with Publish the member key. A TTL that differs from the session's opens a new session and re-binds member and leader key
-// in one write.
+// Renew asks for proof that the leader key is still ours, prolonging its session; a changed Status
+// is written in the same transaction, and with Publish the member key. A TTL that differs from the
+// session's opens a new session and re-binds member and leader key in one write.
 type Renew struct {
 	Leader   Meta // as last held
 	TTL      time.Duration
@@ -59,10 +64,13 @@ type Renew struct {
 	Timeline uint32            `json:",omitempty"` // to reserve in the same transaction (see Reserved); 0: none
 }
 
-// Release gives the leader key up, in one transaction with the last status and the member key (safety 7.4).
+// Release gives the leader key up, in one transaction with the last status and the member key
+// (safety 7.4).
 type Release struct {
 	Leader Meta
 	Status *Status
 	Member MemberData
-	Sync   *Sync `json:",omitempty"` // what /sync says from then on, whatever it says now; one without a leader deletes it; nil: it stays as it is
+	// what /sync says from then on, whatever it says now; one without a leader deletes it; nil: it
+	// stays as it is
+	Sync *Sync `json:",omitempty"`
 }

@@ -51,7 +51,8 @@ func TestInitialize(t *testing.T) {
 	}
 }
 
-// A founder who dies leaves the right to others; one who lives keeps it, whatever the ttl is meanwhile; and what is done stays.
+// A founder who dies leaves the right to others; one who lives keeps it, whatever the ttl is
+// meanwhile; and what is done stays.
 func TestInitializeLivesWithItsFounder(t *testing.T) {
 	w := newWorld(t)
 	a, b := w.node("a"), w.node("b")
@@ -231,7 +232,8 @@ func TestHints(t *testing.T) {
 	})
 }
 
-// TestQuietHints: a standby of a settled leader is not told of each position, and of everything else; whoever leads hears all.
+// TestQuietHints: a standby of a settled leader is not told of each position, and of everything
+// else; whoever leads hears all.
 func TestQuietHints(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := memory.New(memory.Options{})
@@ -291,7 +293,8 @@ func TestQuietHints(t *testing.T) {
 		keep(b)
 		check("a tag, at a standby", heardByB(), "news")
 
-		// A watch that is lost in silence shows in the leader key, which is compared now and then while the store moves on.
+		// A watch that is lost in silence shows in the leader key, which is compared now and then
+		// while the store moves on.
 		store.Delete(folder + "leader")
 		check("the vacancy", heardByB(), "leader")
 		for range 6 {

@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// scopeless is the store of a client that was given no scope: the keys of all clusters would be taken for those of one.
+// scopeless is the store of a client that was given no scope: the keys of all clusters would be
+// taken for those of one.
 type scopeless struct{ Backend }
 
 var errScopeless = errors.New("Options.Scope of the client is empty: it is the cluster's name")

@@ -22,7 +22,8 @@ func belongs(name string) bool {
 	return folder == keyMembers || folder == keyLeft
 }
 
-// nested reports whether name, below a cluster's folder, is in a subfolder that is not the cluster's.
+// nested reports whether name, below a cluster's folder, is in a subfolder that is not the
+// cluster's.
 func nested(name string) bool { return strings.Contains(name, "/") && !belongs(name) }
 
 // scopeOf is the cluster that a key below a namespace belongs to; "": it is no key of a cluster.
@@ -92,7 +93,8 @@ func scopesIn(folder string, all Snapshot) []string {
 	return slices.Compact(names)
 }
 
-// removedAtOnce is how many keys are removed in one transaction; stores take at least twice as many.
+// removedAtOnce is how many keys are removed in one transaction; stores take at least twice as
+// many.
 const removedAtOnce = 32
 
 // Remove deletes all keys of the cluster, also those of other tools. Clusters whose scope continues

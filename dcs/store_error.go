@@ -2,7 +2,8 @@ package dcs
 
 import "strings"
 
-// StoreError is what a failed request to a store returns. errors.Is finds both the class that callers branch on and the cause.
+// StoreError is what a failed request to a store returns. errors.Is finds both the class that
+// callers branch on and the cause.
 type StoreError struct {
 	Store  string // "etcd", "consul" or "zookeeper"
 	Op     string // the request: "read", "apply", "keepalive", ...

@@ -6,8 +6,9 @@ import (
 	"fmt"
 )
 
-// PutSync writes /sync over the one at version prev, or deletes it if s is nil, only while leader is the present life of the leader key and ours. With
-// prev 0 there must be none, or one that names no leader. ErrConflict: somebody else has written it, or leads.
+// PutSync writes /sync over the one at version prev, or deletes it if s is nil, only while leader
+// is the present life of the leader key and ours. With prev 0 there must be none, or one that names
+// no leader. ErrConflict: somebody else has written it, or leads.
 func (c *Client) PutSync(ctx context.Context, leader Meta, prev Version, s *Sync) error {
 	if leader.Created == 0 {
 		return c.fail("write", keySync, errors.New("the leader key's creation version is missing"), "")

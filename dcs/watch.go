@@ -13,12 +13,14 @@ import (
 // Update is a cluster as Watch has read it.
 type Update struct {
 	Cluster
-	// Leaders lists the members that became leader since the previous Update, in order; in the first Update it is the current leader.
-	// Leaders that came and went between two reads are taken from the cluster's history.
+	// Leaders lists the members that became leader since the previous Update, in order; in the
+	// first Update it is the current leader. Leaders that came and went between two reads are taken
+	// from the cluster's history.
 	Leaders []string
 }
 
-// Watch yields the cluster as it is, and again after each change, until ctx ends or the caller leaves the loop:
+// Watch yields the cluster as it is, and again after each change, until ctx ends or the caller
+// leaves the loop:
 //
 //	for now, err := range client.Watch(ctx) {
 //		if err != nil {
@@ -29,8 +31,9 @@ type Update struct {
 //		}
 //	}
 //
-// Changes that come while the caller is busy become one Update: the last one always shows the newest state. An outage of the store is
-// reported once, with what was read last. Any number of callers may watch, also beside a node that uses the client.
+// Changes that come while the caller is busy become one Update: the last one always shows the
+// newest state. An outage of the store is reported once, with what was read last. Any number of
+// callers may watch, also beside a node that uses the client.
 func (c *Client) Watch(ctx context.Context) iter.Seq2[Update, error] {
 	return func(yield func(Update, error) bool) {
 		ctx, cancel := context.WithCancel(ctx)

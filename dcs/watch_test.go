@@ -11,7 +11,8 @@ import (
 	"github.com/tanist-ha/tanist/dcs/memory"
 )
 
-// leaderships plays clusters whose leader changes: it writes the leader key and the history as an agent does.
+// leaderships plays clusters whose leader changes: it writes the leader key and the history as an
+// agent does.
 type leaderships struct {
 	t       *testing.T
 	backend dcs.Backend

@@ -13,8 +13,9 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// TestBackendIsKilled kills one backend, as the kernel does when memory runs out: the postmaster lives, ends all clients, and starts anew on the same
-// data. The agents' loops take hours here, and nobody asks for health checks, which make them look: what they notice they were woken for.
+// TestBackendIsKilled kills one backend, as the kernel does when memory runs out: the postmaster
+// lives, ends all clients, and starts anew on the same data. The agents' loops take hours here, and
+// nobody asks for health checks, which make them look: what they notice they were woken for.
 func TestBackendIsKilled(t *testing.T) {
 	rare := map[string]any{"ttl": 36000, "loop_wait": 7200, "retry_timeout": 10}
 	c := startCluster(t, testcluster.Options{Nodes: 2, Dynamic: rare})
@@ -31,7 +32,8 @@ func TestBackendIsKilled(t *testing.T) {
 			told.t = t
 			n, seen := role.node, len(role.node.Log())
 			before, _ := n.Postmaster()
-			told.must(syscall.Kill(told.backend(n), syscall.SIGSTOP)) // the postmaster waits for its end, for five seconds
+			// the postmaster waits for its end, for five seconds
+			told.must(syscall.Kill(told.backend(n), syscall.SIGSTOP))
 			told.must(syscall.Kill(told.backend(n), syscall.SIGKILL))
 			eventually(t, n.Name+" sees that its server starts anew, and that it is back", func() (bool, string) {
 				fresh := n.Log()[seen:]

@@ -18,10 +18,12 @@ import (
 // mistake is something that is wrong with one node that joins a healthy cluster.
 type mistake struct {
 	name string
-	// make does it, after the node's folder was made and before its agent starts. It returns the configuration.
+	// make does it, after the node's folder was made and before its agent starts. It returns the
+	// configuration.
 	make func(c *cluster, n *testcluster.Node, cfg map[string]any)
 	says string // what the agent or explain must say, as a regular expression
-	// runs: the agent is expected to go on running, and to show the state. Otherwise it may do that, or exit with an error.
+	// runs: the agent is expected to go on running, and to show the state. Otherwise it may do
+	// that, or exit with an error.
 	runs bool
 	exit bool // it must exit with an error
 }
@@ -77,8 +79,8 @@ var mistakes = []mistake{
 		}},
 }
 
-// TestMistakes lets nodes with something wrong join a healthy cluster: each says what it is in one sentence, and the
-// cluster does not mind.
+// TestMistakes lets nodes with something wrong join a healthy cluster: each says what it is in one
+// sentence, and the cluster does not mind.
 func TestMistakes(t *testing.T) {
 	c := startCluster(t, testcluster.Options{Nodes: 1, Config: withPasswords})
 	leader := c.healthy()

@@ -15,7 +15,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// TestGarbageInKeys writes nonsense, and one very large value, where a healthy cluster keeps its state.
+// TestGarbageInKeys writes nonsense, and one very large value, where a healthy cluster keeps its
+// state.
 func TestGarbageInKeys(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, testcluster.Options{Nodes: 2, Dynamic: quick()})
@@ -87,7 +88,8 @@ func leaderKeyOfNobody(t *testing.T, kind testcluster.Kind, remedy string) {
 	c.healthy()
 }
 
-// TestWrongStoreCredentials: a store that asks for a password, and agents that have none, a wrong one, and the right one.
+// TestWrongStoreCredentials: a store that asks for a password, and agents that have none, a wrong
+// one, and the right one.
 func TestWrongStoreCredentials(t *testing.T) {
 	c := newCluster(t, testcluster.Options{Nodes: 1})
 	c.step(func(ctx context.Context) error { return c.Etcd.EnableAuth(ctx, "the right one") })
@@ -117,8 +119,9 @@ func TestWrongStoreCredentials(t *testing.T) {
 	c.healthy()
 }
 
-// TestWrongStoreCertificates: an etcd that asks for a certificate, and agents that believe another authority, show no certificate or one of another
-// authority, or do not speak TLS; one that asks something else than etcd; and the right one.
+// TestWrongStoreCertificates: an etcd that asks for a certificate, and agents that believe another
+// authority, show no certificate or one of another authority, or do not speak TLS; one that asks
+// something else than etcd; and the right one.
 func TestWrongStoreCertificates(t *testing.T) {
 	c := newCluster(t, testcluster.Options{Nodes: 1, EtcdTLS: func(a *testcluster.Authority, address string) (*testcluster.TLSFiles, error) {
 		return a.Issue("etcd", address)
@@ -162,7 +165,8 @@ func TestWrongStoreCertificates(t *testing.T) {
 	c.healthy()
 }
 
-// staysDown waits until the node says that it does not reach its store, sees that it has started no server and told no secret, and ends it.
+// staysDown waits until the node says that it does not reach its store, sees that it has started no
+// server and told no secret, and ends it.
 func (c *cluster) staysDown(t *testing.T, n *testcluster.Node, says string) {
 	t.Helper()
 	want := regexp.MustCompile(says)

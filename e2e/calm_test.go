@@ -7,13 +7,15 @@ import (
 	"strings"
 )
 
-// slowness is what an agent may warn of on a machine that is busy with other tests, and advice what it says of a trial on one machine with its own etcd.
+// slowness is what an agent may warn of on a machine that is busy with other tests, and advice what
+// it says of a trial on one machine with its own etcd.
 var (
 	slowness = regexp.MustCompile(`does not answer|too long|took so long|on time|in time|overloaded|deadline exceeded`)
 	advice   = regexp.MustCompile(`reaches this machine only|this etcd may expire sessions`)
 )
 
-// calm checks that agents which have only done what they were asked for, without a fault, have warned of nothing.
+// calm checks that agents which have only done what they were asked for, without a fault, have
+// warned of nothing.
 func calm(c *cluster) {
 	for _, n := range c.Nodes {
 		log := n.Log()

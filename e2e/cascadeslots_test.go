@@ -10,8 +10,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
-// TestSetupCascadeSlots loses a leader whose only successor streams from a standby that never leads.
-// The consumer of a logical slot goes on there.
+// TestSetupCascadeSlots loses a leader whose only successor streams from a standby that never
+// leads. The consumer of a logical slot goes on there.
 func TestSetupCascadeSlots(t *testing.T) {
 	longForm(t)
 	pgtest.RunAll(t, func(t *testing.T, binDir string) {
@@ -55,7 +55,8 @@ func TestSetupCascadeSlots(t *testing.T) {
 	})
 }
 
-// cascadeFollows waits until the copy on the last member, and its slot on the leader, have advanced.
+// cascadeFollows waits until the copy on the last member, and its slot on the leader, have
+// advanced.
 func (c *cluster) cascadeFollows(leader, relay, last *testcluster.Node) {
 	c.t.Helper()
 	for _, table := range []string{"first", "second"} {

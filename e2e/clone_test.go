@@ -57,7 +57,8 @@ func TestDiskFullWhileCloning(t *testing.T) {
 	c.plain(n.Log())
 }
 
-// TestCloneSourceDies loses the leader's host while a new member clones from it: the clone is made anew from the next one.
+// TestCloneSourceDies loses the leader's host while a new member clones from it: the clone is made
+// anew from the next one.
 func TestCloneSourceDies(t *testing.T) {
 	c := startCluster(t, testcluster.Options{Nodes: 2, Dynamic: quick()})
 	old := c.healthy()
@@ -65,7 +66,8 @@ func TestCloneSourceDies(t *testing.T) {
 	c.must(err)
 	cfg, err := testcluster.BaseConfig(c.Cluster, n)
 	c.must(err)
-	testcluster.Set(cfg, "postgresql.basebackup", []any{map[string]any{"max-rate": "4M"}}) // some 7 s for an empty cluster
+	// some 7 s for an empty cluster
+	testcluster.Set(cfg, "postgresql.basebackup", []any{map[string]any{"max-rate": "4M"}})
 	c.must(n.WriteConfig(cfg))
 	c.must(n.Start())
 	eventually(t, "the clone is under way", func() (bool, string) {

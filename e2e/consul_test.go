@@ -14,9 +14,10 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// TestConsulCatalog: with register_service each member is found in Consul's catalog by its role, which follows a switchover; Consul's own
-// check finds it healthy there; a member that ends in order is gone, and so is one whose agent is told, by a reload or between two runs, to show
-// it no more. tanistctl reaches the cluster by the store's address.
+// TestConsulCatalog: with register_service each member is found in Consul's catalog by its role,
+// which follows a switchover; Consul's own check finds it healthy there; a member that ends in
+// order is gone, and so is one whose agent is told, by a reload or between two runs, to show it no
+// more. tanistctl reaches the cluster by the store's address.
 func TestConsulCatalog(t *testing.T) {
 	if testing.Short() {
 		t.Skip("a cluster")

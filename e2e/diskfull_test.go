@@ -12,8 +12,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// TestDiskFullAtPromote fills the disk of the only standby and then loses the leader: it cannot be promoted, says why, loses nothing, and leads
-// as soon as there is room.
+// TestDiskFullAtPromote fills the disk of the only standby and then loses the leader: it cannot be
+// promoted, says why, loses nothing, and leads as soon as there is room.
 func TestDiskFullAtPromote(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("mounting a small file system needs root")

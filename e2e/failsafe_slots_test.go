@@ -11,8 +11,9 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// storeAwayWithSlots is storeAway for a cluster in which the third member streams from the second. The slots of the configuration move on
-// everywhere, though the leader can tell their positions to the members alone.
+// storeAwayWithSlots is storeAway for a cluster in which the third member streams from the second.
+// The slots of the configuration move on everywhere, though the leader can tell their positions to
+// the members alone.
 func storeAwayWithSlots(s *siege) {
 	third := s.third()
 	s.tag(third, map[string]any{"replicatefrom": s.other.Name})
@@ -54,8 +55,9 @@ func (s *siege) third() *testcluster.Node {
 	return s.Nodes[at]
 }
 
-// slotsMove moves the leader's slots to the end of its log, as consumers do, and waits until those of the standbys are there, too. A
-// member below another one has no copy of the logical slot, as that can be had from a primary alone.
+// slotsMove moves the leader's slots to the end of its log, as consumers do, and waits until those
+// of the standbys are there, too. A member below another one has no copy of the logical slot, as
+// that can be had from a primary alone.
 func (s *siege) slotsMove(third *testcluster.Node) {
 	s.t.Helper()
 	eventually(s.t, "the leader has its slots", func() (bool, string) {
@@ -69,7 +71,8 @@ func (s *siege) slotsMove(third *testcluster.Node) {
 				continue
 			}
 			eventually(s.t, n.Name+" has moved "+slot, func() (bool, string) {
-				// Again and again: from PostgreSQL 17 on, a copy begins only when the slot has passed the standby's xmin.
+				// Again and again: from PostgreSQL 17 on, a copy begins only when the slot has
+				// passed the standby's xmin.
 				s.query(s.leader, "select pg_replication_slot_advance($1, pg_current_wal_flush_lsn())", slot)
 				ctx, cancel := s.ctx()
 				defer cancel()
@@ -81,7 +84,8 @@ func (s *siege) slotsMove(third *testcluster.Node) {
 	}
 }
 
-// memberAndLeaderDead: a leader whom a member does not answer demotes itself, and dies. When the store is back, one of the others leads.
+// memberAndLeaderDead: a leader whom a member does not answer demotes itself, and dies. When the
+// store is back, one of the others leads.
 func memberAndLeaderDead(s *siege) {
 	s.step(s.other.KillAgent)
 	hear := s.silence(s.Nodes...)
@@ -94,8 +98,8 @@ func memberAndLeaderDead(s *siege) {
 	})
 }
 
-// strangerAlone: all members of /failsafe have ended. One that is new, and has its data from a backup, does not lead: a leader without a
-// store would not have asked it.
+// strangerAlone: all members of /failsafe have ended. One that is new, and has its data from a
+// backup, does not lead: a leader without a store would not have asked it.
 func strangerAlone(s *siege) {
 	s.w.Finish()
 	s.listed()

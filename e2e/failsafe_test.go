@@ -16,8 +16,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// TestFailsafe takes the store away from a cluster in failsafe mode, for longer than a ttl: its leader goes on exactly as long as every member
-// accepts it (safety section 10).
+// TestFailsafe takes the store away from a cluster in failsafe mode, for longer than a ttl: its
+// leader goes on exactly as long as every member accepts it (safety section 10).
 func TestFailsafe(t *testing.T) {
 	t.Parallel()
 	dynamic := quick()
@@ -46,8 +46,8 @@ func TestFailsafe(t *testing.T) {
 	}
 }
 
-// listed waits until all nodes are in /failsafe, and know it. Whose session has ended with the store's silence is taken out by the leader, and comes
-// back with its member key.
+// listed waits until all nodes are in /failsafe, and know it. Whose session has ended with the
+// store's silence is taken out by the leader, and comes back with its member key.
 func (s *siege) listed() {
 	s.t.Helper()
 	for _, n := range s.Nodes {
@@ -67,7 +67,8 @@ func (s *siege) listed() {
 	}
 }
 
-// silence lets the store fall silent for some nodes; it answers again when the test ends, or hear is called.
+// silence lets the store fall silent for some nodes; it answers again when the test ends, or hear
+// is called.
 func (s *siege) silence(nodes ...*testcluster.Node) (hear func()) {
 	for _, n := range nodes {
 		s.ways[n.Name].Set(faultproxy.HalfOpen)
@@ -96,7 +97,8 @@ func (s *siege) active(n *testcluster.Node) (bool, string) {
 	return err == nil && strings.Contains(body, `"failsafe_mode_is_active":true`), body
 }
 
-// membersRestart needs agents that start within the time for which the members have accepted the leader: 5 s are too few on a busy machine.
+// membersRestart needs agents that start within the time for which the members have accepted the
+// leader: 5 s are too few on a busy machine.
 func membersRestart(s *siege) {
 	pid, _ := s.leader.Postmaster()
 	hear := s.silence(s.leader)
@@ -121,7 +123,8 @@ func memberDead(s *siege) {
 	s.demoted(s.other, s.silence(s.Nodes...))
 }
 
-// memberRefuses: while the leader cannot read it, failsafe mode is turned off. One member knows, and accepts nobody any more; it leads next.
+// memberRefuses: while the leader cannot read it, failsafe mode is turned off. One member knows,
+// and accepts nobody any more; it leads next.
 func memberRefuses(s *siege) {
 	deaf := slices.DeleteFunc(slices.Clone(s.Nodes), func(n *testcluster.Node) bool { return n == s.other })
 	from := len(s.logOf(s.leader))

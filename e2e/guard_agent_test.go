@@ -21,8 +21,9 @@ type scenario struct {
 	run  func(s *siege)
 }
 
-// TestGuardWhenTheAgentDies kills or freezes the leader's agent at every step on which its server becomes or stays writable. In each case
-// that server has to be silent before the next leader's speaks, and what it had acknowledged has to be there.
+// TestGuardWhenTheAgentDies kills or freezes the leader's agent at every step on which its server
+// becomes or stays writable. In each case that server has to be silent before the next leader's
+// speaks, and what it had acknowledged has to be there.
 func TestGuardWhenTheAgentDies(t *testing.T) {
 	t.Parallel()
 	f := startFortress(t, testcluster.Options{})
@@ -61,7 +62,8 @@ func killedAfterAcquire(s *siege) {
 	s.newLeader(s.other)
 }
 
-// killedAfterArm: the guard knows the end of the authority, and the promotion was not asked for yet.
+// killedAfterArm: the guard knows the end of the authority, and the promotion was not asked for
+// yet.
 func killedAfterArm(s *siege) {
 	held, release := s.hold(s.other, "promote", 0)
 	s.handOver()
@@ -71,7 +73,8 @@ func killedAfterArm(s *siege) {
 	s.newLeader(s.other)
 }
 
-// killedAfterFork: the process that is to become the server exists, and waits for the guard, which is frozen to make that wait long.
+// killedAfterFork: the process that is to become the server exists, and waits for the guard, which
+// is frozen to make that wait long.
 func killedAfterFork(s *siege) {
 	way := s.ways[s.leader.Name]
 	defer way.Set(faultproxy.Pass)
@@ -87,12 +90,16 @@ func killedAfterFork(s *siege) {
 	s.newLeader(s.leader)
 }
 
-// forkWaits makes the leader's agent start its server again beside a frozen guard, and cuts it off from the store: a renewal would put another guard
-// in that one's place. It says false if one has, on its way already: then the server runs.
+// forkWaits makes the leader's agent start its server again beside a frozen guard, and cuts it off
+// from the store: a renewal would put another guard in that one's place. It says false if one has,
+// on its way already: then the server runs.
 func (s *siege) forkWaits() (waits bool) {
-	s.wait(2 * time.Second) // then the agent has seen the control file as it is, and looks at it next when it starts the server
+	// then the agent has seen the control file as it is, and looks at it next when it starts the
+	// server
+	s.wait(2 * time.Second)
 	old, _ := s.leader.Postmaster()
-	held, release := s.hold(s.leader, "control", 1) // what is left is swept; then the guard is armed, and the server is started
+	// what is left is swept; then the guard is armed, and the server is started
+	held, release := s.hold(s.leader, "control", 1)
 	s.fatal = s.w.Since()
 	s.must(s.leader.KillPostmaster())
 	held()
@@ -134,7 +141,8 @@ func killed(s *siege) {
 	s.newLeader(s.leader)
 }
 
-// frozenBeforeAcquire: the request for the leader key leaves the agent and arrives when its grounds are long gone.
+// frozenBeforeAcquire: the request for the leader key leaves the agent and arrives when its grounds
+// are long gone.
 func frozenBeforeAcquire(s *siege) {
 	way, late, caught := s.ways[s.other.Name], make(chan struct{}), make(chan error, 1)
 	way.Watch(func(request []byte) {
@@ -162,7 +170,8 @@ func frozenBeforeAcquire(s *siege) {
 	s.must(s.other.ThawAgent())
 }
 
-// frozenBeforePromote: the guard is armed and fires, whatever the role; the thawed agent finds no server to promote.
+// frozenBeforePromote: the guard is armed and fires, whatever the role; the thawed agent finds no
+// server to promote.
 func frozenBeforePromote(s *siege) {
 	held, release := s.hold(s.other, "promote", 0)
 	s.handOver()
@@ -181,8 +190,9 @@ func frozen(s *siege) {
 	s.must(s.leader.ThawAgent())
 }
 
-// TestGuardWhenBothDie measures what a numbered assumption leaves open: agent and guard gone together, with the server alive. Nothing but
-// a hardware watchdog closes it. What the cluster owes is to heal.
+// TestGuardWhenBothDie measures what a numbered assumption leaves open: agent and guard gone
+// together, with the server alive. Nothing but a hardware watchdog closes it. What the cluster owes
+// is to heal.
 func TestGuardWhenBothDie(t *testing.T) {
 	if os.Getenv("CHAOS") == "" {
 		t.Skip("measures an assumption: make chaos")
@@ -199,8 +209,9 @@ func TestGuardWhenBothDie(t *testing.T) {
 	s.measure("agent and guard killed together")
 }
 
-// TestGuardOfAFrozenMachine measures another one: a machine that is frozen as a whole until its authority is long over. Agent, guard and server
-// go on together then, and the server answers whoever stayed connected until the guard has looked at the clock.
+// TestGuardOfAFrozenMachine measures another one: a machine that is frozen as a whole until its
+// authority is long over. Agent, guard and server go on together then, and the server answers
+// whoever stayed connected until the guard has looked at the clock.
 func TestGuardOfAFrozenMachine(t *testing.T) {
 	if os.Getenv("CHAOS") == "" {
 		t.Skip("measures an assumption: make chaos")

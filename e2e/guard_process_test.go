@@ -12,7 +12,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// TestGuardProcess disturbs the guard of a healthy leader, and hands a server from agent to agent. Nobody outside may notice.
+// TestGuardProcess disturbs the guard of a healthy leader, and hands a server from agent to agent.
+// Nobody outside may notice.
 func TestGuardProcess(t *testing.T) {
 	t.Parallel()
 	f := startFortress(t, testcluster.Options{})
@@ -36,8 +37,9 @@ func TestGuardProcess(t *testing.T) {
 	}
 }
 
-// guardKilled: its death is an event, and its spare takes its place at once. Where nobody gets the processor for so long that the 100 ms of
-// safety 5.7 pass, the server has to be demoted; it must not come to that time after time.
+// guardKilled: its death is an event, and its spare takes its place at once. Where nobody gets the
+// processor for so long that the 100 ms of safety 5.7 pass, the server has to be demoted; it must
+// not come to that time after time.
 func guardKilled(s *siege) {
 	for range 3 {
 		if s.losesGuard(func(guard int) { s.must(syscall.Kill(guard, syscall.SIGKILL)) }) {
@@ -48,13 +50,14 @@ func guardKilled(s *siege) {
 	s.t.Error("each time that its guard was killed, the server was demoted")
 }
 
-// guardAndSpareKilled: the next guard has to be started, which takes longer than 100 ms where others want the processor, too.
+// guardAndSpareKilled: the next guard has to be started, which takes longer than 100 ms where
+// others want the processor, too.
 func guardAndSpareKilled(s *siege) {
 	s.losesGuard(func(int) { signalGuards(s, s.leader, syscall.SIGKILL) })
 }
 
-// losesGuard reports whether the leader's server stays undisturbed when lose takes its guard. If not, the agent has said why: it was demoted
-// because no other could be armed in time.
+// losesGuard reports whether the leader's server stays undisturbed when lose takes its guard. If
+// not, the agent has said why: it was demoted because no other could be armed in time.
 func (s *siege) losesGuard(lose func(guard int)) bool {
 	s.t.Helper()
 	pid, _ := s.leader.Postmaster()
@@ -72,7 +75,8 @@ func (s *siege) losesGuard(lose func(guard int)) bool {
 	return false
 }
 
-// guardFrozen: a guard that does not answer is replaced and killed; it would fire its old end after a thaw.
+// guardFrozen: a guard that does not answer is replaced and killed; it would fire its old end after
+// a thaw.
 func guardFrozen(s *siege) {
 	pid, _ := s.leader.Postmaster()
 	guard := s.guardOf(s.leader)
@@ -83,7 +87,8 @@ func guardFrozen(s *siege) {
 	s.undisturbed(pid)
 }
 
-// unhurried is a ttl within which an agent starts and takes its server over, also while other tests want the processor.
+// unhurried is a ttl within which an agent starts and takes its server over, also while other tests
+// want the processor.
 const unhurried = 15 * time.Second
 
 // agentAgain: a new agent takes the server and its guard over, with the old one's time.
@@ -111,7 +116,8 @@ func takeoverFromFrozen(s *siege) {
 	s.undisturbed(pid)
 }
 
-// killedAfterTakeover: the guard that was taken over from is gone, and the one that took over fires.
+// killedAfterTakeover: the guard that was taken over from is gone, and the one that took over
+// fires.
 func killedAfterTakeover(s *siege) {
 	defer s.longer(unhurried)()
 	guard := s.guardOf(s.leader)
@@ -122,7 +128,8 @@ func killedAfterTakeover(s *siege) {
 	s.newLeader(s.leader)
 }
 
-// binaryReplaced: a package upgrade puts a new file in the place of the program that the guard runs.
+// binaryReplaced: a package upgrade puts a new file in the place of the program that the guard
+// runs.
 func binaryReplaced(s *siege) {
 	pid, _ := s.leader.Postmaster()
 	guard := s.guardOf(s.leader)
@@ -136,15 +143,16 @@ func binaryReplaced(s *siege) {
 	s.undisturbed(pid)
 }
 
-// killModeProcess: the service manager tells the agent alone, which stops its server and dismisses its guard.
+// killModeProcess: the service manager tells the agent alone, which stops its server and dismisses
+// its guard.
 func killModeProcess(s *siege) {
 	s.step(s.leader.Stop)
 	s.alone(s.leader)
 	s.newLeader(s.leader)
 }
 
-// killModeGroup: it tells everybody at once. The guard has to live for as long as the server does. PostgreSQL's processes hear it each for
-// itself: a WAL sender may end before the last client.
+// killModeGroup: it tells everybody at once. The guard has to live for as long as the server does.
+// PostgreSQL's processes hear it each for itself: a WAL sender may end before the last client.
 func killModeGroup(s *siege) {
 	s.fatal = s.w.Since()
 	s.leader.SignalAll(syscall.SIGTERM)
@@ -156,8 +164,8 @@ func killModeGroup(s *siege) {
 	s.newLeader(s.leader)
 }
 
-// groupWhileFrozen: an agent that hangs cannot end in order. PostgreSQL's processes take SIGTERM each for itself: WAL senders and clients
-// end in no order, and nobody can connect any more.
+// groupWhileFrozen: an agent that hangs cannot end in order. PostgreSQL's processes take SIGTERM
+// each for itself: WAL senders and clients end in no order, and nobody can connect any more.
 func groupWhileFrozen(s *siege) {
 	s.must(s.leader.FreezeAgent())
 	s.fatal = s.w.Since()

@@ -27,7 +27,8 @@ func TestGuardAndTheServer(t *testing.T) {
 		{"postmaster killed, with a pipelining client and a DO loop", orphans},
 		{"postmaster stopped at T_fast", stoppedPostmaster},
 	}
-	if os.Getenv("CHAOS") != "" { // waits for the end of a ttl of 30 s; guard.TestCheckpointMayFinish has the server alone
+	// waits for the end of a ttl of 30 s; guard.TestCheckpointMayFinish has the server alone
+	if os.Getenv("CHAOS") != "" {
 		all = append(all, scenario{"checkpoint of 10 s at T_fast", slowCheckpoint})
 	}
 	for _, sc := range all {
@@ -39,8 +40,9 @@ func TestGuardAndTheServer(t *testing.T) {
 	}
 }
 
-// slowCheckpoint: clients are gone at once, and the shutdown's checkpoint may take its time; the next start must not find a crash. The lowest ttl
-// leaves 0.3 s for "at once", which is too little for a slow machine.
+// slowCheckpoint: clients are gone at once, and the shutdown's checkpoint may take its time; the
+// next start must not find a crash. The lowest ttl leaves 0.3 s for "at once", which is too little
+// for a slow machine.
 func slowCheckpoint(s *siege) {
 	defer s.longer(30 * time.Second)()
 	if n, err := s.leader.FreezeBackends("checkpointer"); n != 1 || err != nil {
@@ -64,7 +66,8 @@ func slowCheckpoint(s *siege) {
 	}
 }
 
-// longer makes authority last for d. It returns when the guard knows, which hears of it with the next renewal. The caller calls undo.
+// longer makes authority last for d. It returns when the guard knows, which hears of it with the
+// next renewal. The caller calls undo.
 func (s *siege) longer(d time.Duration) (undo func()) {
 	s.t.Helper()
 	s.setTTL(d)
@@ -102,7 +105,8 @@ func (s *siege) fenceOf(n *testcluster.Node) string {
 	return now.Fence
 }
 
-// hungBackend: while it hangs, the server does not end by SIGINT, and WAL senders go on to serve SQL.
+// hungBackend: while it hangs, the server does not end by SIGINT, and WAL senders go on to serve
+// SQL.
 func hungBackend(s *siege) {
 	s.must(s.w.AddReplication(s.index(s.leader)))
 	s.step(func(ctx context.Context) error { return s.w.Answered(ctx, &s.w.Acks, 100) })
@@ -115,7 +119,8 @@ func hungBackend(s *siege) {
 	s.newLeader(s.leader)
 }
 
-// orphans: backends outlive their postmaster, commit, and answer. With the agent gone, the guard sweeps them.
+// orphans: backends outlive their postmaster, commit, and answer. With the agent gone, the guard
+// sweeps them.
 func orphans(s *siege) {
 	s.query(s.leader, "create table if not exists looped (n int)")
 	loop := s.connect(s.leader)
@@ -144,7 +149,8 @@ func orphans(s *siege) {
 	s.newLeader(s.leader)
 }
 
-// pipeline sends statements without waiting for answers, for as long as it gets any. It returns how many were answered.
+// pipeline sends statements without waiting for answers, for as long as it gets any. It returns how
+// many were answered.
 func pipeline(conn *pgconn.PgConn) (answered int) {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()

@@ -67,8 +67,9 @@ func (c *cluster) avoids(h *testcluster.HAProxy, listener string, n *testcluster
 	c.routes(h, listener, "avoids "+n.Name, func(address string) bool { return address != n.PGAddress() })
 }
 
-// routes waits until three connections in a row end as they should: HAProxy takes turns among the servers that it has up, and for a moment after a
-// switchover it has the former leader up as well as the new one.
+// routes waits until three connections in a row end as they should: HAProxy takes turns among the
+// servers that it has up, and for a moment after a switchover it has the former leader up as well
+// as the new one.
 func (c *cluster) routes(h *testcluster.HAProxy, listener, what string, right func(address string) bool) {
 	c.t.Helper()
 	eventually(c.t, listener+" "+what, func() (bool, string) {
@@ -85,7 +86,8 @@ func (c *cluster) routes(h *testcluster.HAProxy, listener, what string, right fu
 	})
 }
 
-// TestHAProxy follows a switchover with every spelling that users have, and works through it with psql and pgbench.
+// TestHAProxy follows a switchover with every spelling that users have, and works through it with
+// psql and pgbench.
 func TestHAProxy(t *testing.T) {
 	c := startCluster(t, testcluster.Options{})
 	old := c.healthy()

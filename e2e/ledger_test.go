@@ -14,7 +14,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// ledger writes numbered rows through a client that knows all hosts, and remembers what was acknowledged.
+// ledger writes numbered rows through a client that knows all hosts, and remembers what was
+// acknowledged.
 type ledger struct {
 	c    *cluster
 	stop context.CancelFunc

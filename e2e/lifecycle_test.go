@@ -136,8 +136,8 @@ func (c *cluster) namesCause(fault string, hit, leader *testcluster.Node) {
 	}
 }
 
-// shadowed runs shadows beside the leader and a standby until they agree with them, and ends them. They never wanted anything else to be
-// done.
+// shadowed runs shadows beside the leader and a standby until they agree with them, and ends them.
+// They never wanted anything else to be done.
 func shadowed(c *cluster) {
 	leader := c.healthy()
 	for n, says := range map[*testcluster.Node]string{leader: "the leader with the lock", c.standby(leader): "a secondary, and following a leader"} {
@@ -202,7 +202,8 @@ func handsOver(c *cluster) {
 	c.healthy()
 }
 
-// rewinds loses the leader's host together with a commit that no standby has, and brings the host back.
+// rewinds loses the leader's host together with a commit that no standby has, and brings the host
+// back.
 func rewinds(c *cluster) {
 	old := c.healthy()
 	c.replicated(old, "before_the_loss")

@@ -20,7 +20,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
-// patience bounds every wait for the cluster. It is a safety net on a loaded machine, not a measure of speed.
+// patience bounds every wait for the cluster. It is a safety net on a loaded machine, not a measure
+// of speed.
 const patience = 4 * time.Minute
 
 // build compiles the programs once for all tests.
@@ -60,7 +61,8 @@ func programs(t testing.TB) testcluster.Programs {
 	return p
 }
 
-// newCluster makes a cluster; no agent runs yet. The end of the test ends everything, and shows the logs if it failed.
+// newCluster makes a cluster; no agent runs yet. The end of the test ends everything, and shows the
+// logs if it failed.
 func newCluster(t testing.TB, o testcluster.Options) *cluster {
 	t.Helper()
 	if built := programs(t); o.Programs.Dir == "" {

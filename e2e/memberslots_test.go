@@ -12,8 +12,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// TestAwayDuringFailover loses a standby, and then the leader. The log that the first one needs is older than the failover, and the next
-// leader has kept it: nothing is copied anew.
+// TestAwayDuringFailover loses a standby, and then the leader. The log that the first one needs is
+// older than the failover, and the next leader has kept it: nothing is copied anew.
 func TestAwayDuringFailover(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
@@ -62,7 +62,8 @@ func TestAwayDuringFailover(t *testing.T) {
 	}
 }
 
-// misled makes a standby stream from another one, as ALTER SYSTEM does, and waits until it streams from the leader again.
+// misled makes a standby stream from another one, as ALTER SYSTEM does, and waits until it streams
+// from the leader again.
 func (c *cluster) misled(n, by, leader *testcluster.Node) {
 	c.t.Helper()
 	from := func() string {

@@ -15,8 +15,8 @@ import (
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
 
-// operating is what operators ask of a cluster that is well, as chapters of TestLifeCycle: the situations in which Patroni's acceptance
-// tests put its REST API, and the verbs of tanistctl.
+// operating is what operators ask of a cluster that is well, as chapters of TestLifeCycle: the
+// situations in which Patroni's acceptance tests put its REST API, and the verbs of tanistctl.
 var operating = []chapter{
 	{"settings that wait for a restart", restartsForSettings},
 	{"maintenance mode", operatesInPause},
@@ -44,7 +44,8 @@ func (c *cluster) becomes(n *testcluster.Node, what string, fits func(restclient
 func pending(s restclient.Status) bool { return s.PendingRestart }
 func settled(s restclient.Status) bool { return !s.PendingRestart && s.State == "running" }
 
-// soon asks for something at a time that is near, and later each time that the time had passed when the request arrived.
+// soon asks for something at a time that is near, and later each time that the time had passed when
+// the request arrived.
 func (c *cluster) soon(ask func(at string) (code int, reply string, err error)) {
 	c.t.Helper()
 	for wait := time.Second; ; wait *= 2 {
@@ -59,7 +60,8 @@ func (c *cluster) soon(ask func(at string) (code int, reply string, err error)) 
 	}
 }
 
-// restartsForSettings: members say that a setting waits for their restart, and are restarted by role, later, and if they need it.
+// restartsForSettings: members say that a setting waits for their restart, and are restarted by
+// role, later, and if they need it.
 func restartsForSettings(c *cluster) {
 	leader := c.healthy()
 	c.patch(leader, map[string]any{"ttl": 6, "postgresql": map[string]any{"parameters": map[string]any{"max_connections": "101"}}})
@@ -99,7 +101,8 @@ func restartsForSettings(c *cluster) {
 	}
 }
 
-// operatesInPause: in maintenance mode a server that is down stays down, and everything that an operator asks for is done.
+// operatesInPause: in maintenance mode a server that is down stays down, and everything that an
+// operator asks for is done.
 func operatesInPause(c *cluster) {
 	leader := c.healthy()
 	standby := c.standby(leader)

@@ -11,8 +11,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// TestHostCutOff drops every packet of the leader's host. A client on that host goes on for a while; it must be stopped
-// before the new leader accepts writes.
+// TestHostCutOff drops every packet of the leader's host. A client on that host goes on for a
+// while; it must be stopped before the new leader accepts writes.
 func TestHostCutOff(t *testing.T) {
 	c := startCluster(t, testcluster.Options{Layout: testcluster.Namespaces, Dynamic: quick()})
 	old := c.healthy()

@@ -156,7 +156,8 @@ var stageConditions = map[string]func(s *stage, args string) (ok bool, seen stri
 		}
 		return true, ""
 	},
-	// advanced MEMBER SLOT...: they pass what was written last, while consumers read on the primary.
+	// advanced MEMBER SLOT...: they pass what was written last, while consumers read on the
+	// primary.
 	"advanced": func(s *stage, args string) (bool, string) {
 		n, names := s.member(args)
 		slots := strings.Fields(names)

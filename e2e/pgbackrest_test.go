@@ -14,8 +14,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
-// TestPgBackRest makes a standby from a backup, and another cluster from the same one as of a point in time, by pgBackRest and the methods
-// that users have for it. In the end nobody has the data any more but the archive.
+// TestPgBackRest makes a standby from a backup, and another cluster from the same one as of a point
+// in time, by pgBackRest and the methods that users have for it. In the end nobody has the data any
+// more but the archive.
 func TestPgBackRest(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
@@ -156,7 +157,8 @@ func (b *backups) restoresTo(t *testing.T, point string) {
 	n, other := c.Nodes[0], *b
 	other.cluster = c
 	other.configure(n, map[string]any{
-		"postgresql.parameters.archive_command": "true", // the backups of the first cluster would follow its timeline, else
+		// the backups of the first cluster would follow its timeline, else
+		"postgresql.parameters.archive_command": "true",
 		"bootstrap.method":                      "restore", "bootstrap.restore": map[string]any{
 			"command": other.command(n, "restore"), "no_params": true,
 			"recovery_conf": map[string]any{"recovery_target_time": point, "restore_command": other.command(n, "archive-get", "%f", `"%p"`)},

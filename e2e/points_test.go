@@ -24,7 +24,8 @@ var (
 // perCluster is how many points are played on one cluster. Each second one has an archive.
 const perCluster = 24
 
-// work is something that an agent does with the data of its server, and that may be cut short anywhere.
+// work is something that an agent does with the data of its server, and that may be cut short
+// anywhere.
 type work struct {
 	name  string
 	lasts time.Duration // roughly, on an idle machine
@@ -41,8 +42,9 @@ var works = []work{
 	{"stop", time.Second, (*point).stops},
 }
 
-// TestPoints kills an agent, or its whole host, at random points of whatever it does with its data. A fresh agent always gets on with what
-// it finds: the cluster is whole again without a person, with all rows that both servers had. More of them: make points POINTS=200.
+// TestPoints kills an agent, or its whole host, at random points of whatever it does with its data.
+// A fresh agent always gets on with what it finds: the cluster is whole again without a person,
+// with all rows that both servers had. More of them: make points POINTS=200.
 func TestPoints(t *testing.T) {
 	t.Parallel()
 	for first := 0; first < *points; first += perCluster {
@@ -57,7 +59,8 @@ func TestPoints(t *testing.T) {
 	}
 }
 
-// pointSettings lets the log go soon, so that some of what a member needs is gone when it comes back.
+// pointSettings lets the log go soon, so that some of what a member needs is gone when it comes
+// back.
 func pointSettings(archive bool) map[string]any {
 	parameters := map[string]any{"max_connections": 50, "wal_log_hints": "on", "max_wal_size": "48MB", "min_wal_size": "32MB", "wal_keep_size": "16MB", "max_slot_wal_keep_size": "16MB"}
 	if archive {
@@ -114,8 +117,8 @@ func (p *point) play(i int) {
 		time.Since(began).Round(10*time.Millisecond))
 }
 
-// whole waits until the cluster is healthy and its leader answers. What was asked for before the kill, as a switchover, may still take
-// place.
+// whole waits until the cluster is healthy and its leader answers. What was asked for before the
+// kill, as a switchover, may still take place.
 func (p *point) whole(sql string) (leader *testcluster.Node) {
 	p.t.Helper()
 	eventually(p.t, "the leader of a healthy cluster answers: "+sql, func() (bool, string) {
@@ -156,7 +159,8 @@ func (p *point) clones() []*testcluster.Node {
 	return []*testcluster.Node{p.other, p.other, p.leader}
 }
 
-// rewinds makes rows that only the old leader has, and lets it come back. In one of two cases the log is gone from which it diverged.
+// rewinds makes rows that only the old leader has, and lets it come back. In one of two cases the
+// log is gone from which it diverged.
 func (p *point) rewinds() []*testcluster.Node {
 	if _, err := p.other.FreezeBackends("walreceiver"); err != nil {
 		p.t.Fatal(err)

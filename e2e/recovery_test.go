@@ -11,13 +11,15 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// recovering is what becomes of a leader whose server crashes and does not come back at once, as chapters of TestLifeCycle.
+// recovering is what becomes of a leader whose server crashes and does not come back at once, as
+// chapters of TestLifeCycle.
 var recovering = []chapter{
 	{"no time for a restart in place", takesOverAtOnce},
 	{"a server that does not start", takesOverFromABrokenServer},
 }
 
-// takesOverAtOnce: with primary_start_timeout 0 a standby leads after a crash. Patroni's older name of the setting does the same.
+// takesOverAtOnce: with primary_start_timeout 0 a standby leads after a crash. Patroni's older name
+// of the setting does the same.
 func takesOverAtOnce(c *cluster) {
 	old := c.healthy()
 	c.patch(old, map[string]any{"master_start_timeout": 0})
@@ -34,8 +36,8 @@ func takesOverAtOnce(c *cluster) {
 	}
 }
 
-// takesOverFromABrokenServer: the crashed server has a setting with which it cannot start. A standby leads, and the user's command is
-// told that this server was demoted.
+// takesOverFromABrokenServer: the crashed server has a setting with which it cannot start. A
+// standby leads, and the user's command is told that this server was demoted.
 func takesOverFromABrokenServer(c *cluster) {
 	old := c.healthy()
 	told, err := old.WriteFile("told", "")

@@ -9,7 +9,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// TestRemoteArchiveRewind rewinds a member of a standby cluster that knows no primary: the only source is the standby leader.
+// TestRemoteArchiveRewind rewinds a member of a standby cluster that knows no primary: the only
+// source is the standby leader.
 func TestRemoteArchiveRewind(t *testing.T) {
 	longForm(t)
 	main := startCluster(t, testcluster.Options{Nodes: 1, Config: archiving})
@@ -18,7 +19,8 @@ func TestRemoteArchiveRewind(t *testing.T) {
 		main.baseBackup(source))
 	c.must(c.StartAll())
 	n := c.standby(c.standbyLeader(nil))
-	c.patch(c.standby(n), parameters(map[string]any{"restore_command": "false", "work_mem": "5MB"})) // that of standby_cluster wins
+	// that of standby_cluster wins
+	c.patch(c.standby(n), parameters(map[string]any{"restore_command": "false", "work_mem": "5MB"}))
 	c.yields(c.standby(n), "5MB", "show work_mem")
 	main.arrives(source, "before")
 	main.archiveNow(source)
@@ -35,8 +37,9 @@ func TestRemoteArchiveRewind(t *testing.T) {
 	c.yields(n, "before later", tableNames)
 }
 
-// TestRemoteFailback promotes a copy while the first cluster goes on writing, and then makes the first one the copy. The WAL that its
-// rewind needs is in its own archive only, not in the one that standby_cluster names.
+// TestRemoteFailback promotes a copy while the first cluster goes on writing, and then makes the
+// first one the copy. The WAL that its rewind needs is in its own archive only, not in the one that
+// standby_cluster names.
 func TestRemoteFailback(t *testing.T) {
 	longForm(t)
 	main := startCluster(t, testcluster.Options{Nodes: 1, Config: archiving})

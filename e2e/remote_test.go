@@ -21,14 +21,16 @@ func standbyOf(t *testing.T, nodes int, remote map[string]any, backup string) *c
 			cfg, err := testcluster.BaseConfig(c, n)
 			testcluster.Set(cfg, "postgresql.pg_hba", []any{"local all all trust", "host all,replication all 127.0.0.0/8 trust"})
 			if backup != "" {
-				testcluster.Set(cfg, "postgresql.backup", map[string]any{"no_master": true, "no_params": true, // the old name of no_leader
+				// the old name of no_leader
+				testcluster.Set(cfg, "postgresql.backup", map[string]any{"no_master": true, "no_params": true,
 					"command": "cp -a " + backup + "/. " + n.DataDir})
 			}
 			return cfg, err
 		}})
 }
 
-// TestRemoteHosts lists both members of the other cluster, its standby first. The copy follows the primary, and leaves no slot elsewhere.
+// TestRemoteHosts lists both members of the other cluster, its standby first. The copy follows the
+// primary, and leaves no slot elsewhere.
 func TestRemoteHosts(t *testing.T) {
 	longForm(t)
 	main := startCluster(t, testcluster.Options{Nodes: 2, Dynamic: quick(),
@@ -49,8 +51,8 @@ func TestRemoteHosts(t *testing.T) {
 	c.arrives(main.newLeader(first), "from_the_second", n)
 }
 
-// TestRemoteWithoutAgent copies a server that no agent runs, and whose configuration is outside of its data directory, as on Debian.
-// Then an agent takes that server over while it runs.
+// TestRemoteWithoutAgent copies a server that no agent runs, and whose configuration is outside of
+// its data directory, as on Debian. Then an agent takes that server over while it runs.
 func TestRemoteWithoutAgent(t *testing.T) {
 	longForm(t)
 	main := newCluster(t, testcluster.Options{Nodes: 2, Dynamic: quick()})
@@ -79,7 +81,8 @@ func TestRemoteWithoutAgent(t *testing.T) {
 	}
 }
 
-// startByHand makes and starts a server on the host of n, and returns the folder of its configuration.
+// startByHand makes and starts a server on the host of n, and returns the folder of its
+// configuration.
 func (c *cluster) startByHand(n *testcluster.Node) string {
 	c.t.Helper()
 	etc, err := n.MakeDir("etc", 0o700)
@@ -100,7 +103,8 @@ func (c *cluster) startByHand(n *testcluster.Node) string {
 	return etc
 }
 
-// archivePair starts a cluster and a standby cluster that share nothing but an archive. Each has one member.
+// archivePair starts a cluster and a standby cluster that share nothing but an archive. Each has
+// one member.
 func archivePair(t *testing.T) (main, c *cluster) {
 	t.Helper()
 	main = startCluster(t, testcluster.Options{Nodes: 1, Config: archiving})
@@ -115,14 +119,16 @@ func archivePair(t *testing.T) (main, c *cluster) {
 	return main, c
 }
 
-// TestRemoteArchiveForked promotes before it demotes. The former primary says that it has diverged, and its advice works.
+// TestRemoteArchiveForked promotes before it demotes. The former primary says that it has diverged,
+// and its advice works.
 func TestRemoteArchiveForked(t *testing.T) {
 	longForm(t)
 	t.Run("short", func(t *testing.T) { forkArchive(t, 1) })
 	t.Run("past the checkpoint", func(t *testing.T) { forkArchive(t, 4) })
 }
 
-// forkArchive lets the promoted cluster archive so many files. PostgreSQL prefers them to its own, also for its last checkpoint.
+// forkArchive lets the promoted cluster archive so many files. PostgreSQL prefers them to its own,
+// also for its last checkpoint.
 func forkArchive(t *testing.T, files int) {
 	longForm(t)
 	main, c := archivePair(t)

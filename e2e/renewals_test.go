@@ -10,8 +10,10 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// TestRenewals: a primary keeps its place as long as the store lets it renew: with the shortest session that the store grants, and through
-// outages that end before the authority does. ZooKeeper's tick is its own default here, which a renewal takes by nature (safety 2.3, 2.4 and 4).
+// TestRenewals: a primary keeps its place as long as the store lets it renew: with the shortest
+// session that the store grants, and through outages that end before the authority does.
+// ZooKeeper's tick is its own default here, which a renewal takes by nature (safety 2.3, 2.4 and
+// 4).
 func TestRenewals(t *testing.T) {
 	if os.Getenv("CHAOS") == "" {
 		t.Skip("left to make chaos")

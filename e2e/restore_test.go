@@ -41,7 +41,8 @@ func (c *cluster) archiveNow(n *testcluster.Node) {
 	c.yields(n, "true", "select last_archived_wal >= '"+file+"' from pg_stat_archiver")
 }
 
-// TestRestore founds clusters from the backup of a standby. After that backup max_connections was raised.
+// TestRestore founds clusters from the backup of a standby. After that backup max_connections was
+// raised.
 func TestRestore(t *testing.T) {
 	longForm(t)
 	source := startCluster(t, testcluster.Options{Nodes: 2, Config: archiving})
@@ -105,7 +106,8 @@ func (c *cluster) hasTables(names string) {
 	}
 }
 
-// bootstrapFails waits until the first agent has ended, and looks for the reason in what it has moved aside.
+// bootstrapFails waits until the first agent has ended, and looks for the reason in what it has
+// moved aside.
 func (c *cluster) bootstrapFails(reason string) {
 	c.t.Helper()
 	c.step(func(ctx context.Context) error {

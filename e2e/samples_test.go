@@ -16,7 +16,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
-// sample is a user's file, and how it is made to fit a cluster on one machine. Nothing but the lines in replace changes.
+// sample is a user's file, and how it is made to fit a cluster on one machine. Nothing but the
+// lines in replace changes.
 type sample struct {
 	file     string
 	names    []string // of the three members
@@ -24,8 +25,8 @@ type sample struct {
 	tls      bool
 	sync     bool // the file asks for synchronous replication
 	replace  func(c *testcluster.Cluster, n *testcluster.Node, i int) ([]replacement, error)
-	// settings are what Patroni's documentation makes of the file's parameters: old names translated, and its own values for those that all
-	// members must agree on.
+	// settings are what Patroni's documentation makes of the file's parameters: old names
+	// translated, and its own values for those that all members must agree on.
 	settings map[string]string
 }
 
@@ -49,7 +50,8 @@ var samples = []sample{
 		settings: map[string]string{"max_wal_senders": "10", "max_replication_slots": "10", "archive_mode": "on"}},
 }
 
-// TestSamples starts three nodes from a file that a user has today; from each of them where there is time (make test-majors).
+// TestSamples starts three nodes from a file that a user has today; from each of them where there
+// is time (make test-majors).
 func TestSamples(t *testing.T) {
 	tried := samples
 	if !thorough() {
@@ -216,7 +218,8 @@ func (s sample) switchover(c *cluster, leader *testcluster.Node) {
 	c.step(func(ctx context.Context) error { return c.Switchover(ctx, leader, to) })
 }
 
-// behindHAProxy follows the leader with the listeners of the user's haproxy.cfg that check over TLS.
+// behindHAProxy follows the leader with the listeners of the user's haproxy.cfg that check over
+// TLS.
 func (s sample) behindHAProxy(c *cluster) {
 	c.t.Helper()
 	h := c.haproxy(func(listener string) bool { return strings.HasPrefix(listener, "pg_") || listener == "stats" })

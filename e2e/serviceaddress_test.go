@@ -21,9 +21,10 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
-// TestServiceAddress lets the script of examples/serviceaddress move an address to whoever leads, while the former leader is slow to let
-// it go: at first because its script hangs, then because its agent does. Clients know this address alone. They find the new leader all
-// the same, and never write to a server after they have written to its successor.
+// TestServiceAddress lets the script of examples/serviceaddress move an address to whoever leads,
+// while the former leader is slow to let it go: at first because its script hangs, then because its
+// agent does. Clients know this address alone. They find the new leader all the same, and never
+// write to a server after they have written to its successor.
 func TestServiceAddress(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, testcluster.Options{Layout: testcluster.Namespaces, Nodes: 2, Dynamic: quick(), Config: withServiceAddress,
@@ -59,7 +60,8 @@ func TestServiceAddress(t *testing.T) {
 	}
 }
 
-// withServiceAddress configures the callbacks as the script says. While the host has a file named slow, it keeps the address.
+// withServiceAddress configures the callbacks as the script says. While the host has a file named
+// slow, it keeps the address.
 func withServiceAddress(c *testcluster.Cluster, n *testcluster.Node) (map[string]any, error) {
 	script, err := os.ReadFile("../examples/serviceaddress/service-address")
 	if err != nil {

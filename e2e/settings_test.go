@@ -11,7 +11,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// TestSettings runs a pair that replicates with client certificates, which pg_ident maps to the role.
+// TestSettings runs a pair that replicates with client certificates, which pg_ident maps to the
+// role.
 func TestSettings(t *testing.T) {
 	longForm(t)
 	c := startCluster(t, testcluster.Options{Nodes: 1, Dynamic: quick(), Config: withClientCertificates})
@@ -63,7 +64,8 @@ func showsProgress(c *cluster) {
 	c.healthy()
 }
 
-// usesRenewedCertificate replaces the file of the leader's certificate. After a switchover it streams with the new one.
+// usesRenewedCertificate replaces the file of the leader's certificate. After a switchover it
+// streams with the new one.
 func usesRenewedCertificate(c *cluster) {
 	_, err := certify(c.Cluster, c.healthy(), "member-renewed")
 	c.must(err)

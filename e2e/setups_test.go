@@ -21,9 +21,10 @@ func needSetups(t *testing.T) {
 	}
 }
 
-// TestSetupOnPremises runs a user's file in its own layout: the parent of the data directory belongs to
-// root, and the archive is named by a relative path. The file puts the sockets into the data directory,
-// where pg_rewind fails at them: a former leader is then cloned, and rewound only with sockets elsewhere.
+// TestSetupOnPremises runs a user's file in its own layout: the parent of the data directory
+// belongs to root, and the archive is named by a relative path. The file puts the sockets into the
+// data directory, where pg_rewind fails at them: a former leader is then cloned, and rewound only
+// with sockets elsewhere.
 func TestSetupOnPremises(t *testing.T) {
 	needSetups(t)
 	if os.Getuid() != 0 {

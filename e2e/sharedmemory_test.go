@@ -9,8 +9,9 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// TestSharedMemoryChanges: a standby must not have less room in shared memory than the primary whose log it replays. So a smaller value
-// comes to the leader first, and a greater one to the standbys; one rolling restart brings either to everybody.
+// TestSharedMemoryChanges: a standby must not have less room in shared memory than the primary
+// whose log it replays. So a smaller value comes to the leader first, and a greater one to the
+// standbys; one rolling restart brings either to everybody.
 func TestSharedMemoryChanges(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, testcluster.Options{Nodes: 2, Dynamic: quick()})

@@ -22,8 +22,9 @@ import (
 // ttl is quick's.
 const ttl = 5 * time.Second
 
-// fortress is a cluster with clients that tell whether it keeps its word, whose agents can be stopped at set points: each has a way of
-// its own to the store, and runs scripts of ours where users have theirs.
+// fortress is a cluster with clients that tell whether it keeps its word, whose agents can be
+// stopped at set points: each has a way of its own to the store, and runs scripts of ours where
+// users have theirs.
 type fortress struct {
 	*cluster
 	ways map[string]*faultproxy.Proxy // by node
@@ -35,12 +36,14 @@ type siege struct {
 	w      *writers.Workload
 	leader *testcluster.Node // when it began
 	other  *testcluster.Node
-	// fatal is when a server was hit that never came back, by something else than the end of an authority; 0: never. What it had acknowledged
-	// in its last second no standby needs to have, as replication is asynchronous.
+	// fatal is when a server was hit that never came back, by something else than the end of an
+	// authority; 0: never. What it had acknowledged in its last second no standby needs to have, as
+	// replication is asynchronous.
 	fatal time.Duration
 }
 
-// gate is a script that waits while its host's folder has the file hold.WHAT. A number in that file lets so many runs pass before.
+// gate is a script that waits while its host's folder has the file hold.WHAT. A number in that file
+// lets so many runs pass before.
 const gate = `#!/bin/sh
 dir=%[1]s what=%[2]s
 n=$(cat "$dir/hold.$what" 2>/dev/null)
@@ -107,8 +110,9 @@ func script(c *testcluster.Cluster, n *testcluster.Node, what, then string) (pat
 	return path, os.Chmod(path, 0o755)
 }
 
-// hold makes the node's agent wait at a point: "promote" (the fence is armed, the promotion not asked for) or "control" (in the middle of a
-// start), after it has passed there a number of times. It returns how to see that it waits there, and how to let it go.
+// hold makes the node's agent wait at a point: "promote" (the fence is armed, the promotion not
+// asked for) or "control" (in the middle of a start), after it has passed there a number of times.
+// It returns how to see that it waits there, and how to let it go.
 func (f *fortress) hold(n *testcluster.Node, what string, passes int) (held func(), release func()) {
 	f.t.Helper()
 	flag, err := n.WriteFile("hold."+what, strconv.Itoa(passes))
@@ -152,14 +156,16 @@ func (f *fortress) siege(t *testing.T) *siege {
 		s.query(s.leader, sql)
 	}
 	var err error
-	s.w, err = writers.StartWith(context.WithoutCancel(t.Context()), s.Cluster, writers.Options{Slower: 2}) // other clusters want the processor, too
+	// other clusters want the processor, too
+	s.w, err = writers.StartWith(context.WithoutCancel(t.Context()), s.Cluster, writers.Options{Slower: 2})
 	s.must(err)
 	t.Cleanup(s.w.Finish)
 	s.step(func(ctx context.Context) error { return s.w.Answered(ctx, &s.w.Acks, 50) })
 	return s
 }
 
-// handOver asks the leader to hand over to the other node, and does not wait for the answer, which may never come.
+// handOver asks the leader to hand over to the other node, and does not wait for the answer, which
+// may never come.
 func (s *siege) handOver() {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(s.t.Context()))
 	done := make(chan struct{})
@@ -190,8 +196,8 @@ func (s *siege) serverGone(n *testcluster.Node) {
 	})
 }
 
-// lift starts agents that are dead, waits until all is well, and compares: no two servers may have acknowledged, and no acknowledged row
-// may be lost.
+// lift starts agents that are dead, waits until all is well, and compares: no two servers may have
+// acknowledged, and no acknowledged row may be lost.
 func (s *siege) lift() {
 	s.t.Helper()
 	for _, n := range s.Nodes {
@@ -270,8 +276,9 @@ func (s *siege) leadsInStore(n *testcluster.Node) {
 	})
 }
 
-// acquires reports whether a request of n's agent, as bytes, is the one that asks for the leader key: an etcdserverpb.PutRequest with the key (field 1)
-// and the name of the member (field 2). Others name the key as a condition.
+// acquires reports whether a request of n's agent, as bytes, is the one that asks for the leader
+// key: an etcdserverpb.PutRequest with the key (field 1) and the name of the member (field 2).
+// Others name the key as a condition.
 func (s *siege) acquires(n *testcluster.Node, request []byte) bool {
 	return strings.Contains(string(request), s.Key("leader")+"\x12"+string(rune(len(n.Name)))+n.Name)
 }

@@ -89,7 +89,8 @@ func countSlot(name string) string {
 	return "select count(*) from pg_replication_slots where not temporary and slot_name = '" + name + "'"
 }
 
-// consumeUntil reads from a logical slot of the leader until a count on the standby is 1. A slot that stands still may never be copied.
+// consumeUntil reads from a logical slot of the leader until a count on the standby is 1. A slot
+// that stands still may never be copied.
 func (c *cluster) consumeUntil(leader *testcluster.Node, slot, count string) {
 	c.t.Helper()
 	c.consumeUntilOn(leader, c.standby(leader), slot, count)
@@ -121,7 +122,8 @@ func consumerGoesOn(c *cluster) {
 	c.consumeUntil(leader, "feed", countSlot("feed"))
 }
 
-// vacuumGoesOn: a slot keeps the xmin of its last user, and hot_standby_feedback would pass that on to the new leader for ever.
+// vacuumGoesOn: a slot keeps the xmin of its last user, and hot_standby_feedback would pass that on
+// to the new leader for ever.
 func vacuumGoesOn(c *cluster) {
 	c.yields(c.standby(c.healthy()), "/", "select concat(xmin, '/', catalog_xmin) from pg_replication_slots where slot_type = 'physical'")
 }
@@ -144,7 +146,8 @@ func inheritedSlotGoes(c *cluster) {
 	}
 }
 
-// failoverSlotIsCopiedBack: the original of such a slot stays on a former leader, where it stops the synchronization of all slots.
+// failoverSlotIsCopiedBack: the original of such a slot stays on a former leader, where it stops
+// the synchronization of all slots.
 func failoverSlotIsCopiedBack(c *cluster) {
 	if pgtest.Major(c.t, c.PGBin) < 17 {
 		c.t.Skip("failover slots came with PostgreSQL 17")
@@ -191,7 +194,8 @@ func lostSlotComesBack(c *cluster) {
 	c.yields(leader, "1", countSlot(n.Name)+" and active and wal_status = 'reserved'")
 }
 
-// slotOutlastsStop: the leader comes back as a standby, and is then elected. Nobody else has taken the slot over.
+// slotOutlastsStop: the leader comes back as a standby, and is then elected. Nobody else has taken
+// the slot over.
 func slotOutlastsStop(c *cluster) {
 	leader := c.healthy()
 	c.patch(leader, logicalSlot("feed", "postgres"))

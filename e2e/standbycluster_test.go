@@ -10,7 +10,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// TestStandbyCluster copies one cluster by another, loses the one that leads the copies, makes the copy a cluster of its own, and turns it back.
+// TestStandbyCluster copies one cluster by another, loses the one that leads the copies, makes the
+// copy a cluster of its own, and turns it back.
 func TestStandbyCluster(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
@@ -69,8 +70,9 @@ func TestStandbyCluster(t *testing.T) {
 	}
 }
 
-// archiveCopy starts a standby cluster that knows nothing of source but a backup and the archive. It has lost its first leader when it is
-// returned: the next one reads the archive as well, and does not follow the former, which follows it.
+// archiveCopy starts a standby cluster that knows nothing of source but a backup and the archive.
+// It has lost its first leader when it is returned: the next one reads the archive as well, and
+// does not follow the former, which follows it.
 func archiveCopy(t *testing.T, source *testcluster.Node, archive string) *cluster {
 	t.Helper()
 	dynamic := quick()

@@ -14,7 +14,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// storeTTL is the session of the leader in these stories: on each store long enough for it to choose another leader on a busy machine.
+// storeTTL is the session of the leader in these stories: on each store long enough for it to
+// choose another leader on a busy machine.
 const storeTTL = 10 * time.Second
 
 // storeStory is a cluster on one kind of store, with three servers of it.
@@ -23,8 +24,9 @@ type storeStory struct {
 	kind testcluster.Kind
 }
 
-// TestStores tells the same story on each kind of store: what the store goes through must never give the primary a rival, nor cost it an
-// acknowledged row, and costs it its place only if no majority of the store is left.
+// TestStores tells the same story on each kind of store: what the store goes through must never
+// give the primary a rival, nor cost it an acknowledged row, and costs it its place only if no
+// majority of the store is left.
 func TestStores(t *testing.T) {
 	for _, kind := range testcluster.Kinds {
 		t.Run(string(kind), func(t *testing.T) {
@@ -64,7 +66,8 @@ func (st *storeStory) chapters() []storeChapter {
 		{"store majority lost", false, (*storeStory).majorityLost},
 	}
 	if st.kind != testcluster.EmbedEtcdStore {
-		// The members of an embedded etcd are in the agents: where a majority of them is gone, failsafe mode ends with it.
+		// The members of an embedded etcd are in the agents: where a majority of them is gone,
+		// failsafe mode ends with it.
 		all = append(all, storeChapter{"store majority lost in failsafe mode", true, (*storeStory).majorityLostFailsafe})
 	}
 	return append(all, storeChapter{"store wiped", false, (*storeStory).wiped})
@@ -83,7 +86,8 @@ func startStoreStory(t *testing.T, kind testcluster.Kind) *storeStory {
 	return &storeStory{&fortress{cluster: startCluster(t, o)}, kind}
 }
 
-// keyOfNobody: what an operator puts by hand never expires; list says how to remove it, with the store's own tool.
+// keyOfNobody: what an operator puts by hand never expires; list says how to remove it, with the
+// store's own tool.
 func (st *storeStory) keyOfNobody() {
 	key := st.Key("members/ghost")
 	st.step(func(ctx context.Context) error { return st.Store.Put(ctx, key, "{}") })
@@ -100,8 +104,8 @@ func (st *storeStory) keyOfNobody() {
 	}
 }
 
-// sessionEnded: an operator ends the session of a healthy leader, and its keys go with it. It has lost the leader key in that moment: it stops, and
-// whoever leads next waits for that.
+// sessionEnded: an operator ends the session of a healthy leader, and its keys go with it. It has
+// lost the leader key in that moment: it stops, and whoever leads next waits for that.
 func (st *storeStory) sessionEnded() {
 	s := st.begin()
 	held, err := st.Store.Get(st.t.Context(), st.Key("leader"))
@@ -120,8 +124,8 @@ func (st *storeStory) sessionEnded() {
 // begin is a siege of this chapter.
 func (st *storeStory) begin() *siege { return st.siege(st.t.(*testing.T)) }
 
-// leaderKilled: another server of the store takes over. The primary does not notice. (A primary whose only way to the store was that
-// server would.)
+// leaderKilled: another server of the store takes over. The primary does not notice. (A primary
+// whose only way to the store was that server would.)
 func (st *storeStory) leaderKilled() {
 	store, old := st.Store, st.storeLeader()
 	if primary := st.healthy(); slices.Equal(st.StoreHosts(primary), store.Addresses()[old:old+1]) {
@@ -174,7 +178,8 @@ func (st *storeStory) majority(primary *testcluster.Node) []int {
 	return others
 }
 
-// majorityLost: without a majority nothing can be confirmed, so the primary stops before its authority ends, and nobody takes its place.
+// majorityLost: without a majority nothing can be confirmed, so the primary stops before its
+// authority ends, and nobody takes its place.
 func (st *storeStory) majorityLost() {
 	s := st.begin()
 	fault := s.w.Since()
@@ -225,8 +230,8 @@ func (st *storeStory) failsafe() {
 	s.listed()
 }
 
-// wiped: the store comes back empty. The cluster writes down again what it knows; its primary stays, in failsafe mode also where the store
-// takes longer to start than an authority lasts.
+// wiped: the store comes back empty. The cluster writes down again what it knows; its primary
+// stays, in failsafe mode also where the store takes longer to start than an authority lasts.
 func (st *storeStory) wiped() {
 	st.failsafe()
 	st.step(func(ctx context.Context) error {

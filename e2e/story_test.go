@@ -27,5 +27,6 @@ func (c *cluster) tell(story []chapter) {
 	}
 }
 
-// thorough reports whether this is the run on other majors, which has the time for chapters that `make test` leaves out.
+// thorough reports whether this is the run on other majors, which has the time for chapters that
+// `make test` leaves out.
 func thorough() bool { return os.Getenv("THOROUGH") != "" }

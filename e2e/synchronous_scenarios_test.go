@@ -15,7 +15,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// The situations in which Patroni's own acceptance tests put synchronous replication, as chapters of TestSynchronous.
+// The situations in which Patroni's own acceptance tests put synchronous replication, as chapters
+// of TestSynchronous.
 
 // standbys are the two that do not lead.
 func (c *cluster) standbys(leader *testcluster.Node) (a, b *testcluster.Node) {
@@ -99,7 +100,8 @@ func waitsForTwo(c *cluster) {
 	})
 }
 
-// leavesSlowReplay: with remote_apply, commits wait for what a standby shows, and one that shows nothing new gives way.
+// leavesSlowReplay: with remote_apply, commits wait for what a standby shows, and one that shows
+// nothing new gives way.
 func leavesSlowReplay(c *cluster) {
 	leader, slow := c.healthy(), c.syncStandby()
 	other, b := c.standbys(leader)
@@ -124,7 +126,8 @@ func leavesSlowReplay(c *cluster) {
 	c.patch(leader, change)
 }
 
-// tellsOfEarlyCommits: who lowers synchronous_commit is named, and is an alarm where the cluster says so.
+// tellsOfEarlyCommits: who lowers synchronous_commit is named, and is an alarm where the cluster
+// says so.
 func tellsOfEarlyCommits(c *cluster) {
 	leader := c.healthy()
 	c.query(leader, "create role app")
@@ -152,8 +155,8 @@ func tellsOfEarlyCommits(c *cluster) {
 	c.patch(leader, map[string]any{"tanist": map[string]any{"demand_synchronous_commit": nil}})
 }
 
-// mendsAlteredNames: what an ALTER SYSTEM sets would win over the agent's own value, and is taken back, on the leader and on a standby that
-// is to lead.
+// mendsAlteredNames: what an ALTER SYSTEM sets would win over the agent's own value, and is taken
+// back, on the leader and on a standby that is to lead.
 func mendsAlteredNames(c *cluster) {
 	leader, standby := c.healthy(), c.syncStandby()
 	alter := func(n *testcluster.Node, names string) {
@@ -168,11 +171,13 @@ func mendsAlteredNames(c *cluster) {
 	}
 	alter(leader, "")
 	mended(leader)
-	eventually(c.t, "commits wait for the standby of /sync", func() (bool, string) { // none was synchronous meanwhile, so either may be next
+	// none was synchronous meanwhile, so either may be next
+	eventually(c.t, "commits wait for the standby of /sync", func() (bool, string) {
 		names := c.query(leader, "show synchronous_standby_names")
 		return names == c.syncStandby().Name, names
 	})
-	eventually(c.t, "the switchover is accepted", func() (bool, string) { // not while /sync leaves everybody out, and the other standby may be in it next
+	// not while /sync leaves everybody out, and the other standby may be in it next
+	eventually(c.t, "the switchover is accepted", func() (bool, string) {
 		standby = c.syncStandby()
 		alter(standby, "*")
 		ctx, cancel := c.ctx()
@@ -186,7 +191,8 @@ func mendsAlteredNames(c *cluster) {
 	mended(standby)
 }
 
-// servesAlone: without a standby, a leader acknowledges alone or, in strict mode, nothing; that can be switched off while commits wait.
+// servesAlone: without a standby, a leader acknowledges alone or, in strict mode, nothing; that can
+// be switched off while commits wait.
 func servesAlone(c *cluster) {
 	leader := c.healthy()
 	a, b := c.standbys(leader)
@@ -228,8 +234,8 @@ func servesAlone(c *cluster) {
 	c.healthy()
 }
 
-// leadsStrictly: in strict mode the synchronous standby takes over, and waits for the former leader where the third one is never
-// synchronous.
+// leadsStrictly: in strict mode the synchronous standby takes over, and waits for the former leader
+// where the third one is never synchronous.
 func leadsStrictly(c *cluster) {
 	old := c.healthy()
 	a, b := c.standbys(old)
@@ -250,7 +256,8 @@ func leadsStrictly(c *cluster) {
 	c.healthy()
 }
 
-// leadsAfterMaintenance: a leader that was lost in maintenance mode is followed by its synchronous standby when that ends.
+// leadsAfterMaintenance: a leader that was lost in maintenance mode is followed by its synchronous
+// standby when that ends.
 func leadsAfterMaintenance(c *cluster) {
 	old, next := c.healthy(), c.syncStandby()
 	c.ctl("pause", "--wait")

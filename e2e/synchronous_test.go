@@ -15,7 +15,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
-// TestSynchronous takes hosts away from a cluster that asks for synchronous replication, while a client writes: no acknowledged row is missing afterwards.
+// TestSynchronous takes hosts away from a cluster that asks for synchronous replication, while a
+// client writes: no acknowledged row is missing afterwards.
 func TestSynchronous(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
@@ -135,7 +136,8 @@ func losesSyncStandby(c *cluster) {
 	c.answers(standby, "/async", http.StatusOK)
 }
 
-// commitAlone freezes the WAL receivers, and leaves a commit to a new table waiting for them. It returns the backend of that commit.
+// commitAlone freezes the WAL receivers, and leaves a commit to a new table waiting for them. It
+// returns the backend of that commit.
 func (c *cluster) commitAlone(leader *testcluster.Node, table string) (pid int, thaw func()) {
 	c.query(leader, "create table "+table+" (n int)")
 	a, b := c.standbys(leader)
@@ -146,7 +148,8 @@ func (c *cluster) commitAlone(leader *testcluster.Node, table string) (pid int, 
 			c.t.Fatalf("froze %d receivers of %s: %v", found, n.Name, err)
 		}
 	}
-	go func() { _, _ = c.SQL(c.t.Context(), leader, "insert into "+table+" values (1)") }() // it waits, and ends with the server
+	// it waits, and ends with the server
+	go func() { _, _ = c.SQL(c.t.Context(), leader, "insert into "+table+" values (1)") }()
 	eventually(c.t, "the commit waits for a standby", func() (bool, string) {
 		got := c.query(leader, "select coalesce(max(pid), 0) from pg_stat_activity where wait_event = 'SyncRep'")
 		pid, _ = strconv.Atoi(got)
@@ -155,7 +158,8 @@ func (c *cluster) commitAlone(leader *testcluster.Node, table string) (pid int, 
 	return pid, thaw
 }
 
-// handsOverWhileClosed kills a backend whose commit no standby has. The server comes back closed, and gives way to its standby.
+// handsOverWhileClosed kills a backend whose commit no standby has. The server comes back closed,
+// and gives way to its standby.
 func handsOverWhileClosed(c *cluster) {
 	old, standby := c.healthy(), c.syncStandby()
 	c.patch(old, map[string]any{"tanist": map[string]any{"catch_up_timeout": 1}})
@@ -194,7 +198,8 @@ func pausesOneMember(c *cluster) {
 	c.answers(paused, "/replica", http.StatusOK)
 }
 
-// showsNothingUnsafe crashes the leader's server while it has a row that no standby has: nobody can read that before one has.
+// showsNothingUnsafe crashes the leader's server while it has a row that no standby has: nobody can
+// read that before one has.
 func showsNothingUnsafe(c *cluster) {
 	leader := c.healthy()
 	c.syncStandby()

@@ -16,8 +16,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
-// TestTopology is what the tags of members do in a cluster of four: who is copied from whom, who streams from whom or from nobody, and
-// who leads next. The situations are those of Patroni's own acceptance tests.
+// TestTopology is what the tags of members do in a cluster of four: who is copied from whom, who
+// streams from whom or from nobody, and who leads next. The situations are those of Patroni's own
+// acceptance tests.
 func TestTopology(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
@@ -55,7 +56,8 @@ func archiving(c *testcluster.Cluster, n *testcluster.Node) (map[string]any, err
 	return cfg, err
 }
 
-// replicates waits until the replication of a member is in this state, in the words of its member key and of GET /patroni.
+// replicates waits until the replication of a member is in this state, in the words of its member
+// key and of GET /patroni.
 func (c *cluster) replicates(n *testcluster.Node, state string) {
 	c.t.Helper()
 	eventually(c.t, n.Name+" is "+state, func() (bool, string) {
@@ -98,7 +100,8 @@ func refusesToHandOver(c *cluster) {
 	c.ctlRefuses("No candidates found to switchover to", "switchover", c.Scope, "--primary", leader.Name, "--force")
 }
 
-// copiesFromAStandby: the third member is copied from the one that is there for it, and not from the leader, and streams from it.
+// copiesFromAStandby: the third member is copied from the one that is there for it, and not from
+// the leader, and streams from it.
 func copiesFromAStandby(c *cluster) {
 	leader, source, cascade, archived := c.Nodes[0], c.Nodes[1], c.Nodes[2], c.Nodes[3]
 	c.configure(source, map[string]any{"clonefrom": true})
@@ -134,8 +137,8 @@ func readsTheArchive(c *cluster) {
 	}
 }
 
-// streamsFromTheArchive puts a member below the one without a stream. Neither has the leader's logical slot, whose copies need a stream
-// from the leader.
+// streamsFromTheArchive puts a member below the one without a stream. Neither has the leader's
+// logical slot, whose copies need a stream from the leader.
 func streamsFromTheArchive(c *cluster) {
 	leader, cascade, archived := c.healthyTree(), c.Nodes[2], c.Nodes[3]
 	slot := map[string]any{"type": "logical", "database": "postgres", "plugin": "test_decoding"}
@@ -157,8 +160,8 @@ func streamsFromTheArchive(c *cluster) {
 	c.toldSlots(leader, archived)
 }
 
-// toldSlots: /status has the positions of the leader's slots and of the leader itself, and names each member whose slot the next leader
-// has to make. A member without a stream is in neither list.
+// toldSlots: /status has the positions of the leader's slots and of the leader itself, and names
+// each member whose slot the next leader has to make. A member without a stream is in neither list.
 func (c *cluster) toldSlots(leader, archived *testcluster.Node) {
 	c.t.Helper()
 	eventually(c.t, "/status names the slots, and none for a member that does not stream", func() (bool, string) {
@@ -179,7 +182,8 @@ func (c *cluster) toldSlots(leader, archived *testcluster.Node) {
 	})
 }
 
-// heedsNoFailover: where the two tags contradict each other, nofailover counts, and the agent says so.
+// heedsNoFailover: where the two tags contradict each other, nofailover counts, and the agent says
+// so.
 func heedsNoFailover(c *cluster) {
 	leader, n := c.healthyTree(), c.Nodes[1]
 	c.patch(leader, map[string]any{"slots": nil})
@@ -232,7 +236,8 @@ func leadsByPriority(c *cluster) {
 	if now := c.newLeader(old); now != first {
 		c.t.Errorf("%s leads, %s has the highest priority", now.Name, first.Name)
 	}
-	// Patroni's others always log why they do not lead. Here all race at once, and a quick winner has the key before they have compared.
+	// Patroni's others always log why they do not lead. Here all race at once, and a quick winner
+	// has the key before they have compared.
 	for _, n := range others[:len(others)-1] {
 		if log := n.Log()[before[n]:]; strings.Contains(log, "asking for the leader key") {
 			c.t.Errorf("%s has asked for the leader key:\n%s", n.Name, log)

@@ -13,8 +13,9 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// TestUpgradeNamespace upgrades a cluster whose files say `namespace: /`, which an earlier release took for service. The first member of
-// today's release refuses to lead a second cluster at the root, and joins the others when its file names their place.
+// TestUpgradeNamespace upgrades a cluster whose files say `namespace: /`, which an earlier release
+// took for service. The first member of today's release refuses to lead a second cluster at the
+// root, and joins the others when its file names their place.
 func TestUpgradeNamespace(t *testing.T) {
 	dirs := filepath.SplitList(os.Getenv("TANIST_RELEASE"))
 	at := slices.IndexFunc(dirs, func(dir string) bool { return filepath.Base(dir) == "732c243" })

@@ -72,7 +72,8 @@ func (d *device) says(c *cluster, what string, from int, pattern string) {
 	})
 }
 
-// TestWatchdog runs agents whose watchdog is required and is a named pipe: what they tell it is all that a real device would be told.
+// TestWatchdog runs agents whose watchdog is required and is a named pipe: what they tell it is all
+// that a real device would be told.
 func TestWatchdog(t *testing.T) {
 	devices := map[*testcluster.Node]*device{}
 	c := newCluster(t, testcluster.Options{Nodes: 2,
@@ -131,7 +132,8 @@ func TestWatchdog(t *testing.T) {
 	c.must(err)
 	defer again.Close()
 
-	// Nobody keeps it alive for an agent that is frozen. The guard ends the server, and the other node leads.
+	// Nobody keeps it alive for an agent that is frozen. The guard ends the server, and the other
+	// node leads.
 	c.must(second.FreezeAgent())
 	frozen := len(two.heard())
 	if leader := c.newLeader(second); leader != first {

@@ -15,7 +15,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// TestWitness: two PostgreSQL machines and a witness survive the loss of either machine; the witness can be lost, too, also with its disk.
+// TestWitness: two PostgreSQL machines and a witness survive the loss of either machine; the
+// witness can be lost, too, also with its disk.
 func TestWitness(t *testing.T) {
 	t.Parallel()
 	w := &witness{t: t, address: servertest.FreeAddress(t), peer: servertest.FreeAddress(t)}

@@ -1,4 +1,5 @@
-// Package examples has programs to begin from, each in a folder of its own. They are run by tests, and the pages in docs show their text.
+// Package examples has programs to begin from, each in a folder of its own. They are run by tests,
+// and the pages in docs show their text.
 package examples
 
 import (

@@ -2,14 +2,15 @@ package ha
 
 import "github.com/tanist-ha/tanist/ha/internal/state"
 
-// Action is one step that a decision asks for. Each belongs to a lane, and a lane does one thing at a time; every action
-// that was begun ends in exactly one event that carries its id.
+// Action is one step that a decision asks for. Each belongs to a lane, and a lane does one thing at
+// a time; every action that was begun ends in exactly one event that carries its id.
 type Action = state.Action
 
 // Lane is a queue of one: what runs on it never waits for what runs on another.
 type Lane = state.Lane
 
-// The lanes. Peers have a lane each, by name, and are not listed; laneNow is for what is done at once.
+// The lanes. Peers have a lane each, by name, and are not listed; laneNow is for what is done at
+// once.
 const (
 	LaneNow       = state.LaneNow
 	LaneStore     = state.LaneStore
@@ -23,7 +24,8 @@ const (
 	LanePeer      = state.LanePeer
 )
 
-// Actions on the store. What they send is taken from the view when they begin, so that it cannot be older than the decision.
+// Actions on the store. What they send is taken from the view when they begin, so that it cannot be
+// older than the decision.
 type (
 	// LoadCluster reads everything, linearizably.
 	LoadCluster = state.LoadCluster
@@ -61,7 +63,8 @@ type (
 	RunTask = state.RunTask
 	// CancelTask asks the running task to end; it still ends by its own event.
 	CancelTask = state.CancelTask
-	// GiveUpRequest ends the request to the store that is in progress; its own event follows, with an unknown outcome.
+	// GiveUpRequest ends the request to the store that is in progress; its own event follows, with
+	// an unknown outcome.
 	GiveUpRequest = state.GiveUpRequest
 	// KillServer kills the server immediately.
 	KillServer = state.KillServer
@@ -79,7 +82,8 @@ type (
 	PollPeer = state.PollPeer
 	// AwaitPeer asks a member to say when it has received the WAL up to LSN.
 	AwaitPeer = state.AwaitPeer
-	// AskFailsafe asks each member of /failsafe, except for us, to accept us as leader while the store is unreachable: POST /failsafe.
+	// AskFailsafe asks each member of /failsafe, except for us, to accept us as leader while the
+	// store is unreachable: POST /failsafe.
 	AskFailsafe = state.AskFailsafe
 	// ArmFence tells the guard until when the server may be writable.
 	ArmFence = state.ArmFence
@@ -91,11 +95,13 @@ type (
 	ArmWatchdog = state.ArmWatchdog
 	// DisarmWatchdog stops it.
 	DisarmWatchdog = state.DisarmWatchdog
-	// EndHandover forgets the hand-over: it is done, or (with Why) it has failed and its request is to be cleared.
+	// EndHandover forgets the hand-over: it is done, or (with Why) it has failed and its request is
+	// to be cleared.
 	EndHandover = state.EndHandover
 	// ForgetClaim forgets the right to bootstrap the cluster.
 	ForgetClaim = state.ForgetClaim
-	// SetSyncNames says what synchronous_standby_names is to be. Without Managed, the user's own value holds again.
+	// SetSyncNames says what synchronous_standby_names is to be. Without Managed, the user's own
+	// value holds again.
 	SetSyncNames = state.SetSyncNames
 	// SetOrder takes an order; nil: it is over.
 	SetOrder = state.SetOrder

@@ -29,7 +29,8 @@ func (n *Node) Glance() {
 	}
 }
 
-// Reload makes s the settings, after the local file was read again. A node that has ended ignores it.
+// Reload makes s the settings, after the local file was read again. A node that has ended ignores
+// it.
 func (n *Node) Reload(s Settings) {
 	select {
 	case n.events <- SettingsChanged{Settings: s}:
@@ -37,8 +38,8 @@ func (n *Node) Reload(s Settings) {
 	}
 }
 
-// Submit hands c to the node and waits for its answer, until ctx ends. It returns ErrStopped from a node that has ended. A node whose Run
-// was not called yet answers later.
+// Submit hands c to the node and waits for its answer, until ctx ends. It returns ErrStopped from a
+// node that has ended. A node whose Run was not called yet answers later.
 func (n *Node) Submit(ctx context.Context, c Command) (Answer, error) {
 	ch := make(chan Answer, 1)
 	n.commands.Lock()
@@ -79,7 +80,8 @@ func (n *Node) unanswered(id uint64, ch <-chan Answer, err error) (Answer, error
 	}
 }
 
-// abandoned finds a command in the view that nobody waits for any more: its CommandDropped found no room in the queue.
+// abandoned finds a command in the view that nobody waits for any more: its CommandDropped found no
+// room in the queue.
 func (n *Node) abandoned() (id uint64, found bool) {
 	pending := n.machine.view.Commands
 	if len(pending) == 0 {
@@ -117,8 +119,9 @@ func (n *Node) reply(now time.Time, r Reply) {
 	ch <- a
 }
 
-// Wait returns the first published status for which ok is true. If the node has stopped, it returns the last status, with ErrStopped unless
-// ok accepts it. When ctx ends, it returns the current status and the context's cause.
+// Wait returns the first published status for which ok is true. If the node has stopped, it returns
+// the last status, with ErrStopped unless ok accepts it. When ctx ends, it returns the current
+// status and the context's cause.
 func (n *Node) Wait(ctx context.Context, ok func(*Status) bool) (*Status, error) {
 	for {
 		changed := *n.changed.Load()
@@ -231,7 +234,8 @@ func explanation(now time.Time, v *state.View, m *Machine, s *Status) *Explanati
 
 var _ Asker = (*Node)(nil)
 
-// Ask submits a command to a node and waits for the reply, which has only the fields that this command fills.
+// Ask submits a command to a node and waits for the reply, which has only the fields that this
+// command fills.
 func Ask[R any](ctx context.Context, node Asker, c CommandFor[R]) (R, error) {
 	a, err := node.Submit(ctx, c)
 	return state.ReplyTo(c, a), err

@@ -8,8 +8,9 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 )
 
-// TestMemberRides: what is new in a leader's member key is written with a renewal, a position before it would cost a request of its own; but
-// not with a renewal that has failed once, or after the member key could not be written.
+// TestMemberRides: what is new in a leader's member key is written with a renewal, a position
+// before it would cost a request of its own; but not with a renewal that has failed once, or after
+// the member key could not be written.
 func TestMemberRides(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(now time.Time, v *ha.View)
@@ -46,7 +47,8 @@ func TestMemberRides(t *testing.T) {
 	}
 }
 
-// TestLeaderLearnsOfNewMembers: by their word in /news, or by the number that comes with a renewal; it reads at once, as they need slots.
+// TestLeaderLearnsOfNewMembers: by their word in /news, or by the number that comes with a renewal;
+// it reads at once, as they need slots.
 func TestLeaderLearnsOfNewMembers(t *testing.T) {
 	const text = "me a\nlocal primary\nlease held\nfence armed\nbusy store\nleader a session s1\nmember b replica running"
 	for name, c := range map[string]struct {

@@ -32,7 +32,8 @@ func decides(t *testing.T, s *hatest.Situation, want string) {
 	}
 }
 
-// What an operator asks for at a set time happens then: not before, not long after, and with the same care.
+// What an operator asks for at a set time happens then: not before, not long after, and with the
+// same care.
 func TestScheduledSwitchover(t *testing.T) {
 	const leading = `
 me a
@@ -74,7 +75,8 @@ failover leader a candidate b scheduled`
 	}), "vacant.poll")
 }
 
-// A request that names another leader, or us as the candidate, is never carried out, also while the store is busy.
+// A request that names another leader, or us as the candidate, is never carried out, also while the
+// store is busy.
 func TestRequestOfAnotherTerm(t *testing.T) {
 	const text = `
 me a
@@ -88,7 +90,8 @@ failover leader b`
 	decides(t, situation(t, text, nil), "leader.request-odd: the request names another leader: b; waiting, as store is in progress (since 2030-01-01T00:59:59Z)")
 }
 
-// A standby on another branch may have the longer log, and never gets ours: no hand-over is in progress to it.
+// A standby on another branch may have the longer log, and never gets ours: no hand-over is in
+// progress to it.
 func TestHandOverToAnotherBranch(t *testing.T) {
 	const text = `
 me a
@@ -121,7 +124,8 @@ handover switchover candidate b end 0/F4 since -0.1s`, func(_ time.Time, v *ha.V
 	}
 }
 
-// A claim whose answer was lost is found by the session that /initialize lives with: else our own session would keep everybody waiting.
+// A claim whose answer was lost is found by the session that /initialize lives with: else our own
+// session would keep everybody waiting.
 func TestClaimOfUnknownFate(t *testing.T) {
 	s := situation(t, "me a can-found\nlocal empty\ninitialize absent\nvacant since -1s\nmember a uninitialized stopped session s1\nbusy store", nil)
 	c := s.View.Store.Cluster
@@ -145,8 +149,9 @@ func TestWritesThatAreRefused(t *testing.T) {
 	decides(t, s, "leader.history: /history lacks the newest timeline")
 }
 
-// A stop for a hand-over makes a checkpoint first, while clients work. When the key is lost meanwhile, another may lead already: the stop
-// is cancelled and the server ended in time. What it has signalled it can no longer be kept from; then the server is killed in time.
+// A stop for a hand-over makes a checkpoint first, while clients work. When the key is lost
+// meanwhile, another may lead already: the stop is cancelled and the server ended in time. What it
+// has signalled it can no longer be kept from; then the server is killed in time.
 func TestKeyLostDuringAPlannedStop(t *testing.T) {
 	for _, why := range []string{"switchover", "shutdown"} {
 		for _, lease := range []string{"lost cause gone", "none", "held sent -26s"} {
@@ -167,8 +172,8 @@ func TestKeyLostDuringAPlannedStop(t *testing.T) {
 	}
 }
 
-// An acquire confirms its session, also one of which only it tells: authority is dated from the moment before it was sent, as a renewal's
-// (safety 1.4).
+// An acquire confirms its session, also one of which only it tells: authority is dated from the
+// moment before it was sent, as a renewal's (safety 1.4).
 func TestAcquireUnderAnUnknownSession(t *testing.T) {
 	s := situation(t, "me a\nlocal standby\nsession kept -12s\nlease doubt\nbusy store\nvacant since -1s last b", nil)
 	e := ha.Acquired{ID: 9, Sent: s.Now.Add(-time.Second), Held: dcs.Held{Leader: dcs.Meta{Version: 9, Created: 9, Session: "s2"}, TTL: 30 * time.Second}}
@@ -181,7 +186,8 @@ func TestAcquireUnderAnUnknownSession(t *testing.T) {
 	}
 }
 
-// A renewal of unknown fate may have moved the leader key to a session of another ttl. A read that shows it there is no "no".
+// A renewal of unknown fate may have moved the leader key to a session of another ttl. A read that
+// shows it there is no "no".
 func TestMovedKeyIsNoLoss(t *testing.T) {
 	s := situation(t, "me a\nlocal primary\nlease held renew-failed -0.05s\nbusy store", nil)
 	c := s.View.Store.Cluster
@@ -205,7 +211,8 @@ func TestReleaseOfUnknownFate(t *testing.T) {
 	decides(t, s, "leader.giving-up: releasing the leader key again: the last attempt got no answer")
 }
 
-// A primary that was acquired late and promoted is the primary of its lease: after a crash it starts in place.
+// A primary that was acquired late and promoted is the primary of its lease: after a crash it
+// starts in place.
 func TestRestartInPlaceAfterALateAcquire(t *testing.T) {
 	s := situation(t, "me a\nlocal standby\nlease held late -20s timeline 2\ntask promote since -1s", nil)
 	s.View = ha.Fold(s.Now, s.View, ha.TaskDone{ID: 7})
@@ -214,8 +221,9 @@ func TestRestartInPlaceAfterALateAcquire(t *testing.T) {
 	}
 }
 
-// A start that takes longer than primary_start_timeout is given up when somebody else could lead, who is asked then; and counts as failed,
-// so that the key goes there instead of to the next attempt.
+// A start that takes longer than primary_start_timeout is given up when somebody else could lead,
+// who is asked then; and counts as failed, so that the key goes there instead of to the next
+// attempt.
 func TestStartThatTakesTooLong(t *testing.T) {
 	const text = "me a\nlocal starting\nlease held\nfence armed\nmember b replica running\ntask start as-primary why crash since -301s\n"
 	s := situation(t, text+"peer b standby asked -20s", nil)
@@ -240,7 +248,8 @@ func TestSourceOfACloneHasGone(t *testing.T) {
 	}
 	decides(t, situation(t, text, from("b")), "task.pointless: the source of the copy has gone: b")
 	decides(t, situation(t, text, from("c")), "task.running")
-	decides(t, situation(t, strings.Replace(text, "leader c\n", "leader none\n", 1), from("b")), "task.running") // a store that was away
+	// a store that was away
+	decides(t, situation(t, strings.Replace(text, "leader c\n", "leader none\n", 1), from("b")), "task.running")
 }
 
 // Two silent members whose polls take turns do not keep a race waiting for ever.
@@ -255,8 +264,8 @@ peer b silent asked -6s at -4s
 peer c silent asked -2.1s at -0.1s`, nil), "vacant.acquire")
 }
 
-// A shorter ttl waits for the guard: its deadline only ever grows, and under a session of 5 s it would let the server live on for 24 s after
-// the key.
+// A shorter ttl waits for the guard: its deadline only ever grows, and under a session of 5 s it
+// would let the server live on for 24 s after the key.
 func TestShorterTTLWaitsForTheGuard(t *testing.T) {
 	s := situation(t, "me a\nlocal primary\nlease held sent -5s", func(now time.Time, v *ha.View) {
 		v.Fence = ha.FenceView{Armed: true, Until: now.Add(24600 * time.Millisecond), Order: ha.FenceOrder{Postmaster: v.Local.Obs.Postmaster, At: now, Kill: now.Add(24600 * time.Millisecond)}}
@@ -287,7 +296,8 @@ func TestMemberKeyThatWasDeleted(t *testing.T) {
 	decides(t, s, "pulse.publish: our member key is out of date")
 }
 
-// A request right after a promotion is not refused by what the candidate said in the race: it streamed from the old leader then.
+// A request right after a promotion is not refused by what the candidate said in the race: it
+// streamed from the old leader then.
 func TestRequestRightAfterPromotion(t *testing.T) {
 	const text = `
 me a

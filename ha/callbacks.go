@@ -23,10 +23,13 @@ type callbackState struct {
 // next derives the notifications from what was told and what is true now. They are Patroni's:
 //
 //   - on_start when the server came up in its old role, and when the agent finds it running;
-//   - on_stop, with the role that it had, when the agent has stopped it, and on_restart in place of both when an operator has asked for a restart;
-//   - on_role_change alone when it came up in another role than a primary's (a demoted leader follows), when it was promoted, and, with
-//     "demoted", when a primary failed to start and its leader key is about to be released;
-//   - on_reload when the server that runs was reloaded for changed settings, or because the agent was.
+//   - on_stop, with the role that it had, when the agent has stopped it, and on_restart in place of
+//     both when an operator has asked for a restart;
+//   - on_role_change alone when it came up in another role than a primary's (a demoted leader
+//     follows), when it was promoted, and, with "demoted", when a primary failed to start and its
+//     leader key is about to be released;
+//   - on_reload when the server that runs was reloaded for changed settings, or because the agent
+//     was.
 //
 // Nothing is told of a server that is still closed, or while work on it is under way.
 func (c callbackState) next(v *state.View) ([]Notification, callbackState) {
@@ -73,7 +76,8 @@ func (c callbackState) cameUp(v *state.View, role dcs.Role) ([]Notification, cal
 	return notify(v, action, role), callbackState{role: role, up: true, since: v.Local.At, told: true, reloads: v.Configured.Reloads}
 }
 
-// wentDown keeps the role, so that a leader that comes back as a standby has changed it. A crash tells nothing.
+// wentDown keeps the role, so that a leader that comes back as a standby has changed it. A crash
+// tells nothing.
 func (c callbackState) wentDown(v *state.View) ([]Notification, callbackState) {
 	c.up = false
 	l := v.Last(postgres.TaskStop)

@@ -57,7 +57,8 @@ func done(v *state.View, kind postgres.TaskKind, f *Fault) {
 	v.LastTask = &TaskResult{Task: postgres.Task{Kind: kind}, Fault: f, At: v.Local.At}
 }
 
-// Patroni's names and roles; each once. A step is what is true from then on, and after the colon stands what the commands are told.
+// Patroni's names and roles; each once. A step is what is true from then on, and after the colon
+// stands what the commands are told.
 func TestCallbacks(t *testing.T) {
 	for name, story := range map[string]string{
 		"a standby starts":                 "starting, started, standby: on_start replica, again",
@@ -110,7 +111,8 @@ func TestCallbacks(t *testing.T) {
 	}
 }
 
-// What happens is told whether or not a command is configured for it: who embeds a node learns of it by Hooks.
+// What happens is told whether or not a command is configured for it: who embeds a node learns of
+// it by Hooks.
 func TestCallbacksThatAreNotConfigured(t *testing.T) {
 	v := &state.View{Local: LocalView{Known: true, Obs: postgres.Observation{DataDir: postgres.DataDirReady}}}
 	up(v, false)

@@ -24,7 +24,8 @@ func TestBarred(t *testing.T) {
 		"it has the data of another cluster": {nil, &ha.PeerAnswer{SystemID: "8"}, "has the data of another cluster"},
 		"it answers, and may lead":           {nil, &ha.PeerAnswer{Reachable: true, SystemID: "7"}, ""},
 	} {
-		m := dcs.Member{Name: "b", Data: dcs.MemberData{Tags: c.tags, TanistWatchdog: dcs.WatchdogFailed}} // the key's word on what passes may be old
+		// the key's word on what passes may be old
+		m := dcs.Member{Name: "b", Data: dcs.MemberData{Tags: c.tags, TanistWatchdog: dcs.WatchdogFailed}}
 		if got := (ha.Candidate{Member: &m, Answer: c.answer, SystemID: "7"}).Barred(); got != c.want {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}

@@ -19,7 +19,8 @@ type steppedClock struct {
 
 func (c steppedClock) Skew() time.Duration { return time.Duration(c.skew.Load()) }
 
-// A wall clock that is set is told, in the log and among the notices; the node leads on. One that is slewed is not worth a word.
+// A wall clock that is set is told, in the log and among the notices; the node leads on. One that
+// is slewed is not worth a word.
 func TestWallClockIsSet(t *testing.T) {
 	t.Run("told", in(func(t *testing.T) {
 		var skew atomic.Int64

@@ -2,8 +2,8 @@ package ha
 
 import "github.com/tanist-ha/tanist/ha/internal/state"
 
-// Restart is the command to restart the server of this node, or to start it where it is down. It is answered when the server accepts
-// connections again; a scheduled restart is answered at once.
+// Restart is the command to restart the server of this node, or to start it where it is down. It is
+// answered when the server accepts connections again; a scheduled restart is answered at once.
 type Restart = state.Restart
 
 // RestartIf is what has to be true of a server that is to be restarted; the zero value always is.
@@ -12,8 +12,8 @@ type RestartIf = state.RestartIf
 // CancelRestart is the command to forget the restart that is scheduled here.
 type CancelRestart = state.CancelRestart
 
-// Reinitialize is the command to discard this node's data and clone it again. It is answered when that work has begun,
-// and refused if it cannot begin.
+// Reinitialize is the command to discard this node's data and clone it again. It is answered when
+// that work has begun, and refused if it cannot begin.
 type Reinitialize = state.Reinitialize
 
 // CheckStream is Look, and asks a standby to replace its replication connection if that is stalled.
@@ -48,5 +48,6 @@ type Refresh = state.Refresh
 // Await asks to be answered when the local position has reached LSN.
 type Await = state.Await
 
-// Failsafe asks this node to accept another as leader while the store is unreachable (safety section 10).
+// Failsafe asks this node to accept another as leader while the store is unreachable (safety
+// section 10).
 type Failsafe = state.Failsafe

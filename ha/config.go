@@ -11,20 +11,25 @@ import (
 	"github.com/tanist-ha/tanist/internal/version"
 )
 
-// Config is what a node is made of. Everything in it stays for the node's life; what may change is Settings.
+// Config is what a node is made of. Everything in it stays for the node's life; what may change is
+// Settings.
 type Config struct {
 	Name  string // unique in the cluster
 	Scope string // name of the cluster
-	// Version is published in the member key. Patroni's peers parse it: X.Y.Z, 4.1.x. "": PatroniVersion.
+	// Version is published in the member key. Patroni's peers parse it: X.Y.Z, 4.1.x. "":
+	// PatroniVersion.
 	Version string
 	// Release is tanist's own version, published beside it. "": that of this module.
 	Release string
-	// Addresses that are published: ConnURL as postgres://host:port/database, APIURL as http(s)://host:port/patroni.
+	// Addresses that are published: ConnURL as postgres://host:port/database, APIURL as
+	// http(s)://host:port/patroni.
 	ConnURL, APIURL, ProxyURL string
-	StartID                   string // random id of this run, also answered by REST so that a node knows its own answers; "": one is made
+	// random id of this run, also answered by REST so that a node knows its own answers; "": one is
+	// made
+	StartID string
 
-	// BootstrapConfig is the dynamic configuration that this node writes if it bootstraps the cluster (JSON of bootstrap.dcs). nil: this
-	// node never bootstraps one.
+	// BootstrapConfig is the dynamic configuration that this node writes if it bootstraps the
+	// cluster (JSON of bootstrap.dcs). nil: this node never bootstraps one.
 	BootstrapConfig []byte
 
 	Clock    Clock
@@ -34,9 +39,10 @@ type Config struct {
 	Fence    Fence    // Unfenced{} says that there is none
 	Watchdog Watchdog // nil: none, whatever the settings say
 	Hooks    Hooks
-	// OnRole is called when the server's role changes, each time, in order, one call after the other; old is "" in the first call. The node
-	// does not wait for it: while a call takes long, the next ones come late, and status shows how things were. Run returns after the last
-	// call, or ten seconds after the node's end. [Node.Changes] is the same as a loop.
+	// OnRole is called when the server's role changes, each time, in order, one call after the
+	// other; old is "" in the first call. The node does not wait for it: while a call takes long,
+	// the next ones come late, and status shows how things were. Run returns after the last call,
+	// or ten seconds after the node's end. [Node.Changes] is the same as a loop.
 	OnRole   func(old, new dcs.Role, status *Status)
 	Parse    Parse
 	Cache    Cache        // nil: none
@@ -44,7 +50,8 @@ type Config struct {
 	Logger   *slog.Logger // nil: silence
 	Rules    *Rulebook    // nil: the standard rules
 
-	// ShutdownTimeout bounds the clean shutdown after Run's context has ended; 0: as long as the server needs.
+	// ShutdownTimeout bounds the clean shutdown after Run's context has ended; 0: as long as the
+	// server needs.
 	ShutdownTimeout time.Duration
 }
 
@@ -82,13 +89,15 @@ func (c *Config) Validate() error {
 	return errors.Join(errs...)
 }
 
-// given reports whether port is more than nil, or than a nil pointer: what a constructor returns beside its error.
+// given reports whether port is more than nil, or than a nil pointer: what a constructor returns
+// beside its error.
 func given(port any) bool {
 	v := reflect.ValueOf(port)
 	return v.IsValid() && (v.Kind() != reflect.Pointer || !v.IsNil())
 }
 
-// warnOfScope says where the parts disagree about the cluster's name: two clusters would share one place in the store.
+// warnOfScope says where the parts disagree about the cluster's name: two clusters would share one
+// place in the store.
 func (c *Config) warnOfScope() {
 	for what, port := range map[string]any{"Store": c.Store, "Postgres": c.Postgres} {
 		if of, ok := port.(Identified); ok {

@@ -2,42 +2,50 @@
 //
 // # The problem
 //
-// Several machines run a PostgreSQL server each. One of them must accept writes, the others copy it, and when it dies one of the copies
-// must take its place, soon, without anybody's help, and without a moment in which two of them accept writes. The machines cannot see each
-// other reliably: a machine that does not answer may be dead, frozen, or cut off and taking writes anyway. So they agree through a
-// consistent store: whoever holds the leader key in it may lead, for as long as the store has promised, and no longer.
+// Several machines run a PostgreSQL server each. One of them must accept writes, the others copy
+// it, and when it dies one of the copies must take its place, soon, without anybody's help, and
+// without a moment in which two of them accept writes. The machines cannot see each other reliably:
+// a machine that does not answer may be dead, frozen, or cut off and taking writes anyway. So they
+// agree through a consistent store: whoever holds the leader key in it may lead, for as long as the
+// store has promised, and no longer.
 //
-// A [Node] is one machine's part in this. It observes its server, at the store and at the other nodes, decides one step, does it, and
-// decides again with the result.
+// A [Node] is one machine's part in this. It observes its server, at the store and at the other
+// nodes, decides one step, does it, and decides again with the result.
 //
 // # What an embedder needs
 //
-// Package agent makes a whole node from one struct, and the page docs/embedding.md begins with programs that use it. Of the many names
-// here, these matter to embedders: [Config] and [Settings] with [DefaultSettings] and [Merge]; [Node] with [Node.Status], [Node.Wait],
-// [Node.Changes] and [Node.Explain]; [Status] and [RoleChange]; [Rulebook.Insert], [Rule], [Pass], [Wait] and [Act] for custom rules.
-// Ports, such as [Postgres], are for programs that replace a component. Everything else is internal to the machine.
+// Package agent makes a whole node from one struct, and the page docs/embedding.md begins with
+// programs that use it. Of the many names here, these matter to embedders: [Config] and [Settings]
+// with [DefaultSettings] and [Merge]; [Node] with [Node.Status], [Node.Wait], [Node.Changes] and
+// [Node.Explain]; [Status] and [RoleChange]; [Rulebook.Insert], [Rule], [Pass], [Wait] and [Act]
+// for custom rules. Ports, such as [Postgres], are for programs that replace a component.
+// Everything else is internal to the machine.
 //
 // # Concepts
 //
-// A [View] is what a node knows: facts, each with the time at which it was learned. It holds no opinions. A fact that expires is queried
-// with a time, as in [Authority.Holds]; there is no stored "I am the leader".
+// A [View] is what a node knows: facts, each with the time at which it was learned. It holds no
+// opinions. A fact that expires is queried with a time, as in [Authority.Holds]; there is no stored
+// "I am the leader".
 //
-// An [Event] is something that happened: time has passed, the store has changed, the postmaster has ended, a request was answered. [Fold]
-// records it in the view. A request whose outcome is unknown is an event like the others ([FaultUnknown]): it may have happened, and the
-// rules read before they write again.
+// An [Event] is something that happened: time has passed, the store has changed, the postmaster has
+// ended, a request was answered. [Fold] records it in the view. A request whose outcome is unknown
+// is an event like the others ([FaultUnknown]): it may have happened, and the rules read before
+// they write again.
 //
-// A [Rule] looks at the view and at the time, and either passes, saying why, or names the next step. [StandardRules] is the ordered list of
-// all of them; the first that does not pass decides. Each has a stable name ("vacant.behind") that appears in logs, metrics and
-// explanations.
+// A [Rule] looks at the view and at the time, and either passes, saying why, or names the next
+// step. [StandardRules] is the ordered list of all of them; the first that does not pass decides.
+// Each has a stable name ("vacant.behind") that appears in logs, metrics and explanations.
 //
-// A [Decision] is the result: a [Reason] (the rule and a sentence), the actions to begin, when to decide again, and the rules that were
-// skipped with their reasons. [Decide] changes nothing. An [Action] is a value, such as [AcquireKey], [RunTask] or [PollPeer].
+// A [Decision] is the result: a [Reason] (the rule and a sentence), the actions to begin, when to
+// decide again, and the rules that were skipped with their reasons. [Decide] changes nothing. An
+// [Action] is a value, such as [AcquireKey], [RunTask] or [PollPeer].
 //
-// A [Machine] is the view, the rules and a counter of requests. It has no thread, clock, disk or network: events and times go in, requests
-// come out. Its input alone determines its output, so that a run can be recorded, replayed ([Replay]) and simulated by the thousand
-// (package hatest).
+// A [Machine] is the view, the rules and a counter of requests. It has no thread, clock, disk or
+// network: events and times go in, requests come out. Its input alone determines its output, so
+// that a run can be recorded, replayed ([Replay]) and simulated by the thousand (package hatest).
 //
-// A Node is a machine plus the goroutines that carry out its requests on the ports below, and bring the results back as events.
+// A Node is a machine plus the goroutines that carry out its requests on the ports below, and bring
+// the results back as events.
 //
 // # The loop
 //
@@ -59,72 +67,90 @@
 //		publish(view)
 //	}
 //
-// A hand-over, a failover or a rejoin is a chain of such steps, in which each depends on the result of the one before; nothing in the chain
-// sleeps. [Settings].LoopWait is the heartbeat for changes that cause no event; it does not delay events.
+// A hand-over, a failover or a rejoin is a chain of such steps, in which each depends on the result
+// of the one before; nothing in the chain sleeps. [Settings].LoopWait is the heartbeat for changes
+// that cause no event; it does not delay events.
 //
 // # Lanes
 //
-// Each action belongs to a [Lane], and a lane does one thing at a time: store, postgres (the one task that runs on the server), observe,
-// fence, watchdog, configure, slots, and one for each peer. So a base backup of an hour never delays the renewal of the leader key, and two
-// writes to the store never overtake each other. [KillServer] and [CancelTask] wait for nothing.
+// Each action belongs to a [Lane], and a lane does one thing at a time: store, postgres (the one
+// task that runs on the server), observe, fence, watchdog, configure, slots, and one for each peer.
+// So a base backup of an hour never delays the renewal of the leader key, and two writes to the
+// store never overtake each other. [KillServer] and [CancelTask] wait for nothing.
 //
-// A rule names the action and nothing else. While its lane is busy, or for a pause after it has failed, the rulebook answers in the rule's
-// place that the node waits, for what, and since when. The rules of some sections (authority, watchdog, pulse) start actions that run in
-// parallel with everything else: the next rules are evaluated meanwhile.
+// A rule names the action and nothing else. While its lane is busy, or for a pause after it has
+// failed, the rulebook answers in the rule's place that the node waits, for what, and since when.
+// The rules of some sections (authority, watchdog, pulse) start actions that run in parallel with
+// everything else: the next rules are evaluated meanwhile.
 //
 // # What is guaranteed
 //
-// While the assumptions below hold (docs/safety.md has the argument; "safety 3.2" in a comment is a number there):
+// While the assumptions below hold (docs/safety.md has the argument; "safety 3.2" in a comment is a
+// number there):
 //
-//   - A node lets its server accept writes only under [Authority]: the leader key was confirmed to be its own, and that confirmation, dated
-//     from the moment before it was requested, is younger than the ttl of its session. Two nodes never have authority at once.
-//   - A node that cannot renew stops its server cleanly before its authority ends ([NewBudget] says when), and kills one that does not
-//     stop.
-//   - With a [Fence], a server may write only while the fence has acknowledged a deadline: it is armed before a start as primary, a
-//     promotion or the opening of a new cluster, extended by confirmed renewals alone, and disarmed only for a server that is proven down,
-//     or in recovery with no promotion asked of it. So a killed or frozen agent leaves no server that writes beside the next primary. A
-//     fence that is lost under a writable server is armed again within 100 ms, or the server is stopped.
-//   - "No" and "I don't know" are different answers. A leader key that another holds ends the authority at once; a store that does not
-//     answer ends nothing before its time.
+//   - A node lets its server accept writes only under [Authority]: the leader key was confirmed to
+//     be its own, and that confirmation, dated from the moment before it was requested, is younger
+//     than the ttl of its session. Two nodes never have authority at once.
+//   - A node that cannot renew stops its server cleanly before its authority ends ([NewBudget] says
+//     when), and kills one that does not stop.
+//   - With a [Fence], a server may write only while the fence has acknowledged a deadline: it is
+//     armed before a start as primary, a promotion or the opening of a new cluster, extended by
+//     confirmed renewals alone, and disarmed only for a server that is proven down, or in recovery
+//     with no promotion asked of it. So a killed or frozen agent leaves no server that writes
+//     beside the next primary. A fence that is lost under a writable server is armed again within
+//     100 ms, or the server is stopped.
+//   - "No" and "I don't know" are different answers. A leader key that another holds ends the
+//     authority at once; a store that does not answer ends nothing before its time.
 //   - The leader key is never released while the server may still accept writes.
-//   - A standby that lags behind another one that answers is not promoted, nor one on an older timeline. A last leader
-//     that is cut off from the store is waited for only for a limited time.
-//   - A planned switchover loses no rows: the key changes hands when the candidate has received the end of the WAL, or not at all.
-//   - A node may be killed between any two steps. It keeps nothing that it needs to be safe; started again, it learns everything again.
+//   - A standby that lags behind another one that answers is not promoted, nor one on an older
+//     timeline. A last leader that is cut off from the store is waited for only for a limited time.
+//   - A planned switchover loses no rows: the key changes hands when the candidate has received the
+//     end of the WAL, or not at all.
+//   - A node may be killed between any two steps. It keeps nothing that it needs to be safe;
+//     started again, it learns everything again.
 //
 // # What is not
 //
-//   - A node built with [Unfenced] keeps to its rules as long as it runs: if the agent is killed or frozen while its server lives, nobody stops
-//     that server when the authority ends, and another node becomes primary beside it. Status and explanations say "unfenced" for as long
-//     as there is no [Fence].
-//   - Agent and fence both gone or frozen at once while the server lives, and a machine that was frozen whole past its ttl and whose server
-//     answers before the fence's first instruction: only a hardware [Watchdog] covers these cases.
-//   - Replication is asynchronous unless Settings.Sync says otherwise: what a primary acknowledged in the moments before its machine
-//     died may not have reached any standby. Package synchronous says what holds with it, and why.
-//   - Clocks must run at the same rate, to within a hundredth. They need not show the same time. The [Clock] must count the time in which the
-//     machine is suspended, and never step back.
-//   - The store must be linearizable and must not end sessions before their time. One that was wiped or restored from a backup is noticed,
-//     not trusted.
+//   - A node built with [Unfenced] keeps to its rules as long as it runs: if the agent is killed or
+//     frozen while its server lives, nobody stops that server when the authority ends, and another
+//     node becomes primary beside it. Status and explanations say "unfenced" for as long as there
+//     is no [Fence].
+//   - Agent and fence both gone or frozen at once while the server lives, and a machine that was
+//     frozen whole past its ttl and whose server answers before the fence's first instruction: only
+//     a hardware [Watchdog] covers these cases.
+//   - Replication is asynchronous unless Settings.Sync says otherwise: what a primary acknowledged
+//     in the moments before its machine died may not have reached any standby. Package synchronous
+//     says what holds with it, and why.
+//   - Clocks must run at the same rate, to within a hundredth. They need not show the same time.
+//     The [Clock] must count the time in which the machine is suspended, and never step back.
+//   - The store must be linearizable and must not end sessions before their time. One that was
+//     wiped or restored from a backup is noticed, not trusted.
 //
 // # Duties of an embedder
 //
 // Package agent does this. To assemble the parts by hand, follow these steps:
 //
 //  1. Decide about the fence: pass one, or say [Unfenced] and tell your users.
-//  2. Make the ports. dcs.Client is a [Store] over any dcs.Backend; package instance (below postgres) is [Postgres] for a real server;
-//     restclient (below rest) is [Peers]; bootclock (below ha) is a [Clock]; watchdog (below ha) is a [Watchdog], where there should be
-//     one. Each can be yours instead.
-//  3. Write [Parse]: it turns the cluster's dynamic configuration and your own into [Settings]. [Merge] does it for settings defined in
-//     code. It must give the same answer for the same input on all nodes, except for node-local settings.
-//  4. Choose a Name that no other node of the cluster has, a StartID that no other run has, and publish addresses (ConnURL, APIURL) that
-//     the other nodes can reach.
-//  5. Serve GET /patroni, /liveness and the health checks at APIURL (rest.Start) before [Node.Run] is called: others ask there who may
-//     lead. A node that nobody can ask is treated as dead in an election.
-//  6. Call [Node.Run] once and wait for it. To end the node, end its context: the server is stopped, and the leader key handed over. An
-//     error means that the node must not continue; PostgreSQL was left as it was.
-//  7. Only after Run has returned: close the Store (the member key disappears), then the REST API, then the others.
+//  2. Make the ports. dcs.Client is a [Store] over any dcs.Backend; package instance (below
+//     postgres) is [Postgres] for a real server; restclient (below rest) is [Peers]; bootclock
+//     (below ha) is a [Clock]; watchdog (below ha) is a [Watchdog], where there should be one. Each
+//     can be yours instead.
+//  3. Write [Parse]: it turns the cluster's dynamic configuration and your own into [Settings].
+//     [Merge] does it for settings defined in code. It must give the same answer for the same input
+//     on all nodes, except for node-local settings.
+//  4. Choose a Name that no other node of the cluster has, a StartID that no other run has, and
+//     publish addresses (ConnURL, APIURL) that the other nodes can reach.
+//  5. Serve GET /patroni, /liveness and the health checks at APIURL (rest.Start) before [Node.Run]
+//     is called: others ask there who may lead. A node that nobody can ask is treated as dead in an
+//     election.
+//  6. Call [Node.Run] once and wait for it. To end the node, end its context: the server is
+//     stopped, and the leader key handed over. An error means that the node must not continue;
+//     PostgreSQL was left as it was.
+//  7. Only after Run has returned: close the Store (the member key disappears), then the REST API,
+//     then the others.
 //
 // The folder examples of this module has a harness that does all of this without a server.
 //
-// To inspect a node, call [Node.Status] (a snapshot that never changes), [Node.Wait] (the next one that fits) and [Node.Explain] (why).
+// To inspect a node, call [Node.Status] (a snapshot that never changes), [Node.Wait] (the next one
+// that fits) and [Node.Explain] (why).
 package ha

@@ -15,7 +15,8 @@ type story struct {
 	log string
 }
 
-// newStory starts the leader a, and then the standbys one by one. settings are members of a JSON object.
+// newStory starts the leader a, and then the standbys one by one. settings are members of a JSON
+// object.
 func newStory(t *testing.T, settings string, standbys ...string) *story {
 	t.Helper()
 	config := strings.TrimSuffix(`{"ttl":30,"loop_wait":10,"retry_timeout":10,`+settings, ",") + "}"

@@ -2,8 +2,8 @@ package ha
 
 import "github.com/tanist-ha/tanist/ha/internal/state"
 
-// Event is a fact for Fold. Events that end an action carry its id; one that belongs to an earlier action of the
-// same lane is dropped.
+// Event is a fact for Fold. Events that end an action carry its id; one that belongs to an earlier
+// action of the same lane is dropped.
 type Event = state.Event
 
 // Events from outside.
@@ -34,7 +34,8 @@ type (
 type (
 	// Begun is folded by the machine itself when it hands out an action.
 	Begun = state.Begun
-	// Loaded ends LoadCluster. Settings is set when the dynamic configuration differs from the last one seen.
+	// Loaded ends LoadCluster. Settings is set when the dynamic configuration differs from the last
+	// one seen.
 	Loaded = state.Loaded
 	// SessionKept ends KeepSession.
 	SessionKept = state.SessionKept
@@ -62,7 +63,8 @@ type (
 	PeerAnswered = state.PeerAnswered
 	// FailsafeAnswered ends AskFailsafe.
 	FailsafeAnswered = state.FailsafeAnswered
-	// FenceArmed ends ArmFence. Fence is what the fence is now: another process may have taken the place of the one that was armed before.
+	// FenceArmed ends ArmFence. Fence is what the fence is now: another process may have taken the
+	// place of the one that was armed before.
 	FenceArmed = state.FenceArmed
 	// WatchdogChecked ends CheckWatchdog.
 	WatchdogChecked = state.WatchdogChecked

@@ -108,7 +108,8 @@ func (nobody) Await(context.Context, dcs.Member, postgres.LSN) (ha.PeerAnswer, e
 	return ha.PeerAnswer{}, errors.New("there is nobody else")
 }
 
-// A node on the memory backend, with a server of the embedder's own: it founds a cluster, leads it, and ends in order.
+// A node on the memory backend, with a server of the embedder's own: it founds a cluster, leads it,
+// and ends in order.
 func Example() {
 	clock, err := bootclock.New()
 	if err != nil {

@@ -9,8 +9,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// A decision can be made by hand: write down what a node knows, and ask. Here a leader has not been able to renew its key for 26 seconds of
-// the 30 that it holds.
+// A decision can be made by hand: write down what a node knows, and ask. Here a leader has not been
+// able to renew its key for 26 seconds of the 30 that it holds.
 func ExampleDecide() {
 	now := time.Date(2026, 1, 1, 12, 0, 26, 0, time.UTC)
 	view := ha.View{
@@ -43,7 +43,8 @@ func ExampleDecide() {
 	//   authority.lost: the store has not said that we lost the leader key
 }
 
-// A Machine is a node without hands: the caller carries out what it asks for, in whatever world the caller has.
+// A Machine is a node without hands: the caller carries out what it asks for, in whatever world the
+// caller has.
 func ExampleMachine() {
 	now := time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
 	m := ha.NewMachine(ha.Self{Name: "a", Scope: "main", Started: now, CanFound: true}, ha.DefaultSettings(), nil, nil)
@@ -71,7 +72,8 @@ func ExampleMachine() {
 	//    publishing our member key first
 }
 
-// The division of one term of authority at the default ttl: when a leader that cannot renew acts, and when the fence does.
+// The division of one term of authority at the default ttl: when a leader that cannot renew acts,
+// and when the fence does.
 func ExampleNewBudget() {
 	sent := time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
 	b := ha.NewBudget(ha.Authority{Sent: sent, TTL: 30 * time.Second}, 10*time.Second)

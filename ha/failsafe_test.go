@@ -29,7 +29,8 @@ const askedByA = `
 	store problem timeout
 	`
 
-// Authority by failsafe needs every member, is dated from before the first question, and lasts as long as the shortest promise.
+// Authority by failsafe needs every member, is dated from before the first question, and lasts as
+// long as the shortest promise.
 func TestFailsafeRound(t *testing.T) {
 	yes := func(name string, promise time.Duration) ha.FailsafeAnswer {
 		return ha.FailsafeAnswer{Name: name, Accepted: true, Promise: promise}
@@ -82,8 +83,9 @@ func TestFailsafeSmallestTTL(t *testing.T) {
 	}
 }
 
-// A key that is gone is no news only if its session is over by our own clock, every member has accepted us since, and the store still has the
-// /failsafe that was asked by. Then it is to be acquired again; anything else demotes at once.
+// A key that is gone is no news only if its session is over by our own clock, every member has
+// accepted us since, and the store still has the /failsafe that was asked by. Then it is to be
+// acquired again; anything else demotes at once.
 func TestFailsafeKeyGone(t *testing.T) {
 	const accepted = askedByA + "lease held by-failsafe -2s renew-failed -0.05s\nstore problem timeout\n"
 	lost := &ha.Fault{Kind: ha.FaultSessionLost, Text: "session lost"}

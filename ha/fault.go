@@ -8,7 +8,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// faultOf classifies err by the errors of package dcs. A context that ended leaves the outcome unknown.
+// faultOf classifies err by the errors of package dcs. A context that ended leaves the outcome
+// unknown.
 func faultOf(err error) *Fault {
 	if err == nil {
 		return nil

@@ -10,8 +10,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// The ttl was made shorter, and the agent died before the leader key was moved: its guard may let the server live for as long as the old
-// session. The next run takes the key over with a session that is no shorter, and moves it when that guard's time has passed.
+// The ttl was made shorter, and the agent died before the leader key was moved: its guard may let
+// the server live for as long as the old session. The next run takes the key over with a session
+// that is no shorter, and moves it when that guard's time has passed.
 func TestTakeOverWithTheLongerSession(t *testing.T) {
 	const text = `
 me a started -1s
@@ -55,7 +56,8 @@ func TestAcknowledgementOfALostGuard(t *testing.T) {
 	}
 }
 
-// An order that is not acknowledged counts as the guard's death: the server is unguarded from then on, and stopped 100 ms later.
+// An order that is not acknowledged counts as the guard's death: the server is unguarded from then
+// on, and stopped 100 ms later.
 func TestOrderWithoutAcknowledgement(t *testing.T) {
 	s := situation(t, "me a\nlocal primary\nlease held\nfence armed kill +20s", nil)
 	order := s.View.Fence.Order
@@ -86,7 +88,8 @@ func TestFencesAndDemotionsAreCounted(t *testing.T) {
 	}
 }
 
-// Nothing is decided by the wall clock; but a machine that was frozen asks the store at once whether it still leads, and says so.
+// Nothing is decided by the wall clock; but a machine that was frozen asks the store at once
+// whether it still leads, and says so.
 func TestClockJump(t *testing.T) {
 	s := situation(t, "me a\nlocal primary\nlease held\nfence armed", nil)
 	s.View = ha.Fold(s.Now, s.View, ha.ClockJumped{By: time.Hour})

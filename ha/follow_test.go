@@ -7,8 +7,9 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 )
 
-// A leader's agent may die when the promotion is done and before it could say so. Its server acknowledges until the guard ends it: a standby
-// that runs does not wait for the word of the agent, but asks that server.
+// A leader's agent may die when the promotion is done and before it could say so. Its server
+// acknowledges until the guard ends it: a standby that runs does not wait for the word of the
+// agent, but asks that server.
 func TestStandbyOfALeaderWhoseAgentIsSilent(t *testing.T) {
 	for _, tc := range []struct {
 		since time.Duration

@@ -8,8 +8,8 @@ import (
 	"github.com/tanist-ha/tanist/ha/hatest"
 )
 
-// TestOneHeir: the key is released for the first member that has everything. When another one answers a moment later, both would go on to
-// wait for each other if the member key named that one.
+// TestOneHeir: the key is released for the first member that has everything. When another one
+// answers a moment later, both would go on to wait for each other if the member key named that one.
 func TestOneHeir(t *testing.T) {
 	s, err := hatest.ParseSituation("me a\nlocal down was-primary\nleader none\nmember b replica running\nmember c replica running\n" +
 		"handover shutdown end 0/100 reached b released\ntask stop why shutdown phase shut")
@@ -27,8 +27,8 @@ func TestOneHeir(t *testing.T) {
 	}
 }
 
-// TestArmedOnce: a fence that takes long to answer is not dismissed over a look at the standby from before its answer. The promotion
-// begins.
+// TestArmedOnce: a fence that takes long to answer is not dismissed over a look at the standby from
+// before its answer. The promotion begins.
 func TestArmedOnce(t *testing.T) {
 	s, err := hatest.ParseSituation("me a\nlocal standby lsn 0/90\nlease held timeline 2\nreserved 2")
 	if err != nil {
@@ -54,7 +54,8 @@ func TestArmedOnce(t *testing.T) {
 	}
 }
 
-// Of two members that have everything, the key is released for the one with the higher failover_priority, also if it answers later.
+// Of two members that have everything, the key is released for the one with the higher
+// failover_priority, also if it answers later.
 func TestHeirByPriority(t *testing.T) {
 	s, err := hatest.ParseSituation("me a\nlocal down was-primary\nlease held\nmember b replica running\nmember c replica running tag failover_priority=2\n" +
 		"handover shutdown end 0/100 reached b\ntask stop why shutdown phase shut")
@@ -68,8 +69,8 @@ func TestHeirByPriority(t *testing.T) {
 	}
 }
 
-// While padding travels, the candidate's position stands at the end of the segment. It is waited for
-// as long as it receives.
+// While padding travels, the candidate's position stands at the end of the segment. It is waited
+// for as long as it receives.
 func TestPaddingIsProgress(t *testing.T) {
 	s, err := hatest.ParseSituation("me a\nlocal down was-primary\nlease held\nmember b replica running\n" +
 		"handover switchover candidate b end 0/70000A0\ntask stop why switchover phase shut")

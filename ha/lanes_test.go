@@ -12,7 +12,8 @@ import (
 
 const idleLeader = "me a\nlocal primary lsn 0/100\nlease held\nfence armed\nmember b replica running\npeer b standby asked -0.1s"
 
-// A rule that asks for the same action again and again gets it once: then the node waits for its end. What takes no time is done once.
+// A rule that asks for the same action again and again gets it once: then the node waits for its
+// end. What takes no time is done once.
 func TestForgottenGuards(t *testing.T) {
 	b := dcs.Member{Name: "b"}
 	for _, a := range []ha.Action{
@@ -24,7 +25,8 @@ func TestForgottenGuards(t *testing.T) {
 		t.Run(a.Name(), func(t *testing.T) {
 			s := situation(t, idleLeader, nil)
 			again := func(time.Time, *ha.View) ha.Verdict { return ha.Act("again", a) }
-			rules, err := ha.StandardRules().Replace("authority.overdue", again) // before all others: they have to be asked all the same
+			// before all others: they have to be asked all the same
+			rules, err := ha.StandardRules().Replace("authority.overdue", again)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -41,8 +43,9 @@ func TestForgottenGuards(t *testing.T) {
 	}
 }
 
-// What fails at once is not begun again in the same moment, whatever its rule asks for and whatever the answer was. (How old a look at the server, or the
-// answer of a member, may be, only the rules can know.)
+// What fails at once is not begun again in the same moment, whatever its rule asks for and whatever
+// the answer was. (How old a look at the server, or the answer of a member, may be, only the rules
+// can know.)
 func TestWhatFailsAtOnceIsPaused(t *testing.T) {
 	for _, a := range []ha.Action{
 		ha.LoadCluster{}, ha.KeepSession{}, ha.AcquireKey{}, ha.RenewKey{}, ha.ReleaseKey{}, ha.Publish{}, ha.ClaimInitialize{}, ha.WriteInitialize{},

@@ -9,12 +9,12 @@ import (
 	"github.com/tanist-ha/tanist/ha/internal/state"
 )
 
-// MaxSteps bounds the chain of decisions that one event may cause. Reaching it is a bug in a rule; a simulator run fails, a node in
-// production pauses for a moment and continues (safety 14.4).
+// MaxSteps bounds the chain of decisions that one event may cause. Reaching it is a bug in a rule;
+// a simulator run fails, a node in production pauses for a moment and continues (safety 14.4).
 const MaxSteps = 32
 
-// Machine is a node without threads, clock, disk or network: events go in, requests come out. A Node runs one over real ports, the
-// simulator runs many over simulated ones.
+// Machine is a node without threads, clock, disk or network: events go in, requests come out. A
+// Node runs one over real ports, the simulator runs many over simulated ones.
 type Machine struct {
 	view       state.View
 	asked      state.View // a copy, for the rules
@@ -28,8 +28,8 @@ type Machine struct {
 	remembered int      // decisions ever put into history
 }
 
-// NewMachine makes the machine of a node that has just started and knows nothing but its settings. configRaw is the dynamic
-// configuration that they were made of, nil if there was none.
+// NewMachine makes the machine of a node that has just started and knows nothing but its settings.
+// configRaw is the dynamic configuration that they were made of, nil if there was none.
 func NewMachine(self Self, initial Settings, configRaw []byte, book *Rulebook) *Machine {
 	if book == nil {
 		book = StandardRules()
@@ -71,8 +71,9 @@ func (m *Machine) Chain() []RuleID { return m.chain }
 // History lists the last changed decisions, oldest first.
 func (m *Machine) History() []HistoryItem { return m.history }
 
-// Step folds e and decides until there is nothing to begin. The requests are in the order in which they were decided; each must end
-// in exactly one event that carries its id. next is when to step again (with a Tick) if nothing happens.
+// Step folds e and decides until there is nothing to begin. The requests are in the order in which
+// they were decided; each must end in exactly one event that carries its id. next is when to step
+// again (with a Tick) if nothing happens.
 func (m *Machine) Step(now time.Time, e Event) (requests []Request, next time.Time) {
 	m.view.Apply(now, e)
 	m.chain = m.chain[:0]
@@ -103,7 +104,8 @@ func (m *Machine) Step(now time.Time, e Event) (requests []Request, next time.Ti
 	return requests, now.Add(state.Retry)
 }
 
-// begin gives an action its id and deadline. An action on a lane that is taken is refused: its rule will ask again.
+// begin gives an action its id and deadline. An action on a lane that is taken is refused: its rule
+// will ask again.
 func (m *Machine) begin(now time.Time, a Action) (Request, bool) {
 	switch x := a.(type) {
 	case ReleaseKey: // the next leader tells why
@@ -132,9 +134,11 @@ func (m *Machine) begin(now time.Time, a Action) (Request, bool) {
 	return r, true
 }
 
-// askedJustNow reports whether a question is under way whose answer comes in a moment: what is decided meanwhile is not worth a line.
+// askedJustNow reports whether a question is under way whose answer comes in a moment: what is
+// decided meanwhile is not worth a line.
 func askedJustNow(v *state.View) bool {
-	if !v.Free(LaneStore) && v.Store.Problem == "" { // a store that is away is asked again and again: that is worth a line
+	// a store that is away is asked again and again: that is worth a line
+	if !v.Free(LaneStore) && v.Store.Problem == "" {
 		return true
 	}
 	if !v.Free(LaneObserve) || !v.Free(LaneFence) || !v.Free(LaneWatchdog) {

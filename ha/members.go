@@ -9,8 +9,9 @@ import (
 // Candidate is a member that is checked for whether it may lead, regardless of its WAL position.
 type Candidate = state.Candidate
 
-// CandidateIn is a member of c, with its answer if it was asked. The rules, the REST API and tanistctl all begin here, so a reason that
-// depends on the cluster reaches each of them. SystemID and Sync are left to the caller: an operator may fail over to a member outside /sync.
+// CandidateIn is a member of c, with its answer if it was asked. The rules, the REST API and
+// tanistctl all begin here, so a reason that depends on the cluster reaches each of them. SystemID
+// and Sync are left to the caller: an operator may fail over to a member outside /sync.
 func CandidateIn(c *dcs.Cluster, m *dcs.Member, a *PeerAnswer) Candidate {
 	return state.CandidateIn(c, m, a)
 }
@@ -18,7 +19,8 @@ func CandidateIn(c *dcs.Cluster, m *dcs.Member, a *PeerAnswer) Candidate {
 // FailoverPriority is a member's failover_priority: 1 unless set, and 0 with nofailover.
 func FailoverPriority(m *dcs.Member) int { return state.FailoverPriority(m) }
 
-// SharedSlots are sentences about members of which only one can stream, as their replication slots have the same name.
+// SharedSlots are sentences about members of which only one can stream, as their replication slots
+// have the same name.
 func SharedSlots(members []dcs.Member) []string { return rules.SharedSlots(members) }
 
 // EarlyCommits begins each sentence about commits that do not wait for the synchronous standbys.

@@ -45,7 +45,8 @@ func TestMergeKeepsWhatIsSet(t *testing.T) {
 	base.Sync = ha.SyncSettings{Mode: synchronous.Quorum, Strict: true, Count: 2, MaxLag: 5, Per: "dc", CatchUp: 12 * time.Second}
 	base.PausedMembers = []string{"a", "b"}
 	base.StandbyCluster, base.Standby = true, ha.StandbySettings{Host: "h", Port: 5433}
-	for _, s := range []reflect.Value{reflect.ValueOf(base), reflect.ValueOf(base.Postgres)} { // what is added has to be set above, and kept by Merge
+	// what is added has to be set above, and kept by Merge
+	for _, s := range []reflect.Value{reflect.ValueOf(base), reflect.ValueOf(base.Postgres)} {
 		for f, v := range s.Fields() {
 			mayBeZero := []string{
 				"Fixed", "UsePgRewind", "UseSlots", "KeepSyncNames", "OwnSyncNames", "SyncSlots", "Mistyped", "Feedback",

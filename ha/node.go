@@ -110,9 +110,10 @@ func (c *Config) self() Self {
 		CanFound: c.BootstrapConfig != nil, Fence: c.Fence.Describe(), Fenced: c.Fence != Fence(Unfenced{})}
 }
 
-// Run keeps the node's part of the cluster until ctx ends, then stops the server cleanly, hands over, and returns. It returns an error only
-// where going on would be wrong (another cluster's data, a name that is taken), or when the clean shutdown takes longer than
-// ShutdownTimeout; PostgreSQL is then left as it was. A node runs once.
+// Run keeps the node's part of the cluster until ctx ends, then stops the server cleanly, hands
+// over, and returns. It returns an error only where going on would be wrong (another cluster's
+// data, a name that is taken), or when the clean shutdown takes longer than ShutdownTimeout;
+// PostgreSQL is then left as it was. A node runs once.
 func (n *Node) Run(ctx context.Context) error {
 	if n.runs.Swap(true) {
 		return errors.New("run the node: it is already running, or has run; create a new one")
@@ -137,8 +138,8 @@ func (n *Node) Run(ctx context.Context) error {
 // errGaveUp ends a shutdown that takes too long.
 var errGaveUp = errors.New("the server did not stop in time; it was left as it is")
 
-// giveUpGrace is how long a cancelled task is waited for when the shutdown is given up. One that is past its point of no return ends with
-// what it waits for; nobody learns of it.
+// giveUpGrace is how long a cancelled task is waited for when the shutdown is given up. One that is
+// past its point of no return ends with what it waits for; nobody learns of it.
 const giveUpGrace = time.Second
 
 // loop takes events one by one until the machine is done.
@@ -151,7 +152,9 @@ func (n *Node) loop(ctx, root context.Context) error {
 		timer, release := n.cfg.Clock.At(next)
 		var e Event
 		select {
-		case e = <-n.acks: // before the time is looked at: an agent that had no processor for a moment stops no server that is guarded
+		case e = <-n.acks:
+			// before the time is looked at: an agent that had no processor for a moment stops no
+			// server that is guarded
 		default:
 			select {
 			case <-timer:
@@ -333,7 +336,8 @@ func (n *Node) log(requests []Request) {
 	n.logNotices()
 }
 
-// logOverrun tells of rules that ask for one thing after another: a bug in them, and the only trace of it.
+// logOverrun tells of rules that ask for one thing after another: a bug in them, and the only trace
+// of it.
 func (n *Node) logOverrun(e Event, pause time.Duration) {
 	rules := make([]string, 0, MaxSteps)
 	for _, id := range n.machine.Chain() {

@@ -19,7 +19,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// These tests run whole nodes in a bubble of fake time: nothing takes real time, and a wait that nothing ends fails at once.
+// These tests run whole nodes in a bubble of fake time: nothing takes real time, and a wait that
+// nothing ends fails at once.
 
 // bubbleClock is the time of the bubble.
 type bubbleClock struct{}
@@ -435,7 +436,8 @@ func TestLog(t *testing.T) {
 // endless is an action that takes no time, changes nothing, and may be asked for over and over.
 type endless struct{ ha.Reply }
 
-// Rules that never come to rest are named in one line for each event that they do it after, and the node goes on (safety 14.4).
+// Rules that never come to rest are named in one line for each event that they do it after, and the
+// node goes on (safety 14.4).
 func TestOverrunIsLogged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var broken atomic.Bool
@@ -647,7 +649,8 @@ func (slowFence) Disarm(context.Context, *postgres.Postmaster) error { return ni
 func (f slowFence) Lost() <-chan ha.FenceLoss                        { return f.lost }
 func (slowFence) Describe() string                                   { return "slow" }
 
-// staller is a recorder that keeps the node from its work for a while, once: at the first look at the server after its fence was lost.
+// staller is a recorder that keeps the node from its work for a while, once: at the first look at
+// the server after its fence was lost.
 type staller struct{ lost, stalled bool }
 
 func (s *staller) Record(e ha.RecordEntry) {
@@ -662,8 +665,8 @@ func (s *staller) Record(e ha.RecordEntry) {
 	}
 }
 
-// A fence that acknowledges in time guards the server, also if the agent had no processor when the 100 ms of safety 5.7 were over: what the
-// fence has said is heard before anything is decided.
+// A fence that acknowledges in time guards the server, also if the agent had no processor when the
+// 100 ms of safety 5.7 were over: what the fence has said is heard before anything is decided.
 func TestAcknowledgementIsHeardFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fence, stall := slowFence{make(chan ha.FenceLoss)}, &staller{}

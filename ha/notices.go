@@ -9,7 +9,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/output/isotime"
 )
 
-// memberPauseNotices remind of a pause of this member that goes on. No rule depends on its age, so the node keeps it and not the view.
+// memberPauseNotices remind of a pause of this member that goes on. No rule depends on its age, so
+// the node keeps it and not the view.
 func (n *Node) memberPauseNotices() []string {
 	v := &n.machine.view
 	switch {

@@ -8,8 +8,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// A standby whose replay is paused or behind keeps its old stream after it was given a new upstream.
-// Nobody has misdirected it, and another reload would not help.
+// A standby whose replay is paused or behind keeps its old stream after it was given a new
+// upstream. Nobody has misdirected it, and another reload would not help.
 func TestOldStreamOutlivesAFollow(t *testing.T) {
 	s := situation(t, "me a\nlocal standby streaming\nupstream b\nleader b\nmember b primary running\n"+
 		"rejoin lineage tl 1 lsn 0/90\ntask follow", nil)

@@ -18,12 +18,15 @@ func Before(id RuleID) Place { return Place{id: id} }
 // After is the place behind the rule id.
 func After(id RuleID) Place { return Place{id: id, after: true} }
 
-// Insert returns a copy of the book with custom rules, in the section of the rule that at names. [Rules] lists those that there are.
+// Insert returns a copy of the book with custom rules, in the section of the rule that at names.
+// [Rules] lists those that there are.
 //
 //	book, err := ha.StandardRules().Insert(ha.Before("vacant.acquire"), ha.Rule{ID: "own.region", Check: preferSeoul})
 //
-// A check answers with [Pass], [Wait] or [Act], from nothing but its arguments: no clock, no network, and it changes nothing. It is called at each event, and when
-// a time has come that a rule has named. All members of a cluster should have the same rules. Package hatest plays them in simulated time.
+// A check answers with [Pass], [Wait] or [Act], from nothing but its arguments: no clock, no
+// network, and it changes nothing. It is called at each event, and when a time has come that a rule
+// has named. All members of a cluster should have the same rules. Package hatest plays them in
+// simulated time.
 func (b *Rulebook) Insert(at Place, rules ...Rule) (*Rulebook, error) {
 	ids := b.IDs()
 	for _, r := range rules {

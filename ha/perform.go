@@ -68,8 +68,8 @@ func (l *StoreLane) write(ctx context.Context, a Action) error {
 	panic("not a store action: " + a.Name())
 }
 
-// load reads the cluster, and parses its dynamic configuration if that has changed. What cannot be parsed leaves the settings
-// as they are, and the event says so.
+// load reads the cluster, and parses its dynamic configuration if that has changed. What cannot be
+// parsed leaves the settings as they are, and the event says so.
 func (l *StoreLane) load(ctx context.Context, r Request) Event {
 	c, err := l.Store.Load(ctx)
 	e := Loaded{ID: r.ID, Sent: r.Sent, Cluster: c, Fault: faultOf(err)}
@@ -86,7 +86,8 @@ func (l *StoreLane) load(ctx context.Context, r Request) Event {
 	return e
 }
 
-// perform carries out a request on the node's ports and returns the event that ends it; nil for those that end at once.
+// perform carries out a request on the node's ports and returns the event that ends it; nil for
+// those that end at once.
 func (n *Node) perform(ctx context.Context, r Request) Event {
 	switch a := r.Action.(type) {
 	case Observe:

@@ -8,8 +8,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Store is the consistent store. dcs.Client implements it over any dcs.Backend. Errors wrap dcs.ErrConflict, ErrUnknown,
-// ErrUnavailable or ErrSessionLost; each method honours its context's deadline.
+// Store is the consistent store. dcs.Client implements it over any dcs.Backend. Errors wrap
+// dcs.ErrConflict, ErrUnknown, ErrUnavailable or ErrSessionLost; each method honours its context's
+// deadline.
 type Store interface {
 	// Load reads the whole cluster, linearizably.
 	Load(ctx context.Context) (dcs.Cluster, error)
@@ -35,7 +36,8 @@ type Store interface {
 	ClearFailover(ctx context.Context, prev dcs.Version) error
 	// PutHistory writes /history, only while leader is still our incarnation of the leader key.
 	PutHistory(ctx context.Context, leader dcs.Meta, h dcs.History) error
-	// Hints reports changes. The channel is never closed: a lost watch is re-made by the client and shows as Hint{}.
+	// Hints reports changes. The channel is never closed: a lost watch is re-made by the client and
+	// shows as Hint{}.
 	Hints() <-chan dcs.Hint
 	// Close closes the session, so that the member key disappears.
 	Close(ctx context.Context) error
@@ -43,121 +45,141 @@ type Store interface {
 
 // EventStore is implemented by a Store that keeps changes of leader.
 type EventStore interface {
-	// AddEvent appends e to known, those that were read last, only while leader is still our incarnation of the leader key.
+	// AddEvent appends e to known, those that were read last, only while leader is still our
+	// incarnation of the leader key.
 	AddEvent(ctx context.Context, leader dcs.Meta, known []dcs.Event, e dcs.Event) error
 }
 
 // SyncStore is implemented by a Store that can write /sync. Synchronous replication needs one.
 type SyncStore interface {
-	// PutSync writes /sync over version prev, only while leader is still our incarnation of the leader key; nil deletes it.
+	// PutSync writes /sync over version prev, only while leader is still our incarnation of the
+	// leader key; nil deletes it.
 	PutSync(ctx context.Context, leader dcs.Meta, prev dcs.Version, s *dcs.Sync) error
 }
 
 // Postgres is the local server. postgres/instance implements it.
 type Postgres interface {
-	// Observe observes the server once, within the context's deadline. It never fails: what could not be seen is absent.
+	// Observe observes the server once, within the context's deadline. It never fails: what could
+	// not be seen is absent.
 	Observe(ctx context.Context) postgres.Observation
 	// Run carries out one task; phase is called as it goes. At most one task runs at a time.
 	Run(ctx context.Context, t postgres.Task, phase func(postgres.Phase)) (postgres.Outcome, error)
-	// Configure makes s the settings; files are written and the server is reloaded where that is needed and possible.
+	// Configure makes s the settings; files are written and the server is reloaded where that is
+	// needed and possible.
 	Configure(ctx context.Context, s postgres.Settings) error
-	// EnsureSlots creates and drops physical slots so that exactly want exist among those that nobody uses. It is not called if the server is a
-	// SlotKeeper.
+	// EnsureSlots creates and drops physical slots so that exactly want exist among those that
+	// nobody uses. It is not called if the server is a SlotKeeper.
 	EnsureSlots(ctx context.Context, want []string) error
 	// Exits reports the exit of each postmaster, whoever started it, as it happens.
 	Exits() <-chan postgres.Exit
-	// Disturbed reports that something happened to the server while its postmaster kept running: most likely it restarts because a backend
-	// was killed. The caller should observe it at once. An implementation that cannot detect this returns nil.
+	// Disturbed reports that something happened to the server while its postmaster kept running:
+	// most likely it restarts because a backend was killed. The caller should observe it at once.
+	// An implementation that cannot detect this returns nil.
 	Disturbed() <-chan postgres.Postmaster
 	// Kill ends the server now (SIGKILL), without SQL, locks or waiting for a running task.
 	Kill(cause string) error
 }
 
-// SlotKeeper is an optional interface of a Postgres that drops only the slots that it is told to drop. Without it, a slot that somebody
-// else has made between two observations is lost.
+// SlotKeeper is an optional interface of a Postgres that drops only the slots that it is told to
+// drop. Without it, a slot that somebody else has made between two observations is lost.
 type SlotKeeper interface {
 	// KeepSlots does what o says. It is idempotent.
 	KeepSlots(ctx context.Context, o postgres.SlotOrder) error
 }
 
-// Reconfigurer is implemented by a Postgres that can tell whether its server was reloaded: the node passes that on to Hooks as on_reload.
+// Reconfigurer is implemented by a Postgres that can tell whether its server was reloaded: the node
+// passes that on to Hooks as on_reload.
 type Reconfigurer interface {
-	// Reconfigure is Postgres.Configure, and reports whether the running server has read its files again.
+	// Reconfigure is Postgres.Configure, and reports whether the running server has read its files
+	// again.
 	Reconfigure(ctx context.Context, s postgres.Settings) (reloaded bool, err error)
 }
 
-// Identified is implemented by a Store or Postgres that was made for one node. NewNode refuses that of another node, and warns where the
-// clusters differ.
+// Identified is implemented by a Store or Postgres that was made for one node. NewNode refuses that
+// of another node, and warns where the clusters differ.
 type Identified interface {
 	Identity() (scope, name string)
 }
 
-// Guardable is implemented by a Postgres that lets the fence hold a server from its first moment on. NewNode calls it with its Fence.
+// Guardable is implemented by a Postgres that lets the fence hold a server from its first moment
+// on. NewNode calls it with its Fence.
 type Guardable interface {
-	// GuardedBy is called before anything else is asked. A fence that cannot hold servers is ignored.
+	// GuardedBy is called before anything else is asked. A fence that cannot hold servers is
+	// ignored.
 	GuardedBy(fence any)
 }
 
 // Peers asks the other members over REST.
 type Peers interface {
-	// Poll asks GET /patroni of each in parallel, once, until ctx ends at the latest. The answers are in the order asked.
+	// Poll asks GET /patroni of each in parallel, once, until ctx ends at the latest. The answers
+	// are in the order asked.
 	Poll(ctx context.Context, members []dcs.Member) []PeerAnswer
 	// Await asks m to answer when its position has reached lsn (long poll), until ctx ends.
 	Await(ctx context.Context, m dcs.Member, lsn postgres.LSN) (PeerAnswer, error)
-	// Failsafe asks POST /failsafe of each in parallel, until ctx ends. members are names and their api_url. A member that does not answer,
-	// or answers anything but "Accepted", has not accepted.
+	// Failsafe asks POST /failsafe of each in parallel, until ctx ends. members are names and their
+	// api_url. A member that does not answer, or answers anything but "Accepted", has not accepted.
 	Failsafe(ctx context.Context, members map[string]string, ask FailsafeAsk) []FailsafeAnswer
 }
 
-// Fence ends the server at a set time, whatever happens to the agent (safety section 5). ha/guard implements it by a process of its own.
+// Fence ends the server at a set time, whatever happens to the agent (safety section 5). ha/guard
+// implements it by a process of its own.
 type Fence interface {
-	// Arm tells the fence: this postmaster may be writable until o.Kill. It returns when the fence has acknowledged. The deadlines of an
-	// armed fence only ever grow; an order for a postmaster that another agent's fence guards takes that fence over. Once the fence has
-	// fired, every order for the same postmaster is refused.
+	// Arm tells the fence: this postmaster may be writable until o.Kill. It returns when the fence
+	// has acknowledged. The deadlines of an armed fence only ever grow; an order for a postmaster
+	// that another agent's fence guards takes that fence over. Once the fence has fired, every
+	// order for the same postmaster is refused.
 	Arm(ctx context.Context, o FenceOrder) error
-	// Disarm tells it that the server is down (running is nil), or was seen in recovery with no promotion asked of it (safety 5.5). It is
-	// refused while a server other than running is alive.
+	// Disarm tells it that the server is down (running is nil), or was seen in recovery with no
+	// promotion asked of it (safety 5.5). It is refused while a server other than running is alive.
 	Disarm(ctx context.Context, running *postgres.Postmaster) error
 	// Lost reports that the fence is gone: it has died, does not answer, or has fired.
 	Lost() <-chan FenceLoss
-	// Describe says what the fence is, for status: "unfenced", "guard 4711", "guard 4711, not locked in memory".
+	// Describe says what the fence is, for status: "unfenced", "guard 4711", "guard 4711, not
+	// locked in memory".
 	Describe() string
 }
 
-// Watchdog is a device that resets the whole machine unless it is kept alive: the last line of defence, for an agent that is frozen
-// together with its fence (safety section 6). ha/watchdog implements it. Its methods are called one at a time.
+// Watchdog is a device that resets the whole machine unless it is kept alive: the last line of
+// defence, for an agent that is frozen together with its fence (safety section 6). ha/watchdog
+// implements it. Its methods are called one at a time.
 type Watchdog interface {
-	// Check reports whether the device could be armed, as far as that can be seen without opening it: opening may start it.
+	// Check reports whether the device could be armed, as far as that can be seen without opening
+	// it: opening may start it.
 	Check(ctx context.Context) error
-	// Arm restarts the device's timer. It opens and starts a device that does not run, and sets the timeout if it differs. It does nothing,
-	// and fails, after o.Before. A device that does not take o.Timeout, and counts less than o.Least or more than o.Most instead, is
-	// stopped again, and that is an error. The answer says what the device does, even with an error.
+	// Arm restarts the device's timer. It opens and starts a device that does not run, and sets the
+	// timeout if it differs. It does nothing, and fails, after o.Before. A device that does not
+	// take o.Timeout, and counts less than o.Least or more than o.Most instead, is stopped again,
+	// and that is an error. The answer says what the device does, even with an error.
 	Arm(ctx context.Context, o WatchdogOrder) (WatchdogState, error)
-	// Disarm stops the device. One that cannot be stopped continues: that is an error, and the answer says so.
+	// Disarm stops the device. One that cannot be stopped continues: that is an error, and the
+	// answer says so.
 	Disarm(ctx context.Context) (WatchdogState, error)
 	// Describe names the device, for status.
 	Describe() string
 }
 
-// Hooks is notified of the server's state changes, whether or not a command is configured for it. Notify must return at once. An
-// implementation that runs commands may end a running one when a newer notification comes, except for on_reload, which changes nothing that
-// the others tell.
+// Hooks is notified of the server's state changes, whether or not a command is configured for it.
+// Notify must return at once. An implementation that runs commands may end a running one when a
+// newer notification comes, except for on_reload, which changes nothing that the others tell.
 //
-// If it also has the method WaitStarted(context.Context), the leader key is released only when that has returned, or after a second. So the
-// command that gives up a service address starts before that of the next leader.
+// If it also has the method WaitStarted(context.Context), the leader key is released only when that
+// has returned, or after a second. So the command that gives up a service address starts before
+// that of the next leader.
 type Hooks interface {
 	Notify(n Notification)
 }
 
-// Notification is one callback: on_start, on_stop, on_reload or on_role_change, with Patroni's role argument.
+// Notification is one callback: on_start, on_stop, on_reload or on_role_change, with Patroni's role
+// argument.
 type Notification struct {
 	Action  string
 	Role    dcs.Role
 	Command string // that Settings has for the action; "" for none
 }
 
-// Clock is the node's time: wall clock at start plus elapsed time that counts suspend (CLOCK_BOOTTIME), so it never steps.
-// It may give the same reading twice: the node then dates the later event a nanosecond later.
+// Clock is the node's time: wall clock at start plus elapsed time that counts suspend
+// (CLOCK_BOOTTIME), so it never steps. It may give the same reading twice: the node then dates the
+// later event a nanosecond later.
 type Clock interface {
 	Now() time.Time
 	// At sends once when Now has reached t. stop releases the timer.

@@ -2,7 +2,8 @@ package ha
 
 import "github.com/tanist-ha/tanist/ha/internal/state"
 
-// FailsafeAsk is what a leader says of itself when it asks others to accept it: the body of POST /failsafe.
+// FailsafeAsk is what a leader says of itself when it asks others to accept it: the body of POST
+// /failsafe.
 type FailsafeAsk = state.FailsafeAsk
 
 // FailsafeAnswer is what one member said to that, or that it did not.

@@ -10,8 +10,9 @@ import (
 	"github.com/tanist-ha/tanist/ha/hatest"
 )
 
-// TestNothingIsLate holds the situations of testdata/rules to their next look: until then the same view never asks for anything. A rule whose
-// time comes earlier would be asked at the next heartbeat only.
+// TestNothingIsLate holds the situations of testdata/rules to their next look: until then the same
+// view never asks for anything. A rule whose time comes earlier would be asked at the next
+// heartbeat only.
 func TestNothingIsLate(t *testing.T) {
 	rules := ha.StandardRules()
 	eachSituation(t, func(t *testing.T, d *datadriven.TestData, s *hatest.Situation) string {

@@ -2,16 +2,18 @@ package ha
 
 import "time"
 
-// RecordEntry is one line of the flight record: an event as it was folded, and what followed from it. It is a value that nobody
-// changes afterwards. Package flight keeps entries and writes them to files; Replay recomputes them.
+// RecordEntry is one line of the flight record: an event as it was folded, and what followed from
+// it. It is a value that nobody changes afterwards. Package flight keeps entries and writes them to
+// files; Replay recomputes them.
 type RecordEntry struct {
 	At    time.Time
 	Event Event
 	Rule  RuleID // of the decision that the node rests on after the event
 	Text  string
 	Began []Request // what the event made the node ask for, in order
-	// Start, where it is set, is what the machine was before the event: a replay can begin here. The first entry of a run has one, and
-	// then one in every checkpointEvery, so that a record may lose its oldest part.
+	// Start, where it is set, is what the machine was before the event: a replay can begin here.
+	// The first entry of a run has one, and then one in every checkpointEvery, so that a record may
+	// lose its oldest part.
 	Start *Checkpoint
 }
 
@@ -27,7 +29,8 @@ const checkpointEvery = 256
 // Checkpoint is the machine as it is now.
 func (m *Machine) Checkpoint() *Checkpoint { return &Checkpoint{View: View(m.view), NextID: m.nextID} }
 
-// Entry describes the last Step, which was given at and e and has returned began. start is the Checkpoint from before that step, or nil.
+// Entry describes the last Step, which was given at and e and has returned began. start is the
+// Checkpoint from before that step, or nil.
 func (m *Machine) Entry(at time.Time, e Event, began []Request, start *Checkpoint) RecordEntry {
 	return RecordEntry{At: at, Event: e, Rule: m.last.Reason.Rule, Text: m.last.Reason.Text, Began: began, Start: start}
 }

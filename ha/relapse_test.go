@@ -10,7 +10,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// TestRelapses: a standby that lets clients in and ends over the next record is started with growing pauses, and says what it ended over.
+// TestRelapses: a standby that lets clients in and ends over the next record is started with
+// growing pauses, and says what it ended over.
 func TestRelapses(t *testing.T) {
 	s, err := hatest.ParseSituation("me a\nlocal down\nleader b\nmember b primary running")
 	if err != nil {
@@ -37,8 +38,9 @@ func TestRelapses(t *testing.T) {
 	}
 }
 
-// TestPromotionsThatEndTheServer: a leader whose server starts as a standby and ends in each promotion, as there is no room for a new segment of the log,
-// pauses between them, and gives the key up after the third.
+// TestPromotionsThatEndTheServer: a leader whose server starts as a standby and ends in each
+// promotion, as there is no room for a new segment of the log, pauses between them, and gives the
+// key up after the third.
 func TestPromotionsThatEndTheServer(t *testing.T) {
 	s, err := hatest.ParseSituation("me a\nlocal standby lsn 0/90\nlease held")
 	if err != nil {
@@ -54,7 +56,8 @@ func TestPromotionsThatEndTheServer(t *testing.T) {
 		v = ha.Fold(now, v, ha.Begun{ID: 8, Sent: now, Action: ha.RunTask{Task: postgres.Task{Kind: postgres.TaskPromote}}})
 		v = ha.Fold(now, v, ha.Exited{Exit: postgres.Exit{Postmaster: *up.Postmaster, Problem: why}})
 		v = ha.Fold(now, v, ha.TaskDone{ID: 8, Fault: &ha.Fault{Text: "the server ended while it was being promoted"}})
-		v.Local.Sent, v.Local.Stale, v.Local.Unswept, v.Store.Sent = now, false, false, now // as after a look, a sweep, and a read
+		// as after a look, a sweep, and a read
+		v.Local.Sent, v.Local.Stale, v.Local.Unswept, v.Store.Sent = now, false, false, now
 		d := ha.Decide(now, &v)
 		for strings.HasPrefix(string(d.Reason.Rule), "pulse.") {
 			v = ha.Fold(now, v, ha.Begun{ID: 9, Sent: now, Action: d.Do[0]})

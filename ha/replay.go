@@ -14,8 +14,8 @@ type Difference struct {
 	Event   string // what was folded: "Loaded"
 	What    string // what differs: "rule", "sentence" or "requests"
 	Was, Is string // as recorded, as recomputed
-	// Passed are the rules that were skipped by the recomputed decision, and why: the one that has decided in the record is among them, or
-	// comes after them.
+	// Passed are the rules that were skipped by the recomputed decision, and why: the one that has
+	// decided in the record is among them, or comes after them.
 	Passed []Skipped
 }
 
@@ -23,12 +23,13 @@ func (d Difference) String() string {
 	return fmt.Sprintf("entry %d, %s, %s: %s was %q and is %q", d.Entry, d.At.Format(time.RFC3339Nano), d.Event, d.What, d.Was, d.Is)
 }
 
-// Replay feeds the events of a flight record to a fresh machine with the rules of this release and returns where its decisions differ from
-// the recorded ones. None means: given what the node was told, this release decides the same.
+// Replay feeds the events of a flight record to a fresh machine with the rules of this release and
+// returns where its decisions differ from the recorded ones. None means: given what the node was
+// told, this release decides the same.
 //
-// A replay begins at an entry with a Start, and begins again at each following one. What comes before the first is skipped, and so is the
-// rest of a stretch that has come to a difference: a machine that has asked for something else would get results of requests that it never
-// made.
+// A replay begins at an entry with a Start, and begins again at each following one. What comes
+// before the first is skipped, and so is the rest of a stretch that has come to a difference: a
+// machine that has asked for something else would get results of requests that it never made.
 func Replay(entries []RecordEntry) []Difference { return ReplayWith(StandardRules(), entries) }
 
 // ReplayWith is Replay with another rulebook: what would that have decided?
@@ -78,7 +79,8 @@ func requestNames(requests []Request) string {
 	return strings.Join(names, ", ")
 }
 
-// requestText is a request in full. As JSON, numbers of tags compare equal whether they came from a file, the store or a record.
+// requestText is a request in full. As JSON, numbers of tags compare equal whether they came from a
+// file, the store or a record.
 func requestText(r Request) string {
 	raw, err := json.Marshal(r)
 	if err != nil {

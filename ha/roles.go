@@ -15,7 +15,8 @@ type RoleChange struct {
 	Status   *Status  // when it had changed; Node.Status has the newest
 }
 
-// roleLink is a change, and the way to the next one. Whoever holds one misses nothing that comes after it, however slow he is, and the node waits for nobody.
+// roleLink is a change, and the way to the next one. Whoever holds one misses nothing that comes
+// after it, however slow he is, and the node waits for nobody.
 type roleLink struct {
 	RoleChange
 	next *roleLink     // set when more is closed
@@ -42,8 +43,9 @@ func (c *roleChain) add(s *Status) {
 	close(last.more)
 }
 
-// Changes yields each change of the role of the node's server, none left out, in order, until ctx ends or the node has ended. The first one is what brought the
-// present role. It begins with the call, not with the loop over it. A slow caller gets each change later, and delays nobody.
+// Changes yields each change of the role of the node's server, none left out, in order, until ctx
+// ends or the node has ended. The first one is what brought the present role. It begins with the
+// call, not with the loop over it. A slow caller gets each change later, and delays nobody.
 //
 //	for c := range node.Changes(ctx) {
 //		log.Printf("%s became %s", c.Old, c.New)
@@ -75,7 +77,8 @@ func (n *Node) Changes(ctx context.Context) iter.Seq[RoleChange] {
 // lastRole is how long Run waits for the last call of Config.OnRole.
 const lastRole = 10 * time.Second
 
-// tellRoles begins to call Config.OnRole. The function that it returns waits, after the node's end, until all was told.
+// tellRoles begins to call Config.OnRole. The function that it returns waits, after the node's end,
+// until all was told.
 func (n *Node) tellRoles() (wait func()) {
 	tell := n.cfg.OnRole
 	if tell == nil {

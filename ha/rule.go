@@ -13,8 +13,9 @@ type Rule struct {
 	Check func(now time.Time, v *View) Verdict
 }
 
-// Wait lets a custom rule keep the node from what the rules below would do, and says why. The rule is asked again after each event, and at
-// until; from then on it counts as passed. Zero: the wait has no end of its own.
+// Wait lets a custom rule keep the node from what the rules below would do, and says why. The rule
+// is asked again after each event, and at until; from then on it counts as passed. Zero: the wait
+// has no end of its own.
 func Wait(why string, until time.Time) Verdict { return rules.Wait(why, until) }
 
 // RuleID is the stable name of a rule, for example "vacant.behind".

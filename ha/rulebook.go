@@ -9,8 +9,8 @@ import (
 	"github.com/tanist-ha/tanist/ha/internal/state"
 )
 
-// Rulebook is the ordered list of rules: sections in order, rules in order, first match wins. It is a value, so that a test can
-// replace a rule by a broken one.
+// Rulebook is the ordered list of rules: sections in order, rules in order, first match wins. It is
+// a value, so that a test can replace a rule by a broken one.
 type Rulebook struct{ Sections []Section }
 
 // Section is a run of rules for one situation.
@@ -79,14 +79,15 @@ type Decision struct {
 // Decide names the next step by the standard rules. It changes nothing.
 func Decide(now time.Time, v *View) Decision { return StandardRules().Decide(now, v) }
 
-// Decide names the next step, and when to decide again: as soon as a rule that was asked could answer otherwise, only because time has
-// passed.
+// Decide names the next step, and when to decide again: as soon as a rule that was asked could
+// answer otherwise, only because time has passed.
 func (b *Rulebook) Decide(now time.Time, v *View) Decision {
 	asked := *v.state()
 	return b.decide(now, &asked, nil)
 }
 
-// decide is Decide over a view of its own, in which it notes when to look again. It overwrites trace, if one is given.
+// decide is Decide over a view of its own, in which it notes when to look again. It overwrites
+// trace, if one is given.
 func (b *Rulebook) decide(now time.Time, v *state.View, trace []Skipped) Decision {
 	v.Now, v.Due = now, now.Add(v.Settings.LoopWait)
 	trace = slices.Grow(trace[:0], 72)
@@ -134,7 +135,8 @@ func (b *Rulebook) IDs() []RuleID {
 	return ids
 }
 
-// Replace returns a copy of the book in which rule id has another check. It is how tests break a rule on purpose.
+// Replace returns a copy of the book in which rule id has another check. It is how tests break a
+// rule on purpose.
 func (b *Rulebook) Replace(id RuleID, check func(now time.Time, v *View) Verdict) (*Rulebook, error) {
 	n := &Rulebook{Sections: make([]Section, len(b.Sections))}
 	found := false

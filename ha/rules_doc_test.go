@@ -40,7 +40,8 @@ func TestRulesDocument(t *testing.T) {
 	}
 }
 
-// TestRulesList checks that the exported list is the rulebook, and that an id begins with its section's name.
+// TestRulesList checks that the exported list is the rulebook, and that an id begins with its
+// section's name.
 func TestRulesList(t *testing.T) {
 	var ids []ha.RuleID
 	for _, r := range ha.Rules() {
@@ -58,8 +59,9 @@ func TestRulesList(t *testing.T) {
 	}
 }
 
-// TestRulesStandWhereTheyAreListed holds each rule to the file that lists it, internal/rules/SECTION.go where a section has one list, and what notes an event or the
-// beginning of an action to a file fold*.go.
+// TestRulesStandWhereTheyAreListed holds each rule to the file that lists it,
+// internal/rules/SECTION.go where a section has one list, and what notes an event or the beginning
+// of an action to a file fold*.go.
 func TestRulesStandWhereTheyAreListed(t *testing.T) {
 	s := readSource(t)
 	for id, check := range s.check {
@@ -183,7 +185,8 @@ func (s *source) begins(name string) []string {
 				if sel, ok := n.Type.(*ast.SelectorExpr); ok && s.actions[sel.Sel.Name] {
 					found[actionName(sel.Sel.Name, n)] = true
 				}
-				if sel, ok := n.Type.(*ast.SelectorExpr); ok && sel.Sel.Name == "Task" { // kept in a variable, or made by a helper
+				// kept in a variable, or made by a helper
+				if sel, ok := n.Type.(*ast.SelectorExpr); ok && sel.Sel.Name == "Task" {
 					found[actionName("RunTask", n)] = true
 				}
 			case *ast.SelectorExpr:

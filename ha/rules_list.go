@@ -6,8 +6,8 @@ type RuleName struct {
 	ID      RuleID
 }
 
-// Rules lists the standard rules in the order in which they are asked. Ids are stable: they appear in logs, metrics, answers of REST and
-// bug reports. docs/rules.md says what each does.
+// Rules lists the standard rules in the order in which they are asked. Ids are stable: they appear
+// in logs, metrics, answers of REST and bug reports. docs/rules.md says what each does.
 func Rules() []RuleName {
 	var list []RuleName
 	for _, s := range StandardRules().Sections {

@@ -14,7 +14,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// TestRules decides in the situations of testdata/rules. Each block is a situation (see hatest.Situation) and what a node does in it:
+// TestRules decides in the situations of testdata/rules. Each block is a situation (see
+// hatest.Situation) and what a node does in it:
 //
 //	decide
 //	me a
@@ -30,8 +31,9 @@ func TestRules(t *testing.T) {
 	})
 }
 
-// TestRuleCoverage holds every rule to a situation that names it in the expected answer, and whose answer changes when the rule is
-// removed (safety 14.5): then the test would notice a rule that is gone.
+// TestRuleCoverage holds every rule to a situation that names it in the expected answer, and whose
+// answer changes when the rule is removed (safety 14.5): then the test would notice a rule that is
+// gone.
 func TestRuleCoverage(t *testing.T) {
 	covered := map[ha.RuleID]bool{}
 	eachSituation(t, func(t *testing.T, d *datadriven.TestData, s *hatest.Situation) string {

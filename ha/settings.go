@@ -6,37 +6,46 @@ import (
 	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
-// PausedTag is the tag that a member of [Settings].PausedMembers publishes, with the value true, while its agent does no work on the server.
+// PausedTag is the tag that a member of [Settings].PausedMembers publishes, with the value true,
+// while its agent does no work on the server.
 const PausedTag = rules.PausedTag
 
-// DefaultSettings are the starting point for embedders with their own [Parse]. They are Patroni's: ttl 30 s, loop_wait 10 s, retry_timeout
-// 10 s, maximum_lag_on_failover 1 MiB, primary_start_timeout 300 s, 5 s for the end of a hand-over, a replication slot for each member,
-// kept for 30 minutes after it has gone, the controlled settings of PostgreSQL at their defaults; but a server that diverged is rewound
-// (use_pg_rewind). pg_hba.conf stays as initdb makes it, which lets no standby of another machine in: see [postgres.Settings].HBA.
+// DefaultSettings are the starting point for embedders with their own [Parse]. They are Patroni's:
+// ttl 30 s, loop_wait 10 s, retry_timeout 10 s, maximum_lag_on_failover 1 MiB,
+// primary_start_timeout 300 s, 5 s for the end of a hand-over, a replication slot for each member,
+// kept for 30 minutes after it has gone, the controlled settings of PostgreSQL at their defaults;
+// but a server that diverged is rewound (use_pg_rewind). pg_hba.conf stays as initdb makes it,
+// which lets no standby of another machine in: see [postgres.Settings].HBA.
 func DefaultSettings() Settings { return settings.DefaultSettings() }
 
-// Always is the [Parse] of a node whose settings are s whatever the dynamic configuration says. Its REST API refuses PATCH and PUT /config, as
-// they would change nothing; with [Merge] in its place they do.
+// Always is the [Parse] of a node whose settings are s whatever the dynamic configuration says. Its
+// REST API refuses PATCH and PUT /config, as they would change nothing; with [Merge] in its place
+// they do.
 func Always(s Settings) Parse { return settings.Always(s) }
 
-// Merge lays the cluster's dynamic configuration, raw, over base: base is in effect where raw says nothing, and what an operator changes
-// there counts. It makes the [Parse] of a program that has its settings from code:
+// Merge lays the cluster's dynamic configuration, raw, over base: base is in effect where raw says
+// nothing, and what an operator changes there counts. It makes the [Parse] of a program that has
+// its settings from code:
 //
 //	Parse: func(raw []byte) (ha.Settings, error) { return ha.Merge(settings, raw) },
 //
-// Times of base are taken in whole seconds. base.Tags and base.Watchdog belong to the node and always stay. Keys that do nothing, values that cannot be used
-// and what this release does not honour are named in Settings.Notices. An error means that nothing of raw may be used: it is not a JSON object, or ttl,
-// loop_wait or retry_timeout is not a whole number.
+// Times of base are taken in whole seconds. base.Tags and base.Watchdog belong to the node and
+// always stay. Keys that do nothing, values that cannot be used and what this release does not
+// honour are named in Settings.Notices. An error means that nothing of raw may be used: it is not a
+// JSON object, or ttl, loop_wait or retry_timeout is not a whole number.
 func Merge(base Settings, raw []byte) (Settings, error) { return settings.Merge(base, raw) }
 
-// PermanentSlot is a slot that the configuration names: it is there whether somebody uses it or not.
+// PermanentSlot is a slot that the configuration names: it is there whether somebody uses it or
+// not.
 type PermanentSlot = settings.PermanentSlot
 
-// SlotMatcher names slots that are left alone: those that match all its fields; "" matches anything.
+// SlotMatcher names slots that are left alone: those that match all its fields; "" matches
+// anything.
 type SlotMatcher = settings.SlotMatcher
 
-// Parse turns the dynamic configuration (raw JSON of /config, nil if absent) and the local file into Settings. A value that cannot be used
-// is replaced by its default and is reported in Settings.Notices; an error keeps everything that was in effect.
+// Parse turns the dynamic configuration (raw JSON of /config, nil if absent) and the local file
+// into Settings. A value that cannot be used is replaced by its default and is reported in
+// Settings.Notices; an error keeps everything that was in effect.
 //
 // TTL, LoopWait, RetryTimeout and HandoverTimeout of 0 stand for those of DefaultSettings.
 type Parse = settings.Parse
@@ -44,8 +53,9 @@ type Parse = settings.Parse
 // StandbySettings name the primary of another cluster, and its archive.
 type StandbySettings = settings.StandbySettings
 
-// Settings is everything that may change while a node runs: the cluster's dynamic configuration, merged with the local
-// file. It is a value; its maps and slices are not changed after it was handed over.
+// Settings is everything that may change while a node runs: the cluster's dynamic configuration,
+// merged with the local file. It is a value; its maps and slices are not changed after it was
+// handed over.
 type Settings = settings.Settings
 
 // WatchdogMode says what a node does about its watchdog.
@@ -70,7 +80,8 @@ type Tags = settings.Tags
 // RecoveryParameters are settings of standbys, which older files keep in recovery_conf.
 var RecoveryParameters = settings.RecoveryParameters
 
-// ReadSettings is for package config, which reads members' files; programs call [Merge]. There is no other reader of these keys. Notices are in the report.
+// ReadSettings is for package config, which reads members' files; programs call [Merge]. There is
+// no other reader of these keys. Notices are in the report.
 func ReadSettings(cluster, member *document.Tree) (Settings, *document.Report) {
 	return settings.ReadSettings(cluster, member)
 }

@@ -42,7 +42,8 @@ func TestOutdated(t *testing.T) {
 			if got := s.View.Local.Outdated; !strings.HasPrefix(got, tc.want) || (got == "") != (tc.want == "") {
 				t.Errorf("%s: %q, want %q", name, got, tc.want)
 			}
-			if got := ha.Member(&s.View).TanistOutdated; got != s.View.Local.Outdated { // /replica and list read it there
+			// /replica and list read it there
+			if got := ha.Member(&s.View).TanistOutdated; got != s.View.Local.Outdated {
 				t.Errorf("%s: the member key says %q", name, got)
 			}
 			s.View.Rejoin.Lineage = nil

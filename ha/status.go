@@ -8,46 +8,50 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Status is an immutable snapshot of a node for those who ask: REST, metrics, an embedder's own pages.
-// Facts that expire are asked with a time.
+// Status is an immutable snapshot of a node for those who ask: REST, metrics, an embedder's own
+// pages. Facts that expire are asked with a time.
 type Status struct {
-	Name, Scope      string
-	StartID          string    // random id of this run of the agent
-	At               time.Time // when it was published
-	State            dcs.State
-	Role             dcs.Role
-	Observed         postgres.Observation
-	ObservedAt       time.Time
-	Cluster          dcs.Cluster // as last read
-	ClusterAt        time.Time   // when that was; zero: never
-	StoreSeen        time.Time   // last successful answer of the store
-	StoreProblem     string      // why the store does not answer, "" if it does
-	Authority        Authority
-	EarlyCommits     []string // whose commits are acknowledged before a synchronous standby has them
-	Accepting        bool     // the server was last known to accept writes of ordinary clients
-	Settings         Settings
-	Fence            string             // "unfenced", or what guards the server and until when
-	Watchdog         string             // the watchdog, and whether it is armed; "": none is requested
-	NoWatchdog       bool               // this node does not lead: see View.StandsAside
-	Reason           Reason             // of the last decision
-	GaveUp           string             // why this node last stopped leading; "": it leads, or never did in this run
-	Ails             []postgres.Ailment // what the server and its disks suffer from
-	Notices          []string           // everything an operator should know: settings not honoured, foreign data directory, …
-	Task             string             // what runs on the server, "" if nothing
-	Progress         string             // how far it is, in words; "": it does not say
-	ScheduledRestart *ScheduledRestart  // nil: none
-	Busy             []string           // actions in progress, in the order of their lanes: what the node waits for beside time
-	NextLoop         time.Time
-	ShuttingDown     bool
-	Named            bool // no other agent runs under our name
-	RuleCounts       map[RuleID]uint64
-	FenceFired       uint64         // how often the fence has ended the server; without a fault that explains it, a bug
-	Demotions        uint64         // how often the server was stopped because it had no right to write, or nobody guarded it
-	Overruns         int            // how often the decisions after one event did not come to an end: a bug in the rules
-	Member           dcs.MemberData // as we publish it
+	Name, Scope  string
+	StartID      string    // random id of this run of the agent
+	At           time.Time // when it was published
+	State        dcs.State
+	Role         dcs.Role
+	Observed     postgres.Observation
+	ObservedAt   time.Time
+	Cluster      dcs.Cluster // as last read
+	ClusterAt    time.Time   // when that was; zero: never
+	StoreSeen    time.Time   // last successful answer of the store
+	StoreProblem string      // why the store does not answer, "" if it does
+	Authority    Authority
+	EarlyCommits []string // whose commits are acknowledged before a synchronous standby has them
+	Accepting    bool     // the server was last known to accept writes of ordinary clients
+	Settings     Settings
+	Fence        string             // "unfenced", or what guards the server and until when
+	Watchdog     string             // the watchdog, and whether it is armed; "": none is requested
+	NoWatchdog   bool               // this node does not lead: see View.StandsAside
+	Reason       Reason             // of the last decision
+	GaveUp       string             // why this node last stopped leading; "": it leads, or never did in this run
+	Ails         []postgres.Ailment // what the server and its disks suffer from
+	// everything an operator should know: settings not honoured, foreign data directory, …
+	Notices          []string
+	Task             string            // what runs on the server, "" if nothing
+	Progress         string            // how far it is, in words; "": it does not say
+	ScheduledRestart *ScheduledRestart // nil: none
+	// actions in progress, in the order of their lanes: what the node waits for beside time
+	Busy         []string
+	NextLoop     time.Time
+	ShuttingDown bool
+	Named        bool // no other agent runs under our name
+	RuleCounts   map[RuleID]uint64
+	FenceFired   uint64 // how often the fence has ended the server; without a fault that explains it, a bug
+	// how often the server was stopped because it had no right to write, or nobody guarded it
+	Demotions uint64
+	// how often the decisions after one event did not come to an end: a bug in the rules
+	Overruns int
+	Member   dcs.MemberData // as we publish it
 
-	// FailsafeUntil is when failsafe mode stops being active here if nothing extends it: a leader's authority by it, or another member's
-	// promise. Zero: it is not.
+	// FailsafeUntil is when failsafe mode stops being active here if nothing extends it: a leader's
+	// authority by it, or another member's promise. Zero: it is not.
 	FailsafeUntil time.Time
 
 	Delayed       bool   // the server is a standby with recovery_min_apply_delay, and has WAL left to replay
@@ -61,7 +65,8 @@ func (s *Status) Leads(now time.Time) bool { return s.Authority.Holds(now) }
 // FailsafeActive reports whether somebody leads by failsafe mode, as far as this node is involved.
 func (s *Status) FailsafeActive(now time.Time) bool { return now.Before(s.FailsafeUntil) }
 
-// Writable reports whether clients may be sent here to write: authority, and a server known to accept writes (safety 12).
+// Writable reports whether clients may be sent here to write: authority, and a server known to
+// accept writes (safety 12).
 func (s *Status) Writable(now time.Time) bool { return s.Leads(now) && s.Accepting }
 
 // Asker is what REST sees of a node.
@@ -76,7 +81,8 @@ type Asker interface {
 	Glance()
 }
 
-// Explanation answers "why": the last decision, each rule that was skipped and why, and every wait with its end.
+// Explanation answers "why": the last decision, each rule that was skipped and why, and every wait
+// with its end.
 type Explanation struct {
 	Name     string        `json:"name"`
 	At       time.Time     `json:"at"`

@@ -7,10 +7,13 @@ import (
 	"time"
 )
 
-// teller writes decisions to the log. A node that tries in vain goes through the same ones over and over: they are told once, and again after a while.
+// teller writes decisions to the log. A node that tries in vain goes through the same ones over and
+// over: they are told once, and again after a while.
 type teller struct {
-	log   *slog.Logger
-	round map[string]time.Time // what was told since something failed, and when; nil: nothing has, or the node is at work again
+	log *slog.Logger
+	// what was told since something failed, and when; nil: nothing has, or the node is at work
+	// again
+	round map[string]time.Time
 }
 
 // tellAgain is how long a line is not repeated while a node tries in vain.

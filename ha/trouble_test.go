@@ -13,7 +13,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// What fails over and over is told once, as a warning, and again after a while; the way out of it, and what fails next, are told at once.
+// What fails over and over is told once, as a warning, and again after a while; the way out of it,
+// and what fails next, are told at once.
 func TestTeller(t *testing.T) {
 	var b bytes.Buffer
 	log := teller{log: slog.New(slog.NewTextHandler(&b, nil))}
@@ -57,7 +58,8 @@ func TestTeller(t *testing.T) {
 	told("anew", "INFO follow.start, INFO task.running, WARN follow.start")
 }
 
-// A leader that is stopped for a switchover refuses the comparison. That is a warning only if it lasts.
+// A leader that is stopped for a switchover refuses the comparison. That is a warning only if it
+// lasts.
 func TestFailedComparisonIsNoTroubleAtFirst(t *testing.T) {
 	const refusal = "the database system is shutting down"
 	var v state.View

@@ -6,8 +6,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Unfenced is the Fence of a node that has none. Such a node keeps to its rules, but a frozen or killed agent leaves its server
-// writable after its authority has ended. Status says "unfenced".
+// Unfenced is the Fence of a node that has none. Such a node keeps to its rules, but a frozen or
+// killed agent leaves its server writable after its authority has ended. Status says "unfenced".
 type Unfenced struct{}
 
 // Arm does nothing.

@@ -37,36 +37,42 @@ func (v *View) StandsAside(now time.Time) bool { return rules.StandsAside(now, v
 // Absent is a member whose key is gone from the store, as another member remembers it.
 type Absent = state.Absent
 
-// Authority is the right to let the local server acknowledge commits (safety section 1). The zero value is none.
+// Authority is the right to let the local server acknowledge commits (safety section 1). The zero
+// value is none.
 type Authority = state.Authority
 
-// Budget divides one term of authority (safety section 4). Rules demote cleanly at Rule; the fence sends SIGINT at Fast, SIGQUIT at Quit,
-// and kills at Kill; nothing may acknowledge after End.
+// Budget divides one term of authority (safety section 4). Rules demote cleanly at Rule; the fence
+// sends SIGINT at Fast, SIGQUIT at Quit, and kills at Kill; nothing may acknowledge after End.
 type Budget = state.Budget
 
 // NewBudget computes the budget of a. At ttl 30 s, Rule is 25.6 s after a.Sent, Kill 29.6 s.
 func NewBudget(a Authority, loopWait time.Duration) Budget { return state.NewBudget(a, loopWait) }
 
-// Duty is what the server of a node should be now, by the cluster as it was read last. The rules move it there, one step at a time.
+// Duty is what the server of a node should be now, by the cluster as it was read last. The rules
+// move it there, one step at a time.
 type Duty = state.Duty
 
 // Elsewhere is a stream from an upstream that this agent did not configure.
 type Elsewhere = state.Elsewhere
 
-// FailsafeView is failsafe mode as seen by this node: what it has to ask while it leads, and what it has promised to another.
+// FailsafeView is failsafe mode as seen by this node: what it has to ask while it leads, and what
+// it has promised to another.
 type FailsafeView = state.FailsafeView
 
-// Promise is this node's promise to stay out of elections while another leads by failsafe mode. It is timed by this node's clock.
+// Promise is this node's promise to stay out of elections while another leads by failsafe mode. It
+// is timed by this node's clock.
 type Promise = state.Promise
 
-// StoreChange is what is remembered of the store in which we knew the cluster, while another one answers in which there is no leader yet.
+// StoreChange is what is remembered of the store in which we knew the cluster, while another one
+// answers in which there is no leader yet.
 type StoreChange = state.StoreChange
 
 // ScheduledRestart is a restart for later. It is forgotten when the server is restarted before.
 type ScheduledRestart = state.ScheduledRestart
 
-// Order is work on the server that an operator has asked for. The ordinary rules carry it out, task by task; it lasts until the server is again what it
-// should be, and maintenance mode does not stand in its way.
+// Order is work on the server that an operator has asked for. The ordinary rules carry it out, task
+// by task; it lasts until the server is again what it should be, and maintenance mode does not
+// stand in its way.
 type Order = state.Order
 
 // OrderKind is what an operator has asked for.
@@ -122,8 +128,9 @@ const (
 	LeaseHeld  = state.LeaseHeld
 	LeaseDoubt = state.LeaseDoubt
 	LeaseLost  = state.LeaseLost
-	// LeasePromised: the key expired while the store was unreachable, and the promises of all members stand in for it until the authority
-	// by failsafe ends. Nobody else can have taken it; it is to be acquired again.
+	// LeasePromised: the key expired while the store was unreachable, and the promises of all
+	// members stand in for it until the authority by failsafe ends. Nobody else can have taken it;
+	// it is to be acquired again.
 	LeasePromised = state.LeasePromised
 )
 
@@ -157,8 +164,8 @@ type FenceView = state.FenceView
 // WatchdogView is the watchdog as it has answered.
 type WatchdogView = state.WatchdogView
 
-// ClockJump is a jump of the machine's wall clock against the node's own. Nothing is decided by the wall clock, but a machine that was frozen
-// may show it in this way only.
+// ClockJump is a jump of the machine's wall clock against the node's own. Nothing is decided by the
+// wall clock, but a machine that was frozen may show it in this way only.
 type ClockJump = state.ClockJump
 
 // Rejoin is what we know about our WAL against the leader's.

@@ -24,9 +24,10 @@ const (
 	LogGone         AilmentKind = "log-gone"          // a standby needs WAL that its upstream no longer has
 	SlotLost        AilmentKind = "slot-lost"         // the consumer of a replication slot must be reinitialized
 	CommitsBlocked  AilmentKind = "commits-blocked"   // too few synchronous standbys confirm commits
-	ArchiveForked   AilmentKind = "archive-forked"    // a standby leader cannot follow the newest timeline of its archive
-	ArchiveBacklog  AilmentKind = "archive-backlog"   // WAL that a former primary has kept aside is not archived
-	RestoreFails    AilmentKind = "restore-fails"     // restore_command has an error, and no other source has the WAL
+	// a standby leader cannot follow the newest timeline of its archive
+	ArchiveForked  AilmentKind = "archive-forked"
+	ArchiveBacklog AilmentKind = "archive-backlog" // WAL that a former primary has kept aside is not archived
+	RestoreFails   AilmentKind = "restore-fails"   // restore_command has an error, and no other source has the WAL
 )
 
 // Disk reports whether it is about a disk: such a server cannot be promoted, and should not lead.

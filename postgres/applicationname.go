@@ -12,9 +12,9 @@ const MaxApplicationName = 63
 const escapingVersion = 160000
 
 // ApplicationName is the application_name of a standby that has connected under a member's name.
-// The server cuts the name to [MaxApplicationName]. Then it replaces each byte that is not printable
-// ASCII, by ? or, from version 16 on, by \xNN. It looks for the result in synchronous_standby_names.
-// serverVersion is as in server_version_num.
+// The server cuts the name to [MaxApplicationName]. Then it replaces each byte that is not
+// printable ASCII, by ? or, from version 16 on, by \xNN. It looks for the result in
+// synchronous_standby_names. serverVersion is as in server_version_num.
 func ApplicationName(member string, serverVersion int) string {
 	member = member[:min(len(member), MaxApplicationName)]
 	printable := func(c rune) bool { return c >= ' ' && c <= '~' }

@@ -2,8 +2,9 @@ package postgres
 
 import "strings"
 
-// Holds reports whether the named archive file belongs to the WAL of l. The file is a segment (also with ".partial"), a backup label or a
-// timeline history. Files of a branch that l abandoned do not belong: in an archive they would be mistaken for the WAL that follows.
+// Holds reports whether the named archive file belongs to the WAL of l. The file is a segment (also
+// with ".partial"), a backup label or a timeline history. Files of a branch that l abandoned do not
+// belong: in an archive they would be mistaken for the WAL that follows.
 func (l Lineage) Holds(name string, segmentSize int) bool {
 	segment, suffix, _ := strings.Cut(name, ".")
 	timeline, start, err := ParseWALFileName(segment, segmentSize)

@@ -6,40 +6,45 @@ import (
 	"strings"
 )
 
-// Connector opens SQL and replication connections. postgres/pgxdriver implements it; a third-party driver needs only
-// the simple query protocol.
+// Connector opens SQL and replication connections. postgres/pgxdriver implements it; a third-party
+// driver needs only the simple query protocol.
 type Connector interface {
-	// Connect opens one connection within the context's deadline (and connect_timeout, if set, for each host). If the
-	// server rejects the login or is starting up, the error wraps a *ServerError.
+	// Connect opens one connection within the context's deadline (and connect_timeout, if set, for
+	// each host). If the server rejects the login or is starting up, the error wraps a
+	// *ServerError.
 	Connect(ctx context.Context, p ConnectParams) (Conn, error)
 }
 
 // ConnectParams says where to connect and how the session starts.
 type ConnectParams struct {
-	// Conninfo holds libpq's connection settings: host (a folder for a Unix socket), port, user, password, dbname,
-	// sslmode, connect_timeout, … What is left out has the driver's default, which may look at libpq's environment variables.
+	// Conninfo holds libpq's connection settings: host (a folder for a Unix socket), port, user,
+	// password, dbname, sslmode, connect_timeout, … What is left out has the driver's default,
+	// which may look at libpq's environment variables.
 	Conninfo Conninfo
-	// Session holds server settings of the session: application_name, statement_timeout, search_path, …
+	// Session holds server settings of the session: application_name, statement_timeout,
+	// search_path, …
 	Session map[string]string
-	// Replication asks for a physical walsender, which understands the commands IDENTIFY_SYSTEM, TIMELINE_HISTORY n and
-	// SHOW name, but no SQL.
+	// Replication asks for a physical walsender, which understands the commands IDENTIFY_SYSTEM,
+	// TIMELINE_HISTORY n and SHOW name, but no SQL.
 	Replication bool
 }
 
-// Conn is one connection. It is for one goroutine at a time. After a context ended in the middle of a request the
-// connection is closed, as its state is unknown, and later requests fail.
+// Conn is one connection. It is for one goroutine at a time. After a context ended in the middle of
+// a request the connection is closed, as its state is unknown, and later requests fail.
 type Conn interface {
-	// Query sends sql as one simple query and returns the rows of its last statement as text; nil is NULL. Several
-	// statements separated by semicolons run in one transaction unless they say otherwise. An error that the server
-	// reports wraps a *ServerError. The caller owns the values.
+	// Query sends sql as one simple query and returns the rows of its last statement as text; nil
+	// is NULL. Several statements separated by semicolons run in one transaction unless they say
+	// otherwise. An error that the server reports wraps a *ServerError. The caller owns the values.
 	Query(ctx context.Context, sql string) ([][]*string, error)
 	// Exec is Query for statements whose rows are not needed.
 	Exec(ctx context.Context, sql string) error
-	// Close ends the connection, gracefully within the context's deadline, otherwise immediately. It may be called twice.
+	// Close ends the connection, gracefully within the context's deadline, otherwise immediately.
+	// It may be called twice.
 	Close(ctx context.Context) error
 }
 
-// ServerError is an error that a PostgreSQL server reported (PostgreSQL documentation, "Error and Notice Message Fields").
+// ServerError is an error that a PostgreSQL server reported (PostgreSQL documentation, "Error and
+// Notice Message Fields").
 type ServerError struct {
 	Severity string // "ERROR", "FATAL"
 	Code     string // SQLSTATE, five characters; see appendix "PostgreSQL Error Codes"
@@ -80,8 +85,8 @@ func QuoteIdent(name string) string {
 	return `"` + strings.ReplaceAll(name, `"`, `""`) + `"`
 }
 
-// QuoteLiteral quotes a string for use in SQL, whatever standard_conforming_strings says. A text with a zero byte cannot
-// be quoted: connections refuse it.
+// QuoteLiteral quotes a string for use in SQL, whatever standard_conforming_strings says. A text
+// with a zero byte cannot be quoted: connections refuse it.
 func QuoteLiteral(text string) string {
 	quoted := `'` + strings.ReplaceAll(text, `'`, `''`) + `'`
 	if strings.Contains(text, `\`) {

@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// Conninfo is a libpq connection string as keywords and values (PostgreSQL documentation, "Connection Strings"). Its
-// String hides secrets; Format does not.
+// Conninfo is a libpq connection string as keywords and values (PostgreSQL documentation,
+// "Connection Strings"). Its String hides secrets; Format does not.
 type Conninfo map[string]string
 
 // secrets are the keywords whose values must not reach logs.
@@ -31,8 +31,9 @@ func (c Conninfo) String() string {
 // GoString hides secrets from %#v, too.
 func (c Conninfo) GoString() string { return "postgres.Conninfo{" + c.String() + "}" }
 
-// Format is the connection string for libpq, secrets included. Keywords are in a fixed order: host, port, user, dbname,
-// then the others by name. Keywords with empty values are left out, which libpq treats as equivalent.
+// Format is the connection string for libpq, secrets included. Keywords are in a fixed order: host,
+// port, user, dbname, then the others by name. Keywords with empty values are left out, which libpq
+// treats as equivalent.
 func (c Conninfo) Format() string {
 	var parts []string
 	for _, k := range c.keywords() {
@@ -57,8 +58,9 @@ func quoteConninfo(v string) string {
 	return `'` + strings.NewReplacer(`\`, `\\`, `'`, `\'`).Replace(v) + `'`
 }
 
-// ParseConninfo reads a connection string in either of libpq's forms: keywords and values, or a postgres:// URL. Nothing
-// is added from the environment. Errors do not repeat the string, as it may hold a password.
+// ParseConninfo reads a connection string in either of libpq's forms: keywords and values, or a
+// postgres:// URL. Nothing is added from the environment. Errors do not repeat the string, as it
+// may hold a password.
 func ParseConninfo(s string) (Conninfo, error) {
 	if strings.HasPrefix(s, "postgres://") || strings.HasPrefix(s, "postgresql://") {
 		return parseConnURL(s)
@@ -109,8 +111,8 @@ func cutConnValue(s string) (value, rest string, err error) {
 	return b.String(), "", nil
 }
 
-// parseConnURL reads postgres://user:password@host1:port1,host2:port2/dbname?keyword=value. The many hosts are why
-// net/url alone cannot read it.
+// parseConnURL reads postgres://user:password@host1:port1,host2:port2/dbname?keyword=value. The
+// many hosts are why net/url alone cannot read it.
 func parseConnURL(s string) (Conninfo, error) {
 	c := Conninfo{}
 	_, rest, _ := strings.Cut(s, "://")

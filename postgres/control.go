@@ -2,20 +2,26 @@ package postgres
 
 // Control is what tanist uses of pg_control (PostgreSQL documentation, pg_controldata).
 type Control struct {
-	SystemID                                                                             string // decimal
-	State                                                                                ControlState
-	Timeline                                                                             Timeline // of the latest checkpoint
-	Checkpoint                                                                           LSN      // where the latest checkpoint record starts
-	CheckpointEnd                                                                        LSN      `json:",omitempty"` // where that record ends, when it is a shutdown checkpoint; see func CheckpointEnd. Not in pg_control: added by code that can read the WAL
-	MinRecoveryEnd                                                                       LSN      `json:",omitempty"`
-	MinRecoveryTimeline                                                                  Timeline `json:",omitempty"`
-	BackupStart, BackupEnd                                                               LSN      `json:",omitempty"` // of a backup whose recovery has not become consistent yet
-	BackupEndRequired                                                                    bool     `json:",omitempty"`
+	SystemID string // decimal
+	State    ControlState
+	// of the latest checkpoint
+	Timeline Timeline
+	// where the latest checkpoint record starts
+	Checkpoint LSN
+	// where that record ends, when it is a shutdown checkpoint; see func CheckpointEnd. Not in
+	// pg_control: added by code that can read the WAL
+	CheckpointEnd       LSN      `json:",omitempty"`
+	MinRecoveryEnd      LSN      `json:",omitempty"`
+	MinRecoveryTimeline Timeline `json:",omitempty"`
+	// of a backup whose recovery has not become consistent yet
+	BackupStart, BackupEnd                                                               LSN  `json:",omitempty"`
+	BackupEndRequired                                                                    bool `json:",omitempty"`
 	Checksums                                                                            bool
 	WALLogHints                                                                          bool
 	MaxConnections, MaxWorkerProcesses, MaxWALSenders, MaxPreparedXacts, MaxLocksPerXact int
 	CatalogVersion                                                                       uint32
-	WALSegmentSize                                                                       int `json:",omitempty"` // bytes in a WAL segment
+	// bytes in a WAL segment
+	WALSegmentSize int `json:",omitempty"`
 }
 
 // ControlState is the cluster state that pg_control records.
@@ -32,7 +38,8 @@ const (
 	ControlInProduction       ControlState = "in production"
 )
 
-// SharedMemory lists the settings, as pg_control records them, that must not be lower on a standby than on its primary.
+// SharedMemory lists the settings, as pg_control records them, that must not be lower on a standby
+// than on its primary.
 func (c *Control) SharedMemory() map[string]int {
 	if c == nil {
 		return nil

@@ -7,12 +7,14 @@ import (
 	"strings"
 )
 
-// WALPageSize is the size of a WAL page in bytes: PostgreSQL's default, which packages never change.
+// WALPageSize is the size of a WAL page in bytes: PostgreSQL's default, which packages never
+// change.
 const WALPageSize = 8192
 
-// ParseControlData reads what pg_controldata prints under LC_ALL=C, of majors 14 to 18. Give it standard output and
-// standard error together: a control file with a wrong checksum is still printed, with a warning, and is an error
-// here. Unknown fields are ignored. All required fields that are missing or malformed are reported together.
+// ParseControlData reads what pg_controldata prints under LC_ALL=C, of majors 14 to 18. Give it
+// standard output and standard error together: a control file with a wrong checksum is still
+// printed, with a warning, and is an error here. Unknown fields are ignored. All required fields
+// that are missing or malformed are reported together.
 func ParseControlData(output string) (Control, error) {
 	p := controlParser{fields: map[string]string{}}
 	for line := range strings.Lines(output) {

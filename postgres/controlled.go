@@ -10,9 +10,9 @@ import (
 	"strings"
 )
 
-// Controlled is a setting that must be the same on all members, so that each can take any other's place: a standby does
-// not start with a lower value than its primary. It is given on the command line, where no file can override it, and is
-// changed in the dynamic configuration only.
+// Controlled is a setting that must be the same on all members, so that each can take any other's
+// place: a standby does not start with a lower value than its primary. It is given on the command
+// line, where no file can override it, and is changed in the dynamic configuration only.
 type Controlled struct {
 	Name    string
 	Default string // empty where the agent itself supplies the value
@@ -22,7 +22,8 @@ type Controlled struct {
 	InFile bool
 	// Kind is how a value is checked.
 	Kind GUCKind
-	// Min and Max are the smallest and the greatest value of an integer, in Unit; Max 0: there is none.
+	// Min and Max are the smallest and the greatest value of an integer, in Unit; Max 0: there is
+	// none.
 	Min  int64
 	Max  int64
 	Unit string // base unit of an integer; empty: a bare number
@@ -40,14 +41,16 @@ const (
 	GUCEnum   GUCKind = "enum"      // wal_level
 )
 
-// mostBackends is the greatest number that any setting which counts processes may have (PostgreSQL source, MAX_BACKENDS).
+// mostBackends is the greatest number that any setting which counts processes may have (PostgreSQL
+// source, MAX_BACKENDS).
 const mostBackends = 1<<18 - 1
 
-// walSegment is the size of a segment that the older unit of wal_keep_* counts in, in MB. It is 16 whatever the cluster's
-// is, as in Patroni.
+// walSegment is the size of a segment that the older unit of wal_keep_* counts in, in MB. It is 16
+// whatever the cluster's is, as in Patroni.
 const walSegment = 16
 
-// ControlledParameters lists the controlled settings of the supported majors, in the order of the command line.
+// ControlledParameters lists the controlled settings of the supported majors, in the order of the
+// command line.
 func ControlledParameters() []Controlled {
 	return []Controlled{
 		{Name: "listen_addresses", Never: true, Kind: GUCString},
@@ -69,14 +72,16 @@ func ControlledParameters() []Controlled {
 	}
 }
 
-// IsControlled reports whether name, in any case, is a controlled setting. wal_keep_segments counts as one because its successor does.
+// IsControlled reports whether name, in any case, is a controlled setting. wal_keep_segments counts
+// as one because its successor does.
 func IsControlled(name string) bool {
 	name = strings.ToLower(name)
 	return name == "wal_keep_segments" || slices.ContainsFunc(ControlledParameters(), func(c Controlled) bool { return c.Name == name })
 }
 
-// Check normalises a user's value: integers to decimal ("0x20" to "32") with their unit, booleans to on and off. An
-// error says why the value cannot be used; then the default holds, not the minimum.
+// Check normalises a user's value: integers to decimal ("0x20" to "32") with their unit, booleans
+// to on and off. An error says why the value cannot be used; then the default holds, not the
+// minimum.
 func (c Controlled) Check(value string) (string, error) {
 	switch c.Kind {
 	case GUCInt:
@@ -112,9 +117,10 @@ func (c Controlled) Check(value string) (string, error) {
 	return value, nil
 }
 
-// ControlledValues merges the user's settings with the defaults: all controlled settings that the agent does not supply
-// itself, those of InFile included. Settings of params that are not controlled are ignored; names are case-insensitive.
-// The error joins one warning for each unusable setting: the returned values are still valid.
+// ControlledValues merges the user's settings with the defaults: all controlled settings that the
+// agent does not supply itself, those of InFile included. Settings of params that are not
+// controlled are ignored; names are case-insensitive. The error joins one warning for each unusable
+// setting: the returned values are still valid.
 func ControlledValues(params map[string]string) (map[string]string, error) {
 	given := map[string]string{}
 	for _, name := range slices.Sorted(maps.Keys(params)) { // sorted, so that two spellings of a name give one result

@@ -1,7 +1,8 @@
 package postgres
 
-// Leaves returns the position at which the WAL of a server at local diverges from that of up. The WAL after it is lost when the
-// server becomes a standby of up. The result is false if the position cannot be determined.
+// Leaves returns the position at which the WAL of a server at local diverges from that of up. The
+// WAL after it is lost when the server becomes a standby of up. The result is false if the position
+// cannot be determined.
 func Leaves(local Standing, up Lineage) (LSN, bool) {
 	if point, ok := contradiction(local, up.History); ok {
 		return point, true

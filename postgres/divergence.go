@@ -13,10 +13,11 @@ type Divergence string
 const (
 	// DivergenceNone: the local WAL is a part of the upstream's: it may follow as it is.
 	DivergenceNone Divergence = "none"
-	// DivergenceRewind: the local WAL contains records that the upstream's does not: pg_rewind, or a new clone.
+	// DivergenceRewind: the local WAL contains records that the upstream's does not: pg_rewind, or
+	// a new clone.
 	DivergenceRewind Divergence = "rewind"
-	// DivergenceClone: like Rewind, but both branches have the same timeline number, so pg_rewind sees no difference: only
-	// a new clone helps.
+	// DivergenceClone: like Rewind, but both branches have the same timeline number, so pg_rewind
+	// sees no difference: only a new clone helps.
 	DivergenceClone Divergence = "clone"
 	// DivergenceUnrelated: the upstream is another cluster. Nothing local may be touched.
 	DivergenceUnrelated Divergence = "unrelated"
@@ -34,18 +35,19 @@ type Verdict struct {
 type Standing struct {
 	SystemID string
 	Position Position
-	// Wrote means that the server wrote the end of its WAL itself, as a primary that was shut down. Position.LSN is then
-	// the start of its shutdown checkpoint record, and End that record's end (0: unknown).
+	// Wrote means that the server wrote the end of its WAL itself, as a primary that was shut down.
+	// Position.LSN is then the start of its shutdown checkpoint record, and End that record's end
+	// (0: unknown).
 	Wrote bool
 	End   LSN
-	// History is that of Position.Timeline. Nil is "unknown" beyond timeline 1: then a branch that has the number of one of
-	// the upstream's ancestors is assumed to be that ancestor.
+	// History is that of Position.Timeline. Nil is "unknown" beyond timeline 1: then a branch that
+	// has the number of one of the upstream's ancestors is assumed to be that ancestor.
 	History History
 }
 
-// StandingOf returns the Standing of the observed server, or false and a reason if that is known only after it was
-// stopped or has recovered. On a running standby only what it replayed counts: WAL that it received beyond a switch
-// point is skipped when it replays the new timeline instead.
+// StandingOf returns the Standing of the observed server, or false and a reason if that is known
+// only after it was stopped or has recovered. On a running standby only what it replayed counts:
+// WAL that it received beyond a switch point is skipped when it replays the new timeline instead.
 func StandingOf(o Observation) (Standing, string, bool) {
 	if o.Control == nil {
 		return Standing{}, "the control file cannot be read", false
@@ -81,7 +83,8 @@ func StandingOf(o Observation) (Standing, string, bool) {
 func (c Control) stopped() (p Position, wrote, ok bool) {
 	switch c.State {
 	case ControlShutDownInRecovery, ControlArchiveRecovery:
-		// Without a minimum recovery point nothing was replayed yet: it stands where a primary was shut down.
+		// Without a minimum recovery point nothing was replayed yet: it stands where a primary was
+		// shut down.
 		if c.MinRecoveryEnd != 0 && c.MinRecoveryTimeline != 0 {
 			return Position{c.MinRecoveryTimeline, c.MinRecoveryEnd}, false, true
 		}
@@ -92,9 +95,9 @@ func (c Control) stopped() (p Position, wrote, ok bool) {
 	return Position{}, false, false
 }
 
-// Diverged decides whether a server at local may stream from the upstream that reported lineage. It follows
-// PostgreSQL's own rules, and is stricter where the timeline number alone is misleading: two servers that were promoted
-// independently use the same number for different branches.
+// Diverged decides whether a server at local may stream from the upstream that reported lineage. It
+// follows PostgreSQL's own rules, and is stricter where the timeline number alone is misleading:
+// two servers that were promoted independently use the same number for different branches.
 func Diverged(local Standing, up Lineage) Verdict {
 	tl := local.Position.Timeline
 	switch {
@@ -123,7 +126,8 @@ func sameNumber(local Standing, up Lineage) Verdict {
 	if end := max(local.Position.LSN, local.End); local.Wrote && up.LSN != 0 && end > up.LSN {
 		return verdict(DivergenceClone, "it wrote timeline %d up to %s, the upstream has it up to %s only", tl, end, up.LSN)
 	}
-	return Verdict{Divergence: DivergenceNone, Reason: "both are on timeline " + strconv.Itoa(int(tl))} // asked at every event
+	// asked at every event
+	return Verdict{Divergence: DivergenceNone, Reason: "both are on timeline " + strconv.Itoa(int(tl))}
 }
 
 // olderTimeline judges a server on a timeline that should be an ancestor of the upstream's.
@@ -152,8 +156,8 @@ func olderTimeline(local Standing, up Lineage) Verdict {
 	return verdict(DivergenceNone, "%s, exactly where its shutdown checkpoint ends", left)
 }
 
-// contradiction finds the first switch before local's timeline in which the two histories differ, and tells the earlier
-// of its two positions. An unknown local history contradicts nothing.
+// contradiction finds the first switch before local's timeline in which the two histories differ,
+// and tells the earlier of its two positions. An unknown local history contradicts nothing.
 func contradiction(local Standing, up History) (LSN, bool) {
 	before := up // the upstream's history up to local's timeline; timelines ascend
 	if i := slices.IndexFunc(up, func(s Switch) bool { return s.Parent >= local.Position.Timeline }); i >= 0 {

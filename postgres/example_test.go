@@ -6,8 +6,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// A standby on timeline 1 received more of the old primary's log than the standby that was promoted: what lies behind the
-// switch point does not count.
+// A standby on timeline 1 received more of the old primary's log than the standby that was
+// promoted: what lies behind the switch point does not count.
 func ExampleCompare() {
 	history, _ := postgres.ParseHistory("1\t0/5000000\tno recovery target specified\n")
 	lost := postgres.Position{Timeline: 1, LSN: 0x7000000}

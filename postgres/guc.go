@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// ParseBool reads a boolean setting: on, true, yes, 1, or off, false, no, 0, in any case. PostgreSQL's abbreviations
-// ("t", "of") are rejected, as in Patroni.
+// ParseBool reads a boolean setting: on, true, yes, 1, or off, false, no, 0, in any case.
+// PostgreSQL's abbreviations ("t", "of") are rejected, as in Patroni.
 func ParseBool(s string) (value, ok bool) {
 	switch strings.ToLower(s) {
 	case "on", "true", "yes", "1":
@@ -30,10 +30,11 @@ type unit struct {
 	size float64
 }
 
-// ParseInt reads an integer setting as PostgreSQL does: decimal, octal with a leading zero, hexadecimal with 0x, or a
-// fraction or exponent, then an optional unit (B, kB, MB, GB, TB or us, ms, s, min, h, d). The result is in baseUnit, in
-// which a bare number is given already; it may be a multiple, as "8kB" of shared_buffers, or empty, and then units are
-// refused. A fraction of a unit is first rounded to the next smaller unit; halves are rounded to even.
+// ParseInt reads an integer setting as PostgreSQL does: decimal, octal with a leading zero,
+// hexadecimal with 0x, or a fraction or exponent, then an optional unit (B, kB, MB, GB, TB or us,
+// ms, s, min, h, d). The result is in baseUnit, in which a bare number is given already; it may be
+// a multiple, as "8kB" of shared_buffers, or empty, and then units are refused. A fraction of a
+// unit is first rounded to the next smaller unit; halves are rounded to even.
 func ParseInt(s, baseUnit string) (value int64, ok bool) {
 	number, unitName, ok := cutNumber(strings.TrimSpace(s))
 	if !ok {
@@ -115,7 +116,8 @@ func cutNumber(s string) (value float64, rest string, ok bool) {
 	return sign * v, body[end:], err == nil
 }
 
-// fractionEnd finds where a decimal number ends whose digits before the point end at whole; 0 if there is no number.
+// fractionEnd finds where a decimal number ends whose digits before the point end at whole; 0 if
+// there is no number.
 func fractionEnd(s string, whole int) (end int, fraction bool) {
 	end = whole
 	if strings.HasPrefix(s[end:], ".") {
@@ -139,14 +141,14 @@ func fractionEnd(s string, whole int) (end int, fraction bool) {
 
 func span(s, set string) int { return len(s) - len(strings.TrimLeft(s, set)) }
 
-// QuoteGUC quotes a value for postgresql.conf. A line break inside becomes an escape, as the file cannot hold one. A zero
-// byte is not allowed there at all; see FormatGUC.
+// QuoteGUC quotes a value for postgresql.conf. A line break inside becomes an escape, as the file
+// cannot hold one. A zero byte is not allowed there at all; see FormatGUC.
 func QuoteGUC(value string) string {
 	return `'` + strings.NewReplacer(`\`, `\\`, `'`, `''`, "\n", `\n`, "\r", `\r`).Replace(value) + `'`
 }
 
-// FormatGUC is one line of postgresql.conf without its line break: name = 'value'. An invalid name, or a value with a zero
-// byte, is an error: it would change the meaning of the file.
+// FormatGUC is one line of postgresql.conf without its line break: name = 'value'. An invalid name,
+// or a value with a zero byte, is an error: it would change the meaning of the file.
 func FormatGUC(name, value string) (string, error) {
 	if !ValidGUCName(name) {
 		return "", fmt.Errorf("%q is not the name of a setting", name)
@@ -157,7 +159,8 @@ func FormatGUC(name, value string) (string, error) {
 	return name + " = " + QuoteGUC(value), nil
 }
 
-// ValidGUCName reports whether name can be the name of a setting, of an extension too ("pg_stat_statements.max").
+// ValidGUCName reports whether name can be the name of a setting, of an extension too
+// ("pg_stat_statements.max").
 func ValidGUCName(name string) bool {
 	for part := range strings.SplitSeq(name, ".") {
 		for i, r := range part {

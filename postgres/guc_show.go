@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// ShowGUC writes a value of a setting as PostgreSQL's SHOW does, so that two spellings of one value read the same: 64MB for 65536kB, on for
-// TRUE. kind and unit are vartype and unit of pg_settings; a bare number counts in unit. A value that is not valid for kind is returned
-// unchanged.
+// ShowGUC writes a value of a setting as PostgreSQL's SHOW does, so that two spellings of one value
+// read the same: 64MB for 65536kB, on for TRUE. kind and unit are vartype and unit of pg_settings;
+// a bare number counts in unit. A value that is not valid for kind is returned unchanged.
 func ShowGUC(kind, unit, value string) string {
 	switch kind {
 	case "bool":
@@ -31,7 +31,8 @@ func ShowGUC(kind, unit, value string) string {
 	return value
 }
 
-// showInt writes n, a number of the unit in which it is counted, with the largest unit that leaves no fraction. Zero and what is below have special meanings, and no unit.
+// showInt writes n, a number of the unit in which it is counted, with the largest unit that leaves
+// no fraction. Zero and what is below have special meanings, and no unit.
 func showInt(n int64, counted string) string {
 	text := strconv.FormatInt(n, 10)
 	if counted == "" || n <= 0 {

@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// History lists the switches that led to a timeline, oldest first (PostgreSQL documentation, "Timelines").
+// History lists the switches that led to a timeline, oldest first (PostgreSQL documentation,
+// "Timelines").
 type History []Switch
 
 // Switch is one line of a history file: Parent was left at LSN.
@@ -17,9 +18,9 @@ type Switch struct {
 	Reason string
 }
 
-// ParseHistory reads the text of a history file, as it is stored in pg_wal and as TIMELINE_HISTORY sends it: lines of
-// parent timeline, switch point and reason, separated by white space, parents ascending; blank lines and lines that
-// begin with "#" are comments.
+// ParseHistory reads the text of a history file, as it is stored in pg_wal and as TIMELINE_HISTORY
+// sends it: lines of parent timeline, switch point and reason, separated by white space, parents
+// ascending; blank lines and lines that begin with "#" are comments.
 func ParseHistory(text string) (History, error) {
 	var h History
 	number := 0
@@ -66,7 +67,8 @@ func (h History) String() string {
 // HistoryFileName is the name of the history file of a timeline. Timeline 1 has none.
 func HistoryFileName(t Timeline) string { return fmt.Sprintf("%08X.history", uint32(t)) }
 
-// SwitchPoint is where parent was left on the way to the timeline that h belongs to; false if it was not passed.
+// SwitchPoint is where parent was left on the way to the timeline that h belongs to; false if it
+// was not passed.
 func (h History) SwitchPoint(parent Timeline) (LSN, bool) {
 	for _, s := range h {
 		if s.Parent == parent {
@@ -76,9 +78,10 @@ func (h History) SwitchPoint(parent Timeline) (LSN, bool) {
 	return 0, false
 }
 
-// Effective returns how much of p belongs to the WAL of timeline newest, whose history is h: all of it on newest
-// itself; on an ancestor only what lies before its switch point, as what was written there later is lost to newest. It
-// is false if p's timeline is not an ancestor: then p cannot be compared.
+// Effective returns how much of p belongs to the WAL of timeline newest, whose history is h: all of
+// it on newest itself; on an ancestor only what lies before its switch point, as what was written
+// there later is lost to newest. It is false if p's timeline is not an ancestor: then p cannot be
+// compared.
 func Effective(p Position, newest Timeline, h History) (LSN, bool) {
 	if p.Timeline == newest {
 		return p.LSN, true
@@ -90,9 +93,9 @@ func Effective(p Position, newest Timeline, h History) (LSN, bool) {
 	return min(p.LSN, point), ok
 }
 
-// Compare orders two positions by how much they hold of the WAL of timeline newest, whose history is h: negative if a
-// holds less than b. A position of a timeline that is not an ancestor of newest is behind all others, and the boolean
-// result is then false.
+// Compare orders two positions by how much they hold of the WAL of timeline newest, whose history
+// is h: negative if a holds less than b. A position of a timeline that is not an ancestor of newest
+// is behind all others, and the boolean result is then false.
 func Compare(a, b Position, newest Timeline, h History) (order int, comparable bool) {
 	x, okX := Effective(a, newest, h)
 	y, okY := Effective(b, newest, h)

@@ -11,9 +11,10 @@ import (
 // maxSlotName is the longest name of a slot in bytes, NAMEDATALEN-1.
 const maxSlotName = 63
 
-// SlotName is the name of the physical slot of a member: its name in lower case, with "-" and "." as "_", any other
-// character that a slot's name cannot hold as u and its code point in at least four decimal digits, cut to 63. Patroni
-// uses the same names. Different members may map to one slot ("a-b" and "a.b"): the caller has to check.
+// SlotName is the name of the physical slot of a member: its name in lower case, with "-" and "."
+// as "_", any other character that a slot's name cannot hold as u and its code point in at least
+// four decimal digits, cut to 63. Patroni uses the same names. Different members may map to one
+// slot ("a-b" and "a.b"): the caller has to check.
 func SlotName(member string) string {
 	var b strings.Builder
 	for _, r := range strings.ToLower(member) {
@@ -57,8 +58,9 @@ var (
 	syncToken     = regexp.MustCompile(`^(?:[ \t\n\r\f\v]*)(?:("(?:[^"]|"")*")|([A-Za-z_\x{80}-\x{10ffff}][A-Za-z_0-9$\x{80}-\x{10ffff}]*)|([0-9]+)|([*,()]))`)
 )
 
-// String is the value for the server, in a canonical form: names sorted (so that equal sets are equal strings) and quoted
-// where needed; one name of method FIRST stands alone, several as "N (a,b)"; ANY is always spelt out.
+// String is the value for the server, in a canonical form: names sorted (so that equal sets are
+// equal strings) and quoted where needed; one name of method FIRST stands alone, several as "N
+// (a,b)"; ANY is always spelt out.
 func (s SyncNames) String() string {
 	if s.Method == SyncOff || len(s.Names) == 0 {
 		return ""
@@ -85,7 +87,8 @@ func quoteSyncName(n string) string {
 	return QuoteIdent(n)
 }
 
-// ParseSyncNames reads a value of synchronous_standby_names: "a, b", "2 (a, b)", "FIRST 2 (a, b)" or "ANY 2 (a, b)".
+// ParseSyncNames reads a value of synchronous_standby_names: "a, b", "2 (a, b)", "FIRST 2 (a, b)"
+// or "ANY 2 (a, b)".
 func ParseSyncNames(value string) (SyncNames, error) {
 	if value == "" {
 		return SyncNames{}, nil

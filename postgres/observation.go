@@ -2,52 +2,65 @@ package postgres
 
 import "time"
 
-// Observation is one time-limited snapshot of the local server: the data directory, the process, and one SQL
-// round trip. A part that could not be seen is nil (a typed absence), never a zero value that looks like a fact.
+// Observation is one time-limited snapshot of the local server: the data directory, the process,
+// and one SQL round trip. A part that could not be seen is nil (a typed absence), never a zero
+// value that looks like a fact.
 type Observation struct {
-	DataDir        DataDir
-	Unfinished     TaskKind      `json:",omitempty"` // what left the directory unfinished: bootstrap, clone, rewind or wipe
-	Problem        string        `json:",omitempty"` // why DataDir is foreign or unreadable, for people
-	Control        *Control      `json:",omitempty"` // pg_control; nil: no data directory, or unreadable
-	Standby        bool          // standby.signal exists: the next start will not accept writes by itself
-	Postmaster     *Postmaster   `json:",omitempty"` // nil: no postmaster runs on this data directory
-	PromotionAsked bool          `json:",omitempty"` // this postmaster was told to promote, by this run of the agent or by an earlier one
-	SQL            *SQLFacts     `json:",omitempty"` // nil: the server did not answer in time
-	SQLError       string        `json:",omitempty"` // why SQL is nil although a postmaster runs
-	Older          time.Duration `json:",omitempty"` // how much older SQL is than this observation: a slow server may answer the query of an earlier one
-	Accepting      Accepting
-	// Refused means that the server accepts clients, but not the agent: all connections are in use, or pg_hba.conf or the password keep it
-	// out. SQL is nil then, and Control tells the server's role.
+	DataDir DataDir
+	// what left the directory unfinished: bootstrap, clone, rewind or wipe
+	Unfinished TaskKind    `json:",omitempty"`
+	Problem    string      `json:",omitempty"` // why DataDir is foreign or unreadable, for people
+	Control    *Control    `json:",omitempty"` // pg_control; nil: no data directory, or unreadable
+	Standby    bool        // standby.signal exists: the next start will not accept writes by itself
+	Postmaster *Postmaster `json:",omitempty"` // nil: no postmaster runs on this data directory
+	// this postmaster was told to promote, by this run of the agent or by an earlier one
+	PromotionAsked bool      `json:",omitempty"`
+	SQL            *SQLFacts `json:",omitempty"` // nil: the server did not answer in time
+	SQLError       string    `json:",omitempty"` // why SQL is nil although a postmaster runs
+	// how much older SQL is than this observation: a slow server may answer the query of an earlier
+	// one
+	Older     time.Duration `json:",omitempty"`
+	Accepting Accepting
+	// Refused means that the server accepts clients, but not the agent: all connections are in use,
+	// or pg_hba.conf or the password keep it out. SQL is nil then, and Control tells the server's
+	// role.
 	Refused bool `json:",omitempty"`
-	// LockedOut is why the agent's last new session was refused, for each route; "" if it was not refused. An existing session may still
-	// work.
-	LockedOut      string               `json:",omitempty"`
-	Closed         bool                 `json:",omitempty"` // no ordinary client can log in, or could if it ran: the cluster was made and never opened
-	Held           bool                 `json:",omitempty"` // ordinary clients are kept out until the synchronous standbys have caught up
+	// LockedOut is why the agent's last new session was refused, for each route; "" if it was not
+	// refused. An existing session may still work.
+	LockedOut string `json:",omitempty"`
+	// no ordinary client can log in, or could if it ran: the cluster was made and never opened
+	Closed bool `json:",omitempty"`
+	// ordinary clients are kept out until the synchronous standbys have caught up
+	Held           bool                 `json:",omitempty"`
 	PendingRestart map[string][2]string `json:",omitempty"` // setting: running value, wanted value
-	// Lacks are settings of a running standby that are smaller than those of the server whose WAL it replays: its own value, and the least
-	// that it needs. PostgreSQL pauses the replay there, and promotes it only after a restart.
+	// Lacks are settings of a running standby that are smaller than those of the server whose WAL
+	// it replays: its own value, and the least that it needs. PostgreSQL pauses the replay there,
+	// and promotes it only after a restart.
 	Lacks   map[string][2]int `json:",omitempty"`
 	History History           `json:",omitempty"` // of Control's timeline, from its history file; empty on timeline 1
-	// Target has Timeline and History of the newest history file of a standby, if that is newer than Control's timeline: the control file
-	// follows a switch only at the next restartpoint.
+	// Target has Timeline and History of the newest history file of a standby, if that is newer
+	// than Control's timeline: the control file follows a switch only at the next restartpoint.
 	Target *Lineage `json:",omitempty"`
 
-	// NeverConsistent says that the data are a copy, of a base backup or by pg_rewind, whose recovery has not reached consistency yet.
-	// Where the end of its WAL is missing it never does, unless an upstream sends that.
+	// NeverConsistent says that the data are a copy, of a base backup or by pg_rewind, whose
+	// recovery has not reached consistency yet. Where the end of its WAL is missing it never does,
+	// unless an upstream sends that.
 	NeverConsistent bool `json:",omitempty"`
 
-	// StoppedOutside says that no postmaster runs, and that the last one shut down as Exit.Outside describes.
+	// StoppedOutside says that no postmaster runs, and that the last one shut down as Exit.Outside
+	// describes.
 	StoppedOutside bool `json:",omitempty"`
 
-	// Forked says that a standby has found a newer timeline that it cannot follow, as it is past the point where that one branches off.
+	// Forked says that a standby has found a newer timeline that it cannot follow, as it is past
+	// the point where that one branches off.
 	Forked bool `json:",omitempty"`
 
 	// LeftOut are messages about settings that are not in force: rejected, or overridden.
 	LeftOut []string `json:",omitempty"`
 
-	// EarlyCommits says whose commits are acknowledged before a synchronous standby has them, as synchronous_commit is lowered for them, as
-	// far as that can be seen. A server without synchronous standbys is not asked.
+	// EarlyCommits says whose commits are acknowledged before a synchronous standby has them, as
+	// synchronous_commit is lowered for them, as far as that can be seen. A server without
+	// synchronous standbys is not asked.
 	EarlyCommits []string `json:",omitempty"`
 
 	// LogRoom is how many bytes are free on the disk of pg_wal; nil: unknown.
@@ -56,9 +69,11 @@ type Observation struct {
 	// Ails is what is wrong with the server and its disks, although it may run.
 	Ails []Ailment `json:",omitempty"`
 
-	// Unarchived is the number of WAL files that wait for the archive while the server is down or a standby. A primary archives them itself.
+	// Unarchived is the number of WAL files that wait for the archive while the server is down or a
+	// standby. A primary archives them itself.
 	Unarchived int `json:",omitempty"`
-	// KeptAside describes the WAL files that wait for the archive outside of the data directory; "": there are none.
+	// KeptAside describes the WAL files that wait for the archive outside of the data directory;
+	// "": there are none.
 	KeptAside string `json:",omitempty"`
 }
 
@@ -112,7 +127,8 @@ type SQLFacts struct {
 	StartedAt               time.Time // pg_postmaster_start_time()
 	SynchronousStandbyNames string    `json:",omitempty"`
 	// SyncSettled says that the checkpointer and the WAL senders that count for synchronous commits
-	// were idle: each of them uses a value of synchronous_standby_names that the server was told before.
+	// were idle: each of them uses a value of synchronous_standby_names that the server was told
+	// before.
 	SyncSettled bool `json:",omitempty"`
 	CommitsWait bool `json:",omitempty"` // a commit waits for a synchronous standby
 	Health      Health
@@ -129,8 +145,9 @@ type SQLFacts struct {
 
 // Health holds a server's counters that indicate problems.
 type Health struct {
-	Clients, Room int    // client sessions, and the limit for ordinary clients
-	ArchiveFailed string `json:",omitempty"` // the file that archive_command has failed with, if none was archived since
+	Clients, Room int // client sessions, and the limit for ordinary clients
+	// the file that archive_command has failed with, if none was archived since
+	ArchiveFailed string `json:",omitempty"`
 	BadPages      int    `json:",omitempty"` // whose checksum was wrong when they were read
 }
 
@@ -161,16 +178,19 @@ type Slot struct {
 	Physical   bool
 	Active     bool
 	RestartLSN LSN
-	WALStatus  string `json:",omitempty"` // "reserved"; "extended": it keeps more than max_wal_size; "unreserved": that may go at any time; "lost"
-	Ours       bool   `json:",omitempty"` // it was made here for a member
-	Named      bool   `json:",omitempty"` // it was made here because the configuration names it
-	Database   string `json:",omitempty"` // of a logical slot
-	Plugin     string `json:",omitempty"` // of a logical slot
-	Synced     bool   `json:",omitempty"` // PostgreSQL itself has copied it from a primary
-	Failover   bool   `json:",omitempty"` // logical: standbys may copy it (PostgreSQL 17)
-	Confirmed  LSN    `json:",omitempty"` // logical: the position that its consumer has confirmed
-	Left       *int64 `json:",omitempty"` // how many bytes of WAL may follow before PostgreSQL invalidates it; nil: there is no limit
-	HoldsRows  bool   `json:",omitempty"` // it keeps old versions of rows from being removed (xmin)
+	// "reserved"; "extended": it keeps more than max_wal_size; "unreserved": that may go at any
+	// time; "lost"
+	WALStatus string `json:",omitempty"`
+	Ours      bool   `json:",omitempty"` // it was made here for a member
+	Named     bool   `json:",omitempty"` // it was made here because the configuration names it
+	Database  string `json:",omitempty"` // of a logical slot
+	Plugin    string `json:",omitempty"` // of a logical slot
+	Synced    bool   `json:",omitempty"` // PostgreSQL itself has copied it from a primary
+	Failover  bool   `json:",omitempty"` // logical: standbys may copy it (PostgreSQL 17)
+	Confirmed LSN    `json:",omitempty"` // logical: the position that its consumer has confirmed
+	// how many bytes of WAL may follow before PostgreSQL invalidates it; nil: there is no limit
+	Left      *int64 `json:",omitempty"`
+	HoldsRows bool   `json:",omitempty"` // it keeps old versions of rows from being removed (xmin)
 }
 
 // Lost reports whether PostgreSQL has invalidated the slot: nobody can stream from it any more.
@@ -195,8 +215,9 @@ func (f SQLFacts) Position() Position {
 	return Position{f.Timeline, max(f.Received, f.Stored, f.Replayed)}
 }
 
-// Replication is where a standby gets its WAL from, in Patroni's words: "streaming", or "in archive recovery" if it reads an archive
-// because it has no stream. It is "" for a primary, and for a standby that has neither.
+// Replication is where a standby gets its WAL from, in Patroni's words: "streaming", or "in archive
+// recovery" if it reads an archive because it has no stream. It is "" for a primary, and for a
+// standby that has neither.
 func (f SQLFacts) Replication() string {
 	switch {
 	case !f.InRecovery:

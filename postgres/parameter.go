@@ -13,7 +13,8 @@ type Parameter struct {
 	FreeText   bool // the values may be any text, and so hold a secret
 }
 
-// ParameterSource is where a value is from: one of these, or the path of a file that is not written by the agent.
+// ParameterSource is where a value is from: one of these, or the path of a file that is not written
+// by the agent.
 type ParameterSource string
 
 // Sources of values.

@@ -20,7 +20,8 @@ func (p Progress) Left() time.Duration {
 	return time.Duration(float64(p.Total-p.Done) / float64(p.Rate) * float64(time.Second))
 }
 
-// String is for people: "1.2 of 3.4 GB, 85 MB/s, 27 s left". Units are those of PostgreSQL: a kB has 1024 bytes.
+// String is for people: "1.2 of 3.4 GB, 85 MB/s, 27 s left". Units are those of PostgreSQL: a kB
+// has 1024 bytes.
 func (p Progress) String() string {
 	amount, unit := inUnit(max(p.Done, p.Total))
 	text := amount + " " + unit.name

@@ -16,6 +16,7 @@ type SlotOrder struct {
 	Members []string       // physical slots of members, which have to exist
 	Named   []NamedSlot    // slots that the configuration names, which have to exist
 	Advance map[string]LSN // standbys: the positions that the consumers of locally unused slots have reached
-	Free    []string       // physical slots that keep WAL, but no old versions of rows any more, unless somebody uses them
-	Adopt   []string       // slots of the configuration that exist, to be treated as if they were made here
+	// physical slots that keep WAL, but no old versions of rows any more, unless somebody uses them
+	Free  []string
+	Adopt []string // slots of the configuration that exist, to be treated as if they were made here
 }

@@ -5,44 +5,53 @@ import (
 	"time"
 )
 
-// ErrRefused wraps the error of a promotion that the user's pre_promote has forbidden: the server was not asked for it.
+// ErrRefused wraps the error of a promotion that the user's pre_promote has forbidden: the server
+// was not asked for it.
 var ErrRefused = errors.New("pre_promote refused")
 
 // TaskKind names a piece of work on the local server that takes time. At most one runs at once.
 type TaskKind string
 
-// The tasks. Each ends by itself, by failure, or by cancellation of its context where its phase allows that.
+// The tasks. Each ends by itself, by failure, or by cancellation of its context where its phase
+// allows that.
 const (
-	// TaskBootstrap makes a new cluster (by initdb or from a backup, then roles, post_bootstrap) and leaves it running, closed, as primary.
+	// TaskBootstrap makes a new cluster (by initdb or from a backup, then roles, post_bootstrap)
+	// and leaves it running, closed, as primary.
 	TaskBootstrap TaskKind = "bootstrap"
 	// TaskOpen lets ordinary clients into a server that runs closed.
 	TaskOpen TaskKind = "open"
 	// TaskClone fills an empty (or wiped) data directory from Upstream, or from a backup.
 	TaskClone TaskKind = "clone"
-	// TaskStart starts the server: as a standby of Upstream (nil: no upstream), or with AsPrimary as the writable primary
-	// after a crash. It first sweeps what an earlier postmaster left, and ends when the server accepts connections.
+	// TaskStart starts the server: as a standby of Upstream (nil: no upstream), or with AsPrimary
+	// as the writable primary after a crash. It first sweeps what an earlier postmaster left, and
+	// ends when the server accepts connections.
 	TaskStart TaskKind = "start"
-	// TaskStop stops the server, escalating from fast to immediate to SIGKILL (it may begin at a later step, see Stop).
+	// TaskStop stops the server, escalating from fast to immediate to SIGKILL (it may begin at a
+	// later step, see Stop).
 	TaskStop TaskKind = "stop"
 	// TaskPromote makes the running standby writable.
 	TaskPromote TaskKind = "promote"
 	// TaskFollow points the running standby at Upstream, by reload if that suffices.
 	TaskFollow TaskKind = "follow"
-	// TaskLineage learns what is needed to judge divergence from Upstream: its timeline and history. Changes nothing.
+	// TaskLineage learns what is needed to judge divergence from Upstream: its timeline and
+	// history. Changes nothing.
 	TaskLineage TaskKind = "lineage"
-	// TaskRecover runs crash recovery in single-user mode, so that pg_control shows where the WAL ends. Nobody can connect.
+	// TaskRecover runs crash recovery in single-user mode, so that pg_control shows where the WAL
+	// ends. Nobody can connect.
 	TaskRecover TaskKind = "recover"
-	// TaskRewind runs pg_rewind against Upstream, after crash recovery if the control file asks for that.
+	// TaskRewind runs pg_rewind against Upstream, after crash recovery if the control file asks for
+	// that.
 	TaskRewind TaskKind = "rewind"
 	// TaskWipe moves a failed or diverged data directory out of the way, or empties it.
 	TaskWipe TaskKind = "wipe"
-	// TaskCheckpoint runs CHECKPOINT: after a promotion, so that pg_control shows the new timeline for members that rewind.
+	// TaskCheckpoint runs CHECKPOINT: after a promotion, so that pg_control shows the new timeline
+	// for members that rewind.
 	TaskCheckpoint TaskKind = "checkpoint"
-	// TaskArchive archives what a server that is down has left to archive, as far as it belongs to Lineage: it runs archive_command until nothing is
-	// left, or the task is cancelled.
+	// TaskArchive archives what a server that is down has left to archive, as far as it belongs to
+	// Lineage: it runs archive_command until nothing is left, or the task is cancelled.
 	TaskArchive TaskKind = "archive"
-	// TaskReconnect ends a silent WAL receiver, so that PostgreSQL starts a new one. It does nothing
-	// unless a new connection shows that Upstream has more WAL.
+	// TaskReconnect ends a silent WAL receiver, so that PostgreSQL starts a new one. It does
+	// nothing unless a new connection shows that Upstream has more WAL.
 	TaskReconnect TaskKind = "reconnect"
 	// TaskEndSender ends the WAL sender Sender, if its flush position is still End.
 	TaskEndSender TaskKind = "end sender"
@@ -50,52 +59,63 @@ const (
 
 // Task is one order to the server.
 type Task struct {
-	Kind       TaskKind
-	Upstream   *Upstream `json:",omitempty"`
-	AsPrimary  bool      `json:",omitempty"` // start: writable
-	Closed     bool      `json:",omitempty"` // start: only standbys and the agent are let in until TaskOpen or TaskFollow, where pg_hba.conf is the agent's
-	Stop       StopMode  `json:",omitempty"`
-	Checkpoint bool      `json:",omitempty"` // stop: checkpoint first, while clients still work
-	Leftovers  bool      `json:",omitempty"` // stop: only what a dead postmaster left; it fails if somebody has started a server meanwhile
-	// By is when a stop must have ended the server, whatever it takes: its escalation (fast, immediate, SIGKILL) is spread
-	// over the time until then. Zero: the stop may take as long as the server needs.
+	Kind      TaskKind
+	Upstream  *Upstream `json:",omitempty"`
+	AsPrimary bool      `json:",omitempty"` // start: writable
+	// start: only standbys and the agent are let in until TaskOpen or TaskFollow, where pg_hba.conf
+	// is the agent's
+	Closed     bool     `json:",omitempty"`
+	Stop       StopMode `json:",omitempty"`
+	Checkpoint bool     `json:",omitempty"` // stop: checkpoint first, while clients still work
+	// stop: only what a dead postmaster left; it fails if somebody has started a server meanwhile
+	Leftovers bool `json:",omitempty"`
+	// By is when a stop must have ended the server, whatever it takes: its escalation (fast,
+	// immediate, SIGKILL) is spread over the time until then. Zero: the stop may take as long as
+	// the server needs.
 	By time.Time `json:",omitzero"`
-	// Asked is when the task was ordered, on the same clock as By. The time left until By can be computed from it without that clock.
+	// Asked is when the task was ordered, on the same clock as By. The time left until By can be
+	// computed from it without that clock.
 	Asked time.Time `json:",omitzero"`
-	// Receivers are the members whose WAL receivers an orderly stop waits for, at most for Patience while they alone hold it up. Other
-	// replication clients that do so are disconnected after half a second. Patience 0: the stop waits for all of them, with no
-	// timeout.
+	// Receivers are the members whose WAL receivers an orderly stop waits for, at most for Patience
+	// while they alone hold it up. Other replication clients that do so are disconnected after half
+	// a second. Patience 0: the stop waits for all of them, with no timeout.
 	Receivers []string      `json:",omitempty"`
 	Patience  time.Duration `json:",omitempty"`
 	Slots     []string      `json:",omitempty"` // promote, start as primary: physical slots to have at once
-	Copy      []string      `json:",omitempty"` // start as a standby: logical slots of Upstream to take over, where PostgreSQL does not copy them by itself
-	// Timeline is the number that a promotion must take, 0 for the next one. Numbers between are marked as used. For a lineage it is the
-	// one that End lies on, for a clone the leader's: a source on an older one is not copied.
+	// start as a standby: logical slots of Upstream to take over, where PostgreSQL does not copy
+	// them by itself
+	Copy []string `json:",omitempty"`
+	// Timeline is the number that a promotion must take, 0 for the next one. Numbers between are
+	// marked as used. For a lineage it is the one that End lies on, for a clone the leader's: a
+	// source on an older one is not copied.
 	Timeline Timeline `json:",omitempty"`
-	// End is where the WAL of a server that is to be promoted is known to end, 0: unknown. If pg_wal holds the history of a timeline that
-	// begins beyond it, that server targets a timeline which it has not reached: PostgreSQL would promote it with a history that
-	// contradicts its WAL. The promotion is refused then, and so is the next one before a restart; the files are removed, so that a restart
-	// fixes it.
+	// End is where the WAL of a server that is to be promoted is known to end, 0: unknown. If
+	// pg_wal holds the history of a timeline that begins beyond it, that server targets a timeline
+	// which it has not reached: PostgreSQL would promote it with a history that contradicts its
+	// WAL. The promotion is refused then, and so is the next one before a restart; the files are
+	// removed, so that a restart fixes it.
 	//
-	// For a lineage it is where the WAL of a running standby without a stream ends; 0: do not check whether the upstream has the WAL that
-	// follows.
+	// For a lineage it is where the WAL of a running standby without a stream ends; 0: do not check
+	// whether the upstream has the WAL that follows.
 	End     LSN      `json:",omitempty"`
 	Lineage *Lineage `json:",omitempty"` // archive, rewind, wipe: of the member that leads
 	Rename  bool     `json:",omitempty"` // wipe: keep the old directory beside, as NAME.failed
-	// Methods are the ways to make a clone, in place of Settings.ReplicaMethods. Without an Upstream only the methods that need none are
-	// tried.
+	// Methods are the ways to make a clone, in place of Settings.ReplicaMethods. Without an
+	// Upstream only the methods that need none are tried.
 	Methods []ReplicaMethod `json:",omitempty"`
-	// SystemID is that of the cluster which a clone has to belong to, "": unknown. A method may restore the backup of another one.
+	// SystemID is that of the cluster which a clone has to belong to, "": unknown. A method may
+	// restore the backup of another one.
 	SystemID string `json:",omitempty"`
 	// ArchiveEnd makes the first start of a former primary as a standby archive the WAL file with
 	// its shutdown checkpoint. A cluster that takes over through the archive would otherwise fork
 	// before that record. A stop with it asks the same of the next start.
 	ArchiveEnd bool `json:",omitempty"`
-	// KeepAside lets TaskArchive copy the files to a folder outside of the data directory, and end at once:
-	// they are archived in the background. A stop with it does not wait for the archiver. Both wait as usual
-	// if the files cannot be kept, as for lack of space.
+	// KeepAside lets TaskArchive copy the files to a folder outside of the data directory, and end
+	// at once: they are archived in the background. A stop with it does not wait for the archiver.
+	// Both wait as usual if the files cannot be kept, as for lack of space.
 	KeepAside bool `json:",omitempty"`
-	// FromStandby lets a rewind use an Upstream that is in recovery, as all servers of a standby cluster are.
+	// FromStandby lets a rewind use an Upstream that is in recovery, as all servers of a standby
+	// cluster are.
 	FromStandby bool `json:",omitempty"`
 	// Heirs are the Receivers that may lead after a stop. If one of them has all WAL so far, the
 	// stop does not wait for another member that makes no progress.
@@ -104,10 +124,11 @@ type Task struct {
 	// that still take WAL. It is set for a hand-over, which may take as long again to shorten the
 	// padding of its last WAL segment while clients work.
 	Grace time.Duration `json:",omitempty"`
-	// CopyFrom is the primary that has the slots of Copy, for a standby that may stream from another
-	// standby. PostgreSQL copies nothing there, so failover slots are taken over too.
+	// CopyFrom is the primary that has the slots of Copy, for a standby that may stream from
+	// another standby. PostgreSQL copies nothing there, so failover slots are taken over too.
 	CopyFrom *Upstream `json:",omitempty"`
-	// OwnArchive is a restore_command that a rewind tries before that of the settings, which may read another cluster's archive.
+	// OwnArchive is a restore_command that a rewind tries before that of the settings, which may
+	// read another cluster's archive.
 	OwnArchive string `json:",omitempty"`
 	// Sender is the process id of the WAL sender to end. Receivers names its member.
 	Sender int `json:",omitempty"`
@@ -119,11 +140,12 @@ type Upstream struct {
 	Host string
 	Port int
 	Slot string // physical slot on it that is ours, "" for none
-	// Primary: stream from it only while it is a primary (target_session_attrs=primary). A former leader that came back as a
-	// standby may be on another branch of the same number, and the node that still points at it need not know.
+	// Primary: stream from it only while it is a primary (target_session_attrs=primary). A former
+	// leader that came back as a standby may be on another branch of the same number, and the node
+	// that still points at it need not know.
 	Primary bool `json:",omitempty"`
-	// NoStream: the standby belongs to this server, and gets its WAL from the archive alone (tag nostream). Clones, rewinds and lineages go
-	// on as with any other.
+	// NoStream: the standby belongs to this server, and gets its WAL from the archive alone (tag
+	// nostream). Clones, rewinds and lineages go on as with any other.
 	NoStream bool `json:",omitempty"`
 }
 
@@ -148,14 +170,15 @@ type Phase struct {
 // PhaseName names a milestone.
 type PhaseName string
 
-// Milestones. From those marked (*) on, the task can no longer be cancelled. After PhaseShutDown a cancel ends the server: what it still
-// sends and archives is not waited for.
+// Milestones. From those marked (*) on, the task can no longer be cancelled. After PhaseShutDown a
+// cancel ends the server: what it still sends and archives is not waited for.
 const (
 	PhaseProgress  PhaseName = "progress"  // Text says how far
 	PhaseSignalled PhaseName = "signalled" // (*) stop, promote: the server has been told
-	PhaseShutDown  PhaseName = "shut down" // stop: pg_control says shut down; WAL senders may still drain, and the archiver work
-	PhaseStarting  PhaseName = "starting"  // the postmaster runs and does not accept yet
-	PhaseReady     PhaseName = "ready"     // promote, start: clients may write or read
+	// stop: pg_control says shut down; WAL senders may still drain, and the archiver work
+	PhaseShutDown PhaseName = "shut down"
+	PhaseStarting PhaseName = "starting" // the postmaster runs and does not accept yet
+	PhaseReady    PhaseName = "ready"    // promote, start: clients may write or read
 )
 
 // Outcome is what a finished task reports besides success.

@@ -15,7 +15,8 @@ const (
 // Version is a server version as in server_version_num: 150018 is 15.18. Zero is unknown.
 type Version int
 
-// Major is the major version: 15 for 15.18. Before 10 it had two parts; of those only the first is returned.
+// Major is the major version: 15 for 15.18. Before 10 it had two parts; of those only the first is
+// returned.
 func (v Version) Major() int { return int(v) / 10000 }
 
 // Minor is the minor version: 18 for 15.18.
@@ -32,9 +33,10 @@ func (v Version) String() string {
 	return fmt.Sprintf("%d.%d", v.Major(), v.Minor())
 }
 
-// ParseVersion reads a version in any form in which PostgreSQL tells it: server_version ("15.18 (Debian 15.18-1)"), the
-// --version of a program ("postgres (PostgreSQL) 15.18"), server_version_num ("150018"), the file PG_VERSION ("15\n"),
-// and development versions ("19beta1"), which count as minor 0.
+// ParseVersion reads a version in any form in which PostgreSQL tells it: server_version ("15.18
+// (Debian 15.18-1)"), the --version of a program ("postgres (PostgreSQL) 15.18"),
+// server_version_num ("150018"), the file PG_VERSION ("15\n"), and development versions
+// ("19beta1"), which count as minor 0.
 func ParseVersion(s string) (Version, error) {
 	text := strings.TrimSpace(s)
 	if _, after, ok := strings.Cut(text, "(PostgreSQL) "); ok {

@@ -44,8 +44,9 @@ func readControl(t *testing.T, c *pgtest.Cluster) postgres.Control {
 	return control
 }
 
-// TestCheckpointEnd stops primaries whose shutdown checkpoint lies at chosen places of a page, and holds the computed end
-// against what a streaming standby received and what pg_waldump says of the record.
+// TestCheckpointEnd stops primaries whose shutdown checkpoint lies at chosen places of a page, and
+// holds the computed end against what a streaming standby received and what pg_waldump says of the
+// record.
 func TestCheckpointEnd(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts PostgreSQL servers")
@@ -171,7 +172,8 @@ func nextMessage(at, gap postgres.LSN) postgres.LSN {
 	return room
 }
 
-// compareWithDump finds the record with pg_waldump; where it does not cross a page its length is the distance.
+// compareWithDump finds the record with pg_waldump; where it does not cross a page its length is
+// the distance.
 func compareWithDump(t *testing.T, c *pgtest.Cluster, control postgres.Control, end postgres.LSN) {
 	t.Helper()
 	out := c.Program(t, "pg_waldump", "-p", filepath.Join(c.DataDir, "pg_wal"), "-t", strconv.Itoa(int(control.Timeline)),
@@ -193,7 +195,8 @@ func compareWithDump(t *testing.T, c *pgtest.Cluster, control postgres.Control, 
 	}
 }
 
-// hasReceived checks that the standby got the log up to end exactly: a streaming standby is waited for in a fast shutdown.
+// hasReceived checks that the standby got the log up to end exactly: a streaming standby is waited
+// for in a fast shutdown.
 func hasReceived(t *testing.T, standby *pgtest.Cluster, end postgres.LSN) {
 	t.Helper()
 	got := standby.Query(t, "SELECT pg_last_wal_receive_lsn()")

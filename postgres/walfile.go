@@ -7,7 +7,8 @@ import (
 	"strconv"
 )
 
-// Sizes in the log, in bytes (PostgreSQL source, xlog_internal.h and xlogrecord.h: the same in majors 14 to 18).
+// Sizes in the log, in bytes (PostgreSQL source, xlog_internal.h and xlogrecord.h: the same in
+// majors 14 to 18).
 const (
 	shortPageHeader = 24 // at each page of the log
 	longPageHeader  = 40 // at the first page of a segment, instead
@@ -27,8 +28,8 @@ func WALFileName(t Timeline, l LSN, segmentSize int) (string, error) {
 	return fmt.Sprintf("%08X%08X%08X", uint32(t), uint32(number/perID), uint32(number%perID)), nil
 }
 
-// ParseWALFileName is the inverse of WALFileName: the timeline and the first position of a WAL file. Names of other
-// files, with a suffix as in ".partial" too, are an error.
+// ParseWALFileName is the inverse of WALFileName: the timeline and the first position of a WAL
+// file. Names of other files, with a suffix as in ".partial" too, are an error.
 func ParseWALFileName(name string, segmentSize int) (Timeline, LSN, error) {
 	if !validSegmentSize(segmentSize) {
 		return 0, 0, errSegmentSize(segmentSize)
@@ -57,12 +58,14 @@ func errSegmentSize(n int) error {
 	return fmt.Errorf("WAL segment size %d is not a power of two from 1 MB to 1 GB", n)
 }
 
-// CheckpointEnd returns where the checkpoint record that begins at start ends. For the shutdown checkpoint of a
-// primary that is the end of its WAL: a standby that has reached it has everything. It is not where the next record
-// would begin: at the end of a page that lies a page header further, which no standby reaches.
+// CheckpointEnd returns where the checkpoint record that begins at start ends. For the shutdown
+// checkpoint of a primary that is the end of its WAL: a standby that has reached it has everything.
+// It is not where the next record would begin: at the end of a page that lies a page header
+// further, which no standby reaches.
 //
-// read returns n bytes of WAL from position l on; it is asked for the first four bytes of the record, which never
-// cross a page. All majors begin a record with its length; page headers that the record crosses come on top.
+// read returns n bytes of WAL from position l on; it is asked for the first four bytes of the
+// record, which never cross a page. All majors begin a record with its length; page headers that
+// the record crosses come on top.
 func CheckpointEnd(start LSN, segmentSize int, read func(l LSN, n int) ([]byte, error)) (LSN, error) {
 	if !validSegmentSize(segmentSize) {
 		return 0, errSegmentSize(segmentSize)

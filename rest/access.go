@@ -11,13 +11,15 @@ import (
 	"net/url"
 )
 
-// Access says who may change something through the API. Reading is open to everyone, except with VerifyRequired, which
-// the TLS handshake enforces.
+// Access says who may change something through the API. Reading is open to everyone, except with
+// VerifyRequired, which the TLS handshake enforces.
 type Access struct {
 	Username, Password string // basic authentication; Username "": none
-	// Allowlist names addresses, networks (CIDR) or hosts that may change something; empty: all may.
+	// Allowlist names addresses, networks (CIDR) or hosts that may change something; empty: all
+	// may.
 	Allowlist []string
-	// AllowlistIncludeMembers adds the hosts of the members' api_url, and makes the list count though it is empty.
+	// AllowlistIncludeMembers adds the hosts of the members' api_url, and makes the list count
+	// though it is empty.
 	AllowlistIncludeMembers bool
 	Verify                  Verify
 }
@@ -113,8 +115,9 @@ func sameText(a, b string) bool {
 	return subtle.ConstantTimeCompare(x[:], y[:]) == 1
 }
 
-// allowed reports whether the client's address is on the allow-list. That members are on it is no reason to refuse a leader that asks for
-// failsafe mode while none is known, as by a node that was just started: one refusal ends the leader.
+// allowed reports whether the client's address is on the allow-list. That members are on it is no
+// reason to refuse a leader that asks for failsafe mode while none is known, as by a node that was
+// just started: one refusal ends the leader.
 func (h *Handler) allowed(g *gate, r *http.Request, failsafe bool) bool {
 	members := h.status().Cluster.Members
 	if len(g.Allowlist) == 0 && (!g.AllowlistIncludeMembers || failsafe && len(members) == 0) {

@@ -79,8 +79,8 @@ func TestAccess(t *testing.T) {
 	}
 }
 
-// Everything that changes something is guarded; nothing that reads is, but for the settings: they show the member's own file, and each
-// question opens sessions on its server.
+// Everything that changes something is guarded; nothing that reads is, but for the settings: they
+// show the member's own file, and each question opens sessions on its server.
 func TestRoutesAreGuarded(t *testing.T) {
 	for _, r := range routeTable() {
 		reads := r.method == "GET" || r.method == "HEAD" || r.method == "OPTIONS"
@@ -130,8 +130,8 @@ func TestConfigIsChecked(t *testing.T) {
 	}
 }
 
-// TestFailsafeAccess: a node that was just started knows no members. Its refusal would end the leader, so only a list of addresses counts
-// for this question.
+// TestFailsafeAccess: a node that was just started knows no members. Its refusal would end the
+// leader, so only a list of addresses counts for this question.
 func TestFailsafeAccess(t *testing.T) {
 	member := []dcs.Member{{Name: "n2", Data: dcs.MemberData{APIURL: "http://10.0.0.7:8008/patroni"}}}
 	for name, tc := range map[string]struct {
@@ -161,7 +161,8 @@ func TestFailsafeAccess(t *testing.T) {
 	}
 }
 
-// TestRenew: a running handler takes other credentials and headers, and keeps what it has if they protect nothing.
+// TestRenew: a running handler takes other credentials and headers, and keeps what it has if they
+// protect nothing.
 func TestRenew(t *testing.T) {
 	cfg := testConfig(resttest.NewNode(now, primary()), resttest.NewStore(dcs.Cluster{}))
 	cfg.Access = Access{Username: "admin", Password: "old"}
@@ -189,8 +190,8 @@ func TestRenew(t *testing.T) {
 	}
 }
 
-// TestNamesWithoutNameServers: what was known of names on the list holds while they cannot be looked up, and a leader that asks for
-// failsafe mode waits for no look-up.
+// TestNamesWithoutNameServers: what was known of names on the list holds while they cannot be
+// looked up, and a leader that asks for failsafe mode waits for no look-up.
 func TestNamesWithoutNameServers(t *testing.T) {
 	cfg := testConfig(resttest.NewNode(now, primary()), resttest.NewStore(dcs.Cluster{}))
 	h := newHandler(t, cfg)

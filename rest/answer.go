@@ -25,9 +25,9 @@ var (
 // bareTimeout bounds the write of a status line to a client that does not read.
 const bareTimeout = 5 * time.Second
 
-// bare answers with a status line and nothing else, and closes the connection: Patroni's answer to OPTIONS and HEAD, which
-// checks of load balancers were written for. Where the connection cannot be taken over (HTTP/2, a test's recorder) it is an
-// ordinary answer without a body.
+// bare answers with a status line and nothing else, and closes the connection: Patroni's answer to
+// OPTIONS and HEAD, which checks of load balancers were written for. Where the connection cannot be
+// taken over (HTTP/2, a test's recorder) it is an ordinary answer without a body.
 func bare(w http.ResponseWriter, ok bool) {
 	answer, code := bareUnavailable, http.StatusServiceUnavailable
 	if ok {
@@ -85,8 +85,8 @@ func rawJSON(w http.ResponseWriter, code int, raw []byte) {
 // maxBody bounds what a client may send. It is more than is stored, as a body may be indented.
 const maxBody = 2 << 20
 
-// readObject reads the request's body, which must be a JSON object with at least one key. If it is not, the answer has
-// been given and ok is false.
+// readObject reads the request's body, which must be a JSON object with at least one key. If it is
+// not, the answer has been given and ok is false.
 func readObject(w http.ResponseWriter, r *http.Request) (raw []byte, ok bool) {
 	if r.ContentLength < 0 || r.ContentLength == 0 && r.Header.Get("Content-Length") == "" {
 		page(w, http.StatusLengthRequired, "Content-Length is missing")

@@ -93,8 +93,8 @@ func (c *certificates) load(files TLS) error {
 	return nil
 }
 
-// config is what a listener uses. A handshake takes the configuration at hand and has the files looked at beside it: a disk
-// that hangs must not stop health checks.
+// config is what a listener uses. A handshake takes the configuration at hand and has the files
+// looked at beside it: a disk that hangs must not stop health checks.
 func (c *certificates) config() *tls.Config {
 	return &tls.Config{MinVersion: tls.VersionTLS12, GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		c.look()

@@ -11,8 +11,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// health is one published status with what health checks need of it, computed once: many checks see the same status.
-// Nothing in it depends on the time; that is asked by the methods with now.
+// health is one published status with what health checks need of it, computed once: many checks see
+// the same status. Nothing in it depends on the time; that is asked by the methods with now.
 type health struct {
 	st            *ha.Status
 	body          []byte // the document of GET, without the age
@@ -55,7 +55,8 @@ func newHealth(st *ha.Status) *health {
 	return v
 }
 
-// syncRole is the role that the store's view gives to the member name, as GET /cluster shows it; "" if it is not a member.
+// syncRole is the role that the store's view gives to the member name, as GET /cluster shows it; ""
+// if it is not a member.
 func syncRole(c dcs.Cluster, name string) string {
 	for _, m := range overview.Of("", c).Members {
 		if m.Name == name {
@@ -65,8 +66,8 @@ func syncRole(c dcs.Cluster, name string) string {
 	return ""
 }
 
-// fresh reports whether the observation still says something about the server. The node looks at least once in a heartbeat;
-// one that has not looked for a ttl is stuck.
+// fresh reports whether the observation still says something about the server. The node looks at
+// least once in a heartbeat; one that has not looked for a ttl is stuck.
 func (v *health) fresh(now time.Time) bool {
 	ttl := v.st.Settings.TTL
 	return ttl <= 0 || now.Sub(v.st.ObservedAt) < ttl
@@ -81,8 +82,8 @@ func (v *health) storeKnown(now time.Time) bool {
 	return !v.st.ClusterAt.IsZero() && now.Sub(seen) < v.st.Settings.TTL
 }
 
-// lag is how far the server's replay (or, with written, what it received) is behind the furthest position known of the
-// leader; known is false if there is no such position.
+// lag is how far the server's replay (or, with written, what it received) is behind the furthest
+// position known of the leader; known is false if there is no such position.
 func (v *health) lag(written bool) (bytes uint64, known bool) {
 	sql := v.st.Observed.SQL
 	if sql == nil {
@@ -148,7 +149,8 @@ func reason(st *ha.Status) string {
 	return st.Reason.Text
 }
 
-// scheduledRestart is what the member key tells, without the field by which the agent knows the server that it is meant for.
+// scheduledRestart is what the member key tells, without the field by which the agent knows the
+// server that it is meant for.
 func scheduledRestart(published json.RawMessage) json.RawMessage {
 	var doc map[string]json.RawMessage
 	if len(published) == 0 || json.Unmarshal(published, &doc) != nil {

@@ -15,8 +15,9 @@ import (
 	"github.com/tanist-ha/tanist/internal/cluster/slotroom"
 )
 
-// getConfig returns the dynamic configuration as the store holds it: the order of its keys is the same on all members,
-// which tools that hash it rely on. Without the store, the last known one is better than none.
+// getConfig returns the dynamic configuration as the store holds it: the order of its keys is the
+// same on all members, which tools that hash it rely on. Without the store, the last known one is
+// better than none.
 func (h *Handler) getConfig(w http.ResponseWriter, r *http.Request) {
 	c, err := h.load(r.Context())
 	if err != nil {
@@ -80,7 +81,8 @@ func (h *Handler) patchConfig(w http.ResponseWriter, r *http.Request) {
 // namedKeys bounds how many keys of a change are logged.
 const namedKeys = 20
 
-// keysOf names what a patch sets or removes, for the log. Values are left out: commands and connection strings hold passwords.
+// keysOf names what a patch sets or removes, for the log. Values are left out: commands and
+// connection strings hold passwords.
 func keysOf(patch []byte) string {
 	var doc map[string]any
 	if json.Unmarshal(patch, &doc) != nil {
@@ -104,7 +106,8 @@ func keysOf(patch []byte) string {
 	return strings.Join(keys, ", ")
 }
 
-// refuseFixed answers for a node that takes no notice of the dynamic configuration: a 200 would promise a change.
+// refuseFixed answers for a node that takes no notice of the dynamic configuration: a 200 would
+// promise a change.
 func (h *Handler) refuseFixed(w http.ResponseWriter) bool {
 	fixed := h.status().Settings.Fixed
 	if fixed {

@@ -162,7 +162,8 @@ func TestWhatIsNotBuilt(t *testing.T) {
 	}
 }
 
-// The log says what was changed by whom, and no value: a command or a connection string may hold a password.
+// The log says what was changed by whom, and no value: a command or a connection string may hold a
+// password.
 func TestPatchIsNotLoggedWhole(t *testing.T) {
 	st := primary()
 	cfg := testConfig(resttest.NewNode(now, st), resttest.NewStore(st.Cluster))

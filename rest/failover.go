@@ -189,7 +189,8 @@ func (h *Handler) carryOut(w http.ResponseWriter, r *http.Request, before dcs.Cl
 	return end
 }
 
-// putFailover writes the request over the one that was read. A write of unknown fate counts if it is there afterwards.
+// putFailover writes the request over the one that was read. A write of unknown fate counts if it
+// is there afterwards.
 func (h *Handler) putFailover(ctx context.Context, before dcs.Cluster, wish dcs.Failover) error {
 	var prev dcs.Version
 	if before.Failover != nil {

@@ -27,7 +27,8 @@ func takeKey(c *dcs.Cluster, name string, role dcs.Role) {
 	c.Members[slices.IndexFunc(c.Members, func(m dcs.Member) bool { return m.Name == name })].Data.Role = role
 }
 
-// Each check, in the order in which they are made; texts and codes are what tools of Patroni print and test.
+// Each check, in the order in which they are made; texts and codes are what tools of Patroni print
+// and test.
 func TestHandoverIsRefused(t *testing.T) {
 	config := func(raw string) func(*dcs.Cluster) {
 		return func(c *dcs.Cluster) { c.Config = &dcs.Config{Version: 90, Raw: []byte(raw)} }
@@ -144,7 +145,8 @@ func TestHandoverEnds(t *testing.T) {
 				answer <- [2]any{w.Code, w.Body.String()}
 			}()
 			<-wrote
-			node.Publish(with(st, func(st *ha.Status) { st.Cluster.Version-- })) // a view from before the request ends nothing
+			// a view from before the request ends nothing
+			node.Publish(with(st, func(st *ha.Status) { st.Cluster.Version-- }))
 			for _, then := range tc.then {
 				c := store.Change(then)
 				node.Publish(with(st, func(st *ha.Status) { st.Cluster = c }))
@@ -218,7 +220,8 @@ func TestHandoverIsWritten(t *testing.T) {
 	t.Run("scheduled", func(t *testing.T) {
 		st := primary()
 		store := resttest.NewStore(st.Cluster)
-		h := newHandler(t, testConfig(resttest.NewNode(now, st), store)) // no peer answers: nothing is checked before its time
+		// no peer answers: nothing is checked before its time
+		h := newHandler(t, testConfig(resttest.NewNode(now, st), store))
 		w := ask(h, "POST", "/switchover", `{"leader":"n1","candidate":"n2","scheduled_at":"2026-08-01T02:00:00+09:00"}`)
 		if w.Code != 202 || w.Body.String() != "Switchover scheduled" {
 			t.Fatalf("%d %s", w.Code, w.Body)

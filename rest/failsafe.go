@@ -21,13 +21,15 @@ func (h *Handler) getFailsafe(w http.ResponseWriter, _ *http.Request) {
 	writeJSON(w, http.StatusOK, members)
 }
 
-// failsafeTimeout bounds how long the node may think about a leader's question; the leader waits no longer.
+// failsafeTimeout bounds how long the node may think about a leader's question; the leader waits no
+// longer.
 const failsafeTimeout = 2 * time.Second
 
 // accepted is the whole answer that a leader takes for a yes.
 const accepted = "Accepted"
 
-// postFailsafe answers a leader that asks to be accepted while the store is away. The promise counts from before the answer is sent.
+// postFailsafe answers a leader that asks to be accepted while the store is away. The promise
+// counts from before the answer is sent.
 func (h *Handler) postFailsafe(w http.ResponseWriter, r *http.Request) {
 	raw, ok := readObject(w, r)
 	if !ok {

@@ -30,8 +30,9 @@ func newFront(cfg Config) (*front, error) {
 	return f, err
 }
 
-// Renew takes Access, ServerTokens, HTTPHeaders and HTTPSHeaders of next for the requests that begin from now on; the fields of h keep
-// the values that it was made with. An error changes nothing.
+// Renew takes Access, ServerTokens, HTTPHeaders and HTTPSHeaders of next for the requests that
+// begin from now on; the fields of h keep the values that it was made with. An error changes
+// nothing.
 func (h *Handler) Renew(next Config) error {
 	next.Version, next.Release = h.Version, h.Release
 	f, err := newFront(next)
@@ -41,7 +42,8 @@ func (h *Handler) Renew(next Config) error {
 	return err
 }
 
-// take puts f before the requests. Names on its allow-list are looked up first; what was known of them stays known.
+// take puts f before the requests. Names on its allow-list are looked up first; what was known of
+// them stays known.
 func (h *Handler) take(f *front) {
 	if before := h.front.Load(); before != nil {
 		f.gate.names = before.gate.names

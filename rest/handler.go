@@ -17,13 +17,15 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Store is what the API needs of the consistent store; dcs.Client implements it. Errors wrap the Err values of package dcs.
+// Store is what the API needs of the consistent store; dcs.Client implements it. Errors wrap the
+// Err values of package dcs.
 type Store interface {
 	// Load reads the whole cluster, linearizably.
 	Load(ctx context.Context) (dcs.Cluster, error)
 	// PutConfig writes the dynamic configuration over version prev of it; 0: it must be absent.
 	PutConfig(ctx context.Context, prev dcs.Version, raw []byte) error
-	// PutFailover writes the request f over the one that Load showed as version prev; 0: Load showed none.
+	// PutFailover writes the request f over the one that Load showed as version prev; 0: Load
+	// showed none.
 	PutFailover(ctx context.Context, prev dcs.Version, f dcs.Failover) error
 	// ClearFailover withdraws the request that Load showed as version prev.
 	ClearFailover(ctx context.Context, prev dcs.Version) error
@@ -34,25 +36,30 @@ type Config struct {
 	Node  ha.Asker
 	Store Store
 	Peers ha.Peers // asked before a switchover whether a candidate is suitable
-	// Patch merges a patch into the dynamic configuration; changed is false if nothing would be. nil: by Patroni's rules.
+	// Patch merges a patch into the dynamic configuration; changed is false if nothing would be.
+	// nil: by Patroni's rules.
 	Patch func(old, patch []byte) (merged []byte, changed bool, err error)
 
 	// Check returns why a dynamic configuration cannot be used; nil: only controlled parameters are
 	// checked. A change that it refuses is answered with 400 and its reason.
 	Check func(raw []byte) error
 
-	// Reload reads the program's configuration file again, as SIGHUP does, for POST /reload; nil: it has none, and the answer is 501.
+	// Reload reads the program's configuration file again, as SIGHUP does, for POST /reload; nil:
+	// it has none, and the answer is 501.
 	Reload func() error
 
-	// Parameters compares the server's active settings with the configured ones, for GET /settings; nil: the answer is 501.
+	// Parameters compares the server's active settings with the configured ones, for GET /settings;
+	// nil: the answer is 501.
 	Parameters func(ctx context.Context) ([]postgres.Parameter, error)
 
-	// Version is the Patroni version that the API is compatible with, three plain numbers: tools parse it. "": ha.PatroniVersion.
+	// Version is the Patroni version that the API is compatible with, three plain numbers: tools
+	// parse it. "": ha.PatroniVersion.
 	Version string
 	Release string // of tanist; "": that of this module
 
 	Access Access
-	// ServerTokens is what the Server header tells: "original" (also ""), "minimal" or "productonly".
+	// ServerTokens is what the Server header tells: "original" (also ""), "minimal" or
+	// "productonly".
 	ServerTokens string
 	HTTPHeaders  map[string]string // added to each answer that has headers
 	HTTPSHeaders map[string]string // added under TLS, after those
@@ -75,7 +82,8 @@ func (c *Config) Validate() error {
 	return errors.Join(append(errs, err)...)
 }
 
-// Handler serves the API of one node. It is safe for concurrent use. In a server that has other pages, too, it can stand below a path of its own:
+// Handler serves the API of one node. It is safe for concurrent use. In a server that has other
+// pages, too, it can stand below a path of its own:
 //
 //	mux.Handle("/db/a/", http.StripPrefix("/db/a", handler)) // and the node's APIURL is http://HOST:PORT/db/a/patroni
 type Handler struct {
@@ -87,8 +95,8 @@ type Handler struct {
 	glanced atomic.Int64 // when a leader was last asked for a look, in nanoseconds
 }
 
-// NewHandler checks cfg and returns its handler. Where Access.Allowlist has names, it waits for the name servers, for a few seconds at
-// most.
+// NewHandler checks cfg and returns its handler. Where Access.Allowlist has names, it waits for the
+// name servers, for a few seconds at most.
 func NewHandler(cfg Config) (*Handler, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -120,8 +128,8 @@ func serverName(cfg Config) string {
 	return strings.TrimSuffix("tanist/"+cfg.Release, "/") + " Patroni/" + cfg.Version
 }
 
-// ServeHTTP implements http.Handler. The first component of the path chooses the route, and what follows it is ignored;
-// what has no route is a health check.
+// ServeHTTP implements http.Handler. The first component of the path chooses the route, and what
+// follows it is ignored; what has no route is a health check.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	front := h.front.Load()
 	headers := front.plain

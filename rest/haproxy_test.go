@@ -31,7 +31,8 @@ type frontend struct {
 	held       net.Conn
 }
 
-// A real HAProxy follows a change of roles with every spelling of the checks, and ends the sessions on the old server.
+// A real HAProxy follows a change of roles with every spelling of the checks, and ends the sessions
+// on the old server.
 func TestHAProxyFollowsASwitchover(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs a real HAProxy for some seconds")
@@ -77,8 +78,8 @@ func assign(leader, standby *proxied) {
 	standby.node.Publish(resttest.Replica(standby.Name, now, c))
 }
 
-// newProxied starts the API of a scripted node, plain and under TLS, and a server in the place of PostgreSQL that tells
-// its name and holds the connection.
+// newProxied starts the API of a scripted node, plain and under TLS, and a server in the place of
+// PostgreSQL that tells its name and holds the connection.
 func newProxied(t *testing.T, a *authority, name string) *proxied {
 	p := &proxied{Name: name, node: resttest.NewNode(now, ha.Status{})}
 	h := newHandler(t, testConfig(p.node, resttest.NewStore(dcs.Cluster{})))
@@ -147,7 +148,8 @@ func startHAProxy(t *testing.T, program, ca string, nodes ...*proxied) []fronten
 	return out
 }
 
-// settle waits until connections to the frontend lead to the node want and nowhere else, and returns an open one.
+// settle waits until connections to the frontend lead to the node want and nowhere else, and
+// returns an open one.
 func (f *frontend) settle(t *testing.T, want string) net.Conn {
 	t.Helper()
 	const enough = 4 // with round robin over two servers, one that is up shows within two

@@ -28,7 +28,8 @@ type endpoint struct {
 	sentence string // when it is 200
 }
 
-// healthTable lists the health endpoints; the first one that matches a path answers. docs/rest.md shows it.
+// healthTable lists the health endpoints; the first one that matches a path answers. docs/rest.md
+// shows it.
 func healthTable() []endpoint {
 	return []endpoint{
 		{paths: []string{"standby_leader", "standby-leader"}, ok: probe.leadsStandbys,
@@ -57,7 +58,8 @@ func healthTable() []endpoint {
 	}
 }
 
-// serveHealth answers a health check: GET with the status document, HEAD and OPTIONS with a status line.
+// serveHealth answers a health check: GET with the status document, HEAD and OPTIONS with a status
+// line.
 func (h *Handler) serveHealth(w http.ResponseWriter, r *http.Request) {
 	v := h.current()
 	now := h.Node.Now()
@@ -74,11 +76,13 @@ func (h *Handler) serveHealth(w http.ResponseWriter, r *http.Request) {
 	rawJSON(w, code, v.body)
 }
 
-// glancePause is how old a leader's last look at its server may be when somebody asks for its health. The answer is given from the last look; a
-// server that hangs shows in the next answer but one.
+// glancePause is how old a leader's last look at its server may be when somebody asks for its
+// health. The answer is given from the last look; a server that hangs shows in the next answer but
+// one.
 const glancePause = 500 * time.Millisecond
 
-// glance asks a leader for a fresh look, and waits for nothing: a health check never touches PostgreSQL.
+// glance asks a leader for a fresh look, and waits for nothing: a health check never touches
+// PostgreSQL.
 func (h *Handler) glance(st *ha.Status, now time.Time) {
 	if !st.Leads(now) || now.Sub(st.ObservedAt) < glancePause {
 		return
@@ -168,8 +172,8 @@ func (p probe) readOnlyQuorum() bool {
 	return p.storeKnown(p.now) && (p.leads() || p.quorumStandby())
 }
 
-// tagsFit reports whether the tags have each value that the query asks, the first one where it repeats a tag. A tag that is absent fits
-// nothing.
+// tagsFit reports whether the tags have each value that the query asks, the first one where it
+// repeats a tag. A tag that is absent fits nothing.
 func (p probe) tagsFit() bool {
 	for k, want := range p.query.pairs() {
 		name, asked := strings.CutPrefix(k, "tag_")
@@ -183,7 +187,8 @@ func (p probe) tagsFit() bool {
 	return true
 }
 
-// tagText is what a query compares a tag with: text as it is, everything else as its JSON form in lower case.
+// tagText is what a query compares a tag with: text as it is, everything else as its JSON form in
+// lower case.
 func tagText(v any) string {
 	if s, ok := v.(string); ok {
 		return s

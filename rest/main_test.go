@@ -28,7 +28,8 @@ var now = resttest.Started().Add(time.Hour)
 
 func quiet() *slog.Logger { return slog.New(slog.NewTextHandler(io.Discard, nil)) }
 
-// testConfig is a handler's configuration over scripted parts. The merge is simple: the patch replaces everything.
+// testConfig is a handler's configuration over scripted parts. The merge is simple: the patch
+// replaces everything.
 func testConfig(node ha.Asker, store Store) Config {
 	return Config{
 		Node: node, Store: store, Peers: resttest.Peers{}, Version: "4.1.4", Release: "0.1.0", Logger: quiet(),

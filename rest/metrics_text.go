@@ -12,8 +12,9 @@ import (
 // metricsType is what Prometheus is told about the answer.
 const metricsType = "text/plain; version=0.0.4; charset=utf-8"
 
-// exposition collects metrics and writes them in the text format of Prometheus. It is written here, as it is a page of code: whoever embeds a node would
-// link Prometheus' client, and protobuf, for it.
+// exposition collects metrics and writes them in the text format of Prometheus. It is written here,
+// as it is a page of code: whoever embeds a node would link Prometheus' client, and protobuf, for
+// it.
 type exposition map[string]*family // by the metric's name
 
 // family is one metric with all its samples.

@@ -13,8 +13,9 @@ import (
 // resolveTimeout bounds the look-up of names on the allow-list.
 const resolveTimeout = 2 * time.Second
 
-// names finds the addresses of hosts, anew for each request, so that a changed address counts. It remembers them for when the name
-// servers are gone: that may be when the store is, too, and a leader asks for failsafe mode.
+// names finds the addresses of hosts, anew for each request, so that a changed address counts. It
+// remembers them for when the name servers are gone: that may be when the store is, too, and a
+// leader asks for failsafe mode.
 type names struct {
 	lookup func(ctx context.Context, network, host string) ([]netip.Addr, error)
 	mu     sync.Mutex

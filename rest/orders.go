@@ -15,7 +15,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/cluster/restapi"
 )
 
-// postRestart restarts the server of this node, now or later. It answers when clients are let in again.
+// postRestart restarts the server of this node, now or later. It answers when clients are let in
+// again.
 func (h *Handler) postRestart(w http.ResponseWriter, r *http.Request) {
 	body, ok := readOptional(w, r)
 	if !ok {
@@ -45,7 +46,8 @@ func (h *Handler) restart(w http.ResponseWriter, r *http.Request, order ha.Resta
 	return refusal{code: http.StatusOK, text: "restarted successfully"}
 }
 
-// parseRestart reads the conditions of a restart. What is not known is refused: the server would be restarted though somebody thought that it would not.
+// parseRestart reads the conditions of a restart. What is not known is refused: the server would be
+// restarted though somebody thought that it would not.
 func (h *Handler) parseRestart(body map[string]any) (order ha.Restart, no refusal) {
 	bad := func(s string) refusal { return refusal{code: http.StatusBadRequest, text: s} }
 	if _, later := body["schedule"]; later && h.status().Settings.Paused {
@@ -117,15 +119,16 @@ func (h *Handler) postReinitialize(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// submit hands a command to the node and waits for its answer, however long a server takes to stop and start: the timeout of the connection is meant for
-// answers that are made at once.
+// submit hands a command to the node and waits for its answer, however long a server takes to stop
+// and start: the timeout of the connection is meant for answers that are made at once.
 func (h *Handler) submit(w http.ResponseWriter, r *http.Request, c ha.CommandFor[ha.OrderReply]) (ha.OrderReply, error) {
 	a, err := ha.Ask(r.Context(), h.Node, c)
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(answerTimeout))
 	return a, err
 }
 
-// readOptional reads a body that may be left out. If it is no JSON object, the answer has been given and ok is false.
+// readOptional reads a body that may be left out. If it is no JSON object, the answer has been
+// given and ok is false.
 func readOptional(w http.ResponseWriter, r *http.Request) (body map[string]any, ok bool) {
 	raw, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
 	if err == nil && len(raw) > 0 {

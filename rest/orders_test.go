@@ -19,7 +19,8 @@ import (
 	"github.com/tanist-ha/tanist/rest/resttest"
 )
 
-// Codes and texts are what tools of Patroni print and test; what the node is asked for is what the body says.
+// Codes and texts are what tools of Patroni print and test; what the node is asked for is what the
+// body says.
 func TestOrders(t *testing.T) {
 	later := time.Date(2027, 1, 1, 0, 0, 0, 0, time.FixedZone("", 9*3600))
 	scheduled := func(st *ha.Status) { st.ScheduledRestart = &ha.ScheduledRestart{} }
@@ -97,7 +98,8 @@ func TestRestartOutlastsTheTimeoutsOfItsConnection(t *testing.T) {
 	t.Error("the request never reached the node in time")
 }
 
-// restartOutlasts reports false if the request did not reach the node within timeout, as on a busy machine.
+// restartOutlasts reports false if the request did not reach the node within timeout, as on a busy
+// machine.
 func restartOutlasts(t *testing.T, timeout time.Duration) bool {
 	var inTime atomic.Bool
 	began := time.Now()

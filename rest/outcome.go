@@ -22,8 +22,9 @@ func (h *Handler) await(ctx context.Context, before dcs.Cluster, req change, pat
 		}
 	})
 	defer idle.Stop()
-	// That the request is gone means something only in a view that was read after it was written. Two ways to know: the
-	// view has at least the version of a read made now, or an earlier view showed the request.
+	// That the request is gone means something only in a view that was read after it was written.
+	// Two ways to know: the view has at least the version of a read made now, or an earlier view
+	// showed the request.
 	after, err := h.load(ctx)
 	known := err == nil && after.Version != 0
 	if err == nil {
@@ -81,6 +82,6 @@ func outcome(before, c dcs.Cluster, req change) (refusal, bool) {
 	return refusal{code: http.StatusOK, text: sentence}, true
 }
 
-// slowLink is how much longer a request may take that a leader works on: it waits for a candidate to
-// become synchronous, and for WAL to travel before and after its stop.
+// slowLink is how much longer a request may take that a leader works on: it waits for a candidate
+// to become synchronous, and for WAL to travel before and after its stop.
 func slowLink(s *ha.Settings) time.Duration { return 3*s.HandoverTimeout + 2*time.Minute }

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// query is the part of a target behind the question mark. Of a repeated key the first value counts; blank values are as
-// if they were not there.
+// query is the part of a target behind the question mark. Of a repeated key the first value counts;
+// blank values are as if they were not there.
 type query string
 
 // pairs yields keys and values in order.
@@ -48,8 +48,9 @@ func unescape(s string) string {
 	return s
 }
 
-// parseBytes reads an amount of memory as PostgreSQL's settings are written: a number (decimal, 0 octal, 0x hexadecimal, or
-// with a fraction) and a unit out of B, kB, MB, GB, TB. A hexadecimal number has no unit here.
+// parseBytes reads an amount of memory as PostgreSQL's settings are written: a number (decimal, 0
+// octal, 0x hexadecimal, or with a fraction) and a unit out of B, kB, MB, GB, TB. A hexadecimal
+// number has no unit here.
 func parseBytes(s string) (uint64, bool) {
 	s = strings.TrimSpace(s)
 	end := strings.IndexFunc(s, func(r rune) bool { return !strings.ContainsRune("0123456789+-.", r) })

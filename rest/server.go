@@ -16,8 +16,8 @@ import (
 
 // ServerConfig configures a Server.
 type ServerConfig struct {
-	// Listen is HOST:PORT. HOST may be a list with commas; "*" or "" is every address, of IPv4 and IPv6. An IPv6 address
-	// stands in brackets.
+	// Listen is HOST:PORT. HOST may be a list with commas; "*" or "" is every address, of IPv4 and
+	// IPv6. An IPv6 address stands in brackets.
 	Listen  string
 	TLS     TLS
 	Handler http.Handler
@@ -25,7 +25,8 @@ type ServerConfig struct {
 }
 
 const (
-	// headTimeout ends a connection that does not send its request's head; a silent one costs memory only until then.
+	// headTimeout ends a connection that does not send its request's head; a silent one costs
+	// memory only until then.
 	headTimeout = 10 * time.Second
 	// bodyTimeout bounds the reading of a request.
 	bodyTimeout = 30 * time.Second
@@ -35,7 +36,8 @@ const (
 	idleTimeout = 15 * time.Second
 )
 
-// Server serves a Handler as clients of Patroni expect it. Make it with Listen, run Serve, end it with Shutdown.
+// Server serves a Handler as clients of Patroni expect it. Make it with Listen, run Serve, end it
+// with Shutdown.
 type Server struct {
 	http      *http.Server
 	listeners []net.Listener
@@ -117,7 +119,8 @@ func splitListen(list string) ([]string, error) {
 	return out, nil
 }
 
-// repairing wraps accepted connections. It does nothing that could block: a handshake waits for the first Read.
+// repairing wraps accepted connections. It does nothing that could block: a handshake waits for the
+// first Read.
 type repairing struct{ net.Listener }
 
 // Accept implements net.Listener.
@@ -169,7 +172,8 @@ func (s *Server) Serve() error {
 	return errors.Join(results...)
 }
 
-// ReloadCertificates reads the certificate files again if they have changed; handshakes do so by themselves, a little later.
+// ReloadCertificates reads the certificate files again if they have changed; handshakes do so by
+// themselves, a little later.
 func (s *Server) ReloadCertificates() error {
 	if s.certs == nil {
 		return nil
@@ -177,8 +181,9 @@ func (s *Server) ReloadCertificates() error {
 	return s.certs.reload()
 }
 
-// ChangeTLS takes other certificate files, or another verification of clients, for the connections that begin from now on. An error changes
-// nothing. A server of plain HTTP stays one, and one with a certificate keeps it if files names none: others know its address as it is.
+// ChangeTLS takes other certificate files, or another verification of clients, for the connections
+// that begin from now on. An error changes nothing. A server of plain HTTP stays one, and one with
+// a certificate keeps it if files names none: others know its address as it is.
 func (s *Server) ChangeTLS(files TLS) error {
 	if s.certs == nil || files.CertFile == "" {
 		return nil
@@ -189,8 +194,8 @@ func (s *Server) ChangeTLS(files TLS) error {
 	return nil
 }
 
-// Shutdown stops listening, ends requests that wait for the cluster, and waits for the others until ctx ends; then it
-// closes their connections.
+// Shutdown stops listening, ends requests that wait for the cluster, and waits for the others until
+// ctx ends; then it closes their connections.
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.cancel()
 	err := s.http.Shutdown(ctx)

@@ -74,7 +74,8 @@ func exchange(t testing.TB, c net.Conn, parts ...string) string {
 	return string(answer)
 }
 
-// The very bytes that load balancers send, and the very bytes that they get, in plain text and under TLS.
+// The very bytes that load balancers send, and the very bytes that they get, in plain text and
+// under TLS.
 func TestRawRequests(t *testing.T) {
 	const ok, no = "HTTP/1.0 200 OK\r\n\r\n", "HTTP/1.0 503 Service Unavailable\r\n\r\n"
 	files, roots := newAuthority(t).server(t)
@@ -219,7 +220,8 @@ func TestKeepAlive(t *testing.T) {
 	}
 }
 
-// A client certificate is asked for as configured; the handler learns of it though net/http does not see the TLS layer.
+// A client certificate is asked for as configured; the handler learns of it though net/http does
+// not see the TLS layer.
 func TestClientCertificates(t *testing.T) {
 	authority := newAuthority(t)
 	files, roots := authority.server(t)
@@ -254,7 +256,8 @@ func TestClientCertificates(t *testing.T) {
 	}
 }
 
-// tryTLS returns "" if the server refuses the handshake, which under TLS 1.3 a client learns when it reads.
+// tryTLS returns "" if the server refuses the handshake, which under TLS 1.3 a client learns when
+// it reads.
 func tryTLS(t *testing.T, s *Server, conf *tls.Config, request string) string {
 	t.Helper()
 	c, err := tls.Dial("tcp", s.Addrs()[0].String(), conf)
@@ -398,7 +401,8 @@ func TestShutdownEndsLongPolls(t *testing.T) {
 	}
 }
 
-// TestChangeTLS: other files and another verification hold for the next connection, and files that cannot be used change nothing.
+// TestChangeTLS: other files and another verification hold for the next connection, and files that
+// cannot be used change nothing.
 func TestChangeTLS(t *testing.T) {
 	authority := newAuthority(t)
 	files, roots := authority.server(t)

@@ -5,8 +5,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// logicalSlots names the logical slots that a consumer could use here. An empty list says that there
-// are none; nil leaves the field out in a cluster that cannot have any.
+// logicalSlots names the logical slots that a consumer could use here. An empty list says that
+// there are none; nil leaves the field out in a cluster that cannot have any.
 func logicalSlots(st *ha.Status, sql *postgres.SQLFacts) []string {
 	var names []string
 	if st.Settings.Postgres.Controlled["wal_level"] == "logical" {

@@ -2,8 +2,8 @@ package rest
 
 import "context"
 
-// Start serves the API of cfg over plain HTTP at listen (HOST:PORT) until Shutdown: NewHandler, Listen and Serve in one, for callers that
-// need no certificates and have nothing to do in between.
+// Start serves the API of cfg over plain HTTP at listen (HOST:PORT) until Shutdown: NewHandler,
+// Listen and Serve in one, for callers that need no certificates and have nothing to do in between.
 func Start(ctx context.Context, cfg Config, listen string) (*Server, error) {
 	handler, err := NewHandler(cfg)
 	if err != nil {

@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	// lookTimeout bounds how long GET /patroni waits for a fresh observation; then the last one is told with its age.
+	// lookTimeout bounds how long GET /patroni waits for a fresh observation; then the last one is
+	// told with its age.
 	lookTimeout = 500 * time.Millisecond
 	// awaitTimeout bounds the long poll of ?wait_lsn; the client asks again.
 	awaitTimeout = time.Second

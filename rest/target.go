@@ -10,10 +10,11 @@ const maxHead = 8 << 10
 
 // firstRequest is a connection whose first request is put into the form that net/http accepts:
 //
-//   - A target without a leading slash gets one. HAProxy sends "OPTIONS OPTIONS/master HTTP/1.0" for the old spelling
-//     "option httpchk OPTIONS/master", and net/http answers 400 to it before any handler runs.
-//   - A request of HTTP/1.1 without a Host header becomes one of HTTP/1.0, which needs none: "option httpchk GET /primary
-//     HTTP/1.1" sends none either.
+//   - A target without a leading slash gets one. HAProxy sends "OPTIONS OPTIONS/master HTTP/1.0"
+//     for the old spelling "option httpchk OPTIONS/master", and net/http answers 400 to it before
+//     any handler runs.
+//   - A request of HTTP/1.1 without a Host header becomes one of HTTP/1.0, which needs none:
+//     "option httpchk GET /primary HTTP/1.1" sends none either.
 //
 // Load balancers make one request on a connection, so that later ones are left alone.
 type firstRequest struct {
@@ -41,7 +42,8 @@ func (c *firstRequest) Read(p []byte) (int, error) {
 	return c.Conn.Read(p)
 }
 
-// readHead reads until the end of the first request's head, under the deadline that the server has set.
+// readHead reads until the end of the first request's head, under the deadline that the server has
+// set.
 func (c *firstRequest) readHead() {
 	buf := make([]byte, 0, 1<<10)
 	for {
@@ -67,7 +69,8 @@ func (c *firstRequest) CloseWrite() error {
 	return nil
 }
 
-// repair returns head, the beginning of a connection, as net/http accepts it. complete says that head holds all headers.
+// repair returns head, the beginning of a connection, as net/http accepts it. complete says that
+// head holds all headers.
 func repair(head []byte, complete bool) []byte {
 	end := bytes.IndexByte(head, '\n')
 	if end < 0 {

@@ -1,10 +1,12 @@
-// Package patroni runs an agent as Patroni's configuration file says, with the store that the file names. The command tanist is flags and signals around it.
+// Package patroni runs an agent as Patroni's configuration file says, with the store that the file
+// names. The command tanist is flags and signals around it.
 //
 //	a, err := patroni.New(ctx, patroni.Config{From: config.Options{Path: "/etc/patroni/patroni.yml", Environ: os.Environ()}})
 //	// ...
 //	err = a.Run(ctx)
 //
-// It links the reader of YAML and the clients of all stores, and an etcd server. A program that knows its store needs package agent alone.
+// It links the reader of YAML and the clients of all stores, and an etcd server. A program that
+// knows its store needs package agent alone.
 package patroni
 
 import (
@@ -29,8 +31,9 @@ import (
 type Config struct {
 	From config.Options // read by New, and again by Reload
 	File *config.Config // what config.LoadAgent has made of From, if the caller has read it already
-	// Change is given the agent's configuration as the file has it, before the agent is made: for rules, hooks and the like. nil: nothing to change.
-	// Where a reload finds another section restapi, that section counts.
+	// Change is given the agent's configuration as the file has it, before the agent is made: for
+	// rules, hooks and the like. nil: nothing to change. Where a reload finds another section
+	// restapi, that section counts.
 	Change   func(*agent.Config)
 	Unfenced bool         // run without a guard
 	Logger   *slog.Logger // nil: slog.Default
@@ -52,8 +55,9 @@ type Agent struct {
 	served    config.RestAPI // what the REST API goes by
 }
 
-// New reads the file, if the caller has not, and makes the agent. It waits for no other machine, except when Patroni may keep the same
-// cluster in the etcd v2 keyspace: then it waits until that is ruled out, or ctx ends. After it, call Run or Close.
+// New reads the file, if the caller has not, and makes the agent. It waits for no other machine,
+// except when Patroni may keep the same cluster in the etcd v2 keyspace: then it waits until that
+// is ruled out, or ctx ends. After it, call Run or Close.
 func New(ctx context.Context, c Config) (*Agent, error) {
 	a := &Agent{cfg: c.File, log: cmp.Or(c.Logger, slog.Default())}
 	if a.cfg == nil {
@@ -144,7 +148,8 @@ func (a *Agent) Run(ctx context.Context) error {
 	return a.node.Run(ctx)
 }
 
-// Close releases what New has made, and leaves PostgreSQL and an armed guard as they are. Run does it, too.
+// Close releases what New has made, and leaves PostgreSQL and an armed guard as they are. Run does
+// it, too.
 func (a *Agent) Close() error {
 	err := a.node.Close()
 	a.closeStore()

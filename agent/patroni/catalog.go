@@ -19,8 +19,8 @@ const serviceRetry = 5 * time.Second
 // goodbye bounds the last change of the entry, after the node has ended.
 const goodbye = 2 * time.Second
 
-// catalog keeps this member's entry in Consul's catalog in step with the node's status and with the section consul. It follows, and nothing waits
-// for it.
+// catalog keeps this member's entry in Consul's catalog in step with the node's status and with the
+// section consul. It follows, and nothing waits for it.
 type catalog struct {
 	agent   *Agent
 	store   *consul.Backend
@@ -47,7 +47,8 @@ func newCatalog(a *Agent) *catalog {
 	return c
 }
 
-// reload takes up the section as it was read again. The next status that the node publishes makes the catalog follow.
+// reload takes up the section as it was read again. The next status that the node publishes makes
+// the catalog follow.
 func (c *catalog) reload(next *config.Consul) {
 	if c != nil && next != nil {
 		c.section.Store(next)
@@ -106,8 +107,8 @@ func (c *catalog) last(ctx context.Context) {
 	}
 }
 
-// entry is what the catalog should show of the node. Otherwise than when it has stopped, it leaves what is there: a server that restarts
-// fails its check, and is the same service.
+// entry is what the catalog should show of the node. Otherwise than when it has stopped, it leaves
+// what is there: a server that restarts fails its check, and is the same service.
 func entry(cfg *config.Config, section *config.Consul, s *ha.Status) (want shown, known bool) {
 	m := s.Member
 	switch {
@@ -122,7 +123,8 @@ func entry(cfg *config.Config, section *config.Consul, s *ha.Status) (want shown
 	}}, true
 }
 
-// due reports whether the catalog is to be put right. An agent that may have another one's name leaves alone what is there: it is that one's.
+// due reports whether the catalog is to be put right. An agent that may have another one's name
+// leaves alone what is there: it is that one's.
 func (c *catalog) due(s *ha.Status) bool {
 	want, known := entry(c.agent.cfg, c.section.Load(), s)
 	return known && (s.Named || c.tried) && (!reflect.DeepEqual(want, c.shown) || want.service == nil && !c.tried)
@@ -157,7 +159,8 @@ func (c *catalog) follow(ctx context.Context, s *ha.Status) bool {
 // ours reports whether an entry under this member's name is one of this run, or would be.
 func (c *catalog) ours() bool { return c.section.Load().RegisterService || c.shown.service != nil }
 
-// remove takes the entry away. One that is not ours for certain is looked at first: an earlier run may have left it, or somebody else have made it.
+// remove takes the entry away. One that is not ours for certain is looked at first: an earlier run
+// may have left it, or somebody else have made it.
 func (c *catalog) remove(ctx context.Context, ours bool) error {
 	s := consul.Service{Scope: c.agent.cfg.Scope, Member: c.agent.cfg.Name}
 	if !ours {

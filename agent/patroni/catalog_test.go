@@ -17,7 +17,8 @@ func status(state dcs.State, role dcs.Role) *ha.Status {
 		Member: dcs.MemberData{State: state, Role: role, ConnURL: "postgres://h:1/postgres", APIURL: "http://h:2/patroni"}}
 }
 
-// TestEntry: the catalog shows running members by their role, none that have stopped, and leaves alone what is neither.
+// TestEntry: the catalog shows running members by their role, none that have stopped, and leaves
+// alone what is neither.
 func TestEntry(t *testing.T) {
 	cfg := &config.Config{Scope: "main", Name: "a"}
 	on := &config.Consul{RegisterService: true, Token: "t", ServiceTags: []string{"x"}, ServiceCheckInterval: time.Second}
@@ -48,7 +49,8 @@ func TestEntry(t *testing.T) {
 	}
 }
 
-// TestEntryIsDue: what the catalog shows is put right when the section was changed, the token included, under which Consul keeps it.
+// TestEntryIsDue: what the catalog shows is put right when the section was changed, the token
+// included, under which Consul keeps it.
 func TestEntryIsDue(t *testing.T) {
 	on := config.Consul{RegisterService: true, Token: "t"}
 	c := &catalog{agent: &Agent{cfg: &config.Config{Scope: "main", Name: "a"}}}

@@ -16,12 +16,14 @@ const (
 	legacyPause  = 5 * time.Second // between two
 )
 
-// awaitOneHome returns when it is certain enough that Patroni does not keep this cluster elsewhere (safety 11.3). Under the section etcd it
-// uses version 2 of etcd's protocol, whose keys version 3 does not see: an agent would find no leader there, and promote beside Patroni's.
-// So before anything is written, or done to the server, version 2 is asked.
+// awaitOneHome returns when it is certain enough that Patroni does not keep this cluster elsewhere
+// (safety 11.3). Under the section etcd it uses version 2 of etcd's protocol, whose keys version 3
+// does not see: an agent would find no leader there, and promote beside Patroni's. So before
+// anything is written, or done to the server, version 2 is asked.
 //
-// A cluster there ends the agent. Where it cannot be ruled out and there is data that could be promoted, the agent waits until it can be, or
-// until the cluster is in version 3: because an agent ran there before, or because `tanistctl adopt` put it there.
+// A cluster there ends the agent. Where it cannot be ruled out and there is data that could be
+// promoted, the agent waits until it can be, or until the cluster is in version 3: because an agent
+// ran there before, or because `tanistctl adopt` put it there.
 func (a *Agent) awaitOneHome(ctx context.Context) error {
 	if e := a.cfg.Etcd3; e == nil || e.Section != "etcd" {
 		return nil

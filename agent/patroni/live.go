@@ -7,8 +7,8 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 )
 
-// liveConfig is the local configuration as it was last read, merged on demand with the cluster's. It is safe for
-// concurrent use.
+// liveConfig is the local configuration as it was last read, merged on demand with the cluster's.
+// It is safe for concurrent use.
 type liveConfig struct {
 	from  config.Options
 	start *config.Config // what the agent was made of
@@ -47,8 +47,9 @@ func (l *liveConfig) check(raw []byte) error {
 	return err
 }
 
-// reload reads the local configuration again and merges it with the dynamic one that is in force. What is wrong with it
-// leaves everything as it was. restart names all that is pending since the start, also what an earlier reload has named.
+// reload reads the local configuration again and merges it with the dynamic one that is in force.
+// What is wrong with it leaves everything as it was. restart names all that is pending since the
+// start, also what an earlier reload has named.
 func (l *liveConfig) reload() (next *config.Config, s ha.Settings, restart []string, warnings []config.Warning, err error) {
 	next, warnings, err = config.LoadAgent(l.from, config.Checks{Files: true})
 	if err != nil {
@@ -64,8 +65,8 @@ func (l *liveConfig) reload() (next *config.Config, s ha.Settings, restart []str
 	return next, s, restart, warnings, nil
 }
 
-// usableCache is the cache of the dynamic configuration, without values that can no longer be used: those must not keep
-// an agent from starting.
+// usableCache is the cache of the dynamic configuration, without values that can no longer be used:
+// those must not keep an agent from starting.
 type usableCache struct {
 	*config.Cache
 	cfg *config.Config

@@ -9,7 +9,8 @@ import (
 	"github.com/tanist-ha/tanist/config"
 )
 
-// Each reload names all that is pending, also what an earlier one has named, and no longer what was changed back.
+// Each reload names all that is pending, also what an earlier one has named, and no longer what was
+// changed back.
 func TestReloadNamesWhatIsPending(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "p.yml")
 	write := func(database, allowed string) {

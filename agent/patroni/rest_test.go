@@ -18,7 +18,8 @@ import (
 
 func TestMain(m *testing.M) { pgtest.Guard(m, func(m *testing.M) { goleak.VerifyTestMain(m) }) }
 
-// TestReloadChangesTheAPI: after a reload, the running API asks for the new password, and members are asked with it.
+// TestReloadChangesTheAPI: after a reload, the running API asks for the new password, and members
+// are asked with it.
 func TestReloadChangesTheAPI(t *testing.T) {
 	bin, dir := pgtest.BinDir(t), t.TempDir()
 	name, port, server := filepath.Join(dir, "p.yml"), pgtest.FreePort(t), pgtest.FreePort(t)

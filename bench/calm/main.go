@@ -1,13 +1,13 @@
 //go:build linux
 
-// Command calm runs a healthy cluster under load and expects that nothing happens: no fence, no demotion, no restart, no
-// change of leader, no failed transaction.
+// Command calm runs a healthy cluster under load and expects that nothing happens: no fence, no
+// demotion, no restart, no change of leader, no failed transaction.
 //
 //	go run ./bench/calm [-for 1h] [-clients 16] [-rate N] [-busy 2]
 //
-// Three nodes with real PostgreSQL and etcd, default settings; pgbench writes on the primary, and busy loops take the
-// machine's cores. It prints the load and the members' counters once a minute, and ends with exit code 1 at the first
-// event that no fault explains, as there is no fault.
+// Three nodes with real PostgreSQL and etcd, default settings; pgbench writes on the primary, and
+// busy loops take the machine's cores. It prints the load and the members' counters once a minute,
+// and ends with exit code 1 at the first event that no fault explains, as there is no fault.
 package main
 
 import (

@@ -1,23 +1,29 @@
 //go:build linux
 
-// Command dcs measures what a cluster in steady state asks of its store, on each kind of store and at several sizes.
+// Command dcs measures what a cluster in steady state asks of its store, on each kind of store and
+// at several sizes.
 //
 //	go run ./bench/dcs [-store etcd,embedetcd] [-members 3,7,15] [-window 3m] [-json rows.jsonl]
 //
-// Every member is a real agent with a real PostgreSQL server (of 1 MB shared buffers), at the default ttl 30, loop_wait 10. Per size
-// two windows are taken: idle, which begins when the log has stopped to grow after a checkpoint, and with a client that commits ten rows a second, so that every member's position moves all the time. The
-// leader has a server of the store to itself, so that the servers' own counters tell leader and standbys apart. The harness asks nothing
-// during a window.
+// Every member is a real agent with a real PostgreSQL server (of 1 MB shared buffers), at the
+// default ttl 30, loop_wait 10. Per size two windows are taken: idle, which begins when the log has
+// stopped to grow after a checkpoint, and with a client that commits ten rows a second, so that
+// every member's position moves all the time. The leader has a server of the store to itself, so
+// that the servers' own counters tell leader and standbys apart. The harness asks nothing during a
+// window.
 //
-// Requests are what the servers received from clients: of etcd gRPC messages, of Consul HTTP requests, of ZooKeeper packets (its clients'
-// pings are among them). Bytes are what the servers sent to clients, all members together: of etcd what it counts itself, of Consul and
-// ZooKeeper, which count none, what passes a proxy in front of each server. An embedded etcd has one member per agent, and is measured at
-// three: its clients are those of etcd.
+// Requests are what the servers received from clients: of etcd gRPC messages, of Consul HTTP
+// requests, of ZooKeeper packets (its clients' pings are among them). Bytes are what the servers
+// sent to clients, all members together: of etcd what it counts itself, of Consul and ZooKeeper,
+// which count none, what passes a proxy in front of each server. An embedded etcd has one member
+// per agent, and is measured at three: its clients are those of etcd.
 //
-// Then, on each store: the time from the moment at which a change of a key is asked for, by one client, to the moment at which the hint of
-// it has reached the channel that another's loop waits on.
+// Then, on each store: the time from the moment at which a change of a key is asked for, by one
+// client, to the moment at which the hint of it has reached the channel that another's loop waits
+// on.
 //
-// A goal that was missed is printed as MISSED; the exit code tells only whether everything could be measured.
+// A goal that was missed is printed as MISSED; the exit code tells only whether everything could be
+// measured.
 package main
 
 import (

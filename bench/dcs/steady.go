@@ -250,10 +250,12 @@ func write(ctx context.Context, c *testcluster.Cluster, leader *testcluster.Node
 	return func() { cancel(); <-done }, nil
 }
 
-// rested is how long the log of an idle server has not grown: autovacuum looks once a minute for what there is to do.
+// rested is how long the log of an idle server has not grown: autovacuum looks once a minute for
+// what there is to do.
 const rested = 75 * time.Second
 
-// rest does what a server that nobody writes to would do of itself some minutes after its bootstrap, and waits until it has nothing left.
+// rest does what a server that nobody writes to would do of itself some minutes after its
+// bootstrap, and waits until it has nothing left.
 func rest(ctx context.Context, c *testcluster.Cluster, leader *testcluster.Node) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, 10*time.Minute, errors.New("10 minutes"))
 	defer cancel()

@@ -16,7 +16,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// wakeup says how soon a change of a key is known to a loop, as a line of JSON. Times are in milliseconds.
+// wakeup says how soon a change of a key is known to a loop, as a line of JSON. Times are in
+// milliseconds.
 type wakeup struct {
 	Store   testcluster.Kind `json:"store"`
 	Changes int              `json:"changes"`
@@ -26,8 +27,8 @@ type wakeup struct {
 	Write   float64          `json:"write_p50_ms"` // until the change was answered, to whom asked for it
 }
 
-// wakeups changes a key of a cluster that has no members, as the leader's agent reaches the store, and waits for the hints as a standby's
-// agent does.
+// wakeups changes a key of a cluster that has no members, as the leader's agent reaches the store,
+// and waits for the hints as a standby's agent does.
 func (b *bench) wakeups(ctx context.Context, c *testcluster.Cluster) (wakeup, error) {
 	w := wakeup{Store: b.kind, Changes: b.wakes}
 	writer, err := backend(c.Nodes[0])

@@ -18,7 +18,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// diverge leaves a new leader, and an old one that is dead or cut off and has commits that the new one lacks.
+// diverge leaves a new leader, and an old one that is dead or cut off and has commits that the new
+// one lacks.
 func (r *round) diverge(ctx context.Context) (err error) {
 	ctx, cancel := patiently(ctx)
 	defer cancel()
@@ -29,7 +30,8 @@ func (r *round) diverge(ctx context.Context) (err error) {
 	if err := r.Drop(r.old, r.next); err != nil {
 		return err
 	}
-	// A walsender whose socket is full cannot end, and the checkpoint that invalidates its slot would wait for it.
+	// A walsender whose socket is full cannot end, and the checkpoint that invalidates its slot
+	// would wait for it.
 	if err := r.exec(ctx, r.old, "select pg_terminate_backend(pid) from pg_stat_replication"); err != nil {
 		return err
 	}
@@ -101,7 +103,8 @@ func (r *round) update(ctx context.Context, conn *pgx.Conn, transactions int) er
 	return nil
 }
 
-// work commits transactions on n. With recycle it goes on until the WAL file in which they began has left pg_wal.
+// work commits transactions on n. With recycle it goes on until the WAL file in which they began
+// has left pg_wal.
 func (r *round) work(ctx context.Context, n *testcluster.Node, transactions int, recycle bool) error {
 	conn, err := r.connect(ctx, n)
 	if err != nil {
@@ -132,7 +135,8 @@ func (r *round) work(ctx context.Context, n *testcluster.Node, transactions int,
 // scratch is the data directory on which PostgreSQL's programs work alone.
 func (r *round) scratch() string { return filepath.Join(r.Dir, "scratch") }
 
-// snapshot copies the diverged data directory, as a crash would leave it. It is flushed, so that no measurement pays for that.
+// snapshot copies the diverged data directory, as a crash would leave it. It is flushed, so that no
+// measurement pays for that.
 func (r *round) snapshot(ctx context.Context) error {
 	defer r.old.ThawBackends("")
 	if _, err := r.old.FreezeBackends(""); err != nil {

@@ -1,13 +1,15 @@
 //go:build linux
 
-// Command divergences makes a leader write WAL that its successor never gets, and checks that it streams again without a person.
-// It compares the bytes and the time of each rejoin with those of pg_rewind and pg_basebackup alone.
+// Command divergences makes a leader write WAL that its successor never gets, and checks that it
+// streams again without a person. It compares the bytes and the time of each rejoin with those of
+// pg_rewind and pg_basebackup alone.
 //
 //	make divergences
 //	go run ./bench/divergences [-n 100] [-first 0] [-seed 1] [-json FILE] [-pg-bin DIR] [-logs DIR]
 //
-// Hosts are network namespaces, so it needs root. Rounds that FILE already has are not played again. The exit code is 1 if a round did not
-// end with a streaming standby that has the rows of its leader.
+// Hosts are network namespaces, so it needs root. Rounds that FILE already has are not played
+// again. The exit code is 1 if a round did not end with a streaming standby that has the rows of
+// its leader.
 package main
 
 import (
@@ -79,10 +81,12 @@ type runner struct {
 	pair        *pair
 }
 
-// attempts is how often a round is begun. On an overloaded machine a leader may lose its key before it has diverged.
+// attempts is how often a round is begun. On an overloaded machine a leader may lose its key before
+// it has diverged.
 const attempts = 3
 
-// play plays one round. An error means that no divergence could be made; a rejoin that fails is a result.
+// play plays one round. An error means that no divergence could be made; a rejoin that fails is a
+// result.
 func (r *runner) play(ctx context.Context, p plan) (result, error) {
 	for attempt := 1; ; attempt++ {
 		if err := r.prepare(ctx, p.Archive); err != nil {

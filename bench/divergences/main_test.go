@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// A run that finds all its rounds in the file starts no server, and still fails for a round that has failed.
+// A run that finds all its rounds in the file starts no server, and still fails for a round that
+// has failed.
 func TestResume(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "results.jsonl")
 	for _, r := range []result{

@@ -123,7 +123,8 @@ func (p *pair) command(ctx context.Context, args ...string) error {
 	return err
 }
 
-// copied counts the bytes that source has sent so far, and those of the WAL files that were fetched from the archive.
+// copied counts the bytes that source has sent so far, and those of the WAL files that were fetched
+// from the archive.
 func (p *pair) copied(source *testcluster.Node) (int64, error) {
 	names, err := os.ReadFile(filepath.Join(p.Dir, "restored"))
 	if err != nil {

@@ -7,7 +7,8 @@ import (
 	"math/rand/v2"
 )
 
-// How the old leader is lost, and whose WAL from the time of the fork is recycled before it comes back.
+// How the old leader is lost, and whose WAL from the time of the fork is recycled before it comes
+// back.
 const (
 	crash = "crash under load"
 	cut   = "network cut"
@@ -21,14 +22,15 @@ const perCluster = 10
 
 // plan is what happens in a round. It depends on the seed and the round's number alone.
 type plan struct {
-	Seed      uint64
-	Round     int
-	Archive   bool
-	Cause     string
-	Lost      int    // transactions that only the old leader has, at least
-	Later     int    // transactions of the new leader before the old one is back
-	Recycled  string `json:",omitempty"`
-	KillAfter int64  `json:",omitempty"` // the new leader's host is killed when it has sent so many bytes of the copy; 0: never
+	Seed     uint64
+	Round    int
+	Archive  bool
+	Cause    string
+	Lost     int    // transactions that only the old leader has, at least
+	Later    int    // transactions of the new leader before the old one is back
+	Recycled string `json:",omitempty"`
+	// the new leader's host is killed when it has sent so many bytes of the copy; 0: never
+	KillAfter int64 `json:",omitempty"`
 }
 
 func newPlan(seed uint64, round int) plan {

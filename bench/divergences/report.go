@@ -34,9 +34,10 @@ func (c cost) String() string {
 type result struct {
 	plan
 	Agent, Rewind, Backup cost
-	Cloned                bool   `json:",omitempty"` // the old leader was copied anew
-	LeadsAgain            bool   `json:",omitempty"` // the old leader was elected before it had rejoined: there is nothing to compare
-	Problem               string `json:",omitempty"`
+	Cloned                bool `json:",omitempty"` // the old leader was copied anew
+	// the old leader was elected before it had rejoined: there is nothing to compare
+	LeadsAgain bool   `json:",omitempty"`
+	Problem    string `json:",omitempty"`
 }
 
 func (r result) String() string {
@@ -111,7 +112,8 @@ func only(results []result, keep func(result) bool) []result {
 	return slices.DeleteFunc(slices.Clone(results), func(r result) bool { return !keep(r) })
 }
 
-// columns are the medians of a quantity, and of its ratios to those of the two programs in the same round.
+// columns are the medians of a quantity, and of its ratios to those of the two programs in the same
+// round.
 func columns(results []result, of func(cost) float64) string {
 	var own, toRewind, toBackup []float64
 	for _, r := range results {

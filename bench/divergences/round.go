@@ -74,7 +74,8 @@ func (r *round) rejoin(ctx context.Context) error {
 	})
 }
 
-// killSource kills the new leader's host when its counter of sent bytes reaches limit, and starts its agent again.
+// killSource kills the new leader's host when its counter of sent bytes reaches limit, and starts
+// its agent again.
 func (r *round) killSource(ctx context.Context, limit int64) error {
 	if err := until(ctx, 2*time.Millisecond, func() error {
 		sent, err := r.next.Sent()
@@ -85,7 +86,8 @@ func (r *round) killSource(ctx context.Context, limit int64) error {
 	}); err != nil {
 		return err
 	}
-	// What serves the copy is stopped first: to find all processes of a host takes as long as a small copy.
+	// What serves the copy is stopped first: to find all processes of a host takes as long as a
+	// small copy.
 	if _, err := r.next.FreezeBackends(r.old.Host); err != nil {
 		return err
 	}
@@ -110,7 +112,8 @@ func (r *round) streams(ctx context.Context, n *testcluster.Node) error {
 	return err
 }
 
-// sameRows returns nil if the agents call the cluster healthy, and both servers have all rows with the same values.
+// sameRows returns nil if the agents call the cluster healthy, and both servers have all rows with
+// the same values.
 func (r *round) sameRows(ctx context.Context) error {
 	if _, err := r.WaitHealthy(ctx); err != nil {
 		return err
@@ -129,7 +132,8 @@ func (r *round) sameRows(ctx context.Context) error {
 	return nil
 }
 
-// compare runs pg_rewind on the snapshot, and then pg_basebackup, from the same source. Neither is followed by a start of the server.
+// compare runs pg_rewind on the snapshot, and then pg_basebackup, from the same source. Neither is
+// followed by a start of the server.
 func (r *round) compare(ctx context.Context) {
 	source := fmt.Sprintf("host=%s port=%d user=postgres", r.next.Host, r.next.PGPort)
 	alone := func(prepared error, program string, args ...string) (c cost) {

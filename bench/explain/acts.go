@@ -141,7 +141,8 @@ func crashForGood(ctx context.Context, s *scene) error {
 	return s.crashUntilHandedOver(ctx)
 }
 
-// damageData takes the control file away, and kills the server. The member gets new data afterwards.
+// damageData takes the control file away, and kills the server. The member gets new data
+// afterwards.
 func damageData(ctx context.Context, s *scene) error {
 	if err := os.Remove(filepath.Join(s.hit.DataDir, "global", "pg_control")); err != nil {
 		return err

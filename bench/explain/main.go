@@ -1,13 +1,15 @@
 //go:build linux
 
-// Command explain plays faults on a cluster of real processes, and asks the members that are left, and the store, for the cause.
+// Command explain plays faults on a cluster of real processes, and asks the members that are left,
+// and the store, for the cause.
 //
 //	make explain
 //	go run ./bench/explain [-faults leader-host-lost,switchover] [-json results.jsonl] [-keep]
 //
-// The faults, and the causes that `tanistctl events` and `tanistctl explain` have to name, are the table internal/testing/causes/faults.md. The
-// exit code is 0 if all of them were named. With -json, faults whose cause was named before are not played again: so a run that was
-// interrupted is resumed.
+// The faults, and the causes that `tanistctl events` and `tanistctl explain` have to name, are the
+// table internal/testing/causes/faults.md. The exit code is 0 if all of them were named. With
+// -json, faults whose cause was named before are not played again: so a run that was interrupted is
+// resumed.
 package main
 
 import (

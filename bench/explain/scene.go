@@ -29,7 +29,8 @@ const (
 	telling  = 90 * time.Second // until the cause is named
 )
 
-// build starts a cluster in which each member has a server of the store for itself, so that one alone can lose the store.
+// build starts a cluster in which each member has a server of the store for itself, so that one
+// alone can lose the store.
 func build(ctx context.Context, pgBin string, keep bool) (*scene, error) {
 	programs, err := testcluster.Build(ctx)
 	if err != nil {
@@ -62,7 +63,8 @@ func (s *scene) close() error {
 	return err
 }
 
-// play plays one fault on a healthy cluster, asks for the cause, and brings the cluster back. wrong says what was not named.
+// play plays one fault on a healthy cluster, asks for the cause, and brings the cluster back. wrong
+// says what was not named.
 func (s *scene) play(ctx context.Context, f causes.Fault) (told causes.Told, wrong, err error) {
 	play, ok := acts[f.Name]
 	if !ok {

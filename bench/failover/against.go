@@ -22,7 +22,8 @@ const (
 	shuffles = 20000
 )
 
-// pair is what one round of a trial says: the write outage with the programs of -against and with the present ones, one after the other.
+// pair is what one round of a trial says: the write outage with the programs of -against and with
+// the present ones, one after the other.
 type pair struct{ before, now time.Duration }
 
 // contrast compares two versions in one trial.
@@ -77,8 +78,9 @@ func medians(rounds []pair) (before, now time.Duration) {
 	return writers.Summarize(a).Median, writers.Summarize(b).Median
 }
 
-// chance adds up by which factors the outages of a round differ, and exchanges the two of a round: in every way, or in many ways at random. It says how
-// often the sum is at least the one that was measured. What disturbed the machine met both runs of a round, so it cancels out.
+// chance adds up by which factors the outages of a round differ, and exchanges the two of a round:
+// in every way, or in many ways at random. It says how often the sum is at least the one that was
+// measured. What disturbed the machine met both runs of a round, so it cancels out.
 func chance(rounds []pair) float64 {
 	factors, measured := make([]float64, len(rounds)), 0.0
 	for i, r := range rounds {
@@ -109,7 +111,8 @@ func chance(rounds []pair) float64 {
 	return float64(as) / float64(ways)
 }
 
-// slower reports whether clients wait longer than before, by more than the allowance and more than chance explains. Silences that are nothing are not compared.
+// slower reports whether clients wait longer than before, by more than the allowance and more than
+// chance explains. Silences that are nothing are not compared.
 func (c contrast) slower() bool {
 	return c.now > writers.Noise && c.ratio > allowance && c.chance <= doubt
 }

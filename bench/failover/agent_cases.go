@@ -19,7 +19,8 @@ type moment struct {
 	reach       func(ctx context.Context, s *scene) error // makes it so; s.leader is the node whose agent is hit
 }
 
-// moments in which a leader's agent dies or hangs while its server lives. Without a guard that server goes on.
+// moments in which a leader's agent dies or hangs while its server lives. Without a guard that
+// server goes on.
 var moments = []moment{
 	{"", "", func(context.Context, *scene) error { return nil }},
 	{"-promotion", ", during its promotion", promoting},
@@ -27,7 +28,8 @@ var moments = []moment{
 	{"-takeover", ", started again once before", takenOver},
 }
 
-// afterTTL is how long the agent stays away beyond the ttl: long enough for two leaders to be seen at work.
+// afterTTL is how long the agent stays away beyond the ttl: long enough for two leaders to be seen
+// at work.
 const afterTTL = 15 * time.Second
 
 // agentTrials are the cases in which the leader's agent goes and its server stays.
@@ -49,7 +51,8 @@ func agentTrials(low bool) []trial {
 	return all
 }
 
-// agentGone ends or freezes the leader's agent, and only it, for longer than its authority lasts; clients stay connected to its server.
+// agentGone ends or freezes the leader's agent, and only it, for longer than its authority lasts;
+// clients stay connected to its server.
 func agentGone(freeze bool, m moment) func(context.Context, *scene) error {
 	return func(ctx context.Context, s *scene) error {
 		if err := m.reach(ctx, s); err != nil {
@@ -74,11 +77,13 @@ func agentGone(freeze bool, m moment) func(context.Context, *scene) error {
 		if err := healthy(ctx, s); err != nil {
 			return err
 		}
-		return until(ctx, s.w, max(s.w.Since(), s.back+2*time.Second)) // what a thawed agent does in haste would be seen
+		// what a thawed agent does in haste would be seen
+		return until(ctx, s.w, max(s.w.Since(), s.back+2*time.Second))
 	}
 }
 
-// promoting hands over to the other node, and returns when that node has decided to promote its server.
+// promoting hands over to the other node, and returns when that node has decided to promote its
+// server.
 func promoting(ctx context.Context, s *scene) error {
 	said := watchLog(s.other, "promoted self to leader")
 	asked := make(chan error, 1)
@@ -110,7 +115,8 @@ func restarting(ctx context.Context, s *scene) error {
 	return aLittle(ctx)
 }
 
-// aLittle waits for a random part of the time that a promotion or a start takes, so that repetitions hit different steps of it.
+// aLittle waits for a random part of the time that a promotion or a start takes, so that
+// repetitions hit different steps of it.
 func aLittle(ctx context.Context) error {
 	timer := time.NewTimer(rand.N(80 * time.Millisecond))
 	defer timer.Stop()
@@ -122,7 +128,8 @@ func aLittle(ctx context.Context) error {
 	}
 }
 
-// takenOver kills the agent and starts it again: the next one adopts the server, and takes its guard over.
+// takenOver kills the agent and starts it again: the next one adopts the server, and takes its
+// guard over.
 func takenOver(ctx context.Context, s *scene) error {
 	if err := s.leader.KillAgent(ctx); err != nil {
 		return err

@@ -17,8 +17,9 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/procs"
 )
 
-// dismissAgents ends the agents in maintenance mode, in which they leave their servers alone. What is left are the same servers with the
-// same settings, and nobody who looks after them but the script below, which wastes no time: agents are measured by it.
+// dismissAgents ends the agents in maintenance mode, in which they leave their servers alone. What
+// is left are the same servers with the same settings, and nobody who looks after them but the
+// script below, which wastes no time: agents are measured by it.
 func dismissAgents(ctx context.Context, c *testcluster.Cluster) error {
 	if out, code, err := c.Ctl(ctx, "pause", "--wait"); err != nil || code != 0 {
 		return fmt.Errorf("tanistctl pause: %d, %w: %s", code, err, out)
@@ -35,8 +36,9 @@ func dismissAgents(ctx context.Context, c *testcluster.Cluster) error {
 	return err
 }
 
-// ownHandOver stops the primary, promotes a standby, and lets the others follow it. A server that ends in order has sent its whole log to
-// each standby that streams, and has heard that it is there.
+// ownHandOver stops the primary, promotes a standby, and lets the others follow it. A server that
+// ends in order has sent its whole log to each standby that streams, and has heard that it is
+// there.
 func ownHandOver(ctx context.Context, s *scene) error {
 	cfg, err := s.c.ConnConfig(s.other, "postgres")
 	if err != nil {
@@ -64,7 +66,8 @@ func ownHandOver(ctx context.Context, s *scene) error {
 		return err
 	}
 	if err := soon(ctx, s.other.Name+" took no writes", func() bool {
-		if s.w.Since()-ended > again { // a standby that has just lost its stream can sleep through the request: repeat it
+		// a standby that has just lost its stream can sleep through the request: repeat it
+		if s.w.Since()-ended > again {
 			_ = startup.Signal(syscall.SIGUSR2)
 			again *= 2
 		}
@@ -118,7 +121,8 @@ func ownRestart(ctx context.Context, s *scene) error {
 	if err := procs.Kill(ctx, procs.InDir(s.leader.DataDir)); err != nil {
 		return err
 	}
-	// The dead postmaster may not have been reaped yet, which depends on who became its parent. A start would take it for alive.
+	// The dead postmaster may not have been reaped yet, which depends on who became its parent. A
+	// start would take it for alive.
 	locks, _ := filepath.Glob(filepath.Join(s.leader.SocketDir, ".s.PGSQL.*.lock"))
 	for _, lock := range append(locks, filepath.Join(s.leader.DataDir, "postmaster.pid")) {
 		if err := os.Remove(lock); err != nil {

@@ -59,7 +59,8 @@ type trial struct {
 	own         func(ctx context.Context, s *scene) error // what PostgreSQL can do without an agent; nil: nothing
 }
 
-// noOutage is what "none" means: nothing that a client would call an outage on a busy machine of two cores.
+// noOutage is what "none" means: nothing that a client would call an outage on a busy machine of
+// two cores.
 const noOutage = 250 * time.Millisecond
 
 // lowTTL is the lowest ttl that a kind of store takes.
@@ -151,7 +152,8 @@ func startAgain(ctx context.Context, s *scene) error {
 	return healthy(ctx, s)
 }
 
-// cutHost keeps the host away until its old authority has certainly ended, so that two primaries would be seen.
+// cutHost keeps the host away until its old authority has certainly ended, so that two primaries
+// would be seen.
 func cutHost(ctx context.Context, s *scene) error {
 	s.begin()
 	if err := s.leader.Partition(); err != nil {
@@ -205,7 +207,8 @@ func storeAway(d time.Duration) func(context.Context, *scene) error {
 	}
 }
 
-// healthy waits until everybody streams again, and a little longer, so that writes after the event are seen.
+// healthy waits until everybody streams again, and a little longer, so that writes after the event
+// are seen.
 func healthy(ctx context.Context, s *scene) error {
 	leader, err := s.b.healthy(ctx)
 	if err != nil {

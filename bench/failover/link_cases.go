@@ -40,8 +40,8 @@ func linkTrials() []trial {
 	}
 }
 
-// overSlowLink hands over at the beginning of a WAL file. With archive_mode the stop fills that file,
-// and its 16 MB take 8 s to arrive.
+// overSlowLink hands over at the beginning of a WAL file. With archive_mode the stop fills that
+// file, and its 16 MB take 8 s to arrive.
 func overSlowLink(ctx context.Context, s *scene) error {
 	if _, err := s.c.SQL(ctx, s.leader, "select pg_switch_wal()"); err != nil {
 		return err
@@ -91,7 +91,8 @@ func cutSynchronousStandby(ctx context.Context, s *scene) error {
 	if err := s.cutLinks(ctx, s.other); err != nil {
 		return err
 	}
-	// TCP's back-off outlasts the cut. Until it ends, the next repetition would have no healthy standby.
+	// TCP's back-off outlasts the cut. Until it ends, the next repetition would have no healthy
+	// standby.
 	end, err := s.c.SQL(ctx, s.leader, "select pg_current_wal_lsn()::text")
 	const behind = "select count(*) from pg_stat_replication where flush_lsn < $1::text::pg_lsn"
 	for rows := [][]string{{""}}; err == nil && rows[0][0] != "0"; {

@@ -12,10 +12,12 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/procs"
 )
 
-// share is how much of the machine the benchmark may take: what it takes, nobody else has, and its figures say less about the cluster.
+// share is how much of the machine the benchmark may take: what it takes, nobody else has, and its
+// figures say less about the cluster.
 const share = 0.2
 
-// meter measures the processor time of the clients, with what servers, agents and the store do meanwhile.
+// meter measures the processor time of the clients, with what servers, agents and the store do
+// meanwhile.
 type meter struct {
 	b    *bench
 	from time.Time
@@ -30,7 +32,8 @@ func (m meter) load() float64 {
 	return float64(used) / float64(wall) / float64(runtime.NumCPU())
 }
 
-// processorTime of this process and of everything that runs in the cluster's folder, with what has ended there.
+// processorTime of this process and of everything that runs in the cluster's folder, with what has
+// ended there.
 func (b *bench) processorTime() time.Duration {
 	var own syscall.Rusage
 	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &own)

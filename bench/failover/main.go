@@ -1,42 +1,51 @@
 //go:build linux
 
-// Command failover measures what clients see on bad days: a cluster of three nodes with real PostgreSQL and a real store, clients
-// that write numbered rows all the time, and one fault after the other.
+// Command failover measures what clients see on bad days: a cluster of three nodes with real
+// PostgreSQL and a real store, clients that write numbered rows all the time, and one fault after
+// the other.
 //
 //	go run ./bench/failover [-store consul] [-case switchover,stop] [-n 3] [-json rows.jsonl] [-list] [-against DIR] [-patroni DIR] [-sabotage no-guard]
 //
-// Per server, a held connection commits a row every 10 ms, and a fresh one every 2 s; one more client knows all hosts, and GET /primary
-// of each node is asked. What they take of the machine is printed; the goal is a fifth. It prints, per case, median, minimum and maximum of
-// the write outage (the longest silence between two acknowledged commits of all clients together), the rows that were acknowledged and are
-// not present at the end, the time in which two servers acknowledged, and the time in which a node answered /primary with 200 while its
-// server acknowledged nothing. In the cases in which a host is cut off, one more client writes on that host; its rows count for "two
-// servers", not for the outage.
+// Per server, a held connection commits a row every 10 ms, and a fresh one every 2 s; one more
+// client knows all hosts, and GET /primary of each node is asked. What they take of the machine is
+// printed; the goal is a fifth. It prints, per case, median, minimum and maximum of the write
+// outage (the longest silence between two acknowledged commits of all clients together), the rows
+// that were acknowledged and are not present at the end, the time in which two servers
+// acknowledged, and the time in which a node answered /primary with 200 while its server
+// acknowledged nothing. In the cases in which a host is cut off, one more client writes on that
+// host; its rows count for "two servers", not for the outage.
 //
-// Absolute times differ fivefold between machines. So the cases in which PostgreSQL could do the same without an agent are run on a second
-// cluster beside it, whose agents have gone: a script stops the primary, promotes a standby as soon as the primary has sent its whole log,
-// or starts a killed server again, without a wait that PostgreSQL does not need. Each outage is printed as a multiple of the one in the
-// same round there. With -patroni DIR the cases are run with Patroni, too, on a third cluster with the same configuration; DIR has its
-// package, patroni, and what that imports, unless Python finds it elsewhere.
+// Absolute times differ fivefold between machines. So the cases in which PostgreSQL could do the
+// same without an agent are run on a second cluster beside it, whose agents have gone: a script
+// stops the primary, promotes a standby as soon as the primary has sent its whole log, or starts a
+// killed server again, without a wait that PostgreSQL does not need. Each outage is printed as a
+// multiple of the one in the same round there. With -patroni DIR the cases are run with Patroni,
+// too, on a third cluster with the same configuration; DIR has its package, patroni, and what that
+// imports, unless Python finds it elsewhere.
 //
-// With -sync, commits wait for a standby on all clusters. With -pgbench N, the throughput of pgbench is compared in the same way.
+// With -sync, commits wait for a standby on all clusters. With -pgbench N, the throughput of
+// pgbench is compared in the same way.
 //
-// The exit code is 1 when a safety goal was missed: an acknowledged row lost where none may be, two servers that
-// acknowledged, a commit after the authority had ended, a cluster that did not heal. A goal of speed that was missed is
-// printed as MISSED.
+// The exit code is 1 when a safety goal was missed: an acknowledged row lost where none may be, two
+// servers that acknowledged, a commit after the authority had ended, a cluster that did not heal. A
+// goal of speed that was missed is printed as MISSED.
 //
-// With -against DIR it compares two versions: each repetition is run with the programs tanist and tanistctl of DIR and with the present
-// ones, one after the other and in changing order, on a cluster each. It prints the medians of both and their ratio. Exit code 4 means that
-// a median is more than 10 % above that of DIR, and that this is no chance: if the two outages of each repetition are exchanged at random,
-// the present programs look that much slower in at most 5 % of all cases. That needs five repetitions at least. Cases that wait for a TTL
-// take hours this way; with -together both versions run at the same time, and with -slower 10 the clients leave room for other runs beside
-// this one.
+// With -against DIR it compares two versions: each repetition is run with the programs tanist and
+// tanistctl of DIR and with the present ones, one after the other and in changing order, on a
+// cluster each. It prints the medians of both and their ratio. Exit code 4 means that a median is
+// more than 10 % above that of DIR, and that this is no chance: if the two outages of each
+// repetition are exchanged at random, the present programs look that much slower in at most 5 % of
+// all cases. That needs five repetitions at least. Cases that wait for a TTL take hours this way;
+// with -together both versions run at the same time, and with -slower 10 the clients leave room for
+// other runs beside this one.
 //
-// With -sabotage no-guard the agents run unfenced, and only the cases are run in which the leader's agent goes and its
-// server stays: the benchmark must see two servers that acknowledge and rows that are lost, and then fails with exit code
+// With -sabotage no-guard the agents run unfenced, and only the cases are run in which the leader's
+// agent goes and its server stays: the benchmark must see two servers that acknowledge and rows
+// that are lost, and then fails with exit code
 // 1. Exit code 3 means that it saw nothing, and is worth nothing.
 //
-// As root each node has a network namespace of its own, and everything runs as user postgres. Without root the cases that
-// cut a host off are left out.
+// As root each node has a network namespace of its own, and everything runs as user postgres.
+// Without root the cases that cut a host off are left out.
 package main
 
 import (
@@ -276,7 +285,8 @@ func (o options) start(ctx context.Context, programs testcluster.Programs, who s
 	}
 	if o.sync && who != alone {
 		how.Dynamic = map[string]any{"synchronous_mode": true, "postgresql": map[string]any{"parameters": map[string]any{
-			"wal_retrieve_retry_interval": 100, // as the script sets it: after a crash, commits wait until the standby connects again
+			// as the script sets it: after a crash, commits wait until the standby connects again
+			"wal_retrieve_retry_interval": 100,
 		}}}
 	}
 	c, err := testcluster.New(ctx, how)

@@ -15,13 +15,15 @@ import (
 // yardstick is what one side needs in a trial.
 type yardstick struct {
 	outage time.Duration // the median
-	times  float64       // as many times as long as PostgreSQL alone: the median over rounds; 0: it was not measured in the same rounds
+	// as many times as long as PostgreSQL alone: the median over rounds; 0: it was not measured in
+	// the same rounds
+	times  float64
 	rounds int
 	lost   int
 }
 
-// yardstickOf summarizes a side's results, each compared with that of PostgreSQL alone in the same round: what slows the machine down for a
-// while meets both.
+// yardstickOf summarizes a side's results, each compared with that of PostgreSQL alone in the same
+// round: what slows the machine down for a while meets both.
 func yardstickOf(results []result, who side) yardstick {
 	own := map[int]time.Duration{}
 	for _, r := range of(results, alone) {
@@ -68,7 +70,8 @@ func (y yardstick) columns() string {
 	return fmt.Sprintf("%s\t%.2f", show(y.outage), y.times)
 }
 
-// printOwn compares the outages with those of PostgreSQL without an agent, and with Patroni's, where these were measured.
+// printOwn compares the outages with those of PostgreSQL without an agent, and with Patroni's,
+// where these were measured.
 func printOwn(w io.Writer, chosen []trial, results map[string][]result) {
 	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(tw, "case\trounds\tPostgreSQL alone\ttanist\tratio\tPatroni\tratio\tPatroni lost\t")

@@ -131,7 +131,8 @@ func (v *verdict) safety(t trial, results []result) {
 	}
 }
 
-// print writes the table and everything that was missed, and reports whether the safety goals are met.
+// print writes the table and everything that was missed, and reports whether the safety goals are
+// met.
 func printVerdicts(w io.Writer, verdicts []verdict) (safe bool) {
 	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(tw, "case\tn\twrite outage: median\tmin\tmax\tlost\ttwo servers\t/primary 200 in vain (max)\tgoal\tPatroni\t")

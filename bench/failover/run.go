@@ -17,25 +17,28 @@ import (
 
 // result is one repetition of a trial, as a line of JSON. Times are in seconds.
 type result struct {
-	Case        string         `json:"case"`
-	Repetition  int            `json:"repetition"`
-	Side        side           `json:"side,omitempty"`                 // whose programs; "": the present ones
-	Outage      float64        `json:"write_outage_s"`                 // the longest silence of the clients outside
-	Outages     []outage       `json:"outages,omitempty"`              // every silence above 100 ms, from the fault on
-	ProxyOutage *float64       `json:"proxy_write_outage_s,omitempty"` // the same for the clients behind HAProxy
-	Acked       int            `json:"acknowledged"`
-	Lost        int            `json:"lost"`
-	LostInside  int            `json:"lost_inside,omitempty"` // acknowledged to a client on the host that was cut off
-	Two         float64        `json:"two_servers_s"`
-	FalseHealth float64        `json:"primary_200_without_commits_s"`
-	LastInside  *float64       `json:"last_inside_s,omitempty"`        // last commit inside the host that was cut off, after the cut
-	Return      *float64       `json:"return_s,omitempty"`             // first commit after the store was back
-	LastBefore  *float64       `json:"last_before_return_s,omitempty"` // last commit before that, after it went away
-	LastOld     *float64       `json:"last_old_s,omitempty"`           // last commit on the server whose agent had gone, after that
-	Load        float64        `json:"load"`                           // the part of the machine that clients and cluster took before the fault
-	Took        float64        `json:"repetition_s"`
-	Errors      map[string]int `json:"client_errors,omitempty"`
-	Failed      string         `json:"failed,omitempty"` // the cluster did not heal, or a step failed
+	Case        string   `json:"case"`
+	Repetition  int      `json:"repetition"`
+	Side        side     `json:"side,omitempty"`                 // whose programs; "": the present ones
+	Outage      float64  `json:"write_outage_s"`                 // the longest silence of the clients outside
+	Outages     []outage `json:"outages,omitempty"`              // every silence above 100 ms, from the fault on
+	ProxyOutage *float64 `json:"proxy_write_outage_s,omitempty"` // the same for the clients behind HAProxy
+	Acked       int      `json:"acknowledged"`
+	Lost        int      `json:"lost"`
+	LostInside  int      `json:"lost_inside,omitempty"` // acknowledged to a client on the host that was cut off
+	Two         float64  `json:"two_servers_s"`
+	FalseHealth float64  `json:"primary_200_without_commits_s"`
+	// last commit inside the host that was cut off, after the cut
+	LastInside *float64 `json:"last_inside_s,omitempty"`
+	Return     *float64 `json:"return_s,omitempty"`             // first commit after the store was back
+	LastBefore *float64 `json:"last_before_return_s,omitempty"` // last commit before that, after it went away
+	// last commit on the server whose agent had gone, after that
+	LastOld *float64 `json:"last_old_s,omitempty"`
+	// the part of the machine that clients and cluster took before the fault
+	Load   float64        `json:"load"`
+	Took   float64        `json:"repetition_s"`
+	Errors map[string]int `json:"client_errors,omitempty"`
+	Failed string         `json:"failed,omitempty"` // the cluster did not heal, or a step failed
 }
 
 // outage is one silence; From counts from the fault.
@@ -82,7 +85,8 @@ type bench struct {
 	mode   mode // that is in force
 }
 
-// repeat runs one repetition. An error means that the bench cannot go on; what the cluster did wrong is in the result.
+// repeat runs one repetition. An error means that the bench cannot go on; what the cluster did
+// wrong is in the result.
 func (b *bench) repeat(ctx context.Context, t trial, i int) (result, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, 4*time.Minute, errors.New("the repetition took 4 minutes"))
 	defer cancel()
@@ -112,7 +116,8 @@ func (b *bench) repeat(ctx context.Context, t trial, i int) (result, error) {
 	return r, nil
 }
 
-// stage brings the cluster to the state in which the trial begins: healthy, with the settings, with clients at work.
+// stage brings the cluster to the state in which the trial begins: healthy, with the settings, with
+// clients at work.
 func (b *bench) stage(ctx context.Context, t trial) (*scene, error) {
 	leader, err := b.healthy(ctx)
 	if err != nil {
@@ -287,8 +292,9 @@ func firstAfter(acks []writers.Ack, at time.Duration) (first time.Duration, ok b
 	return first, ok
 }
 
-// runAll runs all repetitions of the trials, each on every bench, and hands each result to report. The order of the benches changes, so that none always
-// comes second; together, they run at the same time.
+// runAll runs all repetitions of the trials, each on every bench, and hands each result to report.
+// The order of the benches changes, so that none always comes second; together, they run at the
+// same time.
 func runAll(ctx context.Context, benches []*bench, all []trial, n int, together bool, report func(*bench, result) error) error {
 	for _, t := range all {
 		count := t.n

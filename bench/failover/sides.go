@@ -23,7 +23,8 @@ const (
 	patroni side = "patroni"
 )
 
-// settling is how long a new cluster may take until everybody streams, on a machine that has much else to do.
+// settling is how long a new cluster may take until everybody streams, on a machine that has much
+// else to do.
 const settling = 10 * time.Minute
 
 // of lists the results of one side.
@@ -31,7 +32,8 @@ func of(results []result, who side) []result {
 	return slices.DeleteFunc(slices.Clone(results), func(r result) bool { return r.Side != who })
 }
 
-// startSides starts a cluster for each side that takes part. The caller closes them, also after an error.
+// startSides starts a cluster for each side that takes part. The caller closes them, also after an
+// error.
 func (o options) startSides(ctx context.Context, programs testcluster.Programs, errOut io.Writer) (benches []*bench, err error) {
 	add := func(who side, p testcluster.Programs) error {
 		b, err := o.start(ctx, p, who, errOut)
@@ -83,7 +85,8 @@ func those(benches []*bench, t trial) []*bench {
 
 // healthy waits until everybody streams, and returns the primary.
 func (b *bench) healthy(ctx context.Context) (*testcluster.Node, error) {
-	if b.side == alone || b.side == patroni { // the one has no agents to ask, and those of the other use words of their own
+	// the one has no agents to ask, and those of the other use words of their own
+	if b.side == alone || b.side == patroni {
 		return b.c.WaitStreaming(ctx)
 	}
 	return b.c.WaitHealthy(ctx)

@@ -37,8 +37,8 @@ func (b *bench) replicate(ctx context.Context, leader *testcluster.Node, m mode)
 // successor is the standby that a switchover names. In synchronous mode it waits until commits wait
 // for a standby, and returns that one.
 //
-// Without agents, the standby is named by hand. A server that the script promotes waits for nobody until the next round, as does a new
-// leader without strict mode until a standby has caught up.
+// Without agents, the standby is named by hand. A server that the script promotes waits for nobody
+// until the next round, as does a new leader without strict mode until a standby has caught up.
 func (b *bench) successor(ctx context.Context, leader *testcluster.Node) (*testcluster.Node, error) {
 	next := b.c.Nodes[(slices.Index(b.c.Nodes, leader)+1)%len(b.c.Nodes)]
 	if !b.mode.sync {

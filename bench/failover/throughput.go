@@ -13,7 +13,8 @@ import (
 
 var tpsLine = regexp.MustCompile(`(?m)^tps = ([0-9.]+)`)
 
-// compareThroughput runs pgbench on the cluster with agents and on the one without, in alternating order, and prints the ratios.
+// compareThroughput runs pgbench on the cluster with agents and on the one without, in alternating
+// order, and prints the ratios.
 func compareThroughput(ctx context.Context, benches []*bench, rounds int, out io.Writer) error {
 	on := slices.DeleteFunc(slices.Clone(benches), func(b *bench) bool { return b.side != present && b.side != alone })
 	for _, b := range on {

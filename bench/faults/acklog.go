@@ -15,14 +15,15 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
 )
 
-// ackLog is where the clients of one cluster write down each answer as it comes, for the program check, which says what the lines mean.
-// nil: nobody wants it.
+// ackLog is where the clients of one cluster write down each answer as it comes, for the program
+// check, which says what the lines mean. nil: nobody wants it.
 type ackLog struct {
 	file *os.File
 	err  error // the first one
 }
 
-// openAckLog makes the log of a cluster whose first round is this one. What an interrupted run left of the same round is of no use.
+// openAckLog makes the log of a cluster whose first round is this one. What an interrupted run left
+// of the same round is of no use.
 func openAckLog(dir string, seed uint64, round int) (*ackLog, error) {
 	if dir == "" {
 		return nil, nil

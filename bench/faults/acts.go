@@ -30,7 +30,8 @@ type hit struct {
 
 func killAgent(ctx context.Context, h *hit) error { return h.node.KillAgent(ctx) }
 
-// startAgent is what a service manager does. Another fault of the round may have brought the agent back already.
+// startAgent is what a service manager does. Another fault of the round may have brought the agent
+// back already.
 func startAgent(_ context.Context, h *hit) error { return h.s.start(h.node) }
 
 func stopAgent(ctx context.Context, h *hit) error { return h.node.Stop(ctx) }
@@ -64,7 +65,8 @@ func killPostmaster(ctx context.Context, h *hit) error {
 	return soon(ctx, "a postmaster of "+h.node.Name, func() bool { return h.node.KillPostmaster() == nil })
 }
 
-// killBackend kills any process of the server: a client's, the checkpointer, a WAL sender, the startup process.
+// killBackend kills any process of the server: a client's, the checkpointer, a WAL sender, the
+// startup process.
 func killBackend(ctx context.Context, h *hit) error {
 	return soon(ctx, "a backend of "+h.node.Name, func() bool {
 		postmaster, ok := h.node.Postmaster()
@@ -93,7 +95,8 @@ var directions = [3]string{"both ways", "what it sends", "what it is sent"}
 // way is the direction that a cut of the network has.
 func (h *hit) way() int { return h.Roll % len(directions) }
 
-// cut makes packets between the node and another place vanish; nil is the place of store and clients.
+// cut makes packets between the node and another place vanish; nil is the place of store and
+// clients.
 func (h *hit) cut(other *testcluster.Node) (err error) {
 	h.reply = directions[h.way()]
 	if h.way() != 2 {
@@ -167,8 +170,8 @@ func terminateClients(ctx context.Context, h *hit) error {
 	return h.disturb(ctx, "pg_terminate_backend")
 }
 
-// disturb calls a function for all clients of a server, the agent among them, until the time of the fault is over. A server that is not
-// there has no clients.
+// disturb calls a function for all clients of a server, the agent among them, until the time of the
+// fault is over. A server that is not there has no clients.
 func (h *hit) disturb(ctx context.Context, function string) error {
 	ctx, cancel := context.WithTimeout(ctx, h.For)
 	defer cancel()
@@ -190,7 +193,8 @@ func noMore(context.Context, *hit) error { return nil }
 // other is a node that did not lead when the round began.
 func (h *hit) other() *testcluster.Node { return h.s.nodeAt(1 + h.Roll/2%(nodes-1)) }
 
-// settings that an operator changes: some need a reload, some a restart, some a new session in the store. Each has two values, so that a change is one.
+// settings that an operator changes: some need a reload, some a restart, some a new session in the
+// store. Each has two values, so that a change is one.
 var settings = []func(value int) map[string]any{
 	func(v int) map[string]any { return parameter("work_mem", fmt.Sprintf("%dMB", 4+v)) },
 	func(v int) map[string]any { return parameter("max_connections", 100+10*v) },
@@ -224,7 +228,8 @@ func changeSetting(ctx context.Context, h *hit) error {
 	return nil
 }
 
-// command asks a node as an operator does, who tries again while nobody answers. An answer is one whatever it says: the judge knows when it has to be good.
+// command asks a node as an operator does, who tries again while nobody answers. An answer is one
+// whatever it says: the judge knows when it has to be good.
 func (h *hit) command(ctx context.Context, n *testcluster.Node, method, path string, body map[string]any) error {
 	var code int
 	var reply string
@@ -240,7 +245,8 @@ func (h *hit) command(ctx context.Context, n *testcluster.Node, method, path str
 	return err
 }
 
-// soon tries until something works: what a fault is to hit may be about to start, or its host away because of the other fault.
+// soon tries until something works: what a fault is to hit may be about to start, or its host away
+// because of the other fault.
 func soon(ctx context.Context, what string, try func() bool) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, time.Minute, errors.New("a minute has passed"))
 	defer cancel()

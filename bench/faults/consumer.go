@@ -19,9 +19,9 @@ import (
 
 const publication = "create publication bench for table bench"
 
-// consumer is a client of logical replication that follows the primary, as change data capture does.
-// Its WAL sender is among those of the members, and must not confuse synchronous mode. Its slot is
-// temporary, so what it has read is not judged. nil: there is none.
+// consumer is a client of logical replication that follows the primary, as change data capture
+// does. Its WAL sender is among those of the members, and must not confuse synchronous mode. Its
+// slot is temporary, so what it has read is not judged. nil: there is none.
 type consumer struct {
 	cancel  context.CancelFunc
 	running sync.WaitGroup

@@ -13,9 +13,11 @@ type kind struct {
 	how   string // what is done
 	heals string // what ends it
 	hits  part
-	// lasts are the ranges that its length is drawn from: as a rule one that nobody should notice, and one beyond the ttl. nil: it is over at once.
+	// lasts are the ranges that its length is drawn from: as a rule one that nobody should notice,
+	// and one beyond the ttl. nil: it is over at once.
 	lasts []span
-	// loses is the sentence of docs/guarantees.md that allows the loss of acknowledged rows; "": none may be lost.
+	// loses is the sentence of docs/guarantees.md that allows the loss of acknowledged rows; "":
+	// none may be lost.
 	loses string
 	root  bool // needs network namespaces
 	begin act
@@ -110,15 +112,17 @@ func kindOf(name string) kind {
 	return kinds[slices.IndexFunc(kinds, func(k kind) bool { return k.name == name })]
 }
 
-// together reports whether a round may have both: two hands on the store at once would be one fault, as it is away until both let go; and
-// who loses a disk while nobody else has the rows, or two disks, has lost what no cluster can keep.
+// together reports whether a round may have both: two hands on the store at once would be one
+// fault, as it is away until both let go; and who loses a disk while nobody else has the rows, or
+// two disks, has lost what no cluster can keep.
 func together(a, b kind) bool {
 	last := []part{data, networks}
 	return !(a.hits == stores && b.hits == stores) && !(a.hits == data && slices.Contains(last, b.hits)) && !(b.hits == data && slices.Contains(last, a.hits))
 }
 
-// apart reports whether two faults may not hit the same node. An agent and its guard, both away while the server lives on, are outside of what is promised (assumption A4);
-// an agent and its server, both away, are a host that is lost, and there is a kind for that.
+// apart reports whether two faults may not hit the same node. An agent and its guard, both away
+// while the server lives on, are outside of what is promised (assumption A4); an agent and its
+// server, both away, are a host that is lost, and there is a kind for that.
 func apart(a, b kind) bool {
 	other := []part{guards, postmasters}
 	return a.hits == agents && slices.Contains(other, b.hits) || b.hits == agents && slices.Contains(other, a.hits)

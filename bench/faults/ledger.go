@@ -14,7 +14,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
 )
 
-// ledger is everything that a cluster has acknowledged in all its rounds, each row with server and timeline.
+// ledger is everything that a cluster has acknowledged in all its rounds, each row with server and
+// timeline.
 type ledger struct {
 	epoch   time.Time
 	acks    []writers.Ack
@@ -49,7 +50,8 @@ func (l *ledger) write(ctx context.Context, s *stage, r round, slower int) (*wri
 	return w, nil
 }
 
-// add takes over what the clients of a round were told, and lists the new proofs of two servers that acknowledged.
+// add takes over what the clients of a round were told, and lists the new proofs of two servers
+// that acknowledged.
 func (l *ledger) add(w *writers.Workload) []writers.Ack {
 	l.acks = slices.Concat(l.acks, w.Acks, w.Inside)
 	all := writers.Overtaken(l.acks)
@@ -58,7 +60,8 @@ func (l *ledger) add(w *writers.Workload) []writers.Ack {
 	return fresh
 }
 
-// lost lists the rows that were acknowledged in this round or an earlier one, and that the leader lacks since this round.
+// lost lists the rows that were acknowledged in this round or an earlier one, and that the leader
+// lacks since this round.
 func (l *ledger) lost(ctx context.Context, c *testcluster.Cluster, leader *testcluster.Node) (lost []writers.Ack, err error) {
 	present, err := writers.Present(ctx, c, leader)
 	if err != nil {
@@ -77,7 +80,8 @@ func (l *ledger) lost(ctx context.Context, c *testcluster.Cluster, leader *testc
 // errOtherRows says that the members do not have the same rows.
 var errOtherRows = errors.New("a standby streams and has other rows than its leader")
 
-// same checks that each standby has the rows that the leader has: one may stream and yet have replayed what no leader ever had. The clients have finished.
+// same checks that each standby has the rows that the leader has: one may stream and yet have
+// replayed what no leader ever had. The clients have finished.
 func (l *ledger) same(ctx context.Context, c *testcluster.Cluster, leader *testcluster.Node) error {
 	want, err := writers.Present(ctx, c, leader)
 	if err != nil {

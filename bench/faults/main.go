@@ -1,34 +1,41 @@
 //go:build linux
 
-// Command faults plays random faults on a cluster of real processes, and looks whether it keeps its word.
+// Command faults plays random faults on a cluster of real processes, and looks whether it keeps its
+// word.
 //
 //	make faults FAULTS=500
 //	make faults-synchronous FAULTS=300
 //	go run ./bench/faults [-faults 500] [-seed 7] [-mode synchronous] [-kind host-cut,switchover] [-rounds 31-60] [-json rounds.jsonl] [-acks FOLDER] [-list] [-sabotage no-guard]
 //
-// A round is one fault, or two that overlap. It begins when all is well, and ends when all members stream again and a row is written; then comes
-// the next one, on the same cluster. Every 30 rounds there is a new cluster, each second one with an archive. In every third round the agents were
+// A round is one fault, or two that overlap. It begins when all is well, and ends when all members
+// stream again and a row is written; then comes the next one, on the same cluster. Every 30 rounds
+// there is a new cluster, each second one with an archive. In every third round the agents were
 // restarted before. The kinds of faults, and what each may cost, are one table: kinds.go.
 //
-// Clients write numbered rows to every server all the time. A ledger notes each row that was acknowledged, with the server and its timeline. After each round:
+// Clients write numbered rows to every server all the time. A ledger notes each row that was
+// acknowledged, with the server and its timeline. After each round:
 //
 //   - no two servers have acknowledged, not even a single commit,
-//   - every row ever acknowledged on this cluster is there, but for those that a sentence of docs/guarantees.md allows to be lost with a host or a
-//     data directory; they are listed with it (the sentences are looked for in the document before the first round),
+//   - every row ever acknowledged on this cluster is there, but for those that a sentence of
+//     docs/guarantees.md allows to be lost with a host or a data directory; they are listed with it
+//     (the sentences are looked for in the document before the first round),
 //   - every standby has the rows that the leader has,
 //   - the cluster has healed by itself within 4 minutes.
 //
-// With -mode synchronous no acknowledged row may be lost at all. The mode changes between on, strict, quorum and strict quorum while the
-// cluster runs. With -acks, clients write down each answer as it comes; the program check in this folder reads that afterwards, and judges
-// without any of this program's code. A logical consumer reads from the primary, and each round
-// begins when it gets rows.
+// With -mode synchronous no acknowledged row may be lost at all. The mode changes between on,
+// strict, quorum and strict quorum while the cluster runs. With -acks, clients write down each
+// answer as it comes; the program check in this folder reads that afterwards, and judges without
+// any of this program's code. A logical consumer reads from the primary, and each round begins when
+// it gets rows.
 //
 // Otherwise the exit code is 1, and the logs of the round are kept.
 //
-// A seed gives the same faults again, as far as real processes allow. With -json, rounds that the file has already are not played again but counted: so a run
-// that was interrupted is resumed, and parts that ran elsewhere (-rounds) are put together.
+// A seed gives the same faults again, as far as real processes allow. With -json, rounds that the
+// file has already are not played again but counted: so a run that was interrupted is resumed, and
+// parts that ran elsewhere (-rounds) are put together.
 //
-// With -sabotage no-guard the agents run unfenced. The program must see what comes of it, and then fails with exit code 1; exit code 3 means that it saw nothing.
+// With -sabotage no-guard the agents run unfenced. The program must see what comes of it, and then
+// fails with exit code 1; exit code 3 means that it saw nothing.
 package main
 
 import (
@@ -81,7 +88,8 @@ const slow = 10
 // noGuard runs the agents without their guard.
 const noGuard = "no-guard"
 
-// run returns the exit code: 0 all is well, 1 a promise was broken, 2 the program could not do its work, 3 sabotage was not seen.
+// run returns the exit code: 0 all is well, 1 a promise was broken, 2 the program could not do its
+// work, 3 sabotage was not seen.
 func run(ctx context.Context, args []string, out io.Writer) (code int, err error) {
 	o, list, err := parse(args)
 	if err != nil || o == nil {
@@ -209,7 +217,8 @@ func (o *options) playAll(ctx context.Context, book *book, out io.Writer) (err e
 	return nil
 }
 
-// playOne plays a round and writes it down. It returns the stage, or nil if that cannot be used any more.
+// playOne plays a round and writes it down. It returns the stage, or nil if that cannot be used any
+// more.
 func (o *options) playOne(ctx context.Context, s *stage, r round, book *book, out io.Writer) (*stage, error) {
 	rec, healthy := s.run(ctx, *o, r)
 	if ctx.Err() != nil {

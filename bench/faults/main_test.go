@@ -30,8 +30,8 @@ func TestShare(t *testing.T) {
 	}
 }
 
-// TestSynchronousShare plays a part of what `make faults-synchronous` plays. Another program reads what the clients wrote down, and sees a
-// row that was never there.
+// TestSynchronousShare plays a part of what `make faults-synchronous` plays. Another program reads
+// what the clients wrote down, and sees a row that was never there.
 func TestSynchronousShare(t *testing.T) {
 	t.Parallel()
 	acks := t.TempDir()
@@ -62,7 +62,8 @@ func TestSynchronousShare(t *testing.T) {
 	}
 }
 
-// TestUnfencedIsSeen: a leader's agent is away for longer than its ttl and nobody stops its server. A program that does not see that is worth nothing.
+// TestUnfencedIsSeen: a leader's agent is away for longer than its ttl and nobody stops its server.
+// A program that does not see that is worth nothing.
 func TestUnfencedIsSeen(t *testing.T) {
 	t.Parallel()
 	seed := uint64(1)
@@ -180,7 +181,8 @@ func TestBook(t *testing.T) {
 	}
 }
 
-// TestAllowed: a row may be lost with the server that was lost, and only if it was acknowledged about that time.
+// TestAllowed: a row may be lost with the server that was lost, and only if it was acknowledged
+// about that time.
 func TestAllowed(t *testing.T) {
 	s := &stage{mode: modes[0], c: &testcluster.Cluster{Nodes: []*testcluster.Node{{Name: "n1"}, {Name: "n2"}, {Name: "n3"}}}}
 	hits := []*hit{

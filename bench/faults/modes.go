@@ -51,7 +51,8 @@ func (s *stage) replicate(ctx context.Context, m mode) error {
 	if s.mode = m; m.name == asynchronous {
 		return nil
 	}
-	if err := s.c.PatchConfig(ctx, m.settings); err != nil { // also if it is the same: an operator of the last round may have changed it
+	// also if it is the same: an operator of the last round may have changed it
+	if err := s.c.PatchConfig(ctx, m.settings); err != nil {
 		return err
 	}
 	role := "sync_standby"

@@ -28,8 +28,9 @@ type round struct {
 // chapter is the number of rounds that are played on one cluster.
 const chapter = 30
 
-// plan draws rounds until they have so many faults. The same seed gives the same rounds, and more faults only add rounds at the end. Kinds are dealt
-// like cards: each comes once before one comes again.
+// plan draws rounds until they have so many faults. The same seed gives the same rounds, and more
+// faults only add rounds at the end. Kinds are dealt like cards: each comes once before one comes
+// again.
 func plan(seed uint64, faults int, kinds []kind) []round {
 	r := rand.New(rand.NewPCG(seed, 0))
 	cards := deck{r: r, kinds: kinds}
@@ -42,7 +43,9 @@ func plan(seed uint64, faults int, kinds []kind) []round {
 			second := cards.deal(func(k kind) bool { return together(*first, k) })
 			if second != nil {
 				next.Faults = append(next.Faults, beside(r, *first, next.Faults[0], *second))
-				if second.hits == data { // a disk is lost while others have all that it had, not in the moment after a change of the leader
+				// a disk is lost while others have all that it had, not in the moment after a
+				// change of the leader
+				if second.hits == data {
 					next.Faults[0].After, next.Faults[1].After = next.Faults[1].After, 0
 				}
 			}

@@ -50,8 +50,8 @@ func crashLagging(_ context.Context, h *hit) error {
 	return nil
 }
 
-// loseLeaderDuringReplay makes the election come while the one standby with all acknowledged commits
-// replays its own WAL. It then knows a lower bound of its position only.
+// loseLeaderDuringReplay makes the election come while the one standby with all acknowledged
+// commits replays its own WAL. It then knows a lower bound of its position only.
 func loseLeaderDuringReplay(ctx context.Context, h *hit) error {
 	h.node = h.s.leader
 	if err := lagReplay(ctx, h); err != nil {

@@ -21,13 +21,14 @@ type record struct {
 	Faults    []played `json:"faults"`
 	Archive   bool     `json:"archive,omitempty"`
 	Restarted bool     `json:"agents_restarted_before,omitempty"`
-	Healed    float64  `json:"healed_s"`       // after the end of the last fault, until all members streamed and a row was written
-	Outage    float64  `json:"write_outage_s"` // the longest silence of all clients together, faults included
-	Acked     int      `json:"acknowledged"`
-	Lost      []loss   `json:"lost,omitempty"`
-	Two       []loss   `json:"two_servers,omitempty"` // commits that prove that two servers acknowledged
-	Broken    []string `json:"broken,omitempty"`      // promises
-	Logs      string   `json:"logs,omitempty"`        // folder, kept for a round that failed
+	// after the end of the last fault, until all members streamed and a row was written
+	Healed float64  `json:"healed_s"`
+	Outage float64  `json:"write_outage_s"` // the longest silence of all clients together, faults included
+	Acked  int      `json:"acknowledged"`
+	Lost   []loss   `json:"lost,omitempty"`
+	Two    []loss   `json:"two_servers,omitempty"` // commits that prove that two servers acknowledged
+	Broken []string `json:"broken,omitempty"`      // promises
+	Logs   string   `json:"logs,omitempty"`        // folder, kept for a round that failed
 }
 
 // played is a fault as it was.
@@ -100,8 +101,9 @@ func (s *stage) run(ctx context.Context, o options, r round) (rec record, health
 	return rec, true
 }
 
-// audit lists the rows that are lost since this round, and fails if a standby has others than the leader. The last consequence of a fault may come when all seems
-// well (a server that nobody could guard in time is stopped): then it begins anew.
+// audit lists the rows that are lost since this round, and fails if a standby has others than the
+// leader. The last consequence of a fault may come when all seems well (a server that nobody could
+// guard in time is stopped): then it begins anew.
 func (s *stage) audit(ctx context.Context) (lost []writers.Ack, err error) {
 	for differences := 0; ; {
 		leader, healed := s.c.WaitHealthy(ctx)
@@ -157,8 +159,8 @@ func (r *record) judge(s *stage, hits []*hit, lost []writers.Ack) {
 	}
 }
 
-// allowed finds the sentence: replication was asynchronous, and the row was acknowledged by a server that was lost, and in the last second
-// before the faults began or later.
+// allowed finds the sentence: replication was asynchronous, and the row was acknowledged by a
+// server that was lost, and in the last second before the faults began or later.
 func (s *stage) allowed(hits []*hit, a writers.Ack) string {
 	if s.mode.name != asynchronous {
 		return ""

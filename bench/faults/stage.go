@@ -80,7 +80,8 @@ func (s *stage) open(ctx context.Context) error {
 	return err
 }
 
-// withArchive is the configuration of those who have an archive: both commands are among the parameters.
+// withArchive is the configuration of those who have an archive: both commands are among the
+// parameters.
 func withArchive(c *testcluster.Cluster, n *testcluster.Node) (map[string]any, error) {
 	cfg, err := testcluster.BaseConfig(c, n)
 	if err != nil {

@@ -103,7 +103,8 @@ func (m *meter) bootstrap(ctx context.Context, c *testcluster.Cluster) (time.Dur
 	return took, err
 }
 
-// idling takes memory, CPU and requests of a cluster that nobody uses. The harness asks nothing meanwhile.
+// idling takes memory, CPU and requests of a cluster that nobody uses. The harness asks nothing
+// meanwhile.
 func (m *meter) idling(ctx context.Context, c *testcluster.Cluster) error {
 	leader, err := c.WaitHealthy(ctx)
 	if err != nil {
@@ -162,8 +163,8 @@ func (m *meter) listing(ctx context.Context, c *testcluster.Cluster) error {
 	return nil
 }
 
-// firstAnswer times an agent from its start to its first answer. The server of that node runs on meanwhile: the agent is
-// killed and adopts it.
+// firstAnswer times an agent from its start to its first answer. The server of that node runs on
+// meanwhile: the agent is killed and adopts it.
 func (m *meter) firstAnswer(ctx context.Context, c *testcluster.Cluster) error {
 	leader, err := c.WaitHealthy(ctx)
 	if err != nil {

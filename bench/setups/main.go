@@ -1,7 +1,8 @@
 //go:build linux
 
-// Command setups plays operations on clusters with the traits of real set-ups, so that every pair of
-// traits meets every operation. Package internal/testing/testcluster/setups has the traits and the judge.
+// Command setups plays operations on clusters with the traits of real set-ups, so that every pair
+// of traits meets every operation. Package internal/testing/testcluster/setups has the traits and
+// the judge.
 //
 //	make setups PG_BINS=DIR:DIR PATRONI=DIR              the whole plan; it goes on where it stopped
 //	make setups TRAITS=tls,quorum OPERATIONS=join,crash  one set-up, as a failure prints it

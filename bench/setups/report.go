@@ -28,7 +28,8 @@ func printList(out io.Writer, plan []setups.Script) {
 	}
 }
 
-// printLeftOut names the traits that the machine cannot play, and the pairs that cannot be combined.
+// printLeftOut names the traits that the machine cannot play, and the pairs that cannot be
+// combined.
 func printLeftOut(out io.Writer, traits []setups.Trait, missing []string) {
 	pairs := map[string][]string{}
 	for i, a := range traits {

@@ -1,12 +1,14 @@
 //go:build linux
 
-// Command sick lets servers of a cluster fall ill without dying, and prints what is seen of it, after how long, and what is done.
+// Command sick lets servers of a cluster fall ill without dying, and prints what is seen of it,
+// after how long, and what is done.
 //
 //	make sick
 //	go run ./bench/sick [-only disk-full,server-hangs] [-pg-bin DIR] [-logs DIR]
 //
-// Real processes on file systems of their own: it needs root. The exit code is 1 if a state was not seen, if something else was done than
-// expected, or if the cluster was not well a while after the state was over.
+// Real processes on file systems of their own: it needs root. The exit code is 1 if a state was not
+// seen, if something else was done than expected, or if the cluster was not well a while after the
+// state was over.
 package main
 
 import (

@@ -95,7 +95,8 @@ func freeAll(_ context.Context, p *patient) error {
 	return errors.Join(p.disks[p.node].Free(), p.disks[p.other].Free())
 }
 
-// stays reports whether the server was left alone for some loops longer than a hand-over is waited with.
+// stays reports whether the server was left alone for some loops longer than a hand-over is waited
+// with.
 func stays(ctx context.Context, p *patient) (bool, string) {
 	if pid, ok := p.node.Postmaster(); !ok || pid != p.before {
 		return false, "its server was ended"
@@ -159,7 +160,8 @@ func dropDamaged(ctx context.Context, p *patient) error {
 	return p.sql(ctx, "drop table damaged", "select pg_stat_reset()")
 }
 
-// renewDisk is what an operator does: the machine is stopped, and its disk checked and mounted anew.
+// renewDisk is what an operator does: the machine is stopped, and its disk checked and mounted
+// anew.
 func renewDisk(ctx context.Context, p *patient) error {
 	if err := p.node.KillHost(ctx); err != nil {
 		return err
@@ -259,7 +261,8 @@ func dropSlot(ctx context.Context, p *patient) error {
 	return p.sql(ctx, "select pg_drop_replication_slot('forgotten')", "alter system reset max_slot_wal_keep_size", "select pg_reload_conf()")
 }
 
-// removeLog stops the standby until the leader has recycled what it needs: its slot may not keep it.
+// removeLog stops the standby until the leader has recycled what it needs: its slot may not keep
+// it.
 func removeLog(ctx context.Context, p *patient) error {
 	if err := errors.Join(p.allowClone(ctx, false), p.node.Stop(ctx)); err != nil {
 		return err
@@ -274,7 +277,8 @@ func removeLog(ctx context.Context, p *patient) error {
 	return errors.Join(l.sql(ctx, "alter system reset max_slot_wal_keep_size", "select pg_reload_conf()"), p.node.Start())
 }
 
-// allowClone lets agents replace a data directory. While they may, a standby without WAL shows that for some milliseconds only.
+// allowClone lets agents replace a data directory. While they may, a standby without WAL shows that
+// for some milliseconds only.
 func (p *patient) allowClone(ctx context.Context, yes bool) error {
 	return p.c.PatchConfig(ctx, map[string]any{"postgresql": map[string]any{"remove_data_directory_on_diverged_timelines": yes}})
 }

@@ -18,7 +18,8 @@ import (
 	"github.com/tanist-ha/tanist/cmd/tanist/demo"
 )
 
-// demoUsers are the users that root runs the demo as, the first that there is: PostgreSQL refuses root.
+// demoUsers are the users that root runs the demo as, the first that there is: PostgreSQL refuses
+// root.
 var demoUsers = []string{"postgres", "nobody"}
 
 func demoCommand() *cobra.Command {
@@ -43,7 +44,8 @@ func demoCommand() *cobra.Command {
 	return cmd
 }
 
-// demoContext ends with each signal that would otherwise kill the demo and leave its agents running.
+// demoContext ends with each signal that would otherwise kill the demo and leave its agents
+// running.
 func demoContext(ctx context.Context) (context.Context, context.CancelFunc) {
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // a write to a closed output returns an error instead
 	ends := []os.Signal{syscall.SIGINT, syscall.SIGTERM}
@@ -65,11 +67,12 @@ func ctlCommand() string {
 	return "tanistctl"
 }
 
-// ctlEnv hands the name of the tool to the unprivileged demo, which may not see the folder that it was called from.
+// ctlEnv hands the name of the tool to the unprivileged demo, which may not see the folder that it
+// was called from.
 const ctlEnv = "TANIST_DEMO_CTL"
 
-// runDemoUnprivileged runs this very program again as an ordinary user. It is started by /proc/self/exe, as that user may
-// not reach the folder that it is in.
+// runDemoUnprivileged runs this very program again as an ordinary user. It is started by
+// /proc/self/exe, as that user may not reach the folder that it is in.
 func runDemoUnprivileged(ctx context.Context) error {
 	var as *user.User
 	for _, name := range demoUsers {

@@ -39,7 +39,8 @@ var demoCommands = map[string]worldCommand{
 	"get": (*world).get, "members": (*world).members, "tables": (*world).tables, "alone": (*world).alone, "unplug": (*world).unplug,
 }
 
-// ofTheScript matches the processes that a script has started, and theirs. PostgreSQL's have no environment left.
+// ofTheScript matches the processes that a script has started, and theirs. PostgreSQL's have no
+// environment left.
 func ofTheScript(ts *testscript.TestScript) procs.Match {
 	return procs.Any(procs.WithEnv("TMPDIR="+ts.Getenv("WORK")), procs.InDir(ts.Getenv("WORK")))
 }
@@ -92,7 +93,8 @@ func (w *world) crash(ts *testscript.TestScript, args []string) {
 	}
 }
 
-// eventually asks until there is an answer, and prints it: the killed agent may have led etcd, which then elects.
+// eventually asks until there is an answer, and prints it: the killed agent may have led etcd,
+// which then elects.
 func eventually(ts *testscript.TestScript, ask func(ctx context.Context) ([]byte, error)) {
 	again, timeout := time.NewTicker(200*time.Millisecond), time.After(patience)
 	defer again.Stop()
@@ -128,7 +130,8 @@ func (w *world) get(ts *testscript.TestScript, args []string) {
 	})
 }
 
-// members reads the store as tanistctl does. That program is not at hand: these tests may run as a user who cannot build it.
+// members reads the store as tanistctl does. That program is not at hand: these tests may run as a
+// user who cannot build it.
 func (w *world) members(ts *testscript.TestScript, args []string) {
 	cfg, _, err := config.Load(config.Options{Path: args[0]})
 	ts.Check(err)

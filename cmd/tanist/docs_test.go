@@ -13,8 +13,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
-// TestExamplesOfThePages holds each YAML block of the documentation to what the programs accept: without an error, without a warning, with what
-// a Debian machine has and its user postgres may write to.
+// TestExamplesOfThePages holds each YAML block of the documentation to what the programs accept:
+// without an error, without a warning, with what a Debian machine has and its user postgres may
+// write to.
 func TestExamplesOfThePages(t *testing.T) {
 	pages, _ := filepath.Glob("../../docs/*.md") // the pattern is well formed
 	seen := map[string]bool{}
@@ -104,7 +105,8 @@ func checkExample(t *testing.T, text string) {
 	}
 }
 
-// TestTargetsOfThePages holds each `make` command of the documentation to the targets that there are.
+// TestTargetsOfThePages holds each `make` command of the documentation to the targets that there
+// are.
 func TestTargetsOfThePages(t *testing.T) {
 	makefile, err := os.ReadFile("../../Makefile")
 	if err != nil {

@@ -8,9 +8,10 @@ import (
 	"syscall"
 )
 
-// runAsInit runs program, the agent, as a child of this process, which is the first of its container: it passes signals on, reaps
-// whatever processes are left to it, and ends with the agent and its exit code. (The agent itself cannot reap what others
-// left: it would take away the exit codes of its own children.)
+// runAsInit runs program, the agent, as a child of this process, which is the first of its
+// container: it passes signals on, reaps whatever processes are left to it, and ends with the agent
+// and its exit code. (The agent itself cannot reap what others left: it would take away the exit
+// codes of its own children.)
 func runAsInit(program string, args []string) int {
 	signals := make(chan os.Signal, 64)
 	signal.Notify(signals, syscall.SIGCHLD, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP, syscall.SIGQUIT,
@@ -24,7 +25,8 @@ func runAsInit(program string, args []string) int {
 	}
 	for s := range signals {
 		if s != syscall.SIGCHLD {
-			_ = syscall.Kill(agent, s.(syscall.Signal)) // it may have ended just now: then its end is next in the channel
+			// it may have ended just now: then its end is next in the channel
+			_ = syscall.Kill(agent, s.(syscall.Signal))
 			continue
 		}
 		if code, ended := reap(agent); ended {
@@ -34,7 +36,8 @@ func runAsInit(program string, args []string) int {
 	return 1 // not reached: the channel is never closed
 }
 
-// reap waits for every child that has ended. If the agent is among them, ended is true and code its exit code.
+// reap waits for every child that has ended. If the agent is among them, ended is true and code its
+// exit code.
 func reap(agent int) (code int, ended bool) {
 	for {
 		var status syscall.WaitStatus

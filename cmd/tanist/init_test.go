@@ -9,7 +9,8 @@ import (
 	"testing"
 )
 
-// asInit runs a shell script as the agent of a first process. signal, if not 0, is sent when the script has written a line.
+// asInit runs a shell script as the agent of a first process. signal, if not 0, is sent when the
+// script has written a line.
 func asInit(t *testing.T, script string, signal syscall.Signal) (output string, code int) {
 	t.Helper()
 	cmd := exec.Command("/proc/self/exe")
@@ -44,7 +45,8 @@ func asInit(t *testing.T, script string, signal syscall.Signal) (output string, 
 }
 
 func TestInitReapsWhatOthersLeft(t *testing.T) {
-	// The grandchild is left to the first process when its parent ends. Reaped, it is in no process list any more.
+	// The grandchild is left to the first process when its parent ends. Reaped, it is in no process
+	// list any more.
 	const script = `
 		(sh -c 'exec >/dev/null; read x </proc/sys/kernel/random/uuid' & echo $!) | { read orphan
 		i=0; while [ -e /proc/$orphan ] && [ $i -lt 200 ]; do i=$((i+1)); sleep 0.05; done

@@ -19,8 +19,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
-// TestOldEtcdSection runs the scripts in testdata/legacy on Debian's etcd 3.4, with version 2 of its protocol ($WITH_V2) and without ($PLAIN).
-// Commands beside those of TestScripts:
+// TestOldEtcdSection runs the scripts in testdata/legacy on Debian's etcd 3.4, with version 2 of
+// its protocol ($WITH_V2) and without ($PLAIN). Commands beside those of TestScripts:
 //
 //	initdb DIR                    make a data directory
 //	v2put ENDPOINT KEY VALUE      write a key of version 2

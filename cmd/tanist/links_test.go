@@ -16,7 +16,8 @@ var (
 	noAnchor  = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
 )
 
-// TestLinksOfThePages follows each link between pages to its file and heading, and looks for each file of the project that a page names.
+// TestLinksOfThePages follows each link between pages to its file and heading, and looks for each
+// file of the project that a page names.
 func TestLinksOfThePages(t *testing.T) {
 	root := filepath.Join("..", "..")
 	pages, _ := filepath.Glob(filepath.Join(root, "*.md"))

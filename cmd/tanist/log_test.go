@@ -10,7 +10,8 @@ import (
 	"github.com/tanist-ha/tanist/config"
 )
 
-// TestFieldsOfTheLog: a list in log.format chooses the fields of a line, and gives them other keys, as for Patroni.
+// TestFieldsOfTheLog: a list in log.format chooses the fields of a line, and gives them other keys,
+// as for Patroni.
 func TestFieldsOfTheLog(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "p.yml")
 	text := "log:\n  type: json\n  format: [message, {levelname: severity}]\n  static_fields: {app: pg}\n"

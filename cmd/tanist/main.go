@@ -1,5 +1,5 @@
-// Command tanist is the agent: it runs beside one PostgreSQL server, keeps it in its cluster, and makes it the primary or a
-// standby. It is started like Patroni, with Patroni's configuration file:
+// Command tanist is the agent: it runs beside one PostgreSQL server, keeps it in its cluster, and
+// makes it the primary or a standby. It is started like Patroni, with Patroni's configuration file:
 //
 //	tanist /etc/patroni/patroni.yml
 package main
@@ -30,7 +30,8 @@ func main() {
 	}
 }
 
-// printError writes each of joined errors on a line of its own, and its hint, if it has one, below it.
+// printError writes each of joined errors on a line of its own, and its hint, if it has one, below
+// it.
 func printError(w *os.File, err error) {
 	var joined interface{ Unwrap() []error }
 	if errors.As(err, &joined) {

@@ -40,7 +40,8 @@ func TestMain(m *testing.M) {
 	pgtest.Main(m)
 }
 
-// initMark in the environment makes the test binary the first process of a container, with a script as its agent.
+// initMark in the environment makes the test binary the first process of a container, with a script
+// as its agent.
 const initMark = "TANIST_TEST_INIT"
 
 // patience bounds waits that would otherwise hang the tests.
@@ -180,7 +181,8 @@ func (w *world) start(ts *testscript.TestScript, args []string) {
 	out, in, err := os.Pipe()
 	ts.Check(err)
 	r.cmd.Stdout, r.cmd.Stderr = in, in
-	r.cmd.SysProcAttr, r.out = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}, out // if the tests die, it ends in order
+	// if the tests die, it ends in order
+	r.cmd.SysProcAttr, r.out = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM}, out
 	ts.Check(r.cmd.Start())
 	in.Close()
 	w.agents[args[0]] = r

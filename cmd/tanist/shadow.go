@@ -20,8 +20,8 @@ import (
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
 
-// runShadow follows the agent of the same configuration until a signal ends it. What can write stays in this function; the shadow gets what
-// reads.
+// runShadow follows the agent of the same configuration until a signal ends it. What can write
+// stays in this function; the shadow gets what reads.
 func runShadow(ctx context.Context, from config.Options, record string, stderr io.Writer) error {
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM)
 	defer stop()

@@ -9,15 +9,17 @@ import (
 	"github.com/tanist-ha/tanist/cmd/tanist/internal/logging"
 )
 
-// catchSignals makes signals arrive on the channel instead of ending the process. Early ones wait there.
+// catchSignals makes signals arrive on the channel instead of ending the process. Early ones wait
+// there.
 func catchSignals() (signals chan os.Signal, release func()) {
 	signals = make(chan os.Signal, 8)
 	signal.Notify(signals, syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP)
 	return signals, func() { signal.Stop(signals) }
 }
 
-// handleSignals reads the configuration again at SIGHUP and ends the agent in order at SIGTERM or SIGINT. At the second
-// one of these it ends at once and leaves PostgreSQL as it is. It returns when ctx ends.
+// handleSignals reads the configuration again at SIGHUP and ends the agent in order at SIGTERM or
+// SIGINT. At the second one of these it ends at once and leaves PostgreSQL as it is. It returns
+// when ctx ends.
 func (s *service) handleSignals(ctx context.Context, signals <-chan os.Signal) {
 	asked := false
 	for {
@@ -42,7 +44,8 @@ func (s *service) handleSignals(ctx context.Context, signals <-chan os.Signal) {
 	}
 }
 
-// reload reads the configuration again, at SIGHUP and at POST /reload. What cannot be taken is in the log, and returned for those who have asked.
+// reload reads the configuration again, at SIGHUP and at POST /reload. What cannot be taken is in
+// the log, and returned for those who have asked.
 func (s *service) reload() error {
 	a := s.agent.Load()
 	if a == nil {

@@ -24,11 +24,12 @@ func reloadingState() string {
 	return daemon.SdNotifyReloading + "\nMONOTONIC_USEC=" + strconv.FormatInt(ts.Nano()/1000, 10)
 }
 
-// notify tells the service manager, if one listens. It is told again with the next change, so a failure is not worth a word.
+// notify tells the service manager, if one listens. It is told again with the next change, so a
+// failure is not worth a word.
 func notify(state string) { _, _ = daemon.SdNotify(false, state) }
 
-// tellSystemd says that the agent is ready, and then keeps the service manager's watchdog calm for as long as the node's
-// loop runs on time.
+// tellSystemd says that the agent is ready, and then keeps the service manager's watchdog calm for
+// as long as the node's loop runs on time.
 func (s *service) tellSystemd(ctx context.Context) {
 	notify(readyState)
 	interval, err := daemon.SdWatchdogEnabled(false)

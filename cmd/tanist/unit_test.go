@@ -8,7 +8,8 @@ import (
 	"testing"
 )
 
-// The unit that users install is accepted by systemd, and the page about it explains every setting that keeps a server alive.
+// The unit that users install is accepted by systemd, and the page about it explains every setting
+// that keeps a server alive.
 func TestServiceUnit(t *testing.T) {
 	raw, err := os.ReadFile("../../systemd/tanist.service")
 	if err != nil {

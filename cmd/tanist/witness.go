@@ -135,8 +135,9 @@ func (w *witness) reload() {
 	w.log.Info("the log level was reloaded; other settings take effect when the witness is restarted")
 }
 
-// tellSystemd says that the witness is ready when its member takes part, and then keeps the service manager's watchdog calm for as long
-// as the member answers. A member that waits for others is no reason to be restarted.
+// tellSystemd says that the witness is ready when its member takes part, and then keeps the service
+// manager's watchdog calm for as long as the member answers. A member that waits for others is no
+// reason to be restarted.
 func (w *witness) tellSystemd(ctx context.Context) {
 	select {
 	case <-w.member.Started():

@@ -110,7 +110,8 @@ func systemIDOf(ctx context.Context, cfg *config.Config) (string, error) {
 // legacyTimeout bounds the look into version 2, which waits for each endpoint.
 const legacyTimeout = 2 * time.Second
 
-// refuseLegacy keeps the tool from showing an empty cluster, or writing to it, where Patroni keeps one.
+// refuseLegacy keeps the tool from showing an empty cluster, or writing to it, where Patroni keeps
+// one.
 func refuseLegacy(ctx context.Context, cfg *config.Config, b dcs.Backend) error {
 	ctx, cancel := context.WithTimeout(ctx, legacyTimeout)
 	defer cancel()

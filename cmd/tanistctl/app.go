@@ -19,7 +19,8 @@ import (
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
 
-// app is one run of the tool: what it reads and writes, and how it reaches the store and the members. Tests set the fields.
+// app is one run of the tool: what it reads and writes, and how it reaches the store and the
+// members. Tests set the fields.
 type app struct {
 	in       *bufio.Reader
 	out, err io.Writer
@@ -28,7 +29,8 @@ type app struct {
 
 	connect func(ctx context.Context, cfg *config.Config) (store, error)
 	client  func(cfg *config.Config) (*restclient.Client, error)
-	sql     func(ctx context.Context, to postgres.Conninfo, inRecovery, sql string) (r result, connected bool, err error) // see runSQL
+	// see runSQL
+	sql func(ctx context.Context, to postgres.Conninfo, inRecovery, sql string) (r result, connected bool, err error)
 
 	changePatience time.Duration // for a switchover or failover that was written to the store; 0: by loop_wait
 
@@ -44,8 +46,8 @@ type app struct {
 type store interface {
 	// Load reads the whole cluster, linearizably.
 	Load(ctx context.Context) (dcs.Cluster, error)
-	// PutFailover asks for a switchover or failover without a member's help; prev is the version of the request that
-	// Load showed, 0 for none.
+	// PutFailover asks for a switchover or failover without a member's help; prev is the version of
+	// the request that Load showed, 0 for none.
 	PutFailover(ctx context.Context, prev dcs.Version, f dcs.Failover) error
 	Close() error
 }

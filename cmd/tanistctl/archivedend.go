@@ -12,8 +12,8 @@ import (
 // may be older than the last file's arrival in the archive.
 const noticeLooks = 12
 
-// awaitArchivedEnd fails unless the leader of the cluster before has archived the end of its WAL. That
-// member runs as the standby leader when it has, or has tried for a minute.
+// awaitArchivedEnd fails unless the leader of the cluster before has archived the end of its WAL.
+// That member runs as the standby leader when it has, or has tried for a minute.
 func (a *app) awaitArchivedEnd(ctx context.Context, scope string, before dcs.Cluster) error {
 	const hint = "do not promote the other cluster yet: it would lack rows, and this one could not follow it"
 	name := leaderOf(before)

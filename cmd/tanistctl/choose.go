@@ -35,10 +35,12 @@ func (r *role) Set(text string) error { return oneOf((*string)(r), text, roles) 
 // add makes r an option of cmd.
 func (r *role) add(cmd *cobra.Command, usage string) {
 	cmd.Flags().VarP(r, "role", "r", usage+": "+strings.Join(roles, ", "))
-	_ = cmd.RegisterFlagCompletionFunc("role", cobra.FixedCompletions(roles, cobra.ShellCompDirectiveNoFileComp)) // the flag exists
+	// the flag exists
+	_ = cmd.RegisterFlagCompletionFunc("role", cobra.FixedCompletions(roles, cobra.ShellCompDirectiveNoFileComp))
 }
 
-// of lists the members of c with that role. Who leads is whom the leader key names; what kind of leader it is, its member key says.
+// of lists the members of c with that role. Who leads is whom the leader key names; what kind of
+// leader it is, its member key says.
 func (r role) of(c dcs.Cluster) []dcs.Member {
 	leader := leaderOf(c)
 	return slices.DeleteFunc(slices.Clone(c.Members), func(m dcs.Member) bool {
@@ -64,7 +66,8 @@ type choice struct {
 	force  bool // ask nothing
 }
 
-// choose shows the cluster and returns the members that are meant: the named ones, or all, as far as they have the role.
+// choose shows the cluster and returns the members that are meant: the named ones, or all, as far
+// as they have the role.
 func (a *app) choose(scope string, c dcs.Cluster, names []string, want choice) ([]dcs.Member, error) {
 	if !want.force || want.role != anyRole {
 		if err := a.printCluster(scope, c, table.Pretty, false); err != nil {
@@ -93,7 +96,8 @@ func (a *app) choose(scope string, c dcs.Cluster, names []string, want choice) (
 	return members, nil
 }
 
-// chosen does what a command on members begins with: it reads [CLUSTER] [MEMBER]..., and asks whether the action is meant for them.
+// chosen does what a command on members begins with: it reads [CLUSTER] [MEMBER]..., and asks
+// whether the action is meant for them.
 func (a *app) chosen(ctx context.Context, args []string, want choice) (dcs.Cluster, []dcs.Member, *restclient.Operator, error) {
 	scope, names, c, err := a.clusterAndMembers(ctx, args)
 	if err != nil {
@@ -110,7 +114,8 @@ func (a *app) chosen(ctx context.Context, args []string, want choice) (dcs.Clust
 	return c, members, op, err
 }
 
-// each asks one member after the other, prints what was done, or why it was not, and goes on after a failure.
+// each asks one member after the other, prints what was done, or why it was not, and goes on after
+// a failure.
 func (a *app) each(ctx context.Context, members []dcs.Member, action string, ask func(m dcs.Member) (done string, err error)) error {
 	failed := false
 	for _, m := range members {

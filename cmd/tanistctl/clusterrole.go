@@ -79,7 +79,8 @@ func (r *remote) settings() any {
 	return s
 }
 
-// changeClusterRole makes the cluster a standby cluster of from, or one of its own, and waits until its leader is that.
+// changeClusterRole makes the cluster a standby cluster of from, or one of its own, and waits until
+// its leader is that.
 func (a *app) changeClusterRole(ctx context.Context, args []string, from *remote, force bool) error {
 	scope, c, op, err := a.cluster(ctx, args)
 	if err != nil {
@@ -118,7 +119,8 @@ func (a *app) changeClusterRole(ctx context.Context, args []string, from *remote
 	return nil
 }
 
-// awaitClusterRole waits until the leader runs in its new role. It says what is seen meanwhile, and waits as long as it is let.
+// awaitClusterRole waits until the leader runs in its new role. It says what is seen meanwhile, and
+// waits as long as it is let.
 func (a *app) awaitClusterRole(ctx context.Context, scope string, role dcs.Role) error {
 	ticks := time.NewTicker(pauseLook)
 	defer ticks.Stop()

@@ -23,7 +23,8 @@ func (a *app) completeClusters(most int) completion {
 	}
 }
 
-// completeMembers offers the members of the cluster that the command line names, or of the configuration's.
+// completeMembers offers the members of the cluster that the command line names, or of the
+// configuration's.
 func (a *app) completeMembers(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
 	ctx, cancel := context.WithTimeout(orBackground(cmd.Context()), completionTimeout)
 	defer cancel()
@@ -38,7 +39,8 @@ func (a *app) completeMembers(cmd *cobra.Command, args []string, _ string) ([]st
 	return memberNames(c), cobra.ShellCompDirectiveNoFileComp
 }
 
-// completeClusterThenMembers offers clusters first, and the members of the configuration's cluster, which may stand alone.
+// completeClusterThenMembers offers clusters first, and the members of the configuration's cluster,
+// which may stand alone.
 func (a *app) completeClusterThenMembers(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
 	members, directive := a.completeMembers(cmd, args, typed)
 	if len(args) > 0 {

@@ -34,7 +34,8 @@ func (a *app) configuration() (*config.Config, error) {
 	if url != "" { // so that a store's URL alone is a configuration
 		environ = slices.Concat(environ, []string{"PATRONI_CTL_INSECURE=" + fmt.Sprint(a.insecure)})
 	}
-	// The tool works with what it can read: a mistake in a section that only the agent needs is the agent's to report.
+	// The tool works with what it can read: a mistake in a section that only the agent needs is the
+	// agent's to report.
 	cfg, _, problems := config.Load(config.Options{Path: path, Environ: environ})
 	if path == "" && url == "" && (cfg == nil || !cfg.HasStore()) {
 		if path, err = a.installedConfig(); err != nil {
@@ -68,7 +69,8 @@ func (a *app) configuration() (*config.Config, error) {
 	return cfg, nil
 }
 
-// configPath finds the configuration file, "" for none. A file that was named must be there; the default one need not.
+// configPath finds the configuration file, "" for none. A file that was named must be there; the
+// default one need not.
 func (a *app) configPath() (string, error) {
 	path := a.file
 	if path == "" {
@@ -96,7 +98,8 @@ func (a *app) configPath() (string, error) {
 	return path, nil
 }
 
-// installedConfig is the configuration of this machine's agent, "" if there is none. Of several the user has to choose: they are different clusters.
+// installedConfig is the configuration of this machine's agent, "" if there is none. Of several the
+// user has to choose: they are different clusters.
 func (a *app) installedConfig() (string, error) {
 	var found []string
 	for _, pattern := range a.installed {
@@ -133,7 +136,8 @@ func (s clusterStore) Legacy(ctx context.Context) (etcd3.Legacy, string) {
 
 func (s clusterStore) Close() error { return s.backend.Close() }
 
-// connect opens the store of cfg. Nothing is sent before the first request, but the question whether the cluster is elsewhere.
+// connect opens the store of cfg. Nothing is sent before the first request, but the question
+// whether the cluster is elsewhere.
 func connect(ctx context.Context, cfg *config.Config) (store, error) {
 	backend, err := wire.Backend(cfg, nil)
 	if err != nil {

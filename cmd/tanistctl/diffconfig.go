@@ -117,7 +117,8 @@ func (a *app) askSettings(ctx context.Context, members []dcs.Member) ([]told, er
 	return answers, nil
 }
 
-// settingsOf asks one member. Of one that cannot tell, the store still has what waits for a restart.
+// settingsOf asks one member. Of one that cannot tell, the store still has what waits for a
+// restart.
 func settingsOf(ctx context.Context, client *restclient.Client, m dcs.Member) (t told) {
 	if m.Data.Tanist == "" {
 		t.err = errors.New("it is run by Patroni")

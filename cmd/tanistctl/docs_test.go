@@ -26,8 +26,9 @@ func TestDocs(t *testing.T) {
 	}
 }
 
-// TestCommandsOfThePages takes each command of this tool from the documentation, and holds it to what the tool accepts: the command, its
-// options and how many arguments it has. The scripts of testdata run the same command with the same options, or another test does.
+// TestCommandsOfThePages takes each command of this tool from the documentation, and holds it to
+// what the tool accepts: the command, its options and how many arguments it has. The scripts of
+// testdata run the same command with the same options, or another test does.
 func TestCommandsOfThePages(t *testing.T) {
 	run := commandsOfTheScripts(t)
 	pages, _ := filepath.Glob("../../docs/*.md") // the pattern is well formed
@@ -85,7 +86,8 @@ func commandsOfTheScripts(t *testing.T) map[string]bool {
 	return run
 }
 
-// accepts parses a command line as the tool does, and runs nothing. It returns the command, and the command with each of the options.
+// accepts parses a command line as the tool does, and runs nothing. It returns the command, and the
+// command with each of the options.
 func accepts(line string) (parts []string, err error) {
 	words, err := shellwords.Split(line)
 	if err != nil {

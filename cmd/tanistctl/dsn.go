@@ -11,7 +11,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// target is the member that dsn and query are about: the leader, unless the command line says otherwise.
+// target is the member that dsn and query are about: the leader, unless the command line says
+// otherwise.
 type target struct {
 	role   role   // "": not given
 	member string // "": not given

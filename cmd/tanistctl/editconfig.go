@@ -235,7 +235,8 @@ func (a *app) tellLeader(ctx context.Context, c dcs.Cluster) {
 	_, _ = client.Do(ctx, http.MethodGet, c.Members[at].Data.APIURL, "/config", nil)
 }
 
-// edited is the configuration after all changes: replace, then apply, then the single values; without any, what the editor leaves.
+// edited is the configuration after all changes: replace, then apply, then the single values;
+// without any, what the editor leaves.
 func (a *app) edited(ctx context.Context, scope string, raw []byte, text string, e *edit) ([]byte, error) {
 	if e.replace == "" && e.apply == "" && len(e.set)+len(e.pg) == 0 {
 		return a.fromEditor(ctx, scope, raw, text, e)
@@ -335,8 +336,8 @@ func asYAML(raw []byte) (string, error) {
 	return b.String(), nil
 }
 
-// plain takes JSON's braces and quotes away where YAML does without, also for those who read it by version 1.1: on is true there, 12:30 a
-// number, and 1e3 a text.
+// plain takes JSON's braces and quotes away where YAML does without, also for those who read it by
+// version 1.1: on is true there, 12:30 a number, and 1e3 a text.
 func plain(n *yaml.Node) {
 	switch {
 	case len(n.Content) > 0:

@@ -68,14 +68,16 @@ func (a *app) withEtcd(ctx context.Context, f func(ctx context.Context, c *etcd.
 	return f(ctx, c, files)
 }
 
-// completeEtcdMembers offers the members of the embedded etcd: by name, or by ID if they have never run.
+// completeEtcdMembers offers the members of the embedded etcd: by name, or by ID if they have never
+// run.
 func (a *app) completeEtcdMembers(cmd *cobra.Command, args []string, _ string) (names []string, _ cobra.ShellCompDirective) {
 	if len(args) > 0 {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
 	ctx, cancel := context.WithTimeout(orBackground(cmd.Context()), completionTimeout)
 	defer cancel()
-	_ = a.withEtcd(ctx, func(ctx context.Context, c *etcd.Cluster, _ *etcd.TLS) error { // a prompt is no place for errors
+	// a prompt is no place for errors
+	_ = a.withEtcd(ctx, func(ctx context.Context, c *etcd.Cluster, _ *etcd.TLS) error {
 		list, err := c.List(ctx)
 		for _, m := range list {
 			names = append(names, cmp.Or(m.Name, fmt.Sprintf("%x", m.ID)))

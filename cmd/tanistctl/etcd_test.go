@@ -16,7 +16,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
-// TestEtcdMembers: the members are shown; one that lives is not removed by accident; one that is gone is, once etcd agrees.
+// TestEtcdMembers: the members are shown; one that lives is not removed by accident; one that is
+// gone is, once etcd agrees.
 func TestEtcdMembers(t *testing.T) {
 	servertest.Slow(t)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)

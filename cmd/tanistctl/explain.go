@@ -112,7 +112,8 @@ func (a *app) explain(ctx context.Context, args []string, format string, show sh
 	return &hinted{fmt.Errorf("no member of %s explains itself", scope), "list shows what the store knows; the agents' logs show their decisions"}
 }
 
-// clusterAndMembers reads [CLUSTER] [MEMBER]... Where the first is no cluster, but a member of the configuration's, all are members.
+// clusterAndMembers reads [CLUSTER] [MEMBER]... Where the first is no cluster, but a member of the
+// configuration's, all are members.
 func (a *app) clusterAndMembers(ctx context.Context, args []string) (scope string, names []string, c dcs.Cluster, err error) {
 	if scope, err = a.scope(args); err != nil {
 		return "", nil, c, err
@@ -133,7 +134,8 @@ func (a *app) clusterAndMembers(ctx context.Context, args []string) (scope strin
 	return "", nil, c, a.noCluster(ctx, scope)
 }
 
-// onceOurs is the configuration's cluster if name was a member of it, as far as the store or another member remembers, else "".
+// onceOurs is the configuration's cluster if name was a member of it, as far as the store or
+// another member remembers, else "".
 func (a *app) onceOurs(ctx context.Context, name string) (ours string, c dcs.Cluster) {
 	if ours = a.loaded.Scope; ours == "" || ours == name {
 		return "", c
@@ -149,7 +151,8 @@ func (a *app) onceOurs(ctx context.Context, name string) (ours string, c dcs.Clu
 	return ours, c
 }
 
-// askAll asks all members at once: each may know something of the others. The answers are in order, the leader first.
+// askAll asks all members at once: each may know something of the others. The answers are in order,
+// the leader first.
 func (a *app) askAll(ctx context.Context, scope string, c dcs.Cluster) ([]explained, error) {
 	if len(c.Members)+len(c.Left) == 0 {
 		return nil, &hinted{fmt.Errorf("cluster %s has no members", scope), "check the name of the cluster and the namespace"}
@@ -238,8 +241,8 @@ func (e explained) print(w io.Writer, show shown) {
 	}
 }
 
-// printPassed lists rules that were passed over. Unless all are asked for, these are the ones of the section that decided,
-// and the situations that the member is not in.
+// printPassed lists rules that were passed over. Unless all are asked for, these are the ones of
+// the section that decided, and the situations that the member is not in.
 func printPassed(w io.Writer, x ha.Explanation, all bool) {
 	section, _, _ := strings.Cut(string(x.Rule), ".")
 	var passed []ha.Skipped

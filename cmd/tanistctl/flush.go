@@ -61,7 +61,8 @@ func (a *app) flushRestarts(ctx context.Context, args []string, want choice) err
 	})
 }
 
-// flushSwitchover asks one member after the other to withdraw it, and does so itself if none answers.
+// flushSwitchover asks one member after the other to withdraw it, and does so itself if none
+// answers.
 func (a *app) flushSwitchover(ctx context.Context, args []string) error {
 	scope, names, c, err := a.clusterAndMembers(ctx, args)
 	if err != nil {

@@ -14,7 +14,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// foretell says who would lead after a change, and why no other member would. It asks the members what the leader would ask them, and changes nothing.
+// foretell says who would lead after a change, and why no other member would. It asks the members
+// what the leader would ask them, and changes nothing.
 func (a *app) foretell(ctx context.Context, c change, cluster dcs.Cluster) error {
 	client, err := a.members()
 	if err != nil {
@@ -70,7 +71,8 @@ func toldPosition(cluster dcs.Cluster, prospects []handover.Prospect) postgres.L
 	return told
 }
 
-// excludes says why a member that could take over would not, as it reads after its name; "": it may.
+// excludes says why a member that could take over would not, as it reads after its name; "": it
+// may.
 func (c change) excludes(cluster dcs.Cluster, p handover.Prospect, allowed []dcs.Member, told postgres.LSN) string {
 	var raw []byte
 	if cluster.Config != nil {
@@ -106,7 +108,8 @@ func (c change) heirs(members []dcs.Member, prospects []handover.Prospect) []str
 	return names
 }
 
-// printProspects lists the members, those that have most of the log first. told is the last position that anybody has told.
+// printProspects lists the members, those that have most of the log first. told is the last
+// position that anybody has told.
 func (a *app) printProspects(prospects []handover.Prospect, told postgres.LSN) {
 	slices.SortStableFunc(prospects, func(x, y handover.Prospect) int { return cmp.Compare(y.Answer.Position.LSN, x.Answer.Position.LSN) })
 	for _, p := range prospects {

@@ -26,7 +26,8 @@ func (f *format) Set(text string) error { return oneOf((*string)(f), text, forma
 // add makes f an option of cmd; short is its letter, "" for none.
 func (f *format) add(cmd *cobra.Command, short string) {
 	cmd.Flags().VarP(f, "format", short, strings.Join(formats, ", "))
-	_ = cmd.RegisterFlagCompletionFunc("format", cobra.FixedCompletions(formats, cobra.ShellCompDirectiveNoFileComp)) // the flag exists
+	// the flag exists
+	_ = cmd.RegisterFlagCompletionFunc("format", cobra.FixedCompletions(formats, cobra.ShellCompDirectiveNoFileComp))
 }
 
 // oneOf sets an option that takes one of a few words.

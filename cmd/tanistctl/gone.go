@@ -12,7 +12,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
 )
 
-// gone is what the store and the members that have answered know of those whose keys are gone: of the named ones, or of all.
+// gone is what the store and the members that have answered know of those whose keys are gone: of
+// the named ones, or of all.
 func gone(c dcs.Cluster, answers []explained, names []string) []overview.Gone {
 	var others []ha.Explanation
 	for _, e := range answers {
@@ -23,7 +24,8 @@ func gone(c dcs.Cluster, answers []explained, names []string) []overview.Gone {
 	return overview.GoneFrom(c, others, names...)
 }
 
-// everKnown reports whether the store or a member that has answered knows, or has known, a member of that name.
+// everKnown reports whether the store or a member that has answered knows, or has known, a member
+// of that name.
 func everKnown(c dcs.Cluster, left []overview.Gone, name string) bool {
 	return isMember(c, name) || slices.ContainsFunc(left, func(g overview.Gone) bool { return g.Name == name })
 }

@@ -11,9 +11,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// A standby must not have less room in shared memory than the primary whose log it replays. So it starts with the old value of a setting
-// that was lowered until its primary runs with the new one; and one that was raised it needs before its primary has it, or its replay
-// stops.
+// A standby must not have less room in shared memory than the primary whose log it replays. So it
+// starts with the old value of a setting that was lowered until its primary runs with the new one;
+// and one that was raised it needs before its primary has it, or its replay stops.
 
 // leg is a part of a rolling restart.
 type leg struct {
@@ -25,7 +25,8 @@ type leg struct {
 func legsOf(c dcs.Cluster, members []dcs.Member) (legs []leg, why string) {
 	leader := leaderOf(c)
 	lowered, raised := roomChanges(c, leader)
-	if len(lowered) == 0 || overview.ModeOf(c.Config).StandbyCluster { // there all of them are standbys of another cluster
+	// there all of them are standbys of another cluster
+	if len(lowered) == 0 || overview.ModeOf(c.Config).StandbyCluster {
 		return []leg{{members: members}}, ""
 	}
 	why = strings.Join(lowered, ", ") + ": lowered, which standbys apply only after their leader"
@@ -46,7 +47,8 @@ func legsOf(c dcs.Cluster, members []dcs.Member) (legs []leg, why string) {
 	return legs, why
 }
 
-// roomChanges lists the settings for the size of shared memory that a restart of the member would lower, and those that it would raise.
+// roomChanges lists the settings for the size of shared memory that a restart of the member would
+// lower, and those that it would raise.
 func roomChanges(c dcs.Cluster, name string) (lowered, raised []string) {
 	at := slices.IndexFunc(c.Members, func(m dcs.Member) bool { return m.Name == name })
 	if at < 0 {

@@ -78,7 +78,8 @@ func (a *app) topologyCommand() *cobra.Command {
 	return cmd
 }
 
-// repeat runs print once, or again and again until ctx ends, each time on a clean screen if that is asked for.
+// repeat runs print once, or again and again until ctx ends, each time on a clean screen if that is
+// asked for.
 func (a *app) repeat(ctx context.Context, every time.Duration, clean bool, print func() error) error {
 	if every <= 0 {
 		return print()

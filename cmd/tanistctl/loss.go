@@ -9,8 +9,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// lossOf says what a failover to the candidate may lose, as far as the members and the store know; "": nothing. A leader that lives hands
-// over in order, and a synchronous standby has all that was acknowledged.
+// lossOf says what a failover to the candidate may lose, as far as the members and the store know;
+// "": nothing. A leader that lives hands over in order, and a synchronous standby has all that was
+// acknowledged.
 func (a *app) lossOf(ctx context.Context, cluster dcs.Cluster, candidate string) (string, error) {
 	s := cluster.Sync
 	synchronous := s != nil && s.Leader != "" && overview.ModeOf(cluster.Config).Synchronous

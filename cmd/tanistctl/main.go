@@ -1,5 +1,5 @@
-// Command tanistctl shows and manages clusters: it is patronictl for operators of tanist and of Patroni, with the
-// same verbs, options, tables and exit codes, and it explains what it sees.
+// Command tanistctl shows and manages clusters: it is patronictl for operators of tanist and of
+// Patroni, with the same verbs, options, tables and exit codes, and it explains what it sees.
 package main
 
 import (

@@ -9,7 +9,8 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 )
 
-// notices are the sentences below a table: what an operator should know about the cluster and cannot see in the columns.
+// notices are the sentences below a table: what an operator should know about the cluster and
+// cannot see in the columns.
 func (a *app) notices(c dcs.Cluster) []string {
 	var out []string
 	if c.Config != nil && a.loaded != nil {
@@ -100,7 +101,8 @@ func isMember(c dcs.Cluster, name string) bool {
 	return false
 }
 
-// patroniMembers are the members that do not carry our mark, in a cluster that has at least one member that does.
+// patroniMembers are the members that do not carry our mark, in a cluster that has at least one
+// member that does.
 func patroniMembers(c dcs.Cluster) []string {
 	var others []string
 	for _, m := range c.Members {

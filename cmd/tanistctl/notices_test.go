@@ -8,7 +8,8 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 )
 
-// TestLeftOutIsSaidOnce: all members get the same dynamic configuration, so most say the same of it.
+// TestLeftOutIsSaidOnce: all members get the same dynamic configuration, so most say the same of
+// it.
 func TestLeftOutIsSaidOnce(t *testing.T) {
 	member := func(name, why string) dcs.Member {
 		return dcs.Member{Name: name, Data: dcs.MemberData{TanistLeftOut: why}}

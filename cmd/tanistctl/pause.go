@@ -127,7 +127,8 @@ func lastLeader(c dcs.Cluster) string {
 	if n := len(c.History); n > 0 {
 		last = c.History[n-1]
 	}
-	// The history lacks the first leader, and those of a standby cluster. The events lack Patroni's.
+	// The history lacks the first leader, and those of a standby cluster. The events lack
+	// Patroni's.
 	if n := len(c.Events); n > 0 && c.Events[n-1].Timeline > last.Timeline {
 		return c.Events[n-1].Leader
 	}
@@ -171,7 +172,8 @@ func (a *app) changePause(ctx context.Context, scope string, c dcs.Cluster, wait
 // pauseLook is how often the store is asked whether all members know of a change.
 const pauseLook = 250 * time.Millisecond
 
-// awaitPause waits until all members have written down that they know. They have a loop_wait and a second for it.
+// awaitPause waits until all members have written down that they know. They have a loop_wait and a
+// second for it.
 func (a *app) awaitPause(ctx context.Context, scope string, loopWait time.Duration, paused bool) error {
 	behind := func(c dcs.Cluster) []dcs.Member {
 		return slices.DeleteFunc(slices.Clone(c.Members), func(m dcs.Member) bool { return m.Data.Pause == paused || m.Data.APIURL == "" })
@@ -184,7 +186,8 @@ func (a *app) awaitPause(ctx context.Context, scope string, loopWait time.Durati
 	return errSaid
 }
 
-// awaitCluster reads the cluster until it is as wanted, or the time is over. It returns what it read last.
+// awaitCluster reads the cluster until it is as wanted, or the time is over. It returns what it
+// read last.
 func (a *app) awaitCluster(ctx context.Context, scope string, limit time.Duration, wanted func(dcs.Cluster) bool) (dcs.Cluster, bool, error) {
 	over, ticks := time.After(limit), time.Tick(pauseLook)
 	for {

@@ -67,7 +67,8 @@ func (a *app) awaitMemberPause(ctx context.Context, scope, name string, limit ti
 		fmt.Sprintf("do not stop its server yet; repeat this command to wait longer, or undo it: tanistctl resume %s --member %s", scope, name)}
 }
 
-// withoutPaused leaves the paused members out of a command for the whole cluster: somebody may be working on their files.
+// withoutPaused leaves the paused members out of a command for the whole cluster: somebody may be
+// working on their files.
 func (a *app) withoutPaused(c dcs.Cluster, members []dcs.Member) []dcs.Member {
 	paused := overview.PausedMembers(c.Config)
 	return slices.DeleteFunc(slices.Clone(members), func(m dcs.Member) bool {

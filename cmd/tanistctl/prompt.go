@@ -8,7 +8,8 @@ import (
 	"strings"
 )
 
-// ask prints a question and returns the answer, or fallback for an empty one. The end of the input and Ctrl-C abort.
+// ask prints a question and returns the answer, or fallback for an empty one. The end of the input
+// and Ctrl-C abort.
 func (a *app) ask(ctx context.Context, question, fallback string) (string, error) {
 	fmt.Fprintf(a.out, "%s [%s]: ", question, fallback)
 	line, err := a.readLine(ctx)
@@ -71,7 +72,8 @@ func (a *app) confirm(ctx context.Context, question string) (bool, error) {
 	}
 }
 
-// readLine reads one line. A read that Ctrl-C interrupts is left behind: the process ends right after.
+// readLine reads one line. A read that Ctrl-C interrupts is left behind: the process ends right
+// after.
 func (a *app) readLine(ctx context.Context) (string, error) {
 	type answer struct {
 		line string

@@ -108,7 +108,8 @@ func (a *app) settleSQL(q *question) error {
 	return nil
 }
 
-// queryOnce asks the first member that lets us in and is what was asked for. What PostgreSQL refuses is a row, as in patronictl.
+// queryOnce asks the first member that lets us in and is what was asked for. What PostgreSQL
+// refuses is a row, as in patronictl.
 func (a *app) queryOnce(ctx context.Context, members []dcs.Member, q question) error {
 	result, err := a.askMembers(ctx, members, q)
 	if err == nil {
@@ -156,7 +157,8 @@ func (a *app) askMembers(ctx context.Context, members []dcs.Member, q question) 
 	return result{}, cmp.Or(errors.Join(errs...), errors.New("no member has that role"))
 }
 
-// recoveryOf is what pg_is_in_recovery must say on a member of that role; "": anything. Who leads, the store has said.
+// recoveryOf is what pg_is_in_recovery must say on a member of that role; "": anything. Who leads,
+// the store has said.
 func recoveryOf(r role) string {
 	switch r {
 	case "primary":

@@ -16,7 +16,8 @@ import (
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
 
-// restartInTurn restarts the members one after the other, leg by leg, and ends at the first that does not come back.
+// restartInTurn restarts the members one after the other, leg by leg, and ends at the first that
+// does not come back.
 func (a *app) restartInTurn(ctx context.Context, scope string, legs []leg, r restart) error {
 	client, err := a.members()
 	if err != nil {
@@ -111,7 +112,8 @@ func (t *turn) sayRest(legs []leg, advice string) {
 	fmt.Fprintf(t.out, "Not restarted: %s. %s with: %s\n", namesOf(left), advice, command)
 }
 
-// take restarts the member, and returns when it is again what it was, or what a leader that hands over becomes. It says what was done.
+// take restarts the member, and returns when it is again what it was, or what a leader that hands
+// over becomes. It says what was done.
 func (t *turn) take(ctx context.Context, c dcs.Cluster, name string, inPlace bool) (string, error) {
 	at := slices.IndexFunc(c.Members, func(m dcs.Member) bool { return m.Name == name })
 	if at < 0 {
@@ -153,8 +155,8 @@ func (t *turn) take(ctx context.Context, c dcs.Cluster, name string, inPlace boo
 // syncPatience is how long a standby that was restarted may take to be synchronous again.
 const syncPatience = time.Minute
 
-// awaitSynchronousSuccessor waits until /sync lists a standby that may lead, as a switchover goes to
-// no other. If none comes, the leader's refusal says why.
+// awaitSynchronousSuccessor waits until /sync lists a standby that may lead, as a switchover goes
+// to no other. If none comes, the leader's refusal says why.
 func (t *turn) awaitSynchronousSuccessor(ctx context.Context, c dcs.Cluster) (_ dcs.Cluster, err error) {
 	limit := time.NewTimer(min(t.patience, syncPatience))
 	defer limit.Stop()
@@ -224,8 +226,9 @@ func successor(c dcs.Cluster) (string, error) {
 	return "", fmt.Errorf("no other member may take the place of the leader %s, so writes would be unavailable: restart it without --rolling", leaderOf(c))
 }
 
-// awaitStandby waits until the member runs a server that was started after before was asked, and that streams if it did so, or led.
-// A member that was elected meanwhile has nobody to stream from, and a delayed one may not for hours.
+// awaitStandby waits until the member runs a server that was started after before was asked, and
+// that streams if it did so, or led. A member that was elected meanwhile has nobody to stream from,
+// and a delayed one may not for hours.
 func (t *turn) awaitStandby(ctx context.Context, url string, before restclient.Status) error {
 	streams := before.ReplicationState == "streaming" || before.Role == dcs.RolePrimary
 	return t.await(ctx, url, "it has not come back", func(now restclient.Status) bool {

@@ -27,8 +27,8 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "write what the scripts compare with anew")
 
-// The scripts in testdata/script run the tool in this process, on a store in memory and members that answer as the script
-// says. Commands of their own (a VALUE or BODY may be @FILE):
+// The scripts in testdata/script run the tool in this process, on a store in memory and members
+// that answer as the script says. Commands of their own (a VALUE or BODY may be @FILE):
 //
 //	put [-session] KEY VALUE              write a key of cluster demo
 //	get KEY                               print a key
@@ -214,7 +214,8 @@ func (w *world) code(ts *testscript.TestScript, args []string) {
 	}
 }
 
-// answerSQL is a server that tells who asks, and what, and refuses the word WRONG. The server of 10.1.0.3 is no standby.
+// answerSQL is a server that tells who asks, and what, and refuses the word WRONG. The server of
+// 10.1.0.3 is no standby.
 func answerSQL(_ context.Context, to postgres.Conninfo, inRecovery, sql string) (result, bool, error) {
 	switch {
 	case inRecovery == "t" && to["host"] == "10.1.0.3":

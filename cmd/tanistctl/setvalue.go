@@ -93,7 +93,8 @@ func parameterValue(name, text string) (json.RawMessage, error) {
 	return json.Marshal(trimmed)
 }
 
-// keepsMeaning reports whether value, the JSON of what YAML makes of word, gives the server the same.
+// keepsMeaning reports whether value, the JSON of what YAML makes of word, gives the server the
+// same.
 func keepsMeaning(name, word, value string) bool {
 	if value != "true" && value != "false" {
 		return value == "null" || value == word

@@ -7,8 +7,8 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// sortKeys sorts the keys of all mappings, as patronictl does. So a diff shows what has changed, and
-// not in which order somebody has written it.
+// sortKeys sorts the keys of all mappings, as patronictl does. So a diff shows what has changed,
+// and not in which order somebody has written it.
 func sortKeys(n *yaml.Node) {
 	if n.Kind == yaml.MappingNode {
 		pairs := slices.Collect(slices.Chunk(n.Content, 2))

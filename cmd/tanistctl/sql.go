@@ -15,20 +15,22 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// result is what the last statement returned. Numbers and booleans are such, as formats for programs tell them apart from text.
+// result is what the last statement returned. Numbers and booleans are such, as formats for
+// programs tell them apart from text.
 type result struct {
 	columns []string
 	rows    [][]any
 }
 
-// runSQL logs in and runs sql. inRecovery is what the server must say of itself before, "t" or "f"; "": anything. connected is false where another
-// member may be asked instead: nothing was run.
+// runSQL logs in and runs sql. inRecovery is what the server must say of itself before, "t" or "f";
+// "": anything. connected is false where another member may be asked instead: nothing was run.
 func runSQL(ctx context.Context, to postgres.Conninfo, inRecovery, sql string) (r result, connected bool, err error) {
 	to["application_name"] = cmp.Or(os.Getenv("PGAPPNAME"), "tanistctl")
 	to["connect_timeout"] = "5"
 	conf, err := pgconn.ParseConfig(to.Format())
 	if err != nil {
-		return r, false, errors.New("the login cannot be used: see the PG* variables and the password file") // its text repeats the connection string
+		// its text repeats the connection string
+		return r, false, errors.New("the login cannot be used: see the PG* variables and the password file")
 	}
 	conn, err := pgconn.ConnectConfig(ctx, conf)
 	if err != nil {

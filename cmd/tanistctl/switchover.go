@@ -155,7 +155,8 @@ func (a *app) settleLeader(ctx context.Context, c *change, cluster dcs.Cluster) 
 	return nil
 }
 
-// settleCandidate makes sure that there is somebody to promote, and that the one who is named can be.
+// settleCandidate makes sure that there is somebody to promote, and that the one who is named can
+// be.
 func (a *app) settleCandidate(ctx context.Context, c *change, cluster dcs.Cluster) (err error) {
 	leader := leaderOf(cluster)
 	var candidates []string
@@ -231,7 +232,8 @@ func (a *app) settleTime(ctx context.Context, c *change, cluster dcs.Cluster) (*
 	return when, nil
 }
 
-// parseTime reads the forms of ISO 8601 that people type; without a zone the local one is meant. Now, or nothing, is nil.
+// parseTime reads the forms of ISO 8601 that people type; without a zone the local one is meant.
+// Now, or nothing, is nil.
 func parseTime(text string, local *time.Location) (*time.Time, error) {
 	text = strings.TrimSpace(text)
 	if text == "" || text == "now" {
@@ -270,8 +272,8 @@ func (a *app) agree(ctx context.Context, question, no string) error {
 
 func isoTime(t time.Time) string { return t.Format("2006-01-02T15:04:05-07:00") }
 
-// request sends the change to the leader, or to the candidate where there is no leader. If nobody answers, it is
-// written into the store, where the members find it.
+// request sends the change to the leader, or to the candidate where there is no leader. If nobody
+// answers, it is written into the store, where the members find it.
 func (a *app) request(ctx context.Context, c change, cluster dcs.Cluster, when *time.Time) error {
 	req := restclient.HandoverRequest{Leader: c.leader, Candidate: c.candidate, AllowSlotLoss: c.slotLoss}
 	if when != nil {
@@ -326,7 +328,8 @@ func (a *app) awaitChange(ctx context.Context, c change, before dcs.Cluster) (sa
 	return said, nil
 }
 
-// handOver asks the leader, or the candidate where there is none, and nobody else: what the others would do, the store makes them do.
+// handOver asks the leader, or the candidate where there is none, and nobody else: what the others
+// would do, the store makes them do.
 func (a *app) handOver(ctx context.Context, cluster dcs.Cluster, c change, req restclient.HandoverRequest) (string, error) {
 	name := leaderOf(cluster)
 	if name == "" {

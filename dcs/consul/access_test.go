@@ -22,7 +22,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcert"
 )
 
-// TestTLS: both sides show certificates; what does not fit is one sentence that says where to look; renewed files are taken up.
+// TestTLS: both sides show certificates; what does not fit is one sentence that says where to look;
+// renewed files are taken up.
 func TestTLS(t *testing.T) {
 	ca, stranger := authority(t, "ca"), authority(t, "stranger")
 	client := issue(t, ca, "client")
@@ -77,13 +78,15 @@ func TestTLS(t *testing.T) {
 	})
 }
 
-// TestUnreachable: who waits for a connection until the time is over is told where to, and what may be in the way.
+// TestUnreachable: who waits for a connection until the time is over is told where to, and what may
+// be in the way.
 func TestUnreachable(t *testing.T) {
 	servertest.Slow(t)
 	where := servertest.Unreachable(t)
 	b := open(t, consul.Config{URL: "http://" + where})
 	_, brief := b.Read(within(t, short), "/")
-	_, patient := b.Apply(within(t, 6*time.Second), dcs.Txn{Do: []dcs.Write{{Key: "/k"}}}) // is one attempt, which is given up after 5 s
+	// is one attempt, which is given up after 5 s
+	_, patient := b.Apply(within(t, 6*time.Second), dcs.Txn{Do: []dcs.Write{{Key: "/k"}}})
 	for _, err := range []error{brief, patient} {
 		wantError(t, err, dcs.ErrUnavailable, "is the host up and its address right, does a firewall drop what is sent to it, or does the server hang?")
 		if !strings.Contains(err.Error(), where) {
@@ -111,7 +114,8 @@ func TestExpiredCertificate(t *testing.T) {
 	_ = unreadable(t, open(t, consul.Config{URL: srv.URL, TLS: &consul.TLS{CAFile: ca.File}}), "/", short, "renew the certificate, or correct the clock")
 }
 
-// TestAccessControl: a token that may do what it must works; one that may not read does not make the store look empty.
+// TestAccessControl: a token that may do what it must works; one that may not read does not make
+// the store look empty.
 func TestAccessControl(t *testing.T) {
 	srv := servertest.StartConsul(t, servertest.ConsulOptions{Token: "6b1b1f0e-9d3c-4c5b-8f5e-0c2f3a4b5c6d"})[0]
 	token := func(name, rules string) string {
@@ -161,8 +165,8 @@ func TestAccessControl(t *testing.T) {
 	put(t, reader, "/service/main/config", "{}", nil)
 }
 
-// TestSomethingElseListens: whatever else is behind the port, nothing it says is taken for an empty store, a lost session or a
-// write.
+// TestSomethingElseListens: whatever else is behind the port, nothing it says is taken for an empty
+// store, a lost session or a write.
 func TestSomethingElseListens(t *testing.T) {
 	servertest.Slow(t)
 	web := httptest.NewServer(http.NotFoundHandler())
@@ -205,7 +209,8 @@ func TestSomethingElseListens(t *testing.T) {
 	wantError(t, err, dcs.ErrUnavailable, "check dc in the consul section")
 }
 
-// TestGreeting: a server of another protocol may speak before the request has left or after it. That it is another one is said either way.
+// TestGreeting: a server of another protocol may speak before the request has left or after it.
+// That it is another one is said either way.
 func TestGreeting(t *testing.T) {
 	b := open(t, consul.Config{URL: "http://" + greeter(t)})
 	ctx := httptrace.WithClientTrace(within(t, limit), &httptrace.ClientTrace{GotConn: func(c httptrace.GotConnInfo) {

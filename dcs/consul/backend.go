@@ -33,7 +33,8 @@ var _ dcs.Backend = (*Backend)(nil)
 
 var errClosed = errors.New("consul: the backend is closed")
 
-// New prepares a backend. It sends nothing: an unreachable store, or a wrong token, shows with the first request.
+// New prepares a backend. It sends nothing: an unreachable store, or a wrong token, shows with the
+// first request.
 func New(cfg Config) (*Backend, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -76,7 +77,8 @@ func (b *Backend) Close() error {
 	return nil
 }
 
-// Read returns every key below prefix as of one moment, from a leader that has just asked the other servers whether it is the leader.
+// Read returns every key below prefix as of one moment, from a leader that has just asked the other
+// servers whether it is the leader.
 func (b *Backend) Read(ctx context.Context, prefix string) (dcs.Snapshot, error) {
 	ctx, end, err := b.life.Begin(ctx, "read")
 	if err != nil {
@@ -109,8 +111,8 @@ func (b *Backend) Apply(ctx context.Context, tx dcs.Txn) (dcs.Applied, error) {
 	return a, err
 }
 
-// lostHere looks, when a write's session is gone, whether the store is the one that granted it: a Consul that was wiped, or another one,
-// knows no session of ours, and that says nothing.
+// lostHere looks, when a write's session is gone, whether the store is the one that granted it: a
+// Consul that was wiped, or another one, knows no session of ours, and that says nothing.
 func (b *Backend) lostHere(ctx context.Context, tx dcs.Txn, lost error) error {
 	for _, w := range tx.Do {
 		if x, ok := w.Session.(*session); ok {

@@ -12,21 +12,25 @@ import (
 	"github.com/tanist-ha/tanist/internal/output/redact"
 )
 
-// Config says where a Consul agent is and how to authenticate. URL is required; everything else has a useful zero value.
+// Config says where a Consul agent is and how to authenticate. URL is required; everything else has
+// a useful zero value.
 type Config struct {
-	// URL of the agent's HTTP API: "http://host:port" or "https://host:port". A missing port is 8500 (8501 with https).
+	// URL of the agent's HTTP API: "http://host:port" or "https://host:port". A missing port is
+	// 8500 (8501 with https).
 	URL string
 	// Token of Consul's access control; "": none.
 	Token string
 	// Datacenter whose servers keep the keys; "": the agent's own.
 	Datacenter string
-	// TLS names the certificate files for https; nil: the system's roots, and no client certificate.
+	// TLS names the certificate files for https; nil: the system's roots, and no client
+	// certificate.
 	TLS *TLS
-	// Consistency of watches, which only say that something may have changed. Reads and writes do not depend on it: they are always
-	// consistent.
+	// Consistency of watches, which only say that something may have changed. Reads and writes do
+	// not depend on it: they are always consistent.
 	Consistency Consistency
-	// Checks are names of health checks of the agent's node that a session ends with, long before its TTL, when one of them
-	// becomes critical. None is the safe choice: not even Consul's own "serfHealth".
+	// Checks are names of health checks of the agent's node that a session ends with, long before
+	// its TTL, when one of them becomes critical. None is the safe choice: not even Consul's own
+	// "serfHealth".
 	Checks []string
 	// SessionName is shown by Consul's tools, e.g. "scope-member".
 	SessionName string

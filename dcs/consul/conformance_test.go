@@ -10,8 +10,9 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
-// TestConformance holds the backend to the contract, on one real Consul and on three servers, each behind proxies. Their sessions may be
-// shorter than Consul's default allows, which saves time: what a ttl is halved to, and by how much a session ends late, is the same.
+// TestConformance holds the backend to the contract, on one real Consul and on three servers, each
+// behind proxies. Their sessions may be shorter than Consul's default allows, which saves time:
+// what a ttl is halved to, and by how much a session ends late, is the same.
 func TestConformance(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for sessions to end")
@@ -21,7 +22,8 @@ func TestConformance(t *testing.T) {
 			t.Parallel()
 			servers := servertest.StartConsul(t, servertest.ConsulOptions{Servers: members, Config: map[string]any{
 				"session_ttl_min": "500ms", "limits": map[string]any{"http_max_conns_per_client": 2000, "txn_max_req_len": 1 << 20}}})
-			address := servers[len(servers)-1].Address // an agent has one address; another server leads, if there is one
+			// an agent has one address; another server leads, if there is one
+			address := servers[len(servers)-1].Address
 			dcstest.Run(t, dcstest.Harness{
 				New: func(t testing.TB) dcs.Backend { return fresh(t, address) },
 				Linked: func(t testing.TB) (dcs.Backend, dcstest.Link) {

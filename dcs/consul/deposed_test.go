@@ -12,9 +12,10 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
-// TestDeposedLeaderConfirmsNothing (safety 1.1, 2.3): a leader of Consul that was frozen and has been replaced answers renewals after its
-// thaw, even of sessions that the new leader has ended. What Confirm promises holds all the same: a key that is gone is a conflict, and a
-// session whose time was running out at the new leader lives on for its TTL.
+// TestDeposedLeaderConfirmsNothing (safety 1.1, 2.3): a leader of Consul that was frozen and has
+// been replaced answers renewals after its thaw, even of sessions that the new leader has ended.
+// What Confirm promises holds all the same: a key that is gone is a conflict, and a session whose
+// time was running out at the new leader lives on for its TTL.
 func TestDeposedLeaderConfirmsNothing(t *testing.T) {
 	if testing.Short() {
 		t.Skip("three servers, elections, sessions that end")
@@ -64,7 +65,8 @@ func TestDeposedLeaderConfirmsNothing(t *testing.T) {
 	}
 }
 
-// deposedSessions are enough for some of them to be answered in the moment before a deposed leader notices.
+// deposedSessions are enough for some of them to be answered in the moment before a deposed leader
+// notices.
 const deposedSessions = 8
 
 func key(i int) string { return fmt.Sprintf("/c/k%d", i) }

@@ -20,7 +20,8 @@ const (
 	headerLimit = 64 << 10
 )
 
-// newTransport prepares connections to one agent. There is no proxy, and no environment variable that changes where requests go.
+// newTransport prepares connections to one agent. There is no proxy, and no environment variable
+// that changes where requests go.
 func newTransport(base *url.URL, files *TLS) *http.Transport {
 	d := &net.Dialer{
 		Timeout: dialBudget,

@@ -10,8 +10,9 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 )
 
-// era remembers which store answers, and how far its keys had come. Consul's answers do not name the store. What does is the
-// trust domain that a new set of servers makes up once (for Connect), and raft's index, which never goes back in one store.
+// era remembers which store answers, and how far its keys had come. Consul's answers do not name
+// the store. What does is the trust domain that a new set of servers makes up once (for Connect),
+// and raft's index, which never goes back in one store.
 type era struct {
 	logger *slog.Logger
 
@@ -35,7 +36,8 @@ func (e *era) now() moment {
 	return e.moment
 }
 
-// reach notes that the store has come to index, which an answer to a request that was sent at from has shown.
+// reach notes that the store has come to index, which an answer to a request that was sent at from
+// has shown.
 func (e *era) reach(from moment, index dcs.Version) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -51,7 +53,8 @@ func (m moment) sameStore(other moment) bool {
 	return m.restores == other.restores && (m.domain == "" || other.domain == "" || m.domain == other.domain)
 }
 
-// back notes that the store that answers now has not come as far as an earlier one: it was wiped, restored, or is another.
+// back notes that the store that answers now has not come as far as an earlier one: it was wiped,
+// restored, or is another.
 func (e *era) back(from moment, index dcs.Version) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -90,8 +93,9 @@ func (e *era) store() string {
 	return e.domain + "/" + strconv.Itoa(e.restores)
 }
 
-// witness turns the index of a folder into the version of a read that was sent at from. The index of a folder may go back in
-// one store, when the marks of deleted keys are dropped after some minutes; that of all keys may not.
+// witness turns the index of a folder into the version of a read that was sent at from. The index
+// of a folder may go back in one store, when the marks of deleted keys are dropped after some
+// minutes; that of all keys may not.
 func (b *Backend) witness(ctx context.Context, prefix string, from moment, index dcs.Version) (dcs.Version, error) {
 	if from.domain == "" {
 		if err := b.identify(ctx); err != nil {
@@ -110,7 +114,8 @@ func (b *Backend) witness(ctx context.Context, prefix string, from moment, index
 	return index, nil
 }
 
-// probe asks for the index of all keys and for the identity of the store, and draws the conclusions.
+// probe asks for the index of all keys and for the identity of the store, and draws the
+// conclusions.
 func (b *Backend) probe(ctx context.Context, op, near string, from moment) error {
 	// Of a key that does not exist, Consul tells the index of all keys.
 	_, index, err := b.one(ctx, op, absentKey(near))

@@ -37,7 +37,8 @@ const (
 	strange                 // a response that is not Consul's; whoever gave it may have passed the request on
 )
 
-// understand sorts the error of a request of Consul's client, and words it for people. answered: the agent, or what stands in its place, has spoken.
+// understand sorts the error of a request of Consul's client, and words it for people. answered:
+// the agent, or what stands in its place, has spoken.
 func understand(err error) (v verdict, answered bool, shown error) {
 	var answer api.StatusError
 	var connection *url.Error
@@ -75,8 +76,8 @@ func said(err error, text string, statuses ...int) bool {
 	return errors.As(err, &answer) && slices.Contains(statuses, answer.Code) && strings.Contains(answer.Body, text)
 }
 
-// judge sorts the answers that are no success. Only what Consul says before a change is proposed is taken for certain;
-// everything else, timeouts and lost leadership above all, may have happened.
+// judge sorts the answers that are no success. Only what Consul says before a change is proposed is
+// taken for certain; everything else, timeouts and lost leadership above all, may have happened.
 func judge(status int, text string) verdict {
 	switch {
 	case strings.Contains(text, "No cluster leader"), strings.Contains(text, "ate limit exceeded"), status == http.StatusTooManyRequests:
@@ -92,7 +93,8 @@ func judge(status int, text string) verdict {
 	return failed
 }
 
-// unfit says of an error of the connection that trying again would be of no use: certificates that do not fit, or another protocol.
+// unfit says of an error of the connection that trying again would be of no use: certificates that
+// do not fit, or another protocol.
 func unfit(err error) bool {
 	var verification *tls.CertificateVerificationError
 	var header tls.RecordHeaderError

@@ -12,7 +12,8 @@ import (
 	"github.com/tanist-ha/tanist/dcs/consul"
 )
 
-// Example makes this process the leader of a cluster, and proves that it is. CONSUL_HTTP_ADDR names the agent: http://127.0.0.1:8500
+// Example makes this process the leader of a cluster, and proves that it is. CONSUL_HTTP_ADDR names
+// the agent: http://127.0.0.1:8500
 func Example() {
 	b, err := consul.New(consul.Config{URL: os.Getenv("CONSUL_HTTP_ADDR"), SessionName: "example-a"})
 	if err != nil {

@@ -7,8 +7,9 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 )
 
-// knowledge is what keys looked like when they were seen last. Nothing is decided by it alone: each use is an assumption that the
-// transaction itself compares with the store, by the index of the key's last write.
+// knowledge is what keys looked like when they were seen last. Nothing is decided by it alone: each
+// use is an assumption that the transaction itself compares with the store, by the index of the
+// key's last write.
 type knowledge struct {
 	mu   sync.Mutex
 	keys map[string]*dcs.Entry // nil: absent

@@ -53,8 +53,8 @@ func (b *Backend) list(ctx context.Context, r request, prefix string, how api.Qu
 	return entries, dcs.Version(meta.LastIndex), nil
 }
 
-// mayRead asks for one key: without a token, and where nothing is allowed by default, Consul leaves out of a folder what it does not
-// show, and does not even say so.
+// mayRead asks for one key: without a token, and where nothing is allowed by default, Consul leaves
+// out of a folder what it does not show, and does not even say so.
 func (b *Backend) mayRead(ctx context.Context, op, prefix string) error {
 	_, _, err := b.one(ctx, op, absentKey(prefix))
 	return err
@@ -94,7 +94,8 @@ func (b *Backend) entry(ctx context.Context, op, key string) (*dcs.Entry, error)
 	return &e, nil
 }
 
-// consistently are the options of a read that the leader answers after it has asked the other servers whether it still leads.
+// consistently are the options of a read that the leader answers after it has asked the other
+// servers whether it still leads.
 func consistently(ctx context.Context) *api.QueryOptions {
 	return (&api.QueryOptions{RequireConsistent: true}).WithContext(ctx)
 }

@@ -11,8 +11,9 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 )
 
-// alone reports whether tx is one put without a session, under conditions on that key alone. Consul limits a transaction, in which values
-// are encoded in base64, to the size that it allows for one value; such a put can be made outside of a transaction.
+// alone reports whether tx is one put without a session, under conditions on that key alone. Consul
+// limits a transaction, in which values are encoded in base64, to the size that it allows for one
+// value; such a put can be made outside of a transaction.
 func alone(tx dcs.Txn) (dcs.Write, bool) {
 	if len(tx.Do) != 1 || tx.Do[0].Delete || tx.Do[0].Session != nil {
 		return dcs.Write{}, false
@@ -25,7 +26,8 @@ func alone(tx dcs.Txn) (dcs.Write, bool) {
 	return tx.Do[0], true
 }
 
-// putLarge writes one key, compared by its index with what a read has just shown. wrong: it changed in between.
+// putLarge writes one key, compared by its index with what a read has just shown. wrong: it changed
+// in between.
 func (b *Backend) putLarge(ctx context.Context, op string, w dcs.Write, conds []dcs.Cond) (a dcs.Applied, wrong []string, err error) {
 	from := b.era.now()
 	e, err := b.entry(ctx, op, w.Key)
@@ -67,7 +69,8 @@ func (b *Backend) putLarge(ctx context.Context, op string, w dcs.Write, conds []
 	return dcs.Applied{Version: version}, nil, nil
 }
 
-// wroteAs reads the index of a write back, which Consul does not tell, and knows it again by its flags.
+// wroteAs reads the index of a write back, which Consul does not tell, and knows it again by its
+// flags.
 func (b *Backend) wroteAs(ctx context.Context, op, key string, flags uint64) (dcs.Version, error) {
 	found, _, err := b.one(ctx, op, key)
 	if err != nil {

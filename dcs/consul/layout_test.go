@@ -9,7 +9,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
-// TestLayout holds names (without the leading slash), values and sessions of a cluster's keys to Patroni's, as Consul's own interface shows them.
+// TestLayout holds names (without the leading slash), values and sessions of a cluster's keys to
+// Patroni's, as Consul's own interface shows them.
 func TestLayout(t *testing.T) {
 	s := quick(t)
 	name := func(key string) string { return key[1:] }

@@ -29,7 +29,8 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// shared is a server that grants sessions of half a second, started for the first test that asks for it: a start takes seconds.
+// shared is a server that grants sessions of half a second, started for the first test that asks
+// for it: a start takes seconds.
 var shared sharedServer
 
 type sharedServer struct {

@@ -28,12 +28,13 @@ type plan struct {
 // look returns what is known of a key.
 type look func(key string) (e *dcs.Entry, known bool)
 
-// compile turns tx into Consul's words. Consul compares three things: that a key is absent, the index of its last write, and its
-// session. The life of a key and its value are compared through the index of the write that both were seen with: as
-// long as it is the last one, they are as seen.
+// compile turns tx into Consul's words. Consul compares three things: that a key is absent, the
+// index of its last write, and its session. The life of a key and its value are compared through
+// the index of the write that both were seen with: as long as it is the last one, they are as seen.
 //
-// Consul binds a key to a session only by locking it, which needs the key to be free, and an ordinary write leaves the session as it is.
-// So what a key is bound to must be known, too, or is assumed and compared.
+// Consul binds a key to a session only by locking it, which needs the key to be free, and an
+// ordinary write leaves the session as it is. So what a key is bound to must be known, too, or is
+// assumed and compared.
 func compile(tx dcs.Txn, known look) (*plan, error) {
 	p := &plan{puts: map[string]dcs.Write{}}
 	conds := map[string][]dcs.Cond{}
@@ -128,8 +129,8 @@ func every(conds []dcs.Cond, e *dcs.Entry) bool {
 	return true
 }
 
-// write adds one write. The flags, which nobody reads, make a write of the same value a write: Consul would leave
-// the key's index as it was.
+// write adds one write. The flags, which nobody reads, make a write of the same value a write:
+// Consul would leave the key's index as it was.
 func (p *plan) write(w dcs.Write, conds []dcs.Cond, known look, nonce uint64) error {
 	if w.Delete {
 		return p.add(false, api.KVTxnOp{Verb: api.KVDelete, Key: w.Key})
@@ -155,10 +156,12 @@ func (p *plan) write(w dcs.Write, conds []dcs.Cond, known look, nonce uint64) er
 	if err := p.add(false, put); err != nil || sure {
 		return err
 	}
-	return p.add(false, api.KVTxnOp{Verb: api.KVCheckSession, Key: w.Key}) // that it was not bound before, and so is not now
+	// that it was not bound before, and so is not now
+	return p.add(false, api.KVTxnOp{Verb: api.KVCheckSession, Key: w.Key})
 }
 
-// holderOf is the session that a key is bound to: sure if conditions say so, else as far as is known.
+// holderOf is the session that a key is bound to: sure if conditions say so, else as far as is
+// known.
 func holderOf(key string, conds []dcs.Cond, known look) (session string, sure bool) {
 	for _, c := range conds {
 		if c.Absent || c.Session != "" {

@@ -24,7 +24,8 @@ func (named) KeepAlive(context.Context) (dcs.Version, error)        { return 0, 
 func (named) Confirm(context.Context, dcs.Txn) (dcs.Applied, error) { return dcs.Applied{}, nil }
 func (named) Close(context.Context) error                           { return nil }
 
-// TestCompile shows transactions in Consul's words, with what is known of keys. A question mark is an assumption.
+// TestCompile shows transactions in Consul's words, with what is known of keys. A question mark is
+// an assumption.
 func TestCompile(t *testing.T) {
 	known := map[string]*dcs.Entry{
 		"/mine":   {Key: "/mine", Value: []byte("v"), Version: 9, Created: 5, Session: "me"},
@@ -102,7 +103,8 @@ func TestMalformedTransactions(t *testing.T) {
 	}
 }
 
-// TestWhatIsCertain: an answer counts as "nothing was changed" only if Consul gives it before it proposes a change.
+// TestWhatIsCertain: an answer counts as "nothing was changed" only if Consul gives it before it
+// proposes a change.
 func TestWhatIsCertain(t *testing.T) {
 	for text, c := range map[string]struct {
 		status int

@@ -14,9 +14,9 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 )
 
-// TestRenewalAfterAGap (safety 2.1, 2.3): a renewal that comes later than a TTL after the last one that counts may have been answered by a
-// leader that was deposed, and so may the one after it. Until a transaction has gone through between two renewals, each confirmation
-// makes such a pair.
+// TestRenewalAfterAGap (safety 2.1, 2.3): a renewal that comes later than a TTL after the last one
+// that counts may have been answered by a leader that was deposed, and so may the one after it.
+// Until a transaction has gone through between two renewals, each confirmation makes such a pair.
 func TestRenewalAfterAGap(t *testing.T) {
 	var mu sync.Mutex
 	var asked []string

@@ -17,7 +17,8 @@ const (
 	// firstPause and lastPause are the limits of the pause before a request is made again.
 	firstPause = 50 * time.Millisecond
 	lastPause  = 500 * time.Millisecond
-	// patience is how long an attempt is given at least before it is made again on another connection.
+	// patience is how long an attempt is given at least before it is made again on another
+	// connection.
 	patience = time.Second
 	// longest bounds an attempt of a request whose caller has set no limit.
 	longest = 10 * time.Second
@@ -39,8 +40,8 @@ type outcome struct {
 	err     error
 }
 
-// do makes a request until it is answered, refused, or ctx ends. A failure that may have had an effect ends a request that
-// must not be made twice.
+// do makes a request until it is answered, refused, or ctx ends. A failure that may have had an
+// effect ends a request that must not be made twice.
 func (b *Backend) do(ctx context.Context, r request) error {
 	var last error
 	pause, happened := time.Duration(0), false
@@ -118,7 +119,8 @@ func vain(cause error, sent bool) error {
 	return reach.NoConnection(cause)
 }
 
-// patienceFor is a third of the time left, so that a request that may be repeated is made at least twice.
+// patienceFor is a third of the time left, so that a request that may be repeated is made at least
+// twice.
 func (b *Backend) patienceFor(ctx context.Context) time.Duration {
 	deadline, ok := ctx.Deadline()
 	if !ok {

@@ -14,8 +14,9 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 )
 
-// Service is a member as Consul's catalog shows it to those who look for the cluster there, in the form that Patroni gives it: DNS
-// answers primary.SCOPE.service.consul. It is shown by the agent, and ends no session.
+// Service is a member as Consul's catalog shows it to those who look for the cluster there, in the
+// form that Patroni gives it: DNS answers primary.SCOPE.service.consul. It is shown by the agent,
+// and ends no session.
 type Service struct {
 	Scope, Member   string
 	Role            dcs.Role // primary, standby_leader or replica
@@ -64,7 +65,8 @@ func (s Service) registration() (*api.AgentServiceRegistration, error) {
 		return nil, fmt.Errorf("read api_url: %w", err)
 	}
 	role := strings.ReplaceAll(string(s.Role), "_", "-")
-	// The role takes the place of /patroni, with which each api_url ends: the API may be mounted below a path.
+	// The role takes the place of /patroni, with which each api_url ends: the API may be mounted
+	// below a path.
 	health.Path = strings.TrimSuffix(strings.TrimSuffix(health.Path, "/"), "/patroni") + "/" + role
 	tags := append(append([]string{}, s.Tags...), role)
 	if s.Role == dcs.RolePrimary {
@@ -111,8 +113,9 @@ func (b *Backend) Deregister(ctx context.Context, s Service) error {
 	return err
 }
 
-// Registered reports whether the agent shows an entry under this member's ID that Register, or Patroni, has made: a manual entry has
-// another name, or does without the override of tags. An entry that the token may not see counts as absent.
+// Registered reports whether the agent shows an entry under this member's ID that Register, or
+// Patroni, has made: a manual entry has another name, or does without the override of tags. An
+// entry that the token may not see counts as absent.
 func (b *Backend) Registered(ctx context.Context, s Service) (bool, error) {
 	ctx, end, err := b.life.Begin(ctx, "look for a service")
 	if err != nil {

@@ -30,9 +30,10 @@ var (
 	_ dcs.Paced   = (*session)(nil)
 )
 
-// OpenSession creates a session whose TTL is half of ttl: Consul ends a session between one and two TTLs after its last renewal, and
-// counts from the start again when its servers elect another leader. What is promised (Session.TTL) is the lower bound. Servers
-// refuse TTLs below their session_ttl_min, 10 s by default; then that minimum is requested, and this is logged.
+// OpenSession creates a session whose TTL is half of ttl: Consul ends a session between one and two
+// TTLs after its last renewal, and counts from the start again when its servers elect another
+// leader. What is promised (Session.TTL) is the lower bound. Servers refuse TTLs below their
+// session_ttl_min, 10 s by default; then that minimum is requested, and this is logged.
 func (b *Backend) OpenSession(ctx context.Context, ttl time.Duration) (dcs.Session, error) {
 	if ttl <= 0 {
 		return nil, fmt.Errorf("consul open session: invalid ttl %s", ttl)
@@ -68,7 +69,8 @@ func (s *session) open(ctx context.Context) (least time.Duration, err error) {
 	}
 	create := b.api.Session().Create
 	if len(wanted.NodeChecks) == 0 {
-		create = b.api.Session().CreateNoChecks // Create would have serfHealth end the session within seconds of a partition
+		// Create would have serfHealth end the session within seconds of a partition
+		create = b.api.Session().CreateNoChecks
 	}
 	began := time.Now()
 	err = b.do(ctx, request{op: "open session", changes: true, send: func(ctx context.Context) (err error) {
@@ -85,7 +87,8 @@ func (s *session) open(ctx context.Context) (least time.Duration, err error) {
 	return 0, nil
 }
 
-// leastTTL reads the lower bound out of a refusal: "Invalid Session TTL '5000000000', must be between [10s=24h0m0s]".
+// leastTTL reads the lower bound out of a refusal: "Invalid Session TTL '5000000000', must be
+// between [10s=24h0m0s]".
 func leastTTL(err error) time.Duration {
 	_, bounds, ok := strings.Cut(err.Error(), "must be between [")
 	if !ok || !strings.Contains(err.Error(), "Invalid Session TTL") {
@@ -105,8 +108,8 @@ func (s *session) ID() string { return s.id }
 // TTL is the time for which the session does not end by itself; it may take twice as long.
 func (s *session) TTL() time.Duration { return s.ttl }
 
-// Pace asks for a renewal in each quarter of the TTL: that is half of what was asked for, and what is left of it behind a renewal is the outage that a
-// leader survives (safety 2.3).
+// Pace asks for a renewal in each quarter of the TTL: that is half of what was asked for, and what
+// is left of it behind a renewal is the outage that a leader survives (safety 2.3).
 func (s *session) Pace() dcs.Pace { return dcs.Pace{Every: s.ttl / 4} }
 
 // KeepAlive prolongs the session once.
@@ -122,7 +125,8 @@ func (s *session) KeepAlive(ctx context.Context) (dcs.Version, error) {
 	return s.backend.era.now().index, nil
 }
 
-// renew asks the leader to start the session's time again. It counts if it follows one that counts within the TTL, see Confirm.
+// renew asks the leader to start the session's time again. It counts if it follows one that counts
+// within the TTL, see Confirm.
 func (s *session) renew(ctx context.Context, op string) error {
 	began := time.Now()
 	if err := s.ask(ctx, op); err != nil {
@@ -156,14 +160,16 @@ func (s *session) ask(ctx context.Context, op string) error {
 
 // Confirm prolongs the session and then applies tx.
 //
-// A renewal changes nothing but a timer in the memory of the server that takes itself for the leader. A leader that was frozen
-// and has been replaced may answer one after its thaw, before it notices. That is harmless as long as renewals follow each other within one
-// TTL, because the time that runs out is two: the renewal before, or the new leader, which starts all sessions anew, covers the
-// false one. After a longer gap no renewal alone counts: the session is renewed twice, with tx in between, which a deposed leader
-// cannot apply. By then the agent has heard of the new one, and the second renewal counts.
+// A renewal changes nothing but a timer in the memory of the server that takes itself for the
+// leader. A leader that was frozen and has been replaced may answer one after its thaw, before it
+// notices. That is harmless as long as renewals follow each other within one TTL, because the time
+// that runs out is two: the renewal before, or the new leader, which starts all sessions anew,
+// covers the false one. After a longer gap no renewal alone counts: the session is renewed twice,
+// with tx in between, which a deposed leader cannot apply. By then the agent has heard of the new
+// one, and the second renewal counts.
 //
-// When another store answers than the one that granted the session, or that one after it was restored, what is missing there says nothing
-// about the key: dcs.ErrUnknown.
+// When another store answers than the one that granted the session, or that one after it was
+// restored, what is missing there says nothing about the key: dcs.ErrUnknown.
 func (s *session) Confirm(ctx context.Context, tx dcs.Txn) (dcs.Applied, error) {
 	ctx, end, err := s.backend.life.Begin(ctx, "confirm")
 	if err != nil {
@@ -203,7 +209,8 @@ func (s *session) sinceLast() time.Duration {
 	return between(s.last, time.Now())
 }
 
-// between is the time from a to b by the clock that shows more, as only the wall clock counts a suspension of the machine.
+// between is the time from a to b by the clock that shows more, as only the wall clock counts a
+// suspension of the machine.
 func between(a, b time.Time) time.Duration {
 	return max(b.Sub(a), b.Round(0).Sub(a.Round(0)))
 }
@@ -218,7 +225,8 @@ func keyOf(tx dcs.Txn) string {
 	return "/"
 }
 
-// stillThere looks, after a definite no, whether the store is the one that granted the session. If it cannot tell, the no is unknown.
+// stillThere looks, after a definite no, whether the store is the one that granted the session. If
+// it cannot tell, the no is unknown.
 func (s *session) stillThere(ctx context.Context, op, near string, no error) error {
 	if err := s.backend.probe(ctx, op, near, s.backend.era.now()); err != nil {
 		return unknownAfter(err)
@@ -229,7 +237,8 @@ func (s *session) stillThere(ctx context.Context, op, near string, no error) err
 	return no
 }
 
-// unknownAfter corrects the class of the error that a confirmation ends with: after its first part something has happened.
+// unknownAfter corrects the class of the error that a confirmation ends with: after its first part
+// something has happened.
 func unknownAfter(err error) error {
 	var e *dcs.StoreError
 	if errors.As(err, &e) && (e.Class == dcs.ErrUnavailable || e.Class == dcs.ErrSessionLost) {

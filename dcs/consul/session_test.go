@@ -16,8 +16,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
-// TestSessionAsConsulShowsIt (safety 2.3): half of the ttl, at least what the servers grant, which is said; keys are deleted with it; a lock
-// delay of a millisecond; no check ends it.
+// TestSessionAsConsulShowsIt (safety 2.3): half of the ttl, at least what the servers grant, which
+// is said; keys are deleted with it; a lock delay of a millisecond; no check ends it.
 func TestSessionAsConsulShowsIt(t *testing.T) {
 	srv := servertest.StartConsul(t, servertest.ConsulOptions{})[0]
 	var log servertest.Log
@@ -45,7 +45,8 @@ func TestSessionAsConsulShowsIt(t *testing.T) {
 	}
 }
 
-// TestNodeCheckEndsNoSession (safety 2.3): when the agent's node fails, a session lives on, unless checks were asked for.
+// TestNodeCheckEndsNoSession (safety 2.3): when the agent's node fails, a session lives on, unless
+// checks were asked for.
 func TestNodeCheckEndsNoSession(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for a node to be noticed as failed")
@@ -63,7 +64,8 @@ func TestNodeCheckEndsNoSession(t *testing.T) {
 	}
 }
 
-// TestChecks: a session ends at once with a check that was asked for; without that check, or while it is critical, none begins, and the error says why.
+// TestChecks: a session ends at once with a check that was asked for; without that check, or while
+// it is critical, none begins, and the error says why.
 func TestChecks(t *testing.T) {
 	servertest.Slow(t)
 	srv := quick(t)
@@ -91,7 +93,8 @@ func TestChecks(t *testing.T) {
 		}
 	})
 	ctx := within(t, limit)
-	for known := []struct{ CheckID string }{}; len(known) == 0; <-time.After(20 * time.Millisecond) { // the agent tells the servers in its own time
+	// the agent tells the servers in its own time
+	for known := []struct{ CheckID string }{}; len(known) == 0; <-time.After(20 * time.Millisecond) {
 		if err := srv.Do(ctx, http.MethodGet, "/v1/health/state/critical?consistent&filter=CheckID==disk", nil, &known); err != nil {
 			t.Fatal(err)
 		}
@@ -103,7 +106,8 @@ func TestChecks(t *testing.T) {
 	awaitGone(t, b, "/checks/leader")
 }
 
-// TestSessionEndsWithItsAgent (safety 1.7, 2.3): an agent that leaves in order takes its node, and so its sessions, along. The watch tells.
+// TestSessionEndsWithItsAgent (safety 1.7, 2.3): an agent that leaves in order takes its node, and
+// so its sessions, along. The watch tells.
 func TestSessionEndsWithItsAgent(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts an agent beside the server")
@@ -119,7 +123,8 @@ func TestSessionEndsWithItsAgent(t *testing.T) {
 	awaitGone(t, watcher, "/c/leader")
 }
 
-// TestSessionEndsAfterItsTTL (safety 2.3): never before one TTL after the last renewal was sent; Consul takes up to two.
+// TestSessionEndsAfterItsTTL (safety 2.3): never before one TTL after the last renewal was sent;
+// Consul takes up to two.
 func TestSessionEndsAfterItsTTL(t *testing.T) {
 	srv := quick(t)
 	b := open(t, consul.Config{URL: srv.URL})
@@ -201,7 +206,8 @@ func TestWipedUnderTheLeader(t *testing.T) {
 	}
 }
 
-// TestRestoredUnderTheLeader (safety 2.7): a store that was restored from a snapshot goes back, and is called otherwise.
+// TestRestoredUnderTheLeader (safety 2.7): a store that was restored from a snapshot goes back, and
+// is called otherwise.
 func TestRestoredUnderTheLeader(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a server")
@@ -225,7 +231,8 @@ func TestRestoredUnderTheLeader(t *testing.T) {
 	}
 }
 
-// TestLeaderOfConsulKilled: renewals go on over an election, and the session and its key survive it.
+// TestLeaderOfConsulKilled: renewals go on over an election, and the session and its key survive
+// it.
 func TestLeaderOfConsulKilled(t *testing.T) {
 	if testing.Short() {
 		t.Skip("three servers")

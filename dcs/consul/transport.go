@@ -19,19 +19,20 @@ const (
 	textLimit = 300
 )
 
-// notFromEnvironment is the token that Consul's client is made with. Without one, and with one that the environment holds as well, it reads there. A
-// variable holds no NUL. It is never sent.
+// notFromEnvironment is the token that Consul's client is made with. Without one, and with one that
+// the environment holds as well, it reads there. A variable holds no NUL. It is never sent.
 const notFromEnvironment = "\x00"
 
-// strict is the way of each request of Consul's client to the agent. The client takes for granted that Consul answers, keeps the status of some
-// refusals and the text of others, and adds what it finds in the environment.
+// strict is the way of each request of Consul's client to the agent. The client takes for granted
+// that Consul answers, keeps the status of some refusals and the text of others, and adds what it
+// finds in the environment.
 type strict struct {
 	http  *http.Transport
 	token *atomic.Pointer[string]
 }
 
-// RoundTrip returns answers of Consul's that the client understands, read to their end. Each other one is an error: an api.StatusError with
-// status and text, or errNotConsul.
+// RoundTrip returns answers of Consul's that the client understands, read to their end. Each other
+// one is an error: an api.StatusError with status and text, or errNotConsul.
 func (s *strict) RoundTrip(asked *http.Request) (*http.Response, error) {
 	resp, err := s.http.RoundTrip(s.configured(asked))
 	if err != nil {
@@ -57,7 +58,8 @@ func (s *strict) RoundTrip(asked *http.Request) (*http.Response, error) {
 	return nil, api.StatusError{Code: resp.StatusCode, Body: beginning(body)}
 }
 
-// configured is the request as the configuration wants it, without what the client took from the environment.
+// configured is the request as the configuration wants it, without what the client took from the
+// environment.
 func (s *strict) configured(asked *http.Request) *http.Request {
 	r := asked.Clone(asked.Context())
 	query := r.URL.Query()

@@ -19,7 +19,8 @@ import (
 	"github.com/tanist-ha/tanist/dcs/consul"
 )
 
-// TestNothingFromTheEnvironment: what an operator's shell holds for Consul's own tools moves no key, and is shown to nobody.
+// TestNothingFromTheEnvironment: what an operator's shell holds for Consul's own tools moves no
+// key, and is shown to nobody.
 func TestNothingFromTheEnvironment(t *testing.T) {
 	to, err := url.Parse(quick(t).URL)
 	if err != nil {
@@ -73,8 +74,9 @@ func awaitGoneAfter(t *testing.T, b dcs.Backend, key string, x dcs.Session) {
 	awaitGone(t, b, key)
 }
 
-// TestAnswersAreTold: whatever an answer says, its status and its text are in the error; what it means for a change depends on both. An answer that is
-// not Consul's is not asked for again, as whoever gave it may have passed the request on.
+// TestAnswersAreTold: whatever an answer says, its status and its text are in the error; what it
+// means for a change depends on both. An answer that is not Consul's is not asked for again, as
+// whoever gave it may have passed the request on.
 func TestAnswersAreTold(t *testing.T) {
 	const renewed = "/v1/session/renew/"
 	for name, c := range map[string]struct {

@@ -13,8 +13,9 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 )
 
-// lockDelay is what sessions are opened with, and the least that Consul allows: a zero is taken for the default of 15 s. For that long
-// after the end of a session its keys may not be locked by another.
+// lockDelay is what sessions are opened with, and the least that Consul allows: a zero is taken for
+// the default of 15 s. For that long after the end of a session its keys may not be locked by
+// another.
 const lockDelay = time.Millisecond
 
 // txnLimit is how much of a transaction Consul's servers take by default (limits.txn_max_req_len).
@@ -23,8 +24,9 @@ const txnLimit = 512 << 10
 // roomForWords is more than a transaction on one key takes beside its value.
 const roomForWords = 4 << 10
 
-// apply carries tx out: it sends it, and sends it again only when Consul has said that nothing of it happened and that it was an assumption of
-// ours about a key that did not hold. Then the key is read first.
+// apply carries tx out: it sends it, and sends it again only when Consul has said that nothing of
+// it happened and that it was an assumption of ours about a key that did not hold. Then the key is
+// read first.
 func (b *Backend) apply(ctx context.Context, op string, tx dcs.Txn) (dcs.Applied, error) {
 	if c, ok := oneKey(tx); ok {
 		return b.compareOne(ctx, op, c)

@@ -14,7 +14,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
-// TestKeysAsPatroniWritesThem: no slash at the beginning, the value as it is, the session on the key.
+// TestKeysAsPatroniWritesThem: no slash at the beginning, the value as it is, the session on the
+// key.
 func TestKeysAsPatroniWritesThem(t *testing.T) {
 	srv := quick(t)
 	b := open(t, consul.Config{URL: srv.URL})
@@ -37,7 +38,8 @@ func TestKeysAsPatroniWritesThem(t *testing.T) {
 	}
 }
 
-// TestSameValueIsAWrite: Consul leaves the index of a key alone that is written as it is; we do not.
+// TestSameValueIsAWrite: Consul leaves the index of a key alone that is written as it is; we do
+// not.
 func TestSameValueIsAWrite(t *testing.T) {
 	b := open(t, consul.Config{URL: quick(t).URL})
 	x := session(t, b, time.Minute)
@@ -50,8 +52,8 @@ func TestSameValueIsAWrite(t *testing.T) {
 	}
 }
 
-// TestOthersMoveTheKey: what this handle remembers of a key is old, as somebody else has changed it: the transaction still does
-// what its conditions say.
+// TestOthersMoveTheKey: what this handle remembers of a key is old, as somebody else has changed
+// it: the transaction still does what its conditions say.
 func TestOthersMoveTheKey(t *testing.T) {
 	srv := quick(t)
 	b, other := open(t, consul.Config{URL: srv.URL}), open(t, consul.Config{URL: srv.URL})
@@ -96,7 +98,8 @@ func TestOthersMoveTheKey(t *testing.T) {
 	}
 }
 
-// TestLargeValues: 512 KiB are more than Consul takes in a transaction. Alone, they are written all the same, under conditions.
+// TestLargeValues: 512 KiB are more than Consul takes in a transaction. Alone, they are written all
+// the same, under conditions.
 func TestLargeValues(t *testing.T) {
 	b := open(t, consul.Config{URL: quick(t).URL})
 	big := bytes.Repeat([]byte("tanist! "), 64<<10)
@@ -120,8 +123,8 @@ func TestLargeValues(t *testing.T) {
 	wantError(t, err, dcs.ErrUnavailable, "raise limits.kv_max_value_size on the servers")
 }
 
-// TestUnknownIsSaid: a write whose answer is lost may have happened; a renewal that got no answer does not lose the session; a
-// write that was never sent certainly did not happen.
+// TestUnknownIsSaid: a write whose answer is lost may have happened; a renewal that got no answer
+// does not lose the session; a write that was never sent certainly did not happen.
 func TestUnknownIsSaid(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for deadlines")
@@ -157,7 +160,8 @@ func TestUnknownIsSaid(t *testing.T) {
 	wantError(t, err, dcs.ErrUnavailable, "nothing listens there: is the Consul agent running?")
 }
 
-// TestRequestWaitsForTheAgent: an agent that refuses connections for a while costs a request time, and no failure.
+// TestRequestWaitsForTheAgent: an agent that refuses connections for a while costs a request time,
+// and no failure.
 func TestRequestWaitsForTheAgent(t *testing.T) {
 	p := proxy(t, quick(t))
 	b := open(t, consul.Config{URL: "http://" + p.Addr()})

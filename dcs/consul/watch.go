@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	// waitFor is how long Consul holds a blocking query back when nothing changes; it adds up to a sixteenth.
+	// waitFor is how long Consul holds a blocking query back when nothing changes; it adds up to a
+	// sixteenth.
 	waitFor = time.Minute
 	// earlyAnswer is when an answer without news comes too early.
 	earlyAnswer = 200 * time.Millisecond
@@ -20,8 +21,9 @@ const (
 	waitLimit = waitFor + waitFor/8 + 10*time.Second
 )
 
-// Watch follows the folder with blocking queries: each returns the whole folder as soon as something in it has changed, and the
-// difference to the answer before tells which keys. The channel is closed when a query fails.
+// Watch follows the folder with blocking queries: each returns the whole folder as soon as
+// something in it has changed, and the difference to the answer before tells which keys. The
+// channel is closed when a query fails.
 func (b *Backend) Watch(ctx context.Context, prefix string) (<-chan dcs.Hint, error) {
 	ctx, end, err := b.life.Begin(ctx, "watch")
 	if err != nil {
@@ -78,8 +80,9 @@ func versionsOf(entries []dcs.Entry) map[string]dcs.Version {
 	return m
 }
 
-// differences sends a hint for each key that was written or deleted. A key that came and went between two answers leaves a hint of nothing
-// in particular, but in an empty folder, whose index is that of all keys.
+// differences sends a hint for each key that was written or deleted. A key that came and went
+// between two answers leaves a hint of nothing in particular, but in an empty folder, whose index
+// is that of all keys.
 func differences(was, is map[string]dcs.Version, now dcs.Version, hints chan dcs.Hint) {
 	found := false
 	for key, v := range is {

@@ -12,7 +12,8 @@ import (
 	"github.com/tanist-ha/tanist/dcs/memory"
 )
 
-// TestManyUnknown: a slow store answers none of many attempts to acquire, and the last one was carried out.
+// TestManyUnknown: a slow store answers none of many attempts to acquire, and the last one was
+// carried out.
 func TestManyUnknown(t *testing.T) {
 	const attempts = 18
 	history := []porcupine.Operation{{Input: leaseOp{kind: "read"}, Output: leaseOut{life: fmt.Sprint(attempts - 1)}, Call: 100, Return: 101}}
@@ -65,7 +66,8 @@ func (h *holding) Apply(ctx context.Context, tx dcs.Txn) (dcs.Applied, error) {
 	return h.Backend.Apply(ctx, tx)
 }
 
-// TestLateSetUp: a write of the set-up that arrives after its repetition causes no conflict, for which the store would be blamed.
+// TestLateSetUp: a write of the set-up that arrives after its repetition causes no conflict, for
+// which the store would be blamed.
 func TestLateSetUp(t *testing.T) {
 	s, b := &suite{ctx: t.Context(), prefix: "/late/"}, &holding{Backend: memory.New(memory.Options{}).Backend()}
 	closeAfter(t, b)

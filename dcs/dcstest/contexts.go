@@ -13,7 +13,8 @@ var contextTests = []test{
 	{name: "context/closed-handle", run: testClosedHandle},
 }
 
-// fails expects that a request was not served, and that nothing claims a definite answer of the store.
+// fails expects that a request was not served, and that nothing claims a definite answer of the
+// store.
 func fails(t testing.TB, what string, err error) {
 	t.Helper()
 	switch {

@@ -34,8 +34,9 @@ type attempt struct {
 	err  error
 }
 
-// testFault: whatever is wrong with the way to the store, each request returns when its context ends, none claims an answer of the store, none
-// says "no effect" when there was one, and all is well again when the fault has passed.
+// testFault: whatever is wrong with the way to the store, each request returns when its context
+// ends, none claims an answer of the store, none says "no effect" when there was one, and all is
+// well again when the fault has passed.
 func testFault(t *testing.T, s *suite, f Fault) {
 	b, link := s.linked(t)
 	observer := s.open(t)
@@ -127,7 +128,8 @@ func (s *suite) recovers(t *testing.T, what string, do func(context.Context) err
 	t.Fatalf("%s: the handle does not recover: %v", what, err)
 }
 
-// testSlow: on a slow way everything works, and a session is counted from when its renewal was sent.
+// testSlow: on a slow way everything works, and a session is counted from when its renewal was
+// sent.
 func testSlow(t *testing.T, s *suite) {
 	b, link := s.linked(t)
 	observer := s.open(t)
@@ -146,8 +148,9 @@ func testSlow(t *testing.T, s *suite) {
 	s.endsAfter(t, observer, x, "leader", sent)
 }
 
-// testUnknown loses the answers to a write from some moment on: before it was sent, and then, on a slow way, after ever more of its round trips, as
-// not every store does a transaction in one. Whatever was lost, a write that was carried out is never called a conflict, nor without effect.
+// testUnknown loses the answers to a write from some moment on: before it was sent, and then, on a
+// slow way, after ever more of its round trips, as not every store does a transaction in one.
+// Whatever was lost, a write that was carried out is never called a conflict, nor without effect.
 func testUnknown(t *testing.T, s *suite) {
 	observer := s.open(t)
 	var wg sync.WaitGroup
@@ -173,7 +176,8 @@ func testUnknown(t *testing.T, s *suite) {
 	t.Logf("%d writes were carried out, and of unknown fate", met.Load())
 }
 
-// loseReplies loses the answers from now on, or, on a slow way, after about n round trips. The function that it returns ends that.
+// loseReplies loses the answers from now on, or, on a slow way, after about n round trips. The
+// function that it returns ends that.
 func loseReplies(link Link, n int) (heal func()) {
 	if n == 0 {
 		link(LostReplies)
@@ -193,7 +197,8 @@ func loseReplies(link Link, n int) (heal func()) {
 	}
 }
 
-// judge checks what is said of a change whose conditions held and which nobody else makes, and reports whether it was made and is unknown.
+// judge checks what is said of a change whose conditions held and which nobody else makes, and
+// reports whether it was made and is unknown.
 func (s *suite) judge(t *testing.T, observer dcs.Backend, tx dcs.Txn, err error) bool {
 	t.Helper()
 	made := s.made(t, observer, tx)
@@ -217,8 +222,8 @@ func (s *suite) made(t testing.TB, b dcs.Backend, tx dcs.Txn) bool {
 	return e != nil && string(e.Value) == string(tx.Do[0].Value)
 }
 
-// testRepeated: a client library that sends a request again, because the answer to the first was lost, gets the store's "no" to the second,
-// which says nothing about the first.
+// testRepeated: a client library that sends a request again, because the answer to the first was
+// lost, gets the store's "no" to the second, which says nothing about the first.
 func testRepeated(t *testing.T, s *suite) {
 	b, link := s.linked(t)
 	observer := s.open(t)
@@ -239,7 +244,8 @@ func testRepeated(t *testing.T, s *suite) {
 	}
 }
 
-// leaderChanges are an acquire and a conditional write, whose conditions do not hold any more once they have been made.
+// leaderChanges are an acquire and a conditional write, whose conditions do not hold any more once
+// they have been made.
 func (s *suite) leaderChanges(t *testing.T, b dcs.Backend, id string) []dcs.Txn {
 	t.Helper()
 	v := s.create(t, b, "sync"+id, "s")
@@ -249,7 +255,8 @@ func (s *suite) leaderChanges(t *testing.T, b dcs.Backend, id string) []dcs.Txn 
 	}
 }
 
-// testWatchLoss: a change that a fault hides from a watch is told afterwards, or the watch is closed.
+// testWatchLoss: a change that a fault hides from a watch is told afterwards, or the watch is
+// closed.
 func testWatchLoss(t *testing.T, s *suite) {
 	for _, f := range []Fault{Cut, LostReplies, Silent} {
 		t.Run(f.String(), func(t *testing.T) {
@@ -267,7 +274,8 @@ func testWatchLoss(t *testing.T, s *suite) {
 	}
 }
 
-// working returns a watch of b that has told of a change. A loaded store may close one before that, which is no silence.
+// working returns a watch of b that has told of a change. A loaded store may close one before that,
+// which is no silence.
 func (s *suite) working(t testing.TB, b, observer dcs.Backend, value string) <-chan dcs.Hint {
 	t.Helper()
 	for range 5 {
@@ -281,7 +289,8 @@ func (s *suite) working(t testing.TB, b, observer dcs.Backend, value string) <-c
 	return nil
 }
 
-// expectOrEnd waits for a hint of name, or for the end of the watch. It reports whether the watch goes on.
+// expectOrEnd waits for a hint of name, or for the end of the watch. It reports whether the watch
+// goes on.
 func (s *suite) expectOrEnd(t testing.TB, hints <-chan dcs.Hint, name string) (open bool) {
 	t.Helper()
 	limit := time.NewTimer(s.Patience)
@@ -299,8 +308,8 @@ func (s *suite) expectOrEnd(t testing.TB, hints <-chan dcs.Hint, name string) (o
 	}
 }
 
-// testExpiryCut: a session whose owner is cut off ends by itself, not before its TTL, and nothing renews it behind the owner's back; the owner
-// learns of it when he is back.
+// testExpiryCut: a session whose owner is cut off ends by itself, not before its TTL, and nothing
+// renews it behind the owner's back; the owner learns of it when he is back.
 func testExpiryCut(t *testing.T, s *suite) {
 	b, link := s.linked(t)
 	observer := s.open(t)

@@ -19,20 +19,27 @@ import (
 
 // Harness is what the suite needs to know about a store.
 type Harness struct {
-	// New returns a fresh handle on the store that all handles of this Harness share. The suite closes it.
+	// New returns a fresh handle on the store that all handles of this Harness share. The suite
+	// closes it.
 	New func(t testing.TB) dcs.Backend
-	// Linked returns a fresh handle on the same store, and the means to disturb the connection between the two, of this handle alone (see
-	// Proxy). The suite closes the handle. Nil: the tests of faults are skipped.
+	// Linked returns a fresh handle on the same store, and the means to disturb the connection
+	// between the two, of this handle alone (see Proxy). The suite closes the handle. Nil: the
+	// tests of faults are skipped.
 	Linked func(t testing.TB) (dcs.Backend, Link)
-	// Complete makes it a failure if a test would have to be skipped because the Harness lacks what it needs.
+	// Complete makes it a failure if a test would have to be skipped because the Harness lacks what
+	// it needs.
 	Complete bool
-	// MinTTL is the shortest TTL that can be asked for without being raised (0: one second). Tests of expiry last a few times as long, side by side.
+	// MinTTL is the shortest TTL that can be asked for without being raised (0: one second). Tests
+	// of expiry last a few times as long, side by side.
 	MinTTL time.Duration
-	// Advance moves the store's clock, where it has one of its own, and ends the sessions that are overdue then. Nil: real time.
+	// Advance moves the store's clock, where it has one of its own, and ends the sessions that are
+	// overdue then. Nil: real time.
 	Advance func(d time.Duration)
-	// Patience is how long an event may take that a correct store does produce, beyond TTLs. 0: 30 seconds.
+	// Patience is how long an event may take that a correct store does produce, beyond TTLs. 0: 30
+	// seconds.
 	Patience time.Duration
-	// NoLeakCheck leaves the search for forgotten goroutines out, for a store that runs in this process, or runs of the suite side by side.
+	// NoLeakCheck leaves the search for forgotten goroutines out, for a store that runs in this
+	// process, or runs of the suite side by side.
 	NoLeakCheck bool
 }
 
@@ -56,8 +63,8 @@ func Run(t *testing.T, h Harness) {
 	t.Run("waiting", func(t *testing.T) { h.runWaiting(t, slices.Concat(groups...)) })
 }
 
-// runWaiting runs the tests in which time passes: all at once, as they use no processor, unless they move one clock. (t.Parallel would run as many
-// as there are processors.)
+// runWaiting runs the tests in which time passes: all at once, as they use no processor, unless
+// they move one clock. (t.Parallel would run as many as there are processors.)
 func (h Harness) runWaiting(t *testing.T, tests []test) {
 	h.checkLeaks(t)
 	h.NoLeakCheck = true
@@ -161,7 +168,8 @@ func (s *suite) get(t testing.TB, b dcs.Backend, name string) *dcs.Entry {
 	return nil
 }
 
-// must applies tx. A write without conditions is made again where its outcome is unknown, as it can be on a busy machine.
+// must applies tx. A write without conditions is made again where its outcome is unknown, as it can
+// be on a busy machine.
 func (s *suite) must(t testing.TB, b dcs.Backend, tx dcs.Txn) dcs.Applied {
 	t.Helper()
 	a, err := b.Apply(s.ctx, tx)
@@ -180,7 +188,8 @@ func (s *suite) put(t testing.TB, b dcs.Backend, name, value string, x dcs.Sessi
 	return s.must(t, b, dcs.Txn{Do: []dcs.Write{{Key: s.key(name), Value: []byte(value), Session: x}}})
 }
 
-// create writes a new key, and returns its version. Unlike with put, an attempt that arrives after its repetition changes nothing.
+// create writes a new key, and returns its version. Unlike with put, an attempt that arrives after
+// its repetition changes nothing.
 func (s *suite) create(t testing.TB, b dcs.Backend, name, value string) dcs.Version {
 	t.Helper()
 	tx := dcs.Txn{If: []dcs.Cond{{Key: s.key(name), Absent: true}}, Do: []dcs.Write{{Key: s.key(name), Value: []byte(value)}}}
@@ -231,8 +240,8 @@ func (s *suite) sessionOf(t testing.TB, b dcs.Backend, ttl time.Duration) dcs.Se
 	return x
 }
 
-// alive opens a short session, puts name under it, and keeps it alive once: since sent. On a machine that was too busy for that within the session's TTL
-// it begins anew.
+// alive opens a short session, puts name under it, and keeps it alive once: since sent. On a
+// machine that was too busy for that within the session's TTL it begins anew.
 func (s *suite) alive(t testing.TB, b dcs.Backend, name string) (x dcs.Session, sent time.Time) {
 	t.Helper()
 	for range 10 {
@@ -254,8 +263,9 @@ func (s *suite) alive(t testing.TB, b dcs.Backend, name string) (x dcs.Session, 
 	return nil, sent
 }
 
-// stalled reports whether a busy machine explains err: d has passed, and the session has ended or the store gave no answer. A store whose
-// members were stalled elects a new leader, and drops the requests that were under way.
+// stalled reports whether a busy machine explains err: d has passed, and the session has ended or
+// the store gave no answer. A store whose members were stalled elects a new leader, and drops the
+// requests that were under way.
 func stalled(err error, since time.Time, d time.Duration) bool {
 	return time.Since(since) >= d && (errors.Is(err, dcs.ErrSessionLost) || errors.Is(err, dcs.ErrUnknown) || errors.Is(err, dcs.ErrUnavailable))
 }

@@ -9,7 +9,8 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// never is when an operation returns that may have happened, may still happen, or may not. A model must accept it in every state.
+// never is when an operation returns that may have happened, may still happen, or may not. A model
+// must accept it in every state.
 const never = math.MaxInt64
 
 // linearizable fails t unless the history fits the model.
@@ -26,8 +27,9 @@ func (s *suite) linearizable(t *testing.T, model porcupine.Model, history []porc
 	}
 }
 
-// verdict is porcupine's, from a smaller search. An operation that never returns and changes nothing fits anywhere, so each one would double
-// the search, and a slow store makes many. Here it fits only after the end of the history.
+// verdict is porcupine's, from a smaller search. An operation that never returns and changes
+// nothing fits anywhere, so each one would double the search, and a slow store makes many. Here it
+// fits only after the end of the history.
 func verdict(model porcupine.Model, history []porcupine.Operation, limit time.Duration) porcupine.CheckResult {
 	type end struct{} // the last operation that returns, and the state after it
 	type pending struct{ input any }

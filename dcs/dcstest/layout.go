@@ -13,12 +13,14 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 )
 
-// golden holds the values of a cluster's keys, each in a file with the key's name, as Patroni 4.1 writes them, and under tanist those that are ours.
+// golden holds the values of a cluster's keys, each in a file with the key's name, as Patroni 4.1
+// writes them, and under tanist those that are ours.
 //
 //go:embed testdata/layout/patroni testdata/layout/tanist
 var golden embed.FS
 
-// Golden is the value of a key, byte for byte: "patroni/" or "tanist/" and its name in the cluster's folder.
+// Golden is the value of a key, byte for byte: "patroni/" or "tanist/" and its name in the
+// cluster's folder.
 func Golden(t testing.TB, name string) string {
 	t.Helper()
 	b, err := golden.ReadFile("testdata/layout/" + name)
@@ -34,11 +36,13 @@ type Stored struct {
 	Bound bool // it ends with a session: a lease, a lock, an ephemeral node
 }
 
-// Inspect reads what the store holds below a folder ("/namespace/scope/") without the backend, by the store's own names of the keys.
+// Inspect reads what the store holds below a folder ("/namespace/scope/") without the backend, by
+// the store's own names of the keys.
 type Inspect func(t testing.TB, folder string) map[string]Stored
 
-// Layout has a [dcs.Client] write every key of a cluster through a backend, and compares names, values and lifetimes with Patroni's. The store's name of
-// a key is name(key), where key begins with a slash; nil: the key itself.
+// Layout has a [dcs.Client] write every key of a cluster through a backend, and compares names,
+// values and lifetimes with Patroni's. The store's name of a key is name(key), where key begins
+// with a slash; nil: the key itself.
 func Layout(t *testing.T, b dcs.Backend, name func(key string) string, inspect Inspect) {
 	t.Helper()
 	if name == nil {
@@ -119,7 +123,8 @@ func (l *layout) bootstrap() map[string]Stored {
 	l.must(err)
 	_, err = l.c.Initialize(l.ctx)
 	l.must(err)
-	want["initialize"] = Stored{Value: "", Bound: true} // as Patroni's while somebody bootstraps, but that it ends with him
+	// as Patroni's while somebody bootstraps, but that it ends with him
+	want["initialize"] = Stored{Value: "", Bound: true}
 	want["config"] = l.golden("patroni/config", nil)
 	l.must(l.c.PutConfig(l.ctx, 0, []byte(strings.ReplaceAll(want["config"].Value, ",", ", "))))
 	return want

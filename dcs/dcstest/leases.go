@@ -18,7 +18,8 @@ var leaseTests = []test{
 	{name: "race/linearizable-with-leases", run: testLeases, waits: true, realTime: true},
 }
 
-// leaseOp is one operation on the leader key. Each attempt to acquire has a life of its own as value.
+// leaseOp is one operation on the leader key. Each attempt to acquire has a life of its own as
+// value.
 type leaseOp struct {
 	kind string // acquire, confirm, release, close, expire, read
 	life string // "" for a read
@@ -31,8 +32,9 @@ type leaseOut struct {
 	unknown bool
 }
 
-// leaseModel is a register that lives with a session. An expiry is an operation of the store, which may happen at any time after the session's TTL
-// has passed since its last successful renewal was sent, and need not happen. What is of unknown fate, or need not happen, returns at the end of
+// leaseModel is a register that lives with a session. An expiry is an operation of the store, which
+// may happen at any time after the session's TTL has passed since its last successful renewal was
+// sent, and need not happen. What is of unknown fate, or need not happen, returns at the end of
 // time: if it did not happen, it is placed after everything that could see it.
 var leaseModel = porcupine.Model{
 	Init: func() any { return "" },
@@ -72,14 +74,16 @@ type leaseHistory struct {
 	acquired int
 }
 
-// testLeases lets several nodes acquire, confirm, release, close and abandon one leader key, over ways that fail again and again if the harness
-// can make them, and has porcupine judge the history. It ends with an expiry.
+// testLeases lets several nodes acquire, confirm, release, close and abandon one leader key, over
+// ways that fail again and again if the harness can make them, and has porcupine judge the history.
+// It ends with an expiry.
 func testLeases(t *testing.T, s *suite) {
 	start, stop := time.Now(), make(chan struct{})
 	var weather, nodes sync.WaitGroup
 	histories := make([]*leaseHistory, 4)
 	for i := range histories {
-		h := &leaseHistory{suite: s, id: i, start: start, limit: max(s.MinTTL/4, 200*time.Millisecond)} // several requests fit in a session
+		// several requests fit in a session
+		h := &leaseHistory{suite: s, id: i, start: start, limit: max(s.MinTTL/4, 200*time.Millisecond)}
 		histories[i] = h
 		if s.Linked == nil {
 			h.b = s.open(t)
@@ -93,7 +97,8 @@ func testLeases(t *testing.T, s *suite) {
 	nodes.Wait()
 	close(stop)
 	weather.Wait()
-	last := &leaseHistory{suite: s, id: len(histories), b: s.open(t), start: start, limit: s.Patience} // it needs an answer
+	// it needs an answer
+	last := &leaseHistory{suite: s, id: len(histories), b: s.open(t), start: start, limit: s.Patience}
 	last.expire(t)
 	var all []porcupine.Operation
 	acquired := 0
@@ -154,7 +159,8 @@ func (h *leaseHistory) expire(t *testing.T) {
 	h.read()
 }
 
-// lead tries to acquire under x, and holds the key for a while. It returns when x was renewed last, and whether the key may still be held.
+// lead tries to acquire under x, and holds the key for a while. It returns when x was renewed last,
+// and whether the key may still be held.
 func (h *leaseHistory) lead(x dcs.Session, life string, renewed, until time.Time, rounds int) (time.Time, bool) {
 	key := h.key("leader")
 	mine := []dcs.Cond{{Key: key, Session: x.ID(), Value: []byte(life)}}
@@ -210,7 +216,8 @@ func request[T any](h *leaseHistory, do func(context.Context) (T, error)) (T, er
 	return do(ctx)
 }
 
-// apply makes a request and notes what came of it; not done means that it certainly had no effect and no answer.
+// apply makes a request and notes what came of it; not done means that it certainly had no effect
+// and no answer.
 func (h *leaseHistory) apply(op leaseOp, do func(context.Context) error) (out leaseOut, done bool) {
 	call := time.Now()
 	_, err := request(h, func(ctx context.Context) (int, error) { return 0, do(ctx) })

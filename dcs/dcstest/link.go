@@ -24,15 +24,17 @@ func (f Fault) String() string {
 	return [...]string{"healthy", "cut", "lost replies", "silent", "slow"}[f]
 }
 
-// Link disturbs the connection between one handle and its store, until it is called again. It may be called from any goroutine.
+// Link disturbs the connection between one handle and its store, until it is called again. It may
+// be called from any goroutine.
 type Link func(Fault)
 
 // slowness is how late each piece of data arrives on a slow way, in each direction.
 const slowness = 50 * time.Millisecond
 
-// Proxy starts a TCP proxy in front of each target (host:port, or SCHEME://host:port), which ends with t, and returns where it listens, in
-// the same order and with the same scheme, together with the Link that disturbs all of them. It works on bytes and suits every store that
-// is reached over TCP, TLS included.
+// Proxy starts a TCP proxy in front of each target (host:port, or SCHEME://host:port), which ends
+// with t, and returns where it listens, in the same order and with the same scheme, together with
+// the Link that disturbs all of them. It works on bytes and suits every store that is reached over
+// TCP, TLS included.
 func Proxy(t testing.TB, targets ...string) ([]string, Link) {
 	t.Helper()
 	proxies, addrs := make([]*faultproxy.Proxy, len(targets)), make([]string, len(targets))

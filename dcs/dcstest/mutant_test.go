@@ -158,7 +158,8 @@ type mutant struct {
 
 // twins are the six that every reader of a store's documentation should fear most.
 var twins = map[string]mutant{
-	// Whoever asks for a renewal soon after another one gets the other one's answer, as in client libraries that bound the rate of keepalives.
+	// Whoever asks for a renewal soon after another one gets the other one's answer, as in client
+	// libraries that bound the rate of keepalives.
 	"renewal dated from the reply": {func(b *broken, _ *memory.Store) {
 		b.session = func(x dcs.Session) dcs.Session {
 			replied := time.Time{}
@@ -380,14 +381,15 @@ func relay(send func(chan dcs.Hint, dcs.Hint)) func(context.Context, <-chan dcs.
 	}
 }
 
-// TestTwins shows that the suite fails on each of the six, by the tests that are meant to find them.
+// TestTwins shows that the suite fails on each of the six, by the tests that are meant to find
+// them.
 func TestTwins(t *testing.T) { runMutants(t, twins) }
 
 // TestMutants shows it of the others.
 func TestMutants(t *testing.T) { runMutants(t, mutants) }
 
-// runMutants runs each test that must find a defect on a store that has it. That test fails, which cannot be undone in this process: it has one of
-// its own, in which nothing else runs.
+// runMutants runs each test that must find a defect on a store that has it. That test fails, which
+// cannot be undone in this process: it has one of its own, in which nothing else runs.
 func runMutants(t *testing.T, mutants map[string]mutant) {
 	if name := os.Getenv("DCSTEST_MUTANT"); name != "" {
 		runOn(t, 2*time.Second, mutants[name].mutate)
@@ -421,7 +423,8 @@ func mustFail(t *testing.T, name, by string) {
 	}
 }
 
-// TestNoMutant runs the whole suite on the same wrapping without a defect: it is the defects that are found.
+// TestNoMutant runs the whole suite on the same wrapping without a defect: it is the defects that
+// are found.
 func TestNoMutant(t *testing.T) { runOn(t, time.Minute, func(*broken, *memory.Store) {}) }
 
 func runOn(t *testing.T, patience time.Duration, mutate func(*broken, *memory.Store)) {

@@ -70,7 +70,8 @@ func testOneWinner(t *testing.T, s *suite) {
 	}
 }
 
-// casOp is one operation on one key: a read, or a change from what an earlier read gave to a value that is unique.
+// casOp is one operation on one key: a read, or a change from what an earlier read gave to a value
+// that is unique.
 type casOp struct {
 	write    bool
 	from, to string // "": absent
@@ -83,8 +84,8 @@ type casOut struct {
 	unknown  bool
 }
 
-// casModel is a register that can be absent. An operation of unknown fate returns at the end of time: if its change did
-// not happen, then it is placed after everything that could see it.
+// casModel is a register that can be absent. An operation of unknown fate returns at the end of
+// time: if its change did not happen, then it is placed after everything that could see it.
 var casModel = porcupine.Model{
 	Init: func() any { return "" },
 	Step: func(state, input, output any) (bool, any) {
@@ -105,7 +106,8 @@ var casModel = porcupine.Model{
 	DescribeOperation: func(input, output any) string { return fmt.Sprintf("%+v -> %+v", input, output) },
 }
 
-// testLinearizable lets several handles read and compare-and-set one key, and has porcupine judge the history.
+// testLinearizable lets several handles read and compare-and-set one key, and has porcupine judge
+// the history.
 func testLinearizable(t *testing.T, s *suite) {
 	const clients, each = 5, 60
 	start, together := time.Now(), make(chan struct{})

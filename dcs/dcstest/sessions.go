@@ -22,7 +22,8 @@ var sessionTests = []test{
 func testTTL(t *testing.T, s *suite) {
 	b := s.open(t)
 	x := s.session(t, b)
-	if long := s.longSession(t, b); x.TTL() < s.MinTTL/2 || long.TTL() < x.TTL() { // Consul's TTL is half of what is asked
+	// Consul's TTL is half of what is asked
+	if long := s.longSession(t, b); x.TTL() < s.MinTTL/2 || long.TTL() < x.TTL() {
 		t.Fatalf("asked for %s, which the store is said to grant, and got %s; for more, %s", s.MinTTL, x.TTL(), long.TTL())
 	}
 	if y := s.session(t, b); y.ID() == x.ID() {
@@ -55,7 +56,8 @@ func testSessionClose(t *testing.T, s *suite) {
 	}
 }
 
-// testExpiry: a session lives on beyond its TTL while it is kept alive, and not less than TTL after the last KeepAlive was sent.
+// testExpiry: a session lives on beyond its TTL while it is kept alive, and not less than TTL after
+// the last KeepAlive was sent.
 func testExpiry(t *testing.T, s *suite) {
 	b := s.open(t)
 	x, sent := s.livesBy(t, b, func(x dcs.Session) error { _, err := x.KeepAlive(s.ctx); return err })
@@ -66,8 +68,9 @@ func testExpiry(t *testing.T, s *suite) {
 	}
 }
 
-// livesBy renews a session with two keys for longer than its TTL, and returns it with the moment since when it promises to live for another one. On a machine that
-// was too busy to renew in time it begins anew.
+// livesBy renews a session with two keys for longer than its TTL, and returns it with the moment
+// since when it promises to live for another one. On a machine that was too busy to renew in time
+// it begins anew.
 func (s *suite) livesBy(t *testing.T, b dcs.Backend, renew func(dcs.Session) error) (x dcs.Session, sent time.Time) {
 	t.Helper()
 	for range 5 {
@@ -99,12 +102,14 @@ func (s *suite) livesBy(t *testing.T, b dcs.Backend, renew func(dcs.Session) err
 	return nil, sent
 }
 
-// ended reports whether a renewal failed as it does when the session has ended; where it ended between the two parts of a confirmation, its key is missing.
+// ended reports whether a renewal failed as it does when the session has ended; where it ended
+// between the two parts of a confirmation, its key is missing.
 func ended(err error) bool {
 	return errors.Is(err, dcs.ErrSessionLost) || errors.Is(err, dcs.ErrConflict)
 }
 
-// since is the moment from which x promises to live for its TTL, after a KeepAlive that was sent at sent.
+// since is the moment from which x promises to live for its TTL, after a KeepAlive that was sent at
+// sent.
 func since(x dcs.Session, sent time.Time) time.Time {
 	if d, ok := x.(dcs.Dated); ok {
 		now := time.Now()
@@ -115,7 +120,8 @@ func since(x dcs.Session, sent time.Time) time.Time {
 	return sent
 }
 
-// endsAfter awaits the end of x by the disappearance of name, and checks that it comes not before its TTL has passed since sent.
+// endsAfter awaits the end of x by the disappearance of name, and checks that it comes not before
+// its TTL has passed since sent.
 func (s *suite) endsAfter(t *testing.T, b dcs.Backend, x dcs.Session, name string, sent time.Time) {
 	t.Helper()
 	if s.Advance != nil {
@@ -204,7 +210,8 @@ func testConfirmProlongs(t *testing.T, s *suite) {
 	s.endsAfter(t, b, x, "leader", sent)
 }
 
-// testConfirmDeleted: the session lives, the key does not. Whoever trusts keepalives alone believes that he still leads.
+// testConfirmDeleted: the session lives, the key does not. Whoever trusts keepalives alone believes
+// that he still leads.
 func testConfirmDeleted(t *testing.T, s *suite) {
 	b, operator := s.open(t), s.open(t)
 	x := s.longSession(t, b)

@@ -137,7 +137,8 @@ func testCompareOnly(t *testing.T, s *suite) {
 	s.refused(t, b, before, err, dcs.ErrConflict)
 }
 
-// testABA: the same name and value, and the same number of writes, but another life: under the same session, another one, and none.
+// testABA: the same name and value, and the same number of writes, but another life: under the same
+// session, another one, and none.
 func testABA(t *testing.T, s *suite) {
 	b := s.open(t)
 	x, y := s.longSession(t, b), s.longSession(t, b)
@@ -172,7 +173,8 @@ func testABA(t *testing.T, s *suite) {
 	}
 }
 
-// testWhile: what a leader writes, he writes only while the life of the leader key is the one that he holds; its later writes do not matter.
+// testWhile: what a leader writes, he writes only while the life of the leader key is the one that
+// he holds; its later writes do not matter.
 func testWhile(t *testing.T, s *suite) {
 	b, operator := s.open(t), s.open(t)
 	x, y := s.longSession(t, b), s.longSession(t, b)

@@ -34,8 +34,8 @@ func (s *suite) expectSince(t testing.TB, hints <-chan dcs.Hint, name string, v 
 	}
 }
 
-// hears waits for a hint that covers a key, not older than v. It returns false if the watch is closed: a store may lose one, as when its
-// leader changes.
+// hears waits for a hint that covers a key, not older than v. It returns false if the watch is
+// closed: a store may lose one, as when its leader changes.
 func (s *suite) hears(t testing.TB, hints <-chan dcs.Hint, name string, v dcs.Version) bool {
 	t.Helper()
 	limit := time.NewTimer(s.Patience + 3*s.MinTTL)
@@ -108,7 +108,8 @@ func testWatchExpiry(t *testing.T, s *suite) {
 	}
 }
 
-// testWatchFromCall: what changes right after the call is told, each time: a watch that is lost is made again, and nothing falls between.
+// testWatchFromCall: what changes right after the call is told, each time: a watch that is lost is
+// made again, and nothing falls between.
 func testWatchFromCall(t *testing.T, s *suite) {
 	a, b := s.open(t), s.open(t)
 	for i := range 20 {
@@ -152,8 +153,8 @@ func testWatchPrefix(t *testing.T, s *suite) {
 	s.ends(t, hints)
 }
 
-// testWatchMerged writes much more than a reader takes, who then must still learn that the last key has changed; over and over, as a hint is
-// lost in one moment and not in the next.
+// testWatchMerged writes much more than a reader takes, who then must still learn that the last key
+// has changed; over and over, as a hint is lost in one moment and not in the next.
 func testWatchMerged(t *testing.T, s *suite) {
 	b := s.open(t)
 	hints := s.watch(t, b)

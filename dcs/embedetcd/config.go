@@ -28,7 +28,8 @@ type Config struct {
 	AdvertiseClientURLs []string // what clients are told; empty: ClientURLs
 	AdvertisePeerURLs   []string // what members are told; empty: PeerURLs
 
-	// InitialCluster lists all members, this one included, the same on each; empty: this one alone. It matters on the first start only.
+	// InitialCluster lists all members, this one included, the same on each; empty: this one alone.
+	// It matters on the first start only.
 	InitialCluster []Peer
 	Token          string // tells clusters apart that are made from the same addresses; "": "tanist"
 	Existing       bool   // never bootstrap a cluster: with an empty data directory, wait for a running one and join it
@@ -38,21 +39,23 @@ type Config struct {
 	Heartbeat time.Duration // of etcd's leader, 100 ms if 0; not less than the longest round trip between members
 	Election  time.Duration // 1 s if 0; at least 10 heartbeats and at most 50 s
 
-	// CompactAfter is the age at which old versions of keys are dropped, 10 minutes if 0. With CompactKeep above 0 it is not the age but the number of
-	// revisions that are kept.
+	// CompactAfter is the age at which old versions of keys are dropped, 10 minutes if 0. With
+	// CompactKeep above 0 it is not the age but the number of revisions that are kept.
 	CompactAfter time.Duration
 	CompactKeep  int64
 	QuotaBytes   int64 // size of the database that makes etcd refuse writes, 256 MiB if 0; at least 16 MiB
 
-	// Logger gets etcd's log: its information as debug, warnings and errors as such; nil: no logging.
+	// Logger gets etcd's log: its information as debug, warnings and errors as such; nil: no
+	// logging.
 	Logger *slog.Logger
 }
 
 // Peer is a member as the others know it.
 type Peer struct{ Name, URL string }
 
-// TLS names PEM files. Certificate and key are read at each handshake; the authorities at the start. With CAFile, whoever connects must show a
-// certificate of that authority. One certificate serves both sides of a connection between members.
+// TLS names PEM files. Certificate and key are read at each handshake; the authorities at the
+// start. With CAFile, whoever connects must show a certificate of that authority. One certificate
+// serves both sides of a connection between members.
 type TLS = members.TLS
 
 // Validate reports everything that is wrong with c.
@@ -155,7 +158,8 @@ func (c Config) timing(e *embed.Config, bad func(string, ...any)) {
 	}
 }
 
-// Sizes of a database. The keys of a PostgreSQL cluster take some kilobytes, and their old versions of ten minutes some more.
+// Sizes of a database. The keys of a PostgreSQL cluster take some kilobytes, and their old versions
+// of ten minutes some more.
 const (
 	minQuota     = 16 << 20
 	defaultQuota = 256 << 20

@@ -18,11 +18,12 @@ type dataDir struct {
 	lock *os.File
 }
 
-// lockName is a file in the data directory. Only this package knows it; etcd looks at its own folder, member, alone.
+// lockName is a file in the data directory. Only this package knows it; etcd looks at its own
+// folder, member, alone.
 const lockName = "tanist.lock"
 
-// openDataDir makes the directory if it is missing, refuses one that others may change, and takes the lock. It may hang as long as the
-// disk does.
+// openDataDir makes the directory if it is missing, refuses one that others may change, and takes
+// the lock. It may hang as long as the disk does.
 func openDataDir(path string) (*dataDir, error) {
 	if err := os.MkdirAll(path, 0o700); err != nil {
 		return nil, fmt.Errorf("create the data directory: %w", err)
@@ -56,7 +57,8 @@ func openDataDir(path string) (*dataDir, error) {
 	return d, nil
 }
 
-// refuseForeignEtcd says at once what etcd would wait for: that a stand-alone etcd has the database open.
+// refuseForeignEtcd says at once what etcd would wait for: that a stand-alone etcd has the database
+// open.
 func (d *dataDir) refuseForeignEtcd() error {
 	db, err := os.OpenFile(filepath.Join(d.path, "member", "snap", "db"), os.O_RDWR, 0)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -72,13 +74,15 @@ func (d *dataDir) refuseForeignEtcd() error {
 	return nil
 }
 
-// started reports whether a member has ever run on this directory: whether it has a log. It is what etcd asks, too.
+// started reports whether a member has ever run on this directory: whether it has a log. It is what
+// etcd asks, too.
 func (d *dataDir) started() (bool, error) {
 	logs, err := filepath.Glob(filepath.Join(d.path, "member", "wal", "*.wal"))
 	return len(logs) > 0, err
 }
 
-// clear puts away what a start has left that did not come as far as a log. What has no log has never voted.
+// clear puts away what a start has left that did not come as far as a log. What has no log has
+// never voted.
 func (d *dataDir) clear() error {
 	from := filepath.Join(d.path, "member")
 	err := os.Rename(from, fmt.Sprintf("%s.unfinished-%d", from, time.Now().UnixNano()))

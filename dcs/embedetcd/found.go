@@ -21,7 +21,8 @@ import (
 	"go.etcd.io/etcd/server/v3/etcdserver/api/membership"
 )
 
-// hello is what members with empty data directories tell each other, over the addresses for members.
+// hello is what members with empty data directories tell each other, over the addresses for
+// members.
 type hello struct {
 	Name    string
 	Token   string
@@ -30,7 +31,8 @@ type hello struct {
 	Joins   bool   // it was told to join a cluster, and founds none
 }
 
-// helloPath is asked on the address for members as long as etcd does not run there; etcd itself answers "not found".
+// helloPath is asked on the address for members as long as etcd does not run there; etcd itself
+// answers "not found".
 const helloPath = "/tanist/hello"
 
 // askTimeout bounds one question, askEvery is the pause between rounds of them.
@@ -125,8 +127,9 @@ func (g *greeter) close() {
 	}
 }
 
-// notYet answers what running members ask at this address. It must not be "not found": while this was the address of etcd's leader, followers ask here
-// for the renewal of sessions until they have elected another, and take that for the end of the session.
+// notYet answers what running members ask at this address. It must not be "not found": while this
+// was the address of etcd's leader, followers ask here for the renewal of sessions until they have
+// elected another, and take that for the end of the session.
 func notYet(w http.ResponseWriter, _ *http.Request) {
 	http.Error(w, "an etcd member waits here to take part in a cluster", http.StatusServiceUnavailable)
 }
@@ -145,7 +148,8 @@ func (g *greeter) answer(w http.ResponseWriter, r *http.Request) {
 	_ = json.NewEncoder(w).Encode(g.own) // who does not get it asks again
 }
 
-// disagreement says why the sender of h and this member cannot found a cluster together, nil if they can.
+// disagreement says why the sender of h and this member cannot found a cluster together, nil if
+// they can.
 func (g *greeter) disagreement(h hello) error {
 	switch {
 	case h.Joins:
@@ -161,9 +165,11 @@ func (g *greeter) disagreement(h hello) error {
 // errFounded is what decide returns when this member makes a cluster with the others.
 var errFounded = errors.New("a new cluster")
 
-// decide asks until it is certain what this member is to do. With errFounded it makes a cluster with the others; without an error it joins
-// the cluster of which view tells. A cluster is founded only when *each* initial member has said, in this run of ours, that its
-// data directory is empty, too: so a member that lost its disk can never vote again under its old identity, whoever else is away.
+// decide asks until it is certain what this member is to do. With errFounded it makes a cluster
+// with the others; without an error it joins the cluster of which view tells. A cluster is founded
+// only when *each* initial member has said, in this run of ours, that its data directory is empty,
+// too: so a member that lost its disk can never vote again under its old identity, whoever else is
+// away.
 func (g *greeter) decide(ctx context.Context, say func(error)) (view clusterView, err error) {
 	for {
 		view, err = g.round(ctx)
@@ -208,7 +214,8 @@ func (g *greeter) round(ctx context.Context) (clusterView, error) {
 	case living != nil:
 		return *living, nil
 	case len(missing) > 0:
-		slices.SortFunc(missing, func(a, b error) int { return strings.Compare(a.Error(), b.Error()) }) // the answers come in any order
+		// the answers come in any order
+		slices.SortFunc(missing, func(a, b error) int { return strings.Compare(a.Error(), b.Error()) })
 		return clusterView{}, fmt.Errorf("an empty member waits for all members of the initial cluster, or for one that runs: %w", errors.Join(missing...))
 	case g.own.Joins:
 		return clusterView{}, errors.New("no member of a running cluster answers at the addresses of the initial cluster")
@@ -222,7 +229,8 @@ func (g *greeter) hasHeard(name string) bool {
 	return g.heard[name]
 }
 
-// askAll asks one member on its addresses until one answers. nil and nil: it is as empty as we are, and knows the same of us.
+// askAll asks one member on its addresses until one answers. nil and nil: it is as empty as we are,
+// and knows the same of us.
 func (g *greeter) askAll(ctx context.Context, name string, urls []string) (view *clusterView, err error) {
 	for _, u := range urls {
 		var h *hello
@@ -247,7 +255,8 @@ func (g *greeter) askAll(ctx context.Context, name string, urls []string) (view 
 	return nil, err
 }
 
-// ask tells our hello to an address for members. Where etcd runs already, the answer is its cluster.
+// ask tells our hello to an address for members. Where etcd runs already, the answer is its
+// cluster.
 func (g *greeter) ask(ctx context.Context, base string) (*hello, *clusterView, error) {
 	body, err := json.Marshal(g.own)
 	if err != nil {
@@ -290,7 +299,8 @@ func (g *greeter) do(ctx context.Context, method, address string, body []byte) (
 	return g.client.Do(req)
 }
 
-// foundedView computes the identities that etcd gives to a cluster and to the members that found it.
+// foundedView computes the identities that etcd gives to a cluster and to the members that found
+// it.
 func foundedView(token, initial string) (clusterView, error) {
 	urls, err := types.NewURLsMap(initial)
 	if err != nil {

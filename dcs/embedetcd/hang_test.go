@@ -15,7 +15,8 @@ import (
 	"github.com/tanist-ha/tanist/dcs/etcd3"
 )
 
-// TestHungDisk: a member whose disk does not answer hangs nobody: neither its process, when it starts or stops it, nor the other members.
+// TestHungDisk: a member whose disk does not answer hangs nobody: neither its process, when it
+// starts or stops it, nor the other members.
 func TestHungDisk(t *testing.T) {
 	if testing.Short() || os.Getuid() != 0 {
 		t.Skip("freezes a file system in a loop device, which needs root")
@@ -69,7 +70,8 @@ func loopDisk(t *testing.T) string {
 	return at
 }
 
-// freeze makes writes to the file system at dir hang until thaw is called; a process of its own thaws it if this one dies before.
+// freeze makes writes to the file system at dir hang until thaw is called; a process of its own
+// thaws it if this one dies before.
 func freeze(t *testing.T, dir string) (thaw func()) {
 	t.Helper()
 	run(t, "fsfreeze", "-f", dir)

@@ -14,8 +14,9 @@ import (
 	"github.com/tanist-ha/tanist/dcs/embedetcd/members"
 )
 
-// enter finds out what a member with an empty data directory is to do, does what must come first, and leaves in e what etcd needs
-// to know. It returns the id that a running cluster has given to this member; 0: it founds a cluster.
+// enter finds out what a member with an empty data directory is to do, does what must come first,
+// and leaves in e what etcd needs to know. It returns the id that a running cluster has given to
+// this member; 0: it founds a cluster.
 func (s *Server) enter(ctx context.Context, cfg Config, e *embed.Config) (uint64, error) {
 	g, err := newGreeter(ctx, cfg, e.InitialCluster, e.ListenPeerUrls)
 	if err != nil {
@@ -49,8 +50,9 @@ func (s *Server) enter(ctx context.Context, cfg Config, e *embed.Config) (uint64
 // joinEvery is the pause between attempts to join.
 const joinEvery = time.Second
 
-// join makes this member one of the cluster that view shows: under a new identity, without a vote at first. What the cluster knows at this member's
-// address is an identity whose memory is lost, and is removed: it must not vote again, as it no longer knows what it has voted for.
+// join makes this member one of the cluster that view shows: under a new identity, without a vote
+// at first. What the cluster knows at this member's address is an identity whose memory is lost,
+// and is removed: it must not vote again, as it no longer knows what it has voted for.
 func join(ctx context.Context, cfg Config, e *embed.Config, g *greeter, view clusterView) (uint64, error) {
 	var endpoints []string
 	for _, m := range view.members {
@@ -93,8 +95,8 @@ func join(ctx context.Context, cfg Config, e *embed.Config, g *greeter, view clu
 	return id, nil
 }
 
-// inTheWay explains why a member was not added: etcd takes one without a vote at a time, and waits for ever for one whose host was lost
-// before it ran.
+// inTheWay explains why a member was not added: etcd takes one without a vote at a time, and waits
+// for ever for one whose host was lost before it ran.
 func inTheWay(err error, list []members.Member) error {
 	for _, m := range list {
 		if m.Learner {
@@ -105,7 +107,8 @@ func inTheWay(err error, list []members.Member) error {
 	return err
 }
 
-// isOwn makes sure that nobody but this process answers at the addresses urls: then the member that the cluster knows there is gone.
+// isOwn makes sure that nobody but this process answers at the addresses urls: then the member that
+// the cluster knows there is gone.
 func (g *greeter) isOwn(ctx context.Context, urls []string) error {
 	for _, u := range urls {
 		h, view, err := g.ask(ctx, u)
@@ -119,7 +122,8 @@ func (g *greeter) isOwn(ctx context.Context, urls []string) error {
 	return nil
 }
 
-// joinCluster is what etcd wants to be told of all members: NAME=URL,... Members that have not run yet have no name, and any will do.
+// joinCluster is what etcd wants to be told of all members: NAME=URL,... Members that have not run
+// yet have no name, and any will do.
 func joinCluster(name string, id uint64, all []members.Member) string {
 	var parts []string
 	for _, m := range all {
@@ -137,7 +141,8 @@ func joinCluster(name string, id uint64, all []members.Member) string {
 	return strings.Join(parts, ",")
 }
 
-// vote asks the others to give this member a vote, until they have done it. It returns when it has one, or with the member.
+// vote asks the others to give this member a vote, until they have done it. It returns when it has
+// one, or with the member.
 func (s *Server) vote(cfg Config) {
 	defer close(s.voter)
 	select {

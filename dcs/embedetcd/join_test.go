@@ -59,7 +59,8 @@ func healthy(n int) func([]members.Member) bool {
 	}
 }
 
-// waiting begins to start a member, and returns when its log says why it waits. giveUp ends the start and returns its error.
+// waiting begins to start a member, and returns when its log says why it waits. giveUp ends the
+// start and returns its error.
 func waiting(t testing.TB, cfg embedetcd.Config, why string) (giveUp func() error) {
 	t.Helper()
 	log := &servertest.Log{}
@@ -167,8 +168,9 @@ func TestDisagreement(t *testing.T) {
 	}
 }
 
-// TestLostDisk: a member whose data directory is gone comes back by being started, under a new identity, with a vote in the end; the
-// data is there. Without a majority it waits instead of voting with an empty memory.
+// TestLostDisk: a member whose data directory is gone comes back by being started, under a new
+// identity, with a vote in the end; the data is there. Without a majority it waits instead of
+// voting with an empty memory.
 func TestLostDisk(t *testing.T) {
 	servertest.Slow(t)
 	configs, servers := found(t, 3)
@@ -180,7 +182,8 @@ func TestLostDisk(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	// The members 0 and 1 hold the write. With 1 away, an empty 2 under its old identity would make a majority with 0.
+	// The members 0 and 1 hold the write. With 1 away, an empty 2 under its old identity would make
+	// a majority with 0.
 	stop(t, servers[1])
 	if err := waiting(t, configs[2], "this needs a majority")(); !errors.Is(err, context.Canceled) {
 		t.Fatalf("an empty member without a majority: %v", err)
@@ -197,7 +200,8 @@ func TestLostDisk(t *testing.T) {
 	}
 }
 
-// TestGrow: one member becomes three, and then five, by starting the new ones with a list that holds the old ones.
+// TestGrow: one member becomes three, and then five, by starting the new ones with a list that
+// holds the old ones.
 func TestGrow(t *testing.T) {
 	servertest.Slow(t)
 	configs, err := embedetcd.Local(5, t.TempDir(), nil)
@@ -225,7 +229,8 @@ func TestGrow(t *testing.T) {
 	}
 }
 
-// TestRemoved: a member that was removed while it was away ends and says what to do; with an empty data directory it joins anew.
+// TestRemoved: a member that was removed while it was away ends and says what to do; with an empty
+// data directory it joins anew.
 func TestRemoved(t *testing.T) {
 	servertest.Slow(t)
 	configs, servers := found(t, 3)
@@ -264,7 +269,8 @@ func TestRemoved(t *testing.T) {
 	settled(t, startAll(t, configs[2:])[0], healthy(3))
 }
 
-// TestOtherAddress: a name that the cluster has elsewhere is not taken over, and an address that leads elsewhere is noticed.
+// TestOtherAddress: a name that the cluster has elsewhere is not taken over, and an address that
+// leads elsewhere is noticed.
 func TestOtherAddress(t *testing.T) {
 	servertest.Slow(t)
 	configs, servers := found(t, 3)
@@ -299,7 +305,8 @@ func TestOtherAddress(t *testing.T) {
 	}
 	lost, err := add()
 	for again := time.NewTicker(200 * time.Millisecond); err != nil; lost, err = add() {
-		if !strings.Contains(err.Error(), "unhealthy cluster") { // as etcd calls each one whose members met less than five seconds ago
+		// as etcd calls each one whose members met less than five seconds ago
+		if !strings.Contains(err.Error(), "unhealthy cluster") {
 			t.Fatal(err)
 		}
 		<-again.C
@@ -328,7 +335,8 @@ func TestDataDirectory(t *testing.T) {
 	}
 }
 
-// TestLookKnowsWhoAnswers: an identity that is lost is not healthy because another one answers at its address.
+// TestLookKnowsWhoAnswers: an identity that is lost is not healthy because another one answers at
+// its address.
 func TestLookKnowsWhoAnswers(t *testing.T) {
 	m := settled(t, start(t, 1)[0], healthy(1))[0]
 	lost := []members.Member{{ID: m.ID + 1, Name: m.Name, ClientURLs: m.ClientURLs}}
@@ -338,8 +346,9 @@ func TestLookKnowsWhoAnswers(t *testing.T) {
 	}
 }
 
-// TestWaitingMemberEndsNoSession: an empty member that waits at the address of the cluster's dead leader knows nothing of its sessions. To those
-// who still ask there, as followers do until they elect, it must not say "not found": that would end the session of a healthy primary.
+// TestWaitingMemberEndsNoSession: an empty member that waits at the address of the cluster's dead
+// leader knows nothing of its sessions. To those who still ask there, as followers do until they
+// elect, it must not say "not found": that would end the session of a healthy primary.
 func TestWaitingMemberEndsNoSession(t *testing.T) {
 	configs, err := embedetcd.Local(3, t.TempDir(), nil)
 	if err != nil {

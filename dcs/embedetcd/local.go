@@ -10,8 +10,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/freeport"
 )
 
-// Local describes a cluster of n members in this process, on free ports of 127.0.0.1, with their data below dir. It is for tests and for
-// trying things out: all of them die together.
+// Local describes a cluster of n members in this process, on free ports of 127.0.0.1, with their
+// data below dir. It is for tests and for trying things out: all of them die together.
 func Local(n int, dir string, logger *slog.Logger) ([]Config, error) {
 	addrs, err := freeAddresses(2 * n)
 	if err != nil {
@@ -32,7 +32,8 @@ func Local(n int, dir string, logger *slog.Logger) ([]Config, error) {
 	return all, nil
 }
 
-// StartAll starts members at the same time and returns when all serve requests. On an error none is left running.
+// StartAll starts members at the same time and returns when all serve requests. On an error none is
+// left running.
 func StartAll(ctx context.Context, configs []Config) ([]*Server, error) {
 	servers, errs := make([]*Server, len(configs)), make(chan error, len(configs))
 	for i, cfg := range configs {

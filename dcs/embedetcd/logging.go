@@ -14,8 +14,10 @@ import (
 	"go.uber.org/zap/zapcore"
 )
 
-// newLogger makes the logger that etcd writes to, until over says that the member has ended: what etcd complains of then is its own end. What etcd calls fatal, and its panics, call died and end the goroutine
-// instead of the process. So does the one end of a member that etcd only logs: it was removed from its cluster.
+// newLogger makes the logger that etcd writes to, until over says that the member has ended: what
+// etcd complains of then is its own end. What etcd calls fatal, and its panics, call died and end
+// the goroutine instead of the process. So does the one end of a member that etcd only logs: it was
+// removed from its cluster.
 func newLogger(to *slog.Logger, died func(string), over func() bool) *zap.Logger {
 	if to == nil {
 		to = slog.New(slog.DiscardHandler)
@@ -24,7 +26,8 @@ func newLogger(to *slog.Logger, died func(string), over func() bool) *zap.Logger
 	return zap.New(&bridge{to: to, died: died, over: over, complaints: new(complaints)}, zap.WithFatalHook(hook), zap.WithPanicHook(hook))
 }
 
-// serverError is what etcd logs when the other members have told it that it is one of them no longer.
+// serverError is what etcd logs when the other members have told it that it is one of them no
+// longer.
 const serverError = "server error"
 
 // dieHook runs after an entry of level panic or fatal was written, on the goroutine that wrote it.
@@ -110,8 +113,9 @@ func (b *bridge) Write(e zapcore.Entry, fields []zapcore.Field) error {
 
 func (b *bridge) Sync() error { return nil }
 
-// routine reports whether a complaint of etcd is harmless as long as it passes. Examples are a slow request, a restarted member, a quorum
-// that is not there yet, and the way in which etcd is embedded here.
+// routine reports whether a complaint of etcd is harmless as long as it passes. Examples are a slow
+// request, a restarted member, a quorum that is not there yet, and the way in which etcd is
+// embedded here.
 func routine(message string) bool {
 	return slices.ContainsFunc([]string{
 		"took too long", "request stats", "slow fdatasync", "buffer is full",
@@ -120,7 +124,8 @@ func routine(message string) bool {
 		"Running http and grpc server on single port", "simple token is not cryptographically signed",
 		"failed to update cluster version", "failed to publish local member", "failed to get downgrade enabled status",
 		"failed to read body of response", "because current member isn't a leader",
-		"Failed to detect schema version", "failed to update storage version", // of a database that was made a moment ago
+		// of a database that was made a moment ago
+		"Failed to detect schema version", "failed to update storage version",
 	}, func(part string) bool { return strings.Contains(message, part) })
 }
 

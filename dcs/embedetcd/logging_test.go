@@ -14,7 +14,8 @@ import (
 
 func logTo(b *bytes.Buffer) *slog.Logger { return slog.New(slog.NewTextHandler(b, nil)) }
 
-// Of etcd's routine warnings only those are passed on that last, and nothing of what it says about its own end.
+// Of etcd's routine warnings only those are passed on that last, and nothing of what it says about
+// its own end.
 func TestEtcdComplains(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var b bytes.Buffer

@@ -13,8 +13,9 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/faultproxy"
 )
 
-// TestMain looks for forgotten goroutines. Two kinds are etcd's own: those that a breakdown at the start leaves (TestDamagedData), and
-// HTTP connections between members, which end some seconds after the members.
+// TestMain looks for forgotten goroutines. Two kinds are etcd's own: those that a breakdown at the
+// start leaves (TestDamagedData), and HTTP connections between members, which end some seconds
+// after the members.
 func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m,
 		goleak.IgnoreTopFunction("go.etcd.io/etcd/server/v3/storage.OpenBackend"),
@@ -72,8 +73,8 @@ func stopAfter(t testing.TB, s *embedetcd.Server) {
 	})
 }
 
-// distant describes n members whose connections among each other are slow by delay in each direction, with the settings that doc.go
-// recommends for that.
+// distant describes n members whose connections among each other are slow by delay in each
+// direction, with the settings that doc.go recommends for that.
 func distant(t testing.TB, n int, delay time.Duration) []embedetcd.Config {
 	t.Helper()
 	configs, err := embedetcd.Local(n, t.TempDir(), nil)

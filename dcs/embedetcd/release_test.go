@@ -17,10 +17,11 @@ import (
 	"github.com/tanist-ha/tanist/dcs/etcd3"
 )
 
-// TestDataOfAnEarlierRelease opens the directory of a member of each earlier format, and reads the keys that a cluster of that release has left there.
-// Format 1 is of the first release: one node, killed while it led, after a restart; a second member key and a request for a switchover were put by hand.
-// Format 2 is of 0.2.0: two nodes in synchronous and failsafe mode, with a permanent slot, killed
-// after two switchovers and with a third one scheduled.
+// TestDataOfAnEarlierRelease opens the directory of a member of each earlier format, and reads the
+// keys that a cluster of that release has left there. Format 1 is of the first release: one node,
+// killed while it led, after a restart; a second member key and a request for a switchover were put
+// by hand. Format 2 is of 0.2.0: two nodes in synchronous and failsafe mode, with a permanent slot,
+// killed after two switchovers and with a third one scheduled.
 func TestDataOfAnEarlierRelease(t *testing.T) {
 	for _, name := range []string{"release-1", "release-2"} {
 		t.Run(name, func(t *testing.T) { openReleased(t, "testdata/"+name) })

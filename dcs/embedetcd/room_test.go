@@ -2,8 +2,9 @@ package embedetcd
 
 import "testing"
 
-// TestFullFileIsRewrittenOrRefused: whatever a file holds, one that fills the quota ends up smaller, or is said to hold too much. The case that
-// found this: of 15.6 MiB of a quota of 16, 14.07 held data: too many to end the alarm, too few to be rewritten, and nobody said a word.
+// TestFullFileIsRewrittenOrRefused: whatever a file holds, one that fills the quota ends up
+// smaller, or is said to hold too much. The case that found this: of 15.6 MiB of a quota of 16,
+// 14.07 held data: too many to end the alarm, too few to be rewritten, and nobody said a word.
 func TestFullFileIsRewrittenOrRefused(t *testing.T) {
 	const quota, step = 16 << 20, 16 << 10
 	for size := int64(step); size <= quota; size += step {

@@ -36,11 +36,13 @@ type Server struct {
 // ErrStopped is what Err returns after an orderly Stop.
 var ErrStopped = errors.New("it was stopped")
 
-// Start starts the member and returns when it takes part in its cluster. ctx bounds the start, not the life of the member.
+// Start starts the member and returns when it takes part in its cluster. ctx bounds the start, not
+// the life of the member.
 //
-// A member with an empty data directory first asks the other members of the initial cluster. If one of them runs, it joins that cluster
-// under a new identity, as a learner first; one that the cluster knew at its address is removed. If all of them are empty too, they
-// bootstrap a cluster. Otherwise it waits, and logs which members it waits for.
+// A member with an empty data directory first asks the other members of the initial cluster. If one
+// of them runs, it joins that cluster under a new identity, as a learner first; one that the
+// cluster knew at its address is removed. If all of them are empty too, they bootstrap a cluster.
+// Otherwise it waits, and logs which members it waits for.
 func Start(ctx context.Context, cfg Config) (*Server, error) {
 	e, err := cfg.etcd()
 	if err != nil {
@@ -88,7 +90,8 @@ func (s *Server) start(ctx context.Context, cfg Config, e *embed.Config) error {
 	return nil
 }
 
-// openOrGiveUp opens the data directory in a goroutine of its own: the disk may hang, and a caller that waits no longer must not hang with it.
+// openOrGiveUp opens the data directory in a goroutine of its own: the disk may hang, and a caller
+// that waits no longer must not hang with it.
 func openOrGiveUp(ctx context.Context, path string) (dir *dataDir, fresh bool, err error) {
 	type opened struct {
 		dir   *dataDir
@@ -133,7 +136,8 @@ func openFresh(path string) (*dataDir, bool, error) {
 // endPatience is how long a member that dies while it starts is given to free its ports.
 const endPatience = 5 * time.Second
 
-// launch is a start of etcd in a goroutine of its own: etcd may end that goroutine (see newLogger), or take longer than anybody waits.
+// launch is a start of etcd in a goroutine of its own: etcd may end that goroutine (see newLogger),
+// or take longer than anybody waits.
 type launch struct {
 	over chan struct{} // closed with the end of the goroutine
 	etcd *embed.Etcd   // set then, or err; neither: etcd has ended the goroutine
@@ -154,8 +158,9 @@ func launchEtcd(cfg *embed.Config) *launch {
 	return l
 }
 
-// undo ends what was launched, so that its ports are free again. Of a member that has died it waits for endPatience: what waits inside etcd for a
-// goroutine that has ended waits for ever, but most often etcd has only said why it will end.
+// undo ends what was launched, so that its ports are free again. Of a member that has died it waits
+// for endPatience: what waits inside etcd for a goroutine that has ended waits for ever, but most
+// often etcd has only said why it will end.
 func (l *launch) undo(died <-chan struct{}) {
 	select {
 	case <-l.over:
@@ -171,7 +176,8 @@ func (l *launch) undo(died <-chan struct{}) {
 	}
 }
 
-// run starts etcd. On an error the data directory is closed, at the latest when what was begun is undone.
+// run starts etcd. On an error the data directory is closed, at the latest when what was begun is
+// undone.
 func (s *Server) run(ctx context.Context, cfg *embed.Config) error {
 	l := launchEtcd(cfg)
 	select {
@@ -236,7 +242,8 @@ func (s *endableStream) Context() context.Context { return s.ctx }
 // Endpoints are the addresses for clients.
 func (s *Server) Endpoints() []string { return append([]string(nil), s.endpoints...) }
 
-// WaitReady waits until the member serves requests, which needs a majority of the cluster, and has a vote.
+// WaitReady waits until the member serves requests, which needs a majority of the cluster, and has
+// a vote.
 func (s *Server) WaitReady(ctx context.Context) error {
 	select {
 	case <-s.etcd.Server.ReadyNotify():
@@ -276,8 +283,9 @@ func (s *Server) finish(err error) {
 	}
 }
 
-// Stop shuts the member down cleanly: it hands etcd's leadership over and ends the connections of clients. It returns when all of
-// it has ended, or with ctx; then the rest continues in the background. The data stays. Stopping twice is the same as once.
+// Stop shuts the member down cleanly: it hands etcd's leadership over and ends the connections of
+// clients. It returns when all of it has ended, or with ctx; then the rest continues in the
+// background. The data stays. Stopping twice is the same as once.
 func (s *Server) Stop(ctx context.Context) error {
 	s.stopOnce.Do(func() {
 		s.finish(ErrStopped)

@@ -17,7 +17,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
-// TestConformance holds dcs/etcd3 to the contract on embedded members, one and three of them, each behind proxies.
+// TestConformance holds dcs/etcd3 to the contract on embedded members, one and three of them, each
+// behind proxies.
 func TestConformance(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for sessions to end")
@@ -29,7 +30,8 @@ func TestConformance(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			for i := range configs { // on a busy machine, members that share a process would elect anew and drop requests
+			// on a busy machine, members that share a process would elect anew and drop requests
+			for i := range configs {
 				configs[i].Heartbeat, configs[i].Election = 200*time.Millisecond, 2*time.Second
 			}
 			var endpoints []string
@@ -85,7 +87,8 @@ func put(t testing.TB, b dcs.Backend, key, value string) {
 	}
 }
 
-// TestRestart: the data is there again after a stop, and a stop does not wait for the watches of clients.
+// TestRestart: the data is there again after a stop, and a stop does not wait for the watches of
+// clients.
 func TestRestart(t *testing.T) {
 	configs, err := embedetcd.Local(1, t.TempDir(), nil)
 	if err != nil {

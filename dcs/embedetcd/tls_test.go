@@ -51,8 +51,8 @@ func secure(t testing.TB, n int) (configs []embedetcd.Config, ca *testcert.CA, f
 	return configs, ca, files
 }
 
-// TestTLS: members show certificates to each other, also those that found and that join, and clients show theirs. A renewed certificate is used without
-// a restart; a stranger gets nowhere.
+// TestTLS: members show certificates to each other, also those that found and that join, and
+// clients show theirs. A renewed certificate is used without a restart; a stranger gets nowhere.
 func TestTLS(t *testing.T) {
 	servertest.Slow(t)
 	configs, ca, files := secure(t, 3)

@@ -16,8 +16,9 @@ import (
 const (
 	upkeepEvery   = time.Minute
 	upkeepTimeout = 30 * time.Second
-	// wasteful is how much free space in the database file is worth a defragmentation, which stops this member for the time of
-	// copying what is in use: some 10 ms for what a PostgreSQL cluster keeps.
+	// wasteful is how much free space in the database file is worth a defragmentation, which stops
+	// this member for the time of copying what is in use: some 10 ms for what a PostgreSQL cluster
+	// keeps.
 	wasteful = 32 << 20
 )
 
@@ -40,10 +41,11 @@ func (s *Server) upkeep() {
 	}
 }
 
-// Tidy checks the member's database once, as the member does by itself every minute. A file that is mostly free space is defragmented: one
-// member at a time, followers first, and a leader hands the leadership over first. When the database has reached its quota, so that etcd
-// refuses writes (alarm NOSPACE), old versions are dropped at once, files are defragmented, and the alarm is cleared if there is room
-// again.
+// Tidy checks the member's database once, as the member does by itself every minute. A file that is
+// mostly free space is defragmented: one member at a time, followers first, and a leader hands the
+// leadership over first. When the database has reached its quota, so that etcd refuses writes
+// (alarm NOSPACE), old versions are dropped at once, files are defragmented, and the alarm is
+// cleared if there is room again.
 func (s *Server) Tidy(ctx context.Context) error {
 	s.tidying.Lock()
 	defer s.tidying.Unlock()
@@ -105,11 +107,12 @@ func worthwhile(size, used, quota int64, full bool) bool {
 	return size-used > max(wasteful, size/2)
 }
 
-// fills reports whether a file leaves less than a tenth of the quota free. One that does is worth rewriting, or there is nothing to be won by that:
-// there is none for which nobody does anything.
+// fills reports whether a file leaves less than a tenth of the quota free. One that does is worth
+// rewriting, or there is nothing to be won by that: there is none for which nobody does anything.
 func fills(size, quota int64) bool { return size > quota-quota/10 }
 
-// defragment rewrites this member's file if it is its turn. A leader only hands the leadership over: it is a follower when it looks again.
+// defragment rewrites this member's file if it is its turn. A leader only hands the leadership
+// over: it is a follower when it looks again.
 func (s *Server) defragment(ctx context.Context, full bool) error {
 	srv := s.etcd.Server
 	others := s.others()
@@ -118,7 +121,8 @@ func (s *Server) defragment(ctx context.Context, full bool) error {
 	for _, m := range others {
 		silent := m.SizeBytes == 0 // it may be rewriting its own file at this moment
 		first := m.Healthy && !m.Leader && (leads || m.ID < uint64(srv.MemberID())) && worthwhile(m.SizeBytes, m.InUseBytes, s.quota(), full)
-		if looks := s.waited[m.ID]; silent && looks < 1 || first && looks < 5 { // its quota may be another, or its disk full
+		// its quota may be another, or its disk full
+		if looks := s.waited[m.ID]; silent && looks < 1 || first && looks < 5 {
 			s.waited[m.ID]++
 			return nil
 		}
@@ -152,8 +156,9 @@ func (s *Server) others() []members.Member {
 	return out
 }
 
-// disarm ends alarms if no member fills its quota any more; one that did would raise its own with the next write. Each ends its own alarm, and the
-// leader also those of members that do not come back: etcd keeps them.
+// disarm ends alarms if no member fills its quota any more; one that did would raise its own with
+// the next write. Each ends its own alarm, and the leader also those of members that do not come
+// back: etcd keeps them.
 func (s *Server) disarm(ctx context.Context, full map[types.ID]bool) error {
 	srv, be := s.etcd.Server, s.etcd.Server.Backend()
 	if size, used := be.Size(), be.SizeInUse(); fills(size, s.quota()) {
@@ -183,7 +188,8 @@ func (s *Server) disarm(ctx context.Context, full map[types.ID]bool) error {
 	return nil
 }
 
-// Alive reports whether the member answers a local read immediately. It may be cut off from the others.
+// Alive reports whether the member answers a local read immediately. It may be cut off from the
+// others.
 func (s *Server) Alive(ctx context.Context) bool {
 	_, err := s.etcd.Server.Range(ctx, &pb.RangeRequest{Key: []byte("alive"), Serializable: true})
 	return err == nil

@@ -22,8 +22,9 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
-// TestFullDatabase: a database that has reached its quota takes writes again after the members have tidied up, which they do one at a time
-// and with the leadership handed over; live data that does not fit is said, and stays.
+// TestFullDatabase: a database that has reached its quota takes writes again after the members have
+// tidied up, which they do one at a time and with the leadership handed over; live data that does
+// not fit is said, and stays.
 func TestFullDatabase(t *testing.T) {
 	if testing.Short() {
 		t.Skip("writes 16 MiB to three members")
@@ -39,7 +40,9 @@ func TestFullDatabase(t *testing.T) {
 		configs[i].QuotaBytes, configs[i].Logger = quota, slog.New(slog.NewTextHandler(io.MultiWriter(log[i], all), nil))
 	}
 	servers := startAll(t, configs)
-	full := 0 // who takes the writes raises the alarm: if that is the leader, it has to give up the leadership to be rewritten
+	// who takes the writes raises the alarm: if that is the leader, it has to give up the
+	// leadership to be rewritten
+	full := 0
 	for i, s := range servers {
 		if s.Leads() {
 			full = i
@@ -80,7 +83,8 @@ func TestFullDatabase(t *testing.T) {
 		}
 		return all
 	}
-	// roomAgain is whether they make room; if not, they say why, and say it again: how much is in use is known when old versions are gone.
+	// roomAgain is whether they make room; if not, they say why, and say it again: how much is in
+	// use is known when old versions are gone.
 	roomAgain := func() bool {
 		said := 0
 		for range 200 {
@@ -103,7 +107,8 @@ func TestFullDatabase(t *testing.T) {
 	if !roomAgain() {
 		t.Fatal("old versions of a key are taken for live data")
 	}
-	// Not every file needs it: a member that wrote less in its last transactions may be below the quota with free pages inside.
+	// Not every file needs it: a member that wrote less in its last transactions may be below the
+	// quota with free pages inside.
 	all.Wait(within(t, limit), t, "has reached its quota")
 	all.Wait(within(t, limit), t, "defragmented the etcd database")
 	all.Wait(within(t, limit), t, "has free space again")
@@ -139,7 +144,8 @@ func TestFullDatabase(t *testing.T) {
 	}
 }
 
-// TestFreeSpaceIsGivenBack: files that are mostly free space are rewritten, each of them; whoever leads hands the leadership over before.
+// TestFreeSpaceIsGivenBack: files that are mostly free space are rewritten, each of them; whoever
+// leads hands the leadership over before.
 func TestFreeSpaceIsGivenBack(t *testing.T) {
 	if testing.Short() {
 		t.Skip("writes 48 MiB to three members")
@@ -229,7 +235,8 @@ func rewritten(log *servertest.Log) int {
 	return strings.Count(log.String(), "defragmented the etcd database")
 }
 
-// TestAlarmOfAMemberThatIsGone: etcd keeps the alarm of a member that was removed or is dead, which nobody but the others can end.
+// TestAlarmOfAMemberThatIsGone: etcd keeps the alarm of a member that was removed or is dead, which
+// nobody but the others can end.
 func TestAlarmOfAMemberThatIsGone(t *testing.T) {
 	servertest.Slow(t)
 	servers, ctx := start(t, 3), within(t, 4*limit)
@@ -276,8 +283,8 @@ func TestAlarmOfAMemberThatIsGone(t *testing.T) {
 	}
 }
 
-// TestDistantMembers: with 50 ms of delay in each direction between the members and the recommended settings, etcd keeps its leader, and
-// the sessions of a ttl of 5 s live.
+// TestDistantMembers: with 50 ms of delay in each direction between the members and the recommended
+// settings, etcd keeps its leader, and the sessions of a ttl of 5 s live.
 func TestDistantMembers(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes several elections' time")
@@ -328,7 +335,8 @@ func TestDistantMembers(t *testing.T) {
 	}
 }
 
-// TestOrderlyStop: a member that leads hands the leadership over before it stops, so a client of another member goes on at once.
+// TestOrderlyStop: a member that leads hands the leadership over before it stops, so a client of
+// another member goes on at once.
 func TestOrderlyStop(t *testing.T) {
 	servertest.Slow(t)
 	_, servers := found(t, 3)
@@ -353,7 +361,8 @@ func TestOrderlyStop(t *testing.T) {
 	for done, after := false, 0; after < 20; {
 		sent := time.Now()
 		_, err := b.Apply(within(t, limit), dcs.Txn{Do: []dcs.Write{{Key: "/k", Value: []byte("v")}}})
-		if errors.Is(err, dcs.ErrUnknown) { // the leader may have got it when it did not lead any more: etcd lets it time out
+		// the leader may have got it when it did not lead any more: etcd lets it time out
+		if errors.Is(err, dcs.ErrUnknown) {
 			t.Logf("a write after %v: %v", time.Since(sent), err)
 			continue
 		}

@@ -14,7 +14,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
-// TestTLS: both sides show certificates; what does not fit is an error that says where to look; renewed files are taken up.
+// TestTLS: both sides show certificates; what does not fit is an error that says where to look;
+// renewed files are taken up.
 func TestTLS(t *testing.T) {
 	servertest.Slow(t)
 	ca, stranger := authority(t, "ca"), authority(t, "stranger")

@@ -10,12 +10,13 @@ import (
 	"google.golang.org/grpc"
 )
 
-// endOfStream is how long a keepalive whose answer is here waits for the stream's orderly end. Cancelling it at once would count
-// as a failed request in etcd's metrics.
+// endOfStream is how long a keepalive whose answer is here waits for the stream's orderly end.
+// Cancelling it at once would count as a failed request in etcd's metrics.
 const endOfStream = 100 * time.Millisecond
 
-// keepAlive makes the call that prolongs a lease once. etcd has only a stream for it: one message there, one back. The library's KeepAliveOnce turns round
-// without a pause while the store says that it is unavailable.
+// keepAlive makes the call that prolongs a lease once. etcd has only a stream for it: one message
+// there, one back. The library's KeepAliveOnce turns round without a pause while the store says
+// that it is unavailable.
 func keepAlive(lease clientv3.LeaseID) call[*pb.LeaseKeepAliveResponse] {
 	return func(ctx context.Context, conn *grpc.ClientConn) (*pb.LeaseKeepAliveResponse, told, error) {
 		ctx, cancel := context.WithCancel(ctx)
@@ -31,7 +32,8 @@ func keepAlive(lease clientv3.LeaseID) call[*pb.LeaseKeepAliveResponse] {
 		if err != nil {
 			return nil, told{sent: true}, err
 		}
-		_ = stream.CloseSend() // not before: etcd's grpc-proxy takes that for the end of its interest, and never answers
+		// not before: etcd's grpc-proxy takes that for the end of its interest, and never answers
+		_ = stream.CloseSend()
 		defer time.AfterFunc(endOfStream, cancel).Stop()
 		_, _ = stream.Recv()
 		return answer, told{sent: true, header: answer.Header}, nil

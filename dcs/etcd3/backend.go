@@ -30,7 +30,8 @@ var _ dcs.Backend = (*Backend)(nil)
 
 var errClosed = errors.New("etcd: the backend is closed")
 
-// New prepares a backend. It sends nothing: an unreachable store, or a wrong password, shows with the first request.
+// New prepares a backend. It sends nothing: an unreachable store, or a wrong password, shows with
+// the first request.
 func New(cfg Config) (*Backend, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -59,7 +60,8 @@ func (b *Backend) Close() error {
 	return b.pool.close()
 }
 
-// SetCredentials changes user and password for all requests that begin from now on. A Config.Client keeps its own.
+// SetCredentials changes user and password for all requests that begin from now on. A Config.Client
+// keeps its own.
 func (b *Backend) SetCredentials(user, password string) {
 	if b.pool.client == nil {
 		b.login.change(user, password)
@@ -102,8 +104,8 @@ func (b *Backend) Apply(ctx context.Context, tx dcs.Txn) (dcs.Applied, error) {
 	return applied(tx, r), nil
 }
 
-// lostHere looks, when a write's lease is gone, whether the store is the one that granted it: an etcd that was wiped, or another one, knows no
-// lease of ours, and that says nothing.
+// lostHere looks, when a write's lease is gone, whether the store is the one that granted it: an
+// etcd that was wiped, or another one, knows no lease of ours, and that says nothing.
 func (b *Backend) lostHere(ctx context.Context, tx dcs.Txn, lost error) error {
 	for _, w := range tx.Do {
 		if x, ok := w.Session.(*session); ok {
@@ -134,7 +136,8 @@ func (b *Backend) apply(ctx context.Context, op string, tx dcs.Txn) (*clientv3.T
 	return r, nil
 }
 
-// OpenSession grants a lease. etcd counts in whole seconds: a fraction is rounded up. It may grant more than asked for.
+// OpenSession grants a lease. etcd counts in whole seconds: a fraction is rounded up. It may grant
+// more than asked for.
 func (b *Backend) OpenSession(ctx context.Context, ttl time.Duration) (dcs.Session, error) {
 	if ttl <= 0 {
 		return nil, fmt.Errorf("etcd open session: invalid ttl %s", ttl)

@@ -19,7 +19,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
-// TestWatchTellsRevocation: a session that an operator ends shows in the leader's watch at once, as the deletion of the key (safety 1.7).
+// TestWatchTellsRevocation: a session that an operator ends shows in the leader's watch at once, as
+// the deletion of the key (safety 1.7).
 func TestWatchTellsRevocation(t *testing.T) {
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{})
 	b := open(t, etcd3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
@@ -58,7 +59,8 @@ func revoke(t *testing.T, other *clientv3.Client, session string) {
 	}
 }
 
-// TestQuietWatch: writes below the quiet folder are not told, deletions there and everything beside it are, with their values.
+// TestQuietWatch: writes below the quiet folder are not told, deletions there and everything beside
+// it are, with their values.
 func TestQuietWatch(t *testing.T) {
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{})
 	b := open(t, etcd3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
@@ -84,7 +86,8 @@ func TestQuietWatch(t *testing.T) {
 	}
 }
 
-// TestCount: a confirmation and a transaction count the keys below a prefix as they are after their own writes, in the same request.
+// TestCount: a confirmation and a transaction count the keys below a prefix as they are after their
+// own writes, in the same request.
 func TestCount(t *testing.T) {
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{})
 	b := open(t, etcd3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
@@ -112,8 +115,9 @@ func TestCount(t *testing.T) {
 	}
 }
 
-// TestLeaderKeyWithoutLease: a leader key that was put by hand, or restored without its lease, never expires (safety 2.8). It is read as one
-// without a session, and nobody takes it for his own, or for a vacancy, whatever name it bears.
+// TestLeaderKeyWithoutLease: a leader key that was put by hand, or restored without its lease,
+// never expires (safety 2.8). It is read as one without a session, and nobody takes it for his own,
+// or for a vacancy, whatever name it bears.
 func TestLeaderKeyWithoutLease(t *testing.T) {
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{})
 	other := official(t, clientv3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
@@ -148,7 +152,8 @@ func TestLeaderKeyWithoutLease(t *testing.T) {
 	}
 }
 
-// TestRebind moves two keys to another session in one transaction, and closes the old session without a loss (safety 1.3).
+// TestRebind moves two keys to another session in one transaction, and closes the old session
+// without a loss (safety 1.3).
 func TestRebind(t *testing.T) {
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{})
 	b := open(t, etcd3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
@@ -183,8 +188,9 @@ func TestRebind(t *testing.T) {
 	}
 }
 
-// TestDeposedLeader freezes etcd's leader, which comes back as one that was deposed: a session that is kept alive meanwhile is kept by the new
-// one, and a confirmation holds in the new term (safety 2.1).
+// TestDeposedLeader freezes etcd's leader, which comes back as one that was deposed: a session that
+// is kept alive meanwhile is kept by the new one, and a confirmation holds in the new term (safety
+// 2.1).
 func TestDeposedLeader(t *testing.T) {
 	servertest.Slow(t)
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{Members: 3})
@@ -206,7 +212,8 @@ func TestDeposedLeader(t *testing.T) {
 		t.Fatal(err)
 	}
 	resumed = true
-	// By the frozen member alone, first in its old term perhaps: what it answers is refused until it has learned of the new one.
+	// By the frozen member alone, first in its old term perhaps: what it answers is refused until
+	// it has learned of the new one.
 	old := open(t, etcd3.Config{Endpoints: []string{leader.Endpoint}})
 	if _, err := old.Apply(within(t, limit), tx); err != nil {
 		t.Errorf("by the deposed leader: %v", err)
@@ -243,7 +250,8 @@ func TestIPv6(t *testing.T) {
 	put(t, open(t, etcd3.Config{Endpoints: []string{server.Endpoint}}), "/k", "v", nil)
 }
 
-// TestPasswordChanges: a password that was changed in etcd is refused until it is changed here, and then requests go on.
+// TestPasswordChanges: a password that was changed in etcd is refused until it is changed here, and
+// then requests go on.
 func TestPasswordChanges(t *testing.T) {
 	servertest.Slow(t)
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{})
@@ -294,7 +302,8 @@ func TestExpiredCertificates(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	serve(t, l, func(c net.Conn) { _ = c.(*tls.Conn).Handshake() }) // an etcd with such a certificate does not become ready
+	// an etcd with such a certificate does not become ready
+	serve(t, l, func(c net.Conn) { _ = c.(*tls.Conn).Handshake() })
 	b := open(t, etcd3.Config{Endpoints: []string{"https://" + l.Addr().String()}, TLS: &etcd3.TLS{CAFile: ca.File}})
 	_ = unreadable(t, b, "/", short, "renew the certificate, or correct the clock")
 }
@@ -317,7 +326,8 @@ func TestOtherServers(t *testing.T) {
 	for name, c := range map[string]struct{ endpoint, hint string }{
 		"HTTP":       {web, elsewhere},
 		"talks back": {"http://" + l.Addr().String(), elsewhere},
-		"ZooKeeper":  {"http://" + zookeeper, "the server may speak TLS (use https in the address), or be something other than etcd"}, // it hangs up, as TLS does
+		// it hangs up, as TLS does
+		"ZooKeeper": {"http://" + zookeeper, "the server may speak TLS (use https in the address), or be something other than etcd"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := open(t, etcd3.Config{Endpoints: []string{c.endpoint}})

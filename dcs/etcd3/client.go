@@ -36,7 +36,8 @@ func (c Config) validateClient() error {
 	return errors.Join(errs...)
 }
 
-// addressesOf are the endpoints of a client that was handed over. It understands more than we do: unix:///run/etcd.
+// addressesOf are the endpoints of a client that was handed over. It understands more than we do:
+// unix:///run/etcd.
 func addressesOf(c *clientv3.Client) []address {
 	var all []address
 	for _, text := range c.Endpoints() {
@@ -52,7 +53,8 @@ func addressesOf(c *clientv3.Client) []address {
 	return all
 }
 
-// hurry keeps the pauses between attempts to connect short, which a client that was handed over lets grow to two minutes. It ends with conn.
+// hurry keeps the pauses between attempts to connect short, which a client that was handed over
+// lets grow to two minutes. It ends with conn.
 func hurry(conn *grpc.ClientConn) {
 	ctx := context.Background()
 	for state := conn.GetState(); state != connectivity.Shutdown; state = conn.GetState() {

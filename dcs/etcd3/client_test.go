@@ -42,8 +42,10 @@ func stubborn(t testing.TB, endpoints ...string) dcs.Backend {
 	return b
 }
 
-// TestClientWritesOnce: the library sends a transaction again whose answer was "deadline exceeded" before the caller's time was over. An interceptor that bounds each
-// attempt is enough for that, where answers are lost. The second answer would say that somebody else has the key that the first write took.
+// TestClientWritesOnce: the library sends a transaction again whose answer was "deadline exceeded"
+// before the caller's time was over. An interceptor that bounds each attempt is enough for that,
+// where answers are lost. The second answer would say that somebody else has the key that the first
+// write took.
 func TestClientWritesOnce(t *testing.T) {
 	servertest.Slow(t)
 	server := servertest.StartEtcd(t, servertest.EtcdOptions{})[0]
@@ -88,7 +90,8 @@ func TestClientWritesOnce(t *testing.T) {
 	}
 }
 
-// TestClientConnectsAgain: gRPC waits longer and longer between its attempts to connect: eight take it 43 s.
+// TestClientConnectsAgain: gRPC waits longer and longer between its attempts to connect: eight take
+// it 43 s.
 func TestClientConnectsAgain(t *testing.T) {
 	servertest.Slow(t)
 	p := proxy(t, servertest.StartEtcd(t, servertest.EtcdOptions{})[0])
@@ -113,7 +116,8 @@ func TestClientConnectsAgain(t *testing.T) {
 	}
 }
 
-// TestClientWithCertificates: an endpoint without a scheme speaks TLS if the client has certificates.
+// TestClientWithCertificates: an endpoint without a scheme speaks TLS if the client has
+// certificates.
 func TestClientWithCertificates(t *testing.T) {
 	servertest.Slow(t)
 	ca := authority(t, "ca")
@@ -126,12 +130,14 @@ func TestClientWithCertificates(t *testing.T) {
 	for _, endpoint := range []string{server.Endpoint, strings.TrimPrefix(server.Endpoint, "https://")} {
 		b := open(t, etcd3.Config{FollowMembers: true, Client: official(t, clientv3.Config{Endpoints: []string{endpoint}, TLS: certificates})})
 		put(t, b, "/k", "v", session(t, b, 30*time.Second))
-		_, _, err := b.AskLegacy(within(t, limit), "/service/main/") // over HTTP, for which the certificates cannot be had
+		// over HTTP, for which the certificates cannot be had
+		_, _, err := b.AskLegacy(within(t, limit), "/service/main/")
 		wantError(t, err, dcs.ErrUnavailable, "")
 	}
 }
 
-// TestClientWithPassword: a client that was handed over authenticates for each keepalive, one from our settings once.
+// TestClientWithPassword: a client that was handed over authenticates for each keepalive, one from
+// our settings once.
 func TestClientWithPassword(t *testing.T) {
 	servertest.Slow(t)
 	server := servertest.StartEtcd(t, servertest.EtcdOptions{Tool: "etcd36", Args: []string{"--auth-token-ttl=1"}})[0]
@@ -170,7 +176,8 @@ func TestClientWithPassword(t *testing.T) {
 	}
 }
 
-// TestEmbeddingShowsTheExample: what the page for embedders shows is a part of an example that runs.
+// TestEmbeddingShowsTheExample: what the page for embedders shows is a part of an example that
+// runs.
 func TestEmbeddingShowsTheExample(t *testing.T) {
 	page, err := os.ReadFile(filepath.FromSlash("../../docs/embedding.md"))
 	if err != nil {

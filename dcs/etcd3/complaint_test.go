@@ -13,7 +13,8 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 )
 
-// The reason for a failed connection reaches the user also if the process gets no CPU time for a moment.
+// The reason for a failed connection reaches the user also if the process gets no CPU time for a
+// moment.
 func TestComplaintOfAStalledProcess(t *testing.T) {
 	const reason = "certificate signed by unknown authority"
 	refuse := func(context.Context, string) (net.Conn, error) { return nil, errors.New(reason) }

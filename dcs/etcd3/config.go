@@ -14,38 +14,46 @@ import (
 	"github.com/tanist-ha/tanist/internal/output/redact"
 )
 
-// Config says where the store is and how to authenticate. Endpoints, SRV or Client are required; everything else has a useful zero value.
+// Config says where the store is and how to authenticate. Endpoints, SRV or Client are required;
+// everything else has a useful zero value.
 type Config struct {
-	// Endpoints are the client addresses of the members: "http://host:port", "https://host:port" or "host:port", which
-	// means https when TLS is given and http otherwise. A missing port is 2379.
+	// Endpoints are the client addresses of the members: "http://host:port", "https://host:port" or
+	// "host:port", which means https when TLS is given and http otherwise. A missing port is 2379.
 	Endpoints []string
-	// SRV is the domain whose DNS names the endpoints, instead of Endpoints: _etcd-client-ssl._tcp.DOMAIN (https), else
-	// _etcd-client._tcp.DOMAIN, and the older _etcd-ssl and _etcd; then _etcd-server-ssl and _etcd-server, by which the members find each
-	// other, and whose ports are asked for those of clients. SRVSuffix makes "_etcd-client-SUFFIX" of it.
+	// SRV is the domain whose DNS names the endpoints, instead of Endpoints:
+	// _etcd-client-ssl._tcp.DOMAIN (https), else _etcd-client._tcp.DOMAIN, and the older _etcd-ssl
+	// and _etcd; then _etcd-server-ssl and _etcd-server, by which the members find each other, and
+	// whose ports are asked for those of clients. SRVSuffix makes "_etcd-client-SUFFIX" of it.
 	SRV, SRVSuffix string
-	// Client is a client of etcd that the program has already, instead of Endpoints, SRV, Resolver, TLS and a password. Each of the
-	// endpoints that it has when New is called gets a connection of its own, made by the client with its certificates, password,
-	// interceptors and other options. Retries and pauses are those of this package, whatever the client's are. It is used and not closed;
-	// close it after the Backend.
+	// Client is a client of etcd that the program has already, instead of Endpoints, SRV, Resolver,
+	// TLS and a password. Each of the endpoints that it has when New is called gets a connection of
+	// its own, made by the client with its certificates, password, interceptors and other options.
+	// Retries and pauses are those of this package, whatever the client's are. It is used and not
+	// closed; close it after the Backend.
 	//
-	// With a password such a client authenticates before each keepalive and each watch, for which etcd hashes the password: some 0.1 s of
-	// CPU time. On etcd 3.4 it cannot replace a token that has expired (--auth-token-ttl, 5 minutes without a request), and fails from then
-	// on. With Endpoints, Username and Password here, neither problem occurs. Without DialKeepAliveTime a lost host is noticed by the next
-	// request only.
+	// With a password such a client authenticates before each keepalive and each watch, for which
+	// etcd hashes the password: some 0.1 s of CPU time. On etcd 3.4 it cannot replace a token that
+	// has expired (--auth-token-ttl, 5 minutes without a request), and fails from then on. With
+	// Endpoints, Username and Password here, neither problem occurs. Without DialKeepAliveTime a
+	// lost host is noticed by the next request only.
 	Client *clientv3.Client
-	// FollowMembers adds the members that etcd itself lists to the endpoints, and drops those again when they leave: at the first
-	// session, and every ten TTLs. Endpoints are never dropped. Not for endpoints that are proxies.
+	// FollowMembers adds the members that etcd itself lists to the endpoints, and drops those again
+	// when they leave: at the first session, and every ten TTLs. Endpoints are never dropped. Not
+	// for endpoints that are proxies.
 	FollowMembers bool
 	// Resolver resolves SRV and the names of endpoints; nil: the system's.
 	Resolver *net.Resolver
-	// InOrder makes the first endpoint the first to be asked. The default is to begin anywhere, so that the
-	// agents of a cluster spread over the members.
+	// InOrder makes the first endpoint the first to be asked. The default is to begin anywhere, so
+	// that the agents of a cluster spread over the members.
 	InOrder bool
-	// Username and Password for etcd's own authentication; both empty: none (or by client certificate).
+	// Username and Password for etcd's own authentication; both empty: none (or by client
+	// certificate).
 	Username, Password string
-	// TLS names the certificate files; nil: https endpoints are verified by the system's roots and see no client certificate.
+	// TLS names the certificate files; nil: https endpoints are verified by the system's roots and
+	// see no client certificate.
 	TLS *TLS
-	// Logger gets one line when the endpoint in use changes or an answer is refused; nil: no logging.
+	// Logger gets one line when the endpoint in use changes or an answer is refused; nil: no
+	// logging.
 	Logger *slog.Logger
 }
 
@@ -91,7 +99,9 @@ func (c Config) Validate() error {
 type address struct {
 	hostport string
 	secure   bool
-	text     string // as a client that was handed over has it, which alone knows whether it speaks TLS there; "": as above
+	// as a client that was handed over has it, which alone knows whether it speaks TLS there; "":
+	// as above
+	text string
 }
 
 // is reports whether a and b are the same endpoint.

@@ -10,8 +10,9 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
-// TestConformance holds the backend to the contract, on one real etcd of the distribution and on three, and on one of version 3.6, each
-// behind proxies; and on a client with the library's defaults that was handed over.
+// TestConformance holds the backend to the contract, on one real etcd of the distribution and on
+// three, and on one of version 3.6, each behind proxies; and on a client with the library's
+// defaults that was handed over.
 func TestConformance(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for sessions to end")

@@ -15,10 +15,11 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
-// TestDeposedLeaderConfirmsNothing (safety 1.1, 2.1): a leader of etcd that was cut off and frozen, and has been replaced meanwhile, answers
-// keepalives after its thaw, even of leases that its successor has revoked (etcd before 3.4.31 and 3.5.13; later ones ask their peers first).
-// What Confirm promises holds all the same: a session that has ended is not confirmed, whatever is compared, and one whose time was running out
-// at the successor lives on for its TTL.
+// TestDeposedLeaderConfirmsNothing (safety 1.1, 2.1): a leader of etcd that was cut off and frozen,
+// and has been replaced meanwhile, answers keepalives after its thaw, even of leases that its
+// successor has revoked (etcd before 3.4.31 and 3.5.13; later ones ask their peers first). What
+// Confirm promises holds all the same: a session that has ended is not confirmed, whatever is
+// compared, and one whose time was running out at the successor lives on for its TTL.
 func TestDeposedLeaderConfirmsNothing(t *testing.T) {
 	if testing.Short() {
 		t.Skip("three members, elections, leases that end")
@@ -31,7 +32,8 @@ func TestDeposedLeaderConfirmsNothing(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-		}, func(*deposed, int) dcs.Txn { return dcs.Txn{} }) // nothing is compared: the key, which has gone with its lease, would give it away
+			// nothing is compared: the key, which has gone with its lease, would give it away
+		}, func(*deposed, int) dcs.Txn { return dcs.Txn{} })
 		for _, err := range errs {
 			if !errors.Is(err, dcs.ErrSessionLost) && !errors.Is(err, dcs.ErrUnknown) {
 				t.Errorf("the session has ended, and Confirm says: %v", err)
@@ -49,7 +51,8 @@ func TestDeposedLeaderConfirmsNothing(t *testing.T) {
 	})
 }
 
-// runningOut has sessions confirmed whose time runs out at the successor, and waits for their end. It says how many were.
+// runningOut has sessions confirmed whose time runs out at the successor, and waits for their end.
+// It says how many were.
 func runningOut(t *testing.T, servers []*servertest.Etcd, ttl time.Duration) (prolonged int) {
 	t.Helper()
 	var sent time.Time
@@ -113,8 +116,9 @@ func depose(t *testing.T, servers []*servertest.Etcd, ttl time.Duration) *depose
 	return d
 }
 
-// askDeposed deposes a leader, lets what happens meanwhile happen, and says what became of the confirmations that the old leader was asked for. On a busy
-// machine that one may notice that it is alone before it answers, and shows nothing: then the next one is deposed.
+// askDeposed deposes a leader, lets what happens meanwhile happen, and says what became of the
+// confirmations that the old leader was asked for. On a busy machine that one may notice that it is
+// alone before it answers, and shows nothing: then the next one is deposed.
 func askDeposed(t *testing.T, servers []*servertest.Etcd, ttl time.Duration, meanwhile func(*deposed), tx func(d *deposed, i int) dcs.Txn) (*deposed, []error) {
 	t.Helper()
 	var err error
@@ -130,8 +134,9 @@ func askDeposed(t *testing.T, servers []*servertest.Etcd, ttl time.Duration, mea
 	return nil, nil
 }
 
-// confirm asks the frozen leader to confirm all sessions, and thaws it. When it has answered bare keepalives of them all, as one that does not
-// know of its successor, it joins the others again. The error is that of the keepalives.
+// confirm asks the frozen leader to confirm all sessions, and thaws it. When it has answered bare
+// keepalives of them all, as one that does not know of its successor, it joins the others again.
+// The error is that of the keepalives.
 func (d *deposed) confirm(t *testing.T, tx func(i int) dcs.Txn) (errs []error, noticed error) {
 	t.Helper()
 	errs, bare := make([]error, len(d.sessions)), make([]error, len(d.sessions))

@@ -130,7 +130,8 @@ func (p *pool) has(a address) bool {
 	return p.find(a) != nil
 }
 
-// update takes fresh in, and drops the endpoints that are neither listed nor given. Requests that use one of those go on.
+// update takes fresh in, and drops the endpoints that are neither listed nor given. Requests that
+// use one of those go on.
 func (p *pool) update(listed []address, fresh []*endpoint) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -164,7 +165,8 @@ const (
 	membersBudget = 10 * time.Second
 )
 
-// followMembers looks at the members if it is time. It is called after a request of a session that succeeded, and does not wait.
+// followMembers looks at the members if it is time. It is called after a request of a session that
+// succeeded, and does not wait.
 func (b *Backend) followMembers(ttl time.Duration) {
 	m := &b.members
 	m.mu.Lock()
@@ -188,8 +190,9 @@ func (b *Backend) followMembers(ttl time.Duration) {
 	})
 }
 
-// lookAtMembers asks DNS and etcd for endpoints. A member that is new here is believed to be where it says it is once it has answered there,
-// as itself: clusters whose members advertise "localhost", or an address that leads elsewhere, are not rare.
+// lookAtMembers asks DNS and etcd for endpoints. A member that is new here is believed to be where
+// it says it is once it has answered there, as itself: clusters whose members advertise
+// "localhost", or an address that leads elsewhere, are not rare.
 func (b *Backend) lookAtMembers(ctx context.Context) error {
 	b.pool.lookAgain(ctx)
 	r, err := repeat(ctx, b, kind{op: "list members"}, heard(b, unary(listMembers)))

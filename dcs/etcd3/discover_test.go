@@ -18,7 +18,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
-// nameServer answers on a UDP port of this machine: SRV records by name, and 127.0.0.1 for each of their targets.
+// nameServer answers on a UDP port of this machine: SRV records by name, and 127.0.0.1 for each of
+// their targets.
 type nameServer struct {
 	conn  net.PacketConn
 	ended chan struct{}
@@ -112,8 +113,9 @@ func (s *nameServer) answer(m *dnsmessage.Message) {
 	}
 }
 
-// TestSRV finds etcd by DNS: by the records for clients, with and without a suffix, and by those of the members; it says so where there are none, and begins once there are;
-// and it looks again when all that DNS had named are gone.
+// TestSRV finds etcd by DNS: by the records for clients, with and without a suffix, and by those of
+// the members; it says so where there are none, and begins once there are; and it looks again when
+// all that DNS had named are gone.
 func TestSRV(t *testing.T) {
 	servertest.Slow(t)
 	dns := startNameServer(t)
@@ -151,7 +153,8 @@ func TestSRV(t *testing.T) {
 	}
 }
 
-// TestSRVFailure: a name server that does not answer for the records of TLS is no reason to take those without.
+// TestSRVFailure: a name server that does not answer for the records of TLS is no reason to take
+// those without.
 func TestSRVFailure(t *testing.T) {
 	dns := startNameServer(t)
 	dns.setFail()
@@ -163,7 +166,8 @@ func TestSRVFailure(t *testing.T) {
 	}
 }
 
-// TestFollowMembers: an agent that was told of one member of three goes on when that one dies, and learns of one that replaces another.
+// TestFollowMembers: an agent that was told of one member of three goes on when that one dies, and
+// learns of one that replaces another.
 func TestFollowMembers(t *testing.T) {
 	servertest.Slow(t)
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{Members: 3})
@@ -194,7 +198,8 @@ func TestFollowMembers(t *testing.T) {
 	}
 }
 
-// TestFollowNobodyElse: a member that says it is at an address where another etcd answers is not looked for there.
+// TestFollowNobodyElse: a member that says it is at an address where another etcd answers is not
+// looked for there.
 func TestFollowNobodyElse(t *testing.T) {
 	servertest.Slow(t)
 	stranger := servertest.StartEtcd(t, servertest.EtcdOptions{})[0]
@@ -211,8 +216,8 @@ func TestFollowNobodyElse(t *testing.T) {
 	}
 }
 
-// TestSRVOverTLS: DNS names the servers of TLS first, and where it does, those without are not asked; the name in the record is the one that
-// the certificate must bear.
+// TestSRVOverTLS: DNS names the servers of TLS first, and where it does, those without are not
+// asked; the name in the record is the one that the certificate must bear.
 func TestSRVOverTLS(t *testing.T) {
 	servertest.Slow(t)
 	dns := startNameServer(t)

@@ -8,7 +8,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
-// era remembers which store answers, and how far it had come: the identity of its cluster, the term of its raft, its revision.
+// era remembers which store answers, and how far it had come: the identity of its cluster, the term
+// of its raft, its revision.
 type era struct {
 	logger *slog.Logger
 
@@ -31,16 +32,17 @@ func (e *era) now() moment {
 	return e.moment
 }
 
-// hear takes the header of an answer in whose revision may be that of a member that is behind: a keepalive's. A lower term from the
-// same store is errBehind. Another store is accepted, loudly: what that means is for those to say who know the data.
+// hear takes the header of an answer in whose revision may be that of a member that is behind: a
+// keepalive's. A lower term from the same store is errBehind. Another store is accepted, loudly:
+// what that means is for those to say who know the data.
 func (e *era) hear(h *pb.ResponseHeader) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.accept(h)
 }
 
-// see is hear for a linearizable answer, to a request that was sent at from: its revision includes all that was shown before. One
-// that does not comes from a store that was restored from a backup.
+// see is hear for a linearizable answer, to a request that was sent at from: its revision includes
+// all that was shown before. One that does not comes from a store that was restored from a backup.
 func (e *era) see(h *pb.ResponseHeader, from moment) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -71,7 +73,8 @@ func (e *era) accept(h *pb.ResponseHeader) error {
 	return nil
 }
 
-// forget allows the term to go back, once: every member says so in answers that a quorum stands behind, as after a restore.
+// forget allows the term to go back, once: every member says so in answers that a quorum stands
+// behind, as after a restore.
 func (e *era) forget() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -79,7 +82,8 @@ func (e *era) forget() {
 	e.term = 0
 }
 
-// store is the identity of the store that answers now: another cluster is another, and so is one that was restored.
+// store is the identity of the store that answers now: another cluster is another, and so is one
+// that was restored.
 func (e *era) store() string {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -32,8 +32,9 @@ const (
 	lost                    // the lease does not exist; nothing was changed
 )
 
-// judge sorts the error of an attempt. Only answers that etcd gives before it proposes a change, or from applying it without effect,
-// are taken for certain; whatever else arrives (timeouts above all) may have happened.
+// judge sorts the error of an attempt. Only answers that etcd gives before it proposes a change, or
+// from applying it without effect, are taken for certain; whatever else arrives (timeouts above
+// all) may have happened.
 func judge(err error) verdict {
 	switch cause := rpctypes.Error(err); {
 	case errors.Is(cause, rpctypes.ErrLeaseNotFound):
@@ -48,7 +49,9 @@ func judge(err error) verdict {
 		errors.Is(cause, rpctypes.ErrDuplicateKey), errors.Is(cause, rpctypes.ErrEmptyKey),
 		errors.Is(cause, rpctypes.ErrLeaseTTLTooLarge):
 		return refused
-	case errors.Is(cause, rpctypes.ErrNoSpace): // only changes are told; one that uses the quota up is applied, and told it too (etcd's issue 16659)
+	case errors.Is(cause, rpctypes.ErrNoSpace):
+		// only changes are told; one that uses the quota up is applied, and told it too (etcd's
+		// issue 16659)
 		return veiled
 	case errors.Is(cause, rpctypes.ErrTooManyRequests), errors.Is(cause, rpctypes.ErrNotCapable):
 		return noEffect
@@ -56,7 +59,8 @@ func judge(err error) verdict {
 	return failed
 }
 
-// hints are what the operator can do about an error, found by what is in its text: gRPC keeps no error of the connection below it.
+// hints are what the operator can do about an error, found by what is in its text: gRPC keeps no
+// error of the connection below it.
 var hints = slices.Concat(reach.Hints{
 	{"invalid user ID or password", "check username and password of the etcd section"},
 	{"user name is empty", "etcd asks for a user: set username and password in the etcd section"},
@@ -92,7 +96,8 @@ func said(ctx context.Context, endpoint string, err error) (advice string, shown
 	return cmp.Or(hint(endpoint, err), hint(endpoint, shown)), shown
 }
 
-// plain strips gRPC's wrapping from an error, for people, and puts the context's error where it ended the request.
+// plain strips gRPC's wrapping from an error, for people, and puts the context's error where it
+// ended the request.
 func plain(ctx context.Context, err error) error {
 	s, ok := status.FromError(err)
 	if !ok {

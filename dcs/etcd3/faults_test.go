@@ -15,7 +15,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
-// TestLostReply: the request went through and its answer did not: the fate is unknown, and never a conflict.
+// TestLostReply: the request went through and its answer did not: the fate is unknown, and never a
+// conflict.
 func TestLostReply(t *testing.T) {
 	servertest.Slow(t)
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{})
@@ -73,7 +74,8 @@ func TestNothingListens(t *testing.T) {
 // retryTimeout is the default of retry_timeout, which bounds each request of an agent.
 const retryTimeout = 10 * time.Second
 
-// TestUnreachable: who waits for a connection until the time is over is told where to, and what may be in the way.
+// TestUnreachable: who waits for a connection until the time is over is told where to, and what may
+// be in the way.
 func TestUnreachable(t *testing.T) {
 	servertest.Slow(t)
 	where := servertest.Unreachable(t)
@@ -87,7 +89,8 @@ func TestUnreachable(t *testing.T) {
 	}
 }
 
-// TestFailover: whatever is wrong with the endpoint in use, another one serves the request within retry_timeout (safety 2.5).
+// TestFailover: whatever is wrong with the endpoint in use, another one serves the request within
+// retry_timeout (safety 2.5).
 func TestFailover(t *testing.T) {
 	servertest.Slow(t)
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{Members: 3})
@@ -121,7 +124,8 @@ func TestFailover(t *testing.T) {
 	}
 }
 
-// TestWriteToSilentEndpoint: a write is not repeated elsewhere, and does not wait for all of its deadline.
+// TestWriteToSilentEndpoint: a write is not repeated elsewhere, and does not wait for all of its
+// deadline.
 func TestWriteToSilentEndpoint(t *testing.T) {
 	servertest.Slow(t)
 	b, proxies := proxied(t, servertest.StartEtcd(t, servertest.EtcdOptions{Members: 3}))
@@ -138,7 +142,8 @@ func TestWriteToSilentEndpoint(t *testing.T) {
 	}
 }
 
-// TestFrozenMember: a stopped process keeps its connections open. Its cluster goes on, and so do we.
+// TestFrozenMember: a stopped process keeps its connections open. Its cluster goes on, and so do
+// we.
 func TestFrozenMember(t *testing.T) {
 	servertest.Slow(t)
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{Members: 3})
@@ -152,7 +157,8 @@ func TestFrozenMember(t *testing.T) {
 	if _, err := x.Confirm(within(t, limit), dcs.Txn{If: []dcs.Cond{{Key: "/leader", Session: x.ID()}}}); err != nil {
 		t.Fatal(err)
 	}
-	// A loaded machine may make etcd elect a leader just now: then the fate of a write is unknown, and it is made again.
+	// A loaded machine may make etcd elect a leader just now: then the fate of a write is unknown,
+	// and it is made again.
 	again := dcs.Txn{Do: []dcs.Write{{Key: "/leader", Value: []byte("b"), Session: x}}}
 	_, err := b.Apply(within(t, limit), again)
 	for range 5 {
@@ -165,8 +171,9 @@ func TestFrozenMember(t *testing.T) {
 	}
 }
 
-// TestFrozenMemberWhileAuthenticating: who waits for a token of a frozen member does not keep others from asking another member for one. A
-// connection that is frozen is given up by pings only after 13 s.
+// TestFrozenMemberWhileAuthenticating: who waits for a token of a frozen member does not keep
+// others from asking another member for one. A connection that is frozen is given up by pings only
+// after 13 s.
 func TestFrozenMemberWhileAuthenticating(t *testing.T) {
 	servertest.Slow(t)
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{Members: 3})
@@ -222,8 +229,8 @@ func ranges(t *testing.T, servers []*servertest.Etcd) []int {
 	return all
 }
 
-// TestBackAgain: requests that are under way when the store comes back are served, though it had been away for longer than the
-// pauses between attempts grow.
+// TestBackAgain: requests that are under way when the store comes back are served, though it had
+// been away for longer than the pauses between attempts grow.
 func TestBackAgain(t *testing.T) {
 	servertest.Slow(t)
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{})
@@ -250,8 +257,8 @@ func TestBackAgain(t *testing.T) {
 	}
 }
 
-// TestEtcdLeaderChange: while members of etcd die one after the other and come back, a session that is confirmed again and again is never told
-// that it has lost anything.
+// TestEtcdLeaderChange: while members of etcd die one after the other and come back, a session that
+// is confirmed again and again is never told that it has lost anything.
 func TestEtcdLeaderChange(t *testing.T) {
 	servertest.Slow(t)
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{Members: 3})
@@ -292,7 +299,8 @@ func TestEtcdLeaderChange(t *testing.T) {
 	}
 }
 
-// TestMinority: a member without a majority of its cluster says so, and does not answer from what it has.
+// TestMinority: a member without a majority of its cluster says so, and does not answer from what
+// it has.
 func TestMinority(t *testing.T) {
 	servertest.Slow(t)
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{Members: 3})

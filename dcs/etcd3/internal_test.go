@@ -13,7 +13,8 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 )
 
-// TestEra: an answer of a lower raft term is refused, one of another store is not, and a revision that goes back is another store.
+// TestEra: an answer of a lower raft term is refused, one of another store is not, and a revision
+// that goes back is another store.
 func TestEra(t *testing.T) {
 	e := &era{logger: slog.New(slog.DiscardHandler)}
 	for i, step := range []struct {
@@ -92,8 +93,9 @@ func TestRefusedTransactions(t *testing.T) {
 	}
 }
 
-// TestChoiceAsksThePool: who chooses an endpoint has a lock of its own, and asks the pool how many there are with it held; so the pool may not
-// hold its lock while it asks back. (Requests hung for ever when two attempts of one were decided on at the same moment.)
+// TestChoiceAsksThePool: who chooses an endpoint has a lock of its own, and asks the pool how many
+// there are with it held; so the pool may not hold its lock while it asks back. (Requests hung for
+// ever when two attempts of one were decided on at the same moment.)
 func TestChoiceAsksThePool(t *testing.T) {
 	p, err := newPool(Config{Endpoints: []string{"http://127.0.0.1:1"}, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {

@@ -11,7 +11,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
-// TestLayout holds names, values and leases of a cluster's keys to Patroni's, as etcd's own HTTP interface shows them.
+// TestLayout holds names, values and leases of a cluster's keys to Patroni's, as etcd's own HTTP
+// interface shows them.
 func TestLayout(t *testing.T) {
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{})
 	dcstest.Layout(t, open(t, etcd3.Config{Endpoints: servertest.EtcdEndpoints(servers)}), nil, func(t testing.TB, folder string) map[string]dcstest.Stored {

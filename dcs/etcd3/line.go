@@ -31,7 +31,8 @@ func unary[T any](request func(ctx context.Context, over *line) (T, error)) call
 	}
 }
 
-// line is a connection on which each of the library's requests is made once, whatever the client does that the connection is of.
+// line is a connection on which each of the library's requests is made once, whatever the client
+// does that the connection is of.
 type line struct {
 	*grpc.ClientConn
 	told
@@ -51,15 +52,18 @@ func (l *line) maintenance() clientv3.Maintenance {
 }
 func (l *line) auth() clientv3.Auth { return clientv3.NewAuthFromAuthClient(pb.NewAuthClient(l), nil) }
 
-// always are the options of each request and stream: an endpoint that is down fails at once, and an answer may be large.
+// always are the options of each request and stream: an endpoint that is down fails at once, and an
+// answer may be large.
 var always = []grpc.CallOption{grpc.WaitForReady(false), grpc.MaxCallRecvMsgSize(math.MaxInt32)}
 
 // Invoke carries out a request of the generated stubs.
 //
-// A client that was handed over may send it again: the library does, also with a transaction that writes, after a "deadline exceeded" that is not the
-// caller's, and interceptors may. If the first attempt went through, the answer to the second says that a condition failed: a node that has just acquired the
-// leader key would be told that another has. So the first failure ends the context of all further attempts. Only a refused token does not, for which
-// the client gets another: nothing has happened then.
+// A client that was handed over may send it again: the library does, also with a transaction that
+// writes, after a "deadline exceeded" that is not the caller's, and interceptors may. If the first
+// attempt went through, the answer to the second says that a condition failed: a node that has just
+// acquired the leader key would be told that another has. So the first failure ends the context of
+// all further attempts. Only a refused token does not, for which the client gets another: nothing
+// has happened then.
 func (l *line) Invoke(caller context.Context, method string, request, reply any, opts ...grpc.CallOption) error {
 	ctx, end := context.WithCancelCause(caller)
 	defer end(nil)
@@ -70,13 +74,15 @@ func (l *line) Invoke(caller context.Context, method string, request, reply any,
 		}
 	}))
 	if l.GetMethodConfig(method).RetryPolicy != nil {
-		opts = append(opts, grpc.MaxRetryRPCBufferSize(0)) // gRPC would repeat it, below all interceptors: it keeps nothing to send again
+		// gRPC would repeat it, below all interceptors: it keeps nothing to send again
+		opts = append(opts, grpc.MaxRetryRPCBufferSize(0))
 	}
 	l.err = l.ClientConn.Invoke(ctx, method, request, reply, opts...)
 	if status.Code(l.err) == codes.Canceled && caller.Err() == nil {
 		l.err = cmp.Or(context.Cause(ctx), l.err) // what ended the attempts
 	}
-	// gRPC names the peer of a request as soon as it has a stream to it: without one, nothing has left this process.
+	// gRPC names the peer of a request as soon as it has a stream to it: without one, nothing has
+	// left this process.
 	l.sent = to.Addr != nil
 	if answer, ok := reply.(interface{ GetHeader() *pb.ResponseHeader }); ok && l.err == nil {
 		l.header = answer.GetHeader()

@@ -12,7 +12,8 @@ import (
 	"google.golang.org/grpc/metadata"
 )
 
-// login holds the token that etcd gave for user and password. Tokens are known to all members; each may lose them.
+// login holds the token that etcd gave for user and password. Tokens are known to all members; each
+// may lose them.
 type login struct {
 	asking chan struct{} // capacity 1: held by the one who authenticates, as long as others wait for it
 
@@ -53,7 +54,8 @@ func (l *login) current() (token string, needed bool) {
 	return l.token, l.user != "" && l.token == "" && !l.off
 }
 
-// prepare returns ctx with what each request carries: the wish for a member with a leader, and the token.
+// prepare returns ctx with what each request carries: the wish for a member with a leader, and the
+// token.
 func (l *login) prepare(ctx context.Context, conn *grpc.ClientConn) (context.Context, string, error) {
 	token, needed := l.current()
 	if needed {
@@ -69,8 +71,8 @@ func (l *login) prepare(ctx context.Context, conn *grpc.ClientConn) (context.Con
 	return ctx, token, nil
 }
 
-// renew gets another token in place of old, unless somebody else just did. Whoever does is waited for, but not for longer than patience: the
-// member that it asks may be frozen, and ours not.
+// renew gets another token in place of old, unless somebody else just did. Whoever does is waited
+// for, but not for longer than patience: the member that it asks may be frozen, and ours not.
 func (l *login) renew(ctx context.Context, conn *grpc.ClientConn, old string) error {
 	select {
 	case l.asking <- struct{}{}:

@@ -51,8 +51,9 @@ func open(t testing.TB, cfg etcd3.Config) *etcd3.Backend {
 	return b
 }
 
-// proxied puts a proxy before each server and returns a handle that knows only those. It uses the first one: the others refuse connections until the
-// test lets them pass, as on a busy machine one of them might answer earlier.
+// proxied puts a proxy before each server and returns a handle that knows only those. It uses the
+// first one: the others refuse connections until the test lets them pass, as on a busy machine one
+// of them might answer earlier.
 func proxied(t testing.TB, servers []*servertest.Etcd) (*etcd3.Backend, []*faultproxy.Proxy) {
 	t.Helper()
 	var proxies []*faultproxy.Proxy
@@ -85,8 +86,8 @@ func failOver(proxies []*faultproxy.Proxy, fault faultproxy.Mode) {
 	proxies[0].Set(fault)
 }
 
-// put writes one key. The members of etcd may elect a leader at any moment on a busy machine: then the fate of a write is unknown, and the key is
-// removed and written again.
+// put writes one key. The members of etcd may elect a leader at any moment on a busy machine: then
+// the fate of a write is unknown, and the key is removed and written again.
 func put(t testing.TB, b dcs.Backend, key, value string, x dcs.Session) dcs.Version {
 	t.Helper()
 	for {

@@ -15,8 +15,9 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
-// TestMemberReplaced: a member whose host is gone is removed, and another one with empty data takes its place at another address. A client that was
-// told of the first alone goes on, learns of the newcomer, and is served when that is needed for a majority; the store is the same one all the
+// TestMemberReplaced: a member whose host is gone is removed, and another one with empty data takes
+// its place at another address. A client that was told of the first alone goes on, learns of the
+// newcomer, and is served when that is needed for a majority; the store is the same one all the
 // time, and a leader goes on proving that it leads.
 func TestMemberReplaced(t *testing.T) {
 	if testing.Short() {
@@ -63,8 +64,9 @@ func TestMemberReplaced(t *testing.T) {
 	}
 }
 
-// made makes a change of etcd's members, again for as long as etcd calls itself unhealthy or does not answer: members must have seen each other
-// for 5 s. An answer of before says that it was made already.
+// made makes a change of etcd's members, again for as long as etcd calls itself unhealthy or does
+// not answer: members must have seen each other for 5 s. An answer of before says that it was made
+// already.
 func made(t *testing.T, before error, change func(context.Context) error) {
 	t.Helper()
 	ctx := within(t, 2*limit)
@@ -84,7 +86,8 @@ func made(t *testing.T, before error, change func(context.Context) error) {
 	}
 }
 
-// knows keeps short sessions alive, which looks at etcd's members every 20 s, until the endpoint is one of the backend's.
+// knows keeps short sessions alive, which looks at etcd's members every 20 s, until the endpoint is
+// one of the backend's.
 func knows(t *testing.T, b *etcd3.Backend, endpoint string) {
 	t.Helper()
 	ctx := within(t, 2*limit)

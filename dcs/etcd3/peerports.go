@@ -8,8 +8,9 @@ import (
 	"net/http"
 )
 
-// askPeers asks the ports on which etcd's members talk to each other, one after the other, where clients are served. The first that answers
-// speaks for all. Certificates are verified as on the ports of clients.
+// askPeers asks the ports on which etcd's members talk to each other, one after the other, where
+// clients are served. The first that answers speaks for all. Certificates are verified as on the
+// ports of clients.
 func (p *pool) askPeers(ctx context.Context, peers []address) ([]address, error) {
 	var errs []error
 	for _, peer := range peers {

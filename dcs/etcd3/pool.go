@@ -112,7 +112,8 @@ func (p *pool) avoid(ep *endpoint) {
 	}
 }
 
-// fellSilent says that ep did not answer in time: its watches end, as they are probably as dead as the request was.
+// fellSilent says that ep did not answer in time: its watches end, as they are probably as dead as
+// the request was.
 func (p *pool) fellSilent(ep *endpoint) {
 	p.avoid(ep)
 	p.mu.Lock()
@@ -128,8 +129,8 @@ func (p *pool) silence(ep *endpoint) <-chan struct{} {
 	return p.silent[ep]
 }
 
-// ready returns the first connected endpoint for which use is true, connecting if there is none. With nothing to choose from it
-// waits for ctx.
+// ready returns the first connected endpoint for which use is true, connecting if there is none.
+// With nothing to choose from it waits for ctx.
 func (p *pool) ready(ctx context.Context, use func(*endpoint) bool) (*endpoint, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, context.Cause(ctx)
@@ -141,7 +142,8 @@ func (p *pool) ready(ctx context.Context, use func(*endpoint) bool) (*endpoint, 
 		p.mu.Lock()
 		order := slices.Clone(p.order)
 		p.mu.Unlock()
-		candidates := slices.DeleteFunc(order, func(ep *endpoint) bool { return !use(ep) }) // use takes locks under which we are asked
+		// use takes locks under which we are asked
+		candidates := slices.DeleteFunc(order, func(ep *endpoint) bool { return !use(ep) })
 		for _, ep := range candidates {
 			if ep.conn.GetState() == connectivity.Ready {
 				return ep, nil
@@ -161,7 +163,8 @@ func (p *pool) ready(ctx context.Context, use func(*endpoint) bool) (*endpoint, 
 	}
 }
 
-// headStart is what the first candidate has before the second, so that a healthy store gets one connection and not two.
+// headStart is what the first candidate has before the second, so that a healthy store gets one
+// connection and not two.
 const headStart = 30 * time.Millisecond
 
 // connect brings candidates up, two at a time, and returns the first that is.
@@ -211,7 +214,8 @@ func connected(ctx context.Context, conn *grpc.ClientConn, pause time.Duration) 
 	}
 }
 
-// first names the endpoint that would be asked next, "" if none is known, and reports whether one of them is connected.
+// first names the endpoint that would be asked next, "" if none is known, and reports whether one
+// of them is connected.
 func (p *pool) first() (name string, up bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -222,7 +226,8 @@ func (p *pool) first() (name string, up bool) {
 	return name, up
 }
 
-// complaint asks gRPC why there is no connection, in the order of the endpoints. It sends nothing to an endpoint that is down.
+// complaint asks gRPC why there is no connection, in the order of the endpoints. It sends nothing
+// to an endpoint that is down.
 func (p *pool) complaint() (name string, err error) {
 	p.mu.Lock()
 	order := slices.Clone(p.order)
@@ -238,8 +243,9 @@ func (p *pool) complaint() (name string, err error) {
 	return "", nil
 }
 
-// failure is why the endpoint has no connection; nil if that is unknown. gRPC tells it only as the error of a request, which fails at
-// once. If the connection comes up meanwhile, the request is cancelled: the caller's time is over.
+// failure is why the endpoint has no connection; nil if that is unknown. gRPC tells it only as the
+// error of a request, which fails at once. If the connection comes up meanwhile, the request is
+// cancelled: the caller's time is over.
 func (ep *endpoint) failure() error {
 	if ep.conn.GetState() != connectivity.TransientFailure {
 		return nil

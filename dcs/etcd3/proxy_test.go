@@ -13,8 +13,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
-// TestGRPCProxy holds the backend to the contract behind etcd's own proxy, which keeps leases alive, and watches, on behalf of its clients
-// (etcd3.use_proxies).
+// TestGRPCProxy holds the backend to the contract behind etcd's own proxy, which keeps leases
+// alive, and watches, on behalf of its clients (etcd3.use_proxies).
 func TestGRPCProxy(t *testing.T) {
 	servertest.Slow(t)
 	t.Parallel()

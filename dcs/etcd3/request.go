@@ -15,7 +15,8 @@ type kind struct {
 	linearizable bool // a quorum stands behind the answer
 }
 
-// repeat carries out a request that may be made more than once, until one attempt succeeds or ctx ends.
+// repeat carries out a request that may be made more than once, until one attempt succeeds or ctx
+// ends.
 func repeat[T any](ctx context.Context, b *Backend, k kind, c call[T]) (T, error) {
 	attempts, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -66,7 +67,8 @@ func repeat[T any](ctx context.Context, b *Backend, k kind, c call[T]) (T, error
 	}
 }
 
-// begin makes one attempt on the next endpoint of the tour. It does not wait; what comes of it goes to results, unless ctx has ended.
+// begin makes one attempt on the next endpoint of the tour. It does not wait; what comes of it goes
+// to results, unless ctx has ended.
 func begin[T any](ctx context.Context, b *Backend, t *tour, c call[T], results chan<- attempt[T]) {
 	b.life.Go(func() {
 		ep, err := t.next(ctx)
@@ -88,7 +90,8 @@ func (b *Backend) lookAgain(ctx context.Context) {
 	b.life.Go(func() { b.pool.lookAgain(ctx) })
 }
 
-// once carries out a request that must not be made twice: it moves on to another endpoint only as long as no server can have seen it.
+// once carries out a request that must not be made twice: it moves on to another endpoint only as
+// long as no server can have seen it.
 func once[T any](ctx context.Context, b *Backend, k kind, c call[T]) (T, error) {
 	var none T
 	t := newTour(k.op, b.pool)
@@ -128,8 +131,8 @@ func once[T any](ctx context.Context, b *Backend, k kind, c call[T]) (T, error) 
 	}
 }
 
-// window bounds the wait for the answer to a write: where there is another endpoint to ask what became of it, to a third of the
-// time left, though between patience and longestSilence.
+// window bounds the wait for the answer to a write: where there is another endpoint to ask what
+// became of it, to a third of the time left, though between patience and longestSilence.
 func (b *Backend) window(ctx context.Context) (context.Context, context.CancelFunc) {
 	if b.pool.size() == 1 {
 		return context.WithCancel(ctx)

@@ -18,7 +18,8 @@ import (
 	"github.com/tanist-ha/tanist/dcs/etcd3"
 )
 
-// scripted speaks etcd's protocol and says what a test tells it to: answers that a real etcd gives only at rare moments.
+// scripted speaks etcd's protocol and says what a test tells it to: answers that a real etcd gives
+// only at rare moments.
 type scripted struct {
 	pb.UnimplementedKVServer
 	pb.UnimplementedLeaseServer
@@ -97,8 +98,9 @@ func (s *scripted) serve(t *testing.T) string {
 	return l.Addr().String()
 }
 
-// TestConfirmNeedsOneTerm: a keepalive that was answered in another raft term than the transaction after it proves nothing. Both are
-// made again, the transaction without its writes. A keepalive of a lower term than one seen before is not believed at all.
+// TestConfirmNeedsOneTerm: a keepalive that was answered in another raft term than the transaction
+// after it proves nothing. Both are made again, the transaction without its writes. A keepalive of
+// a lower term than one seen before is not believed at all.
 func TestConfirmNeedsOneTerm(t *testing.T) {
 	for name, c := range map[string]struct {
 		alive []uint64
@@ -135,7 +137,8 @@ func TestConfirmNeedsOneTerm(t *testing.T) {
 	}
 }
 
-// TestWriteIsSentOnce: whatever a server says that may hide a success is unknown, at once; what certainly changed nothing is sent again.
+// TestWriteIsSentOnce: whatever a server says that may hide a success is unknown, at once; what
+// certainly changed nothing is sent again.
 func TestWriteIsSentOnce(t *testing.T) {
 	for name, c := range map[string]struct {
 		first error
@@ -171,8 +174,8 @@ func TestWriteIsSentOnce(t *testing.T) {
 	}
 }
 
-// TestLeaseOfAnotherStore: a write whose lease is gone was refused by the store that granted it, or by another one that knows no lease of
-// ours: then nothing is known.
+// TestLeaseOfAnotherStore: a write whose lease is gone was refused by the store that granted it, or
+// by another one that knows no lease of ours: then nothing is known.
 func TestLeaseOfAnotherStore(t *testing.T) {
 	for name, c := range map[string]struct {
 		other bool

@@ -34,7 +34,8 @@ func (s *session) ID() string { return formatSession(s.lease) }
 // TTL is what etcd granted.
 func (s *session) TTL() time.Duration { return s.ttl }
 
-// KeepAlive prolongs the lease once. The version is the one of the member that was asked: a lower bound of the store's.
+// KeepAlive prolongs the lease once. The version is the one of the member that was asked: a lower
+// bound of the store's.
 func (s *session) KeepAlive(ctx context.Context) (dcs.Version, error) {
 	ctx, end, err := s.backend.life.Begin(ctx, "keepalive")
 	if err != nil {
@@ -62,17 +63,19 @@ func (s *session) keepAlive(ctx context.Context, op string) (*pb.ResponseHeader,
 	return r.Header, nil
 }
 
-// Confirm prolongs the lease and then applies tx, and repeats both until they were answered in one raft term. A keepalive alone
-// proves little: it succeeds after the leader key was deleted, and a deposed leader of etcd answers keepalives that its successor
-// never hears of. But the header of a keepalive is filled before the lease is prolonged, and a transaction that goes
-// through later in that same term shows that the leader of that term was still the real one.
+// Confirm prolongs the lease and then applies tx, and repeats both until they were answered in one
+// raft term. A keepalive alone proves little: it succeeds after the leader key was deleted, and a
+// deposed leader of etcd answers keepalives that its successor never hears of. But the header of a
+// keepalive is filled before the lease is prolonged, and a transaction that goes through later in
+// that same term shows that the leader of that term was still the real one.
 //
-// When tx was applied and only its term did not fit, the repetition compares instead of writing: the keys that tx wrote
-// must still be as it left them, the others as tx wanted them. If they are not, that is no conflict, which says that nothing was written:
-// dcs.ErrUnknown, and the next confirmation tells.
+// When tx was applied and only its term did not fit, the repetition compares instead of writing:
+// the keys that tx wrote must still be as it left them, the others as tx wanted them. If they are
+// not, that is no conflict, which says that nothing was written: dcs.ErrUnknown, and the next
+// confirmation tells.
 //
-// When another store answers than the one that granted the session, or that one after it was restored, what is missing there says nothing
-// about the key: dcs.ErrUnknown.
+// When another store answers than the one that granted the session, or that one after it was
+// restored, what is missing there says nothing about the key: dcs.ErrUnknown.
 func (s *session) Confirm(ctx context.Context, tx dcs.Txn) (dcs.Applied, error) {
 	ctx, end, err := s.backend.life.Begin(ctx, "confirm")
 	if err != nil {
@@ -109,7 +112,8 @@ func (s *session) Confirm(ctx context.Context, tx dcs.Txn) (dcs.Applied, error) 
 	}
 }
 
-// stillThere looks, when the lease is gone, whether the store is the one that granted it: a keepalive's answer does not show that.
+// stillThere looks, when the lease is gone, whether the store is the one that granted it: a
+// keepalive's answer does not show that.
 func (s *session) stillThere(ctx context.Context, gone error) error {
 	if _, err := s.backend.apply(ctx, "compare", dcs.Txn{}); err != nil {
 		return unknownAfter(true, err)
@@ -120,8 +124,8 @@ func (s *session) stillThere(ctx context.Context, gone error) error {
 	return gone
 }
 
-// unknownAfter corrects the class of the error that a confirmation ends with: after its first part something has happened, and
-// another store's word about the session is none about the key.
+// unknownAfter corrects the class of the error that a confirmation ends with: after its first part
+// something has happened, and another store's word about the session is none about the key.
 func unknownAfter(somethingHappened bool, err error) error {
 	var e *dcs.StoreError
 	if errors.As(err, &e) && (somethingHappened && e.Class == dcs.ErrUnavailable || errors.Is(e.Err, errOtherStore)) {

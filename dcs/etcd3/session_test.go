@@ -25,7 +25,8 @@ func official(t testing.TB, cfg clientv3.Config) *clientv3.Client {
 	return c
 }
 
-// TestSessionIsALease: ids, revisions and the end of a session are those that other clients of etcd see.
+// TestSessionIsALease: ids, revisions and the end of a session are those that other clients of etcd
+// see.
 func TestSessionIsALease(t *testing.T) {
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{})
 	b := open(t, etcd3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
@@ -63,7 +64,8 @@ func TestSessionIsALease(t *testing.T) {
 	}
 }
 
-// TestConfirmSeesDeletion: a lease that lives proves nothing about a key that an operator deleted, or put there without a lease.
+// TestConfirmSeesDeletion: a lease that lives proves nothing about a key that an operator deleted,
+// or put there without a lease.
 func TestConfirmSeesDeletion(t *testing.T) {
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{})
 	b := open(t, etcd3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
@@ -123,8 +125,9 @@ func TestWipedStore(t *testing.T) {
 	put(t, b, "/leader", "a", session(t, b, 30*time.Second))
 }
 
-// TestCost counts requests by etcd's own metrics: a keepalive is one, a confirmation two, a read or a transaction one, and a watch one
-// for its whole life. None of them counts as failed, which operators have alerts for.
+// TestCost counts requests by etcd's own metrics: a keepalive is one, a confirmation two, a read or
+// a transaction one, and a watch one for its whole life. None of them counts as failed, which
+// operators have alerts for.
 func TestCost(t *testing.T) {
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{})
 	b := open(t, etcd3.Config{Endpoints: servertest.EtcdEndpoints(servers)})

@@ -17,9 +17,11 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
-// TestNoSpace: an etcd whose quota is used up takes no write, and says how to make room; a leader goes on proving that it leads.
+// TestNoSpace: an etcd whose quota is used up takes no write, and says how to make room; a leader
+// goes on proving that it leads.
 func TestNoSpace(t *testing.T) {
-	// etcd learns of its size when it commits to disk, by default every 100 ms: until then, any number of writes fits.
+	// etcd learns of its size when it commits to disk, by default every 100 ms: until then, any
+	// number of writes fits.
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{Args: []string{"--quota-backend-bytes", "65536", "--backend-batch-limit", "1"}})
 	b := open(t, etcd3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
 	x := session(t, b, 60*time.Second)
@@ -42,8 +44,9 @@ func TestNoSpace(t *testing.T) {
 	wantError(t, err, dcs.ErrUnknown, hint)
 }
 
-// TestNoSpaceMayHideSuccess: etcd looks at its quota before a write is proposed and again when it is applied. A write that passes the first look
-// and not the second is applied, and answered as if the quota had refused it (etcd's issue 16659).
+// TestNoSpaceMayHideSuccess: etcd looks at its quota before a write is proposed and again when it
+// is applied. A write that passes the first look and not the second is applied, and answered as if
+// the quota had refused it (etcd's issue 16659).
 func TestNoSpaceMayHideSuccess(t *testing.T) {
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{Args: []string{"--quota-backend-bytes", "2097152", "--backend-batch-limit", "1"}})
 	b := open(t, etcd3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
@@ -79,8 +82,9 @@ func TestNoSpaceMayHideSuccess(t *testing.T) {
 	}
 }
 
-// TestRebindWithoutRoom: the quota ends between the grant of a session of another ttl and the move of the leader key to it. The leader goes on
-// proving that it leads, under the session that has the key, and moves it when there is room again.
+// TestRebindWithoutRoom: the quota ends between the grant of a session of another ttl and the move
+// of the leader key to it. The leader goes on proving that it leads, under the session that has the
+// key, and moves it when there is room again.
 func TestRebindWithoutRoom(t *testing.T) {
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{})
 	admin := official(t, clientv3.Config{Endpoints: servertest.EtcdEndpoints(servers)})

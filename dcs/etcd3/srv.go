@@ -35,11 +35,13 @@ func newSRV(cfg Config, ask func(context.Context, []address) ([]address, error))
 type srvService struct {
 	name   string
 	secure bool
-	peers  bool // its records name the ports on which the members talk to each other: who is there is asked for the ports of clients
+	// its records name the ports on which the members talk to each other: who is there is asked for
+	// the ports of clients
+	peers bool
 }
 
-// srvServices are looked up in this order until one is known: those for clients, under the present and the former name, then those that
-// etcd itself starts by. The order is Patroni's.
+// srvServices are looked up in this order until one is known: those for clients, under the present
+// and the former name, then those that etcd itself starts by. The order is Patroni's.
 var srvServices = []srvService{
 	{"etcd-client-ssl", true, false}, {"etcd-client", false, false}, {"etcd-ssl", true, false}, {"etcd", false, false},
 	{"etcd-server-ssl", true, true}, {"etcd-server", false, true},
@@ -54,7 +56,8 @@ func (s *srv) lookup(ctx context.Context) ([]address, error) {
 		found, err := s.records(ctx, service)
 		var dns *net.DNSError
 		if err != nil && !(errors.As(err, &dns) && dns.IsNotFound) {
-			// A name that could not be looked up may be the one that is there: the next must not take its place.
+			// A name that could not be looked up may be the one that is there: the next must not
+			// take its place.
 			return nil, s.failed(err)
 		}
 		if len(found) > 0 && service.peers {

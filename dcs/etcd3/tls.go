@@ -24,7 +24,8 @@ func transportCredentials(a address, files *TLS) credentials.TransportCredential
 	return &freshTLS{TransportCredentials: credentials.NewTLS(&tls.Config{MinVersion: tls.VersionTLS12}), files: *files}
 }
 
-// freshTLS is TLS whose certificates are read from their files at each handshake, so that renewing them needs no restart.
+// freshTLS is TLS whose certificates are read from their files at each handshake, so that renewing
+// them needs no restart.
 type freshTLS struct {
 	credentials.TransportCredentials // of an empty configuration: tells gRPC what kind this is
 	files                            TLS
@@ -42,8 +43,9 @@ func (f *freshTLS) ClientHandshake(ctx context.Context, authority string, raw ne
 	return &tellingConn{Conn: tlsfile.Telling(conn, cfg), unreadable: make(chan struct{})}, info, nil
 }
 
-// tellingConn prefers the reason. In TLS 1.3 the client is done before the server has looked at its certificate; a refusal
-// arrives as an alert to read, while a write may find the connection closed first, and its error says nothing.
+// tellingConn prefers the reason. In TLS 1.3 the client is done before the server has looked at its
+// certificate; a refusal arrives as an alert to read, while a write may find the connection closed
+// first, and its error says nothing.
 type tellingConn struct {
 	net.Conn
 	once       sync.Once
@@ -51,7 +53,8 @@ type tellingConn struct {
 	err        error
 }
 
-// alertWait is how long a failed write waits for the reader to fail, too. Their order is a matter of microseconds.
+// alertWait is how long a failed write waits for the reader to fail, too. Their order is a matter
+// of microseconds.
 const alertWait = 100 * time.Millisecond
 
 func (c *tellingConn) Read(b []byte) (int, error) {

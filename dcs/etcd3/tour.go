@@ -12,9 +12,11 @@ import (
 )
 
 const (
-	// patience is how long an endpoint may be silent before another one is asked as well, if a third of the time left is not less.
+	// patience is how long an endpoint may be silent before another one is asked as well, if a
+	// third of the time left is not less.
 	patience = time.Second
-	// longestSilence is how long a write waits for its answer at most, where another endpoint can tell what became of it.
+	// longestSilence is how long a write waits for its answer at most, where another endpoint can
+	// tell what became of it.
 	longestSilence = 5 * time.Second
 	// firstPause and longestPause lie between rounds in which every endpoint has failed.
 	firstPause   = 100 * time.Millisecond
@@ -29,7 +31,8 @@ func third(ctx context.Context) time.Duration {
 	return 3 * patience
 }
 
-// tour goes through the endpoints for one request, so that none is asked twice before all the others were.
+// tour goes through the endpoints for one request, so that none is asked twice before all the
+// others were.
 type tour struct {
 	op   string
 	pool *pool
@@ -136,7 +139,8 @@ func (t *tour) pause() <-chan time.Time {
 	return time.After(d)
 }
 
-// again begins a new round. It reports whether every endpoint that answered in the last one was behind.
+// again begins a new round. It reports whether every endpoint that answered in the last one was
+// behind.
 func (t *tour) again() (behind bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -31,8 +31,8 @@ func encodeTxn(tx dcs.Txn) (conds []clientv3.Cmp, ops []clientv3.Op, err error) 
 	case tx.Count != "":
 		ops = append(ops, clientv3.OpGet(tx.Count, clientv3.WithPrefix(), clientv3.WithCountOnly()))
 	case len(tx.Do) == 0:
-		// A transaction without operations is answered from the member's own, possibly old, data. One range that
-		// asks for a quorum makes all of it linearizable.
+		// A transaction without operations is answered from the member's own, possibly old, data.
+		// One range that asks for a quorum makes all of it linearizable.
 		key := "\x00"
 		if len(tx.If) > 0 {
 			key = tx.If[0].Key
@@ -98,8 +98,9 @@ func applied(tx dcs.Txn, r *clientv3.TxnResponse) dcs.Applied {
 	return a
 }
 
-// again returns the transaction that proves, some time after tx was applied as version v, that tx's conditions hold
-// then, too: the keys that tx wrote must still be as it left them, all others as tx wanted them.
+// again returns the transaction that proves, some time after tx was applied as version v, that tx's
+// conditions hold then, too: the keys that tx wrote must still be as it left them, all others as tx
+// wanted them.
 func again(tx dcs.Txn, v dcs.Version) dcs.Txn {
 	wrote := map[string]dcs.Write{}
 	for _, w := range tx.Do {

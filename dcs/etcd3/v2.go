@@ -16,8 +16,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/output/reach"
 )
 
-// Legacy reports whether the etcd v2 keyspace, which is separate from that of v3 and not visible from it, holds a cluster. Patroni keeps
-// its clusters in it under the section etcd.
+// Legacy reports whether the etcd v2 keyspace, which is separate from that of v3 and not visible
+// from it, holds a cluster. Patroni keeps its clusters in it under the section etcd.
 type Legacy int
 
 // The zero value is the one to be careful with.
@@ -34,11 +34,13 @@ type LegacyAnswer struct {
 	Text     string // in words
 }
 
-// AskLegacy asks each endpoint for the cluster below prefix ("/service/batman/") in the keyspace of version 2, once, until ctx ends.
+// AskLegacy asks each endpoint for the cluster below prefix ("/service/batman/") in the keyspace of
+// version 2, once, until ctx ends.
 //
-// Found wins over everything. The cluster is absent if a member says so with a quorum behind it, or if the etcd cluster is of version 3.6 or
-// newer, which has no version 2 any more; and it is if no endpoint serves version 2: that is a setting of each member (--enable-v2), so one
-// that does not serve it speaks for itself only. Everything else is unknown, a refused password above all.
+// Found wins over everything. The cluster is absent if a member says so with a quorum behind it, or
+// if the etcd cluster is of version 3.6 or newer, which has no version 2 any more; and it is if no
+// endpoint serves version 2: that is a setting of each member (--enable-v2), so one that does not
+// serve it speaks for itself only. Everything else is unknown, a refused password above all.
 func (b *Backend) AskLegacy(ctx context.Context, prefix string) (Legacy, []LegacyAnswer, error) {
 	ctx, end, err := b.life.Begin(ctx, "ask version 2")
 	if err != nil {

@@ -14,8 +14,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
-// TestLegacy looks for a cluster in the keyspace of version 2 (safety 11.3): on Debian's etcd 3.4 with and without version 2, on one that
-// has none any more, and where it cannot be seen.
+// TestLegacy looks for a cluster in the keyspace of version 2 (safety 11.3): on Debian's etcd 3.4
+// with and without version 2, on one that has none any more, and where it cannot be seen.
 func TestLegacy(t *testing.T) {
 	v2 := servertest.StartEtcd(t, servertest.EtcdOptions{Args: []string{"--enable-v2"}})[0].Endpoint
 	plain := servertest.StartEtcd(t, servertest.EtcdOptions{})[0].Endpoint

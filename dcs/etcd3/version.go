@@ -8,14 +8,16 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// versions is what is known of the versions of the servers: each endpoint that is in use when etcd's members are looked at is asked once.
+// versions is what is known of the versions of the servers: each endpoint that is in use when
+// etcd's members are looked at is asked once.
 type versions struct {
 	mu     sync.Mutex
 	asked  map[*endpoint]bool
 	warned bool
 }
 
-// lookAtVersion asks the endpoint in use for its version, and warns, once, of one whose leases may end early.
+// lookAtVersion asks the endpoint in use for its version, and warns, once, of one whose leases may
+// end early.
 func (b *Backend) lookAtVersion(ctx context.Context) {
 	ep := b.pool.current()
 	if ep == nil || !b.versions.due(ep) {
@@ -55,8 +57,9 @@ func (v *versions) first() bool {
 	return !was
 }
 
-// revokesWhenDeposed says of a version of etcd that a leader that was deposed while its disk hung may revoke leases that its successor has renewed.
-// Cured in 3.4.31, 3.5.13 and 3.6 (https://github.com/etcd-io/etcd/issues/15247). A version that cannot be read is trusted.
+// revokesWhenDeposed says of a version of etcd that a leader that was deposed while its disk hung
+// may revoke leases that its successor has renewed. Cured in 3.4.31, 3.5.13 and 3.6
+// (https://github.com/etcd-io/etcd/issues/15247). A version that cannot be read is trusted.
 func revokesWhenDeposed(version string) bool {
 	var major, minor, patch int
 	if n, _ := fmt.Sscanf(version, "%d.%d.%d", &major, &minor, &patch); n < 3 {

@@ -21,8 +21,8 @@ func TestRevokesWhenDeposed(t *testing.T) {
 	}
 }
 
-// TestOldVersionIsSaid: a server whose leases may end early (Debian 12's is one) is warned of once, with a way out, and a newer one is not. Either is
-// asked once.
+// TestOldVersionIsSaid: a server whose leases may end early (Debian 12's is one) is warned of once,
+// with a way out, and a newer one is not. Either is asked once.
 func TestOldVersionIsSaid(t *testing.T) {
 	servertest.Slow(t)
 	for name, c := range map[string]struct {

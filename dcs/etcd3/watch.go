@@ -36,14 +36,16 @@ type stream struct {
 	early  []*mvccpb.Event // of one range, before the others were watched
 }
 
-// Watch establishes a watch on one endpoint and returns when etcd has confirmed it, which counts as one request. It ends, and its
-// channel with it, when ctx or the connection ends, when that member loses its leader or falls silent, and when etcd cancels it.
+// Watch establishes a watch on one endpoint and returns when etcd has confirmed it, which counts as
+// one request. It ends, and its channel with it, when ctx or the connection ends, when that member
+// loses its leader or falls silent, and when etcd cancels it.
 func (b *Backend) Watch(ctx context.Context, prefix string) (<-chan dcs.Hint, error) {
 	first, last := span(prefix)
 	return b.watch(ctx, []*pb.WatchCreateRequest{{Key: first, RangeEnd: last}})
 }
 
-// WatchQuietly implements dcs.QuietWatcher: one stream with a watch of what lies before quiet, of what lies behind it, and of the deletions in it.
+// WatchQuietly implements dcs.QuietWatcher: one stream with a watch of what lies before quiet, of
+// what lies behind it, and of the deletions in it.
 func (b *Backend) WatchQuietly(ctx context.Context, prefix, quiet string) (<-chan dcs.Hint, error) {
 	first, last := span(prefix)
 	from, to := span(quiet)
@@ -113,7 +115,8 @@ func (b *Backend) openWatch(ctx context.Context, ranges []*pb.WatchCreateRequest
 	}
 }
 
-// watchOn asks ep for a watch and waits for the confirmation, though not for long if there are others to ask.
+// watchOn asks ep for a watch and waits for the confirmation, though not for long if there are
+// others to ask.
 func (b *Backend) watchOn(ctx context.Context, ep *endpoint, ranges []*pb.WatchCreateRequest) (*stream, error) {
 	silent := b.pool.silence(ep)
 	patient := third(ctx)
@@ -134,7 +137,8 @@ func (b *Backend) watchOn(ctx context.Context, ep *endpoint, ranges []*pb.WatchC
 	return s, nil
 }
 
-// create asks for a watch of each range and waits until all are there. What happens meanwhile is told by deliver.
+// create asks for a watch of each range and waits until all are there. What happens meanwhile is
+// told by deliver.
 func (s *stream) create(ranges []*pb.WatchCreateRequest) error {
 	for _, r := range ranges {
 		err := s.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: r}})
@@ -172,7 +176,8 @@ func (s *stream) deliver(hints chan dcs.Hint) {
 	}
 }
 
-// refusal turns the reason of a watch that etcd did not begin into an error of etcd's kind: the permission is checked here, not before.
+// refusal turns the reason of a watch that etcd did not begin into an error of etcd's kind: the
+// permission is checked here, not before.
 func refusal(r *pb.WatchResponse) error {
 	if strings.Contains(r.CancelReason, "permission denied") {
 		return rpctypes.ErrGRPCPermissionDenied

@@ -22,7 +22,8 @@ type Backend struct {
 
 var _ dcs.Backend = (*Backend)(nil)
 
-// Read returns the entries whose keys begin with prefix. Their values are shared with the store: read-only.
+// Read returns the entries whose keys begin with prefix. Their values are shared with the store:
+// read-only.
 func (b *Backend) Read(ctx context.Context, prefix string) (dcs.Snapshot, error) {
 	var snap dcs.Snapshot
 	err := b.request(ctx, Op{Kind: "read", Key: prefix}, func(s *Store) error {

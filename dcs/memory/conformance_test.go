@@ -41,8 +41,8 @@ func TestConformanceOwnClock(t *testing.T) {
 	})
 }
 
-// linked is a handle whose requests meet the fate that the link says. Who has no network has no answer that comes later: a request without one
-// ends at once.
+// linked is a handle whose requests meet the fate that the link says. Who has no network has no
+// answer that comes later: a request without one ends at once.
 func linked(store *memory.Store) (dcs.Backend, dcstest.Link) {
 	b := store.Backend()
 	var mu sync.Mutex

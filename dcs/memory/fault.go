@@ -21,12 +21,14 @@ const (
 	ReplyLost               // dcs.ErrUnknown, although it was carried out
 	Full                    // dcs.ErrSettled, and it had no effect: there is no room for it (a quota of etcd)
 	FullNow                 // dcs.ErrSettled, although it was carried out: it took the last room
-	// Deposed: a leader of the store that was deposed and does not know answers keepalives, of which its successor never hears; everything else
-	// is served by the successor. A Confirm whose two parts were answered by two leaders is dcs.ErrUnknown.
+	// Deposed: a leader of the store that was deposed and does not know answers keepalives, of
+	// which its successor never hears; everything else is served by the successor. A Confirm whose
+	// two parts were answered by two leaders is dcs.ErrUnknown.
 	Deposed
 )
 
-// Inject makes f decide the fate of each later request of this handle; nil serves all. It is also a way to count requests.
+// Inject makes f decide the fate of each later request of this handle; nil serves all. It is also a
+// way to count requests.
 func (b *Backend) Inject(f func(Op) Fate) {
 	if f == nil {
 		b.inject.Store(nil)

@@ -45,7 +45,8 @@ func (x *Session) KeepAlive(ctx context.Context) (dcs.Version, error) {
 	return v, err
 }
 
-// Confirm keeps alive and applies tx under one lock. A store other than the one that granted the session can confirm neither.
+// Confirm keeps alive and applies tx under one lock. A store other than the one that granted the
+// session can confirm neither.
 func (x *Session) Confirm(ctx context.Context, tx dcs.Txn) (dcs.Applied, error) {
 	var a dcs.Applied
 	err := x.backend.fated(ctx, Op{Kind: "confirm", Session: x.id, Txn: &tx}, func(s *Store, fate Fate) error {
@@ -78,7 +79,8 @@ var (
 // Proven tells how old the last proof is that the session was prolonged.
 func (x dated) Proven() time.Duration { return x.backend.store.now().Sub(x.backend.store.Proven(x.id)) }
 
-// Pace says that a proof takes a tick. The caller lets it pass: nothing here waits (see Options.Tick).
+// Pace says that a proof takes a tick. The caller lets it pass: nothing here waits (see
+// Options.Tick).
 func (x dated) Pace() dcs.Pace { return dcs.Pace{Takes: x.backend.store.opts.Tick} }
 
 // of finds the session in what a transaction names.
@@ -133,7 +135,8 @@ func (s *Store) keepAlive(id string) error {
 	return nil
 }
 
-// answer is a follower's answer: the leader hears of it later, and it shows that the leader has heard of those a tick before.
+// answer is a follower's answer: the leader hears of it later, and it shows that the leader has
+// heard of those a tick before.
 func (s *Store) answer(l *lease) {
 	now := s.now()
 	if l.heard.IsZero() {
@@ -211,7 +214,8 @@ func (s *Store) earliest() time.Time {
 	return first
 }
 
-// schedule sets the timer that ends sessions in real time. A caller with a clock of his own ticks himself.
+// schedule sets the timer that ends sessions in real time. A caller with a clock of his own ticks
+// himself.
 func (s *Store) schedule() {
 	if s.opts.Now != nil || s.due.IsZero() {
 		return

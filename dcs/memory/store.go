@@ -13,22 +13,26 @@ import (
 
 // Options configures a Store. The zero value is a store in real time.
 type Options struct {
-	// Now is the clock of the store. With it the store starts no timers of its own: sessions end when a request or Tick
-	// finds them overdue. Nil: the clock of the process, and a timer that ends sessions on time.
+	// Now is the clock of the store. With it the store starts no timers of its own: sessions end
+	// when a request or Tick finds them overdue. Nil: the clock of the process, and a timer that
+	// ends sessions on time.
 	Now func() time.Time
-	// OnChange is called after each change, once per key, in the order of versions, by the goroutine that caused it and
-	// without any lock: it may use the store. The key is "" when everything may have changed (Wipe). With several goroutines
-	// the calls of two transactions may overlap.
+	// OnChange is called after each change, once per key, in the order of versions, by the
+	// goroutine that caused it and without any lock: it may use the store. The key is "" when
+	// everything may have changed (Wipe). With several goroutines the calls of two transactions may
+	// overlap.
 	OnChange func(h dcs.Hint)
-	// MinTTL is the shortest session that the store grants; shorter requests are raised to it, as real stores do. 0: any.
+	// MinTTL is the shortest session that the store grants; shorter requests are raised to it, as
+	// real stores do. 0: any.
 	MinTTL time.Duration
 	// StoreID is the identity that Read reports. Default: "memory-1".
 	StoreID string
-	// Tick, if set, makes the store keep sessions as ZooKeeper does: a keepalive is answered by a follower, and counts only when that
-	// follower has answered its leader's next ping, half a tick later. LoseTouches is a follower that froze in between.
+	// Tick, if set, makes the store keep sessions as ZooKeeper does: a keepalive is answered by a
+	// follower, and counts only when that follower has answered its leader's next ping, half a tick
+	// later. LoseTouches is a follower that froze in between.
 	Tick time.Duration
-	// AnyTerm is a defect on purpose: a Confirm believes a keepalive that was answered by another leader of the store than what follows it
-	// (see Deposed).
+	// AnyTerm is a defect on purpose: a Confirm believes a keepalive that was answered by another
+	// leader of the store than what follows it (see Deposed).
 	AnyTerm bool
 }
 
@@ -97,8 +101,8 @@ func (s *Store) NextExpiry() (time.Time, bool) {
 	return s.due, !s.due.IsZero()
 }
 
-// EndSession ends a session before its time, as a deposed leader of a store or an operator may do. It reports whether
-// there was one.
+// EndSession ends a session before its time, as a deposed leader of a store or an operator may do.
+// It reports whether there was one.
 func (s *Store) EndSession(id string) bool {
 	s.mu.Lock()
 	defer s.unlock()
@@ -111,7 +115,8 @@ func (s *Store) EndSession(id string) bool {
 	return true
 }
 
-// LoseTouches is a follower that froze after it had answered a keepalive of the session, and before its leader heard of it (Options.Tick).
+// LoseTouches is a follower that froze after it had answered a keepalive of the session, and before
+// its leader heard of it (Options.Tick).
 func (s *Store) LoseTouches(id string) {
 	s.mu.Lock()
 	defer s.unlock()
@@ -121,8 +126,8 @@ func (s *Store) LoseTouches(id string) {
 	}
 }
 
-// Proven is when the last request arrived of which it is certain that it has prolonged the session: another one was answered a tick later
-// (Options.Tick). Zero: there is no such session.
+// Proven is when the last request arrived of which it is certain that it has prolonged the session:
+// another one was answered a tick later (Options.Tick). Zero: there is no such session.
 func (s *Store) Proven(id string) time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -143,7 +148,8 @@ func (s *Store) RestartSessions() {
 	}
 }
 
-// Wipe empties the store, sessions included, and gives it another identity. Versions start again, as in a new store.
+// Wipe empties the store, sessions included, and gives it another identity. Versions start again,
+// as in a new store.
 func (s *Store) Wipe() {
 	s.mu.Lock()
 	defer s.unlock()
@@ -175,8 +181,9 @@ func (s *Store) Backup() Copy {
 	return c
 }
 
-// Restore puts a backup in the place of what the store holds, as etcd does from a snapshot: versions go back, the sessions in the
-// backup live again, for a whole TTL, with their keys, and the identity is another one, so that nobody can prolong them.
+// Restore puts a backup in the place of what the store holds, as etcd does from a snapshot:
+// versions go back, the sessions in the backup live again, for a whole TTL, with their keys, and
+// the identity is another one, so that nobody can prolong them.
 func (s *Store) Restore(c Copy) {
 	s.mu.Lock()
 	defer s.unlock()

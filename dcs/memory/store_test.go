@@ -21,8 +21,8 @@ func must[T any](t testing.TB) func(T, error) T {
 	}
 }
 
-// Several sessions that are overdue at once end in the order of their deadlines, each with its keys in order: one history
-// for one seed.
+// Several sessions that are overdue at once end in the order of their deadlines, each with its keys
+// in order: one history for one seed.
 func TestExpiryIsOrdered(t *testing.T) {
 	for range 20 {
 		now := time.Unix(0, 0)
@@ -100,7 +100,8 @@ func TestWipe(t *testing.T) {
 	}
 }
 
-// TestTouch: as in ZooKeeper, an answered keepalive counts when the follower that answered has told its leader.
+// TestTouch: as in ZooKeeper, an answered keepalive counts when the follower that answered has told
+// its leader.
 func TestTouch(t *testing.T) {
 	now := time.Unix(0, 0)
 	s := memory.New(memory.Options{Now: func() time.Time { return now }, Tick: 2 * time.Second})
@@ -143,7 +144,8 @@ func TestDeposed(t *testing.T) {
 	}
 }
 
-// TestRestore: keys, versions and sessions of then, under another identity; nobody prolongs a session of the store before.
+// TestRestore: keys, versions and sessions of then, under another identity; nobody prolongs a
+// session of the store before.
 func TestRestore(t *testing.T) {
 	now := time.Unix(0, 0)
 	s := memory.New(memory.Options{Now: func() time.Time { return now }})

@@ -16,7 +16,8 @@ type watch struct {
 	ended   bool
 }
 
-// Watch sends a hint for each change below prefix until ctx ends or the handle is closed. It starts no goroutine.
+// Watch sends a hint for each change below prefix until ctx ends or the handle is closed. It starts
+// no goroutine.
 func (b *Backend) Watch(ctx context.Context, prefix string) (<-chan dcs.Hint, error) {
 	return b.WatchQuietly(ctx, prefix, "")
 }

@@ -108,7 +108,8 @@ func TestTLS(t *testing.T) {
 			t.Parallel()
 			b := open(t, zookeeper.Config{Hosts: []string{tc.at}, TLS: tc.tls})
 			err := unreadable(t, b, folder, 2*short, tc.hint)
-			if !strings.Contains(err.Error(), "(") || tc.tls == nil && !strings.Contains(err.Error(), "use_ssl") { // the server hangs up, or waits for more
+			// the server hangs up, or waits for more
+			if !strings.Contains(err.Error(), "(") || tc.tls == nil && !strings.Contains(err.Error(), "use_ssl") {
 				t.Fatalf("%v gives no hint", err)
 			}
 		})
@@ -142,7 +143,8 @@ func TestTLS(t *testing.T) {
 	})
 }
 
-// greeterTLS listens with a certificate, and says nothing more. No client that looks at the certificate needs it to be ZooKeeper.
+// greeterTLS listens with a certificate, and says nothing more. No client that looks at the
+// certificate needs it to be ZooKeeper.
 func greeterTLS(t *testing.T, files testcert.Files) string {
 	t.Helper()
 	pair, err := tls.LoadX509KeyPair(files.Cert, files.Key)
@@ -167,7 +169,8 @@ func greeterTLS(t *testing.T, files testcert.Files) string {
 	return l.Addr().String()
 }
 
-// TestNotZooKeeper: something else behind the port is found out, and named, without reading a length out of its first words.
+// TestNotZooKeeper: something else behind the port is found out, and named, without reading a
+// length out of its first words.
 func TestNotZooKeeper(t *testing.T) {
 	servertest.Slow(t)
 	const why = "something other than ZooKeeper listens there, or it requires TLS: check hosts and use_ssl"
@@ -249,8 +252,9 @@ func TestConfig(t *testing.T) {
 	}
 }
 
-// TestExhibitor: the servers are those that Exhibitor names at the time of connecting; a host of Exhibitor that is away, or answers nonsense,
-// is passed over, and while none answers the last list counts.
+// TestExhibitor: the servers are those that Exhibitor names at the time of connecting; a host of
+// Exhibitor that is away, or answers nonsense, is passed over, and while none answers the last list
+// counts.
 func TestExhibitor(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts servers of its own")

@@ -13,10 +13,12 @@ import (
 	"github.com/tanist-ha/tanist/dcs/internal/adapter"
 )
 
-// guardName is the node in the folder by which transactions guard each other. Patroni passes over names that it does not know.
+// guardName is the node in the folder by which transactions guard each other. Patroni passes over
+// names that it does not know.
 const guardName = "tanist-guard"
 
-// baseTimeout is asked for the session that reads, watches, and writes without a session of the caller go over.
+// baseTimeout is asked for the session that reads, watches, and writes without a session of the
+// caller go over.
 const baseTimeout = 30 * time.Second
 
 // Backend is a dcs.Backend on ZooKeeper. It is safe for concurrent use.
@@ -45,7 +47,8 @@ type shape struct{ nodes, folders []string }
 
 var _ dcs.Backend = (*Backend)(nil)
 
-// New prepares a backend. It sends nothing: an unreachable store, or a wrong password, shows with the first request.
+// New prepares a backend. It sends nothing: an unreachable store, or a wrong password, shows with
+// the first request.
 func New(cfg Config) (*Backend, error) {
 	if err := cfg.Validate(); err != nil {
 		return nil, err
@@ -162,8 +165,9 @@ func dirOf(prefix string) (string, error) {
 	return path.Clean(prefix[:i+1]), nil
 }
 
-// OpenSession opens a session. ZooKeeper grants between 2 and 20 ticks, unless it is set up otherwise; less than 5 are raised to 5, as a proof that
-// the session lives takes more than one (see the package comment).
+// OpenSession opens a session. ZooKeeper grants between 2 and 20 ticks, unless it is set up
+// otherwise; less than 5 are raised to 5, as a proof that the session lives takes more than one
+// (see the package comment).
 func (b *Backend) OpenSession(ctx context.Context, ttl time.Duration) (dcs.Session, error) {
 	if ttl <= 0 {
 		return nil, fmt.Errorf("zookeeper open session: invalid ttl %s", ttl)

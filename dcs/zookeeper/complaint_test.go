@@ -7,8 +7,9 @@ import (
 	"testing"
 )
 
-// TestComplaintDecidesNothing: what one session has met at the door is told to those who wait for another's connection, in words alone: that a session
-// has ended, or that credentials were refused, must not end theirs.
+// TestComplaintDecidesNothing: what one session has met at the door is told to those who wait for
+// another's connection, in words alone: that a session has ended, or that credentials were refused,
+// must not end theirs.
 func TestComplaintDecidesNothing(t *testing.T) {
 	p := newPool(Config{Hosts: []string{"127.0.0.1:2181"}})
 	over, cancel := context.WithTimeout(t.Context(), 0)

@@ -15,19 +15,22 @@ import (
 	"github.com/tanist-ha/tanist/internal/output/redact"
 )
 
-// Config says where the store is, how to authenticate, and which folder is the cluster's. Hosts (or Discover) and Folder are required.
+// Config says where the store is, how to authenticate, and which folder is the cluster's. Hosts (or
+// Discover) and Folder are required.
 type Config struct {
 	// Hosts are the members of the ensemble, "host:port"; a missing port is 2181.
 	Hosts []string
-	// Discover, if not nil, returns the hosts instead, and is asked again before connecting when its answer is older than
-	// DiscoverEvery (0: five minutes). An error leaves the last answer in force. See Exhibitor.
+	// Discover, if not nil, returns the hosts instead, and is asked again before connecting when
+	// its answer is older than DiscoverEvery (0: five minutes). An error leaves the last answer in
+	// force. See Exhibitor.
 	Discover      func(context.Context) ([]string, error)
 	DiscoverEvery time.Duration
-	// InOrder makes the first host the first to be asked. The default is to begin anywhere, so that the agents of a cluster spread over
-	// the members.
+	// InOrder makes the first host the first to be asked. The default is to begin anywhere, so that
+	// the agents of a cluster spread over the members.
 	InOrder bool
-	// Folder is the folder below which all keys lie, "/service/main/" for a cluster: the transactions below it guard each other by
-	// one node in it (see the package comment), so every handle on the same keys has to name the same folder.
+	// Folder is the folder below which all keys lie, "/service/main/" for a cluster: the
+	// transactions below it guard each other by one node in it (see the package comment), so every
+	// handle on the same keys has to name the same folder.
 	Folder string
 	// Auth is sent to each server after connecting.
 	Auth []Auth
@@ -35,20 +38,24 @@ type Config struct {
 	ACL []ACL
 	// TLS: nil means none.
 	TLS *TLS
-	// Tick is ZooKeeper's tickTime, for servers that do not tell it (`4lw.commands.whitelist` without conf). 0: it is taken from the shortest and the
-	// longest session that a server grants, which are 2 and 20 ticks. Where both minSessionTimeout and maxSessionTimeout are set, only Tick is right.
+	// Tick is ZooKeeper's tickTime, for servers that do not tell it (`4lw.commands.whitelist`
+	// without conf). 0: it is taken from the shortest and the longest session that a server grants,
+	// which are 2 and 20 ticks. Where both minSessionTimeout and maxSessionTimeout are set, only
+	// Tick is right.
 	Tick time.Duration
-	// Now is the clock by which the age of a session's proof is measured; it has to count the time that the machine was suspended. Nil:
-	// time.Now, which does not.
+	// Now is the clock by which the age of a session's proof is measured; it has to count the time
+	// that the machine was suspended. Nil: time.Now, which does not.
 	Now func() time.Time
-	// Logger gets one line when the server in use changes, or a session's TTL is not what was asked; nil: no logging.
+	// Logger gets one line when the server in use changes, or a session's TTL is not what was
+	// asked; nil: no logging.
 	Logger *slog.Logger
 }
 
 // Auth is a credential, for example of scheme "digest" with "user:password".
 type Auth struct{ Scheme, Credential string }
 
-// ACL permits what Perms says to whom Scheme and ID name ("world" and "anyone", "digest" and "user:hash", "x509" and a distinguished name).
+// ACL permits what Perms says to whom Scheme and ID name ("world" and "anyone", "digest" and
+// "user:hash", "x509" and a distinguished name).
 type ACL struct {
 	Scheme, ID string
 	Perms      Perms

@@ -12,7 +12,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
-// TestConformance holds the backend to the contract, on one real ZooKeeper and on three, each behind proxies.
+// TestConformance holds the backend to the contract, on one real ZooKeeper and on three, each
+// behind proxies.
 func TestConformance(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for sessions to end")
@@ -46,7 +47,8 @@ func onWrite(p *faultproxy.Proxy, f func()) {
 	})
 }
 
-// fresh is a handle that the suite closes. It knows the tick: if a busy server were late to tell it, the estimate would be seconds.
+// fresh is a handle that the suite closes. It knows the tick: if a busy server were late to tell
+// it, the estimate would be seconds.
 func fresh(t testing.TB, hosts ...string) dcs.Backend {
 	t.Helper()
 	b, err := zookeeper.New(zookeeper.Config{Hosts: hosts, Folder: "/tanist-test/", Tick: 200 * time.Millisecond})

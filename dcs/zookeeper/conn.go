@@ -11,7 +11,8 @@ import (
 	"time"
 )
 
-// maxAnswer bounds what is read as one answer: a length beyond it is no length, but the first bytes of something else.
+// maxAnswer bounds what is read as one answer: a length beyond it is no length, but the first bytes
+// of something else.
 const maxAnswer = 64 << 20
 
 // maxRequest is what a server takes by default (jute.maxbuffer).
@@ -31,8 +32,9 @@ type reply struct {
 	body []byte
 }
 
-// conn is one connection, with one session of ZooKeeper on it. Answers come in the order of requests, and requests may be sent before
-// earlier ones are answered: a read that is sent after a write sees that write.
+// conn is one connection, with one session of ZooKeeper on it. Answers come in the order of
+// requests, and requests may be sent before earlier ones are answered: a read that is sent after a
+// write sees that write.
 type conn struct {
 	server string
 	hello
@@ -48,8 +50,8 @@ type conn struct {
 	armed   map[string]bool // folders that the server watches for this connection
 }
 
-// greet performs the handshake on raw for a new session (known.session is 0) or a known one, and starts the reader. errExpired: the
-// server does not know the session any more.
+// greet performs the handshake on raw for a new session (known.session is 0) or a known one, and
+// starts the reader. errExpired: the server does not know the session any more.
 func greet(ctx context.Context, raw net.Conn, server string, known hello, auth []Auth) (*conn, error) {
 	stop := context.AfterFunc(ctx, func() { _ = raw.SetDeadline(time.Unix(1, 0)) })
 	h, err := handshake(raw, known)
@@ -72,7 +74,8 @@ func greet(ctx context.Context, raw net.Conn, server string, known hello, auth [
 	return c, nil
 }
 
-// handshake asks for a session. lastZxidSeen is 0: reads do not rely on the server being up to date, as a write precedes them.
+// handshake asks for a session. lastZxidSeen is 0: reads do not rely on the server being up to
+// date, as a write precedes them.
 func handshake(raw net.Conn, known hello) (hello, error) {
 	var e encoder
 	e.int32(0) // length, filled in below
@@ -147,7 +150,8 @@ type request struct {
 	body []byte
 }
 
-// do sends requests together and waits for all answers. sent tells whether any of them may have reached the server.
+// do sends requests together and waits for all answers. sent tells whether any of them may have
+// reached the server.
 func (c *conn) do(ctx context.Context, requests ...request) (answers []reply, sent bool, err error) {
 	channels, err := c.send(ctx, requests)
 	if err != nil {

@@ -21,13 +21,15 @@ import (
 )
 
 const (
-	// redialEvery bounds how far apart attempts to reach a server start, however long the ensemble has been away.
+	// redialEvery bounds how far apart attempts to reach a server start, however long the ensemble
+	// has been away.
 	redialEvery = 500 * time.Millisecond
 	// retryPause is between attempts that fail at once, after all servers were tried.
 	retryPause = 100 * time.Millisecond
 	// dialBudget bounds one attempt from the first packet to the end of the TLS handshake.
 	dialBudget = 5 * time.Second
-	// silenceLimit is how long sent data may stay unacknowledged by the other kernel before the connection is given up.
+	// silenceLimit is how long sent data may stay unacknowledged by the other kernel before the
+	// connection is given up.
 	silenceLimit = 3 * time.Second
 )
 
@@ -144,8 +146,9 @@ func (p *pool) failed(server string, err error) {
 	p.trouble = dialed{server: server, err: err}
 }
 
-// complaint is what is known to those who have waited, for as long as ctx, for a connection that somebody else is making. Another session may have met it:
-// no conclusion may be drawn from it, and only its text is passed on.
+// complaint is what is known to those who have waited, for as long as ctx, for a connection that
+// somebody else is making. Another session may have met it: no conclusion may be drawn from it, and
+// only its text is passed on.
 func (p *pool) complaint(ctx context.Context) (server string, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -177,8 +180,9 @@ type dialed struct {
 	err    error
 }
 
-// dial connects to one of the servers: attempts begin at once after a failure and 500 ms after one that says nothing, until one succeeds
-// or ctx ends. The error is then the last one that was met, other than for want of time.
+// dial connects to one of the servers: attempts begin at once after a failure and 500 ms after one
+// that says nothing, until one succeeds or ctx ends. The error is then the last one that was met,
+// other than for want of time.
 func (p *pool) dial(ctx context.Context) (net.Conn, string, error) {
 	if err := p.learn(ctx); err != nil {
 		return nil, "", err
@@ -235,7 +239,8 @@ func cutOff(ctx context.Context, err error) bool {
 	return ctx.Err() != nil || ok && !time.Now().Before(deadline) && errors.As(err, &t) && t.Timeout()
 }
 
-// connect makes one connection, TLS included. The kernel looks after it while it is idle, so that this process can sleep.
+// connect makes one connection, TLS included. The kernel looks after it while it is idle, so that
+// this process can sleep.
 func (p *pool) connect(ctx context.Context, server string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialBudget)
 	defer cancel()

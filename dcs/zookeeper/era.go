@@ -7,8 +7,9 @@ import (
 	"sync"
 )
 
-// era remembers which store answers and how far it had come. ZooKeeper has no name for itself; what tells one store from another is the birth of
-// the topmost folder (its transaction and time), and the number of the last transaction, which never goes back.
+// era remembers which store answers and how far it had come. ZooKeeper has no name for itself; what
+// tells one store from another is the birth of the topmost folder (its transaction and time), and
+// the number of the last transaction, which never goes back.
 type era struct {
 	logger *slog.Logger
 
@@ -33,8 +34,8 @@ func (e *era) now() moment {
 	return m
 }
 
-// see takes in a linearizable answer to a request that was sent at from: its number includes all that was shown before. root is the topmost
-// folder as the answer shows it, nil if it is absent.
+// see takes in a linearizable answer to a request that was sent at from: its number includes all
+// that was shown before. root is the topmost folder as the answer shows it, nil if it is absent.
 func (e *era) see(from moment, zxid int64, root *stat) {
 	e.mu.Lock()
 	defer e.mu.Unlock()

@@ -15,7 +15,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/output/reach"
 )
 
-// Exhibitor asks Netflix's supervisor of ZooKeeper for the servers of an ensemble. Its Servers is a Config.Discover.
+// Exhibitor asks Netflix's supervisor of ZooKeeper for the servers of an ensemble. Its Servers is a
+// Config.Discover.
 type Exhibitor struct {
 	Hosts []string // names or addresses where it answers
 	Port  int

@@ -14,7 +14,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
-// TestLostReply: the request went through and its answer did not: the fate is unknown, and never a conflict.
+// TestLostReply: the request went through and its answer did not: the fate is unknown, and never a
+// conflict.
 func TestLostReply(t *testing.T) {
 	servertest.Slow(t)
 	s := lasting(t, servertest.ZooKeeperOptions{})
@@ -80,7 +81,8 @@ func TestNothingListens(t *testing.T) {
 	wantError(t, <-ended, dcs.ErrUnavailable, why)
 }
 
-// TestUnreachable: who waits for a connection until the time is over is told where to, and what may be in the way.
+// TestUnreachable: who waits for a connection until the time is over is told where to, and what may
+// be in the way.
 func TestUnreachable(t *testing.T) {
 	servertest.Slow(t)
 	where := servertest.Unreachable(t)
@@ -94,8 +96,8 @@ func TestUnreachable(t *testing.T) {
 	}
 }
 
-// TestFailover: whatever is wrong with the server in use, another one serves the request within its deadline, sessions move there with their
-// keys, and watches end.
+// TestFailover: whatever is wrong with the server in use, another one serves the request within its
+// deadline, sessions move there with their keys, and watches end.
 func TestFailover(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts servers of its own")
@@ -136,8 +138,8 @@ func TestFailover(t *testing.T) {
 	}
 }
 
-// TestLeaderOfZooKeeperDies: while members die one after the other and come back, a session that is confirmed again and again is never told that
-// it has lost anything.
+// TestLeaderOfZooKeeperDies: while members die one after the other and come back, a session that is
+// confirmed again and again is never told that it has lost anything.
 func TestLeaderOfZooKeeperDies(t *testing.T) {
 	if testing.Short() {
 		t.Skip("restarts three servers")
@@ -191,7 +193,8 @@ func TestLeaderOfZooKeeperDies(t *testing.T) {
 	}
 }
 
-// TestMajorityLost: without a majority nothing is answered, and nothing is claimed; with it, everything goes on.
+// TestMajorityLost: without a majority nothing is answered, and nothing is claimed; with it,
+// everything goes on.
 func TestMajorityLost(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts servers of its own")
@@ -220,8 +223,9 @@ func TestMajorityLost(t *testing.T) {
 	}
 }
 
-// TestWiped: a store whose data is gone knows neither key nor session. What it says about the key is no answer, its name is another one, and a
-// keepalive finds out that another session is needed (safety 2.7). A backup that is put back is another store, too.
+// TestWiped: a store whose data is gone knows neither key nor session. What it says about the key
+// is no answer, its name is another one, and a keepalive finds out that another session is needed
+// (safety 2.7). A backup that is put back is another store, too.
 func TestWiped(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts servers of its own")
@@ -311,7 +315,8 @@ func TestSessionExpires(t *testing.T) {
 	}
 }
 
-// TestOtherOwner: a key of the right name and value under another session is not ours, and moving it to ours is one transaction (safety 1.3).
+// TestOtherOwner: a key of the right name and value under another session is not ours, and moving
+// it to ours is one transaction (safety 1.3).
 func TestOtherOwner(t *testing.T) {
 	s := lasting(t, servertest.ZooKeeperOptions{})
 	b := open(t, zookeeper.Config{Hosts: []string{s.Addr}})

@@ -11,8 +11,9 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
-// TestOvertaken: somebody changes the store between the look of a transaction and its writes. What makes a condition false is a conflict, and
-// everything else costs another look. A stranger is one who does not know the guard, as Patroni: to ZooKeeper, a handle with another folder.
+// TestOvertaken: somebody changes the store between the look of a transaction and its writes. What
+// makes a condition false is a conflict, and everything else costs another look. A stranger is one
+// who does not know the guard, as Patroni: to ZooKeeper, a handle with another folder.
 func TestOvertaken(t *testing.T) {
 	s := servertest.StartZooKeeper(t, servertest.ZooKeeperOptions{})[0]
 	p := proxy(t, s)
@@ -70,7 +71,8 @@ func TestOvertaken(t *testing.T) {
 	}
 }
 
-// TestOneMoment: while two keys are always written together, nobody reads them apart, on whichever member.
+// TestOneMoment: while two keys are always written together, nobody reads them apart, on whichever
+// member.
 func TestOneMoment(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts servers of its own")
@@ -144,7 +146,8 @@ func TestFolders(t *testing.T) {
 	}
 }
 
-// TestOutside: keys that the guard does not protect, and requests that ZooKeeper cannot serve, are refused before anything is sent.
+// TestOutside: keys that the guard does not protect, and requests that ZooKeeper cannot serve, are
+// refused before anything is sent.
 func TestOutside(t *testing.T) {
 	b := open(t, zookeeper.Config{Hosts: []string{servertest.FreeAddress(t)}})
 	for name, tx := range map[string]dcs.Txn{

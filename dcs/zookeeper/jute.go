@@ -39,7 +39,8 @@ const (
 	flagEphemeral  int32 = 1
 )
 
-// encoder writes ZooKeeper's serialization, "jute": big-endian numbers, and bytes after their length.
+// encoder writes ZooKeeper's serialization, "jute": big-endian numbers, and bytes after their
+// length.
 type encoder struct{ buf []byte }
 
 func (e *encoder) int32(v int32) { e.buf = binary.BigEndian.AppendUint32(e.buf, uint32(v)) }

@@ -14,8 +14,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
-// TestLayout holds names, values and lifetimes of a cluster's znodes to Patroni's, as a client of the plainest kind sees them. Beside them lies our
-// tanist-guard, which Patroni passes over.
+// TestLayout holds names, values and lifetimes of a cluster's znodes to Patroni's, as a client of
+// the plainest kind sees them. Beside them lies our tanist-guard, which Patroni passes over.
 func TestLayout(t *testing.T) {
 	servers := servertest.StartZooKeeper(t, servertest.ZooKeeperOptions{Config: []string{"maxSessionTimeout=120000"}})
 	b := open(t, zookeeper.Config{Hosts: servertest.ZooKeeperAddrs(servers), Folder: "/tanist-layout/batman/"})

@@ -10,12 +10,12 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 )
 
-// patience bounds how long a request, or a handshake, waits for its answer before another server is tried: a third of what is left of its
-// context, at most this.
+// patience bounds how long a request, or a handshake, waits for its answer before another server is
+// tried: a third of what is left of its context, at most this.
 const patience = 3 * time.Second
 
-// link is a session of ZooKeeper and the connections that it lives on, one after the other. It connects when it is used, never by itself: to
-// connect prolongs a session.
+// link is a session of ZooKeeper and the connections that it lives on, one after the other. It
+// connects when it is used, never by itself: to connect prolongs a session.
 type link struct {
 	backend *Backend
 	keyless bool // no key lives with its session: it is kept alive by pings, and replaced when it has expired
@@ -46,7 +46,8 @@ func (l *link) current() (*conn, error) {
 	return nil, nil
 }
 
-// get returns a connection, connecting until ctx ends. The error errExpired is final, if keys live with the session.
+// get returns a connection, connecting until ctx ends. The error errExpired is final, if keys live
+// with the session.
 func (l *link) get(ctx context.Context) (*conn, string, error) {
 	if c, err := l.current(); c != nil || err != nil {
 		return c, "", err
@@ -73,7 +74,8 @@ func (l *link) get(ctx context.Context) (*conn, string, error) {
 		}
 		if err := l.greet(ctx, raw, at); err != nil {
 			server, last = at, err
-			if _, ended := l.current(); ended == nil && !errors.Is(err, errRenewed) { // else nothing is wrong with the server
+			// else nothing is wrong with the server
+			if _, ended := l.current(); ended == nil && !errors.Is(err, errRenewed) {
 				l.backend.pool.failed(at, err)
 			}
 			l.backend.pool.lost(at)
@@ -130,7 +132,8 @@ func (l *link) greet(ctx context.Context, raw net.Conn, server string) error {
 // errRenewed ends a handshake whose session carried nothing: the next one asks for another session.
 var errRenewed = errors.New("the session has expired; requesting a new one")
 
-// beat keeps the session of a keyless link alive while the connection lasts, and notices a server that has gone silent.
+// beat keeps the session of a keyless link alive while the connection lasts, and notices a server
+// that has gone silent.
 func (l *link) beat(c *conn) {
 	ticker := time.NewTicker(c.timeout / 3)
 	defer ticker.Stop()
@@ -150,7 +153,8 @@ func (l *link) beat(c *conn) {
 	}
 }
 
-// drop ends a connection that has failed. When its server was silent, other links leave it, too: nobody waits for it twice.
+// drop ends a connection that has failed. When its server was silent, other links leave it, too:
+// nobody waits for it twice.
 func (l *link) drop(c *conn, why error) {
 	c.close(why)
 	l.backend.pool.lost(c.server)
@@ -173,7 +177,8 @@ func (l *link) shut(why error) {
 	}
 }
 
-// repeat tries f on one connection after the other until it is answered or ctx ends. f must be harmless to repeat.
+// repeat tries f on one connection after the other until it is answered or ctx ends. f must be
+// harmless to repeat.
 func repeat[T any](ctx context.Context, l *link, op string, class error, f func(context.Context, *conn) (T, error)) (T, error) {
 	var none T
 	var last error
@@ -197,7 +202,8 @@ func repeat[T any](ctx context.Context, l *link, op string, class error, f func(
 	}
 }
 
-// settle draws the conclusions from a failed attempt: done, with the error of the request, or another one is due.
+// settle draws the conclusions from a failed attempt: done, with the error of the request, or
+// another one is due.
 func (l *link) settle(ctx context.Context, op string, class error, c *conn, err error) (done bool, _ error) {
 	var lost *lostAnswer
 	switch {

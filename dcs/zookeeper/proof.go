@@ -5,9 +5,11 @@ import (
 	"time"
 )
 
-// proof dates a session. That a write was acknowledged proves little: a follower answers it and tells the leader, who counts, only with its answer to
-// the leader's next ping, half a tick later. But a second write over the same connection that was sent a tick after the first was acknowledged,
-// and is acknowledged in its turn, has come behind that ping: so the leader has heard of the first.
+// proof dates a session. That a write was acknowledged proves little: a follower answers it and
+// tells the leader, who counts, only with its answer to the leader's next ping, half a tick later.
+// But a second write over the same connection that was sent a tick after the first was
+// acknowledged, and is acknowledged in its turn, has come behind that ping: so the leader has heard
+// of the first.
 type proof struct {
 	clock func() time.Time
 

@@ -16,10 +16,12 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
-// TestFrozenFollower: a follower that freezes right after it has answered a write takes with it that the session was active: the session ends
-// less than its TTL after that write was sent. What the session calls proven is never wrong (safety 2.4).
+// TestFrozenFollower: a follower that freezes right after it has answered a write takes with it
+// that the session was active: the session ends less than its TTL after that write was sent. What
+// the session calls proven is never wrong (safety 2.4).
 //
-// It freezes a moment after the reply, in which the leader may ask, so a try may fail to show the early end.
+// It freezes a moment after the reply, in which the leader may ask, so a try may fail to show the
+// early end.
 func TestFrozenFollower(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for sessions to end")
@@ -97,8 +99,8 @@ func goneAt(t testing.TB, b dcs.Backend, key string) time.Time {
 	}
 }
 
-// TestConfirmTakesATick: a confirmation is a pair of writes a tick apart, so a context that ends before leaves it unknown; one that comes through is
-// proof of its first write.
+// TestConfirmTakesATick: a confirmation is a pair of writes a tick apart, so a context that ends
+// before leaves it unknown; one that comes through is proof of its first write.
 func TestConfirmTakesATick(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts servers of its own")
@@ -126,7 +128,8 @@ func TestConfirmTakesATick(t *testing.T) {
 	}
 }
 
-// TestGranted: ZooKeeper grants what it wants; what it granted is told, and that it differs is said.
+// TestGranted: ZooKeeper grants what it wants; what it granted is told, and that it differs is
+// said.
 func TestGranted(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts servers of its own")
@@ -145,7 +148,8 @@ func TestGranted(t *testing.T) {
 	}
 }
 
-// TestGrantedAnew: a session that moves to a server with a shorter tick has the time that this one grants, and ends that early.
+// TestGrantedAnew: a session that moves to a server with a shorter tick has the time that this one
+// grants, and ends that early.
 func TestGrantedAnew(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts servers of its own")
@@ -167,8 +171,8 @@ func TestGrantedAnew(t *testing.T) {
 	}
 }
 
-// TestTickNotTold: a server that does not answer `conf`, as ZooKeeper's default is, tells its tick by the sessions that it grants. The smallest ttl is five
-// ticks.
+// TestTickNotTold: a server that does not answer `conf`, as ZooKeeper's default is, tells its tick
+// by the sessions that it grants. The smallest ttl is five ticks.
 func TestTickNotTold(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts servers of its own")
@@ -198,8 +202,9 @@ func TestTickNotTold(t *testing.T) {
 	}
 }
 
-// TestTicksDiffer: any server of an ensemble may come to lead it, so the longest tick counts. That includes a server that does not answer while
-// the session is opened, and is slow when it is asked next: its raised session limit must not be taken for a tick of 3 s.
+// TestTicksDiffer: any server of an ensemble may come to lead it, so the longest tick counts. That
+// includes a server that does not answer while the session is opened, and is slow when it is asked
+// next: its raised session limit must not be taken for a tick of 3 s.
 func TestTicksDiffer(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts servers of its own")
@@ -233,8 +238,9 @@ func holdFirstRequest(t *testing.T, p *faultproxy.Proxy) {
 	})
 }
 
-// TestConfIsSwallowed: `conf` gets no answer at all, as behind a proxy that only passes the client protocol. The tick is then estimated, with
-// a warning. The default of 2 s would make the proof false.
+// TestConfIsSwallowed: `conf` gets no answer at all, as behind a proxy that only passes the client
+// protocol. The tick is then estimated, with a warning. The default of 2 s would make the proof
+// false.
 func TestConfIsSwallowed(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a server of its own")

@@ -37,18 +37,20 @@ func (s *session) ID() string {
 	return formatSession(s.link.known.session)
 }
 
-// TTL is what ZooKeeper granted. A server to which the session has moved may have granted less, as its tickTime differs: that counts from
-// then on.
+// TTL is what ZooKeeper granted. A server to which the session has moved may have granted less, as
+// its tickTime differs: that counts from then on.
 func (s *session) TTL() time.Duration { return min(s.ttl, s.link.granted()) }
 
-// Proven tells how long ago the newest request was sent that has certainly prolonged the session (see dcs.Dated).
+// Proven tells how long ago the newest request was sent that has certainly prolonged the session
+// (see dcs.Dated).
 func (s *session) Proven() time.Duration { return s.proof.age() }
 
 // Pace says that a confirmation takes a tick.
 func (s *session) Pace() dcs.Pace { return dcs.Pace{Takes: s.proof.takes()} }
 
-// KeepAlive is one write that changes nothing. It prolongs the session; how much of that is proven already, Proven tells. The version is 0:
-// ZooKeeper's numbers grow with everything that happens in it, and say nothing about the cluster.
+// KeepAlive is one write that changes nothing. It prolongs the session; how much of that is proven
+// already, Proven tells. The version is 0: ZooKeeper's numbers grow with everything that happens in
+// it, and say nothing about the cluster.
 func (s *session) KeepAlive(ctx context.Context) (dcs.Version, error) {
 	ctx, end, err := s.backend.life.Begin(ctx, "keepalive")
 	if err != nil {
@@ -70,8 +72,9 @@ func (s *session) KeepAlive(ctx context.Context) (dcs.Version, error) {
 	return 0, err
 }
 
-// Confirm writes nothing, waits for a tick, and then applies tx: over one connection, so that the second acknowledgement proves that the first
-// write has prolonged the session. Conditions that do not hold at the beginning are a conflict at once; a context that ends within the tick is an
+// Confirm writes nothing, waits for a tick, and then applies tx: over one connection, so that the
+// second acknowledgement proves that the first write has prolonged the session. Conditions that do
+// not hold at the beginning are a conflict at once; a context that ends within the tick is an
 // unknown at once, as the next attempt may have more time.
 func (s *session) Confirm(ctx context.Context, tx dcs.Txn) (dcs.Applied, error) {
 	x, err := s.backend.check(tx)
@@ -96,7 +99,8 @@ func (s *session) Confirm(ctx context.Context, tx dcs.Txn) (dcs.Applied, error) 
 			return dcs.Applied{}, s.verdict(ctx, err)
 		}
 		if end, ok := ctx.Deadline(); ok && time.Until(end) < s.proof.takes() {
-			return dcs.Applied{}, failed("confirm", c.server, dcs.ErrUnknown, fmt.Errorf("%w: a tick is %s", errNoTime, s.proof.takes())) // the session was prolonged, perhaps
+			// the session was prolonged, perhaps
+			return dcs.Applied{}, failed("confirm", c.server, dcs.ErrUnknown, fmt.Errorf("%w: a tick is %s", errNoTime, s.proof.takes()))
 		}
 		if !s.awaitTick(ctx, c) {
 			if ctx.Err() != nil { // the session was prolonged, perhaps
@@ -112,8 +116,9 @@ func (s *session) Confirm(ctx context.Context, tx dcs.Txn) (dcs.Applied, error) 
 	}
 }
 
-// applyOver is the second half of a confirmation. No other connection than c will do: errReplaced, if that has failed and there may be time for
-// another pair. Else c is given nearly all the time that is left.
+// applyOver is the second half of a confirmation. No other connection than c will do: errReplaced,
+// if that has failed and there may be time for another pair. Else c is given nearly all the time
+// that is left.
 func (s *session) applyOver(ctx context.Context, c *conn, tx dcs.Txn) (dcs.Applied, error) {
 	limit := third(ctx)
 	if end, ok := ctx.Deadline(); ok && time.Until(end) < limit+s.proof.takes() {
@@ -136,7 +141,8 @@ func (s *session) applyOver(ctx context.Context, c *conn, tx dcs.Txn) (dcs.Appli
 	}
 }
 
-// awaitTick waits for a tick; it reports false if the connection or ctx ends first, or the tick has grown meanwhile.
+// awaitTick waits for a tick; it reports false if the connection or ctx ends first, or the tick has
+// grown meanwhile.
 func (s *session) awaitTick(ctx context.Context, c *conn) bool {
 	tick := s.proof.takes()
 	timer := time.NewTimer(tick)
@@ -156,8 +162,8 @@ func (s *session) apply(ctx context.Context, op string, tx dcs.Txn) (dcs.Applied
 	return a, s.verdict(ctx, err)
 }
 
-// verdict looks, when the session is lost, whether the store is the one that granted it: one that was wiped, or is another one, knows no session of
-// ours, and that says nothing about the key.
+// verdict looks, when the session is lost, whether the store is the one that granted it: one that
+// was wiped, or is another one, knows no session of ours, and that says nothing about the key.
 func (s *session) verdict(ctx context.Context, err error) error {
 	if !errors.Is(err, dcs.ErrSessionLost) {
 		if err == nil {

@@ -17,12 +17,14 @@ import (
 // tick is what is known of a server's tickTime: it lies between the two.
 type tick struct{ least, most time.Duration }
 
-// confTries is how often a server that grants sessions may leave `conf` unanswered before the estimate of its tick counts beside
-// the ticks that other servers have told. One late answer must not slow a session down for good.
+// confTries is how often a server that grants sessions may leave `conf` unanswered before the
+// estimate of its tick counts beside the ticks that other servers have told. One late answer must
+// not slow a session down for good.
 const confTries = 3
 
-// tickTime is the tickTime by which the proof of a session of ttl is made: the longest of the servers that answer, as each of them may come to lead
-// the ensemble, and the leader's is the one that counts. It fails only if no server can be reached.
+// tickTime is the tickTime by which the proof of a session of ttl is made: the longest of the
+// servers that answer, as each of them may come to lead the ensemble, and the leader's is the one
+// that counts. It fails only if no server can be reached.
 func (b *Backend) tickTime(ctx context.Context, ttl time.Duration) (time.Duration, error) {
 	raw, first, err := b.pool.dial(ctx)
 	if err != nil {
@@ -56,8 +58,9 @@ func (b *Backend) learnTicks(ctx context.Context, servers []string, limit time.D
 	all.Wait()
 }
 
-// reviseTick asks, in the background, the servers that were down or slow when the session was opened. A session lasts for months, and such a
-// server may come to lead with a longer tick. The caller is a request of the backend.
+// reviseTick asks, in the background, the servers that were down or slow when the session was
+// opened. A session lasts for months, and such a server may come to lead with a longer tick. The
+// caller is a request of the backend.
 func (s *session) reviseTick() {
 	if !s.revising.TryLock() {
 		return
@@ -96,9 +99,10 @@ func (b *Backend) longestTick(ttl time.Duration) time.Duration {
 	return longest
 }
 
-// taken is the tick that is reckoned with. Too long a one costs time, too short a one makes the proof false: so where the limits of sessions differ, as
-// somebody has set one of them, it is the longer, if ttl leaves room for that. The lower limit is believed if it is that of ZooKeeper's default tick: the
-// upper one is often raised.
+// taken is the tick that is reckoned with. Too long a one costs time, too short a one makes the
+// proof false: so where the limits of sessions differ, as somebody has set one of them, it is the
+// longer, if ttl leaves room for that. The lower limit is believed if it is that of ZooKeeper's
+// default tick: the upper one is often raised.
 func (t tick) taken(ttl time.Duration) (taken time.Duration, sure bool) {
 	if t.least >= t.most || t.least == defaultTick {
 		return t.least, true
@@ -106,7 +110,8 @@ func (t tick) taken(ttl time.Duration) (taken time.Duration, sure bool) {
 	return max(t.least, min(t.most, ttl/minTicks)), false
 }
 
-// learnTick asks a server over raw, which it closes, unless it is known what it says. A server that does not answer is asked again the next time.
+// learnTick asks a server over raw, which it closes, unless it is known what it says. A server that
+// does not answer is asked again the next time.
 func (b *Backend) learnTick(ctx context.Context, raw net.Conn, server string) {
 	defer raw.Close()
 	b.mu.Lock()
@@ -129,8 +134,9 @@ func (b *Backend) learnTick(ctx context.Context, raw net.Conn, server string) {
 	b.tries[server]++
 }
 
-// askTick asks by the four-letter command `conf`, which the whitelist leaves out by default. Else the configured tick counts, else what the limits of
-// sessions say: they are 2 and 20 ticks, unless somebody has set them.
+// askTick asks by the four-letter command `conf`, which the whitelist leaves out by default. Else
+// the configured tick counts, else what the limits of sessions say: they are 2 and 20 ticks, unless
+// somebody has set them.
 func (b *Backend) askTick(ctx context.Context, raw net.Conn, server string) (t tick, final bool) {
 	answer := askConf(ctx, raw)
 	if told, ok := parseTick(answer); ok {
@@ -156,7 +162,8 @@ func askConf(ctx context.Context, raw net.Conn) string {
 	return string(answer)
 }
 
-// tickOfLimits is what a server's shortest and longest session say of its tick; zero: it did not answer.
+// tickOfLimits is what a server's shortest and longest session say of its tick; zero: it did not
+// answer.
 func (b *Backend) tickOfLimits(ctx context.Context, server string) tick {
 	shortest, err := b.grant(ctx, server, time.Millisecond)
 	if err != nil {

@@ -11,7 +11,8 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 )
 
-// Apply carries out tx. It goes over the connection of the session that tx names, as ZooKeeper makes ephemeral nodes for no other.
+// Apply carries out tx. It goes over the connection of the session that tx names, as ZooKeeper
+// makes ephemeral nodes for no other.
 func (b *Backend) Apply(ctx context.Context, tx dcs.Txn) (dcs.Applied, error) {
 	s, err := b.check(tx)
 	if err != nil {
@@ -72,8 +73,9 @@ type outcome struct {
 	again bool // somebody else was faster: nothing happened, and the conditions have to be looked at again
 }
 
-// apply looks at the conditions and sends the writes guarded by what it saw, again and again while others are faster. noted, if not nil, is
-// told of each transaction that the server has acknowledged.
+// apply looks at the conditions and sends the writes guarded by what it saw, again and again while
+// others are faster. noted, if not nil, is told of each transaction that the server has
+// acknowledged.
 func (b *Backend) apply(ctx context.Context, l *link, op string, tx dcs.Txn, noted *proof) (dcs.Applied, error) {
 	for {
 		out, err := repeat(ctx, l, op, dcs.ErrUnavailable, func(ctx context.Context, c *conn) (outcome, error) { return b.try(ctx, c, tx, noted) })
@@ -174,7 +176,8 @@ func holds(c dcs.Cond, n node, present bool) bool {
 	return true
 }
 
-// concerned lists the nodes that tx compares and writes, the folders above those that it may create, and the guard.
+// concerned lists the nodes that tx compares and writes, the folders above those that it may
+// create, and the guard.
 func (b *Backend) concerned(tx dcs.Txn) []string {
 	seen := map[string]bool{b.guard: true, b.root: true} // look reads the root anyway
 	nodes := []string{b.guard}
@@ -207,8 +210,9 @@ func (b *Backend) above(key string) []string {
 	return all
 }
 
-// operations turns tx into a multi that happens only if nothing has changed since v: not the guard, which every transaction of this package
-// changes, and not the version of any node that was looked at, which protects from those who do not know the guard.
+// operations turns tx into a multi that happens only if nothing has changed since v: not the guard,
+// which every transaction of this package changes, and not the version of any node that was looked
+// at, which protects from those who do not know the guard.
 func (b *Backend) operations(tx dcs.Txn, v *view, session int64) []operation {
 	ops := []operation{{kind: opSetData, path: b.guard, version: v.nodes[b.guard].stat.version}}
 	written := map[string]bool{}
@@ -251,7 +255,8 @@ func (b *Backend) operations(tx dcs.Txn, v *view, session int64) []operation {
 	return ops
 }
 
-// makeGuard creates the guard and the folders above it that are missing. Somebody else may do the same at the same time.
+// makeGuard creates the guard and the folders above it that are missing. Somebody else may do the
+// same at the same time.
 func (b *Backend) makeGuard(ctx context.Context, c *conn) error {
 	var p string
 	for _, name := range strings.Split(b.guard[1:], "/") {

@@ -12,8 +12,8 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 )
 
-// view is what one multiRead shows: nodes, and the children of some of them, as of one moment. A server carries out the parts of a multiRead
-// while it applies no transaction.
+// view is what one multiRead shows: nodes, and the children of some of them, as of one moment. A
+// server carries out the parts of a multiRead while it applies no transaction.
 type view struct {
 	zxid     int64 // everything up to here is included
 	nodes    map[string]node
@@ -26,14 +26,17 @@ type node struct {
 	stat stat
 }
 
-// folder reports whether n only holds other nodes. A key may be empty, too; but only a folder ever had children.
+// folder reports whether n only holds other nodes. A key may be empty, too; but only a folder ever
+// had children.
 func (n node) folder() bool { return len(n.data) == 0 && n.stat.cversion > 0 }
 
-// barrier is a transaction that changes nothing. ZooKeeper commits it like any other, by a majority, and a read that is sent after it over the
-// same connection sees all that was committed before: `sync` alone would believe a leader that was deposed and does not know it yet.
+// barrier is a transaction that changes nothing. ZooKeeper commits it like any other, by a
+// majority, and a read that is sent after it over the same connection sees all that was committed
+// before: `sync` alone would believe a leader that was deposed and does not know it yet.
 var barrier = request{op: opMulti, body: encodeOperations(nil)}
 
-// look reads nodes, and children of folders, after a barrier. Absent nodes are missing from the view.
+// look reads nodes, and children of folders, after a barrier. Absent nodes are missing from the
+// view.
 func (b *Backend) look(ctx context.Context, c *conn, nodes, folders []string) (*view, error) {
 	nodes = append(slices.Clone(nodes), b.root)
 	ops := make([]operation, 0, len(nodes)+len(folders))
@@ -77,8 +80,9 @@ func (b *Backend) look(ctx context.Context, c *conn, nodes, folders []string) (*
 	return v, nil
 }
 
-// tree reads everything below dir. Which nodes there are is guessed from the last time, and the guess is part of what is read: when it was
-// wrong, the whole is read again. So a tree that has not changed its shape takes one round trip.
+// tree reads everything below dir. Which nodes there are is guessed from the last time, and the
+// guess is part of what is read: when it was wrong, the whole is read again. So a tree that has not
+// changed its shape takes one round trip.
 func (b *Backend) tree(ctx context.Context, c *conn, dir string) (*view, error) {
 	nodes, folders := b.guess(dir)
 	for {
@@ -98,7 +102,8 @@ func (b *Backend) tree(ctx context.Context, c *conn, dir string) (*view, error) 
 	}
 }
 
-// shape lists the nodes that v shows below dir, and those of them, and dir, whose children have to be known.
+// shape lists the nodes that v shows below dir, and those of them, and dir, whose children have to
+// be known.
 func (v *view) shape(dir string) (nodes, folders []string) {
 	folders = []string{dir}
 	for _, f := range v.known(dir) {

@@ -20,8 +20,8 @@ type watch struct {
 	forget        func() bool // makes the caller's context forget w; nil: it does not know it yet
 }
 
-// Watch asks the server in use for a persistent, recursive watch (ZooKeeper 3.6) and returns when the server has confirmed it. It ends, and its
-// channel with it, when ctx or the connection ends.
+// Watch asks the server in use for a persistent, recursive watch (ZooKeeper 3.6) and returns when
+// the server has confirmed it. It ends, and its channel with it, when ctx or the connection ends.
 func (b *Backend) Watch(ctx context.Context, prefix string) (<-chan dcs.Hint, error) {
 	dir, err := dirOf(prefix)
 	if err != nil {
@@ -41,7 +41,8 @@ func (b *Backend) Watch(ctx context.Context, prefix string) (<-chan dcs.Hint, er
 	return w.hints, nil
 }
 
-// endWith ends w with ctx, which may live for much longer than the connection: a watch that has ended is nothing to it any more.
+// endWith ends w with ctx, which may live for much longer than the connection: a watch that has
+// ended is nothing to it any more.
 func (c *conn) endWith(ctx context.Context, w *watch) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -51,7 +52,8 @@ func (c *conn) endWith(ctx context.Context, w *watch) {
 	}
 }
 
-// watch adds w, and has the server watch dir if it does not yet: for this connection it is asked once.
+// watch adds w, and has the server watch dir if it does not yet: for this connection it is asked
+// once.
 func (c *conn) watch(ctx context.Context, dir string, w *watch) error {
 	c.mu.Lock()
 	if c.err != nil {
@@ -101,7 +103,8 @@ func (w *watch) end() {
 	}
 }
 
-// tell passes an event on. That something was created directly below the prefix is told as "anything may have changed": it may be a folder.
+// tell passes an event on. That something was created directly below the prefix is told as
+// "anything may have changed": it may be a folder.
 func (w *watch) tell(kind int32, p string) {
 	switch {
 	case w.over || p == w.guard || !strings.HasPrefix(p, w.prefix):

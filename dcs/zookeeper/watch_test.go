@@ -32,8 +32,9 @@ func (l *laden) AfterFunc(f func()) (stop func() bool) {
 	}
 }
 
-// TestLostWatchIsForgotten: the context of a watch lives as long as an agent, a connection until it breaks. What waited for the end of the context goes
-// with the connection, or each reconnect would leave a dead one behind.
+// TestLostWatchIsForgotten: the context of a watch lives as long as an agent, a connection until it
+// breaks. What waited for the end of the context goes with the connection, or each reconnect would
+// leave a dead one behind.
 func TestLostWatchIsForgotten(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts servers of its own")

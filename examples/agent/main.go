@@ -1,4 +1,5 @@
-// Agent keeps a PostgreSQL server in its cluster, as NAME, HOST, PGDATA, PGPASSWORD and ETCD say. docs/embedding.md explains it.
+// Agent keeps a PostgreSQL server in its cluster, as NAME, HOST, PGDATA, PGPASSWORD and ETCD say.
+// docs/embedding.md explains it.
 package main
 
 import (

@@ -54,7 +54,8 @@ func TestExample(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	cluster := dcs.NewClient(store, dcs.Options{Scope: "main"})
-	sockets := fmt.Sprintf(`{"postgresql":{"parameters":{"unix_socket_directories":%q}}}`, os.TempDir()) // the default belongs to the user postgres
+	// the default belongs to the user postgres
+	sockets := fmt.Sprintf(`{"postgresql":{"parameters":{"unix_socket_directories":%q}}}`, os.TempDir())
 	if err := cluster.PutConfig(ctx, 0, []byte(sockets)); err != nil {
 		t.Fatal(err)
 	}

@@ -1,4 +1,5 @@
-// Controlplane tells who leads each cluster of the store at ETCD. Of the clusters that are named it moves the leaders, one after the other.
+// Controlplane tells who leads each cluster of the store at ETCD. Of the clusters that are named it
+// moves the leaders, one after the other.
 package main
 
 import (
@@ -16,7 +17,8 @@ func main() {
 	ctx, store, watches := context.Background(), must(etcd3.New(etcd3.Config{Endpoints: []string{os.Getenv("ETCD")}})), sync.WaitGroup{}
 	for _, scope := range must(dcs.Scopes(ctx, store, "")) {
 		watches.Go(func() {
-			for now := range dcs.NewClient(store, dcs.Options{Scope: scope}).Watch(ctx) { // a second value tells of outages of the store
+			// a second value tells of outages of the store
+			for now := range dcs.NewClient(store, dcs.Options{Scope: scope}).Watch(ctx) {
 				for _, name := range now.Leaders {
 					log.Println(scope, "is led by", name)
 				}
@@ -27,7 +29,8 @@ func main() {
 	for _, scope := range os.Args[1:] {
 		cluster := must(dcs.NewClient(store, dcs.Options{Scope: scope}).Load(ctx))
 		operator := members.Operator(cluster.APIURLs()...)
-		log.Println(scope, must(operator.Switchover(ctx, restclient.HandoverRequest{Leader: cluster.LeaderName()}))) // ends at the first refusal
+		// ends at the first refusal
+		log.Println(scope, must(operator.Switchover(ctx, restclient.HandoverRequest{Leader: cluster.LeaderName()})))
 	}
 	watches.Wait()
 }

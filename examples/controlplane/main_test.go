@@ -50,7 +50,8 @@ func TestExample(t *testing.T) {
 	for _, line := range []string{"one is led by a", "one is led by b", "two is led by b"} {
 		told[line] = make(chan struct{})
 	}
-	before := map[string][]string{"one": {"one is led by a"}, "three": {"one is led by b", "two is led by b"}} // what a cluster's answer waits for
+	// what a cluster's answer waits for
+	before := map[string][]string{"one": {"one is led by a"}, "three": {"one is led by b", "two is led by b"}}
 	for _, scope := range []string{"one", "two", "three"} {
 		var api *httptest.Server
 		api = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

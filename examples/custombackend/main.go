@@ -1,5 +1,6 @@
-// Custombackend shows two nodes that agree through a third-party store: package pgstore, which keeps a cluster's keys in a PostgreSQL
-// server. How to write a store of your own is described in the documentation of that package.
+// Custombackend shows two nodes that agree through a third-party store: package pgstore, which
+// keeps a cluster's keys in a PostgreSQL server. How to write a store of your own is described in
+// the documentation of that package.
 //
 //	go run ./examples/custombackend 'postgres://user@host/database'
 //
@@ -73,7 +74,8 @@ func node(ctx context.Context, dsn, scope, name string) (*dcs.Client, func(), er
 	return c, func() { _ = store.Close() }, nil
 }
 
-// takeOver waits for hints, and keeps its own session alive meanwhile; what it decides on is always read.
+// takeOver waits for hints, and keeps its own session alive meanwhile; what it decides on is always
+// read.
 func takeOver(ctx context.Context, c *dcs.Client, race dcs.Acquire, sent time.Time, out io.Writer) error {
 	hints, beat := c.Hints(), time.NewTicker(ttl/4)
 	defer beat.Stop()

@@ -56,8 +56,8 @@ func (c *cluster) host(name string) *host {
 	return nil
 }
 
-// tell passes a change of the store on to every node. The store calls it before the request that made the change is answered, so that a
-// hint is counted before its cause is over.
+// tell passes a change of the store on to every node. The store calls it before the request that
+// made the change is answered, so that a hint is counted before its cause is over.
 func (c *cluster) tell(hint dcs.Hint) {
 	hint.Key = strings.TrimPrefix(hint.Key, c.admin.Prefix())
 	c.mu.Lock()
@@ -79,7 +79,8 @@ func (c *cluster) settle() {
 	}
 }
 
-// atRest reports whether every node waits for a timer, has no request under way and has taken every hint. The lock is held.
+// atRest reports whether every node waits for a timer, has no request under way and has taken every
+// hint. The lock is held.
 func (c *cluster) atRest() bool {
 	for _, h := range c.hosts {
 		if h.alive && (h.timer == nil || h.hintsSent != h.hintsTaken || len(h.node.Status().Busy) > 0) {
@@ -139,7 +140,8 @@ func (c *cluster) situation() string {
 	return b.String()
 }
 
-// leads reports whether the named node leads and takes writes, and all other living nodes stream from it.
+// leads reports whether the named node leads and takes writes, and all other living nodes stream
+// from it.
 func (c *cluster) leads(name string) func() bool {
 	return func() bool {
 		for _, h := range c.hosts {

@@ -13,7 +13,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// host is one machine: a server, and a node that looks after it. It is the node's Clock, Recorder and Peers.
+// host is one machine: a server, and a node that looks after it. It is the node's Clock, Recorder
+// and Peers.
 type host struct {
 	c        *cluster
 	name     string
@@ -89,8 +90,8 @@ func (h *host) end() error {
 	return errors.Join(<-h.ended, h.client.Close(context.Background()), h.backend.Close())
 }
 
-// kill takes the host off the network and switches it off, in the middle of whatever it does. Nothing that its node does from now on reaches
-// anybody.
+// kill takes the host off the network and switches it off, in the middle of whatever it does.
+// Nothing that its node does from now on reaches anybody.
 func (h *host) kill() error {
 	h.server.power(false)
 	h.backend.Inject(func(memory.Op) memory.Fate { return memory.RequestLost })
@@ -100,7 +101,8 @@ func (h *host) kill() error {
 	return h.backend.Close()
 }
 
-// forget takes a node that is dead or has ended out of the cluster's time: what it waits for comes at once.
+// forget takes a node that is dead or has ended out of the cluster's time: what it waits for comes
+// at once.
 func (h *host) forget() {
 	h.c.mu.Lock()
 	defer h.c.mu.Unlock()
@@ -118,8 +120,8 @@ type timer struct {
 	fired chan struct{}
 }
 
-// Now implements ha.Clock. Each look takes a microsecond, so that what came first is also earlier: a node compares times to tell whether
-// it has looked at its server since something was done to it.
+// Now implements ha.Clock. Each look takes a microsecond, so that what came first is also earlier:
+// a node compares times to tell whether it has looked at its server since something was done to it.
 func (h *host) Now() time.Time {
 	h.c.mu.Lock()
 	defer h.c.mu.Unlock()
@@ -127,8 +129,9 @@ func (h *host) Now() time.Time {
 	return h.c.now.Add(h.ahead)
 }
 
-// At implements ha.Clock. A node has one timer at a time, and makes it when it has nothing left to do. The time of a host that is dead jumps
-// to whatever its node waits for, once that waits for nothing else, so that it comes to its end.
+// At implements ha.Clock. A node has one timer at a time, and makes it when it has nothing left to
+// do. The time of a host that is dead jumps to whatever its node waits for, once that waits for
+// nothing else, so that it comes to its end.
 func (h *host) At(t time.Time) (<-chan struct{}, func()) {
 	h.c.mu.Lock()
 	defer h.c.mu.Unlock()

@@ -16,8 +16,9 @@ type lab struct {
 	pids    int
 }
 
-// server is a scripted PostgreSQL: what a node sees of one, and nothing more. Every task succeeds at once. Its log is a list of rows and a
-// position; a standby has all of its upstream's log as soon as it is written.
+// server is a scripted PostgreSQL: what a node sees of one, and nothing more. Every task succeeds
+// at once. Its log is a list of rows and a position; a standby has all of its upstream's log as
+// soon as it is written.
 type server struct {
 	lab   *lab
 	name  string
@@ -175,7 +176,8 @@ func (s *server) log(state postgres.ControlState) {
 	s.lsn += recordSize
 }
 
-// shutDown ends the server in order: whoever streams from it has the end of its log when it is gone.
+// shutDown ends the server in order: whoever streams from it has the end of its log when it is
+// gone.
 func (s *server) shutDown(phase func(postgres.Phase)) postgres.Outcome {
 	out := postgres.Outcome{Clean: true}
 	if s.recovery {
@@ -208,7 +210,8 @@ func (s *server) copyFrom(up *server) error {
 	return nil
 }
 
-// source is the server that s streams from; nil: it streams from none, as none is named or their logs do not fit.
+// source is the server that s streams from; nil: it streams from none, as none is named or their
+// logs do not fit.
 func (s *server) source() *server {
 	up := s.lab.servers[s.upstream]
 	switch {

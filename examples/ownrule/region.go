@@ -1,4 +1,5 @@
-// Package ownrule has a rule that the standard ones lack: members of one region lead where they can. Tags say where a member is.
+// Package ownrule has a rule that the standard ones lack: members of one region lead where they
+// can. Tags say where a member is.
 package ownrule
 
 import (

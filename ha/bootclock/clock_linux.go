@@ -14,7 +14,8 @@ type Clock struct {
 	boot time.Duration // CLOCK_BOOTTIME at the same moment
 }
 
-// New reads both clocks once. It fails only on a kernel without CLOCK_BOOTTIME (before Linux 2.6.39).
+// New reads both clocks once. It fails only on a kernel without CLOCK_BOOTTIME (before Linux
+// 2.6.39).
 func New() (*Clock, error) {
 	boot, err := boottime()
 	if err != nil {
@@ -33,12 +34,14 @@ func (c *Clock) Now() time.Time {
 	return c.wall.Add(boot - c.boot)
 }
 
-// Boottime converts t, a time of this clock (as Now returns it), to CLOCK_BOOTTIME: the time since the machine was booted. It means the
-// same to every process of this boot, so a deadline can be passed to another one.
+// Boottime converts t, a time of this clock (as Now returns it), to CLOCK_BOOTTIME: the time since
+// the machine was booted. It means the same to every process of this boot, so a deadline can be
+// passed to another one.
 func (c *Clock) Boottime(t time.Time) time.Duration { return c.boot + t.Sub(c.wall) }
 
-// At sends once on fired when Now has reached t; at once if it has already. stop releases the timer and may be called at
-// any time, also more than once; after it, fired may still hold a signal that came before.
+// At sends once on fired when Now has reached t; at once if it has already. stop releases the timer
+// and may be called at any time, also more than once; after it, fired may still hold a signal that
+// came before.
 func (c *Clock) At(t time.Time) (fired <-chan struct{}, stop func()) {
 	out := make(chan struct{}, 1)
 	if !c.Now().Before(t) {
@@ -59,8 +62,8 @@ func (c *Clock) At(t time.Time) (fired <-chan struct{}, stop func()) {
 	return out, func() { timer.Close() }
 }
 
-// fallback serves At where no timerfd can be had (out of file descriptors, a sandbox): Go's timer, which may be late by
-// the length of a suspend, but never early.
+// fallback serves At where no timerfd can be had (out of file descriptors, a sandbox): Go's timer,
+// which may be late by the length of a suspend, but never early.
 func (c *Clock) fallback(t time.Time, out chan struct{}) (<-chan struct{}, func()) {
 	quit := make(chan struct{})
 	timer := time.NewTimer(t.Sub(c.Now()))
@@ -91,8 +94,8 @@ func (c *Clock) fallback(t time.Time, out chan struct{}) (<-chan struct{}, func(
 	}
 }
 
-// openTimer returns a file that becomes readable when CLOCK_BOOTTIME reaches at. It is non-blocking, so that os.File
-// waits for it with the runtime's poller and holds no thread.
+// openTimer returns a file that becomes readable when CLOCK_BOOTTIME reaches at. It is
+// non-blocking, so that os.File waits for it with the runtime's poller and holds no thread.
 func openTimer(at time.Duration) (*os.File, error) {
 	fd, err := unix.TimerfdCreate(unix.CLOCK_BOOTTIME, unix.TFD_NONBLOCK|unix.TFD_CLOEXEC)
 	if err != nil {

@@ -189,7 +189,8 @@ func first(list []any) any {
 	return list[0]
 }
 
-// plain turns the numbers of a document into int64 where they are whole and fit, else into float64, as configurations have them.
+// plain turns the numbers of a document into int64 where they are whole and fit, else into float64,
+// as configurations have them.
 func plain(doc any) any {
 	switch x := doc.(type) {
 	case json.Number:

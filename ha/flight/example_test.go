@@ -11,8 +11,8 @@ import (
 	"github.com/tanist-ha/tanist/ha/hatest"
 )
 
-// A simulated cluster is recorded; the file that this makes is read again, and every decision in it is made once more. A rulebook without
-// one of its rules comes to another result.
+// A simulated cluster is recorded; the file that this makes is read again, and every decision in it
+// is made once more. A rulebook without one of its rules comes to another result.
 func Example() {
 	var file bytes.Buffer
 	hatest.Run(hatest.Options{Seed: 1, Faults: 5 * time.Second, Calm: time.Second, Record: func(run string, e ha.RecordEntry) {

@@ -42,8 +42,8 @@ func Decode(line []byte) (ha.RecordEntry, error) {
 // longestLine stops the reading of a file that is no flight record, and has no end.
 const longestLine = 64 << 20
 
-// Read returns the entries of a file. Lines that cannot be read, as a crash may leave them, are counted; with each, what follows up to
-// the next checkpoint is left out, as it cannot be replayed.
+// Read returns the entries of a file. Lines that cannot be read, as a crash may leave them, are
+// counted; with each, what follows up to the next checkpoint is left out, as it cannot be replayed.
 func Read(r io.Reader) (entries []ha.RecordEntry, broken int, err error) {
 	in := bufio.NewScanner(r)
 	in.Buffer(nil, longestLine)

@@ -11,18 +11,22 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 )
 
-// Options say what a Recorder keeps. The zero value keeps the newest entries in memory and writes no file.
+// Options say what a Recorder keeps. The zero value keeps the newest entries in memory and writes
+// no file.
 type Options struct {
-	// Keep is how many entries memory holds at least, once there were as many; 512 if 0. An idle node makes 20 to 40 in a minute.
+	// Keep is how many entries memory holds at least, once there were as many; 512 if 0. An idle
+	// node makes 20 to 40 in a minute.
 	Keep int
 	// File takes all entries as JSON lines; "": none. It is appended to.
 	File string
-	// MaxBytes is the size at which File is renamed to File.1 (in the place of an older one) and a new file is started; 32 MiB if 0.
+	// MaxBytes is the size at which File is renamed to File.1 (in the place of an older one) and a
+	// new file is started; 32 MiB if 0.
 	MaxBytes int64
 	Logger   *slog.Logger // nil: no logging
 }
 
-// queueLength is how many entries may wait for the disk. More are made in a failover than in an hour of rest.
+// queueLength is how many entries may wait for the disk. More are made in a failover than in an
+// hour of rest.
 const queueLength = 1024
 
 // Recorder keeps a flight record. It is safe for concurrent use. Close it.
@@ -90,7 +94,8 @@ func (r *Recorder) Record(e ha.RecordEntry) {
 	}
 }
 
-// keep adds e to what memory holds, and lets the oldest stretch go when the others are enough. The lock is held.
+// keep adds e to what memory holds, and lets the oldest stretch go when the others are enough. The
+// lock is held.
 func (r *Recorder) keep(e ha.RecordEntry) {
 	if e.Start != nil || len(r.stretches) == 0 {
 		r.stretches = append(r.stretches, nil)
@@ -104,7 +109,8 @@ func (r *Recorder) keep(e ha.RecordEntry) {
 	}
 }
 
-// Entries returns what memory holds, oldest first. It begins with a checkpoint, so that it can be replayed.
+// Entries returns what memory holds, oldest first. It begins with a checkpoint, so that it can be
+// replayed.
 func (r *Recorder) Entries() []ha.RecordEntry {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -115,14 +121,16 @@ func (r *Recorder) Entries() []ha.RecordEntry {
 	return all
 }
 
-// Dropped counts the entries that could not be written in time. They are in Entries for as long as others are.
+// Dropped counts the entries that could not be written in time. They are in Entries for as long as
+// others are.
 func (r *Recorder) Dropped() uint64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.dropped
 }
 
-// Close writes what is still to be written and closes the file. Entries that come later are ignored.
+// Close writes what is still to be written and closes the file. Entries that come later are
+// ignored.
 func (r *Recorder) Close() error {
 	r.mu.Lock()
 	if r.closed || r.queue == nil {
@@ -157,7 +165,8 @@ func (r *Recorder) openFile() error {
 	return nil
 }
 
-// write is the goroutine that owns the file; it ends with the queue. After an error it waits for the next checkpoint and tries again.
+// write is the goroutine that owns the file; it ends with the queue. After an error it waits for
+// the next checkpoint and tries again.
 func (r *Recorder) write() {
 	defer close(r.done)
 	waiting := false // for a checkpoint, after an error

@@ -9,8 +9,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/output/redact"
 )
 
-// A record is passed on to find a fault, so its file holds no secrets. A value is hidden in the same
-// way wherever it stands: a replay then derives from the hidden values what the record shows.
+// A record is passed on to find a fault, so its file holds no secrets. A value is hidden in the
+// same way wherever it stands: a replay then derives from the hidden values what the record shows.
 
 // commandNames are the fields of the settings, and their keys in the dynamic configuration, that
 // hold a user's command or a mapping of commands.
@@ -19,7 +19,8 @@ var commandNames = []string{
 	"callbacks", "pre_promote", "before_stop", "command",
 }
 
-// settingMaps are the fields whose keys are settings of PostgreSQL. Other keys may be members' names.
+// settingMaps are the fields whose keys are settings of PostgreSQL. Other keys may be members'
+// names.
 var settingMaps = []string{"Parameters", "RecoveryConf", "PendingRestart"}
 
 // place is where a value stands: in a field or a section, and under a key if that is a mapping.

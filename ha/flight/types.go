@@ -7,8 +7,8 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 )
 
-// The types that stand in an entry behind an interface, by the name under which they are written. A test holds these lists to the source
-// of package ha.
+// The types that stand in an entry behind an interface, by the name under which they are written. A
+// test holds these lists to the source of package ha.
 var (
 	events = index[ha.Event](
 		ha.Tick{}, ha.Hinted{}, ha.Exited{}, ha.Disturbed{}, ha.FenceLost{}, ha.ClockJumped{}, ha.ShutdownAsked{}, ha.SettingsChanged{}, ha.Commanded{}, ha.CommandDropped{},

@@ -13,12 +13,14 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// answerPatience is how long a guard may take to acknowledge, at most: a guard that does not is taken for dead.
+// answerPatience is how long a guard may take to acknowledge, at most: a guard that does not is
+// taken for dead.
 const answerPatience = time.Second
 
-// Arm tells the guard until when the server may be writable, and returns when it has acknowledged. A guard that does not acknowledge
-// within a second, or half of what is left to o.Fast, is replaced by a new one and killed. The first order for a postmaster that another
-// agent's guard guards takes that over: the later deadlines of both count.
+// Arm tells the guard until when the server may be writable, and returns when it has acknowledged.
+// A guard that does not acknowledge within a second, or half of what is left to o.Fast, is replaced
+// by a new one and killed. The first order for a postmaster that another agent's guard guards takes
+// that over: the later deadlines of both count.
 //
 // It waits, as long as ctx allows, while a guard ends what a dead postmaster left.
 func (g *Guard) Arm(ctx context.Context, o ha.FenceOrder) error {
@@ -70,7 +72,8 @@ func (g *Guard) name(r *warden.Request, p *postgres.Postmaster) error {
 	return nil
 }
 
-// order gives the order r to a guard that answers: the one that there is, else the spare, else a new one.
+// order gives the order r to a guard that answers: the one that there is, else the spare, else a
+// new one.
 func (g *Guard) order(ctx context.Context, r warden.Request) error {
 	p := g.process()
 	if p != nil && p.state().State == warden.StateFired {
@@ -125,8 +128,8 @@ func (g *Guard) discard(p *process) {
 	}
 }
 
-// askInTime gives the guard as long as the deadlines allow. One that is not fresh gets half of the caller's time: the other half is for the
-// one that takes its place.
+// askInTime gives the guard as long as the deadlines allow. One that is not fresh gets half of the
+// caller's time: the other half is for the one that takes its place.
 func (g *Guard) askInTime(ctx context.Context, p *process, r warden.Request, fresh bool) (warden.Reply, error) {
 	patience := min(answerPatience, (r.Fast-boottime())/2)
 	if until, ok := ctx.Deadline(); ok && !fresh {
@@ -137,7 +140,8 @@ func (g *Guard) askInTime(ctx context.Context, p *process, r warden.Request, fre
 	return p.ask(ctx, r)
 }
 
-// adopt makes p, which has acknowledged r, the guard. The one before, which did not answer, is killed: it would fire after a thaw.
+// adopt makes p, which has acknowledged r, the guard. The one before, which did not answer, is
+// killed: it would fire after a thaw.
 func (g *Guard) adopt(p *process, r warden.Request) {
 	g.replace(p)
 	g.setArmed(p, true)
@@ -174,8 +178,9 @@ func (g *Guard) awaitChange(ctx context.Context, p *process, r warden.Reply) err
 	return nil
 }
 
-// Disarm tells the guard that the server is down (running is nil), which the guard checks, or that it was seen in recovery. It waits, as long
-// as ctx allows, while the guard ends what a dead postmaster left. A guard that does not answer within half of that time is killed.
+// Disarm tells the guard that the server is down (running is nil), which the guard checks, or that
+// it was seen in recovery. It waits, as long as ctx allows, while the guard ends what a dead
+// postmaster left. A guard that does not answer within half of that time is killed.
 func (g *Guard) Disarm(ctx context.Context, running *postgres.Postmaster) error {
 	if err := g.takeTurn(ctx); err != nil {
 		return err
@@ -219,8 +224,8 @@ func (g *Guard) Disarm(ctx context.Context, running *postgres.Postmaster) error 
 	}
 }
 
-// Attach tells the guard, which is armed for the server that is about to be started, that pid will become it: the start shim, waiting
-// for its byte. It returns when the guard holds that process.
+// Attach tells the guard, which is armed for the server that is about to be started, that pid will
+// become it: the start shim, waiting for its byte. It returns when the guard holds that process.
 func (g *Guard) Attach(ctx context.Context, pid int) error {
 	if err := g.takeTurn(ctx); err != nil {
 		return err

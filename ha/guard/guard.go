@@ -15,13 +15,14 @@ import (
 
 // Config is what New needs.
 type Config struct {
-	Executable string                        // program whose main calls Main; "": this one, also after its file was replaced
+	// program whose main calls Main; "": this one, also after its file was replaced
+	Executable string
 	Boottime   func(time.Time) time.Duration // a time of the node's clock in CLOCK_BOOTTIME: bootclock.Clock.Boottime
 	Logger     *slog.Logger                  // nil: discard
 }
 
-// Guard is the agent's side of a guard process. It implements ha.Fence. It is made by New and is safe for concurrent use; orders are
-// carried out one after the other.
+// Guard is the agent's side of a guard process. It implements ha.Fence. It is made by New and is
+// safe for concurrent use; orders are carried out one after the other.
 type Guard struct {
 	cfg  Config
 	log  *slog.Logger
@@ -36,19 +37,23 @@ type Guard struct {
 	life       context.Context // ends with Close
 	end        context.CancelFunc
 
-	mu       sync.Mutex
-	current  *process            // the guard that is idle or armed; nil: none could be started
-	armed    bool                // current has acknowledged an order and was not disarmed
-	trouble  string              // why there is none
-	own      postgres.Postmaster // a server that was started by this agent, and that nobody guards but us
-	spare    *process            // idle, and ready to take the place of one that dies or does not answer; nil: there is none yet
-	starting chan struct{}       // is closed when the spare that is being started is there, or is not; nil: none is being started
+	mu      sync.Mutex
+	current *process            // the guard that is idle or armed; nil: none could be started
+	armed   bool                // current has acknowledged an order and was not disarmed
+	trouble string              // why there is none
+	own     postgres.Postmaster // a server that was started by this agent, and that nobody guards but us
+	// idle, and ready to take the place of one that dies or does not answer; nil: there is none yet
+	spare *process
+	// is closed when the spare that is being started is there, or is not; nil: none is being
+	// started
+	starting chan struct{}
 }
 
 var _ ha.Fence = (*Guard)(nil)
 
-// New starts an idle guard process, so that it is ready when it is needed, and begins to start a spare one: to start a program takes ten
-// milliseconds of CPU time, and many times longer on a busy machine.
+// New starts an idle guard process, so that it is ready when it is needed, and begins to start a
+// spare one: to start a program takes ten milliseconds of CPU time, and many times longer on a busy
+// machine.
 func New(c Config) (*Guard, error) {
 	if c.Boottime == nil {
 		return nil, errors.New("guard: Boottime is nil: pass bootclock.Clock.Boottime of the node's clock")
@@ -72,8 +77,8 @@ func New(c Config) (*Guard, error) {
 	return g, nil
 }
 
-// startAttempts bounds how often a guard is started anew that was killed before it said hello: what ended one, a hand or a lack of memory,
-// rarely ends the next.
+// startAttempts bounds how often a guard is started anew that was killed before it said hello: what
+// ended one, a hand or a lack of memory, rarely ends the next.
 const startAttempts = 3
 
 // start starts an idle guard process.
@@ -152,7 +157,8 @@ func (g *Guard) prepareSpare() {
 	})
 }
 
-// another is a guard to take the place of p: the one that has taken it already, else the spare, else, fresh, a new one.
+// another is a guard to take the place of p: the one that has taken it already, else the spare,
+// else, fresh, a new one.
 func (g *Guard) another(ctx context.Context, p *process) (other *process, fresh bool, err error) {
 	g.mu.Lock()
 	other = g.current
@@ -203,7 +209,8 @@ func (g *Guard) tellLost(l ha.FenceLoss) {
 // Lost reports when an armed guard process dies or fires.
 func (g *Guard) Lost() <-chan ha.FenceLoss { return g.lost }
 
-// Describe says which process guards, and what it lacks: "guard 4711", "guard 4711, not locked in memory".
+// Describe says which process guards, and what it lacks: "guard 4711", "guard 4711, not locked in
+// memory".
 func (g *Guard) Describe() string {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -221,11 +228,13 @@ func (g *Guard) Describe() string {
 	return text
 }
 
-// closePatience bounds how long Close waits for a guard process that is being started: where the disk of its program hangs, nothing cuts that short.
+// closePatience bounds how long Close waits for a guard process that is being started: where the
+// disk of its program hangs, nothing cuts that short.
 const closePatience = 5 * time.Second
 
-// Close releases the guard process: an idle one exits, an armed one keeps guarding its server. It must be the last call. It fails where a
-// guard process is being started on a disk that hangs, in the place of one that ended.
+// Close releases the guard process: an idle one exits, an armed one keeps guarding its server. It
+// must be the last call. It fails where a guard process is being started on a disk that hangs, in
+// the place of one that ended.
 func (g *Guard) Close() error {
 	g.end()
 	ctx, cancel := context.WithTimeoutCause(context.Background(), closePatience, errors.New("a guard process that is being started does not run"))

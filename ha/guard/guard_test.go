@@ -16,7 +16,8 @@ func TestFiresInOrder(t *testing.T) {
 	t.Error("the process never reported both signals")
 }
 
-// firesInOrder reports false if the process was killed, at its time, before it had reported both signals: it needs a processor within gap for that.
+// firesInOrder reports false if the process was killed, at its time, before it had reported both
+// signals: it needs a processor within gap for that.
 func firesInOrder(t *testing.T, gap time.Duration) bool {
 	g, clock := newGuard(t)
 	s := startSignalLog(t)
@@ -30,7 +31,8 @@ func firesInOrder(t *testing.T, gap time.Duration) bool {
 		due  time.Time
 	}{{"INT", o.Fast}, {"QUIT", o.Quit}} {
 		got := await(t, s.more)
-		skipped := step.word == "INT" && got == "QUIT" && !clock.Now().Before(o.Quit) // a guard that wakes late sends what is due
+		// a guard that wakes late sends what is due
+		skipped := step.word == "INT" && got == "QUIT" && !clock.Now().Before(o.Quit)
 		if skipped || got == "" && !clock.Now().Before(o.Kill) {
 			t.Logf("no %s with %v between the signals", step.word, gap)
 			return false

@@ -24,7 +24,8 @@ var (
 	idle  = flag.Duration("guard.idle", 2*time.Second, "how long TestIdleTakesNothing measures")
 )
 
-// From T_kill to the end of the last process, with 100 clients at work. The figures are printed; the bound is generous, for slow machines.
+// From T_kill to the end of the last process, with 100 clients at work. The figures are printed;
+// the bound is generous, for slow machines.
 func TestKillTakes(t *testing.T) {
 	c := startServer(t, pgtest.BinDir(t))
 	c.Program(t, "pgbench", "-i", "-q", "-s", "1", c.ConnString("postgres"))
@@ -78,7 +79,8 @@ func killBusy(t *testing.T, c *pgtest.Cluster) time.Duration {
 	return took
 }
 
-// From the death of an armed guard to the acknowledgement of the next one, with a spare guard and without. The figures are printed.
+// From the death of an armed guard to the acknowledgement of the next one, with a spare guard and
+// without. The figures are printed.
 func TestRearmTakes(t *testing.T) {
 	clock, s := newClock(t), startSignalLog(t)
 	g, err := guard.New(guard.Config{Executable: os.Getenv("TANIST_PROGRAM"), Boottime: clock.Boottime})

@@ -12,8 +12,9 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/procs"
 )
 
-// People end an agent that hangs by `pkill -9 tanist`, `pkill -f /usr/bin/tanist` or `killall tanist`. A guard that goes with it leaves a server
-// that nobody ends. Such tools read the name and the command line of a process.
+// People end an agent that hangs by `pkill -9 tanist`, `pkill -f /usr/bin/tanist` or `killall
+// tanist`. A guard that goes with it leaves a server that nobody ends. Such tools read the name and
+// the command line of a process.
 func TestGuardHasNotTheNameOfItsAgent(t *testing.T) {
 	s := startSignalLog(t)
 	_, busy := startAgent(t, s.cmd.Process.Pid, time.Hour, time.Hour, time.Hour)
@@ -36,8 +37,9 @@ func TestGuardHasNotTheNameOfItsAgent(t *testing.T) {
 	}
 }
 
-// An agent of the first releases finds a guard by the number in the name of its socket: there must be something of that number, of this user and
-// with the old name. It gets no answer that it believes, so it arms a guard of its own and kills that number.
+// An agent of the first releases finds a guard by the number in the name of its socket: there must
+// be something of that number, of this user and with the old name. It gets no answer that it
+// believes, so it arms a guard of its own and kills that number.
 func TestEarlierAgentFindsTheGuard(t *testing.T) {
 	s := startSignalLog(t)
 	p := identify(t, s.cmd.Process.Pid)

@@ -30,14 +30,15 @@ type process struct {
 	status  string       // how it ended
 }
 
-// startPatience bounds the time that a new guard process takes to say hello. It is long, as nothing hangs on it but the order itself,
-// whose own deadline is shorter.
+// startPatience bounds the time that a new guard process takes to say hello. It is long, as nothing
+// hangs on it but the order itself, whose own deadline is shorter.
 const startPatience = 10 * time.Second
 
 // self is this program, also after its file was replaced or removed.
 const self = "/proc/self/exe"
 
-// startProcess starts an idle guard and returns when it has answered. reading is called with the goroutine that hears it, to be run.
+// startProcess starts an idle guard and returns when it has answered. reading is called with the
+// goroutine that hears it, to be run.
 func startProcess(ctx context.Context, executable string, told func(*process, warden.Reply), spawn func(func())) (*process, error) {
 	ends, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_SEQPACKET|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
@@ -70,7 +71,8 @@ func startProcess(ctx context.Context, executable string, told func(*process, wa
 	return p, nil
 }
 
-// fork starts the program as a guard: in a session of its own, in "/", with no file but its channel.
+// fork starts the program as a guard: in a session of its own, in "/", with no file but its
+// channel.
 func fork(executable string, channel *os.File) (*os.Process, error) {
 	null, err := os.OpenFile(os.DevNull, os.O_RDWR, 0)
 	if err != nil {
@@ -79,8 +81,9 @@ func fork(executable string, channel *os.File) (*os.Process, error) {
 	defer null.Close()
 	title := warden.GuardTitle + strings.Repeat(" ", warden.TitleBytes-len(warden.GuardTitle))
 	child, err := os.StartProcess(executable, []string{title}, &os.ProcAttr{
-		Dir:   "/",
-		Env:   []string{"GOMAXPROCS=1", "GOGC=off", "GODEBUG=containermaxprocs=0"}, // no collection, and no files of its cgroup
+		Dir: "/",
+		// no collection, and no files of its cgroup
+		Env:   []string{"GOMAXPROCS=1", "GOGC=off", "GODEBUG=containermaxprocs=0"},
 		Files: []*os.File{null, null, null, channel},
 		Sys:   &syscall.SysProcAttr{Setsid: true},
 	})
@@ -189,8 +192,8 @@ func (p *process) ended() string {
 	return p.status
 }
 
-// kill ends the process and waits a moment for its end. One that hangs in the kernel (its program lies on a disk that hangs) goes later;
-// with SIGKILL pending it never acts again.
+// kill ends the process and waits a moment for its end. One that hangs in the kernel (its program
+// lies on a disk that hangs) goes later; with SIGKILL pending it never acts again.
 func (p *process) kill() {
 	_ = p.child.Kill() // through its pidfd: never another process
 	timer := time.NewTimer(killPatience)

@@ -63,7 +63,8 @@ func thaw(t testing.TB, pid int) {
 	}
 }
 
-// Claim 5.2: a guard that slept past its deadline finds a later one in its channel, and kills nobody.
+// Claim 5.2: a guard that slept past its deadline finds a later one in its channel, and kills
+// nobody.
 func TestFrozenGuardReadsItsChannelBeforeItFires(t *testing.T) {
 	waitsForDeadline(t)
 	r, s := guard.StartRaw(t), startSignalLog(t)
@@ -231,7 +232,8 @@ func TestIdleGuardEndsWithItsAgent(t *testing.T) {
 	h.ended(t)
 }
 
-// Claim 5.2: the end of the channel changes nothing for an armed guard; when its postmaster ends, it does.
+// Claim 5.2: the end of the channel changes nothing for an armed guard; when its postmaster ends,
+// it does.
 func TestArmedGuardOutlivesItsAgent(t *testing.T) {
 	waitsForDeadline(t)
 	r, s := guard.StartRaw(t), startSignalLog(t)
@@ -246,7 +248,8 @@ func TestArmedGuardOutlivesItsAgent(t *testing.T) {
 	h.ended(t)
 }
 
-// A guard that was armed for a start holds nobody to it: when the time has come and nobody was attached, it is idle again.
+// A guard that was armed for a start holds nobody to it: when the time has come and nobody was
+// attached, it is idle again.
 func TestNobodyIsAttachedInTime(t *testing.T) {
 	waitsForDeadline(t)
 	r, s := guard.StartRaw(t), startSignalLog(t)
@@ -261,7 +264,8 @@ func TestNobodyIsAttachedInTime(t *testing.T) {
 	}
 }
 
-// Claim 5.6: a guard that was dismissed leaves the server to its successor, also where its own time has come by then.
+// Claim 5.6: a guard that was dismissed leaves the server to its successor, also where its own time
+// has come by then.
 func TestDismissedGuardNeverFires(t *testing.T) {
 	waitsForDeadline(t)
 	r, s := guard.StartRaw(t), startSignalLog(t)

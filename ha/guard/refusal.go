@@ -7,7 +7,8 @@ import (
 	"github.com/tanist-ha/tanist/ha/guard/internal/warden"
 )
 
-// RefusedError means that a guard refused an order. Its Hint tells an operator what to change, if anything can be changed.
+// RefusedError means that a guard refused an order. Its Hint tells an operator what to change, if
+// anything can be changed.
 type RefusedError struct {
 	Guard  int    // process id of the guard
 	PID    int    // of the postmaster that was meant; 0: the one that is about to be started

@@ -11,8 +11,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
-// A replication client that does not read keeps a server from its last checkpoint, for ever without a wal_sender_timeout. Its guard waits for it
-// until a second after T_kill.
+// A replication client that does not read keeps a server from its last checkpoint, for ever without
+// a wal_sender_timeout. Its guard waits for it until a second after T_kill.
 func TestClientThatDoesNotRead(t *testing.T) {
 	pgtest.RunAll(t, func(t *testing.T, binDir string) {
 		c := startServer(t, binDir)

@@ -120,8 +120,8 @@ func everyone(t testing.TB, postmaster int) []handle {
 	return all
 }
 
-// A long checkpoint after T_fast is left to finish, beyond T_kill: such a server serves nobody (claim 5.4). It does not matter how long those stay who
-// are refused.
+// A long checkpoint after T_fast is left to finish, beyond T_kill: such a server serves nobody
+// (claim 5.4). It does not matter how long those stay who are refused.
 func TestCheckpointMayFinish(t *testing.T) {
 	pgtest.RunAll(t, func(t *testing.T, binDir string) {
 		c := startServer(t, binDir)
@@ -145,8 +145,8 @@ func TestCheckpointMayFinish(t *testing.T) {
 	})
 }
 
-// knock connects again and again and never says a word, until leave is called: a server that shuts down keeps a process for each of these clients, for
-// up to authentication_timeout.
+// knock connects again and again and never says a word, until leave is called: a server that shuts
+// down keeps a process for each of these clients, for up to authentication_timeout.
 func knock(t *testing.T, c *pgtest.Cluster) (leave func()) {
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
@@ -200,7 +200,8 @@ var busy = map[string]string{
 	"pipelining": strings.Repeat("SELECT count(*) FROM generate_series(1,100000);\n", 500),
 }
 
-// Claim 5.4: what a postmaster leaves when it is killed is ended at once, and what starts afterwards is not.
+// Claim 5.4: what a postmaster leaves when it is killed is ended at once, and what starts
+// afterwards is not.
 func TestOrphansAreSwept(t *testing.T) {
 	for name, sql := range busy {
 		t.Run(name, func(t *testing.T) {
@@ -310,7 +311,8 @@ func (s *shimmed) ready(t *testing.T, c *pgtest.Cluster) {
 	}
 }
 
-// Claim 5.3: the shim becomes the server under its own pid only after its byte, and the guard holds it before.
+// Claim 5.3: the shim becomes the server under its own pid only after its byte, and the guard holds
+// it before.
 func TestShim(t *testing.T) {
 	c := startServer(t, pgtest.BinDir(t))
 	c.Stop(t)
@@ -356,7 +358,8 @@ func TestShim(t *testing.T) {
 	})
 }
 
-// agentMain is this test binary as an agent of its own: it arms its guard for a postmaster, says so, and goes on until it is killed.
+// agentMain is this test binary as an agent of its own: it arms its guard for a postmaster, says
+// so, and goes on until it is killed.
 func agentMain() {
 	var pid int
 	var start uint64
@@ -445,7 +448,8 @@ func TestTakeover(t *testing.T) {
 	}
 }
 
-// takeOver reports false if a living guard was taken for frozen after its time to answer had passed, as on a busy machine.
+// takeOver reports false if a living guard was taken for frozen after its time to answer had
+// passed, as on a busy machine.
 func takeOver(t *testing.T, state string) bool {
 	c := startServer(t, pgtest.BinDir(t))
 	agent, old := startAgent(t, c.PID(), time.Minute, 2*time.Minute, 3*time.Minute)
@@ -541,7 +545,8 @@ func TestGuardIsKilled(t *testing.T) {
 	}
 }
 
-// An agent whose guard is killed while both start goes on with another: nobody may be there who would start the agent again.
+// An agent whose guard is killed while both start goes on with another: nobody may be there who
+// would start the agent again.
 func TestGuardIsKilledWhileItStarts(t *testing.T) {
 	dir := t.TempDir()
 	program, first, self := filepath.Join(dir, "program"), filepath.Join(dir, "first"), filepath.Join(dir, "self")
@@ -603,7 +608,8 @@ func TestDisarmedGuardKeepsStill(t *testing.T) {
 	}
 }
 
-// The program's file is replaced under the server, as a package upgrade does, before the postmaster dies.
+// The program's file is replaced under the server, as a package upgrade does, before the postmaster
+// dies.
 func TestBinaryIsReplaced(t *testing.T) {
 	bin := copiedServer(t, pgtest.BinDir(t))
 	c := startServer(t, bin)
@@ -622,7 +628,8 @@ func TestBinaryIsReplaced(t *testing.T) {
 	<-c.Exited()
 }
 
-// copiedServer is a folder like binDir with a copy of the server in it, and a second one to replace it.
+// copiedServer is a folder like binDir with a copy of the server in it, and a second one to replace
+// it.
 func copiedServer(t *testing.T, binDir string) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "bin")

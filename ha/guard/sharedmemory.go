@@ -11,7 +11,8 @@ import (
 	"github.com/tanist-ha/tanist/ha/guard/internal/warden"
 )
 
-// memoryLook reads which shared memory a postmaster has, without keeping anybody from an order: the disk may hang.
+// memoryLook reads which shared memory a postmaster has, without keeping anybody from an order: the
+// disk may hang.
 type memoryLook struct {
 	pid    int
 	start  uint64
@@ -60,7 +61,8 @@ func (g *Guard) sharedMemory(ctx context.Context, r warden.Request) warden.Share
 	return warden.SharedMemory{}
 }
 
-// run reads postmaster.pid in the working directory of the postmaster. Its seventh line is "key id" (PostgreSQL source, pidfile.h).
+// run reads postmaster.pid in the working directory of the postmaster. Its seventh line is "key id"
+// (PostgreSQL source, pidfile.h).
 func (l *memoryLook) run() {
 	defer close(l.done)
 	raw, err := os.ReadFile(fmt.Sprintf("/proc/%d/cwd/postmaster.pid", l.pid))

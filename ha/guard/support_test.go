@@ -68,8 +68,8 @@ func waitsForDeadline(t *testing.T) {
 	}
 }
 
-// order makes an order with deadlines so long from now. The first is some seconds away: a new guard is given half of that to answer,
-// and on a busy machine it takes that to start one.
+// order makes an order with deadlines so long from now. The first is some seconds away: a new guard
+// is given half of that to answer, and on a busy machine it takes that to start one.
 func order(c *bootclock.Clock, p *postgres.Postmaster, fast, quit, kill time.Duration) ha.FenceOrder {
 	now := c.Now()
 	return ha.FenceOrder{Postmaster: p, Fast: now.Add(fast), Quit: now.Add(quit), Kill: now.Add(kill), At: now}
@@ -147,7 +147,8 @@ func await[T any](t testing.TB, c <-chan T) T {
 	}
 }
 
-// signalLog is a process that writes down which signals it gets, instead of a server. SIGINT and SIGQUIT do not end it.
+// signalLog is a process that writes down which signals it gets, instead of a server. SIGINT and
+// SIGQUIT do not end it.
 type signalLog struct {
 	cmd  *exec.Cmd
 	more chan string

@@ -10,8 +10,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
-// A guard that was frozen when its postmaster died, and thaws when another server runs in its place, sweeps and spares that one: it cannot
-// tell when its postmaster died, but what a newer one is.
+// A guard that was frozen when its postmaster died, and thaws when another server runs in its
+// place, sweeps and spares that one: it cannot tell when its postmaster died, but what a newer one
+// is.
 func TestNewServerIsSpared(t *testing.T) {
 	c := startServer(t, pgtest.BinDir(t))
 	r := guard.StartRaw(t)

@@ -19,8 +19,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// askPatience is how long a guard of another agent may take to answer. One that does not is dead or frozen: its postmaster counts as
-// unguarded.
+// askPatience is how long a guard of another agent may take to answer. One that does not is dead or
+// frozen: its postmaster counts as unguarded.
 const askPatience = 200 * time.Millisecond
 
 // foreignGuard is a guard process of another agent, most likely of this one's predecessor.
@@ -33,16 +33,17 @@ type foreignGuard struct {
 	order warden.Request
 }
 
-// Started announces a standby that this agent has just started: no agent before it can have left a guard of it. To look for one, through
-// all processes of the machine, would hold up the promotion.
+// Started announces a standby that this agent has just started: no agent before it can have left a
+// guard of it. To look for one, through all processes of the machine, would hold up the promotion.
 func (g *Guard) Started(p postgres.Postmaster) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.own = p
 }
 
-// foreign asks the guards of other agents about the postmaster of r, unless r only renews an order of our own, or our agent has started
-// that one. They end by f.end, once a guard of ours is armed. An error says that one of them has fired.
+// foreign asks the guards of other agents about the postmaster of r, unless r only renews an order
+// of our own, or our agent has started that one. They end by f.end, once a guard of ours is armed.
+// An error says that one of them has fired.
 func (g *Guard) foreign(ctx context.Context, r warden.Request) ([]*foreignGuard, error) {
 	g.mu.Lock()
 	own := g.own
@@ -86,8 +87,8 @@ func (f *foreignGuard) close() {
 	}
 }
 
-// findGuards finds the processes that guard the postmaster of r: by the names of their sockets, and by their titles, which are to be seen
-// from another network namespace, too.
+// findGuards finds the processes that guard the postmaster of r: by the names of their sockets, and
+// by their titles, which are to be seen from another network namespace, too.
 func findGuards(r warden.Request, mine int) []*foreignGuard {
 	names := map[int]string{}
 	id := fmt.Sprintf("%d-%d", r.PID, r.Start)
@@ -126,8 +127,8 @@ func findGuards(r warden.Request, mine int) []*foreignGuard {
 	return found
 }
 
-// guardProcesses lists the processes that call themselves guards and belong to this user. Only of those is the command line read: reading
-// it can hang with the process that it belongs to.
+// guardProcesses lists the processes that call themselves guards and belong to this user. Only of
+// those is the command line read: reading it can hang with the process that it belongs to.
 func guardProcesses() []int {
 	entries, err := os.ReadDir("/proc")
 	if err != nil {
@@ -210,7 +211,8 @@ func (f *foreignGuard) exchange(kind warden.Kind) (warden.Reply, error) {
 	return reply, err
 }
 
-// end dismisses the guard; one that does not answer is killed, as it would fire its old deadline when it thaws.
+// end dismisses the guard; one that does not answer is killed, as it would fire its old deadline
+// when it thaws.
 func (f *foreignGuard) end(log *slog.Logger) {
 	defer f.close()
 	if f.reply.Guard != 0 {
@@ -231,7 +233,8 @@ func (f *foreignGuard) end(log *slog.Logger) {
 	} else if isGuard(f.pid) {
 		_ = unix.Kill(f.pid, unix.SIGKILL)
 	}
-	// It may have been killed in the middle of its ladder, between stopping the postmaster and ending it.
+	// It may have been killed in the middle of its ladder, between stopping the postmaster and
+	// ending it.
 	if runs(postgres.Postmaster{PID: f.order.PID, Start: f.order.Start}) {
 		_ = unix.Kill(f.order.PID, unix.SIGCONT)
 	}

@@ -7,8 +7,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Backends is the profile in which single backends are killed, so that servers restart under a running postmaster, and servers reject the
-// agent's connections, while operators ask for switchovers. No row is lost by any of it, and clients never wait for long.
+// Backends is the profile in which single backends are killed, so that servers restart under a
+// running postmaster, and servers reject the agent's connections, while operators ask for
+// switchovers. No row is lost by any of it, and clients never wait for long.
 const Backends Profile = "backends"
 
 // backendFault is one of these, or two of them at almost the same moment.
@@ -27,8 +28,9 @@ func (w *World) backendFault(n *node) time.Duration {
 	return w.bounded(10*time.Second, 40*time.Second)
 }
 
-// killBackend makes the server start anew: its postmaster ends all that is connected, its standbys among them, and recovers from the log. Nothing is
-// lost. The end of the agent's own session tells of it.
+// killBackend makes the server start anew: its postmaster ends all that is connected, its standbys
+// among them, and recovers from the log. Nothing is lost. The end of the agent's own session tells
+// of it.
 func (w *World) killBackend(n *node) {
 	if !n.server.EndBackends() {
 		return
@@ -48,7 +50,8 @@ func (w *World) refuse(n *node, d time.Duration) {
 	w.eng.After(d, func() { n.server.Refuse(false); n.touched = w.eng.Now })
 }
 
-// longestPause is how long clients may wait for a server that takes writes where nothing happens but such faults and planned acts.
+// longestPause is how long clients may wait for a server that takes writes where nothing happens
+// but such faults and planned acts.
 const longestPause = 5 * time.Second
 
 // checkPause finds clients that wait for longer.

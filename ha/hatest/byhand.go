@@ -8,7 +8,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// A promotion by hand can lead to two states that only a person can resolve (C9 of the guarantees). A history ends there, and is counted.
+// A promotion by hand can lead to two states that only a person can resolve (C9 of the guarantees).
+// A history ends there, and is counted.
 
 // handPromotion is a promotion that reserved no timeline.
 type handPromotion struct {
@@ -17,7 +18,8 @@ type handPromotion struct {
 	when time.Time
 }
 
-// noteTwin ends the history if n was promoted to the timeline and position of a promotion by hand that it could not know of.
+// noteTwin ends the history if n was promoted to the timeline and position of a promotion by hand
+// that it could not know of.
 func (w *World) noteTwin(n *node) {
 	for _, p := range w.byHand {
 		if p.n != n && p.at == n.server.Position() && !w.couldKnow(n, p) {
@@ -26,7 +28,8 @@ func (w *World) noteTwin(n *node) {
 	}
 }
 
-// couldKnow reports whether n has read of p, or the agent beside p has seen it and could tell n through the store.
+// couldKnow reports whether n has read of p, or the agent beside p has seen it and could tell n
+// through the store.
 func (w *World) couldKnow(n *node, p handPromotion) bool {
 	if n.agent == nil {
 		return false
@@ -37,7 +40,8 @@ func (w *World) couldKnow(n *node, p handPromotion) bool {
 	})
 }
 
-// twoBranches reports whether the newest timeline was made by hand and lacks too much of the last leader's WAL to lead.
+// twoBranches reports whether the newest timeline was made by hand and lacks too much of the last
+// leader's WAL to lead.
 func (w *World) twoBranches() bool {
 	c, err := w.cluster()
 	return err == nil && slices.ContainsFunc(w.byHand, func(p handPromotion) bool {
@@ -48,8 +52,8 @@ func (w *World) twoBranches() bool {
 	})
 }
 
-// contested reports whether n acknowledges as, or beside, a server that was promoted by hand. Only one
-// of the two branches survives, so nothing is promised for such rows (A5).
+// contested reports whether n acknowledges as, or beside, a server that was promoted by hand. Only
+// one of the two branches survives, so nothing is promised for such rows (A5).
 func (w *World) contested(n *node, key *dcs.Sync) bool {
 	rival := func(o *node) bool { return o != n && o.beside }
 	return n.beside && (key.Leader != n.called || slices.ContainsFunc(w.nodes, rival))

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Combined is the profile in which each seed draws its own mix of features: synchronous mode (plain,
-// strict or quorum), failsafe mode, maintenance mode, freezes, a wiped store, cascades,
+// Combined is the profile in which each seed draws its own mix of features: synchronous mode
+// (plain, strict or quorum), failsafe mode, maintenance mode, freezes, a wiped store, cascades,
 // priorities, operators, and a standby cluster. Their faults come in turn, and overlap. The first
 // line of a history names the mix.
 const Combined Profile = "combined"
@@ -94,8 +94,8 @@ func (w *World) priorityFault(n *node) time.Duration {
 	return w.bounded(0, 3*time.Second)
 }
 
-// supervise is an operator who looks at the dynamic configuration every few seconds. After a wipe or
-// a restore it may be an old one.
+// supervise is an operator who looks at the dynamic configuration every few seconds. After a wipe
+// or a restore it may be an old one.
 func (w *World) supervise() {
 	w.eng.After(5*time.Second, w.supervise)
 	w.setClusterRole()

@@ -8,8 +8,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// checkConduct holds an action to what operators have told its agent: pauses, tags and schedules. Embedders' stories may have rules
-// that decide otherwise.
+// checkConduct holds an action to what operators have told its agent: pauses, tags and schedules.
+// Embedders' stories may have rules that decide otherwise.
 func (w *World) checkConduct(a *agent, action ha.Action) {
 	if !w.plays(Operators) && !w.plays(Synchronous) && !w.plays(Combined) && !w.plays(StandbyCluster) {
 		return
@@ -67,7 +67,8 @@ func (w *World) checkSchedule(a *agent, t ha.RunTask) {
 	}
 }
 
-// checkDone looks at a command that an agent has reported as done. pid is that of the postmaster when the command was given.
+// checkDone looks at a command that an agent has reported as done. pid is that of the postmaster
+// when the command was given.
 func (w *World) checkDone(a *agent, c ha.Command, pid int) {
 	switch c := c.(type) {
 	case ha.CancelRestart:

@@ -12,7 +12,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// FormatDecision writes a decision for people: the rule and its sentence, a line for each action, and when the node decides again.
+// FormatDecision writes a decision for people: the rule and its sentence, a line for each action,
+// and when the node decides again.
 func FormatDecision(now time.Time, d ha.Decision) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s: %s\n", d.Reason.Rule, d.Reason.Text)

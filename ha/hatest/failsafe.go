@@ -11,9 +11,9 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 )
 
-// Failsafe is the profile of long outages of the store in failsafe mode, with everything that may happen to members during one: they are
-// killed, frozen, cut off and started again, the store comes back for some only or for a moment, and the configuration is changed
-// by those who reach it.
+// Failsafe is the profile of long outages of the store in failsafe mode, with everything that may
+// happen to members during one: they are killed, frozen, cut off and started again, the store comes
+// back for some only or for a moment, and the configuration is changed by those who reach it.
 const Failsafe Profile = "failsafe"
 
 // failsafeConfig is the dynamic configuration of a seed in which failsafe mode is on.
@@ -60,7 +60,8 @@ func (w *World) askFailsafe(a *agent, r ha.Request, x ha.AskFailsafe) {
 	}
 }
 
-// failsafeArrives hands the question to a member, if it gets there, and its answer back, if that does.
+// failsafeArrives hands the question to a member, if it gets there, and its answer back, if that
+// does.
 func (w *World) failsafeArrives(a *agent, name string, ask ha.FailsafeAsk, said func(ha.FailsafeAnswer)) {
 	back := w.bounded(300*time.Microsecond, 5*time.Millisecond)
 	if w.plays(Failsafe) && w.failsafe.stays == nil && w.rng.IntN(8) == 0 {
@@ -105,7 +106,8 @@ func (a *agent) replied(x ha.Reply) {
 	}
 }
 
-// failsafeFault lets the store be away, and something happen meanwhile. It says when the next may come.
+// failsafeFault lets the store be away, and something happen meanwhile. It says when the next may
+// come.
 func (w *World) failsafeFault(n *node) time.Duration {
 	if f := &w.failsafe; f.wanted || w.rng.IntN(3) == 0 {
 		if was := f.wanted; !w.calmOutage() && !was {
@@ -144,8 +146,9 @@ func (w *World) failsafeFault(n *node) time.Duration {
 	return long + w.bounded(0, 40*time.Second)
 }
 
-// forget cuts the leader off from the store for so long that its key expires, starts the other agents again while it leads by their promises,
-// and then cuts it off from them, too: nobody remembers anything, and nobody can ask it. It says when the next fault may come.
+// forget cuts the leader off from the store for so long that its key expires, starts the other
+// agents again while it leads by their promises, and then cuts it off from them, too: nobody
+// remembers anything, and nobody can ask it. It says when the next fault may come.
 func (w *World) forget() time.Duration {
 	l := w.writableNode()
 	if l == nil || l.agent == nil {
@@ -216,7 +219,8 @@ func (w *World) switchConfig() {
 	}
 }
 
-// calmOutage takes the store away while everybody is well, and expects that nobody notices; false: somebody is not well.
+// calmOutage takes the store away while everybody is well, and expects that nobody notices; false:
+// somebody is not well.
 func (w *World) calmOutage() bool {
 	p := w.writableNode()
 	if p == nil || !w.well(p) {
@@ -233,7 +237,8 @@ func (w *World) calmOutage() bool {
 			if a := p.agent; a != nil {
 				spare := 3 * time.Second
 				if w.opts.SlowAnswers {
-					spare = 7 * time.Second // the store is tried first, and the members are given half of what is left then
+					// the store is tried first, and the members are given half of what is left then
+					spare = 7 * time.Second
 				}
 				if left := a.machine.View().Fence.Order.Fast.Sub(a.now()); left > spare {
 					w.pause(p, w.bounded(0, left-spare))
@@ -276,7 +281,8 @@ func (w *World) well(p *node) bool {
 		l.Scheduled == nil && !l.Settings.Paused && l.Store.Cluster.Failover == nil
 }
 
-// checkFailsafe holds the cluster to the promise of failsafe mode: the store alone was away, and clients did not notice.
+// checkFailsafe holds the cluster to the promise of failsafe mode: the store alone was away, and
+// clients did not notice.
 func (w *World) checkFailsafe(writable *node) {
 	f := &w.failsafe
 	if f.stays == nil || !w.eng.Now.Before(f.until) {

@@ -18,7 +18,8 @@ var failsafeMutants = []mutant{
 	{"failsafe promise not kept", func(t *testing.T) Options {
 		return Options{Profile: Failsafe, Rules: replaced(t, map[ha.RuleID]check{"vacant.promised": passing})}
 	}},
-	{"failsafe authority dated from the last reply", func(*testing.T) Options { // a ttl that leaves time for such answers
+	// a ttl that leaves time for such answers
+	{"failsafe authority dated from the last reply", func(*testing.T) Options {
 		return Options{Profile: Failsafe, SlowAnswers: true, Config: failsafeConfig(0), Mutant: Mutant{Event: failsafeFromReply}}
 	}},
 	{"failsafe believed after a no", func(*testing.T) Options {
@@ -51,7 +52,8 @@ func failsafeFromReply(now time.Time, e ha.Event) ha.Event {
 	return e
 }
 
-// noIsUnknown takes the store's word that the leader key is gone, or another's, for a failure of the store, so that the members are asked.
+// noIsUnknown takes the store's word that the leader key is gone, or another's, for a failure of
+// the store, so that the members are asked.
 func noIsUnknown(v *ha.View, e ha.Event) ha.Event {
 	if v.Lease.State != ha.LeaseHeld {
 		return e

@@ -255,9 +255,11 @@ func (w *World) endSession() {
 	if ids := w.store.Sessions(); len(ids) > 0 {
 		id := ids[w.rng.IntN(len(ids))]
 		if c, err := w.cluster(); err == nil && c.Leader != nil && c.Leader.Meta.Session == id {
-			// An early end together with an agent that cannot notice is a numbered assumption (safety 1.7).
+			// An early end together with an agent that cannot notice is a numbered assumption
+			// (safety 1.7).
 			blind := func(n *node) bool {
-				leads := n.name == c.Leader.Name || n.called == c.Leader.Name && n.server.PID() != 0 // a namesake may hold the key
+				// a namesake may hold the key
+				leads := n.name == c.Leader.Name || n.called == c.Leader.Name && n.server.PID() != 0
 				return leads && (n.agent == nil || n.storeCut || w.eng.Now.Before(n.pausedUntil))
 			}
 			if slices.ContainsFunc(w.nodes, blind) || w.lossy || w.storeDown || w.refuses {

@@ -6,14 +6,16 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 )
 
-// Founding is the profile in which everything goes wrong while the cluster is being bootstrapped: bootstrapping nodes die, freeze and lose
-// their session between initdb and the first client, the store forgets which node is bootstrapping, and several nodes bootstrap at once.
+// Founding is the profile in which everything goes wrong while the cluster is being bootstrapped:
+// bootstrapping nodes die, freeze and lose their session between initdb and the first client, the
+// store forgets which node is bootstrapping, and several nodes bootstrap at once.
 const Founding Profile = "founding"
 
 // foundingTime is how long things go wrong then.
 const foundingTime = 90 * time.Second
 
-// foundingFault hits somebody while the cluster is made; founders more often than others. It says when the next comes.
+// foundingFault hits somebody while the cluster is made; founders more often than others. It says
+// when the next comes.
 func (w *World) foundingFault(n *node) time.Duration {
 	for _, x := range w.nodes {
 		if a := x.agent; a != nil && a.machine.View().Initialize != (ha.ClaimView{}) && w.rng.IntN(3) != 0 {

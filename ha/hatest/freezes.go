@@ -7,13 +7,14 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Freezes is the profile of processes that stop for a while, or for good, at the worst moments: agents between a decision and its action,
-// guards, whole machines; of postmasters that die and leave backends that continue answering, of checkpoints that take long when the
-// guard's time has come, and of promotions that are obeyed long after they were asked for.
+// Freezes is the profile of processes that stop for a while, or for good, at the worst moments:
+// agents between a decision and its action, guards, whole machines; of postmasters that die and
+// leave backends that continue answering, of checkpoints that take long when the guard's time has
+// come, and of promotions that are obeyed long after they were asked for.
 //
-// What no software on the machine can prevent is left out: the agent and its guard gone or frozen at once while the server runs. A guard
-// that was killed or frozen under a server that may write is replaced within a tenth of a second, or the server is stopped; until then its
-// agent is spared.
+// What no software on the machine can prevent is left out: the agent and its guard gone or frozen
+// at once while the server runs. A guard that was killed or frozen under a server that may write is
+// replaced within a tenth of a second, or the server is stopped; until then its agent is spared.
 const Freezes Profile = "freezes"
 
 // freezeFault lets one such thing happen, or one of the ordinary faults.
@@ -64,8 +65,8 @@ func (w *World) freezeFault(n *node) time.Duration {
 	return next
 }
 
-// timesFault is an operator who changes the ttl when nothing else may go wrong: the store opens no new session, or the leader's agent dies
-// before its key was moved to one, and its successor, too.
+// timesFault is an operator who changes the ttl when nothing else may go wrong: the store opens no
+// new session, or the leader's agent dies before its key was moved to one, and its successor, too.
 func (w *World) timesFault() {
 	l := w.writableNode()
 	switch w.rng.IntN(3) {
@@ -94,7 +95,8 @@ func (w *World) killTwice(n *node) {
 	w.eng.After(5*time.Second, func() { n.hitArming = false })
 }
 
-// frozenFor is how long something is frozen: for a moment, or past the end of every authority and fifteen seconds more.
+// frozenFor is how long something is frozen: for a moment, or past the end of every authority and
+// fifteen seconds more.
 func (w *World) frozenFor() time.Duration {
 	if w.rng.IntN(3) == 0 {
 		return w.bounded(50*time.Millisecond, 3*time.Second)
@@ -102,7 +104,8 @@ func (w *World) frozenFor() time.Duration {
 	return w.bounded(time.Second, 50*time.Second)
 }
 
-// fenced reports whether the agent lives, and its own guard guards its server: that may be taken from it.
+// fenced reports whether the agent lives, and its own guard guards its server: that may be taken
+// from it.
 func (n *node) fenced() bool {
 	if n.agent == nil || n.frozen || n.weak || n.w.eng.Now.Before(n.pausedUntil) {
 		return false
@@ -119,8 +122,9 @@ func (n *node) spared() bool {
 	return n.weak || n.deceived() || n.resuming()
 }
 
-// deceived reports whether the node's server may go on writing under a session that the store has ended early: an agent that dies or freezes
-// before it has noticed, or before the server is down, is a numbered assumption (A1).
+// deceived reports whether the node's server may go on writing under a session that the store has
+// ended early: an agent that dies or freezes before it has noticed, or before the server is down,
+// is a numbered assumption (A1).
 func (n *node) deceived() bool {
 	if a := n.agent; n.ended != "" && (a == nil || a.machine.View().Session.ID != n.ended && (!n.server.Writable() || a.machine.View().Lease.State == ha.LeaseHeld)) {
 		n.ended = ""
@@ -128,8 +132,9 @@ func (n *node) deceived() bool {
 	return n.ended != ""
 }
 
-// freezeHost stops everything on a host for a while; its clocks go on. The guard's first instruction comes before the server's first answer:
-// that it may not is a numbered assumption, which only a hardware watchdog closes (safety section 6).
+// freezeHost stops everything on a host for a while; its clocks go on. The guard's first
+// instruction comes before the server's first answer: that it may not is a numbered assumption,
+// which only a hardware watchdog closes (safety section 6).
 func (w *World) freezeHost(n *node, d time.Duration) {
 	if n.frozen || n.spared() {
 		return
@@ -165,8 +170,9 @@ func (n *node) thaw() {
 	}
 }
 
-// freezeTogether stops the guard, then the agent in the moment in which it has told the guard of a renewal, and lets both go on when the time
-// that the guard knew before has come. Its channel holds the later one.
+// freezeTogether stops the guard, then the agent in the moment in which it has told the guard of a
+// renewal, and lets both go on when the time that the guard knew before has come. Its channel holds
+// the later one.
 func (w *World) freezeTogether(n *node) {
 	if !n.fenced() {
 		return
@@ -224,7 +230,8 @@ func (w *World) sharpFault(a *agent, r ha.Request) {
 	}
 }
 
-// sharp reports whether an action is one of the moments in which an agent must be able to die or freeze.
+// sharp reports whether an action is one of the moments in which an agent must be able to die or
+// freeze.
 func sharp(a ha.Action) bool {
 	switch a := a.(type) {
 	case ha.AcquireKey, ha.ArmFence, ha.ReleaseKey, ha.DisarmFence:

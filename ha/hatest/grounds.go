@@ -7,25 +7,30 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 )
 
-// Stale is the profile in which a node freezes between its decision to lead and its request, while another leads and stops cleanly: the
-// node thaws with a live session, and a decision that is out of date (safety 3.6).
+// Stale is the profile in which a node freezes between its decision to lead and its request, while
+// another leads and stops cleanly: the node thaws with a live session, and a decision that is out
+// of date (safety 3.6).
 const Stale Profile = "stale"
 
-// Elections is the profile in which leaders shut down cleanly, and the others have to agree at once on a successor.
+// Elections is the profile in which leaders shut down cleanly, and the others have to agree at once
+// on a successor.
 const Elections Profile = "elections"
 
-// electionTime is how long that may take when nothing is wrong: the stop, the answers, the promotion.
+// electionTime is how long that may take when nothing is wrong: the stop, the answers, the
+// promotion.
 const electionTime = 6 * time.Second
 
-// checkOwnPosition holds the winner of an election to have read its own position during the vacancy (safety 3.2). An older one rarely
-// does harm, as each rival's question refreshes it: no affordable number of histories would show the difference.
+// checkOwnPosition holds the winner of an election to have read its own position during the vacancy
+// (safety 3.2). An older one rarely does harm, as each rival's question refreshes it: no affordable
+// number of histories would show the difference.
 func (w *World) checkOwnPosition(a *agent) {
 	if v := a.machine.View(); w.opts.Profile == Branches && slices.Contains(a.machine.Chain(), "vacant.acquire") && v.Local.Sent.Before(v.Vacancy.Since) {
 		w.violate("%s asks for the leader key with a position from before the election", a.n.name)
 	}
 }
 
-// staleFault kills the leader's host, holds the first request for its key back, and lets whoever leads meanwhile stop.
+// staleFault kills the leader's host, holds the first request for its key back, and lets whoever
+// leads meanwhile stop.
 func (w *World) staleFault() time.Duration {
 	old := w.writableNode()
 	if old == nil {
@@ -88,8 +93,9 @@ func (w *World) electionFault() time.Duration {
 	return w.bounded(60*time.Second, 80*time.Second)
 }
 
-// Cached is the profile in which a node has seen a vacancy, is disconnected while another leads, and comes back to a store that was wiped
-// meanwhile, and which that leader cannot reach (safety 2.2).
+// Cached is the profile in which a node has seen a vacancy, is disconnected while another leads,
+// and comes back to a store that was wiped meanwhile, and which that leader cannot reach (safety
+// 2.2).
 const Cached Profile = "cached"
 
 // cachedFault is one such story.
@@ -109,7 +115,8 @@ func (w *World) cachedFault(n *node) time.Duration {
 			return
 		}
 		w.isolate(n, 20*time.Second)
-		w.eng.After(20*time.Second+time.Millisecond, func() { // when the links of n are whole again, so that these stay cut
+		// when the links of n are whole again, so that these stay cut
+		w.eng.After(20*time.Second+time.Millisecond, func() {
 			if next := w.writableNode(); next != nil && w.faulty {
 				w.isolate(next, w.bounded(15*time.Second, 25*time.Second))
 				w.wipe()

@@ -8,8 +8,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgmodel"
 )
 
-// guard is one guard process of a host: it ends its postmaster at a set time, whatever becomes of the agent that has started it. While it is
-// frozen, what it is told waits in its channel.
+// guard is one guard process of a host: it ends its postmaster at a set time, whatever becomes of
+// the agent that has started it. While it is frozen, what it is told waits in its channel.
 type guard struct {
 	n     *node
 	id    int
@@ -101,7 +101,8 @@ func laterOf(a, b time.Time) time.Time {
 	return b
 }
 
-// disarm lets go of the server, or of what a dead one has left; false: it is called down, and lives.
+// disarm lets go of the server, or of what a dead one has left; false: it is called down, and
+// lives.
 func (g *guard) disarm(running *postgres.Postmaster) bool {
 	s := g.n.server
 	if g.lives() && (running == nil || running.PID != g.target) {
@@ -117,8 +118,9 @@ func (g *guard) disarm(running *postgres.Postmaster) bool {
 	return true
 }
 
-// attach makes the postmaster that is being started the target; false: this guard is not armed for that, or its time has come while nothing
-// was started: an agent that was frozen in between comes too late.
+// attach makes the postmaster that is being started the target; false: this guard is not armed for
+// that, or its time has come while nothing was started: an agent that was frozen in between comes
+// too late.
 func (g *guard) attach(pid int) bool {
 	if g == nil || !g.n.w.eng.Now.Before(g.order.Fast) || g.dead || g.frozen() || !g.armed || g.fired || g.target != 0 {
 		return false
@@ -185,7 +187,8 @@ func (g *guard) look() {
 	}
 }
 
-// fire begins the ladder: the clients end, unless a backend hangs. A guard that was frozen past its last step takes that one.
+// fire begins the ladder: the clients end, unless a backend hangs. A guard that was frozen past its
+// last step takes that one.
 func (g *guard) fire(now time.Time) {
 	w, s := g.n.w, g.n.server
 	if now.Before(g.newest) {
@@ -213,7 +216,8 @@ func (g *guard) fire(now time.Time) {
 	}
 }
 
-// crash ends the postmaster as SIGKILL does. Its backends may live on, and go on answering their clients.
+// crash ends the postmaster as SIGKILL does. Its backends may live on, and go on answering their
+// clients.
 func (n *node) crash() {
 	orphans := n.server.Writable() && n.w.rng.IntN(2) == 0
 	n.server.Crash(orphans)
@@ -229,8 +233,9 @@ type fence struct {
 	spareAt time.Time // when an idle guard is ready to be armed
 }
 
-// arm tells a guard, a new one if the present one is gone, and answers. One that does not acknowledge within half of the time is replaced. An
-// old agent's guard of the same postmaster is asked for what it knows, and dismissed once the new one has acknowledged.
+// arm tells a guard, a new one if the present one is gone, and answers. One that does not
+// acknowledge within half of the time is replaced. An old agent's guard of the same postmaster is
+// asked for what it knows, and dismissed once the new one has acknowledged.
 func (f *fence) arm(r ha.Request, o ha.FenceOrder) {
 	w := f.a.n.w
 	answered := false
@@ -272,7 +277,8 @@ func (f *fence) arm(r ha.Request, o ha.FenceOrder) {
 	f.a.at(r.Deadline, func() { answer("no acknowledgement") })
 }
 
-// foreign asks the guard of an earlier agent: the later end of both counts. A frozen one costs the time that it is given.
+// foreign asks the guard of an earlier agent: the later end of both counts. A frozen one costs the
+// time that it is given.
 func (f *fence) foreign(pid int, o ha.FenceOrder) (told ha.FenceOrder, delay time.Duration) {
 	delay = f.a.n.w.bounded(100*time.Microsecond, 2*time.Millisecond)
 	for _, old := range f.a.n.guards {
@@ -388,7 +394,8 @@ func (n *node) newGuard(a *agent) *guard {
 	return g
 }
 
-// orphanGuards lets the guards of an agent that has died know: an armed one stays as long as its postmaster.
+// orphanGuards lets the guards of an agent that has died know: an armed one stays as long as its
+// postmaster.
 func (n *node) orphanGuards(a *agent) {
 	for _, g := range n.guards {
 		if g.by == a {
@@ -423,7 +430,8 @@ func (n *node) freezeGuard(d time.Duration) {
 	n.w.eng.At(g.until, g.thaw)
 }
 
-// paused reports whether the node is in maintenance mode, as its agent sees it, or was a moment ago: what that began is under way.
+// paused reports whether the node is in maintenance mode, as its agent sees it, or was a moment
+// ago: what that began is under way.
 func (n *node) paused() bool {
 	if n.agent == nil {
 		return false
@@ -432,8 +440,9 @@ func (n *node) paused() bool {
 	return !p.Since.IsZero() || !p.Ended.IsZero() && n.agent.now().Sub(p.Ended) < time.Second
 }
 
-// overlooked reports whether the agent had no chance to dismiss this guard in maintenance mode: it was
-// frozen, or it is a new one that has not taken the leader key over. The guard then still acts (C18).
+// overlooked reports whether the agent had no chance to dismiss this guard in maintenance mode: it
+// was frozen, or it is a new one that has not taken the leader key over. The guard then still acts
+// (C18).
 func (g *guard) overlooked() bool {
 	n := g.n
 	v := n.agent.machine.View()

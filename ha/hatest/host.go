@@ -48,7 +48,8 @@ func (n *node) Ended(pid int) {
 // Promoted is told by the server.
 func (n *node) Promoted() { n.w.promoted(n) }
 
-// call is a task that an agent has asked for ([pgmodel.Caller]). Its events reach nobody if the agent dies meanwhile.
+// call is a task that an agent has asked for ([pgmodel.Caller]). Its events reach nobody if the
+// agent dies meanwhile.
 type call struct {
 	a  *agent
 	id uint64 // of the request
@@ -85,7 +86,8 @@ func (c call) Done(o postgres.Outcome, err error) {
 	}
 	w := c.a.n.w
 	w.eng.After(time.Millisecond, func() { c.a.deliver(e) })
-	if w.plays(Freezes) && w.rng.IntN(6) == 0 { // told twice: whoever believes the second takes it for the end of another task
+	// told twice: whoever believes the second takes it for the end of another task
+	if w.plays(Freezes) && w.rng.IntN(6) == 0 {
 		w.eng.After(w.bounded(2*time.Millisecond, 3*time.Second), func() { c.a.deliver(e) })
 	}
 }

@@ -46,8 +46,8 @@ func (w *World) check() {
 // calmDown is how long after the last fault what it led to may show.
 const calmDown = time.Minute
 
-// checkDemotion holds a node to the store's word: it may not demote because the key is lost while the key is there under its session, nor for want
-// of a store that serves.
+// checkDemotion holds a node to the store's word: it may not demote because the key is lost while
+// the key is there under its session, nor for want of a store that serves.
 func (w *World) checkDemotion(a *agent) {
 	v := a.machine.View()
 	if a.rule == "authority.ending" && !w.healed.IsZero() && w.eng.Now.Sub(w.healed) > calmDown {
@@ -62,7 +62,8 @@ func (w *World) checkDemotion(a *agent) {
 	}
 }
 
-// checkRelease holds a hand-over to its order: with the leader key gone, /status says how far the log reached.
+// checkRelease holds a hand-over to its order: with the leader key gone, /status says how far the
+// log reached.
 func (w *World) checkRelease(a *agent, e ha.Event) {
 	x, ok := e.(ha.Released)
 	h := a.machine.View().Handover
@@ -74,12 +75,14 @@ func (w *World) checkRelease(a *agent, e ha.Event) {
 	}
 }
 
-// settled is how long before the decision to lead a row must have been acknowledged to count: an answer may be two seconds old when it is weighed,
-// and what was acknowledged after it was given nobody has heard of.
+// settled is how long before the decision to lead a row must have been acknowledged to count: an
+// answer may be two seconds old when it is weighed, and what was acknowledged after it was given
+// nobody has heard of.
 const settled = 3 * time.Second
 
-// promoted looks at a server that has just been promoted: no standby in its reach may hold an acknowledged row that it lacks, and none
-// may be on a newer timeline, unless an operator named it in a failover.
+// promoted looks at a server that has just been promoted: no standby in its reach may hold an
+// acknowledged row that it lacks, and none may be on a newer timeline, unless an operator named it
+// in a failover.
 func (w *World) promoted(n *node) {
 	s, at := n.server, n.server.Position()
 	w.logf("%s promoted: timeline %d at %s", n.name, at.Timeline, at.LSN)
@@ -121,8 +124,8 @@ type elector struct {
 	log  []pgmodel.Record
 }
 
-// decides notes whom a node that is about to ask for the leader key must have heard. Who was cut off, frozen or touched by a fault a moment ago
-// need not have been heard, nor who may not lead.
+// decides notes whom a node that is about to ask for the leader key must have heard. Who was cut
+// off, frozen or touched by a fault a moment ago need not have been heard, nor who may not lead.
 func (w *World) decides(a *agent) {
 	a.decided, a.electors = w.eng.Now, nil
 	c, err := w.cluster()
@@ -143,12 +146,14 @@ func (w *World) apart(a, b *node) bool {
 	return a.cut[b.name] || b.cut[a.name] || a.storeCut || b.storeCut || w.eng.Now.Before(a.pausedUntil) || w.eng.Now.Before(b.pausedUntil)
 }
 
-// stable reports whether nothing has happened to either node for a while, so that they must have known of each other.
+// stable reports whether nothing has happened to either node for a while, so that they must have
+// known of each other.
 func (w *World) stable(a, b *node) bool {
 	return !w.lossy && w.eng.Now.Sub(a.touched) > 10*time.Second && w.eng.Now.Sub(b.touched) > 10*time.Second
 }
 
-// unserved reports whether a standby waits to be reinitialized (A10), as up lacks a part of the log that it needs, and its agent says so.
+// unserved reports whether a standby waits to be reinitialized (A10), as up lacks a part of the log
+// that it needs, and its agent says so.
 func (n *node) unserved(up *pgmodel.Server) bool {
 	return n.server.Unserved(up) && n.agent != nil && strings.Contains(n.agent.machine.Brief().Reason.Text, "tanistctl reinit")
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgmodel"
 )
 
-// Planned operations lose no row, with one exception (C7): the leader's agent exits while no standby
-// that may lead has all its WAL, and does not return within W.
+// Planned operations lose no row, with one exception (C7): the leader's agent exits while no
+// standby that may lead has all its WAL, and does not return within W.
 
 // shortExit is a leader that gave up its key in that state.
 type shortExit struct {

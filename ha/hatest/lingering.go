@@ -6,11 +6,13 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 )
 
-// Lingering is the profile of planned operations on servers that cannot end at once: a replication client that is no member does not read,
-// and holds up the last checkpoint; the archiver is behind, and works on after it.
+// Lingering is the profile of planned operations on servers that cannot end at once: a replication
+// client that is no member does not read, and holds up the last checkpoint; the archiver is behind,
+// and works on after it.
 const Lingering Profile = "lingering"
 
-// lingeringFault is a planned act while clients hang and archives are slow; now and then the store is away meanwhile.
+// lingeringFault is a planned act while clients hang and archives are slow; now and then the store
+// is away meanwhile.
 func (w *World) lingeringFault(n *node) {
 	for _, x := range w.nodes {
 		x.server.Faults.HungClient = w.rng.IntN(2) == 0
@@ -25,14 +27,16 @@ func (w *World) lingeringFault(n *node) {
 	w.plannedFault(n)
 }
 
-// checkKill holds a node to leave a server alone that has written its last checkpoint: it only archives.
+// checkKill holds a node to leave a server alone that has written its last checkpoint: it only
+// archives.
 func (w *World) checkKill(a *agent) {
 	if a.n.server.Parting() && a.machine.View().Lease.State == ha.LeaseNone {
 		w.violate("%s kills a server that only sends and archives the end of its log", a.n.name)
 	}
 }
 
-// endingTime is how long an agent may take to end with its server down: the authority has to be over, and the last request given up.
+// endingTime is how long an agent may take to end with its server down: the authority has to be
+// over, and the last request given up.
 const endingTime = 10 * time.Second
 
 // mustEnd holds an agent that was asked to end to it, also while the store is away.

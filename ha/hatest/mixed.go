@@ -11,10 +11,12 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 )
 
-// Mixed is the profile in which every second member behaves as Patroni does, as far as its peers can tell. Such a member has no guard,
-// neither publishes nor reads the fields that tanist adds to member keys, answers no long poll, lacks the waits of tanist's election, and
-// sees a change of the store only in its next loop, unless it concerns the leader key. Otherwise it runs tanist's rules: this is no model of
-// Patroni's own safety. Its agent is never killed or frozen alone (assumption A7).
+// Mixed is the profile in which every second member behaves as Patroni does, as far as its peers
+// can tell. Such a member has no guard, neither publishes nor reads the fields that tanist adds to
+// member keys, answers no long poll, lacks the waits of tanist's election, and sees a change of the
+// store only in its next loop, unless it concerns the leader key. Otherwise it runs tanist's rules:
+// this is no model of Patroni's own safety. Its agent is never killed or frozen alone (assumption
+// A7).
 const Mixed Profile = "mixed"
 
 // patroniRules are the standard rules without those that Patroni has nothing like.

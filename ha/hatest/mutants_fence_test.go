@@ -52,7 +52,8 @@ var fenceMutants = []mutant{
 // standard asks the rule that a mutant stands for.
 func standard(id ha.RuleID, now time.Time, v *ha.View) ha.Verdict { return rule(id).Check(now, v) }
 
-// promoting reports whether a promotion was asked of the server and has not happened, as far as known.
+// promoting reports whether a promotion was asked of the server and has not happened, as far as
+// known.
 func promoting(v *ha.View) bool {
 	s := v.Local.Obs.SQL
 	asked := v.Local.Obs.Postmaster != nil && *v.Local.Obs.Postmaster == v.Local.PromotionAsked

@@ -46,7 +46,8 @@ func overForEverybody(now time.Time, v *ha.View) ha.Verdict {
 	return ha.Act("mutant: its time is over", ha.WriteConfig{Prev: c.Version, Raw: edited(c.Raw, unpaused)})
 }
 
-// ignoringPause is a mutant that lacks some rules, and whose named sections apply in full during a pause.
+// ignoringPause is a mutant that lacks some rules, and whose named sections apply in full during a
+// pause.
 func ignoringPause(sections string, lacks ...ha.RuleID) func(*testing.T) Options {
 	return func(t *testing.T) Options {
 		o := without(Operators, lacks...)(t)

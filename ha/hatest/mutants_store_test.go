@@ -9,7 +9,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// storeMutants are defects of what a node believes of its store, and of the grounds on which it races.
+// storeMutants are defects of what a node believes of its store, and of the grounds on which it
+// races.
 var storeMutants = []mutant{
 	{"keepalive and compare in two terms", func(*testing.T) Options { // safety 2.1
 		return Options{Profile: Terms, Mutant: Mutant{Store: StoreMutant{AnyTerm: true}}}
@@ -24,7 +25,8 @@ var storeMutants = []mutant{
 		return Options{Profile: Stale, Mutant: Mutant{Store: StoreMutant{AnyGrounds: true}},
 			Rules: replaced(t, map[ha.RuleID]check{"leader.late": passing})}
 	}},
-	{"cache believed for an acquire", func(*testing.T) Options { // 2.2, where the store cannot compare the grounds of an acquire
+	// 2.2, where the store cannot compare the grounds of an acquire
+	{"cache believed for an acquire", func(*testing.T) Options {
 		return Options{Profile: Cached, Mutant: Mutant{Store: StoreMutant{Cache: true, AnyGrounds: true}}}
 	}},
 	{"name taken for proof", func(t *testing.T) Options { // 1.6
@@ -44,7 +46,8 @@ var storeMutants = []mutant{
 // nothingChanged forgets that another store answers.
 func nothingChanged(v *ha.View) { v.Changed = ha.StoreChange{} }
 
-// takenOverByName takes a leader key of our name for that of an earlier run of ours, whatever session it has and whoever's address is beside it.
+// takenOverByName takes a leader key of our name for that of an earlier run of ours, whatever
+// session it has and whoever's address is beside it.
 func takenOverByName(now time.Time, v *ha.View) ha.Verdict {
 	l := v.Store.Cluster.Leader
 	switch {

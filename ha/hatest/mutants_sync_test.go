@@ -9,7 +9,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// syncMutants break synchronous replication in a whole cluster. Package synchronous has mutants of the planner.
+// syncMutants break synchronous replication in a whole cluster. Package synchronous has mutants of
+// the planner.
 var syncMutants = []mutant{
 	{"a standby outside of the sync key is elected", without(Synchronous, "vacant.asynchronous")},
 	{"a voter leads without votes", misled(Synchronous, noQuorum, "vacant.asynchronous")},

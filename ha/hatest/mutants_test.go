@@ -11,7 +11,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// mutant is a defect that breaks one claim of the safety design. A simulator that does not find it proves nothing.
+// mutant is a defect that breaks one claim of the safety design. A simulator that does not find it
+// proves nothing.
 type mutant struct {
 	name    string
 	options func(t *testing.T) Options
@@ -47,7 +48,8 @@ var mutants = []mutant{
 	{"fence off", func(*testing.T) Options { return Options{NoFence: true} }},
 }
 
-// rare is where the search begins for a mutant that few seeds catch: at one that did. A changed rule may move it; then the search just takes longer.
+// rare is where the search begins for a mutant that few seeds catch: at one that did. A changed
+// rule may move it; then the search just takes longer.
 var rare = map[string]uint64{
 	"authority dated from the reply":                                       81,
 	"cluster opened before /initialize says which it is":                   22,
@@ -81,7 +83,8 @@ var rare = map[string]uint64{
 	"a standby counts what it has replayed, not what it has flushed":       119,
 }
 
-// TestMutants looks for a seed that catches each mutant, and shows that the unchanged code passes it; in a long run, all that were tried.
+// TestMutants looks for a seed that catches each mutant, and shows that the unchanged code passes
+// it; in a long run, all that were tried.
 func TestMutants(t *testing.T) {
 	if testing.Short() {
 		t.Skip("plays hundreds of histories")
@@ -131,7 +134,8 @@ func catch(t *testing.T, m mutant) {
 	})
 }
 
-// datedFromReply dates authority from the moment in which its confirmation is looked at (safety 1.2).
+// datedFromReply dates authority from the moment in which its confirmation is looked at (safety
+// 1.2).
 func datedFromReply(now time.Time, e ha.Event) ha.Event {
 	switch x := e.(type) {
 	case ha.Renewed:

@@ -24,7 +24,8 @@ var watchdogMutants = []mutant{
 	}},
 }
 
-// refusedOnly gives the key up where a required watchdog is known to fail, and leaves the rest for later.
+// refusedOnly gives the key up where a required watchdog is known to fail, and leaves the rest for
+// later.
 func refusedOnly(now time.Time, v *ha.View) ha.Verdict {
 	if v.NoWatchdog(now) {
 		return standard("leader.watchdog", now, v)
@@ -32,7 +33,8 @@ func refusedOnly(now time.Time, v *ha.View) ha.Verdict {
 	return ha.Pass("mutant: it is armed after the promotion")
 }
 
-// keptAnyway keeps the watchdog alive each second for as long as the key is taken for ours, renewed or not.
+// keptAnyway keeps the watchdog alive each second for as long as the key is taken for ours, renewed
+// or not.
 func keptAnyway(now time.Time, v *ha.View) ha.Verdict {
 	w := &v.Watchdog
 	if now.Before(w.Failed.Add(time.Second)) {

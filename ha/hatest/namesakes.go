@@ -2,13 +2,15 @@ package hatest
 
 import "time"
 
-// Namesakes is the profile of two agents with the same name on two hosts, each with a data directory of the cluster and an address of its
-// own: somebody has copied a configuration. While one lives, the other is refused; when one dies, freezes or cannot be reached, the other
-// starts, and finds a member key and perhaps a leader key of its own name, while the first one's server may still accept writes (safety
-// 1.6).
+// Namesakes is the profile of two agents with the same name on two hosts, each with a data
+// directory of the cluster and an address of its own: somebody has copied a configuration. While
+// one lives, the other is refused; when one dies, freezes or cannot be reached, the other starts,
+// and finds a member key and perhaps a leader key of its own name, while the first one's server may
+// still accept writes (safety 1.6).
 const Namesakes Profile = "namesakes"
 
-// namesakeFault lets the agent of the one that runs go, and the other's start soon after; or an ordinary fault happen.
+// namesakeFault lets the agent of the one that runs go, and the other's start soon after; or an
+// ordinary fault happen.
 func (w *World) namesakeFault(n *node) time.Duration {
 	one, other := w.nodes[0], w.nodes[len(w.nodes)-1]
 	if other.agent != nil && (one.agent == nil || other.server.PID() != 0 && w.rng.IntN(2) == 0) {

@@ -23,11 +23,12 @@ type node struct {
 
 	watchdog *watchdog
 
-	pausedUntil   time.Time
-	frozen        bool            // the whole host
-	thawed        []func()        // what its server does when it goes on
-	hitArming     bool            // its next agent dies when it tells its guard about a key that it took over
-	ended         string          // the session that the store has ended early: its agent must be able to notice (safety 1.7)
+	pausedUntil time.Time
+	frozen      bool     // the whole host
+	thawed      []func() // what its server does when it goes on
+	hitArming   bool     // its next agent dies when it tells its guard about a key that it took over
+	// the session that the store has ended early: its agent must be able to notice (safety 1.7)
+	ended         string
 	weak          bool            // its guard has been killed or frozen, and none was armed since
 	deposed       time.Time       // until then, a leader of the store that was deposed answers its keepalives
 	storeCut      bool            // no message to or from the store
@@ -36,20 +37,22 @@ type node struct {
 	cut           map[string]bool // no message to that node
 	touched       time.Time       // the last fault that concerned it
 	noFailover    bool
-	unwritten     int             // so many of the next changes of its server's settings fail, for want of room
-	unarmed       int             // so many of the next guards cannot be started
-	stoppedByHand int             // the postmaster that somebody has stopped last
-	slowUntil     time.Time       // its server receives nothing until then, and stays connected
-	backlogUntil  time.Time       // the planned end of a pause that was cut short: what the agent put off begins only then
-	toldNames     string          // synchronous_standby_names, as its agent has set them last
-	byHand        []string        // values that somebody has set since these were last in force
-	beside        bool            // its server takes writes, and so does another: somebody has promoted one by hand
-	patroni       bool            // it behaves as a member of Patroni does (see Mixed)
-	unshared      *pgmodel.Record // the last row of its crashed primary, which no client may see before a standby has it
-	config        []byte          // the dynamic configuration that its last agent has saved
-	gone          bool            // for good
-	from          string          // whom it shall stream from; "": the leader
-	tags          map[string]any  // of the user's own
+	unwritten     int       // so many of the next changes of its server's settings fail, for want of room
+	unarmed       int       // so many of the next guards cannot be started
+	stoppedByHand int       // the postmaster that somebody has stopped last
+	slowUntil     time.Time // its server receives nothing until then, and stays connected
+	// the planned end of a pause that was cut short: what the agent put off begins only then
+	backlogUntil time.Time
+	toldNames    string   // synchronous_standby_names, as its agent has set them last
+	byHand       []string // values that somebody has set since these were last in force
+	beside       bool     // its server takes writes, and so does another: somebody has promoted one by hand
+	patroni      bool     // it behaves as a member of Patroni does (see Mixed)
+	// the last row of its crashed primary, which no client may see before a standby has it
+	unshared *pgmodel.Record
+	config   []byte         // the dynamic configuration that its last agent has saved
+	gone     bool           // for good
+	from     string         // whom it shall stream from; "": the leader
+	tags     map[string]any // of the user's own
 }
 
 // agent is one run of the agent: it starts with an empty view.

@@ -19,12 +19,16 @@ import (
 //	member c replica running
 //	peer c standby tl 2 lsn 0/95
 //
-// The first line names the node. What is not said is the quiet case: the store was read and the server observed a moment ago, the session
-// lives, the member key is published, no task runs. Times are relative to the moment: -3s is three seconds ago, +20s is ahead.
+// The first line names the node. What is not said is the quiet case: the store was read and the
+// server observed a moment ago, the session lives, the member key is published, no task runs. Times
+// are relative to the moment: -3s is three seconds ago, +20s is ahead.
 //
-// The nouns, each with its words, are listed at the functions that read them: me, tags, settings, store, session, lease, claim, initialize,
-// config, leader, member, vacant, changed, known, peer, failover, failed-request, history, reserved, optime, local, upstream, slot, absent, task, last, handover,
-// rejoin, fence, failsafe, watchdog, pause, busy, shutdown, command, order, scheduled, sync, sync-before, sender, and the single words adopted, took-over, killed, problem, promote-failures, succeeds, unpublished.
+// The nouns, each with its words, are listed at the functions that read them: me, tags, settings,
+// store, session, lease, claim, initialize, config, leader, member, vacant, changed, known, peer,
+// failover, failed-request, history, reserved, optime, local, upstream, slot, absent, task, last,
+// handover, rejoin, fence, failsafe, watchdog, pause, busy, shutdown, command, order, scheduled,
+// sync, sync-before, sender, and the single words adopted, took-over, killed, problem,
+// promote-failures, succeeds, unpublished.
 type Situation struct {
 	Now  time.Time
 	View ha.View
@@ -76,7 +80,8 @@ var nouns = map[string]func(*situation, *words){
 	"killed":           func(s *situation, w *words) { s.v.Killed = w.time() },
 	"problem":          func(s *situation, w *words) { s.v.Problem = w.text() },
 	"promote-failures": func(s *situation, w *words) { s.v.PromoteFailures = w.number() },
-	"succeeds": func(s *situation, w *words) { // TIME CAUSE: when this node asked for the leader key, and why nobody had it
+	// TIME CAUSE: when this node asked for the leader key, and why nobody had it
+	"succeeds": func(s *situation, w *words) {
 		s.v.Succession = ha.Succession{Rule: "vacant.acquire", Asked: w.time(), Cause: w.text()}
 	},
 	"unpublished": func(s *situation, w *words) { s.unpublished = true },

@@ -32,7 +32,9 @@ func readLeader(s *situation, w *words) {
 	s.v.Rejoin.Leader = l.Meta.Created
 }
 
-// readMember: NAME ROLE STATE [tl N] [lsn LSN] [session ID] [no-address] [ttl SECONDS] [checkpointing] [tanist] [unfenced] [heir NAME] [starved] [streaming|in-archive-recovery] [tag NAME=VALUE]. A STATE has hyphens.
+// readMember: NAME ROLE STATE [tl N] [lsn LSN] [session ID] [no-address] [ttl SECONDS]
+// [checkpointing] [tanist] [unfenced] [heir NAME] [starved] [streaming|in-archive-recovery] [tag
+// NAME=VALUE]. A STATE has hyphens.
 func readMember(s *situation, w *words) {
 	name := w.next()
 	m := dcs.Member{Name: name, Meta: dcs.Meta{Version: 20, Created: 20, Session: "s-" + name}}
@@ -76,7 +78,8 @@ func readMember(s *situation, w *words) {
 	s.v.Store.Cluster.Members = append(s.v.Store.Cluster.Members, m)
 }
 
-// readVacant: since TIME [last NAME] [ended] [moved TIME]: nobody leads, and we remember since when, who did, whether in order, and when our log grew last.
+// readVacant: since TIME [last NAME] [ended] [moved TIME]: nobody leads, and we remember since
+// when, who did, whether in order, and when our log grew last.
 func readVacant(s *situation, w *words) {
 	s.v.Store.Cluster.Leader = nil
 	for w.more() {
@@ -95,8 +98,8 @@ func readVacant(s *situation, w *words) {
 	}
 }
 
-// readChanged: TIME [leader NAME]... [knew NAME]... [failsafe NAME]... [back] [blind]: when it was noticed
-// that another store answers, and whom the old one knew.
+// readChanged: TIME [leader NAME]... [knew NAME]... [failsafe NAME]... [back] [blind]: when it was
+// noticed that another store answers, and whom the old one knew.
 func readChanged(s *situation, w *words) {
 	c := &s.v.Changed
 	c.Since, c.Why, c.Founded, c.StoreID = w.time(), "the store was wiped", true, "old"
@@ -131,8 +134,9 @@ func readKnown(s *situation, w *words) {
 	s.v.Vacancy.Known = append(s.v.Vacancy.Known, dcs.Member{Name: name, Data: dcs.MemberData{ConnURL: connURL(name), APIURL: apiURL(name)}})
 }
 
-// readPeer is what a member has answered: NAME standby | primary | down | silent | asking, then [tl N] [lsn LSN] [leads] [asked TIME] [at TIME]
-// [start-id ID] [calls-itself SCOPE/NAME] [clone-failed TIME]. An answer was asked for half a second ago unless asked says otherwise.
+// readPeer is what a member has answered: NAME standby | primary | down | silent | asking, then [tl
+// N] [lsn LSN] [leads] [asked TIME] [at TIME] [start-id ID] [calls-itself SCOPE/NAME] [clone-failed
+// TIME]. An answer was asked for half a second ago unless asked says otherwise.
 func readPeer(s *situation, w *words) {
 	name := w.next()
 	p := ha.PeerView{AskedAt: s.now.Add(-500 * time.Millisecond), At: s.now.Add(-490 * time.Millisecond)}
@@ -219,7 +223,8 @@ func readPeer(s *situation, w *words) {
 // failoverVersion is the version of the request in every situation.
 const failoverVersion = 50
 
-// readFailover: [leader NAME] [candidate NAME] [scheduled] [allow-slot-loss] [seen TIME]: what an operator asks for.
+// readFailover: [leader NAME] [candidate NAME] [scheduled] [allow-slot-loss] [seen TIME]: what an
+// operator asks for.
 func readFailover(s *situation, w *words) {
 	f := &dcs.Failover{Version: failoverVersion}
 	for w.more() {

@@ -7,8 +7,9 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 )
 
-// readFailsafe: [on] [key NAME,NAME] [doubt NAME] [promise NAME TIME] [asking] [failed TIME TEXT]: the mode, the members in the store's
-// /failsafe, one whom a write of unknown fate may have added, a promise that we have made, a round under way, and one that ended in vain.
+// readFailsafe: [on] [key NAME,NAME] [doubt NAME] [promise NAME TIME] [asking] [failed TIME TEXT]:
+// the mode, the members in the store's /failsafe, one whom a write of unknown fate may have added,
+// a promise that we have made, a round under way, and one that ended in vain.
 func readFailsafe(s *situation, w *words) {
 	f := &s.v.Failsafe
 	for w.more() {

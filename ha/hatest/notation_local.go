@@ -216,8 +216,9 @@ func readUpstream(s *situation, w *words) {
 	}
 }
 
-// readRejoin: lineage tl N lsn LSN [in-recovery] [sysid ID] [switches N@LSN ...] | [since TIME] [asked TIME] [first TIME] [tries N] [gone
-// LSN] [recovered] [restarts N] [rewinds N] [rewound N] [failed TIME TEXT].
+// readRejoin: lineage tl N lsn LSN [in-recovery] [sysid ID] [switches N@LSN ...] | [since TIME]
+// [asked TIME] [first TIME] [tries N] [gone LSN] [recovered] [restarts N] [rewinds N] [rewound N]
+// [failed TIME TEXT].
 func readRejoin(s *situation, w *words) {
 	r := &s.v.Rejoin
 	for w.more() {
@@ -262,8 +263,9 @@ func readRejoin(s *situation, w *words) {
 	}
 }
 
-// readSlot: NAME [gone] [active] [logical] [ours] [named] [synced] [holds-rows] [lost] [extended] [at LSN] [confirmed LSN] [leader LSN]
-// [retained] [failover] [decodes] [marked KIND] [old-mark KIND] [leader-lost]: a replication slot of our server.
+// readSlot: NAME [gone] [active] [logical] [ours] [named] [synced] [holds-rows] [lost] [extended]
+// [at LSN] [confirmed LSN] [leader LSN] [retained] [failover] [decodes] [marked KIND] [old-mark
+// KIND] [leader-lost]: a replication slot of our server.
 func readSlot(s *situation, w *words) {
 	x, gone := postgres.Slot{Name: w.next(), Physical: true, RestartLSN: 0x50, WALStatus: "reserved"}, false
 	for w.more() {

@@ -50,10 +50,11 @@ func readTags(s *situation, w *words) {
 	}
 }
 
-// readSettings: [ttl D] [loop D] [retry D] [lag BYTES] [handover D] [start-timeout D] [check-timeline] [sync MODE] [strict] [sync-count N]
-// [standby-cluster] [archive-only] [remote-backup] [slots] [slots-ttl D] [ignore-slot NAME] [permanent NAME] [permanent-on CLUSTERTYPE
-// NAME] [logical NAME] [archive MODE] [no-rewind] [restores] [wipe] [unknown] [paused-member NAME]
-// restores: a backup can be had without a leader; wipe: a
+// readSettings: [ttl D] [loop D] [retry D] [lag BYTES] [handover D] [start-timeout D]
+// [check-timeline] [sync MODE] [strict] [sync-count N] [standby-cluster] [archive-only]
+// [remote-backup] [slots] [slots-ttl D] [ignore-slot NAME] [permanent NAME] [permanent-on
+// CLUSTERTYPE NAME] [logical NAME] [archive MODE] [no-rewind] [restores] [wipe] [unknown]
+// [paused-member NAME] restores: a backup can be had without a leader; wipe: a
 // diverged data directory may be removed; unknown: the server was not told them yet.
 func readSettings(s *situation, w *words) {
 	t := &s.v.Settings
@@ -106,7 +107,8 @@ func readSettings(s *situation, w *words) {
 	}
 }
 
-// readSlotSetting reads the word x of the settings if it is about slots. Any other word is an error.
+// readSlotSetting reads the word x of the settings if it is about slots. Any other word is an
+// error.
 func readSlotSetting(t *ha.Settings, x string, w *words) {
 	switch x {
 	case "slots":
@@ -175,8 +177,9 @@ func readSession(s *situation, w *words) {
 	}
 }
 
-// readLease: held | doubt | lost | promised, then [sent TIME] [by-failsafe TIME] [since TIME] [timeline N] [late TIME] [renew-failed TIME] [giving] [cause TEXT]. A lease that is
-// held shows in the store as well, unless a line for the leader comes later.
+// readLease: held | doubt | lost | promised, then [sent TIME] [by-failsafe TIME] [since TIME]
+// [timeline N] [late TIME] [renew-failed TIME] [giving] [cause TEXT]. A lease that is held shows in
+// the store as well, unless a line for the leader comes later.
 func readLease(s *situation, w *words) {
 	l := &s.v.Lease
 	switch x := w.next(); x {
@@ -237,7 +240,8 @@ func readClaim(s *situation, w *words) {
 	}
 }
 
-// readTask: KIND [with NAME] [why WHY] [since TIME] [by TIME] [as-primary] [phase NAME] [says TEXT] [cancelled TIME].
+// readTask: KIND [with NAME] [why WHY] [since TIME] [by TIME] [as-primary] [phase NAME] [says TEXT]
+// [cancelled TIME].
 func readTask(s *situation, w *words) {
 	t := &ha.TaskView{ID: 7, Task: postgres.Task{Kind: postgres.TaskKind(w.next())}, Since: s.now.Add(-time.Second)}
 	for w.more() {
@@ -271,7 +275,8 @@ func readTask(s *situation, w *words) {
 	s.v.Lanes[ha.LanePostgres] = ha.Flight{ID: t.ID, Since: t.Since, Name: string(t.Task.Kind)}
 }
 
-// readLast is the task that ended last: KIND [why WHY] [at TIME] [as-primary] [failed TEXT | refused TEXT].
+// readLast is the task that ended last: KIND [why WHY] [at TIME] [as-primary] [failed TEXT |
+// refused TEXT].
 func readLast(s *situation, w *words) {
 	t := &ha.TaskResult{Task: postgres.Task{Kind: postgres.TaskKind(w.next())}, At: s.now.Add(-200 * time.Millisecond)}
 	for w.more() {
@@ -296,7 +301,8 @@ func readLast(s *situation, w *words) {
 	s.v.Results[t.Task.Kind] = t
 }
 
-// readHandover: WHY [candidate NAME] [end LSN] [since TIME] [best LSN] [advanced TIME] [reached NAME] [released].
+// readHandover: WHY [candidate NAME] [end LSN] [since TIME] [best LSN] [advanced TIME] [reached
+// NAME] [released].
 func readHandover(s *situation, w *words) {
 	h := &ha.Handover{Why: ha.Why(w.next())}
 	for w.more() {
@@ -324,8 +330,9 @@ func readHandover(s *situation, w *words) {
 	s.v.Handover = h
 }
 
-// readFence: [armed] [told TIME] [kill TIME] [of-another | for-start] [dismissed] [failures N] [unguarded TIME] and last failed TIME TEXT | lost TEXT. It was told just now,
-// and of the server that runs here, unless the words say otherwise. A server without a guard is so since just now.
+// readFence: [armed] [told TIME] [kill TIME] [of-another | for-start] [dismissed] [failures N]
+// [unguarded TIME] and last failed TIME TEXT | lost TEXT. It was told just now, and of the server
+// that runs here, unless the words say otherwise. A server without a guard is so since just now.
 func readFence(s *situation, w *words) {
 	f := &s.v.Fence
 	for w.more() {
@@ -358,7 +365,8 @@ func readFence(s *situation, w *words) {
 	}
 }
 
-// readBusy: the lanes on which something is under way: store [hangs], observe, fence, configure, slots, watchdog.
+// readBusy: the lanes on which something is under way: store [hangs], observe, fence, configure,
+// slots, watchdog.
 func readBusy(s *situation, w *words) {
 	lanes := map[string]ha.Lane{"store": ha.LaneStore, "observe": ha.LaneObserve, "fence": ha.LaneFence,
 		"configure": ha.LaneConfigure, "slots": ha.LaneSlots, "watchdog": ha.LaneWatchdog}
@@ -379,7 +387,8 @@ func readBusy(s *situation, w *words) {
 // readShutdown: TIME: the agent was asked to end then.
 func readShutdown(s *situation, w *words) { s.v.Shutdown = w.time() }
 
-// readCommand: look | await LSN | failsafe NAME | restart [WORDS] | cancel-restart | reinitialize [force] [from-leader], then [at TIME].
+// readCommand: look | await LSN | failsafe NAME | restart [WORDS] | cancel-restart | reinitialize
+// [force] [from-leader], then [at TIME].
 func readCommand(s *situation, w *words) {
 	c := ha.PendingCommand{ID: 5, At: s.now}
 	switch x := w.next(); x {

@@ -8,7 +8,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// readRestart: [role ROLE] [below VERSION] [pending] [timeout D] [in TIME]: a restart and its conditions.
+// readRestart: [role ROLE] [below VERSION] [pending] [timeout D] [in TIME]: a restart and its
+// conditions.
 func readRestart(w *words) ha.Restart {
 	var r ha.Restart
 	for w.more() {
@@ -30,8 +31,9 @@ func readRestart(w *words) ha.Restart {
 	return r
 }
 
-// readOrder: restart | reinitialize | switchover, then [since TIME] [awaited] [timeout D] [from-leader] [of-this-server]. It began with another server than
-// the one that runs, unless the words say otherwise; awaited: by command 5.
+// readOrder: restart | reinitialize | switchover, then [since TIME] [awaited] [timeout D]
+// [from-leader] [of-this-server]. It began with another server than the one that runs, unless the
+// words say otherwise; awaited: by command 5.
 func readOrder(s *situation, w *words) {
 	o := &ha.Order{What: ha.OrderKind(w.next()), Since: s.now.Add(-time.Second), Before: postgres.Postmaster{PID: 99, Start: 99}}
 	for w.more() {
@@ -64,7 +66,8 @@ func readScheduled(s *situation, w *words) {
 	s.v.Scheduled = &ha.ScheduledRestart{Restart: readRestart(w), Postmaster: pm}
 }
 
-// readPause: [until TIME] [ended TIME] [new-agent]: maintenance mode is in force, or has ended; this agent has had a fence, unless it is new.
+// readPause: [until TIME] [ended TIME] [new-agent]: maintenance mode is in force, or has ended;
+// this agent has had a fence, unless it is new.
 func readPause(s *situation, w *words) {
 	s.v.Settings.Paused, s.v.Pause = true, ha.PauseView{Read: s.now.Add(-time.Minute), Since: s.now.Add(-time.Minute)}
 	s.v.Store.Cluster.Config.Raw = []byte(`{"pause":true}`)

@@ -31,8 +31,9 @@ func syncOf(w *words) *dcs.Sync {
 	return k
 }
 
-// readSender: none | NAME [lsn LSN]: a standby that streams from our server. The line "names VALUE" among them is synchronous_standby_names, which is ours and in
-// force: sender names VALUE. With "told" it is not in force yet.
+// readSender: none | NAME [lsn LSN]: a standby that streams from our server. The line "names VALUE"
+// among them is synchronous_standby_names, which is ours and in force: sender names VALUE. With
+// "told" it is not in force yet.
 func readSender(s *situation, w *words) {
 	sql := s.v.Local.Obs.SQL
 	name := w.next()

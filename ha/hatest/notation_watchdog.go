@@ -7,9 +7,10 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 )
 
-// readWatchdog: MODE [margin D] [checked TIME] [armed TIME] [renewal TIME] [counts D] [told D] [endless] [stop-failed TIME] [lacks TEXT | failed TIME TEXT].
-// MODE is off, automatic or required. Armed: it was armed, or kept alive, at that time, on the present renewal unless renewal says otherwise, and
-// counts what it was told: the ttl less the margin.
+// readWatchdog: MODE [margin D] [checked TIME] [armed TIME] [renewal TIME] [counts D] [told D]
+// [endless] [stop-failed TIME] [lacks TEXT | failed TIME TEXT]. MODE is off, automatic or required.
+// Armed: it was armed, or kept alive, at that time, on the present renewal unless renewal says
+// otherwise, and counts what it was told: the ttl less the margin.
 func readWatchdog(s *situation, w *words) {
 	set, d := &s.v.Settings.Watchdog, &s.v.Watchdog
 	set.Mode, set.SafetyMargin = ha.WatchdogMode(w.next()), 5*time.Second

@@ -12,9 +12,10 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 )
 
-// Odd is the profile of people and stores that do what nobody expects: keys are deleted and filled with garbage by hand, the ttl changes
-// again and again, a store refuses everything or every write at once, checkpoints take minutes while a switchover waits for them, servers
-// are stopped by hand and take too long to start, members may suddenly not lead any more.
+// Odd is the profile of people and stores that do what nobody expects: keys are deleted and filled
+// with garbage by hand, the ttl changes again and again, a store refuses everything or every write
+// at once, checkpoints take minutes while a switchover waits for them, servers are stopped by hand
+// and take too long to start, members may suddenly not lead any more.
 const Odd Profile = "odd"
 
 // oddFault lets one such thing happen, or one of the ordinary faults.
@@ -92,7 +93,8 @@ func (w *World) setTTL(ttl int) {
 	_ = w.admin.PutConfig(context.Background(), c.Config.Version, raw)
 }
 
-// spoil deletes a key, or fills it with garbage. The member key of a leader stays: it is how others know that it runs.
+// spoil deletes a key, or fills it with garbage. The member key of a leader stays: it is how others
+// know that it runs.
 func (w *World) spoil() {
 	w.touchAll()
 	if w.rng.IntN(2) == 0 {

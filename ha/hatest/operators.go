@@ -12,14 +12,17 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 )
 
-// Operators is the profile of people at work: they restart members, now or later, have them reinitialized, ask for hand-overs, change
-// settings, stop servers by hand, set tags, build cascades, pause single members, and switch maintenance mode on and off. All of it comes
-// at bad moments: while one order is carried out the next is given, or something fails.
+// Operators is the profile of people at work: they restart members, now or later, have them
+// reinitialized, ask for hand-overs, change settings, stop servers by hand, set tags, build
+// cascades, pause single members, and switch maintenance mode on and off. All of it comes at bad
+// moments: while one order is carried out the next is given, or something fails.
 //
-// They resume as tanistctl does: not while a server accepts writes whose agent has not confirmed the pause (safety 9.4).
+// They resume as tanistctl does: not while a server accepts writes whose agent has not confirmed
+// the pause (safety 9.4).
 const Operators Profile = "operators"
 
-// operatorsFault lets somebody do one such thing, or something fail. Half of the time there is more to come at once.
+// operatorsFault lets somebody do one such thing, or something fail. Half of the time there is more
+// to come at once.
 func (w *World) operatorsFault(n *node) time.Duration {
 	if w.resuming() {
 		return 100 * time.Millisecond
@@ -65,7 +68,8 @@ func (w *World) operatorsFault(n *node) time.Duration {
 	return w.bounded(5*time.Second, 40*time.Second)
 }
 
-// maintain switches maintenance mode on, until somebody resumes or its time is over. Most of the time something is done meanwhile that looks like a failure.
+// maintain switches maintenance mode on, until somebody resumes or its time is over. Most of the
+// time something is done meanwhile that looks like a failure.
 func (w *World) maintain() {
 	lasts := w.bounded(time.Second, 3*time.Minute)
 	if w.rng.IntN(3) == 0 {
@@ -97,7 +101,8 @@ func (w *World) maintain() {
 	}
 }
 
-// pauseMember pauses one member for a while. Most of the time its server is stopped by hand meanwhile.
+// pauseMember pauses one member for a while. Most of the time its server is stopped by hand
+// meanwhile.
 func (w *World) pauseMember(n *node) {
 	w.configure(func(c map[string]any) { ownSection(c)["paused_members"] = map[string]any{n.name: true} })
 	lasts := w.bounded(time.Second, time.Minute)
@@ -127,8 +132,9 @@ func ownSection(doc map[string]any) map[string]any {
 	return own
 }
 
-// promoteByHand promotes a standby beside the leader, as people may in maintenance mode (safety 9.2). PostgreSQL gives the new timeline the next number that it
-// knows of; one that is behind the others would take a number twice, which nobody can mend.
+// promoteByHand promotes a standby beside the leader, as people may in maintenance mode (safety
+// 9.2). PostgreSQL gives the new timeline the next number that it knows of; one that is behind the
+// others would take a number twice, which nobody can mend.
 func (w *World) promoteByHand(n *node) {
 	if _, standby := n.server.StandbySince(); !standby || !n.paused() {
 		return
@@ -150,7 +156,8 @@ func (w *World) promoteByHand(n *node) {
 	}
 }
 
-// mayBoth reports whether two servers may take writes: somebody has promoted one of them by hand, and only one does so under the leader key.
+// mayBoth reports whether two servers may take writes: somebody has promoted one of them by hand,
+// and only one does so under the leader key.
 func mayBoth(x, y *node) bool {
 	leads := func(n *node) bool {
 		return n.agent != nil && n.agent.machine.View().Lease.State == ha.LeaseHeld && n.agent.machine.View().Lease.Auth.Holds(n.agent.now())
@@ -158,7 +165,8 @@ func mayBoth(x, y *node) bool {
 	return (x.beside || y.beside) && !(leads(x) && leads(y))
 }
 
-// resume ends maintenance mode as soon as that is right: the last leader has confirmed it, and hears of the end, or nobody writes.
+// resume ends maintenance mode as soon as that is right: the last leader has confirmed it, and
+// hears of the end, or nobody writes.
 func (w *World) resume() {
 	c, err := w.cluster()
 	if err != nil || c.Config == nil || !w.pausedBy(c.Config.Raw) {
@@ -190,8 +198,9 @@ func (w *World) hears(n *node) bool {
 	return n.agent != nil && !n.frozen && !n.storeCut && !w.storeDown && !w.lossy && !w.refuses && !w.eng.Now.Before(n.pausedUntil)
 }
 
-// resuming reports whether maintenance mode is over and a server that may write has no guard yet: what happens to its agent or to its link now nobody can
-// make good, which is a numbered assumption (safety 9.4).
+// resuming reports whether maintenance mode is over and a server that may write has no guard yet:
+// what happens to its agent or to its link now nobody can make good, which is a numbered assumption
+// (safety 9.4).
 func (w *World) resuming() bool { return slices.ContainsFunc(w.nodes, (*node).resuming) }
 
 func (n *node) resuming() bool {

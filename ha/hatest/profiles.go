@@ -6,8 +6,9 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 )
 
-// Late is the profile in which the store's answers are often late, up to the deadline of their request, and the store is then unreachable
-// for longer than a ttl: what a node believes about its authority has to be right to the second.
+// Late is the profile in which the store's answers are often late, up to the deadline of their
+// request, and the store is then unreachable for longer than a ttl: what a node believes about its
+// authority has to be right to the second.
 const Late Profile = "late"
 
 // replyDelay is how long the store's answer to a request travels.
@@ -34,8 +35,8 @@ func (w *World) lateFault(n *node) {
 	}
 }
 
-// Branches is the profile in which primaries die with rows that nobody else has, and come back when their successor has died, too: the
-// longest WAL is then not the one that must win (safety 3.2).
+// Branches is the profile in which primaries die with rows that nobody else has, and come back when
+// their successor has died, too: the longest WAL is then not the one that must win (safety 3.2).
 const Branches Profile = "branches"
 
 // branchFault is one such story; it takes about two minutes. It says when the next may begin.
@@ -87,8 +88,8 @@ func (w *World) cutAll(n *node, d time.Duration) {
 	}
 }
 
-// Stuck is the profile of planned operations on servers that do not stop: their clients hang on, and continue writing, until the stop is
-// due and kills them.
+// Stuck is the profile of planned operations on servers that do not stop: their clients hang on,
+// and continue writing, until the stop is due and kills them.
 const Stuck Profile = "stuck"
 
 // stuckFault is a planned act on a server whose next stops do not work.
@@ -102,7 +103,8 @@ func (w *World) stuckFault(n *node) {
 	w.plannedFault(n)
 }
 
-// released cuts some nodes off from everything right after they have given the leader key up: nobody hears whether their server stopped.
+// released cuts some nodes off from everything right after they have given the leader key up:
+// nobody hears whether their server stopped.
 func (w *World) released(n *node, e ha.Event) {
 	if x, ok := e.(ha.Released); ok && x.Fault == nil && w.faulty && w.opts.Profile == Stuck && w.rng.IntN(2) == 0 {
 		n.touched = w.eng.Now

@@ -6,8 +6,9 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 )
 
-// Overdue reports whether a node that waits on d, with an unchanged view, would decide differently before its next wake-up: what, and from
-// when. That means a rule is evaluated too late. late is empty otherwise.
+// Overdue reports whether a node that waits on d, with an unchanged view, would decide differently
+// before its next wake-up: what, and from when. That means a rule is evaluated too late. late is
+// empty otherwise.
 func Overdue(rules *ha.Rulebook, since time.Time, d ha.Decision, v *ha.View) (late ha.Decision, due time.Time) {
 	const grain = time.Microsecond
 	lo, hi := since, d.Next.Add(-grain)

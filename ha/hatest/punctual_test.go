@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// TestPunctual plays histories in which no node may rest for longer than its rules: what falls due is done in that moment, and not at the next
-// heartbeat.
+// TestPunctual plays histories in which no node may rest for longer than its rules: what falls due
+// is done in that moment, and not at the next heartbeat.
 func TestPunctual(t *testing.T) {
 	t.Parallel()
 	for _, p := range []Profile{Everything, Planned, Lingering, Late, Founding, Failsafe, Watched, Wiped, Stuck, Odd} {

@@ -1,7 +1,8 @@
 package hatest
 
-// Resized is the profile of all faults in a cluster whose operator changes max_connections over and over. Each server takes the new value when it
-// starts; a standby whose primary has more than it has itself pauses its replay, until a restart.
+// Resized is the profile of all faults in a cluster whose operator changes max_connections over and
+// over. Each server takes the new value when it starts; a standby whose primary has more than it
+// has itself pauses its replay, until a restart.
 const Resized Profile = "resized"
 
 // resize sets max_connections in the dynamic configuration.

@@ -38,28 +38,33 @@ type Mutant struct {
 
 // Options are the parameters of a run. The zero value of each but Seed means the default.
 type Options struct {
-	Seed             uint64
-	Nodes            int           // default 3; in the profiles Operators, Synchronous and Mixed 2 to 7, in Combined 1 to 7, by the seed
+	Seed uint64
+	// default 3; in the profiles Operators, Synchronous and Mixed 2 to 7, in Combined 1 to 7, by
+	// the seed
+	Nodes            int
 	Faults           time.Duration // default 8 minutes
 	Calm             time.Duration // default 3 minutes
 	ReplicationDelay time.Duration // longest pause between two receptions; default 60 ms
 	Config           string        // dynamic configuration; default drawn from the seed
-	Tick             time.Duration // of a store that keeps sessions as ZooKeeper does (see Touches); 0: of one that does not
-	Profile          Profile
-	Rules            *ha.Rulebook // default: the standard rules
-	Mutant           Mutant
-	NoFence          bool // guards do nothing
-	SlowAnswers      bool // members answer a leader's question of failsafe mode after one to two seconds
-	Strict           bool // an agent that ends by itself is a violation
-	Punctual         bool // a node that looks again too late is a violation; it costs half of the speed
-	// Record, if set, is given the flight record of every agent; run tells the runs of agents apart.
+	// of a store that keeps sessions as ZooKeeper does (see Touches); 0: of one that does not
+	Tick        time.Duration
+	Profile     Profile
+	Rules       *ha.Rulebook // default: the standard rules
+	Mutant      Mutant
+	NoFence     bool // guards do nothing
+	SlowAnswers bool // members answer a leader's question of failsafe mode after one to two seconds
+	Strict      bool // an agent that ends by itself is a violation
+	Punctual    bool // a node that looks again too late is a violation; it costs half of the speed
+	// Record, if set, is given the flight record of every agent; run tells the runs of agents
+	// apart.
 	Record func(run string, e ha.RecordEntry)
 }
 
 // Result is what a run has shown.
 type Result struct {
-	Violation          string // "": none
-	NeedsPerson        string // why the history ended in a state that the guarantees leave to an operator; "": it did not
+	Violation string // "": none
+	// why the history ended in a state that the guarantees leave to an operator; "": it did not
+	NeedsPerson        string
 	Log                string // the whole history
 	Hash               string // of Log
 	Rules              map[ha.RuleID]uint64
@@ -128,7 +133,8 @@ func Run(o Options) Result {
 		Steps: w.steps, Ops: w.ops, Fenced: w.fenced, Resets: w.resets, Rows: len(w.rows)}
 }
 
-// defaultNodes is the size of the cluster. Large ones are rare, as a history costs about the square of its size.
+// defaultNodes is the size of the cluster. Large ones are rare, as a history costs about the square
+// of its size.
 func (o *Options) defaultNodes() int {
 	if o.Profile == Combined && o.Seed%31 == 0 {
 		return 1
@@ -137,7 +143,8 @@ func (o *Options) defaultNodes() int {
 	case Namesakes:
 		return 4
 	case Operators, Synchronous, Mixed, Combined:
-		sizes := [29]int{3, 3, 2, 3, 4, 3, 2, 5, 3, 2, 3, 3, 2, 6, 3, 2, 3, 4, 3, 2, 3, 3, 2, 7, 3, 2, 3, 2, 3} // a prime: each meets each configuration
+		// a prime: each meets each configuration
+		sizes := [29]int{3, 3, 2, 3, 4, 3, 2, 5, 3, 2, 3, 3, 2, 6, 3, 2, 3, 4, 3, 2, 3, 3, 2, 7, 3, 2, 3, 2, 3}
 		return sizes[o.Seed%uint64(len(sizes))]
 	}
 	return 3

@@ -11,8 +11,9 @@ import (
 	"time"
 )
 
-// TestSeeds plays thousands of histories of ten simulated minutes each, and holds every one to all invariants. It prints which rules
-// fired, because a simulation in which a rule never fires says nothing about it.
+// TestSeeds plays thousands of histories of ten simulated minutes each, and holds every one to all
+// invariants. It prints which rules fired, because a simulation in which a rule never fires says
+// nothing about it.
 func TestSeeds(t *testing.T) {
 	if *seedFlag != 0 {
 		r := Run(Options{Seed: *seedFlag, Profile: Profile(*profileFlag)})

@@ -10,11 +10,11 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgmodel"
 )
 
-// StandbyCluster is the profile of a cluster that copies another one, the source. The source crashes,
-// is cut off and fails over, also with the loss of rows. An operator promotes the cluster, with the
-// source stopped or lost, and demotes it again, before or after the source is promoted. The ordinary
-// faults happen meanwhile. No member may be promoted in a standby cluster, and in the end all have
-// the source's WAL.
+// StandbyCluster is the profile of a cluster that copies another one, the source. The source
+// crashes, is cut off and fails over, also with the loss of rows. An operator promotes the cluster,
+// with the source stopped or lost, and demotes it again, before or after the source is promoted.
+// The ordinary faults happen meanwhile. No member may be promoted in a standby cluster, and in the
+// end all have the source's WAL.
 const StandbyCluster Profile = "standby-cluster"
 
 // followSource makes a dynamic configuration that of a standby cluster.
@@ -43,7 +43,8 @@ func (w *World) standbyClusterFault(n *node) time.Duration {
 	return w.bounded(500*time.Millisecond, 25*time.Second)
 }
 
-// founded reports whether a member has led. Before that, a promotion would found an unrelated cluster.
+// founded reports whether a member has led. Before that, a promotion would found an unrelated
+// cluster.
 func (w *World) founded() bool {
 	c, err := w.cluster()
 	return err == nil && c.Initialize != nil && c.Initialize.SystemID != "" && c.Leader != nil

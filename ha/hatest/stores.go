@@ -9,8 +9,9 @@ import (
 	"github.com/tanist-ha/tanist/ha/synchronous"
 )
 
-// Wiped is the profile in which the store loses everything, or is restored from a backup, while links, agents and hosts fail: an empty store
-// looks vacant to everybody at once, and the leader may be the last to hear of it (safety 2.7).
+// Wiped is the profile in which the store loses everything, or is restored from a backup, while
+// links, agents and hosts fail: an empty store looks vacant to everybody at once, and the leader
+// may be the last to hear of it (safety 2.7).
 const Wiped Profile = "wiped"
 
 // wipedFault lets the store forget, or somebody be away when it does.
@@ -59,8 +60,9 @@ func (w *World) wipe() {
 	w.store.Wipe()
 }
 
-// restore puts the last backup back, and makes the next. An agent that has started a moment ago has not seen the store before and cannot know:
-// what it shows is all that such an agent has (a numbered assumption of the guarantees).
+// restore puts the last backup back, and makes the next. An agent that has started a moment ago has
+// not seen the store before and cannot know: what it shows is all that such an agent has (a
+// numbered assumption of the guarantees).
 func (w *World) restore() {
 	for _, n := range w.nodes {
 		if !w.ran || n.agent == nil || !n.agent.machine.View().Store.Known || w.eng.Now.Before(n.pausedUntil) {
@@ -87,17 +89,19 @@ func (w *World) isOutdated(key *dcs.Sync) bool {
 	return key != nil && w.outdatedSync != nil && *key == *w.outdatedSync
 }
 
-// mayFound reports whether a node may found clusters. One whose data directory is empty believes an empty store: an operator takes the bootstrap
-// section away when the cluster is there (a numbered assumption of the guarantees).
+// mayFound reports whether a node may found clusters. One whose data directory is empty believes an
+// empty store: an operator takes the bootstrap section away when the cluster is there (a numbered
+// assumption of the guarantees).
 func (w *World) mayFound(*node) bool {
 	return (!w.plays(Wiped) && w.opts.Profile != Cached) || !w.ran || w.eng.Now.Before(epoch.Add(5*time.Second))
 }
 
-// Terms is the profile in which a leader of the store that was deposed continues answering one node's keepalives, and that node is cut off
-// afterwards (safety 2.1).
+// Terms is the profile in which a leader of the store that was deposed continues answering one
+// node's keepalives, and that node is cut off afterwards (safety 2.1).
 const Terms Profile = "terms"
 
-// termsFault lets a deposed leader of the store answer a node's keepalives, and isolates the node then.
+// termsFault lets a deposed leader of the store answer a node's keepalives, and isolates the node
+// then.
 func (w *World) termsFault(n *node) time.Duration {
 	n = w.leaderOr(n)
 	n.touched = w.eng.Now
@@ -113,12 +117,15 @@ func (w *World) termsFault(n *node) time.Duration {
 	return long + w.bounded(time.Second, 60*time.Second)
 }
 
-// Touches is the profile of a store that keeps sessions as ZooKeeper does: a keepalive that was answered counts only when the follower that
-// answered it has told its leader. Followers freeze in between, and the node is cut off (safety 2.4). A renewal is two requests, a tick apart: the
-// second answer shows that the first has been told. A keepalive is one, and tells how old the proof is; so is an acquire, while that is young.
+// Touches is the profile of a store that keeps sessions as ZooKeeper does: a keepalive that was
+// answered counts only when the follower that answered it has told its leader. Followers freeze in
+// between, and the node is cut off (safety 2.4). A renewal is two requests, a tick apart: the
+// second answer shows that the first has been told. A keepalive is one, and tells how old the proof
+// is; so is an acquire, while that is young.
 const Touches Profile = "touches"
 
-// setTouches gives a session ten ticks and more, or five long ones, which is as few as there may be.
+// setTouches gives a session ten ticks and more, or five long ones, which is as few as there may
+// be.
 func (o *Options) setTouches() {
 	o.Tick = time.Second
 	switch o.Seed % 3 {
@@ -136,8 +143,8 @@ func (w *World) storeOptions() memory.Options {
 	return memory.Options{Now: func() time.Time { return w.eng.Now }, OnChange: w.changed, AnyTerm: w.opts.Mutant.Store.AnyTerm, Tick: w.opts.Tick}
 }
 
-// prolong carries out a request that prolongs the session: once, and, if its success is to be dated from the call, again a tick later. One that has
-// no time for that fails at once.
+// prolong carries out a request that prolongs the session: once, and, if its success is to be dated
+// from the call, again a tick later. One that has no time for that fails at once.
 func (w *World) prolong(a *agent, r ha.Request, once func(ha.Request) ha.Event, answer func(ha.Event)) {
 	first, pair := r, false
 	session := a.machine.View().Session
@@ -213,18 +220,24 @@ func (w *World) prolongs(r ha.Request) bool {
 // StoreMutant is a defect of what stands between a node and its store.
 type StoreMutant struct {
 	AnyTerm bool // a keepalive that was answered by another leader of the store than the comparison after it counts
-	// AnyGrounds lets an acquire compare with what the store holds when it arrives, instead of with what its decision rested on.
+	// AnyGrounds lets an acquire compare with what the store holds when it arrives, instead of with
+	// what its decision rested on.
 	AnyGrounds bool
-	// Cache lets an agent believe what it read before it was cut off from the store, for a while after it has come back.
-	Cache    bool
-	OneWrite bool // one answered write proves that the session was extended, in a store that keeps sessions as ZooKeeper does
+	// Cache lets an agent believe what it read before it was cut off from the store, for a while
+	// after it has come back.
+	Cache bool
+	// one answered write proves that the session was extended, in a store that keeps sessions as
+	// ZooKeeper does
+	OneWrite bool
 	Ageless  bool // an answered keepalive is its own proof, in such a store
 }
 
-// cacheLag is how long a cache that has lost its watch goes on answering, for the mutant that believes it.
+// cacheLag is how long a cache that has lost its watch goes on answering, for the mutant that
+// believes it.
 const cacheLag = 10 * time.Second
 
-// cached is what an agent with a cache is told that asks for the cluster: after it was cut off, what it knew before (safety 2.2).
+// cached is what an agent with a cache is told that asks for the cluster: after it was cut off,
+// what it knew before (safety 2.2).
 func (w *World) cached(a *agent, e ha.Event) ha.Event {
 	x, ok := e.(ha.Loaded)
 	if !w.opts.Mutant.Store.Cache || !ok || x.Fault != nil {

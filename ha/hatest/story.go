@@ -13,15 +13,17 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 )
 
-// Story is a simulated cluster that is told what happens, one line at a time, and answers with what followed:
+// Story is a simulated cluster that is told what happens, one line at a time, and answers with what
+// followed:
 //
 //	s := hatest.NewStory(hatest.Options{Nodes: 3})
 //	s.Do("start a")
 //	out, err := s.Do("advance 10s")
 //
-// It is the way to try a custom rule (Options.Rules, and ha.Rulebook.Insert): a failover of a minute takes some milliseconds, and what is
-// checked in every run, such as that no two servers accept writes, is checked here, too. Nothing is left to chance: each message and each
-// task takes the middle of the time that it might take. The commands are listed at Do.
+// It is the way to try a custom rule (Options.Rules, and ha.Rulebook.Insert): a failover of a
+// minute takes some milliseconds, and what is checked in every run, such as that no two servers
+// accept writes, is checked here, too. Nothing is left to chance: each message and each task takes
+// the middle of the time that it might take. The commands are listed at Do.
 type Story struct {
 	w    *World
 	told int // how much of the log was returned
@@ -32,7 +34,8 @@ type midway struct{}
 
 func (midway) Uint64() uint64 { return 1<<63 | 1<<32 | 12345 }
 
-// NewStory makes the hosts, on which nothing runs yet. Of the options Nodes, Config, Rules, ReplicationDelay and NoFence count.
+// NewStory makes the hosts, on which nothing runs yet. Of the options Nodes, Config, Rules,
+// ReplicationDelay and NoFence count.
 func NewStory(o Options) *Story {
 	if o.Nodes == 0 {
 		o.Nodes = 3
@@ -53,7 +56,8 @@ func NewStory(o Options) *Story {
 	return &Story{w: w}
 }
 
-// scripted is the profile of a story: its log has what a node decided for good, not each step on the way.
+// scripted is the profile of a story: its log has what a node decided for good, not each step on
+// the way.
 const scripted Profile = "scripted"
 
 // decided writes what an agent has decided into the log.
@@ -78,7 +82,8 @@ func (w *World) decided(a *agent, before ha.Reason) {
 	}
 }
 
-// Do carries out one command and returns what happened, a line for each event. Times are durations as in 10s.
+// Do carries out one command and returns what happened, a line for each event. Times are durations
+// as in 10s.
 //
 //	start NODE            its agent starts
 //	stop NODE             its agent is asked to end
@@ -379,7 +384,8 @@ func (s *Story) history() string {
 	return b.String()
 }
 
-// storyExplain lists why an agent does what it does, and each rule of its situation that it passed over.
+// storyExplain lists why an agent does what it does, and each rule of its situation that it passed
+// over.
 func storyExplain(s *Story, w *words) string {
 	n := s.node(w)
 	if n == nil || n.agent == nil {

@@ -9,15 +9,16 @@ import (
 	"github.com/tanist-ha/tanist/ha/hatest"
 )
 
-// TestScenarios plays the stories of testdata/scenarios. A file is one cluster from its first minute on; each block is commands (see
-// Story.Do) and what followed:
+// TestScenarios plays the stories of testdata/scenarios. A file is one cluster from its first
+// minute on; each block is commands (see Story.Do) and what followed:
 //
 //	do
 //	kill host a
 //	advance 40s
 //	----
 //
-// The first block may have the arguments nodes=N and config=JSON. With -rewrite the answers are written anew.
+// The first block may have the arguments nodes=N and config=JSON. With -rewrite the answers are
+// written anew.
 func TestScenarios(t *testing.T) {
 	datadriven.Walk(t, "testdata/scenarios", func(t *testing.T, path string) {
 		t.Parallel()

@@ -31,7 +31,8 @@ const defaultSeeds = 120
 // mutantSeeds is how many seeds a mutant has at most to be caught. Most need one or two.
 func mutantSeeds() uint64 { return max(seeds(), 1000) }
 
-// TestMain lets the heap grow: a simulation makes little that lives long, and collecting it over and over is a third of its time.
+// TestMain lets the heap grow: a simulation makes little that lives long, and collecting it over
+// and over is a third of its time.
 func TestMain(m *testing.M) {
 	debug.SetGCPercent(800)
 	os.Exit(m.Run())
@@ -45,8 +46,8 @@ func seeds() uint64 {
 	return *seedsFlag
 }
 
-// sweep runs seeds from first on, on all processors, until there were n or done says that it has seen enough. done is called for one
-// result at a time, in no particular order.
+// sweep runs seeds from first on, on all processors, until there were n or done says that it has
+// seen enough. done is called for one result at a time, in no particular order.
 func sweep(first, n uint64, options func(seed uint64) Options, done func(seed uint64, r Result) bool) {
 	var wg sync.WaitGroup
 	var mu sync.Mutex
@@ -94,7 +95,8 @@ func (h histogram) add(m map[ha.RuleID]uint64) {
 	}
 }
 
-// print lists the rules that fired, most frequent first, in three columns, and those that never did.
+// print lists the rules that fired, most frequent first, in three columns, and those that never
+// did.
 func (h histogram) print(w io.Writer) {
 	ids := slices.SortedFunc(maps.Keys(h), func(a, b ha.RuleID) int {
 		switch {

@@ -9,8 +9,8 @@ import (
 )
 
 // TestSwitchoverToAsynchronousStandby asks for a switchover to a standby that /sync does not list,
-// and kills the leader at each step of it. No acknowledged row may be lost, and the next leader must
-// not wait for a candidate that may not lead.
+// and kills the leader at each step of it. No acknowledged row may be lost, and the next leader
+// must not wait for a candidate that may not lead.
 func TestSwitchoverToAsynchronousStandby(t *testing.T) {
 	for _, mode := range []string{`"synchronous_mode":"on"`, `"synchronous_mode":"on","synchronous_mode_strict":true`} {
 		t.Run(mode, func(t *testing.T) {
@@ -60,8 +60,8 @@ func (s switchoverStory) must(lines ...string) {
 	}
 }
 
-// play runs until that many steps were taken, or for five seconds, and counts the steps. A step is a
-// change of /sync, of the leader's names, server, key or hand-over.
+// play runs until that many steps were taken, or for five seconds, and counts the steps. A step is
+// a change of /sync, of the leader's names, server, key or hand-over.
 func (s switchoverStory) play(limit int) (steps int) {
 	a, last := s.w.node("a"), ""
 	for end := s.w.eng.Now.Add(5 * time.Second); steps != limit && s.w.eng.Step(end); {

@@ -12,8 +12,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Synchronous is the profile of synchronous replication: all faults, while the mode changes now and then, and members are restarted or
-// reinitialized. A row that was acknowledged is on every server that is elected (an operator who names one may lose rows).
+// Synchronous is the profile of synchronous replication: all faults, while the mode changes now and
+// then, and members are restarted or reinitialized. A row that was acknowledged is on every server
+// that is elected (an operator who names one may lose rows).
 const Synchronous Profile = "synchronous"
 
 // synchronousModes are what an operator may set.
@@ -70,8 +71,8 @@ func (w *World) synchronousFault(n *node) {
 	}
 }
 
-// crashWhileCommitsWait kills the primary's postmaster while it has rows that no standby has. The standbys may stay slow for longer than
-// it waits for them.
+// crashWhileCommitsWait kills the primary's postmaster while it has rows that no standby has. The
+// standbys may stay slow for longer than it waits for them.
 func (w *World) crashWhileCommitsWait() {
 	slow := w.eng.Now.Add(w.bounded(2*time.Second, 50*time.Second))
 	for _, n := range w.nodes {
@@ -86,8 +87,9 @@ func (w *World) crashWhileCommitsWait() {
 	})
 }
 
-// loseLeaderAheadOf lets one standby fall behind. Then the leader's host fails, and that standby cannot ask the others how far they are.
-// Sometimes the leader's agent is restarted meanwhile, without the store.
+// loseLeaderAheadOf lets one standby fall behind. Then the leader's host fails, and that standby
+// cannot ask the others how far they are. Sometimes the leader's agent is restarted meanwhile,
+// without the store.
 func (w *World) loseLeaderAheadOf(n *node) {
 	behind := w.bounded(time.Second, 10*time.Second)
 	n.slowUntil = w.eng.Now.Add(behind)
@@ -107,13 +109,15 @@ func (w *World) loseLeaderAheadOf(n *node) {
 	})
 }
 
-// cancelWaits lets all clients cancel the wait of their commits. The rows stay in the primary's WAL, and nothing is promised for them.
+// cancelWaits lets all clients cancel the wait of their commits. The rows stay in the primary's
+// WAL, and nothing is promised for them.
 func (w *World) cancelWaits() {
 	w.logf("%d waiting commits are cancelled", len(w.commits))
 	w.commits = nil
 }
 
-// restartsCrashed notes the last row of a crashed primary that is started again in synchronous mode: the start makes it visible.
+// restartsCrashed notes the last row of a crashed primary that is started again in synchronous
+// mode: the start makes it visible.
 func (w *World) restartsCrashed(n *node) {
 	c, err := w.cluster()
 	known, o := n.agent.machine.View().Store.Cluster.Sync, n.server.Observe()
@@ -129,7 +133,8 @@ func (w *World) restartsCrashed(n *node) {
 	}
 }
 
-// checkUnshared holds such a server closed until a standby has that row, or synchronous mode is off (safety section 8).
+// checkUnshared holds such a server closed until a standby has that row, or synchronous mode is off
+// (safety section 8).
 func (w *World) checkUnshared(n *node) {
 	shared := slices.ContainsFunc(w.nodes, func(o *node) bool { return o != n && o.server.Has(*n.unshared) })
 	switch {
@@ -140,8 +145,8 @@ func (w *World) checkUnshared(n *node) {
 	}
 }
 
-// setNamesByHand lets somebody remove synchronous_standby_names beside the agent, as the standbys are slow and commits wait, and take that
-// back later. Then the host fails.
+// setNamesByHand lets somebody remove synchronous_standby_names beside the agent, as the standbys
+// are slow and commits wait, and take that back later. Then the host fails.
 func (w *World) setNamesByHand(n *node) {
 	was, slow := n.server.SyncNames(), w.eng.Now.Add(w.bounded(0, 20*time.Second))
 	for _, x := range w.nodes {
@@ -201,7 +206,8 @@ func (n *node) observe() postgres.Observation {
 	return o
 }
 
-// acknowledge tells the clients whose commits are where they have to be. Without /sync nothing is promised, also not for what was acknowledged before.
+// acknowledge tells the clients whose commits are where they have to be. Without /sync nothing is
+// promised, also not for what was acknowledged before.
 func (w *World) acknowledge() {
 	if !w.plays(Synchronous) {
 		return
@@ -215,7 +221,8 @@ func (w *World) acknowledge() {
 	}
 	promised := synchronous.KeyOf(key).Copies()
 	for row, by := range w.early {
-		if promised <= 0 && key != nil && key.Leader == by.called && by.server.Writable() { // nobody else is elected from now on
+		// nobody else is elected from now on
+		if promised <= 0 && key != nil && key.Leader == by.called && by.server.Writable() {
 			w.kept[row] = true
 			delete(w.early, row)
 		}
@@ -272,8 +279,8 @@ func (w *World) checkKept(n *node) {
 	}
 }
 
-// checkGivenUp holds a leader that gives the key up before its promotion to leave /sync as it found it: else those who could have led
-// instead may not.
+// checkGivenUp holds a leader that gives the key up before its promotion to leave /sync as it found
+// it: else those who could have led instead may not.
 func (w *World) checkGivenUp(a *agent, e ha.Event) {
 	if sql := a.machine.View().Local.Obs.SQL; sql != nil && !sql.InRecovery {
 		a.found = nil // it was promoted; it may run as a standby again under the same key
@@ -302,7 +309,8 @@ func (w *World) checkGivenUp(a *agent, e ha.Event) {
 	}
 }
 
-// checkWaiting holds the cluster to acknowledge again when the faults are over. A single member has no standby.
+// checkWaiting holds the cluster to acknowledge again when the faults are over. A single member has
+// no standby.
 func (w *World) checkWaiting() {
 	if len(w.nodes) > 1 && len(w.commits) > 0 && w.eng.Now.Sub(w.commits[0].at) > time.Minute {
 		w.violate("a commit on %s has waited for %.0f s, with the faults over: %s", w.commits[0].node.name, w.eng.Now.Sub(w.commits[0].at).Seconds(), w.situation())

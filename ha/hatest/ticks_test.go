@@ -7,7 +7,8 @@ import (
 	"time"
 )
 
-// ticking is a cluster whose store keeps sessions as ZooKeeper does, by default with a tick of two seconds. It has run for a minute.
+// ticking is a cluster whose store keeps sessions as ZooKeeper does, by default with a tick of two
+// seconds. It has run for a minute.
 func ticking(t *testing.T, ttl time.Duration) *Story { return tickingWith(t, ttl, 10*time.Second) }
 
 func tickingWith(t *testing.T, ttl, loopWait time.Duration) *Story {
@@ -28,8 +29,9 @@ func told(t *testing.T, s *Story, line string) string {
 	return out
 }
 
-// TestShortestSessionOfTicks: a session of five ticks, the shortest one that is granted, is renewed for as long as the store serves, although the
-// proof that a renewal counts takes a tick (safety 2.4).
+// TestShortestSessionOfTicks: a session of five ticks, the shortest one that is granted, is renewed
+// for as long as the store serves, although the proof that a renewal counts takes a tick (safety
+// 2.4).
 func TestShortestSessionOfTicks(t *testing.T) {
 	t.Parallel()
 	s := ticking(t, 10*time.Second)
@@ -41,8 +43,9 @@ func TestShortestSessionOfTicks(t *testing.T) {
 	}
 }
 
-// TestOutageOfTicks: the primary survives each outage that ends when there is time left for one renewal, whose proof takes a tick. Here the
-// store is away from just before a renewal is due on, 10 s after the last one; the rules demote at 25.6 s.
+// TestOutageOfTicks: the primary survives each outage that ends when there is time left for one
+// renewal, whose proof takes a tick. Here the store is away from just before a renewal is due on,
+// 10 s after the last one; the rules demote at 25.6 s.
 func TestOutageOfTicks(t *testing.T) {
 	t.Parallel()
 	for _, away := range []time.Duration{8 * time.Second, 10 * time.Second, 11 * time.Second} {
@@ -56,8 +59,8 @@ func TestOutageOfTicks(t *testing.T) {
 	}
 }
 
-// TestRenewalsLeaveRoom: where a renewal takes longer than a loop, the leader does not only renew: it sees what is asked of it, and gives
-// its key up.
+// TestRenewalsLeaveRoom: where a renewal takes longer than a loop, the leader does not only renew:
+// it sees what is asked of it, and gives its key up.
 func TestRenewalsLeaveRoom(t *testing.T) {
 	t.Parallel()
 	s := tickingWith(t, 30*time.Second, time.Second)

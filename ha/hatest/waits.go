@@ -5,18 +5,21 @@ import (
 	"time"
 )
 
-// waitSlack is how much longer than it has said a wait may last: the node has to be woken, and a look or a poll may be under way. A rule that
-// decides again within that time still waits for the same thing: polls come in between.
+// waitSlack is how much longer than it has said a wait may last: the node has to be woken, and a
+// look or a poll may be under way. A rule that decides again within that time still waits for the
+// same thing: polls come in between.
 const waitSlack = 5 * time.Second
 
-// waiting is until when a rule waits at the latest, as it said first, and when it decided last. Times are the node's.
+// waiting is until when a rule waits at the latest, as it said first, and when it decided last.
+// Times are the node's.
 type waiting struct {
 	end, seen time.Time
 	vacancy   time.Time // a new one begins new waits
 }
 
-// checkWait holds a node to the end of its waits (safety 15): with the faults over, and what was under way when they ended, none lasts longer than
-// it has said when it began, whatever it says meanwhile.
+// checkWait holds a node to the end of its waits (safety 15): with the faults over, and what was
+// under way when they ended, none lasts longer than it has said when it began, whatever it says
+// meanwhile.
 func (w *World) checkWait(a *agent) {
 	d, now := a.machine.Brief(), a.now()
 	switch {

@@ -7,11 +7,13 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 )
 
-// Watched is the profile of agents and guards that are frozen together while the server runs. Nothing on the machine but its watchdog ends
-// that: it is done only to nodes that have one, armed, as they claim to have. Devices break, too.
+// Watched is the profile of agents and guards that are frozen together while the server runs.
+// Nothing on the machine but its watchdog ends that: it is done only to nodes that have one, armed,
+// as they claim to have. Devices break, too.
 const Watched Profile = "watched"
 
-// watchdog is the device of one machine. It resets the machine, whatever runs on it, unless it is kept alive.
+// watchdog is the device of one machine. It resets the machine, whatever runs on it, unless it is
+// kept alive.
 type watchdog struct {
 	n        *node
 	rng      *rand.Rand // of its own: a device changes no other chance
@@ -40,7 +42,9 @@ func newWatchdog(n *node) *watchdog {
 		return d
 	case o.SlowAnswers: // a device that counts half of the ttl leaves no time for answers that take two seconds
 		return d
-	case o.Profile == Elections: // it expects a leader at any moment: nobody may be kept from leading by his device, or be reset by one that cannot be stopped
+	case o.Profile == Elections:
+		// it expects a leader at any moment: nobody may be kept from leading by his device, or be
+		// reset by one that cannot be stopped
 		return d
 	case o.Profile != Watched && o.Seed/4%3 != 1:
 		return d
@@ -182,7 +186,8 @@ func (d *watchdog) disarm() string {
 		d.failed = d.n.w.eng.Now
 		return "input/output error"
 	}
-	if s := d.n.server; s.Writable() && d.settings.Mode == ha.WatchdogRequired && !d.n.paused() { // automatic: it may count too little to be used
+	// automatic: it may count too little to be used
+	if s := d.n.server; s.Writable() && d.settings.Mode == ha.WatchdogRequired && !d.n.paused() {
 		d.n.w.violate("the watchdog of %s is stopped while its server takes writes", d.n.name)
 	}
 	d.off()
@@ -191,7 +196,8 @@ func (d *watchdog) disarm() string {
 
 func (d *watchdog) off() { d.running, d.by = false, nil; d.run++ }
 
-// reset ends everything on the machine, which is there again some time later. Without a fault it never comes.
+// reset ends everything on the machine, which is there again some time later. Without a fault it
+// never comes.
 func (d *watchdog) reset() {
 	n, w := d.n, d.n.w
 	w.logf("%s watchdog resets the machine", n.name)
@@ -216,7 +222,8 @@ func (d *watchdog) left(a *agent) {
 	})
 }
 
-// excused reports whether a reset has a reason: nobody could keep the device alive, or a part of its server did not stop.
+// excused reports whether a reset has a reason: nobody could keep the device alive, or a part of
+// its server did not stop.
 func (d *watchdog) excused() bool {
 	n := d.n
 	return n.agent == nil || n.agent != d.by || n.frozen || n.pausedUntil.After(d.kept) || n.server.Orphaned() || d.failed.After(d.kept)
@@ -265,8 +272,8 @@ func (w *World) freezeBoth(n *node) {
 	}
 }
 
-// watched reports whether a node claims that a watchdog watches it: its server was made writable by its present agent, under authority that lasts, and
-// the watchdog is required, or armed.
+// watched reports whether a node claims that a watchdog watches it: its server was made writable by
+// its present agent, under authority that lasts, and the watchdog is required, or armed.
 func (n *node) watched() bool {
 	a, d := n.agent, n.watchdog
 	if a == nil || n.frozen || n.weak || n.w.eng.Now.Before(n.pausedUntil) || !n.server.Writable() || n.server.Orphaned() || d.deaf {

@@ -50,9 +50,11 @@ type World struct {
 	failsafe      failsafeWorld
 	sync          *dcs.Sync // see syncKey
 	syncRead      bool
-	commits       []commit      // that wait for a synchronous standby
-	kept          map[int]bool  // rows that were acknowledged, and that no election may lose
-	early         map[int]*node // rows that were acknowledged as somebody had removed the names, while /sync still promised more
+	commits       []commit     // that wait for a synchronous standby
+	kept          map[int]bool // rows that were acknowledged, and that no election may lose
+	// rows that were acknowledged as somebody had removed the names, while /sync still promised
+	// more
+	early map[int]*node
 
 	steps, ops, fenced int
 	resets             int
@@ -224,7 +226,8 @@ func (w *World) poll(a *agent, r ha.Request, m dcs.Member, lsn postgres.LSN) {
 			return
 		}
 		answer := to.answer()
-		if to.agent.machine.View().Local.Obs.SQL == nil && answer.Position.LSN != 0 { // to answer it took a look, and sees that its server lets it in again
+		// to answer it took a look, and sees that its server lets it in again
+		if to.agent.machine.View().Local.Obs.SQL == nil && answer.Position.LSN != 0 {
 			to.agent.deliver(ha.Commanded{Command: ha.Look{}})
 		}
 		if lsn != 0 && !to.patroni && answer.Position.LSN < lsn && w.eng.Now.Before(r.Sent.Add(time.Second)) {

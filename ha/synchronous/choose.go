@@ -26,7 +26,8 @@ type Policy struct {
 	MaxLag int64        // maximum_lag_on_syncnode in bytes; not above zero: any
 	Place  string       // of the leader; "": standbys are not spread
 	End    postgres.LSN // of the leader's WAL
-	// Applied says that commits wait until a standby shows them (remote_apply): then it lags by what it has not replayed.
+	// Applied says that commits wait until a standby shows them (remote_apply): then it lags by
+	// what it has not replayed.
 	Applied bool
 }
 
@@ -46,11 +47,13 @@ type standby struct {
 
 // Choose names the standbys that should be synchronous, and those that could be.
 //
-// Members that can lead come first. Then come standbys in other places than the leader's, and in other places than those chosen before:
-// when a place is lost, what was acknowledged is elsewhere. The next criteria are priority, being synchronous already, and having more WAL.
+// Members that can lead come first. Then come standbys in other places than the leader's, and in
+// other places than those chosen before: when a place is lost, what was acknowledged is elsewhere.
+// The next criteria are priority, being synchronous already, and having more WAL.
 //
-// In quorum mode all are chosen, but those that cannot lead, and those at the leader's place, only as far as there are not Count others: a commit that
-// only they had would be lost with the leader, or nobody could take over.
+// In quorum mode all are chosen, but those that cannot lead, and those at the leader's place, only
+// as far as there are not Count others: a commit that only they had would be lost with the leader,
+// or nobody could take over.
 func Choose(members []Member, senders []postgres.Sender, p Policy) (chosen, active Names) {
 	left := streaming(members, senders, p)
 	for i := range left {
@@ -86,7 +89,8 @@ func (p *Policy) order(a, b *standby, places []string) int {
 	)
 }
 
-// distance is 2 for a place where nobody is yet, 1 for another one than the leader's, and 0 for the leader's or an unknown one.
+// distance is 2 for a place where nobody is yet, 1 for another one than the leader's, and 0 for the
+// leader's or an unknown one.
 func (p *Policy) distance(place string, taken []string) int {
 	switch {
 	case p.Place == "" || place == "" || place == p.Place:
@@ -124,7 +128,8 @@ func streaming(members []Member, senders []postgres.Sender, p Policy) []standby 
 	return slices.DeleteFunc(all, func(s standby) bool { return most > p.at(s.Sender) && uint64(most-p.at(s.Sender)) > uint64(p.MaxLag) })
 }
 
-// passes reports whether a member is about to stream from another standby: the one that it shall replicate from, or one behind that, streams from the leader.
+// passes reports whether a member is about to stream from another standby: the one that it shall
+// replicate from, or one behind that, streams from the leader.
 func passes(m Member, members []Member, rows map[string]postgres.Sender) bool {
 	for range members {
 		from := fold(m.ReplicateFrom)
@@ -140,7 +145,8 @@ func passes(m Member, members []Member, rows map[string]postgres.Sender) bool {
 	return false
 }
 
-// rowsOf are the standbys that stream, by name. One that is connected twice is left out: the server would count it as two.
+// rowsOf are the standbys that stream, by name. One that is connected twice is left out: the server
+// would count it as two.
 func rowsOf(senders []postgres.Sender) map[string]postgres.Sender {
 	rows, connections := map[string]postgres.Sender{}, map[string]int{}
 	for _, s := range senders {

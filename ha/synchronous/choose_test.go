@@ -8,7 +8,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// members reads "NAME LSN [SYNCSTATE] [never] [nofailover] [down] [priority=N] [from=X] [at=PLACE] [catchup] [twice]; ...". Without an LSN a member does not stream from the leader.
+// members reads "NAME LSN [SYNCSTATE] [never] [nofailover] [down] [priority=N] [from=X] [at=PLACE]
+// [catchup] [twice]; ...". Without an LSN a member does not stream from the leader.
 func members(t *testing.T, text string) (all []Member, senders []postgres.Sender) {
 	t.Helper()
 	for part := range strings.SplitSeq(text, ";") {

@@ -6,8 +6,8 @@ import (
 	"github.com/tanist-ha/tanist/ha/synchronous"
 )
 
-// A third standby joins a cluster in quorum mode, and from now on two shall have each commit. The leader does one step after the other, and could be killed
-// between any two of them.
+// A third standby joins a cluster in quorum mode, and from now on two shall have each commit. The
+// leader does one step after the other, and could be killed between any two of them.
 func ExampleNext() {
 	state := synchronous.State{
 		Leader:    "a",

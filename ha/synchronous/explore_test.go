@@ -22,7 +22,8 @@ var sound = struct {
 	race   func(Key, string, []Answer) (bool, string)
 }{Next, BeforePromotion, Key.Race}
 
-// wishes are what a cluster may be set to. In a priority list all that are chosen count, so that the number does not matter.
+// wishes are what a cluster may be set to. In a priority list all that are chosen count, so that
+// the number does not matter.
 var wishes = []wishIn{{1, false, 1}, {1, true, 1}, {2, false, 1}, {2, true, 1}, {2, false, 2}, {2, true, 2}, {0, false, 1}}
 
 // A move leads from one world to another.
@@ -33,7 +34,8 @@ type move struct {
 	to   world
 }
 
-// stepDuringStall is tried by explore alone. On random ways it would make the list shrink too often.
+// stepDuringStall is tried by explore alone. On random ways it would make the list shrink too
+// often.
 const stepDuringStall = "the planner's step while the others stall"
 
 // moves calls f with each world that may follow.
@@ -108,7 +110,8 @@ func start(members int, wish wishIn) world {
 	return w
 }
 
-// explore visits the worlds that can be reached, the nearest first, up to a limit. It returns how many there were, and the shortest way to a loss.
+// explore visits the worlds that can be reached, the nearest first, up to a limit. It returns how
+// many there were, and the shortest way to a loss.
 func explore(from world, limit int) (seen int, story []string) {
 	worlds, known, parents := []world{from}, map[world]bool{from: true}, []int32{0}
 	for at := 0; at < len(worlds) && len(worlds) < limit && story == nil; at++ {
@@ -142,8 +145,8 @@ func (w *world) told(next world) (text string) {
 	return text
 }
 
-// pick is the move that a lot stands for. The lot ranks the moves by their names, so it mostly picks the same one after earlier moves were
-// left out: that lets a failure shrink.
+// pick is the move that a lot stands for. The lot ranks the moves by their names, so it mostly
+// picks the same one after earlier moves were left out: that lets a failure shrink.
 func (w *world) pick(lot uint64) move {
 	rng := rand.New(rand.NewPCG(lot, 0))
 	next, rare := move{what: "nothing happens", who: -1, to: *w}, rng.IntN(20) == 0

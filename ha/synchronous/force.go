@@ -6,8 +6,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// InForce reports whether the WAL senders use a list that the server was told of. A standby that has
-// left the list is counted by the others until its own sender knows. A sender without a flush
+// InForce reports whether the WAL senders use a list that the server was told of. A standby that
+// has left the list is counted by the others until its own sender knows. A sender without a flush
 // position, as that of a base backup, does not matter: PostgreSQL does not count it.
 //
 // The senders of listed standbys must also know the new number. One proof is since, the position of
@@ -15,7 +15,8 @@ import (
 // flushed that record has read the list. A caller that has the other proof,
 // postgres.SQLFacts.SyncSettled, passes 0, and so waits for no standby that is slow or cut off.
 //
-// It says nothing of the checkpointer, which has to know that commits wait where there was no list before.
+// It says nothing of the checkpointer, which has to know that commits wait where there was no list
+// before.
 func InForce(names postgres.SyncNames, senders []postgres.Sender, since postgres.LSN) bool {
 	listed, anybody := NamesOf(names.Names...), slices.Contains(names.Names, "*")
 	for _, s := range senders {

@@ -6,7 +6,8 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 )
 
-// Key is what /sync says. The zero value is an absent key: replication is asynchronous, and this package does not restrict the candidates.
+// Key is what /sync says. The zero value is an absent key: replication is asynchronous, and this
+// package does not restrict the candidates.
 type Key struct {
 	Leader string // the last leader, which has all WAL; it may always lead again
 	Quorum int    // how many others must not be ahead of a candidate
@@ -43,7 +44,8 @@ func (k Key) Equal(o Key) bool {
 	return k.Leader == o.Leader && k.Quorum == o.Quorum && k.Voters.Equal(o.Voters)
 }
 
-// promise is a key by which so many copies are among the voters. Without a copy anywhere only the leader may lead.
+// promise is a key by which so many copies are among the voters. Without a copy anywhere only the
+// leader may lead.
 func promise(leader string, copies int, voters Names) Key {
 	if copies <= 0 {
 		return Key{Leader: leader}
@@ -51,13 +53,15 @@ func promise(leader string, copies int, voters Names) Key {
 	return Key{leader, len(voters) - copies, voters}
 }
 
-// passedTo is the same key under another leader: the former one becomes a voter, as it has everything that was acknowledged.
+// passedTo is the same key under another leader: the former one becomes a voter, as it has
+// everything that was acknowledged.
 func (k Key) passedTo(leader string) Key {
 	switch {
 	case k.Leader == leader:
 		return k
 	case !k.Lists(leader):
-		return Key{Leader: leader} // it leads because somebody said so, whatever is lost; or nobody was asked to keep anything
+		// it leads because somebody said so, whatever is lost; or nobody was asked to keep anything
+		return Key{Leader: leader}
 	}
 	voters := k.Voters.Without(leader)
 	if NameProblem(k.Leader) == "" {

@@ -146,7 +146,8 @@ func search() (how string) {
 	return ""
 }
 
-// lowered is a quorum of two standbys whose number has just been set to one. Random ways seldom get there.
+// lowered is a quorum of two standbys whose number has just been set to one. Random ways seldom get
+// there.
 func lowered() world {
 	both := group{2, NamesOf("b", "c")}
 	w := start(3, wishIn{2, false, 1})

@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// Names is a set of members, sorted. As in PostgreSQL's own list the case of letters does not count, and each name keeps its spelling.
+// Names is a set of members, sorted. As in PostgreSQL's own list the case of letters does not
+// count, and each name keeps its spelling.
 type Names []string
 
 // NamesOf makes a set of names in any order.

@@ -24,7 +24,8 @@ type Wish struct {
 	Chosen Names // the desired synchronous standbys, from [Choose]
 	Active Names // eligible ones: a standby stays synchronous until the chosen ones have taken its place
 
-	// Own is what the configuration itself sets synchronous_standby_names to. It counts while the mode is Off.
+	// Own is what the configuration itself sets synchronous_standby_names to. It counts while the
+	// mode is Off.
 	Own postgres.SyncNames
 }
 
@@ -34,11 +35,13 @@ type State struct {
 	Key    Key                // as it was read last
 	Names  postgres.SyncNames // as the server was told last
 
-	// InForce says that Names are in effect: the senders of all standbys have read them (see [InForce]), and where there were none before,
-	// the checkpointer has, too: until then commits do not wait, however many names there are.
+	// InForce says that Names are in effect: the senders of all standbys have read them (see
+	// [InForce]), and where there were none before, the checkpointer has, too: until then commits
+	// do not wait, however many names there are.
 	InForce bool
 
-	// Confirmed are the standbys that have flushed what the server had written when Names were in effect, or more.
+	// Confirmed are the standbys that have flushed what the server had written when Names were in
+	// effect, or more.
 	Confirmed Names
 }
 
@@ -62,8 +65,8 @@ type Step struct {
 	Why   string // a sentence, for people
 }
 
-// Next names the step that comes next. It may be done at any later time, as long as the same member leads and nobody else has changed /sync or the names
-// meanwhile; or not at all.
+// Next names the step that comes next. It may be done at any later time, as long as the same member
+// leads and nobody else has changed /sync or the names meanwhile; or not at all.
 func Next(s State, w Wish) Step {
 	switch {
 	case !w.synchronous():
@@ -87,7 +90,8 @@ func Next(s State, w Wish) Step {
 
 func (w *Wish) synchronous() bool { return w.Mode == Priority || w.Mode == Quorum }
 
-// next is whom to make synchronous on the way to those who are chosen. First those go who leave. If nobody would be left, the old ones stay until the new ones are in.
+// next is whom to make synchronous on the way to those who are chosen. First those go who leave. If
+// nobody would be left, the old ones stay until the new ones are in.
 func (w *Wish) next(voters, names Names) Names {
 	stay := voters.Both(w.Chosen)
 	if len(stay.Both(names)) == 0 {
@@ -110,7 +114,8 @@ func (w *Wish) group(names Names) group {
 	return group{min(max(w.Count, 1), len(names)), names}
 }
 
-// toward is the next step to a group of standbys, and to the key that promises what the group keeps.
+// toward is the next step to a group of standbys, and to the key that promises what the group
+// keeps.
 func (s *State) toward(want group, w Wish) Step {
 	now, target := groupOf(s.Names), promise(s.Leader, want.num, want.names)
 	same := now.equal(want) && s.Names.Method == want.setting(w.Mode).Method
@@ -152,8 +157,8 @@ func (s *State) change(want group, w Wish) Step {
 	return Step{Do: SetNames, Names: want.setting(w.Mode), Why: why}
 }
 
-// known reports whether what was acknowledged until now is where a key promises it: because those standbys were seen to have it, or because the present key promises
-// as much.
+// known reports whether what was acknowledged until now is where a key promises it: because those
+// standbys were seen to have it, or because the present key promises as much.
 func (s *State) known(k Key) bool {
 	return len(s.Confirmed.Both(k.Voters)) >= k.Copies() || s.Key.Copies()-len(s.Key.Voters.Without(k.Voters...)) >= k.Copies()
 }
@@ -168,17 +173,20 @@ func (s *State) honest(w Wish) Key {
 	return Key{Leader: s.Leader}
 }
 
-// hold lets commits wait for a standby to come. Those that were synchronous still have everything, and may lead.
+// hold lets commits wait for a standby to come. Those that were synchronous still have everything,
+// and may lead.
 func (s *State) hold(w Wish) Step {
 	why := "no standby is available, and commits wait for one"
-	// Names that /sync does not rely on may be those of any client, which would acknowledge commits.
+	// Names that /sync does not rely on may be those of any client, which would acknowledge
+	// commits.
 	if now := groupOf(s.Names); now.num > 0 && (len(now.names) == 0 || len(s.Key.Voters) > 0) {
 		return Step{Why: why}
 	}
 	return Step{Do: SetNames, Names: group{num: 1}.setting(w.Mode), Why: why}
 }
 
-// end makes replication asynchronous: first nobody relies on the synchronous standbys any more, then commits no longer wait for them.
+// end makes replication asynchronous: first nobody relies on the synchronous standbys any more,
+// then commits no longer wait for them.
 func (s *State) end(w Wish) Step {
 	switch why := "replication is asynchronous"; {
 	case s.Key.Leader != "":

@@ -20,7 +20,8 @@ func state(t *testing.T, leads, text, confirmed string, m Mode) State {
 	return State{Leader: leads, Key: key, Names: g.setting(m), InForce: true, Confirmed: ParseNames(confirmed)}
 }
 
-// story does one step after the other and tells them; of several that follow each other on the same list, the last.
+// story does one step after the other and tells them; of several that follow each other on the same
+// list, the last.
 func story(t *testing.T, s State, w Wish) string {
 	t.Helper()
 	var steps []string
@@ -76,7 +77,8 @@ func TestNextQuorum(t *testing.T) {
 		"two of four are gone":                 {"a q2 b,c,d,e 2 b,c,d,e", "b,c", "b,c", 2, "a", "names 2 {b,c}, key a q0 {b,c}"},
 		"letter case does not count":           {"a q1 B,c 1 b,c", "b", "b,c", 1, "a", ""},
 
-		// A new leader waits for standbys to come to it: its caller names them as if they were there.
+		// A new leader waits for standbys to come to it: its caller names them as if they were
+		// there.
 		"another leads, nobody is there yet": {"a q1 b,c 1 a,c", "", "a,c", 1, "b", "key b q1 {a,c}"},
 		"another leads, and waits no longer": {"a q1 b,c 1 a,c", "", "", 1, "b", "key b q0 {}, names 0 {}"},
 		// What a leader has acknowledged without names is nowhere else.

@@ -6,14 +6,16 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// BeforePromotion is what /sync and synchronous_standby_names have to be before a member that holds the leader key is promoted. With both
-// in place, the next one is elected by the new leader's /sync and not by that of the former one. An absent key is to be deleted.
+// BeforePromotion is what /sync and synchronous_standby_names have to be before a member that holds
+// the leader key is promoted. With both in place, the next one is elected by the new leader's /sync
+// and not by that of the former one. An absent key is to be deleted.
 //
 // The names have to be in effect before the promotion.
 //
-// Without Strict a priority list begins empty: the new leader accepts writes at once, and only it may lead until a standby has caught up.
-// With Strict the former leader stays in it if no other name is left: it has every acknowledged commit,
-// and can be elected if the new leader is lost before a standby joins.
+// Without Strict a priority list begins empty: the new leader accepts writes at once, and only it
+// may lead until a standby has caught up. With Strict the former leader stays in it if no other
+// name is left: it has every acknowledged commit, and can be elected if the new leader is lost
+// before a standby joins.
 func BeforePromotion(k Key, leader string, w Wish) (Key, postgres.SyncNames) {
 	switch {
 	case !w.synchronous():
@@ -40,9 +42,10 @@ type Answer struct {
 	Never bool // it may not lead, whatever it has
 }
 
-// Race reports whether a member may lead, by what /sync says and what the others have answered, and why. A member that has not answered is
-// left out. An answer counts only if it was asked for when the last leader could not acknowledge anything any more. Whether a member is
-// healthy enough is not asked here.
+// Race reports whether a member may lead, by what /sync says and what the others have answered, and
+// why. A member that has not answered is left out. An answer counts only if it was asked for when
+// the last leader could not acknowledge anything any more. Whether a member is healthy enough is
+// not asked here.
 func (k Key) Race(candidate string, answers []Answer) (may bool, why string) {
 	all := k.Voters.With(k.Leader)
 	if k.Leader == "" {

@@ -19,7 +19,8 @@ func TestBeforePromotion(t *testing.T) {
 		{Key{"a", 0, NamesOf("b", "c")}, "b", Wish{Mode: Priority, Strict: true}, Key{"b", 0, NamesOf("c")}, "c"},
 		{Key{"a", 0, NamesOf("b")}, "b", Wish{Mode: Priority, Strict: true}, Key{"b", 0, NamesOf("a")}, "a"},
 		{Key{"a,1", 0, NamesOf("b")}, "b", Wish{Mode: Priority, Strict: true}, Key{"b", 0, nil}, Nobody},
-		{Key{"a", 1, NamesOf("b", "c")}, "b", Wish{Mode: Priority, Strict: true}, Key{"b", 1, NamesOf("a", "c")}, "1 (a,c)"}, // it was a quorum
+		// it was a quorum
+		{Key{"a", 1, NamesOf("b", "c")}, "b", Wish{Mode: Priority, Strict: true}, Key{"b", 1, NamesOf("a", "c")}, "1 (a,c)"},
 		{Key{"a", 0, NamesOf("b")}, "b", Wish{Mode: Off}, Key{}, ""},
 		{Key{}, "b", Wish{Own: group{1, NamesOf("x")}.setting(Priority)}, Key{}, "x"},
 		{Key{"a", 0, NamesOf("b")}, "A", Wish{Mode: Quorum}, Key{"A", 0, nil}, ""},
@@ -50,8 +51,10 @@ func TestRace(t *testing.T) {
 		{priority, "b", nil, true, "0 of a,c are not ahead of it"},
 		{priority, "d", []Answer{a, b, c}, false, "it is not in /sync, and may lack acknowledged commits"},
 		{priority, "b", []Answer{ahead(c)}, false, "c is ahead of it"},
-		{priority, "b", []Answer{ahead(a)}, true, "0 of a,c are not ahead of it"},                              // its last commits were not acknowledged
-		{priority, "b", []Answer{{Name: "c", Ahead: true, Never: true}}, true, "0 of a,c are not ahead of it"}, // nor were these
+		// its last commits were not acknowledged
+		{priority, "b", []Answer{ahead(a)}, true, "0 of a,c are not ahead of it"},
+		// nor were these
+		{priority, "b", []Answer{{Name: "c", Ahead: true, Never: true}}, true, "0 of a,c are not ahead of it"},
 		{priority, "a", nil, true, "it led last"},
 		{priority, "A", nil, false, "it is not in /sync, and may lack acknowledged commits"},
 		{priority, "B", nil, false, "it is not in /sync, and may lack acknowledged commits"},

@@ -8,8 +8,9 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestNothingIsLost goes through whatever may happen to a cluster, and looks after each single event whether somebody may be elected who lacks an
-// acknowledged commit. With -synchronous.worlds=100000000 it goes through all worlds of three members, which takes a minute.
+// TestNothingIsLost goes through whatever may happen to a cluster, and looks after each single
+// event whether somebody may be elected who lacks an acknowledged commit. With
+// -synchronous.worlds=100000000 it goes through all worlds of three members, which takes a minute.
 func TestNothingIsLost(t *testing.T) {
 	sum := 0
 	for _, wish := range wishes {
@@ -24,13 +25,15 @@ func TestNothingIsLost(t *testing.T) {
 	t.Logf("%d worlds", sum)
 }
 
-// TestNothingIsLostAtRandom goes further than that, with more members and wishes that change. A way to a loss is shrunk before it is told.
+// TestNothingIsLostAtRandom goes further than that, with more members and wishes that change. A way
+// to a loss is shrunk before it is told.
 func TestNothingIsLostAtRandom(t *testing.T) {
 	moves, elections, known := 0, 0, map[world]bool{}
 	lots := rapid.SliceOf(rapid.Uint64())
 	rapid.Check(t, func(t *rapid.T) {
 		w := start(rapid.IntRange(3, 5).Draw(t, "members"), rapid.SampledFrom(wishes).Draw(t, "wish"))
-		salt := rand.NewPCG(rapid.Uint64().Draw(t, "salt"), 0).Uint64() // rapid prefers small lots: they mean other moves on each way
+		// rapid prefers small lots: they mean other moves on each way
+		salt := rand.NewPCG(rapid.Uint64().Draw(t, "salt"), 0).Uint64()
 		t.Repeat(map[string]func(*rapid.T){"moves": func(t *rapid.T) {
 			for _, lot := range lots.Draw(t, "lots") {
 				m := w.pick(lot ^ salt)
@@ -48,7 +51,8 @@ func TestNothingIsLostAtRandom(t *testing.T) {
 	t.Logf("%d moves, %d changes of leader, %d different worlds", moves, elections, len(known))
 }
 
-// TestItComesToRest takes clusters in the middle of whatever happened, lets nothing more happen, and does what [Next] says until it is done.
+// TestItComesToRest takes clusters in the middle of whatever happened, lets nothing more happen,
+// and does what [Next] says until it is done.
 func TestItComesToRest(t *testing.T) {
 	most := 0
 	for seed := range uint64(50) {

@@ -20,8 +20,9 @@ import (
 
 func TestMain(m *testing.M) { pgtest.Main(m) }
 
-// TestServer holds what this package assumes of PostgreSQL against a server: which standbys it calls synchronous, and what it acknowledges while its processes go by
-// different lists. The standbys are connections that say whatever they are told to say.
+// TestServer holds what this package assumes of PostgreSQL against a server: which standbys it
+// calls synchronous, and what it acknowledges while its processes go by different lists. The
+// standbys are connections that say whatever they are told to say.
 func TestServer(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a PostgreSQL server")
@@ -85,7 +86,8 @@ func testRewrittenNames(t *testing.T, p primary) {
 	}
 }
 
-// testLists lets the sender of one standby sleep while the list changes: the others go on counting that standby, though it is in the list no more.
+// testLists lets the sender of one standby sleep while the list changes: the others go on counting
+// that standby, though it is in the list no more.
 func testLists(t *testing.T, p primary, b, c *receiver) {
 	both, alone := group{2, NamesOf("b", "C-1")}, group{1, NamesOf("b")}
 	for _, tt := range []struct {
@@ -132,7 +134,8 @@ func testLists(t *testing.T, p primary, b, c *receiver) {
 	}
 }
 
-// testTwice connects one standby a second time, as after a fault of the network that the server has not noticed: it counts as two.
+// testTwice connects one standby a second time, as after a fault of the network that the server has
+// not noticed: it counts as two.
 func testTwice(t *testing.T, p primary, b *receiver) {
 	p.t = t
 	p.set(group{2, NamesOf("b", "C-1")}.setting(Quorum))
@@ -151,7 +154,8 @@ func testTwice(t *testing.T, p primary, b *receiver) {
 	p.await("0", "SELECT count(*) - 1 FROM pg_stat_replication WHERE application_name = 'b'")
 }
 
-// testCheckpointer lets the checkpointer sleep while the first names are set: until it wakes up, no commit waits for a standby.
+// testCheckpointer lets the checkpointer sleep while the first names are set: until it wakes up, no
+// commit waits for a standby.
 func testCheckpointer(t *testing.T, p primary) {
 	p.t = t
 	pid, err := strconv.Atoi(p.one("SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'"))
@@ -311,7 +315,8 @@ func (s *receiver) say(lsn postgres.LSN) {
 	}
 }
 
-// repeats says again and again that it has the log up to lsn, until a commit is acknowledged or patience is over.
+// repeats says again and again that it has the log up to lsn, until a commit is acknowledged or
+// patience is over.
 func (s *receiver) repeats(lsn postgres.LSN, done chan error, patience time.Duration) (acknowledged bool) {
 	for end := time.Now().Add(patience); time.Now().Before(end); {
 		s.say(lsn)

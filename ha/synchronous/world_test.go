@@ -8,12 +8,14 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// A world is a cluster as far as commits go: whose log reaches how far, what was acknowledged, what /sync says, and by which names the leader's processes go.
-// It knows nothing of how the planner thinks. What it leaves open (which standby streams, which process has read the new names, who fails, who is asked)
-// the moves try out.
+// A world is a cluster as far as commits go: whose log reaches how far, what was acknowledged, what
+// /sync says, and by which names the leader's processes go. It knows nothing of how the planner
+// thinks. What it leaves open (which standby streams, which process has read the new names, who
+// fails, who is asked) the moves try out.
 //
-// Logs are compared as of one history: what a former leader has beyond the new one's end is cut off when that one is elected. Only the order of positions
-// counts, so they are kept as ranks, and there is a finite number of worlds.
+// Logs are compared as of one history: what a former leader has beyond the new one's end is cut off
+// when that one is elected. Only the order of positions counts, so they are kept as ranks, and
+// there is a finite number of worlds.
 type world struct {
 	members int8
 	leader  int8       // who has the leader key
@@ -24,9 +26,11 @@ type world struct {
 	streams set        // standbys that stream from the leader
 	key     keyIn      // /sync
 	names   [2]namesIn // before the last change, and since
-	read    set        // processes that have read the last change: one for each standby that streams, and the leader's checkpointer
-	since   int8       // how far the leader's log reached when all had been seen to have done so; -1: not yet
-	wish    wishIn
+	// processes that have read the last change: one for each standby that streams, and the leader's
+	// checkpointer
+	read  set
+	since int8 // how far the leader's log reached when all had been seen to have done so; -1: not yet
+	wish  wishIn
 }
 
 type set uint8 // of members
@@ -122,8 +126,9 @@ func (w *world) of(process int8) namesIn {
 	return w.names[0]
 }
 
-// acknowledge lets each process acknowledge what it may by the names that it goes by. PostgreSQL counts the standbys that other processes call synchronous, also by an
-// older list. (Of a FIRST list it counts the first of those alone; here any, which is more than it does.)
+// acknowledge lets each process acknowledge what it may by the names that it goes by. PostgreSQL
+// counts the standbys that other processes call synchronous, also by an older list. (Of a FIRST
+// list it counts the first of those alone; here any, which is more than it does.)
 func (w *world) acknowledge() {
 	if !w.open {
 		return
@@ -147,7 +152,8 @@ func (w *world) acknowledge() {
 	}
 }
 
-// lost names a member that may be elected and lacks what was acknowledged; "": there is none. The worst is tried: those who are ahead do not answer, all others do.
+// lost names a member that may be elected and lacks what was acknowledged; "": there is none. The
+// worst is tried: those who are ahead do not answer, all others do.
 func (w *world) lost() string {
 	if w.key.leader < 0 {
 		return ""

@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// device is one way to talk to a watchdog. Its methods are called one at a time, open first. (Machines without a watchdog test against a
-// scripted one.)
+// device is one way to talk to a watchdog. Its methods are called one at a time, open first.
+// (Machines without a watchdog test against a scripted one.)
 type device interface {
 	check() error
 	open() error                 // starts the device
@@ -18,7 +18,8 @@ type device interface {
 	set(t time.Duration) error   // errUnsettable: it has a timeout of its own
 	get() (time.Duration, error) // what it counts
 	keepAlive() error
-	// close without stop leaves the device to itself. With it, the device stays open where it could not be told to stop; errEndless: it never can.
+	// close without stop leaves the device to itself. With it, the device stays open where it could
+	// not be told to stop; errEndless: it never can.
 	close(stop bool) error
 }
 
@@ -28,8 +29,9 @@ var errUnsettable = errors.New("the timeout cannot be set")
 // errEndless says that a device does not let itself be stopped.
 var errEndless = errors.New("the watchdog cannot be stopped")
 
-// kernel is a device of the kernel's watchdog interface (Documentation/watchdog/watchdog-api.rst of the Linux sources). What a driver says that it
-// can do is not asked: that of IPMI says nothing, and can all of it.
+// kernel is a device of the kernel's watchdog interface (Documentation/watchdog/watchdog-api.rst of
+// the Linux sources). What a driver says that it can do is not asked: that of IPMI says nothing,
+// and can all of it.
 type kernel struct {
 	path string
 	dev  driver
@@ -103,7 +105,8 @@ func (k *kernel) keepAlive() error {
 	return err
 }
 
-// close stops a device in both ways that there are: some drivers know only one. A device that is busy when it is told to stop never does.
+// close stops a device in both ways that there are: some drivers know only one. A device that is
+// busy when it is told to stop never does.
 func (k *kernel) close(stop bool) error {
 	if stop {
 		if err := k.dev.disable(); errors.Is(err, unix.EBUSY) {

@@ -39,7 +39,8 @@ func (f *file) nowayout() bool {
 		return false
 	}
 	dir := fmt.Sprintf("/sys/dev/char/%d:%d", unix.Major(st.Rdev), unix.Minor(st.Rdev))
-	if unix.Major(st.Rdev) == 10 && unix.Minor(st.Rdev) == 130 { // /dev/watchdog: the first device, or one of a driver that stands alone
+	// /dev/watchdog: the first device, or one of a driver that stands alone
+	if unix.Major(st.Rdev) == 10 && unix.Minor(st.Rdev) == 130 {
 		dir = "/sys/class/watchdog/watchdog0"
 	}
 	return attribute(dir, "identity") == f.identity && attribute(dir, "nowayout") == "1"

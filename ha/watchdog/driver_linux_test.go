@@ -61,7 +61,8 @@ func (m *model) close() {
 	}
 }
 
-// An orderly stop leaves no device that resets the machine, whatever its driver says that it can do.
+// An orderly stop leaves no device that resets the machine, whatever its driver says that it can
+// do.
 func TestDrivers(t *testing.T) {
 	endless := ha.WatchdogState{Running: true, Timeout: 25 * time.Second, Endless: true}
 	for name, tc := range map[string]struct {

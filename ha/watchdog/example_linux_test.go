@@ -13,8 +13,8 @@ import (
 	"github.com/tanist-ha/tanist/ha/watchdog"
 )
 
-// A leader of ttl 30 s lets the device count 25 s, keeps it alive with each renewal, and stops it when its server is down. The testing
-// driver shows what the device is told.
+// A leader of ttl 30 s lets the device count 25 s, keeps it alive with each renewal, and stops it
+// when its server is down. The testing driver shows what the device is told.
 func Example() {
 	dir, err := os.MkdirTemp("", "watchdog")
 	if err != nil {

@@ -23,7 +23,8 @@ type Config struct {
 	Now    func() time.Time // the node's clock: what ha.WatchdogOrder.Before is read by
 }
 
-// Watchdog is one device. It is made by New and is safe for concurrent use; a call waits for the one before.
+// Watchdog is one device. It is made by New and is safe for concurrent use; a call waits for the
+// one before.
 type Watchdog struct {
 	name string
 	now  func() time.Time
@@ -74,7 +75,8 @@ func (w *Watchdog) Arm(ctx context.Context, o ha.WatchdogOrder) (ha.WatchdogStat
 	return w.call(ctx, func() error { return w.arm(ctx, o) })
 }
 
-// Disarm implements ha.Watchdog. A device that cannot be stopped stays open, so that it can be kept alive.
+// Disarm implements ha.Watchdog. A device that cannot be stopped stays open, so that it can be kept
+// alive.
 func (w *Watchdog) Disarm(ctx context.Context) (ha.WatchdogState, error) {
 	return w.call(ctx, func() error {
 		switch {
@@ -178,8 +180,8 @@ func (w *Watchdog) stop() error {
 	return nil
 }
 
-// call runs do when its turn comes, and waits for it until ctx ends. A driver may hang in the kernel: do then goes on without anybody who
-// waits, and keeps its turn until it is done.
+// call runs do when its turn comes, and waits for it until ctx ends. A driver may hang in the
+// kernel: do then goes on without anybody who waits, and keeps its turn until it is done.
 func (w *Watchdog) call(ctx context.Context, do func() error) (ha.WatchdogState, error) {
 	select {
 	case w.turn <- struct{}{}:

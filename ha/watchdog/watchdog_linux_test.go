@@ -155,8 +155,8 @@ func TestKernelRefusals(t *testing.T) {
 	}
 }
 
-// scripted stands in for a kernel device, of which test machines have none: the order of calls and what follows from refusals is tested
-// with it, the ioctls themselves are not.
+// scripted stands in for a kernel device, of which test machines have none: the order of calls and
+// what follows from refusals is tested with it, the ioctls themselves are not.
 type scripted struct {
 	calls  []string
 	fixed  time.Duration // it counts this, whatever it is told
@@ -285,7 +285,8 @@ func TestEndlessStaysOpen(t *testing.T) {
 	}
 }
 
-// A driver that hangs in the kernel does not hang the agent. What it opens after nobody waits any more is stopped again.
+// A driver that hangs in the kernel does not hang the agent. What it opens after nobody waits any
+// more is stopped again.
 func TestHungDriver(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()

@@ -10,8 +10,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
 
-// TestFilesOfADeadAgent: an agent writes files, and dies before it has told the server. The next one does. A server that was about to be
-// opened stays closed, though: only TaskOpen, which is ordered by who may, lets clients in.
+// TestFilesOfADeadAgent: an agent writes files, and dies before it has told the server. The next
+// one does. A server that was about to be opened stays closed, though: only TaskOpen, which is
+// ordered by who may, lets clients in.
 func TestFilesOfADeadAgent(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	cfg.BootstrapUsers = []User{{Name: "client", Password: "client"}}

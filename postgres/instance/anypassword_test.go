@@ -24,8 +24,8 @@ var anyPassword = map[string]string{
 	"old accent": "a\u0340", "old accent in 64 bytes and more": strings.Repeat("a\u0340", 30),
 }
 
-// TestAnyPassword: what PostgreSQL takes for a password works wherever the agent uses one: for a new cluster, in SQL, for its own sessions, and for
-// PostgreSQL's programs.
+// TestAnyPassword: what PostgreSQL takes for a password works wherever the agent uses one: for a
+// new cluster, in SQL, for its own sessions, and for PostgreSQL's programs.
 func TestAnyPassword(t *testing.T) {
 	odd := `²™ ｆ:\'"=%$` + "\u00a0"
 	cfg := testConfig(t, needServer(t), "a")
@@ -36,7 +36,8 @@ func TestAnyPassword(t *testing.T) {
 		driverLogsIn(t, a, c)
 		libpqLogsIn(t, a, c)
 	}
-	a.sql("CREATE DATABASE korean TEMPLATE template0 ENCODING EUC_KR LC_COLLATE 'C' LC_CTYPE 'C'") // which has few of these letters
+	// which has few of these letters
+	a.sql("CREATE DATABASE korean TEMPLATE template0 ENCODING EUC_KR LC_COLLATE 'C' LC_CTYPE 'C'")
 	for name, p := range anyPassword {
 		t.Run(name, func(t *testing.T) {
 			ctx, cancel := testContext()
@@ -75,7 +76,8 @@ func driverLogsIn(t *testing.T, a *node, c session.Role) {
 	answer.Close(conn)
 }
 
-// libpqLogsIn runs a program with a password file, as pg_basebackup, pg_rewind and the standby itself get it.
+// libpqLogsIn runs a program with a password file, as pg_basebackup, pg_rewind and the standby
+// itself get it.
 func libpqLogsIn(t *testing.T, a *node, c session.Role) {
 	t.Helper()
 	i := assemble(a.cfg, a.data.Major)

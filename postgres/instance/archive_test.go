@@ -10,8 +10,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// TestArchiveBehind stops a primary whose archive_command hangs. After the last checkpoint a cancel ends it; what it has left is archived by the
-// task for that, once the archive takes it.
+// TestArchiveBehind stops a primary whose archive_command hangs. After the last checkpoint a cancel
+// ends it; what it has left is archived by the task for that, once the archive takes it.
 func TestArchiveBehind(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	dir := t.TempDir()
@@ -38,7 +38,8 @@ func TestArchiveBehind(t *testing.T) {
 		t.Fatalf("%d files are left to archive, want 3 at least", left)
 	}
 
-	n.must(postgres.Task{Kind: postgres.TaskStart}) // as while nobody leads: a standby keeps the files, and does not archive them
+	// as while nobody leads: a standby keeps the files, and does not archive them
+	n.must(postgres.Task{Kind: postgres.TaskStart})
 	if left := n.look().Unarchived; left < 3 {
 		t.Fatalf("a standby without an upstream has %d files left to archive, want 3 at least", left)
 	}
@@ -70,7 +71,8 @@ func TestArchiveBehind(t *testing.T) {
 	}
 }
 
-// TestArchiveEndLeavesNoGap demotes a primary while its archive is out of order. The archive then fails once more, and recovers.
+// TestArchiveEndLeavesNoGap demotes a primary while its archive is out of order. The archive then
+// fails once more, and recovers.
 func TestArchiveEndLeavesNoGap(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	dir := t.TempDir()

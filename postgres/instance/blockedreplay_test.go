@@ -10,7 +10,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
 
-// TestPromotionEndsBlockingQueries: the replay meets a snapshot and then a lock, and may wait for ever.
+// TestPromotionEndsBlockingQueries: the replay meets a snapshot and then a lock, and may wait for
+// ever.
 func TestPromotionEndsBlockingQueries(t *testing.T) {
 	binDir := needServer(t)
 	up := founded(t, testConfig(t, binDir, "up"))

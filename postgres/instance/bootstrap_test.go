@@ -118,8 +118,9 @@ func TestOpenRefusesBrokenAccessRules(t *testing.T) {
 	}
 }
 
-// TestAccessFilesOfOurOwn: a bootstrap closes the access files in a folder of the user's. What was in them comes back when the server is
-// opened, and when the bootstrap has failed and the node becomes a replica.
+// TestAccessFilesOfOurOwn: a bootstrap closes the access files in a folder of the user's. What was
+// in them comes back when the server is opened, and when the bootstrap has failed and the node
+// becomes a replica.
 func TestAccessFilesOfOurOwn(t *testing.T) {
 	const ident = "people joe postgres\n"
 	hba := strings.Join(testSettings("").HBA, "\n") + "\n"

@@ -14,9 +14,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )
 
-// Callbacks runs the user's commands on events: one at a time, and a newer one terminates a running one and its children. on_reload is an
-// exception, because it says nothing about the server's role: it neither ends another command nor is ended by one. Nothing waits for them.
-// Close it.
+// Callbacks runs the user's commands on events: one at a time, and a newer one terminates a running
+// one and its children. on_reload is an exception, because it says nothing about the server's role:
+// it neither ends another command nor is ended by one. Nothing waits for them. Close it.
 type Callbacks struct {
 	scope            string
 	log              *slog.Logger
@@ -44,8 +44,8 @@ func NewCallbacks(scope string, log *slog.Logger) *Callbacks {
 	return &Callbacks{scope: scope, log: log, changes: commandLine{log: log}, reloads: commandLine{log: log}}
 }
 
-// Run starts command with the arguments action, role and scope, after ending the one that runs. It returns at once. An empty command
-// does nothing.
+// Run starts command with the arguments action, role and scope, after ending the one that runs. It
+// returns at once. An empty command does nothing.
 func (c *Callbacks) Run(command, action, role string) {
 	if command == "" {
 		return
@@ -77,7 +77,8 @@ func (c *commandLine) run(argv []string) {
 	go c.runNext(c.latest, previous, c.started, c.done, argv)
 }
 
-// runNext waits for the end of the command before it and then runs argv, unless a newer order has come.
+// runNext waits for the end of the command before it and then runs argv, unless a newer order has
+// come.
 func (c *commandLine) runNext(order uint64, previous <-chan struct{}, started, done chan<- struct{}, argv []string) {
 	defer c.wg.Done()
 	defer close(done)
@@ -129,8 +130,8 @@ func (c *commandLine) killRunning() {
 	}
 }
 
-// Wait returns when no command runs or waits to be run, or when ctx ends. Before Close it gives the last command, usually
-// on_stop, the time to do its work.
+// Wait returns when no command runs or waits to be run, or when ctx ends. Before Close it gives the
+// last command, usually on_stop, the time to do its work.
 func (c *Callbacks) Wait(ctx context.Context) {
 	c.changes.wait(ctx, &c.changes.done)
 	c.reloads.wait(ctx, &c.reloads.done)

@@ -15,7 +15,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
-// Config configures an Instance. It is fixed for the life of the Instance; what may change is postgres.Settings.
+// Config configures an Instance. It is fixed for the life of the Instance; what may change is
+// postgres.Settings.
 type Config struct {
 	Name  string // of the member: application_name of its WAL receiver
 	Scope string // of the cluster: becomes cluster_name, and the last argument of callbacks
@@ -27,18 +28,21 @@ type Config struct {
 	BinDir         string // folder of the PostgreSQL programs; "" searches PATH
 	BinNames       map[string]string
 
-	// StateDir holds files that must not be in the data directory, named after it: a lock against a second agent,
-	// a marker of an unfinished clone, rewind or wipe, and the log. The parent of DataDir unless set;
-	// if that is not writable, a folder below $XDG_STATE_HOME, ~/.local/state or /var/tmp.
+	// StateDir holds files that must not be in the data directory, named after it: a lock against a
+	// second agent, a marker of an unfinished clone, rewind or wipe, and the log. The parent of
+	// DataDir unless set; if that is not writable, a folder below $XDG_STATE_HOME, ~/.local/state
+	// or /var/tmp.
 	StateDir string
-	// LogFile takes what PostgreSQL writes to standard error; StateDir/NAME.log unless set. "inherit" passes the agent's
-	// own standard error on: the server must be able to write there after the agent's death.
+	// LogFile takes what PostgreSQL writes to standard error; StateDir/NAME.log unless set.
+	// "inherit" passes the agent's own standard error on: the server must be able to write there
+	// after the agent's death.
 	LogFile string
 
 	ListenAddresses string // comma separated, or "*"
 	Port            int    // 5432 unless set
-	// ConnectHost and ConnectPort are the address that others connect to, if there is one: another route for the agent, if the server's
-	// certificate has no other name or pg_hba.conf allows no other address. The port is Port unless set.
+	// ConnectHost and ConnectPort are the address that others connect to, if there is one: another
+	// route for the agent, if the server's certificate has no other name or pg_hba.conf allows no
+	// other address. The port is Port unless set.
 	ConnectHost string
 	ConnectPort int
 	Database    string // for the agent's own connections; "postgres" unless set
@@ -61,10 +65,12 @@ type Config struct {
 	Connector postgres.Connector // required; package agent sets it
 	Logger    *slog.Logger       // nil: no logging
 	Settings  postgres.Settings  // in force until the first Configure
-	// Now is the clock of postgres.Task.By. It need not be set for tasks that say when they were Asked, as those of a node do.
+	// Now is the clock of postgres.Task.By. It need not be set for tasks that say when they were
+	// Asked, as those of a node do.
 	Now func() time.Time
-	// Launcher guards starts that make the server writable at once (postgres.Task.AsPrimary); nil: the node's fence, if it implements
-	// Launcher. Other servers become writable by a promotion, or by TaskOpen, before which the guard is told of them.
+	// Launcher guards starts that make the server writable at once (postgres.Task.AsPrimary); nil:
+	// the node's fence, if it implements Launcher. Other servers become writable by a promotion, or
+	// by TaskOpen, before which the guard is told of them.
 	Launcher Launcher
 }
 
@@ -72,30 +78,32 @@ type Config struct {
 type Credentials struct {
 	Username string
 	Password string
-	// Options are libpq keywords: sslmode, sslcert, sslkey, sslpassword, sslrootcert, sslcrl, sslcrldir, gssencmode,
-	// channel_binding, sslnegotiation.
+	// Options are libpq keywords: sslmode, sslcert, sslkey, sslpassword, sslrootcert, sslcrl,
+	// sslcrldir, gssencmode, channel_binding, sslnegotiation.
 	Options postgres.Conninfo
 }
 
 // LogValue hides the password.
 func (c Credentials) LogValue() slog.Value { return slog.StringValue(c.Username) }
 
-// User is a role that bootstrap.users asks for. Patroni dropped that section in version 4; it is kept, with a notice.
+// User is a role that bootstrap.users asks for. Patroni dropped that section in version 4; it is
+// kept, with a notice.
 type User struct {
 	Name     string
 	Password string
 	Options  []string // role options as in CREATE ROLE: createdb, createrole, nologin, …
 }
 
-// BootstrapMethod is a user command that creates the data directory of a new cluster, for example from a backup. Its WAL is replayed
-// before any client can connect.
+// BootstrapMethod is a user command that creates the data directory of a new cluster, for example
+// from a backup. Its WAL is replayed before any client can connect.
 type BootstrapMethod struct {
 	Name    string
 	Command string   // shell-split; it gets --scope and --datadir
 	Args    []string // follow, as --name=value
 	Plain   bool     // --scope and --datadir are left out
-	// KeepRecovery: the recovery target is what the command has left in postgresql.auto.conf and recovery.signal, as backup tools
-	// do. Otherwise Recovery sets it, with PostgreSQL's recovery settings; nil: the server starts as after a crash.
+	// KeepRecovery: the recovery target is what the command has left in postgresql.auto.conf and
+	// recovery.signal, as backup tools do. Otherwise Recovery sets it, with PostgreSQL's recovery
+	// settings; nil: the server starts as after a crash.
 	KeepRecovery bool
 	Recovery     map[string]string
 }
@@ -130,8 +138,8 @@ func (c *Config) setDefaults() {
 	}
 }
 
-// placeFiles decides where the agent's own files go. displaced reports that StateDir is a substitute
-// for the parent of the data directory.
+// placeFiles decides where the agent's own files go. displaced reports that StateDir is a
+// substitute for the parent of the data directory.
 func (c *Config) placeFiles() (displaced bool, err error) {
 	if c.StateDir == "" {
 		if c.StateDir, displaced, err = datadir.FindStateDir(c.DataDir, c.Name); err != nil {
@@ -151,7 +159,8 @@ func (c *Config) beside(suffix string) string {
 	return datadir.Beside(c.StateDir, c.DataDir, suffix)
 }
 
-// includesItself reports whether CustomConf is the very file that is to include it, be it by a link.
+// includesItself reports whether CustomConf is the very file that is to include it, be it by a
+// link.
 func (c *Config) includesItself() bool {
 	if c.CustomConf == "" {
 		return false

@@ -16,8 +16,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
 
-// Configure applies the settings s. If the server runs, files that differ are written and it is reloaded; Observe
-// then reports what needs a restart. Otherwise the next start writes them.
+// Configure applies the settings s. If the server runs, files that differ are written and it is
+// reloaded; Observe then reports what needs a restart. Otherwise the next start writes them.
 func (i *Instance) Configure(ctx context.Context, s postgres.Settings) error {
 	_, err := i.Reconfigure(ctx, s)
 	return err
@@ -48,8 +48,8 @@ func (i *Instance) Reconfigure(ctx context.Context, s postgres.Settings) (reload
 	return changed, nil
 }
 
-// catchUp finds out, once, whether a server that was adopted has read what an earlier agent had written: that one may have died before it
-// told the server.
+// catchUp finds out, once, whether a server that was adopted has read what an earlier agent had
+// written: that one may have died before it told the server.
 func (i *Instance) catchUp(ctx context.Context) error {
 	if !i.adopted.Load() {
 		return nil
@@ -77,15 +77,17 @@ func (i *Instance) catchUp(ctx context.Context) error {
 	return nil
 }
 
-// ReloadNext makes the next Configure reload the server even if its files are the same: what they name, such as a renewed certificate, may
-// have changed. The next start also retries settings that made an earlier start fail.
+// ReloadNext makes the next Configure reload the server even if its files are the same: what they
+// name, such as a renewed certificate, may have changed. The next start also retries settings that
+// made an earlier start fail.
 func (i *Instance) ReloadNext() {
 	i.reloadDue.Store(true)
 	i.conf.TryAgain()
 }
 
-// reload sends SIGHUP and waits until the postmaster has read its files. Only a session that begins afterwards can tell:
-// it has the postmaster's load time. If nobody can be asked, the reload goes on unwatched.
+// reload sends SIGHUP and waits until the postmaster has read its files. Only a session that begins
+// afterwards can tell: it has the postmaster's load time. If nobody can be asked, the reload goes
+// on unwatched.
 func (i *Instance) reload(ctx context.Context, r *process.Run) error {
 	before, err := loadTime(ctx, i.door.Ask)
 	if err != nil {
@@ -98,7 +100,8 @@ func (i *Instance) reload(ctx context.Context, r *process.Run) error {
 	return i.awaitReload(ctx, r, before)
 }
 
-// awaitReload ends as well when nobody lets the agent in any more: then the server has read its files, and the new pg_hba.conf keeps us out.
+// awaitReload ends as well when nobody lets the agent in any more: then the server has read its
+// files, and the new pg_hba.conf keeps us out.
 func (i *Instance) awaitReload(ctx context.Context, r *process.Run, before string) error {
 	look := proc.Pace{Next: 2 * time.Millisecond, Limit: 50 * time.Millisecond}
 	var lastErr error

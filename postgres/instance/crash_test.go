@@ -21,7 +21,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
-// TestCrashWithOrphans kills only the postmaster: a backend in a loop goes on and commits, until the next start sweeps it.
+// TestCrashWithOrphans kills only the postmaster: a backend in a loop goes on and commits, until
+// the next start sweeps it.
 func TestCrashWithOrphans(t *testing.T) {
 	n := founded(t, testConfig(t, needServer(t), "a"))
 	if _, err := n.try(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate, Leftovers: true}); err == nil {
@@ -67,7 +68,8 @@ func TestCrashWithOrphans(t *testing.T) {
 	}
 }
 
-// TestBackendIsKilled: the postmaster lives and starts anew, and nothing but the end of the agent's own session tells of it at that moment.
+// TestBackendIsKilled: the postmaster lives and starts anew, and nothing but the end of the agent's
+// own session tells of it at that moment.
 func TestBackendIsKilled(t *testing.T) {
 	n := founded(t, testConfig(t, needServer(t), "a"))
 	n.look() // from now on there is a session
@@ -349,7 +351,8 @@ func TestMajors(t *testing.T) {
 	})
 }
 
-// keepsDiscarded follows the report beside the log that a rewind has thrown away: it names the transaction, and a command that shows it.
+// keepsDiscarded follows the report beside the log that a rewind has thrown away: it names the
+// transaction, and a command that shows it.
 func keepsDiscarded(t *testing.T, n *node) {
 	t.Helper()
 	reports, err := filepath.Glob(n.cfg.DataDir + ".diverged/timeline-1-from-*/report.txt")
@@ -362,13 +365,15 @@ func keepsDiscarded(t *testing.T, n *node) {
 	}
 	_, command, _ := strings.Cut(string(text), "pg_waldump ")
 	command, _, _ = strings.Cut(command, "\n")
-	out, _ := exec.Command(filepath.Join(n.cfg.BinDir, "pg_waldump"), strings.Fields(command)...).CombinedOutput() // it fails where the log ends
+	// it fails where the log ends
+	out, _ := exec.Command(filepath.Join(n.cfg.BinDir, "pg_waldump"), strings.Fields(command)...).CombinedOutput()
 	if !strings.Contains(string(text), "transactions: 1 committed, from 20") || strings.Count(string(out), "desc: COMMIT") != 1 {
 		t.Errorf("%s\n%s", text, out)
 	}
 }
 
-// An agent without a file descriptor left sees nothing; that is no proof that the server is gone, nor that nothing of it is left.
+// An agent without a file descriptor left sees nothing; that is no proof that the server is gone,
+// nor that nothing of it is left.
 func TestBlindLook(t *testing.T) {
 	n := founded(t, testConfig(t, needServerAlone(t), "a"))
 	n.look() // so that the connection is there
@@ -396,7 +401,8 @@ func TestBlindLook(t *testing.T) {
 	n.eventually("to see again", func(o postgres.Observation) bool { return o.Postmaster != nil })
 }
 
-// TestEndsByItself: the folder of a new tablespace is missing on the standby. It ends over that each time that it has let clients in, and says why.
+// TestEndsByItself: the folder of a new tablespace is missing on the standby. It ends over that
+// each time that it has let clients in, and says why.
 func TestEndsByItself(t *testing.T) {
 	a := founded(t, testConfig(t, needServer(t), "a"))
 	b := standbyOf(t, a, "b")
@@ -427,7 +433,8 @@ func TestEndsByItself(t *testing.T) {
 	}
 }
 
-// TestOtherLanguage: hints are found by English words. A server that did not start is started with those, and has its own again once it runs.
+// TestOtherLanguage: hints are found by English words. A server that did not start is started with
+// those, and has its own again once it runs.
 func TestOtherLanguage(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	cfg.Settings.Parameters["lc_messages"] = "C.UTF-8" // stands for any language: not every machine has another

@@ -20,8 +20,9 @@ func proxied(name string) pgxdriver.Connector {
 	}}
 }
 
-// TestLockout: the server's certificate has the name alone that others connect to, and pg_hba.conf wants encryption: the agent finds that way in. Once no way
-// is left, its session goes on, and it says what stands in the way until that is gone.
+// TestLockout: the server's certificate has the name alone that others connect to, and pg_hba.conf
+// wants encryption: the agent finds that way in. Once no way is left, its session goes on, and it
+// says what stands in the way until that is gone.
 func TestLockout(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	ca, err := testcert.New(t.TempDir(), "ca")

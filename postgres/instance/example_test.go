@@ -12,7 +12,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgxdriver"
 )
 
-// A clone refuses a data directory that holds somebody's files. Nothing is started here: the programs are stand-ins.
+// A clone refuses a data directory that holds somebody's files. Nothing is started here: the
+// programs are stand-ins.
 func Example() {
 	dir, err := os.MkdirTemp("", "example")
 	if err != nil {

@@ -19,8 +19,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
 
-// follow carries out TaskFollow: a reload suffices from PostgreSQL 13 on. The reload also wakes a standby that waits
-// before its next attempt to connect.
+// follow carries out TaskFollow: a reload suffices from PostgreSQL 13 on. The reload also wakes a
+// standby that waits before its next attempt to connect.
 func (i *Instance) follow(ctx context.Context, t postgres.Task) error {
 	r := i.server.Running()
 	if r == nil {
@@ -108,8 +108,9 @@ func (i *Instance) lineage(ctx context.Context, t postgres.Task) (postgres.Outco
 	return postgres.Outcome{Lineage: l}, nil
 }
 
-// readLineage asks a server for its timeline and history. Its role is asked first: one that is promoted
-// in between would otherwise pass for a primary of its old timeline, and its standbys for diverged.
+// readLineage asks a server for its timeline and history. Its role is asked first: one that is
+// promoted in between would otherwise pass for a primary of its old timeline, and its standbys for
+// diverged.
 func readLineage(ctx context.Context, conn postgres.Conn) (*postgres.Lineage, error) {
 	inRecovery, err := inHotStandby(ctx, conn)
 	if err != nil {
@@ -126,8 +127,9 @@ func readLineage(ctx context.Context, conn postgres.Conn) (*postgres.Lineage, er
 	return l, err
 }
 
-// openUpstream opens a replication connection to the server that a standby of u streams from: of several hosts, the primary. The driver's
-// target_session_attrs needs SQL, which such a connection does not take.
+// openUpstream opens a replication connection to the server that a standby of u streams from: of
+// several hosts, the primary. The driver's target_session_attrs needs SQL, which such a connection
+// does not take.
 func (i *Instance) openUpstream(ctx context.Context, u *postgres.Upstream) (postgres.Conn, error) {
 	role := i.roles.Today(i.roles.Replication)
 	if !u.Primary || !strings.Contains(u.Host, ",") {
@@ -164,10 +166,12 @@ func (i *Instance) historyGone(ctx context.Context, conn postgres.Conn, from, to
 	return false
 }
 
-// logPatience is how long a server may take to say that it has no more of the log. One that has it begins to send, and is left.
+// logPatience is how long a server may take to say that it has no more of the log. One that has it
+// begins to send, and is left.
 const logPatience = 500 * time.Millisecond
 
-// logGone asks for the log from t.End on, as a WAL receiver does. It is the last question over conn.
+// logGone asks for the log from t.End on, as a WAL receiver does. It is the last question over
+// conn.
 func logGone(ctx context.Context, conn postgres.Conn, t postgres.Task) bool {
 	ctx, cancel := context.WithTimeout(ctx, logPatience)
 	defer cancel()
@@ -175,21 +179,23 @@ func logGone(ctx context.Context, conn postgres.Conn, t postgres.Task) bool {
 	return answer.Code(err) == postgres.CodeUndefinedFile
 }
 
-// ownSlot makes the slot that we shall stream through, if it is not there. The agent beside the upstream does so, too; but it may have died
-// with its promotion, and what its server acknowledges from then on must not stay without a standby.
+// ownSlot makes the slot that we shall stream through, if it is not there. The agent beside the
+// upstream does so, too; but it may have died with its promotion, and what its server acknowledges
+// from then on must not stay without a standby.
 func (i *Instance) ownSlot(ctx context.Context, conn postgres.Conn, u *postgres.Upstream) error {
 	if u.Slot == "" {
 		return nil
 	}
-	_, err := conn.Query(ctx, `CREATE_REPLICATION_SLOT "`+u.Slot+`" PHYSICAL RESERVE_WAL`) // a slot's name has no quotation marks
+	// a slot's name has no quotation marks
+	_, err := conn.Query(ctx, `CREATE_REPLICATION_SLOT "`+u.Slot+`" PHYSICAL RESERVE_WAL`)
 	if answer.Code(err) == postgres.CodeDuplicateObject {
 		return nil
 	}
 	return err
 }
 
-// inHotStandby asks over a replication connection whether the server is a standby. The role that may stream is enough for that: no other one need
-// be let in from another machine.
+// inHotStandby asks over a replication connection whether the server is a standby. The role that
+// may stream is enough for that: no other one need be let in from another machine.
 func inHotStandby(ctx context.Context, conn postgres.Conn) (bool, error) {
 	rows, err := conn.Query(ctx, "SHOW in_hot_standby")
 	if err != nil {

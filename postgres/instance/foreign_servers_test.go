@@ -12,8 +12,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// TestServersOfOthers: a stop by pg_ctl is told from a crash, the server of pg_upgrade is left alone,
-// and a source of another major version is named.
+// TestServersOfOthers: a stop by pg_ctl is told from a crash, the server of pg_upgrade is left
+// alone, and a source of another major version is named.
 func TestServersOfOthers(t *testing.T) {
 	a := founded(t, testConfig(t, needServer(t), "a"))
 	b := newNode(t, testConfig(t, a.cfg.BinDir, "b"))

@@ -11,9 +11,10 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
-// TestArchiveWithStrayHistory has the history of a timeline in the archive that nobody is on, as a promotion that was never done or a test restore
-// leaves it. A standby of the leader starts all the same, also a new one; so does a standby of nobody, at the second attempt; and a promotion
-// takes a number that the archive does not have.
+// TestArchiveWithStrayHistory has the history of a timeline in the archive that nobody is on, as a
+// promotion that was never done or a test restore leaves it. A standby of the leader starts all the
+// same, also a new one; so does a standby of nobody, at the second attempt; and a promotion takes a
+// number that the archive does not have.
 func TestArchiveWithStrayHistory(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts PostgreSQL servers")
@@ -51,9 +52,10 @@ func TestArchiveWithStrayHistory(t *testing.T) {
 	})
 }
 
-// TestArchiveOutOfReach has an archive on the leader's host, which is lost. First restore_command hangs: the promotion names the process that it waits
-// for, and goes on when that is killed. Then it ends as ssh does when the other host is away, which PostgreSQL would end over. A standby that has the
-// command from a file of the user's lives with it from the second start on.
+// TestArchiveOutOfReach has an archive on the leader's host, which is lost. First restore_command
+// hangs: the promotion names the process that it waits for, and goes on when that is killed. Then
+// it ends as ssh does when the other host is away, which PostgreSQL would end over. A standby that
+// has the command from a file of the user's lives with it from the second start on.
 func TestArchiveOutOfReach(t *testing.T) {
 	a := founded(t, testConfig(t, needServer(t), "a"))
 	dir := t.TempDir()

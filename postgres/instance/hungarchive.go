@@ -11,11 +11,14 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
 )
 
-// PostgreSQL waits for restore_command without an end, also while it is being promoted: it looks into the archive for the last of the log, and for
-// numbers of timelines that are taken. An archive that hangs, as an NFS does whose server is away, then keeps a cluster without a primary. Only a
-// person can know that the archive has nothing that the standby lacks, so it is not ended here, but named.
+// PostgreSQL waits for restore_command without an end, also while it is being promoted: it looks
+// into the archive for the last of the log, and for numbers of timelines that are taken. An archive
+// that hangs, as an NFS does whose server is away, then keeps a cluster without a primary. Only a
+// person can know that the archive has nothing that the standby lacks, so it is not ended here, but
+// named.
 
-// archiveWait is how long a promotion waits for one file before it says so. A distant archive takes a second or two.
+// archiveWait is how long a promotion waits for one file before it says so. A distant archive takes
+// a second or two.
 const archiveWait = 3 * time.Second
 
 // hungArchive watches the restore_command of a promotion.
@@ -28,7 +31,8 @@ type hungArchive struct {
 	told  bool
 }
 
-// look says which process the promotion of r waits for, once for each. Killed, it counts as a file that is not there (see outlive).
+// look says which process the promotion of r waits for, once for each. Killed, it counts as a file
+// that is not there (see outlive).
 func (h *hungArchive) look(r *process.Run, now time.Time, phase func(postgres.Phase)) {
 	pid := restoring(r, h.scope)
 	if pid != h.pid {

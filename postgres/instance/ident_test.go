@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// TestBadIdentMapsAreLeftOut: PostgreSQL 14 cannot be asked about pg_ident.conf, and is held to the same.
+// TestBadIdentMapsAreLeftOut: PostgreSQL 14 cannot be asked about pg_ident.conf, and is held to the
+// same.
 func TestBadIdentMapsAreLeftOut(t *testing.T) {
 	n := founded(t, testConfig(t, needServer(t), "a"))
 	for line, problem := range map[string]string{

@@ -12,8 +12,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// A WAL receiver that has reached the end of a timeline idles, and still shows that timeline while the
-// replay goes on with the next one from the archive.
+// A WAL receiver that has reached the end of a timeline idles, and still shows that timeline while
+// the replay goes on with the next one from the archive.
 func TestTimelineBesideAnIdleReceiver(t *testing.T) {
 	a := founded(t, testConfig(t, needServer(t), "a"))
 	b, c := standbyOf(t, a, "b"), standbyOf(t, a, "c")

@@ -13,8 +13,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )
 
-// Instance is one local PostgreSQL server. Its methods may be called from several goroutines; at most one task runs at a
-// time.
+// Instance is one local PostgreSQL server. Its methods may be called from several goroutines; at
+// most one task runs at a time.
 type Instance struct {
 	parts
 	cfg Config
@@ -26,8 +26,8 @@ type Instance struct {
 	adopted   atomic.Bool // it is not known yet whether the server has read what an earlier agent has written
 }
 
-// New makes an Instance and adopts the server if it runs. It fails as root, without the PostgreSQL programs, and if
-// another agent manages the data directory. Close it.
+// New makes an Instance and adopts the server if it runs. It fails as root, without the PostgreSQL
+// programs, and if another agent manages the data directory. Close it.
 func New(cfg Config) (*Instance, error) {
 	cfg.setDefaults()
 	if err := cfg.validate(); err != nil {
@@ -67,11 +67,13 @@ var ErrLocked = datadir.ErrLocked
 // Lock keeps a second agent off the data directory until Close.
 func (i *Instance) Lock() error { return i.data.Lock() }
 
-// Kill ends the server now, without SQL, locks or waiting for a running task. A start that is under way ends, too. A server that was told
-// to stop and only writes its last checkpoint serves no clients and is allowed to finish.
+// Kill ends the server now, without SQL, locks or waiting for a running task. A start that is under
+// way ends, too. A server that was told to stop and only writes its last checkpoint serves no
+// clients and is allowed to finish.
 func (i *Instance) Kill(cause string) error { return i.server.Kill(cause) }
 
-// Observe takes one observation, within the context's deadline. It never fails: what could not be seen is absent.
+// Observe takes one observation, within the context's deadline. It never fails: what could not be
+// seen is absent.
 func (i *Instance) Observe(ctx context.Context) postgres.Observation {
 	backlog, ails := i.archiver.Backlog()
 	o := i.observer.Observe(ctx)
@@ -82,8 +84,9 @@ func (i *Instance) Observe(ctx context.Context) postgres.Observation {
 	return o
 }
 
-// Disturbed signals immediately when the server closes the connection that Observe uses while the postmaster keeps running. Either a
-// backend was killed and the postmaster reinitializes, or the agent's session was terminated.
+// Disturbed signals immediately when the server closes the connection that Observe uses while the
+// postmaster keeps running. Either a backend was killed and the postmaster reinitializes, or the
+// agent's session was terminated.
 func (i *Instance) Disturbed() <-chan postgres.Postmaster { return i.observer.Disturbed() }
 
 // Exits reports the exit of each postmaster, whoever started it, as it happens.

@@ -11,8 +11,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// flakyArchive gives cfg an archive that hangs while the file "hangs" is in it, and fails while "fails"
-// is. Like an asynchronous archiver, it takes only files that are marked as ready.
+// flakyArchive gives cfg an archive that hangs while the file "hangs" is in it, and fails while
+// "fails" is. Like an asynchronous archiver, it takes only files that are marked as ready.
 func flakyArchive(t *testing.T, cfg *Config) (archive string) {
 	archive = t.TempDir()
 	mustWrite(t, archive+"/push", `[ ! -e `+archive+`/hangs ] || exec sleep 600
@@ -31,7 +31,8 @@ func segmentsIn(archive string) []string {
 	return paths
 }
 
-// repairUnderANewAgent restarts the agent of n, repairs the archive, and waits until nothing is kept aside.
+// repairUnderANewAgent restarts the agent of n, repairs the archive, and waits until nothing is
+// kept aside.
 func repairUnderANewAgent(t *testing.T, n *node, archive string) {
 	t.Helper()
 	n.detach()
@@ -90,8 +91,8 @@ func TestUnarchivedWALIsKeptAside(t *testing.T) {
 	}
 }
 
-// TestEndOfWALOutlivesTheAgent demotes a primary to a standby of an archive that fails. The agent is
-// replaced between the stop and the start, and again while the files wait.
+// TestEndOfWALOutlivesTheAgent demotes a primary to a standby of an archive that fails. The agent
+// is replaced between the stop and the start, and again while the files wait.
 func TestEndOfWALOutlivesTheAgent(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	archive := flakyArchive(t, &cfg)

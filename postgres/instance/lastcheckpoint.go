@@ -16,8 +16,9 @@ const (
 	standbyPatience = 3 * time.Second
 )
 
-// lastCheckpoint makes a checkpoint while clients still work. A backend may be killed at that very moment, and the server starts anew. It is waited
-// for: stopped in the middle of that, it would end without a standby that receives the end of its log, and clients would have waited in vain.
+// lastCheckpoint makes a checkpoint while clients still work. A backend may be killed at that very
+// moment, and the server starts anew. It is waited for: stopped in the middle of that, it would end
+// without a standby that receives the end of its log, and clients would have waited in vain.
 func (i *Instance) lastCheckpoint(ctx context.Context) error {
 	err := i.checkpoint(ctx)
 	if !startsAnew(err) {
@@ -38,7 +39,8 @@ func (i *Instance) lastCheckpoint(ctx context.Context) error {
 	return err
 }
 
-// startsAnew reports whether a request has failed because the server takes none at the moment. One that was under way is cut off without a word.
+// startsAnew reports whether a request has failed because the server takes none at the moment. One
+// that was under way is cut off without a word.
 func startsAnew(err error) bool {
 	switch answer.Code(err) {
 	case postgres.CodeCannotConnectNow, postgres.CodeCrashShutdown:

@@ -17,7 +17,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )
 
-// shimMark makes the test binary wait on descriptor 3 and become another program, as the guard's own shim does.
+// shimMark makes the test binary wait on descriptor 3 and become another program, as the guard's
+// own shim does.
 const shimMark = "become"
 
 func shim(argv []string) (code int) {
@@ -103,7 +104,8 @@ func TestGuardedStart(t *testing.T) {
 	}
 }
 
-// TestReloadWhileItStarts: changed settings come while a server starts, from its first moment on, in which SIGHUP would end it.
+// TestReloadWhileItStarts: changed settings come while a server starts, from its first moment on,
+// in which SIGHUP would end it.
 func TestReloadWhileItStarts(t *testing.T) {
 	n := guarded(t, &testLauncher{attach: func(context.Context, int) error { return nil }})
 	for _, start := range []postgres.Task{{Kind: postgres.TaskStart, AsPrimary: true}, {Kind: postgres.TaskStart}} {
@@ -179,7 +181,8 @@ func TestGuardedStartFails(t *testing.T) {
 	n.must(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
 }
 
-// TestServerToBeOfADeadAgent lets an agent die between its last word to the server-to-be and the moment in which that one heard it.
+// TestServerToBeOfADeadAgent lets an agent die between its last word to the server-to-be and the
+// moment in which that one heard it.
 func TestServerToBeOfADeadAgent(t *testing.T) {
 	l := &testLauncher{}
 	n := guarded(t, l)
@@ -197,7 +200,8 @@ func TestServerToBeOfADeadAgent(t *testing.T) {
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- late.Wait() }()
-	// Start returns in the middle of exec, before the kernel shows the arguments by which the sweep knows the process.
+	// Start returns in the middle of exec, before the kernel shows the arguments by which the sweep
+	// knows the process.
 	n.eventually("the late one has its arguments", func(postgres.Observation) bool { return len(proc.CommandLine(late.Process.Pid)) > 0 })
 	n.must(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
 	if _, err := hold.Write([]byte{1}); err != nil {

@@ -19,8 +19,8 @@ func (n *node) cloneAndStream(up *node) {
 	n.awaitStreaming()
 }
 
-// TestCopiesGetTheConfiguration clones a member that keeps its configuration in config_dir, while it is
-// closed, into each other layout. The rules come from bootstrap.pg_hba alone.
+// TestCopiesGetTheConfiguration clones a member that keeps its configuration in config_dir, while
+// it is closed, into each other layout. The rules come from bootstrap.pg_hba alone.
 func TestCopiesGetTheConfiguration(t *testing.T) {
 	binDir := needServer(t)
 	member := func(name, configDir string) Config {
@@ -77,8 +77,8 @@ func TestCopiesGetTheConfiguration(t *testing.T) {
 	check(inside, "192.0.2.0|7MB")
 }
 
-// TestClosedStartReadsAllRules: the standbys' rules are found however they are written, and a linked
-// pg_hba.conf is a link again afterwards.
+// TestClosedStartReadsAllRules: the standbys' rules are found however they are written, and a
+// linked pg_hba.conf is a link again afterwards.
 func TestClosedStartReadsAllRules(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	cfg.Settings.HBA = nil
@@ -205,8 +205,8 @@ func TestLinkedRulesOutliveTheRewindOfAClosedServer(t *testing.T) {
 	}
 }
 
-// TestConfigDirInsideTheDataDirectory: initdb and pg_basebackup need an empty data directory, so such
-// a config_dir is created after them.
+// TestConfigDirInsideTheDataDirectory: initdb and pg_basebackup need an empty data directory, so
+// such a config_dir is created after them.
 func TestConfigDirInsideTheDataDirectory(t *testing.T) {
 	binDir := needServer(t)
 	member := func(name, folder string) Config {

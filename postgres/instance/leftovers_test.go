@@ -11,7 +11,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/conf"
 )
 
-// TestLeftovers starts a server on a data directory as volumes, copies and losses of power leave it.
+// TestLeftovers starts a server on a data directory as volumes, copies and losses of power leave
+// it.
 func TestLeftovers(t *testing.T) {
 	a := founded(t, testConfig(t, needServer(t), "a"))
 	a.sql("CREATE TABLE public.kept AS SELECT 42 AS n")
@@ -25,7 +26,8 @@ func TestLeftovers(t *testing.T) {
 		}
 	}
 
-	old := time.Now().Add(-time.Minute) // a loss of power leaves files with their length or without, but without their content
+	// a loss of power leaves files with their length or without, but without their content
+	old := time.Now().Add(-time.Minute)
 	lock := filepath.Join(a.settings().Parameters[conf.SocketDirectories], ".s.PGSQL."+itoa(a.cfg.Port)+".lock")
 	mustWrite(t, lock, "")
 	must(os.Chtimes(lock, old, old))

@@ -9,8 +9,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
-// TestLocalFilesOutliveCopies: a read-only key, a link to a certificate and a linked pg_wal are as before after a rewind, and after a
-// clone by a later agent that has wiped once more.
+// TestLocalFilesOutliveCopies: a read-only key, a link to a certificate and a linked pg_wal are as
+// before after a rewind, and after a clone by a later agent that has wiped once more.
 func TestLocalFilesOutliveCopies(t *testing.T) {
 	cfg, elsewhere := testConfig(t, needServer(t), "a"), t.TempDir()
 	cfg.Settings.Parameters["wal_keep_size"] = "128MB"
@@ -38,7 +38,8 @@ func TestLocalFilesOutliveCopies(t *testing.T) {
 			t.Fatalf("after the %s: key %q, certificate %q in %q, WAL in %q", after, key, cert, link, wal)
 		}
 	}
-	useTLS := func() { mustWrite(t, at("postgresql.auto.conf"), "ssl = on\n") } // each copy undoes it, so no server reads the files
+	// each copy undoes it, so no server reads the files
+	useTLS := func() { mustWrite(t, at("postgresql.auto.conf"), "ssl = on\n") }
 
 	useTLS()
 	a.must(postgres.Task{Kind: postgres.TaskRewind, Upstream: b.upstream()})

@@ -40,7 +40,8 @@ func TestMain(m *testing.M) {
 // patience is a safety net on a loaded machine, not a measure.
 const patience = 3 * time.Minute
 
-// node is an Instance with its own data directory and port; its server is killed when the test ends.
+// node is an Instance with its own data directory and port; its server is killed when the test
+// ends.
 type node struct {
 	*Instance
 	t      testing.TB
@@ -200,7 +201,8 @@ func (n *node) eventually(what string, ok func(postgres.Observation) bool) postg
 	}
 }
 
-// sql runs a statement as the superuser, over the socket, and returns its rows joined by "|" and newlines.
+// sql runs a statement as the superuser, over the socket, and returns its rows joined by "|" and
+// newlines.
 func (n *node) sql(query string) string {
 	n.t.Helper()
 	out, err := n.trySQL(query)

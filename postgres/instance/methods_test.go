@@ -12,11 +12,12 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )
 
-// stubborn writes into the data directory for ever. It does not end by SIGTERM, and a part of it has left its process group.
+// stubborn writes into the data directory for ever. It does not end by SIGTERM, and a part of it
+// has left its process group.
 const stubborn = "#!/bin/sh\ntrap 'touch \"$0.asked\"' TERM\nmkdir -p \"$1\"\nsetsid sh -c 'while :; do echo x >>\"$0/late\"; sleep 0.1; done' \"$1\" &\nwhile :; do sleep 0.1; done\n"
 
-// TestMethodEndsWithItsTask gives up a clone and a bootstrap whose commands do not end, and takes over from an agent that was killed in the
-// middle of one.
+// TestMethodEndsWithItsTask gives up a clone and a bootstrap whose commands do not end, and takes
+// over from an agent that was killed in the middle of one.
 func TestMethodEndsWithItsTask(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	script := filepath.Join(filepath.Dir(cfg.DataDir), "stubborn.sh")

@@ -13,8 +13,8 @@ import (
 // outside names a program outside of BinDir for BinNames.
 func outside(path string) string { return strings.Repeat("../", 12) + path }
 
-// TestDebianLayout keeps the configuration outside of the data directory, the socket inside, and has a base configuration
-// that names another data directory, as Debian's does.
+// TestDebianLayout keeps the configuration outside of the data directory, the socket inside, and
+// has a base configuration that names another data directory, as Debian's does.
 func TestDebianLayout(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	cfg.ConfigDir = filepath.Join(t.TempDir(), "etc")
@@ -76,7 +76,8 @@ func TestDiskFull(t *testing.T) {
 	cfg.BinNames = map[string]string{"pg_basebackup": outside(script)}
 	b := newNode(t, cfg)
 	_, err := b.try(postgres.Task{Kind: postgres.TaskClone, Upstream: a.upstream()})
-	wantError(t, err, "copy from a", "pg_basebackup: error: could not") // write the log or the table, whichever comes first
+	// write the log or the table, whichever comes first
+	wantError(t, err, "copy from a", "pg_basebackup: error: could not")
 	if o := b.look(); o.DataDir != postgres.DataDirEmpty || disk.Exists(b.data.MarkerPath()) {
 		t.Errorf("after the failure: %+v", o)
 	}

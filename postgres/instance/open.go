@@ -13,7 +13,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
 
-// open carries out TaskOpen: the real pg_hba.conf is put in place, and the server is seen to have taken it.
+// open carries out TaskOpen: the real pg_hba.conf is put in place, and the server is seen to have
+// taken it.
 func (i *Instance) open(ctx context.Context) error {
 	r := i.server.Running()
 	if r == nil {
@@ -40,7 +41,8 @@ func (i *Instance) open(ctx context.Context) error {
 		return err
 	}
 	if problem, err := conf.HBAProblem(ctx, conn.Query); err == nil && problem != "" {
-		return errors.Join(fmt.Errorf("pg_hba.conf has an error: %s", problem), shut()) // the server would keep the rules that it has
+		// the server would keep the rules that it has
+		return errors.Join(fmt.Errorf("pg_hba.conf has an error: %s", problem), shut())
 	}
 	if err := i.conf.Archive(); err != nil {
 		return errors.Join(err, shut())

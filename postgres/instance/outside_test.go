@@ -13,8 +13,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
-// TestCloneWithTablespace: what a clone that breaks off leaves in a tablespace's folder does not stand in the way of the next one, and nothing that
-// others have there is touched.
+// TestCloneWithTablespace: what a clone that breaks off leaves in a tablespace's folder does not
+// stand in the way of the next one, and nothing that others have there is touched.
 func TestCloneWithTablespace(t *testing.T) {
 	a := founded(t, testConfig(t, needServer(t), "a"))
 	space, copied := t.TempDir(), filepath.Join(t.TempDir(), "copy")
@@ -71,7 +71,8 @@ func TestCloneWithTablespace(t *testing.T) {
 	}
 }
 
-// TestBootstrapWithLogElsewhere: a bootstrap that failed leaves nothing in the folder of the log that keeps the next one from working.
+// TestBootstrapWithLogElsewhere: a bootstrap that failed leaves nothing in the folder of the log
+// that keeps the next one from working.
 func TestBootstrapWithLogElsewhere(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	cfg.InitDB = append(cfg.InitDB, "--waldir="+filepath.Join(t.TempDir(), "log"))
@@ -85,8 +86,9 @@ func TestBootstrapWithLogElsewhere(t *testing.T) {
 	a.must(postgres.Task{Kind: postgres.TaskBootstrap})
 }
 
-// TestVolumeMountedDuringClone: the agent was started before the volume of its data was mounted, and copies into the empty folder below it.
-// When the real data appear there, the copy fails over them, and nobody deletes them: neither pg_basebackup nor a wipe.
+// TestVolumeMountedDuringClone: the agent was started before the volume of its data was mounted,
+// and copies into the empty folder below it. When the real data appear there, the copy fails over
+// them, and nobody deletes them: neither pg_basebackup nor a wipe.
 func TestVolumeMountedDuringClone(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "b")
 	volume := cfg.DataDir + ".volume"

@@ -34,7 +34,8 @@ func (n *node) wantDifferences(when string, want map[string]postgres.Parameter) 
 	}
 }
 
-// TestParameters: what a server runs with is compared with what is configured, and each value has its source.
+// TestParameters: what a server runs with is compared with what is configured, and each value has
+// its source.
 func TestParameters(t *testing.T) {
 	a := founded(t, testConfig(t, needServer(t), "a"))
 	b := standbyOf(t, a, "b")

@@ -11,7 +11,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// protectParent leaves the agent its data directory, in a parent that it can neither write nor list.
+// protectParent leaves the agent its data directory, in a parent that it can neither write nor
+// list.
 func protectParent(t *testing.T, cfg Config) {
 	t.Helper()
 	parent := filepath.Dir(cfg.DataDir)

@@ -18,8 +18,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/slots"
 )
 
-// parts look after one thing each. One that stands further down may use those above it, and none of those below; only the configuration may ask a server
-// that runs what it thinks of a file.
+// parts look after one thing each. One that stands further down may use those above it, and none of
+// those below; only the configuration may ask a server that runs what it thinks of a file.
 type parts struct {
 	programs *program.Set      // PostgreSQL's programs
 	hints    *hints.About      // what to do about their words

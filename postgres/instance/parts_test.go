@@ -79,7 +79,8 @@ func TestEnvironment(t *testing.T) {
 	}
 }
 
-// TestPasswordInTheEnvironment: a PGPASSWORD for a backup tool must not become that of the WAL receiver, unless that has no other.
+// TestPasswordInTheEnvironment: a PGPASSWORD for a backup tool must not become that of the WAL
+// receiver, unless that has no other.
 func TestPasswordInTheEnvironment(t *testing.T) {
 	t.Setenv("PGPASSWORD", "inherited")
 	i := bareInstance(t)
@@ -149,7 +150,8 @@ func (nopConnector) Connect(context.Context, postgres.ConnectParams) (postgres.C
 
 func TestTimeOfAStop(t *testing.T) {
 	now := time.Unix(1000, 0)
-	// A node counts by a clock of its own, which the wall clock may have left since: a stop has the time that it was given.
+	// A node counts by a clock of its own, which the wall clock may have left since: a stop has the
+	// time that it was given.
 	ahead := time.Now().Add(time.Hour)
 	for name, of := range map[string]struct {
 		i *Instance

@@ -7,7 +7,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// ChangePasswords gives new passwords, by role, to connections that are made from now on, a standby's stream among them.
+// ChangePasswords gives new passwords, by role, to connections that are made from now on, a
+// standby's stream among them.
 func (i *Instance) ChangePasswords(passwords map[string]string) error {
 	i.roles.ChangePasswords(passwords)
 	_, st := i.conf.Current()

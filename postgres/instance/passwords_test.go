@@ -6,8 +6,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// TestPasswordsChange: the passwords of the agent's roles are changed in the database, and then in the configuration. Agents and standbys are let in
-// again without a restart.
+// TestPasswordsChange: the passwords of the agent's roles are changed in the database, and then in
+// the configuration. Agents and standbys are let in again without a restart.
 func TestPasswordsChange(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	cfg.Settings.HBA = []string{"local all all scram-sha-256", "host all all 127.0.0.1/32 scram-sha-256", "host replication replicator 127.0.0.1/32 scram-sha-256"}

@@ -38,8 +38,9 @@ func (n *node) wantPending(when string, want map[string][2]string) {
 	}
 }
 
-// TestPendingRestart: a setting waits for a restart exactly while the server runs with another value than a restart would give it as a primary.
-// It ends with a standby that replays the log of a primary which has more connections: PostgreSQL pauses there, until a restart.
+// TestPendingRestart: a setting waits for a restart exactly while the server runs with another
+// value than a restart would give it as a primary. It ends with a standby that replays the log of a
+// primary which has more connections: PostgreSQL pauses there, until a restart.
 func TestPendingRestart(t *testing.T) {
 	a := founded(t, testConfig(t, needServer(t), "a"))
 	b := standbyOf(t, a, "b")
@@ -68,7 +69,8 @@ func TestPendingRestart(t *testing.T) {
 		t.Error(diff)
 	}
 	a.must(postgres.Task{Kind: postgres.TaskStop})
-	appendTo(t, a.conf.Path(".base.conf"), "recovery_target_time = '2020-01-01 00:00:00'\nrecovery_target_action = 'shutdown'\nhot_standby = off\n") // a restore has left them
+	// a restore has left them
+	appendTo(t, a.conf.Path(".base.conf"), "recovery_target_time = '2020-01-01 00:00:00'\nrecovery_target_action = 'shutdown'\nhot_standby = off\n")
 	a.must(postgres.Task{Kind: postgres.TaskStart, Upstream: b.upstream()})
 	a.wantPending("on a standby that needs what its primary has", map[string][2]string{"max_connections": {"40", "30"}})
 	b.sql("CREATE TABLE public.t AS SELECT 1 AS x")

@@ -17,8 +17,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
 )
 
-// promote carries out TaskPromote, as pg_ctl does: a file and a signal, and pg_control tells when the server has left
-// recovery. No connection has to be had for that, so nothing but PostgreSQL's own work lies between.
+// promote carries out TaskPromote, as pg_ctl does: a file and a signal, and pg_control tells when
+// the server has left recovery. No connection has to be had for that, so nothing but PostgreSQL's
+// own work lies between.
 func (i *Instance) promote(ctx context.Context, t postgres.Task, phase func(postgres.Phase)) error {
 	r := i.server.Running()
 	if r == nil {
@@ -77,7 +78,8 @@ func (i *Instance) openStandby() (*os.File, error) {
 	return control, nil
 }
 
-// clearWay refuses to promote a server that goes for another timeline than its own, and keeps the numbers free that t wants skipped.
+// clearWay refuses to promote a server that goes for another timeline than its own, and keeps the
+// numbers free that t wants skipped.
 func (i *Instance) clearWay(ctx context.Context, r *process.Run, t postgres.Task) (err error) {
 	if t.End != 0 && r.Astray == nil {
 		if r.Astray, err = i.data.CheckReached(t.End); err != nil {
@@ -104,8 +106,9 @@ func (i *Instance) confirmTimeline(want postgres.Timeline) error {
 	return i.data.ConfirmTimeline(want, on || s.Parameters["archive_mode"] == "always")
 }
 
-// askToPromote leaves a note, and tells the postmaster. Both files concern the server that is about to be signalled, so they need not reach the
-// disk. The note comes first: from the other file on any SIGUSR1, also one from the server's own processes, promotes it; a busy startup process obeys
+// askToPromote leaves a note, and tells the postmaster. Both files concern the server that is about
+// to be signalled, so they need not reach the disk. The note comes first: from the other file on
+// any SIGUSR1, also one from the server's own processes, promotes it; a busy startup process obeys
 // minutes later; and we may die at any time.
 func (i *Instance) askToPromote(r *process.Run) error {
 	if err := i.data.NotePromotion(r.ID); err != nil {
@@ -123,8 +126,8 @@ func (i *Instance) askToPromote(r *process.Run) error {
 // firstNudge is how long after the request a startup process that sleeps is woken again.
 const firstNudge = 5 * time.Millisecond
 
-// wake makes a sleeping startup process reload its configuration. A reload of all processes would slow the promotion down. If a signal
-// fails, its process has ended, which the caller sees.
+// wake makes a sleeping startup process reload its configuration. A reload of all processes would
+// slow the promotion down. If a signal fails, its process has ended, which the caller sees.
 func wake(r *process.Run, scope string) {
 	pid := startupProcess(r, scope)
 	if pid == 0 {
@@ -141,12 +144,12 @@ func wake(r *process.Run, scope string) {
 	}
 }
 
-// awaitProduction waits until pg_control says "in production": the server writes that after it has begun to take writes
-// (PostgreSQL source, StartupXLOG).
+// awaitProduction waits until pg_control says "in production": the server writes that after it has
+// begun to take writes (PostgreSQL source, StartupXLOG).
 //
-// A startup process that loses its stream at the very moment of the request can take note of it and then sleep for the rest
-// of wal_retrieve_retry_interval, 5 s by default: the wake-up was spent on the lost stream (seen with PostgreSQL 15). A
-// reload wakes it again and changes nothing else.
+// A startup process that loses its stream at the very moment of the request can take note of it and
+// then sleep for the rest of wal_retrieve_retry_interval, 5 s by default: the wake-up was spent on
+// the lost stream (seen with PostgreSQL 15). A reload wakes it again and changes nothing else.
 func (i *Instance) awaitProduction(ctx context.Context, r *process.Run, control *os.File, phase func(postgres.Phase)) error {
 	look := proc.Pace{Next: time.Millisecond, Limit: 4 * time.Millisecond} // load balancers wait for what follows
 	nudge, pause := time.Now().Add(firstNudge), firstNudge
@@ -171,9 +174,9 @@ func (i *Instance) awaitProduction(ctx context.Context, r *process.Run, control 
 	return fmt.Errorf("the server exited (%s) while it was being promoted (hint: its log is %s)", r.ExitStatus(), i.cfg.LogFile)
 }
 
-// afterPromotion makes the slots that others need soon, and takes the settings of a standby out of the files; on a
-// primary they do nothing, so nobody waits for the reload. What fails here does not undo the promotion: EnsureSlots and
-// Configure make up for it.
+// afterPromotion makes the slots that others need soon, and takes the settings of a standby out of
+// the files; on a primary they do nothing, so nobody waits for the reload. What fails here does not
+// undo the promotion: EnsureSlots and Configure make up for it.
 func (i *Instance) afterPromotion(ctx context.Context, r *process.Run, t postgres.Task) {
 	if len(t.Slots) > 0 {
 		ctx, cancel := context.WithTimeout(ctx, slotPatience)

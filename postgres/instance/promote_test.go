@@ -9,8 +9,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
 )
 
-// TestPromotionIsNotedFirst ends a promotion between its two files (safety 5.5): the server may be promoted from the second one on, so the
-// first one, which tells other agents of it, has to be there by then.
+// TestPromotionIsNotedFirst ends a promotion between its two files (safety 5.5): the server may be
+// promoted from the second one on, so the first one, which tells other agents of it, has to be
+// there by then.
 func TestPromotionIsNotedFirst(t *testing.T) {
 	n := founded(t, testConfig(t, needServer(t), "a"))
 	n.must(postgres.Task{Kind: postgres.TaskStop})
@@ -18,7 +19,8 @@ func TestPromotionIsNotedFirst(t *testing.T) {
 	if o := n.look(); o.PromotionAsked || o.SQL == nil || !o.SQL.InRecovery {
 		t.Fatalf("the standby: %+v", o)
 	}
-	// Nothing can be written there, and PostgreSQL sees no file: one that it sees promotes it on any signal.
+	// Nothing can be written there, and PostgreSQL sees no file: one that it sees promotes it on
+	// any signal.
 	if err := os.Symlink("no folder/promote", filepath.Join(n.cfg.DataDir, "promote")); err != nil {
 		t.Fatal(err)
 	}
@@ -30,8 +32,9 @@ func TestPromotionIsNotedFirst(t *testing.T) {
 	n.must(postgres.Task{Kind: postgres.TaskPromote})
 }
 
-// TestPromotionEndsTheMarker: who began the start of a copy may have died before it was over, and what it left says that the directory has no row of
-// its own. Of a server that writes that is untrue.
+// TestPromotionEndsTheMarker: who began the start of a copy may have died before it was over, and
+// what it left says that the directory has no row of its own. Of a server that writes that is
+// untrue.
 func TestPromotionEndsTheMarker(t *testing.T) {
 	n := founded(t, testConfig(t, needServer(t), "a"))
 	n.must(postgres.Task{Kind: postgres.TaskStop})

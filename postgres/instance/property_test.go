@@ -34,14 +34,15 @@ var askable = []asked{
 	{name: "shared_buffers", value: `"100TB"`, atStart: true}, {name: "superuser_reserved_connections", value: `4`, shown: "4", atStart: true},
 }
 
-// fatal are values over which a server does not start, and which no question to PostgreSQL finds out.
+// fatal are values over which a server does not start, and which no question to PostgreSQL finds
+// out.
 var fatal = []asked{
 	{name: "superuser_reserved_connections", value: `200`, atStart: true}, {name: "ssl", value: `"on"`, atStart: true},
 	{name: "shared_preload_libraries", value: `"nonexistent"`, atStart: true}, {name: "hba_file", value: `"/missing"`, atStart: true},
 }
 
-// TestAnyConfiguration plays dynamic configurations by seed over one server: each entry is in force or named, a wrong value changes nothing, and the
-// server restarts.
+// TestAnyConfiguration plays dynamic configurations by seed over one server: each entry is in force
+// or named, a wrong value changes nothing, and the server restarts.
 func TestAnyConfiguration(t *testing.T) {
 	n := founded(t, testConfig(t, needServer(t), "a"))
 	base := ha.DefaultSettings()

@@ -7,8 +7,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// TestStrayHistory starts a standby on which the history of a branch was left that is not its own: PostgreSQL would not find its checkpoint, and ask
-// its upstream for it for ever.
+// TestStrayHistory starts a standby on which the history of a branch was left that is not its own:
+// PostgreSQL would not find its checkpoint, and ask its upstream for it for ever.
 func TestStrayHistory(t *testing.T) {
 	a := founded(t, testConfig(t, needServer(t), "a"))
 	b := standbyOf(t, a, "b")
@@ -40,7 +40,8 @@ func TestStrayHistory(t *testing.T) {
 	b.must(postgres.Task{Kind: postgres.TaskStart, Upstream: a.upstream()})
 }
 
-// TestRewoundWithoutItsLog rewinds a server from a primary that was cloned after the two had parted, and does not have the log from there on.
+// TestRewoundWithoutItsLog rewinds a server from a primary that was cloned after the two had
+// parted, and does not have the log from there on.
 func TestRewoundWithoutItsLog(t *testing.T) {
 	a := founded(t, testConfig(t, needServer(t), "a"))
 	c := standbyOf(t, a, "c")

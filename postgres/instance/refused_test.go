@@ -14,8 +14,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 )
 
-// TestRefusedClients: a server that only makes its last checkpoint is let finish, whatever time its deadline leaves. Clients that it refuses are none
-// that it serves, however long they stay.
+// TestRefusedClients: a server that only makes its last checkpoint is let finish, whatever time its
+// deadline leaves. Clients that it refuses are none that it serves, however long they stay.
 func TestRefusedClients(t *testing.T) {
 	n := founded(t, testConfig(t, needServer(t), "a"))
 	checkpointer := 0
@@ -50,7 +50,8 @@ func TestRefusedClients(t *testing.T) {
 	n.awaitExit()
 }
 
-// knock connects again and again for a while, and never says a word. A server that shuts down keeps a process for each of these clients.
+// knock connects again and again for a while, and never says a word. A server that shuts down keeps
+// a process for each of these clients.
 func knock(t *testing.T, socket string, long time.Duration) {
 	again := time.NewTicker(200 * time.Millisecond)
 	defer again.Stop()

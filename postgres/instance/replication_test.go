@@ -18,7 +18,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
-// TestHandOver is a switchover by hand: clone, stream, stop under busy clients, promote, follow, rewind-free return.
+// TestHandOver is a switchover by hand: clone, stream, stop under busy clients, promote, follow,
+// rewind-free return.
 func TestHandOver(t *testing.T) {
 	a := founded(t, testConfig(t, needServer(t), "node-a"))
 	if err := a.EnsureSlots(t.Context(), []string{"node_b", "node_c"}); err != nil {
@@ -302,7 +303,8 @@ func TestClone(t *testing.T) {
 	t.Run("archive alone", func(t *testing.T) { archiveAlone(t, a, b) })
 }
 
-// archiveAlone ends the stream from a to b, and starts b anew without one: it gets its log from what serves as an archive here.
+// archiveAlone ends the stream from a to b, and starts b anew without one: it gets its log from
+// what serves as an archive here.
 func archiveAlone(t *testing.T, a, b *node) {
 	s := b.settings()
 	s.RecoveryConf = map[string]string{"restore_command": "cp " + a.cfg.DataDir + "/pg_wal/%f %p"}
@@ -331,7 +333,8 @@ func archiveAlone(t *testing.T, a, b *node) {
 	b.awaitStreaming()
 }
 
-// TestLineageMakesOurSlot: whoever promoted the upstream may have died before it made the slots of the others.
+// TestLineageMakesOurSlot: whoever promoted the upstream may have died before it made the slots of
+// the others.
 func TestLineageMakesOurSlot(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts PostgreSQL servers")

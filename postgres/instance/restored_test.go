@@ -6,8 +6,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// TestRestoredByHand starts a backup that somebody has restored, with the settings that backup tools leave in postgresql.auto.conf: with a point in time
-// it is refused, without one it gets all that the archive has.
+// TestRestoredByHand starts a backup that somebody has restored, with the settings that backup
+// tools leave in postgresql.auto.conf: with a point in time it is refused, without one it gets all
+// that the archive has.
 func TestRestoredByHand(t *testing.T) {
 	archive := t.TempDir()
 	cfg := testConfig(t, needServer(t), "a")
@@ -33,7 +34,8 @@ func TestRestoredByHand(t *testing.T) {
 	}
 }
 
-// becomesAnotherCluster makes a new cluster of what b has, a backup with the settings that its restore has left.
+// becomesAnotherCluster makes a new cluster of what b has, a backup with the settings that its
+// restore has left.
 func becomesAnotherCluster(t *testing.T, b *node, restore string) {
 	cfg := testConfig(t, b.cfg.BinDir, "c")
 	pushed := t.TempDir()

@@ -9,7 +9,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// TestSettingsOfARole: a server has the settings of its role, also after a promotion, and after it has become a standby again.
+// TestSettingsOfARole: a server has the settings of its role, also after a promotion, and after it
+// has become a standby again.
 func TestSettingsOfARole(t *testing.T) {
 	a := founded(t, testConfig(t, needServer(t), "a"))
 	b := standbyOf(t, a, "b")

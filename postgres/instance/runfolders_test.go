@@ -10,7 +10,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
-// TestFoldersOnATmpfs: a reboot takes away the folders for sockets, statistics and the password file.
+// TestFoldersOnATmpfs: a reboot takes away the folders for sockets, statistics and the password
+// file.
 func TestFoldersOnATmpfs(t *testing.T) {
 	binDir := needServer(t)
 	cfg := testConfig(t, binDir, "a")

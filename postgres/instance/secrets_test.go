@@ -13,8 +13,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// TestPassphraseOfKey clones and rewinds by a role that logs in with a certificate. The passphrase of its key is in no argument, where all
-// users of the machine could read it.
+// TestPassphraseOfKey clones and rewinds by a role that logs in with a certificate. The passphrase
+// of its key is in no argument, where all users of the machine could read it.
 func TestPassphraseOfKey(t *testing.T) {
 	const phrase = "open 'se#same=1"
 	cfg := testConfig(t, needServer(t), "a")

@@ -14,7 +14,8 @@ import (
 
 // A server that archives pads its last WAL segment when it shuts down, and the next leader has to
 // receive the padding while nobody can write. Switching the segment beforehand would not help: the
-// next commit begins a new one. So the segment is filled nearly to its end while clients still work.
+// next commit begins a new one. So the segment is filled nearly to its end while clients still
+// work.
 
 const (
 	// fillStep is written at once. Synchronous commits wait behind it, and a standby that lacks it
@@ -65,8 +66,8 @@ func (i *Instance) fillSegment(ctx context.Context, t postgres.Task) error {
 	return nil
 }
 
-// paddedSegments connects to a server that will pad its last segment, and tells the size of one. The
-// connection is nil if the server will not.
+// paddedSegments connects to a server that will pad its last segment, and tells the size of one.
+// The connection is nil if the server will not.
 func (i *Instance) paddedSegments(ctx context.Context) (postgres.Conn, int, error) {
 	ctx, cancel := context.WithTimeout(ctx, askPatience)
 	defer cancel()
@@ -106,8 +107,8 @@ func (f *filling) worthwhile(segment int, from postgres.LSN, took time.Duration)
 		float64(left-fillStep) > byClients*clientsRoom.Seconds()
 }
 
-// step writes the filler once, and waits until the members have it. Also those that are no heirs are
-// waited for: a WAL sender with a backlog would delay the last checkpoint.
+// step writes the filler once, and waits until the members have it. Also those that are no heirs
+// are waited for: a WAL sender with a backlog would delay the last checkpoint.
 func (f *filling) step(ctx context.Context) error {
 	for _, statement := range filler {
 		if _, err := f.conn.Query(ctx, statement); err != nil {

@@ -15,8 +15,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// TestStopWithClientsThatHang stops a server in order while replication clients do not read: a logical one that is nobody's member, and a member's
-// receiver. wal_sender_timeout never ends them.
+// TestStopWithClientsThatHang stops a server in order while replication clients do not read: a
+// logical one that is nobody's member, and a member's receiver. wal_sender_timeout never ends them.
 func TestStopWithClientsThatHang(t *testing.T) {
 	t.Parallel()
 	for _, titles := range []string{"on", "off"} {
@@ -86,7 +86,8 @@ func hang(t *testing.T, n *node, program string, args []string, name string) *ex
 	return c
 }
 
-// TestSyncSettlesBesideLogicalSender: an idle logical sender has another wait event than a physical one.
+// TestSyncSettlesBesideLogicalSender: an idle logical sender has another wait event than a physical
+// one.
 func TestSyncSettlesBesideLogicalSender(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	cfg.Settings.Controlled["wal_level"] = "logical"

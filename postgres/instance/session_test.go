@@ -12,7 +12,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
-// unkind are defaults that somebody may have in a configuration file, each of which kept the agent from its own server, or from a part of its work.
+// unkind are defaults that somebody may have in a configuration file, each of which kept the agent
+// from its own server, or from a part of its work.
 var unkind = map[string]string{
 	"default_transaction_read_only": "on", "default_transaction_isolation": "serializable", "default_transaction_deferrable": "on",
 	"session_preload_libraries": "nowhere", "search_path": "nowhere", "DateStyle": "SQL, DMY", "bytea_output": "escape", "row_security": "off",
@@ -46,8 +47,9 @@ CREATE FUNCTION public.refuse() RETURNS event_trigger LANGUAGE plpgsql AS $$ BEG
 CREATE EVENT TRIGGER refuse ON login EXECUTE FUNCTION public.refuse();
 ALTER EVENT TRIGGER refuse ENABLE ALWAYS`
 
-// TestUsersDefaults: what users choose for their sessions is not for the agent's. One server is founded with it, and another one made from that; the
-// superuser, who has a password for nobody, is let in over the socket alone.
+// TestUsersDefaults: what users choose for their sessions is not for the agent's. One server is
+// founded with it, and another one made from that; the superuser, who has a password for nobody, is
+// let in over the socket alone.
 func TestUsersDefaults(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts PostgreSQL servers")
@@ -73,7 +75,8 @@ func testUsersDefaults(t *testing.T, binDir string) {
 	}
 
 	names := slices.Sorted(maps.Keys(unkindTo(major)))
-	names = slices.DeleteFunc(names, func(name string) bool { return name == "synchronous_standby_names" }) // no session's
+	// no session's
+	names = slices.DeleteFunc(names, func(name string) bool { return name == "synchronous_standby_names" })
 	if got := up.sql("SELECT name, setting FROM pg_settings WHERE source <> 'client' AND name IN ('" + strings.Join(names, "', '") + "')"); got != "" {
 		t.Errorf("users' defaults in a session of the agent:\n%s", got)
 	}
@@ -106,7 +109,8 @@ func testUsersDefaults(t *testing.T, binDir string) {
 	}
 }
 
-// rewindAfterDefaults lets down write rows of its own, and makes it a standby again: pg_rewind logs in to up as the superuser.
+// rewindAfterDefaults lets down write rows of its own, and makes it a standby again: pg_rewind logs
+// in to up as the superuser.
 func rewindAfterDefaults(t *testing.T, up, down *node) {
 	down.must(postgres.Task{Kind: postgres.TaskPromote})
 	down.sql("CREATE TABLE public.lost ()")

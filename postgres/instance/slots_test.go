@@ -12,8 +12,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
 
-// TestKeepSlots: only what is named goes, what others have made stays, and who made a slot is known after a restart of the agent. A slot that PostgreSQL
-// has invalidated is made anew.
+// TestKeepSlots: only what is named goes, what others have made stays, and who made a slot is known
+// after a restart of the agent. A slot that PostgreSQL has invalidated is made anew.
 func TestKeepSlots(t *testing.T) {
 	n := founded(t, testConfig(t, needServer(t), "a"))
 	keep := func(want, drop []string) {
@@ -57,8 +57,9 @@ func TestKeepSlots(t *testing.T) {
 	}
 }
 
-// TestNamedSlots: whoever archives the log through a slot of the configuration goes on at the next primary where it stood. Until then the slot of the
-// standby lets go of the log as that of the primary does.
+// TestNamedSlots: whoever archives the log through a slot of the configuration goes on at the next
+// primary where it stood. Until then the slot of the standby lets go of the log as that of the
+// primary does.
 func TestNamedSlots(t *testing.T) {
 	a := founded(t, testConfig(t, needServer(t), "a"))
 	b := newNode(t, testConfig(t, a.cfg.BinDir, "b"))
@@ -131,8 +132,9 @@ func TestNamedSlots(t *testing.T) {
 	}
 }
 
-// TestLogicalSlots: a slot of the configuration is made in its database. A standby takes it over at its start and follows the consumer, which goes on there after
-// a promotion: it gets each change, and none twice. The old primary keeps its own while the new one has none.
+// TestLogicalSlots: a slot of the configuration is made in its database. A standby takes it over at
+// its start and follows the consumer, which goes on there after a promotion: it gets each change,
+// and none twice. The old primary keeps its own while the new one has none.
 func TestLogicalSlots(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	cfg.Settings.Controlled["wal_level"], cfg.Settings.SyncSlots = "logical", true

@@ -14,8 +14,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
 
-// TestSlowSlotWork: the creation of a logical slot waits for a transaction, for longer than its order
-// and any statement timeout. Other slots are made meanwhile, and errors name their slots.
+// TestSlowSlotWork: the creation of a logical slot waits for a transaction, for longer than its
+// order and any statement timeout. Other slots are made meanwhile, and errors name their slots.
 func TestSlowSlotWork(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	cfg.Settings.Controlled["wal_level"], cfg.Settings.Parameters["statement_timeout"] = "logical", "1s"

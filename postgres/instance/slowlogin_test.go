@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// TestSlowLogin: on an overloaded machine a new session takes longer than a look may. The looks go on with the same login until it is done.
+// TestSlowLogin: on an overloaded machine a new session takes longer than a look may. The looks go
+// on with the same login until it is done.
 func TestSlowLogin(t *testing.T) {
 	n := founded(t, testConfig(t, needServer(t), "a"))
 	const login = 2 * time.Second // PostgreSQL waits that long with each new session

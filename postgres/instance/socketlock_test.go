@@ -15,8 +15,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 )
 
-// idleParentMark makes the test binary a first process that reaps nobody: it runs a program, says how that ended, and keeps as zombies all
-// that are left to it, until its input ends.
+// idleParentMark makes the test binary a first process that reaps nobody: it runs a program, says
+// how that ended, and keeps as zombies all that are left to it, until its input ends.
 const idleParentMark = "idle-parent"
 
 func idleParent(argv []string) (code int) {
@@ -52,8 +52,9 @@ func underIdleParent(t *testing.T, argv ...string) {
 	}
 }
 
-// TestServerThatNobodyReaps: an agent that was restarted is not the parent of its server. Killed, that stays a zombie for as long as its
-// parent likes, and PostgreSQL takes the pid in its locks for a living server's.
+// TestServerThatNobodyReaps: an agent that was restarted is not the parent of its server. Killed,
+// that stays a zombie for as long as its parent likes, and PostgreSQL takes the pid in its locks
+// for a living server's.
 func TestServerThatNobodyReaps(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	second := filepath.Join(cfg.Settings.Parameters[conf.SocketDirectories], "second")

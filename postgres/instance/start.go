@@ -62,7 +62,8 @@ func (i *Instance) start(ctx context.Context, t postgres.Task, phase func(postgr
 	return nil
 }
 
-// admit decides who is let in to the server that is started next. One that cannot be kept closed is started all the same.
+// admit decides who is let in to the server that is started next. One that cannot be kept closed is
+// started all the same.
 func (i *Instance) admit(t postgres.Task) {
 	var err error
 	i.conf.EndOpening()
@@ -80,7 +81,8 @@ func (i *Instance) admit(t postgres.Task) {
 	i.conf.LearnAccess()
 }
 
-// readyToStart checks that a server may be started as t wants it, and writes the files that tell it its role.
+// readyToStart checks that a server may be started as t wants it, and writes the files that tell it
+// its role.
 func (i *Instance) readyToStart(ctx context.Context, t postgres.Task) (*postgres.Control, error) {
 	control, err := i.server.AtRest(ctx)
 	if err != nil {
@@ -112,8 +114,8 @@ func (i *Instance) asPrimary() error {
 	return i.data.Remove("standby.signal", "recovery.signal")
 }
 
-// asStandby makes the files those of a standby of u, or of nobody. The signal file comes first: killed after the next line, the server must not come up
-// writable by itself.
+// asStandby makes the files those of a standby of u, or of nobody. The signal file comes first:
+// killed after the next line, the server must not come up writable by itself.
 func (i *Instance) asStandby(ctx context.Context, u *postgres.Upstream, control *postgres.Control) error {
 	if u == nil {
 		if err := i.conf.CheckRestored(ctx); err != nil {
@@ -141,7 +143,8 @@ func (i *Instance) asStandby(ctx context.Context, u *postgres.Upstream, control 
 	return i.data.DropUnreached(control)
 }
 
-// ownWords lets a server that was started with English messages, or with settings that are not its own any more, have those of its configuration.
+// ownWords lets a server that was started with English messages, or with settings that are not its
+// own any more, have those of its configuration.
 func (i *Instance) ownWords(ctx context.Context, r *process.Run) {
 	changed, err := i.conf.Adapt(ctx)
 	if err == nil && changed {

@@ -10,8 +10,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
 )
 
-// stop carries out TaskStop. Its time, from Task.By or the deadline of ctx, is the ladder: SIGQUIT when two thirds of it
-// have passed, SIGKILL at its end. Without one, an orderly shutdown takes the time that it takes.
+// stop carries out TaskStop. Its time, from Task.By or the deadline of ctx, is the ladder: SIGQUIT
+// when two thirds of it have passed, SIGKILL at its end. Without one, an orderly shutdown takes the
+// time that it takes.
 func (i *Instance) stop(ctx context.Context, t postgres.Task, phase func(postgres.Phase)) (postgres.Outcome, error) {
 	r := i.server.Running()
 	if r == nil {
@@ -32,8 +33,8 @@ func (i *Instance) stop(ctx context.Context, t postgres.Task, phase func(postgre
 	return i.afterStop(ctx, r.Remembered())
 }
 
-// beforeStop is what may still be cancelled: a checkpoint while clients work, so that the shutdown's own is short, the
-// filling of the last WAL segment, and the user's script.
+// beforeStop is what may still be cancelled: a checkpoint while clients work, so that the
+// shutdown's own is short, the filling of the last WAL segment, and the user's script.
 func (i *Instance) beforeStop(ctx context.Context, t postgres.Task) error {
 	if t.Checkpoint {
 		if err := i.lastCheckpoint(ctx); err != nil && ctx.Err() == nil {
@@ -63,8 +64,9 @@ func (i *Instance) timeLeft(ctx context.Context, t postgres.Task) time.Duration 
 	return left
 }
 
-// byOurClock is when t has to have ended by the clock of this process, which steps of the wall clock do not move. The clock that By is told in
-// counts from another moment: to compare the two would give a stop no time at all, or far too much.
+// byOurClock is when t has to have ended by the clock of this process, which steps of the wall
+// clock do not move. The clock that By is told in counts from another moment: to compare the two
+// would give a stop no time at all, or far too much.
 func (i *Instance) byOurClock(t postgres.Task) time.Time {
 	switch now := time.Now(); {
 	case t.By.IsZero():

@@ -15,8 +15,8 @@ import (
 // ErrBusy means that a task is already running.
 var ErrBusy = errors.New("another task runs on the server")
 
-// Run carries out one task; phase is called as it goes, from the calling goroutine. A task that ends by its context says
-// why in its error. ErrBusy: another one runs.
+// Run carries out one task; phase is called as it goes, from the calling goroutine. A task that
+// ends by its context says why in its error. ErrBusy: another one runs.
 func (i *Instance) Run(ctx context.Context, t postgres.Task, phase func(postgres.Phase)) (postgres.Outcome, error) {
 	if !i.task.TryLock() {
 		return postgres.Outcome{}, ErrBusy
@@ -89,8 +89,8 @@ func (i *Instance) checkpoint(ctx context.Context) error {
 	return conn.Exec(ctx, "CHECKPOINT")
 }
 
-// wipe carries out TaskWipe. Once the first file may be gone, nobody starts the rest: the marker says so, and stays until all of it is
-// gone, whatever interrupts us.
+// wipe carries out TaskWipe. Once the first file may be gone, nobody starts the rest: the marker
+// says so, and stays until all of it is gone, whatever interrupts us.
 func (i *Instance) wipe(ctx context.Context, t postgres.Task) error {
 	if err := i.server.Down(); err != nil {
 		return err

@@ -15,8 +15,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )
 
-// TestPromotionTakesReservedTimeline skips numbers, restarts a standby that was told to and was not promoted, and lets
-// another standby follow over the gap.
+// TestPromotionTakesReservedTimeline skips numbers, restarts a standby that was told to and was not
+// promoted, and lets another standby follow over the gap.
 func TestPromotionTakesReservedTimeline(t *testing.T) {
 	a := founded(t, testConfig(t, needServer(t), "a"))
 	b := standbyOf(t, a, "b")
@@ -60,7 +60,8 @@ func TestPromotionTakesReservedTimeline(t *testing.T) {
 	a.eventually("streaming on timeline 5", streamsOn(5))
 }
 
-// readsControlAlone compares what is read of a stopped server's pg_control without a program with what pg_controldata says.
+// readsControlAlone compares what is read of a stopped server's pg_control without a program with
+// what pg_controldata says.
 func readsControlAlone(t *testing.T, n *node) {
 	t.Helper()
 	alone := &datadir.Dir{Path: n.cfg.DataDir, Programs: &program.Set{Dir: "/nowhere"}}
@@ -90,8 +91,8 @@ func readsControlAlone(t *testing.T, n *node) {
 	}
 }
 
-// TestPromotionBeforeItsTimeline promotes a standby that has fetched the history of a leader whose log it never got: it is refused until a
-// restart, by which the server goes for what it has.
+// TestPromotionBeforeItsTimeline promotes a standby that has fetched the history of a leader whose
+// log it never got: it is refused until a restart, by which the server goes for what it has.
 func TestPromotionBeforeItsTimeline(t *testing.T) {
 	a := founded(t, testConfig(t, needServer(t), "a"))
 	b := standbyOf(t, a, "b")
@@ -118,8 +119,8 @@ func TestPromotionBeforeItsTimeline(t *testing.T) {
 	}
 }
 
-// bereft is two standbys whose primary is lost. The second has all of the log, as all says of what it shows, and the first as well, unless the
-// second is to be ahead.
+// bereft is two standbys whose primary is lost. The second has all of the log, as all says of what
+// it shows, and the first as well, unless the second is to be ahead.
 func bereft(t *testing.T, ahead bool) (first, second *node, all func(postgres.Observation) bool) {
 	t.Helper()
 	a := founded(t, testConfig(t, needServer(t), "a"))
@@ -146,8 +147,9 @@ func bereft(t *testing.T, ahead bool) (first, second *node, all func(postgres.Ob
 	return b, c, all
 }
 
-// TestStartBeforeItsTimeline kills a standby that has more of the old timeline than the new leader had, and has fetched the history of the new
-// one: started again it must not go on from there on the new timeline, and the comparison with the leader shows that it has diverged.
+// TestStartBeforeItsTimeline kills a standby that has more of the old timeline than the new leader
+// had, and has fetched the history of the new one: started again it must not go on from there on
+// the new timeline, and the comparison with the leader shows that it has diverged.
 func TestStartBeforeItsTimeline(t *testing.T) {
 	b, c, all := bereft(t, true)
 	b.must(postgres.Task{Kind: postgres.TaskPromote, Timeline: 2})
@@ -166,7 +168,8 @@ func TestStartBeforeItsTimeline(t *testing.T) {
 		t.Fatal(err)
 	}
 	before := forked()
-	b.sql("CREATE TABLE public.other AS SELECT g, repeat('x', 500) FROM generate_series(1, 1000) g") // far beyond the end of the old one
+	// far beyond the end of the old one
+	b.sql("CREATE TABLE public.other AS SELECT g, repeat('x', 500) FROM generate_series(1, 1000) g")
 
 	c.must(postgres.Task{Kind: postgres.TaskStart, Upstream: up})
 	c.eventually("all that was here", all)
@@ -182,9 +185,11 @@ func TestStartBeforeItsTimeline(t *testing.T) {
 	}
 }
 
-// TestKilledWhilePromoted brings back a standby that was killed while it was promoted, when PostgreSQL had made the history and the first file of the
-// new timeline and had not written a record there (PostgreSQL source, StartupXLOG: XLogInitNewTimeline, writeTimeLineHistory). Another member
-// leads by then, on a timeline of its own number, which left the old one at the same place, or before.
+// TestKilledWhilePromoted brings back a standby that was killed while it was promoted, when
+// PostgreSQL had made the history and the first file of the new timeline and had not written a
+// record there (PostgreSQL source, StartupXLOG: XLogInitNewTimeline, writeTimeLineHistory). Another
+// member leads by then, on a timeline of its own number, which left the old one at the same place,
+// or before.
 func TestKilledWhilePromoted(t *testing.T) {
 	for name, want := range map[string]postgres.Divergence{"as far as the other": postgres.DivergenceNone, "ahead of the other": postgres.DivergenceRewind} {
 		t.Run(name, func(t *testing.T) {
@@ -196,7 +201,8 @@ func TestKilledWhilePromoted(t *testing.T) {
 			halfPromoted(t, c, begun)
 
 			b.must(postgres.Task{Kind: postgres.TaskPromote, Timeline: 3})
-			b.sql("CREATE TABLE public.other AS SELECT g, repeat('x', 500) FROM generate_series(1, 1000) g") // far beyond the end of the old one
+			// far beyond the end of the old one
+			b.sql("CREATE TABLE public.other AS SELECT g, repeat('x', 500) FROM generate_series(1, 1000) g")
 			b.must(postgres.Task{Kind: postgres.TaskCheckpoint})
 			up := b.upstream()
 			up.Primary = true
@@ -205,7 +211,8 @@ func TestKilledWhilePromoted(t *testing.T) {
 	}
 }
 
-// halfPromoted makes of the data directory of n, a standby that was killed, one that was killed in the middle of its promotion to timeline 2 at end.
+// halfPromoted makes of the data directory of n, a standby that was killed, one that was killed in
+// the middle of its promotion to timeline 2 at end.
 func halfPromoted(t *testing.T, n *node, end postgres.LSN) {
 	t.Helper()
 	c := n.look().Control
@@ -227,8 +234,10 @@ func halfPromoted(t *testing.T, n *node, end postgres.LSN) {
 	}
 }
 
-// rejoin takes the steps of follow.lineage, follow.rewind and follow.stuck with such a server: it is started, gets no stream, and its log is compared
-// with the leader's. It is rewound if it has diverged, and else started again: by then it has the leader's history, and the one that leads nowhere is removed.
+// rejoin takes the steps of follow.lineage, follow.rewind and follow.stuck with such a server: it
+// is started, gets no stream, and its log is compared with the leader's. It is rewound if it has
+// diverged, and else started again: by then it has the leader's history, and the one that leads
+// nowhere is removed.
 func rejoin(t *testing.T, n *node, up *postgres.Upstream, end postgres.LSN, want postgres.Divergence) {
 	t.Helper()
 	n.must(postgres.Task{Kind: postgres.TaskStart, Upstream: up})

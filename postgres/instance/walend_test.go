@@ -9,8 +9,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// TestPositionAfterRestart restarts a standby that has flushed more than it has replayed. PostgreSQL
-// then reports no receive position, and the replay position must not be taken for the end of its WAL.
+// TestPositionAfterRestart restarts a standby that has flushed more than it has replayed.
+// PostgreSQL then reports no receive position, and the replay position must not be taken for the
+// end of its WAL.
 func TestPositionAfterRestart(t *testing.T) {
 	a := founded(t, testConfig(t, needServer(t), "a"))
 	b := standbyOf(t, a, "b")

@@ -4,8 +4,9 @@ import (
 	"testing"
 )
 
-// TestAnotherServerHasThePort: a server of somebody else, with the same passwords, listens on one of our addresses. PostgreSQL is content with the others.
-// What the agent sees and does concerns its own server.
+// TestAnotherServerHasThePort: a server of somebody else, with the same passwords, listens on one
+// of our addresses. PostgreSQL is content with the others. What the agent sees and does concerns
+// its own server.
 func TestAnotherServerHasThePort(t *testing.T) {
 	x := founded(t, testConfig(t, needServer(t), "x"))
 	x.sql("SELECT pg_create_physical_replication_slot('theirs')")

@@ -22,8 +22,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgxdriver"
 )
 
-// TestWipeInterrupted kills an agent in the middle of a wipe (safety 13): what it leaves is never started, whatever still stands of it, and
-// is cloned anew (safety 15).
+// TestWipeInterrupted kills an agent in the middle of a wipe (safety 13): what it leaves is never
+// started, whatever still stands of it, and is cloned anew (safety 15).
 func TestWipeInterrupted(t *testing.T) {
 	binDir := needServer(t)
 	t.Run("in a tablespace", func(t *testing.T) {
@@ -57,7 +57,8 @@ func TestWipeInterrupted(t *testing.T) {
 	}{
 		{"in the data directory", nil, postgres.TaskWipe},
 		{"of a clone that has never run", &datadir.Marker{Work: postgres.TaskClone, Whole: true}, postgres.TaskWipe},
-		{"of what an interrupted bootstrap left", &datadir.Marker{Work: postgres.TaskBootstrap}, postgres.TaskBootstrap}, // else nobody may found a cluster in its place
+		// else nobody may found a cluster in its place
+		{"of what an interrupted bootstrap left", &datadir.Marker{Work: postgres.TaskBootstrap}, postgres.TaskBootstrap},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			n := newNode(t, testConfig(t, binDir, "b"))
@@ -111,7 +112,8 @@ func countFiles(t *testing.T, dir string) (n int) {
 
 const wipeMark = "wipe-until-killed"
 
-// killedInWipe hands the data directory to another process, which dies while it wipes it, and takes it over from that.
+// killedInWipe hands the data directory to another process, which dies while it wipes it, and takes
+// it over from that.
 func (n *node) killedInWipe() {
 	n.t.Helper()
 	cfg := n.cfg
@@ -136,7 +138,8 @@ type wipeOrder struct {
 	Port            int
 }
 
-// wipeUntilKilled is that process. A folder is emptied before it is removed, and the first removal inside of another folder kills us.
+// wipeUntilKilled is that process. A folder is emptied before it is removed, and the first removal
+// inside of another folder kills us.
 func wipeUntilKilled(order string) error {
 	var o wipeOrder
 	if err := json.Unmarshal([]byte(order), &o); err != nil {
@@ -152,7 +155,8 @@ func wipeUntilKilled(order string) error {
 	}
 	cwd := uint32(unix.AT_FDCWD & 0xffffffff)
 	err = sysfault.Install(sysfault.Rule{Call: unix.SYS_UNLINKAT, Match: []sysfault.Argument{
-		{Index: 2, Value: unix.AT_REMOVEDIR}, {Index: 0, Value: cwd, Not: true}, // os.RemoveAll first tries, by its full name, whether it is empty
+		// os.RemoveAll first tries, by its full name, whether it is empty
+		{Index: 2, Value: unix.AT_REMOVEDIR}, {Index: 0, Value: cwd, Not: true},
 	}})
 	if err != nil {
 		return err
@@ -163,8 +167,8 @@ func wipeUntilKilled(order string) error {
 	return errors.New("not killed")
 }
 
-// TestBlindToItsMarker: an agent that cannot open its marker, as it is short of files or memory, knows nothing of its data, and leaves them
-// alone.
+// TestBlindToItsMarker: an agent that cannot open its marker, as it is short of files or memory,
+// knows nothing of its data, and leaves them alone.
 func TestBlindToItsMarker(t *testing.T) {
 	a := founded(t, testConfig(t, needServer(t), "a"))
 	b := standbyOf(t, a, "b")

@@ -53,7 +53,8 @@ func (s *Server) clone(up *Server) error {
 	return nil
 }
 
-// copyFrom makes the data directory what the upstream's is, as a standby's that begins to replay at start.
+// copyFrom makes the data directory what the upstream's is, as a standby's that begins to replay at
+// start.
 func (s *Server) copyFrom(up *Server, start postgres.Position) {
 	s.dir, s.unfinished, s.sysid = postgres.DataDirReady, "", up.sysid
 	s.log, s.files, s.history, s.tl = append([]Record(nil), up.log...), maps.Clone(up.files), up.history, up.tl
@@ -62,8 +63,9 @@ func (s *Server) copyFrom(up *Server, start postgres.Position) {
 	s.standby, s.copied, s.incomplete, s.oldest = true, true, true, up.oldest
 }
 
-// recoverSingle is crash recovery in single-user mode: a log that ends with a shutdown checkpoint. It goes for the timeline that pg_control tells
-// of: what a standby had replayed of later ones is left out. A copy that was never consistent has no upstream there that would make it so.
+// recoverSingle is crash recovery in single-user mode: a log that ends with a shutdown checkpoint.
+// It goes for the timeline that pg_control tells of: what a standby had replayed of later ones is
+// left out. A copy that was never consistent has no upstream there that would make it so.
 func (s *Server) recoverSingle() error {
 	if s.incomplete {
 		return errors.New("the copy was never consistent")
@@ -84,11 +86,13 @@ func (s *Server) recoverSingle() error {
 	return nil
 }
 
-// errNotKept is the end of a rewind whose source does not have the log from the fork on: what was here of it lies on the branch that was left.
+// errNotKept is the end of a rewind whose source does not have the log from the fork on: what was
+// here of it lies on the branch that was left.
 var errNotKept = errors.New("the log from the fork on is not there any more")
 
-// rewind does what pg_rewind does with the data directory of a server that has shut down cleanly. It compares the timelines of the two
-// latest checkpoints, by their numbers. The log is copied as far as it was when the copy began; the data are those of its end.
+// rewind does what pg_rewind does with the data directory of a server that has shut down cleanly.
+// It compares the timelines of the two latest checkpoints, by their numbers. The log is copied as
+// far as it was when the copy began; the data are those of its end.
 func (s *Server) rewind(up *Server, copied postgres.LSN) error {
 	s.standby, s.copied = true, true
 	if s.controlTL == up.controlTL {
@@ -126,7 +130,8 @@ func (s *Server) rewind(up *Server, copied postgres.LSN) error {
 	return nil
 }
 
-// commonEnd is where two timelines part: the end of the last one that both have passed from the same begin.
+// commonEnd is where two timelines part: the end of the last one that both have passed from the
+// same begin.
 func commonEnd(x postgres.History, xTL postgres.Timeline, y postgres.History, yTL postgres.Timeline) (postgres.LSN, error) {
 	ends := func(h postgres.History, tl postgres.Timeline) postgres.History {
 		return append(h[:len(h):len(h)], postgres.Switch{Parent: tl, LSN: ^postgres.LSN(0)})

@@ -8,7 +8,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgmodel"
 )
 
-// A primary dies with a row that its standby has not received, and follows the promoted standby after a rewind.
+// A primary dies with a row that its standby has not received, and follows the promoted standby
+// after a rewind.
 func Example() {
 	lab := pgmodel.NewLab(2)
 	run := func(name string, t postgres.Task) {

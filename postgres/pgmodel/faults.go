@@ -8,21 +8,27 @@ import (
 
 // Faults are what goes wrong on a server's host for as long as they are set.
 type Faults struct {
-	// This many of the next tasks of their kind fail. A stop that has a deadline is not one of them.
+	// This many of the next tasks of their kind fail. A stop that has a deadline is not one of
+	// them.
 	Starts, Stops, Promotes, Rewinds int
-	// PrePromotes is the number of upcoming promotions that the user's command forbids: the server is not asked for them.
+	// PrePromotes is the number of upcoming promotions that the user's command forbids: the server
+	// is not asked for them.
 	PrePromotes int
-	// Hang makes a stop that is one of Stops and has a deadline do nothing until then; the server is killed at the deadline.
+	// Hang makes a stop that is one of Stops and has a deadline do nothing until then; the server
+	// is killed at the deadline.
 	Hang bool
 
 	Slow           time.Duration // added to each start, stop, clone and rewind
 	Checkpoint     time.Duration // duration of the checkpoint at the start of a stop
 	LastCheckpoint time.Duration // duration of the checkpoint at its end
 	LatePromote    time.Duration // how long the startup process takes to obey
-	Unapplied      int           // so many of the newest records a standby has flushed and not replayed; a promotion replays them
+	// so many of the newest records a standby has flushed and not replayed; a promotion replays
+	// them
+	Unapplied int
 	// how long a restarted standby reports a lower bound of its position, and receives nothing
-	Reread     time.Duration
-	HungClient bool          // a replication client that nobody waits for does not read: it holds up the last checkpoint
+	Reread time.Duration
+	// a replication client that nobody waits for does not read: it holds up the last checkpoint
+	HungClient bool
 	Backlog    time.Duration // what the archiver still has to do when the server has shut down
 	// HungArchive is a restore_command that does not return. It holds up the start of a standby,
 	// and keeps one that has no stream from connecting.
@@ -38,8 +44,9 @@ func (s *Server) CatchUp() {
 	s.unarchived = min(s.unarchived, archiveStep)
 }
 
-// EndBackends makes the server restart, as it does when one of its backends has died: the postmaster ends all that is connected, standbys
-// among them, and recovers from the WAL. Nothing is lost. False: it runs no backends.
+// EndBackends makes the server restart, as it does when one of its backends has died: the
+// postmaster ends all that is connected, standbys among them, and recovers from the WAL. Nothing is
+// lost. False: it runs no backends.
 func (s *Server) EndBackends() bool {
 	if !s.serves() || s.closed {
 		return false
@@ -53,7 +60,8 @@ func (s *Server) EndBackends() bool {
 	takes := s.host.Between(20*time.Millisecond, time.Second)
 	for _, o := range s.set.servers {
 		if o.StreamsFrom(s) {
-			o.streaming, o.retryAt = false, s.host.Now().Add(takes+s.host.Between(0, time.Second)) // wal_retrieve_retry_interval
+			// wal_retrieve_retry_interval
+			o.streaming, o.retryAt = false, s.host.Now().Add(takes+s.host.Between(0, time.Second))
 		}
 	}
 	s.host.Later(takes, func() {
@@ -80,7 +88,8 @@ func (s *Server) StopByHand() {
 	s.Kill()
 }
 
-// Crash ends the postmaster as SIGKILL does; its backends may live on, and continue answering their clients.
+// Crash ends the postmaster as SIGKILL does; its backends may live on, and continue answering their
+// clients.
 func (s *Server) Crash(orphans bool) {
 	s.Kill()
 	s.orphans = orphans

@@ -26,11 +26,13 @@ type Host interface {
 
 // Caller is the party that asks a server's host for a task.
 type Caller interface {
-	// At lets the caller do f at t, or when it continues if it is frozen then; never, if it is dead.
+	// At lets the caller do f at t, or when it continues if it is frozen then; never, if it is
+	// dead.
 	At(t time.Time, f func())
 	// Guard is asked before a server continues that may accept writes; false ends it.
 	Guard(pid int) bool
-	// Reached is told of each phase, and Done, once, of the end. The server may continue afterwards.
+	// Reached is told of each phase, and Done, once, of the end. The server may continue
+	// afterwards.
 	Reached(postgres.Phase)
 	Done(postgres.Outcome, error)
 }
@@ -40,7 +42,8 @@ type Set struct {
 	MaxConnections int // as configured: a server takes it when it starts
 	// Unswept is a deliberate defect: nobody ends the backends that a dead postmaster has left.
 	Unswept bool
-	// Broken is told of what no correct caller lets happen, and of contradictions in the model itself.
+	// Broken is told of what no correct caller lets happen, and of contradictions in the model
+	// itself.
 	Broken func(format string, args ...any)
 
 	servers []*Server

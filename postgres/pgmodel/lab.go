@@ -11,8 +11,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Lab is servers without agents, store and faults, which carry out one task after the other. It exists so that a test can check the model
-// against real servers; a simulator whose PostgreSQL does what no PostgreSQL does proves nothing.
+// Lab is servers without agents, store and faults, which carry out one task after the other. It
+// exists so that a test can check the model against real servers; a simulator whose PostgreSQL does
+// what no PostgreSQL does proves nothing.
 type Lab struct {
 	clock  simclock.Clock
 	rng    *rand.Rand
@@ -20,10 +21,12 @@ type Lab struct {
 	broken error
 }
 
-// receivePause is the longest time between two receptions: the real servers that the model is compared with are waited for, too.
+// receivePause is the longest time between two receptions: the real servers that the model is
+// compared with are waited for, too.
 const receivePause = 5 * time.Millisecond
 
-// NewLab makes n servers with empty data directories, named a, b, c, … A task's Upstream names another by its Host.
+// NewLab makes n servers with empty data directories, named a, b, c, … A task's Upstream names
+// another by its Host.
 func NewLab(n int) *Lab {
 	l := &Lab{clock: simclock.Clock{Now: simclock.Epoch}, rng: rand.New(rand.NewPCG(0, 0x7461_6e69_7374)), set: Set{MaxConnections: 100}}
 	l.set.Broken = func(format string, args ...any) {
@@ -119,8 +122,8 @@ func (l *Lab) Ship(from, to string) {
 	s.replay()
 }
 
-// ErrEndless is the error of a task that had not ended after a simulated minute, and was cancelled then: the start of a standby whose
-// upstream does not send what makes its data consistent.
+// ErrEndless is the error of a task that had not ended after a simulated minute, and was cancelled
+// then: the start of a standby whose upstream does not send what makes its data consistent.
 var ErrEndless = errors.New("the task did not end")
 
 // Kill ends the named server's postmaster without any warning.
@@ -129,7 +132,8 @@ func (l *Lab) Kill(name string) { l.server(name).Kill() }
 // Restartpoint simulates a spontaneous restartpoint on a standby that runs or was just killed.
 func (l *Lab) Restartpoint(name string) { l.server(name).restartpoint() }
 
-// Background makes a primary write a background record: a page, or else something like the list of running transactions.
+// Background makes a primary write a background record: a page, or else something like the list of
+// running transactions.
 func (l *Lab) Background(name string, page bool) {
 	kind := recordOther
 	if page {
@@ -138,7 +142,8 @@ func (l *Lab) Background(name string, page bool) {
 	l.server(name).write(kind)
 }
 
-// Write commits a row on the named server and reports whether that was acknowledged. Rows are positive numbers.
+// Write commits a row on the named server and reports whether that was acknowledged. Rows are
+// positive numbers.
 func (l *Lab) Write(name string, row int) bool {
 	s := l.server(name)
 	if !s.Writable() {
@@ -148,9 +153,9 @@ func (l *Lab) Write(name string, row int) bool {
 	return true
 }
 
-// Wait commits a row on the named server, whose client then waits for a synchronous standby that never answers; false: the server takes no
-// writes. Until the wait ends nobody sees the row there, although it is in the WAL, and every standby shows it. It ends with the server, or
-// by EndWaits.
+// Wait commits a row on the named server, whose client then waits for a synchronous standby that
+// never answers; false: the server takes no writes. Until the wait ends nobody sees the row there,
+// although it is in the WAL, and every standby shows it. It ends with the server, or by EndWaits.
 func (l *Lab) Wait(name string, row int) bool {
 	s := l.server(name)
 	if !s.Writable() {
@@ -164,9 +169,9 @@ func (l *Lab) Wait(name string, row int) bool {
 // Waits says how many commits wait on the named server.
 func (l *Lab) Waits(name string) int { return len(l.server(name).waiting) }
 
-// EndWaits ends the waits on the named server, and reports whether the clients were told that their rows are there: a commit whose wait is
-// cancelled succeeds, with a warning that nobody reads; the client of a backend that is terminated hears nothing. The rows stay, whatever
-// was said.
+// EndWaits ends the waits on the named server, and reports whether the clients were told that their
+// rows are there: a commit whose wait is cancelled succeeds, with a warning that nobody reads; the
+// client of a backend that is terminated hears nothing. The rows stay, whatever was said.
 func (l *Lab) EndWaits(name string, cancelled bool) (acknowledged bool) {
 	s := l.server(name)
 	acknowledged = cancelled && len(s.waiting) > 0
@@ -174,8 +179,8 @@ func (l *Lab) EndWaits(name string, cancelled bool) (acknowledged bool) {
 	return acknowledged
 }
 
-// Settle lets time pass until nothing moves any more. Its error is a broken promise of the model itself, such as a standby whose WAL
-// contradicts that of the server that it streams from.
+// Settle lets time pass until nothing moves any more. Its error is a broken promise of the model
+// itself, such as a standby whose WAL contradicts that of the server that it streams from.
 func (l *Lab) Settle() error { return l.Pass(time.Second) }
 
 // Pass lets time pass. Its error is that of Settle.
@@ -188,7 +193,8 @@ func (l *Lab) Pass(d time.Duration) error {
 // Observe is one observation of the named server.
 func (l *Lab) Observe(name string) postgres.Observation { return l.server(name).Observe() }
 
-// Lineage is what the named server says of itself over the replication protocol; nil: it does not answer.
+// Lineage is what the named server says of itself over the replication protocol; nil: it does not
+// answer.
 func (l *Lab) Lineage(name string) *postgres.Lineage {
 	x, _ := l.server(name).lineage() // refused: nil
 	return x

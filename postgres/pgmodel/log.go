@@ -66,8 +66,8 @@ func (s *Server) switchSegment() {
 	last.lsn = segment(last.lsn) + segmentSize
 }
 
-// restartpoint is what a standby has instead of a checkpoint: the newest one that it has replayed. It has to replay at least up to the
-// end of what had changed pages by then.
+// restartpoint is what a standby has instead of a checkpoint: the newest one that it has replayed.
+// It has to replay at least up to the end of what had changed pages by then.
 func (s *Server) restartpoint() {
 	min, changed, performed := s.minRecovery.LSN, false, false
 	for i := len(s.log) - 1; i >= 0; i-- {
@@ -121,7 +121,8 @@ func (s *Server) HasRow(row int) bool {
 	return slices.ContainsFunc(s.log, func(r Record) bool { return r.Row == row })
 }
 
-// LeftBehind reports whether a record lies on a branch that was left before the latest promotion of the server: a failover has lost it already.
+// LeftBehind reports whether a record lies on a branch that was left before the latest promotion of
+// the server: a failover has lost it already.
 func (s *Server) LeftBehind(r Record) bool {
 	last := len(s.history) - 1
 	before := s.history[:last]
@@ -132,9 +133,11 @@ func (s *Server) LeftBehind(r Record) bool {
 	return r.tl < s.history[last].Parent
 }
 
-// checkPrefix sees to it that a standby's log is a part of its upstream's: the newest common positions must hold the same record.
+// checkPrefix sees to it that a standby's log is a part of its upstream's: the newest common
+// positions must hold the same record.
 func (s *Server) checkPrefix(up *Server) {
-	for i := max(0, len(s.log)-64); i < len(s.log); i++ { // every row is there once: an older difference would show here, too
+	// every row is there once: an older difference would show here, too
+	for i := max(0, len(s.log)-64); i < len(s.log); i++ {
 		if i >= len(up.log) && up.inRecovery {
 			return // another standby, which will receive it as well
 		}

@@ -7,7 +7,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// start begins a postmaster; it lets clients in later, unless it finds that its log cannot be replayed: then it is to end.
+// start begins a postmaster; it lets clients in later, unless it finds that its log cannot be
+// replayed: then it is to end.
 func (s *Server) start(asPrimary bool, up *postgres.Upstream) error {
 	if s.copied && asPrimary {
 		return errors.New("the data directory can only be started as a standby")
@@ -82,7 +83,8 @@ func (s *Server) Kill() {
 	}
 }
 
-// shutDown is the moment in which an orderly stop has written its checkpoint; WAL senders still drain.
+// shutDown is the moment in which an orderly stop has written its checkpoint; WAL senders still
+// drain.
 func (s *Server) shutDown() postgres.LSN {
 	if s.inRecovery {
 		s.restartpoint()

@@ -36,7 +36,8 @@ func (s *Server) Receive() {
 	}
 }
 
-// drain lets the standbys that stream from the server have all that it wrote: it waits for them before its postmaster ends.
+// drain lets the standbys that stream from the server have all that it wrote: it waits for them
+// before its postmaster ends.
 func (s *Server) drain() {
 	for _, o := range s.set.servers {
 		if o.StreamsFrom(s) && o.pid != 0 && !o.stopping && o.host.Reaches(s.host.Name()) && !o.host.Frozen() {
@@ -63,7 +64,8 @@ func (s *Server) pull(up *Server) {
 			return // "highest timeline of the primary is behind recovery timeline", or a history file is missing there
 		}
 		if ask == up.tl {
-			// It asks for the segment that it is in from its begin on, and so it streams even if it is ahead.
+			// It asks for the segment that it is in from its begin on, and so it streams even if it
+			// is ahead.
 			if s.streaming = segment(s.end()) <= up.end() && up.keeps(s.end()); s.streaming {
 				s.receive(up, up.end())
 			}
@@ -96,8 +98,8 @@ func (s *Server) answers(up *Server, was bool) bool {
 	return up.ready
 }
 
-// fetchHistories copies the history files of all numbers from one to the upstream's timeline that are not there yet. It fails at the first
-// that the upstream lacks.
+// fetchHistories copies the history files of all numbers from one to the upstream's timeline that
+// are not there yet. It fails at the first that the upstream lacks.
 func (s *Server) fetchHistories(from postgres.Timeline, up *Server) bool {
 	for t := max(from, 2); t <= up.tl; t++ {
 		if _, here := s.files[t]; here {
@@ -139,8 +141,8 @@ func (s *Server) receive(up *Server, to postgres.LSN) {
 	s.checkPrefix(up)
 }
 
-// proceed lets clients into a standby that starts, once it has replayed all that makes its data consistent. Until then it asks its upstream
-// for more, for ever.
+// proceed lets clients into a standby that starts, once it has replayed all that makes its data
+// consistent. Until then it asks its upstream for more, for ever.
 func (s *Server) proceed() {
 	if f := s.awaited; f != nil && s.end() >= s.minRecovery.LSN {
 		s.awaited = nil

@@ -6,9 +6,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// The startup process of a standby replays WAL, and starts or repoints the WAL receiver only when it
-// needs more. So a standby that is paused, replays what it has, or waits for the archive does neither.
-// It has no receive position before its first receiver.
+// The startup process of a standby replays WAL, and starts or repoints the WAL receiver only when
+// it needs more. So a standby that is paused, replays what it has, or waits for the archive does
+// neither. It has no receive position before its first receiver.
 
 // recovery is the state of the startup process.
 type recovery struct {
@@ -23,7 +23,8 @@ type recovery struct {
 // replayStep is the time in which a standby that is behind replays one record.
 const replayStep = 50 * time.Millisecond
 
-// beginReread lets a standby that has just started replay its own WAL for as long as Faults.Reread says.
+// beginReread lets a standby that has just started replay its own WAL for as long as Faults.Reread
+// says.
 func (s *Server) beginReread() {
 	if s.recovery.rereadEnds = s.readyAt.Add(s.Faults.Reread); s.Faults.Reread > 0 {
 		s.recovery.replayed = s.end()
@@ -77,8 +78,9 @@ func (s *Server) repoint(up *postgres.Upstream) {
 	s.follow(up)
 }
 
-// startsReceiver reports whether a standby without a stream starts a WAL receiver now. The records of
-// Faults.Unapplied are replayed first, but only once the upstream answers: an election still sees them.
+// startsReceiver reports whether a standby without a stream starts a WAL receiver now. The records
+// of Faults.Unapplied are replayed first, but only once the upstream answers: an election still
+// sees them.
 func (s *Server) startsReceiver(answers bool) bool {
 	r, now := &s.recovery, s.host.Now()
 	if s.upstream == "" || s.paused() || s.Faults.HungArchive {

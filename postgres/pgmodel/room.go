@@ -14,7 +14,8 @@ type room struct {
 	paused   bool         // the replay, as needs is more than has
 }
 
-// takeRoom is done at each start: a standby takes what pg_control tells of if that is more than is configured.
+// takeRoom is done at each start: a standby takes what pg_control tells of if that is more than is
+// configured.
 func (s *Server) takeRoom(asPrimary bool) {
 	s.room.has, s.room.paused = s.set.MaxConnections, false
 	if !asPrimary {
@@ -22,7 +23,8 @@ func (s *Server) takeRoom(asPrimary bool) {
 	}
 }
 
-// tellRoom is done by each server that begins to take writes: the log says what it has, if that is something else than before.
+// tellRoom is done by each server that begins to take writes: the log says what it has, if that is
+// something else than before.
 func (s *Server) tellRoom() {
 	if s.room.has == s.room.needs {
 		return
@@ -31,7 +33,8 @@ func (s *Server) tellRoom() {
 	s.log[len(s.log)-1].room, s.room.needs = s.room.has, s.room.has
 }
 
-// replay looks at what a running standby has received, up to a record that asks for more than it has.
+// replay looks at what a running standby has received, up to a record that asks for more than it
+// has.
 func (s *Server) replay() {
 	if s.pid == 0 || !s.inRecovery || s.paused() {
 		return

@@ -65,7 +65,8 @@ func (j *Job) signal(pid int) {
 	}
 }
 
-// signalled is the moment in which the clients end; the rest happens whether the caller lives or not.
+// signalled is the moment in which the clients end; the rest happens whether the caller lives or
+// not.
 func (j *Job) signalled(pid int) {
 	s := j.s
 	switch {
@@ -108,7 +109,8 @@ func (s *Server) lastCheckpoint(done func()) {
 	}))
 }
 
-// drain is what follows the last checkpoint. A caller who cancels now ends it, after the time that WAL senders are given.
+// drain is what follows the last checkpoint. A caller who cancels now ends it, after the time that
+// WAL senders are given.
 func (j *Job) drain(pid int, end postgres.LSN) {
 	s := j.s
 	j.by.Reached(postgres.Phase{Name: postgres.PhaseShutDown, LSN: end})
@@ -121,7 +123,8 @@ func (j *Job) drain(pid int, end postgres.LSN) {
 	})
 }
 
-// startsAnew reports whether the last checkpoint before a stop has to wait: for the server, and then for a standby that streams from it.
+// startsAnew reports whether the last checkpoint before a stop has to wait: for the server, and
+// then for a standby that streams from it.
 func (j *Job) startsAnew() bool {
 	s, now := j.s, j.s.host.Now()
 	switch {
@@ -157,7 +160,8 @@ func (s *Server) Release() {
 	}
 }
 
-// letOutsidersGo is what the executor does with such a client, if the caller lives, until the server is down.
+// letOutsidersGo is what the executor does with such a client, if the caller lives, until the
+// server is down.
 func (j *Job) letOutsidersGo() {
 	if j.task.Patience == 0 {
 		return

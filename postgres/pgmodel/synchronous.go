@@ -7,7 +7,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// syncNames is synchronous_standby_names: a server's processes read a new value one after the other.
+// syncNames is synchronous_standby_names: a server's processes read a new value one after the
+// other.
 type syncNames struct {
 	written string // in postgresql.conf
 	shown   string // to new sessions

@@ -7,14 +7,17 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Job is a task in progress. It continues if its caller dies, as far as a real one's child processes would.
+// Job is a task in progress. It continues if its caller dies, as far as a real one's child
+// processes would.
 type Job struct {
 	s      *Server
 	by     Caller
 	task   postgres.Task
 	over   bool
-	cancel func()    // nil: it is too late for that
-	wait   time.Time // until when the last checkpoint waits for a server that starts anew, and its standbys; zero: it does not
+	cancel func() // nil: it is too late for that
+	// until when the last checkpoint waits for a server that starts anew, and its standbys; zero:
+	// it does not
+	wait time.Time
 }
 
 // Run begins a task.
@@ -59,7 +62,8 @@ func (j *Job) Cancel() {
 	}
 }
 
-// at lets f happen at t, unless the job is over by then, or its caller is dead; later if that is frozen.
+// at lets f happen at t, unless the job is over by then, or its caller is dead; later if that is
+// frozen.
 func (j *Job) at(t time.Time, f func()) {
 	j.by.At(t, func() {
 		if !j.over {
@@ -73,7 +77,8 @@ func (j *Job) after(least, most time.Duration, f func()) {
 	j.at(j.s.host.Now().Add(j.s.host.Between(least, most)), f)
 }
 
-// ifGone ends the job in its own way as soon as the postmaster that it waits for has died, whoever killed that.
+// ifGone ends the job in its own way as soon as the postmaster that it waits for has died, whoever
+// killed that.
 func (j *Job) ifGone(f func()) {
 	j.s.gone = append(j.s.gone, func() {
 		if !j.over {
@@ -206,7 +211,8 @@ func (j *Job) start() {
 	})
 }
 
-// recoverAsStandby ends the start of a standby when the archive has answered and the data are consistent.
+// recoverAsStandby ends the start of a standby when the archive has answered and the data are
+// consistent.
 func (j *Job) recoverAsStandby(pid int) {
 	s := j.s
 	switch {
@@ -242,7 +248,8 @@ func (j *Job) promote() {
 	})
 }
 
-// obey is the moment in which the startup process does what it was asked for, whatever has become of the caller.
+// obey is the moment in which the startup process does what it was asked for, whatever has become
+// of the caller.
 func (j *Job) obey(pid int) {
 	s := j.s
 	switch {
@@ -333,7 +340,8 @@ func (j *Job) rewind() {
 	})
 }
 
-// copy is the part of a rewind that changes the data directory. It brings the log as far as it was when that began.
+// copy is the part of a rewind that changes the data directory. It brings the log as far as it was
+// when that began.
 func (j *Job) copy(end postgres.LSN) {
 	s := j.s
 	j.after(100*time.Millisecond, 2*time.Second+s.Faults.Slow, func() {

@@ -8,10 +8,11 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// aim chooses the timeline that a standby's recovery goes for, the newest one that it knows of, and finds out whether what is here lies
-// on the way to it. It may not: a data directory that has once seen the history of a branch that left its own behind cannot be started
-// any more. If only the end of the log lies beyond the branch, PostgreSQL does not notice, and replays it: the log of its new upstream
-// is then put behind the wrong one.
+// aim chooses the timeline that a standby's recovery goes for, the newest one that it knows of, and
+// finds out whether what is here lies on the way to it. It may not: a data directory that has once
+// seen the history of a branch that left its own behind cannot be started any more. If only the end
+// of the log lies beyond the branch, PostgreSQL does not notice, and replays it: the log of its new
+// upstream is then put behind the wrong one.
 func (s *Server) aim() error {
 	checkpoint := postgres.Position{Timeline: s.controlTL, LSN: s.checkpoint}
 	if s.backup != nil {
@@ -35,7 +36,8 @@ func (s *Server) aim() error {
 	return nil
 }
 
-// dropUnreached removes the histories of timelines of which nothing is here, as the real executor does before PostgreSQL starts.
+// dropUnreached removes the histories of timelines of which nothing is here, as the real executor
+// does before PostgreSQL starts.
 func (s *Server) dropUnreached() {
 	reached := max(s.tl, s.controlTL, s.minRecovery.Timeline)
 	if reached >= s.target {
@@ -55,8 +57,9 @@ func (s *Server) timelineAt(l postgres.LSN) postgres.Timeline {
 	return s.target
 }
 
-// rescan is what recovery does at the end of a timeline: it looks for newer ones, and goes for the newest if that left the present one at
-// or after the end of what was replayed. Else: "forked off current database system timeline before current recovery point".
+// rescan is what recovery does at the end of a timeline: it looks for newer ones, and goes for the
+// newest if that left the present one at or after the end of what was replayed. Else: "forked off
+// current database system timeline before current recovery point".
 func (s *Server) rescan() {
 	t := s.newest(s.target)
 	if point, child := s.files[t].SwitchPoint(s.target); child && point >= s.end() {
@@ -83,7 +86,8 @@ func (s *Server) arrive() {
 	s.history = s.files[s.tl]
 }
 
-// checkReached refuses to promote a server that goes for a timeline which it has not reached, as the real executor does.
+// checkReached refuses to promote a server that goes for a timeline which it has not reached, as
+// the real executor does.
 func (s *Server) checkReached(end postgres.LSN) error {
 	for t, h := range s.files {
 		if end != 0 && len(h) > 0 && h[len(h)-1].LSN > end {
@@ -97,7 +101,8 @@ func (s *Server) checkReached(end postgres.LSN) error {
 	return nil
 }
 
-// reserve sees to it that the next promotion takes the number want, by empty history files of those between.
+// reserve sees to it that the next promotion takes the number want, by empty history files of those
+// between.
 func (s *Server) reserve(want postgres.Timeline) error {
 	now := max(s.controlTL, s.minRecovery.Timeline)
 	if want <= now {

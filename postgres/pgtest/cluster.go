@@ -18,11 +18,13 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testmemory"
 )
 
-// patience bounds every wait for a program of PostgreSQL. It is a safety net on a loaded machine, not a measure.
+// patience bounds every wait for a program of PostgreSQL. It is a safety net on a loaded machine,
+// not a measure.
 const patience = 3 * time.Minute
 
-// Cluster is one data directory with its server, up or down. Its superuser is "postgres", and everyone on this machine is
-// trusted. Its methods end the test when a step fails. It is for one goroutine at a time.
+// Cluster is one data directory with its server, up or down. Its superuser is "postgres", and
+// everyone on this machine is trusted. Its methods end the test when a step fails. It is for one
+// goroutine at a time.
 type Cluster struct {
 	BinDir    string
 	DataDir   string
@@ -32,8 +34,8 @@ type Cluster struct {
 	server *server // nil: down
 }
 
-// Init makes a data directory with initdb; initdbOptions are added to the command line. The server is not started. It
-// will not flush to disk (fsync=off), so that tests are fast.
+// Init makes a data directory with initdb; initdbOptions are added to the command line. The server
+// is not started. It will not flush to disk (fsync=off), so that tests are fast.
 func Init(t testing.TB, binDir string, initdbOptions ...string) *Cluster {
 	t.Helper()
 	c := &Cluster{BinDir: binDir, DataDir: filepath.Join(t.TempDir(), "data")}
@@ -172,7 +174,8 @@ func (c *Cluster) ConnString(database string) string {
 	return fmt.Sprintf("host=127.0.0.1 port=%d user=postgres dbname=%s", c.Port, database)
 }
 
-// Query runs sql with psql in database postgres and returns its rows, columns separated by "|", without the last newline.
+// Query runs sql with psql in database postgres and returns its rows, columns separated by "|",
+// without the last newline.
 func (c *Cluster) Query(t testing.TB, sql string) string {
 	t.Helper()
 	out := c.Program(t, "psql", "-X", "-A", "-t", "-q", "-v", "ON_ERROR_STOP=1", "-d", c.ConnString("postgres"), "-c", sql)
@@ -206,7 +209,8 @@ func startServer(binDir, dataDir string, options []string) (*server, error) {
 	s := &server{ready: make(chan struct{}), exited: make(chan struct{})}
 	s.cmd = exec.Command(filepath.Join(binDir, "postgres"), append([]string{"-D", dataDir}, options...)...)
 	s.cmd.Env = append(os.Environ(), "LC_ALL=C", "TZ=UTC")
-	// The kernel ends the server if the test binary dies, as it does when a test panics or times out.
+	// The kernel ends the server if the test binary dies, as it does when a test panics or times
+	// out.
 	s.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGQUIT}
 	r, w, err := os.Pipe()
 	if err != nil {
@@ -223,7 +227,8 @@ func startServer(binDir, dataDir string, options []string) (*server, error) {
 	return s, nil
 }
 
-// follow reads the log until the last process of the server has closed it, then reaps the postmaster.
+// follow reads the log until the last process of the server has closed it, then reaps the
+// postmaster.
 func (s *server) follow(r io.ReadCloser) {
 	defer close(s.exited)
 	defer r.Close()
@@ -251,7 +256,8 @@ func (s *server) text() string {
 	return s.log.String()
 }
 
-// end signals the postmaster, waits for its end, and kills it when that takes too long, which it reports.
+// end signals the postmaster, waits for its end, and kills it when that takes too long, which it
+// reports.
 func (s *server) end(sig syscall.Signal) (inTime bool) {
 	_ = s.cmd.Process.Signal(sig)
 	select {

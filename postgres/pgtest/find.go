@@ -13,8 +13,9 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/freeport"
 )
 
-// BinDirs lists the program folders of the servers to test with, one per major, newest first; those of PG_BINS in the
-// order given there. It skips the test where there is none, and fails it in continuous integration.
+// BinDirs lists the program folders of the servers to test with, one per major, newest first; those
+// of PG_BINS in the order given there. It skips the test where there is none, and fails it in
+// continuous integration.
 func BinDirs(t testing.TB) []string {
 	t.Helper()
 	if list := os.Getenv("PG_BINS"); list != "" {
@@ -89,7 +90,8 @@ func FreePort(t testing.TB) int {
 	return ports[0]
 }
 
-// Missing ends a test that lacks a program: skipped on a developer's machine, failed in continuous integration.
+// Missing ends a test that lacks a program: skipped on a developer's machine, failed in continuous
+// integration.
 func Missing(t testing.TB, what string) {
 	t.Helper()
 	if os.Getenv("CI") != "" {

@@ -19,16 +19,17 @@ import (
 // childMark is set in the environment of the test binary that Main started again.
 const childMark = "PGTEST_CHILD"
 
-// Main runs the tests of m and exits the process. As root it runs this very binary again as the user postgres, with
-// TMPDIR and HOME set to a fresh folder of that user that is removed at the end; signals and the exit code are passed
-// through. The child cannot reach the folder of the test binary: to start itself once more it must use /proc/self/exe,
-// not os.Args[0].
+// Main runs the tests of m and exits the process. As root it runs this very binary again as the
+// user postgres, with TMPDIR and HOME set to a fresh folder of that user that is removed at the
+// end; signals and the exit code are passed through. The child cannot reach the folder of the test
+// binary: to start itself once more it must use /proc/self/exe, not os.Args[0].
 func Main(m *testing.M) {
 	Guard(m, nil)
 }
 
-// Guard is Main with a wrapper from the caller: run gets the tests to run, for example goleak.VerifyTestMain, and is
-// called only in the process that runs them. Whether or not it exits, the process ends; a nil run is m.Run.
+// Guard is Main with a wrapper from the caller: run gets the tests to run, for example
+// goleak.VerifyTestMain, and is called only in the process that runs them. Whether or not it exits,
+// the process ends; a nil run is m.Run.
 func Guard(m *testing.M, run func(m *testing.M)) {
 	if os.Getuid() == 0 && os.Getenv(childMark) == "" {
 		code, err := asPostgres()
@@ -119,14 +120,16 @@ func runAndForward(cmd *exec.Cmd) (int, error) {
 	return cmd.ProcessState.ExitCode(), nil
 }
 
-// result is a file or folder that the child writes at from and the caller of the test binary expects at to.
+// result is a file or folder that the child writes at from and the caller of the test binary
+// expects at to.
 type result struct {
 	from, to string
 	folder   bool
 }
 
-// redirect rewrites the flags by which "go test" asks for files in folders that only root may enter. The test log is
-// left out: without it the run is not cached, which is right, as it depends on the servers that are installed.
+// redirect rewrites the flags by which "go test" asks for files in folders that only root may
+// enter. The test log is left out: without it the run is not cached, which is right, as it depends
+// on the servers that are installed.
 func redirect(args []string, dir string) (out []string, results []result) {
 	for _, arg := range args {
 		name, value, _ := strings.Cut(strings.TrimLeft(arg, "-"), "=")

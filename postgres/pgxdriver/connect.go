@@ -16,8 +16,8 @@ import (
 
 // Connector opens connections. Its zero value is ready for use, by several goroutines at once.
 type Connector struct {
-	// Dial replaces the ordinary way to open a network connection, for tests and tunnels; nil is a net.Dialer. It resolves
-	// the names of hosts itself.
+	// Dial replaces the ordinary way to open a network connection, for tests and tunnels; nil is a
+	// net.Dialer. It resolves the names of hosts itself.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
@@ -42,8 +42,8 @@ func (c Connector) Connect(ctx context.Context, p postgres.ConnectParams) (postg
 	return &conn{pg: pg, end: end}, nil
 }
 
-// dialer opens sockets that are closed when life ends. pgx goes on by itself for up to 15 s to cancel a request that was
-// given up, over a second socket; with this, Close ends that too.
+// dialer opens sockets that are closed when life ends. pgx goes on by itself for up to 15 s to
+// cancel a request that was given up, over a second socket; with this, Close ends that too.
 func (c Connector) dialer(life context.Context) pgconn.DialFunc {
 	dial := c.Dial
 	if dial == nil {
@@ -80,7 +80,8 @@ func parse(p postgres.ConnectParams) (*pgconn.Config, error) {
 	}
 	config, err := parseWithFiles(info)
 	if err != nil {
-		// The library's text quotes the connection string, with its password hidden as well as it could.
+		// The library's text quotes the connection string, with its password hidden as well as it
+		// could.
 		return nil, fmt.Errorf("connect to %s: %w", address(p.Conninfo), cause(err))
 	}
 	verifyNames(config)
@@ -104,7 +105,8 @@ func cause(err error) error {
 	return err
 }
 
-// How settings of libpq are handled that pgx does not know; it would send them to the server as settings of the session.
+// How settings of libpq are handled that pgx does not know; it would send them to the server as
+// settings of the session.
 const (
 	ignored = 1 + iota
 	refused

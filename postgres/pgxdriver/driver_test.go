@@ -192,7 +192,8 @@ func testRefusals(t *testing.T, c *pgtest.Cluster) {
 	}
 }
 
-// testLost kills one backend: the other connections learn of it, too, as the postmaster starts anew.
+// testLost kills one backend: the other connections learn of it, too, as the postmaster starts
+// anew.
 func testLost(t *testing.T, c *pgtest.Cluster) {
 	conn, victim := connect(t, params(c)), connect(t, params(c))
 	pid, err := strconv.Atoi(query(t, victim, "SELECT pg_backend_pid()"))

@@ -11,7 +11,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgxdriver"
 )
 
-// What a server says, be it at the first contact, is an error with a code. This server is starting up.
+// What a server says, be it at the first contact, is an error with a code. This server is starting
+// up.
 func Example() {
 	connector := pgxdriver.Connector{Dial: startingServer}
 	_, err := connector.Connect(context.Background(), postgres.ConnectParams{

@@ -16,9 +16,10 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// revoke makes connections check the server's certificate against the revocation lists of sslcrl (a file) and sslcrldir (a folder of files), which
-// pgx does not know. Like libpq, it does so wherever the certificate is checked at all, and wants a list of each issuer in the chain. Unlike libpq,
-// it fails where a list that was asked for cannot be read.
+// revoke makes connections check the server's certificate against the revocation lists of sslcrl (a
+// file) and sslcrldir (a folder of files), which pgx does not know. Like libpq, it does so wherever
+// the certificate is checked at all, and wants a list of each issuer in the chain. Unlike libpq, it
+// fails where a list that was asked for cannot be read.
 func revoke(config *pgconn.Config, info postgres.Conninfo) error {
 	var checked []*tls.Config
 	for _, t := range tlsConfigs(config) {
@@ -128,7 +129,8 @@ func (l revocationLists) checkChain(chain []*x509.Certificate) error {
 	return nil
 }
 
-// removed is the reason code of a certificate that is listed as not revoked any more (RFC 5280, 5.3.1).
+// removed is the reason code of a certificate that is listed as not revoked any more (RFC 5280,
+// 5.3.1).
 const removed = 8
 
 func (l revocationLists) checkOne(cert, issuer *x509.Certificate) error {

@@ -13,7 +13,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgxdriver"
 )
 
-// TestRevocationLists: sslcrl and sslcrldir keep us from a server whose certificate was revoked, and from no other.
+// TestRevocationLists: sslcrl and sslcrldir keep us from a server whose certificate was revoked,
+// and from no other.
 func TestRevocationLists(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a PostgreSQL server")

@@ -11,8 +11,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres/internal/rolepassword"
 )
 
-// normalize makes SCRAM work with each password that PostgreSQL takes: pgx normalizes passwords in its own way. All other methods need the
-// password as it is, and which one the server wants is known only when it asks.
+// normalize makes SCRAM work with each password that PostgreSQL takes: pgx normalizes passwords in
+// its own way. All other methods need the password as it is, and which one the server wants is
+// known only when it asks.
 func normalize(config *pgconn.Config) {
 	password := config.Password
 	if rolepassword.IsASCII(password) {
@@ -24,9 +25,10 @@ func normalize(config *pgconn.Config) {
 	}
 }
 
-// scramPassword is a text that pgx leaves alone, and that gives the same keys as the password. They are made with HMAC, for which a key of less
-// than 64 bytes goes on with zeros, and a longer one is its hash. Text with a zero is none that pgx normalizes. To exactly 64 bytes none can be
-// added, and none is needed where PostgreSQL has normalized them.
+// scramPassword is a text that pgx leaves alone, and that gives the same keys as the password. They
+// are made with HMAC, for which a key of less than 64 bytes goes on with zeros, and a longer one is
+// its hash. Text with a zero is none that pgx normalizes. To exactly 64 bytes none can be added,
+// and none is needed where PostgreSQL has normalized them.
 func scramPassword(password string) string {
 	key := rolepassword.Prepare(password)
 	if len(key) > sha256.BlockSize {

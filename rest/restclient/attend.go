@@ -9,11 +9,12 @@ import (
 // silence is how long a member that works on a command may give no sign of life.
 const silence = 15 * time.Second
 
-// ErrSilent ends the wait for a member that has accepted a command and no longer answers, because its agent is frozen or its host gone. The
-// outcome of the command is unknown.
+// ErrSilent ends the wait for a member that has accepted a command and no longer answers, because
+// its agent is frozen or its host gone. The outcome of the command is unknown.
 var ErrSilent = errors.New("the member has stopped answering; the outcome of the request is unknown")
 
-// attend makes a call that may take as long as a server needs to start, and gives it up when the member at apiURL falls silent.
+// attend makes a call that may take as long as a server needs to start, and gives it up when the
+// member at apiURL falls silent.
 func (o *Operator) attend(ctx context.Context, apiURL string, call func(ctx context.Context) (Answer, error)) (Answer, error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	watched := make(chan struct{})

@@ -95,7 +95,8 @@ func (c *Client) renewAuthorities(used *way, refusal error) bool {
 	return err == nil
 }
 
-// noRedirect takes a redirection for the answer: a member does not send one, and a password must not follow it.
+// noRedirect takes a redirection for the answer: a member does not send one, and a password must
+// not follow it.
 func noRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 
 func tlsConfig(opt Options) (*tls.Config, error) {
@@ -148,8 +149,10 @@ type Answer struct {
 // maxAnswer bounds what is read of an answer.
 const maxAnswer = 16 << 20
 
-// Do sends one request to the member at apiURL. target begins with a slash, may have a query, and takes the place of /patroni at the end of
-// apiURL; what stands before that is where the member's API is mounted. body is JSON; nil: none. Any answer of the member, also a refusal, is an Answer and not an error.
+// Do sends one request to the member at apiURL. target begins with a slash, may have a query, and
+// takes the place of /patroni at the end of apiURL; what stands before that is where the member's
+// API is mounted. body is JSON; nil: none. Any answer of the member, also a refusal, is an Answer
+// and not an error.
 func (c *Client) Do(ctx context.Context, method, apiURL, target string, body []byte) (Answer, error) {
 	u, err := resolve(apiURL, target)
 	if err != nil {

@@ -26,8 +26,8 @@ type HandoverRequest struct {
 	AllowSlotLoss bool `json:"allow_slot_loss,omitempty"`
 }
 
-// Switchover asks the member at apiURL to hand the leadership over, and returns when that is done or refused. A member of
-// an old Patroni that knows no switchover is asked for a failover.
+// Switchover asks the member at apiURL to hand the leadership over, and returns when that is done
+// or refused. A member of an old Patroni that knows no switchover is asked for a failover.
 func (c *Client) Switchover(ctx context.Context, apiURL string, req HandoverRequest) (Answer, error) {
 	a, err := c.post(ctx, apiURL, "/switchover", req)
 	if err == nil && a.Code == http.StatusNotImplemented {
@@ -70,7 +70,8 @@ func (c *Client) Explain(ctx context.Context, apiURL string) (ha.Explanation, er
 	return e, err
 }
 
-// Setting is a parameter of PostgreSQL: what is in force, what is configured, and where each is from.
+// Setting is a parameter of PostgreSQL: what is in force, what is configured, and where each is
+// from.
 type Setting = restapi.Setting
 
 // Settings asks a tanist member for the active and the configured settings of its server.
@@ -90,8 +91,8 @@ func (c *Client) Events(ctx context.Context, apiURL string) ([]ha.HistoryItem, e
 // aliveTimeout bounds the probe for somebody of the same name.
 const aliveTimeout = 3 * time.Second
 
-// Alive reports whether an agent answers at apiURL, whatever it answers, and the random id of its run ("" if it is not
-// tanist): an agent that reaches itself finds its own.
+// Alive reports whether an agent answers at apiURL, whatever it answers, and the random id of its
+// run ("" if it is not tanist): an agent that reaches itself finds its own.
 func (c *Client) Alive(ctx context.Context, apiURL string) (startID string, ok bool) {
 	ctx, cancel := context.WithTimeout(ctx, aliveTimeout)
 	defer cancel()

@@ -108,7 +108,8 @@ func TestMounted(t *testing.T) {
 		t.Errorf("%d %s, %v", a.Code, a.Body, err)
 	}
 	answers := c.Poll(t.Context(), []dcs.Member{member("n1", url)})
-	if !answers[0].Reachable || answers[0].SelfName != "n1" || asked != "/db/a/patroni" { // any other path is a health check, which waits for no position
+	// any other path is a health check, which waits for no position
+	if !answers[0].Reachable || answers[0].SelfName != "n1" || asked != "/db/a/patroni" {
 		t.Errorf("%s: %+v", asked, answers)
 	}
 }

@@ -19,7 +19,8 @@ import (
 // accepted is the whole body of a yes: anything else, also with status 200, is a no.
 const accepted = "Accepted"
 
-// Failsafe implements ha.Peers. A member whose connection fails is asked once more, as Patroni does.
+// Failsafe implements ha.Peers. A member whose connection fails is asked once more, as Patroni
+// does.
 func (c *Client) Failsafe(ctx context.Context, members map[string]string, ask ha.FailsafeAsk) []ha.FailsafeAnswer {
 	body, err := json.Marshal(ask)
 	answers := make([]ha.FailsafeAnswer, 0, len(members))

@@ -17,9 +17,10 @@ import (
 	"github.com/tanist-ha/tanist/internal/output/reach"
 )
 
-// Operator carries the commands of operators to the members of a cluster. Its methods are calls: they return when a member has done what
-// was asked, or has accepted it. A rejection is a [*Refusal]; any other error means that nobody answered, or that the member stopped
-// answering ([ErrSilent]). The methods of [Client] return each answer as it came.
+// Operator carries the commands of operators to the members of a cluster. Its methods are calls:
+// they return when a member has done what was asked, or has accepted it. A rejection is a
+// [*Refusal]; any other error means that nobody answered, or that the member stopped answering
+// ([ErrSilent]). The methods of [Client] return each answer as it came.
 //
 //	op := client.Operator(leaderURL, otherURL)
 //	said, err := op.Switchover(ctx, restclient.HandoverRequest{Leader: "node1", Candidate: "node2"})
@@ -55,11 +56,12 @@ func (r *Refusal) Details() string {
 	return r.Reason + ": " + strings.Join(each, ", ")
 }
 
-// connectTimeout bounds how long an operator's command waits for a connection: the host of the leader may be down.
+// connectTimeout bounds how long an operator's command waits for a connection: the host of the
+// leader may be down.
 const connectTimeout = 5 * time.Second
 
-// Operator returns an Operator for the cluster whose members publish these api_urls, the leader's first. What concerns the cluster as a
-// whole is asked of the first one that can be reached.
+// Operator returns an Operator for the cluster whose members publish these api_urls, the leader's
+// first. What concerns the cluster as a whole is asked of the first one that can be reached.
 func (c *Client) Operator(apiURLs ...string) *Operator {
 	way := *c.way.Load()
 	transport := way.http.Transport.(*http.Transport).Clone()
@@ -72,12 +74,14 @@ func (c *Client) Operator(apiURLs ...string) *Operator {
 	return &Operator{client: own, members: apiURLs, silence: silence}
 }
 
-// Switchover hands the leadership over, and returns what the member says when that is done, or scheduled.
+// Switchover hands the leadership over, and returns what the member says when that is done, or
+// scheduled.
 func (o *Operator) Switchover(ctx context.Context, req HandoverRequest) (string, error) {
 	return sentence(o.first(ctx, func(ctx context.Context, apiURL string) (Answer, error) { return o.client.Switchover(ctx, apiURL, req) }))
 }
 
-// Failover makes the candidate leader, even if there is no leader, and returns what the member says when that is done.
+// Failover makes the candidate leader, even if there is no leader, and returns what the member says
+// when that is done.
 func (o *Operator) Failover(ctx context.Context, req HandoverRequest) (string, error) {
 	return sentence(o.first(ctx, func(ctx context.Context, apiURL string) (Answer, error) { return o.client.Failover(ctx, apiURL, req) }))
 }
@@ -88,7 +92,8 @@ func (o *Operator) CancelSwitchover(ctx context.Context) error {
 	return err
 }
 
-// Reload makes the member at apiURL read its configuration file again. It is false if the member says that nothing has changed.
+// Reload makes the member at apiURL read its configuration file again. It is false if the member
+// says that nothing has changed.
 func (o *Operator) Reload(ctx context.Context, apiURL string) (changed bool, err error) {
 	a, err := o.do(ctx, http.MethodPost, apiURL, "/reload", nil)
 	_, err = sentence(a, err)
@@ -109,7 +114,8 @@ func (o *Operator) do(ctx context.Context, method, apiURL, target string, body a
 
 var errNobody = errors.New("no member of the cluster publishes an api_url")
 
-// first asks one member after the other until one can be connected to: a request that may have arrived is not sent again.
+// first asks one member after the other until one can be connected to: a request that may have
+// arrived is not sent again.
 func (o *Operator) first(ctx context.Context, ask func(ctx context.Context, apiURL string) (Answer, error)) (Answer, error) {
 	if len(o.members) == 0 {
 		return Answer{}, errNobody

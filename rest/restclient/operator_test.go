@@ -67,7 +67,8 @@ func TestOperatorAsksTheNextOnlyWhereNobodyWasConnected(t *testing.T) {
 	}
 }
 
-// An agent that is frozen answers neither what it was asked nor whether it lives; one that works answers the latter.
+// An agent that is frozen answers neither what it was asked nor whether it lives; one that works
+// answers the latter.
 func TestOperatorGivesUpOnASilentMember(t *testing.T) {
 	restart := func(lives bool, silence time.Duration) error {
 		restarted := make(chan struct{})
@@ -89,7 +90,8 @@ func TestOperatorGivesUpOnASilentMember(t *testing.T) {
 	}
 	for _, lives := range []bool{true, false} {
 		err := restart(lives, 200*time.Millisecond)
-		for d := time.Second; lives && errors.Is(err, ErrSilent) && d < patience; d *= 5 { // a busy machine silences one that lives, too
+		// a busy machine silences one that lives, too
+		for d := time.Second; lives && errors.Is(err, ErrSilent) && d < patience; d *= 5 {
 			err = restart(lives, d)
 		}
 		if lives && err != nil || !lives && !errors.Is(err, ErrSilent) {

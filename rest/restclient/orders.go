@@ -7,13 +7,16 @@ import (
 	"time"
 )
 
-// RestartRequest says when a server is restarted, and on which conditions; the zero value is "now, unconditionally".
+// RestartRequest says when a server is restarted, and on which conditions; the zero value is "now,
+// unconditionally".
 type RestartRequest struct {
-	At      time.Time     // zero: now
-	Role    string        // only if it is that: primary, standby_leader or replica
-	Below   string        // only if its PostgreSQL is older than that: 17.6
-	Pending bool          // only if settings wait for a restart
-	Timeout time.Duration // how long it may take before another member may take a leader's place; 0: primary_start_timeout
+	At      time.Time // zero: now
+	Role    string    // only if it is that: primary, standby_leader or replica
+	Below   string    // only if its PostgreSQL is older than that: 17.6
+	Pending bool      // only if settings wait for a restart
+	// how long it may take before another member may take a leader's place; 0:
+	// primary_start_timeout
+	Timeout time.Duration
 }
 
 // body is the request as the API has it.
@@ -37,14 +40,16 @@ func (r RestartRequest) body() map[string]any {
 	return body
 }
 
-// Restart restarts the server of the member at apiURL. It returns when the server accepts connections again, or at once when the restart is
-// scheduled: a member has one such restart, and refuses a second one with 409.
+// Restart restarts the server of the member at apiURL. It returns when the server accepts
+// connections again, or at once when the restart is scheduled: a member has one such restart, and
+// refuses a second one with 409.
 func (o *Operator) Restart(ctx context.Context, apiURL string, req RestartRequest) error {
 	_, err := sentence(o.do(ctx, http.MethodPost, apiURL, "/restart", req.body()))
 	return err
 }
 
-// CancelRestart withdraws the scheduled restart of the member at apiURL. Where there is none it is refused with 404.
+// CancelRestart withdraws the scheduled restart of the member at apiURL. Where there is none it is
+// refused with 404.
 func (o *Operator) CancelRestart(ctx context.Context, apiURL string) error {
 	_, err := sentence(o.do(ctx, http.MethodDelete, apiURL, "/restart", nil))
 	return err
@@ -56,8 +61,8 @@ type ReinitializeRequest struct {
 	FromLeader bool `json:"from_leader"` // and not from a member that is a clone source
 }
 
-// Reinitialize discards the data of the standby at apiURL and clones it again. It returns when that has begun; Client.Status reports the
-// progress.
+// Reinitialize discards the data of the standby at apiURL and clones it again. It returns when that
+// has begun; Client.Status reports the progress.
 func (o *Operator) Reinitialize(ctx context.Context, apiURL string, req ReinitializeRequest) error {
 	_, err := sentence(o.do(ctx, http.MethodPost, apiURL, "/reinitialize", req))
 	return err

@@ -11,8 +11,9 @@ import (
 	"github.com/tanist-ha/tanist/internal/output/isotime"
 )
 
-// Pause switches maintenance mode on: from then on there is no automatic failover. With until it ends by itself at that time; zero: it
-// lasts until Resume. A pause that is on already gets the new end.
+// Pause switches maintenance mode on: from then on there is no automatic failover. With until it
+// ends by itself at that time; zero: it lasts until Resume. A pause that is on already gets the new
+// end.
 func (o *Operator) Pause(ctx context.Context, until time.Time) error {
 	end := any(nil)
 	if !until.IsZero() {
@@ -24,8 +25,9 @@ func (o *Operator) Pause(ctx context.Context, until time.Time) error {
 // Resume switches maintenance mode off.
 func (o *Operator) Resume(ctx context.Context) error { return o.changePause(ctx, nil, nil) }
 
-// PauseMember leaves the server of one standby to its operator, while the others still fail over. The member confirms it with the tag
-// ha.PausedTag. A leader goes on leading until it hands over. It returns a [*Refusal] if the change of the configuration is refused.
+// PauseMember leaves the server of one standby to its operator, while the others still fail over.
+// The member confirms it with the tag ha.PausedTag. A leader goes on leading until it hands over.
+// It returns a [*Refusal] if the change of the configuration is refused.
 func (o *Operator) PauseMember(ctx context.Context, name string) error {
 	return o.setPaused(ctx, name, true)
 }

@@ -36,11 +36,12 @@ func (c *Client) Prompt(ctx context.Context, m dcs.Member) ha.PeerAnswer {
 	return c.poll(ctx, m, "check_stream=1")
 }
 
-// awaitPause is the shortest time between two questions about a position; members of Patroni are polled with it.
+// awaitPause is the shortest time between two questions about a position; members of Patroni are
+// polled with it.
 const awaitPause = 100 * time.Millisecond
 
-// Await implements ha.Peers. A tanist member answers when its position has reached lsn; a Patroni member does not know the
-// question, answers at once, and is asked again every 100 ms.
+// Await implements ha.Peers. A tanist member answers when its position has reached lsn; a Patroni
+// member does not know the question, answers at once, and is asked again every 100 ms.
 func (c *Client) Await(ctx context.Context, m dcs.Member, lsn postgres.LSN) (ha.PeerAnswer, error) {
 	ticks := time.NewTicker(awaitPause)
 	defer ticks.Stop()
@@ -88,8 +89,8 @@ func (c *Client) ask(ctx context.Context, apiURL, query string) (ha.PeerAnswer, 
 	return parseAnswer(a)
 }
 
-// peerStatus is what an election needs of GET /patroni. Nothing else is read, so that nothing else can make a member
-// unreadable.
+// peerStatus is what an election needs of GET /patroni. Nothing else is read, so that nothing else
+// can make a member unreadable.
 type peerStatus struct {
 	State dcs.State      `json:"state"`
 	Role  dcs.Role       `json:"role"`
@@ -189,7 +190,8 @@ func (x peerXLog) position() postgres.LSN {
 	return postgres.LSN(furthest)
 }
 
-// mayWrite reports whether a member of that role has a server that may be writable, when the server itself says nothing.
+// mayWrite reports whether a member of that role has a server that may be writable, when the server
+// itself says nothing.
 func mayWrite(r dcs.Role) bool {
 	switch r {
 	case dcs.RoleReplica, dcs.RoleStandbyLeader, dcs.RoleDemoted, dcs.RoleUninitialized:
@@ -198,8 +200,8 @@ func mayWrite(r dcs.Role) bool {
 	return true
 }
 
-// down reports whether no server runs in that state. A server that is stopping, or that does not answer, may still
-// acknowledge.
+// down reports whether no server runs in that state. A server that is stopping, or that does not
+// answer, may still acknowledge.
 func down(s dcs.State) bool {
 	switch s {
 	case dcs.StateStopped, dcs.StateCrashed, dcs.StateStartFailed, dcs.StateInitFailed, dcs.StateCreating:

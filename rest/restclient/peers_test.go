@@ -89,7 +89,8 @@ func TestPollReadsAnswers(t *testing.T) {
 	}
 }
 
-// Who does not answer in time, or not in a way that can be read, is not reachable, and keeps nobody else waiting.
+// Who does not answer in time, or not in a way that can be read, is not reachable, and keeps nobody
+// else waiting.
 func TestPollOfSilentMembers(t *testing.T) {
 	release := make(chan struct{})
 	hangs := serving(t, func(_ http.ResponseWriter, r *http.Request) {
@@ -110,7 +111,8 @@ func TestPollOfSilentMembers(t *testing.T) {
 		member("good", answering(t, 200, `{"state":"running","role":"primary","xlog":{"location":96},"timeline":1}`)),
 	}
 	var got []ha.PeerAnswer
-	for timeout := 300 * time.Millisecond; timeout < patience; timeout *= 4 { // on a busy machine the good one may be late, too
+	// on a busy machine the good one may be late, too
+	for timeout := 300 * time.Millisecond; timeout < patience; timeout *= 4 {
 		if got = newClient(t, Options{PollTimeout: timeout}).Poll(t.Context(), members); got[len(got)-1].Reachable {
 			break
 		}

@@ -132,7 +132,8 @@ func TestBadCertificates(t *testing.T) {
 	}
 }
 
-// TestChange: the next request has the new password, and options that cannot be used change nothing.
+// TestChange: the next request has the new password, and options that cannot be used change
+// nothing.
 func TestChange(t *testing.T) {
 	got := make(chan string, 1)
 	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {

@@ -30,7 +30,8 @@ func Cluster(names ...string) dcs.Cluster {
 	return c
 }
 
-// Primary is the status, at now, of a node that leads cluster c: authority in force, writes accepted.
+// Primary is the status, at now, of a node that leads cluster c: authority in force, writes
+// accepted.
 func Primary(name string, now time.Time, c dcs.Cluster) ha.Status {
 	st := running(name, now, c)
 	st.Role, st.Accepting = dcs.RolePrimary, true

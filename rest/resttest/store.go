@@ -13,7 +13,8 @@ import (
 type Store struct {
 	mu      sync.Mutex
 	cluster dcs.Cluster
-	// Fail, if it returns an error for "load", "config" or "failover", is what that request ends with.
+	// Fail, if it returns an error for "load", "config" or "failover", is what that request ends
+	// with.
 	Fail func(request string) error
 	// Written is called after each write, outside of locks, with what the store then holds.
 	Written func(dcs.Cluster)

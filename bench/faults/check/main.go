@@ -1,5 +1,6 @@
-// Command check reads what the clients of bench/faults were told, and says whether the cluster has kept its word. It shares no code with
-// the programs that wrote the log or held the cluster together.
+// Command check reads what the clients of bench/faults were told, and says whether the cluster has
+// kept its word. It shares no code with the programs that wrote the log or held the cluster
+// together.
 //
 //	go run ./bench/faults/check out/faults/acks/*.log
 //
@@ -12,10 +13,12 @@
 //	asynchronous                                   nothing above is promised to survive the loss of a machine: it is counted, and no fault
 //	# …                                            for people
 //
-// Two things are checked. Each acknowledged row is among those that are read later. And no two servers acknowledged at the same time: each
-// timeline is one server's, and nobody was answered on a timeline who asked after somebody had been answered on a newer one.
+// Two things are checked. Each acknowledged row is among those that are read later. And no two
+// servers acknowledged at the same time: each timeline is one server's, and nobody was answered on
+// a timeline who asked after somebody had been answered on a newer one.
 //
-// The exit code is 0 if that is so, 1 if it is not, and 2 if there is nothing to check, or it cannot be read.
+// The exit code is 0 if that is so, 1 if it is not, and 2 if there is nothing to check, or it
+// cannot be read.
 package main
 
 import (
@@ -53,7 +56,8 @@ func run(files []string, out, problems io.Writer) (code int) {
 	return code
 }
 
-// report prints a line for a log, and one for each thing that must not be. It reports whether there is none.
+// report prints a line for a log, and one for each thing that must not be. It reports whether there
+// is none.
 func (h *history) report(out io.Writer, name string) bool {
 	late := h.overtaken()
 	fmt.Fprintf(out, "%s: %d rows acknowledged by %d servers on %d timelines, read %d times: %d lost, %d by a second server",

@@ -12,10 +12,12 @@ import (
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
 )
 
-// longestReason is how much of a pending change people are shown; longer ones would break the table.
+// longestReason is how much of a pending change people are shown; longer ones would break the
+// table.
 const longestReason = 50
 
-// optional are the columns that appear only if some member has something to say in them, or with --extended.
+// optional are the columns that appear only if some member has something to say in them, or with
+// --extended.
 var optional = []string{"Pending restart", "Pending restart reason", "Scheduled restart", "Tags"}
 
 // Members is the table of list (pretty and formats for programs) and topology.
@@ -107,8 +109,8 @@ func timelineCell(tl uint32) any {
 	return tl
 }
 
-// positionCells are receive LSN and lag, replay LSN and lag. A member that tells only one position (agents before 4.1) has
-// it where it belongs by its state.
+// positionCells are receive LSN and lag, replay LSN and lag. A member that tells only one position
+// (agents before 4.1) has it where it belongs by its state.
 func positionCells(m overview.Member) []any {
 	if m.LSN == nil {
 		return []any{"", "", "", ""}
@@ -193,8 +195,8 @@ func scheduledRestart(raw json.RawMessage) string {
 	return r.Schedule
 }
 
-// topologyOrder puts each member below the one it replicates from, and marks its depth in its name. Who names an unknown
-// source, or none, stands below the leader.
+// topologyOrder puts each member below the one it replicates from, and marks its depth in its name.
+// Who names an unknown source, or none, stands below the leader.
 func topologyOrder(members []overview.Member) []overview.Member {
 	var out []overview.Member
 	leader := ""

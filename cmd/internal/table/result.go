@@ -2,7 +2,8 @@ package table
 
 import "strings"
 
-// Result is the table of an SQL query: empty values are values there. Without columns it is rows alone.
+// Result is the table of an SQL query: empty values are values there. Without columns it is rows
+// alone.
 func Result(columns []string, rows [][]any) Table {
 	return Table{columns: columns, rows: rows, whole: true}
 }
@@ -13,8 +14,8 @@ func (t Table) Delimited(by string) Table {
 	return t
 }
 
-// delimited joins the cells of a row. A cell that holds the delimiter is quoted as in CSV, and so is
-// one that would be taken for quoted. Between tabs a quote means nothing.
+// delimited joins the cells of a row. A cell that holds the delimiter is quoted as in CSV, and so
+// is one that would be taken for quoted. Between tabs a quote means nothing.
 func delimited(cells []string, delimiter string) string {
 	out := make([]string, len(cells))
 	for i, c := range cells {

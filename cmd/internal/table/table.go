@@ -1,4 +1,5 @@
-// Package table prints what a cluster looks like, as patronictl does: boxes for people, and formats for programs.
+// Package table prints what a cluster looks like, as patronictl does: boxes for people, and formats
+// for programs.
 package table
 
 import (
@@ -29,13 +30,15 @@ const (
 // ForPeople reports whether a format is read by people, who also get notices below the table.
 func ForPeople(format string) bool { return format == Pretty || format == Topology }
 
-// Table is what a command prints. A cell is a string, a number, or a map of tags; an empty cell is "".
+// Table is what a command prints. A cell is a string, a number, or a map of tags; an empty cell is
+// "".
 type Table struct {
 	title   string // stands in the upper border
 	columns []string
 	right   map[string]bool // columns aligned to the right
 	rows    [][]any
-	// hidden is how many columns at the left are only for programs, because the title says them already.
+	// hidden is how many columns at the left are only for programs, because the title says them
+	// already.
 	hidden int
 	// whole: empty cells are shown to programs as well.
 	whole     bool
@@ -94,7 +97,8 @@ func (t Table) printTSV(w io.Writer) error {
 	return err
 }
 
-// printJSON writes one line, an array of objects whose keys keep the order of the columns. Empty cells are left out.
+// printJSON writes one line, an array of objects whose keys keep the order of the columns. Empty
+// cells are left out.
 func (t Table) printJSON(w io.Writer) error {
 	var b bytes.Buffer
 	b.WriteByte('[')
@@ -235,8 +239,8 @@ func titled(rule, title string) string {
 // lines is a cell of several lines, for people. Programs get it as one text.
 type lines string
 
-// cellText is a cell as text; tags become YAML, on one line where flow is asked for. What is not to be seen is escaped: a name or state with a
-// line end would look like another row.
+// cellText is a cell as text; tags become YAML, on one line where flow is asked for. What is not to
+// be seen is escaped: a name or state with a line end would look like another row.
 func cellText(cell any, flow bool) (string, error) {
 	switch cell := cell.(type) {
 	case nil:

@@ -31,7 +31,8 @@ type demo struct {
 	client *restclient.Client
 }
 
-// Run runs the demo scenario. It returns an error if a step did not succeed; by then everything has been stopped.
+// Run runs the demo scenario. It returns an error if a step did not succeed; by then everything has
+// been stopped.
 func Run(ctx context.Context, o Options) (err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -201,7 +202,8 @@ func (d *demo) count(ctx context.Context, w *writer) error {
 	return nil
 }
 
-// step waits for a picture of the cluster, tells what changes meanwhile, and prints the table at its end.
+// step waits for a picture of the cluster, tells what changes meanwhile, and prints the table at
+// its end.
 func (d *demo) step(ctx context.Context, what string, reached func() bool) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -221,10 +223,12 @@ func (d *demo) step(ctx context.Context, what string, reached func() bool) error
 	}
 }
 
-// restartPause is how long an agent that the user has killed stays away: longer than the lease, so that somebody else leads.
+// restartPause is how long an agent that the user has killed stays away: longer than the lease, so
+// that somebody else leads.
 const restartPause = 10 * time.Second
 
-// follow prints the table whenever it has changed, and starts agents again that the user has killed, until ctx ends.
+// follow prints the table whenever it has changed, and starts agents again that the user has
+// killed, until ctx ends.
 func (d *demo) follow(ctx context.Context) error {
 	again := make(chan *host, len(d.hosts))
 	for {
@@ -281,7 +285,8 @@ func (d *demo) other(than *host) *host {
 	return nil
 }
 
-// commands are what the user may try. One kills the leader's agent, so the others ask another member.
+// commands are what the user may try. One kills the leader's agent, so the others ask another
+// member.
 func (d *demo) commands() string {
 	leader := d.host(d.view.leader())
 	standby := d.other(leader)

@@ -10,7 +10,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
 )
 
-// The commands tell the user to kill the leader's agent, so curl must ask another one. A real run shows one leader only, by chance.
+// The commands tell the user to kill the leader's agent, so curl must ask another one. A real run
+// shows one leader only, by chance.
 func TestCurlOutlivesTheLeader(t *testing.T) {
 	for _, leader := range names {
 		cluster := dcs.Cluster{Leader: &dcs.Leader{Name: leader}}

@@ -101,7 +101,8 @@ func children(pid int) (pids []int) {
 	return pids
 }
 
-// server lists the processes of PostgreSQL, the postmaster first: those that work in the data directory.
+// server lists the processes of PostgreSQL, the postmaster first: those that work in the data
+// directory.
 func (h *host) server() []int {
 	data := filepath.Join(h.dir, "data")
 	entries, err := os.ReadDir("/proc")
@@ -122,7 +123,8 @@ func (h *host) server() []int {
 	return pids
 }
 
-// stopAll ends the agents, which stop their servers in order, and kills whatever is left after a while.
+// stopAll ends the agents, which stop their servers in order, and kills whatever is left after a
+// while.
 func (d *demo) stopAll() {
 	for _, h := range d.hosts {
 		if h.cmd != nil && !h.dead {

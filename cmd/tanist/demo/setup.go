@@ -16,10 +16,12 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/freeport"
 )
 
-// ttl is the lease of the leader. It is short so that the story is: below 20 s a cluster must allow it by minimum_ttl.
+// ttl is the lease of the leader. It is short so that the story is: below 20 s a cluster must allow
+// it by minimum_ttl.
 const ttl = 5 * time.Second
 
-// configuration is a member's file. What it uses is what patroni.yml has, but for embedetcd and minimum_ttl.
+// configuration is a member's file. What it uses is what patroni.yml has, but for embedetcd and
+// minimum_ttl.
 const configuration = `scope: demo
 name: %[1]s
 watchdog: {mode: off} # the story kills and freezes; it is not to reset this machine

@@ -69,7 +69,8 @@ func (v *view) about() string {
 	return b.String()
 }
 
-// settled tells that the picture has changed and then stayed for a moment; nil if everything was told.
+// settled tells that the picture has changed and then stayed for a moment; nil if everything was
+// told.
 func (v *view) settled() <-chan time.Time {
 	if len(v.news()) == 0 {
 		return nil

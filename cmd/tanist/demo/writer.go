@@ -12,7 +12,8 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// writer inserts numbered rows, one after the other, at whatever server accepts them, and measures how long none did.
+// writer inserts numbered rows, one after the other, at whatever server accepts them, and measures
+// how long none did.
 type writer struct {
 	conninfo string
 	cancel   context.CancelFunc
@@ -53,7 +54,8 @@ func startWriter(ctx context.Context, hosts []*host) (*writer, error) {
 	return w, nil
 }
 
-// awaitStandbys waits until n standbys have what was written so far: the next leader must know the table, and replication is asynchronous.
+// awaitStandbys waits until n standbys have what was written so far: the next leader must know the
+// table, and replication is asynchronous.
 func (w *writer) awaitStandbys(ctx context.Context, n int) error {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -73,7 +75,8 @@ func (w *writer) stop() {
 	<-w.ended
 }
 
-// run inserts until ctx ends. A row of unknown fate counts as not acknowledged, and is not tried again.
+// run inserts until ctx ends. A row of unknown fate counts as not acknowledged, and is not tried
+// again.
 func (w *writer) run(ctx context.Context) {
 	defer close(w.ended)
 	ticker := time.NewTicker(pause)
@@ -130,8 +133,8 @@ func (w *writer) outage() time.Duration {
 	return w.longest
 }
 
-// resumed waits until rows are acknowledged again: until one is, a second after from or later, or after a gap that lasted
-// beyond it.
+// resumed waits until rows are acknowledged again: until one is, a second after from or later, or
+// after a gap that lasted beyond it.
 func (w *writer) resumed(ctx context.Context, from time.Time, patience time.Duration) error {
 	timeout := time.NewTimer(patience)
 	defer timeout.Stop()

@@ -1,5 +1,5 @@
-// Package members lists and changes the members of an embedded etcd cluster. It is separate from embedetcd so that a client tool does not
-// link a server.
+// Package members lists and changes the members of an embedded etcd cluster. It is separate from
+// embedetcd so that a client tool does not link a server.
 //
 //	c, err := members.Open([]string{"http://10.0.0.1:2379", "http://10.0.0.2:2379"}, nil)
 //	defer c.Close()
@@ -28,8 +28,9 @@ import (
 	"github.com/tanist-ha/tanist/internal/output/redact"
 )
 
-// TLS names PEM files. As a member's own they are read at each handshake, and with CAFile whoever connects must show a certificate of that authority.
-// As a client's they are read when a connection is opened, and the server must show one of it.
+// TLS names PEM files. As a member's own they are read at each handshake, and with CAFile whoever
+// connects must show a certificate of that authority. As a client's they are read when a connection
+// is opened, and the server must show one of it.
 type TLS struct{ CertFile, KeyFile, CAFile string }
 
 // client is how a client with these files speaks TLS.
@@ -40,7 +41,8 @@ func (t *TLS) client() (*tls.Config, error) {
 	return tlsfile.Client(t.CAFile, tlsfile.Pair{CertFile: t.CertFile, KeyFile: t.KeyFile})
 }
 
-// Cluster asks the members of an etcd cluster about the cluster itself, and changes who belongs to it. Make it with Open and close it.
+// Cluster asks the members of an etcd cluster about the cluster itself, and changes who belongs to
+// it. Make it with Open and close it.
 type Cluster struct {
 	endpoints []string
 	conns     []*grpc.ClientConn
@@ -115,10 +117,12 @@ func tryAll[T any](ctx context.Context, c *Cluster, f func(context.Context, *grp
 	return none, errors.Join(errs...)
 }
 
-// requestTimeout bounds a request about the cluster: etcd itself answers within an election, and then some.
+// requestTimeout bounds a request about the cluster: etcd itself answers within an election, and
+// then some.
 const requestTimeout = 5 * time.Second
 
-// List returns the members of the cluster, sorted by name. It does not report their health: see Look.
+// List returns the members of the cluster, sorted by name. It does not report their health: see
+// Look.
 func (c *Cluster) List(ctx context.Context) ([]Member, error) {
 	r, err := tryAll(ctx, c, func(ctx context.Context, conn *grpc.ClientConn) (*pb.MemberListResponse, error) {
 		return pb.NewClusterClient(conn).MemberList(ctx, &pb.MemberListRequest{Linearizable: true})
@@ -176,8 +180,8 @@ func Look(ctx context.Context, members []Member, files *TLS) {
 	}
 }
 
-// Remove takes the member with this id out of the cluster permanently. etcd refuses it when too few others run. A member
-// that is gone already is not an error.
+// Remove takes the member with this id out of the cluster permanently. etcd refuses it when too few
+// others run. A member that is gone already is not an error.
 func (c *Cluster) Remove(ctx context.Context, id uint64) error {
 	_, err := tryAll(ctx, c, func(ctx context.Context, conn *grpc.ClientConn) (struct{}, error) {
 		_, err := pb.NewClusterClient(conn).MemberRemove(ctx, &pb.MemberRemoveRequest{ID: id})
@@ -192,8 +196,8 @@ func (c *Cluster) Remove(ctx context.Context, id uint64) error {
 	return nil
 }
 
-// AddLearner adds a member without a vote and returns its id and all members. An unanswered request may have added one: then etcd refuses the
-// next, as the address is taken.
+// AddLearner adds a member without a vote and returns its id and all members. An unanswered request
+// may have added one: then etcd refuses the next, as the address is taken.
 func (c *Cluster) AddLearner(ctx context.Context, peerURLs []string) (uint64, []Member, error) {
 	var errs []error
 	for i, conn := range c.conns {

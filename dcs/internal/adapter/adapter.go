@@ -1,5 +1,5 @@
-// Package adapter is what adapters for stores do in the same way, whichever store it is: requests and watches end with the handle that they were made
-// on, and a watch never waits for its reader.
+// Package adapter is what adapters for stores do in the same way, whichever store it is: requests
+// and watches end with the handle that they were made on, and a watch never waits for its reader.
 package adapter
 
 import (
@@ -28,7 +28,8 @@ func NewLife(store string, over error) *Life {
 	return l
 }
 
-// Begin starts a request: its context ends with the caller's and with the handle. Each needs its end. Nothing is sent for a caller whose time is over.
+// Begin starts a request: its context ends with the caller's and with the handle. Each needs its
+// end. Nothing is sent for a caller whose time is over.
 func (l *Life) Begin(ctx context.Context, op string) (within context.Context, end func(), err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

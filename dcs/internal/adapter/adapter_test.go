@@ -14,7 +14,8 @@ import (
 
 var errOver = errors.New("the backend is closed")
 
-// The end of a handle ends its requests, with a reason, and waits for them and for what they have begun.
+// The end of a handle ends its requests, with a reason, and waits for them and for what they have
+// begun.
 func TestEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l := adapter.NewLife("store", errOver)

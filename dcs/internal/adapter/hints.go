@@ -8,8 +8,8 @@ const hintsKept = 64
 // NewHints makes the channel of a watch.
 func NewHints() chan dcs.Hint { return make(chan dcs.Hint, hintsKept) }
 
-// Tell puts a hint into the channel of a watch, and never waits: when the reader is behind, hints are merged into "anything may have changed". There is one
-// writer at a time.
+// Tell puts a hint into the channel of a watch, and never waits: when the reader is behind, hints
+// are merged into "anything may have changed". There is one writer at a time.
 func Tell(hints chan dcs.Hint, h dcs.Hint) {
 	for {
 		select {

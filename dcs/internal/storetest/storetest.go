@@ -1,4 +1,5 @@
-// Package storetest has the steps that the tests of all adapters for stores take, beside the conformance tests: each fails the test if it cannot be taken.
+// Package storetest has the steps that the tests of all adapters for stores take, beside the
+// conformance tests: each fails the test if it cannot be taken.
 package storetest
 
 import (
@@ -29,8 +30,8 @@ func Session(t testing.TB, b dcs.Backend, ttl time.Duration) dcs.Session {
 	return Prepared(t, b, ttl, func(dcs.Session) error { return nil })
 }
 
-// Prepared opens a session and takes the steps that need it alive. If a busy machine made them outlast its TTL, it begins anew with another
-// session. One that is lost earlier fails the test.
+// Prepared opens a session and takes the steps that need it alive. If a busy machine made them
+// outlast its TTL, it begins anew with another session. One that is lost earlier fails the test.
 func Prepared(t testing.TB, b dcs.Backend, ttl time.Duration, steps func(dcs.Session) error) dcs.Session {
 	t.Helper()
 	for tries := 1; ; tries++ {
@@ -122,8 +123,9 @@ func WantError(t testing.TB, err, class error, hint string) {
 	}
 }
 
-// Unreadable wants a read of prefix to be unavailable with hint, and returns the error. Such a read lasts until its deadline, so d is short. If
-// the time ran out with no word from the server, the read is repeated with more.
+// Unreadable wants a read of prefix to be unavailable with hint, and returns the error. Such a read
+// lasts until its deadline, so d is short. If the time ran out with no word from the server, the
+// read is repeated with more.
 func Unreadable(t testing.TB, b dcs.Backend, prefix string, d time.Duration, hint string) error {
 	t.Helper()
 	for longest := 8 * d; ; d *= 2 {

@@ -23,7 +23,8 @@ const (
 	anotherStore = "DC003"
 )
 
-// Backend is one handle on the store. It makes one request at a time, on one connection; each watch has another one.
+// Backend is one handle on the store. It makes one request at a time, on one connection; each watch
+// has another one.
 type Backend struct {
 	config *pgx.ConnConfig
 	turn   chan struct{}  // held during a request
@@ -63,7 +64,8 @@ func (b *Backend) Close() error {
 	return nil
 }
 
-// request waits for its turn, connects if need be, and makes one request. All errors of this package are made here.
+// request waits for its turn, connects if need be, and makes one request. All errors of this
+// package are made here.
 func (b *Backend) request(ctx context.Context, op string, do func(context.Context, *pgx.Conn) error) error {
 	select {
 	case b.turn <- struct{}{}:
@@ -104,7 +106,8 @@ func (b *Backend) giveUp() {
 	}
 }
 
-// outcome is what an error of the server, or its absence, says about the request; nil: it says so itself.
+// outcome is what an error of the server, or its absence, says about the request; nil: it says so
+// itself.
 func outcome(err error) error {
 	var said *pgconn.PgError
 	switch {
@@ -119,10 +122,13 @@ func outcome(err error) error {
 	case errors.As(err, &said) && said.SeverityUnlocalized == "ERROR": // the transaction was rolled back
 		return dcs.ErrUnavailable
 	}
-	return dcs.ErrUnknown // even if pgconn.SafeToRetry says that nothing was sent: it says so of a batch whose connection broke while it waited for answers
+	// even if pgconn.SafeToRetry says that nothing was sent: it says so of a batch whose connection
+	// broke while it waited for answers
+	return dcs.ErrUnknown
 }
 
-// Read is one statement: everything as of one moment. Sessions that are overdue are ended before, so that no key is seen long after its time.
+// Read is one statement: everything as of one moment. Sessions that are overdue are ended before,
+// so that no key is seen long after its time.
 func (b *Backend) Read(ctx context.Context, prefix string) (dcs.Snapshot, error) {
 	var s dcs.Snapshot
 	err := b.request(ctx, "read", func(ctx context.Context, c *pgx.Conn) error {
@@ -155,7 +161,8 @@ func (b *Backend) Apply(ctx context.Context, tx dcs.Txn) (dcs.Applied, error) {
 	return b.apply(ctx, nil, tx)
 }
 
-// apply prolongs x, if it is not nil, and carries out tx: statements that are sent together, and are one transaction.
+// apply prolongs x, if it is not nil, and carries out tx: statements that are sent together, and
+// are one transaction.
 func (b *Backend) apply(ctx context.Context, x *Session, tx dcs.Txn) (dcs.Applied, error) {
 	var a dcs.Applied
 	err := b.request(ctx, "apply", func(ctx context.Context, c *pgx.Conn) error {

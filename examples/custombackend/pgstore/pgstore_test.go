@@ -35,7 +35,8 @@ func TestConformance(t *testing.T) {
 	})
 }
 
-// TestLayout holds the keys of a cluster to Patroni's: names and values pass through this store unchanged.
+// TestLayout holds the keys of a cluster to Patroni's: names and values pass through this store
+// unchanged.
 func TestLayout(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts PostgreSQL")

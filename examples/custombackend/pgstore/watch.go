@@ -12,7 +12,8 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 )
 
-// reapEvery is how often a watch looks for sessions that are overdue: so late may the end of one be told.
+// reapEvery is how often a watch looks for sessions that are overdue: so late may the end of one be
+// told.
 const reapEvery = 500 * time.Millisecond
 
 // silence is how long the server may take to answer that look before the watch counts as lost.
@@ -49,7 +50,8 @@ func (b *Backend) Watch(ctx context.Context, prefix string) (<-chan dcs.Hint, er
 	return hints, nil
 }
 
-// listen passes the notifications of one interval on, then ends what is overdue, which also shows that the server is still there.
+// listen passes the notifications of one interval on, then ends what is overdue, which also shows
+// that the server is still there.
 func listen(ctx context.Context, conn *pgx.Conn, prefix string, hints chan dcs.Hint) error {
 	for until := time.Now().Add(reapEvery); time.Now().Before(until); {
 		wait, cancel := context.WithDeadline(ctx, until)
@@ -69,7 +71,8 @@ func listen(ctx context.Context, conn *pgx.Conn, prefix string, hints chan dcs.H
 	return err
 }
 
-// push never waits: when the reader is behind, hints become "anything may have changed". There is one writer.
+// push never waits: when the reader is behind, hints become "anything may have changed". There is
+// one writer.
 func push(hints chan dcs.Hint, h dcs.Hint) {
 	for {
 		select {

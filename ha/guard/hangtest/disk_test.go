@@ -19,8 +19,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// diskMark has a process of this test binary be a disk: a FUSE file system of one file, this binary, mounted where it says. (It is a process
-// of its own, as one that executes a program of its own file system waits for itself.) At the first byte on its standard input it hangs.
+// diskMark has a process of this test binary be a disk: a FUSE file system of one file, this
+// binary, mounted where it says. (It is a process of its own, as one that executes a program of its
+// own file system waits for itself.) At the first byte on its standard input it hangs.
 const diskMark = "HANGTEST_DISK"
 
 // disk is the file system as its process sees it.

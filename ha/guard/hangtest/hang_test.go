@@ -95,7 +95,8 @@ func guardOn(t *testing.T, d *mounted) (*guard.Guard, *bootclock.Clock) {
 	return g, clock
 }
 
-// Claim 5.8: the guard fires although the disk under its own program hangs and nothing of it but what is locked is left in memory.
+// Claim 5.8: the guard fires although the disk under its own program hangs and nothing of it but
+// what is locked is left in memory.
 func TestDiskHangsUnderTheGuard(t *testing.T) {
 	needRoot(t)
 	d := mount(t)
@@ -136,7 +137,8 @@ func TestDiskHangsUnderTheGuard(t *testing.T) {
 	}
 }
 
-// TestCloseWhileASpareHangs: an agent ends although the spare guard that it starts waits for the disk, which nothing can cut short.
+// TestCloseWhileASpareHangs: an agent ends although the spare guard that it starts waits for the
+// disk, which nothing can cut short.
 func TestCloseWhileASpareHangs(t *testing.T) {
 	needRoot(t)
 	d := mount(t)
@@ -145,7 +147,8 @@ func TestCloseWhileASpareHangs(t *testing.T) {
 	d.hang(t)
 	now := clock.Now()
 	end := now.Add(time.Hour)
-	if err := g.Arm(t.Context(), ha.FenceOrder{Postmaster: &p, Fast: end, Quit: end, Kill: end, At: now}); err != nil { // begins to start a spare
+	// begins to start a spare
+	if err := g.Arm(t.Context(), ha.FenceOrder{Postmaster: &p, Fast: end, Quit: end, Kill: end, At: now}); err != nil {
 		t.Fatal(err)
 	}
 	closed := make(chan error, 1)
@@ -160,7 +163,8 @@ func TestCloseWhileASpareHangs(t *testing.T) {
 	}
 }
 
-// evict has the kernel reclaim every page of the guard that is not locked, and the rest of the file from the page cache.
+// evict has the kernel reclaim every page of the guard that is not locked, and the rest of the file
+// from the page cache.
 func evict(t *testing.T, pid int, file *os.File) {
 	t.Helper()
 	pidfd, err := unix.PidfdOpen(pid, 0)

@@ -13,8 +13,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// The guard of the real program: it becomes a guard before its heavy packages take memory. What is not private is shared with the agent,
-// which runs the same file.
+// The guard of the real program: it becomes a guard before its heavy packages take memory. What is
+// not private is shared with the agent, which runs the same file.
 func TestMemoryOfTheProgram(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds the program")
@@ -24,7 +24,8 @@ func TestMemoryOfTheProgram(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer built.Remove()
-	programs, err := built.Replace(built.Dir) // the worst case: a file that was written in one piece is cached in the largest folios
+	// the worst case: a file that was written in one piece is cached in the largest folios
+	programs, err := built.Replace(built.Dir)
 	if err != nil {
 		t.Fatal(err)
 	}

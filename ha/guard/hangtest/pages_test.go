@@ -10,7 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// pageOut asks the kernel to reclaim memory of another process, as it would under pressure. What is locked stays.
+// pageOut asks the kernel to reclaim memory of another process, as it would under pressure. What is
+// locked stays.
 func pageOut(pidfd int, from, to uintptr) {
 	span := [2]uintptr{from, to - from} // struct iovec
 	_, _, _ = unix.Syscall6(unix.SYS_PROCESS_MADVISE, uintptr(pidfd), uintptr(unsafe.Pointer(&span)), 1, unix.MADV_PAGEOUT, 0, 0)

@@ -23,7 +23,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// refuseMark has a process of this test binary be an agent that arms a guard for the process that it names, and says what came of it.
+// refuseMark has a process of this test binary be an agent that arms a guard for the process that
+// it names, and says what came of it.
 const refuseMark = "HANGTEST_ARM"
 
 // sandboxMark names what the system refuses to that agent and to its guard, from the beginning.
@@ -106,8 +107,9 @@ func TestRefused(t *testing.T) {
 	}
 }
 
-// Claim 5.10: a guard that may see its server and not signal it, as under a container's filter, could not end it when the time comes. It says
-// so when it is armed. Without a filter the same guard is armed.
+// Claim 5.10: a guard that may see its server and not signal it, as under a container's filter,
+// could not end it when the time comes. It says so when it is armed. Without a filter the same
+// guard is armed.
 func TestRefusedSignals(t *testing.T) {
 	p, _ := victim(t)
 	for sandbox := range sandboxes {

@@ -8,7 +8,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// What a server suffers from is told by observations, and some of it only by their sequence. All who show it ask here.
+// What a server suffers from is told by observations, and some of it only by their sequence. All
+// who show it ask here.
 
 // Ails is everything that our server suffers from.
 func Ails(v *state.View) []postgres.Ailment {
@@ -53,7 +54,8 @@ func ailing(v *state.View) string {
 	return strings.Join(causes, "; ")
 }
 
-// unfitDisk says why our server could not be promoted; "": it could, as far as its disks are concerned.
+// unfitDisk says why our server could not be promoted; "": it could, as far as its disks are
+// concerned.
 func unfitDisk(v *state.View) string {
 	for _, a := range v.Local.Obs.Ails {
 		if a.Kind.Disk() {
@@ -63,8 +65,9 @@ func unfitDisk(v *state.View) string {
 	return ""
 }
 
-// sickPatience is how long a leader may be incapable before something is done: what comes and goes, as a query that fills the disk and
-// fails over it, ends no server. One that hangs gets as long as a host that is silent.
+// sickPatience is how long a leader may be incapable before something is done: what comes and goes,
+// as a query that fills the disk and fails over it, ends no server. One that hangs gets as long as
+// a host that is silent.
 func sickPatience(v *state.View, a *postgres.Ailment) time.Duration {
 	if a.Kind == postgres.DiskHangs || a.Kind == postgres.ServerHangs {
 		return v.Settings.TTL
@@ -81,9 +84,9 @@ func sick(now time.Time, v *state.View) *postgres.Ailment {
 	return a
 }
 
-// lapses reports whether the leader key is not renewed any more: the disk hangs, so that the server may be beyond the reach of every
-// signal, and the key can be released over no server that lives. It expires, as that of a dead host does, and the fence ends what can be
-// ended before.
+// lapses reports whether the leader key is not renewed any more: the disk hangs, so that the server
+// may be beyond the reach of every signal, and the key can be released over no server that lives.
+// It expires, as that of a dead host does, and the fence ends what can be ended before.
 func lapses(now time.Time, v *state.View) bool {
 	a := sick(now, v)
 	if a == nil || a.Kind != postgres.DiskHangs {

@@ -29,7 +29,8 @@ func Notices(now time.Time, v *state.View) []string {
 		n = append(n, v.Local.Obs.Problem)
 	}
 	if why := v.Local.Obs.LockedOut; why != "" {
-		n = append(n, "the server of "+v.Self.Name+" rejects its agent's connections: "+why) // as tanistctl says it, so that it shows once
+		// as tanistctl says it, so that it shows once
+		n = append(n, "the server of "+v.Self.Name+" rejects its agent's connections: "+why)
 	}
 	n = append(n, AilNotices(v)...)
 	n = append(n, StandbyNotices(v)...)

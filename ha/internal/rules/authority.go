@@ -7,7 +7,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// authorityRules stop a server that may write without authority (safety sections 1 and 4). They come before all other rules.
+// authorityRules stop a server that may write without authority (safety sections 1 and 4). They
+// come before all other rules.
 var authorityRules = []Rule{
 	{"authority.overdue", authorityOverdue},
 	{"authority.lost", authorityLost},
@@ -16,7 +17,8 @@ var authorityRules = []Rule{
 	{"authority.unguarded", authorityUnguarded},
 }
 
-// authorityOverdue kills the server if its stop, or a task that was cancelled for the stop, does not end in time.
+// authorityOverdue kills the server if its stop, or a task that was cancelled for the stop, does
+// not end in time.
 func authorityOverdue(now time.Time, v *state.View) Verdict {
 	t := v.Task
 	if t == nil {
@@ -40,13 +42,15 @@ const (
 	WithoutLock = "demoting self because I do not have the lock"
 )
 
-// overdue is how long a stop may miss its time before the server is killed from outside of the task.
+// overdue is how long a stop may miss its time before the server is killed from outside of the
+// task.
 const overdue = 300 * time.Millisecond
 
 // cancelledBy is when a cancelled task must have ended.
 func cancelledBy(v *state.View) time.Time { return v.Task.CancelledAt }
 
-// authorityLost demotes at once when the store has said that the leader key is not ours any more: another may lead already.
+// authorityLost demotes at once when the store has said that the leader key is not ours any more:
+// another may lead already.
 func authorityLost(now time.Time, v *state.View) Verdict {
 	if v.Lease.State != state.LeaseLost {
 		return pass("the store has not said that we lost the leader key")
@@ -54,8 +58,8 @@ func authorityLost(now time.Time, v *state.View) Verdict {
 	return demote(v, now, stopBy(now, v), LostKey+v.Lease.Cause)
 }
 
-// authorityEnding demotes cleanly when the leader key could not be renewed and the authority is about to end. Until then an unreachable
-// store causes no downtime.
+// authorityEnding demotes cleanly when the leader key could not be renewed and the authority is
+// about to end. Until then an unreachable store causes no downtime.
 func authorityEnding(now time.Time, v *state.View) Verdict {
 	if !v.Leads() {
 		return pass("we do not hold the leader key")
@@ -73,8 +77,9 @@ func authorityEnding(now time.Time, v *state.View) Verdict {
 	return demote(v, now, b.Kill, "demoting self because DCS is not accessible and I was a leader"+failsafeProblem(v))
 }
 
-// authorityNone demotes a writable server that never had authority: one that somebody promoted by hand, or that was found running when
-// the agent started and whose leader key could not be confirmed in time.
+// authorityNone demotes a writable server that never had authority: one that somebody promoted by
+// hand, or that was found running when the agent started and whose leader key could not be
+// confirmed in time.
 func authorityNone(now time.Time, v *state.View) Verdict {
 	switch {
 	case v.Leads():
@@ -89,8 +94,9 @@ func authorityNone(now time.Time, v *state.View) Verdict {
 	return demote(v, now, stopBy(now, v), WithoutLock+" and my server is writable")
 }
 
-// authorityUnguarded demotes a writable server that nothing would stop if this agent froze. Either its fence was lost and could not be
-// armed again at once, or the server was found running or was promoted by hand, and no fence accepts it.
+// authorityUnguarded demotes a writable server that nothing would stop if this agent froze. Either
+// its fence was lost and could not be armed again at once, or the server was found running or was
+// promoted by hand, and no fence accepts it.
 func authorityUnguarded(now time.Time, v *state.View) Verdict {
 	f := &v.Fence
 	switch {
@@ -116,8 +122,8 @@ func stopTime(ttl time.Duration) time.Duration {
 	return state.NewBudget(state.Authority{TTL: ttl}, ttl).Stop
 }
 
-// stopBy is by when a server that may not write has to be down: a stop that was already under way is given no more time than one
-// that begins now.
+// stopBy is by when a server that may not write has to be down: a stop that was already under way
+// is given no more time than one that begins now.
 func stopBy(now time.Time, v *state.View) time.Time {
 	if t := v.Task; t != nil && t.Task.Kind == postgres.TaskStop && t.Cancelled != "" {
 		now = t.CancelledAt
@@ -125,8 +131,9 @@ func stopBy(now time.Time, v *state.View) time.Time {
 	return now.Add(stopTime(v.Settings.TTL))
 }
 
-// demote stops the server by the given time; a task that stands in the way is cancelled first. So is a stop for a hand-over: its checkpoint,
-// and the user's before_stop, run while clients still work, and may take minutes.
+// demote stops the server by the given time; a task that stands in the way is cancelled first. So
+// is a stop for a hand-over: its checkpoint, and the user's before_stop, run while clients still
+// work, and may take minutes.
 func demote(v *state.View, now, by time.Time, why string) Verdict {
 	t := v.Task
 	switch {
@@ -135,8 +142,8 @@ func demote(v *state.View, now, by time.Time, why string) Verdict {
 	case t.Task.Kind == postgres.TaskStop && (t.Why == state.WhyDemote || !v.Killed.Before(t.Since)):
 		return pass("the server is being stopped")
 	case t.Task.Kind == postgres.TaskStop && t.Cancelled != "":
-		// It had signalled the server before it could be cancelled: the clients are going. What may not outlive the
-		// authority is killed.
+		// It had signalled the server before it could be cancelled: the clients are going. What may
+		// not outlive the authority is killed.
 		if v.Before(now, by) {
 			return pass("the server is being stopped")
 		}

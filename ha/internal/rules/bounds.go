@@ -12,8 +12,9 @@ import (
 // A member whose server starts has no position, and one that was restarted may report less than it
 // has. Neither is a vote, and an election waits for them for a while (safety 3.2).
 
-// promotionEnd is where our WAL ends, for the check of history files before a promotion; zero: unknown.
-// With a lower bound, that check would remove the history of a timeline that is yet to be replayed.
+// promotionEnd is where our WAL ends, for the check of history files before a promotion; zero:
+// unknown. With a lower bound, that check would remove the history of a timeline that is yet to be
+// replayed.
 func promotionEnd(v *state.View) postgres.LSN {
 	s := v.Local.Obs.SQL
 	if s == nil || s.LowerBound && s.Received == 0 {
@@ -35,7 +36,8 @@ func mayLack(v *state.View) bool {
 	return lag(v) > 0 || len(all) > 0 && !listed
 }
 
-// undecidedEnd is until when an election waits for the exact position of a member; zero: not at all.
+// undecidedEnd is until when an election waits for the exact position of a member; zero: not at
+// all.
 func undecidedEnd(now time.Time, v *state.View, name string) time.Time {
 	p := v.Peers[name]
 	a, since, last := &p.Answer, p.Undecided, v.Vacancy.LastName

@@ -23,7 +23,8 @@ func SelfBarred(now time.Time, v *state.View) string {
 	return f.Bar()
 }
 
-// forbidden is until when this node leaves the leader key to others, as the user's pre_promote has refused its promotion; zero: it has not.
+// forbidden is until when this node leaves the leader key to others, as the user's pre_promote has
+// refused its promotion; zero: it has not.
 func forbidden(now time.Time, v *state.View) time.Time {
 	l := v.Last(postgres.TaskPromote)
 	if l == nil || !l.Fault.Is(state.FaultRefused) || !v.Before(now, l.At.Add(v.LongestTTL(now))) {
@@ -32,8 +33,8 @@ func forbidden(now time.Time, v *state.View) time.Time {
 	return l.At.Add(v.LongestTTL(now))
 }
 
-// unfenced is until when this node leaves the leader key to others, as its fence could not be armed a moment ago; zero: it could, as far as
-// known.
+// unfenced is until when this node leaves the leader key to others, as its fence could not be armed
+// a moment ago; zero: it could, as far as known.
 func unfenced(now time.Time, v *state.View) time.Time {
 	end := v.Fence.Failed.Add(v.Settings.LoopWait)
 	if !v.Self.Fenced || v.Fence.Failures < fenceTries || !v.Before(now, end) {
@@ -42,9 +43,10 @@ func unfenced(now time.Time, v *state.View) time.Time {
 	return end
 }
 
-// StandsAside reports whether this node leaves the leader key to others for now: its guard, or a watchdog that it must have, cannot be
-// armed, or the user's pre_promote has refused. Others do not wait for it, regardless of its WAL position; so a guard has to fail under a
-// second leader key as well, as a lack of memory may be over by then.
+// StandsAside reports whether this node leaves the leader key to others for now: its guard, or a
+// watchdog that it must have, cannot be armed, or the user's pre_promote has refused. Others do not
+// wait for it, regardless of its WAL position; so a guard has to fail under a second leader key as
+// well, as a lack of memory may be over by then.
 func StandsAside(now time.Time, v *state.View) bool {
 	return NoWatchdog(now, v) || !forbidden(now, v).IsZero() || !unfenced(now, v).IsZero() && v.Fence.Failures > fenceTries
 }

@@ -16,8 +16,8 @@ func lacksSlots(v *state.View, f *dcs.Failover, a *state.PeerAnswer) string {
 	return slotloss.Refusal(state.Lacks(a, v.LastingSlotNames()))
 }
 
-// patienceForHeir is how long a better standby is waited for when one has all WAL already. A slot is
-// worth more than a priority.
+// patienceForHeir is how long a better standby is waited for when one has all WAL already. A slot
+// is worth more than a priority.
 func patienceForHeir(v *state.View) time.Duration {
 	if v.SlotsLostWith(v.Handover.Reached) > 0 {
 		return time.Second
@@ -25,7 +25,8 @@ func patienceForHeir(v *state.View) time.Duration {
 	return heirMoment
 }
 
-// advantage says why a member is preferred to the one that has all WAL, as it reads after "which has".
+// advantage says why a member is preferred to the one that has all WAL, as it reads after "which
+// has".
 func advantage(v *state.View, member string) string {
 	if v.SlotsLostWith(member) < v.SlotsLostWith(v.Handover.Reached) {
 		return "perhaps more of the logical slots"

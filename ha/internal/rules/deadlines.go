@@ -7,7 +7,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Bounds of single requests (safety section 4: a renewal gets a third of what is left, so that there is time for another).
+// Bounds of single requests (safety section 4: a renewal gets a third of what is left, so that
+// there is time for another).
 const (
 	observeTimeout = 2 * time.Second
 	primaryTimeout = time.Second
@@ -54,9 +55,10 @@ func Deadline(now time.Time, v *state.View, a state.Action) time.Time {
 	return time.Time{}
 }
 
-// storeTimeout bounds one request to the store. One that takes its time by nature, as a renewal does on ZooKeeper (a tick, two seconds by default), is
-// given that while there is so much left. Once the authority is over, haste saves nothing: the longer it has been over, the longer a request
-// may take, up to 3 s.
+// storeTimeout bounds one request to the store. One that takes its time by nature, as a renewal
+// does on ZooKeeper (a tick, two seconds by default), is given that while there is so much left.
+// Once the authority is over, haste saves nothing: the longer it has been over, the longer a
+// request may take, up to 3 s.
 func storeTimeout(now time.Time, v *state.View, a state.Action) time.Duration {
 	var need time.Duration
 	switch a.(type) {

@@ -21,7 +21,8 @@ func Duty(v *state.View) state.Duty {
 		return state.Duty{Role: dcs.RolePrimary, Why: "the leader key is ours"}
 	case l == nil:
 		return state.Duty{Role: dcs.RoleReplica, Why: "there is no leader"}
-	case v.Verdict().Divergence != postgres.DivergenceNone: // it may run, for readers and for a race; it may not stream before its log was compared
+	case v.Verdict().Divergence != postgres.DivergenceNone:
+		// it may run, for readers and for a race; it may not stream before its log was compared
 		return state.Duty{Role: dcs.RoleReplica, Why: v.Verdict().Reason}
 	case v.Upstream() == nil:
 		return state.Duty{Role: dcs.RoleReplica, Why: "the leader " + l.Name + " publishes no address"}
@@ -30,7 +31,8 @@ func Duty(v *state.View) state.Duty {
 	}
 }
 
-// standbyStart is the task that starts the server as a standby: of its upstream, where that is its duty.
+// standbyStart is the task that starts the server as a standby: of its upstream, where that is its
+// duty.
 func standbyStart(v *state.View, why state.Why) state.RunTask {
 	t := postgres.Task{Kind: postgres.TaskStart, Upstream: Duty(v).Upstream, Copy: v.SlotsToCopy()}
 	t.CopyFrom = copySource(v, t.Upstream)

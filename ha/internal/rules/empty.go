@@ -21,7 +21,8 @@ var emptyRules = []Rule{
 	{"empty.waiting", emptyWaiting},
 }
 
-// emptyRemains stops a server that runs on an unfinished data directory: its agent died while it made or cloned it.
+// emptyRemains stops a server that runs on an unfinished data directory: its agent died while it
+// made or cloned it.
 func emptyRemains(now time.Time, v *state.View) Verdict {
 	if !v.Running() {
 		return pass("no server runs on the data directory")
@@ -70,7 +71,8 @@ func emptyClaim(now time.Time, v *state.View) Verdict {
 	return act("nobody has bootstrapped the cluster yet", state.ClaimInitialize{})
 }
 
-// emptyInitializeStale says what an operator has to do when a bootstrapping node died and left /initialize empty.
+// emptyInitializeStale says what an operator has to do when a bootstrapping node died and left
+// /initialize empty.
 func emptyInitializeStale(now time.Time, v *state.View) Verdict {
 	i := v.Store.Cluster.Initialize
 	switch {
@@ -87,7 +89,8 @@ func emptyInitializeStale(now time.Time, v *state.View) Verdict {
 	return wait("/initialize is empty and no bootstrap is in progress: the bootstrapping node died; if so, delete the key /initialize of this cluster")
 }
 
-// emptyClone copies the data of a member: one tagged clonefrom, else the leader. A source that failed is tried again last.
+// emptyClone copies the data of a member: one tagged clonefrom, else the leader. A source that
+// failed is tried again last.
 func emptyClone(now time.Time, v *state.View) Verdict {
 	lm := v.LeaderMember()
 	if v.Other() == nil || lm == nil {
@@ -129,8 +132,9 @@ func needsNoLeader(m postgres.ReplicaMethod) bool {
 	return m.NoLeader && m.Name != postgres.MethodBaseBackup
 }
 
-// emptyRestore makes a copy from a backup when there is no leader and no member has the data, if there is a method that needs no leader. A
-// machine that only restarts gets a ttl to come back: it has more than a backup.
+// emptyRestore makes a copy from a backup when there is no leader and no member has the data, if
+// there is a method that needs no leader. A machine that only restarts gets a ttl to come back: it
+// has more than a backup.
 func emptyRestore(now time.Time, v *state.View) Verdict {
 	switch i := v.Store.Cluster.Initialize; {
 	case !slices.ContainsFunc(v.Settings.Postgres.ReplicaMethods, needsNoLeader):
@@ -148,9 +152,9 @@ func emptyRestore(now time.Time, v *state.View) Verdict {
 	return act("there is no leader: trying to bootstrap from a backup", state.RunTask{Task: clone(v, nil), Why: state.WhyRejoin})
 }
 
-// emptyRemote copies the remote cluster again if a standby cluster has had no leader for twice W. Its
-// members may have lost their data in failed rewinds, or lag, or fail to start, and none of them
-// follows the remote cluster without the leader key.
+// emptyRemote copies the remote cluster again if a standby cluster has had no leader for twice W.
+// Its members may have lost their data in failed rewinds, or lag, or fail to start, and none of
+// them follows the remote cluster without the leader key.
 func emptyRemote(now time.Time, v *state.View) Verdict {
 	switch end := v.Vacancy.Since.Add(2 * v.LongestTTL(now)); {
 	case !v.Settings.StandbyCluster || noFirstCopy(v) != "":
@@ -193,8 +197,9 @@ func offersCopies(v *state.View, m *dcs.Member) bool {
 	return m.Name != v.LeaderMember().Name && !copiesLeader(v) && state.Truthy(m.Data.Tags["clonefrom"]) && m.Data.State == dcs.StateRunning
 }
 
-// mostCopyLag is how far the source of a copy may be behind the leader: about as much log as that keeps by default (max_wal_size). With
-// less the copy would not find the log that it needs next. Both positions may be a loop old.
+// mostCopyLag is how far the source of a copy may be behind the leader: about as much log as that
+// keeps by default (max_wal_size). With less the copy would not find the log that it needs next.
+// Both positions may be a loop old.
 const mostCopyLag = 1 << 30
 
 // lagsToCopy reports whether a copy of m would be of little use.
@@ -230,8 +235,8 @@ func cloneFault(v *state.View) string {
 	return l.Fault.String()
 }
 
-// memberWithData is another member that may lead and has something to lead with. Where there is one, nobody founds a cluster: the store
-// was wiped, and the cluster is that member's.
+// memberWithData is another member that may lead and has something to lead with. Where there is
+// one, nobody founds a cluster: the store was wiped, and the cluster is that member's.
 func memberWithData(v *state.View) *dcs.Member {
 	for i := range v.Store.Cluster.Members {
 		m := &v.Store.Cluster.Members[i]

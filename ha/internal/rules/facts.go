@@ -30,7 +30,8 @@ func Accepting(v *state.View) bool {
 	return v.Primary() && !v.Closed() && !v.Local.Obs.Held && settled(v) && v.Local.Obs.Accepting == postgres.AcceptingYes
 }
 
-// grace ends the time in which a server that was found writable, at the start of the agent, must get authority or stop.
+// grace ends the time in which a server that was found writable, at the start of the agent, must
+// get authority or stop.
 func grace(v *state.View) time.Time {
 	return state.NewBudget(state.Authority{Sent: v.Self.Started, TTL: v.Settings.TTL}, v.Settings.LoopWait).Rule
 }

@@ -10,7 +10,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// A switchover that checkpoints first serves clients until the server is told to stop: health checks must not send them away for minutes.
+// A switchover that checkpoints first serves clients until the server is told to stop: health
+// checks must not send them away for minutes.
 func TestAcceptingDuringAStop(t *testing.T) {
 	v := &state.View{Local: state.LocalView{Known: true, Obs: postgres.Observation{
 		Postmaster: &postgres.Postmaster{PID: 1}, Accepting: postgres.AcceptingYes, SQL: &postgres.SQLFacts{},
@@ -33,7 +34,8 @@ func TestAcceptingDuringAStop(t *testing.T) {
 	}
 }
 
-// What a server answers, and what happens to it between two looks, decides whether clients may write there (safety section 12).
+// What a server answers, and what happens to it between two looks, decides whether clients may
+// write there (safety section 12).
 func TestAcceptingByTheAnswer(t *testing.T) {
 	at := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	pm := postgres.Postmaster{PID: 1}
@@ -71,8 +73,9 @@ func TestAcceptingByTheAnswer(t *testing.T) {
 	}
 }
 
-// A renewal gets a third of what is left of the authority. Once that is over, it may take as long as a store needs by nature: on ZooKeeper more than
-// a tick. (A cluster there did not come back after its ensemble had been without a majority, because each renewal was given up after 0.2 s.)
+// A renewal gets a third of what is left of the authority. Once that is over, it may take as long
+// as a store needs by nature: on ZooKeeper more than a tick. (A cluster there did not come back
+// after its ensemble had been without a majority, because each renewal was given up after 0.2 s.)
 func TestRenewalAfterTheAuthority(t *testing.T) {
 	sent := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	v := &state.View{Settings: settings.DefaultSettings(), Lease: state.Lease{State: state.LeaseHeld, Auth: state.Authority{Sent: sent, TTL: 30 * time.Second}}}
@@ -92,8 +95,9 @@ func TestRenewalAfterTheAuthority(t *testing.T) {
 	}
 }
 
-// TestRenewalThatTakesTime: where a renewal takes two seconds by nature, it is given them, and a quarter more, while there is so much left; other
-// requests are not. Two such renewals fit into the authority, also when it is no longer than five of them (safety 2.4).
+// TestRenewalThatTakesTime: where a renewal takes two seconds by nature, it is given them, and a
+// quarter more, while there is so much left; other requests are not. Two such renewals fit into the
+// authority, also when it is no longer than five of them (safety 2.4).
 func TestRenewalThatTakesTime(t *testing.T) {
 	sent := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	v := &state.View{Settings: settings.DefaultSettings(), Session: state.SessionView{Pace: dcs.Pace{Takes: 2 * time.Second}},
@@ -128,7 +132,8 @@ func TestRenewalThatTakesTime(t *testing.T) {
 	}
 }
 
-// TestRenewalAsOftenAsTheStoreAsks: the period of renewals is no longer than what the store asks for (safety 2.3).
+// TestRenewalAsOftenAsTheStoreAsks: the period of renewals is no longer than what the store asks
+// for (safety 2.3).
 func TestRenewalAsOftenAsTheStoreAsks(t *testing.T) {
 	v := &state.View{Settings: settings.DefaultSettings(), Session: state.SessionView{Pace: dcs.Pace{Every: 3750 * time.Millisecond}},
 		Lease: state.Lease{State: state.LeaseHeld, Auth: state.Authority{TTL: 15 * time.Second}}}
@@ -141,8 +146,9 @@ func TestRenewalAsOftenAsTheStoreAsks(t *testing.T) {
 	}
 }
 
-// Nobody leads before a gap, and nobody behind it: if somebody has led meanwhile, that is another vacancy, and what was heard in the first is not
-// evidence for the second. (Simulator seed 2146: a member that had answered as a standby led by failsafe mode behind the gap.)
+// Nobody leads before a gap, and nobody behind it: if somebody has led meanwhile, that is another
+// vacancy, and what was heard in the first is not evidence for the second. (Simulator seed 2146: a
+// member that had answered as a standby led by failsafe mode behind the gap.)
 func TestVacancyBehindALeaderWhoWasMissed(t *testing.T) {
 	began := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	now := began.Add(time.Minute)
@@ -173,8 +179,9 @@ func TestVacancyBehindALeaderWhoWasMissed(t *testing.T) {
 	}
 }
 
-// A leader that says that it was stopped in order has ended, whatever its member key says when its agent starts again; the next leader's end is
-// another matter. (Simulator, profile planned, seed 100.)
+// A leader that says that it was stopped in order has ended, whatever its member key says when its
+// agent starts again; the next leader's end is another matter. (Simulator, profile planned, seed
+// 100.)
 func TestLeaderThatEndedIsWaitedFor(t *testing.T) {
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	v := state.View{Self: state.Self{Name: "a"}, Settings: settings.DefaultSettings()}
@@ -206,8 +213,9 @@ func TestLeaderThatEndedIsWaitedFor(t *testing.T) {
 	}
 }
 
-// A keepalive alone is no proof: a leader of the store that was deposed may have answered it. A leader key that a read shows as ours gives
-// authority from the session's opening, or its last confirmation (safety 1.4, 2.1).
+// A keepalive alone is no proof: a leader of the store that was deposed may have answered it. A
+// leader key that a read shows as ours gives authority from the session's opening, or its last
+// confirmation (safety 1.4, 2.1).
 func TestReadDatesAuthorityFromAProof(t *testing.T) {
 	opened := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	v := state.View{Self: state.Self{Name: "a"}, Settings: settings.DefaultSettings()}
@@ -229,8 +237,8 @@ func TestReadDatesAuthorityFromAProof(t *testing.T) {
 	}
 }
 
-// An answer that rests on a look from before it was asked says nothing about the present: it is asked again once, and then there is no better one
-// (safety 3.2).
+// An answer that rests on a look from before it was asked says nothing about the present: it is
+// asked again once, and then there is no better one (safety 3.2).
 func TestOldAnswerIsAskedAgainOnce(t *testing.T) {
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	m := dcs.Member{Name: "b", Data: dcs.MemberData{APIURL: "http://b:8008/patroni"}}
@@ -252,8 +260,8 @@ func TestOldAnswerIsAskedAgainOnce(t *testing.T) {
 	}
 }
 
-// A session may move to a server of the store that grants it less time. If that was all that came of a renewal, the authority that we have
-// is shorter.
+// A session may move to a server of the store that grants it less time. If that was all that came
+// of a renewal, the authority that we have is shorter.
 func TestShorterSessionEndsTheAuthorityEarlier(t *testing.T) {
 	sent := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	v := state.View{Settings: settings.DefaultSettings(), Lease: state.Lease{State: state.LeaseHeld, Auth: state.Authority{Sent: sent, TTL: 30 * time.Second}}}

@@ -9,11 +9,12 @@ import (
 	"github.com/tanist-ha/tanist/ha/internal/state"
 )
 
-// Failsafe mode (safety section 10): while the store is away, a leader whom every member of /failsafe still accepts goes on. Its rules
-// stand in several sections: pulse (asking and answering), leader, failsafe (below) and vacant (keeping promises).
+// Failsafe mode (safety section 10): while the store is away, a leader whom every member of
+// /failsafe still accepts goes on. Its rules stand in several sections: pulse (asking and
+// answering), leader, failsafe (below) and vacant (keeping promises).
 
-// failsafeRules apply to a leader whose key expired while the store was unreachable, and whose members have promised not to start an
-// election.
+// failsafeRules apply to a leader whose key expired while the store was unreachable, and whose
+// members have promised not to start an election.
 var failsafeRules = []Rule{
 	{"failsafe.over", failsafeOver},
 	{"failsafe.read", failsafeRead},
@@ -24,7 +25,8 @@ func isPromised(_ time.Time, v *state.View) (bool, string) {
 	return v.Lease.State == state.LeasePromised, "we do not lead on failsafe promises"
 }
 
-// failsafeOver stops leading on promises when the server is down or the promises have expired, and reads the store again.
+// failsafeOver stops leading on promises when the server is down or the promises have expired, and
+// reads the store again.
 func failsafeOver(now time.Time, v *state.View) Verdict {
 	if v.Promised(now) {
 		return pass("failsafe promises replace the leader key")
@@ -43,14 +45,16 @@ func failsafeRead(now time.Time, v *state.View) Verdict {
 	return wait("the leader key has expired, all members have accepted us since: opening a session for it")
 }
 
-// failsafeAcquire takes the leader key again when the store is back: nobody else races while the promises last.
+// failsafeAcquire takes the leader key again when the store is back: nobody else races while the
+// promises last.
 func failsafeAcquire(now time.Time, v *state.View) Verdict {
 	return act("the store is back, and all members have kept their promise: asking for the leader key again", acquire(v))
 }
 
-// failsafeNews is what the next renewal writes to /failsafe: all members, ourselves among them; nothing, if the mode was turned off; nil: it
-// is as it should be. It changes only under an authority that rests on the leader key: while promises stand in for that, nobody may come
-// into /failsafe who has not promised anything.
+// failsafeNews is what the next renewal writes to /failsafe: all members, ourselves among them;
+// nothing, if the mode was turned off; nil: it is as it should be. It changes only under an
+// authority that rests on the leader key: while promises stand in for that, nobody may come into
+// /failsafe who has not promised anything.
 func failsafeNews(v *state.View) map[string]string {
 	if !v.Lease.RenewFailed.IsZero() || v.Lease.Auth.ByFailsafe {
 		return nil
@@ -141,8 +145,9 @@ func failsafeVoters(v *state.View) map[string]string {
 	return v.Store.Cluster.Failsafe
 }
 
-// askFailsafeMembers lists the polls that are due to know that no other member of /failsafe is a primary, and names one of whom that is not
-// known since then; "": it is known of all. One whose server has crashed says that it is a primary all the same.
+// askFailsafeMembers lists the polls that are due to know that no other member of /failsafe is a
+// primary, and names one of whom that is not known since then; "": it is known of all. One whose
+// server has crashed says that it is a primary all the same.
 func askFailsafeMembers(v *state.View, now, since time.Time) (ask []state.Action, missing string) {
 	all := v.Others(failsafeVoters(v))
 	for _, name := range slices.Sorted(maps.Keys(all)) {
@@ -178,8 +183,9 @@ func awaitFailsafePositions(now time.Time, v *state.View) Verdict {
 	return pass("every member of /failsafe answers, and none is a primary")
 }
 
-// leftOutOfFailsafe reports whether a member is kept out of the race because it is not in /failsafe, for longer than anybody needs to wait for it. A node
-// that is not in /failsafe either may lead no sooner than that one, and compares itself with it as with any other.
+// leftOutOfFailsafe reports whether a member is kept out of the race because it is not in
+// /failsafe, for longer than anybody needs to wait for it. A node that is not in /failsafe either
+// may lead no sooner than that one, and compares itself with it as with any other.
 func leftOutOfFailsafe(now time.Time, v *state.View, name string) bool {
 	all := v.Store.Cluster.Failsafe
 	_, ok := all[name]

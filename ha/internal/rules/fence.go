@@ -13,8 +13,8 @@ const (
 	rearmPause = 20 * time.Millisecond  // between two attempts to arm a fence for a server that nobody guards
 )
 
-// armTimeout is how long the fence may take to acknowledge: half of what is left until the one that is armed ends the server, so that there is
-// time for another one.
+// armTimeout is how long the fence may take to acknowledge: half of what is left until the one that
+// is armed ends the server, so that there is time for another one.
 func armTimeout(now time.Time, v *state.View) time.Duration {
 	if f := &v.Fence; v.Guarded() && f.Armed {
 		return min(fenceTimeout, max(f.Order.Fast.Sub(now)/2, rearmPause))
@@ -22,13 +22,15 @@ func armTimeout(now time.Time, v *state.View) time.Duration {
 	return fenceTimeout
 }
 
-// armed reports whether the server is guarded until the end of our authority as it was confirmed last.
+// armed reports whether the server is guarded until the end of our authority as it was confirmed
+// last.
 func armed(now time.Time, v *state.View) bool {
 	return !v.Self.Fenced || (v.Guarded() && !order(now, v).Kill.After(v.Fence.Order.Kill))
 }
 
-// guardBy is when a server that may write and that nobody guards is demoted: soon if its fence was lost, before the next renewal is relied
-// on and within the rules' time from the agent's start if it was found or promoted by somebody else.
+// guardBy is when a server that may write and that nobody guards is demoted: soon if its fence was
+// lost, before the next renewal is relied on and within the rules' time from the agent's start if
+// it was found or promoted by somebody else.
 func guardBy(v *state.View) time.Time {
 	since := v.Fence.Unguarded
 	if v.Fence.Lost != "" {
@@ -52,8 +54,8 @@ func fencePause(v *state.View) time.Duration {
 	return rearmPause
 }
 
-// harmless reports whether a look that is younger than all we have begun shows the server down, or in recovery with no promotion asked of
-// it (safety 5.5).
+// harmless reports whether a look that is younger than all we have begun shows the server down, or
+// in recovery with no promotion asked of it (safety 5.5).
 func harmless(v *state.View) bool {
 	o := &v.Local.Obs
 	switch {
@@ -73,7 +75,8 @@ func harmless(v *state.View) bool {
 	return true // the fence refuses if the server lives
 }
 
-// startFailed reports whether the start that the fence was armed for has ended without a server: what it left, the fence sweeps.
+// startFailed reports whether the start that the fence was armed for has ended without a server:
+// what it left, the fence sweeps.
 func startFailed(v *state.View) bool {
 	l := v.Last(postgres.TaskStart)
 	return l != nil && l.Task.AsPrimary && l.Fault != nil && !l.At.Before(v.Fence.Order.At)
@@ -90,8 +93,9 @@ func order(now time.Time, v *state.View) state.FenceOrder {
 	return o
 }
 
-// firesEarly reports whether the guard would send its first signal earlier than o says. That happens after the ttl was reduced: an order
-// for the longer ttl leaves more time between the first signal and the kill.
+// firesEarly reports whether the guard would send its first signal earlier than o says. That
+// happens after the ttl was reduced: an order for the longer ttl leaves more time between the first
+// signal and the kill.
 func firesEarly(v *state.View, o state.FenceOrder) bool {
 	told := v.Fence.Order.Fast
 	return v.Settings.TTL < v.AskedTTL && !told.IsZero() && told.Before(o.Fast)

@@ -9,7 +9,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// The backends of a crashed primary may still acknowledge commits, whether or not this agent has seen that primary run.
+// The backends of a crashed primary may still acknowledge commits, whether or not this agent has
+// seen that primary run.
 func TestUnseenPrimaryIsSwept(t *testing.T) {
 	files := func(state postgres.ControlState, standby bool) postgres.Observation {
 		return postgres.Observation{DataDir: postgres.DataDirReady, Control: &postgres.Control{State: state}, Standby: standby}
@@ -57,7 +58,8 @@ func TestHintsOfOneTransaction(t *testing.T) {
 	}
 }
 
-// A new agent finds synchronous_standby_names emptied by hand. When the operator restores them, it must not empty them again.
+// A new agent finds synchronous_standby_names emptied by hand. When the operator restores them, it
+// must not empty them again.
 func TestRestoredSyncNamesStay(t *testing.T) {
 	var v state.View
 	v.Settings.Sync.Mode = "on"
@@ -71,7 +73,8 @@ func TestRestoredSyncNamesStay(t *testing.T) {
 	}
 }
 
-// Between the end of a task and the next observation, the member key must not fall back to what the server was before.
+// Between the end of a task and the next observation, the member key must not fall back to what the
+// server was before.
 func TestNoStepBackAfterATask(t *testing.T) {
 	after := func(kind postgres.TaskKind, o postgres.Observation) dcs.MemberData {
 		o.DataDir = postgres.DataDirReady

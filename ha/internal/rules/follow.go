@@ -35,10 +35,12 @@ var followRules = []Rule{
 	{"follow.idle", followIdle},
 }
 
-// notStreamingPatience is how long a running standby may be without a stream before its log is compared with the leader's.
+// notStreamingPatience is how long a running standby may be without a stream before its log is
+// compared with the leader's.
 const notStreamingPatience = 3 * time.Second
 
-// followOwnKey waits until a leader key expires that has our name but is not ours: a name is no proof.
+// followOwnKey waits until a leader key expires that has our name but is not ours: a name is no
+// proof.
 func followOwnKey(now time.Time, v *state.View) Verdict {
 	l := v.Other()
 	if l == nil || l.Name != v.Self.Name {
@@ -47,7 +49,8 @@ func followOwnKey(now time.Time, v *state.View) Verdict {
 	if l.Meta.Session == "" {
 		return wait("the leader key names this node but has no session: it never expires; delete the key /leader of this cluster")
 	}
-	// Whoever holds that session was an earlier run of this agent, which has ended before this one began, or is another agent.
+	// Whoever holds that session was an earlier run of this agent, which has ended before this one
+	// began, or is another agent.
 	end := v.Self.Started.Add(max(v.LongestTTL(now), keyTTL(v, v.Self.Name)))
 	if !v.Before(now, end) {
 		return wait("the leader key names this node, but under a session that is not ours; another agent of this name keeps it, or a backup of the store brought it back: waiting for it to expire")
@@ -55,12 +58,13 @@ func followOwnKey(now time.Time, v *state.View) Verdict {
 	return wait("the leader key names this node, but under a session that is not ours: waiting for it to expire").until(end)
 }
 
-// unreadyPatience is how long a running standby waits for a leader to say that it is a primary. Its agent may have died with the promotion
-// done: what its server acknowledges until the guard ends it must not stay without a standby.
+// unreadyPatience is how long a running standby waits for a leader to say that it is a primary. Its
+// agent may have died with the promotion done: what its server acknowledges until the guard ends it
+// must not stay without a standby.
 const unreadyPatience = time.Second
 
-// followLeaderUnready waits for a leader that is not a running primary yet, or publishes nothing. A standby that runs asks the leader's
-// server after a second.
+// followLeaderUnready waits for a leader that is not a running primary yet, or publishes nothing. A
+// standby that runs asks the leader's server after a second.
 func followLeaderUnready(now time.Time, v *state.View) Verdict {
 	l, m := v.Other(), v.LeaderMember()
 	switch {
@@ -84,8 +88,8 @@ func followLeaderUnready(now time.Time, v *state.View) Verdict {
 	return wait("waiting for the leader %s to run as primary", l.Name)
 }
 
-// followRecover runs crash recovery in single-user mode, so that the server's WAL can be compared. It is tried once; a standby start does
-// the same.
+// followRecover runs crash recovery in single-user mode, so that the server's WAL can be compared.
+// It is tried once; a standby start does the same.
 func followRecover(now time.Time, v *state.View) Verdict {
 	c := v.Local.Obs.Control
 	if v.Running() || c == nil || v.Rejoin.Recovered {
@@ -97,8 +101,8 @@ func followRecover(now time.Time, v *state.View) Verdict {
 	return act("doing crash recovery in a single user mode", state.RunTask{Task: postgres.Task{Kind: postgres.TaskRecover}, Why: state.WhyRejoin})
 }
 
-// followLineage asks the leader for its timeline and history: before a server is started that may hold what the leader lacks, and when a
-// running standby gets no stream.
+// followLineage asks the leader for its timeline and history: before a server is started that may
+// hold what the leader lacks, and when a running standby gets no stream.
 func followLineage(now time.Time, v *state.View) Verdict {
 	r := &v.Rejoin
 	switch {
@@ -137,12 +141,13 @@ func diverged(v *state.View) (postgres.Verdict, bool) {
 	return d, d.Divergence == postgres.DivergenceRewind || d.Divergence == postgres.DivergenceClone
 }
 
-// maxRewinds is how often a data directory is rewound against one leader, with or without success: one that was rewound and has diverged
-// all the same is not helped by doing it again.
+// maxRewinds is how often a data directory is rewound against one leader, with or without success:
+// one that was rewound and has diverged all the same is not helped by doing it again.
 const maxRewinds = 3
 
-// rewindAgain is when pg_rewind is tried again after it has failed maxRewinds times, without having changed anything: what it lacked (a
-// connection of the leader's, a right, a line of pg_hba.conf) may be there by now. The pause doubles with each failure, up to an hour.
+// rewindAgain is when pg_rewind is tried again after it has failed maxRewinds times, without having
+// changed anything: what it lacked (a connection of the leader's, a right, a line of pg_hba.conf)
+// may be there by now. The pause doubles with each failure, up to an hour.
 func rewindAgain(r *state.Rejoin) time.Time {
 	return r.Failed.Add(min(time.Minute<<min(r.Rewinds-maxRewinds, 10), time.Hour))
 }
@@ -176,10 +181,11 @@ func followStopToRewind(now time.Time, v *state.View) Verdict {
 	return act("diverged from the leader: "+d.Reason, state.RunTask{Task: orderly(now, v, postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast}), Why: state.WhyRejoin})
 }
 
-// followArchive saves the unarchived WAL of a server that was stopped as a primary. No other member can
-// archive these files, a rewind or a clone deletes them, and a standby does not archive. They are kept
-// aside and archived in the background; if that is impossible, the member rejoins after five minutes
-// at the latest. A server that was started without an upstream meanwhile is stopped for it.
+// followArchive saves the unarchived WAL of a server that was stopped as a primary. No other member
+// can archive these files, a rewind or a clone deletes them, and a standby does not archive. They
+// are kept aside and archived in the background; if that is impossible, the member rejoins after
+// five minutes at the latest. A server that was started without an upstream meanwhile is stopped
+// for it.
 func followArchive(now time.Time, v *state.View) Verdict {
 	o := &v.Local.Obs
 	_, diverged := diverged(v)
@@ -218,9 +224,9 @@ func followRewind(now time.Time, v *state.View) Verdict {
 	return act("running pg_rewind from "+t.Upstream.Name+": "+d.Reason, state.RunTask{Task: t, Why: state.WhyRejoin})
 }
 
-// followWipe empties a data directory that provably cannot follow the leader, where the configuration
-// allows that; a new clone follows. The proofs: its WAL has diverged, the leader has removed the WAL
-// that it needs next, or PostgreSQL refuses its timelines.
+// followWipe empties a data directory that provably cannot follow the leader, where the
+// configuration allows that; a new clone follows. The proofs: its WAL has diverged, the leader has
+// removed the WAL that it needs next, or PostgreSQL refuses its timelines.
 func followWipe(now time.Time, v *state.View) Verdict {
 	d, yes := diverged(v)
 	gone := logGone(v) && d.Divergence == postgres.DivergenceNone && v.Settings.Postgres.RemoveOnDiverged
@@ -243,18 +249,20 @@ func followWipe(now time.Time, v *state.View) Verdict {
 		state.RunTask{Task: postgres.Task{Kind: postgres.TaskWipe, Lineage: v.Rejoin.Lineage}, Why: state.WhyRejoin})
 }
 
-// strayHistory reports whether PostgreSQL itself says that the log does not fit, where it was not seen to have diverged: it takes the newest
-// timeline that it finds a history file of, in pg_wal or in the archive, also one that was left. Such a server never starts again.
+// strayHistory reports whether PostgreSQL itself says that the log does not fit, where it was not
+// seen to have diverged: it takes the newest timeline that it finds a history file of, in pg_wal or
+// in the archive, also one that was left. Such a server never starts again.
 func strayHistory(v *state.View) bool {
 	problem := v.Local.StartProblem
 	return v.LeaderReady() && v.Verdict().Divergence != postgres.DivergenceUnrelated && v.Local.StartFailures >= 3 &&
 		(strings.Contains(problem, "is not a child of this server's history") || strings.Contains(problem, "does not contain minimum recovery point"))
 }
 
-// followIncomplete keeps a copy down if it was never consistent and its WAL is not known to be part of the leader's. It may lack the end of
-// its own WAL, which only a server with that WAL can send: without an upstream it would wait forever. (A base backup that was never
-// started, and of which pg_control says nothing, has that WAL.) Without a leader the copy is started anyway, see vacant.down and
-// task.old-leader.
+// followIncomplete keeps a copy down if it was never consistent and its WAL is not known to be part
+// of the leader's. It may lack the end of its own WAL, which only a server with that WAL can send:
+// without an upstream it would wait forever. (A base backup that was never started, and of which
+// pg_control says nothing, has that WAL.) Without a leader the copy is started anyway, see
+// vacant.down and task.old-leader.
 func followIncomplete(now time.Time, v *state.View) Verdict {
 	d := v.Verdict()
 	_, _, known := postgres.StandingOf(v.Local.Obs)
@@ -291,14 +299,16 @@ func rewindProblem(v *state.View) string {
 	return "; pg_rewind failed: " + v.Rejoin.Problem
 }
 
-// foundStarting reports whether a copy that was never consistent runs and lets nobody in, without a start of ours being under way.
+// foundStarting reports whether a copy that was never consistent runs and lets nobody in, without a
+// start of ours being under way.
 func foundStarting(v *state.View) bool {
 	o := &v.Local.Obs
 	return v.Running() && o.SQL == nil && o.Accepting == postgres.AcceptingStarting && o.NeverConsistent
 }
 
-// followFoundStarting restarts an incomplete copy as a standby of the leader, if the agent found it starting and it accepts no connections.
-// Its upstream is unknown and cannot be changed in that state. A server that was consistent once is left alone.
+// followFoundStarting restarts an incomplete copy as a standby of the leader, if the agent found it
+// starting and it accepts no connections. Its upstream is unknown and cannot be changed in that
+// state. A server that was consistent once is left alone.
 func followFoundStarting(now time.Time, v *state.View) Verdict {
 	end := v.Self.Started.Add(v.Settings.LoopWait)
 	switch {
@@ -315,8 +325,9 @@ func followFoundStarting(now time.Time, v *state.View) Verdict {
 		state.RunTask{Task: orderly(now, v, postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast}), Why: state.WhyRejoin})
 }
 
-// lookPause is between two looks at a server that does not answer for long: half a second, and ever more. Its recovery may take hours, or a person who
-// lets the agent in, and each look is a line in its log.
+// lookPause is between two looks at a server that does not answer for long: half a second, and ever
+// more. Its recovery may take hours, or a person who lets the agent in, and each look is a line in
+// its log.
 func lookPause(v *state.View) time.Duration {
 	pause := 5 * state.Retry
 	if !v.Local.Silent.IsZero() {
@@ -333,8 +344,9 @@ func followNotReady(now time.Time, v *state.View) Verdict {
 	return watch(now, v, lookPause(v), unanswered(v))
 }
 
-// followStarved restarts a standby whose replay PostgreSQL has paused, because settings of its primary are larger than its own. The restart
-// applies the larger values. Standbys restart one at a time, ordered by name.
+// followStarved restarts a standby whose replay PostgreSQL has paused, because settings of its
+// primary are larger than its own. The restart applies the larger values. Standbys restart one at a
+// time, ordered by name.
 func followStarved(now time.Time, v *state.View) Verdict {
 	why, since := v.Starved(), v.Local.Starved
 	if why == "" {
@@ -397,10 +409,10 @@ func followReconnect(now time.Time, v *state.View) Verdict {
 	return act("commits wait, and the stream from "+l.Upstream.Name+" is silent: reconnecting", state.RunTask{Task: t})
 }
 
-// followStuck restarts a stalled standby whose WAL matches the leader's, twice at most. It may aim at
-// a timeline that was abandoned, or hold WAL of one; after a restart the next comparison shows this.
-// Restarts that do not help prove nothing. The standby is reinitialized only if the leader no longer
-// has the WAL, and remove_data_directory_on_diverged_timelines allows it.
+// followStuck restarts a stalled standby whose WAL matches the leader's, twice at most. It may aim
+// at a timeline that was abandoned, or hold WAL of one; after a restart the next comparison shows
+// this. Restarts that do not help prove nothing. The standby is reinitialized only if the leader no
+// longer has the WAL, and remove_data_directory_on_diverged_timelines allows it.
 func followStuck(now time.Time, v *state.View) Verdict {
 	switch {
 	case v.Standby() && logGone(v) && !v.Settings.Postgres.RemoveOnDiverged:
@@ -452,8 +464,9 @@ func followSlots(now time.Time, v *state.View) Verdict {
 		state.RunTask{Task: orderly(now, v, postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast}), Why: state.WhySlots})
 }
 
-// followSyncNames clears synchronous_standby_names on a standby, where they have no effect. Without strict or quorum mode a promotion then
-// needs no reload. When synchronous mode ends, the setting is the user's again.
+// followSyncNames clears synchronous_standby_names on a standby, where they have no effect. Without
+// strict or quorum mode a promotion then needs no reload. When synchronous mode ends, the setting
+// is the user's again.
 func followSyncNames(_ time.Time, v *state.View) Verdict {
 	switch on := v.Settings.Sync.On(); {
 	case v.MayWrite() || v.Other() == nil:

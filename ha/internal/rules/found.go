@@ -8,8 +8,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// foundRules bootstrap a new cluster while we hold /initialize. Its server stays closed to ordinary clients until the leader key is ours
-// and the fence is armed, so that a bootstrapping node that was frozen for an hour cannot come back as a second primary (safety 5.3).
+// foundRules bootstrap a new cluster while we hold /initialize. Its server stays closed to ordinary
+// clients until the leader key is ours and the fence is armed, so that a bootstrapping node that
+// was frozen for an hour cannot come back as a second primary (safety 5.3).
 var foundRules = []Rule{
 	{"found.claim-lost", foundClaimLost},
 	{"found.bootstrap", foundBootstrap},
@@ -22,8 +23,9 @@ var foundRules = []Rule{
 	{"found.done", foundDone},
 }
 
-// foundClaimLost gives up when somebody deleted or took over /initialize, when somebody else leads, or when a member with data has come
-// back to a store that had forgotten it: the data created here is not the cluster. It was never opened, so it holds no client data.
+// foundClaimLost gives up when somebody deleted or took over /initialize, when somebody else leads,
+// or when a member with data has come back to a store that had forgotten it: the data created here
+// is not the cluster. It was never opened, so it holds no client data.
 func foundClaimLost(now time.Time, v *state.View) Verdict {
 	why := claimLost(v)
 	switch {
@@ -80,8 +82,8 @@ func foundBootstrap(now time.Time, v *state.View) Verdict {
 	return act("trying to bootstrap a new cluster", state.RunTask{Task: postgres.Task{Kind: postgres.TaskBootstrap}, Why: state.WhyFound})
 }
 
-// foundFailed cleans up after a failed bootstrap: the data directory is kept under another name, /initialize is freed, the agent ends
-// with the reason.
+// foundFailed cleans up after a failed bootstrap: the data directory is kept under another name,
+// /initialize is freed, the agent ends with the reason.
 func foundFailed(now time.Time, v *state.View) Verdict {
 	switch {
 	case v.Problem == "":
@@ -100,7 +102,8 @@ func foundFailed(now time.Time, v *state.View) Verdict {
 	return act("the bootstrap failed", state.Quit{Problem: v.Problem})
 }
 
-// foundAcquire takes the leader key, only if it is absent and /initialize is still the one that we created.
+// foundAcquire takes the leader key, only if it is absent and /initialize is still the one that we
+// created.
 func foundAcquire(now time.Time, v *state.View) Verdict {
 	switch {
 	case v.Holds():
@@ -115,8 +118,8 @@ func foundAcquire(now time.Time, v *state.View) Verdict {
 	return act("the cluster is created: acquiring the leader key", state.AcquireKey{Request: r})
 }
 
-// foundWriteSystemID publishes the system identifier, without a session, before anybody can write: from now on the cluster is this one,
-// whatever happens to the node that bootstrapped it.
+// foundWriteSystemID publishes the system identifier, without a session, before anybody can write:
+// from now on the cluster is this one, whatever happens to the node that bootstrapped it.
 func foundWriteSystemID(now time.Time, v *state.View) Verdict {
 	switch {
 	case v.SystemID() != "":
@@ -127,7 +130,8 @@ func foundWriteSystemID(now time.Time, v *state.View) Verdict {
 	return act("initialized a new cluster", state.WriteInitialize{Prev: v.Store.Cluster.Initialize, SystemID: v.LocalSystemID()})
 }
 
-// foundWatchdog arms the watchdog before a new cluster's server is opened. Where it is required and cannot be armed the server stays closed.
+// foundWatchdog arms the watchdog before a new cluster's server is opened. Where it is required and
+// cannot be armed the server stays closed.
 func foundWatchdog(now time.Time, v *state.View) Verdict {
 	if !v.Running() || !v.Closed() {
 		return pass("the server is open or down")
@@ -146,7 +150,8 @@ func foundArm(now time.Time, v *state.View) Verdict {
 	return arm(now, v)
 }
 
-// foundOpen opens the server to clients. A server that has died meanwhile is started and opened like that of any leader.
+// foundOpen opens the server to clients. A server that has died meanwhile is started and opened
+// like that of any leader.
 func foundOpen(now time.Time, v *state.View) Verdict {
 	if !v.Running() || !v.Closed() {
 		return pass("the server is open or down")

@@ -9,8 +9,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// handoverRules complete a planned stop: the key is released as soon as the server has finished writing WAL and a standby has all of it,
-// with no pause in between (safety section 7).
+// handoverRules complete a planned stop: the key is released as soon as the server has finished
+// writing WAL and a standby has all of it, with no pause in between (safety section 7).
 var handoverRules = []Rule{
 	{"handover.stop-failed", handoverStopFailed},
 	{"handover.released", handoverReleased},
@@ -23,7 +23,8 @@ var handoverRules = []Rule{
 	{"handover.waiting", handoverWaiting},
 }
 
-// handoverStopFailed cancels a hand-over whose server did not stop: the key is never released while the server runs (safety 7.4).
+// handoverStopFailed cancels a hand-over whose server did not stop: the key is never released while
+// the server runs (safety 7.4).
 func handoverStopFailed(now time.Time, v *state.View) Verdict {
 	l := v.Last(postgres.TaskStop)
 	if v.Task != nil || v.Handover.Released || l == nil || l.Fault == nil || !v.Running() {
@@ -45,8 +46,8 @@ func handoverReleased(now time.Time, v *state.View) Verdict {
 	return act("the hand-over is done here", state.EndHandover{})
 }
 
-// handoverExpired cancels a hand-over when the store is unreachable and our authority has ended: as far as is known, the leader key has
-// expired too. An agent that is shutting down then exits.
+// handoverExpired cancels a hand-over when the store is unreachable and our authority has ended: as
+// far as is known, the leader key has expired too. An agent that is shutting down then exits.
 func handoverExpired(now time.Time, v *state.View) Verdict {
 	if v.Handover.End == 0 || v.Lease.State != state.LeaseHeld || v.Store.Problem == "" || v.Authority(now) {
 		return pass("our authority is still valid, or the store answers")
@@ -69,11 +70,13 @@ func handoverStopping(now time.Time, v *state.View) Verdict {
 	return act("the server did not shut down cleanly", state.EndHandover{Why: "the server did not end in order"})
 }
 
-// heirMoment is how long the answer of a member with a higher failover_priority is waited for when another one has everything already.
+// heirMoment is how long the answer of a member with a higher failover_priority is waited for when
+// another one has everything already.
 const heirMoment = 2 * state.Retry
 
-// handoverRelease gives the key to a standby that has all of our WAL: the first one, unless one with a higher failover_priority has it a
-// moment later. A member outside /sync gets it only if none in /sync has the WAL within handover_timeout.
+// handoverRelease gives the key to a standby that has all of our WAL: the first one, unless one
+// with a higher failover_priority has it a moment later. A member outside /sync gets it only if
+// none in /sync has the WAL within handover_timeout.
 func handoverRelease(now time.Time, v *state.View) Verdict {
 	h := v.Handover
 	switch {
@@ -121,7 +124,8 @@ func handoverAwait(now time.Time, v *state.View) Verdict {
 	return act("asking which standby has all our WAL", ask...)
 }
 
-// handoverGiveUp starts the server again as primary when no standby received the end of the WAL in time: a planned operation loses no rows.
+// handoverGiveUp starts the server again as primary when no standby received the end of the WAL in
+// time: a planned operation loses no rows.
 func handoverGiveUp(now time.Time, v *state.View) Verdict {
 	h := v.Handover
 	switch {
@@ -144,8 +148,9 @@ func handoverGiveUp(now time.Time, v *state.View) Verdict {
 	return act("no standby has all WAL: cancelling the switchover and restarting the server here", state.EndHandover{Why: why})
 }
 
-// handoverReleaseShort releases the key when the agent shuts down, although no standby has all WAL: the server is down, and a cluster
-// without a leader helps nobody. What is missing is in the log line; the others wait for this node for a while (vacant.left-behind).
+// handoverReleaseShort releases the key when the agent shuts down, although no standby has all WAL:
+// the server is down, and a cluster without a leader helps nobody. What is missing is in the log
+// line; the others wait for this node for a while (vacant.left-behind).
 func handoverReleaseShort(now time.Time, v *state.View) Verdict {
 	h := v.Handover
 	switch {
@@ -178,7 +183,8 @@ func handoverWaiting(now time.Time, v *state.View) Verdict {
 	return wait("waiting for a standby to receive the WAL up to %s", h.End).until(end)
 }
 
-// wasReleased finds out whether a release of unknown fate took place, and gives up the hand-over if the store does not say so by its end.
+// wasReleased finds out whether a release of unknown fate took place, and gives up the hand-over if
+// the store does not say so by its end.
 func wasReleased(v *state.View, now, end time.Time) Verdict {
 	switch {
 	case v.Store.Problem == "":

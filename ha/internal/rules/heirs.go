@@ -24,7 +24,8 @@ func heirs(v *state.View, named string) (names []string) {
 	return names
 }
 
-// handOverStop is the stop of a leader after which another member is to lead: the named one, or any.
+// handOverStop is the stop of a leader after which another member is to lead: the named one, or
+// any.
 func handOverStop(now time.Time, v *state.View, named string, checkpoint bool) postgres.Task {
 	t := orderly(now, v, postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast, Checkpoint: checkpoint})
 	if v.Holds() {
@@ -51,8 +52,8 @@ func awaitsSynchronousHeir(now time.Time, v *state.View) bool {
 		v.Before(now, handoverEnd(v))
 }
 
-// askHeir is what a candidate is asked. The first question waits for the end of the WAL. If that takes
-// time, the next ones are answered at once, by a fresh look, so that progress shows.
+// askHeir is what a candidate is asked. The first question waits for the end of the WAL. If that
+// takes time, the next ones are answered at once, by a fresh look, so that progress shows.
 func askHeir(v *state.View, m dcs.Member) state.Action {
 	h, p := v.Handover, v.Peers[m.Name]
 	if p.Sent.Before(h.EndAt) && p.AskedAt.Before(h.EndAt) {

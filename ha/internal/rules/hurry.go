@@ -9,10 +9,12 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// While the leader changes, clients wait. Each write of a member key in that time delays the next step, as requests to the store go one at
-// a time, and makes all members read the store. So passing states are published only if they last.
+// While the leader changes, clients wait. Each write of a member key in that time delays the next
+// step, as requests to the store go one at a time, and makes all members read the store. So passing
+// states are published only if they last.
 
-// hurries reports whether this node has just begun such a step. The release and the acquire write the member key themselves.
+// hurries reports whether this node has just begun such a step. The release and the acquire write
+// the member key themselves.
 func hurries(now time.Time, v *state.View) bool {
 	t := v.Task
 	switch h := v.Handover; {
@@ -29,8 +31,8 @@ func hurries(now time.Time, v *state.View) bool {
 	return awaitsHeir(now, v)
 }
 
-// awaitsHeir reports whether our member key has just named a successor, which does not run as primary yet. The successor needs no
-// election as long as that member key stands.
+// awaitsHeir reports whether our member key has just named a successor, which does not run as
+// primary yet. The successor needs no election as long as that member key stands.
 func awaitsHeir(now time.Time, v *state.View) bool {
 	down := v.Handover != nil || v.Task == nil && !v.Running()
 	m := v.LeaderMember()
@@ -38,8 +40,8 @@ func awaitsHeir(now time.Time, v *state.View) bool {
 	return v.Store.Member.TanistHeir != "" && down && !tookOver && v.Before(now, v.Store.MemberAt.Add(state.Hurry))
 }
 
-// slotsCanWait reports whether a promotion may go before an order of slots. A slot that is created afterwards keeps less WAL, which is
-// enough only for the member that has handed over.
+// slotsCanWait reports whether a promotion may go before an order of slots. A slot that is created
+// afterwards keeps less WAL, which is enough only for the member that has handed over.
 func slotsCanWait(now time.Time, v *state.View, a state.EnsureSlots) bool {
 	if !v.Holds() || len(a.Named) > 0 || !hurries(now, v) {
 		return false

@@ -10,10 +10,11 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Whether an action can begin now is answered in this file alone. A rule names the action; what keeps it from beginning is found here: its lane is
-// taken, or it has failed a moment ago.
+// Whether an action can begin now is answered in this file alone. A rule names the action; what
+// keeps it from beginning is found here: its lane is taken, or it has failed a moment ago.
 
-// watch looks at the server once per pause, and waits meanwhile. That a look is under way is not worth a word.
+// watch looks at the server once per pause, and waits meanwhile. That a look is under way is not
+// worth a word.
 func watch(now time.Time, v *state.View, pause time.Duration, why string) Verdict {
 	if v.Before(now, v.Local.Sent.Add(pause)) || !v.Free(state.LaneObserve) {
 		return wait("%s", why)
@@ -42,8 +43,8 @@ func hindrance(now time.Time, v *state.View, do []state.Action) string {
 	return ""
 }
 
-// underWay says what a lane is taken by, and since when. Of a store that is away it says that: one request in vain follows the other, and the sentence shall
-// stay the same.
+// underWay says what a lane is taken by, and since when. Of a store that is away it says that: one
+// request in vain follows the other, and the sentence shall stay the same.
 func underWay(v *state.View, l state.Lane) string {
 	if l == state.LaneStore && v.Store.Problem != "" {
 		return storeAway(v)
@@ -79,7 +80,8 @@ func asked(v *state.View, a state.Action) string {
 	return ""
 }
 
-// done says that an action which takes no time would change nothing: a rule that asks for it all the same would ask for ever.
+// done says that an action which takes no time would change nothing: a rule that asks for it all
+// the same would ask for ever.
 func done(now time.Time, v *state.View, a state.Action) string {
 	done := false
 	switch a := a.(type) {
@@ -120,7 +122,8 @@ type pause struct {
 	why   string    // and how
 }
 
-// atOnce is between two attempts at what cannot wait. Nothing is tried again sooner that has failed, whatever a rule wants.
+// atOnce is between two attempts at what cannot wait. Nothing is tried again sooner that has
+// failed, whatever a rule wants.
 const atOnce = 20 * time.Millisecond
 
 // resting says why an action is not tried again yet; "": it may be.
@@ -147,8 +150,9 @@ func resting(now time.Time, v *state.View, a state.Action) string {
 	return "the action failed a moment ago"
 }
 
-// storePause is that of a request to the store: short at first, longer while it is away. One that has answered another request since is asked at once what it
-// knows, whatever has failed before: rules that decide by that come next.
+// storePause is that of a request to the store: short at first, longer while it is away. One that
+// has answered another request since is asked at once what it knows, whatever has failed before:
+// rules that decide by that come next.
 func storePause(now time.Time, v *state.View, a state.Action) pause {
 	s := &v.Store
 	failed := v.Failed[a.Name()]
@@ -160,7 +164,8 @@ func storePause(now time.Time, v *state.View, a state.Action) pause {
 	case state.ClaimInitialize:
 		return pause{until: v.Initialize.Failed.Add(time.Second)}
 	case state.WriteInitialize, state.DropInitialize, state.WriteConfig, state.ClearFailover, state.WriteHistory, state.WriteSync, state.WriteEvent:
-		return pause{until: s.WriteFailed.Add(time.Second)} // a store that is full, or that lets us read only, refuses each of them at once
+		// a store that is full, or that lets us read only, refuses each of them at once
+		return pause{until: s.WriteFailed.Add(time.Second)}
 	}
 	switch {
 	case s.Problem == "" && s.Answered.After(failed):
@@ -200,11 +205,13 @@ func localPause(v *state.View, action state.Action) pause {
 	return pause{}
 }
 
-// taskPause is that of work on the server. The stop of a server that has no right to write is tried again at once.
+// taskPause is that of work on the server. The stop of a server that has no right to write is tried
+// again at once.
 func taskPause(v *state.View, a state.RunTask) pause {
 	l, r := v.Last(a.Task.Kind), &v.Rejoin
 	switch {
-	case a.Why == state.WhyDemote || a.Task.Kind == postgres.TaskLineage: // follow.lineage has pauses of its own, also after an answer that told nothing
+	case a.Why == state.WhyDemote || a.Task.Kind == postgres.TaskLineage:
+		// follow.lineage has pauses of its own, also after an answer that told nothing
 		return pause{}
 	case a.Task.Kind == postgres.TaskStart: // pauses grow, up to loop_wait
 		n := v.Local.StartFailures

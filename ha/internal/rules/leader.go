@@ -39,8 +39,9 @@ func leaderDoubt(now time.Time, v *state.View) Verdict {
 	return act("is the leader key ours?", state.LoadCluster{})
 }
 
-// leaderGivingUp repeats a release of unknown outcome until the store has said that the key is not ours any more: the first one may still
-// be in flight, and no node may lead under a key that can disappear at any moment.
+// leaderGivingUp repeats a release of unknown outcome until the store has said that the key is not
+// ours any more: the first one may still be in flight, and no node may lead under a key that can
+// disappear at any moment.
 func leaderGivingUp(now time.Time, v *state.View) Verdict {
 	if !v.Lease.Giving || v.MayWrite() {
 		return pass("the leader key was not given up")
@@ -48,8 +49,9 @@ func leaderGivingUp(now time.Time, v *state.View) Verdict {
 	return act("releasing the leader key again: the last attempt got no answer", Release(v, State(v)))
 }
 
-// leaderLate re-checks the reasons for an acquire that took long: the node may have been frozen between the decision and the request, and
-// others may have led meanwhile (safety 3.6). If the re-check rules this node out, the key is released.
+// leaderLate re-checks the reasons for an acquire that took long: the node may have been frozen
+// between the decision and the request, and others may have led meanwhile (safety 3.6). If the
+// re-check rules this node out, the key is released.
 func leaderLate(now time.Time, v *state.View) Verdict {
 	if !v.Lease.Late || v.Primary() || !v.Running() || v.Local.Obs.SQL == nil {
 		return pass("the leader key was acquired on recent information")
@@ -73,7 +75,8 @@ func leaderLate(now time.Time, v *state.View) Verdict {
 	return pass("leader key acquired late: a re-check confirms this node")
 }
 
-// leaderCrashHandOver gives the key to a standby at once when PostgreSQL crashed and primary_start_timeout is 0.
+// leaderCrashHandOver gives the key to a standby at once when PostgreSQL crashed and
+// primary_start_timeout is 0.
 func leaderCrashHandOver(now time.Time, v *state.View) Verdict {
 	if v.Running() || v.Local.Crashed.IsZero() || v.Settings.PrimaryStartTimeout > 0 {
 		return pass("no crash requires a hand-over")
@@ -81,8 +84,9 @@ func leaderCrashHandOver(now time.Time, v *state.View) Verdict {
 	return crashHandOver(v, now, v.Local.Crashed, "PostgreSQL crashed and primary_start_timeout is 0")
 }
 
-// leaderCatchUpFailed hands over to a synchronous standby when a primary is still closed catch_up_timeout after its crash recovery. That
-// standby has every acknowledged commit. The server is stopped first, then the leader key is released.
+// leaderCatchUpFailed hands over to a synchronous standby when a primary is still closed
+// catch_up_timeout after its crash recovery. That standby has every acknowledged commit. The server
+// is stopped first, then the leader key is released.
 func leaderCatchUpFailed(now time.Time, v *state.View) Verdict {
 	const why = "no synchronous standby caught up after a crash"
 	if l := v.LastTask; l != nil && l.Why == state.WhyCatchUp && l.Fault == nil && !v.Running() {
@@ -102,13 +106,14 @@ func leaderCatchUpFailed(now time.Time, v *state.View) Verdict {
 		state.RunTask{Task: postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate}, Why: state.WhyCatchUp})
 }
 
-// sickPause is between two stops for the same ailment: a server that is stopped over and over serves nobody. It does not apply to a hanging
-// disk, under which the server serves nobody anyway.
+// sickPause is between two stops for the same ailment: a server that is stopped over and over
+// serves nobody. It does not apply to a hanging disk, under which the server serves nobody anyway.
 const sickPause = 10 * time.Minute
 
-// leaderSick handles a leader whose server runs and cannot work. If its disk is full or read-only, it hands over cleanly to a standby that
-// can lead. If the postmaster hangs, and SQL gets no answer for just as long, the server is restarted. If the disk hangs, the server is
-// stopped, or the leader key is left to expire. If no other member could lead, nothing changes.
+// leaderSick handles a leader whose server runs and cannot work. If its disk is full or read-only,
+// it hands over cleanly to a standby that can lead. If the postmaster hangs, and SQL gets no answer
+// for just as long, the server is restarted. If the disk hangs, the server is stopped, or the
+// leader key is left to expire. If no other member could lead, nothing changes.
 func leaderSick(now time.Time, v *state.View) Verdict {
 	a := sick(now, v)
 	if a == nil {
@@ -157,8 +162,8 @@ func endSick(now time.Time, v *state.View, a *postgres.Ailment) state.RunTask {
 	return state.RunTask{Task: postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate, By: now.Add(stopTime(v.Settings.TTL))}, Why: state.WhyCrash, Ailment: a.Cause}
 }
 
-// leaderStartFailed hands over when the server cannot be started: to a standby after the first failure, to nobody in particular after the
-// third (safety section 15).
+// leaderStartFailed hands over when the server cannot be started: to a standby after the first
+// failure, to nobody in particular after the third (safety section 15).
 func leaderStartFailed(now time.Time, v *state.View) Verdict {
 	n, what, state := v.Local.StartFailures, "the server failed to start", dcs.StateStartFailed
 	if v.PromoteFailures >= 3 { // it was stopped for that, or has ended
@@ -176,7 +181,8 @@ func leaderStartFailed(now time.Time, v *state.View) Verdict {
 	return crashHandOver(v, now, v.Local.StartFailed, "failed to start postgres")
 }
 
-// askCandidates lists the polls that are due to know who could lead instead of us, and reports whether answers are awaited.
+// askCandidates lists the polls that are due to know who could lead instead of us, and reports
+// whether answers are awaited.
 func askCandidates(now time.Time, v *state.View) (ask []state.Action, waiting bool) {
 	for _, m := range candidates(v, "") {
 		p := v.Peers[m.Name]
@@ -191,8 +197,8 @@ func askCandidates(now time.Time, v *state.View) (ask []state.Action, waiting bo
 	return ask, waiting
 }
 
-// crashHandOver releases the key over a dead server if a standby answers, once what is left of the server is swept. Who the members are is read
-// first: a leader at rest reads the store seldom.
+// crashHandOver releases the key over a dead server if a standby answers, once what is left of the
+// server is swept. Who the members are is read first: a leader at rest reads the store seldom.
 func crashHandOver(v *state.View, now, since time.Time, why string) Verdict {
 	ask, waiting := askCandidates(now, v)
 	switch {
@@ -210,8 +216,8 @@ func crashHandOver(v *state.View, now, since time.Time, why string) Verdict {
 	return act(why+": removed leader key after trying and failing to start postgres", Release(v, dcs.StateCrashed))
 }
 
-// leaderSystemID writes /initialize where it is missing, before anybody can write here: otherwise an empty node could bootstrap another
-// cluster.
+// leaderSystemID writes /initialize where it is missing, before anybody can write here: otherwise
+// an empty node could bootstrap another cluster.
 func leaderSystemID(now time.Time, v *state.View) Verdict {
 	switch {
 	case v.SystemID() != "" || v.LocalSystemID() == "":
@@ -233,7 +239,8 @@ func leaderRestoreFails(now time.Time, v *state.View) Verdict {
 	return pass("no error of the archive hides WAL")
 }
 
-// leaderFenceRefused releases the leader key when the fence cannot be armed: nothing may write here then, and another node may be able to.
+// leaderFenceRefused releases the leader key when the fence cannot be armed: nothing may write here
+// then, and another node may be able to.
 func leaderFenceRefused(now time.Time, v *state.View) Verdict {
 	f := &v.Fence
 	if v.MayWrite() || armed(now, v) || f.Failures < fenceTries || !f.Failed.After(v.Lease.Since) {
@@ -242,8 +249,8 @@ func leaderFenceRefused(now time.Time, v *state.View) Verdict {
 	return act("releasing the leader key, because the fence cannot be armed: "+f.Problem, Release(v, State(v)))
 }
 
-// leaderWatchdog arms the watchdog before a promotion, or before a start that makes the server writable. Where it is required and cannot be
-// armed the key is released: another node should lead.
+// leaderWatchdog arms the watchdog before a promotion, or before a start that makes the server
+// writable. Where it is required and cannot be armed the key is released: another node should lead.
 func leaderWatchdog(now time.Time, v *state.View) Verdict {
 	why := watchdogRefuses(now, v)
 	switch {
@@ -264,7 +271,8 @@ func leaderWatchdog(now time.Time, v *state.View) Verdict {
 	return watchdogFirst(now, v)
 }
 
-// renewFirst waits for a renewal when too little authority is left to start or promote a server in (safety 1.4 and section 4).
+// renewFirst waits for a renewal when too little authority is left to start or promote a server in
+// (safety 1.4 and section 4).
 func renewFirst(now time.Time, v *state.View) Verdict {
 	b := v.Budget()
 	if v.Before(now, v.Lease.Auth.Sent.Add(v.Lease.Auth.TTL/2)) && v.Before(now, b.Rule.Add(-b.Stop)) && !v.Lease.Unconfirmed {
@@ -322,7 +330,8 @@ func leaderIncomplete(now time.Time, v *state.View) Verdict {
 	return pass(why + ", but nobody else could lead")
 }
 
-// leaderNotReady waits for a server that runs and does not answer, or restarts. Health checks say 503 meanwhile.
+// leaderNotReady waits for a server that runs and does not answer, or restarts. Health checks say
+// 503 meanwhile.
 func leaderNotReady(now time.Time, v *state.View) Verdict {
 	switch {
 	case !settled(v):
@@ -335,7 +344,8 @@ func leaderNotReady(now time.Time, v *state.View) Verdict {
 	return watch(now, v, 5*state.Retry, unanswered(v))
 }
 
-// leaderStarved restarts a standby that holds the key and cannot be promoted without a restart: it then starts as a standby first.
+// leaderStarved restarts a standby that holds the key and cannot be promoted without a restart: it
+// then starts as a standby first.
 func leaderStarved(now time.Time, v *state.View) Verdict {
 	if why := v.Starved(); why != "" {
 		return feed(now, v, why)
@@ -343,7 +353,8 @@ func leaderStarved(now time.Time, v *state.View) Verdict {
 	return pass("no insufficient setting has paused the replay")
 }
 
-// leaderPromoteFailed releases the key when the promotion failed three times, or was refused by pre_promote.
+// leaderPromoteFailed releases the key when the promotion failed three times, or was refused by
+// pre_promote.
 func leaderPromoteFailed(now time.Time, v *state.View) Verdict {
 	l := v.Last(postgres.TaskPromote)
 	if v.Primary() || l == nil || l.Fault == nil || l.At.Before(v.Lease.Since) {
@@ -358,7 +369,8 @@ func leaderPromoteFailed(now time.Time, v *state.View) Verdict {
 	if v.PromoteFailures < 3 {
 		return pass("retrying the promotion")
 	}
-	// A promotion was asked of this server and may still happen: it has to be stopped before the key may go.
+	// A promotion was asked of this server and may still happen: it has to be stopped before the
+	// key may go.
 	return demoteThenRelease(now, v, "the promotion failed three times: "+l.Fault.Text)
 }
 
@@ -370,8 +382,8 @@ func demoteThenRelease(now time.Time, v *state.View, why string) Verdict {
 	return act(why, Release(v, dcs.StateStopped))
 }
 
-// leaderArm arms the fence before a promotion, when nothing else is pending (safety 3.5): if armed earlier, it would be disarmed again
-// because the server cannot write.
+// leaderArm arms the fence before a promotion, when nothing else is pending (safety 3.5): if armed
+// earlier, it would be disarmed again because the server cannot write.
 func leaderArm(now time.Time, v *state.View) Verdict {
 	if v.Primary() || armed(now, v) {
 		return pass("the fence is armed, or is not needed")
@@ -379,8 +391,9 @@ func leaderArm(now time.Time, v *state.View) Verdict {
 	return arm(now, v)
 }
 
-// leaderPromote promotes the server: the fence is armed, the authority was confirmed recently. In synchronous mode it waits until commits
-// will wait for the right standbys; if that does not happen within W, it releases the leader key.
+// leaderPromote promotes the server: the fence is armed, the authority was confirmed recently. In
+// synchronous mode it waits until commits will wait for the right standbys; if that does not happen
+// within W, it releases the leader key.
 func leaderPromote(now time.Time, v *state.View) Verdict {
 	if v.Primary() {
 		return pass("the server is a primary")
@@ -408,7 +421,8 @@ func leaderPromote(now time.Time, v *state.View) Verdict {
 		}})
 }
 
-// leaderOpen opens a server to clients that was bootstrapped but never opened, because its agent died in between.
+// leaderOpen opens a server to clients that was bootstrapped but never opened, because its agent
+// died in between.
 func leaderOpen(now time.Time, v *state.View) Verdict {
 	switch {
 	case !v.Closed() || !v.Primary():

@@ -37,7 +37,8 @@ func leaderRequestFailed(now time.Time, v *state.View) Verdict {
 	return act("the switchover failed: "+v.FailedWhy, state.ClearFailover{Version: f.Version, Why: v.FailedWhy})
 }
 
-// leaderRequestOdd clears a request that does not concern us or names nobody who could lead: also the one that made us leader.
+// leaderRequestOdd clears a request that does not concern us or names nobody who could lead: also
+// the one that made us leader.
 func leaderRequestOdd(now time.Time, v *state.View) Verdict {
 	f := v.Store.Cluster.Failover
 	if f == nil || v.Store.Urgent {
@@ -66,7 +67,9 @@ func leaderRequestPoll(now time.Time, v *state.View) Verdict {
 		case m.Name == cutOff && !v.Before(now, p.At.Add(state.Retry)), outdatedByJoin(now, v, f, &m):
 			ask = append(ask, state.PollPeer{Member: m})
 		case !v.Before(now, p.At.Add(requestAge)) || p.At.IsZero(), p.AskedAt.Before(v.RequestSeen) && unfit(now, v, f, &m) != "":
-			ask = append(ask, state.PollPeer{Member: m}) // what it said before the request, as in the race that made us leader, does not refuse it
+			// what it said before the request, as in the race that made us leader, does not refuse
+			// it
+			ask = append(ask, state.PollPeer{Member: m})
 		}
 	}
 	switch {
@@ -107,7 +110,8 @@ func leaderRequestSync(now time.Time, v *state.View) Verdict {
 	return act("clearing the request: "+why, state.ClearFailover{Version: f.Version, Why: why})
 }
 
-// leaderRequest stops the server to hand over, if a candidate is suitable; otherwise the request is cleared.
+// leaderRequest stops the server to hand over, if a candidate is suitable; otherwise the request is
+// cleared.
 func leaderRequest(now time.Time, v *state.View) Verdict {
 	f := v.Store.Cluster.Failover
 	if !v.RequestDue(now, f) || v.Store.Urgent || !v.Primary() {
@@ -121,7 +125,8 @@ func leaderRequest(now time.Time, v *state.View) Verdict {
 	return act("no good candidate answers: clearing the request: "+why, state.ClearFailover{Version: f.Version, Why: "no good candidates: " + why})
 }
 
-// leaderConfig writes the dynamic configuration where it is missing: what bootstrap.dcs says for a new cluster, else what was in effect.
+// leaderConfig writes the dynamic configuration where it is missing: what bootstrap.dcs says for a
+// new cluster, else what was in effect.
 func leaderConfig(now time.Time, v *state.View) Verdict {
 	if v.Store.Cluster.Config != nil || v.ConfigRaw == nil || v.Store.Urgent {
 		return pass("/config exists, or cannot be written now")
@@ -129,8 +134,8 @@ func leaderConfig(now time.Time, v *state.View) Verdict {
 	return act("/config is missing", state.WriteConfig{Prev: 0, Raw: v.ConfigRaw})
 }
 
-// leaderResumed removes the end time of a pause that is over. Resuming with Patroni's tools leaves it behind, and the next pause would end
-// immediately.
+// leaderResumed removes the end time of a pause that is over. Resuming with Patroni's tools leaves
+// it behind, and the next pause would end immediately.
 func leaderResumed(_ time.Time, v *state.View) Verdict {
 	switch c := v.Store.Cluster.Config; {
 	case v.Settings.Paused || v.Settings.PausedUntil.IsZero():
@@ -156,7 +161,8 @@ func leaderHistory(now time.Time, v *state.View) Verdict {
 	return act("/history lacks the newest timeline", state.WriteHistory{Leader: v.Lease.Leader, History: h})
 }
 
-// leaderEvent records in the store how this node became leader, so that the reason outlives the node.
+// leaderEvent records in the store how this node became leader, so that the reason outlives the
+// node.
 func leaderEvent(now time.Time, v *state.View) Verdict {
 	if v.Succession.Asked.IsZero() || !v.Primary() || !Accepting(v) || v.Store.Urgent {
 		return pass("the change of leader is recorded, or there is none to record yet")
@@ -190,7 +196,8 @@ func history(now time.Time, v *state.View) dcs.History {
 	return h
 }
 
-// leaderCheckpoint runs a checkpoint after a promotion, so that pg_control shows the new timeline; those who have to rewind wait for it.
+// leaderCheckpoint runs a checkpoint after a promotion, so that pg_control shows the new timeline;
+// those who have to rewind wait for it.
 func leaderCheckpoint(now time.Time, v *state.View) Verdict {
 	l := v.Last(postgres.TaskCheckpoint)
 	switch {
@@ -202,7 +209,8 @@ func leaderCheckpoint(now time.Time, v *state.View) Verdict {
 	return act("checkpoint after promotion", state.RunTask{Task: postgres.Task{Kind: postgres.TaskCheckpoint}})
 }
 
-// leaderCatchUp keeps a primary closed after a crash until a synchronous standby has all of its WAL. Only an operator opens it without one.
+// leaderCatchUp keeps a primary closed after a crash until a synchronous standby has all of its
+// WAL. Only an operator opens it without one.
 func leaderCatchUp(now time.Time, v *state.View) Verdict {
 	const closed = "the server crashed, and stays closed until the synchronous standbys have all its WAL"
 	switch {
@@ -214,7 +222,8 @@ func leaderCatchUp(now time.Time, v *state.View) Verdict {
 	return wait("%s: %s (%s)", closed, v.SyncKey().Voters, openHint(v))
 }
 
-// leaderFailsafe is the state of a leader that all members have accepted while the store is unreachable.
+// leaderFailsafe is the state of a leader that all members have accepted while the store is
+// unreachable.
 func leaderFailsafe(now time.Time, v *state.View) Verdict {
 	if !v.Lease.Auth.ByFailsafe || !v.StoreUnknown() {
 		return pass("our authority rests on the leader key")

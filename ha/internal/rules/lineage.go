@@ -7,7 +7,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// How the log of this server is compared with the leader's: when that is due, what came of it, and how long it is waited for.
+// How the log of this server is compared with the leader's: when that is due, what came of it, and
+// how long it is waited for.
 
 // lineageWanted reports whether our log has to be compared with the leader's before the next step.
 func lineageWanted(now time.Time, v *state.View) bool {
@@ -38,7 +39,8 @@ func comparedForArchive(v *state.View) bool {
 		postgres.Timeline(m.Data.Timeline) <= l.Timeline && v.Verdict().Divergence != postgres.DivergenceUnknown
 }
 
-// lineageAt is when the log of a running standby without a stream is to be compared with the leader's; zero: it streams.
+// lineageAt is when the log of a running standby without a stream is to be compared with the
+// leader's; zero: it streams.
 func lineageAt(v *state.View) time.Time {
 	silent, again := v.Local.NotStreaming, v.Rejoin.At.Add(v.Settings.LoopWait)
 	switch at := silent.Add(notStreamingPatience); {
@@ -50,12 +52,13 @@ func lineageAt(v *state.View) time.Time {
 	return again
 }
 
-// LineagePatience is how long a server that is down waits for the leader to tell its history before it is started without. A copy that was
-// never consistent waits for as long as there is a leader: of nobody, it may never let anybody in. So does one that PostgreSQL itself says
-// does not fit.
+// LineagePatience is how long a server that is down waits for the leader to tell its history before
+// it is started without. A copy that was never consistent waits for as long as there is a leader:
+// of nobody, it may never let anybody in. So does one that PostgreSQL itself says does not fit.
 const LineagePatience = 10 * time.Second
 
-// comparedInVain reports whether our server, which is down, has waited long enough for the comparison.
+// comparedInVain reports whether our server, which is down, has waited long enough for the
+// comparison.
 func comparedInVain(now time.Time, v *state.View) bool {
 	first := v.Rejoin.First
 	if v.Running() || v.Local.Obs.NeverConsistent || strayHistory(v) || first.IsZero() {
@@ -64,8 +67,8 @@ func comparedInVain(now time.Time, v *state.View) bool {
 	return !v.Before(now, first.Add(LineagePatience))
 }
 
-// logGone reports whether the leader has no more of the log that our server needs next. Its WAL receiver says all the same that it streams,
-// for a moment each time that it tries.
+// logGone reports whether the leader has no more of the log that our server needs next. Its WAL
+// receiver says all the same that it streams, for a moment each time that it tries.
 func logGone(v *state.View) bool {
 	p, known := state.Position(&v.Local)
 	return v.Rejoin.Gone != 0 && !(known && p.LSN > v.Rejoin.Gone)

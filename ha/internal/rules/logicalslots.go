@@ -6,7 +6,8 @@ import (
 	"github.com/tanist-ha/tanist/ha/internal/state"
 )
 
-// driftNotices name logical slots that are wrong and stay, as their consumers would lose their positions.
+// driftNotices name logical slots that are wrong and stay, as their consumers would lose their
+// positions.
 func driftNotices(v *state.View) []string {
 	sql := v.Local.Obs.SQL
 	var out []string

@@ -10,7 +10,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// TestSlotOfAFormerPrimary: a logical slot goes only when it cannot be the one that its consumer needs.
+// TestSlotOfAFormerPrimary: a logical slot goes only when it cannot be the one that its consumer
+// needs.
 func TestSlotOfAFormerPrimary(t *testing.T) {
 	named := func(v *state.View) {
 		v.Local.Obs.SQL.Slots[0].Named = true

@@ -13,14 +13,16 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// memberRules leave the server of one paused member to its operator, while the rest of the cluster works as usual. The member is tagged
-// nofailover, noloadbalance and nosync. Of the sections order, empty, vacant and follow, only the rules for maintenance mode apply to it.
+// memberRules leave the server of one paused member to its operator, while the rest of the cluster
+// works as usual. The member is tagged nofailover, noloadbalance and nosync. Of the sections order,
+// empty, vacant and follow, only the rules for maintenance mode apply to it.
 var memberRules = []Rule{
 	{"member.down", memberDown},
 	{"member.vacant", memberVacant},
 }
 
-// PausedTag is the tag that a member of [Settings].PausedMembers publishes, with the value true, while its agent does no work on the server.
+// PausedTag is the tag that a member of [Settings].PausedMembers publishes, with the value true,
+// while its agent does no work on the server.
 const PausedTag = "tanist_maintenance"
 
 func memberPausedNow(_ time.Time, v *state.View) (bool, string) {
@@ -43,8 +45,9 @@ func memberVacant(_ time.Time, v *state.View) Verdict {
 	return wait("nobody leads, and this member is paused (to let it lead: tanistctl resume %s --member %s)", v.Self.Scope, v.Self.Name)
 }
 
-// MemberPaused reports whether the pause of this member is in force. It is not while the member may lead or take writes, so the rules that
-// keep one primary always apply. An operator's order is carried out as at any other time.
+// MemberPaused reports whether the pause of this member is in force. It is not while the member may
+// lead or take writes, so the rules that keep one primary always apply. An operator's order is
+// carried out as at any other time.
 func MemberPaused(v *state.View) bool {
 	return slices.Contains(v.Settings.PausedMembers, v.Self.Name) && v.Order == nil && !v.Leads() && v.Lease.State != state.LeaseDoubt && !v.MayWrite()
 }
@@ -118,21 +121,24 @@ func memberPositions(v *state.View, m *dcs.MemberData) {
 	}
 }
 
-// unreservedTimeline is the timeline in pg_control if no leader has reserved it, as after a promotion by hand; otherwise 0. The next
-// leader must not take that number: nothing could tell the two branches apart.
+// unreservedTimeline is the timeline in pg_control if no leader has reserved it, as after a
+// promotion by hand; otherwise 0. The next leader must not take that number: nothing could tell the
+// two branches apart.
 func unreservedTimeline(v *state.View) uint64 {
 	c := v.Local.Obs.Control
 	if c == nil {
 		return 0
 	}
-	// Until the first checkpoint after a promotion, only the minimum recovery point is on the new timeline.
+	// Until the first checkpoint after a promotion, only the minimum recovery point is on the new
+	// timeline.
 	if t := max(c.Timeline, c.MinRecoveryTimeline); uint32(t) > max(v.Store.Cluster.Reserved.Timeline, 1) {
 		return uint64(t)
 	}
 	return 0
 }
 
-// copying is what others read of the copy that fills our data directory: how far it is, and what has failed.
+// copying is what others read of the copy that fills our data directory: how far it is, and what
+// has failed.
 func copying(v *state.View) string {
 	const most = 300 // letters
 	text := ""
@@ -148,7 +154,8 @@ func copying(v *state.View) string {
 	return text
 }
 
-// LeftOut is what others read of settings that our server does not take. Each member hears of each change of a key, so a long list is cut.
+// LeftOut is what others read of settings that our server does not take. Each member hears of each
+// change of a key, so a long list is cut.
 func LeftOut(sentences []string) string {
 	const most = 3
 	if more := len(sentences) - most; more > 0 {
@@ -157,7 +164,8 @@ func LeftOut(sentences []string) string {
 	return strings.Join(sentences, "; ")
 }
 
-// justDone reports whether a task of this kind has succeeded, and the last observation is still from before.
+// justDone reports whether a task of this kind has succeeded, and the last observation is still
+// from before.
 func justDone(v *state.View, kind postgres.TaskKind) bool {
 	return observedBeforeTask(v) && v.LastTask.Task.Kind == kind && v.LastTask.Fault == nil
 }
@@ -193,7 +201,8 @@ func Role(v *state.View) dcs.Role {
 	return dcs.RoleReplica
 }
 
-// restarting reports whether the server is down, or about to be, because somebody has asked for a restart.
+// restarting reports whether the server is down, or about to be, because somebody has asked for a
+// restart.
 func restarting(v *state.View) bool {
 	t := v.Task
 	return doing(v, state.OrderRestart) && v.Shutdown.IsZero() && (!v.Running() || t != nil && (t.Task.Kind == postgres.TaskStart || t.Task.Kind == postgres.TaskStop && t.Phase != ""))
@@ -251,7 +260,8 @@ func status(now time.Time, v *state.View) *dcs.Status {
 	return &dcs.Status{Optime: uint64(s.Flush), Slots: slotPositions(v, v.Mixed, retained), RetainSlots: retained}
 }
 
-// Release gives up the leader key, with the last status and a member key that says that nothing can be written here.
+// Release gives up the leader key, with the last status and a member key that says that nothing can
+// be written here.
 func Release(v *state.View, serverState dcs.State) state.ReleaseKey {
 	r := dcs.Release{Leader: v.Lease.Leader, Member: MemberAs(v, serverState), Sync: syncBefore(v)}
 	if r.Member.Role == dcs.RolePrimary || r.Member.Role == dcs.RolePromoted {
@@ -259,7 +269,8 @@ func Release(v *state.View, serverState dcs.State) state.ReleaseKey {
 	}
 	if h := v.Handover; h != nil && h.End != 0 {
 		r.Member.TanistHeir = h.Reached
-		st := dcs.Status{Optime: uint64(h.End)} // the slots stay as we wrote them last, which may be after our last read
+		// the slots stay as we wrote them last, which may be after our last read
+		st := dcs.Status{Optime: uint64(h.End)}
 		if c := v.Local.Obs.Control; c != nil && c.State == postgres.ControlShutDown && c.Checkpoint != 0 {
 			st.Optime = uint64(c.Checkpoint)
 		}
@@ -268,7 +279,8 @@ func Release(v *state.View, serverState dcs.State) state.ReleaseKey {
 	return state.ReleaseKey{Request: r}
 }
 
-// checkpointDue reports whether pg_control still shows the timeline from before our promotion, which would mislead pg_rewind.
+// checkpointDue reports whether pg_control still shows the timeline from before our promotion,
+// which would mislead pg_rewind.
 func checkpointDue(v *state.View) bool {
 	c, s := v.Local.Obs.Control, v.Local.Obs.SQL
 	return c != nil && s != nil && !s.InRecovery && s.Timeline != 0 && c.Timeline < s.Timeline

@@ -9,7 +9,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/output/isotime"
 )
 
-// SettingsNotices are the sentences about the configuration: what of it is not in force, or cannot work.
+// SettingsNotices are the sentences about the configuration: what of it is not in force, or cannot
+// work.
 func SettingsNotices(v *state.View) []string {
 	n := slices.Clone(v.Settings.Notices)
 	if v.ConfigRefused != "" {
@@ -36,7 +37,8 @@ func AilNotices(v *state.View) []string {
 	return nil
 }
 
-// PauseForgotten is how long a cluster or a member is in maintenance mode before somebody is reminded of it.
+// PauseForgotten is how long a cluster or a member is in maintenance mode before somebody is
+// reminded of it.
 const PauseForgotten = time.Hour
 
 // PauseNotices remind of a maintenance mode that goes on, and has no end of its own.

@@ -10,7 +10,8 @@ import (
 	"github.com/tanist-ha/tanist/ha/internal/state"
 )
 
-// TestUnusableConfiguration: a document that Parse refuses is not in force, so it must not be kept for the next start, nor be written back.
+// TestUnusableConfiguration: a document that Parse refuses is not in force, so it must not be kept
+// for the next start, nor be written back.
 func TestUnusableConfiguration(t *testing.T) {
 	now := time.Unix(1000, 0)
 	v := state.View{ConfigRaw: []byte(`{"ttl":30}`), Settings: settings.DefaultSettings()}
@@ -32,7 +33,8 @@ func TestUnusableConfiguration(t *testing.T) {
 	}
 }
 
-// TestForgottenPause: after an hour somebody is reminded that nobody takes over; a maintenance mode that ends by itself needs no reminder.
+// TestForgottenPause: after an hour somebody is reminded that nobody takes over; a maintenance mode
+// that ends by itself needs no reminder.
 func TestForgottenPause(t *testing.T) {
 	since := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 	v := state.View{Self: state.Self{Name: "a", Scope: "demo"}, Settings: settings.DefaultSettings(), Pause: state.PauseView{Read: since, Since: since}}

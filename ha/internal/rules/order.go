@@ -10,7 +10,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// orderRules carry out what operators ask of this server: a restart, now or later, or a reinitialization.
+// orderRules carry out what operators ask of this server: a restart, now or later, or a
+// reinitialization.
 var orderRules = []Rule{
 	{"order.failed", orderFailed},
 	{"order.slow", orderSlow},
@@ -31,7 +32,8 @@ func ordered(_ time.Time, v *state.View) (bool, string) {
 	return v.Order != nil || v.Scheduled != nil || wanted(v) != nil, "no restart or reinitialization is requested"
 }
 
-// orderFailed cancels a request if the server did not stop or start, or its data directory could not be emptied.
+// orderFailed cancels a request if the server did not stop or start, or its data directory could
+// not be emptied.
 func orderFailed(now time.Time, v *state.View) Verdict {
 	o, why := v.Order, ""
 	if o == nil {
@@ -51,7 +53,8 @@ func orderFailed(now time.Time, v *state.View) Verdict {
 	return act(string(o.What)+" failed: "+why, append(replies(v, string(o.What)+" failed: "+why), state.SetOrder{})...)
 }
 
-// orderSlow answers a client that waits for a restart that takes longer than its timeout. The restart continues.
+// orderSlow answers a client that waits for a restart that takes longer than its timeout. The
+// restart continues.
 func orderSlow(now time.Time, v *state.View) Verdict {
 	t := v.Task
 	switch {
@@ -80,8 +83,8 @@ func orderBegun(now time.Time, v *state.View) Verdict {
 	return act("the reinitialization has begun", replies(v, "")...)
 }
 
-// orderDone completes a request when the server accepts connections again. A reinitialized member or a former leader must also stream,
-// unless it is delayed on purpose.
+// orderDone completes a request when the server accepts connections again. A reinitialized member
+// or a former leader must also stream, unless it is delayed on purpose.
 func orderDone(now time.Time, v *state.View) Verdict {
 	o, pm := v.Order, v.Local.Obs.Postmaster
 	switch {
@@ -148,8 +151,8 @@ func orderSchedule(now time.Time, v *state.View) Verdict {
 	return pass("the restart is due now")
 }
 
-// orderForget drops a scheduled restart if the server was already restarted, its time has passed, or its conditions are not met when it is
-// due.
+// orderForget drops a scheduled restart if the server was already restarted, its time has passed,
+// or its conditions are not met when it is due.
 func orderForget(now time.Time, v *state.View) Verdict {
 	s, pm := v.Scheduled, v.Local.Obs.Postmaster
 	switch {
@@ -181,7 +184,8 @@ func orderDue(now time.Time, v *state.View) Verdict {
 	return d
 }
 
-// orderRestart restarts the server. A leader keeps its key: a restart is too short to need another leader.
+// orderRestart restarts the server. A leader keeps its key: a restart is too short to need another
+// leader.
 func orderRestart(now time.Time, v *state.View) Verdict {
 	c := wanted(v)
 	if c == nil {
@@ -204,7 +208,8 @@ func restart(now time.Time, v *state.View, o state.Order, why string) Verdict {
 	return act(why, state.SetOrder{Order: &o})
 }
 
-// orderStop stops the server that is to be restarted. A synchronous standby is first removed from the synchronous set.
+// orderStop stops the server that is to be restarted. A synchronous standby is first removed from
+// the synchronous set.
 func orderStop(now time.Time, v *state.View) Verdict {
 	if pm := v.Local.Obs.Postmaster; !doing(v, state.OrderRestart) || pm == nil || *pm != v.Order.Before || v.Task != nil {
 		return pass("no server needs to stop for a restart")
@@ -254,8 +259,8 @@ func orderReinitialize(now time.Time, v *state.View) Verdict {
 		append(replies(v, "a new copy was asked for meanwhile"), state.SetOrder{Order: o})...)
 }
 
-// orderWipe stops the server at once, as its data is discarded, and empties the data directory for a reinitialization, if there still is a
-// leader to copy from.
+// orderWipe stops the server at once, as its data is discarded, and empties the data directory for
+// a reinitialization, if there still is a leader to copy from.
 func orderWipe(now time.Time, v *state.View) Verdict {
 	l := v.Last(postgres.TaskWipe)
 	until, serves := stepsDown(now, v)
@@ -280,8 +285,8 @@ func orderWipe(now time.Time, v *state.View) Verdict {
 	return act("emptying the data directory to reinitialize it", state.RunTask{Task: postgres.Task{Kind: postgres.TaskWipe, Lineage: lacking(v)}, Why: state.WhyReinitialize})
 }
 
-// lacking is the leader's log, if ours may hold what that lacks; nil: it has all of ours, or was not asked. What a standby has streamed
-// since is not lacking.
+// lacking is the leader's log, if ours may hold what that lacks; nil: it has all of ours, or was
+// not asked. What a standby has streamed since is not lacking.
 func lacking(v *state.View) *postgres.Lineage {
 	if v.Verdict().Divergence == postgres.DivergenceNone {
 		return nil
@@ -289,7 +294,8 @@ func lacking(v *state.View) *postgres.Lineage {
 	return v.Rejoin.Lineage
 }
 
-// keepData gives a new copy up before anything is lost. A server that was stopped for it comes back.
+// keepData gives a new copy up before anything is lost. A server that was stopped for it comes
+// back.
 func keepData(now time.Time, v *state.View, why string) Verdict {
 	why += ": keeping the data directory"
 	if v.Running() {
@@ -325,7 +331,8 @@ func published(s *state.ScheduledRestart) json.RawMessage {
 // doing reports whether an order of that kind is being carried out.
 func doing(v *state.View, what state.OrderKind) bool { return v.Order != nil && v.Order.What == what }
 
-// wanted is the oldest command that concerns the server's life and was not taken up yet; nil: there is none.
+// wanted is the oldest command that concerns the server's life and was not taken up yet; nil: there
+// is none.
 func wanted(v *state.View) *state.PendingCommand {
 	for i := range v.Commands {
 		c := &v.Commands[i]
@@ -340,7 +347,8 @@ func wanted(v *state.View) *state.PendingCommand {
 	return nil
 }
 
-// engaged names the work on the server that a new order would have to wait for; "": there is none, or only for a moment.
+// engaged names the work on the server that a new order would have to wait for; "": there is none,
+// or only for a moment.
 func engaged(v *state.View) string {
 	switch t := v.Task; {
 	case v.Order != nil && v.Order.What != state.OrderTransition: // which ends by itself, or is replaced
@@ -395,7 +403,8 @@ func noRestart(now time.Time, v *state.View, r state.Restart) string {
 	return ""
 }
 
-// noReinitialize says why a new copy is refused; "": it is not. The leader has to be there to copy from before anything is thrown away.
+// noReinitialize says why a new copy is refused; "": it is not. The leader has to be there to copy
+// from before anything is thrown away.
 func noReinitialize(v *state.View, r state.Reinitialize) string {
 	switch {
 	case v.Leads() || v.Lease.State == state.LeaseDoubt:
@@ -424,8 +433,8 @@ func replies(v *state.View, refused string) []state.Action {
 	return []state.Action{r}
 }
 
-// leaderAnswers asks the leader before data are thrown away that only it can give back: its member key says for a while that it runs after its host has gone.
-// matched: that is under way.
+// leaderAnswers asks the leader before data are thrown away that only it can give back: its member
+// key says for a while that it runs after its host has gone. matched: that is under way.
 func leaderAnswers(v *state.View, now, since time.Time) (asking Verdict, why string) {
 	m := v.LeaderMember()
 	p := v.Peers[m.Name]
@@ -442,13 +451,14 @@ func leaderAnswers(v *state.View, now, since time.Time) (asking Verdict, why str
 	return pass(m.Name + " runs"), ""
 }
 
-// copiesLeader reports whether a new copy has to come from the leader itself: somebody asked for that, or the leader counts on this member to have what others may lack.
+// copiesLeader reports whether a new copy has to come from the leader itself: somebody asked for
+// that, or the leader counts on this member to have what others may lack.
 func copiesLeader(v *state.View) bool {
 	return v.Order != nil && v.Order.FromLeader || v.SyncKey().Voters.Has(v.Self.Name)
 }
 
-// beginMoment is how long the work of a reinitialization must go without a failure to count as begun.
-// Missing permissions and refused connections show sooner.
+// beginMoment is how long the work of a reinitialization must go without a failure to count as
+// begun. Missing permissions and refused connections show sooner.
 const beginMoment = time.Second
 
 // reinitializeBegan is when the work on the data directory began; zero: it has not.

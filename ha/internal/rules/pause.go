@@ -11,8 +11,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// pauseRules disarm whatever would stop the server or reset the machine when the cluster enters maintenance mode. They also end that mode
-// at its end time.
+// pauseRules disarm whatever would stop the server or reset the machine when the cluster enters
+// maintenance mode. They also end that mode at its end time.
 var pauseRules = []Rule{
 	{"pause.old-fence", pauseOldFence},
 	{"pause.fence", pauseFence},
@@ -22,7 +22,8 @@ var pauseRules = []Rule{
 	{"pause.over", pauseOver},
 }
 
-// pausedRules say what a node does in maintenance mode: it keeps the leader key where its server is the primary, and touches no server.
+// pausedRules say what a node does in maintenance mode: it keeps the leader key where its server is
+// the primary, and touches no server.
 var pausedRules = []Rule{
 	{"paused.doubt", pausedDoubt},
 	{"paused.store-away", pausedStoreAway},
@@ -38,7 +39,8 @@ func pausedNow(now time.Time, v *state.View) (bool, string) {
 	return v.Paused(), "the cluster is not in maintenance mode"
 }
 
-// pauseOldFence takes over the fence that an earlier run of this agent may have left: nobody would extend it, and it would end the server.
+// pauseOldFence takes over the fence that an earlier run of this agent may have left: nobody would
+// extend it, and it would end the server.
 func pauseOldFence(now time.Time, v *state.View) Verdict {
 	f := &v.Fence
 	switch {
@@ -77,9 +79,9 @@ func pauseWatchdogHold(now time.Time, v *state.View) Verdict {
 	return act("the watchdog cannot be stopped: keeping it alive", state.ArmWatchdog{Order: holdWatchdog(now, v)})
 }
 
-// pauseConfig writes the dynamic configuration that is in effect, if the store has lost it and nobody
-// leads. Without it nobody could end maintenance mode. A member that has read the end of the mode goes
-// first: it may lead after W.
+// pauseConfig writes the dynamic configuration that is in effect, if the store has lost it and
+// nobody leads. Without it nobody could end maintenance mode. A member that has read the end of the
+// mode goes first: it may lead after W.
 func pauseConfig(now time.Time, v *state.View) Verdict {
 	switch {
 	case v.Store.Cluster.Config != nil || !v.Vacant() || v.Foreign():
@@ -90,8 +92,8 @@ func pauseConfig(now time.Time, v *state.View) Verdict {
 	return leaderConfig(now, v)
 }
 
-// pauseOver ends maintenance mode at its requested end time. The leader does this. After a long time without a leader, any member does that
-// knows that the last leader does not write.
+// pauseOver ends maintenance mode at its requested end time. The leader does this. After a long
+// time without a leader, any member does that knows that the last leader does not write.
 func pauseOver(now time.Time, v *state.View) Verdict {
 	switch end := v.Settings.PausedUntil; {
 	case end.IsZero():
@@ -126,7 +128,8 @@ func pausedStoreAway(now time.Time, v *state.View) Verdict {
 	return wait("%s; the server is left as it is", storeAway(v))
 }
 
-// pausedRelease releases the leader key when somebody has stopped the server, or made it a standby. A short restart costs nothing.
+// pausedRelease releases the leader key when somebody has stopped the server, or made it a standby.
+// A short restart costs nothing.
 func pausedRelease(now time.Time, v *state.View) Verdict {
 	end := v.Local.LastAlive.Add(v.Settings.LoopWait)
 	if v.Local.Crashed.After(v.Local.LastAlive) { // stopped by hand, or so
@@ -165,7 +168,8 @@ func pausedDown(now time.Time, v *state.View) Verdict {
 	return wait("the server is down, and stays down: restart this member to start it")
 }
 
-// pausedSecond leaves a second primary alone: somebody has promoted it by hand. Clients are not sent there.
+// pausedSecond leaves a second primary alone: somebody has promoted it by hand. Clients are not
+// sent there.
 func pausedSecond(now time.Time, v *state.View) Verdict {
 	l := v.Other()
 	if !v.MayWrite() || l == nil || l.Name == v.Self.Name {
@@ -183,7 +187,8 @@ func pausedLastLeader(now time.Time, v *state.View) Verdict {
 	return wait("%s led last, and may take the leader key again", last).until(end)
 }
 
-// pausedAcquire takes the leader key for a server that is a primary: it led before, or somebody has promoted it.
+// pausedAcquire takes the leader key for a server that is a primary: it led before, or somebody has
+// promoted it.
 func pausedAcquire(now time.Time, v *state.View) Verdict {
 	switch {
 	case !v.Vacant() || !v.Primary() || v.Closed():
@@ -215,13 +220,15 @@ func these(ids ...state.RuleID) func(state.RuleID) bool {
 	return func(id state.RuleID) bool { return slices.Contains(ids, id) }
 }
 
-// LeadsPaused reports whether our server is the primary of a cluster in maintenance mode, as far as anybody has told: the store may be away for long.
+// LeadsPaused reports whether our server is the primary of a cluster in maintenance mode, as far as
+// anybody has told: the store may be away for long.
 func LeadsPaused(v *state.View) bool {
 	l, last := v.Store.Cluster.Leader, v.Vacancy.LastName
 	return v.Paused() && v.Primary() && (l == nil || l.Name == v.Self.Name) && (last == "" || last == v.Self.Name)
 }
 
-// lastLeaderStopped reports whether it is proven that who led last does not write: it has said so since, or has handed over in order.
+// lastLeaderStopped reports whether it is proven that who led last does not write: it has said so
+// since, or has handed over in order.
 func lastLeaderStopped(v *state.View, now, since time.Time) bool {
 	if v.Vacancy.Unseen {
 		return handedToUs(now, v)
@@ -233,6 +240,7 @@ func lastLeaderStopped(v *state.View, now, since time.Time) bool {
 // resumed is the dynamic configuration without maintenance mode.
 func resumed(v *state.View) state.WriteConfig {
 	c := v.Store.Cluster.Config
-	raw, _, _ := document.Patch(c.Raw, []byte(`{"pause":null,"tanist":{"pause_until":null}}`)) // it was read as an object
+	// it was read as an object
+	raw, _, _ := document.Patch(c.Raw, []byte(`{"pause":null,"tanist":{"pause_until":null}}`))
 	return state.WriteConfig{Prev: c.Version, Raw: raw}
 }

@@ -8,8 +8,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// slotPositions are what the standbys advance their own slots by: those of members, which retained lists, and those of the configuration.
-// Failover slots are among them for superseded. all says that members of another kind read them, too.
+// slotPositions are what the standbys advance their own slots by: those of members, which retained
+// lists, and those of the configuration. Failover slots are among them for superseded. all says
+// that members of another kind read them, too.
 func slotPositions(v *state.View, all bool, retained []string) map[string]uint64 {
 	sql, at := v.Local.Obs.SQL, map[string]uint64{}
 	wanted := func(name string) bool {

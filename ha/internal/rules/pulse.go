@@ -8,7 +8,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// pulseRules keep facts and promises fresh. Their actions run in parallel with those of later rules.
+// pulseRules keep facts and promises fresh. Their actions run in parallel with those of later
+// rules.
 var pulseRules = []Rule{
 	{"pulse.configure", beside(state.LaneConfigure, pulseConfigure)},
 	{"pulse.observe", beside(state.LaneObserve, pulseObserve)},
@@ -52,7 +53,8 @@ func pulseObserve(now time.Time, v *state.View) Verdict {
 	return pass("observed a moment ago")
 }
 
-// resumedLook is when a standby that streams again is looked at once more: a primary that was restarted may have settings which pause the replay.
+// resumedLook is when a standby that streams again is looked at once more: a primary that was
+// restarted may have settings which pause the replay.
 func resumedLook(v *state.View) time.Time {
 	if v.Local.Resumed.IsZero() {
 		return time.Time{}
@@ -60,8 +62,8 @@ func resumedLook(v *state.View) time.Time {
 	return v.Local.Resumed.Add(time.Second)
 }
 
-// pulseSweep kills the leftover processes of a crashed server: its backends may continue answering their clients. The guard does that, too,
-// unless it is frozen or gone at that moment (safety 5.4).
+// pulseSweep kills the leftover processes of a crashed server: its backends may continue answering
+// their clients. The guard does that, too, unless it is frozen or gone at that moment (safety 5.4).
 func pulseSweep(now time.Time, v *state.View) Verdict {
 	if !v.Local.Unswept || v.Running() {
 		return pass("no server crashed, or its leftover processes are gone")
@@ -69,11 +71,13 @@ func pulseSweep(now time.Time, v *state.View) Verdict {
 	return act("the server has crashed: killing leftover server processes", state.RunTask{Task: postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate}, Why: state.WhyCrash})
 }
 
-// hung is when a request to the store counts as one that hangs, beyond what it takes by nature: most are answered within some milliseconds.
+// hung is when a request to the store counts as one that hangs, beyond what it takes by nature:
+// most are answered within some milliseconds.
 const hung = 3 * state.Retry
 
-// pulseHung cancels a leader's hanging request when a newer notification about the leader key has arrived: the store is reachable again,
-// and may have ended our session (safety 1.7). The next request finds out.
+// pulseHung cancels a leader's hanging request when a newer notification about the leader key has
+// arrived: the store is reachable again, and may have ended our session (safety 1.7). The next
+// request finds out.
 func pulseHung(now time.Time, v *state.View) Verdict {
 	switch f := &v.Lanes[state.LaneStore]; {
 	case v.Lease.State != state.LeaseHeld || f.ID == 0 || !v.Store.LeaderHint.After(f.Since):
@@ -85,7 +89,8 @@ func pulseHung(now time.Time, v *state.View) Verdict {
 	}
 }
 
-// pulseRenew confirms that we still hold the leader key, in time to try twice. An overdue renewal is repeated at once.
+// pulseRenew confirms that we still hold the leader key, in time to try twice. An overdue renewal
+// is repeated at once.
 func pulseRenew(now time.Time, v *state.View) Verdict {
 	switch {
 	case v.Lease.State != state.LeaseHeld:
@@ -102,8 +107,8 @@ func pulseRenew(now time.Time, v *state.View) Verdict {
 	return act("renewing the leader key", renewal(now, v))
 }
 
-// givesKey reports whether nothing but the release of the leader key is left of a hand-over. A renewal that takes its time by nature would
-// stand in its way, and the next one behind it.
+// givesKey reports whether nothing but the release of the leader key is left of a hand-over. A
+// renewal that takes its time by nature would stand in its way, and the next one behind it.
 func givesKey(v *state.View) bool {
 	h := v.Handover
 	return h != nil && h.Reached != "" && !h.Released && v.Lease.State == state.LeaseHeld && !awaitsSynchronousHeir(v.Now, v)
@@ -125,14 +130,16 @@ func renewAt(v *state.View) time.Time {
 	return v.Lease.Auth.Sent.Add(v.Budget().Period)
 }
 
-// moveAt is when the leader key may move to a session of the ttl that is set now. The guard's deadlines only ever grow: under a shorter
-// session than the one that it was told of, it would let the server live on after the key. It is told of no more than the shorter one would
-// allow (see order), and the move waits until that is more than it knows.
+// moveAt is when the leader key may move to a session of the ttl that is set now. The guard's
+// deadlines only ever grow: under a shorter session than the one that it was told of, it would let
+// the server live on after the key. It is told of no more than the shorter one would allow (see
+// order), and the move waits until that is more than it knows.
 func moveAt(v *state.View) time.Time {
 	if v.Settings.TTL >= v.AskedTTL || v.Fence.Until.IsZero() {
 		return time.Time{}
 	}
-	// A moment later, so that the fence is told of the shorter session's steps at once: those of a long one begin earlier (failsafe seed 240).
+	// A moment later, so that the fence is told of the shorter session's steps at once: those of a
+	// long one begin earlier (failsafe seed 240).
 	return v.Fence.Until.Add(time.Millisecond - state.NewBudget(state.Authority{TTL: v.Settings.TTL}, v.Settings.LoopWait).Kill.Sub(time.Time{}))
 }
 
@@ -147,8 +154,9 @@ func renewal(now time.Time, v *state.View) state.RenewKey {
 	return state.RenewKey{Request: r}
 }
 
-// renewalPublishes reports whether the renewal takes the member key along, which saves a request: what has changed, and a new position in the loop before it
-// would be published by itself. Where a renewal follows the other (ZooKeeper, with a ttl of few ticks) there is no other time for it.
+// renewalPublishes reports whether the renewal takes the member key along, which saves a request:
+// what has changed, and a new position in the loop before it would be published by itself. Where a
+// renewal follows the other (ZooKeeper, with a ttl of few ticks) there is no other time for it.
 func renewalPublishes(now time.Time, v *state.View, m dcs.MemberData) bool {
 	s := &v.Store
 	switch {
@@ -160,11 +168,13 @@ func renewalPublishes(now time.Time, v *state.View, m dcs.MemberData) bool {
 	return !sameMember(&m, &s.Member, v.Before(now, s.MemberAt.Add(positionPause(v)-v.Settings.LoopWait)))
 }
 
-// pulseFailsafe asks every member of /failsafe to accept us for another ttl while the store's answer is unknown. It starts after half of
-// the time that the present authority leaves to the rules. An answer of the store is never overruled: a refusal demotes at once.
+// pulseFailsafe asks every member of /failsafe to accept us for another ttl while the store's
+// answer is unknown. It starts after half of the time that the present authority leaves to the
+// rules. An answer of the store is never overruled: a refusal demotes at once.
 func pulseFailsafe(now time.Time, v *state.View) Verdict {
 	members := v.InFailsafe()
-	_, listed := v.Failsafe.Members[v.Self.Name] // for certain: over a store without /failsafe, a restart would forget every promise
+	// for certain: over a store without /failsafe, a restart would forget every promise
+	_, listed := v.Failsafe.Members[v.Self.Name]
 	switch {
 	case !v.Settings.Failsafe:
 		return pass("failsafe_mode is off")
@@ -180,8 +190,9 @@ func pulseFailsafe(now time.Time, v *state.View) Verdict {
 	return act("DCS is not accessible: asking every member of /failsafe", state.AskFailsafe{Members: v.Others(members), Ask: failsafeAsk(now, v)})
 }
 
-// pulseFence tells the guard of the new end of our authority, and disarms it when the server is proven to be down, or in recovery with no
-// promotion requested. A fence that was lost while the server may write is armed again at once.
+// pulseFence tells the guard of the new end of our authority, and disarms it when the server is
+// proven to be down, or in recovery with no promotion requested. A fence that was lost while the
+// server may write is armed again at once.
 func pulseFence(now time.Time, v *state.View) Verdict {
 	f := &v.Fence
 	switch {
@@ -206,7 +217,8 @@ func pulseFence(now time.Time, v *state.View) Verdict {
 	return pass("the fence knows the end of our authority")
 }
 
-// pulseSession keeps the session of the member key alive while we do not lead (a leader's renewal does that, too).
+// pulseSession keeps the session of the member key alive while we do not lead (a leader's renewal
+// does that, too).
 func pulseSession(now time.Time, v *state.View) Verdict {
 	s := &v.Session
 	switch {
@@ -229,9 +241,10 @@ func keepSession(now time.Time, v *state.View) state.KeepSession {
 	return state.KeepSession{Request: r}
 }
 
-// sessionTTL is the ttl to ask for. The session must outlast the guard's deadline, or another member could lead while our server still
-// writes (safety 1.3 and 5.6). So a takeover keeps the ttl of the earlier run, and no session becomes shorter before moveAt. That also
-// holds while it is unknown whether the key is ours.
+// sessionTTL is the ttl to ask for. The session must outlast the guard's deadline, or another
+// member could lead while our server still writes (safety 1.3 and 5.6). So a takeover keeps the ttl
+// of the earlier run, and no session becomes shorter before moveAt. That also holds while it is
+// unknown whether the key is ours.
 func sessionTTL(now time.Time, v *state.View) time.Duration {
 	switch {
 	case !v.Holds() && !v.TookOver && v.OwnOldKey():
@@ -256,7 +269,8 @@ const maxTTL = 24 * 3600
 
 func sessionPeriod(v *state.View) time.Duration { return min(v.Settings.LoopWait, v.Settings.TTL/3) }
 
-// sessionRetry is the pause after a failed request to the store: short at first, half a second in a long outage.
+// sessionRetry is the pause after a failed request to the store: short at first, half a second in a
+// long outage.
 func sessionRetry(now time.Time, v *state.View) time.Duration {
 	if v.Before(now, v.Store.FailedAt.Add(2*time.Second)) {
 		return state.Retry
@@ -264,8 +278,9 @@ func sessionRetry(now time.Time, v *state.View) time.Duration {
 	return 5 * state.Retry
 }
 
-// calmLoops is how many loops a change may wait that nothing is decided by, and driftLoops how many one that is most likely a member's new
-// position: all of them read by all would cost the store the square of their number. Who races reads them anew in any case.
+// calmLoops is how many loops a change may wait that nothing is decided by, and driftLoops how many
+// one that is most likely a member's new position: all of them read by all would cost the store the
+// square of their number. Who races reads them anew in any case.
 const (
 	calmLoops  = 3
 	driftLoops = 30
@@ -279,7 +294,8 @@ func pulseLoad(now time.Time, v *state.View) Verdict {
 	}
 	switch {
 	case s.Known && followsMemberKeys(v) && !v.Before(now, s.Sent.Add(calmLoops*v.Settings.LoopWait)):
-		return act("replication slots follow the positions in member keys", state.LoadCluster{}) // no hint may tell of them
+		// no hint may tell of them
+		return act("replication slots follow the positions in member keys", state.LoadCluster{})
 	case s.Known && !s.Stale && !s.Drifted:
 		return pass("nothing has changed")
 	case s.Known && !s.Urgent && v.Before(now, s.Sent.Add(min(calmLoops, drift)*v.Settings.LoopWait)):
@@ -290,7 +306,8 @@ func pulseLoad(now time.Time, v *state.View) Verdict {
 	return act("the store has changed", state.LoadCluster{})
 }
 
-// pulsePublish writes our member key: at once when a field that affects the decisions of others has changed, positions once per loop.
+// pulsePublish writes our member key: at once when a field that affects the decisions of others has
+// changed, positions once per loop.
 func pulsePublish(now time.Time, v *state.View) Verdict {
 	s := &v.Store
 	if v.Session.ID == "" || !v.Local.Known || givesKey(v) { // the release writes the member key, too
@@ -306,7 +323,8 @@ func pulsePublish(now time.Time, v *state.View) Verdict {
 	return act("our member key is out of date", state.Publish{Member: m})
 }
 
-// positionPause is how long a position may stand in the member key; a leader's stands in /status, too, with each renewal.
+// positionPause is how long a position may stand in the member key; a leader's stands in /status,
+// too, with each renewal.
 func positionPause(v *state.View) time.Duration {
 	if v.Lease.State == state.LeaseHeld {
 		return 6 * v.Settings.LoopWait
@@ -314,10 +332,10 @@ func positionPause(v *state.View) time.Duration {
 	return v.Settings.LoopWait
 }
 
-// pulseSlots keeps a replication slot for each member, and for member_slots_ttl after it has gone, so
-// that a standby that is absent finds its WAL. The leader advances the slot of a member that streams
-// from a standby. It also keeps the configured slots. A standby that may lead has them all as well,
-// at the positions of the leader's. Slots of others are left alone.
+// pulseSlots keeps a replication slot for each member, and for member_slots_ttl after it has gone,
+// so that a standby that is absent finds its WAL. The leader advances the slot of a member that
+// streams from a standby. It also keeps the configured slots. A standby that may lead has them all
+// as well, at the positions of the leader's. Slots of others are left alone.
 func pulseSlots(now time.Time, v *state.View) Verdict {
 	switch {
 	case v.Task != nil || v.Local.Obs.SQL == nil || v.Local.Closed:
@@ -368,11 +386,13 @@ func pulseAnswer(now time.Time, v *state.View) Verdict {
 	return rest
 }
 
-// awaitPause is the time between two looks at our position while somebody awaits it; a hand-over takes one or two.
+// awaitPause is the time between two looks at our position while somebody awaits it; a hand-over
+// takes one or two.
 const awaitPause = 5 * time.Millisecond
 
-// pulsePromise answers a leader that asks to be accepted. A member that accepts stays out of elections for a ttl. So a member refuses if it
-// leads, has asked for the leader key and may get it, or has read that another member leads.
+// pulsePromise answers a leader that asks to be accepted. A member that accepts stays out of
+// elections for a ttl. So a member refuses if it leads, has asked for the leader key and may get
+// it, or has read that another member leads.
 func pulsePromise(now time.Time, v *state.View) Verdict {
 	for _, c := range v.Commands {
 		cmd, ok := c.Command.(state.Failsafe)

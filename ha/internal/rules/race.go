@@ -29,8 +29,8 @@ var raceRules = []Rule{
 	{"vacant.acquire", vacantAcquire},
 }
 
-// vacantReplaying waits while the end of our own WAL is unknown, for W at most. After that the lower
-// bound is used: it can only make this node lose, and a promotion replays the rest.
+// vacantReplaying waits while the end of our own WAL is unknown, for W at most. After that the
+// lower bound is used: it can only make this node lose, and a promotion replays the rest.
 func vacantReplaying(now time.Time, v *state.View) Verdict {
 	end := v.Local.LowerBound.Add(v.LongestTTL(now))
 	switch {
@@ -65,8 +65,8 @@ func vacantPrimaryAlive(now time.Time, v *state.View) Verdict {
 	return r.waitFor("%s is still alive and writable", r.writable)
 }
 
-// vacantOwnPosition reads our own WAL position once more after the answers, so that candidates of a primary that still writes do not
-// disqualify each other.
+// vacantOwnPosition reads our own WAL position once more after the answers, so that candidates of a
+// primary that still writes do not disqualify each other.
 func vacantOwnPosition(now time.Time, v *state.View) Verdict {
 	self, _ := state.Position(&v.Local)
 	r := assessRace(v, now, v.Vacancy.Since, self)
@@ -76,8 +76,8 @@ func vacantOwnPosition(now time.Time, v *state.View) Verdict {
 	return act("reading our own position again after the answers", state.Observe{})
 }
 
-// vacantReceiving waits while WAL still arrives: the old primary is alive. It ends when no more WAL arrives, or after primary_race_backoff
-// (W if the last leader has a guard, or is not known).
+// vacantReceiving waits while WAL still arrives: the old primary is alive. It ends when no more WAL
+// arrives, or after primary_race_backoff (W if the last leader has a guard, or is not known).
 func vacantReceiving(now time.Time, v *state.View) Verdict {
 	if v.Primary() || v.Vacancy.Moved.IsZero() {
 		return pass("no more WAL arrives")
@@ -92,9 +92,10 @@ func vacantReceiving(now time.Time, v *state.View) Verdict {
 	return watch(now, v, state.Retry, "WAL still arrives: the old primary may be alive").until(end)
 }
 
-// vacantBehind keeps a node out of the election while a member that may lead has more WAL, or a newer timeline. Where an operator asked for
-// a failover to this node, the other one has W to take over, as the request may be older than the vacancy: it may wait for this node, or
-// lag too far itself. The candidate of a switchover in a standby cluster need not be the furthest.
+// vacantBehind keeps a node out of the election while a member that may lead has more WAL, or a
+// newer timeline. Where an operator asked for a failover to this node, the other one has W to take
+// over, as the request may be older than the vacancy: it may wait for this node, or lag too far
+// itself. The candidate of a switchover in a standby cluster need not be the furthest.
 func vacantBehind(now time.Time, v *state.View) Verdict {
 	if switchesStandbyLeader(v) && chosen(now, v) {
 		return pass("we are the candidate of a switchover, and the remote primary has all WAL")
@@ -112,8 +113,8 @@ func vacantBehind(now time.Time, v *state.View) Verdict {
 	return d
 }
 
-// vacantAsynchronous excludes from the election a node that may lack commits which a synchronous leader has acknowledged. Only an operator
-// who names it can let it lead anyway.
+// vacantAsynchronous excludes from the election a node that may lack commits which a synchronous
+// leader has acknowledged. Only an operator who names it can let it lead anyway.
 func vacantAsynchronous(now time.Time, v *state.View) Verdict {
 	key := v.SyncKey()
 	if key.Leader == "" || v.Primary() || named(now, v) {
@@ -132,7 +133,8 @@ func vacantAsynchronous(now time.Time, v *state.View) Verdict {
 		why, key.Voters.With(key.Leader).Without(v.Self.Name), v.Self.Name)
 }
 
-// vacantPriority lets a member with as much WAL and a higher failover_priority go first, unless an operator named this node.
+// vacantPriority lets a member with as much WAL and a higher failover_priority go first, unless an
+// operator named this node.
 func vacantPriority(now time.Time, v *state.View) Verdict {
 	self, _ := state.Position(&v.Local)
 	r := assessRace(v, now, v.Vacancy.Since, self)
@@ -145,9 +147,10 @@ func vacantPriority(now time.Time, v *state.View) Verdict {
 	return r.waitFor("%s", priorityLine(r.tied, r.priority, v.Settings.Tags.FailoverPriority))
 }
 
-// vacantListedFirst lets a member of /failsafe with as much WAL go before a node that is not listed.
-// That node has joined without a leader, so it lacks the logical slots. It ends W after the member
-// has reported its position. A higher failover_priority and an operator's choice count for more.
+// vacantListedFirst lets a member of /failsafe with as much WAL go before a node that is not
+// listed. That node has joined without a leader, so it lacks the logical slots. It ends W after the
+// member has reported its position. A higher failover_priority and an operator's choice count for
+// more.
 func vacantListedFirst(now time.Time, v *state.View) Verdict {
 	all := v.Store.Cluster.Failsafe
 	if _, listed := all[v.Self.Name]; listed || len(all) == 0 || v.Primary() || chosen(now, v) {
@@ -167,8 +170,8 @@ func vacantListedFirst(now time.Time, v *state.View) Verdict {
 	return pass("no member of /failsafe with as much WAL is about to lead")
 }
 
-// vacantTimeline excludes from the election a node that is on an older timeline than the cluster has reached: always for a primary that was
-// left behind, for standbys if check_timeline is set.
+// vacantTimeline excludes from the election a node that is on an older timeline than the cluster
+// has reached: always for a primary that was left behind, for standbys if check_timeline is set.
 func vacantTimeline(now time.Time, v *state.View) Verdict {
 	h := v.Store.Cluster.History
 	self, _ := state.Position(&v.Local)
@@ -182,8 +185,8 @@ func vacantTimeline(now time.Time, v *state.View) Verdict {
 	return pass("our timeline is older than the cluster's, but check_timeline is off")
 }
 
-// vacantLagging excludes from the election a standby that is further behind the leader's last known position than maximum_lag_on_failover,
-// unless an operator named it.
+// vacantLagging excludes from the election a standby that is further behind the leader's last known
+// position than maximum_lag_on_failover, unless an operator named it.
 func vacantLagging(now time.Time, v *state.View) Verdict {
 	if chosen(now, v) || v.Primary() || lag(v) <= v.Settings.MaximumLagOnFailover {
 		return pass("we are not too far behind the leader's last known position")
@@ -192,8 +195,8 @@ func vacantLagging(now time.Time, v *state.View) Verdict {
 }
 
 // vacantUndecided waits for a member that may lead and may be ahead: its server starts, or replays
-// its own WAL. It ends after W, or after primary_start_timeout if that member may be the last leader
-// and this node may lack WAL. In synchronous mode the votes decide instead.
+// its own WAL. It ends after W, or after primary_start_timeout if that member may be the last
+// leader and this node may lack WAL. In synchronous mode the votes decide instead.
 func vacantUndecided(now time.Time, v *state.View) Verdict {
 	if v.Primary() || named(now, v) || v.SyncKey().Leader != "" {
 		return pass("the server is a primary, an operator named this node, or /sync proves that no commit is missing")
@@ -234,14 +237,15 @@ type race struct {
 	undecidedEnd time.Time // until when it is waited for
 }
 
-// absentPatience is how long the answer of a member whose key has expired is waited for: a leader's authority has ended with it, and a
-// standby that lives comes back by itself.
+// absentPatience is how long the answer of a member whose key has expired is waited for: a leader's
+// authority has ended with it, and a standby that lives comes back by itself.
 const absentPatience = 300 * time.Millisecond
 
 // answerAge is how old an answer may be before it is asked for again.
 const answerAge = 2 * time.Second
 
-// assessRace asks whom it has to, and compares positions with ours. since bounds from below when answers must have been asked for.
+// assessRace asks whom it has to, and compares positions with ours. since bounds from below when
+// answers must have been asked for.
 func assessRace(v *state.View, now, since time.Time, self postgres.Position) race {
 	var r race
 	c := &v.Store.Cluster
@@ -279,7 +283,8 @@ func onlyInFailsafe(v *state.View) (members []dcs.Member) {
 	return members
 }
 
-// patience is until when the answer of an absent member is waited for. One that has answered since the vacancy lives, and is heard out.
+// patience is until when the answer of an absent member is waited for. One that has answered since
+// the vacancy lives, and is heard out.
 func patience(now time.Time, v *state.View, name string) time.Time {
 	p := v.Peers[name]
 	switch {
@@ -344,14 +349,15 @@ func hear(v *state.View, r *race, now, since time.Time, m *dcs.Member, patience 
 // unfitEnd is until when members whose disks take no writes leave the leader key to others.
 func unfitEnd(now time.Time, v *state.View) time.Time { return v.Vacancy.Since.Add(v.LongestTTL(now)) }
 
-// awaitsUnfit reports whether such a member counts that has more of the log: there may be room on its disk in a moment, and without it rows
-// are lost. To one that is no better off itself it counts for as long as it is there.
+// awaitsUnfit reports whether such a member counts that has more of the log: there may be room on
+// its disk in a moment, and without it rows are lost. To one that is no better off itself it counts
+// for as long as it is there.
 func awaitsUnfit(now time.Time, v *state.View) bool {
 	return !named(now, v) && (unfitDisk(v) != "" || v.Before(now, unfitEnd(now, v)))
 }
 
-// waitFor waits while a better candidate exists. Meanwhile those who were silent are asked again: who has come back since may
-// be ahead, too, when that other member goes.
+// waitFor waits while a better candidate exists. Meanwhile those who were silent are asked again:
+// who has come back since may be ahead, too, when that other member goes.
 func (r *race) waitFor(format string, args ...any) Verdict {
 	if len(r.silent) > 0 {
 		return act(fmt.Sprintf(format, args...), r.silent...)
@@ -359,8 +365,9 @@ func (r *race) waitFor(format string, args ...any) Verdict {
 	return wait(format, args...)
 }
 
-// comparePositions orders two positions: the newer timeline wins, as what an older one holds beyond the switch was never
-// acknowledged by the newer one's leader; then the longer log (safety 3.2). A timeline of zero is unknown and compared by LSN alone.
+// comparePositions orders two positions: the newer timeline wins, as what an older one holds beyond
+// the switch was never acknowledged by the newer one's leader; then the longer log (safety 3.2). A
+// timeline of zero is unknown and compared by LSN alone.
 func comparePositions(a, b postgres.Position) int {
 	switch {
 	case a.Timeline != b.Timeline && a.Timeline != 0 && b.Timeline != 0:
@@ -376,7 +383,8 @@ func comparePositions(a, b postgres.Position) int {
 	return 0
 }
 
-// expect is what the decision to race was made on, for the store to compare in the same request (safety 3.6).
+// expect is what the decision to race was made on, for the store to compare in the same request
+// (safety 3.6).
 func expect(v *state.View) dcs.Expect {
 	c := &v.Store.Cluster
 	e := dcs.Expect{Failsafe: c.FailsafeVersion, History: c.HistoryVersion, Reserved: c.Reserved.Version, IgnoreInitialize: true}
@@ -386,14 +394,15 @@ func expect(v *state.View) dcs.Expect {
 	return e
 }
 
-// sessionTooOld reports whether the session was not kept for half of its TTL: a key acquired with it would have little authority (safety 1.4). Where
-// the proof lags behind, the acquire itself sees to it (dcs.Dated).
+// sessionTooOld reports whether the session was not kept for half of its TTL: a key acquired with
+// it would have little authority (safety 1.4). Where the proof lags behind, the acquire itself sees
+// to it (dcs.Dated).
 func sessionTooOld(now time.Time, v *state.View) bool {
 	return v.Session.ID == "" || !v.Before(now, v.Session.Sent.Add(v.Session.TTL/2))
 }
 
-// handedOver reports whether the last leader released its key in order, for us, after its server had stopped: it names us in its member key, or an operator
-// named us to it.
+// handedOver reports whether the last leader released its key in order, for us, after its server
+// had stopped: it names us in its member key, or an operator named us to it.
 func handedOver(now time.Time, v *state.View) bool {
 	f, last := v.Store.Cluster.Failover, v.Vacancy.Last
 	if last == nil || last.Data.Role != dcs.RoleDemoted || state.FindMember(&v.Store.Cluster, last.Name) == nil {
@@ -402,23 +411,27 @@ func handedOver(now time.Time, v *state.View) bool {
 	if last.Data.TanistHeir == v.Self.Name { // also when it has said more of itself since
 		return last.Data.State == dcs.StateStopping || last.Data.State == dcs.StateStopped
 	}
-	// "demoted" is what every former leader says; "stopping" beside it is written by a release alone.
+	// "demoted" is what every former leader says; "stopping" beside it is written by a release
+	// alone.
 	return last.Data.State == dcs.StateStopping && v.RequestDue(now, f) && f.Leader != "" && f.Candidate == v.Self.Name && last.Name == f.Leader
 }
 
-// handedToUs reports whether it was handed over to us and we have everything: what the last leader said of its log last is here. Who has
-// led in between, unseen, has reserved a timeline that we do not have.
+// handedToUs reports whether it was handed over to us and we have everything: what the last leader
+// said of its log last is here. Who has led in between, unseen, has reserved a timeline that we do
+// not have.
 func handedToUs(now time.Time, v *state.View) bool {
 	self, known := state.Position(&v.Local)
 	return handedOver(now, v) && known && lag(v) <= 0 && self.Timeline >= postgres.Timeline(v.Store.Cluster.Reserved.Timeline)
 }
 
-// looksForEnd reports whether it was handed over to us, and our log was not looked at since: its end has come in between.
+// looksForEnd reports whether it was handed over to us, and our log was not looked at since: its
+// end has come in between.
 func looksForEnd(now time.Time, v *state.View) bool {
 	return handedOver(now, v) && !handedToUs(now, v) && !v.Local.Sent.After(v.Vacancy.Since)
 }
 
-// nextTimeline is the number that our promotion would take: above every number that a leader has reserved, or that anybody tells of.
+// nextTimeline is the number that our promotion would take: above every number that a leader has
+// reserved, or that anybody tells of.
 func nextTimeline(v *state.View) postgres.Timeline {
 	self, _ := state.Position(&v.Local)
 	newest := max(self.Timeline, v.Newest, state.NewestOf(&v.Store.Cluster))
@@ -434,8 +447,9 @@ func nextTimeline(v *state.View) postgres.Timeline {
 	return newest + 1
 }
 
-// gap makes it unlikely that a promotion takes a number that was taken before in a store that has forgotten so, by somebody who is away now:
-// each node skips some, in each store others, and more than were given away in any short time.
+// gap makes it unlikely that a promotion takes a number that was taken before in a store that has
+// forgotten so, by somebody who is away now: each node skips some, in each store others, and more
+// than were given away in any short time.
 func gap(v *state.View) postgres.Timeline {
 	h := fnv.New32a()
 	_, _ = h.Write([]byte(v.Self.Name + "/" + v.Store.Cluster.StoreID))
@@ -452,8 +466,9 @@ func lastPrimary(v *state.View) *dcs.Member {
 	return nil
 }
 
-// lag is how many bytes this node lacks of what the last leader had when it said so last; below zero: it has more. What an older timeline holds
-// beyond the switch is on no way to the leader's log, however long it is.
+// lag is how many bytes this node lacks of what the last leader had when it said so last; below
+// zero: it has more. What an older timeline holds beyond the switch is on no way to the leader's
+// log, however long it is.
 func lag(v *state.View) int64 {
 	self, _ := state.Position(&v.Local)
 	shared := uint64(self.LSN)

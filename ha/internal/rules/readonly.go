@@ -9,7 +9,8 @@ import (
 // A leader that has lost the store serves reads as a standby until the store answers (safety 1.8).
 
 // lostStore reports whether this node led last, as far as it knows, and has waited long enough for
-// the store. A server that has run as a standby needs a new timeline, and loses its unlogged tables.
+// the store. A server that has run as a standby needs a new timeline, and loses its unlogged
+// tables.
 func lostStore(now time.Time, v *state.View) bool {
 	if v.Leads() {
 		return v.StoreUnknown() && !v.Before(now, v.Budget().Rule)

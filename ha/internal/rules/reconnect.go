@@ -10,9 +10,9 @@ import (
 
 // After a partition, a replication connection stays silent until TCP's next retransmission, which
 // may take as long again as the partition. Commits would wait for that, so the connection is
-// replaced. The leader prompts the standby's agent. That one ends its WAL receiver once it has shown
-// that a new connection works. Then the leader ends the old sender, which still holds the slot.
-// Nothing is ended while the link is cut.
+// replaced. The leader prompts the standby's agent. That one ends its WAL receiver once it has
+// shown that a new connection works. Then the leader ends the old sender, which still holds the
+// slot. Nothing is ended while the link is cut.
 
 const (
 	// promptPause is the time between two prompts of one standby.

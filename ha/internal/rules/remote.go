@@ -11,8 +11,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// remoteRules say what the holder of a standby cluster's leader key does besides following the remote primary, which the follow rules
-// handle.
+// remoteRules say what the holder of a standby cluster's leader key does besides following the
+// remote primary, which the follow rules handle.
 var remoteRules = []Rule{
 	{"remote.doubt", remoteDoubt},
 	{"remote.system-id", remoteSystemID},
@@ -40,7 +40,8 @@ func remoteSystemID(now time.Time, v *state.View) Verdict { return leaderSystemI
 // remoteConfig writes the dynamic configuration where it is missing.
 func remoteConfig(now time.Time, v *state.View) Verdict { return leaderConfig(now, v) }
 
-// remoteStartFailed leaves the leader key to others when the server cannot be started: its WAL may have diverged from the remote primary's.
+// remoteStartFailed leaves the leader key to others when the server cannot be started: its WAL may
+// have diverged from the remote primary's.
 func remoteStartFailed(now time.Time, v *state.View) Verdict {
 	if v.Running() || v.Local.StartFailures < 3 {
 		return pass("the server runs, or was not tried three times")
@@ -48,7 +49,8 @@ func remoteStartFailed(now time.Time, v *state.View) Verdict {
 	return act("the server failed to start three times: releasing the leader key", Release(v, dcs.StateStartFailed))
 }
 
-// remoteRequest gives the leader key to the member that an operator wants to lead. No server has to stop for that.
+// remoteRequest gives the leader key to the member that an operator wants to lead. No server has to
+// stop for that.
 func remoteRequest(now time.Time, v *state.View) Verdict {
 	f := v.Store.Cluster.Failover
 	for _, check := range []func(time.Time, *state.View) Verdict{leaderRequestFailed, leaderRequestOdd, leaderRequestPoll} {
@@ -66,8 +68,8 @@ func remoteRequest(now time.Time, v *state.View) Verdict {
 	return act("switchover: releasing the leader key for "+good, Release(v, dcs.StateRunning))
 }
 
-// remoteDemote makes a primary a standby of the remote one, when the configuration makes its cluster a standby cluster. What it has to archive is archived
-// before it follows.
+// remoteDemote makes a primary a standby of the remote one, when the configuration makes its
+// cluster a standby cluster. What it has to archive is archived before it follows.
 func remoteDemote(now time.Time, v *state.View) Verdict {
 	if !v.Primary() {
 		return pass("the server is not a primary")
@@ -77,11 +79,12 @@ func remoteDemote(now time.Time, v *state.View) Verdict {
 	return act("demoting to a standby cluster", state.RunTask{Task: orderly(now, v, stop), Why: state.WhyStandby})
 }
 
-// A standby cluster copies the primary of another cluster. Whoever holds its leader key streams from there, and the others from him.
+// A standby cluster copies the primary of another cluster. Whoever holds its leader key streams
+// from there, and the others from him.
 
-// switchesStandbyLeader reports whether a standby cluster is in a switchover whose last leader still
-// streams from the remote primary. WAL then keeps arriving, so the candidate may always be a little
-// behind. Nothing is lost by that: it gets the rest from the remote primary.
+// switchesStandbyLeader reports whether a standby cluster is in a switchover whose last leader
+// still streams from the remote primary. WAL then keeps arriving, so the candidate may always be a
+// little behind. Nothing is lost by that: it gets the rest from the remote primary.
 func switchesStandbyLeader(v *state.View) bool {
 	f := v.Store.Cluster.Failover
 	if !v.Settings.StandbyCluster || f == nil || f.Leader == "" || f.Leader != v.Vacancy.LastName {
@@ -99,8 +102,9 @@ func onlyArchive(v *state.View) string {
 	return v.Settings.Standby.RestoreCommand
 }
 
-// archiveForked says what to do about a server that has diverged from the archive, where there is no server to rewind from; "": it has not.
-// One that fails to start gives up the leader key, so this holds without a leader, too.
+// archiveForked says what to do about a server that has diverged from the archive, where there is
+// no server to rewind from; "": it has not. One that fails to start gives up the leader key, so
+// this holds without a leader, too.
 func archiveForked(v *state.View) string {
 	if !v.Local.Obs.Forked || !v.Settings.StandbyCluster || v.Remote() != nil || v.Other() != nil {
 		return ""
@@ -135,8 +139,8 @@ func standbyConf(v *state.View, conf map[string]string) map[string]string {
 	return conf
 }
 
-// standbyParameters are the parameters in a standby cluster. Settings of recovery among them replace recovery_conf as a whole, so those of
-// the standby cluster have to be there as well.
+// standbyParameters are the parameters in a standby cluster. Settings of recovery among them
+// replace recovery_conf as a whole, so those of the standby cluster have to be there as well.
 func standbyParameters(v *state.View) map[string]string {
 	s := &v.Settings.Postgres
 	for _, name := range []string{"restore_command", "archive_cleanup_command", "recovery_min_apply_delay", "recovery_end_command"} {
@@ -147,8 +151,9 @@ func standbyParameters(v *state.View) map[string]string {
 	return s.Parameters
 }
 
-// rewindTask rewinds from the leader, or from the remote server of a standby cluster that has one. The WAL that a former primary has to
-// undo is in its own cluster's archive, not in that of standby_cluster.
+// rewindTask rewinds from the leader, or from the remote server of a standby cluster that has one.
+// The WAL that a former primary has to undo is in its own cluster's archive, not in that of
+// standby_cluster.
 func rewindTask(v *state.View) postgres.Task {
 	t := postgres.Task{Kind: postgres.TaskRewind, Upstream: v.LeaderUpstream(), Lineage: v.Rejoin.Lineage}
 	if !v.Settings.StandbyCluster {

@@ -9,7 +9,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// TestStandbyLeaderSettings: who begins or ceases to lead a standby cluster is given the settings of that role, and again if that fails.
+// TestStandbyLeaderSettings: who begins or ceases to lead a standby cluster is given the settings
+// of that role, and again if that fails.
 func TestStandbyLeaderSettings(t *testing.T) {
 	now := time.Unix(1e9, 0)
 	v := &state.View{Settings: settings.Settings{StandbyCluster: true, Standby: settings.StandbySettings{ApplyDelay: "1h"}}}
@@ -48,7 +49,8 @@ func TestStandbyLeaderSettings(t *testing.T) {
 	}
 }
 
-// TestRewindFindsTheArchiveOfReplicas: the cluster's own restore_command may be in parameters_replica.
+// TestRewindFindsTheArchiveOfReplicas: the cluster's own restore_command may be in
+// parameters_replica.
 func TestRewindFindsTheArchiveOfReplicas(t *testing.T) {
 	v := &state.View{Settings: settings.Settings{StandbyCluster: true, Standby: settings.StandbySettings{Host: "far", RestoreCommand: "theirs"}}}
 	v.Settings.Postgres.Roles = map[string]postgres.RoleSettings{"replica": {RecoveryConf: map[string]string{"restore_command": "ours"}}}

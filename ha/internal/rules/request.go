@@ -34,8 +34,9 @@ func oddRequest(now time.Time, v *state.View, f *dcs.Failover) (text, why string
 // requestAge is how old a candidate's answer may be when the server is stopped for it.
 const requestAge = time.Second
 
-// cutOff is the candidate that would take over, if it is without a stream since a moment ago, as after the end of one of our backends; "": there is
-// none. It would not get the end of our log, and clients would wait in vain. Who has other ways to our log, such as an archive, is not waited for
+// cutOff is the candidate that would take over, if it is without a stream since a moment ago, as
+// after the end of one of our backends; "": there is none. It would not get the end of our log, and
+// clients would wait in vain. Who has other ways to our log, such as an archive, is not waited for
 // longer than a hand-over takes.
 func cutOff(now time.Time, v *state.View, f *dcs.Failover) string {
 	if !v.Before(now, requestSince(v, f).Add(v.Settings.HandoverTimeout)) {
@@ -62,8 +63,8 @@ func requestSince(v *state.View, f *dcs.Failover) time.Time {
 	return v.RequestSeen
 }
 
-// goodCandidate is a candidate that answered as a standby on our timeline and is not too far behind, if possible one that streams; "": none is,
-// and why.
+// goodCandidate is a candidate that answered as a standby on our timeline and is not too far
+// behind, if possible one that streams; "": none is, and why.
 func goodCandidate(now time.Time, v *state.View, f *dcs.Failover) (name, why string) {
 	var all []string
 	for _, m := range candidates(v, f.Candidate) {
@@ -80,8 +81,8 @@ func goodCandidate(now time.Time, v *state.View, f *dcs.Failover) (name, why str
 	return name, strings.Join(all, ", ")
 }
 
-// couldInherit reports whether a standby has answered just now that would get all of our log at once: nothing is stopped in order for one
-// that lags, or does not stream.
+// couldInherit reports whether a standby has answered just now that would get all of our log at
+// once: nothing is stopped in order for one that lags, or does not stream.
 func couldInherit(now time.Time, v *state.View) bool {
 	name, _ := goodCandidate(now, v, &dcs.Failover{Leader: v.Self.Name})
 	return name != "" && !v.Peers[name].Answer.NotStreaming

@@ -7,10 +7,10 @@ import (
 	"github.com/tanist-ha/tanist/ha/internal/state"
 )
 
-// The timeline that a standby leader reserved with its key may since have been reached by the remote
-// primary. When its cluster is promoted, it reserves another one with a renewal. An election could
-// choose another member than the one that the other site streams from. So does a leader whose server
-// ran as a standby while the store was away.
+// The timeline that a standby leader reserved with its key may since have been reached by the
+// remote primary. When its cluster is promoted, it reserves another one with a renewal. An election
+// could choose another member than the one that the other site streams from. So does a leader whose
+// server ran as a standby while the store was away.
 
 // reserveTimeline gets a number for a promotion that has none (C9).
 func reserveTimeline(now time.Time, v *state.View) Verdict {

@@ -14,7 +14,8 @@ type Rule struct {
 	Check func(now time.Time, v *state.View) Verdict
 }
 
-// beside is the check of a rule whose actions, all of them on one lane, go on beside everything else: while they cannot begin, the next rules speak.
+// beside is the check of a rule whose actions, all of them on one lane, go on beside everything
+// else: while they cannot begin, the next rules speak.
 func beside(lane state.Lane, check func(now time.Time, v *state.View) Verdict) func(now time.Time, v *state.View) Verdict {
 	return func(now time.Time, v *state.View) Verdict {
 		if !v.Free(lane) {
@@ -26,15 +27,17 @@ func beside(lane state.Lane, check func(now time.Time, v *state.View) Verdict) f
 	}
 }
 
-// Section is a run of rules for one situation. Applies reports whether the section is looked at; its answer is the reason why not.
+// Section is a run of rules for one situation. Applies reports whether the section is looked at;
+// its answer is the reason why not.
 type Section struct {
 	Name    string
 	Applies func(now time.Time, v *state.View) (bool, string)
 	Rules   []Rule
-	// Beside says that the actions of its rules run in parallel with everything else: while one cannot start, the next rules are evaluated.
-	// In other sections the node waits for it.
+	// Beside says that the actions of its rules run in parallel with everything else: while one
+	// cannot start, the next rules are evaluated. In other sections the node waits for it.
 	Beside bool
-	// Paused says which of its rules hold in maintenance mode; nil: none. The rulebook applies it, so that no rule has to ask.
+	// Paused says which of its rules hold in maintenance mode; nil: none. The rulebook applies it,
+	// so that no rule has to ask.
 	Paused func(state.RuleID) bool
 
 	Local bool // Paused also applies while this member alone is paused
@@ -47,17 +50,23 @@ type Verdict struct {
 	lapses  bool           // it counts until Until
 	Text    string         // why it matched, or why it passed
 	Do      []state.Action // what to begin; empty: wait
-	Next    time.Time      // when to decide again at the latest, if nothing happens; zero: the next heartbeat (see View.before)
-	Until   time.Time      // when this wait ends at the latest (safety section 15); zero: it is not a wait, or ends by the act of another
+	// when to decide again at the latest, if nothing happens; zero: the next heartbeat (see
+	// View.before)
+	Next time.Time
+	// when this wait ends at the latest (safety section 15); zero: it is not a wait, or ends by the
+	// act of another
+	Until time.Time
 }
 
 // pass says that the rule does not apply, and why.
 func pass(why string) Verdict { return Verdict{Text: why} }
 
-// act begins actions, as soon as their lanes are free and the pause after a failure is over: the rulebook sees to that.
+// act begins actions, as soon as their lanes are free and the pause after a failure is over: the
+// rulebook sees to that.
 func act(text string, do ...state.Action) Verdict { return Verdict{matched: true, Text: text, Do: do} }
 
-// wait ends the chain: there is nothing to do until something happens, or the answer of a rule that was asked changes with the time.
+// wait ends the chain: there is nothing to do until something happens, or the answer of a rule that
+// was asked changes with the time.
 func wait(format string, args ...any) Verdict {
 	return Verdict{matched: true, Text: sentence(format, args)}
 }

@@ -8,8 +8,9 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 )
 
-// sameMember compares two member keys, with or without their positions. Each event asks it, so it goes through the fields by hand:
-// reflect.DeepEqual would be a fifth of what an event costs. A test holds it to all fields.
+// sameMember compares two member keys, with or without their positions. Each event asks it, so it
+// goes through the fields by hand: reflect.DeepEqual would be a fifth of what an event costs. A
+// test holds it to all fields.
 func sameMember(a, b *dcs.MemberData, withoutPositions bool) bool {
 	return (withoutPositions || samePositions(a, b)) && sameServer(a, b) && sameAgent(a, b)
 }

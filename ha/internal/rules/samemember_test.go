@@ -7,7 +7,8 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 )
 
-// TestSameMember changes each field of a member key: one that is forgotten would never be published.
+// TestSameMember changes each field of a member key: one that is forgotten would never be
+// published.
 func TestSameMember(t *testing.T) {
 	var a dcs.MemberData
 	if b := a; !sameMember(&a, &b, false) {

@@ -9,8 +9,8 @@ import (
 	"github.com/tanist-ha/tanist/ha/internal/state"
 )
 
-// TestSessionOutlastsTheGuard: the ttl goes from 60 s to 5 s while a guard lets the server live for 50 s more. Whatever we know of the
-// leader key, it may be bound to our session.
+// TestSessionOutlastsTheGuard: the ttl goes from 60 s to 5 s while a guard lets the server live for
+// 50 s more. Whatever we know of the leader key, it may be bound to our session.
 func TestSessionOutlastsTheGuard(t *testing.T) {
 	now := time.Unix(1000, 0)
 	for _, lease := range []state.LeaseState{state.LeaseNone, state.LeaseDoubt, state.LeaseHeld, state.LeasePromised} {
@@ -24,8 +24,8 @@ func TestSessionOutlastsTheGuard(t *testing.T) {
 	}
 }
 
-// TestRulesComeBeforeTheGuard: while the session is still that of the longer ttl, the guard must not fire before the rules have asked the
-// other members, or have demoted.
+// TestRulesComeBeforeTheGuard: while the session is still that of the longer ttl, the guard must
+// not fire before the rules have asked the other members, or have demoted.
 func TestRulesComeBeforeTheGuard(t *testing.T) {
 	now := time.Unix(1000, 0)
 	v := state.View{Settings: settings.DefaultSettings(), AskedTTL: 30 * time.Second}

@@ -8,8 +8,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// shutdownRules shut the agent down cleanly: the server is stopped, a leader's key goes to a standby that has all WAL (the handover rules
-// do that), and the member key says stopped.
+// shutdownRules shut the agent down cleanly: the server is stopped, a leader's key goes to a
+// standby that has all WAL (the handover rules do that), and the member key says stopped.
 var shutdownRules = []Rule{
 	{"shutdown.leave", shutdownLeave},
 	{"shutdown.cancel", shutdownCancel},
@@ -100,8 +100,8 @@ func shutdownPublish(now time.Time, v *state.View) Verdict {
 	return act("publishing the state stopped in the member key", state.Publish{Member: MemberAs(v, dcs.StateStopped)})
 }
 
-// shutdownWatchdog waits for the last answer of the watchdog, and for its stop, so that it does not reset the machine after a clean
-// shutdown of the agent.
+// shutdownWatchdog waits for the last answer of the watchdog, and for its stop, so that it does not
+// reset the machine after a clean shutdown of the agent.
 func shutdownWatchdog(now time.Time, v *state.View) Verdict {
 	w := &v.Watchdog
 	switch {
@@ -113,7 +113,8 @@ func shutdownWatchdog(now time.Time, v *state.View) Verdict {
 	return act("shutting down: stopping the watchdog", state.DisarmWatchdog{})
 }
 
-// shutdownQuit ends the node. A request to a store that does not answer is given up: nothing depends on it any more.
+// shutdownQuit ends the node. A request to a store that does not answer is given up: nothing
+// depends on it any more.
 func shutdownQuit(now time.Time, v *state.View) Verdict {
 	return quit(v, "the agent has shut down cleanly")
 }

@@ -8,8 +8,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// What slots may keep of the log is bounded by max_slot_wal_keep_size, and without it by the disk: a server whose disk is full stops. The warning comes when
-// half of the room is used, or three quarters of the setting.
+// What slots may keep of the log is bounded by max_slot_wal_keep_size, and without it by the disk:
+// a server whose disk is full stops. The warning comes when half of the room is used, or three
+// quarters of the setting.
 
 // much is how much log slots may keep before list shows it.
 const much = 1 << 30
@@ -40,7 +41,8 @@ func slotsKeep(v *state.View) string {
 	return fmt.Sprintf("more than %s for %s", roughly(kept), worst.Name)
 }
 
-// overBudget warns of slots that keep more than the cluster's settings allow. Nothing is dropped for that.
+// overBudget warns of slots that keep more than the cluster's settings allow. Nothing is dropped
+// for that.
 func overBudget(v *state.View) string {
 	worst, kept := keeper(v)
 	if budget := v.Settings.Slots.Budget; budget > 0 && worst != nil && kept > budget {
@@ -50,7 +52,8 @@ func overBudget(v *state.View) string {
 	return ""
 }
 
-// slotWarning is about the slot that keeps the most, in round figures, so that the member key which tells it to others changes seldom; "": there is time.
+// slotWarning is about the slot that keeps the most, in round figures, so that the member key which
+// tells it to others changes seldom; "": there is time.
 func slotWarning(v *state.View) string {
 	sql := v.Local.Obs.SQL
 	if sql == nil {

@@ -9,7 +9,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// TestSlotWarning: the log that slots keep is told of before the disk is full, and before PostgreSQL gives a slot up.
+// TestSlotWarning: the log that slots keep is told of before the disk is full, and before
+// PostgreSQL gives a slot up.
 func TestSlotWarning(t *testing.T) {
 	const gb = 1 << 30
 	size := func(n int64) *int64 { return &n }
@@ -41,7 +42,8 @@ func TestSlotWarning(t *testing.T) {
 	}
 }
 
-// TestSlotsBudget: what slots keep is shown where it is much, and the cluster's own bound warns before the disk is in danger.
+// TestSlotsBudget: what slots keep is shown where it is much, and the cluster's own bound warns
+// before the disk is in danger.
 func TestSlotsBudget(t *testing.T) {
 	const gb = 1 << 30
 	v := state.View{Self: state.Self{Name: "a"}}
@@ -70,7 +72,8 @@ func TestSlotsBudget(t *testing.T) {
 	}
 }
 
-// TestLogicalNotices: what becomes of a logical slot at a failover is said before there is one, and after it.
+// TestLogicalNotices: what becomes of a logical slot at a failover is said before there is one, and
+// after it.
 func TestLogicalNotices(t *testing.T) {
 	v := state.View{Settings: settings.DefaultSettings()}
 	v.Settings.Slots.Permanent = []settings.PermanentSlot{{NamedSlot: postgres.NamedSlot{Name: "cdc", Database: "app", Plugin: "pgoutput"}}}

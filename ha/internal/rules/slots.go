@@ -10,8 +10,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// retainSlots lists the member slots that the next leader has to make as well, sorted. It leaves out
-// those that the configuration names.
+// retainSlots lists the member slots that the next leader has to make as well, sorted. It leaves
+// out those that the configuration names.
 func retainSlots(now time.Time, v *state.View) []string {
 	if v.Settings.Slots.TTL == 0 || !v.Settings.Postgres.UseSlots {
 		return []string{}
@@ -34,7 +34,8 @@ func retainSlots(now time.Time, v *state.View) []string {
 	return slices.DeleteFunc(slices.Compact(names), v.PermanentPhysical)
 }
 
-// SharedSlots are sentences about members of which only one can stream, as their replication slots have the same name.
+// SharedSlots are sentences about members of which only one can stream, as their replication slots
+// have the same name.
 func SharedSlots(members []dcs.Member) []string {
 	var out []string
 	first := map[string]string{}
@@ -49,8 +50,8 @@ func SharedSlots(members []dcs.Member) []string {
 	return out
 }
 
-// slotNotices name the slots that nobody uses and that make the server keep more of its log than max_wal_size, and those that have a name of the
-// configuration and are of another kind.
+// slotNotices name the slots that nobody uses and that make the server keep more of its log than
+// max_wal_size, and those that have a name of the configuration and are of another kind.
 func slotNotices(v *state.View) []string {
 	sql := v.Local.Obs.SQL
 	if sql == nil {

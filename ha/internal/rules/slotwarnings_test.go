@@ -63,7 +63,8 @@ func TestStandbySlotsAreKeptWhileUnknown(t *testing.T) {
 	}
 }
 
-// After the stop, a standby without the slot takes over only if that was allowed, and only as the second choice.
+// After the stop, a standby without the slot takes over only if that was allowed, and only as the
+// second choice.
 func TestHeirWithTheSlot(t *testing.T) {
 	for _, c := range []struct {
 		allow       bool
@@ -85,8 +86,8 @@ func TestHeirWithTheSlot(t *testing.T) {
 	}
 }
 
-// The release must not write the slots of an old read over newer ones: the next leader would not know
-// of a slot that it lacks, and would create it anew.
+// The release must not write the slots of an old read over newer ones: the next leader would not
+// know of a slot that it lacks, and would create it anew.
 func TestReleaseKeepsTheLastSlots(t *testing.T) {
 	v := leaderWithSlot()
 	v.Store.Cluster.Status.Slots, v.Handover = map[string]uint64{"a": 1}, &state.Handover{End: 100}

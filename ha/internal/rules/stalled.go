@@ -50,8 +50,8 @@ func leaderIsSource(v *state.View) bool {
 	return l != nil && !l.InRecovery && l.SystemID == v.LocalSystemID()
 }
 
-// onLeadersTimeline reports whether the standby is on the timeline of Rejoin.Lineage, and aims at no
-// other. A restart would not change where it looks for WAL.
+// onLeadersTimeline reports whether the standby is on the timeline of Rejoin.Lineage, and aims at
+// no other. A restart would not change where it looks for WAL.
 func onLeadersTimeline(v *state.View) bool {
 	o, leader := &v.Local.Obs, v.Rejoin.Lineage.Timeline
 	return o.SQL.Timeline == leader && (o.Target == nil || o.Target.Timeline == leader)

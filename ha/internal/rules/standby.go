@@ -13,10 +13,12 @@ func pausedByHand(v *state.View) bool {
 	return v.Standby() && v.Local.Obs.SQL.ReplayPaused && len(v.Local.Obs.Lacks) == 0
 }
 
-// restartPatience is how long a standby that needs a restart lets others go first. They may be down, or their agents may be.
+// restartPatience is how long a standby that needs a restart lets others go first. They may be
+// down, or their agents may be.
 func restartPatience(v *state.View) time.Duration { return max(3*v.Settings.LoopWait, 10*time.Second) }
 
-// restartSettle is given to other standbys to find out that they need a restart, too: they replay the same record at the same time.
+// restartSettle is given to other standbys to find out that they need a restart, too: they replay
+// the same record at the same time.
 const restartSettle = time.Second
 
 // feed stops a starved standby; it is started with what it needs.

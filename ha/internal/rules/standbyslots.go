@@ -8,9 +8,10 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// A logical WAL sender does not wait for synchronous standbys. Its consumer can get ahead of the next
-// leader, and then skips what that leader writes up to the consumer's position. From PostgreSQL 17 on
-// a failover slot waits for the physical slots in synchronized_standby_slots (safety 16).
+// A logical WAL sender does not wait for synchronous standbys. Its consumer can get ahead of the
+// next leader, and then skips what that leader writes up to the consumer's position. From
+// PostgreSQL 17 on a failover slot waits for the physical slots in synchronized_standby_slots
+// (safety 16).
 
 // standbySlots is what synchronized_standby_slots should be. keep means that this is not known, and
 // the last value must stay: the server may be a primary, or be started as one.

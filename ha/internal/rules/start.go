@@ -8,7 +8,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// startRules hold a node back until it knows enough to act, and forever where acting would be wrong.
+// startRules hold a node back until it knows enough to act, and forever where acting would be
+// wrong.
 var startRules = []Rule{
 	{"start.unobserved", startUnobserved},
 	{"start.store-unknown", startStoreUnknown},
@@ -22,7 +23,8 @@ var startRules = []Rule{
 	{"start.read-only", startReadOnly},
 }
 
-// startUnobserved waits for the first observation of the server, and until the settings are applied.
+// startUnobserved waits for the first observation of the server, and until the settings are
+// applied.
 func startUnobserved(now time.Time, v *state.View) Verdict {
 	switch {
 	case !v.Local.Known:
@@ -35,7 +37,8 @@ func startUnobserved(now time.Time, v *state.View) Verdict {
 	return pass("the server was observed")
 }
 
-// startStoreUnknown waits for the first read of the store; a server that runs as a standby continues, one that is down stays down.
+// startStoreUnknown waits for the first read of the store; a server that runs as a standby
+// continues, one that is down stays down.
 func startStoreUnknown(now time.Time, v *state.View) Verdict {
 	switch {
 	case v.Store.Known:
@@ -46,8 +49,9 @@ func startStoreUnknown(now time.Time, v *state.View) Verdict {
 	return wait("reading the store")
 }
 
-// startNameTaken refuses to run when another agent answers under our name: two agents with the same name would share a member key. A server
-// that is found writable here is stopped first: nobody would guard it (safety 5.6).
+// startNameTaken refuses to run when another agent answers under our name: two agents with the same
+// name would share a member key. A server that is found writable here is stopped first: nobody
+// would guard it (safety 5.6).
 func startNameTaken(now time.Time, v *state.View) Verdict {
 	m := state.FindMember(&v.Store.Cluster, v.Self.Name)
 	switch {
@@ -66,8 +70,8 @@ func startNameTaken(now time.Time, v *state.View) Verdict {
 		"' running at " + m.Data.APIURL + "; give this one another name, or stop that one"})
 }
 
-// startSlotTaken refuses a new member whose replication slot would have the same name as another member's, as with db-2 and db_2: only one
-// of them could stream.
+// startSlotTaken refuses a new member whose replication slot would have the same name as another
+// member's, as with db-2 and db_2: only one of them could stream.
 func startSlotTaken(now time.Time, v *state.View) Verdict {
 	m := slotTaken(v)
 	if m == nil {
@@ -77,8 +81,9 @@ func startSlotTaken(now time.Time, v *state.View) Verdict {
 		", which is that of the member '" + m.Name + "'; give this one another name (uppercase letters count as lowercase, dots and dashes as _, and a slot's name is cut to 63 letters)"})
 }
 
-// slotTaken is the member whose replication slot we would use if we joined. Of two that are new at the same time, the first by name stays. Whoever
-// has data may be needed and is let in; notices tell of the two.
+// slotTaken is the member whose replication slot we would use if we joined. Of two that are new at
+// the same time, the first by name stays. Whoever has data may be needed and is let in; notices
+// tell of the two.
 func slotTaken(v *state.View) *dcs.Member {
 	if !v.Settings.Postgres.UseSlots || !v.NoData() || v.Task != nil || v.Initialize.Mine != nil {
 		return nil
@@ -93,8 +98,9 @@ func slotTaken(v *state.View) *dcs.Member {
 	return nil
 }
 
-// startOtherCluster ends a node whose data directory belongs to another cluster, and leaves the server as it is. If this node bootstrapped
-// it but another node was faster, it was never opened and is moved aside.
+// startOtherCluster ends a node whose data directory belongs to another cluster, and leaves the
+// server as it is. If this node bootstrapped it but another node was faster, it was never opened
+// and is moved aside.
 func startOtherCluster(now time.Time, v *state.View) Verdict {
 	mine, theirs := v.LocalSystemID(), v.SystemID()
 	switch {
@@ -122,7 +128,8 @@ func startOtherCluster(now time.Time, v *state.View) Verdict {
 		" was restored or bootstrapped again: stop its members, and delete the keys of the old cluster from the store, or choose another scope"})
 }
 
-// startDataUnusable waits for the operator when the data directory is not PostgreSQL's, of another version or owner, or does not answer.
+// startDataUnusable waits for the operator when the data directory is not PostgreSQL's, of another
+// version or owner, or does not answer.
 func startDataUnusable(now time.Time, v *state.View) Verdict {
 	o := &v.Local.Obs
 	if o.DataDir != postgres.DataDirForeign && o.DataDir != postgres.DataDirUnreadable {
@@ -137,9 +144,10 @@ func startDataUnusable(now time.Time, v *state.View) Verdict {
 	return wait("the data directory cannot be used: %s", o.Problem)
 }
 
-// startTakeOver re-binds the leader key that an earlier run of this agent left, so that a crash of the agent alone costs nothing. A name
-// is no proof: the old session must also be on our member key with our own addresses, nobody else may answer under our name, and the
-// data directory must be the cluster's (safety 1.6). Otherwise the key is left to expire.
+// startTakeOver re-binds the leader key that an earlier run of this agent left, so that a crash of
+// the agent alone costs nothing. A name is no proof: the old session must also be on our member key
+// with our own addresses, nobody else may answer under our name, and the data directory must be the
+// cluster's (safety 1.6). Otherwise the key is left to expire.
 func startTakeOver(now time.Time, v *state.View) Verdict {
 	switch {
 	case v.TookOver || v.Holds():
@@ -157,8 +165,9 @@ func startTakeOver(now time.Time, v *state.View) Verdict {
 		state.AcquireKey{Request: dcs.Acquire{Expect: expect(v), Takeover: v.Store.Cluster.Leader, Member: Member(v)}})
 }
 
-// startDismiss waits until the fence is disarmed before anything is done to a server that is down. The fence kills the leftover processes
-// of a dead postmaster, and has to be armed again for the next one.
+// startDismiss waits until the fence is disarmed before anything is done to a server that is down.
+// The fence kills the leftover processes of a dead postmaster, and has to be armed again for the
+// next one.
 func startDismiss(now time.Time, v *state.View) Verdict {
 	f := &v.Fence
 	switch {
@@ -177,8 +186,8 @@ func startDismiss(now time.Time, v *state.View) Verdict {
 // outsidePatience is how long somebody who has shut the server down gets to start it again.
 const outsidePatience = 2 * time.Second
 
-// startStoppedOutside waits for a moment after somebody else has shut the server down: pg_ctl restart
-// starts it again, and a second start would collide with that. The new server is adopted.
+// startStoppedOutside waits for a moment after somebody else has shut the server down: pg_ctl
+// restart starts it again, and a second start would collide with that. The new server is adopted.
 func startStoppedOutside(now time.Time, v *state.View) Verdict {
 	end := v.Local.Halted.Add(outsidePatience)
 	if v.Local.Halted.IsZero() || v.Running() || v.Task != nil || !v.Before(now, end) {
@@ -189,7 +198,8 @@ func startStoppedOutside(now time.Time, v *state.View) Verdict {
 }
 
 // startReadOnly starts the server of a leader that has lost the store as a standby without an
-// upstream, so that reads continue. That needs no authority; only the promotion waits for a renewal.
+// upstream, so that reads continue. That needs no authority; only the promotion waits for a
+// renewal.
 func startReadOnly(now time.Time, v *state.View) Verdict {
 	switch {
 	case v.Running() || v.Task != nil || !v.HasData():

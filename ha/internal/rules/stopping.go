@@ -7,8 +7,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// orderly completes a fast stop: it waits for the receivers of members, as long as a hand-over may wait for them, and for nobody else who
-// replicates.
+// orderly completes a fast stop: it waits for the receivers of members, as long as a hand-over may
+// wait for them, and for nobody else who replicates.
 func orderly(now time.Time, v *state.View, t postgres.Task) postgres.Task {
 	t.Patience = v.Settings.HandoverTimeout
 	t.KeepAside = v.Shutdown.IsZero() && !v.Settings.Paused && !MemberPaused(v) // else follow.archive does not run
@@ -26,12 +26,14 @@ func orderly(now time.Time, v *state.View, t postgres.Task) postgres.Task {
 	return t
 }
 
-// archivePatience is how long a server may archive after its last checkpoint, and how long its files are archived after its end, while another
-// member leads: the cluster is one member short meanwhile.
+// archivePatience is how long a server may archive after its last checkpoint, and how long its
+// files are archived after its end, while another member leads: the cluster is one member short
+// meanwhile.
 const archivePatience = 5 * time.Minute
 
-// finish lets a server that was shut down archive the rest of its log, in a bounded wait (safety 7.2 and 15). While nobody else leads, this node may be
-// needed: it is given no more time than a standby has to take over.
+// finish lets a server that was shut down archive the rest of its log, in a bounded wait (safety
+// 7.2 and 15). While nobody else leads, this node may be needed: it is given no more time than a
+// standby has to take over.
 func finish(now time.Time, v *state.View) Verdict {
 	t := v.Task
 	end, why := t.PhaseAt.Add(archivePatience), "it has had five minutes to archive its WAL"

@@ -24,7 +24,8 @@ func Succeeds(now time.Time, v *state.View, rule state.RuleID) state.Succession 
 	return s
 }
 
-// WhyVacant says why nobody leads, as far as that was told. silent is true where the last leader has said nothing.
+// WhyVacant says why nobody leads, as far as that was told. silent is true where the last leader
+// has said nothing.
 func WhyVacant(now time.Time, v *state.View) (why string, silent bool) {
 	last, m, f := v.Vacancy.LastName, v.Vacancy.Last, v.Store.Cluster.Failover
 	switch {
@@ -48,7 +49,8 @@ func WhyVacant(now time.Time, v *state.View) (why string, silent bool) {
 	return last + " let its leader key expire", true
 }
 
-// WhyReleased is why this node gives the leader key up: what has begun the hand-over, or what its last step says.
+// WhyReleased is why this node gives the leader key up: what has begun the hand-over, or what its
+// last step says.
 func WhyReleased(v *state.View, step string) string {
 	h, problem := v.Handover, cmp.Or(v.Local.StartProblem, v.Local.Obs.Problem)
 	switch {
@@ -62,13 +64,15 @@ func WhyReleased(v *state.View, step string) string {
 	return step
 }
 
-// StoreWasAway reports whether the store had been away for long when it showed no leader key: nobody could keep one.
+// StoreWasAway reports whether the store had been away for long when it showed no leader key:
+// nobody could keep one.
 func StoreWasAway(v *state.View) bool {
 	o, long := v.Store.Outage, v.Settings.TTL/2
 	return o.To.Sub(o.From) > long && v.Before(v.Vacancy.Since, o.To.Add(long))
 }
 
-// formerAsked reports whether an answer of the former leader is on its way, which belongs to the cause.
+// formerAsked reports whether an answer of the former leader is on its way, which belongs to the
+// cause.
 func formerAsked(s *state.Succession, v *state.View) bool {
 	return s.Silent && v.Peers[s.Former].Asking != 0
 }
@@ -85,7 +89,8 @@ func event(now time.Time, v *state.View) dcs.Event {
 	if s.LeftBehind > 0 {
 		cause += fmt.Sprintf("; at least %d bytes of WAL were left behind", s.LeftBehind)
 	}
-	for _, kind := range []postgres.TaskKind{postgres.TaskPromote, postgres.TaskStart} { // the former leader's answer may have come later
+	// the former leader's answer may have come later
+	for _, kind := range []postgres.TaskKind{postgres.TaskPromote, postgres.TaskStart} {
 		if l := v.Last(kind); l != nil && l.At.After(s.Asked) {
 			now = l.At
 		}

@@ -13,7 +13,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// syncRules ensure that commits are on synchronous standbys before they are acknowledged, and that /sync says which (docs/safety.md).
+// syncRules ensure that commits are on synchronous standbys before they are acknowledged, and that
+// /sync says which (docs/safety.md).
 var syncRules = []Rule{
 	{"sync.promote", beside(state.LaneStore, syncPromote)},
 	{"sync.old-sender", beside(state.LanePostgres, syncOldSender)},
@@ -27,8 +28,8 @@ func syncNow(_ time.Time, v *state.View) (bool, string) {
 	return v.Holds() && (v.Settings.Sync.On() || v.Sync.Managed || v.Store.Cluster.Sync != nil || v.Local.Obs.Held), "we do not lead, or replication is asynchronous"
 }
 
-// syncPromote sets up synchronous replication before a new leader accepts writes: /sync and synchronous_standby_names name the candidates
-// for the next election.
+// syncPromote sets up synchronous replication before a new leader accepts writes: /sync and
+// synchronous_standby_names name the candidates for the next election.
 func syncPromote(now time.Time, v *state.View) Verdict {
 	if v.Primary() || !v.Standby() || leaderLate(now, v).matched {
 		return pass("the server is a primary, does not answer, or is not certain to lead")
@@ -78,8 +79,9 @@ func unprepared(v *state.View) string {
 	return ""
 }
 
-// preparedBy is until when a promotion waits for synchronous replication: W after the leader key was taken, or after the last step of the
-// preparation. The leader of a standby cluster may have held the key for days.
+// preparedBy is until when a promotion waits for synchronous replication: W after the leader key
+// was taken, or after the last step of the preparation. The leader of a standby cluster may have
+// held the key for days.
 func preparedBy(now time.Time, v *state.View) time.Time {
 	since := v.Lease.Since
 	for _, step := range []time.Time{v.Sync.Told, v.Local.Started, v.Store.Outage.To} {
@@ -93,7 +95,8 @@ func preparedBy(now time.Time, v *state.View) time.Time {
 	return since.Add(v.LongestTTL(now))
 }
 
-// syncKeep takes the next step while the server accepts writes: standbys have come or gone, or the settings have changed.
+// syncKeep takes the next step while the server accepts writes: standbys have come or gone, or the
+// settings have changed.
 func syncKeep(now time.Time, v *state.View) Verdict {
 	if !v.Primary() || !settled(v) || v.Local.Stale {
 		return pass("the server is not a primary, or must be checked first")
@@ -111,8 +114,8 @@ func syncKeep(now time.Time, v *state.View) Verdict {
 	return d
 }
 
-// syncLook observes the server often while standbys have to catch up, and once a second at other times: commits wait for a standby that has
-// gone until it is noticed.
+// syncLook observes the server often while standbys have to catch up, and once a second at other
+// times: commits wait for a standby that has gone until it is noticed.
 func syncLook(now time.Time, v *state.View) Verdict {
 	if !v.Settings.Sync.On() || v.Before(now, v.Local.Sent.Add(syncPause(v))) {
 		return pass("checked a moment ago")
@@ -120,7 +123,8 @@ func syncLook(now time.Time, v *state.View) Verdict {
 	return act("do the synchronous standbys stream?", state.Observe{})
 }
 
-// syncPause is the time between two of these observations. Clients may be waiting, so it is short at first, and grows with the wait.
+// syncPause is the time between two of these observations. Clients may be waiting, so it is short
+// at first, and grows with the wait.
 func syncPause(v *state.View) time.Duration {
 	since := v.Sync.Told
 	for _, kind := range []postgres.TaskKind{postgres.TaskStart, postgres.TaskPromote} {
@@ -136,8 +140,8 @@ func syncPause(v *state.View) time.Duration {
 	return time.Second
 }
 
-// syncOpen opens a crashed server to clients once the synchronous standbys have all its WAL. Otherwise a client could read a row that the
-// next crash loses.
+// syncOpen opens a crashed server to clients once the synchronous standbys have all its WAL.
+// Otherwise a client could read a row that the next crash loses.
 func syncOpen(now time.Time, v *state.View) Verdict {
 	switch {
 	case !v.Local.Obs.Held || !v.Primary():
@@ -192,8 +196,8 @@ func syncPrompt(now time.Time, v *state.View) Verdict {
 	return pass("the stalled standbys were prompted a moment ago")
 }
 
-// Synchronous replication: package synchronous says which step comes next, and why no acknowledged commit is lost. Here stands what it has to know of this node
-// and its cluster.
+// Synchronous replication: package synchronous says which step comes next, and why no acknowledged
+// commit is lost. Here stands what it has to know of this node and its cluster.
 
 // syncState is how things are for package synchronous.
 func syncState(v *state.View) synchronous.State {
@@ -240,8 +244,8 @@ func syncStep(v *state.View, s synchronous.Step) Verdict {
 	return pass(s.Why)
 }
 
-// syncBefore is what /sync is to say again when the leader key is given up before the server has taken a write: whoever could have led
-// instead may do so. nil: it stays as it is.
+// syncBefore is what /sync is to say again when the leader key is given up before the server has
+// taken a write: whoever could have led instead may do so. nil: it stays as it is.
 func syncBefore(v *state.View) *dcs.Sync {
 	o, server := &v.Local.Obs, v.Local.Dead
 	if v.Running() {
@@ -255,7 +259,8 @@ func syncBefore(v *state.View) *dcs.Sync {
 	return v.Lease.SyncBefore
 }
 
-// serverSettings are those that the server is given: the cluster's, with synchronous_standby_names as we want them.
+// serverSettings are those that the server is given: the cluster's, with synchronous_standby_names
+// as we want them.
 func serverSettings(v *state.View) postgres.Settings {
 	s := v.Settings.Postgres
 	s.SyncSlots, s.Feedback = syncsSlotsItself(v), relaysFeedback(v)
@@ -269,13 +274,15 @@ func serverSettings(v *state.View) postgres.Settings {
 		}
 	}
 	if !v.Sync.Managed {
-		// What the mode is, only the store knows for certain; and as long as /sync is there, it promises what these names keep.
+		// What the mode is, only the store knows for certain; and as long as /sync is there, it
+		// promises what these names keep.
 		s.KeepSyncNames = v.Settings.Sync.On() || !v.Store.Known || v.Store.Cluster.Sync != nil
 		return s
 	}
 	s.Parameters, s.OwnSyncNames = settings.WithParameter(s.Parameters, "synchronous_standby_names", v.Sync.Value), true
 	if _, set := s.Parameters["restart_after_crash"]; !set && v.Settings.Sync.On() && !v.Settings.Paused {
-		s.Parameters["restart_after_crash"] = "off" // after a backend's crash PostgreSQL would come back open; the agent restarts it closed
+		// after a backend's crash PostgreSQL would come back open; the agent restarts it closed
+		s.Parameters["restart_after_crash"] = "off"
 	}
 	return s
 }
@@ -286,7 +293,8 @@ func syncDuty(v *state.View) bool {
 	return v.Standby() && k.Leader != v.Self.Name && k.Voters.Has(v.Self.Name)
 }
 
-// stepsDown reports whether this standby asks to be released from synchronous duty: it is about to go, and commits would wait for it. It waits for two loops at most.
+// stepsDown reports whether this standby asks to be released from synchronous duty: it is about to
+// go, and commits would wait for it. It waits for two loops at most.
 func stepsDown(now time.Time, v *state.View) (until time.Time, yes bool) {
 	since := v.Shutdown
 	if v.Order != nil {
@@ -318,8 +326,8 @@ func syncNotices(v *state.View) (n []string) {
 // EarlyCommits begins each sentence about commits that do not wait for the synchronous standbys.
 const EarlyCommits = "acknowledged before a synchronous standby has them: commits of "
 
-// returning names synchronous standbys that are given time to come back to a server that was just started: they need a second to notice that it runs. It would do
-// without them at once otherwise.
+// returning names synchronous standbys that are given time to come back to a server that was just
+// started: they need a second to notice that it runs. It would do without them at once otherwise.
 func returning(now time.Time, v *state.View) synchronous.Names {
 	l := v.Last(postgres.TaskStart)
 	if l == nil || !l.Task.AsPrimary || !v.Settings.Sync.On() || !v.Before(now, l.At.Add(v.Settings.HandoverTimeout)) {

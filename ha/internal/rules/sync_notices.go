@@ -30,7 +30,8 @@ func CommitsBlocked(v *state.View) string {
 	return "commits wait, as too few synchronous standbys confirm them (hint: " + hint + ")"
 }
 
-// StandbyNotices name the members that a synchronous primary does not choose, where no tag says why.
+// StandbyNotices name the members that a synchronous primary does not choose, where no tag says
+// why.
 func StandbyNotices(v *state.View) (notices []string) {
 	if !v.Settings.Sync.On() || !v.Primary() || v.Local.Obs.SQL == nil {
 		return nil
@@ -74,8 +75,9 @@ func ChangesSync(v *state.View, do []state.Action) bool {
 // standbyLost marks a fall back to asynchronous commits that nobody has asked for. It is a warning.
 const standbyLost = " (hint: check the standbys and their links)"
 
-// fallBack ends the sentence of the step by which commits stop waiting in synchronous mode. The step
-// is expected after a promotion, when strict mode ends, and when a standby has asked to be released.
+// fallBack ends the sentence of the step by which commits stop waiting in synchronous mode. The
+// step is expected after a promotion, when strict mode ends, and when a standby has asked to be
+// released.
 func fallBack(v *state.View) string {
 	const effect = ": commits are asynchronous until one streams"
 	promotion := v.Last(postgres.TaskPromote)

@@ -102,7 +102,8 @@ func TestFlappingLink(t *testing.T) {
 	p.want(t, "b", "b")
 }
 
-// TestStallBeforeTheListIsInForce: a new agent does not wait for the stalled standby to confirm the list.
+// TestStallBeforeTheListIsInForce: a new agent does not wait for the stalled standby to confirm the
+// list.
 func TestStallBeforeTheListIsInForce(t *testing.T) {
 	p := stallScene(settings.SyncSettings{Mode: synchronous.Priority}, "b", "c")
 	p.still, p.v.Sync, p.v.Standbys = []string{"b"}, state.SyncView{}, nil

@@ -35,8 +35,9 @@ func TestSyncTags(t *testing.T) {
 	}
 }
 
-// TestNamesStayWhileSyncIsThere: an agent that starts after synchronous mode was switched off leaves synchronous_standby_names as they are until /sync is gone. Else
-// commits would be acknowledged that those lack who may still be elected.
+// TestNamesStayWhileSyncIsThere: an agent that starts after synchronous mode was switched off
+// leaves synchronous_standby_names as they are until /sync is gone. Else commits would be
+// acknowledged that those lack who may still be elected.
 func TestNamesStayWhileSyncIsThere(t *testing.T) {
 	var v state.View
 	v.Store.Known = true
@@ -79,8 +80,8 @@ func (s *syncServer) does() synchronous.Do {
 	return step.Do
 }
 
-// TestNamesChangedByHand: somebody lets commits go on without b, and takes that back. What was acknowledged meanwhile b may lack, until it
-// is seen to have caught up.
+// TestNamesChangedByHand: somebody lets commits go on without b, and takes that back. What was
+// acknowledged meanwhile b may lack, until it is seen to have caught up.
 func TestNamesChangedByHand(t *testing.T) {
 	s := syncServer{now: time.Unix(1000, 0), log: 1000}
 	s.v.Self.Name, s.v.Settings = "a", settings.DefaultSettings()

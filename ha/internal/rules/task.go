@@ -16,8 +16,9 @@ var taskRules = []Rule{
 	{"task.running", taskRunning},
 }
 
-// taskPointless cancels work that has lost its purpose: a clone or rewind whose source has gone while somebody else leads, and a start as
-// primary that takes longer than primary_start_timeout while somebody else could lead.
+// taskPointless cancels work that has lost its purpose: a clone or rewind whose source has gone
+// while somebody else leads, and a start as primary that takes longer than primary_start_timeout
+// while somebody else could lead.
 func taskPointless(now time.Time, v *state.View) Verdict {
 	t := v.Task
 	switch {
@@ -43,11 +44,12 @@ func taskPointless(now time.Time, v *state.View) Verdict {
 	return pass("the task is still needed")
 }
 
-// taskOldLeader cancels the start of a copy that was never consistent, has accepted no connections for a while, and was started under
-// another leader or none. If it lacks the end of its WAL, it waits forever for it, and its upstream cannot be changed in that state. A
-// server that was consistent once recovers by itself and is never interrupted, however long it takes. Nor is a start interrupted while
-// pg_control says nothing about it, for example while files are synced or the first WAL comes from an archive: it could not be compared
-// with the leader's WAL.
+// taskOldLeader cancels the start of a copy that was never consistent, has accepted no connections
+// for a while, and was started under another leader or none. If it lacks the end of its WAL, it
+// waits forever for it, and its upstream cannot be changed in that state. A server that was
+// consistent once recovers by itself and is never interrupted, however long it takes. Nor is a
+// start interrupted while pg_control says nothing about it, for example while files are synced or
+// the first WAL comes from an archive: it could not be compared with the leader's WAL.
 func taskOldLeader(now time.Time, v *state.View) Verdict {
 	t := v.Task
 	switch end := t.Since.Add(v.Settings.LoopWait); {
@@ -63,8 +65,9 @@ func taskOldLeader(now time.Time, v *state.View) Verdict {
 // taskIncomplete is leader.incomplete for a start that this agent has begun.
 func taskIncomplete(now time.Time, v *state.View) Verdict { return leaderIncomplete(now, v) }
 
-// asksOldLeader reports whether a standby is being started whose upstream does not lead any more, or is nobody. Who leads again may have been rewound
-// meanwhile: unless it is on the timeline that the copy was made of, its log is compared anew.
+// asksOldLeader reports whether a standby is being started whose upstream does not lead any more,
+// or is nobody. Who leads again may have been rewound meanwhile: unless it is on the timeline that
+// the copy was made of, its log is compared anew.
 func asksOldLeader(v *state.View) bool {
 	t, u, l := v.Task, v.Upstream(), v.LeaderMember()
 	if t.Task.Kind != postgres.TaskStart || t.Task.AsPrimary || v.Other() == nil || u == nil || !v.LeaderReady() {
@@ -83,8 +86,8 @@ func asksOldLeader(v *state.View) bool {
 	return true
 }
 
-// startLimit is how long a primary may take to start while others could lead. With primary_start_timeout 0 nobody could when it was begun:
-// it gets a fair chance.
+// startLimit is how long a primary may take to start while others could lead. With
+// primary_start_timeout 0 nobody could when it was begun: it gets a fair chance.
 func startLimit(v *state.View) time.Duration {
 	if doing(v, state.OrderRestart) && v.Order.Timeout > 0 {
 		return v.Order.Timeout

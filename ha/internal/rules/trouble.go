@@ -7,7 +7,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// troubles are the rules that decide only when something has failed. Others may report a failure in their sentence.
+// troubles are the rules that decide only when something has failed. Others may report a failure in
+// their sentence.
 var troubles = map[state.RuleID]bool{
 	"authority.overdue": true, "authority.lost": true, "authority.ending": true, "authority.none": true, "authority.unguarded": true,
 	"watchdog.refused": true, "pulse.sweep": true, "handover.stop-failed": true, "handover.give-up": true, "handover.expired": true,

@@ -7,7 +7,8 @@ import (
 	"github.com/tanist-ha/tanist/ha/internal/state"
 )
 
-// unarchived says which of our WAL the archive lacks, for now or for good; "": none, as far as known.
+// unarchived says which of our WAL the archive lacks, for now or for good; "": none, as far as
+// known.
 func unarchived(v *state.View) string {
 	var parts []string
 	if p := v.Local.ArchiveProblem; p != "" {

@@ -7,7 +7,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// A server that was promoted by hand, and has crashed before its first checkpoint, has used a timeline.
+// A server that was promoted by hand, and has crashed before its first checkpoint, has used a
+// timeline.
 func TestUnreservedTimelineBeforeACheckpoint(t *testing.T) {
 	var v state.View
 	v.Store.Cluster.Reserved.Timeline = 9

@@ -46,7 +46,8 @@ const handedOverPatience = 5 * time.Second
 // vacantHandedOver lets another take the key that we have just given up.
 func vacantHandedOver(now time.Time, v *state.View) Verdict {
 	end := v.Vacancy.Since.Add(handedOverPatience)
-	if l := v.LastTask; l != nil && l.Why == state.WhyCatchUp { // this server is ahead of the standby: if it runs, it wins again
+	// this server is ahead of the standby: if it runs, it wins again
+	if l := v.LastTask; l != nil && l.Why == state.WhyCatchUp {
 		end = end.Add(v.LongestTTL(now))
 	}
 	if v.Lease.Cause != "released" || v.Vacancy.LastName != v.Self.Name || !v.Before(now, end) {
@@ -74,7 +75,8 @@ func vacantResume(now time.Time, v *state.View) Verdict {
 	return act("nobody has led since our clean shutdown: asking for the leader key", resumeAcquire(v))
 }
 
-// vacantDown starts the server as a standby without an upstream: only a running server can report its position and be promoted at once.
+// vacantDown starts the server as a standby without an upstream: only a running server can report
+// its position and be promoted at once.
 func vacantDown(now time.Time, v *state.View) Verdict {
 	if v.Running() {
 		return pass("the server runs")
@@ -94,7 +96,8 @@ func vacantNotReady(now time.Time, v *state.View) Verdict {
 	return watch(now, v, pause, unanswered(v))
 }
 
-// vacantStarved restarts a standby that cannot be promoted without a restart. It does not wait for others: there is no leader.
+// vacantStarved restarts a standby that cannot be promoted without a restart. It does not wait for
+// others: there is no leader.
 func vacantStarved(now time.Time, v *state.View) Verdict {
 	if why := v.Starved(); why != "" {
 		return feed(now, v, why)
@@ -114,8 +117,9 @@ func vacantNotAllowed(now time.Time, v *state.View) Verdict {
 	return pass("this node may lead")
 }
 
-// vacantUnfit keeps a node out of the election if its disk accepts no writes: its promotion would fail, or end the server soon after. If
-// nobody else has taken over after W, or an operator names it, it tries anyway.
+// vacantUnfit keeps a node out of the election if its disk accepts no writes: its promotion would
+// fail, or end the server soon after. If nobody else has taken over after W, or an operator names
+// it, it tries anyway.
 func vacantUnfit(now time.Time, v *state.View) Verdict {
 	why, end := unfitDisk(v), unfitEnd(now, v).Add(answerAge) // who has room goes first
 	switch {
@@ -127,8 +131,8 @@ func vacantUnfit(now time.Time, v *state.View) Verdict {
 	return watch(now, v, time.Second, "this node stays out of the election: "+why).until(end)
 }
 
-// vacantForbidden leaves the leader key to others for a ttl after the user's pre_promote has refused the promotion of this node. They are told that they need not
-// wait for it.
+// vacantForbidden leaves the leader key to others for a ttl after the user's pre_promote has
+// refused the promotion of this node. They are told that they need not wait for it.
 func vacantForbidden(now time.Time, v *state.View) Verdict {
 	end := forbidden(now, v)
 	if end.IsZero() {
@@ -137,7 +141,8 @@ func vacantForbidden(now time.Time, v *state.View) Verdict {
 	return wait("others may lead: %s", v.Last(postgres.TaskPromote).Fault).until(end)
 }
 
-// vacantFenceRefused lets others go first for a loop when our fence could not be armed a moment ago.
+// vacantFenceRefused lets others go first for a loop when our fence could not be armed a moment
+// ago.
 func vacantFenceRefused(now time.Time, v *state.View) Verdict {
 	end := unfenced(now, v)
 	if end.IsZero() {
@@ -146,8 +151,8 @@ func vacantFenceRefused(now time.Time, v *state.View) Verdict {
 	return wait("the fence could not be armed: %s; others may lead", v.Fence.Problem).until(end)
 }
 
-// vacantWatchdog excludes from the election a node that must have a watchdog and cannot arm it. It says so in GET /patroni, so that the
-// others do not wait for it.
+// vacantWatchdog excludes from the election a node that must have a watchdog and cannot arm it. It
+// says so in GET /patroni, so that the others do not wait for it.
 func vacantWatchdog(now time.Time, v *state.View) Verdict {
 	if NoWatchdog(now, v) {
 		return wait("this node stays out of the election: it %s", SelfBarred(now, v))
@@ -155,8 +160,8 @@ func vacantWatchdog(now time.Time, v *state.View) Verdict {
 	return pass("the watchdog can be armed, or is not required")
 }
 
-// vacantPromised keeps the promise that was made to a leader while the store was unreachable: it takes its key again, or stops before the
-// promise ends.
+// vacantPromised keeps the promise that was made to a leader while the store was unreachable: it
+// takes its key again, or stops before the promise ends.
 func vacantPromised(now time.Time, v *state.View) Verdict {
 	p := &v.Failsafe.Promise
 	switch {
@@ -170,9 +175,10 @@ func vacantPromised(now time.Time, v *state.View) Verdict {
 	return wait("%s was accepted as leader while DCS was not accessible: it goes first", p.To).until(p.Until)
 }
 
-// vacantNotInFailsafe excludes from the election a node that is not in /failsafe: a leader that is cut off from the store does not ask it.
-// It ends when every member of /failsafe answers, none is a primary, and each that has data reports its WAL position. An operator who
-// knows that none of them can write may delete that key.
+// vacantNotInFailsafe excludes from the election a node that is not in /failsafe: a leader that is
+// cut off from the store does not ask it. It ends when every member of /failsafe answers, none is a
+// primary, and each that has data reports its WAL position. An operator who knows that none of them
+// can write may delete that key.
 func vacantNotInFailsafe(now time.Time, v *state.View) Verdict {
 	all := failsafeVoters(v)
 	if _, ok := all[v.Self.Name]; ok || len(all) == 0 {
@@ -194,8 +200,9 @@ func vacantNotInFailsafe(now time.Time, v *state.View) Verdict {
 	return wait("this node is not in /failsafe, and %s may lead without DCS and without asking us (if it cannot, delete /failsafe by hand)", missing)
 }
 
-// vacantFailsafeStart keeps a node out of the election for W after its own start: it may have made a promise that it does not remember. It
-// ends when every member of /failsafe answers and none is a primary, as any leader that got a promise is among them.
+// vacantFailsafeStart keeps a node out of the election for W after its own start: it may have made
+// a promise that it does not remember. It ends when every member of /failsafe answers and none is a
+// primary, as any leader that got a promise is among them.
 func vacantFailsafeStart(now time.Time, v *state.View) Verdict {
 	end := v.Self.Started.Add(v.LongestTTL(now))
 	switch {
@@ -229,7 +236,8 @@ func vacantSession(now time.Time, v *state.View) Verdict {
 // heirPatience is how long the member goes first that a leader has handed over to.
 const heirPatience = time.Second
 
-// vacantHeir gives priority to the member for which the last leader released its key: that member has all the leader's WAL.
+// vacantHeir gives priority to the member for which the last leader released its key: that member
+// has all the leader's WAL.
 func vacantHeir(now time.Time, v *state.View) Verdict {
 	last, end := v.Vacancy.Last, v.Vacancy.Since.Add(heirPatience)
 	if last == nil || last.Data.TanistHeir == "" || last.Data.TanistHeir == v.Self.Name || !v.Before(now, end) {
@@ -238,9 +246,9 @@ func vacantHeir(now time.Time, v *state.View) Verdict {
 	return wait("%s has handed over to %s", last.Name, last.Data.TanistHeir).until(end)
 }
 
-// vacantLeaseAlive waits while the last leader's member key still says that its server runs as primary: a store may end a session
-// early, and that server may not know yet. It ends when the key goes or says otherwise, when that node answers that it is not
-// writable, or after W (safety 3.1).
+// vacantLeaseAlive waits while the last leader's member key still says that its server runs as
+// primary: a store may end a session early, and that server may not know yet. It ends when the key
+// goes or says otherwise, when that node answers that it is not writable, or after W (safety 3.1).
 func vacantLeaseAlive(now time.Time, v *state.View) Verdict {
 	last := lastPrimary(v)
 	if last == nil {
@@ -259,10 +267,11 @@ func vacantLeaseAlive(now time.Time, v *state.View) Verdict {
 	return wait("the leader key is gone, but %s may still be writable", last.Name).until(end)
 }
 
-// vacantStoreChanged keeps a candidate out of the election when it has noticed that the store was wiped, restored or replaced: an empty
-// store looks vacant to everybody at once, while the leader is alive. It ends after W, or when all members answer that they are not
-// writable. The node that was that leader waits, like a leader, for the members that it knew. All members get a moment to announce
-// themselves, because this node may have been disconnected for a long time.
+// vacantStoreChanged keeps a candidate out of the election when it has noticed that the store was
+// wiped, restored or replaced: an empty store looks vacant to everybody at once, while the leader
+// is alive. It ends after W, or when all members answer that they are not writable. The node that
+// was that leader waits, like a leader, for the members that it knew. All members get a moment to
+// announce themselves, because this node may have been disconnected for a long time.
 func vacantStoreChanged(now time.Time, v *state.View) Verdict {
 	if !v.StoreChanged() {
 		return pass("the store is the one in which we knew the cluster")
@@ -283,7 +292,8 @@ func vacantStoreChanged(now time.Time, v *state.View) Verdict {
 	return lastLeaders(v, now, end)
 }
 
-// vacantCandidateNamed lets the candidate of a switchover or failover go first, as long as it answers as a standby that may lead.
+// vacantCandidateNamed lets the candidate of a switchover or failover go first, as long as it
+// answers as a standby that may lead.
 func vacantCandidateNamed(now time.Time, v *state.View) Verdict {
 	f := v.Store.Cluster.Failover
 	if f == nil || f.Candidate == "" || f.Candidate == v.Self.Name || !v.RequestDue(now, f) || f.Version == v.FailedRequest {
@@ -314,8 +324,8 @@ func vacantCandidateNamed(now time.Time, v *state.View) Verdict {
 	return wait("waiting for %s, the named candidate", f.Candidate).until(end)
 }
 
-// vacantHandedToUs takes a key that the last leader released for us, after it had stopped and we had all of its WAL: nobody needs to be
-// asked.
+// vacantHandedToUs takes a key that the last leader released for us, after it had stopped and we
+// had all of its WAL: nobody needs to be asked.
 func vacantHandedToUs(now time.Time, v *state.View) Verdict {
 	switch {
 	case !handedToUs(now, v):
@@ -326,8 +336,9 @@ func vacantHandedToUs(now time.Time, v *state.View) Verdict {
 	return act("the leader has handed over to us", acquire(v))
 }
 
-// vacantNotFounded waits for W when the cluster has no /initialize although we have data: the store may have been wiped, and a leader may
-// be alive. A server that is found running as primary is that leader.
+// vacantNotFounded waits for W when the cluster has no /initialize although we have data: the store
+// may have been wiped, and a leader may be alive. A server that is found running as primary is that
+// leader.
 func vacantNotFounded(now time.Time, v *state.View) Verdict {
 	end := v.Vacancy.Since.Add(v.LongestTTL(now))
 	if v.SystemID() != "" || (v.Primary() && !v.Closed()) || !v.Before(now, end) || v.StoreChanged() {
@@ -339,8 +350,8 @@ func vacantNotFounded(now time.Time, v *state.View) Verdict {
 	return wait("the store does not know the cluster, but there is data here: waiting for a leader that may be alive").until(end)
 }
 
-// vacantUnproven refuses a failover in maintenance mode as long as the last leader has not said that it cannot write: nobody would stop its
-// server.
+// vacantUnproven refuses a failover in maintenance mode as long as the last leader has not said
+// that it cannot write: nobody would stop its server.
 func vacantUnproven(now time.Time, v *state.View) Verdict {
 	last := v.Vacancy.LastName
 	if v.Vacancy.Unseen {
@@ -362,8 +373,9 @@ func vacantUnproven(now time.Time, v *state.View) Verdict {
 	}
 }
 
-// vacantResumed keeps a node out of the election for W after maintenance mode has ended: the leader of that time has no fence, and may not
-// have heard yet. It ends when that leader answers that it does not write.
+// vacantResumed keeps a node out of the election for W after maintenance mode has ended: the leader
+// of that time has no fence, and may not have heard yet. It ends when that leader answers that it
+// does not write.
 func vacantResumed(now time.Time, v *state.View) Verdict {
 	end, since := v.Pause.Ended.Add(v.LongestTTL(now)), v.Pause.Ended
 	if v.Vacancy.Since.After(since) {
@@ -383,9 +395,10 @@ func vacantResumed(now time.Time, v *state.View) Verdict {
 	return wait("maintenance mode has just ended, and %s may still write", last.Name).until(end)
 }
 
-// vacantNewcomer makes a node that has seen no leader since its start wait for the other members to announce themselves. After a long
-// outage of the store all member keys have expired, and running members return at once. After a shutdown of the whole cluster the last
-// leader may return last: a node that lacks some of its WAL waits up to W for it.
+// vacantNewcomer makes a node that has seen no leader since its start wait for the other members to
+// announce themselves. After a long outage of the store all member keys have expired, and running
+// members return at once. After a shutdown of the whole cluster the last leader may return last: a
+// node that lacks some of its WAL waits up to W for it.
 func vacantNewcomer(now time.Time, v *state.View) Verdict {
 	if v.Vacancy.LastName != "" || v.Primary() {
 		return pass("we know who led last")

@@ -8,11 +8,11 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// After a synchronous leader, a standby may lead only if the others' answers prove that no acknowledged commit is missing here: each answer
-// is a vote (package synchronous).
+// After a synchronous leader, a standby may lead only if the others' answers prove that no
+// acknowledged commit is missing here: each answer is a vote (package synchronous).
 
-// quietSince is from when on nobody can have acknowledged anything: a store may end a session early, and its leader's server goes on until
-// that one has heard.
+// quietSince is from when on nobody can have acknowledged anything: a store may end a session
+// early, and its leader's server goes on until that one has heard.
 func quietSince(now time.Time, v *state.View) time.Time {
 	last := lastPrimary(v)
 	if last == nil {
@@ -24,7 +24,8 @@ func quietSince(now time.Time, v *state.View) time.Time {
 	return v.Vacancy.Since.Add(v.LongestTTL(now))
 }
 
-// votes are what the members have said since nobody can acknowledge anything, as far as they know where their WAL ends.
+// votes are what the members have said since nobody can acknowledge anything, as far as they know
+// where their WAL ends.
 func votes(now time.Time, v *state.View, self postgres.Position) []synchronous.Answer {
 	var votes []synchronous.Answer
 	quiet := quietSince(now, v)
@@ -37,7 +38,8 @@ func votes(now time.Time, v *state.View, self postgres.Position) []synchronous.A
 	return votes
 }
 
-// pendingVoter is a member whose vote this node may get soon: its server starts, or replays its own WAL.
+// pendingVoter is a member whose vote this node may get soon: its server starts, or replays its own
+// WAL.
 func pendingVoter(v *state.View, key synchronous.Key) string {
 	all := key.Voters.With(key.Leader)
 	for _, name := range all.Without(v.Self.Name) {

@@ -10,8 +10,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// watchdogRules manage the watchdog, which resets the machine if this agent and its fence are frozen together (safety section 6). It is
-// armed before a server can write, kept alive by confirmed renewals alone, and stopped when nothing can write any more.
+// watchdogRules manage the watchdog, which resets the machine if this agent and its fence are
+// frozen together (safety section 6). It is armed before a server can write, kept alive by
+// confirmed renewals alone, and stopped when nothing can write any more.
 var watchdogRules = []Rule{
 	{"watchdog.check", beside(state.LaneWatchdog, watchdogCheck)},
 	{"watchdog.refused", watchdogRefused},
@@ -24,8 +25,8 @@ func watchdogAsked(_ time.Time, v *state.View) (bool, string) {
 	return v.Settings.Watchdog.Mode != settings.WatchdogOff || v.Watchdog.State.Running, "no watchdog is configured"
 }
 
-// watchdogCheck checks once per loop whether the watchdog could be armed, so that a node that must have one knows before it races that it
-// has none.
+// watchdogCheck checks once per loop whether the watchdog could be armed, so that a node that must
+// have one knows before it races that it has none.
 func watchdogCheck(now time.Time, v *state.View) Verdict {
 	w := &v.Watchdog
 	switch {
@@ -51,9 +52,10 @@ func watchdogRefused(now time.Time, v *state.View) Verdict {
 	return demote(v, now, stopBy(now, v), "demoting self because a watchdog is required: "+why)
 }
 
-// watchdogKeep keeps the watchdog alive, once for each renewal that the store has confirmed, and only if the device then expires before our
-// authority does. It also arms it for a server that writes already: one that was adopted, or whose watchdog came late. A changed ttl
-// changes its timeout.
+// watchdogKeep keeps the watchdog alive, once for each renewal that the store has confirmed, and
+// only if the device then expires before our authority does. It also arms it for a server that
+// writes already: one that was adopted, or whose watchdog came late. A changed ttl changes its
+// timeout.
 func watchdogKeep(now time.Time, v *state.View) Verdict {
 	w := &v.Watchdog
 	o := watchdogOrder(now, v)
@@ -76,8 +78,8 @@ func watchdogKeep(now time.Time, v *state.View) Verdict {
 	return act("too little authority is left for the watchdog: renewing first", renewal(now, v))
 }
 
-// watchdogDismiss stops the watchdog when nothing can write here: the server is down, or a standby with no promotion pending. After a stop that
-// failed it stays on.
+// watchdogDismiss stops the watchdog when nothing can write here: the server is down, or a standby
+// with no promotion pending. After a stop that failed it stays on.
 func watchdogDismiss(now time.Time, v *state.View) Verdict {
 	w := &v.Watchdog
 	switch {
@@ -94,7 +96,8 @@ func watchdogDismiss(now time.Time, v *state.View) Verdict {
 	return act("nothing can write here: stopping the watchdog", state.DisarmWatchdog{})
 }
 
-// watchdogHold keeps alive a device that cannot be stopped, while nothing can write here: otherwise each demotion would reset the machine.
+// watchdogHold keeps alive a device that cannot be stopped, while nothing can write here: otherwise
+// each demotion would reset the machine.
 func watchdogHold(now time.Time, v *state.View) Verdict {
 	w := &v.Watchdog
 	switch {
@@ -111,7 +114,8 @@ func watchdogHold(now time.Time, v *state.View) Verdict {
 // watchdogPause is the time between two attempts at a device that does not obey.
 const watchdogPause = 2 * state.Retry
 
-// watchdogNeeded says why the watchdog must stay on; "": nothing can write, and nothing is about to.
+// watchdogNeeded says why the watchdog must stay on; "": nothing can write, and nothing is about
+// to.
 func watchdogNeeded(now time.Time, v *state.View) string {
 	switch t := v.Task; {
 	case v.MayWrite():
@@ -128,14 +132,15 @@ func watchdogNeeded(now time.Time, v *state.View) string {
 	return ""
 }
 
-// sweptByFence reports whether the fence has swept what a crashed server may have left: it does so before it lets go, and before it is armed for
-// the next server.
+// sweptByFence reports whether the fence has swept what a crashed server may have left: it does so
+// before it lets go, and before it is armed for the next server.
 func sweptByFence(v *state.View) bool {
 	f := &v.Fence
 	return v.Self.Fenced && f.Lost == "" && (!f.Armed || (f.Order.Postmaster == nil && !f.Order.At.Before(v.Local.Crashed)))
 }
 
-// sweptByTask reports whether work on the data directory has succeeded since the crash: it begins with a sweep.
+// sweptByTask reports whether work on the data directory has succeeded since the crash: it begins
+// with a sweep.
 func sweptByTask(v *state.View) bool {
 	for _, kind := range []postgres.TaskKind{postgres.TaskStop, postgres.TaskRecover, postgres.TaskRewind, postgres.TaskWipe, postgres.TaskClone} {
 		if l := v.Last(kind); l != nil && l.Fault == nil && l.At.After(v.Local.Crashed) {
@@ -150,8 +155,9 @@ type watchdogTimes struct {
 	asked, want, least, most time.Duration // want is what is asked for, within the bounds
 }
 
-// watchdogOrderAt computes them. The device has to end before our authority, also if the renewal that keeps it alive took a second; and it
-// must leave the time of a loop, or a third of the ttl, to renew in.
+// watchdogOrderAt computes them. The device has to end before our authority, also if the renewal
+// that keeps it alive took a second; and it must leave the time of a loop, or a third of the ttl,
+// to renew in.
 func watchdogOrderAt(v *state.View) watchdogTimes {
 	ttl := v.Settings.TTL
 	for _, granted := range []time.Duration{v.Lease.Auth.TTL, v.Session.TTL} {
@@ -204,7 +210,8 @@ func watchdogLate(now time.Time, v *state.View, o state.WatchdogOrder) bool {
 	return !o.Before.IsZero() && !v.Before(now, o.Before.Add(-longer))
 }
 
-// watchdogMisfit reports whether a device runs that counts too little or too much, was asked for something else, and cannot be stopped.
+// watchdogMisfit reports whether a device runs that counts too little or too much, was asked for
+// something else, and cannot be stopped.
 func watchdogMisfit(v *state.View) bool {
 	t, w := watchdogOrderAt(v), &v.Watchdog
 	return w.State.Running && w.State.Endless && w.Tried == t.want && (w.State.Timeout < t.least || w.State.Timeout > t.most)
@@ -216,7 +223,8 @@ func watchdogGuards(v *state.View) bool {
 	return w.State.Running && w.Order.Most != 0 && !watchdogMisfit(v) && !watchdogOrderAt(v).short()
 }
 
-// watchdogTrouble says why the watchdog cannot be armed, as far as is known; "": it is armed, or may be.
+// watchdogTrouble says why the watchdog cannot be armed, as far as is known; "": it is armed, or
+// may be.
 func watchdogTrouble(now time.Time, v *state.View) string {
 	t, w := watchdogOrderAt(v), &v.Watchdog
 	switch {
@@ -242,7 +250,8 @@ func watchdogRefuses(now time.Time, v *state.View) string {
 	return watchdogTrouble(now, v)
 }
 
-// NoWatchdog reports whether this node must have a watchdog and cannot arm it, so that it does not lead.
+// NoWatchdog reports whether this node must have a watchdog and cannot arm it, so that it does not
+// lead.
 func NoWatchdog(now time.Time, v *state.View) bool { return watchdogRefuses(now, v) != "" }
 
 // watchdogFirst arms the watchdog before a server becomes writable (safety 3.5).

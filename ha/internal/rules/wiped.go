@@ -9,9 +9,11 @@ import (
 	"github.com/tanist-ha/tanist/ha/internal/state"
 )
 
-// wipedRules apply to a leader whose store was wiped, restored from a backup, or replaced by another one behind the same address (safety
-// 2.7). A missing key there does not mean that another member took it. The leader continues until its authority ends. It creates the key
-// again only when all members that it last knew have appeared in the same store: two live stores must not both get a leader.
+// wipedRules apply to a leader whose store was wiped, restored from a backup, or replaced by
+// another one behind the same address (safety 2.7). A missing key there does not mean that another
+// member took it. The leader continues until its authority ends. It creates the key again only when
+// all members that it last knew have appeared in the same store: two live stores must not both get
+// a leader.
 var wipedRules = []Rule{
 	{"wiped.over", wipedOver},
 	{"wiped.foreign", wipedForeign},
@@ -25,7 +27,8 @@ func wiped(_ time.Time, v *state.View) (bool, string) {
 	return v.Holds() && v.StoreChanged(), "the store is the one that our authority came from"
 }
 
-// wipedOver reads the store when our authority has ended, or nothing is left to protect: the node then trusts what the store shows.
+// wipedOver reads the store when our authority has ended, or nothing is left to protect: the node
+// then trusts what the store shows.
 func wipedOver(now time.Time, v *state.View) Verdict {
 	if v.Authority(now) && v.MayWrite() {
 		return pass("our authority is still valid")
@@ -33,7 +36,8 @@ func wipedOver(now time.Time, v *state.View) Verdict {
 	return act("our authority from the previous store has ended: reading the store that answers now", state.LoadCluster{})
 }
 
-// wipedForeign keeps leading while the store of another cluster answers, until our authority ends or our own store is back.
+// wipedForeign keeps leading while the store of another cluster answers, until our authority ends
+// or our own store is back.
 func wipedForeign(now time.Time, v *state.View) Verdict {
 	if !v.Foreign() {
 		return pass("the store knows no other cluster than ours")
@@ -43,7 +47,8 @@ func wipedForeign(now time.Time, v *state.View) Verdict {
 		v.SystemID(), v.LocalSystemID()).until(end)
 }
 
-// wipedMembers waits until each member that we last knew has announced itself in this store, or an operator names us in a failover.
+// wipedMembers waits until each member that we last knew has announced itself in this store, or an
+// operator names us in a failover.
 func wipedMembers(now time.Time, v *state.View) Verdict {
 	missing := missingMembers(v)
 	switch {
@@ -57,7 +62,8 @@ func wipedMembers(now time.Time, v *state.View) Verdict {
 		v.Changed.Why, strings.Join(missing, ", "), v.Self.Name).until(end)
 }
 
-// wipedSession renews the session in the new store until it is recent and outlasts the fence's deadline.
+// wipedSession renews the session in the new store until it is recent and outlasts the fence's
+// deadline.
 func wipedSession(now time.Time, v *state.View) Verdict {
 	short := v.Session.ID != "" && state.NewBudget(state.Authority{Sent: v.Session.Kept, TTL: v.Session.TTL}, v.Settings.LoopWait).Kill.Before(v.Fence.Until)
 	switch {
@@ -89,8 +95,10 @@ func wipedAcquire(now time.Time, v *state.View) Verdict {
 	return act(v.Changed.Why+", and "+who+": creating the leader key again", state.AcquireKey{Request: r})
 }
 
-// lastLeaders waits, if this node has followed what happened in the old store, until everybody whom the old store knew, or who has announced himself in this one, answers that he is not writable. The last
-// leader's word alone would do if it were known who that is: somebody who was away may not have heard of the last one.
+// lastLeaders waits, if this node has followed what happened in the old store, until everybody whom
+// the old store knew, or who has announced himself in this one, answers that he is not writable.
+// The last leader's word alone would do if it were known who that is: somebody who was away may not
+// have heard of the last one.
 func lastLeaders(v *state.View, now, end time.Time) Verdict {
 	if v.Changed.Blind {
 		return wait("%s, and we had no contact with it for a while before: the last leader may be alive", v.Changed.Why).until(end)
@@ -142,8 +150,8 @@ func lastKnown(v *state.View, name string) *dcs.Member {
 	return nil
 }
 
-// missingMembers lists the members of the old store that have not announced themselves in this one. A key that lives on from a backup does not
-// count, nor did one without a session before.
+// missingMembers lists the members of the old store that have not announced themselves in this one.
+// A key that lives on from a backup does not count, nor did one without a session before.
 func missingMembers(v *state.View) []string {
 	var names []string
 	for _, was := range v.Changed.Known {

@@ -8,10 +8,12 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// DefaultSettings are the starting point for embedders with their own [Parse]. They are Patroni's: ttl 30 s, loop_wait 10 s, retry_timeout
-// 10 s, maximum_lag_on_failover 1 MiB, primary_start_timeout 300 s, 5 s for the end of a hand-over, a replication slot for each member,
-// kept for 30 minutes after it has gone, the controlled settings of PostgreSQL at their defaults; but a server that diverged is rewound
-// (use_pg_rewind). pg_hba.conf stays as initdb makes it, which lets no standby of another machine in: see [postgres.Settings].HBA.
+// DefaultSettings are the starting point for embedders with their own [Parse]. They are Patroni's:
+// ttl 30 s, loop_wait 10 s, retry_timeout 10 s, maximum_lag_on_failover 1 MiB,
+// primary_start_timeout 300 s, 5 s for the end of a hand-over, a replication slot for each member,
+// kept for 30 minutes after it has gone, the controlled settings of PostgreSQL at their defaults;
+// but a server that diverged is rewound (use_pg_rewind). pg_hba.conf stays as initdb makes it,
+// which lets no standby of another machine in: see [postgres.Settings].HBA.
 func DefaultSettings() Settings {
 	controlled, _ := postgres.ControlledValues(nil) // nothing is given that could be wrong
 	return Settings{
@@ -29,14 +31,16 @@ func DefaultSettings() Settings {
 	}
 }
 
-// Always is the [Parse] of a node whose settings are s whatever the dynamic configuration says. Its REST API refuses PATCH and PUT /config, as
-// they would change nothing; with [Merge] in its place they do.
+// Always is the [Parse] of a node whose settings are s whatever the dynamic configuration says. Its
+// REST API refuses PATCH and PUT /config, as they would change nothing; with [Merge] in its place
+// they do.
 func Always(s Settings) Parse {
 	s.Fixed = true
 	return func([]byte) (Settings, error) { return s, nil }
 }
 
-// WithDefaults fills in the times that cannot be 0, so that a Parse which forgets them gives a node that works.
+// WithDefaults fills in the times that cannot be 0, so that a Parse which forgets them gives a node
+// that works.
 func WithDefaults(s Settings) Settings {
 	d := DefaultSettings()
 	s.TTL = cmp.Or(s.TTL, d.TTL)

@@ -2,7 +2,8 @@ package settings
 
 import "maps"
 
-// WithParameter returns a copy of m in which key has the value. The maps of a view are never changed in place.
+// WithParameter returns a copy of m in which key has the value. The maps of a view are never
+// changed in place.
 func WithParameter[K comparable, V any](m map[K]V, key K, value V) map[K]V {
 	if m == nil {
 		return map[K]V{key: value}

@@ -8,7 +8,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
-// fileOnly are keys below postgresql that Patroni takes from the dynamic configuration, too, and this release from the member's file alone.
+// fileOnly are keys below postgresql that Patroni takes from the dynamic configuration, too, and
+// this release from the member's file alone.
 var fileOnly = []string{"use_unix_socket", "use_unix_socket_repl", "krbsrvname", "custom_conf", "config_base_name"}
 
 // dynamicWithoutEffect names what only the members' files can set.
@@ -23,7 +24,8 @@ func (b *settingsReader) dynamicWithoutEffect(postgresql *document.Section) {
 	}
 }
 
-// unknownParameters names what is probably a mistyped parameter. Whether a server knows it is asked of that server.
+// unknownParameters names what is probably a mistyped parameter. Whether a server knows it is asked
+// of that server.
 func (b *settingsReader) unknownParameters(params map[string]string) {
 	for _, name := range slices.Sorted(maps.Keys(params)) {
 		if strings.Contains(name, ".") || document.IsGUC(name) || isRecovery(name) {

@@ -13,14 +13,16 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Merge lays the cluster's dynamic configuration, raw, over base: base is in effect where raw says nothing, and what an operator changes
-// there counts. It makes the [Parse] of a program that has its settings from code:
+// Merge lays the cluster's dynamic configuration, raw, over base: base is in effect where raw says
+// nothing, and what an operator changes there counts. It makes the [Parse] of a program that has
+// its settings from code:
 //
 //	Parse: func(raw []byte) (ha.Settings, error) { return ha.Merge(settings, raw) },
 //
-// Times of base are taken in whole seconds. base.Tags and base.Watchdog belong to the node and always stay. Keys that do nothing, values that cannot be used
-// and what this release does not honour are named in Settings.Notices. An error means that nothing of raw may be used: it is not a JSON object, or ttl,
-// loop_wait or retry_timeout is not a whole number.
+// Times of base are taken in whole seconds. base.Tags and base.Watchdog belong to the node and
+// always stay. Keys that do nothing, values that cannot be used and what this release does not
+// honour are named in Settings.Notices. An error means that nothing of raw may be used: it is not a
+// JSON object, or ttl, loop_wait or retry_timeout is not a whole number.
 func Merge(base Settings, raw []byte) (Settings, error) {
 	if raw == nil {
 		raw = []byte("{}")
@@ -142,7 +144,8 @@ func setTimes(section map[string]any, times map[string]time.Duration) {
 	}
 }
 
-// lowerParameters writes the names of parameters in lower case, so that one name stands for one parameter.
+// lowerParameters writes the names of parameters in lower case, so that one name stands for one
+// parameter.
 func lowerParameters(doc map[string]any) {
 	postgresql, _ := doc["postgresql"].(map[string]any)
 	for key := range postgresql {

@@ -2,13 +2,15 @@ package settings
 
 import "github.com/tanist-ha/tanist/postgres"
 
-// PermanentSlot is a slot that the configuration names: it is there whether somebody uses it or not.
+// PermanentSlot is a slot that the configuration names: it is there whether somebody uses it or
+// not.
 type PermanentSlot struct {
 	postgres.NamedSlot
 	ClusterType string `json:",omitempty"` // "primary" or "standby": only in a cluster of that kind
 }
 
-// SlotMatcher names slots that are left alone: those that match all its fields; "" matches anything.
+// SlotMatcher names slots that are left alone: those that match all its fields; "" matches
+// anything.
 type SlotMatcher struct {
 	Name     string `json:",omitempty"`
 	Type     string `json:",omitempty"` // "physical" or "logical"

@@ -9,8 +9,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// postgres builds the settings of the server. dyn is the dynamic document. What is wrong with the merged values is left
-// in the reader that it returns.
+// postgres builds the settings of the server. dyn is the dynamic document. What is wrong with the
+// merged values is left in the reader that it returns.
 func (b *settingsReader) postgres(dyn *document.Section) *document.Reader {
 	fromDynamic := dyn.Sub("postgresql")
 	params := map[string]string{} // of the dynamic configuration, names in lower case
@@ -66,7 +66,8 @@ func (b *settingsReader) withoutMistyped(given *document.Section, params map[str
 	return names
 }
 
-// effective is the section postgresql as the local file overlays the dynamic one. Parameters are not merged here.
+// effective is the section postgresql as the local file overlays the dynamic one. Parameters are
+// not merged here.
 func (b *settingsReader) effective(dyn *document.Section) *document.Section {
 	t := document.NewTree(document.SourceDynamic)
 	values := map[string]any{}
@@ -95,8 +96,8 @@ func (b *settingsReader) effective(dyn *document.Section) *document.Section {
 	return &document.Section{Reader: &document.Reader{Tree: t}, Path: []string{"postgresql"}, Values: values, Known: map[string]bool{}}
 }
 
-// overridden names what the cluster's document asks for in vain, as the member's own file says something else. shared are the parameters of the
-// document, and used those in force.
+// overridden names what the cluster's document asks for in vain, as the member's own file says
+// something else. shared are the parameters of the document, and used those in force.
 func (b *settingsReader) overridden(dyn *document.Section, shared, used map[string]string) {
 	local, _ := b.member.Values["postgresql"].(map[string]any)
 	var keys []string
@@ -116,8 +117,8 @@ func (b *settingsReader) overridden(dyn *document.Section, shared, used map[stri
 	}
 }
 
-// localParameters merges the local file's parameters over params. Controlled ones are passed over there; Load warns of
-// them.
+// localParameters merges the local file's parameters over params. Controlled ones are passed over
+// there; Load warns of them.
 func (b *settingsReader) localParameters(s *document.Section, params map[string]string) {
 	readParameters(s.Sub("parameters"), params, func(name string) bool { return !postgres.IsControlled(name) })
 }
@@ -176,8 +177,8 @@ func agentRecovery(name string) bool {
 		slices.Contains([]string{"primary_conninfo", "primary_slot_name", "promote_trigger_file", "trigger_file", "standby_mode"}, name)
 }
 
-// splitRecovery parts params into those of the server and those of a standby. Standby settings among the parameters
-// replace recovery_conf as a whole.
+// splitRecovery parts params into those of the server and those of a standby. Standby settings
+// among the parameters replace recovery_conf as a whole.
 func (b *settingsReader) splitRecovery(s *document.Section, params map[string]string) (server, recovery map[string]string) {
 	server, recovery = map[string]string{}, map[string]string{}
 	for name, v := range params {
@@ -202,7 +203,8 @@ func (b *settingsReader) splitRecovery(s *document.Section, params map[string]st
 	return server, recovery
 }
 
-// withoutAgentRecovery takes out what the agent decides itself, and names what would have made a difference.
+// withoutAgentRecovery takes out what the agent decides itself, and names what would have made a
+// difference.
 func (b *settingsReader) withoutAgentRecovery(recovery map[string]string) {
 	for _, name := range document.SortedKeys(recovery) {
 		if !agentRecovery(name) {
@@ -230,7 +232,8 @@ func isRecoveryOrUnknown(s *document.Section) func(string) bool {
 	}
 }
 
-// accessRules are taken all or none: without one that cannot be used, the others would let in whom it was to keep out.
+// accessRules are taken all or none: without one that cannot be used, the others would let in whom
+// it was to keep out.
 func (b *settingsReader) accessRules(s *document.Section, key string) []string {
 	before := len(s.Reader.Problems)
 	rules := s.Texts(key)

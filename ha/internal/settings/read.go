@@ -12,16 +12,19 @@ import (
 	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
-// settingsReader turns the dynamic configuration of a cluster, with the file of a member over it, into Settings.
+// settingsReader turns the dynamic configuration of a cluster, with the file of a member over it,
+// into Settings.
 type settingsReader struct {
 	member *document.Tree
 	s      Settings
-	// remoteMethods are the names of standby_cluster.create_replica_methods. Their sections are below postgresql.
+	// remoteMethods are the names of standby_cluster.create_replica_methods. Their sections are
+	// below postgresql.
 	remoteMethods []string
 	*document.Report
 }
 
-// ReadSettings is for package config, which reads members' files; programs call [Merge]. There is no other reader of these keys. Notices are in the report.
+// ReadSettings is for package config, which reads members' files; programs call [Merge]. There is
+// no other reader of these keys. Notices are in the report.
 func ReadSettings(cluster, member *document.Tree) (Settings, *document.Report) {
 	r := &document.Reader{Tree: cluster}
 	b := &settingsReader{member: member, Report: &document.Report{Cluster: cluster}}
@@ -87,7 +90,8 @@ type times struct{ ttl, loop, retry int64 }
 // patroniFloors are the least that Patroni takes.
 var patroniFloors = times{20, 1, 3}
 
-// fit makes the three fit, none below least: two attempts of retry_timeout and one loop_wait must end within ttl (Patroni does the same).
+// fit makes the three fit, none below least: two attempts of retry_timeout and one loop_wait must
+// end within ttl (Patroni does the same).
 func (t times) fit(least times) times {
 	t = times{max(t.ttl, least.ttl), max(t.loop, least.loop), max(t.retry, least.retry)}
 	switch {
@@ -138,8 +142,8 @@ func (b *settingsReader) sync(s *document.Section) {
 	b.s.PrimaryStopTimeout = inSeconds(s.Integer(document.Alias(s, "primary_stop_timeout", "master_stop_timeout"), 0, 0, document.Forever, "s"))
 }
 
-// syncMode reads synchronous_mode. A word that is none of its own was meant to switch it on: commits wait for a standby rather than be lost
-// for a typing error.
+// syncMode reads synchronous_mode. A word that is none of its own was meant to switch it on:
+// commits wait for a standby rather than be lost for a typing error.
 func (b *settingsReader) syncMode(s *document.Section) synchronous.Mode {
 	text, isText := s.Get("synchronous_mode").(string)
 	_, known := document.BoolOf(text)

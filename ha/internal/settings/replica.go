@@ -7,8 +7,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// replicaMethods reads how replicas are created, from the section postgresql: names lists the methods, each of which may have a section of
-// its own there.
+// replicaMethods reads how replicas are created, from the section postgresql: names lists the
+// methods, each of which may have a section of its own there.
 func (b *settingsReader) replicaMethods(s *document.Section, names []string) []postgres.ReplicaMethod {
 	var out []postgres.ReplicaMethod
 	for _, name := range names {
@@ -32,13 +32,15 @@ func methodNames(s *document.Section) []string {
 	return s.Words(document.Alias(s, "create_replica_methods", "create_replica_method"))
 }
 
-// methodFlags are for the agent. A command that gets the agent's arguments gets them, too, as Patroni has it.
+// methodFlags are for the agent. A command that gets the agent's arguments gets them, too, as
+// Patroni has it.
 var methodFlags = []string{"no_params", "no_leader", "no_master", "keep_data"}
 
 // givenByAgent are arguments that the agent adds.
 var givenByAgent = []string{"scope", "role", "datadir", "connstring"}
 
-// readMethod reads the section of one method. Whatever is not for the agent is an argument of the command.
+// readMethod reads the section of one method. Whatever is not for the agent is an argument of the
+// command.
 func readMethod(s *document.Section, name string) postgres.ReplicaMethod {
 	m := postgres.ReplicaMethod{
 		Name: name, Command: s.Text("command", name), Plain: s.Boolean("no_params", false), KeepData: s.Boolean("keep_data", false),

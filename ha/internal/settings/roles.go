@@ -5,8 +5,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// roles reads the settings that hold only while a server has a role, such as parameters_primary and pg_hba_replica. s is the section
-// postgresql with the member's file over it, without parameters, which are merged.
+// roles reads the settings that hold only while a server has a role, such as parameters_primary and
+// pg_hba_replica. s is the section postgresql with the member's file over it, without parameters,
+// which are merged.
 func (b *settingsReader) roles(dyn, s *document.Section) map[string]postgres.RoleSettings {
 	all := map[string]postgres.RoleSettings{}
 	for _, role := range document.Roles {

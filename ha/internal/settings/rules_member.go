@@ -2,7 +2,8 @@ package settings
 
 import "slices"
 
-// ForMember returns the settings as they apply to the named member. The pause travels as tags, which Patroni and 0.1.0 respect as well.
+// ForMember returns the settings as they apply to the named member. The pause travels as tags,
+// which Patroni and 0.1.0 respect as well.
 func ForMember(s Settings, name string) Settings {
 	if !slices.Contains(s.PausedMembers, name) {
 		return s

@@ -9,7 +9,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// slotKeys are the names that the slots of the configuration have had; the first that names one counts.
+// slotKeys are the names that the slots of the configuration have had; the first that names one
+// counts.
 var slotKeys = []string{"permanent_replication_slots", "permanent_slots", "slots"}
 
 // slots reads which slots there shall be, and which are left alone.
@@ -25,7 +26,8 @@ func (b *settingsReader) slots(s *document.Section) SlotSettings {
 		case len(list.Values) > 0:
 			b.permanent(&set, list)
 		case !empty(s.Get(key)):
-			set.Ignore = []SlotMatcher{{Type: PhysicalSlot}, {Type: LogicalSlot}} // it cannot be read: nothing is dropped for that
+			// it cannot be read: nothing is dropped for that
+			set.Ignore = []SlotMatcher{{Type: PhysicalSlot}, {Type: LogicalSlot}}
 		}
 	}
 	set.Ignore = append(set.Ignore, b.ignoreSlots(s)...)
@@ -51,7 +53,8 @@ func optional(s *document.Section, key string) *document.Section {
 	return s.Sub(key)
 }
 
-// permanent reads the slots that the configuration names. One that cannot be read is neither made nor dropped.
+// permanent reads the slots that the configuration names. One that cannot be read is neither made
+// nor dropped.
 func (b *settingsReader) permanent(set *SlotSettings, list *document.Section) {
 	for _, name := range document.SortedKeys(list.Values) {
 		before := len(list.Reader.Problems)
@@ -72,7 +75,8 @@ func (b *settingsReader) permanent(set *SlotSettings, list *document.Section) {
 	}
 }
 
-// permanentSlot reads one slot. Without a type it is a logical one if it has a database and a plugin.
+// permanentSlot reads one slot. Without a type it is a logical one if it has a database and a
+// plugin.
 func permanentSlot(s *document.Section, name string) PermanentSlot {
 	p := PermanentSlot{NamedSlot: postgres.NamedSlot{Name: name, Database: s.Text("database", ""), Plugin: s.Text("plugin", "")}}
 	inferred := []string{PhysicalSlot, LogicalSlot}
@@ -154,5 +158,6 @@ type SlotSettings struct {
 	TTL       time.Duration   // member_slots_ttl: how long the slot of a member that is absent is kept; 0: not at all
 	Permanent []PermanentSlot // slots, in the order of their names
 	Ignore    []SlotMatcher   // ignore_slots: these are never dropped here
-	Budget    int64           `json:",omitempty"` // how many bytes of WAL slots may keep before list warns; 0: only the disk counts
+	// how many bytes of WAL slots may keep before list warns; 0: only the disk counts
+	Budget int64 `json:",omitempty"`
 }

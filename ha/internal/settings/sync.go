@@ -14,7 +14,8 @@ type SyncSettings struct {
 	MaxLag int64            `json:",omitempty"` // maximum_lag_on_syncnode in bytes; not above zero: any
 	Per    string           `json:",omitempty"` // the tag by which synchronous standbys are spread, as over regions
 	Demand bool             `json:",omitempty"` // a lowered synchronous_commit is a fault: /health of the leader fails
-	// CatchUp is how long a primary that restarted after a crash waits for its standbys before it hands over to one; 0: 30 s.
+	// CatchUp is how long a primary that restarted after a crash waits for its standbys before it
+	// hands over to one; 0: 30 s.
 	CatchUp time.Duration `json:",omitempty"`
 }
 

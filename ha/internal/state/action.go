@@ -7,8 +7,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Action is one step that a decision asks for. Each belongs to a lane, and a lane does one thing at a time; every action
-// that was begun ends in exactly one event that carries its id.
+// Action is one step that a decision asks for. Each belongs to a lane, and a lane does one thing at
+// a time; every action that was begun ends in exactly one event that carries its id.
 type Action interface {
 	lane() Lane
 	// Name is a short verb for logs: "renew", "start task".
@@ -18,7 +18,8 @@ type Action interface {
 // Lane is a queue of one: what runs on it never waits for what runs on another.
 type Lane uint8
 
-// The lanes. Peers have a lane each, by name, and are not listed; laneNow is for what is done at once.
+// The lanes. Peers have a lane each, by name, and are not listed; laneNow is for what is done at
+// once.
 const (
 	LaneNow Lane = iota
 	LaneStore
@@ -33,7 +34,8 @@ const (
 	numLanes
 )
 
-// Actions on the store. What they send is taken from the view when they begin, so that it cannot be older than the decision.
+// Actions on the store. What they send is taken from the view when they begin, so that it cannot be
+// older than the decision.
 type (
 	// LoadCluster reads everything, linearizably.
 	LoadCluster struct{}
@@ -99,7 +101,8 @@ type (
 		Task  uint64
 		Cause string
 	}
-	// GiveUpRequest ends the request to the store that is in progress; its own event follows, with an unknown outcome.
+	// GiveUpRequest ends the request to the store that is in progress; its own event follows, with
+	// an unknown outcome.
 	GiveUpRequest struct {
 		Request uint64
 		Cause   string
@@ -117,8 +120,9 @@ type (
 		Drop    []string                `json:",omitempty"` // to be dropped first, unless somebody uses them
 		Advance map[string]postgres.LSN `json:",omitempty"` // how far the slots of a standby may advance
 		Free    []string                `json:",omitempty"` // to keep the WAL, and no old rows any more
-		Leave   []string                `json:",omitempty"` // that exist and stay, for a Postgres that is not a SlotKeeper
-		Adopt   []string                `json:",omitempty"` // of the configuration, made by somebody else
+		// that exist and stay, for a Postgres that is not a SlotKeeper
+		Leave []string `json:",omitempty"`
+		Adopt []string `json:",omitempty"` // of the configuration, made by somebody else
 	}
 )
 
@@ -131,7 +135,8 @@ type (
 		Member dcs.Member
 		LSN    postgres.LSN
 	}
-	// AskFailsafe asks each member of /failsafe, except for us, to accept us as leader while the store is unreachable: POST /failsafe.
+	// AskFailsafe asks each member of /failsafe, except for us, to accept us as leader while the
+	// store is unreachable: POST /failsafe.
 	AskFailsafe struct {
 		Members map[string]string // names and their api_url
 		Ask     FailsafeAsk
@@ -146,11 +151,13 @@ type (
 	ArmWatchdog struct{ Order WatchdogOrder }
 	// DisarmWatchdog stops it.
 	DisarmWatchdog struct{}
-	// EndHandover forgets the hand-over: it is done, or (with Why) it has failed and its request is to be cleared.
+	// EndHandover forgets the hand-over: it is done, or (with Why) it has failed and its request is
+	// to be cleared.
 	EndHandover struct{ Why string }
 	// ForgetClaim forgets the right to bootstrap the cluster.
 	ForgetClaim struct{}
-	// SetSyncNames says what synchronous_standby_names is to be. Without Managed, the user's own value holds again.
+	// SetSyncNames says what synchronous_standby_names is to be. Without Managed, the user's own
+	// value holds again.
 	SetSyncNames struct {
 		Managed bool
 		Value   string

@@ -9,7 +9,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// A server that is well for a moment after it was stopped is not stopped again at once when it falls ill anew.
+// A server that is well for a moment after it was stopped is not stopped again at once when it
+// falls ill anew.
 func TestStopForAnAilmentIsRemembered(t *testing.T) {
 	now := time.Date(2026, 8, 1, 2, 0, 0, 0, time.UTC)
 	ill := postgres.Ailment{Kind: postgres.DiskFull, Cause: "the disk is full"}
@@ -24,7 +25,8 @@ func TestStopForAnAilmentIsRemembered(t *testing.T) {
 	}
 }
 
-// A hand-over of an ill server is not the switchover that is scheduled for later: that one keeps its request and its candidate.
+// A hand-over of an ill server is not the switchover that is scheduled for later: that one keeps
+// its request and its candidate.
 func TestAilmentTakesOverNoScheduledSwitchover(t *testing.T) {
 	now := time.Date(2026, 8, 1, 2, 0, 0, 0, time.UTC)
 	for _, c := range []struct {

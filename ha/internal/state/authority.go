@@ -2,13 +2,18 @@ package state
 
 import "time"
 
-// Authority is the right to let the local server acknowledge commits (safety section 1). The zero value is none.
+// Authority is the right to let the local server acknowledge commits (safety section 1). The zero
+// value is none.
 type Authority struct {
-	Sent time.Time     // the moment before the confirming request was first sent
-	TTL  time.Duration // of the session that the leader key is bound to; by failsafe mode, what every member has promised
-	// ByFailsafe says that it rests on the promises of all members of /failsafe, and not on the leader key (safety section 10).
+	Sent time.Time // the moment before the confirming request was first sent
+	// of the session that the leader key is bound to; by failsafe mode, what every member has
+	// promised
+	TTL time.Duration
+	// ByFailsafe says that it rests on the promises of all members of /failsafe, and not on the
+	// leader key (safety section 10).
 	ByFailsafe bool `json:",omitempty"`
-	// ByPause says that the cluster is in maintenance mode and this server its primary: it has no end of its own.
+	// ByPause says that the cluster is in maintenance mode and this server its primary: it has no
+	// end of its own.
 	ByPause bool `json:",omitempty"`
 }
 

@@ -6,8 +6,8 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 )
 
-// Budget divides one term of authority (safety section 4). Rules demote cleanly at Rule; the fence sends SIGINT at Fast, SIGQUIT at Quit,
-// and kills at Kill; nothing may acknowledge after End.
+// Budget divides one term of authority (safety section 4). Rules demote cleanly at Rule; the fence
+// sends SIGINT at Fast, SIGQUIT at Quit, and kills at Kill; nothing may acknowledge after End.
 type Budget struct {
 	Rule, Fast, Quit, Kill, End time.Time
 	Stop                        time.Duration // what a stop may take
@@ -28,9 +28,10 @@ func NewBudget(a Authority, loopWait time.Duration) Budget {
 	return b
 }
 
-// paced lets renewals follow each other as the store of our session wants it: no later than it asks for, and with room for two of them
-// before Rule where each takes its time by nature. Half of the time stays for other requests, also where a loop is shorter than a renewal:
-// a leader that does nothing but renew sees no request, and opens and hands over nothing.
+// paced lets renewals follow each other as the store of our session wants it: no later than it asks
+// for, and with room for two of them before Rule where each takes its time by nature. Half of the
+// time stays for other requests, also where a loop is shorter than a renewal: a leader that does
+// nothing but renew sees no request, and opens and hands over nothing.
 func (b Budget) paced(a Authority, p dcs.Pace) Budget {
 	if p.Takes > 0 {
 		b.Period = min(max(b.Period, 2*Attempt(p)), max(b.Rule.Sub(a.Sent)-2*(Attempt(p)+Retry), Attempt(p)))
@@ -41,7 +42,8 @@ func (b Budget) paced(a Authority, p dcs.Pace) Budget {
 	return b
 }
 
-// Attempt is what a renewal must be given to succeed: what it takes by nature, and a quarter more for the ways to the store and back.
+// Attempt is what a renewal must be given to succeed: what it takes by nature, and a quarter more
+// for the ways to the store and back.
 func Attempt(p dcs.Pace) time.Duration { return p.Takes + p.Takes/4 }
 
 // Order is what the fence is told of b.

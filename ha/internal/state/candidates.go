@@ -12,19 +12,23 @@ type Candidate struct {
 	Answer *PeerAnswer // its own report; nil: it was not asked, so temporary obstacles are unknown
 	// SystemID is that of the cluster; "": unknown.
 	SystemID string
-	// Sync is /sync where it binds the cluster: a member that is not in it may lack acknowledged commits. Zero: it does not.
+	// Sync is /sync where it binds the cluster: a member that is not in it may lack acknowledged
+	// commits. Zero: it does not.
 	Sync synchronous.Key
-	// Cluster is the cluster as it was read, for reasons that hold wherever the question is asked; nil: unknown.
+	// Cluster is the cluster as it was read, for reasons that hold wherever the question is asked;
+	// nil: unknown.
 	Cluster *dcs.Cluster
 }
 
-// CandidateIn is a member of c, with its answer if it was asked. The rules, the REST API and tanistctl all begin here, so a reason that
-// depends on the cluster reaches each of them. SystemID and Sync are left to the caller: an operator may fail over to a member outside /sync.
+// CandidateIn is a member of c, with its answer if it was asked. The rules, the REST API and
+// tanistctl all begin here, so a reason that depends on the cluster reaches each of them. SystemID
+// and Sync are left to the caller: an operator may fail over to a member outside /sync.
 func CandidateIn(c *dcs.Cluster, m *dcs.Member, a *PeerAnswer) Candidate {
 	return Candidate{Cluster: c, Member: m, Answer: a}
 }
 
-// Barred says why the member may not lead, as a phrase that follows its name; "": it may, as far as is known.
+// Barred says why the member may not lead, as a phrase that follows its name; "": it may, as far as
+// is known.
 func (c Candidate) Barred() string {
 	f := Facts(c)
 	return f.Bar()
@@ -41,7 +45,8 @@ type CandidateFacts struct {
 	asynchronous bool   // it is not in /sync, and may lack acknowledged commits
 }
 
-// Bar is the one list of reasons why a member may not lead. Races, hand-overs, the checks of requests, prompts and explanations all ask here.
+// Bar is the one list of reasons why a member may not lead. Races, hand-overs, the checks of
+// requests, prompts and explanations all ask here.
 func (f *CandidateFacts) Bar() string {
 	switch {
 	case f.Never:
@@ -80,7 +85,8 @@ func (v *View) Candidate(m *dcs.Member, a *PeerAnswer) Candidate {
 	return c
 }
 
-// Elected is another member where it is asked whether it may lead without having been given all of the last leader's log.
+// Elected is another member where it is asked whether it may lead without having been given all of
+// the last leader's log.
 func (v *View) Elected(m *dcs.Member, a *PeerAnswer) Candidate {
 	c := v.Candidate(m, a)
 	c.Sync = v.SyncKey()
@@ -106,7 +112,8 @@ func (v *View) Prefers(name, other string) bool {
 	return a != nil && b != nil && FailoverPriority(a) > FailoverPriority(b)
 }
 
-// takesOver reports whether a member that has all of our log may lead. Its key may have expired meanwhile.
+// takesOver reports whether a member that has all of our log may lead. Its key may have expired
+// meanwhile.
 func takesOver(v *View, a *PeerAnswer) bool {
 	m := FindMember(&v.Store.Cluster, a.Name)
 	if m == nil {

@@ -8,7 +8,8 @@ import (
 )
 
 // A logical slot that the next leader lacks is lost, and its consumer must start over. So each
-// hand-over prefers a standby that has the slots. A switchover demands one, unless the operator insists.
+// hand-over prefers a standby that has the slots. A switchover demands one, unless the operator
+// insists.
 
 // MissingSlots lists the logical slots that would be lost if the member led, by what the leader has
 // last published. It is empty if the member has not said which slots it has.
@@ -51,7 +52,8 @@ func noteHandoverSlots(v *View, h *Handover) {
 	h.NeedsSlots = h.Slots != "" && h.Request != 0 && v.NeedsSlots(v.Store.Cluster.Failover)
 }
 
-// SlotsLostWith counts the slots that are lost if the hand-over goes to a member, by its last answer.
+// SlotsLostWith counts the slots that are lost if the hand-over goes to a member, by its last
+// answer.
 func (v *View) SlotsLostWith(member string) int {
 	h := v.Handover
 	if h == nil || h.Slots == "" {
@@ -61,7 +63,8 @@ func (v *View) SlotsLostWith(member string) int {
 	return len(Lacks(&answer, strings.Split(h.Slots, ",")))
 }
 
-// heirHasSlots reports whether the member that gave this answer has the slots that the hand-over needs.
+// heirHasSlots reports whether the member that gave this answer has the slots that the hand-over
+// needs.
 func heirHasSlots(v *View, a *PeerAnswer) bool {
 	h := v.Handover
 	return h == nil || !h.NeedsSlots || len(Lacks(a, strings.Split(h.Slots, ","))) == 0

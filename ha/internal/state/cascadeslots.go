@@ -42,8 +42,9 @@ func (v *View) cascades(m *dcs.Member) bool {
 	return m != nil && m.Name != v.Self.Name && !Streamless(m) && !v.streamsHere(m.Name, ReplicateFrom(m))
 }
 
-// FollowedMember is the member by whose position an unused slot advances; nil: there is none. A standby
-// prefers the position of the leader's slot, but earlier releases keep none for a cascading member.
+// FollowedMember is the member by whose position an unused slot advances; nil: there is none. A
+// standby prefers the position of the leader's slot, but earlier releases keep none for a cascading
+// member.
 func (v *View) FollowedMember(s postgres.Slot) *dcs.Member {
 	if !s.Physical || s.Active || v.leadersPosition(s.Name) != 0 {
 		return nil

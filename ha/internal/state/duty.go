@@ -5,7 +5,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Duty is what the server of a node should be now, by the cluster as it was read last. The rules move it there, one step at a time.
+// Duty is what the server of a node should be now, by the cluster as it was read last. The rules
+// move it there, one step at a time.
 type Duty struct {
 	Role     dcs.Role           // RolePrimary or RoleReplica; "": it is left as it is
 	Upstream *postgres.Upstream // that a replica streams from; nil: nobody
@@ -25,7 +26,8 @@ func (d Duty) String() string {
 	return "a standby of " + d.Upstream.Name + ": " + d.Why
 }
 
-// Upstream is the server that this standby is to stream from once its log is known to be a part of the leader's; nil: nobody is known.
+// Upstream is the server that this standby is to stream from once its log is known to be a part of
+// the leader's; nil: nobody is known.
 func (v *View) Upstream() *postgres.Upstream {
 	if v.LeadsStandbys() {
 		return v.Remote()
@@ -44,8 +46,9 @@ func (v *View) Upstream() *postgres.Upstream {
 	return u
 }
 
-// intermediate is the member that the tag replicatefrom names, while it runs; nil: the leader is streamed from, also by members whose tags
-// name each other in a ring, as none of them would get anything.
+// intermediate is the member that the tag replicatefrom names, while it runs; nil: the leader is
+// streamed from, also by members whose tags name each other in a ring, as none of them would get
+// anything.
 func intermediate(v *View) *dcs.Member {
 	m := v.cascade(v.Self.Name, v.Settings.Tags.ReplicateFrom)
 	if m != nil && catchesUpFromArchive(m) && streamsFromLeader(v) {

@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// Whom a standby streams from is the agent's to say. ALTER SYSTEM SET primary_conninfo, or primary_slot_name, wins over that unnoticed: the
-// standby then follows a server that may not lead, or holds back no log for itself. So the WAL receiver is compared with what the server
-// was told.
+// Whom a standby streams from is the agent's to say. ALTER SYSTEM SET primary_conninfo, or
+// primary_slot_name, wins over that unnoticed: the standby then follows a server that may not lead,
+// or holds back no log for itself. So the WAL receiver is compared with what the server was told.
 
 // Elsewhere is a stream from an upstream that this agent did not configure.
 type Elsewhere struct {
@@ -21,7 +21,8 @@ type Elsewhere struct {
 // elsewherePatience is given to a WAL receiver to end after the server was told to follow another.
 const elsewherePatience = 3 * time.Second
 
-// streamsElsewhere tells whom our standby streams from against its orders; "": nobody, as far as known.
+// streamsElsewhere tells whom our standby streams from against its orders; "": nobody, as far as
+// known.
 func (v *View) streamsElsewhere() string {
 	u := v.Local.Upstream
 	if !v.Standby() || !v.Local.UpstreamSet || v.Task != nil {
@@ -41,8 +42,8 @@ func (v *View) streamsElsewhere() string {
 	return fmt.Sprintf("%s:%d with the slot %s", r.Host, r.Port, r.Slot)
 }
 
-// leftoverStream is the stream that the standby had when it was given its upstream. PostgreSQL ends it
-// only when the replay needs more WAL, which may be hours later on a paused or delayed standby.
+// leftoverStream is the stream that the standby had when it was given its upstream. PostgreSQL ends
+// it only when the replay needs more WAL, which may be hours later on a paused or delayed standby.
 func leftoverStream(now time.Time, v *View) Elsewhere {
 	if from := v.streamsElsewhere(); from != "" {
 		return Elsewhere{From: from, Since: now, Corrected: true}

@@ -8,8 +8,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Event is a fact for Fold. Events that end an action carry its id; one that belongs to an earlier action of the
-// same lane is dropped.
+// Event is a fact for Fold. Events that end an action carry its id; one that belongs to an earlier
+// action of the same lane is dropped.
 type Event interface {
 	fold(now time.Time, v *View)
 }
@@ -49,7 +49,8 @@ type (
 		Sent   time.Time
 		Action Action
 	}
-	// Loaded ends LoadCluster. Settings is set when the dynamic configuration differs from the last one seen.
+	// Loaded ends LoadCluster. Settings is set when the dynamic configuration differs from the last
+	// one seen.
 	Loaded struct {
 		ID       uint64
 		Sent     time.Time
@@ -137,7 +138,8 @@ type (
 		Sent    time.Time // before the first request of the round
 		Answers []FailsafeAnswer
 	}
-	// FenceArmed ends ArmFence. Fence is what the fence is now: another process may have taken the place of the one that was armed before.
+	// FenceArmed ends ArmFence. Fence is what the fence is now: another process may have taken the
+	// place of the one that was armed before.
 	FenceArmed struct {
 		ID    uint64
 		Order FenceOrder

@@ -11,7 +11,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// LongestTTL is the largest ttl in force during the last such ttl: no lease that another node was granted can outlive it (safety: W).
+// LongestTTL is the largest ttl in force during the last such ttl: no lease that another node was
+// granted can outlive it (safety: W).
 func (v *View) LongestTTL(now time.Time) time.Duration {
 	if v.LastTTL > v.Settings.TTL && v.Before(now, v.TTLChanged.Add(v.LastTTL)) {
 		return v.LastTTL
@@ -19,7 +20,8 @@ func (v *View) LongestTTL(now time.Time) time.Duration {
 	return v.Settings.TTL
 }
 
-// shortestTTL is the smallest ttl in force during the last longestTTL: another member's promise may be counted with it.
+// shortestTTL is the smallest ttl in force during the last longestTTL: another member's promise may
+// be counted with it.
 func (v *View) shortestTTL(now time.Time) time.Duration {
 	if v.LeastTTL != 0 && v.LeastTTL < v.Settings.TTL && v.Before(now, v.TTLChanged.Add(v.LongestTTL(now))) {
 		return v.LeastTTL
@@ -30,7 +32,8 @@ func (v *View) shortestTTL(now time.Time) time.Duration {
 // Running reports whether a postmaster runs on our data directory.
 func (v *View) Running() bool { return v.Local.Known && v.Local.Obs.Postmaster != nil }
 
-// MayWrite reports whether the server may be acknowledging commits of ordinary clients; in doubt it says yes.
+// MayWrite reports whether the server may be acknowledging commits of ordinary clients; in doubt it
+// says yes.
 func (v *View) MayWrite() bool {
 	if t := v.Task; t != nil && (t.Task.Kind == postgres.TaskPromote || t.Task.AsPrimary || t.Task.Kind == postgres.TaskOpen) {
 		return true
@@ -48,8 +51,8 @@ func (v *View) MayWrite() bool {
 	return !o.Standby
 }
 
-// PromotionPending reports whether this server was told to promote: a busy startup process obeys long after the order was given up, so that
-// only a stop ends it.
+// PromotionPending reports whether this server was told to promote: a busy startup process obeys
+// long after the order was given up, so that only a stop ends it.
 func (v *View) PromotionPending() bool {
 	p := v.Local.Obs.Postmaster
 	return p != nil && (*p == v.Local.PromotionAsked || v.Local.Obs.PromotionAsked)
@@ -58,7 +61,8 @@ func (v *View) PromotionPending() bool {
 // Closed reports whether ordinary clients are kept out: the cluster was made, and not opened yet.
 func (v *View) Closed() bool { return v.Local.Closed || v.Local.Obs.Closed }
 
-// Primary reports whether the server is known to run, not in recovery. Where it lets clients in, but not us, its control file says so.
+// Primary reports whether the server is known to run, not in recovery. Where it lets clients in,
+// but not us, its control file says so.
 func (v *View) Primary() bool {
 	o := &v.Local.Obs
 	if o.SQL == nil {
@@ -72,10 +76,12 @@ func (v *View) Standby() bool {
 	return v.Running() && v.Local.Obs.SQL != nil && v.Local.Obs.SQL.InRecovery
 }
 
-// Holds reports whether the leader key is ours as far as the store has said, whether or not that may still be believed.
+// Holds reports whether the leader key is ours as far as the store has said, whether or not that
+// may still be believed.
 func (v *View) Holds() bool { return v.Lease.State == LeaseHeld }
 
-// Budget is that of our authority, within what the watchdog leaves of it, and with renewals as the store wants them.
+// Budget is that of our authority, within what the watchdog leaves of it, and with renewals as the
+// store wants them.
 func (v *View) Budget() Budget {
 	a := v.Bounded()
 	return NewBudget(a, v.Settings.LoopWait).paced(a, v.Session.Pace)
@@ -93,7 +99,8 @@ func (v *View) Other() *dcs.Leader {
 // Vacant reports whether the store showed no leader key when it was last read.
 func (v *View) Vacant() bool { return v.Store.Known && v.Store.Cluster.Leader == nil }
 
-// SystemID is that of the cluster, "" while it is not founded. Garbage in the key is none: the leader writes over it.
+// SystemID is that of the cluster, "" while it is not founded. Garbage in the key is none: the
+// leader writes over it.
 func (v *View) SystemID() string {
 	if i := v.Store.Cluster.Initialize; i != nil && dcs.ValidSystemID(i.SystemID) {
 		return i.SystemID
@@ -178,7 +185,8 @@ func FindMember(c *dcs.Cluster, name string) *dcs.Member {
 	return nil
 }
 
-// LeaderReady reports whether the leader's member key was last read as that of a running primary that has made its checkpoint.
+// LeaderReady reports whether the leader's member key was last read as that of a running primary
+// that has made its checkpoint.
 func (v *View) LeaderReady() bool {
 	m := v.LeaderMember()
 	return m != nil && m.Data.State == dcs.StateRunning && (m.Data.Role == dcs.RolePrimary || m.Data.Role == dcs.RoleStandbyLeader) &&

@@ -8,7 +8,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// FailsafeAsk is what a leader says of itself when it asks others to accept it: the body of POST /failsafe.
+// FailsafeAsk is what a leader says of itself when it asks others to accept it: the body of POST
+// /failsafe.
 type FailsafeAsk struct {
 	Name    string            `json:"name"`
 	ConnURL string            `json:"conn_url"`
@@ -20,14 +21,18 @@ type FailsafeAsk struct {
 type FailsafeAnswer struct {
 	Name     string
 	Accepted bool
-	Problem  string        `json:",omitempty"` // why not
-	Promise  time.Duration `json:",omitempty"` // how long the member will not race, counted from its answer; 0: it did not say (Patroni)
-	LSN      postgres.LSN  `json:",omitempty"` // its position; 0: it did not say
+	Problem  string `json:",omitempty"` // why not
+	// how long the member will not race, counted from its answer; 0: it did not say (Patroni)
+	Promise time.Duration `json:",omitempty"`
+	LSN     postgres.LSN  `json:",omitempty"` // its position; 0: it did not say
 }
 
-// FailsafeView is failsafe mode as seen by this node: what it has to ask while it leads, and what it has promised to another.
+// FailsafeView is failsafe mode as seen by this node: what it has to ask while it leads, and what
+// it has promised to another.
 type FailsafeView struct {
-	Members map[string]string // /failsafe as last read, or as written for certain: names and their api_url; empty: there is none
+	// /failsafe as last read, or as written for certain: names and their api_url; empty: there is
+	// none
+	Members map[string]string
 	Doubt   map[string]string // members of a write of unknown outcome: they may be in it, too
 	DoubtAt time.Time         // when that write was last tried
 	Writing map[string]string // by the renewal in progress; nil: nothing
@@ -40,17 +45,20 @@ type FailsafeView struct {
 	Reached map[string]postgres.LSN `json:",omitempty"`
 }
 
-// Promise is this node's promise to stay out of elections while another leads by failsafe mode. It is timed by this node's clock.
+// Promise is this node's promise to stay out of elections while another leads by failsafe mode. It
+// is timed by this node's clock.
 type Promise struct {
 	To    string
 	Until time.Time
 	Slots map[string]uint64 `json:",omitempty"` // positions of the replication slots there, for ours to follow
 }
 
-// Leads reports whether there is authority to lose: the leader key is ours, as far as the store has said, or the promises stand in for it.
+// Leads reports whether there is authority to lose: the leader key is ours, as far as the store has
+// said, or the promises stand in for it.
 func (v *View) Leads() bool { return v.Lease.State == LeaseHeld || v.Lease.State == LeasePromised }
 
-// Promised reports whether the promises stand in for a leader key that has expired, and the server still needs them.
+// Promised reports whether the promises stand in for a leader key that has expired, and the server
+// still needs them.
 func (v *View) Promised(now time.Time) bool {
 	return v.Lease.State == LeasePromised && v.Authority(now) && v.MayWrite()
 }
@@ -77,7 +85,8 @@ func (v *View) Others(members map[string]string) map[string]string {
 	return m
 }
 
-// failsafeSlots are the slots that a leader keeps for members of /failsafe: after an outage of the store their keys come back one by one.
+// failsafeSlots are the slots that a leader keeps for members of /failsafe: after an outage of the
+// store their keys come back one by one.
 func failsafeSlots(v *View) []string {
 	if !v.Holds() || !v.Settings.Failsafe {
 		return nil
@@ -92,7 +101,8 @@ func failsafeSlots(v *View) []string {
 	return names
 }
 
-// StoreUnknown reports whether a leader does not know whether its key is still its own: nobody has said no, and nobody says yes.
+// StoreUnknown reports whether a leader does not know whether its key is still its own: nobody has
+// said no, and nobody says yes.
 func (v *View) StoreUnknown() bool {
 	if v.StoreChanged() {
 		return false // another store answers: nobody is bound by the /failsafe of the old one

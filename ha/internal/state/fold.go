@@ -135,7 +135,8 @@ func (v *View) dropCommand(id uint64) {
 	v.Commands = keep
 }
 
-// FoldSettings makes s the settings in force. While a member lives that is not tanist, the times are those that Patroni counts with.
+// FoldSettings makes s the settings in force. While a member lives that is not tanist, the times
+// are those that Patroni counts with.
 func FoldSettings(now time.Time, v *View, s settings.Settings) {
 	s = settings.ForMember(settings.WithDefaults(s), v.Self.Name)
 	v.Asked = settings.Timeouts{TTL: s.TTL, LoopWait: s.LoopWait, RetryTimeout: s.RetryTimeout}
@@ -150,12 +151,14 @@ func FoldSettings(now time.Time, v *View, s settings.Settings) {
 	v.Configured.Version++
 }
 
-// foldMixed notes whether members of another kind live in the cluster, and lets the times follow (safety 11.2).
+// foldMixed notes whether members of another kind live in the cluster, and lets the times follow
+// (safety 11.2).
 func foldMixed(now time.Time, v *View) {
 	mixed := false
 	for i := range v.Store.Cluster.Members {
 		m := &v.Store.Cluster.Members[i]
-		mixed = mixed || (m.Name != v.Self.Name && m.Data.Tanist == "" && m.Meta.Session != "") // without a session: somebody's manual put
+		// without a session: somebody's manual put
+		mixed = mixed || (m.Name != v.Self.Name && m.Data.Tanist == "" && m.Meta.Session != "")
 	}
 	if mixed == v.Mixed {
 		return

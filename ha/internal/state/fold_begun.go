@@ -42,7 +42,8 @@ func (a AcquireKey) begun(now time.Time, v *View, _ uint64) {
 	}
 	v.Store.Member, v.Store.MemberAt = a.Request.Member, now
 	if v.Lease.State == LeasePromised || (v.Lease.State == LeaseHeld && v.StoreChanged()) {
-		v.Lease.Decided, v.Lease.Timeline = now, postgres.Timeline(a.Request.Timeline) // what we hold stands, whatever becomes of the request
+		// what we hold stands, whatever becomes of the request
+		v.Lease.Decided, v.Lease.Timeline = now, postgres.Timeline(a.Request.Timeline)
 		return
 	}
 	v.Lease = Lease{State: LeaseDoubt, Decided: now, Timeline: postgres.Timeline(a.Request.Timeline)}
@@ -142,7 +143,8 @@ func (a Reply) begun(_ time.Time, v *View, _ uint64) {
 
 func (a Quit) begun(_ time.Time, v *View, _ uint64) { v.Done, v.Fatal = true, a.Problem }
 
-// foldUnarchived notes the files that a task gives up before they had their turn: reinit and maintenance mode do not wait for the archive.
+// foldUnarchived notes the files that a task gives up before they had their turn: reinit and
+// maintenance mode do not wait for the archive.
 func foldUnarchived(v *View, t postgres.Task) {
 	n, when := v.Local.Obs.Unarchived, ""
 	switch {

@@ -8,8 +8,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// gone notes that the leader key is there no more. A key that has outlived its session while the store was away is no news to a leader that
-// every member has accepted since, and none of them can have taken it. Anything else is a no.
+// gone notes that the leader key is there no more. A key that has outlived its session while the
+// store was away is no news to a leader that every member has accepted since, and none of them can
+// have taken it. Anything else is a no.
 func (v *View) gone(now time.Time, cause string) {
 	l, s := &v.Lease, &v.Session
 	expired := s.ID != "" && !v.Before(now, s.Kept.Add(s.TTL))
@@ -21,7 +22,8 @@ func (v *View) gone(now time.Time, cause string) {
 	v.Store.Stale, v.Store.Urgent = true, true
 }
 
-// foldPromised compares what a linearizable read shows with a key that has expired under our promises.
+// foldPromised compares what a linearizable read shows with a key that has expired under our
+// promises.
 func foldPromised(now time.Time, v *View, mine bool) {
 	c := &v.Store.Cluster
 	switch {
@@ -84,8 +86,9 @@ func foldFailsafeWritten(now time.Time, v *View, e Renewed) {
 	}
 }
 
-// fold counts the answers of a round. Only all of them together are authority, only while the one before still lasts (else somebody
-// may have led meanwhile), and only in place of a store that does not answer.
+// fold counts the answers of a round. Only all of them together are authority, only while the one
+// before still lasts (else somebody may have led meanwhile), and only in place of a store that does
+// not answer.
 func (e FailsafeAnswered) fold(now time.Time, v *View) {
 	f := &v.Failsafe
 	f.Asked = nil

@@ -2,7 +2,8 @@ package state
 
 import "time"
 
-// foldTakeOver notes that the leader key of our earlier run is asked for: that run's guard may know of an end as late as our session's.
+// foldTakeOver notes that the leader key of our earlier run is asked for: that run's guard may know
+// of an end as late as our session's.
 func foldTakeOver(now time.Time, v *View) {
 	v.TookOver = true
 	if until := NewBudget(Authority{Sent: now, TTL: v.AskedTTL}, v.Settings.LoopWait).Kill; until.After(v.Fence.Until) {
@@ -10,8 +11,8 @@ func foldTakeOver(now time.Time, v *View) {
 	}
 }
 
-// fold records the guard's acknowledgement, or that there was none: then it counts as dead. What a guard has acknowledged that
-// was lost meanwhile guards nothing.
+// fold records the guard's acknowledgement, or that there was none: then it counts as dead. What a
+// guard has acknowledged that was lost meanwhile guards nothing.
 func (e FenceArmed) fold(now time.Time, v *View) {
 	if e.Fence != "" {
 		v.Self.Fence = e.Fence
@@ -42,7 +43,8 @@ func (e FenceDisarmed) fold(now time.Time, v *View) {
 	f.Armed, f.Until, f.Lost, f.Failed, f.Problem = false, time.Time{}, "", time.Time{}, ""
 }
 
-// fold records the end of the guard. An order that is under way may have reached the one that is gone.
+// fold records the end of the guard. An order that is under way may have reached the one that is
+// gone.
 func (e FenceLost) fold(now time.Time, v *View) {
 	f := &v.Fence
 	f.Armed, f.Lost, f.Failed, f.Suspect = false, e.Loss.Cause, time.Time{}, v.Lanes[LaneFence].ID

@@ -58,7 +58,9 @@ func foldAlive(now time.Time, v *View, old *LocalView) {
 			foldDied(now, v, l.Obs.StoppedOutside || v.ShutDownCleanly())
 		}
 		if inProduction(&l.Obs) && !inProduction(&old.Obs) && !l.Cloned && v.Task == nil {
-			l.Unswept = true // a primary that this agent never saw, and perhaps no guard: it ran earlier, or was promoted by hand
+			// a primary that this agent never saw, and perhaps no guard: it ran earlier, or was
+			// promoted by hand
+			l.Unswept = true
 		}
 		return
 	}
@@ -168,8 +170,9 @@ func (e Exited) fold(now time.Time, v *View) {
 	l.Stale = true
 }
 
-// foldRelapse counts the end of a standby that ended by itself as a failed start: it lets clients in, and stumbles over the same record each time, or over
-// its promotion, for which it has no room on the disk.
+// foldRelapse counts the end of a standby that ended by itself as a failed start: it lets clients
+// in, and stumbles over the same record each time, or over its promotion, for which it has no room
+// on the disk.
 func foldRelapse(now time.Time, v *View, problem string) {
 	l, t := &v.Local, v.Task
 	if problem == "" || l.Started.IsZero() || (t != nil && (t.Task.Kind == postgres.TaskStart || t.Task.Kind == postgres.TaskStop)) {
@@ -183,8 +186,8 @@ func foldRelapse(now time.Time, v *View, problem string) {
 	l.StartFailures, l.StartFailed, l.StartProblem = l.Relapses, now, problem
 }
 
-// foldDied notes that the server ended without having been told by us. An orderly shutdown leaves no
-// process behind, and a sweep could kill the server that pg_ctl starts next.
+// foldDied notes that the server ended without having been told by us. An orderly shutdown leaves
+// no process behind, and a sweep could kill the server that pg_ctl starts next.
 func foldDied(now time.Time, v *View, orderly bool) {
 	if v.Local.WasPrimary {
 		v.Local.Crashed, v.Local.Unswept = now, !orderly
@@ -221,7 +224,8 @@ func FoldTaskBegun(now time.Time, v *View, a RunTask) {
 				} else {
 					h.Ailment = a.Ailment
 				}
-				if !v.Pause.Since.IsZero() && a.Why == WhySwitchover { // it comes back as a standby, also in maintenance mode
+				// it comes back as a standby, also in maintenance mode
+				if !v.Pause.Since.IsZero() && a.Why == WhySwitchover {
 					v.Order = &Order{What: OrderSwitchover, Since: now}
 					if p := v.Local.Obs.Postmaster; p != nil {
 						v.Order.Before = *p
@@ -362,7 +366,8 @@ func foldStarted(now time.Time, v *View, t *TaskView, e TaskDone) {
 	}
 }
 
-// foldStopped takes the server for down only where the task says so; an observation follows in any case.
+// foldStopped takes the server for down only where the task says so; an observation follows in any
+// case.
 func foldStopped(now time.Time, v *View, t *TaskView, e TaskDone) {
 	if e.Fault != nil {
 		return
@@ -428,7 +433,8 @@ func foldRewound(now time.Time, v *View, e TaskDone) {
 	v.Local.WasPrimary, v.Local.Astray = false, ""
 }
 
-// foldAstray remembers that our log has diverged from a leader's until it streams again: the leader may not answer the next time, or another may lead.
+// foldAstray remembers that our log has diverged from a leader's until it streams again: the leader
+// may not answer the next time, or another may lead.
 func foldAstray(v *View) {
 	switch d := v.Verdict(); d.Divergence {
 	case postgres.DivergenceRewind, postgres.DivergenceClone, postgres.DivergenceUnrelated:
@@ -438,7 +444,8 @@ func foldAstray(v *View) {
 	}
 }
 
-// foldArchived notes how archiving ended. Cut short because this node was needed, it is tried again.
+// foldArchived notes how archiving ended. Cut short because this node was needed, it is tried
+// again.
 func foldArchived(v *View, t *TaskView, e TaskDone) {
 	v.Local.Archived = e.Fault == nil || t.Cancelled == "" || t.Cancelled == ArchiveTooSlow
 	if v.Local.Archived && e.Fault != nil {

@@ -6,8 +6,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// foldPauseRead notes what a read says of maintenance mode. A server that takes writes while another member leads does not go on under it, unless it did before:
-// somebody has promoted it then.
+// foldPauseRead notes what a read says of maintenance mode. A server that takes writes while
+// another member leads does not go on under it, unless it did before: somebody has promoted it
+// then.
 func foldPauseRead(now time.Time, v *View) {
 	p := &v.Pause
 	switch {
@@ -25,8 +26,9 @@ func (v *View) inherits() bool {
 	return v.Vacancy.Last != nil && v.Vacancy.Last.Data.TanistHeir == v.Self.Name
 }
 
-// foldPause puts maintenance mode in force. Where a server may write, the member key says so first: a fence is dismissed only then, and whoever ends the mode can see
-// who has to hear of it. An agent that starts without the store goes by what was read last.
+// foldPause puts maintenance mode in force. Where a server may write, the member key says so first:
+// a fence is dismissed only then, and whoever ends the mode can see who has to hear of it. An agent
+// that starts without the store goes by what was read last.
 func foldPause(now time.Time, v *View) {
 	p, s := &v.Pause, &v.Store
 	if !s.Known && v.Settings.Paused && p.Read.IsZero() {
@@ -42,8 +44,8 @@ func foldPause(now time.Time, v *View) {
 	}
 }
 
-// changesOver reports whether this node is on the way from one role to another, or its server is to be started. That is brought to its end: nobody else would do it in
-// maintenance mode.
+// changesOver reports whether this node is on the way from one role to another, or its server is to
+// be started. That is brought to its end: nobody else would do it in maintenance mode.
 func changesOver(v *View) bool {
 	t := v.Task
 	switch {

@@ -9,8 +9,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// FoldSlots notes whose slots may be needed again: those of members whose key has gone, those that another leader kept, and those that were made
-// here for somebody whom we have never seen. was is the cluster as it was read before.
+// FoldSlots notes whose slots may be needed again: those of members whose key has gone, those that
+// another leader kept, and those that were made here for somebody whom we have never seen. was is
+// the cluster as it was read before.
 func FoldSlots(now time.Time, v *View, was *dcs.Cluster) {
 	absent := maps.Clone(v.AbsentSlots)
 	if absent == nil {
@@ -52,7 +53,8 @@ func FoldSlots(now time.Time, v *View, was *dcs.Cluster) {
 	}
 }
 
-// foldSlotsAsked forgets the absent members whose slots are dropped and not made again: else they would be.
+// foldSlotsAsked forgets the absent members whose slots are dropped and not made again: else they
+// would be.
 func foldSlotsAsked(v *View, a EnsureSlots) {
 	v.Configured.Slots = Key(a)
 	absent := maps.Clone(v.AbsentSlots)
@@ -80,7 +82,8 @@ func (e SlotsEnsured) fold(now time.Time, v *View) {
 	}
 }
 
-// FoldSlotsSeen forgets a failure when nothing is left to do, as after a change of the configuration.
+// FoldSlotsSeen forgets a failure when nothing is left to do, as after a change of the
+// configuration.
 func FoldSlotsSeen(now time.Time, v *View) {
 	c, sql := &v.Configured, v.Local.Obs.SQL
 	if !c.SlotsFailed {

@@ -24,7 +24,8 @@ func (e Hinted) fold(now time.Time, v *View) {
 		foldStatusHint(v, e.Hint)
 	case key == "news":
 		v.Store.Stale = true
-		newcomer := v.Lease.State == LeaseHeld && FindMember(&v.Store.Cluster, string(e.Hint.Value)) == nil // it needs a slot
+		// it needs a slot
+		newcomer := v.Lease.State == LeaseHeld && FindMember(&v.Store.Cluster, string(e.Hint.Value)) == nil
 		v.Store.Urgent = v.Store.Urgent || newcomer || v.eachWordCounts() || v.CountsOnStandbys()
 	case key == "events", strings.HasPrefix(key, "left/"):
 		v.Store.Stale = true
@@ -36,19 +37,21 @@ func (e Hinted) fold(now time.Time, v *View) {
 	}
 }
 
-// covers reports whether the last read shows the change of a hint, or will: a transaction sends a hint for each of its keys. Only an equal
-// version counts, as a store that was restored gives lower ones to new changes.
+// covers reports whether the last read shows the change of a hint, or will: a transaction sends a
+// hint for each of its keys. Only an equal version counts, as a store that was restored gives lower
+// ones to new changes.
 func (s *StoreView) covers(h dcs.Hint) bool {
 	return h.Put && h.Version != 0 && (h.Version == s.Covered || h.Version == s.Cluster.Version)
 }
 
-// eachWordCounts reports whether a member's word may decide something: while nobody leads, or somebody hands over.
+// eachWordCounts reports whether a member's word may decide something: while nobody leads, or
+// somebody hands over.
 func (v *View) eachWordCounts() bool {
 	return v.Store.Cluster.Leader == nil || v.Store.Cluster.Failover != nil || v.Handover != nil && v.Holds()
 }
 
-// CountsOnStandbys reports whether we choose synchronous standbys, by what the members say of themselves: commits may wait for one that is
-// about to go.
+// CountsOnStandbys reports whether we choose synchronous standbys, by what the members say of
+// themselves: commits may wait for one that is about to go.
 func (v *View) CountsOnStandbys() bool { return v.Lease.State == LeaseHeld && v.Settings.Sync.On() }
 
 // foldMemberHint: a member key was written, which put says for certain, or deleted.
@@ -60,7 +63,8 @@ func foldMemberHint(v *View, member string, put bool) {
 		s.Stale, s.Drifted = s.Stale || !put, true // written by us, most of the time
 		return
 	case known == nil, known.Data.State != dcs.StateRunning && v.CountsOnStandbys():
-		s.Stale, s.Urgent = true, true // a new member needs a slot, and one that runs by now may become a synchronous standby
+		// a new member needs a slot, and one that runs by now may become a synchronous standby
+		s.Stale, s.Urgent = true, true
 	case put:
 		s.Drifted = true
 	default:
@@ -71,7 +75,8 @@ func foldMemberHint(v *View, member string, put bool) {
 	}
 }
 
-// foldStatusHint: the leader has written its status, once per loop while there is a writer. Where the hint brings it, nothing has to be read.
+// foldStatusHint: the leader has written its status, once per loop while there is a writer. Where
+// the hint brings it, nothing has to be read.
 func foldStatusHint(v *View, h dcs.Hint) {
 	s := &v.Store
 	switch {
@@ -136,7 +141,8 @@ func (e Loaded) fold(now time.Time, v *View) {
 	if e.Refused != "" {
 		v.ConfigRefused = e.Refused
 	}
-	if e.Cluster.Config != nil && v.ConfigRefused == "" { // what cannot be used must not take the place of the last good one
+	// what cannot be used must not take the place of the last good one
+	if e.Cluster.Config != nil && v.ConfigRefused == "" {
 		v.ConfigRaw = e.Cluster.Config.Raw
 	}
 	v.Newest = max(v.Newest, NewestOf(&e.Cluster))
@@ -161,8 +167,9 @@ func (e Loaded) fold(now time.Time, v *View) {
 	foldPauseRead(now, v)
 }
 
-// foldClaimSeen compares what a linearizable read shows of /initialize with what we thought. One that is empty and lives with our own
-// session is ours, also if the answer to our claim was lost: nobody else would ever touch it.
+// foldClaimSeen compares what a linearizable read shows of /initialize with what we thought. One
+// that is empty and lives with our own session is ours, also if the answer to our claim was lost:
+// nobody else would ever touch it.
 func foldClaimSeen(v *View) {
 	i, mine := v.Store.Cluster.Initialize, v.Initialize.Mine
 	switch {
@@ -182,7 +189,8 @@ func foldLeaderSeen(now time.Time, v *View) {
 		v.Lease = leaseOf(now, v, l.Meta) // it was created again, and the answer to that was lost
 	case v.Lease.State == LeaseHeld && leadsOn(now, v):
 	case v.Lease.State == LeaseHeld && !mine && l != nil && l.Name == v.Self.Name && !v.Lease.RenewFailed.IsZero() && !v.StoreChanged():
-		// A renewal of unknown fate may have moved the key to another session of ours: the next renewal tells.
+		// A renewal of unknown fate may have moved the key to another session of ours: the next
+		// renewal tells.
 	case v.Lease.State == LeaseHeld && l == nil:
 		v.gone(now, "the store shows another leader key, or none")
 	case v.Lease.State == LeaseHeld && (!mine || l.Meta.Created != v.Lease.Leader.Created):
@@ -190,7 +198,8 @@ func foldLeaderSeen(now time.Time, v *View) {
 	case v.Lease.State == LeasePromised:
 		foldPromised(now, v, mine)
 	case v.Lease.State == LeaseDoubt && mine:
-		// It is dated from the session's last confirmation, whatever became of the acquire (safety 1.4).
+		// It is dated from the session's last confirmation, whatever became of the acquire (safety
+		// 1.4).
 		v.Lease.State, v.Lease.Leader, v.Lease.Since = LeaseHeld, l.Meta, now
 		v.Lease.Auth = v.Proven()
 		v.Lease.Late, v.Lease.Looked, v.Lease.Unconfirmed = true, now, true
@@ -209,8 +218,8 @@ func leaseOf(now time.Time, v *View, l dcs.Meta) Lease {
 	return Lease{State: LeaseHeld, Leader: l, Since: now, Decided: now, Late: true, Looked: now, Unconfirmed: true, Auth: v.Proven()}
 }
 
-// Proven is the authority that a leader key gives which lives with our session. A keepalive alone proves nothing: a leader of the store that
-// was deposed may have answered it.
+// Proven is the authority that a leader key gives which lives with our session. A keepalive alone
+// proves nothing: a leader of the store that was deposed may have answered it.
 func (v *View) Proven() Authority { return Authority{Sent: v.Session.Proven, TTL: v.Session.TTL} }
 
 func (v *View) lost(cause string) {
@@ -218,20 +227,22 @@ func (v *View) lost(cause string) {
 	v.Store.Stale, v.Store.Urgent = true, true
 }
 
-// ledBetween reports whether somebody has led between two reads: each leader writes one of these keys, at the latest when it acquires. Two
-// reads that show nobody are not one vacancy then, and what was heard during the first says nothing about the second.
+// ledBetween reports whether somebody has led between two reads: each leader writes one of these
+// keys, at the latest when it acquires. Two reads that show nobody are not one vacancy then, and
+// what was heard during the first says nothing about the second.
 func ledBetween(was, is *dcs.Cluster) bool {
 	return was.Reserved.Version != is.Reserved.Version || was.HistoryVersion != is.HistoryVersion || was.FailsafeVersion != is.FailsafeVersion
 }
 
-// acquiredBetween reports whether the leader key was acquired between two reads, and not just used by the known leader. A member of
-// Patroni reserves no timeline: it shows in the history.
+// acquiredBetween reports whether the leader key was acquired between two reads, and not just used
+// by the known leader. A member of Patroni reserves no timeline: it shows in the history.
 func acquiredBetween(was, is *dcs.Cluster, known string) bool {
 	n := len(is.History)
 	return was.Reserved.Version != is.Reserved.Version || was.HistoryVersion != is.HistoryVersion && n > 0 && is.History[n-1].Leader != known
 }
 
-// foldVacancy remembers who led last, and since when nobody does. missed says that since the last read somebody has led of whom we know nothing.
+// foldVacancy remembers who led last, and since when nobody does. missed says that since the last
+// read somebody has led of whom we know nothing.
 func foldVacancy(now time.Time, v *View, missed bool) {
 	c := &v.Store.Cluster
 	switch {
@@ -309,7 +320,8 @@ func (e Acquired) fold(now time.Time, v *View) {
 		v.PromoteFailures, v.Changed = 0, StoreChange{}
 		v.Failsafe.Doubt = nil // a write of a former life of the key cannot come any more
 		began := e.Sent.Add(-e.Held.Age)
-		v.Session = SessionView{ID: e.Held.Leader.Session, TTL: e.Held.TTL, Kept: began, Sent: e.Sent, Proven: began, Pace: e.Held.Pace} // an acquire confirms the session
+		// an acquire confirms the session
+		v.Session = SessionView{ID: e.Held.Leader.Session, TTL: e.Held.TTL, Kept: began, Sent: e.Sent, Proven: began, Pace: e.Held.Pace}
 		v.Lease = Lease{State: LeaseHeld, Leader: e.Held.Leader, Since: now, Decided: decided, Timeline: timeline,
 			Auth: Authority{Sent: began, TTL: e.Held.TTL}}
 		if held {
@@ -321,7 +333,8 @@ func (e Acquired) fold(now time.Time, v *View) {
 	case e.Fault.Kind == FaultUnknown:
 		// Nothing is known until a read shows it: the lease stays in doubt.
 	case v.Lease.State == LeaseHeld:
-		// The key could not be created again in a store that was wiped: our authority lasts as long as it did.
+		// The key could not be created again in a store that was wiped: our authority lasts as long
+		// as it did.
 		if e.Fault.Kind == FaultSessionLost {
 			v.sessionLost(now)
 		}
@@ -347,7 +360,8 @@ func (e Renewed) fold(now time.Time, v *View) {
 	switch {
 	case e.Fault == nil:
 		v.Lease.Leader = e.Held.Leader
-		// After the ttl was reduced, the session stays long for a while (moveAt), but the guard counts with the new ttl: so must the rules.
+		// After the ttl was reduced, the session stays long for a while (moveAt), but the guard
+		// counts with the new ttl: so must the rules.
 		v.Lease.Auth = Authority{Sent: e.Sent, TTL: min(e.Held.TTL, cmp.Or(v.Settings.TTL, e.Held.TTL))}
 		v.Lease.RenewFailed, v.Lease.RenewProblem, v.Lease.Unconfirmed = time.Time{}, "", false
 		v.Session = SessionView{ID: e.Held.Leader.Session, TTL: e.Held.TTL, Kept: e.Sent, Sent: e.Sent, Proven: e.Sent, Pace: e.Held.Pace}

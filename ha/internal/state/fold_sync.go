@@ -8,15 +8,18 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// FoldSyncSeen notes when synchronous_standby_names is in force. The first look that shows the value says where the log was then; a later one has to show that all
-// senders go by it, and that they and the checkpointer have been at rest since.
+// FoldSyncSeen notes when synchronous_standby_names is in force. The first look that shows the
+// value says where the log was then; a later one has to show that all senders go by it, and that
+// they and the checkpointer have been at rest since.
 func FoldSyncSeen(now time.Time, v *View) {
 	s, sql := &v.Sync, v.Local.Obs.SQL
-	if sql != nil && !sql.InRecovery && (v.Settings.Sync.On() || v.Store.Cluster.Sync != nil) && !s.Managed { // of an earlier run of this agent, or the user's: the next steps begin there
+	// of an earlier run of this agent, or the user's: the next steps begin there
+	if sql != nil && !sql.InRecovery && (v.Settings.Sync.On() || v.Store.Cluster.Sync != nil) && !s.Managed {
 		*s = SyncView{Managed: true, Value: sql.SynchronousStandbyNames}
 		v.Configured.Version++
 	}
-	if pm := v.Local.Obs.Postmaster; pm != nil && *pm != s.Of { // what another one had in force says nothing of this one
+	// what another one had in force says nothing of this one
+	if pm := v.Local.Obs.Postmaster; pm != nil && *pm != s.Of {
 		s.Of, s.Shown, s.InForce = *pm, false, false
 	}
 	if !s.Managed || sql == nil || v.Configured.Done != v.Configured.Version {
@@ -47,9 +50,10 @@ func FoldSyncSeen(now time.Time, v *View) {
 	}
 }
 
-// foldSyncForeign notes that the server goes by other names than it was told: somebody has changed them, by ALTER SYSTEM or on the command
-// line. It is told once more. What a primary has acknowledged meanwhile may be nowhere else, so that /sync has to say so before the names
-// count again.
+// foldSyncForeign notes that the server goes by other names than it was told: somebody has changed
+// them, by ALTER SYSTEM or on the command line. It is told once more. What a primary has
+// acknowledged meanwhile may be nowhere else, so that /sync has to say so before the names count
+// again.
 func foldSyncForeign(now time.Time, v *View) {
 	s := &v.Sync
 	if s.Differs.IsZero() {
@@ -99,7 +103,8 @@ func foldHeld(now time.Time, v *View) {
 	}
 }
 
-// foldProgress notes how the standbys of a synchronous primary move, and which of them hold up commits.
+// foldProgress notes how the standbys of a synchronous primary move, and which of them hold up
+// commits.
 func foldProgress(v *View) {
 	sql, at := v.Local.Obs.SQL, v.Local.Sent
 	if !v.Settings.Sync.On() || !v.Running() || sql != nil && sql.InRecovery {

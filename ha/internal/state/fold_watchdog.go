@@ -2,7 +2,8 @@ package state
 
 import "time"
 
-// foldWatchdogAsked notes what an order may do to the device before its answer comes: a shorter timeout may count from now on.
+// foldWatchdogAsked notes what an order may do to the device before its answer comes: a shorter
+// timeout may count from now on.
 func foldWatchdogAsked(v *View, o WatchdogOrder) {
 	w := &v.Watchdog
 	if end := o.At.Add(o.Timeout); w.State.Running && end.Before(w.End) {
@@ -43,7 +44,8 @@ func (e WatchdogDisarmed) fold(now time.Time, v *View) {
 	w.Order, w.End, w.StopFailed = WatchdogOrder{}, time.Time{}, time.Time{}
 }
 
-// foldWatchdogLeft notes how a refused order has left the device: as it was, started though it should not have been, or stopped.
+// foldWatchdogLeft notes how a refused order has left the device: as it was, started though it
+// should not have been, or stopped.
 func foldWatchdogLeft(w *WatchdogView, o WatchdogOrder) {
 	switch {
 	case !w.State.Running:

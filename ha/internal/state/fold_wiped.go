@@ -8,18 +8,20 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 )
 
-// StoreChange is what is remembered of the store in which we knew the cluster, while another one answers in which there is no leader yet.
+// StoreChange is what is remembered of the store in which we knew the cluster, while another one
+// answers in which there is no leader yet.
 type StoreChange struct {
 	Since    time.Time // when it was noticed last; zero: no such thing has happened, or it is over
 	Why      string
 	Known    []dcs.Member      // its members
 	Leaders  []string          // possible leaders there: the last one, and those of stores that came and went since
 	Failsafe map[string]string `json:",omitempty"` // its /failsafe: a leader that has not noticed the change asks these
-	Blind    bool              // we had not heard of it for a while before: others may have led there whom we do not know
-	Founded  bool              // it knew the cluster's system identifier
-	StoreID  string
-	Version  dcs.Version
-	Read     dcs.Version // that the first read of the present store showed
+	// we had not heard of it for a while before: others may have led there whom we do not know
+	Blind   bool
+	Founded bool // it knew the cluster's system identifier
+	StoreID string
+	Version dcs.Version
+	Read    dcs.Version // that the first read of the present store showed
 }
 
 // storeChanged says how a read shows that the store is not the one of the read before; "": it is.
@@ -39,7 +41,8 @@ func storeChanged(was, is *dcs.Cluster) string {
 	return ""
 }
 
-// foldStoreChanged compares what was just read with what was read before. What came from the old store is forgotten, but for the authority.
+// foldStoreChanged compares what was just read with what was read before. What came from the old
+// store is forgotten, but for the authority.
 func foldStoreChanged(now time.Time, v *View, is *dcs.Cluster) bool {
 	was := &v.Store.Cluster
 	why := ""
@@ -94,8 +97,9 @@ func (c *StoreChange) knew(members []dcs.Member) {
 	c.Known = known
 }
 
-// foldStoreSettled ends the exception when somebody leads in the new store: was and now are the leader keys of the last two reads. One that a
-// backup brought back is nobody's word; its session ends within W.
+// foldStoreSettled ends the exception when somebody leads in the new store: was and now are the
+// leader keys of the last two reads. One that a backup brought back is nobody's word; its session
+// ends within W.
 func foldStoreSettled(now time.Time, v *View, was *dcs.Leader) {
 	l := v.Store.Cluster.Leader
 	if l == nil {
@@ -114,8 +118,8 @@ func (v *View) mine(l *dcs.Leader) bool {
 	return l != nil && v.Session.ID != "" && l.Meta.Session == v.Session.ID
 }
 
-// leadsOn reports whether a leader key that is not ours, or gone, is no reason to stop: the store is not the one that gave it to us, nobody has
-// taken it, and our authority lasts.
+// leadsOn reports whether a leader key that is not ours, or gone, is no reason to stop: the store
+// is not the one that gave it to us, nobody has taken it, and our authority lasts.
 func leadsOn(now time.Time, v *View) bool {
 	l := v.Store.Cluster.Leader
 	return v.StoreChanged() && v.Authority(now) && v.MayWrite() && (l == nil || l.Name == v.Self.Name || v.Foreign())

@@ -20,8 +20,8 @@ func (v *View) Verdict() postgres.Verdict {
 	return postgres.Diverged(s, *v.Rejoin.Lineage)
 }
 
-// aheadOf reports whether we have passed a timeline switch that a server in recovery has not reached
-// yet, as when we read the archive and it is delayed. It may still take the same way.
+// aheadOf reports whether we have passed a timeline switch that a server in recovery has not
+// reached yet, as when we read the archive and it is delayed. It may still take the same way.
 func aheadOf(v *View, up *postgres.Lineage) bool {
 	s, _, known := postgres.StandingOf(v.Local.Obs)
 	point, passed := s.History.SwitchPoint(up.Timeline)

@@ -7,9 +7,10 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// TestAnswerEndsTheWaitForOne: a leader that was still being promoted when it was asked first has answered since. A standby that is stopped
-// to be rewound asks once more, however long ago that was: started without the answer, with an archive that has the leader's history,
-// PostgreSQL would end each time.
+// TestAnswerEndsTheWaitForOne: a leader that was still being promoted when it was asked first has
+// answered since. A standby that is stopped to be rewound asks once more, however long ago that
+// was: started without the answer, with an archive that has the leader's history, PostgreSQL would
+// end each time.
 func TestAnswerEndsTheWaitForOne(t *testing.T) {
 	var v View
 	now := time.Unix(1e9, 0)

@@ -6,10 +6,12 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Logical slots of the configuration are made on the primary. The standbys have copies, and a consumer goes on at the next primary. Where there was none, the next
-// leader does not make the slot anew: it would lack what was written in between, and nothing would tell the consumer so.
+// Logical slots of the configuration are made on the primary. The standbys have copies, and a
+// consumer goes on at the next primary. Where there was none, the next leader does not make the
+// slot anew: it would lack what was written in between, and nothing would tell the consumer so.
 
-// SyncsSlots is the first version whose standbys copy logical slots by themselves (sync_replication_slots).
+// SyncsSlots is the first version whose standbys copy logical slots by themselves
+// (sync_replication_slots).
 const SyncsSlots = 170000
 
 // LogicalSlots are those of the configuration.
@@ -51,18 +53,21 @@ func (v *View) CopiesSlots() bool {
 	return obstacle == ""
 }
 
-// hasSyncedCopies reports whether PostgreSQL has copied slots to our standby on our behalf. Only the synchronization can move or drop them,
-// so it stays on when the configuration no longer asks for them.
+// hasSyncedCopies reports whether PostgreSQL has copied slots to our standby on our behalf. Only
+// the synchronization can move or drop them, so it stays on when the configuration no longer asks
+// for them.
 func hasSyncedCopies(v *View) bool {
 	sql := v.Local.Obs.SQL
 	return sql != nil && sql.InRecovery && v.Settings.Postgres.Parameter(postgres.RoleReplica, "sync_replication_slots") == "" &&
 		slices.ContainsFunc(sql.Slots, func(s postgres.Slot) bool { return s.Synced })
 }
 
-// LostSlot stands in /status before the name of a slot that an earlier leader had and the present one has not. No slot can be called so.
+// LostSlot stands in /status before the name of a slot that an earlier leader had and the present
+// one has not. No slot can be called so.
 const LostSlot = "lost:"
 
-// LastSeen is how far the consumer of a slot had come under a leader before us, by the /status that it has left; 0: there was no such slot.
+// LastSeen is how far the consumer of a slot had come under a leader before us, by the /status that
+// it has left; 0: there was no such slot.
 func (v *View) LastSeen(slot string) uint64 {
 	at := v.Store.Cluster.Status.Slots
 	return max(at[slot], at[LostSlot+slot])
@@ -107,13 +112,15 @@ func (v *View) Outlived(s postgres.Slot) bool {
 	return v.streamsFromOther() && leaderHas(v, s) // otherwise it may be the only one
 }
 
-// streamsFromOther reports whether our standby follows another leader. Until then it may be elected, and its slots may be the only ones.
+// streamsFromOther reports whether our standby follows another leader. Until then it may be
+// elected, and its slots may be the only ones.
 func (v *View) streamsFromOther() bool {
 	return (v.Other() != nil || v.Settings.StandbyCluster) && v.Local.Obs.SQL.Replication() == "streaming"
 }
 
-// BlocksSync reports whether s is the original of a failover slot that the leader has taken over. PostgreSQL leaves it on a former primary,
-// where it keeps WAL for ever, and copies no slot to that standby while it is there.
+// BlocksSync reports whether s is the original of a failover slot that the leader has taken over.
+// PostgreSQL leaves it on a former primary, where it keeps WAL for ever, and copies no slot to that
+// standby while it is there.
 func (v *View) BlocksSync(s postgres.Slot) bool {
 	if v.CopiesAllSlots() && IsNamed(v.LogicalSlots(), s.Name) {
 		return false // it is our copy
@@ -121,7 +128,8 @@ func (v *View) BlocksSync(s postgres.Slot) bool {
 	return s.Failover && !s.Synced && v.streamsFromOther() && v.Store.Cluster.Status.Slots[s.Name] != 0
 }
 
-// Superseded reports whether such an original may go, whoever has made it: its consumer has read on at the leader.
+// Superseded reports whether such an original may go, whoever has made it: its consumer has read on
+// at the leader.
 func (v *View) Superseded(s postgres.Slot) bool {
 	return v.BlocksSync(s) && postgres.LSN(v.Store.Cluster.Status.Slots[s.Name]) > s.Confirmed &&
 		!s.Active && !v.Settings.Paused && !v.ignored(s)

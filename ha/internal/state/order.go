@@ -7,12 +7,13 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Restart is the command to restart the server of this node, or to start it where it is down. It is answered when the server accepts
-// connections again; a scheduled restart is answered at once.
+// Restart is the command to restart the server of this node, or to start it where it is down. It is
+// answered when the server accepts connections again; a scheduled restart is answered at once.
 type Restart struct {
-	If      RestartIf     `json:",omitzero"`
-	Timeout time.Duration `json:",omitempty"` // after which a leader that does not come back may be replaced; 0: primary_start_timeout
-	At      time.Time     `json:",omitzero"`  // zero: now
+	If RestartIf `json:",omitzero"`
+	// after which a leader that does not come back may be replaced; 0: primary_start_timeout
+	Timeout time.Duration `json:",omitempty"`
+	At      time.Time     `json:",omitzero"` // zero: now
 }
 
 // RestartIf is what has to be true of a server that is to be restarted; the zero value always is.
@@ -25,8 +26,8 @@ type RestartIf struct {
 // CancelRestart is the command to forget the restart that is scheduled here.
 type CancelRestart struct{}
 
-// Reinitialize is the command to discard this node's data and clone it again. It is answered when that work has begun,
-// and refused if it cannot begin.
+// Reinitialize is the command to discard this node's data and clone it again. It is answered when
+// that work has begun, and refused if it cannot begin.
 type Reinitialize struct {
 	Force      bool `json:",omitempty"` // end what is in progress first
 	FromLeader bool `json:",omitempty"` // and not from a member that is tagged clonefrom
@@ -45,8 +46,9 @@ type ScheduledRestart struct {
 	Started    time.Time           // when PostgreSQL says that it started
 }
 
-// Order is work on the server that an operator has asked for. The ordinary rules carry it out, task by task; it lasts until the server is again what it
-// should be, and maintenance mode does not stand in its way.
+// Order is work on the server that an operator has asked for. The ordinary rules carry it out, task
+// by task; it lasts until the server is again what it should be, and maintenance mode does not
+// stand in its way.
 type Order struct {
 	What       OrderKind
 	Since      time.Time
@@ -63,6 +65,7 @@ type OrderKind string
 const (
 	OrderRestart      OrderKind = "restart"
 	OrderReinitialize OrderKind = "reinitialize"
-	OrderSwitchover   OrderKind = "switchover" // of a cluster in maintenance mode: the old leader comes back as a standby
-	OrderTransition   OrderKind = "transition" // what was in progress when maintenance mode began
+	// of a cluster in maintenance mode: the old leader comes back as a standby
+	OrderSwitchover OrderKind = "switchover"
+	OrderTransition OrderKind = "transition" // what was in progress when maintenance mode began
 )

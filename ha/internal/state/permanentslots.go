@@ -16,8 +16,9 @@ func matches(m settings.SlotMatcher, s postgres.Slot) bool {
 	return m != settings.SlotMatcher{} && same(m.Name, s.Name) && same(m.Type, kind) && same(m.Database, s.Database) && same(m.Plugin, s.Plugin)
 }
 
-// NamedSlots are the slots of the configuration that this server has to have. A standby has them as well, so that its log reaches back far enough when it
-// is promoted; one that never is needs none. A member has no slot for itself.
+// NamedSlots are the slots of the configuration that this server has to have. A standby has them as
+// well, so that its log reaches back far enough when it is promoted; one that never is needs none.
+// A member has no slot for itself.
 func (v *View) NamedSlots() []postgres.NamedSlot {
 	if !v.Settings.Postgres.UseSlots || v.Settings.Tags.NoFailover && !v.Holds() {
 		return nil
@@ -31,7 +32,8 @@ func (v *View) NamedSlots() []postgres.NamedSlot {
 	return append(named, logicalHere(v)...)
 }
 
-// physicalHere reports whether a slot of the configuration is a physical one of our kind of cluster.
+// physicalHere reports whether a slot of the configuration is a physical one of our kind of
+// cluster.
 func (v *View) physicalHere(p settings.PermanentSlot) bool {
 	return p.Physical() && (p.ClusterType == "" || (p.ClusterType == settings.OfStandby) == v.Settings.StandbyCluster)
 }
@@ -46,8 +48,9 @@ func IsNamed(named []postgres.NamedSlot, slot string) bool {
 	return slices.ContainsFunc(named, func(n postgres.NamedSlot) bool { return n.Name == slot })
 }
 
-// adoptable reports whether a slot that is not ours yet is one that the configuration names: Patroni,
-// a consumer or PostgreSQL's synchronization may have made it. named are the slots of namedSlots.
+// adoptable reports whether a slot that is not ours yet is one that the configuration names:
+// Patroni, a consumer or PostgreSQL's synchronization may have made it. named are the slots of
+// namedSlots.
 func adoptable(v *View, s postgres.Slot, named []postgres.NamedSlot) bool {
 	switch {
 	case s.Named:
@@ -62,8 +65,8 @@ func adoptable(v *View, s postgres.Slot, named []postgres.NamedSlot) bool {
 	return slices.Contains(v.LogicalSlots(), postgres.NamedSlot{Name: s.Name, Database: s.Database, Plugin: s.Plugin})
 }
 
-// fewestAdvance is how much log the slot of a member lets go of at once on a standby. PostgreSQL removes whole files, so that less is of no
-// use, and an idle cluster costs nothing.
+// fewestAdvance is how much log the slot of a member lets go of at once on a standby. PostgreSQL
+// removes whole files, so that less is of no use, and an idle cluster costs nothing.
 const fewestAdvance = 16 << 20
 
 // slotTarget is how far an unused slot may go; 0: it stays. A standby follows the leader's slot. A
@@ -77,8 +80,8 @@ func slotTarget(v *View, s postgres.Slot) postgres.LSN {
 	return min(max(v.leadersPosition(s.Name), memberReached(v, v.FollowedMember(s))), end)
 }
 
-// advance says how far the unused slots of an order go. followed are the slots of members that do not
-// stream from this server.
+// advance says how far the unused slots of an order go. followed are the slots of members that do
+// not stream from this server.
 func advance(v *View, a EnsureSlots, followed []string) map[string]postgres.LSN {
 	to := map[string]postgres.LSN{}
 	for _, s := range v.Local.Obs.SQL.Slots {
@@ -101,7 +104,8 @@ func advance(v *View, a EnsureSlots, followed []string) map[string]postgres.LSN 
 	return to
 }
 
-// mayDrop reports whether a slot was made here and may go. In maintenance mode none goes; nor does one of the configuration while that cannot be read.
+// mayDrop reports whether a slot was made here and may go. In maintenance mode none goes; nor does
+// one of the configuration while that cannot be read.
 func (v *View) mayDrop(s postgres.Slot) bool {
 	c := &v.Store.Cluster
 	return !v.Settings.Paused && v.Ours(s) && !v.ignored(s) && (!s.Named || v.Store.Known && c.Config != nil && v.ConfigRefused == "")

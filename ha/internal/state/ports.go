@@ -10,33 +10,40 @@ import (
 
 // PeerAnswer is what one member said, or that it did not.
 type PeerAnswer struct {
-	Name           string
-	Reachable      bool   // it answered, and the answer could be read
-	Problem        string `json:",omitempty"` // why not
-	Silence        string `json:",omitempty"` // what that tells of its agent and machine, in words; "": nothing for certain
-	Says           string `json:",omitempty"` // the reason that its agent gives for what it does
-	GaveUp         string `json:",omitempty"` // why it last released the leader key, or stopped its server after losing the key
-	StartID        string `json:",omitempty"` // random id of that agent's run; ours means that we asked ourselves
-	Role           dcs.Role
-	State          dcs.State
-	InRecovery     bool
-	NotStreaming   bool              `json:",omitempty"` // a standby that says that it receives no log at the moment
-	Writable       bool              // it is running and not in recovery
-	Leads          bool              `json:",omitempty"` // its agent has the right to let it write, also while it is down: it may be about to start
-	Scope          string            `json:",omitempty"` // the cluster and the name that the agent gives itself; "": it did not say
+	Name      string
+	Reachable bool   // it answered, and the answer could be read
+	Problem   string `json:",omitempty"` // why not
+	// what that tells of its agent and machine, in words; "": nothing for certain
+	Silence string `json:",omitempty"`
+	Says    string `json:",omitempty"` // the reason that its agent gives for what it does
+	// why it last released the leader key, or stopped its server after losing the key
+	GaveUp       string `json:",omitempty"`
+	StartID      string `json:",omitempty"` // random id of that agent's run; ours means that we asked ourselves
+	Role         dcs.Role
+	State        dcs.State
+	InRecovery   bool
+	NotStreaming bool `json:",omitempty"` // a standby that says that it receives no log at the moment
+	Writable     bool // it is running and not in recovery
+	// its agent has the right to let it write, also while it is down: it may be about to start
+	Leads bool `json:",omitempty"`
+	// the cluster and the name that the agent gives itself; "": it did not say
+	Scope          string            `json:",omitempty"`
 	SelfName       string            `json:",omitempty"`
 	Position       postgres.Position // zero: it reported none
 	Tags           settings.Tags
-	WatchdogFailed bool          `json:",omitempty"`
-	Unfit          string        `json:",omitempty"` // why its server could not be promoted, whatever it says; "": nothing is known
-	SystemID       string        `json:",omitempty"`
-	Age            time.Duration `json:",omitempty"` // of the observation that the answer rests on
+	WatchdogFailed bool `json:",omitempty"`
+	// why its server could not be promoted, whatever it says; "": nothing is known
+	Unfit    string        `json:",omitempty"`
+	SystemID string        `json:",omitempty"`
+	Age      time.Duration `json:",omitempty"` // of the observation that the answer rests on
 	// LogicalSlots are the usable logical slots of its server; nil: it did not say.
 	LogicalSlots []string `json:",omitzero"`
 
-	// LowerBound says that the member may have more WAL than Position: it replays its own after a restart.
+	// LowerBound says that the member may have more WAL than Position: it replays its own after a
+	// restart.
 	LowerBound bool `json:",omitempty"`
-	// Unverified says that this may be so, and the member does not tell: Patroni, or a release before 0.3.0.
+	// Unverified says that this may be so, and the member does not tell: Patroni, or a release
+	// before 0.3.0.
 	Unverified bool `json:",omitempty"`
 	// NoData says that it has no position, and will have none without a leader to copy from.
 	NoData bool `json:",omitempty"`

@@ -7,8 +7,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// SilenceAge is the same for a member that did not answer: it takes the whole of pollTimeout to say so, and while one silent member is
-// asked again the silence of the others must not go out of date.
+// SilenceAge is the same for a member that did not answer: it takes the whole of pollTimeout to say
+// so, and while one silent member is asked again the silence of the others must not go out of date.
 const SilenceAge = 6 * time.Second
 
 // NewestOf is the highest timeline that the store tells of.

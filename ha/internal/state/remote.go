@@ -19,21 +19,22 @@ func (v *View) Remote() *postgres.Upstream {
 	return &postgres.Upstream{Name: RemoteName, Host: s.Host, Port: s.Port, Slot: s.Slot, Primary: strings.Contains(s.Host, ",")}
 }
 
-// ArchiveOnly reports whether our server gets its log from the archive of another cluster, and from nowhere else: it leads a standby
-// cluster that names no server to stream from.
+// ArchiveOnly reports whether our server gets its log from the archive of another cluster, and from
+// nowhere else: it leads a standby cluster that names no server to stream from.
 func (v *View) ArchiveOnly() bool { return v.LeadsStandbys() && v.Remote() == nil }
 
 // LeadsStandbys reports whether this node holds the leader key of a standby cluster.
 func (v *View) LeadsStandbys() bool { return v.Settings.StandbyCluster && v.Holds() }
 
-// NewStandbyRole reports whether the server's settings depend on who leads the standby cluster, and that has changed since it was given
-// them.
+// NewStandbyRole reports whether the server's settings depend on who leads the standby cluster, and
+// that has changed since it was given them.
 func (v *View) NewStandbyRole() bool {
 	s := &v.Settings
 	return v.Configured.Leading != v.LeadsStandbys() && s.StandbyCluster && (s.Standby.ApplyDelay != "" || len(s.Postgres.Roles) > 0)
 }
 
-// Feeds reports whether a member leads and its server runs, or is about to: others copy it and stream from it.
+// Feeds reports whether a member leads and its server runs, or is about to: others copy it and
+// stream from it.
 func Feeds(m *dcs.Member) bool {
 	return RunsAsPrimary(m) || m != nil && m.Data.Role == dcs.RoleStandbyLeader && m.Data.State == dcs.StateRunning
 }

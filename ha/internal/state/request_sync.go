@@ -21,8 +21,8 @@ func (v *View) AsynchronousCandidate(f *dcs.Failover) *dcs.Member {
 	return FindMember(&v.Store.Cluster, f.Candidate)
 }
 
-// CannotJoin says why commits must not be made to wait for a candidate; "": they may. active are the
-// standbys that could be synchronous.
+// CannotJoin says why commits must not be made to wait for a candidate; "": they may. active are
+// the standbys that could be synchronous.
 func (v *View) CannotJoin(m *dcs.Member, active synchronous.Names) string {
 	p, sql := v.Peers[m.Name], v.Local.Obs.SQL
 	switch barred := v.Candidate(m, &p.Answer).Barred(); {

@@ -11,7 +11,8 @@ func (v *View) Repointed() bool {
 	return u != nil && (v.Misled() || !(v.Local.UpstreamSet && v.Local.Upstream != nil && *u == *v.Local.Upstream))
 }
 
-// LeaderUpstream is the leader itself, even where we stream from another member; for the leader of a standby cluster, the remote primary.
+// LeaderUpstream is the leader itself, even where we stream from another member; for the leader of
+// a standby cluster, the remote primary.
 func (v *View) LeaderUpstream() *postgres.Upstream {
 	if v.LeadsStandbys() {
 		return v.Remote()

@@ -8,7 +8,8 @@ func (v *View) NameChecked() bool {
 	m := FindMember(&v.Store.Cluster, v.Self.Name)
 	p := v.Peers[v.Self.Name]
 	a := &p.Answer
-	stranger := a.Scope != "" && (a.Scope != v.Self.Scope || a.SelfName != v.Self.Name) // who has got an address that was ours
+	// who has got an address that was ours
+	stranger := a.Scope != "" && (a.Scope != v.Self.Scope || a.SelfName != v.Self.Name)
 	return m == nil || m.Data.APIURL == "" || (!p.At.IsZero() && (!a.Reachable || a.StartID == v.Self.StartID || stranger))
 }
 

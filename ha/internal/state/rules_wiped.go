@@ -1,9 +1,11 @@
 package state
 
-// StoreChanged reports whether another store answers than the one in which we knew the cluster, and nobody leads there yet.
+// StoreChanged reports whether another store answers than the one in which we knew the cluster, and
+// nobody leads there yet.
 func (v *View) StoreChanged() bool { return !v.Changed.Since.IsZero() }
 
-// Foreign reports whether the store that answers now holds another cluster than the one in our data directory.
+// Foreign reports whether the store that answers now holds another cluster than the one in our data
+// directory.
 func (v *View) Foreign() bool {
 	mine, theirs := v.LocalSystemID(), v.SystemID()
 	return mine != "" && theirs != "" && mine != theirs

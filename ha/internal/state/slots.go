@@ -30,7 +30,8 @@ func ReplicateFrom(m *dcs.Member) string {
 	return from
 }
 
-// Streamless reports whether a member never streams. Those of the first release do, whatever their tag says.
+// Streamless reports whether a member never streams. Those of the first release do, whatever their
+// tag says.
 func Streamless(m *dcs.Member) bool {
 	return Truthy(m.Data.Tags["nostream"]) && (m.Data.Tanist == "" || m.Data.TanistFormat >= dcs.MemberFormat)
 }
@@ -51,8 +52,8 @@ func (v *View) Kept(now time.Time, s AbsentSlot) bool {
 	return v.Before(now, s.Since.Add(v.Settings.Slots.TTL))
 }
 
-// WantSlots lists the physical slots that this node has to keep for other members: first of those that are there, in case max_replication_slots does not
-// suffice for all.
+// WantSlots lists the physical slots that this node has to keep for other members: first of those
+// that are there, in case max_replication_slots does not suffice for all.
 func (v *View) WantSlots(now time.Time) []string {
 	if !v.Settings.Postgres.UseSlots {
 		return nil
@@ -74,8 +75,9 @@ func (v *View) WantSlots(now time.Time) []string {
 	return want
 }
 
-// mirrored are the slots that the leader keeps for members. A standby that may lead has them as well, no further than the leader's are:
-// else the slot of a member that is away would begin with a failover, and the member would not find the log that it needs.
+// mirrored are the slots that the leader keeps for members. A standby that may lead has them as
+// well, no further than the leader's are: else the slot of a member that is away would begin with a
+// failover, and the member would not find the log that it needs.
 func mirrored(v *View) []string {
 	st := &v.Store.Cluster.Status
 	if !v.Standby() || v.Holds() || !v.KeepsAllSlots() {
@@ -148,8 +150,9 @@ func (v *View) ignored(s postgres.Slot) bool {
 	return slices.ContainsFunc(v.Settings.Slots.Ignore, func(m settings.SlotMatcher) bool { return matches(m, s) })
 }
 
-// Ours reports whether a slot is one of the cluster: it was made here, or has the name of a member that is, or was, in the cluster. All others belong to
-// people and programs that we know nothing of.
+// Ours reports whether a slot is one of the cluster: it was made here, or has the name of a member
+// that is, or was, in the cluster. All others belong to people and programs that we know nothing
+// of.
 func (v *View) Ours(s postgres.Slot) bool {
 	if _, away := v.AbsentSlots[s.Name]; away || s.Ours || s.Named {
 		return true
@@ -157,8 +160,8 @@ func (v *View) Ours(s postgres.Slot) bool {
 	return slices.ContainsFunc(v.Store.Cluster.Members, func(m dcs.Member) bool { return postgres.SlotName(m.Name) == s.Name })
 }
 
-// needed reports whether an existing slot of an absent member is kept although this node would not make it: it led when the member was there last, and may
-// lead again.
+// needed reports whether an existing slot of an absent member is kept although this node would not
+// make it: it led when the member was there last, and may lead again.
 func needed(now time.Time, v *View, name string) bool {
 	if v.Settings.Tags.NoFailover && v.streamsFromOther() && !v.Holds() {
 		return false // it will not lead
@@ -172,7 +175,8 @@ func Changes(a EnsureSlots, have []postgres.Slot) bool {
 	return len(a.Drop) > 0 || len(a.Free) > 0 || len(a.Adopt) > 0 || Missing(a, have)
 }
 
-// Missing reports whether a slot has to be made. One of another kind that has its name stays: slotNotices tells of it.
+// Missing reports whether a slot has to be made. One of another kind that has its name stays:
+// slotNotices tells of it.
 func Missing(a EnsureSlots, have []postgres.Slot) bool {
 	there := func(name string) bool {
 		return slices.ContainsFunc(have, func(s postgres.Slot) bool { return s.Name == name })

@@ -10,8 +10,10 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 )
 
-// Starved says why PostgreSQL itself has paused the replay: settings of this standby are smaller than its primary's. Only a restart gives it what it
-// needs, and only after one can it be promoted. "" if it has not; a pause that somebody asked for, a conflict and recovery_min_apply_delay are none.
+// Starved says why PostgreSQL itself has paused the replay: settings of this standby are smaller
+// than its primary's. Only a restart gives it what it needs, and only after one can it be promoted.
+// "" if it has not; a pause that somebody asked for, a conflict and recovery_min_apply_delay are
+// none.
 func (v *View) Starved() string {
 	o := &v.Local.Obs
 	if !v.Standby() || !o.SQL.ReplayPaused || len(o.Lacks) == 0 {
@@ -24,8 +26,9 @@ func (v *View) Starved() string {
 	return strings.Join(parts, ", ")
 }
 
-// outdated says why this standby does not show what the leader has, so that nobody is sent here to read. "" if it does, or if nobody has anything
-// newer: without a leader that runs, standbys go on to serve.
+// outdated says why this standby does not show what the leader has, so that nobody is sent here to
+// read. "" if it does, or if nobody has anything newer: without a leader that runs, standbys go on
+// to serve.
 func outdated(now time.Time, v *View) string {
 	if !v.Standby() {
 		return ""
@@ -44,7 +47,8 @@ func outdated(now time.Time, v *View) string {
 		return "it has diverged from the leader: " + v.Local.Astray
 	case v.Other() == nil || !Feeds(m) || m.Data.State != dcs.StateRunning:
 		return ""
-	case v.Local.Obs.SQL.Restores && (v.Settings.Tags.NoStream || !v.Repointed()): // it reads the archive, and gets an upstream only if its WAL fits
+	case v.Local.Obs.SQL.Restores && (v.Settings.Tags.NoStream || !v.Repointed()):
+		// it reads the archive, and gets an upstream only if its WAL fits
 		return ""
 	case v.Local.UpstreamSet && v.Local.Upstream == nil:
 		return "it runs without an upstream until its WAL is compared with the leader's"

@@ -28,7 +28,8 @@ type Refresh struct{}
 // Await asks to be answered when the local position has reached LSN.
 type Await struct{ LSN postgres.LSN }
 
-// Failsafe asks this node to accept another as leader while the store is unreachable (safety section 10).
+// Failsafe asks this node to accept another as leader while the store is unreachable (safety
+// section 10).
 type Failsafe struct{ Ask FailsafeAsk }
 
 func (Look) command() {}

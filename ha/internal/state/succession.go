@@ -13,7 +13,8 @@ type Succession struct {
 	Cause  string        `json:",omitempty"`
 	Vacant time.Duration `json:",omitempty"`
 	Asked  time.Time     `json:",omitzero"` // zero: nothing is to be told
-	// Silent means that the former leader gave no reason for losing the key: its answer, or the lack of one, is part of the cause.
+	// Silent means that the former leader gave no reason for losing the key: its answer, or the
+	// lack of one, is part of the cause.
 	Silent bool `json:",omitempty"`
 	// LeftBehind is how many bytes of the former leader's published position this node lacked.
 	LeftBehind int64 `json:",omitempty"`

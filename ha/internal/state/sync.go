@@ -21,14 +21,18 @@ type SyncView struct {
 	Of      postgres.Postmaster `json:",omitzero"`  // the run of the server that this was seen in
 	Shown   bool                `json:",omitempty"` // the server shows the value
 	Differs time.Time           `json:",omitzero"`  // since when it has shown another one; zero: it shows this one
-	Foreign bool                `json:",omitempty"` // a primary used another one, and /sync may promise what that did not guarantee
-	At      postgres.LSN        `json:",omitempty"` // what it had written when it was in effect first, or, until then, when the value was shown first
+	// a primary used another one, and /sync may promise what that did not guarantee
+	Foreign bool `json:",omitempty"`
+	// what it had written when it was in effect first, or, until then, when the value was shown
+	// first
+	At postgres.LSN `json:",omitempty"`
 
 	AtLeast bool `json:",omitempty"` // At is a lower bound: a restarted standby may not know its end
 }
 
-// SyncKey is /sync as it binds this cluster: it does as long as it is there. A leader that has heard that synchronous mode is off has deleted it; one that has not
-// went on to promise what it says. The first release never wrote it, and what is left there of an earlier time says nothing.
+// SyncKey is /sync as it binds this cluster: it does as long as it is there. A leader that has
+// heard that synchronous mode is off has deleted it; one that has not went on to promise what it
+// says. The first release never wrote it, and what is left there of an earlier time says nothing.
 func (v *View) SyncKey() synchronous.Key {
 	s, last := v.Store.Cluster.Sync, v.Vacancy.Last
 	if s == nil || last != nil && last.Data.Tanist != "" && last.Data.TanistFormat < dcs.MemberFormat {
@@ -41,8 +45,10 @@ func (v *View) SyncKey() synchronous.Key {
 func (v *View) SyncWish() synchronous.Wish {
 	s := &v.Settings.Sync
 	w := synchronous.Wish{Mode: cmp.Or(s.Mode, synchronous.Off), Strict: s.Strict, Count: max(s.Count, 1)}
-	w.Strict = w.Strict || v.Local.Obs.Held                                                         // a closed server keeps its last standbys in /sync: they may have to take over
-	w.Own, _ = postgres.ParseSyncNames(v.Settings.Postgres.Parameters["synchronous_standby_names"]) // what is none, the server has refused
+	// a closed server keeps its last standbys in /sync: they may have to take over
+	w.Strict = w.Strict || v.Local.Obs.Held
+	// what is none, the server has refused
+	w.Own, _ = postgres.ParseSyncNames(v.Settings.Postgres.Parameters["synchronous_standby_names"])
 	sql := v.Local.Obs.SQL
 	if w.Mode == synchronous.Off || sql == nil {
 		return w

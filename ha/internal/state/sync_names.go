@@ -54,8 +54,8 @@ func (v *View) MemberSenders() []postgres.Sender {
 	return senders
 }
 
-// ShownNames is a list with the names under which pg_stat_replication shows its standbys. A long name
-// matches a standby only if the server's escapes have made it long.
+// ShownNames is a list with the names under which pg_stat_replication shows its standbys. A long
+// name matches a standby only if the server's escapes have made it long.
 func ShownNames(list postgres.SyncNames) postgres.SyncNames {
 	list.Names = slices.Clone(list.Names)
 	for i, entry := range list.Names {

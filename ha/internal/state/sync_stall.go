@@ -9,8 +9,8 @@ import (
 )
 
 // A standby behind a cut link is shown as streaming until wal_sender_timeout, and commits wait for
-// it. The leader notices that its flush position stands still, and stops choosing it. Only the choice
-// changes: package synchronous takes the same steps as for a standby that has gone.
+// it. The leader notices that its flush position stands still, and stops choosing it. Only the
+// choice changes: package synchronous takes the same steps as for a standby that has gone.
 
 const (
 	// stallPatience is how long the flush position of a standby may stand still behind our WAL.
@@ -53,7 +53,8 @@ func (p StandbyProgress) next(at time.Time, flush postgres.LSN, sql *postgres.SQ
 	return p
 }
 
-// HoldsUpCommits reports whether the standbys that are ahead of this one are too few to acknowledge.
+// HoldsUpCommits reports whether the standbys that are ahead of this one are too few to
+// acknowledge.
 func (v *View) HoldsUpCommits(s postgres.Sender) bool {
 	names, _ := postgres.ParseSyncNames(v.Local.Obs.SQL.SynchronousStandbyNames) // the server has taken it
 	ahead := 0
@@ -81,8 +82,8 @@ func (v *View) Overtaken(p StandbyProgress) bool {
 	return false
 }
 
-// chooseMoving is synchronous.Choose without the standbys that stand still. A listed one stays until it
-// has held up commits. One on probation is chosen only if there is no other.
+// chooseMoving is synchronous.Choose without the standbys that stand still. A listed one stays
+// until it has held up commits. One on probation is chosen only if there is no other.
 func chooseMoving(v *View, members []synchronous.Member, p synchronous.Policy) (chosen, active synchronous.Names) {
 	senders := v.MemberSenders()
 	settled := slices.Clone(members)

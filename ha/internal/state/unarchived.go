@@ -2,7 +2,8 @@ package state
 
 import "github.com/tanist-ha/tanist/postgres"
 
-// What is known of WAL files that a former primary has left unarchived. The rule follow.archive archives them.
+// What is known of WAL files that a former primary has left unarchived. The rule follow.archive
+// archives them.
 
 // ArchiveTooSlow is why archiving is given up for good.
 const ArchiveTooSlow = "five minutes were not enough to archive what is left"
@@ -12,14 +13,15 @@ func (v *View) StandbysArchive() bool {
 	return v.Settings.Postgres.Parameter(postgres.RoleReplica, "archive_mode") == "always"
 }
 
-// TriedArchiving reports whether the files had their turn: since the server ran last or, if it runs, under this leader.
+// TriedArchiving reports whether the files had their turn: since the server ran last or, if it
+// runs, under this leader.
 func (v *View) TriedArchiving() bool {
 	l := v.Last(postgres.TaskArchive)
 	return v.Local.Archived || v.Running() && l != nil && l.At.After(v.Rejoin.Since)
 }
 
-// RejoinsRunning reports whether a standby that was started without an upstream is about to follow the leader. Of an adopted server we
-// know only that it has received nothing since its start.
+// RejoinsRunning reports whether a standby that was started without an upstream is about to follow
+// the leader. Of an adopted server we know only that it has received nothing since its start.
 func (v *View) RejoinsRunning() bool {
 	l := &v.Local
 	if l.NotStreaming.IsZero() || !v.Repointed() || v.Verdict().Divergence != postgres.DivergenceNone {

@@ -8,25 +8,27 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// View is what a node knows: facts with their times, no policy. Fold makes a new one of each event; what it points to is
-// never changed afterwards, so that views can be kept and compared.
+// View is what a node knows: facts with their times, no policy. Fold makes a new one of each event;
+// what it points to is never changed afterwards, so that views can be kept and compared.
 type View struct {
 	Self     Self
 	Settings settings.Settings
 	Asked    settings.Timeouts // the times of Settings before Mixed is applied
 	Mixed    bool              // a live member does not run tanist
-	// LastTTL is the largest ttl in effect before the present one, until it is that long ago (safety: W).
-	LastTTL         time.Duration
-	LeastTTL        time.Duration // the smallest such; a promise may be as short
-	TTLChanged      time.Time
-	Store           StoreView
-	Session         SessionView
-	Lease           Lease
-	Initialize      ClaimView
-	Local           LocalView
-	Task            *TaskView // nil: the server's lane is free
-	LastTask        *TaskResult
-	Results         map[postgres.TaskKind]*TaskResult `json:",omitempty"` // how the last task of each kind has ended; never changed in place
+	// LastTTL is the largest ttl in effect before the present one, until it is that long ago
+	// (safety: W).
+	LastTTL    time.Duration
+	LeastTTL   time.Duration // the smallest such; a promise may be as short
+	TTLChanged time.Time
+	Store      StoreView
+	Session    SessionView
+	Lease      Lease
+	Initialize ClaimView
+	Local      LocalView
+	Task       *TaskView // nil: the server's lane is free
+	LastTask   *TaskResult
+	// how the last task of each kind has ended; never changed in place
+	Results         map[postgres.TaskKind]*TaskResult `json:",omitempty"`
 	Handover        *Handover                         // a stop that hands the leader key over; nil: none
 	FailedRequest   dcs.Version                       // of /failover: it could not be done
 	FailedWhy       string
@@ -35,39 +37,44 @@ type View struct {
 	ConfigRefused   string    `json:",omitempty"` // why the one in the store is not in effect; "": it is
 	PromoteFailures int       // under the present lease
 	Vacancy         Vacancy
-	Newest          postgres.Timeline // the highest number that was ever heard of: a store may forget, or be cut off from us, meanwhile
-	Changed         StoreChange       // the store that answers is not the one in which we knew the cluster
-	Peers           map[string]PeerView
-	Fence           FenceView
-	Failsafe        FailsafeView
-	Watchdog        WatchdogView
-	Rejoin          Rejoin
-	Lanes           [numLanes]Flight
-	Failed          map[string]time.Time `json:",omitempty"` // when an action, by its name, has failed last; it is not there after one that succeeded
-	Configured      ConfiguredView
-	Sync            SyncView              `json:",omitzero"`
-	Succession      Succession            `json:",omitzero"`
-	GaveUp          string                `json:",omitempty"` // why we gave the leader key up last
-	Pause           PauseView             `json:",omitzero"`
-	AbsentSlots     map[string]AbsentSlot // by name; never changed in place
-	Commands        []PendingCommand
-	Order           *Order            `json:",omitempty"` // that is being carried out; nil: none
-	Scheduled       *ScheduledRestart `json:",omitempty"`
-	Shutdown        time.Time         // when the end of the agent was requested; zero: not
-	Adopted         bool              // the server was found writable when the agent started, and has no authority yet
-	TookOver        bool              // the leader key of our earlier run was requested
-	AskedTTL        time.Duration     // the ttl that our session was last asked with
-	Problem         string            // why bootstrapping the cluster failed
-	Demotions       uint64            // how often the server was stopped because it had no right to write, or nobody guarded it
-	ClockJump       ClockJump         // the last one
-	Killed          time.Time         // last time the server was killed from outside of a task
-	Fatal           string            // why the node cannot continue
-	Done            bool              // the node has ended
+	// the highest number that was ever heard of: a store may forget, or be cut off from us,
+	// meanwhile
+	Newest   postgres.Timeline
+	Changed  StoreChange // the store that answers is not the one in which we knew the cluster
+	Peers    map[string]PeerView
+	Fence    FenceView
+	Failsafe FailsafeView
+	Watchdog WatchdogView
+	Rejoin   Rejoin
+	Lanes    [numLanes]Flight
+	// when an action, by its name, has failed last; it is not there after one that succeeded
+	Failed      map[string]time.Time `json:",omitempty"`
+	Configured  ConfiguredView
+	Sync        SyncView              `json:",omitzero"`
+	Succession  Succession            `json:",omitzero"`
+	GaveUp      string                `json:",omitempty"` // why we gave the leader key up last
+	Pause       PauseView             `json:",omitzero"`
+	AbsentSlots map[string]AbsentSlot // by name; never changed in place
+	Commands    []PendingCommand
+	Order       *Order            `json:",omitempty"` // that is being carried out; nil: none
+	Scheduled   *ScheduledRestart `json:",omitempty"`
+	Shutdown    time.Time         // when the end of the agent was requested; zero: not
+	Adopted     bool              // the server was found writable when the agent started, and has no authority yet
+	TookOver    bool              // the leader key of our earlier run was requested
+	AskedTTL    time.Duration     // the ttl that our session was last asked with
+	Problem     string            // why bootstrapping the cluster failed
+	// how often the server was stopped because it had no right to write, or nobody guarded it
+	Demotions uint64
+	ClockJump ClockJump // the last one
+	Killed    time.Time // last time the server was killed from outside of a task
+	Fatal     string    // why the node cannot continue
+	Done      bool      // the node has ended
 
 	Now time.Time `json:",omitzero"` // while rules are asked: the time; otherwise zero
 	Due time.Time // while rules are asked: when to ask them again (see before); otherwise zero
 
-	// Standbys is how the standbys of a synchronous primary move, by member; never changed in place.
+	// Standbys is how the standbys of a synchronous primary move, by member; never changed in
+	// place.
 	Standbys map[string]StandbyProgress `json:",omitempty"`
 	// CommitsBlocked is since when our primary has lacked the standbys that its commits need.
 	CommitsBlocked time.Time `json:",omitzero"`
@@ -96,26 +103,32 @@ type Flight struct {
 
 // StoreView is the cluster as last read, and how the store has answered.
 type StoreView struct {
-	Known        bool
-	Cluster      dcs.Cluster
-	Outage       Outage         `json:",omitzero"` // the last one
-	Sent         time.Time      // when the read began: it shows everything that finished before
-	At           time.Time      // when its answer came
-	Tried        time.Time      // last time a read began
-	Stale        bool           // something has changed since
-	Urgent       bool           // and it is of a kind that cannot wait for the next loop
-	Drifted      bool           // members have written their keys since, most likely their positions
-	Seen         dcs.Version    // newest version that hints or writes have shown
-	Hinted       dcs.Version    `json:",omitempty"` // of the last hint
-	Covered      dcs.Version    `json:",omitempty"` // what Hinted was when the last read began: that read shows the whole transaction
-	Answered     time.Time      // last answer of any kind
-	Away         time.Time      // when we noticed last that we had not heard of the store: a request failed, or none was made for two loops
-	FailedAt     time.Time      // last request that failed because the store was unreachable; zero after an answer
-	FailedWhy    string         // how the first of the requests has failed that were not answered since
-	Refused      time.Time      // last such request
-	LeaderHint   time.Time      // last news of the leader key, or that news may have been missed
-	WriteFailed  time.Time      // last write, except for the member key, that the store refused or lost; zero after one that it took
-	Problem      string         // how the last request has failed because the store was unreachable; "": it was answered
+	Known   bool
+	Cluster dcs.Cluster
+	Outage  Outage      `json:",omitzero"` // the last one
+	Sent    time.Time   // when the read began: it shows everything that finished before
+	At      time.Time   // when its answer came
+	Tried   time.Time   // last time a read began
+	Stale   bool        // something has changed since
+	Urgent  bool        // and it is of a kind that cannot wait for the next loop
+	Drifted bool        // members have written their keys since, most likely their positions
+	Seen    dcs.Version // newest version that hints or writes have shown
+	Hinted  dcs.Version `json:",omitempty"` // of the last hint
+	// what Hinted was when the last read began: that read shows the whole transaction
+	Covered  dcs.Version `json:",omitempty"`
+	Answered time.Time   // last answer of any kind
+	// when we noticed last that we had not heard of the store: a request failed, or none was made
+	// for two loops
+	Away       time.Time
+	FailedAt   time.Time // last request that failed because the store was unreachable; zero after an answer
+	FailedWhy  string    // how the first of the requests has failed that were not answered since
+	Refused    time.Time // last such request
+	LeaderHint time.Time // last news of the leader key, or that news may have been missed
+	// last write, except for the member key, that the store refused or lost; zero after one that it
+	// took
+	WriteFailed time.Time
+	// how the last request has failed because the store was unreachable; "": it was answered
+	Problem      string
 	Member       dcs.MemberData // as last published
 	MemberAt     time.Time      // zero: never
 	MemberFailed time.Time
@@ -124,11 +137,15 @@ type StoreView struct {
 
 // SessionView is the session that our keys are bound to.
 type SessionView struct {
-	ID     string // "": none known
-	TTL    time.Duration
-	Kept   time.Time // when the last keepalive was sent that certainly extended it
-	Sent   time.Time // when the last keepalive was sent that was answered: the same, but in a store where an answer is no proof yet
-	Proven time.Time // the part of Kept that authority may be dated from: its opening, or a confirmation together with the leader key (safety 2.1)
+	ID   string // "": none known
+	TTL  time.Duration
+	Kept time.Time // when the last keepalive was sent that certainly extended it
+	// when the last keepalive was sent that was answered: the same, but in a store where an answer
+	// is no proof yet
+	Sent time.Time
+	// the part of Kept that authority may be dated from: its opening, or a confirmation together
+	// with the leader key (safety 2.1)
+	Proven time.Time
 	Failed time.Time
 	Pace   dcs.Pace `json:",omitzero"` // of its renewals
 }
@@ -142,8 +159,9 @@ const (
 	LeaseHeld  LeaseState = "held"  // the store said so; Auth says until when that may be believed
 	LeaseDoubt LeaseState = "doubt" // an acquire or release of unknown outcome: read before anything else
 	LeaseLost  LeaseState = "lost"  // the store said that it is not ours any more
-	// LeasePromised: the key expired while the store was unreachable, and the promises of all members stand in for it until the authority
-	// by failsafe ends. Nobody else can have taken it; it is to be acquired again.
+	// LeasePromised: the key expired while the store was unreachable, and the promises of all
+	// members stand in for it until the authority by failsafe ends. Nobody else can have taken it;
+	// it is to be acquired again.
 	LeasePromised LeaseState = "promised"
 )
 
@@ -184,15 +202,18 @@ type ClaimView struct {
 
 // LocalView is the server as last observed, corrected by what has happened since.
 type LocalView struct {
-	Known          bool
-	Obs            postgres.Observation
-	Sent           time.Time
-	At             time.Time
-	Before         postgres.Position // position at the observation before
-	BeforeSent     time.Time
-	Stale          bool                // observe again
-	Disturbed      time.Time           // when something happened to the server while its postmaster lived: what was seen before holds no more
-	PromotionAsked postgres.Postmaster // the postmaster that was told to promote: it may do so minutes later (safety 5.5)
+	Known      bool
+	Obs        postgres.Observation
+	Sent       time.Time
+	At         time.Time
+	Before     postgres.Position // position at the observation before
+	BeforeSent time.Time
+	Stale      bool // observe again
+	// when something happened to the server while its postmaster lived: what was seen before holds
+	// no more
+	Disturbed time.Time
+	// the postmaster that was told to promote: it may do so minutes later (safety 5.5)
+	PromotionAsked postgres.Postmaster
 	Dead           postgres.Postmaster // the postmaster that was last reported to have ended
 	Upstream       *postgres.Upstream  // that the server was last configured with by us; nil: unknown or nobody
 	UpstreamSet    bool
@@ -241,7 +262,8 @@ type LocalView struct {
 	// Prompted is when the leader last reported that our stream stands still.
 	Prompted time.Time `json:",omitzero"`
 
-	// StoppedFor is when the server was last stopped for each kind of ailment. It is never changed in place.
+	// StoppedFor is when the server was last stopped for each kind of ailment. It is never changed
+	// in place.
 	StoppedFor map[postgres.AilmentKind]time.Time `json:",omitempty"`
 }
 
@@ -281,9 +303,10 @@ func (v *View) Last(kind postgres.TaskKind) *TaskResult {
 // Handover is a stop after which another should lead.
 type Handover struct {
 	Why       Why
-	Candidate string            // "": whoever has all WAL
-	Request   dcs.Version       // of /failover, 0: none
-	Ailment   string            `json:",omitempty"` // what the server suffers from, if that is why, and nobody has asked for it
+	Candidate string      // "": whoever has all WAL
+	Request   dcs.Version // of /failover, 0: none
+	// what the server suffers from, if that is why, and nobody has asked for it
+	Ailment   string            `json:",omitempty"`
 	Timeline  postgres.Timeline // that the WAL ends on; 0: unknown
 	End       postgres.LSN      // end of the shutdown checkpoint; 0: not there yet
 	EndAt     time.Time
@@ -305,9 +328,10 @@ type Vacancy struct {
 	Last     *dcs.Member  // the last leader, as its member key was when we saw it last; nil: none known
 	LastSeen time.Time
 	LastName string
-	Unseen   bool      `json:",omitempty"` // the leader key was acquired again after we saw it last: LastName may not be the last leader
-	Ended    bool      // the last leader's server was stopped cleanly, as it said when it released its key
-	Moved    time.Time // when our own position was last seen to grow during the vacancy
+	// the leader key was acquired again after we saw it last: LastName may not be the last leader
+	Unseen bool      `json:",omitempty"`
+	Ended  bool      // the last leader's server was stopped cleanly, as it said when it released its key
+	Moved  time.Time // when our own position was last seen to grow during the vacancy
 }
 
 // PeerView is one member as it answered last.
@@ -357,8 +381,8 @@ type WatchdogView struct {
 	StopFailed time.Time     // last failed attempt to stop it
 }
 
-// ClockJump is a jump of the machine's wall clock against the node's own. Nothing is decided by the wall clock, but a machine that was frozen
-// may show it in this way only.
+// ClockJump is a jump of the machine's wall clock against the node's own. Nothing is decided by the
+// wall clock, but a machine that was frozen may show it in this way only.
 type ClockJump struct {
 	At time.Time     // zero: there was none
 	By time.Duration // negative: back
@@ -376,11 +400,12 @@ type Rejoin struct {
 	First     time.Time // when the first of them failed
 	Failed    time.Time
 	Problem   string
-	Recovered bool         // crash recovery was tried
-	Gone      postgres.LSN `json:",omitempty"` // where our WAL ends, if the leader no longer has what follows; 0: it has, as far as known
-	Restarts  int          // stops to rejoin, since the standby last received WAL over a stream
-	Rewinds   int          // failed rewinds in a row
-	Rewound   int          // rewinds against this leader that succeeded
+	Recovered bool // crash recovery was tried
+	// where our WAL ends, if the leader no longer has what follows; 0: it has, as far as known
+	Gone     postgres.LSN `json:",omitempty"`
+	Restarts int          // stops to rejoin, since the standby last received WAL over a stream
+	Rewinds  int          // failed rewinds in a row
+	Rewound  int          // rewinds against this leader that succeeded
 }
 
 // ConfiguredView is what the server was told of the settings.

@@ -1,6 +1,7 @@
 package state
 
-// Bounded is our authority, or as much of it as the watchdog leaves: the orderly demotion has to come before the machine's reset.
+// Bounded is our authority, or as much of it as the watchdog leaves: the orderly demotion has to
+// come before the machine's reset.
 func (v *View) Bounded() Authority {
 	a := v.Lease.Auth
 	if w := &v.Watchdog; w.State.Running && w.End.Before(a.End()) {

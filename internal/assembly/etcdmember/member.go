@@ -106,7 +106,8 @@ func (m *Member) serve(ctx context.Context) error {
 	return errors.Join(err, member.Stop(stopping))
 }
 
-// memberStop bounds the end of a member: handing etcd's leadership over, and closing the database. A disk that hangs is not waited for.
+// memberStop bounds the end of a member: handing etcd's leadership over, and closing the database.
+// A disk that hangs is not waited for.
 const memberStop = 5 * time.Second
 
 func (m *Member) set(member *embedetcd.Server) {
@@ -121,7 +122,8 @@ func (m *Member) set(member *embedetcd.Server) {
 // Started is closed when the member takes part in its cluster for the first time.
 func (m *Member) Started() <-chan struct{} { return m.started }
 
-// Well is false for a member that runs and does not answer. One that waits for the others does not need a restart.
+// Well is false for a member that runs and does not answer. One that waits for the others does not
+// need a restart.
 func (m *Member) Well(ctx context.Context) bool {
 	m.mu.Lock()
 	s := m.server

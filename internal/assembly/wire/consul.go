@@ -7,7 +7,8 @@ import (
 	"github.com/tanist-ha/tanist/dcs/consul"
 )
 
-// Consul says how to reach the agent of the section consul. Sessions carry the name that Patroni gives them.
+// Consul says how to reach the agent of the section consul. Sessions carry the name that Patroni
+// gives them.
 func Consul(cfg *config.Config, logger *slog.Logger) consul.Config {
 	c := cfg.Consul
 	out := consul.Config{

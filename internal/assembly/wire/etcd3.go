@@ -7,7 +7,8 @@ import (
 	"github.com/tanist-ha/tanist/dcs/etcd3"
 )
 
-// Etcd3 says how to reach the store of cfg: the etcd servers that it lists, or the etcd that the agent runs itself.
+// Etcd3 says how to reach the store of cfg: the etcd servers that it lists, or the etcd that the
+// agent runs itself.
 func Etcd3(cfg *config.Config, logger *slog.Logger) (etcd3.Config, error) {
 	switch {
 	case cfg.Etcd3 != nil:
@@ -22,7 +23,8 @@ func Etcd3(cfg *config.Config, logger *slog.Logger) (etcd3.Config, error) {
 		return out, nil
 	case cfg.EmbedEtcd != nil:
 		e := cfg.EmbedEtcd
-		out := etcd3.Config{Endpoints: e.Hosts, InOrder: true, FollowMembers: true, Logger: logger} // our own member first, and the others if it fails
+		// our own member first, and the others if it fails
+		out := etcd3.Config{Endpoints: e.Hosts, InOrder: true, FollowMembers: true, Logger: logger}
 		if e.Protocol == "https" {
 			out.TLS = &etcd3.TLS{CAFile: e.CACert, CertFile: e.Cert, KeyFile: e.Key}
 		}

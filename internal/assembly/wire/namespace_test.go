@@ -13,7 +13,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
-// TestRootNamespace: each store keeps a cluster at its root, lists it, and shows the keys that release 0.1.0 has left below /service/.
+// TestRootNamespace: each store keeps a cluster at its root, lists it, and shows the keys that
+// release 0.1.0 has left below /service/.
 func TestRootNamespace(t *testing.T) {
 	servertest.Slow(t)
 	for name, start := range map[string]func(t *testing.T) config.Config{

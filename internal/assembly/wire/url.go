@@ -10,18 +10,21 @@ import (
 	"github.com/tanist-ha/tanist/internal/output/redact"
 )
 
-// storePorts are the schemes of a store's URL, each with the port that is meant when none is written.
+// storePorts are the schemes of a store's URL, each with the port that is meant when none is
+// written.
 var storePorts = map[string]int{"etcd": 2379, "etcd3": 2379, "consul": 8500, "zookeeper": 2181, "exhibitor": 8181}
 
-// Override replaces the store of cfg by the one that text names, in the form of patronictl's --dcs-url:
-// [scheme://][host][:port][/namespace]. Without a scheme the port decides, and without a port it is etcd on this machine.
+// Override replaces the store of cfg by the one that text names, in the form of patronictl's
+// --dcs-url: [scheme://][host][:port][/namespace]. Without a scheme the port decides, and without a
+// port it is etcd on this machine.
 func Override(cfg *config.Config, text string) error {
 	if !strings.Contains(text, "//") {
 		text = "//" + text
 	}
 	u, err := url.Parse(text)
 	if err != nil {
-		return fmt.Errorf("read the store's URL %q: it is not a URL; write SCHEME://HOST:PORT", redact.Address(text)) // err repeats all of it
+		// err repeats all of it
+		return fmt.Errorf("read the store's URL %q: it is not a URL; write SCHEME://HOST:PORT", redact.Address(text))
 	}
 	port := 0
 	if u.Port() != "" {

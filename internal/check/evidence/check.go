@@ -12,7 +12,8 @@ import (
 	"strings"
 )
 
-// reference is how a document names a test: `package.TestName/subtest`, with the last element of the package's import path.
+// reference is how a document names a test: `package.TestName/subtest`, with the last element of
+// the package's import path.
 var reference = regexp.MustCompile("`([a-z0-9]+)\\.(Test[A-Za-z0-9_]+(?:/[^`]+)?)`")
 
 // untested is what the last cell of a row says for which there is no test.
@@ -21,8 +22,8 @@ const untested = "no test"
 // result is how a test ended, over all runs of the record.
 type result struct{ passed, failed, skipped bool }
 
-// check fails unless the tests that the documents name have passed, and each row of their tables names one or
-// admits that there is none.
+// check fails unless the tests that the documents name have passed, and each row of their tables
+// names one or admits that there is none.
 func check(record string, documents []string, out io.Writer) error {
 	results, err := readRecord(record)
 	if err != nil {
@@ -69,7 +70,8 @@ func skipped(results map[string]map[string]result) []string {
 	return names
 }
 
-// checkText checks one document, and counts the tests that it names and the rows that admit to have none.
+// checkText checks one document, and counts the tests that it names and the rows that admit to have
+// none.
 func checkText(text string, results map[string]map[string]result) (named, admitted int, wrong []string) {
 	seen := map[string]bool{}
 	for _, m := range reference.FindAllStringSubmatch(text, -1) {
@@ -97,7 +99,8 @@ func checkText(text string, results map[string]map[string]result) (named, admitt
 	return named, admitted, wrong
 }
 
-// row splits a row of a table of evidence: those begin with a bold word, and say in their last cell which tests show them.
+// row splits a row of a table of evidence: those begin with a bold word, and say in their last cell
+// which tests show them.
 func row(line string) ([]string, bool) {
 	line, ok := strings.CutPrefix(strings.TrimSpace(line), "| **")
 	if !ok {
@@ -106,7 +109,8 @@ func row(line string) ([]string, bool) {
 	return strings.Split(strings.TrimSuffix(line, "|"), "|"), true
 }
 
-// verdict says what is wrong with a test as evidence; "": nothing. It has passed, in no run failed, and no part of it was skipped.
+// verdict says what is wrong with a test as evidence; "": nothing. It has passed, in no run failed,
+// and no part of it was skipped.
 func verdict(results map[string]result, name string) string {
 	r, ok := results[name]
 	switch {

@@ -67,7 +67,8 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-// Two packages of one name: a document that names it may mean either, and proves nothing by the other one.
+// Two packages of one name: a document that names it may mean either, and proves nothing by the
+// other one.
 func TestNameOfTwoPackages(t *testing.T) {
 	name := write(t, "record", `{"Action":"skip","Package":"m/a/etcd3","Test":"TestPartition/short"}
 {"Action":"pass","Package":"m/b/etcd3","Test":"TestPartition/short"}
@@ -77,7 +78,8 @@ func TestNameOfTwoPackages(t *testing.T) {
 	}
 }
 
-// TestRun runs go test on a module of three tests: what it prints, what it records, and that its failure is not swallowed.
+// TestRun runs go test on a module of three tests: what it prints, what it records, and that its
+// failure is not swallowed.
 func TestRun(t *testing.T) {
 	dir := t.TempDir()
 	for name, text := range map[string]string{

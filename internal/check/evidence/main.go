@@ -1,4 +1,5 @@
-// Evidence runs tests and remembers which of them passed, so that a document which names a test as its proof can be held to it.
+// Evidence runs tests and remembers which of them passed, so that a document which names a test as
+// its proof can be held to it.
 //
 //	evidence run RECORD [arguments of go test]   as go test, whose output it shows; what the tests did is added to the file RECORD
 //	evidence check RECORD DOCUMENT...            fails unless every test that the documents name has run, and passed, and skipped nothing

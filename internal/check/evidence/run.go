@@ -21,7 +21,8 @@ type event struct {
 	ImportPath string // of a build
 }
 
-// run makes `go test` write its events, adds those that end a test to the record, and shows what go test without -json would.
+// run makes `go test` write its events, adds those that end a test to the record, and shows what go
+// test without -json would.
 func run(record string, args []string, out io.Writer) error {
 	f, err := os.OpenFile(record, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {

@@ -1,13 +1,18 @@
-// Package layering checks that the packages of this module import each other only in the directions that the design
-// allows, so that someone who imports ha, dcs or postgres links those and nothing else:
+// Package layering checks that the packages of this module import each other only in the directions
+// that the design allows, so that someone who imports ha, dcs or postgres links those and nothing
+// else:
 //
-//  1. The roots ha, ha/synchronous, dcs, postgres and the few internal packages that they share import the standard library and each other, as roots says.
-//  2. An adapter (every other importable package) imports the roots, internal packages and its own sub-packages, but
-//     never another adapter. Its parts, in its folder internal, may import each other. The packages agent and agent/patroni, commands, benchmarks,
-//     examples, test support (packages named ...test) and tests put adapters together.
-//  3. The files of ha that fold and decide use no package that waits, shares or looks at the outside, and no clock.
+//  1. The roots ha, ha/synchronous, dcs, postgres and the few internal packages that they share
+//     import the standard library and each other, as roots says.
+//  2. An adapter (every other importable package) imports the roots, internal packages and its own
+//     sub-packages, but never another adapter. Its parts, in its folder internal, may import each
+//     other. The packages agent and agent/patroni, commands, benchmarks, examples, test support
+//     (packages named ...test) and tests put adapters together.
+//  3. The files of ha that fold and decide use no package that waits, shares or looks at the
+//     outside, and no clock.
 //
-// The rules are functions over plain values; the test of this package reads the module and applies them.
+// The rules are functions over plain values; the test of this package reads the module and applies
+// them.
 package layering
 
 import (
@@ -108,7 +113,8 @@ func freeToImport(dir string) bool {
 		slices.Contains(wiring, dir)
 }
 
-// assembly is the one importable package that puts adapters together. It links no store and no reader of files: its caller does.
+// assembly is the one importable package that puts adapters together. It links no store and no
+// reader of files: its caller does.
 const assembly = "agent"
 
 // fileReader runs an agent by a configuration file. It links all stores.
@@ -120,7 +126,8 @@ var wiring = []string{"internal/assembly/wire", "internal/assembly/etcdmember"}
 // within reports whether dir is parent or lies below it.
 func within(parent, dir string) bool { return dir == parent || strings.HasPrefix(dir, parent+"/") }
 
-// standard reports whether an import path belongs to the standard library: its first element has no dot.
+// standard reports whether an import path belongs to the standard library: its first element has no
+// dot.
 func standard(imported string) bool {
 	first, _, _ := strings.Cut(imported, "/")
 	return !strings.Contains(first, ".")

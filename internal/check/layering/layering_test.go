@@ -16,11 +16,12 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// shell lists the files of ha that run, wait and talk to the outside. Every other file of ha must be pure: a new file is,
-// until somebody adds it here on purpose.
+// shell lists the files of ha that run, wait and talk to the outside. Every other file of ha must
+// be pure: a new file is, until somebody adds it here on purpose.
 var shell = []string{
 	"ports.go", "status.go", "unfenced.go", // declare ports, whose methods take a context
-	"node.go", "ask.go", "perform.go", "fault.go", "teller.go", "roles.go", // run the machine, turn outcomes into events, and log
+	// run the machine, turn outcomes into events, and log
+	"node.go", "ask.go", "perform.go", "fault.go", "teller.go", "roles.go",
 	"cache.go", // writes the cached configuration beside the loop
 }
 

@@ -7,7 +7,8 @@ import (
 	"testing"
 )
 
-// What an importer links, as the go command says it: rules about single imports do not show what they add up to.
+// What an importer links, as the go command says it: rules about single imports do not show what
+// they add up to.
 func TestWhatAnImporterLinks(t *testing.T) {
 	for _, c := range []struct {
 		pkg     string

@@ -49,7 +49,8 @@ func CheckPure(fset *token.FileSet, file *ast.File) []string {
 	return broken
 }
 
-// CheckNow returns a sentence for each comparison with now that the rulebook does not hear of: when its answer changes, nobody would ask the rule again.
+// CheckNow returns a sentence for each comparison with now that the rulebook does not hear of: when
+// its answer changes, nobody would ask the rule again.
 func CheckNow(fset *token.FileSet, file *ast.File) []string {
 	var broken []string
 	ast.Inspect(file, func(n ast.Node) bool {

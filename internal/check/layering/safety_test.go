@@ -7,14 +7,16 @@ import (
 )
 
 var (
-	// "safety 3.2", "safety 2.3, 2.4 and 4", "safety section 8", "safety sections 1 and 4", also where a comment goes on in the next line.
+	// "safety 3.2", "safety 2.3, 2.4 and 4", "safety section 8", "safety sections 1 and 4", also
+	// where a comment goes on in the next line.
 	citation = regexp.MustCompile(`\b[Ss]afety (?:(?:section|sections) )?(\d+(?:\.\d+)?(?:(?:, | and |, and )(?:section )?\d+(?:\.\d+)?)*)`)
 	number   = regexp.MustCompile(`\d+(?:\.\d+)?`)
 	claim    = regexp.MustCompile(`(?m)^(?:\*\*(\d+\.\d+)\*\*|## (\d+)\.) `)
 	newline  = regexp.MustCompile(`\n\s*(?://|#)?\s*`)
 )
 
-// A number of the safety argument that stands in code, a rule or a page leads to a claim in docs/safety.md.
+// A number of the safety argument that stands in code, a rule or a page leads to a claim in
+// docs/safety.md.
 func TestCitationsOfTheSafetyArgument(t *testing.T) {
 	claims := map[string]bool{}
 	for _, m := range claim.FindAllStringSubmatch(read(t, "docs/safety.md"), -1) {

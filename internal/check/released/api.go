@@ -1,10 +1,12 @@
-// Package released holds the exported API of the last release, and says where the module breaks it: whoever has built on that release must still compile.
+// Package released holds the exported API of the last release, and says where the module breaks it:
+// whoever has built on that release must still compile.
 //
-// What may be added freely: names, fields, methods of types, and packages. What is replaced stays, marked "Deprecated:", and an alias is as good as the
-// type itself. An interface that others can implement gets no new method, and a comparable struct
-// gets no field that is not comparable.
+// What may be added freely: names, fields, methods of types, and packages. What is replaced stays,
+// marked "Deprecated:", and an alias is as good as the type itself. An interface that others can
+// implement gets no new method, and a comparable struct gets no field that is not comparable.
 //
-// The API is kept as text, so that a person can read it and its diff; golang.org/x/exp/apidiff compares export data, which is neither.
+// The API is kept as text, so that a person can read it and its diff; golang.org/x/exp/apidiff
+// compares export data, which is neither.
 package released
 
 import (
@@ -20,8 +22,8 @@ import (
 	"strings"
 )
 
-// API has the shape of each exported name, such as "func(time.Time, *ha.View) ha.Decision" for "ha.Decide". Fields and methods are names below that of their
-// type: "ha.View.Self".
+// API has the shape of each exported name, such as "func(time.Time, *ha.View) ha.Decision" for
+// "ha.Decide". Fields and methods are names below that of their type: "ha.View.Self".
 type API map[string]Entry
 
 // Entry is one exported name.
@@ -110,7 +112,8 @@ func structShape(t *types.Struct) string {
 
 const open = "interface for anybody:"
 
-// interfaceShape lists the methods that an implementation needs. With one that is not exported, there is none in other packages.
+// interfaceShape lists the methods that an implementation needs. With one that is not exported,
+// there is none in other packages.
 func interfaceShape(t *types.Interface) string {
 	var names []string
 	for m := range t.Methods() {

@@ -8,7 +8,8 @@ import (
 	"strings"
 )
 
-// Compare returns a sentence for each name of before that now does not have, or has in another shape. known are types that have got another name.
+// Compare returns a sentence for each name of before that now does not have, or has in another
+// shape. known are types that have got another name.
 func Compare(before, now API, known map[string]string, where func(name string, at token.Pos) string) []string {
 	var broken []string
 	for _, name := range slices.Sorted(maps.Keys(before)) {

@@ -25,7 +25,8 @@ type Module struct {
 	folders map[string]string // of the packages, by their names
 }
 
-// Load reads the packages of the module in dir that others can import. They are compiled like those of `go build`, so that they mostly are already.
+// Load reads the packages of the module in dir that others can import. They are compiled like those
+// of `go build`, so that they mostly are already.
 func Load(dir string) (*Module, error) {
 	all, err := list(dir, "-f", `{{if ne .Name "main"}}{{.ImportPath}}{{end}}`, "./...")
 	if err != nil {

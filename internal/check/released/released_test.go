@@ -16,7 +16,8 @@ var from = flag.String("released.from", "", "write api.txt anew, for the module 
 
 const file = "api.txt"
 
-// TestAPI finds what would break the programs of others. Once the next release is out, its API takes the place of this one (see the head of the file).
+// TestAPI finds what would break the programs of others. Once the next release is out, its API
+// takes the place of this one (see the head of the file).
 func TestAPI(t *testing.T) {
 	if *from != "" {
 		write(t, *from)

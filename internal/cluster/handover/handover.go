@@ -1,5 +1,5 @@
-// Package handover says who could take a leader's place, and why each other member could not. The REST API refuses a switchover or failover by it, and tanistctl
-// shows it before one is asked for.
+// Package handover says who could take a leader's place, and why each other member could not. The
+// REST API refuses a switchover or failover by it, and tanistctl shows it before one is asked for.
 package handover
 
 import (
@@ -26,8 +26,8 @@ type Request struct {
 
 // Candidates lists the members that the request allows, or says why there are none.
 //
-// Synchronous mode restricts them only where /sync is kept: a cluster whose leader does not honour the mode has no such
-// list, and a planned switchover loses nothing there that it could keep.
+// Synchronous mode restricts them only where /sync is kept: a cluster whose leader does not honour
+// the mode has no such list, and a planned switchover loses nothing there that it could keep.
 func Candidates(c dcs.Cluster, req Request) ([]dcs.Member, string) {
 	synchronous := overview.ModeOf(c.Config).Synchronous && c.Sync != nil && c.Sync.Leader != ""
 	inSync := func(name string) bool { return synchronous && InSync(c, name) }
@@ -56,8 +56,8 @@ func Candidates(c dcs.Cluster, req Request) ([]dcs.Member, string) {
 	return nil, req.Action + " is not possible: cluster does not have members except leader"
 }
 
-// cannotJoin says why the leader could not make the named candidate synchronous before it hands over,
-// as far as the store tells; "": it may. named holds that member, if there is one.
+// cannotJoin says why the leader could not make the named candidate synchronous before it hands
+// over, as far as the store tells; "": it may. named holds that member, if there is one.
 func cannotJoin(c dcs.Cluster, named []dcs.Member) string {
 	patroni := func(m dcs.Member) bool { return m.Name == leader(c) && m.Data.Tanist == "" }
 	switch {

@@ -19,8 +19,8 @@ const (
 	Failed           // the request is gone, and the leader is the same
 )
 
-// Outcome says what became of a request, by the cluster before and after it was written. To hold the
-// leader key is not enough: the promotion may still fail, or be forbidden by pre_promote.
+// Outcome says what became of a request, by the cluster before and after it was written. To hold
+// the leader key is not enough: the promotion may still fail, or be forbidden by pre_promote.
 func Outcome(before, after dcs.Cluster, req Request) (result Result, sentence string) {
 	name, did, done := "Switchover", "Switched", "switched"
 	if req.Action == Failover {
@@ -40,8 +40,8 @@ func Outcome(before, after dcs.Cluster, req Request) (result Result, sentence st
 
 const insteadOf = `" instead of "`
 
-// WentElsewhere reports whether a member's answer is that of the result Elsewhere. Its status is 200,
-// as with Patroni.
+// WentElsewhere reports whether a member's answer is that of the result Elsewhere. Its status is
+// 200, as with Patroni.
 func WentElsewhere(sentence string) bool { return strings.Contains(sentence, insteadOf) }
 
 func runsAsLeader(c dcs.Cluster) bool {

@@ -11,7 +11,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/output/reach"
 )
 
-// Gone is a member that has no key in the store any more, as the store and the other members know it.
+// Gone is a member that has no key in the store any more, as the store and the other members know
+// it.
 type Gone struct {
 	Name string `json:"name"`
 	// Sentence says what has become of it, as far as anybody knows.
@@ -29,8 +30,9 @@ type Account struct {
 	Text string `json:"text"`
 }
 
-// GoneFrom lists the members that c does not have any more, sorted by name. others are the members that have explained themselves. Those
-// that only the list of leaders knows are left out unless they are named: they may be gone for years.
+// GoneFrom lists the members that c does not have any more, sorted by name. others are the members
+// that have explained themselves. Those that only the list of leaders knows are left out unless
+// they are named: they may be gone for years.
 func GoneFrom(c dcs.Cluster, others []ha.Explanation, named ...string) []Gone {
 	var names []string
 	for _, l := range c.Left {
@@ -94,7 +96,8 @@ func (g *Gone) hear(by string, a ha.Absent) {
 	g.Last = &a
 }
 
-// sentence says what has become of the member. Its own word counts most: it is taken back when the member returns.
+// sentence says what has become of the member. Its own word counts most: it is taken back when the
+// member returns.
 func (g *Gone) sentence(left []dcs.Departure) string {
 	for _, l := range left {
 		if l.Name == g.Name {
@@ -115,7 +118,8 @@ func (g *Gone) sentence(left []dcs.Departure) string {
 	}
 	// Who is cut off himself reaches nobody: an answer counts more than a silence.
 	best := slices.MaxFunc(g.Accounts, func(a, b Account) int { return cmp.Compare(weight(a.Text), weight(b.Text)) })
-	if best.Text != reach.NoAgent { // only where the kernel answers, connections of a server that has ended would be closed
+	// only where the kernel answers, connections of a server that has ended would be closed
+	if best.Text != reach.NoAgent {
 		g.Streams = nil // a sender whose receiver has fallen silent goes on for a minute
 	}
 	if len(g.Streams) > 0 {

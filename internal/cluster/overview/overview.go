@@ -1,5 +1,6 @@
-// Package overview turns what the store holds about a cluster into what people are shown: the answer of GET /cluster and
-// the tables of tanistctl list and topology come from the same values, named as Patroni 4.1 names them.
+// Package overview turns what the store holds about a cluster into what people are shown: the
+// answer of GET /cluster and the tables of tanistctl list and topology come from the same values,
+// named as Patroni 4.1 names them.
 package overview
 
 import (
@@ -29,9 +30,11 @@ type Cluster struct {
 
 // Member is one row. The positions are nil for the leader, which has no lag.
 type Member struct {
-	Name                 string                       `json:"name"`
-	Role                 string                       `json:"role"`  // leader, standby_leader, sync_standby, quorum_standby, replica
-	State                string                       `json:"state"` // of replication if there is one, else of the server
+	Name string `json:"name"`
+	// leader, standby_leader, sync_standby, quorum_standby, replica
+	Role string `json:"role"`
+	// of replication if there is one, else of the server
+	State                string                       `json:"state"`
 	APIURL               string                       `json:"api_url"`
 	Host                 string                       `json:"host,omitempty"`
 	Port                 int                          `json:"port,omitempty"`
@@ -103,7 +106,8 @@ func Of(scope string, c dcs.Cluster) Cluster {
 	return out
 }
 
-// withOffset is the scheduled restart of a member key. Releases before 0.3.0 end a time in UTC with Z.
+// withOffset is the scheduled restart of a member key. Releases before 0.3.0 end a time in UTC with
+// Z.
 func withOffset(restart json.RawMessage) json.RawMessage {
 	var doc struct{ Schedule string }
 	if json.Unmarshal(restart, &doc) != nil {
@@ -140,7 +144,8 @@ func memberOf(m dcs.Member, c dcs.Cluster, mode Mode) Member {
 	return out
 }
 
-// showOutdated says where a running standby does not follow. Its lag is unknown then: it may be on another branch than the leader.
+// showOutdated says where a running standby does not follow. Its lag is unknown then: it may be on
+// another branch than the leader.
 func showOutdated(out *Member, d dcs.MemberData) {
 	switch {
 	case d.State != dcs.StateRunning:

@@ -2,8 +2,8 @@ package restapi
 
 import "github.com/tanist-ha/tanist/dcs"
 
-// History shows the /history key as the API does: arrays of three to five values (timeline, position in bytes, reason,
-// time, member that became leader).
+// History shows the /history key as the API does: arrays of three to five values (timeline,
+// position in bytes, reason, time, member that became leader).
 func History(h dcs.History) [][]any {
 	out := make([][]any, 0, len(h))
 	for _, line := range h {

@@ -1,7 +1,7 @@
 package restapi
 
-// Setting is a parameter of PostgreSQL in the answer of GET /settings: what is in force, and what is configured. A value that may hold a
-// secret is not shown.
+// Setting is a parameter of PostgreSQL in the answer of GET /settings: what is in force, and what
+// is configured. A value that may hold a secret is not shown.
 type Setting struct {
 	Name           string `json:"name"`
 	Runs           string `json:"runs"`

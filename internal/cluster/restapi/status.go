@@ -8,25 +8,26 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// StartHeader is the response header of GET /liveness and GET /patroni that carries the random id of the agent's run, so
-// that an agent that probes an address knows its own answer.
+// StartHeader is the response header of GET /liveness and GET /patroni that carries the random id
+// of the agent's run, so that an agent that probes an address knows its own answer.
 const StartHeader = "X-Tanist-Start"
 
-// PromiseHeader is the response header of POST /failsafe that tells for how many seconds this member will not race for the leader key,
-// counted from its answer. Patroni's members send none.
+// PromiseHeader is the response header of POST /failsafe that tells for how many seconds this
+// member will not race for the leader key, counted from its answer. Patroni's members send none.
 const PromiseHeader = "X-Tanist-Promise"
 
-// ReasonsHeader is the response header of a refused switchover or failover that tells for each member that was considered why it cannot take over, as a
-// JSON object.
+// ReasonsHeader is the response header of a refused switchover or failover that tells for each
+// member that was considered why it cannot take over, as a JSON object.
 const ReasonsHeader = "X-Tanist-Reasons"
 
 // Status is the answer of GET /patroni, and the body of GET on a health endpoint.
 type Status struct {
-	State                dcs.State                    `json:"state"`
-	PostmasterStartTime  string                       `json:"postmaster_start_time,omitempty"`
-	Role                 dcs.Role                     `json:"role"`
-	ServerVersion        int                          `json:"server_version,omitempty"`
-	XLog                 *XLog                        `json:"xlog,omitempty"` // nil: the server did not answer; peers then count it as unreachable
+	State               dcs.State `json:"state"`
+	PostmasterStartTime string    `json:"postmaster_start_time,omitempty"`
+	Role                dcs.Role  `json:"role"`
+	ServerVersion       int       `json:"server_version,omitempty"`
+	// nil: the server did not answer; peers then count it as unreachable
+	XLog                 *XLog                        `json:"xlog,omitempty"`
 	SyncStandby          bool                         `json:"sync_standby,omitempty"`
 	QuorumStandby        bool                         `json:"quorum_standby,omitempty"`
 	Timeline             uint32                       `json:"timeline,omitempty"`
@@ -44,11 +45,14 @@ type Status struct {
 	ScheduledRestart     json.RawMessage              `json:"scheduled_restart,omitempty"`
 	WatchdogFailed       bool                         `json:"watchdog_failed,omitempty"`
 
-	Tanist         string             `json:"tanist,omitempty"`          // release of the agent
-	TanistStart    string             `json:"tanist_start,omitempty"`    // random id of its run
-	TanistWatchdog string             `json:"tanist_watchdog,omitempty"` // what the watchdog does, where one is asked for
-	TanistLeads    bool               `json:"tanist_leads,omitempty"`    // it has the right to let its server write, also while that is down
-	TanistAge      float64            `json:"tanist_age,omitempty"`      // seconds since the observation that the answer rests on
+	Tanist      string `json:"tanist,omitempty"`       // release of the agent
+	TanistStart string `json:"tanist_start,omitempty"` // random id of its run
+	// what the watchdog does, where one is asked for
+	TanistWatchdog string `json:"tanist_watchdog,omitempty"`
+	// it has the right to let its server write, also while that is down
+	TanistLeads bool `json:"tanist_leads,omitempty"`
+	// seconds since the observation that the answer rests on
+	TanistAge      float64            `json:"tanist_age,omitempty"`
 	TanistCause    string             `json:"tanist_cause,omitempty"`    // why it last stopped leading
 	TanistReason   string             `json:"tanist_reason,omitempty"`   // why it does what it does
 	TanistAils     []postgres.Ailment `json:"tanist_ails,omitempty"`     // problems of the server and its disks
@@ -61,7 +65,8 @@ type Status struct {
 	TanistCloneFailures int    `json:"tanist_clone_failures,omitempty"` // how many copies have failed in a row
 	TanistCloneProblem  string `json:"tanist_clone_problem,omitempty"`  // why the last of them did
 
-	// TanistLogicalSlots are the usable logical slots of the server; nil: unknown, or wal_level allows none.
+	// TanistLogicalSlots are the usable logical slots of the server; nil: unknown, or wal_level
+	// allows none.
 	TanistLogicalSlots []string `json:"tanist_logical_slots,omitzero"`
 }
 
@@ -93,7 +98,8 @@ func WALStateOf(obs postgres.Observation) WALState {
 	return ""
 }
 
-// Agent names the agent that answers. Version is the Patroni version that it is compatible with: three plain numbers.
+// Agent names the agent that answers. Version is the Patroni version that it is compatible with:
+// three plain numbers.
 type Agent struct {
 	Version string `json:"version"`
 	Scope   string `json:"scope"`
@@ -135,7 +141,8 @@ func (x XLog) MarshalJSON() ([]byte, error) {
 	return json.Marshal(standby{x.Received, x.Replayed, x.ReplayedTimestamp, x.Paused})
 }
 
-// Timestamp prints t as the API shows times: a blank between date and time, microseconds only if there are any.
+// Timestamp prints t as the API shows times: a blank between date and time, microseconds only if
+// there are any.
 func Timestamp(t time.Time) string {
 	t = t.Truncate(time.Microsecond)
 	if t.Nanosecond() == 0 {

@@ -1,5 +1,5 @@
-// Package slotloss has the words for a candidate that lacks logical replication slots. The leader, the
-// REST API and tanistctl all say the same.
+// Package slotloss has the words for a candidate that lacks logical replication slots. The leader,
+// the REST API and tanistctl all say the same.
 package slotloss
 
 import "strings"

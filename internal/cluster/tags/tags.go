@@ -1,5 +1,5 @@
-// Package tags reads the tags of a member. A tag is published as it was written, so a number may be a
-// string, and every reader has to come to the same result.
+// Package tags reads the tags of a member. A tag is published as it was written, so a number may be
+// a string, and every reader has to come to the same result.
 package tags
 
 import "github.com/tanist-ha/tanist/internal/input/document"

@@ -44,7 +44,8 @@ func warnAlias(s *Section, newer, older string) {
 	}
 }
 
-// ofCluster reports whether the section belongs to the cluster's document, or to what that begins with.
+// ofCluster reports whether the section belongs to the cluster's document, or to what that begins
+// with.
 func (s *Section) ofCluster() bool {
 	return s.Reader.Tree.Source == SourceDynamic || len(s.Path) > 0 && s.Path[0] == "bootstrap"
 }
@@ -84,8 +85,9 @@ func CheckDynamicKeys(dcs *Section) {
 // LocalOnly are keys below postgresql that the dynamic configuration cannot set.
 var LocalOnly = []string{"connect_address", "proxy_address", "listen", "config_dir", "data_dir", "pgpass", "authentication"}
 
-// SharedKeys are keys below postgresql that may stand in the local file and in the dynamic configuration. The local
-// value replaces the dynamic one as a whole, but for parameters, which are merged.
+// SharedKeys are keys below postgresql that may stand in the local file and in the dynamic
+// configuration. The local value replaces the dynamic one as a whole, but for parameters, which are
+// merged.
 var SharedKeys = []string{
 	"parameters", "pg_hba", "pg_ident", "recovery_conf", "use_pg_rewind", "rewind", "remove_data_directory_on_rewind_failure",
 	"remove_data_directory_on_diverged_timelines", "use_slots", "create_replica_methods", "create_replica_method", "basebackup",
@@ -135,7 +137,8 @@ func MarkSettings(s *Section) {
 	}
 }
 
-// warnTwice names parameters that are passed over because they stand there in another spelling as well.
+// warnTwice names parameters that are passed over because they stand there in another spelling as
+// well.
 func warnTwice(params *Section) {
 	if params.ofCluster() { // a member's own does nothing, under either name
 		warnAlias(params, "wal_keep_size", "wal_keep_segments")

@@ -1,8 +1,9 @@
 package document
 
-// PatchMap merges src into dest by Patroni's rules, which hold for configuration files, the environment and PATCH
-// /config alike: null removes a key; a mapping is merged into a mapping; anything else replaces what is there if its
-// text form differs. It reports whether dest changed. dest may share values with src afterwards.
+// PatchMap merges src into dest by Patroni's rules, which hold for configuration files, the
+// environment and PATCH /config alike: null removes a key; a mapping is merged into a mapping;
+// anything else replaces what is there if its text form differs. It reports whether dest changed.
+// dest may share values with src afterwards.
 func PatchMap(src, dest map[string]any) bool {
 	changed := false
 	for k, v := range src {

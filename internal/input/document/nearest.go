@@ -16,14 +16,15 @@ func DidYouMean(name string, candidates []string) string {
 	return ""
 }
 
-// nearest returns the candidate with the smallest edit distance to name, if that is at most a third of its length; the
-// first of equals.
+// nearest returns the candidate with the smallest edit distance to name, if that is at most a third
+// of its length; the first of equals.
 func nearest(name string, candidates []string) string {
 	best, found := max(1, len(name)/3)+1, ""
 	of := []rune(strings.ToLower(name))
 	var m Matrix
 	for _, c := range candidates {
-		if to := []rune(strings.ToLower(c)); len(to)-len(of) < best && len(of)-len(to) < best { // as far apart as that they are at least
+		// as far apart as that they are at least
+		if to := []rune(strings.ToLower(c)); len(to)-len(of) < best && len(of)-len(to) < best {
 			if d := m.Distance(of, to, best); d < best {
 				best, found = d, c
 			}
@@ -32,10 +33,12 @@ func nearest(name string, candidates []string) string {
 	return found
 }
 
-// Matrix has the last three rows of the table that a distance is computed in. It is used again, as a long document may have many unknown names.
+// Matrix has the last three rows of the table that a distance is computed in. It is used again, as
+// a long document may have many unknown names.
 type Matrix [3][]int
 
-// Distance counts the insertions, deletions, replacements and swaps of neighbours that turn a into b. It stops when there are enough of them.
+// Distance counts the insertions, deletions, replacements and swaps of neighbours that turn a into
+// b. It stops when there are enough of them.
 func (m *Matrix) Distance(a, b []rune, enough int) int {
 	for i := range m {
 		m[i] = slices.Grow(m[i][:0], len(b)+1)[:len(b)+1]

@@ -12,8 +12,8 @@ type optionProblem struct {
 	What, Hint string
 }
 
-// ReadOptions reads the options of a program: a list of "flag" and {name: value}, or a mapping. The result has the form
-// --flag, --name=value; forbidden names are left out and reported.
+// ReadOptions reads the options of a program: a list of "flag" and {name: value}, or a mapping. The
+// result has the form --flag, --name=value; forbidden names are left out and reported.
 func ReadOptions(s *Section, key string, forbidden []string) ([]string, []optionProblem) {
 	var out []string
 	var problems []optionProblem
@@ -78,7 +78,8 @@ func optionValue(v any) (string, bool) {
 	return "", false
 }
 
-// unquote removes one level of a POSIX shell's quotes from a text that is one word; any other text stays as it is.
+// unquote removes one level of a POSIX shell's quotes from a text that is one word; any other text
+// stays as it is.
 func unquote(s string) string {
 	var b strings.Builder
 	var quote byte

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// HoldsParameters reports whether the section at path maps parameters of PostgreSQL to their values.
-// Their names may have dots, and their case does not matter.
+// HoldsParameters reports whether the section at path maps parameters of PostgreSQL to their
+// values. Their names may have dots, and their case does not matter.
 func HoldsParameters(path []string) bool {
 	if len(path) != 2 || path[0] != "postgresql" {
 		return false

@@ -9,10 +9,11 @@ import (
 	"strings"
 )
 
-// Patch merges patch into old, two JSON objects, by the rules of Patroni's PATCH /config: null removes a key, an object
-// is merged into an object, anything else replaces what is there if its text form differs (so "1" does not replace 1).
-// The keys of old keep their order and unknown ones stay, because tools compare hashes of this document; new keys come
-// last. A parameter of PostgreSQL is found in any case, and keeps its spelling.
+// Patch merges patch into old, two JSON objects, by the rules of Patroni's PATCH /config: null
+// removes a key, an object is merged into an object, anything else replaces what is there if its
+// text form differs (so "1" does not replace 1). The keys of old keep their order and unknown ones
+// stay, because tools compare hashes of this document; new keys come last. A parameter of
+// PostgreSQL is found in any case, and keeps its spelling.
 // The result is compact; if nothing changed it is old itself. An empty old counts as {}.
 func Patch(old, patch []byte) (result []byte, changed bool, err error) {
 	o := &jsonObject{}
@@ -31,8 +32,8 @@ func Patch(old, patch []byte) (result []byte, changed bool, err error) {
 	return o.append(nil), true, nil
 }
 
-// Same reports whether two JSON documents are equal as Patroni compares configurations: the same keys in any order, and
-// values equal by their text form. What is not a JSON object equals nothing.
+// Same reports whether two JSON documents are equal as Patroni compares configurations: the same
+// keys in any order, and values equal by their text form. What is not a JSON object equals nothing.
 func Same(a, b []byte) bool {
 	am, aerr := DecodeObject(a)
 	bm, berr := DecodeObject(b)
@@ -42,8 +43,8 @@ func Same(a, b []byte) bool {
 // ErrNotObject is what the readers of JSON below say of anything but one object.
 var ErrNotObject = errors.New("not a JSON object")
 
-// DecodeObject reads a JSON object into the values of a tree. Numbers without fraction and exponent that fit become
-// int64.
+// DecodeObject reads a JSON object into the values of a tree. Numbers without fraction and exponent
+// that fit become int64.
 func DecodeObject(raw []byte) (map[string]any, error) {
 	if err := checkJSON(raw); err != nil {
 		return nil, err
@@ -117,8 +118,8 @@ func plainNumbers(v any) any {
 	return v
 }
 
-// jsonObject is a JSON object that remembers the order of its keys and leaves the values that nobody changes as they
-// were written.
+// jsonObject is a JSON object that remembers the order of its keys and leaves the values that
+// nobody changes as they were written.
 type jsonObject struct {
 	keys   []string
 	values map[string]jsonValue
@@ -137,8 +138,8 @@ func readObject(raw []byte) (*jsonObject, error) {
 	return parseObject(raw)
 }
 
-// DeepestJSON is the maximum nesting depth of objects and lists. Configurations have four or five; each level costs another pass over all
-// that is in it.
+// DeepestJSON is the maximum nesting depth of objects and lists. Configurations have four or five;
+// each level costs another pass over all that is in it.
 const DeepestJSON = 64
 
 // checkJSON refuses what is no JSON, or nested too deeply.

@@ -15,7 +15,8 @@ type Where struct {
 	Key    string // dotted path, list items as name[0]; the variable's name for the environment
 }
 
-// Error is one thing that is wrong. Load and Validate join all of them, so that one run shows the whole list.
+// Error is one thing that is wrong. Load and Validate join all of them, so that one run shows the
+// whole list.
 type Error struct {
 	Where
 	What string
@@ -25,7 +26,8 @@ type Error struct {
 // Error is "FILE:LINE: key: what is wrong; hint".
 func (e *Error) Error() string { return message(e.Where, e.What, e.Hint) }
 
-// Warning is something that an operator should know and that stops nothing: an unknown key, a setting without effect.
+// Warning is something that an operator should know and that stops nothing: an unknown key, a
+// setting without effect.
 type Warning struct {
 	Where
 	What string

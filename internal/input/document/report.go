@@ -43,8 +43,9 @@ func (r *Report) Replace(where Where, what, instead string) {
 // Unhonoured says that name was asked for and is not built.
 func (r *Report) Unhonoured(name string) { r.Notice("%s is set and NOT honoured", name) }
 
-// Finish returns all notices. An error means that nothing of the cluster's document may be used. checked: the document is bootstrap.dcs of
-// a member's file, whose wrong values and idle keys were reported when that was loaded.
+// Finish returns all notices. An error means that nothing of the cluster's document may be used.
+// checked: the document is bootstrap.dcs of a member's file, whose wrong values and idle keys were
+// reported when that was loaded.
 func (r *Report) Finish(checked bool) ([]string, error) {
 	if err := JoinProblems(r.Fatal); err != nil {
 		return nil, err

@@ -9,7 +9,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Reader collects what is wrong while the typed structs are filled, so that all of it is reported at once.
+// Reader collects what is wrong while the typed structs are filled, so that all of it is reported
+// at once.
 type Reader struct {
 	Tree     *Tree
 	Problems []Error
@@ -31,8 +32,8 @@ func (r *Reader) Root() *Section {
 	return &Section{Reader: r, Values: r.Tree.Values, Known: map[string]bool{}}
 }
 
-// Section reads one mapping. Asking for a key makes it a known one: what nobody asked for is unknown when done is
-// called, so the list of known keys cannot differ from what is read.
+// Section reads one mapping. Asking for a key makes it a known one: what nobody asked for is
+// unknown when done is called, so the list of known keys cannot differ from what is read.
 type Section struct {
 	Reader *Reader
 	Path   []string
@@ -58,7 +59,8 @@ func (s *Section) Wrong(key, want, hint string) {
 	s.Reader.Fail(path, "must be "+want+", and is "+s.Reader.Describe(path, s.Values[key]), hint)
 }
 
-// WrongKind is wrong for a value where a list or a mapping belongs. It may hold all that belongs there, passwords included, and is not quoted.
+// WrongKind is wrong for a value where a list or a mapping belongs. It may hold all that belongs
+// there, passwords included, and is not quoted.
 func (s *Section) WrongKind(key, want, hint string) {
 	s.Reader.Fail(s.At(key), "must be "+want+", and is "+KindOf(s.Values[key]), hint)
 }
@@ -96,7 +98,8 @@ func (s *Section) Optional(key string) *Section {
 // Present reports whether there is such a section.
 func (s *Section) Present() bool { return s.Values != nil }
 
-// Text reads a string. Numbers are taken as Patroni takes them, by their text; where YAML changed them, that is reported.
+// Text reads a string. Numbers are taken as Patroni takes them, by their text; where YAML changed
+// them, that is reported.
 func (s *Section) Text(key, def string) string {
 	switch v := s.Get(key).(type) {
 	case nil:
@@ -121,8 +124,8 @@ func (s *Section) Text(key, def string) string {
 	return def
 }
 
-// Line reads a text of one line, such as a password. Editors, blocks of YAML and mounted files put a line end after it, which is not
-// intended. The text never appears in a message.
+// Line reads a text of one line, such as a password. Editors, blocks of YAML and mounted files put
+// a line end after it, which is not intended. The text never appears in a message.
 func (s *Section) Line(key string) string {
 	text := s.Text(key, "")
 	line := strings.TrimSuffix(strings.TrimSuffix(text, "\n"), "\r")
@@ -144,7 +147,8 @@ func (s *Section) OneOf(key string, words ...string) string {
 	return words[0]
 }
 
-// Integer reads a whole number within bounds, in any spelling that Patroni takes, with a unit where unit is not "".
+// Integer reads a whole number within bounds, in any spelling that Patroni takes, with a unit where
+// unit is not "".
 func (s *Section) Integer(key string, def, least, most int64, unit string) int64 {
 	v := s.Get(key)
 	if v == nil {

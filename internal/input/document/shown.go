@@ -16,7 +16,8 @@ var hiddenKeys = []string{
 	"http_extra_headers", "https_extra_headers", "users", "parameters", "recovery_conf", "pg_hba", "static_fields",
 }
 
-// hiddenParts are what people call secrets in sections of their own, such as those of a replica method.
+// hiddenParts are what people call secrets in sections of their own, such as those of a replica
+// method.
 var hiddenParts = []string{"passw", "secret", "token", "credential"}
 
 // harmlessKeys are quoted although they stand below one of hiddenKeys.
@@ -25,7 +26,8 @@ var harmlessKeys = []string{"sslmode", "sslnegotiation", "gssencmode", "channel_
 // storeSections are those of storeReaders.
 var storeSections = []string{"etcd3", "etcd", "consul", "zookeeper", "exhibitor", "embedetcd"}
 
-// Hidden reports whether what stands at path may be a secret. No message quotes such a value, whatever is wrong with it.
+// Hidden reports whether what stands at path may be a secret. No message quotes such a value,
+// whatever is wrong with it.
 func Hidden(path []string) bool {
 	if len(path) == 0 || slices.Contains(harmlessKeys, path[len(path)-1]) {
 		return false
@@ -96,7 +98,8 @@ func KindOf(v any) string {
 	return "a mapping"
 }
 
-// visible writes characters that nobody sees by their code points, so that a key in a message looks different from the right one.
+// visible writes characters that nobody sees by their code points, so that a key in a message looks
+// different from the right one.
 func visible(text string) string {
 	var b strings.Builder
 	for _, c := range text {

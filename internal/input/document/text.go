@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// Text is the text form by which Patroni compares two values: True and "True" are equal, 1 and "1" are, 1 and 1.0 are
-// not.
+// Text is the text form by which Patroni compares two values: True and "True" are equal, 1 and "1"
+// are, 1 and 1.0 are not.
 func Text(v any) string {
 	if s, ok := v.(string); ok {
 		return s

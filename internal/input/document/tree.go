@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Separator stands between the keys of a path. The YAML and JSON readers refuse it inside keys, so it cannot occur in one, as
-// a dot can: names of PostgreSQL's extension settings contain dots.
+// Separator stands between the keys of a path. The YAML and JSON readers refuse it inside keys, so
+// it cannot occur in one, as a dot can: names of PostgreSQL's extension settings contain dots.
 const Separator = "\x00"
 
 // Place is where a value of the merged tree was written.
@@ -20,8 +20,8 @@ type Place struct {
 	Seq    int    // order of the first appearance, over all sources
 }
 
-// Tree is a document, or several merged ones, with the places its values come from. Values are nil, bool, int64,
-// float64, string, []any and map[string]any.
+// Tree is a document, or several merged ones, with the places its values come from. Values are nil,
+// bool, int64, float64, string, []any and map[string]any.
 type Tree struct {
 	Values map[string]any
 	Places map[string]Place // by path, joined with sep
@@ -57,7 +57,8 @@ func (t *Tree) written(path []string) (raw string, plain bool) {
 	return p.Raw, ok && p.Plain
 }
 
-// Adopt takes over the places of a document that was merged on top of t. Order of appearance stays with the first.
+// Adopt takes over the places of a document that was merged on top of t. Order of appearance stays
+// with the first.
 func (t *Tree) Adopt(o *Tree) {
 	later := len(t.Places) // an upper bound of the numbers given so far
 	for path, p := range o.Places {
@@ -78,7 +79,8 @@ func (t *Tree) Ordered(path []string, m map[string]any) []string {
 	return keys
 }
 
-// ShowPath writes a path for people: postgresql.pg_hba[3]. List items are paths' elements of the form "[3]".
+// ShowPath writes a path for people: postgresql.pg_hba[3]. List items are paths' elements of the
+// form "[3]".
 func ShowPath(path []string) string {
 	var b strings.Builder
 	for i, p := range path {

@@ -6,8 +6,8 @@ import (
 	"strings"
 )
 
-// Split splits a command as a POSIX shell would, without expansions: white space separates, quotes and backslashes
-// protect.
+// Split splits a command as a POSIX shell would, without expansions: white space separates, quotes
+// and backslashes protect.
 func Split(s string) ([]string, error) {
 	var words []string
 	var word strings.Builder

@@ -56,7 +56,8 @@ func Pool(file string) (*x509.CertPool, error) {
 	return pool, nil
 }
 
-// Client is the configuration of a client that trusts the authorities in caFile ("": the system's), and shows pair if that has a certificate.
+// Client is the configuration of a client that trusts the authorities in caFile ("": the system's),
+// and shows pair if that has a certificate.
 func Client(caFile string, pair Pair) (*tls.Config, error) {
 	cfg := &tls.Config{MinVersion: tls.VersionTLS12}
 	if caFile != "" {
@@ -95,7 +96,8 @@ func plainKey(raw []byte, password string) ([]byte, error) {
 			}
 			return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), nil
 		case block.Headers["DEK-Info"] != "":
-			// The old OpenSSL form is weak, but it is what users have; they must be able to keep it.
+			// The old OpenSSL form is weak, but it is what users have; they must be able to keep
+			// it.
 			der, err := x509.DecryptPEMBlock(block, []byte(password)) //lint:ignore SA1019 see above
 			if err != nil {
 				return nil, fmt.Errorf("decrypt with the given password: %w", err)
@@ -107,7 +109,8 @@ func plainKey(raw []byte, password string) ([]byte, error) {
 	}
 }
 
-// Stamp detects whether files have changed: sizes and times of all of them. A file that cannot be seen adds its error.
+// Stamp detects whether files have changed: sizes and times of all of them. A file that cannot be
+// seen adds its error.
 func Stamp(files ...string) string {
 	var stamp []byte
 	for _, f := range files {

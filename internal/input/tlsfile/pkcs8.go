@@ -49,7 +49,8 @@ type pbkdf2Params struct {
 // maxIterations keeps a broken file from costing minutes; OpenSSL writes 2,048.
 const maxIterations = 10_000_000
 
-// decryptPKCS8 decrypts a key in the form that "openssl genpkey -aes256" writes (PBES2 with PBKDF2).
+// decryptPKCS8 decrypts a key in the form that "openssl genpkey -aes256" writes (PBES2 with
+// PBKDF2).
 func decryptPKCS8(der []byte, password string) ([]byte, error) {
 	var key encryptedKey
 	var scheme pbes2

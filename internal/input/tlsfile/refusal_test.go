@@ -10,8 +10,9 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcert"
 )
 
-// TestRefusal: a server that refuses a client certificate says why as it likes; that ours has expired is added, whichever version of TLS is spoken, and
-// nothing is added for another reason, or where nobody minds.
+// TestRefusal: a server that refuses a client certificate says why as it likes; that ours has
+// expired is added, whichever version of TLS is spoken, and nothing is added for another reason, or
+// where nobody minds.
 func TestRefusal(t *testing.T) {
 	dir := t.TempDir()
 	ca, err := testcert.New(dir, "ca")

@@ -1,4 +1,5 @@
-// Package printable keeps text that comes from elsewhere, names and states of members for one, from acting on a terminal or forging lines.
+// Package printable keeps text that comes from elsewhere, names and states of members for one, from
+// acting on a terminal or forging lines.
 package printable
 
 import (
@@ -9,8 +10,8 @@ import (
 	"unicode/utf8"
 )
 
-// Line writes each character of text that is not to be seen as an escape (\u000a, \u001b), so that text stays on its line. Joiners, which some
-// scripts need, stay.
+// Line writes each character of text that is not to be seen as an escape (\u000a, \u001b), so that
+// text stays on its line. Joiners, which some scripts need, stay.
 func Line(text string) string { return escape(text, "") }
 
 func escape(text, keep string) string {
@@ -33,7 +34,8 @@ func escape(text, keep string) string {
 	return b.String()
 }
 
-// Writer passes text on to w, in which only line ends and tabs still act. Each call of Write gets whole characters.
+// Writer passes text on to w, in which only line ends and tabs still act. Each call of Write gets
+// whole characters.
 func Writer(w io.Writer) io.Writer { return writer{w} }
 
 type writer struct{ w io.Writer }

@@ -22,8 +22,9 @@ const greetingLimit = 80
 // Dial opens a connection, as [net.Dialer.DialContext] does.
 type Dial func(ctx context.Context, network, address string) (net.Conn, error)
 
-// AskFirst makes connections for HTTP clients whose reads fail with a [GreetingError] if the other side speaks first. An [http.Transport] has no
-// error of its own for that: what it says depends on whether the greeting or the request was faster.
+// AskFirst makes connections for HTTP clients whose reads fail with a [GreetingError] if the other
+// side speaks first. An [http.Transport] has no error of its own for that: what it says depends on
+// whether the greeting or the request was faster.
 func AskFirst(dial Dial) Dial {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		c, err := dial(ctx, network, address)

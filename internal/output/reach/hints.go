@@ -6,7 +6,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/input/tlsfile"
 )
 
-// Hints are what an operator can do about an error, found by what is in its text. The first that fits counts.
+// Hints are what an operator can do about an error, found by what is in its text. The first that
+// fits counts.
 type Hints []struct{ Text, Hint string }
 
 // For is the hint for err, or else that of [Hint]; "": none.
@@ -22,8 +23,8 @@ func (h Hints) For(err error) string {
 	return Hint(err)
 }
 
-// Certificates are the hints for errors of TLS whose cause is a certificate: that of server ("the server"), or the own one, whose files the named section
-// of the configuration has.
+// Certificates are the hints for errors of TLS whose cause is a certificate: that of server ("the
+// server"), or the own one, whose files the named section of the configuration has.
 func Certificates(server, section string) Hints {
 	name := server + "'s certificate does not name this address"
 	expired := "renew the client certificate (cert and key of the " + section + " section), or correct the clock"

@@ -1,5 +1,5 @@
-// Package reach describes requests that timed out without an answer, in the same words for each store, and what an operator can check.
-// Hints that differ between stores stay with them.
+// Package reach describes requests that timed out without an answer, in the same words for each
+// store, and what an operator can check. Hints that differ between stores stay with them.
 package reach
 
 import (
@@ -16,10 +16,12 @@ var (
 	ErrSilent = errors.New("no answer in time")
 )
 
-// Unreachable is the hint for a failed connection attempt. A server that hangs may look like that as well.
+// Unreachable is the hint for a failed connection attempt. A server that hangs may look like that
+// as well.
 const Unreachable = "is the host up and its address right, does a firewall drop what is sent to it, or does the server hang?"
 
-// NoConnection is the error for a caller that waited for a connection until cause. Only a deadline says something of the other side.
+// NoConnection is the error for a caller that waited for a connection until cause. Only a deadline
+// says something of the other side.
 func NoConnection(cause error) error { return late(ErrNoConnection, cause) }
 
 // NoAnswer is the error for a caller that waited for an answer until cause.
@@ -32,7 +34,8 @@ func late(what, cause error) error {
 	return fmt.Errorf("%w (%w)", what, cause)
 }
 
-// Hint is what an operator can look at, found by what is in the text of err; "" where the network is not to blame.
+// Hint is what an operator can look at, found by what is in the text of err; "" where the network
+// is not to blame.
 func Hint(err error) string {
 	if strings.Contains(err.Error(), "lookup ") {
 		return "the name cannot be resolved: does the name server answer?"

@@ -1,6 +1,7 @@
 package reach
 
-// What the silence of another agent tells, as part of a sentence that begins with the member's name.
+// What the silence of another agent tells, as part of a sentence that begins with the member's
+// name.
 const (
 	NoAgent   = "its machine answers, and no agent runs there"
 	NoMachine = "its machine does not answer: it is lost, or cut off"

@@ -3,8 +3,9 @@ package redact
 
 import "strings"
 
-// Address returns text, an address of a server as somebody wrote it, without what may be a secret: user and password, and everything from a question
-// mark on. It need not be a URL that can be parsed; what is before the last @ counts as user and password.
+// Address returns text, an address of a server as somebody wrote it, without what may be a secret:
+// user and password, and everything from a question mark on. It need not be a URL that can be
+// parsed; what is before the last @ counts as user and password.
 func Address(text string) string {
 	scheme, rest, ok := strings.Cut(text, "://")
 	if !ok {

@@ -145,7 +145,8 @@ func IdentityOf(rows [][]*string) (Identity, error) {
 	return id, r.Err
 }
 
-// UnescapeBytea reads bytes in the form \x68656c6c6f; other text is taken as it is, as some majors send it.
+// UnescapeBytea reads bytes in the form \x68656c6c6f; other text is taken as it is, as some majors
+// send it.
 func UnescapeBytea(s string) (string, error) {
 	digits, ok := strings.CutPrefix(s, `\x`)
 	if !ok {

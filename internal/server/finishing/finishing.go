@@ -1,11 +1,13 @@
-// Package finishing distinguishes a PostgreSQL server that only finishes its shutdown from one that may still acknowledge something. The
-// guard and the agent ask the same question before they kill a server.
+// Package finishing distinguishes a PostgreSQL server that only finishes its shutdown from one that
+// may still acknowledge something. The guard and the agent ask the same question before they kill a
+// server.
 //
-// A server that has obeyed SIGINT ends its clients, then its background and WAL writer, and only then takes its last checkpoint: with
-// nobody left but checkpointer, logger, archiver and WAL senders it cannot go back to serving clients, and its WAL senders take no more
-// commands. Such a server may finish, however long the checkpoint lasts. The proof is two scans, LookApart apart, that have no other child
-// in common (see Only): a child that was seen once is a client that is being refused. A postmaster without any of the others proves
-// nothing: it may be about to start.
+// A server that has obeyed SIGINT ends its clients, then its background and WAL writer, and only
+// then takes its last checkpoint: with nobody left but checkpointer, logger, archiver and WAL
+// senders it cannot go back to serving clients, and its WAL senders take no more commands. Such a
+// server may finish, however long the checkpoint lasts. The proof is two scans, LookApart apart,
+// that have no other child in common (see Only): a child that was seen once is a client that is
+// being refused. A postmaster without any of the others proves nothing: it may be about to start.
 package finishing
 
 import (
@@ -43,9 +45,10 @@ const (
 	Sends                   // such a one that sends WAL to a replication client
 )
 
-// Duty tells the role of a process by its title (PostgreSQL 14 to 18; see GetBackendTypeDesc in its source). The name of the cluster may
-// stand before it. A title of a client names its user, database and host, so it has more words than any of these; one of a database role
-// named "walsender" ends with what it works on, a WAL sender's does not.
+// Duty tells the role of a process by its title (PostgreSQL 14 to 18; see GetBackendTypeDesc in its
+// source). The name of the cluster may stand before it. A title of a client names its user,
+// database and host, so it has more words than any of these; one of a database role named
+// "walsender" ends with what it works on, a WAL sender's does not.
 func Duty(title []byte) Role {
 	text, ok := bytes.CutPrefix(bytes.TrimRight(title, "\x00 "), titlePrefix)
 	for ok {
@@ -85,8 +88,9 @@ func dutyOf(text []byte) Role {
 	return Serves
 }
 
-// maySend reports whether a title may be that of a WAL sender. With update_process_title off it does not
-// tell one that streams from one that runs SQL, nor from a client whose role is named walsender.
+// maySend reports whether a title may be that of a WAL sender. With update_process_title off it
+// does not tell one that streams from one that runs SQL, nor from a client whose role is named
+// walsender.
 func maySend(title []byte) bool {
 	text, ok := bytes.CutPrefix(title, titlePrefix)
 	for ok && !bytes.HasPrefix(text, walSender) {
@@ -95,8 +99,8 @@ func maySend(title []byte) bool {
 	return ok
 }
 
-// Titled reports whether a server process has got a title. One that still has the command line of its postmaster was not let in yet: it refuses its client, or
-// was told to end with all others.
+// Titled reports whether a server process has got a title. One that still has the command line of
+// its postmaster was not let in yet: it refuses its client, or was told to end with all others.
 func Titled(commandLine []byte) bool { return bytes.HasPrefix(commandLine, titlePrefix) }
 
 func isNumber(b []byte) bool {

@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// Titles as PostgreSQL 14 to 18 set them; the first word of /proc/PID/cmdline, filled up with zeros.
+// Titles as PostgreSQL 14 to 18 set them; the first word of /proc/PID/cmdline, filled up with
+// zeros.
 func TestDuty(t *testing.T) {
 	for title, want := range map[string]Role{
 		"postgres: checkpointer":                                          Finishes,

@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// Look is what one scan of the children of a postmaster has found. It has preallocated storage, because the guard must not allocate.
+// Look is what one scan of the children of a postmaster has found. It has preallocated storage,
+// because the guard must not allocate.
 type Look struct {
 	own     [256]byte // how the postmaster's own command line begins
 	ownSize int
@@ -35,7 +36,8 @@ func (l *Look) Begin(commandLine []byte) {
 	l.ownSize = copy(l.own[:], commandLine)
 }
 
-// See notes a child by its title. A true answer says that it may serve a client: then Serves has to be told, unless the child has ended.
+// See notes a child by its title. A true answer says that it may serve a client: then Serves has to
+// be told, unless the child has ended.
 func (l *Look) See(pid int32, title []byte) (mayServe bool) {
 	switch Duty(title) {
 	case Attends:
@@ -69,8 +71,9 @@ func (l *Look) Serves(c Child) {
 	l.served++
 }
 
-// refused reports whether a child still has the command line of its postmaster: it gets a title when the postmaster has let the client in, before it
-// does anything for it. One that was forked before the shutdown began was told to end with all others, and one that was forked since refuses.
+// refused reports whether a child still has the command line of its postmaster: it gets a title
+// when the postmaster has let the client in, before it does anything for it. One that was forked
+// before the shutdown began was told to end with all others, and one that was forked since refuses.
 func (l *Look) refused(title []byte) bool {
 	own := l.own[:l.ownSize]
 	return len(own) > 0 && !Titled(own) && bytes.HasPrefix(title, own)
@@ -94,7 +97,8 @@ func (l *Look) meets(other *Look) bool {
 	return false
 }
 
-// Senders are the WAL senders that alone hold up a server which only finishes: none while it makes its last checkpoint, as they have more to send then.
+// Senders are the WAL senders that alone hold up a server which only finishes: none while it makes
+// its last checkpoint, as they have more to send then.
 func (l *Look) Senders() []int32 {
 	if l.checkpoint {
 		return nil
@@ -102,9 +106,9 @@ func (l *Look) Senders() []int32 {
 	return l.senders[:l.sending]
 }
 
-// InTheWay lists the WAL senders for which alone a server waits that was told to stop, by two scans of
-// it, LookApart apart. Unlike Only it proves nothing: it includes those whose title does not say what
-// they do. With update_process_title off it cannot see the last checkpoint either.
+// InTheWay lists the WAL senders for which alone a server waits that was told to stop, by two scans
+// of it, LookApart apart. Unlike Only it proves nothing: it includes those whose title does not say
+// what they do. With update_process_title off it cannot see the last checkpoint either.
 func InTheWay(a, b *Look) []int32 {
 	if a.overflow || b.overflow || b.checkpoint || !a.finisher && a.unclearSize == 0 {
 		return nil

@@ -1,4 +1,5 @@
-// Package causes has the table of faults with the causes that tanistctl must name for them, and compares.
+// Package causes has the table of faults with the causes that tanistctl must name for them, and
+// compares.
 package causes
 
 import (
@@ -52,7 +53,8 @@ type Ask func(ctx context.Context, args ...string) (string, error)
 // Told is what was answered.
 type Told struct{ Events, Explain string }
 
-// Check asks until the answers have what the table says, or ctx ends. hit is the member that the fault has hit, leader who leads now.
+// Check asks until the answers have what the table says, or ctx ends. hit is the member that the
+// fault has hit, leader who leads now.
 func (f Fault) Check(ctx context.Context, ask Ask, hit, leader string) (Told, error) {
 	names := strings.NewReplacer("HIT", hit, "LEADER", leader)
 	var told Told

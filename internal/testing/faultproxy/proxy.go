@@ -1,5 +1,6 @@
-// Package faultproxy is a TCP proxy for tests that need a bad network between a client and a server: connections that are
-// refused or cut, answers that are lost after the request went through, hosts that fall silent, and delay.
+// Package faultproxy is a TCP proxy for tests that need a bad network between a client and a
+// server: connections that are refused or cut, answers that are lost after the request went
+// through, hosts that fall silent, and delay.
 //
 //	p, err := faultproxy.Listen("127.0.0.1:2379")
 //	defer p.Close()
@@ -26,10 +27,12 @@ const (
 	Pass        Mode = iota // forwards both ways
 	Cut                     // closes what is open and what comes: a process that is gone
 	DropReplies             // forwards what the client sends, swallows what the server answers
-	HalfOpen                // connections stay open and new ones are accepted, but no byte passes: a host that fell silent
+	// connections stay open and new ones are accepted, but no byte passes: a host that fell silent
+	HalfOpen
 )
 
-// Proxy forwards connections to one target. Its methods may be called at any time from any goroutine.
+// Proxy forwards connections to one target. Its methods may be called at any time from any
+// goroutine.
 type Proxy struct {
 	target   string
 	listener net.Listener
@@ -74,7 +77,8 @@ func (p *Proxy) Accepted() int { return int(p.accepted.Load()) }
 // Bytes counts what clients and the server have sent so far, whether it was forwarded or not.
 func (p *Proxy) Bytes() (fromClients, fromServer int64) { return p.requests.Load(), p.replies.Load() }
 
-// Set changes the mode for open and future connections. Going back to Pass closes the connections that lost bytes.
+// Set changes the mode for open and future connections. Going back to Pass closes the connections
+// that lost bytes.
 func (p *Proxy) Set(m Mode) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -86,7 +90,8 @@ func (p *Proxy) Set(m Mode) {
 	}
 }
 
-// DropRepliesOfOpen swallows the answers on the connections that are open now, until Set(Pass) closes them. New ones are not touched.
+// DropRepliesOfOpen swallows the answers on the connections that are open now, until Set(Pass)
+// closes them. New ones are not touched.
 func (p *Proxy) DropRepliesOfOpen() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -102,7 +107,8 @@ func (p *Proxy) SetDelay(d time.Duration) {
 	p.delay = d
 }
 
-// Watch calls f with each piece of data that a client has sent, before it is forwarded; the connection waits for f. nil ends that.
+// Watch calls f with each piece of data that a client has sent, before it is forwarded; the
+// connection waits for f. nil ends that.
 func (p *Proxy) Watch(f func(request []byte)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

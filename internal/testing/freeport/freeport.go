@@ -1,9 +1,11 @@
-// Package freeport finds ports for servers that are started a moment later, as tests and demonstrations do.
+// Package freeport finds ports for servers that are started a moment later, as tests and
+// demonstrations do.
 //
-// A port that the kernel names ("127.0.0.1:0") was free then, and is one of those that it gives to outgoing connections as well: until the server
-// binds it, any process may have it. The ports of this package are below that range (ip_local_port_range begins at 32768 on Linux), and each
-// process takes them from blocks that no other process of this package has: it listens on the first port of a block for as long as it
-// lives.
+// A port that the kernel names ("127.0.0.1:0") was free then, and is one of those that it gives to
+// outgoing connections as well: until the server binds it, any process may have it. The ports of
+// this package are below that range (ip_local_port_range begins at 32768 on Linux), and each
+// process takes them from blocks that no other process of this package has: it listens on the first
+// port of a block for as long as it lives.
 package freeport
 
 import (

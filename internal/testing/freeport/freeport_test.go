@@ -19,7 +19,8 @@ func Example() {
 	// Output: 2 true <nil>
 }
 
-// Two processes that ask at the same time never get the same port, nor one that the kernel gives to outgoing connections.
+// Two processes that ask at the same time never get the same port, nor one that the kernel gives to
+// outgoing connections.
 func TestProcessesShareNothing(t *testing.T) {
 	if os.Getenv("PORTS_OF_ANOTHER") != "" {
 		fmt.Println("ports", get(t, 250))

@@ -24,7 +24,8 @@ type fact struct {
 	stated bool
 	// partial: the model sets the field in only some of the states in which a real server does.
 	partial bool
-	// test of package instance or e2e that checks the field on a real server, as the model lacks it.
+	// test of package instance or e2e that checks the field on a real server, as the model lacks
+	// it.
 	test string
 }
 
@@ -223,7 +224,8 @@ func fieldsOf(t reflect.Type, path string) []string {
 	return all
 }
 
-// TestEveryFactIsListed fails for a field that nothing checks, and for a reason that is no longer true.
+// TestEveryFactIsListed fails for a field that nothing checks, and for a reason that is no longer
+// true.
 func TestEveryFactIsListed(t *testing.T) {
 	fields := fieldsOf(reflect.TypeFor[postgres.Observation](), "")
 	for _, path := range fields {

@@ -49,7 +49,8 @@ func (s *story) file(name string, path ...string) string {
 	return filepath.Join(s.real.nodes[name].data, filepath.Join(path...))
 }
 
-// block puts a FIFO in the place of a file, so that whoever opens it waits. undo restores what was there.
+// block puts a FIFO in the place of a file, so that whoever opens it waits. undo restores what was
+// there.
 func (s *story) block(path string) (undo func()) {
 	s.t.Helper()
 	aside := filepath.Join(s.t.TempDir(), "aside")

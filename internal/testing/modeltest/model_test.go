@@ -126,8 +126,8 @@ func (p *pair) step(o op) {
 	p.agree(o)
 }
 
-// stable is how long the real servers must look like the model's once who streams from whom may have changed: a WAL receiver that is
-// refused shows itself for a moment as one that streams.
+// stable is how long the real servers must look like the model's once who streams from whom may
+// have changed: a WAL receiver that is refused shows itself for a moment as one that streams.
 const stable = 200 * time.Millisecond
 
 // agree waits until the real servers show what the model shows.
@@ -196,8 +196,9 @@ func (p *pair) differences(want, got picture) string {
 	return b.String()
 }
 
-// face is what both sides have to show of a server. Whether a standby shows a row whose client waits, or waited, depends on when it was started:
-// its first list of running transactions may say that nothing so young is done, until the next one ends.
+// face is what both sides have to show of a server. Whether a standby shows a row whose client
+// waits, or waited, depends on when it was started: its first list of running transactions may say
+// that nothing so young is done, until the next one ends.
 func (p *pair) face(s seen) face {
 	if s.SQL != nil && s.SQL.InRecovery {
 		s.rows = slices.DeleteFunc(slices.Clone(s.rows), func(row int) bool { return p.waited[row] })

@@ -11,14 +11,17 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// PostgreSQL does a few things of its own accord, at times of its own: a standby makes restartpoints, a primary writes a list of running
-// transactions every fifteen seconds, and a page whose hint bits it sets. The model is told of them. Who looks at a primary whose clients wait lets it write an
-// empty transaction, over and over; the model is told of those when the waits are over.
+// PostgreSQL does a few things of its own accord, at times of its own: a standby makes
+// restartpoints, a primary writes a list of running transactions every fifteen seconds, and a page
+// whose hint bits it sets. The model is told of them. Who looks at a primary whose clients wait
+// lets it write an empty transaction, over and over; the model is told of those when the waits are
+// over.
 
 // lasting is how many looks in a row must show the same difference before it counts as one.
 const lasting = 10
 
-// absorb lets the model do what PostgreSQL shows to have done of its own accord: a restartpoint, or records that a standby has not received.
+// absorb lets the model do what PostgreSQL shows to have done of its own accord: a restartpoint, or
+// records that a standby has not received.
 func (p *pair) absorb(want, got picture) bool {
 	for _, x := range want.names() {
 		a, b := p.face(want[x]), p.face(got[x])
@@ -46,7 +49,8 @@ func (p *pair) absorb(want, got picture) bool {
 	return false
 }
 
-// looked reports whether two servers differ by what looks at a primary have made it write, whose clients wait still.
+// looked reports whether two servers differ by what looks at a primary have made it write, whose
+// clients wait still.
 func (p *pair) looked(got picture, x, y string) bool {
 	from, _ := got[x].position()
 	to, _ := got[y].position()
@@ -62,8 +66,9 @@ func (p *pair) looked(got picture, x, y string) bool {
 	return false
 }
 
-// overhear finds what a primary has written of its own accord although no standby shows it: it stands beyond the point at which another was
-// promoted, and the next server that is rewound from it, too. What it wrote before that point both have.
+// overhear finds what a primary has written of its own accord although no standby shows it: it
+// stands beyond the point at which another was promoted, and the next server that is rewound from
+// it, too. What it wrote before that point both have.
 func (p *pair) overhear(got picture, o op) bool {
 	heard := false
 	for w, was := range p.known {
@@ -120,13 +125,15 @@ func (r *real) glance(ctx context.Context, names map[string]postgres.Position) p
 	return p
 }
 
-// loud are the records of the log that somebody asked for; still are those of the others that change no page.
+// loud are the records of the log that somebody asked for; still are those of the others that
+// change no page.
 var (
 	loud  = regexp.MustCompile(`rmgr: Heap .* INSERT|CHECKPOINT_SHUTDOWN|END_OF_RECOVERY|SWITCH`)
 	still = regexp.MustCompile(`rmgr: Transaction|RUNNING_XACTS|CHECKPOINT_ONLINE|PARAMETER_CHANGE|FPW_CHANGE`)
 )
 
-// noise reports whether what the named server has between two positions was written by PostgreSQL of its own accord, and whether pages changed by it.
+// noise reports whether what the named server has between two positions was written by PostgreSQL
+// of its own accord, and whether pages changed by it.
 func (r *real) noise(ctx context.Context, name string, from, to postgres.Position) (only, pages bool) {
 	if from.Timeline != to.Timeline || from.LSN >= to.LSN {
 		return false, false

@@ -15,7 +15,8 @@ type seen struct {
 	source  string            // the server that its WAL receiver is connected to
 }
 
-// face is what must be the same on both sides. Numbers that mean nothing by themselves (positions, process ids) are not in it.
+// face is what must be the same on both sides. Numbers that mean nothing by themselves (positions,
+// process ids) are not in it.
 type face struct {
 	DataDir    postgres.DataDir
 	Unfinished postgres.TaskKind
@@ -51,13 +52,14 @@ func (s seen) face() face {
 	return f
 }
 
-// flushed reports whether a running standby's minimum recovery point is the end of what it has replayed.
+// flushed reports whether a running standby's minimum recovery point is the end of what it has
+// replayed.
 func (s seen) flushed() bool {
 	return s.SQL != nil && s.SQL.InRecovery && s.Control != nil && s.Control.MinRecoveryEnd == s.SQL.Replayed
 }
 
-// position is where the log of a server ends, as far as that is known: pg_control tells it of a primary that was shut down, of a standby
-// only how far it must replay at least.
+// position is where the log of a server ends, as far as that is known: pg_control tells it of a
+// primary that was shut down, of a standby only how far it must replay at least.
 func (s seen) position() (postgres.Position, bool) {
 	if s.SQL != nil {
 		p := s.SQL.Position()
@@ -84,7 +86,8 @@ func (p picture) names() []string {
 	return names
 }
 
-// order compares how much two servers hold of the log of the one on the newer timeline, as an election does.
+// order compares how much two servers hold of the log of the one on the newer timeline, as an
+// election does.
 func (p picture) order(x, y string) string {
 	a, okA := p[x].position()
 	b, okB := p[y].position()

@@ -88,7 +88,8 @@ func (r *real) add(binDir, name string) {
 	})
 }
 
-// settings keep the servers from writing log records, or moving the minimum recovery point, of their own accord.
+// settings keep the servers from writing log records, or moving the minimum recovery point, of
+// their own accord.
 func settings(socketDir string) postgres.Settings {
 	return postgres.Settings{
 		Parameters: map[string]string{
@@ -96,7 +97,8 @@ func settings(socketDir string) postgres.Settings {
 			"checkpoint_timeout": "1d", "max_wal_size": "10GB", "bgwriter_lru_maxpages": "0", "bgwriter_delay": "10s", "wal_keep_size": "4GB",
 			"wal_recycle": "off", "wal_init_zero": "off", "wal_retrieve_retry_interval": "50ms", "log_line_prefix": "%m %p ",
 			"log_checkpoints": "on", "log_min_messages": "log",
-			// Ordinary clients do not ask for it; those that do wait until somebody ends their wait.
+			// Ordinary clients do not ask for it; those that do wait until somebody ends their
+			// wait.
 			"synchronous_standby_names": "nobody", "synchronous_commit": "local",
 		},
 		Controlled: map[string]string{
@@ -108,7 +110,8 @@ func settings(socketDir string) postgres.Settings {
 	}
 }
 
-// apply carries out an operation of the script. The start of a standby that is seen to get nowhere is cancelled: errInVain.
+// apply carries out an operation of the script. The start of a standby that is seen to get nowhere
+// is cancelled: errInVain.
 func (r *real) apply(o op) (acknowledged bool, out postgres.Outcome, err error) {
 	ctx, cancel := context.WithTimeout(r.t.Context(), patience)
 	defer cancel()
@@ -184,7 +187,8 @@ func (n *node) killPostmaster(ctx context.Context) error {
 // errInVain is the end of a start that has none.
 var errInVain = errors.New("the standby asks for the log in vain, and lets no clients in")
 
-// inVain is how often in a row a server has to say that it waits for the same piece of the log: as often its WAL receiver has failed.
+// inVain is how often in a row a server has to say that it waits for the same piece of the log: as
+// often its WAL receiver has failed.
 const inVain = 5
 
 var (
@@ -192,7 +196,8 @@ var (
 	consistent = []byte("consistent recovery state reached")
 )
 
-// awaitInVain cancels when the server's log, from a size on, says that it waits for the same again and again, and has not become consistent.
+// awaitInVain cancels when the server's log, from a size on, says that it waits for the same again
+// and again, and has not become consistent.
 func (n *node) awaitInVain(ctx context.Context, from int64, cancel context.CancelCauseFunc) {
 	for ctx.Err() == nil {
 		raw, err := os.ReadFile(n.log)

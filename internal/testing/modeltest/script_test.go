@@ -126,7 +126,8 @@ func (o op) apply(m *pgmodel.Lab) (acknowledged bool, out postgres.Outcome, err 
 	return false, out, err
 }
 
-// then is what belongs to the operation: the checkpoint that a promoted server makes anyhow, soon or late.
+// then is what belongs to the operation: the checkpoint that a promoted server makes anyhow, soon
+// or late.
 func (o op) then() (postgres.Task, bool) {
 	return postgres.Task{Kind: postgres.TaskCheckpoint}, o.task.Kind == postgres.TaskPromote
 }
@@ -332,8 +333,9 @@ func (w *writer) repair(name string, kind postgres.TaskKind) (op, bool) {
 	return op{on: name, task: postgres.Task{Kind: kind, Upstream: up}}, true
 }
 
-// rewind is a repair of what pg_rewind can repair. As the rules do, it leaves a killed standby alone that need not be rewound: crash
-// recovery would write into its log what its upstream does not have, under the same number.
+// rewind is a repair of what pg_rewind can repair. As the rules do, it leaves a killed standby
+// alone that need not be rewound: crash recovery would write into its log what its upstream does
+// not have, under the same number.
 func (w *writer) rewind(name string, o postgres.Observation) (op, bool) {
 	r, ok := w.repair(name, postgres.TaskRewind)
 	if !ok {

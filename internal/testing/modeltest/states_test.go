@@ -105,8 +105,8 @@ func refusesAgent(s *story) {
 	s.settle("the agent is let in")
 }
 
-// lateCheckpointer: no commit waits before the checkpointer has read the first list. One that has not
-// run since the signal still shows the wait event of an idle one.
+// lateCheckpointer: no commit waits before the checkpointer has read the first list. One that has
+// not run since the signal still shows the wait event of an idle one.
 func lateCheckpointer(s *story) {
 	thaw := s.freeze(s.process("a", "checkpointer"))
 	s.syncNames("a", "nobody")

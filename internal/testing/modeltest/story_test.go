@@ -78,7 +78,8 @@ func (s *story) apply(o op) {
 	}
 }
 
-// begin starts a task on both sides that will not end by itself. The state that follows shows how it went.
+// begin starts a task on both sides that will not end by itself. The state that follows shows how
+// it went.
 func (s *story) begin(line string) (cancel func()) {
 	o := s.operation(line)
 	job := s.model.Begin(o.on, o.task)
@@ -196,7 +197,8 @@ func (s *story) observe(ctx context.Context, name string) postgres.Observation {
 	return o
 }
 
-// differences lists the facts in which a real server differs from the model, or from what was stated.
+// differences lists the facts in which a real server differs from the model, or from what was
+// stated.
 func (s *story) differences(name string, model, real postgres.Observation) string {
 	var diff strings.Builder
 	for _, path := range slices.Sorted(maps.Keys(facts)) {

@@ -52,7 +52,8 @@ func (n *node) wait(ctx context.Context, row int) error {
 	}
 }
 
-// endWaits cancels the waits, or terminates the backends that wait, and reports whether any of their clients was told that its row is there.
+// endWaits cancels the waits, or terminates the backends that wait, and reports whether any of
+// their clients was told that its row is there.
 func (n *node) endWaits(ctx context.Context, how string) (acknowledged bool, err error) {
 	for _, w := range n.waits {
 		if _, err := n.query(ctx, fmt.Sprintf("SELECT pg_%s_backend(%d)", how, w.pid)); err != nil {

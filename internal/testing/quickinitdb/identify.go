@@ -10,7 +10,8 @@ import (
 	"time"
 )
 
-// identify gives a copied cluster a system identifier of its own: in pg_control, and in the first page of each segment of the log, where PostgreSQL compares it.
+// identify gives a copied cluster a system identifier of its own: in pg_control, and in the first
+// page of each segment of the log, where PostgreSQL compares it.
 func identify(dir string) error {
 	now := time.Now()
 	id := uint64(now.Unix())<<32 | uint64(now.Nanosecond()/1000)<<12 | uint64(os.Getpid())&0xfff // as initdb makes it
@@ -31,7 +32,8 @@ func identify(dir string) error {
 	return err
 }
 
-// setControl writes the identifier, which comes first, and the checksum, which covers everything before it. Where that is depends on the version.
+// setControl writes the identifier, which comes first, and the checksum, which covers everything
+// before it. Where that is depends on the version.
 func setControl(raw []byte, id uint64) error {
 	castagnoli := crc32.MakeTable(crc32.Castagnoli)
 	for at := 200; at+4 <= min(len(raw), 512); at += 4 {
@@ -44,7 +46,8 @@ func setControl(raw []byte, id uint64) error {
 	return errors.New("there is no checksum where one is expected")
 }
 
-// identifierAt is the place of the identifier in the first page of a segment (PostgreSQL source, XLogLongPageHeaderData).
+// identifierAt is the place of the identifier in the first page of a segment (PostgreSQL source,
+// XLogLongPageHeaderData).
 const identifierAt = 24
 
 func setSegment(path string, id uint64) error {

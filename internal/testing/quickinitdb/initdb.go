@@ -45,8 +45,8 @@ func initdb(args []string) error {
 	return keep(target, template)
 }
 
-// understand finds the data directory, and a key for everything else that the result depends on. It does not understand options that lead to other folders,
-// nor questions about initdb itself.
+// understand finds the data directory, and a key for everything else that the result depends on. It
+// does not understand options that lead to other folders, nor questions about initdb itself.
 func understand(args []string) (target, key string, ok bool) {
 	sum := sha256.New()
 	fmt.Fprintln(sum, os.Getuid(), os.Getenv("LANG"), os.Getenv("LC_ALL"), os.Getenv("TZ"), os.Getenv("PGTZ"))

@@ -17,12 +17,14 @@ func TestMain(m *testing.M) {
 	pgtest.Main(m)
 }
 
-// TestCopiesAreClustersOfTheirOwn: the second cluster is copied. It starts, has its options, and another system identifier.
+// TestCopiesAreClustersOfTheirOwn: the second cluster is copied. It starts, has its options, and
+// another system identifier.
 func TestCopiesAreClustersOfTheirOwn(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts PostgreSQL")
 	}
-	server, err := filepath.EvalSymlinks(filepath.Join(pgtest.BinDir(t), "postgres")) // this test may run under quickinitdb itself
+	// this test may run under quickinitdb itself
+	server, err := filepath.EvalSymlinks(filepath.Join(pgtest.BinDir(t), "postgres"))
 	if err != nil {
 		t.Fatal(err)
 	}

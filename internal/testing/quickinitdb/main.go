@@ -1,6 +1,8 @@
-// Quickinitdb runs a command whose tests make many PostgreSQL clusters, and spares them most of the work: initdb takes seconds of a processor each time, and
-// gives the same files for the same options. The command finds PostgreSQL's programs by PG_BINS, with a copy of this program in the place of initdb. That one
-// calls the real initdb once for each set of options, and copies its result afterwards, with a system identifier of its own.
+// Quickinitdb runs a command whose tests make many PostgreSQL clusters, and spares them most of the
+// work: initdb takes seconds of a processor each time, and gives the same files for the same
+// options. The command finds PostgreSQL's programs by PG_BINS, with a copy of this program in the
+// place of initdb. That one calls the real initdb once for each set of options, and copies its
+// result afterwards, with a system identifier of its own.
 //
 //	go run ./internal/testing/quickinitdb make -j5 test-clusters test-servers
 package main
@@ -51,7 +53,8 @@ func run(command []string) (code int, err error) {
 	cmd := exec.Command(command[0], command[1:]...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
 	cmd.Env = append(os.Environ(), "PG_BINS="+strings.Join(bins, string(os.PathListSeparator)))
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGINT) // the command hears it, too, and ends first; it would inherit an ignored signal
+	// the command hears it, too, and ends first; it would inherit an ignored signal
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGINT)
 	if err := cmd.Run(); err != nil {
 		exit := new(exec.ExitError)
 		if errors.As(err, &exit) {
@@ -62,7 +65,8 @@ func run(command []string) (code int, err error) {
 	return 0, nil
 }
 
-// installed lists the folders of PostgreSQL's programs: those of PG_BINS, else all of Debian's, the newest first.
+// installed lists the folders of PostgreSQL's programs: those of PG_BINS, else all of Debian's, the
+// newest first.
 func installed() []string {
 	if list := os.Getenv("PG_BINS"); list != "" {
 		return filepath.SplitList(list)
@@ -72,7 +76,8 @@ func installed() []string {
 	return found
 }
 
-// prepare makes a folder for each of bins: links to its programs, and this program as initdb. Everybody may read them, and leave templates beside.
+// prepare makes a folder for each of bins: links to its programs, and this program as initdb.
+// Everybody may read them, and leave templates beside.
 func prepare(dir string, bins []string) (ours []string, err error) {
 	if len(bins) == 0 {
 		return nil, errors.New("there is no PostgreSQL (hint: scripts/install-packages test)")

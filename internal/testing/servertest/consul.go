@@ -15,13 +15,17 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
-// ConsulOptions change how servers are started. The zero value is one server without TLS and without access control.
+// ConsulOptions change how servers are started. The zero value is one server without TLS and
+// without access control.
 type ConsulOptions struct {
-	Servers int            // 0 means 1
-	Agents  int            // agents that are no servers, started after these; they come last in what StartConsul returns
-	Config  map[string]any // added to each configuration, e.g. {"session_ttl_min": "1s"}
-	TLS     *TLS           // nil: plain HTTP for clients
-	Token   string         // a UUID: access control is on, everything that is not allowed is denied, and this token may do everything
+	Servers int // 0 means 1
+	// agents that are no servers, started after these; they come last in what StartConsul returns
+	Agents int
+	Config map[string]any // added to each configuration, e.g. {"session_ttl_min": "1s"}
+	TLS    *TLS           // nil: plain HTTP for clients
+	// a UUID: access control is on, everything that is not allowed is denied, and this token may do
+	// everything
+	Token string
 }
 
 // Consul is one Consul process. It can be killed and started again on its ports and data.
@@ -36,7 +40,8 @@ type Consul struct {
 	http    *http.Client
 }
 
-// StartConsul runs a cluster for t and returns when it serves. Without the program the test is skipped, or failed if CI is set.
+// StartConsul runs a cluster for t and returns when it serves. Without the program the test is
+// skipped, or failed if CI is set.
 func StartConsul(t testing.TB, o ConsulOptions) []*Consul {
 	t.Helper()
 	servers, err := prepareConsul(t.TempDir(), o)
@@ -49,7 +54,8 @@ func StartConsul(t testing.TB, o ConsulOptions) []*Consul {
 	return servers
 }
 
-// RunConsul is Start for a package's TestMain, whose tests share the servers. Their data is in dir; the caller stops each.
+// RunConsul is Start for a package's TestMain, whose tests share the servers. Their data is in dir;
+// the caller stops each.
 func RunConsul(dir string, o ConsulOptions) ([]*Consul, error) {
 	servers, err := prepareConsul(dir, o)
 	if err != nil {
@@ -64,7 +70,8 @@ func RunConsul(dir string, o ConsulOptions) ([]*Consul, error) {
 	return servers, nil
 }
 
-// EndIfMissing ends a test that lacks the program, by what Run says: it is skipped, or failed if CI is set.
+// EndIfMissing ends a test that lacks the program, by what Run says: it is skipped, or failed if CI
+// is set.
 func EndIfMissing(t testing.TB, err error) {
 	t.Helper()
 	var missing *testtools.MissingError
@@ -91,7 +98,8 @@ func ConsulURLs(servers []*Consul) []string {
 // Wipe removes the data of a killed server: a Restart of all of them makes a new, empty store.
 func (s *Consul) Wipe() error { return os.RemoveAll(s.dataDir) }
 
-// serves reports whether the servers have a leader and know the node of s: without it, it can have no sessions.
+// serves reports whether the servers have a leader and know the node of s: without it, it can have
+// no sessions.
 func (s *Consul) serves(ctx context.Context) bool {
 	var node *struct{ Node struct{ Node string } }
 	err := s.ask(ctx, http.MethodGet, "/v1/catalog/node/"+s.Name+"?consistent", nil, &node)
@@ -121,7 +129,8 @@ func (s *Consul) ask(ctx context.Context, method, path string, in, out any) erro
 	return json.Unmarshal(raw.Bytes(), out)
 }
 
-// raw makes a request with the token that may do everything, and returns an answer that is a success.
+// raw makes a request with the token that may do everything, and returns an answer that is a
+// success.
 func (s *Consul) raw(ctx context.Context, method, path string, body io.Reader) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, method, s.URL+path, body)
 	if err != nil {

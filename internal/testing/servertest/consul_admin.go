@@ -86,8 +86,9 @@ func (s *Consul) Do(ctx context.Context, method, path string, in, out any) error
 	return s.ask(ctx, method, path, in, out)
 }
 
-// Requests counts the HTTP requests that the process has answered since its start, by method and path as Consul names it ("GET v1_kv_",
-// "PUT v1_txn"), from its own metrics. Consul does not count bytes.
+// Requests counts the HTTP requests that the process has answered since its start, by method and
+// path as Consul names it ("GET v1_kv_", "PUT v1_txn"), from its own metrics. Consul does not count
+// bytes.
 func (s *Consul) Requests(ctx context.Context) (map[string]int, error) {
 	resp, err := s.raw(ctx, http.MethodGet, "/v1/agent/metrics?format=prometheus", nil)
 	if err != nil {

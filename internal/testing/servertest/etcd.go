@@ -40,7 +40,8 @@ type Etcd struct {
 	peerPort int
 }
 
-// StartEtcd runs a cluster for t and returns when it serves. Without the etcd program the test is skipped, or failed if CI is set.
+// StartEtcd runs a cluster for t and returns when it serves. Without the etcd program the test is
+// skipped, or failed if CI is set.
 func StartEtcd(t testing.TB, o EtcdOptions) []*Etcd {
 	t.Helper()
 	program, err := findEtcd(o.Tool)
@@ -125,7 +126,8 @@ func EtcdEndpoints(servers []*Etcd) []string {
 	return all
 }
 
-// Wipe removes the data of a killed server: a Restart makes a new, empty store. With one member, etcd gives it the old identity.
+// Wipe removes the data of a killed server: a Restart makes a new, empty store. With one member,
+// etcd gives it the old identity.
 func (s *Etcd) Wipe() error { return os.RemoveAll(s.dataDir) }
 
 // PeerURL is where the other members talk to the server.
@@ -141,8 +143,8 @@ func (s *Etcd) healthy(ctx context.Context) bool {
 	return resp.StatusCode == http.StatusOK
 }
 
-// Handled counts the gRPC requests that the server has finished since its start, by method ("Txn", "LeaseKeepAlive") and by result code
-// ("Txn OK"), from its own metrics.
+// Handled counts the gRPC requests that the server has finished since its start, by method ("Txn",
+// "LeaseKeepAlive") and by result code ("Txn OK"), from its own metrics.
 func (s *Etcd) Handled(ctx context.Context) (map[string]int, error) {
 	resp, err := s.get(ctx, "/metrics")
 	if err != nil {

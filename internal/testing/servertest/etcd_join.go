@@ -12,8 +12,9 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/freeport"
 )
 
-// JoinEtcd starts one more server for t, with empty data, beside others, which are all the members that the cluster has then. Before that, announce
-// is told where the server will listen for its peers, and makes it a member (as `etcdctl member add` does).
+// JoinEtcd starts one more server for t, with empty data, beside others, which are all the members
+// that the cluster has then. Before that, announce is told where the server will listen for its
+// peers, and makes it a member (as `etcdctl member add` does).
 func JoinEtcd(t testing.TB, others []*Etcd, announce func(peer string) error) *Etcd {
 	t.Helper()
 	ports, err := freeport.Get(2)

@@ -15,8 +15,9 @@ import (
 	"sync"
 )
 
-// peers are proxies before the ports by which members talk to each other, one per member, that can cut off one member from the others. Who has
-// made a connection is known by what etcd says in the first request on it.
+// peers are proxies before the ports by which members talk to each other, one per member, that can
+// cut off one member from the others. Who has made a connection is known by what etcd says in the
+// first request on it.
 type peers struct {
 	listeners []net.Listener
 	wg        sync.WaitGroup
@@ -144,7 +145,8 @@ func (p *peers) remove(l *peerLink) {
 	delete(p.links, l)
 }
 
-// set cuts what connects a with other members, and refuses it from now on; nil: nothing is cut any more.
+// set cuts what connects a with other members, and refuses it from now on; nil: nothing is cut any
+// more.
 func (p *peers) set(a *apart) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -156,7 +158,8 @@ func (p *peers) set(a *apart) {
 	}
 }
 
-// Isolate cuts the server off from the other members, though not from its clients. It needs Options.Isolable.
+// Isolate cuts the server off from the other members, though not from its clients. It needs
+// Options.Isolable.
 func (s *Etcd) Isolate(ctx context.Context) error {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, s.Endpoint+"/v3/maintenance/status", strings.NewReader("{}"))
 	if err != nil {

@@ -63,7 +63,8 @@ func (t *TLS) HTTPClient() (*http.Client, error) {
 	return &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{pair}}}}, nil
 }
 
-// Count reads metrics in Prometheus's text format, and shows each sample of one of them to add: the values of its labels, by name, and its own.
+// Count reads metrics in Prometheus's text format, and shows each sample of one of them to add: the
+// values of its labels, by name, and its own.
 func Count(metrics io.Reader, name string, add func(label func(string) string, n int)) error {
 	lines := bufio.NewScanner(metrics)
 	for lines.Scan() {

@@ -32,7 +32,8 @@ func (p *Process) process() *Process { return p }
 // patience is generous: it only ends tests that would hang.
 const patience = 3 * time.Minute
 
-// Start runs servers for t and returns when all serve. The end of the test ends them, and shows the ends of their logs if it has failed.
+// Start runs servers for t and returns when all serve. The end of the test ends them, and shows the
+// ends of their logs if it has failed.
 func Start[S Server](t testing.TB, servers []S) {
 	t.Helper()
 	for _, s := range servers {
@@ -74,8 +75,9 @@ func Run[S Server](servers []S) error {
 	return nil
 }
 
-// Start starts the process, for the first time or after a Kill, without waiting until it serves. It dies with the thread that started it,
-// so that thread is kept: nothing outlives the test's process.
+// Start starts the process, for the first time or after a Kill, without waiting until it serves. It
+// dies with the thread that started it, so that thread is kept: nothing outlives the test's
+// process.
 func (p *Process) Start() error {
 	log, err := os.OpenFile(p.LogFile, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
@@ -140,7 +142,8 @@ func (p *Process) Kill() {
 // Ended is closed when the process has ended.
 func (p *Process) Ended() <-chan struct{} { return p.ended }
 
-// Pause freezes the process, and returns when it stands still: its connections stay open and nobody answers.
+// Pause freezes the process, and returns when it stands still: its connections stay open and nobody
+// answers.
 func (p *Process) Pause() error {
 	if err := p.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
 		return err

@@ -8,8 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Unreachable is 127.0.0.1:PORT, where connections neither come about nor are refused, as behind a firewall that drops packets: the kernel
-// drops what arrives for a socket whose queue of connections is full.
+// Unreachable is 127.0.0.1:PORT, where connections neither come about nor are refused, as behind a
+// firewall that drops packets: the kernel drops what arrives for a socket whose queue of
+// connections is full.
 func Unreachable(t testing.TB) string {
 	t.Helper()
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM, 0)

@@ -30,7 +30,8 @@ type ZooKeeperOptions struct {
 	TLS     *ZooKeeperTLS   // nil: none
 }
 
-// ZooKeeperTLS makes the servers speak TLS to clients on ZooKeeper.Secure, beside the plain port, and demand client certificates.
+// ZooKeeperTLS makes the servers speak TLS to clients on ZooKeeper.Secure, beside the plain port,
+// and demand client certificates.
 type ZooKeeperTLS struct {
 	CA     string         // file of the authority that client certificates must come from
 	Server testcert.Files // the servers' certificate
@@ -47,10 +48,12 @@ type ZooKeeper struct {
 // zooKeeperTick makes tests of expiry short.
 const zooKeeperTick = 200 * time.Millisecond
 
-// zooKeeperJars are Debian's: ZooKeeper's own names all that it needs but a logger, and the codec that its TLS server needs.
+// zooKeeperJars are Debian's: ZooKeeper's own names all that it needs but a logger, and the codec
+// that its TLS server needs.
 const zooKeeperJars = "/usr/share/java/zookeeper.jar:/usr/share/java/slf4j-simple.jar:/usr/share/java/netty-codec.jar"
 
-// StartZooKeeper runs an ensemble for t and returns when it serves. Without ZooKeeper the test is skipped, or failed if CI is set.
+// StartZooKeeper runs an ensemble for t and returns when it serves. Without ZooKeeper the test is
+// skipped, or failed if CI is set.
 func StartZooKeeper(t testing.TB, o ZooKeeperOptions) []*ZooKeeper {
 	t.Helper()
 	if why := missingZooKeeper(); why != "" {
@@ -125,7 +128,8 @@ func prepareZooKeeper(dir string, o ZooKeeperOptions) ([]*ZooKeeper, error) {
 	return servers, nil
 }
 
-// lines are the settings, with the server's certificate and key put into one file, as ZooKeeper wants them.
+// lines are the settings, with the server's certificate and key put into one file, as ZooKeeper
+// wants them.
 func (t *ZooKeeperTLS) lines(dir string, port int) ([]string, error) {
 	cert, err := os.ReadFile(t.Server.Cert)
 	if err != nil {
@@ -167,7 +171,8 @@ func ZooKeeperAddrs(servers []*ZooKeeper) []string {
 	return all
 }
 
-// Wipe removes the data of a killed server, but not the number of the member. If all members are wiped, a Start makes a new, empty store.
+// Wipe removes the data of a killed server, but not the number of the member. If all members are
+// wiped, a Start makes a new, empty store.
 func (s *ZooKeeper) Wipe() error {
 	return os.RemoveAll(filepath.Join(s.dataDir, "version-2"))
 }
@@ -185,7 +190,9 @@ func (s *ZooKeeper) Load(dir string) error {
 	return os.CopyFS(filepath.Join(s.dataDir, "version-2"), os.DirFS(dir))
 }
 
-// serves asks once whether the server serves requests, which in an ensemble needs a majority, and not for long: a server that is just starting may leave a command without an answer (a race in ZooKeeper 3.8).
+// serves asks once whether the server serves requests, which in an ensemble needs a majority, and
+// not for long: a server that is just starting may leave a command without an answer (a race in
+// ZooKeeper 3.8).
 func (s *ZooKeeper) serves(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
@@ -199,7 +206,8 @@ func (s *ZooKeeper) Leads(ctx context.Context) bool {
 	return err == nil && (m["zk_server_state"] == "leader" || m["zk_server_state"] == "standalone")
 }
 
-// Monitor returns the counters of the four-letter command mntr by name, e.g. "zk_server_state", "zk_packets_received".
+// Monitor returns the counters of the four-letter command mntr by name, e.g. "zk_server_state",
+// "zk_packets_received".
 func (s *ZooKeeper) Monitor(ctx context.Context) (map[string]string, error) {
 	text, err := s.Ask(ctx, "mntr")
 	if err != nil {

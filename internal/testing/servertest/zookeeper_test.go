@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// TestEnsemble: three members serve, one of them leads, and another takes over when that one is killed.
+// TestEnsemble: three members serve, one of them leads, and another takes over when that one is
+// killed.
 func TestEnsemble(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts three servers")

@@ -1,4 +1,5 @@
-// Package simclock is the time of a simulation: what happens next happens at once, and the clock shows when it was due.
+// Package simclock is the time of a simulation: what happens next happens at once, and the clock
+// shows when it was due.
 package simclock
 
 import "time"
@@ -6,10 +7,11 @@ import "time"
 // Epoch is when every simulated history begins.
 var Epoch = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// Clock is the queue of what happens next. Events at one time happen in the order in which they were asked for.
+// Clock is the queue of what happens next. Events at one time happen in the order in which they
+// were asked for.
 //
-// It is the innermost loop of a simulation: the heap holds plain numbers, so that sorting it costs no write barriers and no
-// allocations, and what is to be done waits in a table beside it.
+// It is the innermost loop of a simulation: the heap holds plain numbers, so that sorting it costs
+// no write barriers and no allocations, and what is to be done waits in a table beside it.
 type Clock struct {
 	Now   time.Time // set it to Epoch before anything is asked for
 	seq   uint64

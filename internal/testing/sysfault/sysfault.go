@@ -1,6 +1,7 @@
-// Package sysfault lets chosen system calls of a process fail, as under a container's filter, or end the process, as a kill at that very
-// moment does. It uses seccomp, whose filters nobody can take off again and which children inherit, also over an exec; so a test
-// installs them in a process that it started for that purpose. It needs Linux and no privilege.
+// Package sysfault lets chosen system calls of a process fail, as under a container's filter, or
+// end the process, as a kill at that very moment does. It uses seccomp, whose filters nobody can
+// take off again and which children inherit, also over an exec; so a test installs them in a
+// process that it started for that purpose. It needs Linux and no privilege.
 package sysfault
 
 import (
@@ -24,8 +25,8 @@ type Argument struct {
 	Not   bool // fits if it is another value
 }
 
-// Install puts the rules in force for all threads of this process and for all children to come. The first rule that fits counts; calls
-// that none fits are allowed.
+// Install puts the rules in force for all threads of this process and for all children to come. The
+// first rule that fits counts; calls that none fits are allowed.
 func Install(rules ...Rule) error {
 	var program []unix.SockFilter
 	for _, r := range rules {
@@ -44,8 +45,9 @@ func Install(rules ...Rule) error {
 	return nil
 }
 
-// code compares call and arguments, and jumps behind itself at the first that does not fit. Offsets are those of struct seccomp_data;
-// the lower half of an argument comes first on the little-endian machines that this project is built for.
+// code compares call and arguments, and jumps behind itself at the first that does not fit. Offsets
+// are those of struct seccomp_data; the lower half of an argument comes first on the little-endian
+// machines that this project is built for.
 func (r Rule) code() []unix.SockFilter {
 	fate := uint32(unix.SECCOMP_RET_KILL_PROCESS)
 	if r.Errno != 0 {

@@ -12,7 +12,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/sysfault"
 )
 
-// Example refuses one form of a call. It is harmless enough to stay in force for the rest of this process.
+// Example refuses one form of a call. It is harmless enough to stay in force for the rest of this
+// process.
 func Example() {
 	err := sysfault.Install(sysfault.Rule{
 		Call: unix.SYS_UMASK, Match: []sysfault.Argument{{Index: 0, Value: 0o123}}, Errno: unix.EPERM,

@@ -46,8 +46,9 @@ func New(dir, name string) (*CA, error) {
 	return ca, write(ca.File, "CERTIFICATE", der)
 }
 
-// Issue makes a certificate for name that serves as the client's and, for hosts (names or addresses), as the server's. The files are
-// called NAME.crt and NAME.key; issuing the same name again replaces them.
+// Issue makes a certificate for name that serves as the client's and, for hosts (names or
+// addresses), as the server's. The files are called NAME.crt and NAME.key; issuing the same name
+// again replaces them.
 func (ca *CA) Issue(name string, hosts ...string) (Files, error) {
 	return ca.issue(plain(name), hosts)
 }
@@ -59,7 +60,8 @@ func (ca *CA) Expired(name string, hosts ...string) (Files, error) {
 	return ca.issue(template, hosts)
 }
 
-// Revoke writes a revocation list, valid until then, with the certificates of files, and returns its path. A later list replaces it.
+// Revoke writes a revocation list, valid until then, with the certificates of files, and returns
+// its path. A later list replaces it.
 func (ca *CA) Revoke(until time.Time, files ...Files) (string, error) {
 	list := &x509.RevocationList{Number: big.NewInt(1), ThisUpdate: time.Now().Add(-time.Hour), NextUpdate: until}
 	for _, f := range files {

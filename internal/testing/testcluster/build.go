@@ -32,7 +32,8 @@ func (p Programs) Remove() {
 	}
 }
 
-// Replace returns a folder with the programs of a release, tanist and tanistctl of dir, and what else tests need. The caller calls Remove.
+// Replace returns a folder with the programs of a release, tanist and tanistctl of dir, and what
+// else tests need. The caller calls Remove.
 func (p Programs) Replace(dir string) (Programs, error) {
 	to, err := os.MkdirTemp("", "tanist-bin-")
 	if err != nil {
@@ -72,9 +73,10 @@ func (p Programs) Tanistctl() string { return filepath.Join(p.Dir, "tanistctl") 
 
 func (p Programs) reaper() string { return filepath.Join(p.Dir, "reaper") }
 
-// Build compiles the programs of this module into a new folder, as a release is built: static and stripped. The caller
-// calls Remove. The working directory must be inside the module. TESTCLUSTER_PROGRAMS names a folder with programs that
-// were built otherwise, for example with the race detector.
+// Build compiles the programs of this module into a new folder, as a release is built: static and
+// stripped. The caller calls Remove. The working directory must be inside the module.
+// TESTCLUSTER_PROGRAMS names a folder with programs that were built otherwise, for example with the
+// race detector.
 func Build(ctx context.Context) (Programs, error) {
 	if dir := os.Getenv("TESTCLUSTER_PROGRAMS"); dir != "" {
 		return Programs{Dir: dir}, nil
@@ -94,7 +96,8 @@ func Build(ctx context.Context) (Programs, error) {
 	return p, nil
 }
 
-// build compiles packages of the module, named by their folders, with the flags of the Makefile: what it has compiled is not compiled again.
+// build compiles packages of the module, named by their folders, with the flags of the Makefile:
+// what it has compiled is not compiled again.
 func (p Programs) build(ctx context.Context, packages ...string) error {
 	args := []string{"build", "-buildvcs=false", "-trimpath", "-ldflags", "-s -w", "-o", p.Dir + "/"}
 	for _, name := range packages {
@@ -108,7 +111,8 @@ func (p Programs) build(ctx context.Context, packages ...string) error {
 	return nil
 }
 
-// FindPostgres returns the program folder of PostgreSQL 15 where it is installed, else of the newest server.
+// FindPostgres returns the program folder of PostgreSQL 15 where it is installed, else of the
+// newest server.
 func FindPostgres() (string, error) {
 	var newest string
 	for _, pattern := range []string{"/usr/lib/postgresql/*/bin/postgres", "/usr/pgsql-*/bin/postgres"} {

@@ -25,7 +25,8 @@ type Options struct {
 	Nodes    int      // 3
 	Scope    string   // "demo"
 	Layout   Layout
-	// Kind of the store: EtcdStore; and the number of its servers: 1. (Of an embedded etcd, each node has one.)
+	// Kind of the store: EtcdStore; and the number of its servers: 1. (Of an embedded etcd, each
+	// node has one.)
 	Kind    Kind
 	Servers int
 	Tick    time.Duration // ZooKeeper's tickTime: 500 ms
@@ -33,7 +34,8 @@ type Options struct {
 	ServersOf func(node int) []int
 	EtcdTLS   func(a *Authority, address string) (server *TLSFiles, err error) // nil: plain
 
-	// Config makes the agent's configuration: BaseConfig, unless given. ConfigText makes the file itself, as text.
+	// Config makes the agent's configuration: BaseConfig, unless given. ConfigText makes the file
+	// itself, as text.
 	Config     func(c *Cluster, n *Node) (map[string]any, error)
 	ConfigText func(c *Cluster, n *Node) (string, error)
 	Password   string // of the superuser: SuperuserPassword
@@ -42,7 +44,8 @@ type Options struct {
 	Env     []string // added to the agents' environment
 	// AgentArgs are options of the agents' command line.
 	AgentArgs []string
-	// Capabilities that agents have and hand on to what they start, as AmbientCapabilities of a unit does: unix.CAP_NET_ADMIN. They need root.
+	// Capabilities that agents have and hand on to what they start, as AmbientCapabilities of a
+	// unit does: unix.CAP_NET_ADMIN. They need root.
 	Capabilities []uintptr
 	Logf         func(format string, args ...any)
 	Keep         bool // leave the folder behind, for a look
@@ -69,7 +72,8 @@ type Cluster struct {
 	spares int    // programs of Spawn
 }
 
-// New makes the folder, the network and the configuration files, and starts the store. No agent runs yet.
+// New makes the folder, the network and the configuration files, and starts the store. No agent
+// runs yet.
 func New(ctx context.Context, o Options) (*Cluster, error) {
 	if o.Nodes == 0 {
 		o.Nodes = 3
@@ -274,8 +278,8 @@ func (c *Cluster) StartAll() error {
 	return nil
 }
 
-// Run runs a program to its end where the harness lives, as the cluster's user, and returns both outputs together and the
-// exit code; -1: it was ended by ctx or a signal.
+// Run runs a program to its end where the harness lives, as the cluster's user, and returns both
+// outputs together and the exit code; -1: it was ended by ctx or a signal.
 func (c *Cluster) Run(ctx context.Context, args ...string) (output string, code int, err error) {
 	o := c.base
 	o.args = args
@@ -307,7 +311,8 @@ func (c *Cluster) Ctl(ctx context.Context, args ...string) (output string, code 
 	return c.Run(ctx, append([]string{c.Programs.Tanistctl(), "-c", c.Nodes[0].ConfigFile}, args...)...)
 }
 
-// Spawn starts a program that runs until the cluster is closed. exited is closed when it ends earlier.
+// Spawn starts a program that runs until the cluster is closed. exited is closed when it ends
+// earlier.
 func (c *Cluster) Spawn(name string, args ...string) (log string, exited <-chan struct{}, err error) {
 	c.spares++
 	o := c.base
@@ -328,7 +333,8 @@ func (c *Cluster) WriteFile(name, text string) (string, error) {
 	return path, c.own(path)
 }
 
-// MakeDir makes a folder that all hosts share, as a mounted volume is, and returns its path. It may be there already.
+// MakeDir makes a folder that all hosts share, as a mounted volume is, and returns its path. It may
+// be there already.
 func (c *Cluster) MakeDir(name string) (string, error) {
 	path := filepath.Join(c.Dir, name)
 	if err := os.MkdirAll(path, 0o755); err != nil {

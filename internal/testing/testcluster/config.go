@@ -16,8 +16,8 @@ const (
 	ReplicationPassword = "replication-secret"
 )
 
-// BaseConfig is the configuration of a plain cluster, in the form that users write. Clients on this machine are trusted,
-// so that benchmarks measure no password hashes.
+// BaseConfig is the configuration of a plain cluster, in the form that users write. Clients on this
+// machine are trusted, so that benchmarks measure no password hashes.
 func BaseConfig(c *Cluster, n *Node) (map[string]any, error) {
 	dcs := map[string]any{
 		"ttl": 30, "loop_wait": 10, "retry_timeout": 10, "maximum_lag_on_failover": 1048576,

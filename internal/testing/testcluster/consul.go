@@ -17,8 +17,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testtools"
 )
 
-// Consul is a real Consul datacenter of server agents. A configuration names one agent, so that each node speaks to one server, as it
-// would to the agent of its own host.
+// Consul is a real Consul datacenter of server agents. A configuration names one agent, so that
+// each node speaks to one server, as it would to the agent of its own host.
 type Consul struct {
 	ensemble
 	http *http.Client
@@ -157,7 +157,8 @@ func (s *Consul) EndSession(ctx context.Context, session string) error {
 	return err
 }
 
-// Traffic implements Store. Consul counts requests of its HTTP API by path and method, and no bytes.
+// Traffic implements Store. Consul counts requests of its HTTP API by path and method, and no
+// bytes.
 func (s *Consul) Traffic(ctx context.Context, i int) (Traffic, error) {
 	t := Traffic{ByMethod: map[string]float64{}, NoBytes: true}
 	raw, err := s.get(ctx, s.servers[i].address, "/v1/agent/metrics?format=prometheus")
@@ -174,7 +175,8 @@ func (s *Consul) Traffic(ctx context.Context, i int) (Traffic, error) {
 	return t, err
 }
 
-// ask sends one request to the first server that answers. A key that is not there is an answer: nil.
+// ask sends one request to the first server that answers. A key that is not there is an answer:
+// nil.
 func (s *Consul) ask(ctx context.Context, method, path, body string) ([]byte, error) {
 	return first(ctx, s.Addresses(), func(ctx context.Context, a string) ([]byte, error) {
 		req, err := http.NewRequestWithContext(ctx, method, "http://"+a+path, strings.NewReader(body))

@@ -15,14 +15,16 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/procs"
 )
 
-// Disk is an ext4 file system of its own on a host, which can fall ill. It needs root; the reaper takes it away.
+// Disk is an ext4 file system of its own on a host, which can fall ill. It needs root; the reaper
+// takes it away.
 type Disk struct {
 	Dir   string
 	image string
 	n     *Node
 }
 
-// AddDisk mounts a disk of so many megabytes in the host's folder. What is on it belongs to the cluster's user.
+// AddDisk mounts a disk of so many megabytes in the host's folder. What is on it belongs to the
+// cluster's user.
 func (n *Node) AddDisk(name string, megabytes int) (*Disk, error) {
 	d := &Disk{Dir: filepath.Join(n.Dir, name), image: filepath.Join(n.Dir, name+".img"), n: n}
 	if err := os.MkdirAll(d.Dir, 0o700); err != nil {

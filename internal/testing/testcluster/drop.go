@@ -10,14 +10,16 @@ import (
 // nowhere is a hardware address that nobody has: what is sent to it is gone, and nobody says so.
 const nowhere = "02:00:00:00:ff:ff"
 
-// Drop makes all packets that one host sends to another vanish, and no others: what comes back still arrives. nil is the harness's place,
-// where the store and the clients are. It needs the layout Namespaces.
+// Drop makes all packets that one host sends to another vanish, and no others: what comes back
+// still arrives. nil is the harness's place, where the store and the clients are. It needs the
+// layout Namespaces.
 func (c *Cluster) Drop(from, to *Node) error { return c.send(from, to, nowhere) }
 
 // Deliver ends a Drop.
 func (c *Cluster) Deliver(from, to *Node) error { return c.send(from, to, hardware(to)) }
 
-// Throttle limits what the node is sent to so many Mbit/s; 0 ends that. It needs the layout Namespaces.
+// Throttle limits what the node is sent to so many Mbit/s; 0 ends that. It needs the layout
+// Namespaces.
 func (n *Node) Throttle(mbit int) error {
 	if n.c.hub == nil {
 		return errors.New("limit a link: the cluster has no namespaces")

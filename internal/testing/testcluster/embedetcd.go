@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// EmbedEtcd is the etcd that the agents run themselves: member i lives in the agent of node i, and what happens to a server here happens
-// to that agent.
+// EmbedEtcd is the etcd that the agents run themselves: member i lives in the agent of node i, and
+// what happens to a server here happens to that agent.
 type EmbedEtcd struct {
 	gateway
 	c     *Cluster
@@ -58,7 +58,8 @@ func (e *EmbedEtcd) Section(n *Node, _ []string) (string, map[string]any) {
 
 func (e *EmbedEtcd) dataDir(n *Node) string { return filepath.Join(n.Dir, "etcd") }
 
-// Start implements Store. It starts the agents that have run before; the first start of each is the cluster's.
+// Start implements Store. It starts the agents that have run before; the first start of each is the
+// cluster's.
 func (e *EmbedEtcd) Start(ctx context.Context) error {
 	fresh := true
 	for _, n := range e.c.Nodes {

@@ -14,7 +14,8 @@ import (
 	"time"
 )
 
-// gateway speaks the JSON gateway of etcd members, so that the harness needs no etcd client of its own.
+// gateway speaks the JSON gateway of etcd members, so that the harness needs no etcd client of its
+// own.
 type gateway struct {
 	scheme    string
 	http      *http.Client
@@ -119,7 +120,8 @@ func (g gateway) status(ctx context.Context) (id, leader string, err error) {
 	return reply.Header.Member, reply.Leader, err
 }
 
-// MoveLeader hands etcd's leadership to the member at an address, which need not be one of the nodes'.
+// MoveLeader hands etcd's leadership to the member at an address, which need not be one of the
+// nodes'.
 func (g gateway) MoveLeader(ctx context.Context, address string) error {
 	id, leader, err := g.at(address).status(ctx)
 	if err != nil || id == leader {
@@ -132,8 +134,8 @@ func (g gateway) MoveLeader(ctx context.Context, address string) error {
 	return g.at(g.addresses[from]).call(ctx, "/v3/maintenance/transfer-leadership", map[string]any{"targetID": id}, nil)
 }
 
-// EnableAuth makes etcd ask for a user and a password: root and the given one. The harness's own calls are refused from
-// then on.
+// EnableAuth makes etcd ask for a user and a password: root and the given one. The harness's own
+// calls are refused from then on.
 func (g gateway) EnableAuth(ctx context.Context, password string) error {
 	for _, step := range []struct {
 		path string
@@ -170,8 +172,8 @@ func (g gateway) call(ctx context.Context, path string, body, reply any) error {
 	return json.Unmarshal(raw, reply)
 }
 
-// Traffic implements Store. Requests are the messages that the member has received from its clients: one for each plain request, one
-// for each message on a stream (a keepalive, a new watch).
+// Traffic implements Store. Requests are the messages that the member has received from its
+// clients: one for each plain request, one for each message on a stream (a keepalive, a new watch).
 func (g gateway) Traffic(ctx context.Context, member int) (Traffic, error) {
 	t := Traffic{ByMethod: map[string]float64{}}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, g.scheme+"://"+g.addresses[member]+"/metrics", nil)

@@ -18,8 +18,9 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/procs"
 )
 
-// FreezeHost freezes everything that runs on the host together, as the pause of a virtual machine does. The kernel does it (the freezer of
-// cgroup version 2): no process sees a signal, and all find themselves where they were when ThawHost lets them go on. It needs root.
+// FreezeHost freezes everything that runs on the host together, as the pause of a virtual machine
+// does. The kernel does it (the freezer of cgroup version 2): no process sees a signal, and all
+// find themselves where they were when ThawHost lets them go on. It needs root.
 func (n *Node) FreezeHost(ctx context.Context) error {
 	if err := n.gather(ctx); err != nil {
 		return fmt.Errorf("freeze the host of %s: %w (hint: this needs root, Linux 5.2 and a hierarchy of cgroup v2 that can be written, which most containers have not)", n.Name, err)
@@ -36,7 +37,8 @@ func (n *Node) FreezeHost(ctx context.Context) error {
 // ThawHost lets everything go on.
 func (n *Node) ThawHost() error { return n.control("cgroup.freeze", "0") }
 
-// gather puts all processes of the host into a cgroup. Those that they start from then on are born in it.
+// gather puts all processes of the host into a cgroup. Those that they start from then on are born
+// in it.
 func (n *Node) gather(ctx context.Context) error {
 	if n.cgroup == "" {
 		own, err := ownCgroup()
@@ -107,7 +109,8 @@ func ownCgroup() (dir string, err error) {
 	return "", errors.New("/proc/self/cgroup names no cgroup of version 2")
 }
 
-// cgroupMount is where the hierarchy of version 2 is mounted; the fields are those of proc(5), "mountinfo".
+// cgroupMount is where the hierarchy of version 2 is mounted; the fields are those of proc(5),
+// "mountinfo".
 func cgroupMount() (dir string, err error) {
 	f, err := os.Open("/proc/self/mountinfo")
 	if err != nil {

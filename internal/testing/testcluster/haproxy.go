@@ -31,9 +31,9 @@ var (
 	caFile     = regexp.MustCompile(`\bca-file\s+\S+`)
 )
 
-// StartHAProxy runs Debian's HAProxy with a user's configuration, in which the listening ports, the servers' addresses and
-// the authority's file are replaced and nothing else; the i-th server of each listener becomes node i. keep selects the
-// listeners to keep; nil keeps all.
+// StartHAProxy runs Debian's HAProxy with a user's configuration, in which the listening ports, the
+// servers' addresses and the authority's file are replaced and nothing else; the i-th server of
+// each listener becomes node i. keep selects the listeners to keep; nil keeps all.
 func (c *Cluster) StartHAProxy(ctx context.Context, config string, keep func(listener string) bool) (*HAProxy, error) {
 	if _, err := exec.LookPath("haproxy"); err != nil {
 		return nil, &MissingError{"haproxy", "install haproxy"}
@@ -114,8 +114,9 @@ func (h *HAProxy) note(format string, args ...any) {
 	h.Replaced = append(h.Replaced, fmt.Sprintf(format, args...))
 }
 
-// WaitServers waits until so many servers of a listener are up. Just started, HAProxy takes all for up until their checks
-// have failed. The configuration needs a listener with the name stats that serves the statistics at /.
+// WaitServers waits until so many servers of a listener are up. Just started, HAProxy takes all for
+// up until their checks have failed. The configuration needs a listener with the name stats that
+// serves the statistics at /.
 func (h *HAProxy) WaitServers(ctx context.Context, listener string, up int) error {
 	return poll(ctx, 200*time.Millisecond, fmt.Sprintf("%d servers of %s", up, listener), func() (bool, string) {
 		count, err := h.servers(ctx, listener)
@@ -123,7 +124,8 @@ func (h *HAProxy) WaitServers(ctx context.Context, listener string, up int) erro
 	})
 }
 
-// servers counts those that are up, from the statistics as CSV: proxy name, server name, and status in column 18.
+// servers counts those that are up, from the statistics as CSV: proxy name, server name, and status
+// in column 18.
 func (h *HAProxy) servers(ctx context.Context, listener string) (int, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address(h.c.Address, h.Ports["stats"])+"/;csv", nil)
 	if err != nil {

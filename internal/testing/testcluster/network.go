@@ -24,8 +24,9 @@ type Layout int
 const (
 	// Loopback: each node has an address of 127/8, and free ports.
 	Loopback Layout = iota
-	// Namespaces: each node has a network namespace. The harness, etcd and HAProxy live in another one, the hub, whose
-	// bridge connects them all. Nothing of it is visible from outside, and it ends with its last process. Needs root.
+	// Namespaces: each node has a network namespace. The harness, etcd and HAProxy live in another
+	// one, the hub, whose bridge connects them all. Nothing of it is visible from outside, and it
+	// ends with its last process. Needs root.
 	Namespaces
 )
 
@@ -64,7 +65,8 @@ func newNamespace() (*namespace, error) {
 	return r.ns, r.ns.ip("link set lo up")
 }
 
-// do runs f on a thread that is in the namespace: what f starts and the sockets it makes stay there.
+// do runs f on a thread that is in the namespace: what f starts and the sockets it makes stay
+// there.
 func (n *namespace) do(f func() error) error {
 	if n == nil {
 		return f()
@@ -82,7 +84,8 @@ func (n *namespace) do(f func() error) error {
 	}
 	err = f()
 	if back := unix.Setns(int(home.Fd()), unix.CLONE_NEWNET); back != nil {
-		// The thread stays locked, so that nobody else runs in the wrong namespace; it ends with the goroutine.
+		// The thread stays locked, so that nobody else runs in the wrong namespace; it ends with
+		// the goroutine.
 		return errors.Join(err, fmt.Errorf("leave network namespace: %w", back))
 	}
 	runtime.UnlockOSThread()
@@ -135,8 +138,9 @@ func newHub() (*namespace, error) {
 	)
 }
 
-// newHost makes the namespace of node i of n and plugs it into the hub. Neighbours are fixed, so that a host that is cut
-// off is silent: no "host unreachable" comes back for it, just as behind a router.
+// newHost makes the namespace of node i of n and plugs it into the hub. Neighbours are fixed, so
+// that a host that is cut off is silent: no "host unreachable" comes back for it, just as behind a
+// router.
 func newHost(hub *namespace, i, n int) (*namespace, error) {
 	host, err := newNamespace()
 	if err != nil {

@@ -50,7 +50,8 @@ func (n *Node) PGAddress() string { return address(n.Host, n.PGPort) }
 // RESTAddress is the REST API's host:port.
 func (n *Node) RESTAddress() string { return address(n.Host, n.RESTPort) }
 
-// WriteConfig writes the agent's configuration file. A running agent does not see it before its next start or reload.
+// WriteConfig writes the agent's configuration file. A running agent does not see it before its
+// next start or reload.
 func (n *Node) WriteConfig(cfg map[string]any) error {
 	raw, err := yaml.Marshal(cfg)
 	if err != nil {
@@ -67,7 +68,8 @@ func (n *Node) WriteConfigText(text string) error {
 	return n.c.own(n.ConfigFile)
 }
 
-// FreezeBackends stops the server's processes whose title contains text as they are ("walsender"). It returns how many.
+// FreezeBackends stops the server's processes whose title contains text as they are ("walsender").
+// It returns how many.
 func (n *Node) FreezeBackends(text string) (int, error) {
 	return procs.Freeze(procs.Titled(n.DataDir, text))
 }
@@ -114,8 +116,8 @@ func (n *Node) Run(ctx context.Context, args ...string) (output string, code int
 	return run(ctx, o)
 }
 
-// Program is the agent's program on this host. Each host has one of its own, so that a guard, which has neither the environment nor the
-// folder of its agent, is known by the file that it runs.
+// Program is the agent's program on this host. Each host has one of its own, so that a guard, which
+// has neither the environment nor the folder of its agent, is known by the file that it runs.
 func (n *Node) Program() string { return filepath.Join(n.Dir, "tanist") }
 
 func (n *Node) install() error {
@@ -128,7 +130,8 @@ func (n *Node) install() error {
 	return n.Install(n.c.Programs) // another file system
 }
 
-// Install puts a new file in the place of the agent's program, as a package manager does. What runs goes on with the old one.
+// Install puts a new file in the place of the agent's program, as a package manager does. What runs
+// goes on with the old one.
 func (n *Node) Install(p Programs) error {
 	raw, err := os.ReadFile(p.Tanist())
 	if err != nil {
@@ -164,8 +167,9 @@ func (n *Node) SpareGuards() []int {
 	return procs.Find(func(pid int) bool { return all(pid) && !armed(pid) })
 }
 
-// guards matches processes that run the agent's program under a guard's title, today's or that of earlier releases. One that the agent has just forked has the agent's; to stop that
-// one would stop the agent, which waits until it has become another program.
+// guards matches processes that run the agent's program under a guard's title, today's or that of
+// earlier releases. One that the agent has just forked has the agent's; to stop that one would stop
+// the agent, which waits until it has become another program.
 func (n *Node) guards() procs.Match {
 	ours, guard := procs.Runs(n.Program()), procs.Any(procs.Titled("/", "server-guard"), procs.Titled("/", "tanist: guard"))
 	return func(pid int) bool { return pid != n.AgentPID() && ours(pid) && guard(pid) }
@@ -280,8 +284,8 @@ func (n *Node) reaped(ctx context.Context) error {
 	}
 }
 
-// Partition makes the host vanish from the network: every packet from it and to it is dropped, no connection is reset, and
-// within the host everything goes on. It needs the layout Namespaces.
+// Partition makes the host vanish from the network: every packet from it and to it is dropped, no
+// connection is reset, and within the host everything goes on. It needs the layout Namespaces.
 func (n *Node) Partition() error {
 	if n.ns == nil {
 		return errors.New("partition a host: the cluster has no namespaces")
@@ -307,7 +311,8 @@ func (n *Node) DialInside(ctx context.Context, network, address string) (net.Con
 	return n.hostNetwork().dial(ctx, network, address)
 }
 
-// WriteFile writes a file in the host's folder for its processes to read and write, and returns its path.
+// WriteFile writes a file in the host's folder for its processes to read and write, and returns its
+// path.
 func (n *Node) WriteFile(name, text string) (string, error) {
 	path := filepath.Join(n.Dir, name)
 	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
@@ -316,8 +321,8 @@ func (n *Node) WriteFile(name, text string) (string, error) {
 	return path, n.c.own(path)
 }
 
-// MountSmall mounts a file system of so many megabytes in the host's folder, owned by the cluster's user; again with the
-// same name, it changes the size. It needs root, and the reaper takes it away.
+// MountSmall mounts a file system of so many megabytes in the host's folder, owned by the cluster's
+// user; again with the same name, it changes the size. It needs root, and the reaper takes it away.
 func (n *Node) MountSmall(name string, megabytes int) (dir string, err error) {
 	dir = filepath.Join(n.Dir, name)
 	flags := uintptr(unix.MS_REMOUNT)
@@ -373,8 +378,8 @@ func (b *lockedBuffer) String() string {
 	return b.buf.String()
 }
 
-// Beside lists what the agent keeps beside it: processes of this host that are neither the agent nor work in its server's
-// data directory.
+// Beside lists what the agent keeps beside it: processes of this host that are neither the agent
+// nor work in its server's data directory.
 func (n *Node) Beside() []int {
 	var found []int
 	for _, pid := range procs.Find(procs.Any(procs.WithEnv(n.marker()), procs.Runs(n.Program()))) {

@@ -15,7 +15,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/procs"
 )
 
-// process is one program that the harness started, in its own session, so that a Ctrl-C at the terminal does not reach it.
+// process is one program that the harness started, in its own session, so that a Ctrl-C at the
+// terminal does not reach it.
 type process struct {
 	cmd  *exec.Cmd
 	done chan struct{} // closed when it was reaped
@@ -123,8 +124,9 @@ func identity() (*syscall.Credential, *user.User, error) {
 	return &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}, pg, nil
 }
 
-// poll calls ok at once and then every interval, until it is true or ctx ends; why it was not yet is in the error. The
-// outside world (a server that starts, a cluster that settles) offers no event to wait for.
+// poll calls ok at once and then every interval, until it is true or ctx ends; why it was not yet
+// is in the error. The outside world (a server that starts, a cluster that settles) offers no event
+// to wait for.
 func poll(ctx context.Context, interval time.Duration, what string, ok func() (bool, string)) error {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()

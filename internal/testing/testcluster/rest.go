@@ -20,7 +20,8 @@ type Member struct {
 	Lag                     any // a number, or "unknown"
 }
 
-// REST sends a request to the node and returns status code and body. It waits at most 2 s, unless ctx allows less.
+// REST sends a request to the node and returns status code and body. It waits at most 2 s, unless
+// ctx allows less.
 func (n *Node) REST(ctx context.Context, method, path string, body any) (code int, reply string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()

@@ -11,7 +11,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/procs"
 )
 
-// StartServer starts the server of a host whose agent does not run, by the command that started it last. It does not wait for anything.
+// StartServer starts the server of a host whose agent does not run, by the command that started it
+// last. It does not wait for anything.
 func (n *Node) StartServer() error {
 	raw, err := os.ReadFile(filepath.Join(n.DataDir, "postmaster.opts"))
 	if err != nil {

@@ -13,7 +13,8 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// ConnConfig describes a connection of the superuser to node n, from the harness's place in the network.
+// ConnConfig describes a connection of the superuser to node n, from the harness's place in the
+// network.
 func (c *Cluster) ConnConfig(n *Node, database string) (*pgx.ConnConfig, error) {
 	return c.connConfig(fmt.Sprintf("host=%s port=%d dbname=%s sslmode=disable", n.Host, n.PGPort, database), c.Dial)
 }
@@ -23,7 +24,8 @@ func (c *Cluster) ConnConfigAt(host string, port int, database string) (*pgx.Con
 	return c.connConfig(fmt.Sprintf("host=%s port=%d dbname=%s sslmode=disable", host, port, database), c.Dial)
 }
 
-// ConnConfigInside is ConnConfig for a client on the node's own host, which reaches the server when the host is cut off.
+// ConnConfigInside is ConnConfig for a client on the node's own host, which reaches the server when
+// the host is cut off.
 func (c *Cluster) ConnConfigInside(n *Node, database string) (*pgx.ConnConfig, error) {
 	return c.connConfig(fmt.Sprintf("host=%s port=%d dbname=%s sslmode=disable", n.Host, n.PGPort, database), n.DialInside)
 }
@@ -71,8 +73,8 @@ func (c *Cluster) SQL(ctx context.Context, n *Node, sql string, args ...any) ([]
 	return out, rows.Err()
 }
 
-// WaitHealthy waits until there is a leader that accepts writes, and a standby streams from it and has everything for each
-// other node whose agent runs. It returns the leader.
+// WaitHealthy waits until there is a leader that accepts writes, and a standby streams from it and
+// has everything for each other node whose agent runs. It returns the leader.
 func (c *Cluster) WaitHealthy(ctx context.Context) (*Node, error) {
 	var leader *Node
 	err := poll(ctx, 100*time.Millisecond, "a leader and streaming standbys", func() (bool, string) {
@@ -136,8 +138,8 @@ func (c *Cluster) ConnConfigAll(database string) (*pgx.ConnConfig, error) {
 		strings.Join(hosts, ","), strings.Join(ports, ","), database), c.Dial)
 }
 
-// WaitStreaming waits until a server that accepts writes has a streaming standby for each other node. It asks the servers,
-// not the agents, and asks often: it is for timing.
+// WaitStreaming waits until a server that accepts writes has a streaming standby for each other
+// node. It asks the servers, not the agents, and asks often: it is for timing.
 func (c *Cluster) WaitStreaming(ctx context.Context) (*Node, error) {
 	var leader *Node
 	var conn *pgx.Conn

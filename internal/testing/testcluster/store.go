@@ -25,14 +25,16 @@ const (
 // Kinds lists those that agents can use.
 var Kinds = []Kind{EtcdStore, EmbedEtcdStore, ConsulStore, ZooKeeperStore}
 
-// Store is the store of a cluster, whatever its kind: real servers that can be killed, frozen, wiped and asked. Servers are
-// numbered from 0. Methods that take servers mean all of them where none is named.
+// Store is the store of a cluster, whatever its kind: real servers that can be killed, frozen,
+// wiped and asked. Servers are numbered from 0. Methods that take servers mean all of them where
+// none is named.
 type Store interface {
 	// Servers counts the servers.
 	Servers() int
 	// Addresses are where clients reach them, host:port.
 	Addresses() []string
-	// Section is the part of an agent's configuration that names the store, for an agent that is to use these addresses.
+	// Section is the part of an agent's configuration that names the store, for an agent that is to
+	// use these addresses.
 	Section(n *Node, addresses []string) (name string, value map[string]any)
 	// Start starts the servers that do not run, and returns when the store serves.
 	Start(ctx context.Context) error
@@ -47,8 +49,8 @@ type Store interface {
 	// Wipe removes the data of servers that do not run.
 	Wipe(servers ...int) error
 
-	// Get reads one key; nil: there is none. Like the other requests it goes to any server that answers, and is served by the
-	// store's present leader.
+	// Get reads one key; nil: there is none. Like the other requests it goes to any server that
+	// answers, and is served by the store's present leader.
 	Get(ctx context.Context, key string) (*KV, error)
 	// Put writes a key without a session, as an operator does.
 	Put(ctx context.Context, key, value string) error
@@ -56,10 +58,12 @@ type Store interface {
 	Delete(ctx context.Context, key string) error
 	// SessionTTL is what the store granted to a session; 0: there is no such session.
 	SessionTTL(ctx context.Context, session string) (time.Duration, error)
-	// EndSession ends a session that somebody else uses, and with it the keys that live with it, as an operator does.
+	// EndSession ends a session that somebody else uses, and with it the keys that live with it, as
+	// an operator does.
 	EndSession(ctx context.Context, session string) error
 
-	// Traffic is what one server has served since it started, by its own counters. Asking is not counted.
+	// Traffic is what one server has served since it started, by its own counters. Asking is not
+	// counted.
 	Traffic(ctx context.Context, server int) (Traffic, error)
 
 	close()
@@ -115,7 +119,8 @@ func (c *Cluster) StoreHosts(n *Node) []string {
 	return mine
 }
 
-// OneEach is a ServersOf that gives each node a server of its own: the servers' counters then tell what each agent asks for.
+// OneEach is a ServersOf that gives each node a server of its own: the servers' counters then tell
+// what each agent asks for.
 func OneEach(node int) []int { return []int{node} }
 
 // ensemble is the servers of a store that the harness runs.
@@ -213,7 +218,8 @@ func (e *ensemble) Wipe(which ...int) error {
 	return nil
 }
 
-// first asks the servers one after the other until one answers: some may be dead, or frozen. Each has 2 s, less if ctx ends before.
+// first asks the servers one after the other until one answers: some may be dead, or frozen. Each
+// has 2 s, less if ctx ends before.
 func first[T any](ctx context.Context, addresses []string, ask func(ctx context.Context, address string) (T, error)) (answer T, err error) {
 	var errs []string
 	for _, a := range addresses {

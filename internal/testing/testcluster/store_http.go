@@ -34,7 +34,8 @@ func fetch(client *http.Client, req *http.Request) ([]byte, error) {
 	return raw, err
 }
 
-// metrics calls f with each sample of Prometheus' text format: its name with its labels, and its value.
+// metrics calls f with each sample of Prometheus' text format: its name with its labels, and its
+// value.
 func metrics(text []byte, f func(name string, value float64)) error {
 	lines := bufio.NewScanner(bytes.NewReader(text))
 	lines.Buffer(nil, 1<<20)

@@ -49,13 +49,14 @@ func NewAuthority(dir string) (*Authority, error) {
 // CA is the file with the authority's certificate.
 func (a *Authority) CA() string { return filepath.Join(a.dir, "ca.pem") }
 
-// Issue makes a certificate for name that serves and connects, valid for the addresses. The key is readable by everyone:
-// these are tests, and several users read it.
+// Issue makes a certificate for name that serves and connects, valid for the addresses. The key is
+// readable by everyone: these are tests, and several users read it.
 func (a *Authority) Issue(name string, addresses ...string) (*TLSFiles, error) {
 	return a.issue(name, []string{name, "localhost"}, addresses)
 }
 
-// IssueCommonName is Issue for a certificate without alternative names, as PostgreSQL's manual makes.
+// IssueCommonName is Issue for a certificate without alternative names, as PostgreSQL's manual
+// makes.
 func (a *Authority) IssueCommonName(name string) (*TLSFiles, error) { return a.issue(name, nil, nil) }
 
 // Identify makes the harness show this certificate to servers and agents, and use TLS with servers.

@@ -13,8 +13,8 @@ import (
 type volume struct{ source, path string }
 
 // MountVolume gives the host a folder of its own under a path that is the same on all hosts, as
-// tablespaces need. It returns that path, and where the harness finds the folder. It needs root, and
-// holds for processes that are started later.
+// tablespaces need. It returns that path, and where the harness finds the folder. It needs root,
+// and holds for processes that are started later.
 func (n *Node) MountVolume(name string) (path, source string, err error) {
 	if path, err = n.c.MakeDir(name); err != nil {
 		return "", "", err

@@ -199,7 +199,8 @@ func (z *ZooKeeper) SessionTTL(ctx context.Context, session string) (time.Durati
 	return 0, nil
 }
 
-// Traffic implements Store. ZooKeeper counts packets, the clients' pings among them, and no bytes. Asking takes a packet, which is taken off.
+// Traffic implements Store. ZooKeeper counts packets, the clients' pings among them, and no bytes.
+// Asking takes a packet, which is taken off.
 func (z *ZooKeeper) Traffic(ctx context.Context, i int) (Traffic, error) {
 	state, err := z.monitor(ctx, z.servers[i].address)
 	if err != nil {
@@ -238,8 +239,8 @@ func (z *ZooKeeper) command(ctx context.Context, address, command string) (strin
 	return string(answer), err
 }
 
-// use runs one operation over a connection of its own to the first server that answers. The client library takes no context: its waits
-// end when the connection is closed.
+// use runs one operation over a connection of its own to the first server that answers. The client
+// library takes no context: its waits end when the connection is closed.
 func (z *ZooKeeper) use(ctx context.Context, operation func(*zk.Conn) error) error {
 	_, err := first(ctx, z.Addresses(), func(ctx context.Context, address string) (struct{}, error) {
 		dial := func(network, address string, _ time.Duration) (net.Conn, error) { return z.dial(ctx, network, address) }

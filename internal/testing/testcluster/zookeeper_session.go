@@ -13,8 +13,9 @@ import (
 	"time"
 )
 
-// EndSession implements Store. ZooKeeper has no command for it: whoever knows a session's id and password may take the session over and close it.
-// The client library can do that only with a session of its own, so this speaks the protocol (ZooKeeper's zookeeper.jute: ConnectRequest,
+// EndSession implements Store. ZooKeeper has no command for it: whoever knows a session's id and
+// password may take the session over and close it. The client library can do that only with a
+// session of its own, so this speaks the protocol (ZooKeeper's zookeeper.jute: ConnectRequest,
 // RequestHeader).
 func (z *ZooKeeper) EndSession(ctx context.Context, session string) error {
 	id, err := strconv.ParseUint(session, 0, 64)
@@ -38,8 +39,9 @@ func (z *ZooKeeper) EndSession(ctx context.Context, session string) error {
 // closeSession takes a session over and closes it.
 func closeSession(conn net.Conn, id uint64) error {
 	password := sessionPassword(id)
-	ask := binary.BigEndian.AppendUint32(nil, 0)                                        // version of the protocol
-	ask = binary.BigEndian.AppendUint64(ask, 0)                                         // the last change that we have seen
+	ask := binary.BigEndian.AppendUint32(nil, 0) // version of the protocol
+	// the last change that we have seen
+	ask = binary.BigEndian.AppendUint64(ask, 0)
 	ask = binary.BigEndian.AppendUint32(ask, uint32((10 * time.Second).Milliseconds())) // timeout
 	ask = binary.BigEndian.AppendUint64(ask, id)
 	ask = append(binary.BigEndian.AppendUint32(ask, uint32(len(password))), password...)
@@ -76,8 +78,8 @@ func exchange(conn net.Conn, ask []byte) ([]byte, error) {
 	return answer, err
 }
 
-// sessionPassword is what ZooKeeper gives to the owner of a session: 16 bytes of java.util.Random, seeded with the id and a constant
-// (ZooKeeperServer.generatePasswd, superSecret).
+// sessionPassword is what ZooKeeper gives to the owner of a session: 16 bytes of java.util.Random,
+// seeded with the id and a constant (ZooKeeperServer.generatePasswd, superSecret).
 func sessionPassword(id uint64) []byte {
 	const multiplier, mask = 0x5DEECE66D, 1<<48 - 1
 	seed := (id ^ 0xB3415C00 ^ multiplier) & mask

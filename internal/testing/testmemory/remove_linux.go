@@ -9,7 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The layouts are those of PostgreSQL 15 to 18 on 64 bits (its source: pg_shmem.h, dsm.c). Memory with another layout is left alone.
+// The layouts are those of PostgreSQL 15 to 18 on 64 bits (its source: pg_shmem.h, dsm.c). Memory
+// with another layout is left alone.
 const (
 	headerMagic  = 679834894
 	controlMagic = 0x9a503d32
@@ -25,8 +26,9 @@ type header struct {
 	Device, Inode uint64 // of the data directory
 }
 
-// Remove removes the shared memory of the server that ran in dataDir. Call it when the server has been stopped or killed, and before the
-// directory is deleted. It does what it can, and reports nothing.
+// Remove removes the shared memory of the server that ran in dataDir. Call it when the server has
+// been stopped or killed, and before the directory is deleted. It does what it can, and reports
+// nothing.
 func Remove(dataDir string) {
 	var dir unix.Stat_t
 	if unix.Stat(dataDir, &dir) != nil {

@@ -37,7 +37,8 @@ func TestRemove(t *testing.T) {
 	})
 }
 
-// start starts a server. The function counts how many of the segments that a backend had mapped still exist.
+// start starts a server. The function counts how many of the segments that a backend had mapped
+// still exist.
 func start(t *testing.T, binDir string) (*pgtest.Cluster, func() int) {
 	c := pgtest.Init(t, binDir)
 	c.Start(t)

@@ -1,11 +1,13 @@
-// Package testtools finds the servers of other projects that tests run, and that no distribution packages in the version that is
-// wanted. Each has a Go module of its own in internal/tools, named as the program is called here, with one tool line:
+// Package testtools finds the servers of other projects that tests run, and that no distribution
+// packages in the version that is wanted. Each has a Go module of its own in internal/tools, named
+// as the program is called here, with one tool line:
 //
 //	internal/tools/consul   a Consul server
 //	internal/tools/etcd36   an etcd server of version 3.6; Debian has 3.4, and dcs/embedetcd is 3.7
 //
-// "make tools" builds them into bin/tools of the checkout, which takes minutes the first time; tests never build them. "make test" does both at the
-// same time, and says so in the environment variable TESTTOOLS: then a test waits for its program.
+// "make tools" builds them into bin/tools of the checkout, which takes minutes the first time;
+// tests never build them. "make test" does both at the same time, and says so in the environment
+// variable TESTTOOLS: then a test waits for its program.
 package testtools
 
 import (
@@ -26,8 +28,8 @@ func (e *MissingError) Error() string {
 	return fmt.Sprintf("%s is not built (hint: %s)", e.Program, e.Hint)
 }
 
-// Path returns the program that "make tools" built from internal/tools/name, or a MissingError. It waits for one that is being built. The working
-// directory must be in the module.
+// Path returns the program that "make tools" built from internal/tools/name, or a MissingError. It
+// waits for one that is being built. The working directory must be in the module.
 func Path(name string) (string, error) {
 	root, err := moduleRoot()
 	if err != nil {
@@ -57,8 +59,8 @@ func await(path string) error {
 	}
 }
 
-// Install puts the program into dir, for users who may not look into the checkout, and returns its path there. It costs no
-// space where a link is possible.
+// Install puts the program into dir, for users who may not look into the checkout, and returns its
+// path there. It costs no space where a link is possible.
 func Install(name, dir string) (string, error) {
 	source, err := Path(name)
 	if err != nil {

@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// fakeCheckout makes a folder that looks like this module with one program in it, and works in a package of it.
+// fakeCheckout makes a folder that looks like this module with one program in it, and works in a
+// package of it.
 func fakeCheckout(t *testing.T) {
 	t.Helper()
 	t.Setenv("TESTTOOLS", "") // make test builds nothing here
@@ -45,7 +46,8 @@ func TestPath(t *testing.T) {
 	}
 }
 
-// While make test builds the programs, a test waits for its own, until it is there or could not be built.
+// While make test builds the programs, a test waits for its own, until it is there or could not be
+// built.
 func TestPathWaits(t *testing.T) {
 	fakeCheckout(t)
 	t.Setenv("TESTTOOLS", "building")

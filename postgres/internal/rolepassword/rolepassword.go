@@ -1,4 +1,5 @@
-// Package rolepassword does with the passwords of roles what PostgreSQL does, so that each one that it takes works.
+// Package rolepassword does with the passwords of roles what PostgreSQL does, so that each one that
+// it takes works.
 package rolepassword
 
 import (
@@ -16,15 +17,18 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// prepared is PostgreSQL's reading of RFC 4013 (src/common/saslprep.c): spaces are mapped first, the zero-width one among them, and what is
-// prohibited is looked for before the text is normalized, not after.
+// prepared is PostgreSQL's reading of RFC 4013 (src/common/saslprep.c): spaces are mapped first,
+// the zero-width one among them, and what is prohibited is looked for before the text is
+// normalized, not after.
 var prepared = stringprep.Profile{
-	Mappings:  []stringprep.Mapping{stringprep.SASLprep.Mappings[1], stringprep.TableB1, {0x1806: nil}}, // a hyphen that the library's table lacks
+	// a hyphen that the library's table lacks
+	Mappings:  []stringprep.Mapping{stringprep.SASLprep.Mappings[1], stringprep.TableB1, {0x1806: nil}},
 	Prohibits: stringprep.SASLprep.Prohibits,
 	CheckBiDi: true,
 }
 
-// Prepare is the text of which PostgreSQL makes the keys of SCRAM: the normalized password, or the password as it is where that is not allowed.
+// Prepare is the text of which PostgreSQL makes the keys of SCRAM: the normalized password, or the
+// password as it is where that is not allowed.
 func Prepare(password string) string {
 	if IsASCII(password) || !utf8.ValidString(password) {
 		return password
@@ -46,7 +50,8 @@ func IsASCII(password string) bool {
 	return true
 }
 
-// Verifier is what PostgreSQL stores of a password, by its setting password_encryption. CREATE ROLE takes it in place of the password.
+// Verifier is what PostgreSQL stores of a password, by its setting password_encryption. CREATE ROLE
+// takes it in place of the password.
 func Verifier(encryption, role, password string) (string, error) {
 	if encryption != "scram-sha-256" {
 		sum := md5.Sum([]byte(password + role))

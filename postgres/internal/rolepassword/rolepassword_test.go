@@ -5,7 +5,8 @@ import (
 	"testing"
 )
 
-// PostgreSQL 17 stored the same for 81,152 passwords: of each letter in blocks that have exceptions, alone, between Latin and between Hebrew letters.
+// PostgreSQL 17 stored the same for 81,152 passwords: of each letter in blocks that have
+// exceptions, alone, between Latin and between Hebrew letters.
 func TestPrepare(t *testing.T) {
 	for password, want := range map[string]string{
 		"": "", "a b": "a b", "\x01": "\x01",

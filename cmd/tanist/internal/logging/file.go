@@ -9,7 +9,8 @@ import (
 	"sync"
 )
 
-// File is a log file that is rotated when it has grown: NAME becomes NAME.1, that becomes NAME.2, and so on.
+// File is a log file that is rotated when it has grown: NAME becomes NAME.1, that becomes NAME.2,
+// and so on.
 type File struct {
 	name string
 	size int64 // at which the file is turned over; 0: never
@@ -21,7 +22,8 @@ type File struct {
 	written int64
 }
 
-// OpenFile opens dir/patroni.log, the name that log shippers know, for appending. mode 0 means by umask.
+// OpenFile opens dir/patroni.log, the name that log shippers know, for appending. mode 0 means by
+// umask.
 func OpenFile(dir string, size int64, keep int, mode fs.FileMode) (*File, error) {
 	if err := os.MkdirAll(dir, 0o777); err != nil {
 		return nil, fmt.Errorf("make the log folder: %w", err)

@@ -50,7 +50,8 @@ type piece struct {
 	field string
 }
 
-// parseFormat splits a format in Python's %(name)s notation. Widths and flags are accepted and ignored.
+// parseFormat splits a format in Python's %(name)s notation. Widths and flags are accepted and
+// ignored.
 func parseFormat(format string) []piece {
 	var out []piece
 	for format != "" {

@@ -15,12 +15,15 @@ import (
 
 // Options say how lines look and where they go.
 type Options struct {
-	Output     io.Writer      // written to by one line at a time
-	Level      *slog.LevelVar // the least important level that is written
-	JSON       bool           // lines of JSON instead of text
-	Fields     []Field        // exactly these are in a line of JSON, before attributes and StaticFields; nil: see Format
-	Format     string         // of a line, in Python's notation; "" for DefaultFormat; JSON has its fields beside time, level and msg
-	DateFormat string         // of %(asctime)s, in C's notation; "" for Python's default, with milliseconds
+	Output io.Writer      // written to by one line at a time
+	Level  *slog.LevelVar // the least important level that is written
+	JSON   bool           // lines of JSON instead of text
+	// exactly these are in a line of JSON, before attributes and StaticFields; nil: see Format
+	Fields []Field
+	// of a line, in Python's notation; "" for DefaultFormat; JSON has its fields beside time, level
+	// and msg
+	Format     string
+	DateFormat string // of %(asctime)s, in C's notation; "" for Python's default, with milliseconds
 
 	StaticFields map[string]string // added to each line of JSON
 }
@@ -132,7 +135,8 @@ func writeAttr(b *strings.Builder, prefix string, a slog.Attr) {
 	b.WriteString(" " + prefix + a.Key + "=" + text)
 }
 
-// oneLine keeps a message on its line, so that no value can forge another entry, and from acting on a terminal.
+// oneLine keeps a message on its line, so that no value can forge another entry, and from acting on
+// a terminal.
 func oneLine(s string) string {
 	return printable.Line(lineEnds.Replace(s))
 }

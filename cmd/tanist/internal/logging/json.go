@@ -11,8 +11,8 @@ import (
 // Field is a field of Python's log records, and the key under which a line of JSON has it.
 type Field struct{ Name, Key string }
 
-// newJSON returns the logger for lines of JSON. Without Options.Fields they have slog's time, level and msg, and beside them, for those
-// who have filters for Patroni, the fields that Format names.
+// newJSON returns the logger for lines of JSON. Without Options.Fields they have slog's time, level
+// and msg, and beside them, for those who have filters for Patroni, the fields that Format names.
 func newJSON(o Options) *slog.Logger {
 	fields, replace := o.Fields, withoutOwn
 	if fields == nil {

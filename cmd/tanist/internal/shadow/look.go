@@ -15,7 +15,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Server looks at a PostgreSQL server that somebody else keeps: at its files, and over connections that may only read.
+// Server looks at a PostgreSQL server that somebody else keeps: at its files, and over connections
+// that may only read.
 type Server struct {
 	DataDir     string
 	ControlData string // the program pg_controldata
@@ -122,8 +123,10 @@ func (s *Server) postmaster() *postgres.Postmaster {
 	if err != nil {
 		return nil
 	}
-	fields := strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')')+1:])) // the name before it may hold anything
-	const start = 19                                                                    // field 22 of proc(5), counted from behind the name
+	// the name before it may hold anything
+	fields := strings.Fields(string(stat[strings.LastIndexByte(string(stat), ')')+1:]))
+	// field 22 of proc(5), counted from behind the name
+	const start = 19
 	if len(fields) <= start || fields[0] == "Z" {
 		return nil
 	}
@@ -134,7 +137,8 @@ func (s *Server) postmaster() *postgres.Postmaster {
 	return &postgres.Postmaster{PID: pid, Start: began}
 }
 
-// ask is the only place where anything is sent to a server. The session may not write, whatever it is asked.
+// ask is the only place where anything is sent to a server. The session may not write, whatever it
+// is asked.
 func (s *Server) ask(ctx context.Context, to postgres.ConnectParams, ask func(q func(question, string) ([][]*string, error)) error) error {
 	to.Session = map[string]string{"application_name": "tanist shadow"}
 	if !to.Replication {
@@ -179,7 +183,8 @@ func readFacts(rows [][]*string) (*postgres.SQLFacts, error) {
 	return f, r.Err
 }
 
-// Lineage implements Looker: it asks another server, over the replication protocol, for its timeline history.
+// Lineage implements Looker: it asks another server, over the replication protocol, for its
+// timeline history.
 func (s *Server) Lineage(ctx context.Context, of postgres.Upstream) (*postgres.Lineage, error) {
 	ctx, cancel := context.WithTimeout(ctx, lookTime)
 	defer cancel()

@@ -101,7 +101,8 @@ func outcome(o *postgres.Observation) postgres.Outcome {
 	if c == nil || o.Postmaster != nil || c.State != postgres.ControlShutDown && c.State != postgres.ControlShutDownInRecovery {
 		return postgres.Outcome{}
 	}
-	return postgres.Outcome{Clean: true, End: max(c.CheckpointEnd, c.Checkpoint+1)} // pg_controldata tells only where the record begins
+	// pg_controldata tells only where the record begins
+	return postgres.Outcome{Clean: true, End: max(c.CheckpointEnd, c.Checkpoint+1)}
 }
 
 // Configure implements ha.Postgres: the agent does it.

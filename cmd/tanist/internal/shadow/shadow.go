@@ -99,7 +99,8 @@ func (h *handler) WithGroup(name string) slog.Handler {
 	return &handler{h.Handler.WithGroup(name), h.over}
 }
 
-// teller writes what would be done, each thing once a minute at most: a shadow's wish is repeated until the agent has done it.
+// teller writes what would be done, each thing once a minute at most: a shadow's wish is repeated
+// until the agent has done it.
 type teller struct {
 	log  *slog.Logger
 	mu   sync.Mutex

@@ -23,7 +23,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// A shadow is given nothing that could change anything: whoever adds a method here has to say why it only reads.
+// A shadow is given nothing that could change anything: whoever adds a method here has to say why
+// it only reads.
 func TestNothingToWriteWith(t *testing.T) {
 	reads := map[reflect.Type][]string{
 		reflect.TypeFor[Reader](): {"Read", "Watch"},
@@ -129,8 +130,8 @@ func (l *log) wait(t *testing.T, text string) {
 	}
 }
 
-// TestShadow: the agent is Patroni. Its leader goes, the shadow would take over, and follows when the agent has done so. Whatever stands in
-// the store was written by the test.
+// TestShadow: the agent is Patroni. Its leader goes, the shadow would take over, and follows when
+// the agent has done so. Whatever stands in the store was written by the test.
 func TestShadow(t *testing.T) {
 	store := memory.New(memory.Options{}).Backend()
 	defer store.Close()

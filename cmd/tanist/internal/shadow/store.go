@@ -10,8 +10,8 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 )
 
-// store is the agent's place in the store, as an ha.Store that writes nothing. The agent's session counts as ours: what is bound to it is
-// ours.
+// store is the agent's place in the store, as an ha.Store that writes nothing. The agent's session
+// counts as ours: what is bound to it is ours.
 type store struct {
 	reader       Reader
 	prefix, name string
@@ -25,7 +25,8 @@ var (
 	_ ha.SyncStore = (*store)(nil)
 )
 
-// errLeft says that a write was left to the agent. The rules read again after a conflict, and see what the agent has done.
+// errLeft says that a write was left to the agent. The rules read again after a conflict, and see
+// what the agent has done.
 var errLeft = fmt.Errorf("%w: it is left to the agent", dcs.ErrConflict)
 
 // lookAgain is how long the agent is given before the rules ask once more.
@@ -80,7 +81,8 @@ func (s *store) Load(ctx context.Context) (dcs.Cluster, error) {
 		return dcs.Cluster{}, err
 	}
 	c := dcs.Decode(s.prefix, all)
-	// A leader reserves the number of its timeline together with the leader key. Patroni does not, and a shadow cannot.
+	// A leader reserves the number of its timeline together with the leader key. Patroni does not,
+	// and a shadow cannot.
 	newest := c.History.Timeline()
 	for _, m := range c.Members {
 		newest = max(newest, m.Data.Timeline)

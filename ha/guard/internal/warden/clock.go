@@ -13,7 +13,8 @@ func now() time.Duration {
 	return time.Duration(ts.Nano())
 }
 
-// tick is the unit of start times in /proc: USER_HZ, which is 100 on every architecture that Go runs Linux on.
+// tick is the unit of start times in /proc: USER_HZ, which is 100 on every architecture that Go
+// runs Linux on.
 const tick = 10 * time.Millisecond
 
 // ticks is the start time that a process would have that starts at t.

@@ -9,20 +9,24 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// How a process is told what it is: by the first word of its command line. Programs that link this package become that process before
-// their own main, and before most of their packages are initialised: Go initialises in the order of import paths among what is ready, and
-// this package waits for little. So the guard never holds what the program's tables and registries take.
+// How a process is told what it is: by the first word of its command line. Programs that link this
+// package become that process before their own main, and before most of their packages are
+// initialised: Go initialises in the order of import paths among what is ready, and this package
+// waits for little. So the guard never holds what the program's tables and registries take.
 const (
-	GuardTitle = "tanist: guard" // and spaces; overwritten with GuardName and what is guarded as soon as the process runs
+	// and spaces; overwritten with GuardName and what is guarded as soon as the process runs
+	GuardTitle = "tanist: guard"
 	ShimTitle  = "tanist: start"
 )
 
-// GuardName is what a guard process is called (/proc/PID/comm), and how its title begins. Whoever ends agents by their name, as `pkill tanist`
-// does, must not hit the guards: so neither contains the name of an agent, of its configuration or of PostgreSQL.
+// GuardName is what a guard process is called (/proc/PID/comm), and how its title begins. Whoever
+// ends agents by their name, as `pkill tanist` does, must not hit the guards: so neither contains
+// the name of an agent, of its configuration or of PostgreSQL.
 const GuardName = "server-guard"
 
-// What guards are called that were started by releases before GuardName. An agent of such a release looks for FormerName: a thread of each
-// guard bears it, where tools that go by the names of processes do not look, and the guard's socket names that thread.
+// What guards are called that were started by releases before GuardName. An agent of such a release
+// looks for FormerName: a thread of each guard bears it, where tools that go by the names of
+// processes do not look, and the guard's socket names that thread.
 const (
 	FormerName  = "tanist-guard"
 	FormerTitle = GuardTitle + " of postmaster "
@@ -31,7 +35,8 @@ const (
 // BusyTitle begins the title of a guard of a postmaster; PID-START follows.
 const BusyTitle = GuardName + " of process "
 
-// TitleBytes is the length of the first word of a guard's command line, padded with spaces: room for its title.
+// TitleBytes is the length of the first word of a guard's command line, padded with spaces: room
+// for its title.
 const TitleBytes = 80
 
 // channelFile is the descriptor that a guard or a shim inherits.
@@ -45,7 +50,8 @@ const (
 
 func init() { Enter() }
 
-// Enter runs the guard process or the start shim if this process was started as one, and does not return then.
+// Enter runs the guard process or the start shim if this process was started as one, and does not
+// return then.
 func Enter() {
 	if len(os.Args) == 0 {
 		return
@@ -128,8 +134,8 @@ func nameThread(name string) {
 	_ = unix.Prctl(unix.PR_SET_NAME, uintptr(unsafe.Pointer(&b[0])), 0, 0, 0)
 }
 
-// ignoreSignals ignores whatever can be ignored: a service manager that stops the agent signals its whole group. The runtime's own
-// handlers go, too; it needs none here.
+// ignoreSignals ignores whatever can be ignored: a service manager that stops the agent signals its
+// whole group. The runtime's own handlers go, too; it needs none here.
 func ignoreSignals() {
 	const ignore = 1 // SIG_IGN
 	action := [4]uintptr{ignore}
@@ -138,7 +144,8 @@ func ignoreSignals() {
 	}
 }
 
-// setTitle shows what is guarded in place of the command line. An agent that cannot reach the guard's socket finds it by this.
+// setTitle shows what is guarded in place of the command line. An agent that cannot reach the
+// guard's socket finds it by this.
 func (w *warden) setTitle() {
 	if w.title == nil {
 		return

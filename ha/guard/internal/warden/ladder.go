@@ -8,11 +8,12 @@ import (
 	"github.com/tanist-ha/tanist/internal/server/finishing"
 )
 
-// The ladder ends a server in steps, each due at its time, and then sweeps up what is left. It never waits for longer than
-// stopPatience, so that the guard goes on answering (refusing) while it works.
+// The ladder ends a server in steps, each due at its time, and then sweeps up what is left. It
+// never waits for longer than stopPatience, so that the guard goes on answering (refusing) while it
+// works.
 
-// stopPatience bounds the wait for a postmaster to stop before its children are killed. One that is in the kernel all this time
-// neither starts nor reaps a child.
+// stopPatience bounds the wait for a postmaster to stop before its children are killed. One that is
+// in the kernel all this time neither starts nor reaps a child.
 const stopPatience = 100 * time.Millisecond
 
 const (
@@ -20,7 +21,8 @@ const (
 	sweepLatest  = 50 * time.Millisecond
 )
 
-// fire begins the ladder: the time has come. A guard that slept past a step takes only the last one that is due.
+// fire begins the ladder: the time has come. A guard that slept past a step takes only the last one
+// that is due.
 func (w *warden) fire(at time.Duration) {
 	w.state, w.step = StateFired, StepNone
 	w.proc.refresh(&w.target)
@@ -33,7 +35,8 @@ func (w *warden) fire(at time.Duration) {
 	w.tell()
 }
 
-// climb takes the steps that are due and sets when it wants to be called next. The postmaster lives.
+// climb takes the steps that are due and sets when it wants to be called next. The postmaster
+// lives.
 func (w *warden) climb(at time.Duration) {
 	switch {
 	case w.step == StepNone && at >= w.kill: // the guard slept: nothing is known of a server that was asked in order
@@ -67,14 +70,16 @@ func (w *warden) climb(at time.Duration) {
 	}
 }
 
-// killAll is T_kill: the postmaster is stopped, so that it neither starts nor reaps a child; its children are killed, then itself.
+// killAll is T_kill: the postmaster is stopped, so that it neither starts nor reaps a child; its
+// children are killed, then itself.
 func (w *warden) killAll() {
 	t := &w.target
 	w.step = StepKill
 	w.proc.signal(t, unix.SIGSTOP)
 	if w.proc.awaitStop(t) {
 		for _, kid := range w.proc.children(t.pid) {
-			_ = unix.Kill(int(kid), w.proc.really(unix.SIGKILL)) // a stopped parent reaps none, so its pid is still its own
+			// a stopped parent reaps none, so its pid is still its own
+			_ = unix.Kill(int(kid), w.proc.really(unix.SIGKILL))
 		}
 	}
 	w.proc.signal(t, unix.SIGKILL)
@@ -116,7 +121,8 @@ func (w *warden) sweep(at time.Duration) {
 	w.sweepPause = min(2*w.sweepPause, sweepLatest)
 }
 
-// sweep kills every process that t left and returns how many there were. Those that hang in the kernel are put into stuck.
+// sweep kills every process that t left and returns how many there were. Those that hang in the
+// kernel are put into stuck.
 func (p *proc) sweep(t *target, stuck *[8]int32) (left int) {
 	*stuck = [8]int32{}
 	named := 0
@@ -164,9 +170,11 @@ func (p *proc) killOrphan(t *target, pid int, seen status) {
 	}
 }
 
-// belongs reports whether pid is a process of the dead postmaster t: of the same user, executable and working directory, and not of a
-// server that was started since. A process is older than the postmaster's death if it started before the postmaster was last seen alive;
-// one that started between that and the moment when the death was noticed (long, if the guard was frozen) is judged by what it is.
+// belongs reports whether pid is a process of the dead postmaster t: of the same user, executable
+// and working directory, and not of a server that was started since. A process is older than the
+// postmaster's death if it started before the postmaster was last seen alive; one that started
+// between that and the moment when the death was noticed (long, if the guard was frozen) is judged
+// by what it is.
 func (p *proc) belongs(t *target, pid int) bool {
 	if pid == t.pid || t.exe.n == 0 || !p.fromSamePlace(t, pid) {
 		return false
@@ -184,7 +192,9 @@ func (p *proc) belongs(t *target, pid int) bool {
 	}
 	title, errno := p.read(pid, "cmdline")
 	if errno != 0 || !finishing.Titled(title) {
-		return false // it looks like a postmaster, a newer one; a child that has no title yet gets one, and is seen by the next look
+		// it looks like a postmaster, a newer one; a child that has no title yet gets one, and is
+		// seen by the next look
+		return false
 	}
 	parent := s.parent
 	if parent == t.pid || !p.fromSamePlace(t, parent) {

@@ -16,12 +16,14 @@ const (
 	lookStale = 400 * time.Millisecond // a verdict older than this counts for nothing
 )
 
-// sendPatience is how long after the last step of the ladder WAL senders may keep the server from ending, where nobody else does: those whose
-// clients do not read would do so for as long as wal_sender_timeout allows, or for ever.
+// sendPatience is how long after the last step of the ladder WAL senders may keep the server from
+// ending, where nobody else does: those whose clients do not read would do so for as long as
+// wal_sender_timeout allows, or for ever.
 const sendPatience = time.Second
 
-// looker looks at the children of the postmaster from a thread of its own: to read a title the kernel reads the memory of that process,
-// which can take for ever while a disk hangs. The ladder waits for no look: it takes the newest verdict, and none is a bad one.
+// looker looks at the children of the postmaster from a thread of its own: to read a title the
+// kernel reads the memory of that process, which can take for ever while a disk hangs. The ladder
+// waits for no look: it takes the newest verdict, and none is a bad one.
 type looker struct {
 	proc proc
 	wake int // eventfd: a write starts it
@@ -65,15 +67,16 @@ func (l *looker) run() {
 	}
 }
 
-// endSenders asks WAL senders to end that alone hold the server up. Each look repeats it: at the first signal one says goodbye, for which it waits
-// until its client reads.
+// endSenders asks WAL senders to end that alone hold the server up. Each look repeats it: at the
+// first signal one says goodbye, for which it waits until its client reads.
 func (l *looker) endSenders(last *finishing.Look) {
 	for _, pid := range last.Senders() {
 		_ = unix.Kill(int(pid), l.proc.really(unix.SIGTERM))
 	}
 }
 
-// begin starts looking at the children of pid, until it is gone. WAL senders may hold it up until a time.
+// begin starts looking at the children of pid, until it is gone. WAL senders may hold it up until a
+// time.
 func (l *looker) begin(pid int, sendTill time.Duration) {
 	l.sendTill.Store(int64(sendTill))
 	l.pid.Store(int64(pid))

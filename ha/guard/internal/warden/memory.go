@@ -16,8 +16,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/server/finishing"
 )
 
-// rehearse goes through what firing will need, on this very process and with signal 0, so that code, tables and buffers are in memory before
-// they are locked there.
+// rehearse goes through what firing will need, on this very process and with signal 0, so that
+// code, tables and buffers are in memory before they are locked there.
 func (w *warden) rehearse() {
 	w.proc.dry, w.looker.proc.dry = true, true
 	channel := w.channel
@@ -89,15 +89,17 @@ const (
 // span is a range of addresses.
 type span struct{ from, to uintptr }
 
-// programSpans are the mappings of code and tables. Code comes first, as it would have to be read from a disk that may hang.
+// programSpans are the mappings of code and tables. Code comes first, as it would have to be read
+// from a disk that may hang.
 func programSpans() []span { return append(mappings("r-x"), mappings("r--")...) }
 
-// faultWindow is how much of a file the kernel maps around a page that is touched, unless the page is part of a large folio.
+// faultWindow is how much of a file the kernel maps around a page that is touched, unless the page
+// is part of a large folio.
 const faultWindow = 64 << 10
 
-// limitFaults keeps each page fault within faultWindow. Recent kernels map a whole folio of the page cache, up to 2 MB,
-// and a few of those are more than an ordinary user may lock. A fault never goes beyond its mapping, so a harmless flag on every other
-// window cuts the mappings into pieces.
+// limitFaults keeps each page fault within faultWindow. Recent kernels map a whole folio of the
+// page cache, up to 2 MB, and a few of those are more than an ordinary user may lock. A fault never
+// goes beyond its mapping, so a harmless flag on every other window cuts the mappings into pieces.
 func limitFaults(program []span) {
 	for _, s := range program {
 		for at := s.from &^ (faultWindow - 1); at < s.to; at += 2 * faultWindow {
@@ -106,9 +108,10 @@ func limitFaults(program []span) {
 	}
 }
 
-// forgetCode gives back the pages of the program that were read on the way here: the initialisation of the runtime and of other packages
-// touches megabytes that a guard has no use for. They stay in the page cache. A page that was written to (relocations of a program that is
-// linked dynamically) exists nowhere else, and is kept.
+// forgetCode gives back the pages of the program that were read on the way here: the initialisation
+// of the runtime and of other packages touches megabytes that a guard has no use for. They stay in
+// the page cache. A page that was written to (relocations of a program that is linked dynamically)
+// exists nowhere else, and is kept.
 func forgetCode(program []span) {
 	eachRun(program, pagePresent|pageFromFile, func(from, to uintptr) bool { return advise(from, to, unix.MADV_DONTNEED) })
 }
@@ -118,16 +121,17 @@ func advise(from, to, advice uintptr) bool {
 	return errno == 0
 }
 
-// lockMemory keeps in memory what is there, page by page: Go reserves far more address space than an ordinary user may lock, so mlockall
-// is out of the question. It reports whether everything was locked.
+// lockMemory keeps in memory what is there, page by page: Go reserves far more address space than
+// an ordinary user may lock, so mlockall is out of the question. It reports whether everything was
+// locked.
 func lockMemory(program []span) bool {
 	data := mappings("rw-") // first, so that no page is touched after its turn
 	code := eachRun(program, pagePresent, lock)
 	return eachRun(data, pagePresent, lock) && code
 }
 
-// eachRun calls f for each run of pages in spans whose entries have all bits of want. It reports whether there are spans, and f always
-// returned true.
+// eachRun calls f for each run of pages in spans whose entries have all bits of want. It reports
+// whether there are spans, and f always returned true.
 func eachRun(spans []span, want uint64, f func(from, to uintptr) bool) bool {
 	fd, err := unix.Open("/proc/self/pagemap", unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -155,7 +159,8 @@ func mappings(permissions string) (spans []span) {
 	return spans
 }
 
-// mapping reads a line of /proc/PID/maps if its permissions begin with these. The kernel's own mappings are left out.
+// mapping reads a line of /proc/PID/maps if its permissions begin with these. The kernel's own
+// mappings are left out.
 func mapping(line, permissions string) (from, to uintptr, ok bool) {
 	addresses, rest, _ := strings.Cut(line, " ")
 	if !strings.HasPrefix(rest, permissions) || strings.Contains(rest, "[v") {
@@ -194,13 +199,15 @@ func eachRunOf(pagemap int, from, to uintptr, want uint64, f func(from, to uintp
 	return all
 }
 
-// lock locks pages without touching them: a page that is shared with the agent stays shared until somebody writes to it.
+// lock locks pages without touching them: a page that is shared with the agent stays shared until
+// somebody writes to it.
 func lock(from, to uintptr) bool {
 	_, _, errno := syscall.Syscall(unix.SYS_MLOCK2, from, to-from, unix.MLOCK_ONFAULT)
 	return errno == 0
 }
 
-// touchCode reads a byte of each page of the code that a guard can come to: its own, and that of the runtime and of system calls.
+// touchCode reads a byte of each page of the code that a guard can come to: its own, and that of
+// the runtime and of system calls.
 func touchCode() {
 	for _, f := range [...]uintptr{codeOf(Enter), codeOf(runtime.GC), codeOf(syscall.Getpid), codeOf(bytes.Count)} {
 		touchPackage(f)
@@ -211,7 +218,8 @@ func codeOf(f any) uintptr {
 	return **(**uintptr)(unsafe.Add(unsafe.Pointer(&f), unsafe.Sizeof(uintptr(0))))
 }
 
-// touchPackage goes from function to function, both ways, while they are of the same package: the linker lays them out together.
+// touchPackage goes from function to function, both ways, while they are of the same package: the
+// linker lays them out together.
 func touchPackage(at uintptr) {
 	name := packageOf(at)
 	page := uintptr(os.Getpagesize())

@@ -8,8 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// proc reads /proc without allocating. It opens files of /proc and reads links there; it never follows one, as a stat of
-// /proc/PID/exe would hang with the disk that the program lies on. It is for one thread.
+// proc reads /proc without allocating. It opens files of /proc and reads links there; it never
+// follows one, as a stat of /proc/PID/exe would hang with the disk that the program lies on. It is
+// for one thread.
 type proc struct {
 	dry  bool // rehearsal: every signal is signal 0
 	path [64]byte
@@ -107,7 +108,8 @@ func (p *proc) stat(pid int) (status, syscall.Errno) {
 	return s, 0
 }
 
-// parseStat reads /proc/PID/stat (proc_pid_stat(5)): the name in parentheses may hold anything, so fields count from the last ")".
+// parseStat reads /proc/PID/stat (proc_pid_stat(5)): the name in parentheses may hold anything, so
+// fields count from the last ")".
 func parseStat(text []byte) (status, bool) {
 	i := bytes.LastIndexByte(text, ')')
 	if i < 0 {
@@ -162,7 +164,8 @@ func (p *proc) link(pid int, file string, b []byte) (int, syscall.Errno) {
 	return int(n), 0
 }
 
-// owner returns the effective user of pid, and in how many nested pid namespaces it has an id, this process's among them.
+// owner returns the effective user of pid, and in how many nested pid namespaces it has an id, this
+// process's among them.
 func (p *proc) owner(pid int) (uid, depth int, errno syscall.Errno) {
 	text, errno := p.read(pid, "status")
 	if errno != 0 {
@@ -195,7 +198,8 @@ var (
 	procDir  = []byte("/proc\x00")
 )
 
-// children lists the children of pid: from the kernel's list, else (a kernel without it) by looking at each process.
+// children lists the children of pid: from the kernel's list, else (a kernel without it) by looking
+// at each process.
 func (p *proc) children(pid int) []int32 {
 	var name [48]byte
 	b := append(name[:0], "task/"...)
@@ -250,7 +254,8 @@ type processList struct {
 	seen    int
 }
 
-// rehearsed is how many processes a rehearsal looks at: a machine may have thousands, and an agent waits for its guard.
+// rehearsed is how many processes a rehearsal looks at: a machine may have thousands, and an agent
+// waits for its guard.
 const rehearsed = 16
 
 func (p *proc) processes() processList {

@@ -6,9 +6,10 @@ import (
 	"time"
 )
 
-// The protocol: datagrams (SOCK_SEQPACKET) of a fixed size, little-endian, one reply for each request, and replies with Kind KindTold
-// and Seq 0 that the guard sends unasked when its state changes. A later version may use the bytes that are zero today and add kinds;
-// it must go on answering version 1, because an agent that is upgraded meets the guard of its predecessor.
+// The protocol: datagrams (SOCK_SEQPACKET) of a fixed size, little-endian, one reply for each
+// request, and replies with Kind KindTold and Seq 0 that the guard sends unasked when its state
+// changes. A later version may use the bytes that are zero today and add kinds; it must go on
+// answering version 1, because an agent that is upgraded meets the guard of its predecessor.
 const (
 	Version      = 1
 	RequestBytes = 128
@@ -65,15 +66,18 @@ const (
 
 // Request is what a guard is told. Deadlines are CLOCK_BOOTTIME.
 type Request struct {
-	Kind             Kind
-	Seq              uint64
-	PID              int    // of the postmaster; 0 in KindArm: the one that is about to be started; 0 in KindDisarm: none runs
+	Kind Kind
+	Seq  uint64
+	// of the postmaster; 0 in KindArm: the one that is about to be started; 0 in KindDisarm: none
+	// runs
+	PID              int
 	Start            uint64 // its start time, in clock ticks since boot
 	Fast, Quit, Kill time.Duration
 	SharedMemory     SharedMemory
 }
 
-// SharedMemory names the System V segment by whose attach count the end of the last process of a server is seen.
+// SharedMemory names the System V segment by whose attach count the end of the last process of a
+// server is seen.
 type SharedMemory struct {
 	Known bool
 	Key   int32

@@ -7,8 +7,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// SocketPrefix begins the abstract name under which a guard can be asked about its postmaster; PID-START/THREAD.N follows, with one of the
-// guard's threads: see FormerName. The name is seen in /proc/net/unix with "@" for its first byte, which is zero.
+// SocketPrefix begins the abstract name under which a guard can be asked about its postmaster;
+// PID-START/THREAD.N follows, with one of the guard's threads: see FormerName. The name is seen in
+// /proc/net/unix with "@" for its first byte, which is zero.
 const SocketPrefix = "tanist-guard/"
 
 // address is a sockaddr_un with its length.
@@ -17,8 +18,8 @@ type address struct {
 	n   uint32
 }
 
-// listen opens the socket for the postmaster that is guarded now. That it cannot be had stops nothing: an agent that takes over then finds
-// the guard by its title.
+// listen opens the socket for the postmaster that is guarded now. That it cannot be had stops
+// nothing: an agent that takes over then finds the guard by its title.
 func (w *warden) listen() {
 	w.unlisten()
 	fd, _, errno := syscall.Syscall(unix.SYS_SOCKET, unix.AF_UNIX, unix.SOCK_SEQPACKET|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)

@@ -34,12 +34,14 @@ func (l *link) bytes() []byte { return l.text[:l.n] }
 
 var deletedMark = []byte(" (deleted)")
 
-// same reports whether two links name the same file, one of them perhaps from before an upgrade of the package removed it.
+// same reports whether two links name the same file, one of them perhaps from before an upgrade of
+// the package removed it.
 func same(a, b []byte) bool {
 	return bytes.Equal(bytes.TrimSuffix(a, deletedMark), bytes.TrimSuffix(b, deletedMark))
 }
 
-// openTarget fills t with the process that r names, or says why it cannot be guarded. It leaves t alone then.
+// openTarget fills t with the process that r names, or says why it cannot be guarded. It leaves t
+// alone then.
 func (p *proc) openTarget(t *target, r *Request, self int) Result {
 	s, errno := p.stat(r.PID)
 	switch {
@@ -82,8 +84,8 @@ func (p *proc) openTarget(t *target, r *Request, self int) Result {
 	return ResultOK
 }
 
-// provable tries what firing will need: to see where the process comes from, and to signal it. The process is held by fd or, without
-// one, looked at again.
+// provable tries what firing will need: to see where the process comes from, and to signal it. The
+// process is held by fd or, without one, looked at again.
 func (p *proc) provable(r *Request, fd int) Result {
 	var b [1]byte
 	for _, file := range [...]string{"exe", "cwd"} {
@@ -106,7 +108,8 @@ func (p *proc) provable(r *Request, fd int) Result {
 	return ResultOK
 }
 
-// refresh reads what t's processes are known by. A package upgrade changes it, and so does the exec of a start shim.
+// refresh reads what t's processes are known by. A package upgrade changes it, and so does the exec
+// of a start shim.
 func (p *proc) refresh(t *target) {
 	var fresh [2]int
 	for i, l := range [...]*link{&t.exe, &t.dir} {
@@ -141,8 +144,8 @@ func (p *proc) alive(t *target) bool {
 	return errno == 0 && s.start == t.start && !s.zombie()
 }
 
-// signal sends sig to the postmaster and to no other process. Without a pidfd it is stopped first: then its pid cannot be given away
-// between the look at its start time and the signal.
+// signal sends sig to the postmaster and to no other process. Without a pidfd it is stopped first:
+// then its pid cannot be given away between the look at its start time and the signal.
 func (p *proc) signal(t *target, sig unix.Signal) {
 	if t.pidfd >= 0 {
 		_ = signalPidfd(t.pidfd, p.really(sig))
@@ -187,7 +190,8 @@ func closePidfd(fd int) {
 	}
 }
 
-// attached is the number of processes that hold the shared memory; 0 if it is gone, or was given to another server.
+// attached is the number of processes that hold the shared memory; 0 if it is gone, or was given to
+// another server.
 func (m SharedMemory) attached() int {
 	if !m.Known {
 		return 0

@@ -7,7 +7,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// warden is the guard process: one thread that waits for the time, the agent, its successor and the end of the postmaster, all at once.
+// warden is the guard process: one thread that waits for the time, the agent, its successor and the
+// end of the postmaster, all at once.
 type warden struct {
 	proc   proc
 	looker looker
@@ -56,7 +57,8 @@ const (
 	never = time.Duration(math.MaxInt64)
 	// blindLook is how often a postmaster is looked at that no pidfd can be had for.
 	blindLook = 100 * time.Millisecond
-	// drainMax bounds what is read at once, so that a stranger who may connect cannot keep the guard from its work.
+	// drainMax bounds what is read at once, so that a stranger who may connect cannot keep the
+	// guard from its work.
 	drainMax = 4096
 )
 
@@ -64,8 +66,8 @@ const (
 func (w *warden) run() {
 	for !w.ended {
 		w.wait()
-		// Everything that waits to be read is read before the time is looked at: a guard that slept finds a due timer and a newer
-		// deadline together, and must not kill a healthy server.
+		// Everything that waits to be read is read before the time is looked at: a guard that slept
+		// finds a due timer and a newer deadline together, and must not kill a healthy server.
 		w.drain()
 		if !w.ended { // one that was dismissed leaves the server to its successor, also at the last moment
 			w.act(now())
@@ -138,7 +140,9 @@ func (w *warden) act(t time.Duration) {
 	case StateIdle:
 		w.ended = w.ended || w.channel < 0
 	case StateReserved:
-		if t >= w.fast { // nobody was attached in time: there is nothing to end, and nothing may start on this order any more
+		// nobody was attached in time: there is nothing to end, and nothing may start on this order
+		// any more
+		if t >= w.fast {
 			w.idle()
 			w.tell()
 			w.ended = w.channel < 0
@@ -171,7 +175,8 @@ func (w *warden) watching() bool {
 	return w.target.pid != 0 && w.target.diedBefore == 0 && (w.state == StateArmed || w.state == StateFired)
 }
 
-// bury begins the sweep after a postmaster that has died by itself, or of the first steps of the ladder.
+// bury begins the sweep after a postmaster that has died by itself, or of the first steps of the
+// ladder.
 func (w *warden) bury(t time.Duration) {
 	if w.state == StateArmed {
 		w.state = StateSweeping
@@ -309,8 +314,8 @@ func (w *warden) attach(r *Request) Result {
 	return result
 }
 
-// disarm lets go. The agent says which postmaster it has seen in recovery; without one it has seen the server down, and is told if that is
-// not so.
+// disarm lets go. The agent says which postmaster it has seen in recovery; without one it has seen
+// the server down, and is told if that is not so.
 func (w *warden) disarm(r *Request) Result {
 	if w.state == StateArmed && !w.proc.alive(&w.target) {
 		w.bury(now())

@@ -1,7 +1,8 @@
 //go:build linux
 
-// Package procs finds and ends processes by what they are (working directory, environment, network namespace) and not by
-// whose children they are: a PostgreSQL backend is its own session and outlives its parent, so no group kill reaches it.
+// Package procs finds and ends processes by what they are (working directory, environment, network
+// namespace) and not by whose children they are: a PostgreSQL backend is its own session and
+// outlives its parent, so no group kill reaches it.
 package procs
 
 import (
@@ -21,8 +22,8 @@ import (
 // Match reports whether a process is meant. It must not be true for the process that asks.
 type Match func(pid int) bool
 
-// InDir matches processes that work in dir or below it, also after dir was removed: every process of a PostgreSQL server
-// works in its data directory.
+// InDir matches processes that work in dir or below it, also after dir was removed: every process
+// of a PostgreSQL server works in its data directory.
 func InDir(dir string) Match {
 	return func(pid int) bool {
 		cwd, err := os.Readlink(proc(pid, "cwd"))
@@ -34,8 +35,8 @@ func InDir(dir string) Match {
 	}
 }
 
-// WithEnv matches processes that were started with the variable, given as NAME=VALUE. A process of PostgreSQL overwrites
-// its environment with its title and is not found this way.
+// WithEnv matches processes that were started with the variable, given as NAME=VALUE. A process of
+// PostgreSQL overwrites its environment with its title and is not found this way.
 func WithEnv(variable string) Match {
 	want := []byte(variable)
 	return func(pid int) bool {
@@ -44,7 +45,8 @@ func WithEnv(variable string) Match {
 	}
 }
 
-// Runs matches processes whose program is the file at path, or lies below that folder, also after it was removed or replaced.
+// Runs matches processes whose program is the file at path, or lies below that folder, also after
+// it was removed or replaced.
 func Runs(path string) Match {
 	return func(pid int) bool {
 		exe, err := os.Readlink(proc(pid, "exe"))
@@ -86,8 +88,8 @@ func Find(m Match) []int {
 	return found
 }
 
-// Signal sends sig to each process that still matches when its pidfd is held, so that a reused pid is never hit. It
-// returns how many it told.
+// Signal sends sig to each process that still matches when its pidfd is held, so that a reused pid
+// is never hit. It returns how many it told.
 func Signal(pids []int, m Match, sig os.Signal) int {
 	told := 0
 	for _, pid := range pids {
@@ -103,7 +105,8 @@ func Signal(pids []int, m Match, sig os.Signal) int {
 	return told
 }
 
-// Freeze stops each process that matches as it is, and waits until it stands still. It returns how many it told.
+// Freeze stops each process that matches as it is, and waits until it stands still. It returns how
+// many it told.
 func Freeze(m Match) (told int, err error) {
 	pids := Find(m)
 	told = Signal(pids, m, syscall.SIGSTOP)
@@ -115,8 +118,9 @@ func Freeze(m Match) (told int, err error) {
 	return told, err
 }
 
-// AwaitStop waits until a process that was sent SIGSTOP stands still: the kernel stops its threads when one of them takes the signal, and on a
-// busy machine the others go on until that one gets a processor.
+// AwaitStop waits until a process that was sent SIGSTOP stands still: the kernel stops its threads
+// when one of them takes the signal, and on a busy machine the others go on until that one gets a
+// processor.
 func AwaitStop(pid int) error {
 	limit := time.NewTimer(time.Minute)
 	defer limit.Stop()
@@ -181,7 +185,8 @@ func stat(pid int, file string) (State, error) {
 	if err != nil {
 		return State{}, err
 	}
-	// The name is in brackets and may contain blanks and brackets; fields are numbered as in proc(5), from the state (3).
+	// The name is in brackets and may contain blanks and brackets; fields are numbered as in
+	// proc(5), from the state (3).
 	end := bytes.LastIndexByte(raw, ')')
 	f := strings.Fields(string(raw[end+1:]))
 	if end < 0 || len(f) < 20 {
@@ -194,7 +199,8 @@ func stat(pid int, file string) (State, error) {
 	return State{PID: pid, State: f[0][0], Parent: int(num(4)), CPU: num(14) + num(15), Reaped: num(16) + num(17), Start: num(22)}, nil
 }
 
-// Postmaster reads the process id in dir's postmaster.pid and reports whether that process works there now.
+// Postmaster reads the process id in dir's postmaster.pid and reports whether that process works
+// there now.
 func Postmaster(dir string) (pid int, alive bool) {
 	raw, err := os.ReadFile(filepath.Join(dir, "postmaster.pid"))
 	if err != nil {
@@ -211,7 +217,8 @@ func Postmaster(dir string) (pid int, alive bool) {
 
 func proc(pid int, file string) string { return "/proc/" + strconv.Itoa(pid) + "/" + file }
 
-// Requests of ioctl(2) on a folder of a file system: its writes hang, in a way that no signal ends, until it is thawed.
+// Requests of ioctl(2) on a folder of a file system: its writes hang, in a way that no signal ends,
+// until it is thawed.
 const (
 	FreezeDisk = 0xC0045877
 	ThawDisk   = 0xC0045878

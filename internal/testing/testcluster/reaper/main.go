@@ -1,13 +1,14 @@
 //go:build linux
 
-// Command reaper cleans up after a test cluster when its standard input ends: because the harness closed it, or because
-// the harness is gone (panic, timeout, SIGKILL, Ctrl-C). It is the only thing that cleans up, so that the way that is taken
-// after a crash is the way that every test takes.
+// Command reaper cleans up after a test cluster when its standard input ends: because the harness
+// closed it, or because the harness is gone (panic, timeout, SIGKILL, Ctrl-C). It is the only thing
+// that cleans up, so that the way that is taken after a crash is the way that every test takes.
 //
 //	reaper -env TESTCLUSTER=ID -dir DIR [-keep]
 //
-// It kills every process that was started with the variable or runs a program below DIR, stops the PostgreSQL servers that work below DIR (immediate
-// mode, so that they remove their shared memory), kills what is left, and removes DIR.
+// It kills every process that was started with the variable or runs a program below DIR, stops the
+// PostgreSQL servers that work below DIR (immediate mode, so that they remove their shared memory),
+// kills what is left, and removes DIR.
 package main
 
 import (
@@ -67,8 +68,8 @@ func reap(env, dir string, keep bool) error {
 	return os.RemoveAll(dir)
 }
 
-// stopServers tells every process below the folder to quit: PostgreSQL's SIGQUIT is an immediate shutdown. A process that
-// was frozen hears it first when it goes on.
+// stopServers tells every process below the folder to quit: PostgreSQL's SIGQUIT is an immediate
+// shutdown. A process that was frozen hears it first when it goes on.
 func stopServers(ctx context.Context, servers procs.Match) {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()

@@ -16,7 +16,8 @@ const (
 )
 
 // checkArchive demands each file that a recovery needs, from the first segment to the one that is
-// ended after each operation. pattern turns a file's name into a pattern below the archive's folder.
+// ended after each operation. pattern turns a file's name into a pattern below the archive's
+// folder.
 func (s *setup) checkArchive(pattern func(name string) string) {
 	var needed []string
 	s.eachOperation(nil, func(ctx context.Context) error {

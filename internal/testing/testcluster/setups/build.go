@@ -100,7 +100,8 @@ func (s *setup) prepare(m *member) (err error) {
 	return m.WriteConfig(m.config)
 }
 
-// start starts all members but the last, lets the traits make what they need, and starts the clients.
+// start starts all members but the last, lets the traits make what they need, and starts the
+// clients.
 func (s *setup) start(ctx context.Context) (err error) {
 	first := s.hosts()[:len(s.hosts())-1]
 	for i, m := range first {
@@ -134,8 +135,8 @@ func (s *setup) start(ctx context.Context) (err error) {
 	return inOrder(ctx, s.onStart...)
 }
 
-// createStore runs the agent until the embedded etcd exists, which needs all of its first members. The
-// agent can get no data meanwhile, so that it joins later as in any other set-up.
+// createStore runs the agent until the embedded etcd exists, which needs all of its first members.
+// The agent can get no data meanwhile, so that it joins later as in any other set-up.
 func (m *member) createStore(ctx context.Context) error {
 	config := maps.Clone(m.config)
 	config["tags"] = map[string]any{"nofailover": true} // it does not bootstrap

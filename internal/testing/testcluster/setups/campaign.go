@@ -148,7 +148,8 @@ func (c Campaign) Try(ctx context.Context, script Script) (*Finding, error) {
 	return &Finding{Script: script, Failure: *failure, Logs: logs}, nil
 }
 
-// isKnown reports whether the journal has a finding with some of these traits, at the same operation.
+// isKnown reports whether the journal has a finding with some of these traits, at the same
+// operation.
 func isKnown(journal string, f Finding) bool {
 	entries, _ := readJournal(journal) // a line that is being written only costs another try
 	return slices.ContainsFunc(entries, func(e entry) bool {

@@ -15,13 +15,15 @@ import (
 type Point string
 
 const (
-	// Rows: no acknowledged row is lost but as the guarantees allow, and no two servers acknowledge.
+	// Rows: no acknowledged row is lost but as the guarantees allow, and no two servers
+	// acknowledge.
 	Rows Point = "rows"
 	// Healed: every member streams and admits clients, slots move, and the archive has no hole.
 	Healed Point = "healed"
 	// Undisturbed: nothing was restarted, rewound or cloned without need.
 	Undisturbed Point = "undisturbed"
-	// Answered: commands do what they report, list says what is wrong, and a sound cluster is quiet.
+	// Answered: commands do what they report, list says what is wrong, and a sound cluster is
+	// quiet.
 	Answered Point = "answered"
 )
 
@@ -64,7 +66,8 @@ func (s *setup) awaitChecks(ctx context.Context, point Point) error {
 	return nil
 }
 
-// awaitStreaming sets a mark in the WAL, and waits until each member whose agent runs has reached it.
+// awaitStreaming sets a mark in the WAL, and waits until each member whose agent runs has reached
+// it.
 func (s *setup) awaitStreaming(ctx context.Context) error {
 	err := s.await(ctx, "a client to log in on the primary", func(ctx context.Context) (err error) {
 		s.turn.mark, err = s.primary().value(ctx, "select pg_current_wal_flush_lsn()::text")

@@ -13,8 +13,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// Operation is something that happens to a cluster. It notes in the turn what it may cost, and checks
-// that each command has done its work when it reports success.
+// Operation is something that happens to a cluster. It notes in the turn what it may cost, and
+// checks that each command has done its work when it reports success.
 type Operation struct {
 	Name  string
 	About string

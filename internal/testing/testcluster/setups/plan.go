@@ -123,7 +123,8 @@ func gainOf(next Trait, traits []Trait, isOpen map[pair]bool) (gain int) {
 	return gain
 }
 
-// fits reports whether t can join the traits, without making a set-up that is known to be unplayable.
+// fits reports whether t can join the traits, without making a set-up that is known to be
+// unplayable.
 func (p *plan) fits(traits []Trait, t Trait) bool {
 	if slices.ContainsFunc(traits, func(other Trait) bool { return other.Name == t.Name || Conflict(t, other) != "" }) {
 		return false
@@ -143,8 +144,8 @@ func (p *plan) failingOperations(traits []string) []string {
 	return failing
 }
 
-// operations are all in a random order, the join first. One that is known to fail is left out, so that
-// a fault does not hide those behind it.
+// operations are all in a random order, the join first. One that is known to fail is left out, so
+// that a fault does not hide those behind it.
 func (p *plan) operations(traits []string, random *rand.Rand) []string {
 	var names []string
 	for _, o := range Operations() {

@@ -59,7 +59,8 @@ type check struct {
 type exemptions struct {
 	notices  []*regexp.Regexp // of list
 	warnings []*regexp.Regexp // in the agents' logs
-	// restarts counts the starts that a member may need in an operation besides those of the operation.
+	// restarts counts the starts that a member may need in an operation besides those of the
+	// operation.
 	restarts []func(*member) int
 }
 

@@ -18,8 +18,8 @@ func (f Finding) within(traits []string) bool {
 	return !slices.ContainsFunc(f.Script.Traits, func(name string) bool { return !slices.Contains(traits, name) })
 }
 
-// shrink removes operations and traits while the script still fails. try plays a script, and returns
-// nil if it passes. The result was seen to fail.
+// shrink removes operations and traits while the script still fails. try plays a script, and
+// returns nil if it passes. The result was seen to fail.
 func shrink(found Finding, try func(Script) *Finding) Finding {
 	found.Once = true
 	for _, operations := range shorterOperations(found) {
@@ -45,8 +45,8 @@ func shrink(found Finding, try func(Script) *Finding) Finding {
 	return found
 }
 
-// shorterOperations are the lists to try, the shortest first: the operation that failed alone, and all
-// up to the one after it, as some faults take a while to show.
+// shorterOperations are the lists to try, the shortest first: the operation that failed alone, and
+// all up to the one after it, as some faults take a while to show.
 func shorterOperations(f Finding) [][]string {
 	all := f.Script.Operations
 	at := slices.Index(all, f.Failure.Operation)

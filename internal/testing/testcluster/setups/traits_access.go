@@ -112,7 +112,8 @@ func (m *member) servePostgresTLS(files *testcluster.TLSFiles) error {
 	return err
 }
 
-// logInWithTLS gives a role of postgresql.authentication its certificate. Clients use the superuser's.
+// logInWithTLS gives a role of postgresql.authentication its certificate. Clients use the
+// superuser's.
 func (m *member) logInWithTLS(role, user string) error {
 	files, err := m.s.Authority.IssueCommonName(user)
 	if err != nil {

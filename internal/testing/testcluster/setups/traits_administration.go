@@ -170,7 +170,8 @@ func blockedReplay(s *setup) {
 }
 
 // rewindRole has only the grants that the agent gives it, and a timeout that no statement can meet.
-// Reports: https://github.com/patroni/patroni/issues/3685, https://github.com/patroni/patroni/pull/1155
+// Reports: https://github.com/patroni/patroni/issues/3685,
+// https://github.com/patroni/patroni/pull/1155
 func rewindRole(s *setup) {
 	const role = "rewinder"
 	s.eachHost(func(m *member) error {

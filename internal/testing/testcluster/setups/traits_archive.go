@@ -39,7 +39,8 @@ func (m *member) archiveWith(push, get string) {
 	m.set("postgresql.recovery_conf.restore_command", get)
 }
 
-// copyArchive never overwrites a file, and accepts one that it has already, as PostgreSQL's manual asks.
+// copyArchive never overwrites a file, and accepts one that it has already, as PostgreSQL's manual
+// asks.
 func copyArchive(s *setup) {
 	s.eachHost(func(m *member) error {
 		dir, err := s.MakeDir(archiveFolder)
@@ -51,7 +52,8 @@ func copyArchive(s *setup) {
 	s.checkArchive(func(name string) string { return name })
 }
 
-// oldestPgBackRest is the first release that knows a version of PostgreSQL (source: its release notes).
+// oldestPgBackRest is the first release that knows a version of PostgreSQL (source: its release
+// notes).
 var oldestPgBackRest = map[int]string{14: "2.35", 15: "2.41", 16: "2.46", 17: "2.53", 18: "2.55"}
 
 func (m Machine) pgBackRest() string { return cmp.Or(m.PgBackRest, "pgbackrest") }

@@ -121,7 +121,8 @@ func (s *setup) checkPhysicalSlot(slot string, consume step) {
 	s.check(Healed, "the slot "+slot+" to move", s.slotMoves(slot, "restart_lsn", consume))
 }
 
-// slotMoves demands that the slot reaches the mark on each member that may lead. consume may be nil.
+// slotMoves demands that the slot reaches the mark on each member that may lead. consume may be
+// nil.
 func (s *setup) slotMoves(slot, position string, consume step) step {
 	return func(ctx context.Context) error {
 		if err := inOrder(ctx, consume); err != nil {

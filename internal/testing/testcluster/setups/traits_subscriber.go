@@ -85,8 +85,8 @@ func (sub *subscription) subscribe(ctx context.Context) error {
 
 func (sub *subscription) hasAllRows(ctx context.Context) error {
 	s := sub.s
-	// The guarantees allow a consumer to be ahead of the next leader, and so to skip its first rows,
-	// unless it waits for a synchronous standby.
+	// The guarantees allow a consumer to be ahead of the next leader, and so to skip its first
+	// rows, unless it waits for a synchronous standby.
 	if s.turn.lostHost != nil && !(s.synchronous && sub.waiting) {
 		sub.judged = len(s.ledger.kept)
 	}

@@ -34,8 +34,8 @@ type turn struct {
 type snapshot struct {
 	starts    int
 	logLength int
-	// version is PG_VERSION, which only a new copy replaces. While it is open, no other file can get
-	// its inode. nil: there was no data.
+	// version is PG_VERSION, which only a new copy replaces. While it is open, no other file can
+	// get its inode. nil: there was no data.
 	version *os.File
 }
 

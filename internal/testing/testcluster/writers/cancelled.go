@@ -8,8 +8,8 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// errAlone is a commit that the server has made and nobody has promised: the wait for a synchronous standby was cancelled. PostgreSQL calls
-// that a success, with a warning.
+// errAlone is a commit that the server has made and nobody has promised: the wait for a synchronous
+// standby was cancelled. PostgreSQL calls that a success, with a warning.
 var errAlone = errors.New("committed with a warning: perhaps on no standby")
 
 // warned is the mark of a connection over which a warning came.

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// Ack is one commit that a client was told of. Times count from the start of the run. The server answered at some moment
-// between Sent and Got.
+// Ack is one commit that a client was told of. Times count from the start of the run. The server
+// answered at some moment between Sent and Got.
 type Ack struct {
 	Writer    int
 	N         int64
@@ -33,7 +33,8 @@ func (s Span) Length() time.Duration { return max(0, s.To-s.From) }
 // Noise is the longest silence that is nothing: half a dozen ticks of the slower writers.
 const Noise = 100 * time.Millisecond
 
-// Outages lists the silences between consecutive answers that are longer than atLeast, from the fault to the end.
+// Outages lists the silences between consecutive answers that are longer than atLeast, from the
+// fault to the end.
 func Outages(acks []Ack, fault, end, atLeast time.Duration) []Span {
 	got := make([]time.Duration, 0, len(acks))
 	for _, a := range acks {
@@ -70,8 +71,9 @@ func Longest(spans []Span) time.Duration {
 	return most
 }
 
-// activity lists when a server was certainly acknowledging: from an answer that was received to a later commit that had
-// not been sent yet, on one timeline and without a silence of a second between. Two switchovers fit into a second.
+// activity lists when a server was certainly acknowledging: from an answer that was received to a
+// later commit that had not been sent yet, on one timeline and without a silence of a second
+// between. Two switchovers fit into a second.
 func activity(acks []Ack, server int) []Span {
 	own := Of(acks, server)
 	slices.SortFunc(own, func(a, b Ack) int { return cmp.Compare(a.Got, b.Got) })
@@ -101,9 +103,10 @@ func TwoServers(acks []Ack, servers int) time.Duration {
 	return total
 }
 
-// Overtaken lists the commits that a server acknowledged although another one had acknowledged on a newer timeline before they were even
-// sent, and those on a timeline that another server had begun: each of them proves two servers at work, however short it was. Acks through
-// a proxy, whose server is unknown, count by their timeline.
+// Overtaken lists the commits that a server acknowledged although another one had acknowledged on a
+// newer timeline before they were even sent, and those on a timeline that another server had begun:
+// each of them proves two servers at work, however short it was. Acks through a proxy, whose server
+// is unknown, count by their timeline.
 func Overtaken(acks []Ack) []Ack {
 	first := map[int]Ack{} // the first answer on each timeline
 	for _, a := range acks {
@@ -123,8 +126,8 @@ func Overtaken(acks []Ack) []Ack {
 	return late
 }
 
-// FalseHealth is the time during which a node certainly answered /primary with 200 while its server acknowledged nothing
-// for longer than the Noise.
+// FalseHealth is the time during which a node certainly answered /primary with 200 while its server
+// acknowledged nothing for longer than the Noise.
 func FalseHealth(checks []Health, acks []Ack, servers int, end time.Duration) time.Duration {
 	var total time.Duration
 	for s := range servers {

@@ -18,9 +18,10 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// The pace of the writers. The clients with a held connection are the clock: a standby refuses their rows cheaply, and takes them from the
-// moment of its promotion on. Who connects costs the server a process each time, which takes more of the machine than hundreds of rows, and
-// takes it from a server that is about to start.
+// The pace of the writers. The clients with a held connection are the clock: a standby refuses
+// their rows cheaply, and takes them from the moment of its promotion on. Who connects costs the
+// server a process each time, which takes more of the machine than hundreds of rows, and takes it
+// from a server that is about to start.
 const (
 	perServer = 5 * time.Millisecond
 	newcomer  = time.Second // of a client that connects for each row
@@ -30,7 +31,8 @@ const (
 	patience  = time.Second // a commit that is not answered by then is given up, and so is a connection
 )
 
-// Workload is a set of clients at work. Its lists are complete, and may be read without a lock, after Finish.
+// Workload is a set of clients at work. Its lists are complete, and may be read without a lock,
+// after Finish.
 type Workload struct {
 	c     *testcluster.Cluster
 	how   Options
@@ -61,7 +63,8 @@ type series struct {
 // DDL makes the table that they write to.
 const DDL = "create table if not exists bench (writer int, n bigint)"
 
-// Options make a workload part of a longer run: several of them, one after the other, write to one table and are judged together.
+// Options make a workload part of a longer run: several of them, one after the other, write to one
+// table and are judged together.
 type Options struct {
 	Slower int       // clients and health checks wait so many times as long as they do by default; 0: 1
 	First  int64     // the number of each client's first row; 0: 1
@@ -69,8 +72,8 @@ type Options struct {
 	Each   func(Ack) // is told of each answer as it comes, one at a time
 }
 
-// Start starts the clients: per server one held and one fresh connection, one client with all hosts, and one
-// health check per node.
+// Start starts the clients: per server one held and one fresh connection, one client with all
+// hosts, and one health check per node.
 func Start(ctx context.Context, c *testcluster.Cluster) (*Workload, error) {
 	return StartWith(ctx, c, Options{})
 }
@@ -115,8 +118,8 @@ func (w *Workload) AddInside(i int) error {
 	return nil
 }
 
-// AddReplication adds a client that commits over a replication connection to node i: a WAL sender takes SQL, too, and is ended later than
-// other clients when a server stops.
+// AddReplication adds a client that commits over a replication connection to node i: a WAL sender
+// takes SQL, too, and is ended later than other clients when a server stops.
 func (w *Workload) AddReplication(i int) error {
 	cfg, err := w.c.ConnConfig(w.c.Nodes[i], "postgres")
 	if err != nil {
@@ -128,8 +131,9 @@ func (w *Workload) AddReplication(i int) error {
 	return nil
 }
 
-// AddStaying adds clients of node i that write row after row, without a pause, each over one connection, and wait for each answer for as long
-// as that takes: they are there when a server that was frozen goes on. They end with their connections.
+// AddStaying adds clients of node i that write row after row, without a pause, each over one
+// connection, and wait for each answer for as long as that takes: they are there when a server that
+// was frozen goes on. They end with their connections.
 func (w *Workload) AddStaying(i, clients int) error {
 	cfg, err := w.c.ConnConfig(w.c.Nodes[i], "postgres")
 	if err != nil {
@@ -205,8 +209,8 @@ func (w *Workload) run(ctx context.Context, s series) {
 	})
 }
 
-// write commits one row, over conn if it is not nil, and returns the connection if it can be used again. It takes no
-// context of the run: a row that is under way at the end is waited for.
+// write commits one row, over conn if it is not nil, and returns the connection if it can be used
+// again. It takes no context of the run: a row that is under way at the end is waited for.
 func (w *Workload) write(conn *pgconn.PgConn, s series, n int64) *pgconn.PgConn {
 	ctx, cancel := context.WithTimeout(context.Background(), 3*patience)
 	defer cancel()
@@ -312,7 +316,8 @@ func (w *Workload) primary(address string) bool {
 // Since is the time of the run.
 func (w *Workload) Since() time.Duration { return time.Since(w.start) }
 
-// Answered waits until clients have been answered for a while, so that a fault meets a cluster at work.
+// Answered waits until clients have been answered for a while, so that a fault meets a cluster at
+// work.
 func (w *Workload) Answered(ctx context.Context, acks *[]Ack, n int) error {
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()

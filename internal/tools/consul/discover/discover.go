@@ -1,5 +1,6 @@
-// Package discover stands in for the library with which Consul asks clouds for the addresses of its servers. Tests give it addresses. The
-// libraries of twelve clouds would be most of what there is to compile.
+// Package discover stands in for the library with which Consul asks clouds for the addresses of its
+// servers. Tests give it addresses. The libraries of twelve clouds would be most of what there is
+// to compile.
 package discover
 
 import (

@@ -17,13 +17,15 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )
 
-// A primary that was stopped while its archiver was behind leaves files of its log that nobody has but itself. As a standby it does not archive them
-// (archive_mode=on), and removes them; a rewind or a clone throws them away. So they are saved before.
+// A primary that was stopped while its archiver was behind leaves files of its log that nobody has
+// but itself. As a standby it does not archive them (archive_mode=on), and removes them; a rewind
+// or a clone throws them away. So they are saved before.
 
 // archivePause bounds the pause between two attempts at an archive that does not take a file.
 const archivePause = 10 * time.Second
 
-// Archive carries out TaskArchive, for the files that a leader with t.Lineage can use; for all if that is nil.
+// Archive carries out TaskArchive, for the files that a leader with t.Lineage can use; for all if
+// that is nil.
 func (a *Archiver) Archive(ctx context.Context, t postgres.Task, phase func(postgres.Phase)) error {
 	control, err := a.Server.AtRest(ctx)
 	if err != nil {
@@ -74,7 +76,8 @@ func (a *Archiver) walFolder() string { return filepath.Join(a.Data.Path, "pg_wa
 // status is the path of the status file of a WAL file in folder, without its ending.
 func status(folder, name string) string { return filepath.Join(folder, "archive_status", name) }
 
-// unarchived lists the files of pg_wal that wait for the archive. A crash can leave a mark without its file.
+// unarchived lists the files of pg_wal that wait for the archive. A crash can leave a mark without
+// its file.
 func (a *Archiver) unarchived() []string {
 	return slices.DeleteFunc(a.Data.Unarchived(), func(name string) bool {
 		_, err := os.Stat(filepath.Join(a.walFolder(), name))
@@ -124,7 +127,8 @@ func (a *Archiver) archiveCommand(ctx context.Context) (string, error) {
 	return line, err
 }
 
-// archiveAll hands files to the archive, one after the other. One that is not taken is tried again until ctx ends.
+// archiveAll hands files to the archive, one after the other. One that is not taken is tried again
+// until ctx ends.
 func (a *Archiver) archiveAll(ctx context.Context, line string, files []string, phase func(postgres.Phase)) error {
 	said := ""
 	say := func(text string) {
@@ -160,8 +164,8 @@ func (a *Archiver) archiveOne(ctx context.Context, line, name string) error {
 	return a.archived(name)
 }
 
-// run runs archive_command as the archiver does (PostgreSQL documentation, "Setting Up WAL Archiving").
-// folder is relative to the data directory.
+// run runs archive_command as the archiver does (PostgreSQL documentation, "Setting Up WAL
+// Archiving"). folder is relative to the data directory.
 func (a *Archiver) run(ctx context.Context, line, folder, name string) error {
 	text := strings.NewReplacer("%%", "%", "%p", folder+"/"+name, "%f", name).Replace(line)
 	c := program.Command{Path: "/bin/sh", Args: []string{"-c", text}, Env: program.Environment(), Dir: a.Data.Path}

@@ -86,7 +86,8 @@ func (a *Archiver) list() (folder string, files []string) {
 }
 
 // next is the first file after the one that failed last, or else the first of all: a file that the
-// archive keeps refusing must not block the others. Without one the folder is removed, and the work ends.
+// archive keeps refusing must not block the others. Without one the folder is removed, and the work
+// ends.
 func (a *Archiver) next(failed string) (folder, name string, held bool) {
 	b := &a.backlog
 	b.files.Lock()

@@ -11,7 +11,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
 )
 
-// Archiver archives in the place of a server that is down or a standby. All exported fields are required.
+// Archiver archives in the place of a server that is down or a standby. All exported fields are
+// required.
 type Archiver struct {
 	Data   *datadir.Dir
 	Server *process.Keeper

@@ -9,13 +9,15 @@ import (
 // archivePatience is how long one file may take to be archived.
 const archivePatience = time.Minute
 
-// waiting is the file of the log that has waited for the archive the longest. A command that hangs, or is empty, reports no failure.
+// waiting is the file of the log that has waited for the archive the longest. A command that hangs,
+// or is empty, reports no failure.
 type waiting struct {
 	file  string
 	since time.Time
 }
 
-// Archive judges the archiver of a running server by the files that wait for it, and by the one that it reports as failed.
+// Archive judges the archiver of a running server by the files that wait for it, and by the one
+// that it reports as failed.
 func (c *Checkup) Archive(ready []string, failed string) []postgres.Ailment {
 	c.logMu.Lock()
 	defer c.logMu.Unlock()

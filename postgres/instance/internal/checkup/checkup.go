@@ -1,5 +1,6 @@
-// Package checkup probes what files and queries do not show: whether the disks accept a write, and whether the server accepts a new
-// client. A probe may hang. No caller waits for it, and at most one of each kind runs at a time.
+// Package checkup probes what files and queries do not show: whether the disks accept a write, and
+// whether the server accepts a new client. A probe may hang. No caller waits for it, and at most
+// one of each kind runs at a time.
 package checkup
 
 import (
@@ -26,9 +27,11 @@ type Checkup struct {
 }
 
 const (
-	// hangs is how long a test may take. A disk under a heavy checkpoint needs seconds to confirm a write.
+	// hangs is how long a test may take. A disk under a heavy checkpoint needs seconds to confirm a
+	// write.
 	hangs = 10 * time.Second
-	// diskRest and doorRest are between two tests of a kind. A server may log every client that comes.
+	// diskRest and doorRest are between two tests of a kind. A server may log every client that
+	// comes.
 	diskRest, doorRest = time.Second, 5 * time.Second
 )
 

@@ -16,7 +16,8 @@ import (
 // room is the size of a file of the log. A server that has no room for the next one ends.
 const room = 16 << 20
 
-// tryDisks writes a page to the disk of the data directory, and to that of pg_wal where that is another one.
+// tryDisks writes a page to the disk of the data directory, and to that of pg_wal where that is
+// another one.
 func (c *Checkup) tryDisks(context.Context) []postgres.Ailment {
 	wal := filepath.Join(c.Data.Path, "pg_wal")
 	var own, other unix.Stat_t
@@ -52,7 +53,8 @@ func ails(kind postgres.AilmentKind, format string, args ...any) []postgres.Ailm
 	return []postgres.Ailment{{Kind: kind, Cause: fmt.Sprintf(format, args...)}}
 }
 
-// probe is what a file is called that cannot be without a name. pg_basebackup and pg_rewind pass over what begins so.
+// probe is what a file is called that cannot be without a name. pg_basebackup and pg_rewind pass
+// over what begins so.
 const probe = "pgsql_tmp.tanist"
 
 // write puts a page on the disk, in a file that leaves no trace.

@@ -14,7 +14,8 @@ import (
 
 // What only a running server can tell of new settings, it is asked before it reads them.
 
-// Adapt writes the files for a running server, without the settings that it rejects. It reports whether something changed.
+// Adapt writes the files for a running server, without the settings that it rejects. It reports
+// whether something changed.
 func (cf *Files) Adapt(ctx context.Context) (bool, error) {
 	s, _ := cf.Current()
 	cf.tryLibraries(ctx, s)
@@ -43,7 +44,8 @@ func (cf *Files) Adapt(ctx context.Context) (bool, error) {
 	return true, err
 }
 
-// accessFile is one that says who may log in. Its lines stand or fall together: without one of them, the others would let in whom it was to keep out.
+// accessFile is one that says who may log in. Its lines stand or fall together: without one of
+// them, the others would let in whom it was to keep out.
 type accessFile struct {
 	name    string // as in the configuration
 	path    string
@@ -52,7 +54,8 @@ type accessFile struct {
 	before  []byte
 }
 
-// refusesFile puts the file before in the place of one that has an error. A server that cannot be asked finds it out itself, and keeps what it has.
+// refusesFile puts the file before in the place of one that has an error. A server that cannot be
+// asked finds it out itself, and keeps what it has.
 func (cf *Files) refusesFile(ctx context.Context, f accessFile) (bool, error) {
 	if now, err := os.ReadFile(f.path); err != nil || f.before == nil || bytes.Equal(now, f.before) {
 		return false, nil
@@ -67,8 +70,9 @@ func (cf *Files) refusesFile(ctx context.Context, f accessFile) (bool, error) {
 	return true, disk.Write(f.path, f.before, cf.Data.FileMode())
 }
 
-// HBAProblem is the first error of pg_hba.conf. A hostssl line on a server without TLS (hostgssenc without GSSAPI) is shown as one, but the
-// server only logs it and accepts the file (PostgreSQL source, parse_hba_line). Users have such lines.
+// HBAProblem is the first error of pg_hba.conf. A hostssl line on a server without TLS (hostgssenc
+// without GSSAPI) is shown as one, but the server only logs it and accepts the file (PostgreSQL
+// source, parse_hba_line). Users have such lines.
 func HBAProblem(ctx context.Context, ask Asker) (string, error) {
 	return firstError(ctx, ask, "SELECT line_number, error FROM pg_hba_file_rules WHERE error IS NOT NULL AND error NOT LIKE '%record cannot match because%' LIMIT 1")
 }
@@ -94,7 +98,8 @@ func firstError(ctx context.Context, ask Asker, query string) (string, error) {
 	return "line " + v.Text() + ": " + redact.Text(v.Text()), nil
 }
 
-// tryLibraries loads what each session is to load after the reload. With one that is missing, nobody but the agent could log in any more.
+// tryLibraries loads what each session is to load after the reload. With one that is missing,
+// nobody but the agent could log in any more.
 func (cf *Files) tryLibraries(ctx context.Context, s postgres.Settings) {
 	const name = "session_preload_libraries"
 	value := s.Parameters[name]

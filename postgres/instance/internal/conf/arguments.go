@@ -11,7 +11,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// ServerArguments is the command line of the server: what must be the same on all members cannot be changed by a file.
+// ServerArguments is the command line of the server: what must be the same on all members cannot be
+// changed by a file.
 func (cf *Files) ServerArguments(s postgres.Settings, control *postgres.Control, standby bool) []string {
 	// A data_directory in the files would win over -D, and a clone has the files of its source.
 	args := []string{"-D", cf.Data.Path, "--config_file=" + cf.Path(".conf"), "--data_directory=" + cf.Data.Path}
@@ -22,9 +23,10 @@ func (cf *Files) ServerArguments(s postgres.Settings, control *postgres.Control,
 	return args
 }
 
-// Controlled are the settings of the command line. A standby must not have less room in shared memory than the primary
-// whose WAL it replays had (PostgreSQL documentation, "Administrator's Overview" of hot standby), so values of pg_control
-// win there. Nor may it reach a recovery target, which would promote it.
+// Controlled are the settings of the command line. A standby must not have less room in shared
+// memory than the primary whose WAL it replays had (PostgreSQL documentation, "Administrator's
+// Overview" of hot standby), so values of pg_control win there. Nor may it reach a recovery target,
+// which would promote it.
 func (cf *Files) Controlled(s postgres.Settings, control *postgres.Control, standby bool) map[string]string {
 	all := maps.Clone(s.Controlled)
 	if all == nil {
@@ -55,11 +57,13 @@ func (cf *Files) Controlled(s postgres.Settings, control *postgres.Control, stan
 	return all
 }
 
-// initSync decides how a server that crashed brings its files to disk before it recovers: by an fsync of every file, which takes a second
-// for an empty cluster and minutes for a large one, or by one syncfs of each file system (PostgreSQL documentation, "Error Handling").
+// initSync decides how a server that crashed brings its files to disk before it recovers: by an
+// fsync of every file, which takes a second for an empty cluster and minutes for a large one, or by
+// one syncfs of each file system (PostgreSQL documentation, "Error Handling").
 const initSync = "recovery_init_sync_method"
 
-// syncfsTellsErrors reports whether the kernel reports write errors from syncfs, as Linux does since 5.8.
+// syncfsTellsErrors reports whether the kernel reports write errors from syncfs, as Linux does
+// since 5.8.
 func syncfsTellsErrors() bool {
 	var u unix.Utsname
 	if unix.Uname(&u) != nil {

@@ -21,7 +21,8 @@ func (cf *Files) restores() bool {
 	return cf.recoverySection(s, Stream{})["restore_command"] != ""
 }
 
-// AskSetting asks PostgreSQL for a setting as a server on the data directory would have it: files that postgresql.conf includes may have it, too.
+// AskSetting asks PostgreSQL for a setting as a server on the data directory would have it: files
+// that postgresql.conf includes may have it, too.
 func (cf *Files) AskSetting(ctx context.Context, name string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
@@ -58,7 +59,8 @@ func (cf *Files) MayRestore(ctx context.Context) bool {
 
 const SocketDirectories = "unix_socket_directories"
 
-// SocketLocks are the files that the next server will make beside its sockets. An abstract socket (@) has none.
+// SocketLocks are the files that the next server will make beside its sockets. An abstract socket
+// (@) has none.
 func (cf *Files) SocketLocks(ctx context.Context) []string {
 	s, _ := cf.Current()
 	list, given := s.Parameters[SocketDirectories]
@@ -66,7 +68,8 @@ func (cf *Files) SocketLocks(ctx context.Context) []string {
 	if !given || strings.Contains(strings.ToLower(string(auto)), SocketDirectories) {
 		var err error
 		if list, err = cf.AskSetting(ctx, SocketDirectories); err != nil {
-			cf.Log.Debug("could not query the socket directories", "error", err) // the server will fail at the same, and say so
+			// the server will fail at the same, and say so
+			cf.Log.Debug("could not query the socket directories", "error", err)
 			return nil
 		}
 	}

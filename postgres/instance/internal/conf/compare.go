@@ -36,7 +36,8 @@ type comparison struct {
 	standby bool
 }
 
-// Parameters compares what the server runs with to what is configured. Settings that are not configured are left out.
+// Parameters compares what the server runs with to what is configured. Settings that are not
+// configured are left out.
 func (cf *Files) Parameters(ctx context.Context) ([]postgres.Parameter, error) {
 	running, err := cf.Ask(ctx, runningQuery)
 	if err != nil {
@@ -83,7 +84,8 @@ func (cf *Files) comparison(ctx context.Context) comparison {
 	return c
 }
 
-// sort puts a row of writtenQuery to the others about its setting. A later line overrules an earlier one.
+// sort puts a row of writtenQuery to the others about its setting. A later line overrules an
+// earlier one.
 func (cf *Files) sort(all map[string]*lines, r *answer.Row) {
 	name := r.Text()
 	l := &line{value: r.Text(), applied: r.Bool(), file: r.Text()}
@@ -168,7 +170,8 @@ func (l *lines) applied(otherwise string) string {
 	return otherwise
 }
 
-// inForce reports whether PostgreSQL itself says that it has taken the configured value: it knows spellings that we do not.
+// inForce reports whether PostgreSQL itself says that it has taken the configured value: it knows
+// spellings that we do not.
 func (l *lines) inForce(want string, given bool) bool {
 	if given {
 		return l.agent != nil && l.agent.applied && l.agent.value == want

@@ -78,8 +78,8 @@ func TestConfFiles(t *testing.T) {
 	}
 }
 
-// TestAlteredSyncNames: what an ALTER SYSTEM has left of synchronous_standby_names gives way to the agent's value, and not to the user's
-// own, which counts while replication is asynchronous.
+// TestAlteredSyncNames: what an ALTER SYSTEM has left of synchronous_standby_names gives way to the
+// agent's value, and not to the user's own, which counts while replication is asynchronous.
 func TestAlteredSyncNames(t *testing.T) {
 	cf := bare(t, 17)
 	auto := cf.Data.Path + "/postgresql.auto.conf"
@@ -114,7 +114,8 @@ func TestStandbyArguments(t *testing.T) {
 	}
 }
 
-// TestCustomConfKeepsTheOriginal: with a file of the user's to include, the postgresql.conf that ours replaces is kept, too.
+// TestCustomConfKeepsTheOriginal: with a file of the user's to include, the postgresql.conf that
+// ours replaces is kept, too.
 func TestCustomConfKeepsTheOriginal(t *testing.T) {
 	const own, patronis = "work_mem = '7MB'\n", agentMark + "!\n# It will be overwritten by Patroni!\n"
 	for was, want := range map[string]string{own: own, patronis: ""} {

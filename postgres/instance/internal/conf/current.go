@@ -10,7 +10,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Current returns the settings in force, for the role that the server has, and a standby's upstream.
+// Current returns the settings in force, for the role that the server has, and a standby's
+// upstream.
 func (cf *Files) Current() (postgres.Settings, Stream) {
 	cf.mu.Lock()
 	defer cf.mu.Unlock()
@@ -47,7 +48,8 @@ func (cf *Files) Set(s postgres.Settings) {
 // Changes returns how often the settings were set.
 func (cf *Files) Changes() uint64 { return cf.wanted.Load() }
 
-// TryAgain allows a retry of the settings that PostgreSQL rejected or failed to start with: what they refer to may have changed.
+// TryAgain allows a retry of the settings that PostgreSQL rejected or failed to start with: what
+// they refer to may have changed.
 func (cf *Files) TryAgain() {
 	cf.verdict.forget()
 	cf.setback.Store(nil)
@@ -62,7 +64,8 @@ func (cf *Files) Learn() {
 	cf.LearnAccess()
 }
 
-// LearnAccess finds out whether the server that runs, or is started next, keeps ordinary clients out. What cannot be read changes nothing.
+// LearnAccess finds out whether the server that runs, or is started next, keeps ordinary clients
+// out. What cannot be read changes nothing.
 func (cf *Files) LearnAccess() {
 	raw, err := os.ReadFile(cf.HBAPath())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -77,5 +80,6 @@ func (cf *Files) LearnAccess() {
 // Closed reports whether the server keeps ordinary clients out.
 func (cf *Files) Closed() bool { return cf.closed.Load() }
 
-// SpeakPlainly decides whether the next files make the server write English messages. It returns the previous value.
+// SpeakPlainly decides whether the next files make the server write English messages. It returns
+// the previous value.
 func (cf *Files) SpeakPlainly(on bool) (before bool) { return cf.plainWords.Swap(on) }

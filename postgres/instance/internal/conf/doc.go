@@ -1,5 +1,6 @@
-// Package conf turns settings into postgresql.conf, pg_hba.conf, pg_ident.conf and the server's command line, for a primary or a standby.
-// It omits and reports settings that the installed PostgreSQL rejects or cannot start with.
+// Package conf turns settings into postgresql.conf, pg_hba.conf, pg_ident.conf and the server's
+// command line, for a primary or a standby. It omits and reports settings that the installed
+// PostgreSQL rejects or cannot start with.
 package conf
 
 import (
@@ -12,7 +13,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
 )
 
-// Files are the configuration files of one server, and the settings that they are made of. New makes them.
+// Files are the configuration files of one server, and the settings that they are made of. New
+// makes them.
 type Files struct {
 	Config
 
@@ -29,8 +31,8 @@ type Files struct {
 	closed   atomic.Bool // the server that runs keeps ordinary clients out
 	held     atomic.Bool // but lets standbys stream
 	restored atomic.Bool // it was made from a backup, and is closed since
-	// The server is being started with English messages. What it ends over is looked up in its last words; its log is in the user's language again once
-	// it runs.
+	// The server is being started with English messages. What it ends over is looked up in its last
+	// words; its log is in the user's language again once it runs.
 	plainWords atomic.Bool
 }
 

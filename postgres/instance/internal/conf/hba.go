@@ -43,8 +43,9 @@ func renderLines(lines []string) []byte {
 	return []byte(confMark + "\n" + strings.Join(lines, "\n") + "\n")
 }
 
-// writeAccess writes pg_hba.conf and pg_ident.conf where they are ours and the settings have lines for them. A closed
-// server stays closed: what it is opened with changes. It reports whether something changed.
+// writeAccess writes pg_hba.conf and pg_ident.conf where they are ours and the settings have lines
+// for them. A closed server stays closed: what it is opened with changes. It reports whether
+// something changed.
 func (cf *Files) writeAccess(s postgres.Settings) (bool, error) {
 	hba := cf.HBAPath()
 	if cf.closed.Load() {
@@ -68,8 +69,9 @@ func (cf *Files) writeAccess(s postgres.Settings) (bool, error) {
 	return changed, cf.EnsureAccessFiles()
 }
 
-// CloseAccess replaces pg_hba.conf and pg_ident.conf so that nobody can log in but the superuser, over the Unix socket,
-// from the account that owns the server. The previous files are restored when the server is opened.
+// CloseAccess replaces pg_hba.conf and pg_ident.conf so that nobody can log in but the superuser,
+// over the Unix socket, from the account that owns the server. The previous files are restored when
+// the server is opened.
 func (cf *Files) CloseAccess() error {
 	entry, err := cf.agentEntry()
 	if err != nil {
@@ -95,8 +97,8 @@ func (cf *Files) CloseAccess() error {
 	return nil
 }
 
-// saveAccess saves what a server that is open is closed with, which is to be put back. closed is what its pg_ident.conf becomes: whoever
-// died between the two files has saved the other one.
+// saveAccess saves what a server that is open is closed with, which is to be put back. closed is
+// what its pg_ident.conf becomes: whoever died between the two files has saved the other one.
 func (cf *Files) saveAccess(closed string) error {
 	hba, err := os.ReadFile(cf.HBAPath())
 	if err != nil || isClosed(hba) {

@@ -11,14 +11,16 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/hba"
 )
 
-// HeldMark is the first line of a pg_hba.conf that lets standbys stream, and keeps ordinary clients out.
+// HeldMark is the first line of a pg_hba.conf that lets standbys stream, and keeps ordinary clients
+// out.
 const HeldMark = "# Closed by tanist until the synchronous standbys have caught up."
 
 // Held reports whether the server keeps ordinary clients out, but lets standbys stream.
 func (cf *Files) Held() bool { return cf.held.Load() }
 
-// Hold keeps ordinary clients out of the server that is started next. Standbys stream from it, and the agent connects over the Unix socket,
-// by the account that owns the server. The previous files are restored when the server is opened.
+// Hold keeps ordinary clients out of the server that is started next. Standbys stream from it, and
+// the agent connects over the Unix socket, by the account that owns the server. The previous files
+// are restored when the server is opened.
 func (cf *Files) Hold() error {
 	s, _ := cf.Current()
 	if !cf.ownsHBA(s) || !cf.ownsIdent(s) {
@@ -44,7 +46,8 @@ func (cf *Files) Hold() error {
 		if entered {
 			return nil
 		}
-		return disk.Write(cf.identPath(), []byte(ident+"\n"+entry), cf.Data.FileMode()) // whoever was to open the server has died over it
+		// whoever was to open the server has died over it
+		return disk.Write(cf.identPath(), []byte(ident+"\n"+entry), cf.Data.FileMode())
 	}
 	rules, err := cf.replicationRules(string(open))
 	if err != nil {
@@ -65,7 +68,8 @@ func (cf *Files) Hold() error {
 	return disk.Write(cf.HBAPath(), []byte(strings.Join(append(own, rules...), "\n")+"\n"), cf.Data.FileMode())
 }
 
-// agentEntry is the line of pg_ident.conf by which the account that runs the agent is let in to a closed server as the superuser.
+// agentEntry is the line of pg_ident.conf by which the account that runs the agent is let in to a
+// closed server as the superuser.
 func (cf *Files) agentEntry() (string, error) {
 	me, err := user.Current()
 	if err != nil {
@@ -74,7 +78,8 @@ func (cf *Files) agentEntry() (string, error) {
 	return identMap + ` "` + me.Username + `" "` + cf.Superuser + "\"\n", nil
 }
 
-// replicationRules are the lines of a pg_hba.conf that say who may replicate, without what else they allow.
+// replicationRules are the lines of a pg_hba.conf that say who may replicate, without what else
+// they allow.
 func (cf *Files) replicationRules(text string) (lines []string, err error) {
 	rules, err := hba.Parse(text, cf.HBAPath(), cf.Data.Major)
 	if err != nil {
@@ -108,8 +113,8 @@ func (cf *Files) Unhold() error {
 	return nil
 }
 
-// ReopenCopy lets clients in to a copy where the files of an earlier server here keep them out: those of a bootstrap that failed, in a
-// folder of their own.
+// ReopenCopy lets clients in to a copy where the files of an earlier server here keep them out:
+// those of a bootstrap that failed, in a folder of their own.
 func (cf *Files) ReopenCopy() {
 	if cf.LearnAccess(); !cf.Closed() {
 		return

@@ -9,10 +9,11 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
 )
 
-// A standby goes for the newest timeline that it finds a history file of. An archive may hold files that lead nowhere: of a promotion that was never
-// done, or of a test restore whose server archived to the same place. PostgreSQL then refuses to start ("is not a child of this server's
-// history"), also on a fresh copy, or waits for log that nobody writes. So a standby of a leader finds no timeline there that its leader does not
-// know; what is newer comes over the stream.
+// A standby goes for the newest timeline that it finds a history file of. An archive may hold files
+// that lead nowhere: of a promotion that was never done, or of a test restore whose server archived
+// to the same place. PostgreSQL then refuses to start ("is not a child of this server's history"),
+// also on a fresh copy, or waits for log that nobody writes. So a standby of a leader finds no
+// timeline there that its leader does not know; what is newer comes over the stream.
 
 // knownHistories is what a standby may find in an archive.
 type knownHistories struct {
@@ -24,8 +25,8 @@ type knownHistories struct {
 	other  string            // restore_command of files that are not ours; asked for only after such starts
 }
 
-// LimitArchive is called before a standby of u starts on the data of c. A standby without an upstream replays the longest WAL available,
-// unless that has failed.
+// LimitArchive is called before a standby of u starts on the data of c. A standby without an
+// upstream replays the longest WAL available, unless that has failed.
 func (cf *Files) LimitArchive(ctx context.Context, c *postgres.Control, u *postgres.Upstream) {
 	cf.mu.Lock()
 	a := cf.histories
@@ -55,10 +56,12 @@ func (cf *Files) NoteStart(err error) {
 	cf.histories.away = err != nil && strings.Contains(err.Error(), "could not restore file")
 	cf.histories.astray = err != nil && (strings.Contains(err.Error(), "is not a child of this server's history") ||
 		strings.Contains(err.Error(), "does not contain minimum recovery point") ||
-		strings.Contains(err.Error(), "could not locate a valid checkpoint record")) // it has looked in that timeline's file
+		// it has looked in that timeline's file
+		strings.Contains(err.Error(), "could not locate a valid checkpoint record"))
 }
 
-// HidesFork reports whether a newer timeline of the archive is hidden from a standby without an upstream, as it could not start with it.
+// HidesFork reports whether a newer timeline of the archive is hidden from a standby without an
+// upstream, as it could not start with it.
 func (cf *Files) HidesFork() bool {
 	cf.mu.Lock()
 	defer cf.mu.Unlock()
@@ -72,7 +75,8 @@ func (cf *Files) NoteLeader(t postgres.Timeline) {
 	cf.histories.leads = t
 }
 
-// FollowArchive limits what a running standby of u finds in the archive to the timelines that the leader knows.
+// FollowArchive limits what a running standby of u finds in the archive to the timelines that the
+// leader knows.
 func (cf *Files) FollowArchive(u *postgres.Upstream) {
 	cf.mu.Lock()
 	defer cf.mu.Unlock()
@@ -82,7 +86,8 @@ func (cf *Files) FollowArchive(u *postgres.Upstream) {
 	}
 }
 
-// command is restore_command for such a standby. A promotion has to see every number that is taken, so that it takes another one.
+// command is restore_command for such a standby. A promotion has to see every number that is taken,
+// so that it takes another one.
 func (a knownHistories) command(own string, onlySource bool) string {
 	if own == "" {
 		own = a.other
@@ -114,7 +119,9 @@ func usersCommand(command string) string {
 	return command
 }
 
-// outlive keeps a standby alive whose archive is out of reach. PostgreSQL takes most failures of restore_command for "there is no such file", and tries
-// again later; but it ends if the status is above 125, as that of ssh is when the other host is away (255), or of a shell that does not find the
-// program. Then all standbys would end when they lose their leader, and none could be promoted. 143 is an order to end (SIGTERM), which holds.
+// outlive keeps a standby alive whose archive is out of reach. PostgreSQL takes most failures of
+// restore_command for "there is no such file", and tries again later; but it ends if the status is
+// above 125, as that of ssh is when the other host is away (255), or of a shell that does not find
+// the program. Then all standbys would end when they lose their leader, and none could be promoted.
+// 143 is an order to end (SIGTERM), which holds.
 const outlive = "trap 's=$?; [ $s -le 125 ] || [ $s = 143 ] || exit 1' EXIT; "

@@ -31,8 +31,8 @@ func (cf *Files) PrepareDir() error {
 	return nil
 }
 
-// PrepareDirEarly is PrepareDir before there are data. A folder inside the data directory is left for
-// later: initdb and pg_basebackup want that empty.
+// PrepareDirEarly is PrepareDir before there are data. A folder inside the data directory is left
+// for later: initdb and pg_basebackup want that empty.
 func (cf *Files) PrepareDirEarly() error {
 	if cf.Data.Contains(cf.Dir) {
 		return nil
@@ -58,7 +58,8 @@ func (cf *Files) BackUpConf() {
 	}
 }
 
-// ranElsewhere reports whether the last server on these data had its configuration in another folder.
+// ranElsewhere reports whether the last server on these data had its configuration in another
+// folder.
 func (cf *Files) ranElsewhere() bool {
 	path := cf.Data.Under(cf.BaseName + ".conf")
 	inside, _ := readSettings(path)
@@ -66,7 +67,8 @@ func (cf *Files) ranElsewhere() bool {
 	return byAgent && used["hba_file"] != inside["hba_file"]
 }
 
-// inherited finds the file of that name that the last server on these data ran with; "" if there is none.
+// inherited finds the file of that name that the last server on these data ran with; "" if there is
+// none.
 func (cf *Files) inherited(name string) string {
 	path := cf.Data.Under(name)
 	choices := []string{path, path + backupSuffix}
@@ -109,7 +111,8 @@ func (cf *Files) inherit(path string) (bool, error) {
 
 var includedFolder = regexp.MustCompile(`(?mi)^\s*include_dir\s*=?\s*'([^'/][^']*)'`)
 
-// makeIncludedFolders creates folders such as Debian's conf.d: PostgreSQL does not start without them.
+// makeIncludedFolders creates folders such as Debian's conf.d: PostgreSQL does not start without
+// them.
 func (cf *Files) makeIncludedFolders(settings []byte) error {
 	for _, m := range includedFolder.FindAllSubmatch(settings, -1) {
 		if name := string(m[1]); filepath.IsLocal(name) {
@@ -121,7 +124,8 @@ func (cf *Files) makeIncludedFolders(settings []byte) error {
 	return nil
 }
 
-// EnsureAccessFiles creates pg_hba.conf and pg_ident.conf if they are missing: the server needs them to start.
+// EnsureAccessFiles creates pg_hba.conf and pg_ident.conf if they are missing: the server needs
+// them to start.
 func (cf *Files) EnsureAccessFiles() error {
 	for _, path := range []string{cf.HBAPath(), cf.identPath()} {
 		if disk.Exists(path) {
@@ -138,8 +142,8 @@ func (cf *Files) EnsureAccessFiles() error {
 	return nil
 }
 
-// AdoptCopy puts the source's configuration in place after a clone or rewind. Files in a config_dir of
-// its own, and links, belong to this machine and stay.
+// AdoptCopy puts the source's configuration in place after a clone or rewind. Files in a config_dir
+// of its own, and links, belong to this machine and stay.
 func (cf *Files) AdoptCopy() error {
 	if err := cf.PrepareDir(); err != nil {
 		return err
@@ -182,8 +186,9 @@ func (cf *Files) AddBootstrapRules() error {
 	return disk.Write(cf.HBAPath(), []byte(string(ours)+"\n"+strings.Join(missing, "\n")+"\n"), cf.Data.FileMode())
 }
 
-// missingRules lists the lines of bootstrap that the source has and ours lacks, in the source's order.
-// Lines that reject and stand before one of them come along: else we would admit more than the source.
+// missingRules lists the lines of bootstrap that the source has and ours lacks, in the source's
+// order. Lines that reject and stand before one of them come along: else we would admit more than
+// the source.
 func missingRules(bootstrap, source, ours string) (missing []string) {
 	wanted, known := hba.Lines(bootstrap), hba.Lines(ours)
 	var rejecting []string

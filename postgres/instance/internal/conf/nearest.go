@@ -6,18 +6,20 @@ import (
 	"strings"
 )
 
-// outOfRange finds a number that PostgreSQL does not take, and the bounds, in the unit that a number without one has. Newer versions write
-// that behind them.
+// outOfRange finds a number that PostgreSQL does not take, and the bounds, in the unit that a
+// number without one has. Newer versions write that behind them.
 var outOfRange = regexp.MustCompile(`(-?[0-9.e+-]+)(?: \w+)? is outside the valid range for parameter "[^"]+" ` +
 	`\((-?[0-9.e+-]+)(?: \w+)? \.\. (-?[0-9.e+-]+)(?: \w+)?\)`)
 
-// overflow finds parameters whose value does not fit into an integer. PostgreSQL tells no bounds then.
+// overflow finds parameters whose value does not fit into an integer. PostgreSQL tells no bounds
+// then.
 var overflow = regexp.MustCompile(`parameter "([^"]+)": [^\n]*\n[^\n]*HINT:  Value exceeds integer range`)
 
 // tooLarge is added to the complaint about such a value.
 const tooLarge = " (value exceeds integer range)"
 
-// nearest is the value next to one that is out of range, as PostgreSQL has complained of it; "": it is wrong for another reason.
+// nearest is the value next to one that is out of range, as PostgreSQL has complained of it; "": it
+// is wrong for another reason.
 func nearest(value, complaint string) string {
 	if strings.HasSuffix(complaint, tooLarge) {
 		if strings.HasPrefix(strings.TrimSpace(value), "-") {

@@ -6,8 +6,8 @@ import (
 	"slices"
 )
 
-// Overridden returns a message for each configured parameter to which ALTER SYSTEM has given another
-// value. PostgreSQL prefers that one, so that a change of the configuration has no effect.
+// Overridden returns a message for each configured parameter to which ALTER SYSTEM has given
+// another value. PostgreSQL prefers that one, so that a change of the configuration has no effect.
 func (cf *Files) Overridden() []string {
 	configured := cf.verdict.written.Load()
 	if configured == nil {

@@ -14,13 +14,14 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
-// A new cluster may be made from the backup of another one. Its log is replayed, as far as its founder wants, before anybody is let in.
+// A new cluster may be made from the backup of another one. Its log is replayed, as far as its
+// founder wants, before anybody is let in.
 
 // restoredMark follows ClosedMark in the pg_hba.conf of such a server.
 const restoredMark = "# Made from a backup: it archives nothing until then."
 
-// PrepareRecovery writes the recovery target of a restored server: from own, or, with keep, as the restore left it. With neither,
-// the server runs crash recovery.
+// PrepareRecovery writes the recovery target of a restored server: from own, or, with keep, as the
+// restore left it. With neither, the server runs crash recovery.
 func (cf *Files) PrepareRecovery(own map[string]string, keep bool) error {
 	asStandby := disk.Exists(filepath.Join(cf.Data.Path, "standby.signal")) // which would never end
 	if err := cf.Data.Remove("standby.signal"); err != nil {
@@ -39,7 +40,8 @@ func (cf *Files) PrepareRecovery(own map[string]string, keep bool) error {
 	return cf.Data.Touch("recovery.signal")
 }
 
-// writeRecovery puts settings of recovery where tools that restore backups leave theirs, and in the place of those.
+// writeRecovery puts settings of recovery where tools that restore backups leave theirs, and in the
+// place of those.
 func (cf *Files) writeRecovery(own map[string]string) error {
 	if _, err := cf.stripAutoConf(recoveryNames); err != nil {
 		return err
@@ -71,12 +73,14 @@ func (cf *Files) RecoveryArguments() []string {
 	return []string{"--hot_standby=off", "--recovery_target_action=promote", "--archive_cleanup_command="}
 }
 
-// keepAccess saves who is let in to the server that a backup is of, as far as the settings do not say it anew.
+// keepAccess saves who is let in to the server that a backup is of, as far as the settings do not
+// say it anew.
 func (cf *Files) keepAccess() error {
 	if disk.Exists(cf.HBAPath()) {
 		return nil
 	}
-	return disk.Write(cf.HBAPath(), nil, cf.Data.FileMode()) // it was kept outside of the data directory, and is not in the backup
+	// it was kept outside of the data directory, and is not in the backup
+	return disk.Write(cf.HBAPath(), nil, cf.Data.FileMode())
 }
 
 // Archive lets a restored server archive, as it is about to be opened.

@@ -7,11 +7,12 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// A backup that somebody has restored by hand comes with recovery.signal, and postgresql.auto.conf says where its log is to be had and how far it is to
-// be replayed (pgBackRest writes it so). As a standby of nobody such a copy replays all that there is.
+// A backup that somebody has restored by hand comes with recovery.signal, and postgresql.auto.conf
+// says where its log is to be had and how far it is to be replayed (pgBackRest writes it so). As a
+// standby of nobody such a copy replays all that there is.
 
-// CheckRestored refuses a restored backup whose WAL was to be replayed only up to a recovery target: what came after it may be why the
-// backup was restored.
+// CheckRestored refuses a restored backup whose WAL was to be replayed only up to a recovery
+// target: what came after it may be why the backup was restored.
 func (cf *Files) CheckRestored(ctx context.Context) error {
 	if !cf.Data.RestoredByHand() {
 		return nil
@@ -30,7 +31,8 @@ func (cf *Files) CheckRestored(ctx context.Context) error {
 	return nil
 }
 
-// keepsArchive reports whether a standby of st goes on with the restore_command of postgresql.auto.conf: one of nobody, that has no other.
+// keepsArchive reports whether a standby of st goes on with the restore_command of
+// postgresql.auto.conf: one of nobody, that has no other.
 func (cf *Files) keepsArchive(s postgres.Settings, st *Stream) bool {
 	return st != nil && st.Conninfo == "" && cf.histories.other == "" && cf.recoverySection(s, Stream{})["restore_command"] == ""
 }

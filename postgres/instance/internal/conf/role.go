@@ -31,7 +31,8 @@ func (cf *Files) rewrite() (bool, error) {
 	return conf || access, err
 }
 
-// isStandby reports whether the server was started as a standby and not promoted since: a promotion removes the file.
+// isStandby reports whether the server was started as a standby and not promoted since: a promotion
+// removes the file.
 func (cf *Files) isStandby() bool {
 	return disk.Exists(filepath.Join(cf.Data.Path, "standby.signal"))
 }
@@ -56,8 +57,8 @@ func (cf *Files) WriteRole(st *Stream) error {
 	return err
 }
 
-// lockUsable locks cf.mu, and returns the settings as they can be written for a server of that kind. While PostgreSQL is asked for them,
-// nobody waits for the lock.
+// lockUsable locks cf.mu, and returns the settings as they can be written for a server of that
+// kind. While PostgreSQL is asked for them, nobody waits for the lock.
 func (cf *Files) lockUsable(standby bool) postgres.Settings {
 	for {
 		cf.mu.Lock()

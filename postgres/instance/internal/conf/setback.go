@@ -11,9 +11,10 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// A server may end over settings that no question to PostgreSQL finds out: more memory than there is, a certificate or a library that is missing, two
-// values that do not fit together. The next start takes those of the last start that went well. Once the server runs, it is told the others by a reload,
-// as it was before: what needs a restart waits.
+// A server may end over settings that no question to PostgreSQL finds out: more memory than there
+// is, a certificate or a library that is missing, two values that do not fit together. The next
+// start takes those of the last start that went well. Once the server runs, it is told the others
+// by a reload, as it was before: what needs a restart waits.
 
 // startSettings is what of the settings a start depends on.
 type startSettings struct {
@@ -56,7 +57,8 @@ func (s startSettings) changes(before startSettings) []string {
 	return slices.Sorted(maps.Keys(names))
 }
 
-// Startable returns the settings for the next start: those of the last successful start, if a start has failed with s.
+// Startable returns the settings for the next start: those of the last successful start, if a start
+// has failed with s.
 func (cf *Files) Startable(s postgres.Settings) (from postgres.Settings, back bool) {
 	b := cf.setback.Load()
 	if b == nil || !reflect.DeepEqual(b.wanted, startSettingsOf(s)) {
@@ -68,8 +70,8 @@ func (cf *Files) Startable(s postgres.Settings) (from postgres.Settings, back bo
 
 func (cf *Files) startedPath() string { return cf.Data.Beside(".started") }
 
-// StartFailed chooses the settings for the next start after one failed with s; why is PostgreSQL's reason. If the previous settings failed
-// too, the settings are not the cause.
+// StartFailed chooses the settings for the next start after one failed with s; why is PostgreSQL's
+// reason. If the previous settings failed too, the settings are not the cause.
 func (cf *Files) StartFailed(s postgres.Settings, back bool, why string) {
 	cf.setback.Store(nil)
 	if back {
@@ -85,7 +87,8 @@ func (cf *Files) StartFailed(s postgres.Settings, back bool, why string) {
 	}
 }
 
-// StartWorked remembers the settings of a successful start. The file need not reach the disk: the agent also works without it.
+// StartWorked remembers the settings of a successful start. The file need not reach the disk: the
+// agent also works without it.
 func (cf *Files) StartWorked(s postgres.Settings, back bool) {
 	if b := cf.setback.Load(); back && b != nil {
 		now := *b

@@ -8,14 +8,15 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
-// An agent may die after it has written a file, and before it has told the server. The next one finds out by the time at which the server
-// has read its files. A server that was about to be opened is special: it is closed still, and who tells it to read its files lets clients
-// in.
+// An agent may die after it has written a file, and before it has told the server. The next one
+// finds out by the time at which the server has read its files. A server that was about to be
+// opened is special: it is closed still, and who tells it to read its files lets clients in.
 
 // shutSuffix names the pg_hba.conf of a closed server while it is being opened.
 const shutSuffix = ".shut"
 
-// BeginOpening is OpenAccess for a server that runs. Until EndOpening the files record that it may not have reloaded them yet.
+// BeginOpening is OpenAccess for a server that runs. Until EndOpening the files record that it may
+// not have reloaded them yet.
 func (cf *Files) BeginOpening() error {
 	if err := disk.Copy(cf.HBAPath(), cf.HBAPath()+shutSuffix, cf.Data.FileMode()); err != nil {
 		return err
@@ -27,8 +28,9 @@ func (cf *Files) BeginOpening() error {
 // EndOpening records that the server was told to read its files, or is started with them.
 func (cf *Files) EndOpening() { _ = os.Remove(cf.HBAPath() + shutSuffix) }
 
-// Unread reports whether an adopted server needs a reload; loaded is the time of its last one. If an earlier agent was about to open the
-// server, the files are closed again to match its real state, and TaskOpen opens it.
+// Unread reports whether an adopted server needs a reload; loaded is the time of its last one. If
+// an earlier agent was about to open the server, the files are closed again to match its real
+// state, and TaskOpen opens it.
 func (cf *Files) Unread(loaded time.Time) (bool, error) {
 	newer := func(path string) bool {
 		info, err := os.Stat(path)
@@ -49,8 +51,8 @@ func (cf *Files) shutAgain() error {
 	return errors.Join(disk.SyncFolder(cf.Dir), cf.CloseAgain())
 }
 
-// CloseAgain completes the files of a closed server. An agent that died while opening it has left one file closed, and the other
-// without the agent's entry.
+// CloseAgain completes the files of a closed server. An agent that died while opening it has left
+// one file closed, and the other without the agent's entry.
 func (cf *Files) CloseAgain() error {
 	if cf.Held() {
 		return cf.Hold()

@@ -26,8 +26,9 @@ const (
 	identMaps   = "pg_ident"
 )
 
-// verdict is what the installed PostgreSQL says to the users' settings. One that it does not know, or whose value it does not take, makes it
-// refuse the whole file: later changes would have no effect, and no server would start again.
+// verdict is what the installed PostgreSQL says to the users' settings. One that it does not know,
+// or whose value it does not take, makes it refuse the whole file: later changes would have no
+// effect, and no server would start again.
 type verdict struct {
 	mu      sync.Mutex           // held while PostgreSQL is asked
 	on      map[string]string    // the settings that it is about; nil: it has to be asked
@@ -40,7 +41,8 @@ type verdict struct {
 	written atomic.Pointer[map[string]string] // granted, for such a look
 }
 
-// usable returns s without what PostgreSQL refuses, and tells the log of that once. Where there was a value before, that one stays.
+// usable returns s without what PostgreSQL refuses, and tells the log of that once. Where there was
+// a value before, that one stays.
 func (cf *Files) usable(s postgres.Settings) postgres.Settings {
 	asked := map[string]string{}
 	for _, from := range []map[string]string{s.RecoveryConf, s.Parameters} {
@@ -115,10 +117,12 @@ func (v *verdict) forget() {
 	}
 }
 
-// trialTime bounds the question to PostgreSQL, which takes some 50 ms. Without an answer nothing is refused.
+// trialTime bounds the question to PostgreSQL, which takes some 50 ms. Without an answer nothing is
+// refused.
 const trialTime = 10 * time.Second
 
-// negotiate goes from what is asked for to what PostgreSQL takes. Unknown names hide wrong values, so it is asked until it is content.
+// negotiate goes from what is asked for to what PostgreSQL takes. Unknown names hide wrong values,
+// so it is asked until it is content.
 func (cf *Files) negotiate(asked map[string]string, heard map[string][2]string) (granted, refused map[string]string) {
 	granted, refused = maps.Clone(asked), map[string]string{}
 	before, ours := cf.readConf()
@@ -184,7 +188,8 @@ func (cf *Files) LeftOut() []string {
 // complaint finds the parameter that a message of PostgreSQL is about.
 var complaint = regexp.MustCompile(`(?:LOG|ERROR|FATAL):  (.*parameter "([^"]+)".*)`)
 
-// tryParameters asks the server program to read a file with params. It stops before it looks at any data.
+// tryParameters asks the server program to read a file with params. It stops before it looks at any
+// data.
 func (cf *Files) tryParameters(ctx context.Context, params map[string]string) (complaints map[string]string, err error) {
 	params = maps.Clone(params)
 	delete(params, accessRules)

@@ -16,7 +16,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
-// TestUsableParameters: what the installed PostgreSQL does not know or take is left out, named with its reason; the rest stays.
+// TestUsableParameters: what the installed PostgreSQL does not know or take is left out, named with
+// its reason; the rest stays.
 func TestUsableParameters(t *testing.T) {
 	pgtest.RunAll(t, func(t *testing.T, binDir string) {
 		log := &strings.Builder{}
@@ -61,7 +62,8 @@ func TestUsableParameters(t *testing.T) {
 	})
 }
 
-// TestNobodyWaitsForTheQuestion: while PostgreSQL is asked about settings, a promotion or a stop can look at those that are in force.
+// TestNobodyWaitsForTheQuestion: while PostgreSQL is asked about settings, a promotion or a stop
+// can look at those that are in force.
 func TestNobodyWaitsForTheQuestion(t *testing.T) {
 	dir := t.TempDir()
 	asked := filepath.Join(dir, "asked")

@@ -14,8 +14,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
 
-// Clone carries out TaskClone: one attempt by each method. Whatever interrupts it, the marker keeps a partial copy from being
-// started; a failure empties the directory again, so that its space is free for another attempt.
+// Clone carries out TaskClone: one attempt by each method. Whatever interrupts it, the marker keeps
+// a partial copy from being started; a failure empties the directory again, so that its space is
+// free for another attempt.
 func (c *Copier) Clone(ctx context.Context, t postgres.Task, phase func(postgres.Phase)) error {
 	methods, err := c.methods(t)
 	if err != nil {
@@ -69,7 +70,8 @@ func (c *Copier) makeRoom(ctx context.Context, u *postgres.Upstream) error {
 	return c.Data.WriteMarker(datadir.Marker{Work: postgres.TaskClone})
 }
 
-// noteMade notes what a base backup makes, in the data directory and outside of it, until the returned function is called.
+// noteMade notes what a base backup makes, in the data directory and outside of it, until the
+// returned function is called.
 func (c *Copier) noteMade(ctx context.Context, u *postgres.Upstream) (stop func(), err error) {
 	places, err := c.emptyTablespaces(ctx, u)
 	if err != nil {

@@ -1,4 +1,5 @@
-// Package copying makes the data directory a copy of another server's: by cloning it, or by rewinding what has diverged.
+// Package copying makes the data directory a copy of another server's: by cloning it, or by
+// rewinding what has diverged.
 package copying
 
 import (

@@ -12,7 +12,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
 )
 
-// KeepLocal notes what the next copy must not take from its source. A failure is no reason to leave the member without that copy.
+// KeepLocal notes what the next copy must not take from its source. A failure is no reason to leave
+// the member without that copy.
 func (c *Copier) KeepLocal(ctx context.Context) {
 	if state, _ := c.Data.Condition(); state == postgres.DataDirEmpty || state == postgres.DataDirUnfinished {
 		return // the note of the first attempt holds
@@ -43,7 +44,8 @@ func (c *Copier) tlsFiles(ctx context.Context) (files []string, err error) {
 	return files, nil
 }
 
-// walOption has pg_basebackup put the WAL where it was, unless the options name a place or pg_basebackup would refuse that one.
+// walOption has pg_basebackup put the WAL where it was, unless the options name a place or
+// pg_basebackup would refuse that one.
 func walOption(options []string, l datadir.Local) []string {
 	if slices.ContainsFunc(options, func(o string) bool { return strings.HasPrefix(o, "--waldir") }) {
 		return nil

@@ -11,7 +11,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// secondTry is how long pg_basebackup is given before it is tried once more, where another method would be next.
+// secondTry is how long pg_basebackup is given before it is tried once more, where another method
+// would be next.
 const secondTry = 5 * time.Second
 
 // methods are the ways to carry out t, in order.
@@ -34,7 +35,8 @@ func (c *Copier) methods(t postgres.Task) ([]postgres.ReplicaMethod, error) {
 	return all, nil
 }
 
-// copyBy tries the methods in order until one succeeds. What has failed is told with the progress of the next.
+// copyBy tries the methods in order until one succeeds. What has failed is told with the progress
+// of the next.
 func (c *Copier) copyBy(ctx context.Context, t postgres.Task, methods []postgres.ReplicaMethod, phase func(postgres.Phase)) error {
 	var failed error
 	for k, m := range methods {
@@ -121,7 +123,8 @@ func (c *Copier) stream(ctx context.Context, t postgres.Task, phase func(postgre
 	if err == nil {
 		return nil
 	}
-	// pg_basebackup is told not to do this: it deletes by name, whatever has been mounted there meanwhile.
+	// pg_basebackup is told not to do this: it deletes by name, whatever has been mounted there
+	// meanwhile.
 	if left := c.clear(); left != nil {
 		return fmt.Errorf("%w; %w", err, left)
 	}
@@ -160,7 +163,8 @@ func (c *Copier) restore(ctx context.Context, t postgres.Task, m postgres.Replic
 	return nil
 }
 
-// check refuses a backup of another cluster, and one that ends on a branch which the upstream has left.
+// check refuses a backup of another cluster, and one that ends on a branch which the upstream has
+// left.
 func (c *Copier) check(ctx context.Context, t postgres.Task) error {
 	if err := errors.Join(c.Server.Down(), c.Server.Sweep(ctx, nil)); err != nil {
 		return err

@@ -10,8 +10,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// progressLine finds what is done in a line of pg_basebackup or pg_rewind: "12345/67890 kB (18%), 0/1 tablespace". The total is an estimate, which grows with
-// what is done.
+// progressLine finds what is done in a line of pg_basebackup or pg_rewind: "12345/67890 kB (18%),
+// 0/1 tablespace". The total is an estimate, which grows with what is done.
 var progressLine = regexp.MustCompile(`(\d+)/(\d+) kB \(\d+%\)`)
 
 // meter turns the lines of a program that copies into phases.

@@ -29,9 +29,10 @@ func (c *Copier) Recover(ctx context.Context) error {
 	return c.recoverSingle(ctx, control)
 }
 
-// refuseRewind is the end of a rewind of a copy that was never consistent: only the one whose copy it is could have brought it to its end, and
-// that is not who leads now. What was made here has no row of its own, and is as good as a copy that was interrupted. What somebody else
-// has put here is left to the operator.
+// refuseRewind is the end of a rewind of a copy that was never consistent: only the one whose copy
+// it is could have brought it to its end, and that is not who leads now. What was made here has no
+// row of its own, and is as good as a copy that was interrupted. What somebody else has put here is
+// left to the operator.
 func (c *Copier) refuseRewind(u *postgres.Upstream, why error) error {
 	m, err := c.Data.ReadMarker()
 	if err != nil {
@@ -43,8 +44,9 @@ func (c *Copier) refuseRewind(u *postgres.Upstream, why error) error {
 	return errors.Join(c.spoilt(fmt.Errorf("rewind to %s: %w, so it must be reinitialized", u.Name, why)), c.Data.WriteMarker(datadir.Marker{Work: m.Work}))
 }
 
-// Rewind carries out TaskRewind: crash recovery first if pg_control asks for it, then pg_rewind. pg_rewind reads restore_command from
-// the data directory's configuration. A former primary has none there, so Rewind writes the configuration that the standby will have.
+// Rewind carries out TaskRewind: crash recovery first if pg_control asks for it, then pg_rewind.
+// pg_rewind reads restore_command from the data directory's configuration. A former primary has
+// none there, so Rewind writes the configuration that the standby will have.
 func (c *Copier) Rewind(ctx context.Context, t postgres.Task, phase func(postgres.Phase)) error {
 	u := t.Upstream
 	if u == nil {
@@ -76,8 +78,9 @@ func (c *Copier) Rewind(ctx context.Context, t postgres.Task, phase func(postgre
 // checkpointPatience bounds the wait for a checkpoint on the source of a rewind.
 const checkpointPatience = time.Minute
 
-// checkpointSource brings the timeline in the source's pg_control up to date: before version 16, pg_rewind goes by the last checkpoint.
-// The leader of an ordinary cluster makes one by itself after its promotion.
+// checkpointSource brings the timeline in the source's pg_control up to date: before version 16,
+// pg_rewind goes by the last checkpoint. The leader of an ordinary cluster makes one by itself
+// after its promotion.
 func (c *Copier) checkpointSource(ctx context.Context, u *postgres.Upstream) error {
 	if c.Data.Major >= 16 {
 		return nil
@@ -92,8 +95,9 @@ func (c *Copier) checkpointSource(ctx context.Context, u *postgres.Upstream) err
 	return conn.Exec(ctx, "CHECKPOINT")
 }
 
-// recoverSingle lets the server replay its log in single-user mode, in which nobody can connect, and shut down: pg_rewind
-// wants a clean end. What archiving has not copied yet is kept: an archive_command that fails keeps it.
+// recoverSingle lets the server replay its log in single-user mode, in which nobody can connect,
+// and shut down: pg_rewind wants a clean end. What archiving has not copied yet is kept: an
+// archive_command that fails keeps it.
 func (c *Copier) recoverSingle(ctx context.Context, control *postgres.Control) error {
 	s, _ := c.Conf.Current()
 	if err := c.Conf.WriteRole(nil); err != nil {
@@ -133,8 +137,8 @@ func (c *Copier) beginRewind(ctx context.Context) (datadir.Local, error) {
 	return local, nil
 }
 
-// runRewind runs pg_rewind. Once it has begun to change files, an interruption leaves a directory that must not be
-// started: the marker says so.
+// runRewind runs pg_rewind. Once it has begun to change files, an interruption leaves a directory
+// that must not be started: the marker says so.
 func (c *Copier) runRewind(ctx context.Context, t postgres.Task, phase func(postgres.Phase)) error {
 	u := t.Upstream
 	local, err := c.beginRewind(ctx)
@@ -147,7 +151,8 @@ func (c *Copier) runRewind(ctx context.Context, t postgres.Task, phase func(post
 		Env: append(c.Roles.ToolEnvironment(), "PGOPTIONS="+c.Roles.RewindOptions()),
 		Dir: c.Data.Path, // restore_command may name files relative to it, as it does for the server
 		Line: func(line string) {
-			// The last line before the first change (PostgreSQL source, pg_rewind.c); LC_ALL=C keeps it English.
+			// The last line before the first change (PostgreSQL source, pg_rewind.c); LC_ALL=C
+			// keeps it English.
 			begun = begun || strings.Contains(strings.ToLower(line), "need to copy")
 			progress.read(line, time.Now())
 		},
@@ -184,7 +189,8 @@ func (c *Copier) runRewind(ctx context.Context, t postgres.Task, phase func(post
 	return c.spoilt(fmt.Errorf("rewind to %s was interrupted while it changed files, so this copy must be reinitialized: %w", u.Name, err))
 }
 
-// spoilt logs why a rewind has left nothing that can be started: what follows is another clone, which does not tell.
+// spoilt logs why a rewind has left nothing that can be started: what follows is another clone,
+// which does not tell.
 func (c *Copier) spoilt(err error) error {
 	c.Log.Error("the rewind failed", "error", err)
 	return err

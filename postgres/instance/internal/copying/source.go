@@ -20,7 +20,8 @@ func (c *Copier) identify(ctx context.Context, u *postgres.Upstream) (answer.Ide
 	return answer.Identify(ctx, conn)
 }
 
-// checkSource says why a base backup would be in vain, before it takes hours. What the source does not tell is left to pg_basebackup.
+// checkSource says why a base backup would be in vain, before it takes hours. What the source does
+// not tell is left to pg_basebackup.
 func (c *Copier) checkSource(ctx context.Context, t postgres.Task) error {
 	u := t.Upstream
 	if id, err := c.identify(ctx, u); err == nil {
@@ -72,8 +73,9 @@ func (c *Copier) checkMajor(ctx context.Context, u *postgres.Upstream) error {
 // sizePatience bounds the question for the size: the source looks at each of its files.
 const sizePatience = 20 * time.Second
 
-// sizeOf is what a copy of u will take in the data directory at least: its databases outside of tablespaces of their own. Everybody may ask
-// for the tablespace of the database that he is connected to.
+// sizeOf is what a copy of u will take in the data directory at least: its databases outside of
+// tablespaces of their own. Everybody may ask for the tablespace of the database that he is
+// connected to.
 func (c *Copier) sizeOf(ctx context.Context, u *postgres.Upstream) (int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, sizePatience)
 	defer cancel()

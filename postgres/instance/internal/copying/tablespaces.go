@@ -13,7 +13,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// emptyTablespaces are the folders that the tablespaces of u will have here, as far as there is nothing in them yet.
+// emptyTablespaces are the folders that the tablespaces of u will have here, as far as there is
+// nothing in them yet.
 func (c *Copier) emptyTablespaces(ctx context.Context, u *postgres.Upstream) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
@@ -38,7 +39,8 @@ func (c *Copier) emptyTablespaces(ctx context.Context, u *postgres.Upstream) ([]
 	return places, nil
 }
 
-// mappedTablespace applies the options --tablespace-mapping=OLD=NEW of pg_basebackup, in which a backslash comes before an equals sign of a path.
+// mappedTablespace applies the options --tablespace-mapping=OLD=NEW of pg_basebackup, in which a
+// backslash comes before an equals sign of a path.
 func mappedTablespace(options []string, location string) string {
 	for _, o := range options {
 		mapping, ok := strings.CutPrefix(o, "--tablespace-mapping=")

@@ -19,8 +19,8 @@ import (
 // ControlPath names pg_control.
 func (d *Dir) ControlPath() string { return filepath.Join(d.Path, "global", "pg_control") }
 
-// ReadControl reads pg_control, and asks pg_controldata about what it cannot read. If the configuration names a program for that, it is
-// always asked.
+// ReadControl reads pg_control, and asks pg_controldata about what it cannot read. If the
+// configuration names a program for that, it is always asked.
 func (d *Dir) ReadControl(ctx context.Context) (*postgres.Control, error) {
 	var c postgres.Control
 	ok := false
@@ -78,7 +78,8 @@ type ControlCache struct {
 	control  *postgres.Control
 }
 
-// settled is the age from which on a file's modification time tells every change: clocks of file systems are coarse.
+// settled is the age from which on a file's modification time tells every change: clocks of file
+// systems are coarse.
 const settled = 100 * time.Millisecond
 
 // CachedControl is ReadControl, repeated only when pg_control has changed.
@@ -111,9 +112,10 @@ var states = []postgres.ControlState{
 	postgres.ControlCrashRecovery, postgres.ControlArchiveRecovery, postgres.ControlInProduction,
 }
 
-// PeekState reads the cluster state at its place in pg_control, which no major from 14 to 18 has moved (PostgreSQL
-// source, pg_control.h: system identifier, two versions, state). It is for frequent polling; what is acted upon is then
-// read by ReadControl, which checks the file's checksum.
+// PeekState reads the cluster state at its place in pg_control, which no major from 14 to 18 has
+// moved (PostgreSQL source, pg_control.h: system identifier, two versions, state). It is for
+// frequent polling; what is acted upon is then read by ReadControl, which checks the file's
+// checksum.
 func PeekState(control io.ReaderAt) (postgres.ControlState, error) {
 	var raw [20]byte
 	if _, err := control.ReadAt(raw[:], 0); err != nil {
@@ -126,7 +128,8 @@ func PeekState(control io.ReaderAt) (postgres.ControlState, error) {
 	return states[n], nil
 }
 
-// WritesLastCheckpoint reports whether pg_control says that a primary is in its shutdown checkpoint.
+// WritesLastCheckpoint reports whether pg_control says that a primary is in its shutdown
+// checkpoint.
 func (d *Dir) WritesLastCheckpoint() bool {
 	control, err := os.Open(d.ControlPath())
 	if err != nil {

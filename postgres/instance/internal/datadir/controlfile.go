@@ -9,12 +9,14 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// checksumAt is where pg_control's checksum stands, by the version of its format: 14 to 16, 17, 18. All that lies before it has the same
-// place in each of them, on machines of 64 bits (PostgreSQL source, pg_control.h).
+// checksumAt is where pg_control's checksum stands, by the version of its format: 14 to 16, 17, 18.
+// All that lies before it has the same place in each of them, on machines of 64 bits (PostgreSQL
+// source, pg_control.h).
 var checksumAt = map[uint32]int{1300: 288, 1700: 288, 1800: 292}
 
-// peekControl reads pg_control without a program: to start one takes longer than all else between the end of a primary's log and the
-// promotion of its successor. What has another format, another checksum, or is being written is left to pg_controldata.
+// peekControl reads pg_control without a program: to start one takes longer than all else between
+// the end of a primary's log and the promotion of its successor. What has another format, another
+// checksum, or is being written is left to pg_controldata.
 func (d *Dir) peekControl() (c postgres.Control, ok bool) {
 	raw, err := os.ReadFile(d.ControlPath())
 	if err != nil {

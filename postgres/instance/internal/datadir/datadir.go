@@ -74,7 +74,8 @@ func (d *Dir) cluster() (c postgres.DataDir, problem string) {
 	return postgres.DataDirReady, ""
 }
 
-// foreignOwner is a sentence if another user owns the data directory: PostgreSQL would refuse to start.
+// foreignOwner is a sentence if another user owns the data directory: PostgreSQL would refuse to
+// start.
 func (d *Dir) foreignOwner() string {
 	info, err := os.Stat(d.Path)
 	if err != nil {
@@ -86,7 +87,8 @@ func (d *Dir) foreignOwner() string {
 	return ""
 }
 
-// isEmpty reports whether a directory is absent or holds nothing but hidden files and a file system's lost+found.
+// isEmpty reports whether a directory is absent or holds nothing but hidden files and a file
+// system's lost+found.
 func isEmpty(dir string) (bool, error) {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -103,8 +105,8 @@ func isEmpty(dir string) (bool, error) {
 	return true, nil
 }
 
-// FileMode is the mode for files that belong to the cluster: readable by the group if the data directory is (initdb's
-// option --allow-group-access).
+// FileMode is the mode for files that belong to the cluster: readable by the group if the data
+// directory is (initdb's option --allow-group-access).
 func (d *Dir) FileMode() fs.FileMode {
 	if info, err := os.Stat(d.Path); err == nil && info.Mode().Perm()&0o050 == 0o050 {
 		return 0o640
@@ -137,8 +139,9 @@ func (d *Dir) Remove(names ...string) error {
 	return disk.SyncFolder(d.Path)
 }
 
-// Sync makes the data directory durable after a program that was told not to flush: one request for each file system
-// instead of one for each of some thousand files. Since Linux 5.8 it reports write errors.
+// Sync makes the data directory durable after a program that was told not to flush: one request for
+// each file system instead of one for each of some thousand files. Since Linux 5.8 it reports write
+// errors.
 func (d *Dir) Sync() error {
 	folders := []string{d.Path}
 	for _, l := range d.linkedFolders() {

@@ -33,8 +33,8 @@ func TestMadeFolders(t *testing.T) {
 	}
 }
 
-// TestBackupLabels tells a copy from a primary that crashed during an exclusive backup, as there could be up to 14: that is whole, and may be the
-// only one that has its last rows.
+// TestBackupLabels tells a copy from a primary that crashed during an exclusive backup, as there
+// could be up to 14: that is whole, and may be the only one that has its last rows.
 func TestBackupLabels(t *testing.T) {
 	d := &Dir{Path: t.TempDir()}
 	label := func(method string) string {
@@ -72,7 +72,8 @@ func mustWrite(t *testing.T, path, content string) {
 	}
 }
 
-// TestForeignDataUnderMarker: what somebody has put in the place of interrupted work is not ours to delete.
+// TestForeignDataUnderMarker: what somebody has put in the place of interrupted work is not ours to
+// delete.
 func TestForeignDataUnderMarker(t *testing.T) {
 	cluster := func(t *testing.T, dir string) {
 		mustWrite(t, dir+"/PG_VERSION", "15\n")
@@ -214,7 +215,8 @@ func TestEmptyLeavesWhatIsBesideTheLog(t *testing.T) {
 	}
 }
 
-// TestLinkedDataDirStays: without the link, the next copy would fill the volume that the link was on.
+// TestLinkedDataDirStays: without the link, the next copy would fill the volume that the link was
+// on.
 func TestLinkedDataDirStays(t *testing.T) {
 	dir := t.TempDir()
 	d := &Dir{Path: dir + "/data", StateDir: dir, Major: 15}

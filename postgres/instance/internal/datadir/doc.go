@@ -1,6 +1,7 @@
-// Package datadir manages the files of a data directory, whether or not a server runs on it: what state it is in, what was being done to
-// it, pg_control, the histories of timelines, and how it is made empty. Beside the directory are a lock against a second agent and a marker
-// of unfinished work.
+// Package datadir manages the files of a data directory, whether or not a server runs on it: what
+// state it is in, what was being done to it, pg_control, the histories of timelines, and how it is
+// made empty. Beside the directory are a lock against a second agent and a marker of unfinished
+// work.
 package datadir
 
 import (

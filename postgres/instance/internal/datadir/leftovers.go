@@ -11,15 +11,17 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
-// Volumes, orchestrators, copies and losses of power leave a data directory in states that PostgreSQL refuses, although nothing of value is
-// missing. What is proven harmless is mended before a server or pg_rewind is run; the rest is named by a hint.
+// Volumes, orchestrators, copies and losses of power leave a data directory in states that
+// PostgreSQL refuses, although nothing of value is missing. What is proven harmless is mended
+// before a server or pg_rewind is run; the rest is named by a hint.
 
 // Tidy repairs the data directory. No server may be running on it.
 func (d *Dir) Tidy() error {
 	return errors.Join(d.narrowMode(), d.makeFolders(), d.dropEmptySettings(), d.putRecoveryConfAside())
 }
 
-// narrowMode takes rights away that PostgreSQL does not allow others to have: a volume may be given to its user with mode 0777 or 2770 at each mount.
+// narrowMode takes rights away that PostgreSQL does not allow others to have: a volume may be given
+// to its user with mode 0777 or 2770 at each mount.
 func (d *Dir) narrowMode() error {
 	info, err := os.Stat(d.Path)
 	if err != nil || info.Mode().Perm()&0o027 == 0 {
@@ -30,11 +32,12 @@ func (d *Dir) narrowMode() error {
 	return os.Chmod(d.Path, mode)
 }
 
-// restFolders hold nothing that a server which is down needs: pg_basebackup leaves out what is in them (PostgreSQL documentation, "Backing Up the Data
-// Directory").
+// restFolders hold nothing that a server which is down needs: pg_basebackup leaves out what is in
+// them (PostgreSQL documentation, "Backing Up the Data Directory").
 var restFolders = []string{"pg_dynshmem", "pg_notify", "pg_serial", "pg_snapshots", "pg_stat_tmp", "pg_subtrans"}
 
-// unusedFolders are empty in every server that is down, so that only a copy without empty folders lacks them all.
+// unusedFolders are empty in every server that is down, so that only a copy without empty folders
+// lacks them all.
 var unusedFolders = []string{"pg_dynshmem", "pg_serial", "pg_snapshots"}
 
 // otherFolders may be empty. If they are missing alone, what was in them may be missing, too.
@@ -42,7 +45,8 @@ var otherFolders = []string{
 	"pg_commit_ts", "pg_logical", "pg_logical/mappings", "pg_logical/snapshots", "pg_replslot", "pg_stat", "pg_tblspc", "pg_twophase",
 }
 
-// makeFolders makes those that a copy has left out because they were empty, as git and some ways of rsync and object stores do.
+// makeFolders makes those that a copy has left out because they were empty, as git and some ways of
+// rsync and object stores do.
 func (d *Dir) makeFolders() error {
 	want := restFolders
 	if len(d.missing(unusedFolders)) == len(unusedFolders) {
@@ -75,7 +79,8 @@ func (d *Dir) missing(names []string) []string {
 	return lacking
 }
 
-// dropEmptySettings empties a postgresql.auto.conf of which a loss of power has left nothing but its length: zeros, which PostgreSQL cannot read.
+// dropEmptySettings empties a postgresql.auto.conf of which a loss of power has left nothing but
+// its length: zeros, which PostgreSQL cannot read.
 func (d *Dir) dropEmptySettings() error {
 	path := filepath.Join(d.Path, "postgresql.auto.conf")
 	raw, err := os.ReadFile(path)
@@ -89,7 +94,8 @@ func (d *Dir) dropEmptySettings() error {
 	return disk.Write(path, nil, d.FileMode())
 }
 
-// putRecoveryConfAside renames a file that PostgreSQL up to 11 had, and that later ones refuse to start with. All settings of recovery are ours.
+// putRecoveryConfAside renames a file that PostgreSQL up to 11 had, and that later ones refuse to
+// start with. All settings of recovery are ours.
 func (d *Dir) putRecoveryConfAside() error {
 	path := filepath.Join(d.Path, "recovery.conf")
 	if !disk.Exists(path) {

@@ -16,12 +16,12 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
-// A data directory that was emptied by hand leaves its WAL directory full, and pg_basebackup refuses
-// that. The files are never deleted: a volume that is not mounted looks empty too, and its cluster
-// needs them.
+// A data directory that was emptied by hand leaves its WAL directory full, and pg_basebackup
+// refuses that. The files are never deleted: a volume that is not mounted looks empty too, and its
+// cluster needs them.
 
-// MoveWALAside empties a WAL directory for a clone of the cluster systemID. It refuses one that a server
-// uses, or that holds anything but WAL of that cluster.
+// MoveWALAside empties a WAL directory for a clone of the cluster systemID. It refuses one that a
+// server uses, or that holds anything but WAL of that cluster.
 func (d *Dir) MoveWALAside(folder, systemID string) error {
 	entries, err := os.ReadDir(folder)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && len(entries) == 0 {
@@ -71,7 +71,8 @@ func (d *Dir) checkLeftWAL(folder string, entries []fs.DirEntry, systemID string
 
 const segmentNameLength = 24
 
-// segmentSystemID reads the long page header (PostgreSQL source, xlog_internal.h); "" if there is none yet.
+// segmentSystemID reads the long page header (PostgreSQL source, xlog_internal.h); "" if there is
+// none yet.
 func segmentSystemID(path string) (string, error) {
 	f, err := os.Open(path)
 	if err != nil {
@@ -111,7 +112,8 @@ func (d *Dir) makeAside(folder string) (string, error) {
 	return "", refusals
 }
 
-// checkRoom refuses a place in which the files of folder would not last, or take half of the free space.
+// checkRoom refuses a place in which the files of folder would not last, or take half of the free
+// space.
 func (d *Dir) checkRoom(folder, place string) error {
 	if sameDevice(folder, place) {
 		return nil

@@ -13,8 +13,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
-// Local is what belongs to the machine in a data directory, and would be lost with a copy of another server's. It is noted beside the
-// directory before a rewind or a wipe, and until the next successful start, so that it outlives an interruption.
+// Local is what belongs to the machine in a data directory, and would be lost with a copy of
+// another server's. It is noted beside the directory before a rewind or a wipe, and until the next
+// successful start, so that it outlives an interruption.
 type Local struct {
 	WAL   string      `json:"wal,omitempty"` // the folder that pg_wal links to
 	Files []localFile `json:"files,omitempty"`
@@ -32,7 +33,8 @@ const localSuffix = ".local-files"
 
 func (d *Dir) localPath() string { return d.Beside(localSuffix) }
 
-// NoteLocal replaces the note by where pg_wal is, and by those of the files that exist in the data directory.
+// NoteLocal replaces the note by where pg_wal is, and by those of the files that exist in the data
+// directory.
 func (d *Dir) NoteLocal(files []string) error {
 	if err := d.ForgetLocal(); err != nil {
 		return err
@@ -59,8 +61,8 @@ func (d *Dir) NoteLocal(files []string) error {
 	return disk.Write(d.localPath(), raw, 0o600)
 }
 
-// OwnLinks lists the links by which a machine keeps its configuration or its log elsewhere, such as a
-// postgresql.auto.conf that leads to /dev/null. pg_rewind fails at them, and a clone lacks them.
+// OwnLinks lists the links by which a machine keeps its configuration or its log elsewhere, such as
+// a postgresql.auto.conf that leads to /dev/null. pg_rewind fails at them, and a clone lacks them.
 func (d *Dir) OwnLinks() (names []string) {
 	entries, _ := os.ReadDir(d.Path) // the copy reports a directory that cannot be read
 	for _, e := range entries {
@@ -84,7 +86,8 @@ func (d *Dir) LinkedWAL() string {
 	return d.Under(to)
 }
 
-// inside returns the name of a file relative to the data directory, if its folder really is in there.
+// inside returns the name of a file relative to the data directory, if its folder really is in
+// there.
 func (d *Dir) inside(path string) (name string, ok bool) {
 	folder, err := filepath.EvalSymlinks(filepath.Dir(d.Under(path)))
 	if err != nil {
@@ -124,8 +127,8 @@ func (d *Dir) ReadLocal() (l Local, err error) {
 	return l, nil
 }
 
-// LoosenLocal replaces the files by writable copies: pg_rewind fails at a link, and at a read-only file. They are not removed, as it may
-// log in with them.
+// LoosenLocal replaces the files by writable copies: pg_rewind fails at a link, and at a read-only
+// file. They are not removed, as it may log in with them.
 func (d *Dir) LoosenLocal(l Local) error {
 	for _, f := range l.Files {
 		content, err := os.ReadFile(d.Under(f.Name))

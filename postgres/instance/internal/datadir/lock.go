@@ -11,9 +11,10 @@ import (
 // ErrLocked means that another agent manages this data directory.
 var ErrLocked = errors.New("another agent manages this data directory")
 
-// Lock keeps a second agent off the data directory until Close. The lock is a file beside the directory, as a clone
-// replaces the directory. Where no file can be made there, the directory itself is locked: then it cannot be replaced
-// either, only its content. The lock ends with the process and is not inherited by PostgreSQL.
+// Lock keeps a second agent off the data directory until Close. The lock is a file beside the
+// directory, as a clone replaces the directory. Where no file can be made there, the directory
+// itself is locked: then it cannot be replaced either, only its content. The lock ends with the
+// process and is not inherited by PostgreSQL.
 func (d *Dir) Lock() error {
 	d.lockMu.Lock()
 	defer d.lockMu.Unlock()

@@ -12,8 +12,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
-// Marker records, beside the data directory, what was being done to it. It is on disk before the first change and is removed
-// after the first successful start, or with the last file. pg_rewind deletes files that its source lacks, so it cannot be inside.
+// Marker records, beside the data directory, what was being done to it. It is on disk before the
+// first change and is removed after the first successful start, or with the last file. pg_rewind
+// deletes files that its source lacks, so it cannot be inside.
 type Marker struct {
 	Work postgres.TaskKind `json:"work"` // bootstrap, clone, rewind or wipe
 	// Whole says that the work was finished: the directory may be started, as a standby.
@@ -31,8 +32,9 @@ const markerSuffix = ".unfinished"
 // MarkerPath names the marker.
 func (d *Dir) MarkerPath() string { return d.Beside(markerSuffix) }
 
-// ReadMarker returns nil if nothing is unfinished. An error says nothing of the data directory: an agent that is short of files or memory
-// cannot read a marker, nor see that there is none. A malformed marker counts as unfinished work.
+// ReadMarker returns nil if nothing is unfinished. An error says nothing of the data directory: an
+// agent that is short of files or memory cannot read a marker, nor see that there is none. A
+// malformed marker counts as unfinished work.
 func (d *Dir) ReadMarker() (*Marker, error) {
 	raw, err := os.ReadFile(d.MarkerPath())
 	if errors.Is(err, fs.ErrNotExist) {

@@ -12,8 +12,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
-// Unarchived lists the files of pg_wal that wait to be archived, in the order in which PostgreSQL takes them: histories first, then by name
-// (PostgreSQL source, pgarch_readyXlog).
+// Unarchived lists the files of pg_wal that wait to be archived, in the order in which PostgreSQL
+// takes them: histories first, then by name (PostgreSQL source, pgarch_readyXlog).
 func (d *Dir) Unarchived() []string { return ReadyFiles(filepath.Join(d.Path, "pg_wal")) }
 
 // UnarchivedSuffix names the folder in which such files are kept outside of the data directory.
@@ -39,14 +39,14 @@ func ReadyFiles(folder string) []string {
 	return append(histories, files...)
 }
 
-// PromotionNote is a file of the data directory that holds the postmaster which was told to promote. It says nothing of any other one; the next start
-// as a standby removes it.
+// PromotionNote is a file of the data directory that holds the postmaster which was told to
+// promote. It says nothing of any other one; the next start as a standby removes it.
 const PromotionNote = "tanist.promotion"
 
 func (d *Dir) askedPath() string { return filepath.Join(d.Path, PromotionNote) }
 
-// NotePromotion records which postmaster is about to be told to promote. The note concerns the server that runs, so it need not reach the
-// disk.
+// NotePromotion records which postmaster is about to be told to promote. The note concerns the
+// server that runs, so it need not reach the disk.
 func (d *Dir) NotePromotion(of postgres.Postmaster) error {
 	if err := os.WriteFile(d.askedPath(), fmt.Appendf(nil, "%d %d\n", of.PID, of.Start), d.FileMode()); err != nil {
 		return fmt.Errorf("record the promotion request: %w", err)

@@ -12,18 +12,21 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )
 
-// pg_basebackup puts tablespaces into folders outside of the data directory, which have to be empty. If it breaks off it leaves there what it has
-// made, and nothing in the data directory tells of it. So the marker does: each folder that appears, while a clone is under way, where nothing
+// pg_basebackup puts tablespaces into folders outside of the data directory, which have to be
+// empty. If it breaks off it leaves there what it has made, and nothing in the data directory tells
+// of it. So the marker does: each folder that appears, while a clone is under way, where nothing
 // was before. Nothing else is ever deleted there.
 
-// noteEvery is how often a clone looks for new folders. What appears between two looks stays if the agent is killed in that moment.
+// noteEvery is how often a clone looks for new folders. What appears between two looks stays if the
+// agent is killed in that moment.
 const noteEvery = 100 * time.Millisecond
 
 // NoteNew writes the marker if something new has appeared.
 func (d *Dir) NoteNew(m *Marker, places []string) {
 	known, version := len(m.Made), d.noteVersion(m)
 	for _, place := range places {
-		names, _ := filepath.Glob(filepath.Join(place, d.TablespacePrefix()+"*")) // an odd path matches nothing, and is left alone
+		// an odd path matches nothing, and is left alone
+		names, _ := filepath.Glob(filepath.Join(place, d.TablespacePrefix()+"*"))
 		for _, name := range names {
 			f, err := identify(name)
 			if err == nil && !m.has(f) {
@@ -49,11 +52,12 @@ func (d *Dir) noteVersion(m *Marker) bool {
 	return true
 }
 
-// TablespacePrefix is how the folder of our major begins in a tablespace (PostgreSQL documentation, "Database File Layout").
+// TablespacePrefix is how the folder of our major begins in a tablespace (PostgreSQL documentation,
+// "Database File Layout").
 func (d *Dir) TablespacePrefix() string { return fmt.Sprintf("PG_%d_", d.Major) }
 
-// RemoveMade deletes what an interrupted clone created outside of the data directory. Anything that has replaced it since is left
-// unchanged.
+// RemoveMade deletes what an interrupted clone created outside of the data directory. Anything that
+// has replaced it since is left unchanged.
 func (d *Dir) RemoveMade() error {
 	m, err := d.ReadMarker()
 	if err != nil || m == nil || m.Whole {
@@ -75,8 +79,8 @@ func (d *Dir) RemoveMade() error {
 	return nil
 }
 
-// usedByAnother names a server of this machine on another data directory that has its pg_wal or a tablespace in a folder: a copy of its data directory
-// has links to them.
+// usedByAnother names a server of this machine on another data directory that has its pg_wal or a
+// tablespace in a folder: a copy of its data directory has links to them.
 func (d *Dir) usedByAnother(folder string) string {
 	real, err := filepath.EvalSymlinks(folder)
 	if err != nil {
@@ -98,8 +102,8 @@ func (d *Dir) usedByAnother(folder string) string {
 	return ""
 }
 
-// NoteMade notes in the marker what the work makes, in the data directory and in places outside of it, until the returned function is
-// called.
+// NoteMade notes in the marker what the work makes, in the data directory and in places outside of
+// it, until the returned function is called.
 func (d *Dir) NoteMade(places []string) (stop func(), err error) {
 	m, err := d.ReadMarker()
 	if err != nil || m == nil {

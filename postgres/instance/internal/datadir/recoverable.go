@@ -13,13 +13,15 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
-// A standby that does not find what it needs to become consistent asks its upstream for it, and lets nobody in meanwhile; if its upstream
-// does not have it, for ever (PostgreSQL source, WaitForWALToBecomeAvailable). What can be known before is found out before. An archive may
-// have what is missing here: with a restore_command PostgreSQL decides.
+// A standby that does not find what it needs to become consistent asks its upstream for it, and
+// lets nobody in meanwhile; if its upstream does not have it, for ever (PostgreSQL source,
+// WaitForWALToBecomeAvailable). What can be known before is found out before. An archive may have
+// what is missing here: with a restore_command PostgreSQL decides.
 
-// CheckWay refuses to start a standby whose checkpoint is not in the history of its recovery target timeline: pg_wal has the history of a
-// branch that forked off earlier. PostgreSQL reports this and exits only if it finds the checkpoint, and it searches only the files of the
-// timelines in that history.
+// CheckWay refuses to start a standby whose checkpoint is not in the history of its recovery target
+// timeline: pg_wal has the history of a branch that forked off earlier. PostgreSQL reports this and
+// exits only if it finds the checkpoint, and it searches only the files of the timelines in that
+// history.
 func (d *Dir) CheckWay(c *postgres.Control, mayRestore func() bool) error {
 	begin := postgres.Position{Timeline: c.Timeline, LSN: c.Checkpoint}
 	if l, err := d.readBackupLabel(); err != nil {
@@ -37,7 +39,8 @@ func (d *Dir) CheckWay(c *postgres.Control, mayRestore func() bool) error {
 	return nil
 }
 
-// CheckBranch refuses a backup that begins on a WAL branch which a server of that timeline and history has abandoned.
+// CheckBranch refuses a backup that begins on a WAL branch which a server of that timeline and
+// history has abandoned.
 func (d *Dir) CheckBranch(c *postgres.Control, t postgres.Timeline, h postgres.History) error {
 	begin := postgres.Position{Timeline: c.Timeline, LSN: c.Checkpoint}
 	if l, err := d.readBackupLabel(); err != nil {
@@ -51,8 +54,8 @@ func (d *Dir) CheckBranch(c *postgres.Control, t postgres.Timeline, h postgres.H
 	return nil
 }
 
-// CheckRewound refuses the result of pg_rewind if the WAL where replay must start is missing: the source no longer has it, and the local
-// copy belongs to the abandoned branch.
+// CheckRewound refuses the result of pg_rewind if the WAL where replay must start is missing: the
+// source no longer has it, and the local copy belongs to the abandoned branch.
 func (d *Dir) CheckRewound(c *postgres.Control, mayRestore func() bool) error {
 	l, err := d.readBackupLabel()
 	if l == nil || err != nil {
@@ -82,9 +85,11 @@ func (d *Dir) CheckRewound(c *postgres.Control, mayRestore func() bool) error {
 
 var ErrNeverConsistent = errors.New("this copy was never consistent: it must start as a standby to finish recovery")
 
-// CheckConsistent refuses crash recovery of a copy that was never consistent, and with it a rewind: alone, PostgreSQL replays the available
-// WAL and accepts writes, although pages may be newer (PostgreSQL source: FinishWalRecovery complains only in archive recovery, or where
-// the end of a backup has to be in the WAL). Such a copy may have been shut down cleanly while it still replayed.
+// CheckConsistent refuses crash recovery of a copy that was never consistent, and with it a rewind:
+// alone, PostgreSQL replays the available WAL and accepts writes, although pages may be newer
+// (PostgreSQL source: FinishWalRecovery complains only in archive recovery, or where the end of a
+// backup has to be in the WAL). Such a copy may have been shut down cleanly while it still
+// replayed.
 func (d *Dir) CheckConsistent(c *postgres.Control) error {
 	never, err := d.NeverConsistent(c)
 	if never {
@@ -93,8 +98,9 @@ func (d *Dir) CheckConsistent(c *postgres.Control) error {
 	return err
 }
 
-// NeverConsistent reports whether the data are a copy whose recovery has not reached the end of its backup, or what pg_rewind has noted as
-// that. A primary that crashed during an exclusive backup (up to 14) has such a label, too, and is complete: its WAL is here.
+// NeverConsistent reports whether the data are a copy whose recovery has not reached the end of its
+// backup, or what pg_rewind has noted as that. A primary that crashed during an exclusive backup
+// (up to 14) has such a label, too, and is complete: its WAL is here.
 func (d *Dir) NeverConsistent(c *postgres.Control) (bool, error) {
 	if c.BackupStart != 0 && (c.BackupEnd != 0 || c.BackupEndRequired) {
 		return true, nil
@@ -103,8 +109,9 @@ func (d *Dir) NeverConsistent(c *postgres.Control) (bool, error) {
 	return l != nil && l.method != "pg_start_backup", err
 }
 
-// segmentsOn lists the segments of the log that are here on the way to a timeline, and the last of them. Where a timeline begins, only its
-// own file counts: that of its parent goes on with the abandoned branch, and PostgreSQL would replay it if it found no other.
+// segmentsOn lists the segments of the log that are here on the way to a timeline, and the last of
+// them. Where a timeline begins, only its own file counts: that of its parent goes on with the
+// abandoned branch, and PostgreSQL would replay it if it found no other.
 func (d *Dir) segmentsOn(target postgres.Timeline, h postgres.History, size int) (have map[postgres.LSN]bool, last postgres.LSN, err error) {
 	entries, err := os.ReadDir(filepath.Join(d.Path, "pg_wal"))
 	if err != nil {
@@ -120,7 +127,8 @@ func (d *Dir) segmentsOn(target postgres.Timeline, h postgres.History, size int)
 	return have, last, nil
 }
 
-// newestAfter is the last number after t of which, without a gap, pg_wal has a history file (PostgreSQL source, findNewestTimeLine).
+// newestAfter is the last number after t of which, without a gap, pg_wal has a history file
+// (PostgreSQL source, findNewestTimeLine).
 func (d *Dir) newestAfter(t postgres.Timeline) postgres.Timeline {
 	for disk.Exists(d.HistoryPath(t + 1)) {
 		t++
@@ -148,7 +156,8 @@ func timelineAt(target postgres.Timeline, h postgres.History, l postgres.LSN) po
 	return target
 }
 
-// backupLabel is what a standby made from a backup, or by pg_rewind, begins with (PostgreSQL source, read_backup_label).
+// backupLabel is what a standby made from a backup, or by pg_rewind, begins with (PostgreSQL
+// source, read_backup_label).
 type backupLabel struct {
 	start, checkpoint postgres.LSN
 	timeline          postgres.Timeline

@@ -6,7 +6,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// pg_rewind leaves the target's own file of the segment with the fork. It is no substitute for the file that the source has recycled.
+// pg_rewind leaves the target's own file of the segment with the fork. It is no substitute for the
+// file that the source has recycled.
 func TestRewoundWithoutTheFork(t *testing.T) {
 	for _, fork := range []string{"0/3000000", "0/3000100"} {
 		d := &Dir{Path: t.TempDir()}

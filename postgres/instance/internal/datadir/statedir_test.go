@@ -52,7 +52,8 @@ func TestSubstitutesAreOutsideOfTheData(t *testing.T) {
 	}
 }
 
-// TestMarkerOutlivesItsFile plays a container that is replaced during a rewind, and keeps only its volume.
+// TestMarkerOutlivesItsFile plays a container that is replaced during a rewind, and keeps only its
+// volume.
 func TestMarkerOutlivesItsFile(t *testing.T) {
 	path := t.TempDir()
 	if err := unix.Setxattr(path, "user.probe", nil, 0); errors.Is(err, unix.ENOTSUP) {

@@ -13,9 +13,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// The marker lies beside the data directory, and outlives what it speaks of: somebody restores a backup in its place, or a volume is
-// mounted over it. Those data are not the agent's to delete. So the marker names the folder, and its PG_VERSION: each cluster has one,
-// which is written once.
+// The marker lies beside the data directory, and outlives what it speaks of: somebody restores a
+// backup in its place, or a volume is mounted over it. Those data are not the agent's to delete. So
+// the marker names the folder, and its PG_VERSION: each cluster has one, which is written once.
 
 // thing names one file or folder, and no later one in its place.
 type thing struct {
@@ -39,7 +39,8 @@ func identify(path string) (thing, error) {
 	return t, nil
 }
 
-// fileSystem tells file systems apart. Unlike the number of a device it outlives a restart of the machine.
+// fileSystem tells file systems apart. Unlike the number of a device it outlives a restart of the
+// machine.
 func fileSystem(path string) string {
 	var s unix.Statfs_t
 	_ = unix.Statfs(path, &s) // then it is like no other
@@ -77,7 +78,8 @@ func (s *subject) see(path string) thing {
 	return t
 }
 
-// holds reports whether the folder that is there now is that of s, or was made by the work: a volume that was mounted is older.
+// holds reports whether the folder that is there now is that of s, or was made by the work: a
+// volume that was mounted is older.
 func (s *subject) holds(now *subject) bool {
 	switch {
 	case now.missing || now.Folder == s.Folder:
@@ -111,14 +113,15 @@ func (d *Dir) speaksOf(m *Marker) bool {
 // lastWords is how long after the last sign of life the work may have gone on.
 const lastWords = 500 * time.Millisecond
 
-// bornWhileMarked reports whether something was made after a moment, and before the marker was touched for the last time: NoteMade does so
-// as long as the work goes on.
+// bornWhileMarked reports whether something was made after a moment, and before the marker was
+// touched for the last time: NoteMade does so as long as the work goes on.
 func (d *Dir) bornWhileMarked(t thing, since int64) bool {
 	marker, err := os.Stat(d.MarkerPath())
 	return err == nil && t.Born != 0 && t.Born >= since && t.Born <= marker.ModTime().Add(lastWords).UnixNano()
 }
 
-// Ours returns an error if the marker is not about what is in the data directory: then nothing there may be deleted.
+// Ours returns an error if the marker is not about what is in the data directory: then nothing
+// there may be deleted.
 func (d *Dir) Ours() error {
 	m, err := d.ReadMarker()
 	switch {

@@ -19,8 +19,8 @@ const timelineDigits = 8
 //
 // A standby whose upstream was lost has such a segment in part, and no status for it. At its first
 // checkpoint as a primary, PostgreSQL queues every segment without a status. Each member's part is
-// different, so the archive refuses the second one, and takes no WAL from then on. No recovery needs
-// them: the segment of the next timeline has the same records.
+// different, so the archive refuses the second one, and takes no WAL from then on. No recovery
+// needs them: the segment of the next timeline has the same records.
 func (d *Dir) ExcludeSuperseded() error {
 	folder := filepath.Join(d.Path, "pg_wal")
 	entries, err := os.ReadDir(folder)

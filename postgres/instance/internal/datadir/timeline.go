@@ -14,8 +14,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
-// SkippedMark is the content of the history file of a number that no server took. PostgreSQL reads it as a timeline
-// without ancestors.
+// SkippedMark is the content of the history file of a number that no server took. PostgreSQL reads
+// it as a timeline without ancestors.
 const SkippedMark = "# This timeline was never used: tanist skipped its number.\n"
 
 // HistoryPath names the history file of a timeline.
@@ -23,7 +23,8 @@ func (d *Dir) HistoryPath(t postgres.Timeline) string {
 	return filepath.Join(d.Path, "pg_wal", postgres.HistoryFileName(t))
 }
 
-// Target is the newest timeline with a history file in pg_wal. Numbers may be missing: of those in an archive, PostgreSQL keeps the last.
+// Target is the newest timeline with a history file in pg_wal. Numbers may be missing: of those in
+// an archive, PostgreSQL keeps the last.
 func (d *Dir) Target() postgres.Lineage {
 	t := postgres.Timeline(1)
 	entries, _ := os.ReadDir(filepath.Join(d.Path, "pg_wal"))
@@ -37,9 +38,10 @@ func (d *Dir) Target() postgres.Lineage {
 	return postgres.Lineage{Timeline: t, History: h}
 }
 
-// ReserveTimeline ensures that the next promotion takes the number want. PostgreSQL takes the first number after the one
-// that it recovers for which there is no history file (PostgreSQL source, findNewestTimeLine), so each number between
-// gets one. They have to stay after the promotion, as standbys ask for all of them.
+// ReserveTimeline ensures that the next promotion takes the number want. PostgreSQL takes the first
+// number after the one that it recovers for which there is no history file (PostgreSQL source,
+// findNewestTimeLine), so each number between gets one. They have to stay after the promotion, as
+// standbys ask for all of them.
 func (d *Dir) ReserveTimeline(now, want postgres.Timeline) error {
 	if want <= now {
 		return fmt.Errorf("timeline %d cannot follow timeline %d", want, now)
@@ -63,10 +65,11 @@ func (d *Dir) ReserveTimeline(now, want postgres.Timeline) error {
 	return nil
 }
 
-// CheckReached refuses to promote a server that targets a timeline which it has not reached: it has fetched the history of a new leader,
-// and that leader died before it had sent its WAL. PostgreSQL (StartupXLOG, writeTimeLineHistory) would take that history for its own, and
-// add a switch to it at a point before its last. Without those files, a restart targets the local WAL. The first result is the reason why a
-// restart is needed.
+// CheckReached refuses to promote a server that targets a timeline which it has not reached: it has
+// fetched the history of a new leader, and that leader died before it had sent its WAL. PostgreSQL
+// (StartupXLOG, writeTimeLineHistory) would take that history for its own, and add a switch to it
+// at a point before its last. Without those files, a restart targets the local WAL. The first
+// result is the reason why a restart is needed.
 func (d *Dir) CheckReached(end postgres.LSN) (astray, err error) {
 	for t, skipped := range d.historyFiles() {
 		raw, err := os.ReadFile(d.HistoryPath(t))
@@ -85,10 +88,12 @@ func (d *Dir) CheckReached(end postgres.LSN) (astray, err error) {
 	return astray, nil
 }
 
-// DropUnreached removes, before a standby starts, the histories of timelines on its way of which pg_wal holds nothing. PostgreSQL would
-// target them, and read each segment of the newest timeline that has it (PostgreSQL source, XLogFileReadAnyTLI): where the one after a
-// switch is missing, it replays what is here of the timeline before, also what lies beyond the switch and the new leader never had, and
-// receives the leader's WAL from there on. Without those files it asks its upstream, and says that the timelines "forked off" if they did.
+// DropUnreached removes, before a standby starts, the histories of timelines on its way of which
+// pg_wal holds nothing. PostgreSQL would target them, and read each segment of the newest timeline
+// that has it (PostgreSQL source, XLogFileReadAnyTLI): where the one after a switch is missing, it
+// replays what is here of the timeline before, also what lies beyond the switch and the new leader
+// never had, and receives the leader's WAL from there on. Without those files it asks its upstream,
+// and says that the timelines "forked off" if they did.
 func (d *Dir) DropUnreached(c *postgres.Control) error {
 	reached := max(c.Timeline, c.MinRecoveryTimeline)
 	target := d.newestAfter(reached)
@@ -114,7 +119,9 @@ func (d *Dir) DropUnreached(c *postgres.Control) error {
 			continue
 		}
 		var errs []error
-		for t := sw.Parent + 1; t <= target; t++ { // from the lowest on: killed in between, PostgreSQL does not find the others, see newestAfter
+		// from the lowest on: killed in between, PostgreSQL does not find the others, see
+		// newestAfter
+		for t := sw.Parent + 1; t <= target; t++ {
 			errs = append(errs, d.Remove(filepath.Join("pg_wal", postgres.HistoryFileName(t))))
 		}
 		d.Log.Info("removed the history files of timelines that have no WAL here", "from", sw.Parent+1, "to", target, "switch", sw.LSN)
@@ -123,8 +130,9 @@ func (d *Dir) DropUnreached(c *postgres.Control) error {
 	return nil
 }
 
-// ConfirmTimeline checks after a promotion that it took the number want, and hands the skipped numbers to the archiver:
-// a standby that only restores from the archive looks for them one by one, too.
+// ConfirmTimeline checks after a promotion that it took the number want, and hands the skipped
+// numbers to the archiver: a standby that only restores from the archive looks for them one by one,
+// too.
 func (d *Dir) ConfirmTimeline(want postgres.Timeline, archiving bool) error {
 	if !disk.Exists(d.HistoryPath(want)) {
 		return fmt.Errorf("the promotion did not use the requested timeline %d (hint: does the archive of restore_command hold a newer timeline?)", want)
@@ -142,8 +150,9 @@ func (d *Dir) ConfirmTimeline(want postgres.Timeline, archiving bool) error {
 	return errors.Join(errs...)
 }
 
-// DropSkipped removes the files of skipped numbers that no real timeline has followed: with them PostgreSQL would take
-// the last of them for the newest timeline, and refuse to start a standby that is not on it.
+// DropSkipped removes the files of skipped numbers that no real timeline has followed: with them
+// PostgreSQL would take the last of them for the newest timeline, and refuse to start a standby
+// that is not on it.
 func (d *Dir) DropSkipped() error {
 	files := d.historyFiles()
 	newest := postgres.Timeline(1)
@@ -161,7 +170,8 @@ func (d *Dir) DropSkipped() error {
 	return errors.Join(errs...)
 }
 
-// historyFiles lists the timelines that have a history file in pg_wal, and whether they were skipped.
+// historyFiles lists the timelines that have a history file in pg_wal, and whether they were
+// skipped.
 func (d *Dir) historyFiles() map[postgres.Timeline]bool {
 	found := map[postgres.Timeline]bool{}
 	entries, err := os.ReadDir(filepath.Join(d.Path, "pg_wal"))

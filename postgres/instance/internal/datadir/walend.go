@@ -47,7 +47,8 @@ func (d *Dir) WALEnd(ctx context.Context, from postgres.Position) (postgres.LSN,
 	end := from.LSN
 	next, err := r.record(end)
 	if err == nil {
-		// A recycled segment has old records with valid checksums. They point back to another place.
+		// A recycled segment has old records with valid checksums. They point back to another
+		// place.
 		var last walRecord
 		if last, err = r.record(next.previous); err == nil && last.end != end {
 			err = errNoRecord

@@ -13,8 +13,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
-// PutAside renames the data directory to NAME.failed; an older one of that name is deleted. Folders elsewhere would stay full, and no new
-// cluster could be made with them.
+// PutAside renames the data directory to NAME.failed; an older one of that name is deleted. Folders
+// elsewhere would stay full, and no new cluster could be made with them.
 func (d *Dir) PutAside() error {
 	if linked := d.linkedFolders(); len(linked) > 0 {
 		return fmt.Errorf("a part of it is in another location: %s", linked[0].path)
@@ -38,8 +38,9 @@ func (d *Dir) PutAside() error {
 	return disk.SyncFolder(filepath.Dir(d.Path))
 }
 
-// moveTarget renames the folder behind a linked data directory to TARGET.failed, and points link at it. The link shows the way to a person,
-// and tells the next call that the folder is ours to replace.
+// moveTarget renames the folder behind a linked data directory to TARGET.failed, and points link at
+// it. The link shows the way to a person, and tells the next call that the folder is ours to
+// replace.
 func moveTarget(target, link string) bool {
 	aside := target + ".failed"
 	if to, _ := os.Readlink(link); to == aside && os.RemoveAll(aside) != nil {
@@ -52,9 +53,9 @@ func moveTarget(target, link string) bool {
 	return true
 }
 
-// Empty deletes what is in the data directory, and in folders elsewhere that it links to as pg_wal and tablespaces. The directory itself
-// stays: it may be a mount point. The links are deleted last, so that a retry after an interruption finds them. It deletes only what the
-// marker covers.
+// Empty deletes what is in the data directory, and in folders elsewhere that it links to as pg_wal
+// and tablespaces. The directory itself stays: it may be a mount point. The links are deleted last,
+// so that a retry after an interruption finds them. It deletes only what the marker covers.
 func (d *Dir) Empty() error {
 	if err := d.Ours(); err != nil {
 		return fmt.Errorf("the data directory is not emptied: %w", err)
@@ -85,8 +86,8 @@ func (d *Dir) Empty() error {
 	return disk.SyncFolder(d.Path)
 }
 
-// Vacate empties the data directory for a command that fills it. The folder itself is removed too, if possible: tools that copy it would
-// otherwise copy into it.
+// Vacate empties the data directory for a command that fills it. The folder itself is removed too,
+// if possible: tools that copy it would otherwise copy into it.
 func (d *Dir) Vacate() error {
 	if err := d.Empty(); err != nil {
 		return err
@@ -104,13 +105,14 @@ type linkedFolder struct {
 	ours func(name string) bool // reports whether PostgreSQL has made an entry: others are not deleted
 }
 
-// logNames are what PostgreSQL makes in pg_wal, and we in its place: segments and what belongs to them, histories, files that are not whole
-// yet; and the folders in which WAL-G and WAL-E put segments ahead of time.
+// logNames are what PostgreSQL makes in pg_wal, and we in its place: segments and what belongs to
+// them, histories, files that are not whole yet; and the folders in which WAL-G and WAL-E put
+// segments ahead of time.
 var logNames = regexp.MustCompile(`^([0-9A-F]{24}(\.partial|\.[0-9A-F]{8}\.backup)?|[0-9A-F]{8}\.history(\.tmp\d*)?|` +
 	`xlogtemp.*|RECOVERYXLOG|RECOVERYHISTORY|archive_status|summaries|\.wal-[ge])$`)
 
-// linkedFolders finds a pg_wal that is a link, and tablespaces; in those, only our major's folder is ours (PostgreSQL
-// documentation, "Database File Layout").
+// linkedFolders finds a pg_wal that is a link, and tablespaces; in those, only our major's folder
+// is ours (PostgreSQL documentation, "Database File Layout").
 func (d *Dir) linkedFolders() []linkedFolder {
 	var found []linkedFolder
 	if to, err := os.Readlink(filepath.Join(d.Path, "pg_wal")); err == nil {

@@ -1,5 +1,5 @@
-// Package discarded keeps the part of a server's WAL that a rewind or a new copy is about to throw away: another server leads without it,
-// and an operator may want its rows back.
+// Package discarded keeps the part of a server's WAL that a rewind or a new copy is about to throw
+// away: another server leads without it, and an operator may want its rows back.
 package discarded
 
 import (
@@ -17,7 +17,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
-// Keeper keeps discarded WAL in folders of NAME.diverged, beside the data directory. All fields are required.
+// Keeper keeps discarded WAL in folders of NAME.diverged, beside the data directory. All fields are
+// required.
 type Keeper struct {
 	Data *datadir.Dir
 	Conf *conf.Files
@@ -27,7 +28,8 @@ type Keeper struct {
 // patience bounds how long a member's return waits for this.
 const patience = 2 * time.Minute
 
-// Keep copies the WAL of the stopped server that up does not have. It never blocks the repair: what cannot be kept is logged.
+// Keep copies the WAL of the stopped server that up does not have. It never blocks the repair: what
+// cannot be kept is logged.
 func (k *Keeper) Keep(ctx context.Context, up *postgres.Lineage) {
 	s, _ := k.Conf.Current()
 	if up == nil || s.KeepDiverged == 0 {

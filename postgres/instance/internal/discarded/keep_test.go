@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// TestRoomEvictsTheOldest adds 100 bytes to three folders of 100 bytes each. Age decides, and not the name.
+// TestRoomEvictsTheOldest adds 100 bytes to three folders of 100 bytes each. Age decides, and not
+// the name.
 func TestRoomEvictsTheOldest(t *testing.T) {
 	for limit, want := range map[int64]string{400: "abc", 399: "ac", 200: "a", 199: ""} {
 		all := t.TempDir()

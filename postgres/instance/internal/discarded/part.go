@@ -65,8 +65,8 @@ func (k *Keeper) part(ctx context.Context, up postgres.Lineage) (*part, error) {
 	return p, nil
 }
 
-// written reports whether a file of the log was begun, and is not an old one that waits under its next name: each page tells its position
-// (PostgreSQL source, XLogPageHeaderData).
+// written reports whether a file of the log was begun, and is not an old one that waits under its
+// next name: each page tells its position (PostgreSQL source, XLogPageHeaderData).
 func written(path string, start postgres.LSN) bool {
 	f, err := os.Open(path)
 	if err != nil {
@@ -78,7 +78,8 @@ func written(path string, start postgres.LSN) bool {
 	return err == nil && postgres.LSN(binary.NativeEndian.Uint64(head[8:])) == start
 }
 
-// read counts the transactions, by pg_waldump. That ends with an error where the log ends, so only what it says counts.
+// read counts the transactions, by pg_waldump. That ends with an error where the log ends, so only
+// what it says counts.
 func (p *part) read(ctx context.Context, d *datadir.Dir) {
 	cmd := program.Command{
 		Path: d.Programs.Path(program.WALDump), Args: append(p.arguments(filepath.Join(d.Path, "pg_wal")), "--rmgr=Transaction"), Env: program.Plain("TZ=UTC"),
@@ -94,12 +95,14 @@ func (p *part) read(ctx context.Context, d *datadir.Dir) {
 			p.last = at
 		},
 	}
-	if err := cmd.Run(ctx); err != nil && p.commits == 0 && !strings.Contains(err.Error(), "record") { // "invalid record length", "could not find a valid record"
+	// "invalid record length", "could not find a valid record"
+	if err := cmd.Run(ctx); err != nil && p.commits == 0 && !strings.Contains(err.Error(), "record") {
 		p.problem = err.Error()
 	}
 }
 
-// arguments let pg_waldump read the part from where it begins on the newest timeline: that has a copy of what came before in the same file.
+// arguments let pg_waldump read the part from where it begins on the newest timeline: that has a
+// copy of what came before in the same file.
 func (p *part) arguments(folder string) []string {
 	return []string{"--path=" + folder, fmt.Sprintf("--timeline=%d", p.timeline), "--start=" + p.start.String()}
 }

@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 )
 
-// Write replaces a file so that a crash leaves the old content or the new: temporary file, fsync, rename, fsync of
-// the folder.
+// Write replaces a file so that a crash leaves the old content or the new: temporary file, fsync,
+// rename, fsync of the folder.
 func Write(path string, content []byte, mode fs.FileMode) error {
 	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".tmp*")
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Move renames a file or folder. To another file system it copies, and deletes the original once the
-// copy is on disk.
+// Move renames a file or folder. To another file system it copies, and deletes the original once
+// the copy is on disk.
 func Move(from, to string) error {
 	if err := os.Rename(from, to); !errors.Is(err, unix.EXDEV) {
 		return err

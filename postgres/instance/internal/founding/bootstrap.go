@@ -18,8 +18,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres/internal/rolepassword"
 )
 
-// Bootstrap carries out TaskBootstrap. The server that it leaves running is closed: nobody but the superuser on this
-// machine can log in until TaskOpen. Until then the marker says that the cluster is unfinished.
+// Bootstrap carries out TaskBootstrap. The server that it leaves running is closed: nobody but the
+// superuser on this machine can log in until TaskOpen. Until then the marker says that the cluster
+// is unfinished.
 func (f *Founder) Bootstrap(ctx context.Context, phase func(postgres.Phase)) (postgres.Outcome, error) {
 	out, err := f.found(ctx, phase)
 	if err != nil {
@@ -195,8 +196,9 @@ func MakeRole(ctx context.Context, conn postgres.Conn, c session.Role, options .
 	return nil
 }
 
-// storedPassword is what the server is told of a password. It would convert one with letters beyond ASCII to the encoding of the database, if that
-// has them at all, and then let nobody in: such a one is told as the server stores it.
+// storedPassword is what the server is told of a password. It would convert one with letters beyond
+// ASCII to the encoding of the database, if that has them at all, and then let nobody in: such a
+// one is told as the server stores it.
 func storedPassword(ctx context.Context, conn postgres.Conn, c session.Role) (string, error) {
 	if rolepassword.IsASCII(c.Password) {
 		return c.Password, nil
@@ -208,8 +210,8 @@ func storedPassword(ctx context.Context, conn postgres.Conn, c session.Role) (st
 	return rolepassword.Verifier(*rows[0][0], c.Username, c.Password)
 }
 
-// postBootstrap runs the user's script against the closed server: over the socket, where the account that runs it is let
-// in as the superuser.
+// postBootstrap runs the user's script against the closed server: over the socket, where the
+// account that runs it is let in as the superuser.
 func (f *Founder) postBootstrap(ctx context.Context) error {
 	host, port := f.Door.Nearest()
 	ci := f.Roles.Shown(f.Roles.Superuser.Conninfo(host, port, f.Roles.Database))

@@ -1,4 +1,5 @@
-// Package founding makes a new cluster: its data directory, a server that nobody but the agent can log in to, and the roles in it.
+// Package founding makes a new cluster: its data directory, a server that nobody but the agent can
+// log in to, and the roles in it.
 package founding
 
 import (

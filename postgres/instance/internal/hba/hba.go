@@ -1,5 +1,5 @@
-// Package hba reads pg_hba.conf as PostgreSQL does (its documentation, "The pg_hba.conf File"): with
-// continued lines, quotes, lists, @file, and from version 16 on the include directives.
+// Package hba reads pg_hba.conf as PostgreSQL does (its documentation, "The pg_hba.conf File"):
+// with continued lines, quotes, lists, @file, and from version 16 on the include directives.
 package hba
 
 import (

@@ -13,7 +13,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
-// hint tells what to do about words of PostgreSQL. In its advice, {file} is the file that the words name, {port}, {data} and {config} are ours.
+// hint tells what to do about words of PostgreSQL. In its advice, {file} is the file that the words
+// name, {port}, {data} and {config} are ours.
 type hint struct {
 	symptom *regexp.Regexp
 	advice  string
@@ -27,8 +28,8 @@ func hints(pairs ...string) []hint {
 	return hs
 }
 
-// startHints are for the last words of a server that did not start, as 14 to 18 have them. The first that fits counts: what names a cause comes
-// before what only follows from one.
+// startHints are for the last words of a server that did not start, as 14 to 18 have them. The
+// first that fits counts: what names a cause comes before what only follows from one.
 var startHints = hints(
 	`private key file "([^"]+)" has group or world access`, "the server's TLS key must be readable only by its owner: chmod 0600 {file}",
 	`private key file "([^"]+)" must be owned`, "the server's TLS key must belong to the user that runs PostgreSQL, or to root: {file}",

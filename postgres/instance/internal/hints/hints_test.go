@@ -21,8 +21,10 @@ func TestStartHints(t *testing.T) {
 		{`FATAL:  lock file "/tmp/.s.PGSQL.5432.lock" already exists; HINT:  Is another postmaster (PID 7) using socket file`, "rm /tmp/.s.PGSQL.5432.lock"},
 		{`FATAL:  lock file "postmaster.pid" already exists`, "another server uses this data directory"},
 		{`postgres: could not access the server configuration file "/etc/pg/postgresql.conf": No such file or directory`, "missing from /etc/pg"},
-		{`LOG:  end-of-line before role specification; FATAL:  could not load pg_hba.conf`, "access rules"},         // 14 to 16
-		{`LOG:  end-of-line before role specification; FATAL:  could not load /etc/pg/pg_hba.conf`, "access rules"}, // 17 and 18
+		// 14 to 16
+		{`LOG:  end-of-line before role specification; FATAL:  could not load pg_hba.conf`, "access rules"},
+		// 17 and 18
+		{`LOG:  end-of-line before role specification; FATAL:  could not load /etc/pg/pg_hba.conf`, "access rules"},
 		{`FATAL:  could not map anonymous shared memory: Cannot allocate memory`, "shared_buffers"},
 		{`LOG:  unrecognized configuration parameter "foo_bar" in file "/data/postgresql.auto.conf" line 3; FATAL:  configuration file "/x" contains errors`, "or from /data/postgresql.auto.conf"},
 		{`LOG:  syntax error in file "/data/postgresql.auto.conf" line 1, near end of line; FATAL:  configuration file "postgresql.auto.conf" contains errors`, "delete the bad lines of /data/postgresql.auto.conf"},

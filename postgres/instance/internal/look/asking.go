@@ -9,8 +9,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
 )
 
-// asking is a question to the server. It may outlast the look that asked it: on an overloaded machine a new session needs longest, and who
-// gives it up at each deadline begins anew for ever, while clients that have their sessions work.
+// asking is a question to the server. It may outlast the look that asked it: on an overloaded
+// machine a new session needs longest, and who gives it up at each deadline begins anew for ever,
+// while clients that have their sessions work.
 type asking struct {
 	of    postgres.Postmaster
 	since time.Time
@@ -20,13 +21,15 @@ type asking struct {
 	err   error
 }
 
-// patience is how long one question may take. Then the next one goes over a new connection, as this one may have lost its other end.
+// patience is how long one question may take. Then the next one goes over a new connection, as this
+// one may have lost its other end.
 const patience = 10 * time.Second
 
-// ask returns what the server says of itself, if it does so within ctx. That may be the answer to a question of an earlier look, and older
-// than this one. status is that of postmaster.pid.
+// ask returns what the server says of itself, if it does so within ctx. That may be the answer to a
+// question of an earlier look, and older than this one. status is that of postmaster.pid.
 func (e *Observer) ask(ctx context.Context, r *process.Run, status string) (facts *postgres.SQLFacts, older time.Duration, err error) {
-	if status == process.StatusStopping && e.Server.Stops(r) { // a refusal would cost a process, which the shutdown waits for
+	// a refusal would cost a process, which the shutdown waits for
+	if status == process.StatusStopping && e.Server.Stops(r) {
 		return nil, 0, &postgres.ServerError{Severity: "FATAL", Code: postgres.CodeCannotConnectNow, Message: "the database system is shutting down"}
 	}
 	began := time.Now()

@@ -17,11 +17,13 @@ type early struct {
 	who []string
 }
 
-// commitsEvery is how often that is asked: it changes with an operator's command, and costs a read of the configuration files.
+// commitsEvery is how often that is asked: it changes with an operator's command, and costs a read
+// of the configuration files.
 const commitsEvery = 10 * time.Second
 
-// commitsQuery lists where synchronous_commit is so low that a commit is acknowledged before a standby has it. What a session has set
-// itself no other can read: it shows as long as that was its last statement.
+// commitsQuery lists where synchronous_commit is so low that a commit is acknowledged before a
+// standby has it. What a session has set itself no other can read: it shows as long as that was its
+// last statement.
 const commitsQuery = `SELECT DISTINCT who || ' (synchronous_commit = ' || lower(value) || ')' FROM (
  SELECT coalesce(nullif(concat_ws(' in ', 'role ' || r.rolname, 'database ' || d.datname), ''), 'all roles'), split_part(c, '=', 2)
  FROM pg_db_role_setting s CROSS JOIN unnest(s.setconfig) c LEFT JOIN pg_roles r ON r.oid = s.setrole LEFT JOIN pg_database d ON d.oid = s.setdatabase
@@ -36,8 +38,8 @@ const configuredQuery = `SELECT 'the configuration (synchronous_commit = ' || lo
  (SELECT setting FROM pg_file_settings WHERE lower(name) = 'synchronous_commit' ORDER BY seqno DESC LIMIT 1) last
  WHERE lower(setting) IN ('off', 'local', 'false', 'no', '0')`
 
-// learnCommits asks who acknowledges commits too early, on a server that has synchronous standbys. e.mu is held, and the look has just
-// succeeded.
+// learnCommits asks who acknowledges commits too early, on a server that has synchronous standbys.
+// e.mu is held, and the look has just succeeded.
 func (e *Observer) learnCommits(ctx context.Context, r *process.Run, f *postgres.SQLFacts) {
 	last := e.early.Load()
 	if f.InRecovery || f.SynchronousStandbyNames == "" || last != nil && last.of == r.ID && time.Since(last.at) < commitsEvery {

@@ -12,10 +12,11 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
 
-// factsQuery is the whole look in one round trip. Functions that fail on a primary or in recovery stand behind CASE.
+// factsQuery is the whole look in one round trip. Functions that fail on a primary or in recovery
+// stand behind CASE.
 //
-// The last column writes a small record while commits wait for a standby: one that has become synchronous releases them only when it has received something, and
-// who waits writes nothing.
+// The last column writes a small record while commits wait for a standby: one that has become
+// synchronous releases them only when it has received something, and who waits writes nothing.
 const factsQuery = `SELECT rec.y,
  CASE WHEN NOT rec.y THEN ('x' || substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8))::bit(32)::bigint END,
  CASE WHEN NOT rec.y THEN pg_current_wal_flush_lsn() END,
@@ -59,8 +60,9 @@ const AwaitsWAL = `EXISTS (SELECT FROM pg_stat_activity
 const ReceiverIsSilent = `(r.last_msg_receipt_time < now() - interval '2 s'
  AND EXISTS (SELECT FROM pg_stat_activity a WHERE a.pid = r.pid AND a.wait_event = 'WalReceiverMain'))`
 
-// commitsWait is true while a commit waits for a standby. That also proves that the checkpointer knows
-// of a list, which is all that it has to know: a long checkpoint then holds up no change of the list.
+// commitsWait is true while a commit waits for a standby. That also proves that the checkpointer
+// knows of a list, which is all that it has to know: a long checkpoint then holds up no change of
+// the list.
 const commitsWait = `EXISTS (SELECT FROM pg_stat_activity WHERE wait_event = 'SyncRep')`
 
 // idleEvents matches the wait events after which the checkpointer or a WAL sender, physical or
@@ -96,14 +98,17 @@ func (e *Observer) lookBySQL(ctx context.Context, r *process.Run) (*postgres.SQL
 				e.drop()
 				return nil, err
 			}
-			if facts.InRecovery || !e.Conf.Held() || time.Since(facts.StartedAt) > time.Second { // else it is about to be opened, and clients wait
+			// else it is about to be opened, and clients wait
+			if facts.InRecovery || !e.Conf.Held() || time.Since(facts.StartedAt) > time.Second {
 				e.learnPending(ctx, r)
 				e.learnCommits(ctx, r, facts)
 			}
 			return facts, nil
 		}
 		if !errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil && session.EndedByServer(err) {
-			e.tell() // now, and not when the rest of this look is done: a server that starts anew may take its time to say so
+			// now, and not when the rest of this look is done: a server that starts anew may take
+			// its time to say so
+			e.tell()
 		}
 		if answer.Code(err) != postgres.CodeQueryCanceled {
 			e.drop()
@@ -114,8 +119,8 @@ func (e *Observer) lookBySQL(ctx context.Context, r *process.Run) (*postgres.SQL
 	}
 }
 
-// query asks over the connection that there is. One that was kept answers soon, or has lost its other end; a new one may need longest for
-// its first question.
+// query asks over the connection that there is. One that was kept answers soon, or has lost its
+// other end; a new one may need longest for its first question.
 func (e *Observer) query(ctx context.Context, kept bool) ([][]*string, error) {
 	if kept {
 		var cancel context.CancelFunc
@@ -222,8 +227,9 @@ func readSlots(r *answer.Row, f *postgres.SQLFacts, made func(slot string) (forM
 	}
 }
 
-// timelineMemory is what is known of the timeline of a standby between looks. SQL tells a standby's timeline only while
-// its WAL receiver lives; afterwards it is what the receiver had said, as long as nothing was replayed beyond.
+// timelineMemory is what is known of the timeline of a standby between looks. SQL tells a standby's
+// timeline only while its WAL receiver lives; afterwards it is what the receiver had said, as long
+// as nothing was replayed beyond.
 type timelineMemory struct {
 	of       postgres.Postmaster
 	timeline postgres.Timeline
@@ -257,8 +263,9 @@ func (e *Observer) standbyTimeline(ctx context.Context, of postgres.Postmaster, 
 	return max(m.timeline, known)
 }
 
-// newestTimeline is the highest timeline that a file in pg_wal belongs to; 0: unknown. A standby has the history file of each timeline that it
-// enters. This needs no new connection, which a hand-over would wait for.
+// newestTimeline is the highest timeline that a file in pg_wal belongs to; 0: unknown. A standby
+// has the history file of each timeline that it enters. This needs no new connection, which a
+// hand-over would wait for.
 func (e *Observer) newestTimeline(ctx context.Context) postgres.Timeline {
 	rows, err := e.conn.Query(ctx, `SELECT max(('x' || left(f, 8))::bit(32)::bigint) FROM pg_ls_dir('pg_wal') f WHERE f ~ '^[0-9A-F]{8}'`)
 	if err != nil || len(rows) != 1 {
@@ -267,7 +274,8 @@ func (e *Observer) newestTimeline(ctx context.Context) postgres.Timeline {
 	return postgres.Timeline((&answer.Row{Cols: rows[0]}).Int())
 }
 
-// askTimeline asks by IDENTIFY_SYSTEM, which tells a standby's timeline of what it has received or replayed last.
+// askTimeline asks by IDENTIFY_SYSTEM, which tells a standby's timeline of what it has received or
+// replayed last.
 func (e *Observer) askTimeline(ctx context.Context) (postgres.Timeline, error) {
 	ctx, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
 	defer cancel()

@@ -1,4 +1,5 @@
-// Package look makes observations of a server: its files, its processes and, over a persistent connection, the state that it reports.
+// Package look makes observations of a server: its files, its processes and, over a persistent
+// connection, the state that it reports.
 package look
 
 import (
@@ -110,7 +111,8 @@ type diskFacts struct {
 	restoreFile, restoreError string // see conf.Files.RestoreError
 }
 
-// Observe takes one observation, within the context's deadline. It never fails: what could not be seen is absent.
+// Observe takes one observation, within the context's deadline. It never fails: what could not be
+// seen is absent.
 func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 	var o postgres.Observation
 	d := e.lookAtDisk(ctx)
@@ -127,7 +129,9 @@ func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 		o.Unarchived, o.Ails = len(d.unarchived), e.checkup.Results(false)
 		o.Forked, o.StoppedOutside = e.forked(o, d.target), e.Server.StoppedOutside(ctx)
 		e.hush()
-		if e.mu.TryLock() { // else the question that was ended has it, for as long as that takes: this look has its deadline
+		// else the question that was ended has it, for as long as that takes: this look has its
+		// deadline
+		if e.mu.TryLock() {
 			e.drop()
 			e.mu.Unlock()
 		}
@@ -159,7 +163,8 @@ func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 	return o
 }
 
-// forked reports whether a standby is past the point where the timeline that it goes for branches off.
+// forked reports whether a standby is past the point where the timeline that it goes for branches
+// off.
 func (e *Observer) forked(o postgres.Observation, target postgres.Lineage) bool {
 	if o.Standby && o.SQL != nil && e.Conf.HidesFork() {
 		return true
@@ -190,8 +195,8 @@ func (e *Observer) ails(f *postgres.SQLFacts, unarchived []string) (all []postgr
 	return append(all, e.checkup.Archive(unarchived, h.ArchiveFailed)...)
 }
 
-// lookAtDisk reads the files in a goroutine of their own: a disk that hangs must not hang the agent. At most one such
-// goroutine exists.
+// lookAtDisk reads the files in a goroutine of their own: a disk that hangs must not hang the
+// agent. At most one such goroutine exists.
 func (e *Observer) lookAtDisk(ctx context.Context) diskFacts {
 	e.diskMu.Lock()
 	result := e.disk

@@ -19,7 +19,8 @@ type pending struct {
 	room    map[string]int // what the server runs with of the settings that Control.SharedMemory lists
 }
 
-// pendingRestart lists the settings that r runs with, and that a restart would change: running and wanted value.
+// pendingRestart lists the settings that r runs with, and that a restart would change: running and
+// wanted value.
 func (e *Observer) pendingRestart(r *process.Run) map[string][2]string {
 	p := e.pending.Load()
 	if p == nil || p.of != r.ID || len(p.changes) == 0 {
@@ -28,9 +29,11 @@ func (e *Observer) pendingRestart(r *process.Run) map[string][2]string {
 	return maps.Clone(p.changes)
 }
 
-// settingsQuery lists the settings that a file or the command line may give another value at the next start: name, kind, unit, running value, built-in
-// default, whether the two may differ, and the value in the files, if there is one. Those of a recovery to some point in time are not among them: a
-// restore leaves them in the files, and no server that is started here ever has them (see controlled).
+// settingsQuery lists the settings that a file or the command line may give another value at the
+// next start: name, kind, unit, running value, built-in default, whether the two may differ, and
+// the value in the files, if there is one. Those of a recovery to some point in time are not among
+// them: a restore leaves them in the files, and no server that is started here ever has them (see
+// controlled).
 const settingsQuery = `SELECT s.name, s.vartype, s.unit, s.setting, s.boot_val,
  s.pending_restart OR s.source = 'command line', f.setting IS NOT NULL, f.setting
 FROM pg_settings s LEFT JOIN (
@@ -39,8 +42,9 @@ FROM pg_settings s LEFT JOIN (
 WHERE (s.pending_restart OR s.source = 'command line' OR s.context = 'postmaster')
  AND s.name NOT LIKE 'recovery_target%' AND s.name <> 'hot_standby'`
 
-// learnPending asks what a restart would change, if something may have changed that since it was asked last: another server runs, it has read its files
-// anew, or other settings are wanted. e.mu is held, and the look has just succeeded.
+// learnPending asks what a restart would change, if something may have changed that since it was
+// asked last: another server runs, it has read its files anew, or other settings are wanted. e.mu
+// is held, and the look has just succeeded.
 func (e *Observer) learnPending(ctx context.Context, r *process.Run) {
 	now := &pending{of: r.ID, loaded: e.loaded, wanted: e.Conf.Changes()}
 	if p := e.pending.Load(); p != nil && p.of == now.of && p.loaded == now.loaded && p.wanted == now.wanted {
@@ -52,7 +56,8 @@ func (e *Observer) learnPending(ctx context.Context, r *process.Run) {
 		return
 	}
 	s, _ := e.Conf.Current()
-	// As of a primary: a standby may run with more than is configured, as long as its primary did. That is a difference, and it is shown.
+	// As of a primary: a standby may run with more than is configured, as long as its primary did.
+	// That is a difference, and it is shown.
 	given := e.Conf.Controlled(s, nil, false)
 	now.changes, now.room = map[string][2]string{}, map[string]int{}
 	for _, cols := range rows {
@@ -67,7 +72,8 @@ func (e *Observer) learnPending(ctx context.Context, r *process.Run) {
 	e.pending.Store(now)
 }
 
-// readPending reads a row of settingsQuery. given are the settings that the command line of the next start has.
+// readPending reads a row of settingsQuery. given are the settings that the command line of the
+// next start has.
 func readPending(r *answer.Row, given map[string]string) (name string, change [2]string, differs bool) {
 	name, kind, unit := r.Text(), r.Text(), r.Text()
 	running, next := postgres.ShowGUC(kind, unit, r.Text()), r.Text()
@@ -84,12 +90,14 @@ func readPending(r *answer.Row, given map[string]string) (name string, change [2
 	}
 	change = [2]string{running, postgres.ShowGUC(kind, unit, next)}
 	if !onCommandLine && !open {
-		return name, change, false // PostgreSQL has compared them, and knows more spellings and automatic values than we do
+		// PostgreSQL has compared them, and knows more spellings and automatic values than we do
+		return name, change, false
 	}
 	return name, change, change[0] != change[1]
 }
 
-// lacks compares the settings of a standby that size its shared memory with those that pg_control has from the log.
+// lacks compares the settings of a standby that size its shared memory with those that pg_control
+// has from the log.
 func (e *Observer) lacks(r *process.Run, c *postgres.Control) map[string][2]int {
 	p := e.pending.Load()
 	if p == nil || p.of != r.ID {

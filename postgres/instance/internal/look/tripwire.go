@@ -8,11 +8,14 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
 )
 
-// The kept connection is a tripwire. When one backend is killed, the postmaster ends all others and starts anew on the same data: no postmaster
-// dies, and nothing but the end of our own backend tells of it. That end is seen without a request, and without a word over the connection,
-// which is not to be read while nobody asks (docs/decisions/rules.md#how-is-a-crash-of-a-single-backend-noticed).
+// The kept connection is a tripwire. When one backend is killed, the postmaster ends all others and
+// starts anew on the same data: no postmaster dies, and nothing but the end of our own backend
+// tells of it. That end is seen without a request, and without a word over the connection, which is
+// not to be read while nobody asks
+// (docs/decisions/rules.md#how-is-a-crash-of-a-single-backend-noticed).
 
-// trip begins to watch the backend of conn. What it returns tells of its end, once, for who finds that out first, and ends the watch.
+// trip begins to watch the backend of conn. What it returns tells of its end, once, for who finds
+// that out first, and ends the watch.
 func (e *Observer) trip(ctx context.Context, r *process.Run, conn postgres.Conn) (tell, untrip func(), err error) {
 	rows, err := conn.Query(ctx, "SELECT pg_backend_pid()")
 	if err != nil {
@@ -20,7 +23,9 @@ func (e *Observer) trip(ctx context.Context, r *process.Run, conn postgres.Conn)
 	}
 	tell = sync.OnceFunc(func() { e.tellDisturbed(r.ID) })
 	h := e.Door.Backend(rows)
-	if h == nil { // it has ended already, which the look that is under way finds out, or it runs where we see no processes
+	// it has ended already, which the look that is under way finds out, or it runs where we see no
+	// processes
+	if h == nil {
 		return tell, func() {}, nil
 	}
 	watch, stop := context.WithCancel(context.Background())
@@ -42,6 +47,7 @@ func (e *Observer) tellDisturbed(p postgres.Postmaster) {
 	}
 }
 
-// Disturbed signals immediately when the server closes the connection that Observe uses while the postmaster keeps running. Either a
-// backend was killed and the postmaster reinitializes, or the agent's session was terminated.
+// Disturbed signals immediately when the server closes the connection that Observe uses while the
+// postmaster keeps running. Either a backend was killed and the postmaster reinitializes, or the
+// agent's session was terminated.
 func (e *Observer) Disturbed() <-chan postgres.Postmaster { return e.disturbed }

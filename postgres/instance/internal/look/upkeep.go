@@ -10,7 +10,8 @@ import (
 // Files that the agent wrote once may be deleted or changed later, by an operator or a cleaner of
 // temporary files. So each observation checks them.
 
-// keepOwnFiles restores the agent's files outside the data directory. It runs with the look at the disk.
+// keepOwnFiles restores the agent's files outside the data directory. It runs with the look at the
+// disk.
 func (e *Observer) keepOwnFiles() {
 	if e.Server.Running() == nil { // a server stays in the folder that it was started in
 		e.Data.Resolve()

@@ -1,2 +1,3 @@
-// Package proc looks at processes of this machine through /proc, and holds on to one by a pidfd, so that no signal hits a later process of the same pid.
+// Package proc looks at processes of this machine through /proc, and holds on to one by a pidfd, so
+// that no signal hits a later process of the same pid.
 package proc

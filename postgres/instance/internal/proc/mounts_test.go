@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// A process with mounts of its own may work in another folder of the same name: that of another cluster, whose server must not be taken for
-// ours.
+// A process with mounts of its own may work in another folder of the same name: that of another
+// cluster, whose server must not be taken for ours.
 func TestWorksInAnotherMountNamespace(t *testing.T) {
 	if os.Getuid() != 0 {
 		if os.Getenv("CI") != "" {

@@ -10,14 +10,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Handle refers to one process and no later one of the same pid, so that a signal never hits an unrelated process.
+// Handle refers to one process and no later one of the same pid, so that a signal never hits an
+// unrelated process.
 type Handle struct {
 	PID   int
 	Start uint64
 	fd    *os.File // pidfd, watched by the runtime's poller; nil: the kernel has none
 }
 
-// Open opens the process that has this pid now. It fails if the process does not exist or is a zombie.
+// Open opens the process that has this pid now. It fails if the process does not exist or is a
+// zombie.
 func Open(pid int) (*Handle, error) {
 	h, err := OpenChild(pid)
 	if err == nil && !h.Alive() {
@@ -66,7 +68,8 @@ func (h *Handle) Signal(sig unix.Signal) error {
 	return unix.Kill(h.PID, sig)
 }
 
-// Alive reports whether the process runs; a zombie does not. What cannot be seen (no file descriptor is left) is no proof of its end.
+// Alive reports whether the process runs; a zombie does not. What cannot be seen (no file
+// descriptor is left) is no proof of its end.
 func (h *Handle) Alive() bool {
 	if ended, known := h.hasEnded(); known {
 		return !ended
@@ -78,7 +81,8 @@ func (h *Handle) Alive() bool {
 	return p.Start == h.Start && !p.Zombie()
 }
 
-// hasEnded asks the pidfd, which takes no new file descriptor; it is unknown where there is none, or where it is closed.
+// hasEnded asks the pidfd, which takes no new file descriptor; it is unknown where there is none,
+// or where it is closed.
 func (h *Handle) hasEnded() (ended, known bool) {
 	if h.fd == nil {
 		return false, false

@@ -20,8 +20,8 @@ type Process struct {
 	Catches     uint64 // signals that have a handler, one bit each
 }
 
-// Read reads /proc/PID/stat. The second field, the name, may hold spaces and parentheses, so the others are
-// counted from the last parenthesis.
+// Read reads /proc/PID/stat. The second field, the name, may hold spaces and parentheses, so the
+// others are counted from the last parenthesis.
 func Read(pid int) (Process, error) {
 	raw, err := os.ReadFile(procPath(pid, "stat"))
 	if err != nil {
@@ -71,8 +71,8 @@ func procPath(pid int, name string) string {
 	return filepath.Join("/proc", strconv.Itoa(pid), name)
 }
 
-// Executable is the file that a process runs. The mark that the file was deleted, as after a package upgrade, is cut off.
-// It is "" for processes of other users, kernel threads and zombies.
+// Executable is the file that a process runs. The mark that the file was deleted, as after a
+// package upgrade, is cut off. It is "" for processes of other users, kernel threads and zombies.
 func Executable(pid int) string {
 	link, err := os.Readlink(procPath(pid, "exe"))
 	if err != nil {
@@ -90,8 +90,9 @@ func WorkingDir(pid int) string {
 	return strings.TrimSuffix(link, " (deleted)")
 }
 
-// WorksIn reports whether a process has dir as its working directory. Where it has mounts of its own, as a container on the host's process
-// ids does, a path of the same name may be another folder: the server of another cluster.
+// WorksIn reports whether a process has dir as its working directory. Where it has mounts of its
+// own, as a container on the host's process ids does, a path of the same name may be another
+// folder: the server of another cluster.
 func WorksIn(pid int, dir string) bool {
 	if WorkingDir(pid) != dir {
 		return false
@@ -108,8 +109,8 @@ func WorksIn(pid int, dir string) bool {
 	return err == nil && os.SameFile(here, there)
 }
 
-// SeesAnotherFile reports whether path is known to lead a process to another file than us, as it does
-// in a container with a volume of its own.
+// SeesAnotherFile reports whether path is known to lead a process to another file than us, as it
+// does in a container with a volume of its own.
 func SeesAnotherFile(pid int, path string) bool {
 	there, errThere := os.Stat(procPath(pid, "root") + path)
 	here, errHere := os.Stat(path)
@@ -185,8 +186,8 @@ func Children(pid int) []int {
 	return pids
 }
 
-// Reap collects an ended child, so that no zombie blocks the next start. An adopted postmaster can be our child too: when
-// the agent is process 1.
+// Reap collects an ended child, so that no zombie blocks the next start. An adopted postmaster can
+// be our child too: when the agent is process 1.
 func Reap(pid int, child *os.Process) string {
 	if child != nil {
 		state, err := child.Wait()

@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// Pace is a ticker that begins fast and grows slower: for polling state that changes without notification.
+// Pace is a ticker that begins fast and grows slower: for polling state that changes without
+// notification.
 type Pace struct {
 	Next, Limit time.Duration
 }

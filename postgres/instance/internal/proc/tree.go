@@ -2,8 +2,8 @@ package proc
 
 import "golang.org/x/sys/unix"
 
-// KillTree ends a child of this process, which leads a process group, with that group and all that it has started. Some programs leave the
-// group, as timeout(1) does and shells with job control.
+// KillTree ends a child of this process, which leads a process group, with that group and all that
+// it has started. Some programs leave the group, as timeout(1) does and shells with job control.
 func KillTree(child int) {
 	tree := map[int]bool{child: true}
 	_ = unix.Kill(child, unix.SIGSTOP) // what is stopped starts no more

@@ -1,5 +1,6 @@
-// Package process manages the server's processes: it starts a postmaster that outlives the agent, finds one that runs already, reports its
-// exit, stops it cleanly, kills it, and sweeps away what a dead one has left. It sends no queries.
+// Package process manages the server's processes: it starts a postmaster that outlives the agent,
+// finds one that runs already, reports its exit, stops it cleanly, kills it, and sweeps away what a
+// dead one has left. It sends no queries.
 package process
 
 import (

@@ -10,13 +10,14 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 )
 
-// killPatience bounds the steps of Kill: a process that does not stop or die within it hangs in the kernel.
+// killPatience bounds the steps of Kill: a process that does not stop or die within it hangs in the
+// kernel.
 const killPatience = 2 * time.Second
 
-// Kill ends the server now, without SQL, locks or waiting for a running task: the postmaster is stopped first, so that it
-// neither starts nor reaps children while they are killed; then it is killed, and what is left is swept. A start that is
-// under way ends, too. A server that was told to stop and only writes its last checkpoint serves no clients and is allowed
-// to finish.
+// Kill ends the server now, without SQL, locks or waiting for a running task: the postmaster is
+// stopped first, so that it neither starts nor reaps children while they are killed; then it is
+// killed, and what is left is swept. A start that is under way ends, too. A server that was told to
+// stop and only writes its last checkpoint serves no clients and is allowed to finish.
 func (k *Keeper) Kill(cause string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), killPatience)
 	defer cancel()

@@ -15,8 +15,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 )
 
-// immediatePatience is how long a server in immediate shutdown may take: the postmaster itself kills children that have
-// not ended after 5 s (PostgreSQL source, SIGKILL_CHILDREN_AFTER_SECS).
+// immediatePatience is how long a server in immediate shutdown may take: the postmaster itself
+// kills children that have not ended after 5 s (PostgreSQL source, SIGKILL_CHILDREN_AFTER_SECS).
 const immediatePatience = 8 * time.Second
 
 // ladder is when a stop turns harsher.
@@ -47,7 +47,8 @@ type Order struct {
 	Clients map[int]Client // replication clients, by the pid of their WAL sender; nil: not queried
 }
 
-// Stop tells r to end, and waits for that. Cancelled before the last checkpoint, ctx changes nothing.
+// Stop tells r to end, and waits for that. Cancelled before the last checkpoint, ctx changes
+// nothing.
 func (k *Keeper) Stop(ctx context.Context, r *Run, o Order, phase func(postgres.Phase)) error {
 	f, _ := k.ReadPidFile()
 	r.Remember(f)
@@ -64,8 +65,8 @@ func (k *Keeper) Stop(ctx context.Context, r *Run, o Order, phase func(postgres.
 // Stops reports whether Stop has told r to end.
 func (k *Keeper) Stops(r *Run) bool { return int(k.stopping.Load()) == r.ID.PID }
 
-// descend waits for the end of the server, sends the signals of the ladder, and tells when pg_control says "shut down":
-// WAL senders may still be sending then, and the archiver at work.
+// descend waits for the end of the server, sends the signals of the ladder, and tells when
+// pg_control says "shut down": WAL senders may still be sending then, and the archiver at work.
 func (k *Keeper) descend(ctx context.Context, r *Run, l ladder, bye *farewell, phase func(postgres.Phase)) error {
 	control, err := os.Open(k.Data.ControlPath())
 	if err == nil {
@@ -76,7 +77,8 @@ func (k *Keeper) descend(ctx context.Context, r *Run, l ladder, bye *farewell, p
 	k.stopping.Store(int64(r.ID.PID))
 	told := false
 	rest := remainder{k: k, r: r, called: l.called}
-	look := proc.Pace{Next: time.Millisecond, Limit: 4 * time.Millisecond} // nobody leads until the end of the log is seen
+	// nobody leads until the end of the log is seen
+	look := proc.Pace{Next: time.Millisecond, Limit: 4 * time.Millisecond}
 	for look.Wait(ctx, r.Ended) {
 		if !told && control != nil {
 			told = k.tellShutDown(ctx, control, phase)
@@ -90,7 +92,8 @@ func (k *Keeper) descend(ctx context.Context, r *Run, l ladder, bye *farewell, p
 			rest.look(now, phase)
 		}
 		if !l.quit.IsZero() && now.After(l.quit) {
-			// A server that only finishes its checkpoint or drains its WAL senders answers nobody: let it.
+			// A server that only finishes its checkpoint or drains its WAL senders answers nobody:
+			// let it.
 			if k.harmless(ctx, r) {
 				l.quit = now.Add(100 * time.Millisecond)
 			} else {

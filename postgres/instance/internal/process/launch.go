@@ -24,11 +24,13 @@ type Launch struct {
 	Kills    uint64   // how often Kill had been called when the start began
 	Launcher Launcher // nil: the server is started without a guard
 	Locks    []string // files that the server will make beside its sockets
-	Recovers bool     // it is ready only when its recovery has ended, and not when recovery runs without accepting connections (hot_standby off)
+	// it is ready only when its recovery has ended, and not when recovery runs without accepting
+	// connections (hot_standby off)
+	Recovers bool
 }
 
-// Start starts the postmaster and returns when it accepts connections. If ctx ends before, or Kill was called since the
-// start began, the server is ended.
+// Start starts the postmaster and returns when it accepts connections. If ctx ends before, or Kill
+// was called since the start began, the server is ended.
 func (k *Keeper) Start(ctx context.Context, l Launch, phase func(postgres.Phase)) (*Run, error) {
 	if err := os.Remove(k.PidFilePath()); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err // the sweep has proved that nobody is behind it
@@ -81,8 +83,8 @@ func (e *EarlyEnd) Error() string {
 // ByItself reports whether the server exited without being killed.
 func (e *EarlyEnd) ByItself() bool { return strings.HasPrefix(e.Status, "exit status") }
 
-// spawn starts the postmaster in its own session, so that it outlives the agent. With a launcher, the process becomes
-// PostgreSQL only when the guard holds it.
+// spawn starts the postmaster in its own session, so that it outlives the agent. With a launcher,
+// the process becomes PostgreSQL only when the guard holds it.
 func (k *Keeper) spawn(ctx context.Context, l Launch, log *os.File) (*Run, error) {
 	null, err := os.Open(os.DevNull)
 	if err != nil {

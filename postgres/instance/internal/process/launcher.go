@@ -13,7 +13,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 )
 
-// attachPatience bounds the wait for the guard. One that is silent for so long is dead for its agent.
+// attachPatience bounds the wait for the guard. One that is silent for so long is dead for its
+// agent.
 const attachPatience = 2 * time.Second
 
 // gate holds a process back that will become the postmaster. A nil gate is open.
@@ -57,8 +58,8 @@ func (g *gate) close() {
 	}
 }
 
-// open waits for the guard and lets r go. When it fails, r has ended without having been a server: by itself, as the pipe
-// was closed, or by force.
+// open waits for the guard and lets r go. When it fails, r has ended without having been a server:
+// by itself, as the pipe was closed, or by force.
 func (g *gate) open(ctx context.Context, k *Keeper, kills uint64, r *Run) error {
 	if g == nil {
 		return nil
@@ -105,8 +106,8 @@ func (g *gate) admit(ctx context.Context, k *Keeper, kills uint64, r *Run) error
 	return nil
 }
 
-// held reports whether a process is held back to become a postmaster of our data directory: its arguments hold a command
-// line as package conf makes it, and it works there already.
+// held reports whether a process is held back to become a postmaster of our data directory: its
+// arguments hold a command line as package conf makes it, and it works there already.
 func (k *Keeper) held(pid int) bool {
 	if !proc.WorksIn(pid, k.Data.Real()) {
 		return false

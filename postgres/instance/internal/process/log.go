@@ -31,7 +31,8 @@ func (k *Keeper) openServerLog() (*serverLog, error) {
 	}
 	f, err := os.OpenFile(k.LogFile, os.O_CREATE|os.O_RDWR|os.O_APPEND, 0o600)
 	if err != nil {
-		// A log must not keep the server down. What it says of itself goes where the agent's words go.
+		// A log must not keep the server down. What it says of itself goes where the agent's words
+		// go.
 		k.Log.Warn("the server's log could not be opened", "file", k.LogFile, "error", err)
 		return &serverLog{file: os.Stderr, shared: true}, nil
 	}
@@ -44,7 +45,8 @@ func (k *Keeper) openServerLog() (*serverLog, error) {
 	return &serverLog{file: f, offset: end}, nil
 }
 
-// lastWordsOf is why a server that we had started ended by itself, in its own words; "" if it was told to end, or killed.
+// lastWordsOf is why a server that we had started ended by itself, in its own words; "" if it was
+// told to end, or killed.
 func (k *Keeper) lastWordsOf(r *Run) string {
 	if status := r.ExitStatus(); r.told.Load() || status == "exit status 0" || !strings.HasPrefix(status, "exit status") || k.LogFile == "inherit" {
 		return ""
@@ -67,7 +69,8 @@ func (l *serverLog) close() {
 	}
 }
 
-// lastWords are the last lines that this run of the server wrote, to standard error or through the logging collector.
+// lastWords are the last lines that this run of the server wrote, to standard error or through the
+// logging collector.
 func (k *Keeper) lastWords(l *serverLog) string {
 	if l.shared {
 		return "its last messages are in the agent's log"

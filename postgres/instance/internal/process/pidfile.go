@@ -34,8 +34,8 @@ const (
 // PidFilePath names postmaster.pid.
 func (k *Keeper) PidFilePath() string { return filepath.Join(k.Data.Path, "postmaster.pid") }
 
-// ReadPidFile returns nil without an error if there is no such file. The server writes it line by line, so later lines
-// may be missing yet.
+// ReadPidFile returns nil without an error if there is no such file. The server writes it line by
+// line, so later lines may be missing yet.
 func (k *Keeper) ReadPidFile() (*PidFile, error) {
 	raw, err := os.ReadFile(k.PidFilePath())
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, unixENOTDIR) {

@@ -73,7 +73,8 @@ func (r *Run) ExitStatus() string {
 // Last returns the postmaster that was seen last, whether or not it still runs; nil: none was seen.
 func (k *Keeper) Last() *Run { return k.current.Load() }
 
-// Running returns the running postmaster, adopting it if somebody else started it; nil if none runs.
+// Running returns the running postmaster, adopting it if somebody else started it; nil if none
+// runs.
 func (k *Keeper) Running() *Run {
 	if r := k.current.Load(); r != nil && r.Alive() && r.handle.Alive() {
 		return r
@@ -98,8 +99,9 @@ func (k *Keeper) Running() *Run {
 	return r
 }
 
-// ProvenPostmaster opens pid if that process is the postmaster of our data directory, and not another program that got
-// the same pid, nor a child of an earlier postmaster: those have a title instead of a command line.
+// ProvenPostmaster opens pid if that process is the postmaster of our data directory, and not
+// another program that got the same pid, nor a child of an earlier postmaster: those have a title
+// instead of a command line.
 func (k *Keeper) ProvenPostmaster(pid int) *proc.Handle {
 	h, err := proc.Open(pid)
 	if err != nil {
@@ -112,8 +114,8 @@ func (k *Keeper) ProvenPostmaster(pid int) *proc.Handle {
 	return h
 }
 
-// Ours reports whether a process runs the PostgreSQL server with our data directory as its working directory, as a
-// postmaster and all its children do.
+// Ours reports whether a process runs the PostgreSQL server with our data directory as its working
+// directory, as a postmaster and all its children do.
 func (k *Keeper) Ours(pid int) bool {
 	return filepath.Base(proc.Executable(pid)) == k.Data.Programs.Name(program.Postgres) && proc.WorksIn(pid, k.Data.Real())
 }
@@ -122,7 +124,8 @@ func isChildTitle(args []string) bool {
 	return len(args) > 0 && strings.HasPrefix(args[0], "postgres: ")
 }
 
-// ServerFile is postmaster.pid of the server that runs: as remembered, else as it is on disk; nil if there is none.
+// ServerFile is postmaster.pid of the server that runs: as remembered, else as it is on disk; nil
+// if there is none.
 func (k *Keeper) ServerFile() *PidFile {
 	r := k.current.Load()
 	if r != nil && r.Alive() {
@@ -140,7 +143,8 @@ func (k *Keeper) ServerFile() *PidFile {
 	return f
 }
 
-// watch makes h the current postmaster and tells its end through Exits. child is nil for an adopted one.
+// watch makes h the current postmaster and tells its end through Exits. child is nil for an adopted
+// one.
 func (k *Keeper) watch(h *proc.Handle, child *os.Process) *Run {
 	r := &Run{
 		ID:     postgres.Postmaster{PID: h.PID, Start: h.Start},
@@ -221,11 +225,12 @@ func (r *Run) AwaitEnd(ctx context.Context) error {
 	}
 }
 
-// hearsReload reports whether the server pid reads its configuration anew at SIGHUP. One that has just been started does not yet: the
-// signal would end it, and is not needed, as it prepares for signals before it reads its configuration (PostgreSQL source, PostmasterMain).
-// Until the guard lets it go, the process is a copy of the agent's program. While one becomes the other, the kernel names the new program
-// already and still has the signal handlers of the old one, which go a moment later (Linux source, begin_new_exec); those of a Go program
-// have SIGPROF among them.
+// hearsReload reports whether the server pid reads its configuration anew at SIGHUP. One that has
+// just been started does not yet: the signal would end it, and is not needed, as it prepares for
+// signals before it reads its configuration (PostgreSQL source, PostmasterMain). Until the guard
+// lets it go, the process is a copy of the agent's program. While one becomes the other, the kernel
+// names the new program already and still has the signal handlers of the old one, which go a moment
+// later (Linux source, begin_new_exec); those of a Go program have SIGPROF among them.
 func hearsReload(pid int) bool {
 	for look := (proc.Pace{Next: time.Millisecond, Limit: 10 * time.Millisecond}); ; {
 		if exe := proc.Executable(pid); exe != "" && exe == proc.Executable(os.Getpid()) {

@@ -11,8 +11,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// remainder is what a server still does after its last checkpoint: it sends the end of its log, and archives. Whoever has asked for the stop may
-// not want to wait for that: nothing of it is lost with the server, as its files stay.
+// remainder is what a server still does after its last checkpoint: it sends the end of its log, and
+// archives. Whoever has asked for the stop may not want to wait for that: nothing of it is lost
+// with the server, as its files stay.
 type remainder struct {
 	k      *Keeper
 	r      *Run
@@ -23,7 +24,8 @@ type remainder struct {
 	ended  bool
 }
 
-// partingTime is what WAL senders get in any case to send the last checkpoint: the next leader needs it.
+// partingTime is what WAL senders get in any case to send the last checkpoint: the next leader
+// needs it.
 const partingTime = time.Second
 
 // archivePeriod is the time between two words about how much is left to archive.

@@ -14,11 +14,13 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 )
 
-// A server that stops in order waits for its WAL senders: with its last checkpoint until each of them has noticed, and with its end until each
-// client has everything. One whose client does not read notices nothing, for as long as wal_sender_timeout allows, or for ever. Only members'
+// A server that stops in order waits for its WAL senders: with its last checkpoint until each of
+// them has noticed, and with its end until each client has everything. One whose client does not
+// read notices nothing, for as long as wal_sender_timeout allows, or for ever. Only members'
 // receivers are worth that wait.
 
-// outsiderPatience is how long a replication client that is no member may hold up a stop: time for one that lives to get the rest of the log.
+// outsiderPatience is how long a replication client that is no member may hold up a stop: time for
+// one that lives to get the rest of the log.
 const outsiderPatience = 500 * time.Millisecond
 
 // farewell is what a stop knows of the replication clients.
@@ -53,8 +55,8 @@ type lifeSign struct {
 	at      time.Time
 }
 
-// checkpointed notes that the last checkpoint is written. There is more to send, so the time of each
-// receiver begins anew.
+// checkpointed notes that the last checkpoint is written. There is more to send, so the time of
+// each receiver begins anew.
 func (f *farewell) checkpointed() {
 	if !f.shutDown {
 		f.shutDown, f.since, f.lifeSigns = true, time.Time{}, map[int]lifeSign{}
@@ -127,7 +129,8 @@ func (f *farewell) inTheWay() []int {
 	return pids
 }
 
-// show tells whom the stop waits for. While there are others, the receivers of members are not blamed before their time is over.
+// show tells whom the stop waits for. While there are others, the receivers of members are not
+// blamed before their time is over.
 func (f *farewell) show(senders []int, now time.Time, phase func(postgres.Phase)) {
 	var names, members []string
 	for _, pid := range senders {
@@ -151,8 +154,8 @@ func (f *farewell) show(senders []int, now time.Time, phase func(postgres.Phase)
 	}
 }
 
-// endSender asks a WAL sender of r to end. The first signal lets it say goodbye, for which it waits until its client reads; the second cuts that
-// short.
+// endSender asks a WAL sender of r to end. The first signal lets it say goodbye, for which it waits
+// until its client reads; the second cuts that short.
 func (k *Keeper) endSender(r *Run, pid int) {
 	h, err := proc.Open(pid)
 	if err != nil {
@@ -164,7 +167,8 @@ func (k *Keeper) endSender(r *Run, pid int) {
 	}
 }
 
-// patience is how long a WAL sender may hold up the stop. One that nobody could be asked about may be a member's.
+// patience is how long a WAL sender may hold up the stop. One that nobody could be asked about may
+// be a member's.
 func (f *farewell) patience(pid int) time.Duration {
 	c, known := f.clients[pid]
 	isClient := func(member string) bool { return postgres.IsApplicationOf(c.Application, member) }
@@ -184,7 +188,8 @@ func (f *farewell) patience(pid int) time.Duration {
 	return f.task.Patience
 }
 
-// name is the client of a WAL sender for people: as asked, else from the title "walsender USER HOST(PORT) …".
+// name is the client of a WAL sender for people: as asked, else from the title "walsender USER
+// HOST(PORT) …".
 func (f *farewell) name(pid int) string {
 	if c, known := f.clients[pid]; known {
 		return c.Text

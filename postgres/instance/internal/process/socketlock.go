@@ -17,9 +17,11 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )
 
-// PostgreSQL has a lock file beside each of its sockets, and refuses to start while some process has the pid that is in it. Of a server that
-// was killed that may be a zombie, for as long as its parent does not reap it (process 1 of a container may never), or another program that
-// was given the pid. A loss of power leaves the file empty. So what is proven to be stale goes before a start.
+// PostgreSQL has a lock file beside each of its sockets, and refuses to start while some process
+// has the pid that is in it. Of a server that was killed that may be a zombie, for as long as its
+// parent does not reap it (process 1 of a container may never), or another program that was given
+// the pid. A loss of power leaves the file empty. So what is proven to be stale goes before a
+// start.
 
 // makeSocketFolders creates those that are missing, as a folder below /run is after a reboot.
 func (k *Keeper) makeSocketFolders(locks []string) {
@@ -28,7 +30,8 @@ func (k *Keeper) makeSocketFolders(locks []string) {
 	}
 }
 
-// dropStaleLocks removes those of locks that a dead server has left. What it cannot tell is left to PostgreSQL.
+// dropStaleLocks removes those of locks that a dead server has left. What it cannot tell is left to
+// PostgreSQL.
 func (k *Keeper) dropStaleLocks(locks []string) {
 	for _, lock := range locks {
 		why := k.staleLock(lock)
@@ -46,7 +49,8 @@ func (k *Keeper) dropStaleLocks(locks []string) {
 // emptyLockAge is how long a server may take between making its lock file and writing into it.
 const emptyLockAge = time.Second
 
-// staleLock says why no server is behind a lock file, "" if one may be. No server runs on our own data directory.
+// staleLock says why no server is behind a lock file, "" if one may be. No server runs on our own
+// data directory.
 func (k *Keeper) staleLock(lock string) string {
 	raw, err := os.ReadFile(lock)
 	if err != nil || !nobodyListens(strings.TrimSuffix(lock, ".lock")) {
@@ -72,7 +76,8 @@ func (k *Keeper) staleLock(lock string) string {
 	return "process " + strconv.Itoa(f.pid) + " is another program by now"
 }
 
-// nobodyListens reports whether a socket is known to have no server, in this container or in another that shares the folder.
+// nobodyListens reports whether a socket is known to have no server, in this container or in
+// another that shares the folder.
 func nobodyListens(socket string) bool {
 	conn, err := net.DialTimeout("unix", socket, time.Second)
 	if err == nil {

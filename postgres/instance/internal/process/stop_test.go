@@ -12,7 +12,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// refusingMark makes the test binary look like a postmaster that writes its last checkpoint, while a new client is refused every few milliseconds.
+// refusingMark makes the test binary look like a postmaster that writes its last checkpoint, while
+// a new client is refused every few milliseconds.
 const refusingMark = "refusing"
 
 func init() {

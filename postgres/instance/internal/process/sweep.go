@@ -15,9 +15,10 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )
 
-// Sweep ends what a dead postmaster left: its children go on answering clients, and their shared memory blocks the next
-// start. It returns when no process is left and the shared memory has no user; a process that cannot die (state D, a disk
-// that hangs) is named in the error when ctx ends. No postmaster may run.
+// Sweep ends what a dead postmaster left: its children go on answering clients, and their shared
+// memory blocks the next start. It returns when no process is left and the shared memory has no
+// user; a process that cannot die (state D, a disk that hangs) is named in the error when ctx ends.
+// No postmaster may run.
 func (k *Keeper) Sweep(ctx context.Context, last *PidFile) error {
 	if last == nil {
 		last, _ = k.ReadPidFile() // left by a crash
@@ -79,8 +80,8 @@ func (k *Keeper) AtRest(ctx context.Context) (*postgres.Control, error) {
 	return k.Data.ReadControl(ctx)
 }
 
-// Orphans lists the PostgreSQL server processes whose working directory is our data directory, and those that a dead agent
-// had released to become one.
+// Orphans lists the PostgreSQL server processes whose working directory is our data directory, and
+// those that a dead agent had released to become one.
 func (k *Keeper) Orphans() ([]int, error) {
 	pids, err := proc.All()
 	if err != nil {
@@ -88,7 +89,8 @@ func (k *Keeper) Orphans() ([]int, error) {
 	}
 	dir, name := k.Data.Real(), k.Data.Programs.Name(program.Postgres)
 	return slices.DeleteFunc(pids, func(pid int) bool {
-		// In this order: during exec a process has no arguments, but it has its new executable by then.
+		// In this order: during exec a process has no arguments, but it has its new executable by
+		// then.
 		return !proc.WorksIn(pid, dir) || !k.held(pid) && filepath.Base(proc.Executable(pid)) != name
 	}), nil
 }
@@ -105,7 +107,8 @@ func (k *Keeper) killOrphan(pid int) {
 	}
 }
 
-// sharedMemoryUsers is the attach count of the segment that a postmaster.pid names; 0 if it is gone.
+// sharedMemoryUsers is the attach count of the segment that a postmaster.pid names; 0 if it is
+// gone.
 func sharedMemoryUsers(f *PidFile) int {
 	if f == nil || f.shmID < 0 {
 		return 0
@@ -115,8 +118,9 @@ func sharedMemoryUsers(f *PidFile) int {
 		return 0
 	}
 	if desc.Perm.Key != f.shmKey || desc.Cpid != 0 && int(desc.Cpid) != f.pid {
-		// The id was given to another segment. The key is the inode of a data directory: on volumes that were made alike, two servers
-		// have the same, and after a restart of the machine the other one may have come first.
+		// The id was given to another segment. The key is the inode of a data directory: on volumes
+		// that were made alike, two servers have the same, and after a restart of the machine the
+		// other one may have come first.
 		return 0
 	}
 	return int(desc.Nattch)
@@ -155,7 +159,8 @@ func (k *Keeper) SweepTools() {
 	}
 }
 
-// EndScripts ends what is left of users' commands that were to fill the data directory: they would go on to write there.
+// EndScripts ends what is left of users' commands that were to fill the data directory: they would
+// go on to write there.
 func (k *Keeper) EndScripts() error {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
@@ -184,5 +189,6 @@ func (k *Keeper) EndScripts() error {
 	}
 }
 
-// SingleMark distinguishes a server in single-user mode that an agent started from one that an operator works with.
+// SingleMark distinguishes a server in single-user mode that an agent started from one that an
+// operator works with.
 const SingleMark = "--archive_command=false"

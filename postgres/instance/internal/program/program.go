@@ -51,7 +51,8 @@ func (s *Set) Path(name string) string {
 	return name
 }
 
-// Environment is the agent's environment without the variables that PostgreSQL should not see. extra is added in the C locale's favour.
+// Environment is the agent's environment without the variables that PostgreSQL should not see.
+// extra is added in the C locale's favour.
 func Environment(extra ...string) []string {
 	var env []string
 	for _, kv := range os.Environ() {
@@ -85,8 +86,8 @@ type Command struct {
 	Gentle bool
 }
 
-// Run runs the program, in a process group of its own that is killed when ctx ends. The error of a program that failed
-// holds the last lines that it wrote.
+// Run runs the program, in a process group of its own that is killed when ctx ends. The error of a
+// program that failed holds the last lines that it wrote.
 func (c Command) Run(ctx context.Context) error {
 	if err := ctx.Err(); err != nil {
 		return context.Cause(ctx)
@@ -105,7 +106,8 @@ func (c Command) Run(ctx context.Context) error {
 	err := cmd.Run()
 	out.flush()
 	switch {
-	case err == nil || errors.Is(err, exec.ErrWaitDelay): // it went well, and left something running that holds its output
+	case err == nil || errors.Is(err, exec.ErrWaitDelay):
+		// it went well, and left something running that holds its output
 		return nil
 	case ctx.Err() != nil:
 		return fmt.Errorf("%s: %w", filepath.Base(c.Path), context.Cause(ctx))
@@ -125,7 +127,8 @@ type lastLines struct {
 // keptLines are enough for an error of PostgreSQL with its detail and hint.
 const keptLines = 8
 
-// Write implements io.Writer. os/exec calls it from one goroutine when stdout and stderr are the same value.
+// Write implements io.Writer. os/exec calls it from one goroutine when stdout and stderr are the
+// same value.
 func (l *lastLines) Write(p []byte) (int, error) {
 	for _, b := range p {
 		if b == '\n' || b == '\r' {
@@ -183,7 +186,8 @@ func LastOf(output []byte) string {
 	return l.String()
 }
 
-// Major asks the server program for its version: "postgres (PostgreSQL) 15.18 (Debian 15.18-0+deb12u1)".
+// Major asks the server program for its version: "postgres (PostgreSQL) 15.18 (Debian
+// 15.18-0+deb12u1)".
 func (s *Set) Major() (int, error) {
 	path := s.Path(Postgres)
 	out, err := exec.Command(path, "--version").Output()
@@ -205,14 +209,15 @@ func (s *Set) Major() (int, error) {
 	return major, nil
 }
 
-// worksOn is the variable by which the user's commands that fill a data directory are found again, with all that they have started.
+// worksOn is the variable by which the user's commands that fill a data directory are found again,
+// with all that they have started.
 const worksOn = "TANIST_WORKS_ON="
 
 // WorksOn is in the environment of whatever was started by Fill for this data directory.
 func WorksOn(dataDir string) string { return worksOn + dataDir }
 
-// Fill runs a user's command that is to fill a data directory. If ctx ends it, a part of it may still run: process.Keeper.EndScripts
-// terminates it.
+// Fill runs a user's command that is to fill a data directory. If ctx ends it, a part of it may
+// still run: process.Keeper.EndScripts terminates it.
 func (s *Set) Fill(ctx context.Context, dataDir, line string, args, env []string) error {
 	return s.script(ctx, line, args, append(env, WorksOn(dataDir)), true)
 }

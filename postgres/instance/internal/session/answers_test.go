@@ -11,7 +11,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
 )
 
-// What a server answers says that it lives. Whether it takes writes is told by the SQLSTATE, as the texts are translated.
+// What a server answers says that it lives. Whether it takes writes is told by the SQLSTATE, as the
+// texts are translated.
 func TestAnswersOfAServer(t *testing.T) {
 	login := func(codes ...string) error {
 		var all refusals

@@ -1,4 +1,5 @@
-// Package session connects the agent to servers: its roles and their passwords, its session settings, and the routes to its own server.
+// Package session connects the agent to servers: its roles and their passwords, its session
+// settings, and the routes to its own server.
 package session
 
 import (

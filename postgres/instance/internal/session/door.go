@@ -12,8 +12,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/hba"
 )
 
-// New access rules, a new certificate or another password may keep the agent out of its own server while the session that it has goes on. That would
-// show when it is started again, and nobody thinks of the change any more. So a refusal is shown until the agent is let in again.
+// New access rules, a new certificate or another password may keep the agent out of its own server
+// while the session that it has goes on. That would show when it is started again, and nobody
+// thinks of the change any more. So a refusal is shown until the agent is let in again.
 
 // lockout is how the last login of the agent at its own server was refused.
 type lockout struct {
@@ -22,13 +23,15 @@ type lockout struct {
 	pause time.Duration // after that
 }
 
-// How long a lockout is believed: ever longer, as each try is a line or more in the server's log, and anew from the shortest when the server was reloaded.
+// How long a lockout is believed: ever longer, as each try is a line or more in the server's log,
+// and anew from the shortest when the server was reloaded.
 const (
 	knockFirst = 500 * time.Millisecond
 	knockLast  = 30 * time.Second
 )
 
-// noteLogin remembers what became of a login by all ways. Silence, and what a server says that lets nobody in, change nothing.
+// noteLogin remembers what became of a login by all ways. Silence, and what a server says that lets
+// nobody in, change nothing.
 func (d *Door) noteLogin(err error) {
 	before := d.lockout.Load()
 	switch {
@@ -125,7 +128,8 @@ func (r refusals) Error() string {
 
 func (r refusals) Unwrap() []error { return r }
 
-// sameEverywhere reports whether the server would give this answer to each way in: it concerns the server, and not who asks from where.
+// sameEverywhere reports whether the server would give this answer to each way in: it concerns the
+// server, and not who asks from where.
 func sameEverywhere(err error) bool {
 	switch answer.Code(err) {
 	case "", postgres.CodeInvalidAuth, postgres.CodeInvalidPassword:
@@ -134,7 +138,8 @@ func sameEverywhere(err error) bool {
 	return true
 }
 
-// LockedOut reports whether pg_hba.conf, the password or the server's certificate kept the agent out. A way that did not answer in time may be open.
+// LockedOut reports whether pg_hba.conf, the password or the server's certificate kept the agent
+// out. A way that did not answer in time may be open.
 func LockedOut(err error) bool {
 	var all refusals
 	if !errors.As(err, &all) {
@@ -155,7 +160,8 @@ func LockedOut(err error) bool {
 	return found
 }
 
-// explainLogin says why the superuser was not let in by w, and which line of pg_hba.conf has decided it.
+// explainLogin says why the superuser was not let in by w, and which line of pg_hba.conf has
+// decided it.
 func (d *Door) explainLogin(w way, err error) *refusal {
 	r := &refusal{way: w, err: err, stranger: w.far && !d.proven(w)}
 	if code := answer.Code(err); code != postgres.CodeInvalidAuth && code != postgres.CodeInvalidPassword {

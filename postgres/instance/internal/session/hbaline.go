@@ -11,8 +11,10 @@ import (
 // login is what pg_hba.conf is asked about.
 type login struct {
 	user, database string
-	from           string // the address that was connected to, on this machine: the client has the same; a folder for a socket
-	tls            bool
+	// the address that was connected to, on this machine: the client has the same; a folder for a
+	// socket
+	from string
+	tls  bool
 }
 
 // decidedBy finds the rule that decides about a login: the first that fits. It is for people, who

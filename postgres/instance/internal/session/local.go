@@ -11,8 +11,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Connect opens a connection of the superuser to the local server, by the first route that works. Each of its statements may take that
-// long; 0: no timeout.
+// Connect opens a connection of the superuser to the local server, by the first route that works.
+// Each of its statements may take that long; 0: no timeout.
 func (d *Door) Connect(ctx context.Context, statement time.Duration) (postgres.Conn, error) {
 	conn, err := d.enter(ctx, statement)
 	d.noteLogin(err)
@@ -42,7 +42,8 @@ func (d *Door) enter(ctx context.Context, statement time.Duration) (postgres.Con
 	return nil, failed
 }
 
-// ConnectTo opens a connection to another database of the local server, by the route that worked before.
+// ConnectTo opens a connection to another database of the local server, by the route that worked
+// before.
 func (d *Door) ConnectTo(ctx context.Context, database string, statement time.Duration) (postgres.Conn, error) {
 	in := d.wayIn.Load()
 	if in == nil {
@@ -93,7 +94,8 @@ func (d *Door) ConnectReplication(ctx context.Context) (postgres.Conn, error) {
 	return nil, failed
 }
 
-// localPort is the port of the server that runs, which may be another than the configured one until its next start.
+// localPort is the port of the server that runs, which may be another than the configured one until
+// its next start.
 func (d *Door) localPort() int {
 	if f := d.Server.ServerFile(); f != nil && f.Port != 0 {
 		return f.Port

@@ -13,12 +13,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// sslRequest is the first message of a client that would like to encrypt. The answer is one byte, and a client that leaves then stands in
-// no log.
+// sslRequest is the first message of a client that would like to encrypt. The answer is one byte,
+// and a client that leaves then stands in no log.
 var sslRequest = []byte{0, 0, 0, 8, 4, 210, 22, 47}
 
-// Ring asks the postmaster for an answer as a new client does, and waits for it until ctx ends. It returns what the postmaster says if it
-// can start no process for the client. "": it could, or it has gone meanwhile.
+// Ring asks the postmaster for an answer as a new client does, and waits for it until ctx ends. It
+// returns what the postmaster says if it can start no process for the client. "": it could, or it
+// has gone meanwhile.
 func (d *Door) Ring(ctx context.Context) (refusal string) {
 	host, port := d.Nearest()
 	network, address := "tcp", HostPort(host, port)

@@ -82,7 +82,8 @@ func (r *Roles) PrimaryConninfo(u *postgres.Upstream) string {
 		ci["dbname"] = r.Database // slot synchronization logs in to it
 	}
 	if r.Today(r.Replication).Password != "" && os.Getenv("PGPASSWORD") != "" {
-		return ci.Format() + " password=''" // else libpq prefers the variable, which may be a backup tool's, to the password file
+		// else libpq prefers the variable, which may be a backup tool's, to the password file
+		return ci.Format() + " password=''"
 	}
 	return ci.Format()
 }
@@ -96,7 +97,8 @@ func (r *Roles) ToolConninfo(c Role, u *postgres.Upstream, database string) post
 	return ci
 }
 
-// WritePassFile writes the password file for the roles that connect to host, and what else Secrets names.
+// WritePassFile writes the password file for the roles that connect to host, and what else Secrets
+// names.
 func (r *Roles) WritePassFile(host string, port int) error {
 	var b bytes.Buffer
 	var done []string
@@ -160,7 +162,8 @@ func (r *Roles) OpenRewind(ctx context.Context, u *postgres.Upstream) (postgres.
 	return r.Connector.Connect(ctx, postgres.ConnectParams{Conninfo: r.Today(r.Rewind).Conninfo(u.Host, u.Port, r.Database), Session: r.anybody()})
 }
 
-// OpenAnybody connects to a database of u by the first of our roles that may. The superuser need not be let in from here.
+// OpenAnybody connects to a database of u by the first of our roles that may. The superuser need
+// not be let in from here.
 func (r *Roles) OpenAnybody(ctx context.Context, u *postgres.Upstream) (postgres.Conn, error) {
 	var errs []error
 	for _, c := range []Role{r.Replication, r.Rewind} {

@@ -12,8 +12,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
-// Everybody on a machine can read the arguments of its programs. So what is secret of a role goes by files: the password file has its
-// password, and a service file the passphrase of its TLS key (PostgreSQL documentation, "The Connection Service File").
+// Everybody on a machine can read the arguments of its programs. So what is secret of a role goes
+// by files: the password file has its password, and a service file the passphrase of its TLS key
+// (PostgreSQL documentation, "The Connection Service File").
 
 // Shown is ci without its secrets. A program with the environment of Secrets finds them again.
 func (r *Roles) Shown(ci postgres.Conninfo) postgres.Conninfo {
@@ -38,7 +39,8 @@ func (r *Roles) serviceFile() string { return r.PgPass + ".service" }
 
 func service(n int) string { return fmt.Sprintf("tanist%d", n) }
 
-// passphrases are those that a service file can hold: it ends a value with the line, and takes blanks off that end.
+// passphrases are those that a service file can hold: it ends a value with the line, and takes
+// blanks off that end.
 func (r *Roles) passphrases() (all []string) {
 	for _, c := range []Role{r.Replication, r.Rewind, r.Superuser} {
 		p := c.Options["sslpassword"]

@@ -12,9 +12,10 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// A configuration file, ALTER DATABASE and ALTER ROLE give defaults to every session, the agent's among them: a standby refuses each query
-// of a serializable one, and a read-only one makes no role. What a session asks for as it starts beats all three. So each session of ours
-// starts with what stands here, and with nothing else.
+// A configuration file, ALTER DATABASE and ALTER ROLE give defaults to every session, the agent's
+// among them: a standby refuses each query of a serializable one, and a read-only one makes no
+// role. What a session asks for as it starts beats all three. So each session of ours starts with
+// what stands here, and with nothing else.
 
 // Heartbeat is the application name of the agent's own connections, as Patroni's users filter it.
 const Heartbeat = "Patroni Heartbeat"
@@ -25,13 +26,15 @@ const (
 	Long  = time.Duration(0)
 )
 
-// anybody's settings are those that any role may choose for its session. What is left out of pg_settings changes plans of long queries, the form
-// of values that we do not read, or nothing that a session of ours does.
+// anybody's settings are those that any role may choose for its session. What is left out of
+// pg_settings changes plans of long queries, the form of values that we do not read, or nothing
+// that a session of ours does.
 func (r *Roles) anybody() map[string]string {
 	s := map[string]string{
 		// Who we are, and where names are looked up.
 		"role": "none", "search_path": "pg_catalog", "row_security": "on",
-		// Serializable transactions are refused in hot standby, and deferrable ones wait for others.
+		// Serializable transactions are refused in hot standby, and deferrable ones wait for
+		// others.
 		"default_transaction_isolation": "read committed", "default_transaction_read_only": "off", "default_transaction_deferrable": "off",
 		// A synchronous standby that is not there yet must not block the agent.
 		"synchronous_commit": "local",
@@ -73,8 +76,8 @@ func (r *Roles) superuser() map[string]string {
 	return s
 }
 
-// OpenSession connects as the superuser with our settings. If the server rejects a superuser-only setting because the role is not a
-// superuser, only the settings that any role may set are used.
+// OpenSession connects as the superuser with our settings. If the server rejects a superuser-only
+// setting because the role is not a superuser, only the settings that any role may set are used.
 func (r *Roles) OpenSession(ctx context.Context, to postgres.Conninfo, statement time.Duration) (postgres.Conn, error) {
 	open := func(settings map[string]string) (postgres.Conn, error) {
 		settings["application_name"], settings["statement_timeout"] = Heartbeat, strconv.Itoa(int(statement.Milliseconds()))
@@ -101,10 +104,12 @@ func (r *Roles) OpenReplication(ctx context.Context, to postgres.Conninfo) (post
 	return r.Connector.Connect(ctx, postgres.ConnectParams{Conninfo: to, Session: settings, Replication: true})
 }
 
-// toolOptions are our settings for PostgreSQL's own programs, which connect to another server as whoever may copy from it.
+// toolOptions are our settings for PostgreSQL's own programs, which connect to another server as
+// whoever may copy from it.
 func (r *Roles) toolOptions() string { return pgOptions(r.anybody()) }
 
-// RewindOptions are those for pg_rewind, which may log in as the superuser, and to a database: libraries and event triggers count there.
+// RewindOptions are those for pg_rewind, which may log in as the superuser, and to a database:
+// libraries and event triggers count there.
 func (r *Roles) RewindOptions() string {
 	if r.Rewind.Username == r.Superuser.Username && !r.noSuperuser.Load() {
 		return pgOptions(r.superuser())
@@ -112,7 +117,8 @@ func (r *Roles) RewindOptions() string {
 	return r.toolOptions()
 }
 
-// ScriptOptions are for a user's script that writes to a new cluster: nothing may keep it from that, and all else is the user's.
+// ScriptOptions are for a user's script that writes to a new cluster: nothing may keep it from
+// that, and all else is the user's.
 func (r *Roles) ScriptOptions() string {
 	s := r.anybody()
 	maps.DeleteFunc(s, func(name, _ string) bool {

@@ -14,15 +14,19 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 )
 
-// way is an address at which the own server may let the agent in. pg_hba.conf and the names in the server's certificate decide which one does:
-// none is tried with less checking than the credentials ask for.
+// way is an address at which the own server may let the agent in. pg_hba.conf and the names in the
+// server's certificate decide which one does: none is tried with less checking than the credentials
+// ask for.
 type way struct {
 	host string // a folder for a socket
 	port int
-	far  bool // it may lead to another server, through a proxy or a shared address: who answers has to prove that it is ours
+	// it may lead to another server, through a proxy or a shared address: who answers has to prove
+	// that it is ours
+	far bool
 }
 
-// wayIn is the way by which a postmaster has let us in. It is tried first from then on, as each refusal is a line in the server's log.
+// wayIn is the way by which a postmaster has let us in. It is tried first from then on, as each
+// refusal is a line in the server's log.
 type wayIn struct {
 	of     postgres.Postmaster
 	closed bool
@@ -59,7 +63,8 @@ func (d *Door) Nearest() (host string, port int) {
 	return w.host, w.port
 }
 
-// localHosts are the TCP addresses at which the server listens on this machine, best first: localhost, if it does there.
+// localHosts are the TCP addresses at which the server listens on this machine, best first:
+// localhost, if it does there.
 func (d *Door) localHosts() []string {
 	var hosts []string
 	loopback := false
@@ -101,8 +106,10 @@ func (d *Door) proven(w way) bool {
 	return in != nil && r != nil && in.way == w && in.of == r.ID && in.closed == d.Rules.Closed()
 }
 
-// proveOurs closes the connection unless the server behind it is ours: another one may have the port on one of the addresses, or on all while ours fails
-// to start. On this machine its process tells; elsewhere the server is asked for postmaster.pid, whose first lines hold process, folder and time of the start.
+// proveOurs closes the connection unless the server behind it is ours: another one may have the
+// port on one of the addresses, or on all while ours fails to start. On this machine its process
+// tells; elsewhere the server is asked for postmaster.pid, whose first lines hold process, folder
+// and time of the start.
 func (d *Door) proveOurs(ctx context.Context, w way, conn postgres.Conn) error {
 	if !w.far && (d.proven(w) || d.servedByOurs(ctx, conn)) {
 		return nil

@@ -52,7 +52,8 @@ func (k *Keeper) install(name, dir string, state []byte) error {
 		return err
 	}
 	if err := disk.Write(filepath.Join(dir, "state"), state, 0o600); err != nil {
-		return errors.Join(fmt.Errorf("copy slot %s: %w", name, err), os.RemoveAll(dir)) // PostgreSQL does not start over a slot without a state
+		// PostgreSQL does not start over a slot without a state
+		return errors.Join(fmt.Errorf("copy slot %s: %w", name, err), os.RemoveAll(dir))
 	}
 	return disk.SyncFolder(filepath.Dir(dir))
 }

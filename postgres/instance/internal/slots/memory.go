@@ -11,8 +11,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
-// named stands before the name of a slot that was made because the configuration names it. No slot can be called so: releases that know only the
-// slots of members leave it alone.
+// named stands before the name of a slot that was made because the configuration names it. No slot
+// can be called so: releases that know only the slots of members leave it alone.
 const named = "="
 
 // Load reads the file. Without it no slot is ours but by the name of a member.
@@ -36,8 +36,8 @@ func (k *Keeper) Made(slot string) (forMember, forName bool) {
 	return k.made[slot], k.made[named+slot]
 }
 
-// remember notes slots that are made here, and forgets those that do not exist any more: who makes one of that name later is not us. have lists
-// those that exist; nil: nobody has looked.
+// remember notes slots that are made here, and forgets those that do not exist any more: who makes
+// one of that name later is not us. have lists those that exist; nil: nobody has looked.
 func (k *Keeper) remember(have map[string]bool, making []string) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -19,8 +19,10 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
 
-// Keeper makes and drops the slots of one server. It remembers, in a file beside the data directory, which ones were made here. Nothing in
-// PostgreSQL tells who made a slot, and a member may have left the cluster for good while this server was down: what its slot keeps would fill the disk.
+// Keeper makes and drops the slots of one server. It remembers, in a file beside the data
+// directory, which ones were made here. Nothing in PostgreSQL tells who made a slot, and a member
+// may have left the cluster for good while this server was down: what its slot keeps would fill the
+// disk.
 type Keeper struct {
 	File   string // records which slots were created here
 	Door   *session.Door
@@ -69,7 +71,8 @@ func (k *Keeper) Create(ctx context.Context, names []string) error {
 	return errors.Join(errs...)
 }
 
-// order is a list of changes that is being carried out. One that fails does not keep the others from being tried.
+// order is a list of changes that is being carried out. One that fails does not keep the others
+// from being tried.
 type order struct {
 	*Keeper
 	ctx  context.Context
@@ -166,7 +169,8 @@ func createLogical(s postgres.NamedSlot, major int) string {
 	return "SELECT pg_catalog.pg_create_logical_replication_slot(" + postgres.QuoteLiteral(s.Name) + ", " + postgres.QuoteLiteral(s.Plugin) + failover + ")"
 }
 
-// drop drops the slots for which unwanted is true and that nobody uses, and learns which others there are.
+// drop drops the slots for which unwanted is true and that nobody uses, and learns which others
+// there are.
 func (o *order) drop(unwanted func(name string, physical bool) bool) error {
 	rows, err := o.conn.Query(o.ctx, "SELECT slot_name, active, wal_status, slot_type = 'physical',"+
 		" database FROM pg_replication_slots WHERE NOT temporary")
@@ -235,8 +239,9 @@ func unlessInUse(err error) error {
 // spare is a temporary slot that keeps the WAL while another one is replaced.
 const spare = "tanist_spare"
 
-// free replaces a slot by one that keeps the same WAL and has no xmin. A copy would inherit the xmin, so it takes a new slot, and that
-// begins at the last restartpoint. A slot that needs older WAL stays as it is until its consumer has caught up.
+// free replaces a slot by one that keeps the same WAL and has no xmin. A copy would inherit the
+// xmin, so it takes a new slot, and that begins at the last restartpoint. A slot that needs older
+// WAL stays as it is until its consumer has caught up.
 func (o *order) free(name string) error {
 	if err := o.conn.Exec(o.ctx, "SELECT pg_catalog.pg_create_physical_replication_slot('"+spare+"', true, true)"); err != nil {
 		return err
