@@ -38,7 +38,8 @@ func (w *World) checkConduct(a *agent, action ha.Action) {
 // checkLeftAlone holds an agent to touch no paused server, unless an operator has asked for it.
 func (w *World) checkLeftAlone(a *agent, t ha.RunTask) {
 	v := a.machine.View()
-	if v.Order != nil || v.Handover != nil {
+	// A bootstrap that was under way is completed or undone (safety 9.1).
+	if v.Order != nil || a.hadOrder || v.Handover != nil || t.Why == ha.WhyFound {
 		return
 	}
 	builds := slices.Contains([]postgres.TaskKind{postgres.TaskStart, postgres.TaskPromote, postgres.TaskRewind, postgres.TaskClone,

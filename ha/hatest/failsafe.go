@@ -158,9 +158,12 @@ func (w *World) forget() time.Duration {
 	at := ttl + w.bounded(500*time.Millisecond, ttl)
 	w.cutStore(l, at+2*ttl)
 	w.eng.After(at, func() {
+		if !w.faulty {
+			return
+		}
 		w.cutAll(l, 2*ttl)
 		for _, n := range w.nodes {
-			if n != l && n.agent != nil && w.faulty {
+			if n != l && n.agent != nil {
 				n.touched = w.eng.Now
 				n.killAgent()
 				w.restartAgent(n, w.bounded(50*time.Millisecond, time.Second))

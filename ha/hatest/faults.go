@@ -159,7 +159,9 @@ func (w *World) pause(n *node, d time.Duration) {
 		return
 	}
 	w.logf("%s agent paused for %s", n.name, d)
-	n.pausedUntil = w.eng.Now.Add(d)
+	if until := w.eng.Now.Add(d); until.After(n.pausedUntil) { // a second pause does not end the first
+		n.pausedUntil = until
+	}
 	a := n.agent
 	w.eng.After(d, func() { n.touched = w.eng.Now; a.deliver(ha.Tick{}) })
 }

@@ -2,6 +2,7 @@ package hatest
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -149,13 +150,18 @@ func (w *World) apart(a, b *node) bool {
 // stable reports whether nothing has happened to either node for a while, so that they must have
 // known of each other.
 func (w *World) stable(a, b *node) bool {
-	return !w.lossy && w.eng.Now.Sub(a.touched) > 10*time.Second && w.eng.Now.Sub(b.touched) > 10*time.Second
+	recent := func(t time.Time) bool { return w.eng.Now.Sub(t) <= 10*time.Second }
+	return !w.lossy && !slices.ContainsFunc([]time.Time{a.touched, b.touched, a.reconnected, b.reconnected}, recent)
 }
 
 // unserved reports whether a standby waits to be reinitialized (A10), as up lacks a part of the log
 // that it needs, and its agent says so.
 func (n *node) unserved(up *pgmodel.Server) bool {
-	return n.server.Unserved(up) && n.agent != nil && strings.Contains(n.agent.machine.Brief().Reason.Text, "tanistctl reinit")
+	if n.agent == nil || !strings.Contains(n.agent.machine.Brief().Reason.Text, "tanistctl reinit") {
+		return false
+	}
+	rewindLacksWAL := strings.Contains(n.agent.machine.View().Rejoin.Problem, "is not there any more")
+	return n.server.Unserved(up) || rewindLacksWAL
 }
 
 // checkEnd looks at what must hold after three minutes without faults.

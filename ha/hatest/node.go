@@ -35,6 +35,7 @@ type node struct {
 	frozenUntil   time.Time       // the planned end of its last freeze
 	reachedStore  time.Time       // the end of the last cut
 	cut           map[string]bool // no message to that node
+	reconnected   time.Time       // the end of the last cut of all its links
 	touched       time.Time       // the last fault that concerned it
 	noFailover    bool
 	unwritten     int       // so many of the next changes of its server's settings fail, for want of room
@@ -91,6 +92,7 @@ type agent struct {
 	restartAt time.Time // for when it has accepted a scheduled restart last; zero: it has not, or that was withdrawn
 
 	rested   time.Time      // when it decided last, by its clock
+	hadOrder bool           // before the last step, which may have ended it
 	recorded bool           // the flight record has its beginning
 	told     ha.HistoryItem // what a story has told of it last
 }
@@ -190,7 +192,7 @@ func (a *agent) step(e ha.Event) {
 		e = f(a.machine.View(), e)
 	}
 	w.checkPunctual(a)
-	a.rested = a.now()
+	a.rested, a.hadOrder = a.now(), a.machine.View().Order != nil
 	requests, next := a.machine.Step(a.rested, e)
 	a.rule = a.machine.Brief().Reason.Rule
 	if w.opts.Record != nil {

@@ -176,6 +176,8 @@ func readPeer(s *situation, w *words) {
 			a.StartID = w.next()
 		case "leads":
 			a.Leads = true
+		case "failsafe-active":
+			a.FailsafeActive = true
 		case "slots": // its logical slots, with commas, or none
 			a.LogicalSlots = strings.Split(w.next(), ",")
 		case "undecided": // TIME: since when it has had no exact position

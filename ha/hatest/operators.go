@@ -186,7 +186,7 @@ func (w *World) resume() {
 
 // mayWrite reports whether the server of n takes writes, or will when its host goes on.
 func (n *node) mayWrite() bool {
-	return n.server.Writable() || n.frozen && n.server.PID() != 0 && !n.server.Observe().Standby
+	return n.server.Writable() || n.frozen && (n.server.Orphaned() || n.server.PID() != 0 && !n.server.Observe().Standby)
 }
 
 func confirmsPause(c dcs.Cluster, name string) bool {

@@ -83,7 +83,7 @@ func (w *World) cutAll(n *node, d time.Duration) {
 	for _, o := range w.nodes {
 		if o != n {
 			n.cut[o.name], o.cut[n.name] = true, true
-			w.eng.After(d, func() { n.cut[o.name], o.cut[n.name] = false, false })
+			w.eng.After(d, func() { n.cut[o.name], o.cut[n.name], n.reconnected = false, false, w.eng.Now })
 		}
 	}
 }

@@ -259,6 +259,7 @@ func (n *node) answer() (p ha.PeerAnswer) {
 	v := n.agent.machine.View()
 	p.WatchdogFailed = v.StandsAside(n.agent.now())
 	p.Leads = (v.Lease.State == ha.LeaseHeld || v.Lease.State == ha.LeasePromised) && v.Lease.Auth.Holds(n.agent.now())
+	p.FailsafeActive = p.Leads && v.Lease.Auth.ByFailsafe || n.agent.now().Before(v.Failsafe.Promise.Until)
 	if o.Control != nil {
 		p.SystemID = o.Control.SystemID
 	}

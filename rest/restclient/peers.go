@@ -104,6 +104,7 @@ type peerStatus struct {
 	Tanist         string `json:"tanist"`
 	Start          string `json:"tanist_start"`
 	Leads          bool   `json:"tanist_leads"`
+	FailsafeActive bool   `json:"failsafe_mode_is_active"`
 	Patroni        struct {
 		Scope string `json:"scope"`
 		Name  string `json:"name"`
@@ -136,7 +137,8 @@ func parseAnswer(a Answer) (ha.PeerAnswer, error) {
 	answer := ha.PeerAnswer{
 		Reachable: true, StartID: s.Start, Role: s.Role, State: s.State, Tags: parseTags(s.Tags),
 		Scope: s.Patroni.Scope, SelfName: s.Patroni.Name, Leads: s.Leads, LogicalSlots: s.LogicalSlots,
-		Says: s.Reason, GaveUp: s.Cause, WatchdogFailed: s.WatchdogFailed, SystemID: s.SystemID, Age: time.Duration(s.Age * float64(time.Second)),
+		FailsafeActive: s.FailsafeActive,
+		Says:           s.Reason, GaveUp: s.Cause, WatchdogFailed: s.WatchdogFailed, SystemID: s.SystemID, Age: time.Duration(s.Age * float64(time.Second)),
 	}
 	for _, a := range s.Ails {
 		if a.Kind.Disk() {

@@ -1,6 +1,7 @@
 package rules
 
 import (
+	"slices"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
@@ -89,4 +90,11 @@ func couldLead(now time.Time, v *state.View) *dcs.Member {
 		votes++
 	}
 	return nil
+}
+
+// hasOtherEligibleMember reports whether another member may lead, even if its server is down now.
+func hasOtherEligibleMember(v *state.View) bool {
+	return slices.ContainsFunc(v.Store.Cluster.Members, func(m dcs.Member) bool {
+		return m.Name != v.Self.Name && v.Candidate(&m, nil).Barred() == ""
+	})
 }

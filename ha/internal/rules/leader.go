@@ -312,14 +312,20 @@ func leaderStart(now time.Time, v *state.View) Verdict {
 
 // leaderIncomplete releases the leader key if the server is a copy that does not become consistent
 // within W, and a standby could lead. A standby cluster that is promoted just after its leader was
-// rewound gets there: the rest of the WAL is on the remote primary, which may be gone.
+// rewound gets there: the rest of the WAL is on the remote primary, which may be gone. The leader of a
+// standby cluster leaves the key to any other member: theirs may be down until somebody else leads.
 func leaderIncomplete(now time.Time, v *state.View) Verdict {
 	const why = "this copy was never consistent, and cannot be promoted"
 	switch {
-	case !v.Holds() || v.Settings.StandbyCluster || !foundStarting(v) || v.MayWrite():
+	case !v.Holds() || !foundStarting(v) || v.MayWrite():
 		return pass("no incomplete copy has to be promoted")
 	case v.Local.Silent.IsZero() || v.Before(now, v.Local.Silent.Add(v.LongestTTL(now))):
 		return pass("the copy may still become consistent")
+	case v.Settings.StandbyCluster && hasOtherEligibleMember(v):
+		return act("this copy was never consistent, and feeds no standby: releasing the leader key",
+			Release(v, dcs.StateStartFailed))
+	case v.Settings.StandbyCluster:
+		return pass("this copy was never consistent, but nobody else could lead")
 	}
 	if couldLead(now, v) != nil {
 		return act(why+": releasing the leader key", Release(v, dcs.StateStartFailed))

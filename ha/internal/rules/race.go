@@ -55,10 +55,15 @@ func vacantPoll(now time.Time, v *state.View) Verdict {
 	return pass("all members have answered, or were silent")
 }
 
-// vacantPrimaryAlive keeps out of the election while some member answers as writable.
+// vacantPrimaryAlive keeps out of the election while some member answers as writable. In a
+// store that has lost /failsafe it also does while a member has accepted a leader by failsafe mode:
+// this node may never have heard of that leader.
 func vacantPrimaryAlive(now time.Time, v *state.View) Verdict {
 	self, _ := state.Position(&v.Local)
 	r := assessRace(v, now, v.Vacancy.Since, self)
+	if r.writable == "" && r.promised != "" && (len(v.Store.Cluster.Failsafe) == 0 || v.StoreChanged()) {
+		return r.waitFor("%s has accepted a leader by failsafe mode, which may still be writable", r.promised)
+	}
 	if r.writable == "" {
 		return pass("no member answers as writable")
 	}
@@ -226,6 +231,7 @@ type race struct {
 	ask      []state.Action // polls to begin
 	pending  string         // a member whose answer is waited for
 	writable string         // a member that answers as writable
+	promised string         // a member that answers that failsafe mode is active
 	ahead    string         // a member that may lead and has more of the log
 	by       postgres.Position
 	tied     string         // a member that may lead, has as much, and a higher failover_priority
@@ -325,6 +331,9 @@ func hear(v *state.View, r *race, now, since time.Time, m *dcs.Member, patience 
 	}
 	if a.Writable {
 		r.writable = m.Name
+	}
+	if a.FailsafeActive {
+		r.promised = m.Name
 	}
 	order := comparePositions(a.Position, self)
 	if a.Unfit != "" && order > 0 && awaitsUnfit(now, v) {

@@ -43,6 +43,9 @@ func remoteConfig(now time.Time, v *state.View) Verdict { return leaderConfig(no
 // remoteStartFailed leaves the leader key to others when the server cannot be started: its WAL may
 // have diverged from the remote primary's.
 func remoteStartFailed(now time.Time, v *state.View) Verdict {
+	if d := leaderIncomplete(now, v); d.matched {
+		return d
+	}
 	if v.Running() || v.Local.StartFailures < 3 {
 		return pass("the server runs, or was not tried three times")
 	}

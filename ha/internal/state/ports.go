@@ -47,6 +47,8 @@ type PeerAnswer struct {
 	Unverified bool `json:",omitempty"`
 	// NoData says that it has no position, and will have none without a leader to copy from.
 	NoData bool `json:",omitempty"`
+	// FailsafeActive says that it leads by failsafe mode, or has accepted a leader that does.
+	FailsafeActive bool `json:",omitempty"`
 
 	// Received is how far a standby has received WAL; 0: unknown. Position may be further.
 	Received postgres.LSN `json:",omitempty"`
