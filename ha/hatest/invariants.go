@@ -126,13 +126,14 @@ type elector struct {
 }
 
 // decides notes whom a node that is about to ask for the leader key must have heard. Who was cut
-// off, frozen or touched by a fault a moment ago need not have been heard, nor who may not lead.
+// off, frozen or touched by a fault a moment ago need not have been heard, nor who may not lead,
+// nor a second agent of its own name, which has no member key to be found by.
 func (w *World) decides(a *agent) {
 	a.decided, a.electors = w.eng.Now, nil
 	c, err := w.cluster()
 	for _, n := range w.nodes {
 		since, standby := n.server.StandbySince()
-		if n == a.n || n.agent == nil || n.noFailover || n.agent.machine.View().Settings.Tags.NoFailover || n.agent.machine.View().StandsAside(n.agent.now()) || !standby {
+		if n.called == a.n.called || n.agent == nil || n.noFailover || n.agent.machine.View().Settings.Tags.NoFailover || n.agent.machine.View().StandsAside(n.agent.now()) || !standby {
 			continue
 		}
 		if w.apart(n, a.n) || !w.stable(n, a.n) || w.eng.Now.Sub(since) < settled || err == nil && len(c.Failsafe) > 0 && c.Failsafe[n.called] == "" {

@@ -317,7 +317,7 @@ func leaderStart(now time.Time, v *state.View) Verdict {
 func leaderIncomplete(now time.Time, v *state.View) Verdict {
 	const why = "this copy was never consistent, and cannot be promoted"
 	switch {
-	case !v.Holds() || !foundStarting(v) || v.MayWrite():
+	case !v.Holds() || v.MayWrite() || !foundStarting(v) && !rewoundStandbyLeaderStarts(v):
 		return pass("no incomplete copy has to be promoted")
 	case v.Local.Silent.IsZero() || v.Before(now, v.Local.Silent.Add(v.LongestTTL(now))):
 		return pass("the copy may still become consistent")
@@ -334,6 +334,14 @@ func leaderIncomplete(now time.Time, v *state.View) Verdict {
 		return act(why+": looking for a candidate", ask...)
 	}
 	return pass(why + ", but nobody else could lead")
+}
+
+// rewoundStandbyLeaderStarts reports whether the server of a standby cluster still replays what a
+// rewind needs. The remote primary may no longer have that WAL.
+func rewoundStandbyLeaderStarts(v *state.View) bool {
+	o := &v.Local.Obs
+	return v.Settings.StandbyCluster && v.Rejoin.Rewound > 0 &&
+		v.Running() && o.SQL == nil && o.Accepting == postgres.AcceptingStarting
 }
 
 // leaderNotReady waits for a server that runs and does not answer, or restarts. Health checks say
