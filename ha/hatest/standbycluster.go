@@ -122,10 +122,20 @@ func (w *World) checkStandbyEnd() {
 		if n == leader {
 			up = source
 		}
-		if !n.unserved(up) && (!n.server.StreamsFrom(up) || !w.hasSettledWAL(n.server, source)) {
+		if !n.unserved(up) && !n.copiedLostBranch(leader) && (!n.server.StreamsFrom(up) || !w.hasSettledWAL(n.server, source)) {
 			w.violate("%s does not follow the source three minutes after the last fault: %s", n.name, w.situation())
 		}
 	}
+}
+
+// copiedLostBranch reports whether a standby was cloned or rewound from a branch that its leader
+// has left since. Such a copy never becomes consistent, and its agent asks for a reinit (A10).
+func (n *node) copiedLostBranch(leader *node) bool {
+	if n == leader || n.agent == nil || !strings.Contains(n.agent.machine.Brief().Reason.Text, "tanistctl reinit") {
+		return false
+	}
+	log := n.server.Log()
+	return n.server.Observe().NeverConsistent && len(log) > 0 && !leader.server.Has(log[len(log)-1])
 }
 
 // mayStart is false for a standby with a restartpoint beyond a timeline switch that it knows of.

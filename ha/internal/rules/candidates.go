@@ -92,9 +92,9 @@ func couldLead(now time.Time, v *state.View) *dcs.Member {
 	return nil
 }
 
-// hasOtherEligibleMember reports whether another member may lead, even if its server is down now.
-func hasOtherEligibleMember(v *state.View) bool {
+// hasStoppedCandidate reports whether another member could lead once its server is started.
+func hasStoppedCandidate(v *state.View) bool {
 	return slices.ContainsFunc(v.Store.Cluster.Members, func(m dcs.Member) bool {
-		return m.Name != v.Self.Name && v.Candidate(&m, nil).Barred() == ""
+		return m.Name != v.Self.Name && m.Data.State == dcs.StateStopped && v.Candidate(&m, nil).Barred() == ""
 	})
 }

@@ -312,36 +312,24 @@ func leaderStart(now time.Time, v *state.View) Verdict {
 
 // leaderIncomplete releases the leader key if the server is a copy that does not become consistent
 // within W, and a standby could lead. A standby cluster that is promoted just after its leader was
-// rewound gets there: the rest of the WAL is on the remote primary, which may be gone. The leader of a
-// standby cluster leaves the key to any other member: theirs may be down until somebody else leads.
+// rewound gets there: the rest of the WAL is on the remote primary, which may be gone. A stopped
+// standby counts, as it does not start while a leader is not ready. The same holds in a standby
+// cluster.
 func leaderIncomplete(now time.Time, v *state.View) Verdict {
 	const why = "this copy was never consistent, and cannot be promoted"
 	switch {
-	case !v.Holds() || v.MayWrite() || !foundStarting(v) && !rewoundStandbyLeaderStarts(v):
+	case !v.Holds() || !foundStarting(v) || v.MayWrite():
 		return pass("no incomplete copy has to be promoted")
 	case v.Local.Silent.IsZero() || v.Before(now, v.Local.Silent.Add(v.LongestTTL(now))):
 		return pass("the copy may still become consistent")
-	case v.Settings.StandbyCluster && hasOtherEligibleMember(v):
-		return act("this copy was never consistent, and feeds no standby: releasing the leader key",
-			Release(v, dcs.StateStartFailed))
-	case v.Settings.StandbyCluster:
-		return pass("this copy was never consistent, but nobody else could lead")
 	}
-	if couldLead(now, v) != nil {
+	if couldLead(now, v) != nil || hasStoppedCandidate(v) {
 		return act(why+": releasing the leader key", Release(v, dcs.StateStartFailed))
 	}
 	if ask, _ := askCandidates(now, v); len(ask) > 0 {
 		return act(why+": looking for a candidate", ask...)
 	}
 	return pass(why + ", but nobody else could lead")
-}
-
-// rewoundStandbyLeaderStarts reports whether the server of a standby cluster still replays what a
-// rewind needs. The remote primary may no longer have that WAL.
-func rewoundStandbyLeaderStarts(v *state.View) bool {
-	o := &v.Local.Obs
-	return v.Settings.StandbyCluster && v.Rejoin.Rewound > 0 &&
-		v.Running() && o.SQL == nil && o.Accepting == postgres.AcceptingStarting
 }
 
 // leaderNotReady waits for a server that runs and does not answer, or restarts. Health checks say
