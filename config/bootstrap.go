@@ -46,7 +46,7 @@ func readRecovery(s *document.Section) map[string]string {
 	for _, name := range document.SortedKeys(s.Values) {
 		value := ""
 		if on, isBool := s.Get(name).(bool); isBool {
-			value = document.BoolParameter(name, on)
+			value = document.ParameterText(name, on)
 		} else {
 			value = s.Text(name, "")
 		}

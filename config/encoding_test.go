@@ -1,31 +1,31 @@
 package config
 
-import (
-	"strings"
-	"testing"
-)
+import "testing"
 
-// The texts were encoded by editors: each is "scope: s", and one line in the language of its users.
-func TestOtherEncodingsAreNamed(t *testing.T) {
-	for name, line := range map[string]string{
-		"Latin-1":      "# Haupt-Datenbank in K\xf6ln",
-		"Windows-1252": "# \x93B\xfcro\x94 \x96 Z\xfcrich",
-		"Shift-JIS":    "# \x83f\x81[\x83^\x83x\x81[\x83X",
-		"EUC-JP":       "# \xa5\xc7\xa1\xbc\xa5\xbf\xa5\xd9\xa1\xbc\xa5\xb9",
-		"EUC-KR":       "# \xc1\xd6 \xbc\xad\xb9\xf6 \xbc\xb3\xc1\xa4",
-		"GBK":          "# \xd6\xf7\xca\xfd\xbe\xdd\xbf\xe2\xc5\xe4\xd6\xc3",
-		"Windows-1251": "# \xce\xf1\xed\xee\xe2\xed\xee\xe9 \xf1\xe5\xf0\xe2\xe5\xf0",
+func TestUnreadableTextIsRefusedWithItsLine(t *testing.T) {
+	const notUTF8 = ": not UTF-8; save the file as UTF-8"
+	for text, want := range map[string]string{
+		"scope: s\n# K\xf6ln\n":         "p.yml:2" + notUTF8, // Latin-1
+		"scope: s\n# \x83f\x81[\n":      "p.yml:2" + notUTF8, // Shift-JIS
+		"s\x00:\x00 \x00s\x00":          "p.yml:1" + notUTF8, // UTF-16 without a byte-order mark
+		"\xff\xfe\x00\x00s\x00\x00\x00": "p.yml:1" + notUTF8, // UTF-32
+		"scope: s\n\x1a":                "p.yml:2: holds the control character U+001A; remove it",
 	} {
-		_, _, err := load(t, "scope: s\n"+line+"\n")
-		if err == nil || !strings.HasPrefix(err.Error(), "p.yml:2: not UTF-8: it looks like "+name) {
-			t.Errorf("%s: %v", name, err)
+		if _, _, err := load(t, text); err == nil || err.Error() != want {
+			t.Errorf("%q: got %v, want %s", text, err, want)
 		}
 	}
-	if _, _, err := load(t, "s\x00c\x00o\x00p\x00e\x00:\x00 \x00s\x00"); err == nil || !strings.Contains(err.Error(), "UTF-16 without a byte-order mark") {
-		t.Error(err)
+}
+
+func TestByteOrderMarkIsAccepted(t *testing.T) {
+	little, big := []byte("\xff\xfe"), []byte("\xfe\xff")
+	for _, c := range []byte(minimal) {
+		little, big = append(little, c, 0), append(big, 0, c)
 	}
-	if _, _, err := load(t, "scope: s\n\x1a"); err == nil || err.Error() != "p.yml:2: holds the control character U+001A; remove it" {
-		t.Error(err)
+	for _, text := range []string{"\ufeff" + minimal, string(little), string(big)} {
+		if c, _, err := load(t, text); err != nil || c.Scope != "s" {
+			t.Errorf("%q: %v", text[:3], err)
+		}
 	}
 }
 

@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
 // The plain scalars of YAML 1.1 as PyYAML, Patroni's reader, tells them apart (yaml.org/type;
@@ -25,11 +27,8 @@ func plainScalar(text string) any {
 	case yamlNull.MatchString(text):
 		return nil
 	case yamlBool.MatchString(text):
-		switch strings.ToLower(text) {
-		case "yes", "true", "on":
-			return true
-		}
-		return false
+		on, _ := document.BoolOf(text)
+		return on
 	case yamlInt.MatchString(text):
 		if i, ok := yamlInteger(text); ok {
 			return i

@@ -67,7 +67,7 @@ func parseYAML(data []byte) (root *yaml.Node, err error) {
 			root, err = nil, fmt.Errorf("yaml: cannot be read: %v", p)
 		}
 	}()
-	if utf8.Valid(data) { // else readable names the encoding
+	if utf8.Valid(data) { // else readable refuses it, or it is UTF-16
 		data = document.JSONAsYAML(data)
 	}
 	if data, err = readable(data); err != nil {

@@ -11,8 +11,8 @@ import (
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
-	"github.com/tanist-ha/tanist/internal/cluster/overview"
 	"github.com/tanist-ha/tanist/internal/cluster/restapi"
+	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
 // postRestart restarts the server of this node, now or later. It answers when clients are let in
@@ -105,7 +105,7 @@ func (h *Handler) postReinitialize(w http.ResponseWriter, r *http.Request) {
 	if !ok {
 		return
 	}
-	order := ha.Reinitialize{Force: overview.Truth(body["force"]), FromLeader: overview.Truth(body["from_leader"])}
+	order := ha.Reinitialize{Force: isOn(body["force"]), FromLeader: isOn(body["from_leader"])}
 	h.Logger.Info("received a request", "action", "reinitialize", "force", order.Force, "from_leader", order.FromLeader, "client", r.RemoteAddr)
 	a, err := h.submit(w, r, order)
 	switch {
@@ -117,6 +117,12 @@ func (h *Handler) postReinitialize(w http.ResponseWriter, r *http.Request) {
 	default:
 		text(w, http.StatusOK, "reinitialize started")
 	}
+}
+
+// isOn parses a boolean of a request body by its text, as Patroni does. Invalid values are false.
+func isOn(value any) bool {
+	on, _ := document.BoolOf(fmt.Sprint(value))
+	return on
 }
 
 // submit hands a command to the node and waits for its answer, however long a server takes to stop

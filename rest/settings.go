@@ -1,7 +1,6 @@
 package rest
 
 import (
-	"encoding/json"
 	"net/http"
 	"strings"
 
@@ -54,22 +53,9 @@ func originsOf(st *ha.Status) origins {
 	} else if sql != nil && sql.InRecovery {
 		role = postgres.RoleReplica
 	}
-	o := origins{cluster: map[string]string{}, used: st.Settings.Postgres.As(role), sync: st.Settings.Sync.On()}
-	var doc struct {
-		PostgreSQL map[string]any `json:"postgresql"`
-	}
-	if st.Cluster.Config != nil && json.Unmarshal(st.Cluster.Config.Raw, &doc) != nil {
-		return o // then nothing of it is in force
-	}
-	for _, key := range []string{"recovery_conf", "parameters", "parameters_" + role} {
-		from, _ := doc.PostgreSQL[key].(map[string]any)
-		for name, value := range from {
-			text := document.Text(value)
-			if b, ok := value.(bool); ok {
-				text = document.BoolParameter(name, b)
-			}
-			o.cluster[strings.ToLower(name)] = text
-		}
+	o := origins{used: st.Settings.Postgres.As(role), sync: st.Settings.Sync.On()}
+	if c := st.Cluster.Config; c != nil {
+		o.cluster = document.ClusterParameters(c.Raw, "recovery_conf", "parameters", "parameters_"+role)
 	}
 	return o
 }

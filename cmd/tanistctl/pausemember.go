@@ -11,6 +11,7 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/ha/synchronous"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
+	"github.com/tanist-ha/tanist/internal/cluster/tags"
 )
 
 // pauseMember takes one standby out of service. It returns when its server can be stopped.
@@ -85,7 +86,7 @@ func stillNeeded(c dcs.Cluster, name string) error {
 	switch {
 	case name == leaderOf(c):
 		return errors.New(name + " has become the leader")
-	case !slices.ContainsFunc(c.Members, func(m dcs.Member) bool { return m.Name == name && overview.Truth(m.Data.Tags[ha.PausedTag]) }):
+	case !slices.ContainsFunc(c.Members, func(m dcs.Member) bool { return m.Name == name && tags.True(m.Data.Tags[ha.PausedTag]) }):
 		return errors.New(name + " has not confirmed the pause: its agent is down, or still works on the server")
 	case synchronous.KeyOf(c.Sync).Voters.Has(name):
 		return errors.New(name + " is still a synchronous standby: commits wait for it until another one takes its place")

@@ -99,7 +99,7 @@ func keepsMeaning(name, word, value string) bool {
 	if value != "true" && value != "false" {
 		return value == "null" || value == word
 	}
-	return document.BoolParameter(name, value == "true") == word || document.IsGUC(name) && !document.IsCommand(name)
+	return document.ParameterText(name, value == "true") == word || document.IsGUC(name) && !document.IsCommand(name)
 }
 
 // emptied is what has to go with the value at path: the section in which it is alone, and so on.

@@ -27,7 +27,7 @@ func silenceOf(err error, reached bool) string {
 		return reach.NoWord
 	case reached:
 		return ""
-	case errors.Is(err, context.DeadlineExceeded), reach.Hint(err) == reach.Unreachable:
+	case errors.Is(err, context.DeadlineExceeded), reach.IsUnreachable(err):
 		return reach.NoMachine
 	}
 	return ""

@@ -3,7 +3,6 @@ package settings
 import (
 	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -32,14 +31,15 @@ func Merge(base Settings, raw []byte) (Settings, error) {
 		return Settings{}, fmt.Errorf("read the dynamic configuration: %w", err)
 	}
 	lowerParameters(given)
-	merged, err := json.Marshal(overlay(documentOf(base), given))
+	defaults, err := json.Marshal(documentOf(base))
 	if err != nil {
 		return Settings{}, fmt.Errorf("merge the dynamic configuration: %w", err)
 	}
-	t, err := document.ClusterTree(merged)
+	t, err := document.ClusterTree(defaults)
 	if err != nil {
 		return Settings{}, fmt.Errorf("merge the dynamic configuration: %w", err)
 	}
+	document.Overlay(given, t.Values)
 	s, report := ReadSettings(t, document.NewTree(""))
 	notices, err := report.Finish(false)
 	if err != nil {
@@ -173,17 +173,4 @@ func withoutDashes(options []string) []any {
 		}
 	}
 	return list
-}
-
-// overlay lays given over base, mapping by mapping.
-func overlay(base, given map[string]any) map[string]any {
-	out := maps.Clone(base)
-	for key, value := range given {
-		below, deep := out[key].(map[string]any)
-		if above, ok := value.(map[string]any); ok && deep {
-			value = overlay(below, above)
-		}
-		out[key] = value
-	}
-	return out
 }

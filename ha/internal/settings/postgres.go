@@ -151,10 +151,8 @@ func readParameters(s *document.Section, out map[string]string, take func(name s
 // parameterText is a scalar as postgresql.conf has it.
 func parameterText(name string, v any) (string, bool) {
 	switch v := v.(type) {
-	case bool:
-		return document.BoolParameter(name, v), true
-	case int64, float64:
-		return document.Text(v), true
+	case bool, int64, float64:
+		return document.ParameterText(name, v), true
 	case string:
 		return v, !strings.Contains(v, "\x00")
 	}

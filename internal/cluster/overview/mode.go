@@ -1,13 +1,12 @@
 package overview
 
 import (
-	"encoding/json"
-	"maps"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/ha/synchronous"
+	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
 // Mode is what the dynamic configuration says about the cluster as a whole.
@@ -19,64 +18,36 @@ type Mode struct {
 	PausedUntil    time.Time // when the pause ends by itself; zero: it does not
 }
 
-// ModeOf reads it tolerantly: what cannot be understood counts as off.
+// ModeOf returns the mode as the agents read it from c, which may be nil.
 func ModeOf(c *dcs.Config) Mode {
-	if c == nil {
-		return Mode{}
+	s := clusterSettings(c)
+	m := Mode{
+		Paused:         s.Paused,
+		Synchronous:    s.Sync.On(),
+		Quorum:         s.Sync.Mode == synchronous.Quorum,
+		StandbyCluster: s.StandbyCluster,
 	}
-	var raw struct {
-		Pause       any `json:"pause"`
-		Synchronous any `json:"synchronous_mode"`
-		Standby     any `json:"standby_cluster"`
-		Tanist      any `json:"tanist"`
-	}
-	if json.Unmarshal(c.Raw, &raw) != nil {
-		return Mode{}
-	}
-	m := Mode{Paused: Truth(raw.Pause), Synchronous: Truth(raw.Synchronous)}
-	if s, ok := raw.Synchronous.(string); ok && strings.EqualFold(s, "quorum") {
-		m.Synchronous, m.Quorum = true, true
-	}
-	if standby, ok := raw.Standby.(map[string]any); ok {
-		for _, key := range []string{"host", "port", "restore_command"} {
-			if v := standby[key]; v != nil && v != "" {
-				m.StandbyCluster = true
-			}
-		}
-	}
-	if own, ok := raw.Tanist.(map[string]any); ok && m.Paused {
-		until, _ := own["pause_until"].(string)
-		m.PausedUntil, _ = time.Parse(time.RFC3339, until)
+	if s.Paused {
+		m.PausedUntil = s.PausedUntil
 	}
 	return m
 }
 
 // PausedMembers lists the members that the dynamic configuration pauses, sorted by name.
-func PausedMembers(c *dcs.Config) []string {
-	var raw struct {
-		Tanist struct {
-			Members map[string]any `json:"paused_members"`
-		} `json:"tanist"`
-	}
-	if c == nil || json.Unmarshal(c.Raw, &raw) != nil {
-		return nil
-	}
-	members := raw.Tanist.Members
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(members)), func(name string) bool { return !Truth(members[name]) })
-}
+func PausedMembers(c *dcs.Config) []string { return clusterSettings(c).PausedMembers }
 
-// Truth reads a boolean in the spellings that configuration files use.
-func Truth(v any) bool {
-	switch v := v.(type) {
-	case bool:
-		return v
-	case float64:
-		return v == 1
-	case string:
-		switch strings.ToLower(v) {
-		case "on", "true", "yes", "1":
-			return true
-		}
+// clusterSettings parses c with the agent's reader. It skips the section postgresql, which is the
+// most expensive to check and has no effect on the mode. If c is not a JSON object, all modes are
+// off.
+func clusterSettings(c *dcs.Config) ha.Settings {
+	if c == nil {
+		return ha.Settings{}
 	}
-	return false
+	cluster, err := document.ClusterTree(c.Raw)
+	if err != nil {
+		return ha.Settings{}
+	}
+	delete(cluster.Values, "postgresql")
+	s, _ := ha.ReadSettings(cluster, document.NewTree("")) // the agents report invalid values
+	return s
 }

@@ -3,7 +3,6 @@ package document
 import (
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -11,16 +10,7 @@ import (
 // Mistyped finds the controlled settings (postgres.Controlled) among the parameters of a dynamic
 // configuration whose values cannot be used. It maps their names to the reason.
 func Mistyped(parameters map[string]any) map[string]string {
-	given := map[string]string{}
-	for _, name := range SortedKeys(parameters) {
-		switch v := parameters[name].(type) {
-		case nil:
-		case bool:
-			given[strings.ToLower(name)] = OnOff(v)
-		default:
-			given[strings.ToLower(name)] = Text(v)
-		}
-	}
+	given := parameterTexts(parameters)
 	reasons := map[string]string{}
 	for _, c := range postgres.ControlledParameters() {
 		if value, ok := given[c.Name]; ok && !c.Never {
@@ -40,7 +30,7 @@ func Mistyped(parameters map[string]any) map[string]string {
 // CheckChange refuses a change of the dynamic configuration that mistypes a controlled setting. A
 // mistake that old has already does not block other changes, such as a pause.
 func CheckChange(old, next []byte) error {
-	known, reasons := Mistyped(parametersOf(old)), Mistyped(parametersOf(next))
+	known, reasons := Mistyped(parametersOf(old, "parameters")), Mistyped(parametersOf(next, "parameters"))
 	var errs []error
 	for _, name := range SortedKeys(reasons) {
 		if reasons[name] != known[name] {
@@ -48,11 +38,4 @@ func CheckChange(old, next []byte) error {
 		}
 	}
 	return errors.Join(errs...)
-}
-
-func parametersOf(raw []byte) map[string]any {
-	doc, _ := DecodeObject(raw) // what is no object has no parameters
-	section, _ := doc["postgresql"].(map[string]any)
-	parameters, _ := section["parameters"].(map[string]any)
-	return parameters
 }

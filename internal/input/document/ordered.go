@@ -13,12 +13,12 @@ func (t *Tree) OrderedJSON(path []string, m map[string]any) []byte {
 		if sub, ok := m[k].(map[string]any); ok {
 			raw, err := readObject(t.OrderedJSON(append(slices.Clone(path), k), sub))
 			if err == nil {
-				o.set(k, jsonValue{object: raw})
+				o.set(k, raw)
 			}
 			continue
 		}
 		if raw, err := marshal(jsonSafe(m[k])); err == nil {
-			o.set(k, jsonValue{raw: raw})
+			o.set(k, json.RawMessage(raw))
 		}
 	}
 	return o.append(nil)

@@ -1,6 +1,7 @@
 package document
 
 import (
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -21,11 +22,43 @@ func IsCommand(name string) bool {
 	return IsGUC(name) && strings.HasSuffix(strings.ToLower(name), "_command")
 }
 
-// BoolParameter is a boolean as the value of a parameter in postgresql.conf. As commands, true and
-// false are the programs of these names.
-func BoolParameter(name string, b bool) string {
-	if IsCommand(name) {
+// ParameterText formats the value of a parameter for postgresql.conf. In a command, true and false
+// are the programs with these names.
+func ParameterText(name string, v any) string {
+	b, isBool := v.(bool)
+	switch {
+	case !isBool:
+		return Text(v)
+	case IsCommand(name):
 		return strconv.FormatBool(b)
 	}
 	return OnOff(b)
+}
+
+// ClusterParameters returns the parameters that the dynamic configuration sets in the given
+// sections below postgresql, by their names in lower case. Later sections take precedence.
+func ClusterParameters(raw []byte, sections ...string) map[string]string {
+	given := map[string]string{}
+	for _, section := range sections {
+		maps.Copy(given, parameterTexts(parametersOf(raw, section)))
+	}
+	return given
+}
+
+func parametersOf(raw []byte, section string) map[string]any {
+	doc, _ := DecodeObject(raw) // an invalid document has no parameters
+	postgresql, _ := doc["postgresql"].(map[string]any)
+	parameters, _ := postgresql[section].(map[string]any)
+	return parameters
+}
+
+// parameterTexts formats the parameters that are not null, by their names in lower case.
+func parameterTexts(parameters map[string]any) map[string]string {
+	texts := map[string]string{}
+	for _, name := range SortedKeys(parameters) {
+		if v := parameters[name]; v != nil {
+			texts[strings.ToLower(name)] = ParameterText(name, v)
+		}
+	}
+	return texts
 }

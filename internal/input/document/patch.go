@@ -26,7 +26,7 @@ func Patch(old, patch []byte) (result []byte, changed bool, err error) {
 	if err != nil {
 		return nil, false, fmt.Errorf("read the change: %w", err)
 	}
-	if !o.patch(nil, p) {
+	if !(mergeRules{ignoreParameterCase: true}).merge(o, p, nil) {
 		return old, false, nil
 	}
 	return o.append(nil), true, nil
@@ -122,13 +122,7 @@ func plainNumbers(v any) any {
 // nobody changes as they were written.
 type jsonObject struct {
 	keys   []string
-	values map[string]jsonValue
-}
-
-// jsonValue is an object, or the compact text of anything else.
-type jsonValue struct {
-	object *jsonObject
-	raw    []byte
+	values map[string]any // nil for null, *jsonObject, or else a compact json.RawMessage
 }
 
 func readObject(raw []byte) (*jsonObject, error) {
@@ -179,7 +173,7 @@ func parseObject(raw []byte) (*jsonObject, error) {
 	if t, err := dec.Token(); err != nil || t != json.Delim('{') {
 		return nil, ErrNotObject
 	}
-	o := &jsonObject{values: map[string]jsonValue{}}
+	o := &jsonObject{}
 	for dec.More() {
 		t, err := dec.Token()
 		if err != nil {
@@ -189,26 +183,35 @@ func parseObject(raw []byte) (*jsonObject, error) {
 		if err := dec.Decode(&value); err != nil {
 			return nil, err
 		}
-		v := jsonValue{}
-		if value[0] == '{' {
-			if v.object, err = parseObject(value); err != nil {
-				return nil, err
-			}
-		} else {
-			var b bytes.Buffer
-			if err := json.Compact(&b, value); err != nil {
-				return nil, err
-			}
-			v.raw = b.Bytes()
+		v, err := parseValue(value)
+		if err != nil {
+			return nil, err
 		}
 		o.set(t.(string), v)
 	}
 	return o, nil
 }
 
-func (o *jsonObject) set(key string, v jsonValue) {
+// parseValue converts valid JSON to a value of a jsonObject.
+func parseValue(raw json.RawMessage) (any, error) {
+	switch raw[0] {
+	case 'n':
+		return nil, nil
+	case '{':
+		return parseObject(raw)
+	}
+	var b bytes.Buffer
+	err := json.Compact(&b, raw)
+	return json.RawMessage(b.Bytes()), err
+}
+
+func (o *jsonObject) orderedKeys() []string { return o.keys }
+
+func (o *jsonObject) get(key string) (any, bool) { return goMap(o.values).get(key) }
+
+func (o *jsonObject) set(key string, v any) {
 	if o.values == nil {
-		o.values = map[string]jsonValue{}
+		o.values = map[string]any{}
 	}
 	if _, exists := o.values[key]; !exists {
 		o.keys = append(o.keys, key)
@@ -226,65 +229,22 @@ func (o *jsonObject) remove(key string) {
 	}
 }
 
-// oneSpelling returns the key that o has for a parameter, and removes its other spellings.
-func (o *jsonObject) oneSpelling(name string, spellings map[string][]string) (key string, changed bool) {
-	lower := strings.ToLower(name)
-	all := spellings[lower]
-	if len(all) == 0 {
-		all = []string{name}
+// textForm is Text for the values of any mapping, including those of a jsonObject.
+func textForm(v any) string {
+	if o, ok := v.(*jsonObject); ok {
+		v = json.RawMessage(o.append(nil))
 	}
-	for _, other := range all[1:] {
-		o.remove(other)
+	raw, ok := v.(json.RawMessage)
+	if !ok {
+		return Text(v)
 	}
-	spellings[lower] = all[:1]
-	return all[0], len(all) > 1
-}
-
-// patch merges p into o, which is at path.
-func (o *jsonObject) patch(path []string, p *jsonObject) (changed bool) {
-	spellings := map[string][]string{} // of the keys, by their lower case
-	for _, k := range o.keys {
-		lower := strings.ToLower(k)
-		spellings[lower] = append(spellings[lower], k)
-	}
-	for _, k := range p.keys {
-		v := p.values[k]
-		if HoldsParameters(path) {
-			key, removed := o.oneSpelling(k, spellings)
-			k, changed = key, changed || removed
-		}
-		old, exists := o.values[k]
-		switch {
-		case v.null():
-			o.remove(k)
-			changed = changed || exists && !old.null()
-		case !exists:
-			o.set(k, v)
-			changed = true
-		case v.object != nil && old.object != nil:
-			changed = old.object.patch(append(path, k), v.object) || changed
-		case v.object != nil || v.text() != old.text():
-			o.set(k, v)
-			changed = true
-		}
-	}
-	return changed
-}
-
-func (v jsonValue) null() bool { return v.object == nil && string(v.raw) == "null" }
-
-// text is the form by which values are compared.
-func (v jsonValue) text() string {
-	if v.object != nil {
-		v.raw = v.object.append(nil)
-	}
-	dec := json.NewDecoder(bytes.NewReader(v.raw))
+	dec := json.NewDecoder(bytes.NewReader(raw))
 	dec.UseNumber()
-	var x any
-	if err := dec.Decode(&x); err != nil {
-		return string(v.raw)
+	var decoded any
+	if err := dec.Decode(&decoded); err != nil {
+		return string(raw)
 	}
-	return Text(plainNumbers(x))
+	return Text(plainNumbers(decoded))
 }
 
 func (o *jsonObject) append(b []byte) []byte {
@@ -294,10 +254,13 @@ func (o *jsonObject) append(b []byte) []byte {
 			b = append(b, ',')
 		}
 		b = append(appendString(b, k), ':')
-		if v := o.values[k]; v.object != nil {
-			b = v.object.append(b)
-		} else {
-			b = append(b, v.raw...)
+		switch v := o.values[k].(type) {
+		case *jsonObject:
+			b = v.append(b)
+		case json.RawMessage:
+			b = append(b, v...)
+		default:
+			b = append(b, "null"...)
 		}
 	}
 	return append(b, '}')

@@ -37,6 +37,14 @@ func TestPatch(t *testing.T) {
 	}
 }
 
+func TestOverlayKeepsNull(t *testing.T) {
+	defaults := map[string]any{"ttl": int64(30), "slots": map[string]any{"a": "x"}}
+	Overlay(map[string]any{"slots": map[string]any{"b": nil}}, defaults)
+	if got, want := Text(defaults), "{'slots': {'a': 'x', 'b': None}, 'ttl': 30}"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
 // A body of some kB must not cost seconds and GB.
 func TestDeepDocumentsAreRefused(t *testing.T) {
 	nested := func(n int) []byte {

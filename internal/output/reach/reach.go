@@ -34,16 +34,29 @@ func late(what, cause error) error {
 	return fmt.Errorf("%w (%w)", what, cause)
 }
 
-// Hint is what an operator can look at, found by what is in the text of err; "" where the network
-// is not to blame.
+// Hint says what an operator can check about a network error. It is empty for other errors.
 func Hint(err error) string {
-	if strings.Contains(err.Error(), "lookup ") {
+	switch {
+	case isLookupError(err):
 		return "the name cannot be resolved: does the name server answer?"
-	}
-	for _, text := range []string{ErrNoConnection.Error(), "i/o timeout", "connection timed out", "no route to host", "network is unreachable"} {
-		if strings.Contains(err.Error(), text) {
-			return Unreachable
-		}
+	case IsUnreachable(err):
+		return Unreachable
 	}
 	return ""
 }
+
+// IsUnreachable reports whether err means that a host with a known address did not respond.
+func IsUnreachable(err error) bool {
+	if isLookupError(err) {
+		return false
+	}
+	// gRPC passes on only the text of the operating system's errors.
+	for _, text := range []string{"i/o timeout", "connection timed out", "no route to host", "network is unreachable"} {
+		if strings.Contains(err.Error(), text) {
+			return true
+		}
+	}
+	return errors.Is(err, ErrNoConnection)
+}
+
+func isLookupError(err error) bool { return strings.Contains(err.Error(), "lookup ") }
