@@ -181,7 +181,7 @@ func statusAt(v *state.View, now, next time.Time, m *Machine) *Status {
 		s.GaveUp = v.GaveUp
 	}
 	s.FailsafeUntil, s.Delayed = rules.FailsafeUntil(v), rules.Delayed(v)
-	if l := v.Last(postgres.TaskClone); l != nil && l.Fault != nil {
+	if l := v.LastResult(postgres.TaskClone); l != nil && l.Fault != nil {
 		s.CloneFailures, s.CloneProblem = v.Local.CloneFailures, l.Fault.Text
 	}
 	if v.Task != nil {

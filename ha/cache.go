@@ -26,7 +26,7 @@ type cachedConfig struct {
 func (n *Node) saveConfig(now time.Time) {
 	v, c := &n.machine.view, &n.cached
 	due := v.Store.Cluster.Config != nil && now.Sub(c.checked) >= cacheCheck
-	if n.cfg.Cache == nil || !v.Running() || bytes.Equal(v.ConfigRaw, c.raw) && !due {
+	if n.cfg.Cache == nil || !v.IsRunning() || bytes.Equal(v.ConfigRaw, c.raw) && !due {
 		return
 	}
 	raw := v.ConfigRaw

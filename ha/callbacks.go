@@ -34,7 +34,7 @@ type callbackState struct {
 // Nothing is told of a server that is still closed, or while work on it is under way.
 func (c callbackState) next(v *state.View) ([]Notification, callbackState) {
 	led := c.role == dcs.RolePrimary || c.role == dcs.RoleStandbyLeader
-	if led && v.Lease.Giving && !v.Running() && v.Local.StartFailures > 0 { // it cannot wait for an observation
+	if led && v.Lease.Giving && !v.IsRunning() && v.Local.StartFailures > 0 { // it cannot wait for an observation
 		c.role, c.up = dcs.RoleDemoted, false
 		return notify(v, "on_role_change", dcs.RoleDemoted), c
 	}
@@ -42,19 +42,19 @@ func (c callbackState) next(v *state.View) ([]Notification, callbackState) {
 		return nil, c
 	}
 	switch role := rules.Role(v); {
-	case v.Running() && v.Local.Obs.SQL == nil:
+	case v.IsRunning() && v.Local.Obs.SQL == nil:
 		return nil, c // it does not answer: nothing is known
 	case role == dcs.RolePromoted:
 		return nil, c // the next observation shows a primary
-	case v.Running() && !c.up:
+	case v.IsRunning() && !c.up:
 		return c.cameUp(v, role)
-	case v.Running() && role != c.role:
+	case v.IsRunning() && role != c.role:
 		c.role, c.told = role, true
 		return notify(v, "on_role_change", role), c
-	case v.Running() && c.reloads != v.Configured.Reloads:
+	case v.IsRunning() && c.reloads != v.Configured.Reloads:
 		c.reloads = v.Configured.Reloads
 		return notify(v, "on_reload", role), c
-	case v.Running():
+	case v.IsRunning():
 		return nil, c
 	case c.up:
 		return c.wentDown(v)
@@ -80,7 +80,7 @@ func (c callbackState) cameUp(v *state.View, role dcs.Role) ([]Notification, cal
 // tells nothing.
 func (c callbackState) wentDown(v *state.View) ([]Notification, callbackState) {
 	c.up = false
-	l := v.Last(postgres.TaskStop)
+	l := v.LastResult(postgres.TaskStop)
 	if l == nil || l.Fault != nil || !l.At.After(c.since) {
 		return nil, c
 	}

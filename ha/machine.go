@@ -101,7 +101,7 @@ func (m *Machine) Step(now time.Time, e Event) (requests []Request, next time.Ti
 		}
 	}
 	m.overruns++
-	return requests, now.Add(state.Retry)
+	return requests, now.Add(state.RetryInterval)
 }
 
 // begin gives an action its id and deadline. An action on a lane that is taken is refused: its rule
@@ -121,7 +121,7 @@ func (m *Machine) begin(now time.Time, a Action) (Request, bool) {
 		}
 	}
 	lane := state.LaneOf(a)
-	if lane != LaneNow && lane != LanePeer && !m.view.Free(lane) {
+	if lane != LaneNow && lane != LanePeer && !m.view.IsLaneFree(lane) {
 		return Request{}, false
 	}
 	m.nextID++
@@ -138,10 +138,10 @@ func (m *Machine) begin(now time.Time, a Action) (Request, bool) {
 // decided meanwhile is not worth a line.
 func askedJustNow(v *state.View) bool {
 	// a store that is away is asked again and again: that is worth a line
-	if !v.Free(LaneStore) && v.Store.Problem == "" {
+	if !v.IsLaneFree(LaneStore) && v.Store.Problem == "" {
 		return true
 	}
-	if !v.Free(LaneObserve) || !v.Free(LaneFence) || !v.Free(LaneWatchdog) {
+	if !v.IsLaneFree(LaneObserve) || !v.IsLaneFree(LaneFence) || !v.IsLaneFree(LaneWatchdog) {
 		return true
 	}
 	for _, p := range v.Peers {

@@ -30,7 +30,7 @@ func (n *Node) logNotices() {
 	v := &n.machine.view
 	now := append(rules.SettingsNotices(v), rules.AilNotices(v)...)
 	now = append(now, rules.SlotFailures(v)...)
-	if v.Primary() { // one of the members is enough
+	if v.IsPrimary() { // one of the members is enough
 		now = append(now, rules.PauseNotices(n.Now(), v)...)
 	}
 	now = append(now, n.memberPauseNotices()...)

@@ -91,7 +91,7 @@ func (b *Rulebook) Decide(now time.Time, v *View) Decision {
 func (b *Rulebook) decide(now time.Time, v *state.View, trace []Skipped) Decision {
 	v.Now, v.Due = now, now.Add(v.Settings.LoopWait)
 	trace = slices.Grow(trace[:0], 72)
-	clusterPaused, memberPaused := v.Paused(), rules.MemberPaused(v)
+	clusterPaused, memberPaused := v.IsPaused(), rules.MemberPaused(v)
 	prefix, inMaintenance := "", "this member is paused"
 	if clusterPaused {
 		prefix, inMaintenance = "PAUSE: ", "the cluster is in maintenance mode"

@@ -43,7 +43,7 @@ func readSender(s *situation, w *words) {
 	}
 	if name == "names" {
 		sql.SynchronousStandbyNames, sql.SyncSettled = w.text(), true
-		s.v.Sync = ha.SyncView{Managed: true, Value: sql.SynchronousStandbyNames, InForce: true, At: 0x80}
+		s.v.Sync = ha.SyncView{Managed: true, Value: sql.SynchronousStandbyNames, Shown: true, InForce: true, At: 0x80}
 		return
 	}
 	x := postgres.Sender{Application: name, State: "streaming", Flush: sql.Flush}

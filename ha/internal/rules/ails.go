@@ -30,7 +30,7 @@ func reported(v *state.View) []postgres.Ailment {
 			}
 		}
 	}
-	if v.Standby() && logGone(v) {
+	if v.IsStandby() && logGone(v) {
 		all = append(all, postgres.Ailment{Kind: postgres.LogGone, Cause: "the leader no longer has the WAL that it needs"})
 	}
 	if cause := CommitsBlocked(v); cause != "" {
@@ -77,7 +77,7 @@ func sickPatience(v *state.View, a *postgres.Ailment) time.Duration {
 
 // sick is the ailment over which a leader has lost patience; nil: none.
 func sick(now time.Time, v *state.View) *postgres.Ailment {
-	a := v.Incapable()
+	a := v.DisablingProblem()
 	if a == nil || !v.Pause.Since.IsZero() || v.Local.Incapable.IsZero() || v.Before(now, v.Local.Incapable.Add(sickPatience(v, a))) {
 		return nil
 	}
@@ -94,7 +94,7 @@ func lapses(now time.Time, v *state.View) bool {
 	}
 	for _, m := range candidates(v, "") {
 		p := v.Peers[m.Name]
-		if p.AskedAt.After(v.Local.Incapable) && p.Answer.Reachable && p.Answer.InRecovery && v.Elected(&m, &p.Answer).Barred() == "" {
+		if p.AskedAt.After(v.Local.Incapable) && p.Answer.Reachable && p.Answer.InRecovery && v.ElectionCandidate(&m, &p.Answer).Barred() == "" {
 			return true
 		}
 	}

@@ -84,11 +84,11 @@ func authorityNone(now time.Time, v *state.View) Verdict {
 	switch {
 	case v.Leads():
 		return pass("we hold the leader key")
-	case v.Adopted && v.Before(now, grace(v)) && v.Other() == nil:
+	case v.Adopted && v.Before(now, grace(v)) && v.OtherLeader() == nil:
 		return pass("the server was found running; confirming our authority")
-	case v.Adopted && v.Before(now, grace(v)) && v.OwnOldKey():
+	case v.Adopted && v.Before(now, grace(v)) && v.IsKeyFromEarlierRun():
 		return pass("the server was found running; taking over the leader key of our earlier run")
-	case v.Adopted && v.Before(now, grace(v)) && v.Other().Name == v.Self.Name && !v.NameChecked():
+	case v.Adopted && v.Before(now, grace(v)) && v.OtherLeader().Name == v.Self.Name && !v.NameChecked():
 		return pass("the server was found running; checking whether the leader key with our name is ours")
 	}
 	return demote(v, now, stopBy(now, v), WithoutLock+" and my server is writable")

@@ -57,7 +57,7 @@ func undecidedEnd(now time.Time, v *state.View, name string) time.Time {
 	case works || mayLack(v):
 		return since.Add(v.LongestTTL(now))
 	}
-	return since.Add(state.StoppedPatience)
+	return since.Add(state.StoppedServerGrace)
 }
 
 // hearUndecided weighs a member without an exact position. One that may not lead is not waited for,
@@ -67,7 +67,7 @@ func hearUndecided(v *state.View, r *race, now time.Time, m *dcs.Member, barred 
 	if !v.Before(now, end) {
 		return
 	}
-	if p.Asking == 0 && !v.Before(now, p.At.Add(state.UndecidedPause)) {
+	if p.Asking == 0 && !v.Before(now, p.At.Add(state.UndecidedPollInterval)) {
 		r.silent = append(r.silent, state.PollPeer{Member: *m})
 	}
 	if !barred && end.After(r.undecidedEnd) {

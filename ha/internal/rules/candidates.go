@@ -11,9 +11,9 @@ import (
 
 // barred says why another member may not lead while nobody does.
 func barred(now time.Time, v *state.View, m *dcs.Member, a *state.PeerAnswer) string {
-	f := state.Facts(v.Elected(m, a))
+	f := state.CandidateFactsOf(v.ElectionCandidate(m, a))
 	f.Unasked = leftOutOfFailsafe(now, v, m.Name)
-	return f.Bar()
+	return f.Objection()
 }
 
 // SelfBarred says why this node may not lead.
@@ -21,13 +21,13 @@ func SelfBarred(now time.Time, v *state.View) string {
 	f := ownSettings(v)
 	f.Unfit = unfitDisk(v)
 	f.NoWatchdog = watchdogRefuses(now, v)
-	return f.Bar()
+	return f.Objection()
 }
 
 // forbidden is until when this node leaves the leader key to others, as the user's pre_promote has
 // refused its promotion; zero: it has not.
 func forbidden(now time.Time, v *state.View) time.Time {
-	l := v.Last(postgres.TaskPromote)
+	l := v.LastResult(postgres.TaskPromote)
 	if l == nil || !l.Fault.Is(state.FaultRefused) || !v.Before(now, l.At.Add(v.LongestTTL(now))) {
 		return time.Time{}
 	}
@@ -81,7 +81,7 @@ func couldLead(now time.Time, v *state.View) *dcs.Member {
 	for _, m := range candidates(v, "") {
 		p := v.Peers[m.Name]
 		a := &p.Answer
-		if !a.Reachable || !a.InRecovery || !v.Before(now, p.AskedAt.Add(v.Settings.LoopWait)) || v.Elected(&m, a).Barred() != "" {
+		if !a.Reachable || !a.InRecovery || !v.Before(now, p.AskedAt.Add(v.Settings.LoopWait)) || v.ElectionCandidate(&m, a).Barred() != "" {
 			continue
 		}
 		if votes >= v.SyncKey().Quorum {

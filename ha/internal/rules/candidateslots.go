@@ -10,10 +10,10 @@ import (
 
 // lacksSlots says why a request cannot go to the member that gave this answer; "": it can.
 func lacksSlots(v *state.View, f *dcs.Failover, a *state.PeerAnswer) string {
-	if !v.NeedsSlots(f) {
+	if !v.SwitchoverNeedsSlots(f) {
 		return ""
 	}
-	return slotloss.Refusal(state.Lacks(a, v.LastingSlotNames()))
+	return slotloss.Refusal(state.SlotsMissingOn(a, v.SurvivingSlotNames()))
 }
 
 // patienceForHeir is how long a better standby is waited for when one has all WAL already. A slot

@@ -35,7 +35,7 @@ func standbyAmong(tags settings.Tags, others ...dcs.Member) *state.View {
 	v.Store.Cluster = dcs.Cluster{
 		Config: &dcs.Config{}, Leader: &dcs.Leader{Name: "l", Meta: dcs.Meta{Created: 7}},
 		Members: append(others, self, tagged("l")),
-		Status:  dcs.Status{Slots: map[string]uint64{"cdc": 200, state.SyncedSlot + "cdc": 7}},
+		Status:  dcs.Status{Slots: map[string]uint64{"cdc": 200, state.SyncedSlotPrefix + "cdc": 7}},
 	}
 	sql := v.Local.Obs.SQL
 	sql.InRecovery, sql.Replayed, sql.Receiver = true, 300, &postgres.Receiver{Status: "streaming"}
@@ -65,8 +65,8 @@ func TestFeedbackInACascade(t *testing.T) {
 	} {
 		v := c.view
 		s, warning := serverSettings(v), cascadeWarning(v)
-		if s.Feedback != c.feedback || s.SyncSlots || (len(v.Uncopied()) > 0) != c.copies {
-			t.Errorf("%s: feedback %t, synchronization %t, to copy %q", name, s.Feedback, s.SyncSlots, v.Uncopied())
+		if s.Feedback != c.feedback || s.SyncSlots || (len(v.CopiesNeedingRestart()) > 0) != c.copies {
+			t.Errorf("%s: feedback %t, synchronization %t, to copy %q", name, s.Feedback, s.SyncSlots, v.CopiesNeedingRestart())
 		}
 		if !strings.Contains(warning, c.warning) || c.warning == "" && warning != "" {
 			t.Errorf("%s: the warning is %q", name, warning)
@@ -93,7 +93,7 @@ func TestCopyOfAFailoverSlot(t *testing.T) {
 	}
 	v.Settings.Tags.ReplicateFrom, v.Local.Obs.SQL.Slots[0].Synced = "b", true
 	v.Local.Obs.Control = &postgres.Control{Checkpoint: 250}
-	if missing := v.Copyable(); len(missing) != 1 {
+	if missing := v.CopyableSlots(); len(missing) != 1 {
 		t.Errorf("PostgreSQL's copy, which nothing advances now, is not replaced: %q", missing)
 	}
 }
@@ -187,7 +187,7 @@ func TestArchiveStandbyComparesOnce(t *testing.T) {
 	for timeline, want := range map[uint32]bool{1: false, 2: true} {
 		v.LeaderMember().Data.Timeline = timeline
 		if got := lineageWanted(someTime.Add(time.Hour), v); got != want {
-			t.Errorf("the leader is on timeline %d: compares %t (%s)", timeline, got, v.Verdict().Reason)
+			t.Errorf("the leader is on timeline %d: compares %t (%s)", timeline, got, v.LineageVerdict().Reason)
 		}
 	}
 }

@@ -23,7 +23,7 @@ func syncsSlotsItself(v *state.View) bool {
 // relaysFeedback reports whether our standby needs hot_standby_feedback for copies in a cascade:
 // its own, or those of a member below it.
 func relaysFeedback(v *state.View) bool {
-	if len(v.LogicalSlots()) == 0 || !v.Decodes() || v.Settings.Tags.NoStream || syncsSlotsItself(v) {
+	if len(v.LogicalSlots()) == 0 || !v.HasLogicalWALLevel() || v.Settings.Tags.NoStream || syncsSlotsItself(v) {
 		return false
 	}
 	if !v.Store.Known || v.CopiesSlots() { // a restarted agent must not interrupt the feedback
@@ -31,12 +31,12 @@ func relaysFeedback(v *state.View) bool {
 	}
 	for i := range v.Store.Cluster.Members {
 		m := &v.Store.Cluster.Members[i]
-		below := slices.ContainsFunc(v.Relays(m.Name, state.ReplicateFrom(m)),
+		below := slices.ContainsFunc(v.IntermediateStandbys(m.Name, state.ReplicateFrom(m)),
 			func(r *dcs.Member) bool { return r.Name == v.Self.Name })
-		if !below || m == v.LeaderMember() || state.NeverLeads(m) || state.Streamless(m) {
+		if !below || m == v.LeaderMember() || state.NeverLeads(m) || state.NeverStreams(m) {
 			continue
 		}
-		if why, _ := v.FeedbackGap(m.Name, state.ReplicateFrom(m)); why == "" {
+		if why, _ := v.FeedbackProblem(m.Name, state.ReplicateFrom(m)); why == "" {
 			return true
 		}
 	}
@@ -55,8 +55,8 @@ func copySource(v *state.View, upstream *postgres.Upstream) *postgres.Upstream {
 // lead next, and says why; "": there are none.
 func cascadeWarning(v *state.View) string {
 	sql := v.Local.Obs.SQL
-	why, hint := v.CopyObstacle()
-	if sql == nil || !sql.InRecovery || v.Settings.Tags.NoFailover || why == "" || !v.Decodes() {
+	why, hint := v.SlotCopyProblem()
+	if sql == nil || !sql.InRecovery || v.Settings.Tags.NoFailover || why == "" || !v.HasLogicalWALLevel() {
 		return ""
 	}
 	var names []string

@@ -25,7 +25,7 @@ func slotShortage(v *state.View) string {
 	var names []string
 	for i := range v.Store.Cluster.Members {
 		m := &v.Store.Cluster.Members[i]
-		if m.Name != v.Self.Name && !state.Streamless(m) && sql.Slot(postgres.SlotName(m.Name)) == nil {
+		if m.Name != v.Self.Name && !state.NeverStreams(m) && sql.Slot(postgres.SlotName(m.Name)) == nil {
 			names = append(names, m.Name)
 		}
 	}

@@ -30,9 +30,9 @@ func crashedAhead(v *state.View) bool {
 // onlyRecovered reports whether a crashed primary has not run since, but for the recovery that
 // prepares a rewind.
 func onlyRecovered(v *state.View) bool {
-	recovered := v.Last(postgres.TaskRecover)
+	recovered := v.LastResult(postgres.TaskRecover)
 	since := func(kind postgres.TaskKind) bool {
-		l := v.Last(kind)
+		l := v.LastResult(kind)
 		return l != nil && l.At.After(recovered.At) && l.Fault == nil
 	}
 	return recovered != nil && v.Local.LastAlive.Before(recovered.At) && !since(postgres.TaskRewind) && !since(postgres.TaskClone)

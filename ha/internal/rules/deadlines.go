@@ -34,7 +34,7 @@ func Deadline(now time.Time, v *state.View, a state.Action) time.Time {
 	case state.AwaitPeer:
 		return now.Add(awaitTimeout)
 	case state.AskFailsafe:
-		return now.Add(min(pollTimeout, max(v.Budget().Rule.Sub(now)/2, 2*state.Retry)))
+		return now.Add(min(pollTimeout, max(v.Budget().Rule.Sub(now)/2, 2*state.RetryInterval)))
 	case state.ArmFence:
 		return now.Add(armTimeout(now, v))
 	case state.DisarmFence, state.ArmWatchdog, state.DisarmWatchdog, state.CheckWatchdog:
@@ -63,7 +63,7 @@ func storeTimeout(now time.Time, v *state.View, a state.Action) time.Duration {
 	var need time.Duration
 	switch a.(type) {
 	case state.RenewKey, state.AcquireKey:
-		need = state.Attempt(v.Session.Pace)
+		need = state.RenewalTimeout(v.Session.Pace)
 	}
 	limit := max(min(v.Settings.RetryTimeout, 5*time.Second), need)
 	if !v.Leads() {
@@ -73,5 +73,5 @@ func storeTimeout(now time.Time, v *state.View, a state.Action) time.Duration {
 	if left > 0 {
 		need = min(left, need)
 	}
-	return min(limit, max(left/3, min(-left, 3*time.Second), 2*state.Retry, need))
+	return min(limit, max(left/3, min(-left, 3*time.Second), 2*state.RetryInterval, need))
 }

@@ -24,7 +24,7 @@ var emptyRules = []Rule{
 // emptyRemains stops a server that runs on an unfinished data directory: its agent died while it
 // made or cloned it.
 func emptyRemains(now time.Time, v *state.View) Verdict {
-	if !v.Running() {
+	if !v.IsRunning() {
 		return pass("no server runs on the data directory")
 	}
 	return act("a server runs on an unfinished data directory: stopping it",
@@ -45,7 +45,7 @@ func emptyGiveUpKey(now time.Time, v *state.View) Verdict {
 // emptyClaim takes the right to bootstrap the cluster, if nobody has it and there is no leader.
 func emptyClaim(now time.Time, v *state.View) Verdict {
 	switch {
-	case !v.Vacant():
+	case !v.IsVacant():
 		return pass("there is a leader to clone from")
 	case v.Store.Cluster.Initialize != nil:
 		return pass("the cluster is already bootstrapped, or a bootstrap is in progress")
@@ -76,7 +76,7 @@ func emptyClaim(now time.Time, v *state.View) Verdict {
 func emptyInitializeStale(now time.Time, v *state.View) Verdict {
 	i := v.Store.Cluster.Initialize
 	switch {
-	case !v.Vacant() || i == nil || i.SystemID != "":
+	case !v.IsVacant() || i == nil || i.SystemID != "":
 		return pass("nobody is bootstrapping the cluster")
 	case i.Entry.Session != "":
 		return wait("waiting for leader to bootstrap; if that node dies, /initialize expires with its session")
@@ -93,10 +93,10 @@ func emptyInitializeStale(now time.Time, v *state.View) Verdict {
 // failed is tried again last.
 func emptyClone(now time.Time, v *state.View) Verdict {
 	lm := v.LeaderMember()
-	if v.Other() == nil || lm == nil {
+	if v.OtherLeader() == nil || lm == nil {
 		return pass("there is no leader")
 	}
-	if !state.Feeds(lm) {
+	if !state.IsRunningLeader(lm) {
 		return wait("waiting for the leader %s to run", lm.Name)
 	}
 	src := cloneSource(v)
@@ -107,7 +107,7 @@ func emptyClone(now time.Time, v *state.View) Verdict {
 	for _, m := range tooOldToCopy(v) {
 		why += "; " + m + " is tagged clonefrom, and is too far behind"
 	}
-	if l := v.Last(postgres.TaskClone); l != nil && l.Fault != nil && v.Peers[src.Name].CloneFailed.Before(l.At) {
+	if l := v.LastResult(postgres.TaskClone); l != nil && l.Fault != nil && v.Peers[src.Name].CloneFailed.Before(l.At) {
 		why += "; the last copy failed: " + l.Fault.Text // from another source, so no pause tells it
 	}
 	return act("trying to bootstrap from "+src.Name+why, state.RunTask{Task: clone(v, src), Why: state.WhyRejoin})
@@ -139,7 +139,7 @@ func emptyRestore(now time.Time, v *state.View) Verdict {
 	switch i := v.Store.Cluster.Initialize; {
 	case !slices.ContainsFunc(v.Settings.Postgres.ReplicaMethods, needsNoLeader):
 		return pass("every method to create replicas needs a leader")
-	case !v.Vacant() || v.Settings.StandbyCluster || i == nil || i.SystemID == "" || v.StoreChanged():
+	case !v.IsVacant() || v.Settings.StandbyCluster || i == nil || i.SystemID == "" || v.StoreChanged():
 		return pass("there is a leader, or the cluster was not bootstrapped yet")
 	case memberWithData(v) != nil:
 		return pass(memberWithData(v).Name + " has the data, and may lead soon")
@@ -159,13 +159,13 @@ func emptyRemote(now time.Time, v *state.View) Verdict {
 	switch end := v.Vacancy.Since.Add(2 * v.LongestTTL(now)); {
 	case !v.Settings.StandbyCluster || noFirstCopy(v) != "":
 		return pass("there is no remote cluster to copy")
-	case !v.Vacant() || v.SystemID() == "" && !v.Changed.Founded:
+	case !v.IsVacant() || v.SystemID() == "" && !v.Changed.Founded:
 		return pass("there is a leader, or the cluster was not bootstrapped yet")
 	case v.Before(now, end):
 		return wait("the standby cluster has no leader: waiting for one before copying the remote cluster").until(end)
 	}
 	return act("the standby cluster has no leader: copying the remote cluster again",
-		state.RunTask{Task: clone(v, v.Remote()), Why: state.WhyRejoin})
+		state.RunTask{Task: clone(v, v.RemotePrimary()), Why: state.WhyRejoin})
 }
 
 // cloneSource is the member to clone from that has not failed, or failed longest ago.
@@ -194,7 +194,7 @@ func cloneSource(v *state.View) *postgres.Upstream {
 
 // offersCopies reports whether a member is tagged as a source of copies, and may be one now.
 func offersCopies(v *state.View, m *dcs.Member) bool {
-	return m.Name != v.LeaderMember().Name && !copiesLeader(v) && state.Truthy(m.Data.Tags["clonefrom"]) && m.Data.State == dcs.StateRunning
+	return m.Name != v.LeaderMember().Name && !copiesLeader(v) && state.TagIsTrue(m.Data.Tags["clonefrom"]) && m.Data.State == dcs.StateRunning
 }
 
 // mostCopyLag is how far the source of a copy may be behind the leader: about as much log as that
@@ -228,7 +228,7 @@ func emptyWaiting(now time.Time, v *state.View) Verdict {
 
 // cloneFault is how the last clone failed, for a sentence.
 func cloneFault(v *state.View) string {
-	l := v.Last(postgres.TaskClone)
+	l := v.LastResult(postgres.TaskClone)
 	if l == nil {
 		return "unknown"
 	}

@@ -27,7 +27,7 @@ func Accepting(v *state.View) bool {
 	if t := v.Task; t != nil && (t.Task.Kind == postgres.TaskPromote || (t.Task.Kind == postgres.TaskStop && (!t.Task.Checkpoint || t.Phase != ""))) {
 		return false // a stop that checkpoints first serves clients until it signals
 	}
-	return v.Primary() && !v.Closed() && !v.Local.Obs.Held && settled(v) && v.Local.Obs.Accepting == postgres.AcceptingYes
+	return v.IsPrimary() && !v.IsClosedToClients() && !v.Local.Obs.Held && settled(v) && v.Local.Obs.Accepting == postgres.AcceptingYes
 }
 
 // grace ends the time in which a server that was found writable, at the start of the agent, must

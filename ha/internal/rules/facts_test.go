@@ -227,12 +227,12 @@ func TestReadDatesAuthorityFromAProof(t *testing.T) {
 	kept(0)
 	kept(10 * time.Second)
 	v = state.Fold(at(11*time.Second), v, state.Loaded{Sent: at(11 * time.Second), Cluster: mine})
-	if !v.Holds() || !v.Lease.Unconfirmed || !v.Lease.Auth.Sent.Equal(opened) {
+	if !v.HoldsKey() || !v.Lease.Unconfirmed || !v.Lease.Auth.Sent.Equal(opened) {
 		t.Errorf("dated from %v, not from the opening of the session: %+v", v.Lease.Auth.Sent, v.Lease)
 	}
 	v = state.Fold(at(13*time.Second), v, state.Renewed{Sent: at(12 * time.Second), Held: dcs.Held{Leader: mine.Leader.Meta, TTL: 30 * time.Second}})
 	kept(20 * time.Second)
-	if got := v.Proven().Sent; !got.Equal(at(12 * time.Second)) {
+	if got := v.SessionAuthority().Sent; !got.Equal(at(12 * time.Second)) {
 		t.Errorf("the session is proven as of %v, not as of the confirmation", got)
 	}
 }

@@ -28,7 +28,7 @@ func isPromised(_ time.Time, v *state.View) (bool, string) {
 // failsafeOver stops leading on promises when the server is down or the promises have expired, and
 // reads the store again.
 func failsafeOver(now time.Time, v *state.View) Verdict {
-	if v.Promised(now) {
+	if v.LeadsByPromises(now) {
 		return pass("failsafe promises replace the leader key")
 	}
 	return act("the leader key has expired: who leads?", state.LoadCluster{})
@@ -68,7 +68,7 @@ func failsafeNews(v *state.View) map[string]string {
 			}
 		}
 	}
-	if maps.Equal(want, v.InFailsafe()) {
+	if maps.Equal(want, v.FailsafeMembers()) {
 		return nil
 	}
 	return want
@@ -111,7 +111,7 @@ func failsafePeer(v *state.View, name, apiURL string) dcs.Member {
 func failsafeAt(v *state.View) time.Time {
 	b := v.Budget()
 	at := v.Lease.Auth.Sent.Add(b.Rule.Sub(v.Lease.Auth.Sent) / 2)
-	if again := v.Failsafe.Failed.Add(max(3*state.Retry, b.Period/10)); again.After(at) {
+	if again := v.Failsafe.Failed.Add(max(3*state.RetryInterval, b.Period/10)); again.After(at) {
 		return again
 	}
 	return at
@@ -149,7 +149,7 @@ func failsafeVoters(v *state.View) map[string]string {
 // primary, and names one of whom that is not known since then; "": it is known of all. One whose
 // server has crashed says that it is a primary all the same.
 func askFailsafeMembers(v *state.View, now, since time.Time) (ask []state.Action, missing string) {
-	all := v.Others(failsafeVoters(v))
+	all := v.WithoutSelf(failsafeVoters(v))
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		p := v.Peers[name]
 		a := &p.Answer
@@ -175,7 +175,7 @@ func awaitFailsafePositions(now time.Time, v *state.View) Verdict {
 		}
 		why := "this node is not in /failsafe, and " + name + " has not reported its WAL position " +
 			"(if its server cannot start, delete /failsafe by hand)"
-		if p.Asking == 0 && !v.Before(now, p.At.Add(state.UndecidedPause)) {
+		if p.Asking == 0 && !v.Before(now, p.At.Add(state.UndecidedPollInterval)) {
 			return act(why, state.PollPeer{Member: failsafePeer(v, name, all[name])})
 		}
 		return wait("%s", why)

@@ -16,7 +16,7 @@ const (
 // armTimeout is how long the fence may take to acknowledge: half of what is left until the one that
 // is armed ends the server, so that there is time for another one.
 func armTimeout(now time.Time, v *state.View) time.Duration {
-	if f := &v.Fence; v.Guarded() && f.Armed {
+	if f := &v.Fence; v.IsGuarded() && f.Armed {
 		return min(fenceTimeout, max(f.Order.Fast.Sub(now)/2, rearmPause))
 	}
 	return fenceTimeout
@@ -25,7 +25,7 @@ func armTimeout(now time.Time, v *state.View) time.Duration {
 // armed reports whether the server is guarded until the end of our authority as it was confirmed
 // last.
 func armed(now time.Time, v *state.View) bool {
-	return !v.Self.Fenced || (v.Guarded() && !order(now, v).Kill.After(v.Fence.Order.Kill))
+	return !v.Self.Fenced || (v.IsGuarded() && !order(now, v).Kill.After(v.Fence.Order.Kill))
 }
 
 // guardBy is when a server that may write and that nobody guards is demoted: soon if its fence was
@@ -49,7 +49,7 @@ func guardBy(v *state.View) time.Time {
 // fencePause is the time between two attempts to tell the fence something.
 func fencePause(v *state.View) time.Duration {
 	if v.Fence.Unguarded.IsZero() {
-		return state.Retry
+		return state.RetryInterval
 	}
 	return rearmPause
 }
@@ -59,15 +59,15 @@ func fencePause(v *state.View) time.Duration {
 func harmless(v *state.View) bool {
 	o := &v.Local.Obs
 	switch {
-	case v.Finishing() && v.Fence.Order.Postmaster != nil:
+	case v.IsFinishingShutdown() && v.Fence.Order.Postmaster != nil:
 		return true // it accepts no clients, and may take its time: its guard would end it
-	case v.Fence.Order.Postmaster == nil && v.Holds() && !startFailed(v):
+	case v.Fence.Order.Postmaster == nil && v.HoldsKey() && !startFailed(v):
 		return false // it is armed for the server that is about to be started
 	case v.MayWrite() || v.Task != nil || v.Local.Stale || !v.Local.Sent.After(v.Fence.Order.At):
 		return false
 	case observedBeforeTask(v):
 		return false
-	case v.Holds() && !v.Local.Sent.After(v.Fence.Answered):
+	case v.HoldsKey() && !v.Local.Sent.After(v.Fence.Answered):
 		return false // it was armed for a promotion, which begins now
 	case o.Postmaster != nil:
 		return o.SQL != nil && o.SQL.InRecovery
@@ -78,13 +78,13 @@ func harmless(v *state.View) bool {
 // startFailed reports whether the start that the fence was armed for has ended without a server:
 // what it left, the fence sweeps.
 func startFailed(v *state.View) bool {
-	l := v.Last(postgres.TaskStart)
+	l := v.LastResult(postgres.TaskStart)
 	return l != nil && l.Task.AsPrimary && l.Fault != nil && !l.At.Before(v.Fence.Order.At)
 }
 
 // order is what the fence has to know now.
 func order(now time.Time, v *state.View) state.FenceOrder {
-	a := v.Bounded()
+	a := v.WatchdogBoundedAuthority()
 	if v.Settings.TTL > 0 {
 		a.TTL = min(a.TTL, v.Settings.TTL)
 	}

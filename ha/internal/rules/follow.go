@@ -42,7 +42,7 @@ const notStreamingPatience = 3 * time.Second
 // followOwnKey waits until a leader key expires that has our name but is not ours: a name is no
 // proof.
 func followOwnKey(now time.Time, v *state.View) Verdict {
-	l := v.Other()
+	l := v.OtherLeader()
 	if l == nil || l.Name != v.Self.Name {
 		return pass("the leader key has another name")
 	}
@@ -66,9 +66,9 @@ const unreadyPatience = time.Second
 // followLeaderUnready waits for a leader that is not a running primary yet, or publishes nothing. A
 // standby that runs asks the leader's server after a second.
 func followLeaderUnready(now time.Time, v *state.View) Verdict {
-	l, m := v.Other(), v.LeaderMember()
+	l, m := v.OtherLeader(), v.LeaderMember()
 	switch {
-	case v.LeadsStandbys():
+	case v.IsStandbyLeader():
 		return pass("we lead, and follow the remote primary")
 	case l == nil:
 		return wait("no leader is known")
@@ -76,13 +76,13 @@ func followLeaderUnready(now time.Time, v *state.View) Verdict {
 		return wait("the leader key names %q, which has no member key, and has no session: it never expires; delete the key /leader of this cluster", l.Name)
 	case m == nil:
 		return wait("the leader %s has no member key", l.Name)
-	case v.Running() && !v.Repointed():
+	case v.IsRunning() && !v.NeedsNewUpstream():
 		return pass("the server runs, and streams from the right member")
-	case state.Feeds(m) && m.Data.State == dcs.StateRunning && m.Data.Role != dcs.RolePromoted:
+	case state.IsRunningLeader(m) && m.Data.State == dcs.StateRunning && m.Data.Role != dcs.RolePromoted:
 		return pass("the leader runs")
 	}
 	asked := v.Rejoin.Since.Add(unreadyPatience)
-	if v.Standby() && !v.Rejoin.Since.IsZero() && !v.Before(now, asked) {
+	if v.IsStandby() && !v.Rejoin.Since.IsZero() && !v.Before(now, asked) {
 		return pass("the leader does not report that it runs as primary: asking its server")
 	}
 	return wait("waiting for the leader %s to run as primary", l.Name)
@@ -92,7 +92,7 @@ func followLeaderUnready(now time.Time, v *state.View) Verdict {
 // It is tried once; a standby start does the same.
 func followRecover(now time.Time, v *state.View) Verdict {
 	c := v.Local.Obs.Control
-	if v.Running() || c == nil || v.Rejoin.Recovered {
+	if v.IsRunning() || c == nil || v.Rejoin.Recovered {
 		return pass("no crash recovery is needed")
 	}
 	if v.Local.Obs.Standby || (c.State != postgres.ControlInProduction && c.State != postgres.ControlShuttingDown && c.State != postgres.ControlCrashRecovery) {
@@ -109,7 +109,7 @@ func followLineage(now time.Time, v *state.View) Verdict {
 	case !lineageWanted(now, v):
 		return pass("our WAL was compared with the leader's, or the server streams")
 	case !r.At.IsZero() && v.Before(now, r.At.Add(lineagePause(v))):
-		return wait("our WAL could not be compared with the leader's: %s", cmp.Or(r.Problem, v.Verdict().Reason))
+		return wait("our WAL could not be compared with the leader's: %s", cmp.Or(r.Problem, v.LineageVerdict().Reason))
 	case comparedInVain(now, v):
 		return pass("the comparison with the leader has been failing for a while: " + r.Problem)
 	case v.LeaderUpstream() == nil:
@@ -129,7 +129,7 @@ func followLineage(now time.Time, v *state.View) Verdict {
 
 // followUnrelated changes nothing when the leader belongs to another cluster.
 func followUnrelated(now time.Time, v *state.View) Verdict {
-	if d := v.Verdict(); d.Divergence == postgres.DivergenceUnrelated {
+	if d := v.LineageVerdict(); d.Divergence == postgres.DivergenceUnrelated {
 		return wait("the leader belongs to another cluster: %s", d.Reason)
 	}
 	return pass("the leader belongs to our cluster, or was not asked")
@@ -137,7 +137,7 @@ func followUnrelated(now time.Time, v *state.View) Verdict {
 
 // diverged reports whether our log has to be rewound or replaced.
 func diverged(v *state.View) (postgres.Verdict, bool) {
-	d := v.Verdict()
+	d := v.LineageVerdict()
 	return d, d.Divergence == postgres.DivergenceRewind || d.Divergence == postgres.DivergenceClone
 }
 
@@ -169,7 +169,7 @@ func reinit(v *state.View) string {
 // followStopToRewind stops a running standby whose WAL diverged.
 func followStopToRewind(now time.Time, v *state.View) Verdict {
 	d, yes := diverged(v)
-	if !yes || !v.Running() {
+	if !yes || !v.IsRunning() {
 		return pass("nothing to stop")
 	}
 	if rewind, clone := canRepair(now, v, d); !rewind && !clone {
@@ -192,7 +192,7 @@ func followArchive(now time.Time, v *state.View) Verdict {
 	switch {
 	case o.Unarchived == 0:
 		return pass("nothing is left to archive, or the server archives it")
-	case v.Running() && !v.RejoinsRunning():
+	case v.IsRunning() && !v.RejoinsWithoutRestart():
 		return pass("the server is not about to get its first upstream")
 	case v.TriedArchiving():
 		return pass("archiving was already tried")
@@ -200,7 +200,7 @@ func followArchive(now time.Time, v *state.View) Verdict {
 		return pass("it is not known which part of our WAL the leader has")
 	case !diverged && v.StandbysArchive():
 		return pass("a standby archives it, too")
-	case v.Running():
+	case v.IsRunning():
 		return act(fmt.Sprintf("stopping the standby to archive %d remaining WAL files before it streams", o.Unarchived),
 			state.RunTask{Task: orderly(now, v, postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast}), Why: state.WhyRejoin})
 	}
@@ -231,7 +231,7 @@ func followWipe(now time.Time, v *state.View) Verdict {
 	d, yes := diverged(v)
 	gone := logGone(v) && d.Divergence == postgres.DivergenceNone && v.Settings.Postgres.RemoveOnDiverged
 	stray := strayHistory(v) && leaderIsSource(v)
-	if !yes && (v.Running() || !stray && !gone) {
+	if !yes && (v.IsRunning() || !stray && !gone) {
 		return pass("our WAL is a part of the leader's")
 	}
 	if _, clone := canRepair(now, v, d); !clone {
@@ -254,7 +254,7 @@ func followWipe(now time.Time, v *state.View) Verdict {
 // in the archive, also one that was left. Such a server never starts again.
 func strayHistory(v *state.View) bool {
 	problem := v.Local.StartProblem
-	return v.LeaderReady() && v.Verdict().Divergence != postgres.DivergenceUnrelated && v.Local.StartFailures >= 3 &&
+	return v.LeaderReady() && v.LineageVerdict().Divergence != postgres.DivergenceUnrelated && v.Local.StartFailures >= 3 &&
 		(strings.Contains(problem, "is not a child of this server's history") || strings.Contains(problem, "does not contain minimum recovery point"))
 }
 
@@ -264,10 +264,10 @@ func strayHistory(v *state.View) bool {
 // pg_control says nothing, has that WAL.) Without a leader the copy is started anyway, see
 // vacant.down and task.old-leader.
 func followIncomplete(now time.Time, v *state.View) Verdict {
-	d := v.Verdict()
+	d := v.LineageVerdict()
 	_, _, known := postgres.StandingOf(v.Local.Obs)
 	switch {
-	case v.Running() || !v.Local.Obs.NeverConsistent || !known:
+	case v.IsRunning() || !v.Local.Obs.NeverConsistent || !known:
 		return pass("the server runs, or was consistent once, or was never started")
 	case d.Divergence == postgres.DivergenceNone:
 		return pass("our WAL is part of the leader's")
@@ -279,7 +279,7 @@ func followIncomplete(now time.Time, v *state.View) Verdict {
 
 // followStart starts the server as a standby of its upstream.
 func followStart(now time.Time, v *state.View) Verdict {
-	if v.Running() {
+	if v.IsRunning() {
 		return pass("the server runs")
 	}
 	if strayHistory(v) && v.Local.StartFailed.After(v.Rejoin.Since) {
@@ -303,7 +303,7 @@ func rewindProblem(v *state.View) string {
 // start of ours being under way.
 func foundStarting(v *state.View) bool {
 	o := &v.Local.Obs
-	return v.Running() && o.SQL == nil && o.Accepting == postgres.AcceptingStarting && o.NeverConsistent
+	return v.IsRunning() && o.SQL == nil && o.Accepting == postgres.AcceptingStarting && o.NeverConsistent
 }
 
 // followFoundStarting restarts an incomplete copy as a standby of the leader, if the agent found it
@@ -314,7 +314,7 @@ func followFoundStarting(now time.Time, v *state.View) Verdict {
 	switch {
 	case !foundStarting(v):
 		return pass("no incomplete copy is starting")
-	case v.Verdict().Divergence != postgres.DivergenceNone || !v.LeaderReady():
+	case v.LineageVerdict().Divergence != postgres.DivergenceNone || !v.LeaderReady():
 		return pass("this copy was not compared with the leader's WAL")
 	case v.Before(now, end):
 		return pass("the server may still begin to accept connections")
@@ -329,7 +329,7 @@ func followFoundStarting(now time.Time, v *state.View) Verdict {
 // more. Its recovery may take hours, or a person who lets the agent in, and each look is a line in
 // its log.
 func lookPause(v *state.View) time.Duration {
-	pause := 5 * state.Retry
+	pause := 5 * state.RetryInterval
 	if !v.Local.Silent.IsZero() {
 		pause = min(max(pause, v.Local.Sent.Sub(v.Local.Silent)/4), v.Settings.LoopWait)
 	}
@@ -348,7 +348,7 @@ func followNotReady(now time.Time, v *state.View) Verdict {
 // primary are larger than its own. The restart applies the larger values. Standbys restart one at a
 // time, ordered by name.
 func followStarved(now time.Time, v *state.View) Verdict {
-	why, since := v.Starved(), v.Local.Starved
+	why, since := v.SettingsTooSmall(), v.Local.Starved
 	if why == "" {
 		return pass("no insufficient setting has paused the replay")
 	}
@@ -372,19 +372,19 @@ func followStarved(now time.Time, v *state.View) Verdict {
 func followUpstream(now time.Time, v *state.View) Verdict {
 	u := v.Upstream()
 	switch {
-	case v.ArchiveOnly() && (!v.Standby() || v.Local.UpstreamSet && v.Local.Upstream == nil && !v.Misled() && !v.Local.Obs.Held):
+	case v.FollowsArchiveOnly() && (!v.IsStandby() || v.Local.UpstreamSet && v.Local.Upstream == nil && !v.HasWrongUpstream() && !v.Local.Obs.Held):
 		return pass("the standby reads only the archive")
-	case v.ArchiveOnly(): // whom it has streamed from may stream from us now
+	case v.FollowsArchiveOnly(): // whom it has streamed from may stream from us now
 		return act("following only the archive", state.RunTask{Task: postgres.Task{Kind: postgres.TaskFollow}})
 	case u == nil:
 		return wait("the leader publishes no address to stream from")
-	case !v.Repointed():
+	case !v.NeedsNewUpstream():
 		return pass("the standby streams from the right member")
-	case v.Verdict().Divergence != postgres.DivergenceNone:
-		return wait("not following %s until our WAL is compared with the leader's: %s", u.Name, v.Verdict().Reason)
-	case v.Primary():
+	case v.LineageVerdict().Divergence != postgres.DivergenceNone:
+		return wait("not following %s until our WAL is compared with the leader's: %s", u.Name, v.LineageVerdict().Reason)
+	case v.IsPrimary():
 		return wait("a primary is being demoted")
-	case v.Misled():
+	case v.HasWrongUpstream():
 		return act("following "+u.Name+" again: "+misledBy(v),
 			state.RunTask{Task: postgres.Task{Kind: postgres.TaskFollow, Upstream: u}})
 	}
@@ -394,7 +394,7 @@ func followUpstream(now time.Time, v *state.View) Verdict {
 // followReconnect replaces a silent replication connection when the leader reports that commits
 // wait. The standby must have replayed all its WAL, or PostgreSQL would start no new receiver.
 func followReconnect(now time.Time, v *state.View) Verdict {
-	l, last := &v.Local, v.Last(postgres.TaskReconnect)
+	l, last := &v.Local, v.LastResult(postgres.TaskReconnect)
 	switch {
 	case l.Prompted.IsZero() || now.Sub(l.Prompted) > time.Second || l.Sent.Before(l.Prompted):
 		return pass("the leader does not report a stalled stream")
@@ -415,18 +415,18 @@ func followReconnect(now time.Time, v *state.View) Verdict {
 // longer has the WAL, and remove_data_directory_on_diverged_timelines allows it.
 func followStuck(now time.Time, v *state.View) Verdict {
 	switch {
-	case v.Standby() && logGone(v) && !v.Settings.Postgres.RemoveOnDiverged:
+	case v.IsStandby() && logGone(v) && !v.Settings.Postgres.RemoveOnDiverged:
 		return watch(now, v, time.Second, "the leader no longer has the WAL that this standby needs; run: "+reinit(v))
-	case v.Standby() && logGone(v):
+	case v.IsStandby() && logGone(v):
 		return act("the leader no longer has the WAL that this standby needs: stopping the server to reinitialize it",
 			state.RunTask{Task: orderly(now, v, postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast}), Why: state.WhyRejoin})
 	case !stalledForLong(now, v):
 		return pass("the standby streams, has WAL to replay, or got some recently")
-	case v.Settings.Tags.NoStream || v.ArchiveOnly():
+	case v.Settings.Tags.NoStream || v.FollowsArchiveOnly():
 		return pass("the standby reads only the archive, because of its tag nostream or the standby cluster's settings")
 	case pausedByHand(v):
 		return pass("replay was paused manually: the standby follows again when replay resumes")
-	case v.Rejoin.Lineage == nil || !v.Before(now, v.Rejoin.At.Add(2*v.Settings.LoopWait)) || v.Verdict().Divergence != postgres.DivergenceNone:
+	case v.Rejoin.Lineage == nil || !v.Before(now, v.Rejoin.At.Add(2*v.Settings.LoopWait)) || v.LineageVerdict().Divergence != postgres.DivergenceNone:
 		return pass("the leader has not confirmed that our WAL matches")
 	case v.Local.Obs.SQL.Restores && onLeadersTimeline(v):
 		return watch(now, v, time.Second, "this standby does not stream, and waits for the archive"+stallAdvice(v))
@@ -443,9 +443,9 @@ func followStuck(now time.Time, v *state.View) Verdict {
 // copies only at startup. It copies failover slots itself, unless the standby has the tag
 // replicatefrom. If restarts do not help, they become less frequent.
 func followSlots(now time.Time, v *state.View) Verdict {
-	missing, next := v.Copyable(), v.CopyAttempt(now)
+	missing, next := v.CopyableSlots(), v.NewCopyAttempt(now)
 	switch {
-	case len(v.Uncopied()) == 0:
+	case len(v.CopiesNeedingRestart()) == 0:
 		return pass("no copy of a logical slot is missing")
 	case !v.Local.NotStreaming.IsZero() || !v.LeaderReady():
 		return pass("cannot copy logical slots yet: the standby does not stream")
@@ -469,7 +469,7 @@ func followSlots(now time.Time, v *state.View) Verdict {
 // is the user's again.
 func followSyncNames(_ time.Time, v *state.View) Verdict {
 	switch on := v.Settings.Sync.On(); {
-	case v.MayWrite() || v.Other() == nil:
+	case v.MayWrite() || v.OtherLeader() == nil:
 		return pass("the server does not follow another member")
 	case on && (!v.Sync.Managed || v.Sync.Value != ""):
 		return act("a standby waits for nobody", state.SetSyncNames{Managed: true})
@@ -483,12 +483,12 @@ func followSyncNames(_ time.Time, v *state.View) Verdict {
 func followIdle(now time.Time, v *state.View) Verdict {
 	idle := "no action. I am (" + v.Self.Name + "), a secondary, and following a leader (" + v.Store.Cluster.Leader.Name + ")"
 	switch {
-	case v.LeadsStandbys():
+	case v.IsStandbyLeader():
 		idle = "no action. I am (" + v.Self.Name + "), the standby leader with the lock"
 	case v.Settings.StandbyCluster:
 		idle = strings.Replace(idle, "a leader", "a standby leader", 1)
 	}
-	if !v.Local.NotStreaming.IsZero() && !v.Settings.Tags.NoStream && !v.ArchiveOnly() {
+	if !v.Local.NotStreaming.IsZero() && !v.Settings.Tags.NoStream && !v.FollowsArchiveOnly() {
 		return watch(now, v, time.Second, idle)
 	}
 	return Verdict{matched: true, Text: idle}

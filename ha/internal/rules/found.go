@@ -33,7 +33,7 @@ func foundClaimLost(now time.Time, v *state.View) Verdict {
 		return pass("the right to bootstrap the cluster is ours")
 	case v.Initialize.Opened || (v.SystemID() != "" && v.SystemID() == v.LocalSystemID()):
 		return act("the cluster was bootstrapped here", state.ForgetClaim{})
-	case v.Running():
+	case v.IsRunning():
 		return act(why+": stopping the server",
 			state.RunTask{Task: postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate}, Why: state.WhyFound})
 	case v.HasData():
@@ -50,7 +50,7 @@ func claimLost(v *state.View) string {
 	switch {
 	case v.Lease.State == state.LeaseHeld || v.Lease.State == state.LeaseDoubt:
 		return ""
-	case v.Other() != nil:
+	case v.OtherLeader() != nil:
 		return "somebody else leads"
 	case v.Initialize.Mine == nil:
 		return "the right to bootstrap the cluster is lost"
@@ -63,14 +63,14 @@ func claimLost(v *state.View) string {
 
 // foundBootstrap creates the cluster.
 func foundBootstrap(now time.Time, v *state.View) Verdict {
-	if !v.NoData() || v.Problem != "" {
+	if !v.NeedsData() || v.Problem != "" {
 		return pass("the bootstrap has finished, or has failed")
 	}
 	if v.Local.Obs.DataDir == postgres.DataDirUnfinished {
 		return act("moving aside what an interrupted "+string(v.Local.Obs.Unfinished)+" left behind",
 			state.RunTask{Task: postgres.Task{Kind: postgres.TaskWipe, Rename: true}, Why: state.WhyFound})
 	}
-	remote := v.Remote()
+	remote := v.RemotePrimary()
 	switch {
 	case noFirstCopy(v) != "":
 		return wait("%s", noFirstCopy(v))
@@ -88,13 +88,13 @@ func foundFailed(now time.Time, v *state.View) Verdict {
 	switch {
 	case v.Problem == "":
 		return pass("the bootstrap has not failed")
-	case v.Running():
+	case v.IsRunning():
 		return act("the bootstrap failed: stopping the server",
 			state.RunTask{Task: postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate}, Why: state.WhyFound})
 	case (v.HasData() || v.Local.Obs.DataDir == postgres.DataDirUnfinished) && v.LastTask.Task.Kind != postgres.TaskWipe:
 		return act("the bootstrap failed: moving its data directory aside",
 			state.RunTask{Task: postgres.Task{Kind: postgres.TaskWipe, Rename: true}, Why: state.WhyFound})
-	case !v.Free(state.LaneStore):
+	case !v.IsLaneFree(state.LaneStore):
 		return wait("the bootstrap failed; waiting, as %s", underWay(v, state.LaneStore))
 	case v.Initialize.Mine != nil && v.Store.Problem == "":
 		return act("the bootstrap failed: releasing /initialize", state.DropInitialize{Mine: *v.Initialize.Mine}, state.Quit{Problem: v.Problem})
@@ -106,7 +106,7 @@ func foundFailed(now time.Time, v *state.View) Verdict {
 // created.
 func foundAcquire(now time.Time, v *state.View) Verdict {
 	switch {
-	case v.Holds():
+	case v.HoldsKey():
 		return pass("the leader key is ours")
 	case v.Lease.State == state.LeaseDoubt || v.Store.Urgent:
 		return act("is the leader key ours?", state.LoadCluster{})
@@ -133,7 +133,7 @@ func foundWriteSystemID(now time.Time, v *state.View) Verdict {
 // foundWatchdog arms the watchdog before a new cluster's server is opened. Where it is required and
 // cannot be armed the server stays closed.
 func foundWatchdog(now time.Time, v *state.View) Verdict {
-	if !v.Running() || !v.Closed() {
+	if !v.IsRunning() || !v.IsClosedToClients() {
 		return pass("the server is open or down")
 	}
 	if why := watchdogRefuses(now, v); why != "" {
@@ -144,7 +144,7 @@ func foundWatchdog(now time.Time, v *state.View) Verdict {
 
 // foundArm arms the fence before the server is opened.
 func foundArm(now time.Time, v *state.View) Verdict {
-	if !v.Running() || !v.Closed() || armed(now, v) {
+	if !v.IsRunning() || !v.IsClosedToClients() || armed(now, v) {
 		return pass("the fence is armed, or the server is open or down")
 	}
 	return arm(now, v)
@@ -153,7 +153,7 @@ func foundArm(now time.Time, v *state.View) Verdict {
 // foundOpen opens the server to clients. A server that has died meanwhile is started and opened
 // like that of any leader.
 func foundOpen(now time.Time, v *state.View) Verdict {
-	if !v.Running() || !v.Closed() {
+	if !v.IsRunning() || !v.IsClosedToClients() {
 		return pass("the server is open or down")
 	}
 	return open(now, v)

@@ -26,8 +26,8 @@ var handoverRules = []Rule{
 // handoverStopFailed cancels a hand-over whose server did not stop: the key is never released while
 // the server runs (safety 7.4).
 func handoverStopFailed(now time.Time, v *state.View) Verdict {
-	l := v.Last(postgres.TaskStop)
-	if v.Task != nil || v.Handover.Released || l == nil || l.Fault == nil || !v.Running() {
+	l := v.LastResult(postgres.TaskStop)
+	if v.Task != nil || v.Handover.Released || l == nil || l.Fault == nil || !v.IsRunning() {
 		return pass("the server stops, or has stopped")
 	}
 	return act("the server did not stop: cancelling the hand-over", state.EndHandover{Why: "the server did not stop: " + l.Fault.Text})
@@ -38,7 +38,7 @@ func handoverReleased(now time.Time, v *state.View) Verdict {
 	switch {
 	case !v.Handover.Released:
 		return pass("the leader key is not released yet")
-	case v.Finishing():
+	case v.IsFinishingShutdown():
 		return finish(now, v)
 	case v.Task != nil:
 		return wait("the leader key is released, the server still sends the end of its WAL")
@@ -49,7 +49,7 @@ func handoverReleased(now time.Time, v *state.View) Verdict {
 // handoverExpired cancels a hand-over when the store is unreachable and our authority has ended: as
 // far as is known, the leader key has expired too. An agent that is shutting down then exits.
 func handoverExpired(now time.Time, v *state.View) Verdict {
-	if v.Handover.End == 0 || v.Lease.State != state.LeaseHeld || v.Store.Problem == "" || v.Authority(now) {
+	if v.Handover.End == 0 || v.Lease.State != state.LeaseHeld || v.Store.Problem == "" || v.HasAuthority(now) {
 		return pass("our authority is still valid, or the store answers")
 	}
 	return act("the leader key expired while DCS was not accessible: it cannot be handed over",
@@ -72,7 +72,7 @@ func handoverStopping(now time.Time, v *state.View) Verdict {
 
 // heirMoment is how long the answer of a member with a higher failover_priority is waited for when
 // another one has everything already.
-const heirMoment = 2 * state.Retry
+const heirMoment = 2 * state.RetryInterval
 
 // handoverRelease gives the key to a standby that has all of our WAL: the first one, unless one
 // with a higher failover_priority has it a moment later. A member outside /sync gets it only if
@@ -90,7 +90,7 @@ func handoverRelease(now time.Time, v *state.View) Verdict {
 	if end := h.ReachedAt.Add(patienceForHeir(v)); v.Before(now, end) {
 		for _, m := range candidates(v, h.Candidate) {
 			switch p := v.Peers[m.Name]; {
-			case !v.Prefers(m.Name, h.Reached):
+			case !v.IsBetterSuccessor(m.Name, h.Reached):
 			case p.Asking != 0:
 				return wait("%s has all WAL; waiting briefly for %s, which has %s",
 					h.Reached, m.Name, advantage(v, m.Name)).until(end)
@@ -114,7 +114,7 @@ func handoverAwait(now time.Time, v *state.View) Verdict {
 		if h.Reached != "" && !v.SyncKey().Lists(m.Name) {
 			continue
 		}
-		if p.Asking == 0 && (p.AskedAt.Before(h.EndAt) || !v.Before(now, p.At.Add(state.Retry))) && v.Before(now, handoverEnd(v)) {
+		if p.Asking == 0 && (p.AskedAt.Before(h.EndAt) || !v.Before(now, p.At.Add(state.RetryInterval))) && v.Before(now, handoverEnd(v)) {
 			ask = append(ask, askHeir(v, m))
 		}
 	}
@@ -133,7 +133,7 @@ func handoverGiveUp(now time.Time, v *state.View) Verdict {
 		return pass("this is not a switchover")
 	case candidatesLeft(v, h.Candidate) && v.Before(now, handoverEnd(v)):
 		return pass("there is time left")
-	case v.Finishing() && v.Task.Cancelled == "":
+	case v.IsFinishingShutdown() && v.Task.Cancelled == "":
 		return act("no standby has all WAL: stopping the server to restart it", state.CancelTask{Task: v.Task.ID, Cause: "the switchover is given up"})
 	case v.Task != nil:
 		return wait("no standby has all WAL; waiting for the server to stop before restarting it")
@@ -158,7 +158,7 @@ func handoverReleaseShort(now time.Time, v *state.View) Verdict {
 		return pass("the agent is not shutting down")
 	case candidatesLeft(v, "") && v.Before(now, handoverEnd(v)):
 		return pass("there is time left")
-	case v.Task != nil && !v.Finishing():
+	case v.Task != nil && !v.IsFinishingShutdown():
 		return wait("no standby has all WAL; waiting for the server to stop")
 	}
 	if h.Best == 0 {

@@ -28,7 +28,7 @@ func heirs(v *state.View, named string) (names []string) {
 // any.
 func handOverStop(now time.Time, v *state.View, named string, checkpoint bool) postgres.Task {
 	t := orderly(now, v, postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast, Checkpoint: checkpoint})
-	if v.Holds() {
+	if v.HoldsKey() {
 		t.Heirs, t.Grace = heirs(v, named), handoverGrace
 	}
 	return t

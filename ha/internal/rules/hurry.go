@@ -19,14 +19,14 @@ func hurries(now time.Time, v *state.View) bool {
 	t := v.Task
 	switch h := v.Handover; {
 	case h != nil && !h.Released && h.End != 0:
-		return v.Before(now, h.EndAt.Add(state.Hurry))
+		return v.Before(now, h.EndAt.Add(state.MaxPublishDelay))
 	case h != nil && !h.Released:
-		return t != nil && t.Phase == postgres.PhaseSignalled && v.Before(now, t.PhaseAt.Add(state.Hurry))
-	case v.Holds():
-		promotes := t == nil && v.Standby() && !observedBeforeTask(v) || t != nil && t.Task.Kind == postgres.TaskPromote
-		return promotes && v.Store.Member.Role == dcs.RolePromoted && v.Before(now, v.Lease.Since.Add(state.Hurry))
-	case t == nil && v.Standby():
-		return !v.Local.Awaited.IsZero() && v.Before(now, v.Local.Awaited.Add(state.Hurry))
+		return t != nil && t.Phase == postgres.PhaseSignalled && v.Before(now, t.PhaseAt.Add(state.MaxPublishDelay))
+	case v.HoldsKey():
+		promotes := t == nil && v.IsStandby() && !observedBeforeTask(v) || t != nil && t.Task.Kind == postgres.TaskPromote
+		return promotes && v.Store.Member.Role == dcs.RolePromoted && v.Before(now, v.Lease.Since.Add(state.MaxPublishDelay))
+	case t == nil && v.IsStandby():
+		return !v.Local.Awaited.IsZero() && v.Before(now, v.Local.Awaited.Add(state.MaxPublishDelay))
 	}
 	return awaitsHeir(now, v)
 }
@@ -34,16 +34,16 @@ func hurries(now time.Time, v *state.View) bool {
 // awaitsHeir reports whether our member key has just named a successor, which does not run as
 // primary yet. The successor needs no election as long as that member key stands.
 func awaitsHeir(now time.Time, v *state.View) bool {
-	down := v.Handover != nil || v.Task == nil && !v.Running()
+	down := v.Handover != nil || v.Task == nil && !v.IsRunning()
 	m := v.LeaderMember()
-	tookOver := v.Other() != nil && m != nil && state.Feeds(m) && m.Data.Role != dcs.RolePromoted
-	return v.Store.Member.TanistHeir != "" && down && !tookOver && v.Before(now, v.Store.MemberAt.Add(state.Hurry))
+	tookOver := v.OtherLeader() != nil && m != nil && state.IsRunningLeader(m) && m.Data.Role != dcs.RolePromoted
+	return v.Store.Member.TanistHeir != "" && down && !tookOver && v.Before(now, v.Store.MemberAt.Add(state.MaxPublishDelay))
 }
 
 // slotsCanWait reports whether a promotion may go before an order of slots. A slot that is created
 // afterwards keeps less WAL, which is enough only for the member that has handed over.
 func slotsCanWait(now time.Time, v *state.View, a state.EnsureSlots) bool {
-	if !v.Holds() || len(a.Named) > 0 || !hurries(now, v) {
+	if !v.HoldsKey() || len(a.Named) > 0 || !hurries(now, v) {
 		return false
 	}
 	for i := range v.Store.Cluster.Members {
@@ -51,5 +51,5 @@ func slotsCanWait(now time.Time, v *state.View, a state.EnsureSlots) bool {
 			a.Want = slices.DeleteFunc(slices.Clone(a.Want), func(slot string) bool { return slot == postgres.SlotName(m.Name) })
 		}
 	}
-	return !state.Missing(a, v.Local.Obs.SQL.Slots)
+	return !state.CreatesSlots(a, v.Local.Obs.SQL.Slots)
 }

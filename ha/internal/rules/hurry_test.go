@@ -24,7 +24,7 @@ func TestHurryEnds(t *testing.T) {
 		"the leader has asked":   {Local: asked},
 		"the key is acquired":    promotes,
 	} {
-		if first, later := hurries(began, &v), hurries(began.Add(state.Hurry), &v); !first || later {
+		if first, later := hurries(began, &v), hurries(began.Add(state.MaxPublishDelay), &v); !first || later {
 			t.Errorf("%s: held back at first: %v, later: %v", name, first, later)
 		}
 	}

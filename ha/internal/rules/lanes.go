@@ -16,7 +16,7 @@ import (
 // watch looks at the server once per pause, and waits meanwhile. That a look is under way is not
 // worth a word.
 func watch(now time.Time, v *state.View, pause time.Duration, why string) Verdict {
-	if v.Before(now, v.Local.Sent.Add(pause)) || !v.Free(state.LaneObserve) {
+	if v.Before(now, v.Local.Sent.Add(pause)) || !v.IsLaneFree(state.LaneObserve) {
 		return wait("%s", why)
 	}
 	return act(why, state.Observe{})
@@ -31,7 +31,7 @@ func hindrance(now time.Time, v *state.View, do []state.Action) string {
 			why = done(now, v, a)
 		case lane == state.LanePeer:
 			why = asked(v, a)
-		case !v.Free(lane):
+		case !v.IsLaneFree(lane):
 			why = underWay(v, lane)
 		default:
 			why = resting(now, v, a)
@@ -158,9 +158,9 @@ func storePause(now time.Time, v *state.View, a state.Action) pause {
 	failed := v.Failed[a.Name()]
 	switch a.(type) {
 	case state.RenewKey:
-		return pause{until: v.Lease.RenewFailed.Add(state.Retry), why: v.Lease.RenewProblem}
+		return pause{until: v.Lease.RenewFailed.Add(state.RetryInterval), why: v.Lease.RenewProblem}
 	case state.AcquireKey, state.ReleaseKey:
-		return pause{until: failed.Add(state.Retry)}
+		return pause{until: failed.Add(state.RetryInterval)}
 	case state.ClaimInitialize:
 		return pause{until: v.Initialize.Failed.Add(time.Second)}
 	case state.WriteInitialize, state.DropInitialize, state.WriteConfig, state.ClearFailover, state.WriteHistory, state.WriteSync, state.WriteEvent:
@@ -171,7 +171,7 @@ func storePause(now time.Time, v *state.View, a state.Action) pause {
 	case s.Problem == "" && s.Answered.After(failed):
 		return pause{}
 	case s.Problem == "":
-		return pause{until: failed.Add(state.Retry)}
+		return pause{until: failed.Add(state.RetryInterval)}
 	}
 	switch a.(type) {
 	case state.LoadCluster:
@@ -208,7 +208,7 @@ func localPause(v *state.View, action state.Action) pause {
 // taskPause is that of work on the server. The stop of a server that has no right to write is tried
 // again at once.
 func taskPause(v *state.View, a state.RunTask) pause {
-	l, r := v.Last(a.Task.Kind), &v.Rejoin
+	l, r := v.LastResult(a.Task.Kind), &v.Rejoin
 	switch {
 	case a.Why == state.WhyDemote || a.Task.Kind == postgres.TaskLineage:
 		// follow.lineage has pauses of its own, also after an answer that told nothing

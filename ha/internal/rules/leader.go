@@ -53,10 +53,10 @@ func leaderGivingUp(now time.Time, v *state.View) Verdict {
 // between the decision and the request, and others may have led meanwhile (safety 3.6). If the
 // re-check rules this node out, the key is released.
 func leaderLate(now time.Time, v *state.View) Verdict {
-	if !v.Lease.Late || v.Primary() || !v.Running() || v.Local.Obs.SQL == nil {
+	if !v.Lease.Late || v.IsPrimary() || !v.IsRunning() || v.Local.Obs.SQL == nil {
 		return pass("the leader key was acquired on recent information")
 	}
-	self, _ := state.Position(&v.Local)
+	self, _ := state.LocalPosition(&v.Local)
 	r := assessRace(v, now, v.Lease.Looked, self)
 	h := v.Store.Cluster.History
 	behind := len(h) > 0 && self.Timeline < postgres.Timeline(h[len(h)-1].Timeline)
@@ -78,7 +78,7 @@ func leaderLate(now time.Time, v *state.View) Verdict {
 // leaderCrashHandOver gives the key to a standby at once when PostgreSQL crashed and
 // primary_start_timeout is 0.
 func leaderCrashHandOver(now time.Time, v *state.View) Verdict {
-	if v.Running() || v.Local.Crashed.IsZero() || v.Settings.PrimaryStartTimeout > 0 {
+	if v.IsRunning() || v.Local.Crashed.IsZero() || v.Settings.PrimaryStartTimeout > 0 {
 		return pass("no crash requires a hand-over")
 	}
 	return crashHandOver(v, now, v.Local.Crashed, "PostgreSQL crashed and primary_start_timeout is 0")
@@ -89,10 +89,10 @@ func leaderCrashHandOver(now time.Time, v *state.View) Verdict {
 // is stopped first, then the leader key is released.
 func leaderCatchUpFailed(now time.Time, v *state.View) Verdict {
 	const why = "no synchronous standby caught up after a crash"
-	if l := v.LastTask; l != nil && l.Why == state.WhyCatchUp && l.Fault == nil && !v.Running() {
+	if l := v.LastTask; l != nil && l.Why == state.WhyCatchUp && l.Fault == nil && !v.IsRunning() {
 		return act(why+": releasing the leader key", Release(v, dcs.StateCrashed))
 	}
-	if v.Local.Held.IsZero() || !v.Primary() || v.Store.Problem != "" || v.Before(now, catchUpEnd(v)) {
+	if v.Local.Held.IsZero() || !v.IsPrimary() || v.Store.Problem != "" || v.Before(now, catchUpEnd(v)) {
 		return pass("no closed server has waited too long for its standbys")
 	}
 	if ask, _ := askCandidates(now, v); len(ask) > 0 {
@@ -121,9 +121,9 @@ func leaderSick(now time.Time, v *state.View) Verdict {
 	}
 	silent := v.Local.Silent
 	switch {
-	case !v.Running() && a.Kind == postgres.DiskHangs:
+	case !v.IsRunning() && a.Kind == postgres.DiskHangs:
 		return crashHandOver(v, now, v.Local.Incapable, a.Cause)
-	case !v.Running():
+	case !v.IsRunning():
 		return pass(a.Cause + ", and the server is down: starting it here first")
 	case !v.MayWrite():
 		return pass("the server cannot write yet")
@@ -169,7 +169,7 @@ func leaderStartFailed(now time.Time, v *state.View) Verdict {
 	if v.PromoteFailures >= 3 { // it was stopped for that, or has ended
 		n, what, state = v.PromoteFailures, "the promotion failed", dcs.StateStopped
 	}
-	if v.Running() || n == 0 {
+	if v.IsRunning() || n == 0 {
 		return pass("no failed start")
 	}
 	if n >= 3 && v.Local.Unswept {
@@ -232,7 +232,7 @@ func leaderSystemID(now time.Time, v *state.View) Verdict {
 // is the only source of WAL. The key is kept: members that streamed from here lack the same rows.
 func leaderRestoreFails(now time.Time, v *state.View) Verdict {
 	for _, a := range v.Local.Obs.Ails {
-		if a.Kind == postgres.RestoreFails && v.Standby() && !v.PromotionPending() {
+		if a.Kind == postgres.RestoreFails && v.IsStandby() && !v.PromotionPending() {
 			return watch(now, v, time.Second, "the promotion waits: "+a.Cause)
 		}
 	}
@@ -254,18 +254,18 @@ func leaderFenceRefused(now time.Time, v *state.View) Verdict {
 func leaderWatchdog(now time.Time, v *state.View) Verdict {
 	why := watchdogRefuses(now, v)
 	switch {
-	case v.Primary() && !v.Closed():
+	case v.IsPrimary() && !v.IsClosedToClients():
 		return pass("the server is a primary already")
-	case why != "" && v.Primary():
+	case why != "" && v.IsPrimary():
 		return wait("the server stays closed: a watchdog is required, and %s", why)
-	case why != "" && !v.Running() && !v.Local.Crashed.IsZero():
+	case why != "" && !v.IsRunning() && !v.Local.Crashed.IsZero():
 		return act("a watchdog is required, and "+why+": killing leftover server processes",
 			state.RunTask{Task: postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate}, Why: state.WhyCrash})
 	case why != "" && v.MayWrite():
 		return wait("a watchdog is required, and %s; the server may write", why)
 	case why != "":
 		return act("a watchdog is required, and "+why+": releasing the leader key", Release(v, State(v)))
-	case v.Running() && v.Local.Obs.SQL == nil, !v.Running() && (!v.HasData() || v.Local.Obs.Standby || v.Lease.Late):
+	case v.IsRunning() && v.Local.Obs.SQL == nil, !v.IsRunning() && (!v.HasData() || v.Local.Obs.Standby || v.Lease.Late):
 		return pass("nothing becomes writable yet")
 	}
 	return watchdogFirst(now, v)
@@ -286,7 +286,7 @@ func renewFirst(now time.Time, v *state.View) Verdict {
 // has taken the key, and with the fence armed (safety 5.3); otherwise it starts as a standby, to be
 // promoted.
 func leaderStart(now time.Time, v *state.View) Verdict {
-	if v.Running() {
+	if v.IsRunning() {
 		return pass("the server runs")
 	}
 	if !v.HasData() {
@@ -306,7 +306,7 @@ func leaderStart(now time.Time, v *state.View) Verdict {
 	if doing(v, state.OrderRestart) || v.ShutDownCleanly() || !v.Local.Halted.IsZero() {
 		why = "starting the primary again"
 	}
-	t := postgres.Task{Kind: postgres.TaskStart, AsPrimary: true, Slots: v.WantSlots(now), Closed: crashedAhead(v)}
+	t := postgres.Task{Kind: postgres.TaskStart, AsPrimary: true, Slots: v.WantedMemberSlots(now), Closed: crashedAhead(v)}
 	return act(why, state.RunTask{Task: t, Why: state.WhyCrash})
 }
 
@@ -318,7 +318,7 @@ func leaderStart(now time.Time, v *state.View) Verdict {
 func leaderIncomplete(now time.Time, v *state.View) Verdict {
 	const why = "this copy was never consistent, and cannot be promoted"
 	switch {
-	case !v.Holds() || !foundStarting(v) || v.MayWrite():
+	case !v.HoldsKey() || !foundStarting(v) || v.MayWrite():
 		return pass("no incomplete copy has to be promoted")
 	case v.Local.Silent.IsZero() || v.Before(now, v.Local.Silent.Add(v.LongestTTL(now))):
 		return pass("the copy may still become consistent")
@@ -340,16 +340,16 @@ func leaderNotReady(now time.Time, v *state.View) Verdict {
 		return wait("something happened to the server: checking it")
 	case v.Local.Obs.SQL != nil:
 		return pass("the server answers")
-	case v.Primary():
+	case v.IsPrimary():
 		return pass("clients can write, but " + unanswered(v))
 	}
-	return watch(now, v, 5*state.Retry, unanswered(v))
+	return watch(now, v, 5*state.RetryInterval, unanswered(v))
 }
 
 // leaderStarved restarts a standby that holds the key and cannot be promoted without a restart: it
 // then starts as a standby first.
 func leaderStarved(now time.Time, v *state.View) Verdict {
-	if why := v.Starved(); why != "" {
+	if why := v.SettingsTooSmall(); why != "" {
 		return feed(now, v, why)
 	}
 	return pass("no insufficient setting has paused the replay")
@@ -358,8 +358,8 @@ func leaderStarved(now time.Time, v *state.View) Verdict {
 // leaderPromoteFailed releases the key when the promotion failed three times, or was refused by
 // pre_promote.
 func leaderPromoteFailed(now time.Time, v *state.View) Verdict {
-	l := v.Last(postgres.TaskPromote)
-	if v.Primary() || l == nil || l.Fault == nil || l.At.Before(v.Lease.Since) {
+	l := v.LastResult(postgres.TaskPromote)
+	if v.IsPrimary() || l == nil || l.Fault == nil || l.At.Before(v.Lease.Since) {
 		return pass("no promotion has failed")
 	}
 	if l.Fault.Is(state.FaultRefused) {
@@ -378,7 +378,7 @@ func leaderPromoteFailed(now time.Time, v *state.View) Verdict {
 
 // demoteThenRelease stops the server and gives the key up.
 func demoteThenRelease(now time.Time, v *state.View, why string) Verdict {
-	if v.Running() {
+	if v.IsRunning() {
 		return act(why, state.RunTask{Task: orderly(now, v, postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast, By: v.Budget().Kill}), Why: state.WhyDemote})
 	}
 	return act(why, Release(v, dcs.StateStopped))
@@ -387,7 +387,7 @@ func demoteThenRelease(now time.Time, v *state.View, why string) Verdict {
 // leaderArm arms the fence before a promotion, when nothing else is pending (safety 3.5): if armed
 // earlier, it would be disarmed again because the server cannot write.
 func leaderArm(now time.Time, v *state.View) Verdict {
-	if v.Primary() || armed(now, v) {
+	if v.IsPrimary() || armed(now, v) {
 		return pass("the fence is armed, or is not needed")
 	}
 	return arm(now, v)
@@ -397,7 +397,7 @@ func leaderArm(now time.Time, v *state.View) Verdict {
 // synchronous mode it waits until commits will wait for the right standbys; if that does not happen
 // within W, it releases the leader key.
 func leaderPromote(now time.Time, v *state.View) Verdict {
-	if v.Primary() {
+	if v.IsPrimary() {
 		return pass("the server is a primary")
 	}
 	if d := renewFirst(now, v); d.matched {
@@ -409,7 +409,7 @@ func leaderPromote(now time.Time, v *state.View) Verdict {
 		}
 		return wait("%s: the promotion waits for that", why).until(end)
 	}
-	self, _ := state.Position(&v.Local)
+	self, _ := state.LocalPosition(&v.Local)
 	reserved := max(v.Lease.Timeline, postgres.Timeline(v.Store.Cluster.Reserved.Timeline))
 	if reserved <= max(self.Timeline, v.Lease.Spent) {
 		return reserveTimeline(now, v)
@@ -417,7 +417,7 @@ func leaderPromote(now time.Time, v *state.View) Verdict {
 	return act("promoted self to leader by acquiring session lock",
 		state.RunTask{Task: postgres.Task{
 			Kind:     postgres.TaskPromote,
-			Slots:    v.WantSlots(now),
+			Slots:    v.WantedMemberSlots(now),
 			Timeline: reserved,
 			End:      promotionEnd(v),
 		}})
@@ -427,7 +427,7 @@ func leaderPromote(now time.Time, v *state.View) Verdict {
 // died in between.
 func leaderOpen(now time.Time, v *state.View) Verdict {
 	switch {
-	case !v.Closed() || !v.Primary():
+	case !v.IsClosedToClients() || !v.IsPrimary():
 		return pass("the server is open")
 	case v.SystemID() != v.LocalSystemID():
 		return pass("/initialize must identify this cluster first")

@@ -64,7 +64,7 @@ func leaderRequestPoll(now time.Time, v *state.View) Verdict {
 		switch {
 		case p.Asking != 0:
 			waiting = m.Name
-		case m.Name == cutOff && !v.Before(now, p.At.Add(state.Retry)), outdatedByJoin(now, v, f, &m):
+		case m.Name == cutOff && !v.Before(now, p.At.Add(state.RetryInterval)), outdatedByJoin(now, v, f, &m):
 			ask = append(ask, state.PollPeer{Member: m})
 		case !v.Before(now, p.At.Add(requestAge)) || p.At.IsZero(), p.AskedAt.Before(v.RequestSeen) && unfit(now, v, f, &m) != "":
 			// what it said before the request, as in the race that made us leader, does not refuse
@@ -90,15 +90,15 @@ func leaderRequestPoll(now time.Time, v *state.View) Verdict {
 // request is cleared if the candidate cannot become one, or has not within twice handover_timeout.
 func leaderRequestSync(now time.Time, v *state.View) Verdict {
 	f := v.Store.Cluster.Failover
-	if !v.RequestDue(now, f) || v.Store.Urgent || !v.Primary() {
+	if !v.RequestDue(now, f) || v.Store.Urgent || !v.IsPrimary() {
 		return pass("no switchover is due")
 	}
 	m := v.AsynchronousCandidate(f)
 	if m == nil {
 		return pass("no asynchronous standby is named")
 	}
-	why, end := v.CannotJoin(m, v.SyncWish().Active), joinEnd(v, f)
-	hopeless := state.Member(&v.Settings.Sync, m).Never || !v.Peers[m.Name].Answer.Reachable
+	why, end := v.SyncJoinProblem(m, v.SyncTarget().Active), joinEnd(v, f)
+	hopeless := state.SyncMember(&v.Settings.Sync, m).Never || !v.Peers[m.Name].Answer.Reachable
 	if !hopeless && v.Before(now, end) {
 		return wait("a switchover is requested: making %s a synchronous standby first", m.Name).until(end)
 	}
@@ -114,7 +114,7 @@ func leaderRequestSync(now time.Time, v *state.View) Verdict {
 // cleared.
 func leaderRequest(now time.Time, v *state.View) Verdict {
 	f := v.Store.Cluster.Failover
-	if !v.RequestDue(now, f) || v.Store.Urgent || !v.Primary() {
+	if !v.RequestDue(now, f) || v.Store.Urgent || !v.IsPrimary() {
 		return pass("no switchover is due")
 	}
 	good, why := goodCandidate(now, v, f)
@@ -151,7 +151,7 @@ func leaderResumed(_ time.Time, v *state.View) Verdict {
 // leaderHistory publishes the list of timeline switches after a promotion.
 func leaderHistory(now time.Time, v *state.View) Verdict {
 	c := v.Local.Obs.Control
-	if !v.Primary() || c == nil || checkpointDue(v) || v.Store.Urgent {
+	if !v.IsPrimary() || c == nil || checkpointDue(v) || v.Store.Urgent {
 		return pass("not now")
 	}
 	h := history(now, v)
@@ -164,7 +164,7 @@ func leaderHistory(now time.Time, v *state.View) Verdict {
 // leaderEvent records in the store how this node became leader, so that the reason outlives the
 // node.
 func leaderEvent(now time.Time, v *state.View) Verdict {
-	if v.Succession.Asked.IsZero() || !v.Primary() || !Accepting(v) || v.Store.Urgent {
+	if v.Succession.Asked.IsZero() || !v.IsPrimary() || !Accepting(v) || v.Store.Urgent {
 		return pass("the change of leader is recorded, or there is none to record yet")
 	}
 	if formerAsked(&v.Succession, v) {
@@ -199,7 +199,7 @@ func history(now time.Time, v *state.View) dcs.History {
 // leaderCheckpoint runs a checkpoint after a promotion, so that pg_control shows the new timeline;
 // those who have to rewind wait for it.
 func leaderCheckpoint(now time.Time, v *state.View) Verdict {
-	l := v.Last(postgres.TaskCheckpoint)
+	l := v.LastResult(postgres.TaskCheckpoint)
 	switch {
 	case !checkpointDue(v):
 		return pass("the control file shows our timeline")
@@ -225,7 +225,7 @@ func leaderCatchUp(now time.Time, v *state.View) Verdict {
 // leaderFailsafe is the state of a leader that all members have accepted while the store is
 // unreachable.
 func leaderFailsafe(now time.Time, v *state.View) Verdict {
-	if !v.Lease.Auth.ByFailsafe || !v.StoreUnknown() {
+	if !v.Lease.Auth.ByFailsafe || !v.IsKeyUnconfirmed() {
 		return pass("our authority rests on the leader key")
 	}
 	return wait("continue to run as a leader because failsafe mode is enabled and all members are accessible")

@@ -12,12 +12,12 @@ import (
 
 // lineageWanted reports whether our log has to be compared with the leader's before the next step.
 func lineageWanted(now time.Time, v *state.View) bool {
-	if v.Running() {
-		if v.Repointed() || foundStarting(v) {
-			return v.Verdict().Divergence == postgres.DivergenceUnknown
+	if v.IsRunning() {
+		if v.NeedsNewUpstream() || foundStarting(v) {
+			return v.LineageVerdict().Divergence == postgres.DivergenceUnknown
 		}
 		silent := v.Local.NotStreaming
-		return v.Standby() && !silent.IsZero() && !comparedForArchive(v) && !v.Before(now, lineageAt(v))
+		return v.IsStandby() && !silent.IsZero() && !comparedForArchive(v) && !v.Before(now, lineageAt(v))
 	}
 	if v.Local.Cloned {
 		return false
@@ -28,15 +28,15 @@ func lineageWanted(now time.Time, v *state.View) bool {
 	if _, _, ok := postgres.StandingOf(v.Local.Obs); !ok && (v.Local.Obs.Standby || v.Rejoin.Recovered) {
 		return false // only a start, as a standby of nobody, brings its log to an end that can be compared
 	}
-	return v.Rejoin.Lineage == nil || v.Verdict().Divergence == postgres.DivergenceUnknown
+	return v.Rejoin.Lineage == nil || v.LineageVerdict().Divergence == postgres.DivergenceUnknown
 }
 
 // comparedForArchive reports whether a standby that never streams knows the history of the leader's
 // present timeline. The lack of a stream is no reason to ask again.
 func comparedForArchive(v *state.View) bool {
 	l, m := v.Rejoin.Lineage, v.LeaderMember()
-	return v.Settings.Tags.NoStream && !v.LeadsStandbys() && l != nil && m != nil &&
-		postgres.Timeline(m.Data.Timeline) <= l.Timeline && v.Verdict().Divergence != postgres.DivergenceUnknown
+	return v.Settings.Tags.NoStream && !v.IsStandbyLeader() && l != nil && m != nil &&
+		postgres.Timeline(m.Data.Timeline) <= l.Timeline && v.LineageVerdict().Divergence != postgres.DivergenceUnknown
 }
 
 // lineageAt is when the log of a running standby without a stream is to be compared with the
@@ -61,7 +61,7 @@ const LineagePatience = 10 * time.Second
 // comparison.
 func comparedInVain(now time.Time, v *state.View) bool {
 	first := v.Rejoin.First
-	if v.Running() || v.Local.Obs.NeverConsistent || strayHistory(v) || first.IsZero() {
+	if v.IsRunning() || v.Local.Obs.NeverConsistent || strayHistory(v) || first.IsZero() {
 		return false
 	}
 	return !v.Before(now, first.Add(LineagePatience))
@@ -70,11 +70,11 @@ func comparedInVain(now time.Time, v *state.View) bool {
 // logGone reports whether the leader has no more of the log that our server needs next. Its WAL
 // receiver says all the same that it streams, for a moment each time that it tries.
 func logGone(v *state.View) bool {
-	p, known := state.Position(&v.Local)
+	p, known := state.LocalPosition(&v.Local)
 	return v.Rejoin.Gone != 0 && !(known && p.LSN > v.Rejoin.Gone)
 }
 
 // lineagePause grows with the attempts in vain.
 func lineagePause(v *state.View) time.Duration {
-	return min(time.Duration(max(v.Rejoin.Tries, 1))*3*state.Retry, v.Settings.LoopWait)
+	return min(time.Duration(max(v.Rejoin.Tries, 1))*3*state.RetryInterval, v.Settings.LoopWait)
 }

@@ -12,7 +12,7 @@ func driftNotices(v *state.View) []string {
 	sql := v.Local.Obs.SQL
 	var out []string
 	for _, s := range sql.Slots {
-		if v.BlocksSync(s) && !v.Superseded(s) && !v.Outlived(s) {
+		if v.BlocksSlotSync(s) && !v.IsSlotSuperseded(s) && !v.IsSlotObsolete(s) {
 			out = append(out, "PostgreSQL copies no logical slots to this standby while it has "+s.Name+" from its time as primary: drop it here")
 		}
 	}
@@ -31,14 +31,14 @@ func driftNotices(v *state.View) []string {
 func logicalNotices(v *state.View) []string {
 	slots, sql := v.LogicalSlots(), v.Local.Obs.SQL
 	for _, s := range sql.Slots {
-		if !s.Physical && v.LevelChanges() && !v.Decodes() {
+		if !s.Physical && v.WALLevelChangePending() && !v.HasLogicalWALLevel() {
 			return []string{"do not restart this server yet: with the new wal_level PostgreSQL does not start while there is a logical slot, such as " + s.Name}
 		}
 	}
 	if len(slots) == 0 || sql.InRecovery {
 		return nil
 	}
-	if !v.Decodes() || v.LevelChanges() {
+	if !v.HasLogicalWALLevel() || v.WALLevelChangePending() {
 		return []string{"the configured logical slots are not created: they need wal_level logical, which requires a restart"}
 	}
 	var out []string

@@ -33,7 +33,7 @@ func TestSlotOfAFormerPrimary(t *testing.T) {
 		v := &state.View{Self: state.Self{Name: "a"}}
 		v.Settings.Postgres.UseSlots, v.Store.Known = true, true
 		v.Store.Cluster = dcs.Cluster{Leader: &dcs.Leader{Name: "b"}, Config: &dcs.Config{}, Status: dcs.Status{Slots: map[string]uint64{"app": 20}}}
-		v.Local.Obs.SQL = &postgres.SQLFacts{InRecovery: true, ServerVersion: state.SyncsSlots, Receiver: &postgres.Receiver{Status: "streaming"},
+		v.Local.Obs.SQL = &postgres.SQLFacts{InRecovery: true, ServerVersion: state.SlotSyncVersion, Receiver: &postgres.Receiver{Status: "streaming"},
 			Slots: []postgres.Slot{{Name: "app", Failover: true, Confirmed: 10}}}
 		c.change(v)
 		if drop, told := v.SlotOrder(time.Unix(1e9, 0)).Drop, driftNotices(v); len(drop) > 0 != c.dropped || len(told) > 0 != c.told {

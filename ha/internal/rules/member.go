@@ -31,7 +31,7 @@ func memberPausedNow(_ time.Time, v *state.View) (bool, string) {
 
 // memberDown leaves a stopped server stopped, and an empty data directory empty.
 func memberDown(_ time.Time, v *state.View) Verdict {
-	if v.Running() {
+	if v.IsRunning() {
 		return pass("the server runs")
 	}
 	return wait("this member is paused, and its server stays down (hint: tanistctl resume %s --member %s)", v.Self.Scope, v.Self.Name)
@@ -39,7 +39,7 @@ func memberDown(_ time.Time, v *state.View) Verdict {
 
 // memberVacant keeps a paused member out of the election, also if no other member could lead.
 func memberVacant(_ time.Time, v *state.View) Verdict {
-	if !v.Vacant() {
+	if !v.IsVacant() {
 		return pass("there is a leader key")
 	}
 	return wait("nobody leads, and this member is paused (to let it lead: tanistctl resume %s --member %s)", v.Self.Scope, v.Self.Name)
@@ -71,7 +71,7 @@ func MemberAs(v *state.View, serverState dcs.State) dcs.MemberData {
 		}
 	}
 	m.TanistWatchdog, m.TanistUnfenced = watchdogWord(v), !v.Self.Fenced
-	leaves := v.Order != nil && v.Other() != nil || v.Standby() && !v.Shutdown.IsZero()
+	leaves := v.Order != nil && v.OtherLeader() != nil || v.IsStandby() && !v.Shutdown.IsZero()
 	if leaves && v.Settings.Sync.On() { // it asks to be released from synchronous duty
 		m.Tags = settings.WithParameter(m.Tags, "nosync", any(true))
 	}
@@ -79,7 +79,7 @@ func MemberAs(v *state.View, serverState dcs.State) dcs.MemberData {
 		m.Tags = settings.WithParameter(m.Tags, PausedTag, any(true))
 	}
 	m.TanistCopy, m.TanistUnarchived = copying(v), unarchived(v)
-	if !v.Leads() && v.Other() == nil { // what we read last may still show the key that we gave up
+	if !v.Leads() && v.OtherLeader() == nil { // what we read last may still show the key that we gave up
 		m.TanistCause = v.GaveUp
 	}
 	if h := v.Handover; h != nil && h.Released {
@@ -142,10 +142,10 @@ func unreservedTimeline(v *state.View) uint64 {
 func copying(v *state.View) string {
 	const most = 300 // letters
 	text := ""
-	switch t, l := v.Task, v.Last(postgres.TaskClone); {
+	switch t, l := v.Task, v.LastResult(postgres.TaskClone); {
 	case t != nil && (t.Task.Kind == postgres.TaskClone || t.Task.Kind == postgres.TaskBootstrap):
 		text = t.Text
-	case t == nil && v.NoData() && l != nil && l.Fault != nil:
+	case t == nil && v.NeedsData() && l != nil && l.Fault != nil:
 		text = "failed: " + l.Fault.Text
 	}
 	if letters := []rune(text); len(letters) > most {
@@ -173,29 +173,29 @@ func justDone(v *state.View, kind postgres.TaskKind) bool {
 // Role is the role that we publish.
 func Role(v *state.View) dcs.Role {
 	switch {
-	case !v.Local.Known || v.NoData():
+	case !v.Local.Known || v.NeedsData():
 		return dcs.RoleUninitialized
-	case v.Task != nil && v.Task.Task.Kind == postgres.TaskPromote, v.Standby() && justDone(v, postgres.TaskPromote):
+	case v.Task != nil && v.Task.Task.Kind == postgres.TaskPromote, v.IsStandby() && justDone(v, postgres.TaskPromote):
 		return dcs.RolePromoted
-	case v.Holds() && !v.Running() && v.StartsAsPrimary():
+	case v.HoldsKey() && !v.IsRunning() && v.StartsAsPrimary():
 		return dcs.RolePrimary // before the server can write (safety 3.1)
-	case v.Holds() && restarting(v) && v.Local.WasPrimary:
+	case v.HoldsKey() && restarting(v) && v.Local.WasPrimary:
 		return dcs.RolePrimary // nobody else needs to lead for so long
 	case v.Task != nil && v.Task.Task.Kind == postgres.TaskStop && v.Task.Phase != "":
 		if v.Local.WasPrimary {
 			return dcs.RoleDemoted
 		}
-	case v.Primary() && !v.Closed():
+	case v.IsPrimary() && !v.IsClosedToClients():
 		return dcs.RolePrimary
-	case v.Running() && v.Local.Obs.SQL == nil && v.MayWrite():
+	case v.IsRunning() && v.Local.Obs.SQL == nil && v.MayWrite():
 		return dcs.RolePrimary
-	case !v.Running() && v.Local.WasPrimary:
-		if v.Holds() && !v.Local.Crashed.IsZero() {
+	case !v.IsRunning() && v.Local.WasPrimary:
+		if v.HoldsKey() && !v.Local.Crashed.IsZero() {
 			return dcs.RolePrimary
 		}
 		return dcs.RoleDemoted
 	}
-	if v.LeadsStandbys() && v.Standby() {
+	if v.IsStandbyLeader() && v.IsStandby() {
 		return dcs.RoleStandbyLeader
 	}
 	return dcs.RoleReplica
@@ -205,7 +205,7 @@ func Role(v *state.View) dcs.Role {
 // restart.
 func restarting(v *state.View) bool {
 	t := v.Task
-	return doing(v, state.OrderRestart) && v.Shutdown.IsZero() && (!v.Running() || t != nil && (t.Task.Kind == postgres.TaskStart || t.Task.Kind == postgres.TaskStop && t.Phase != ""))
+	return doing(v, state.OrderRestart) && v.Shutdown.IsZero() && (!v.IsRunning() || t != nil && (t.Task.Kind == postgres.TaskStart || t.Task.Kind == postgres.TaskStop && t.Phase != ""))
 }
 
 // State is the state of the server that we publish.
@@ -232,9 +232,9 @@ func State(v *state.View) dcs.State {
 		}
 	}
 	switch {
-	case v.Running() && v.Local.Obs.Accepting == postgres.AcceptingStarting, !v.Running() && justDone(v, postgres.TaskStart):
+	case v.IsRunning() && v.Local.Obs.Accepting == postgres.AcceptingStarting, !v.IsRunning() && justDone(v, postgres.TaskStart):
 		return dcs.StateStarting
-	case v.Running():
+	case v.IsRunning():
 		return dcs.StateRunning
 	case !v.Shutdown.IsZero():
 		return dcs.StateStopped
@@ -252,7 +252,7 @@ func status(now time.Time, v *state.View) *dcs.Status {
 	switch {
 	case s == nil:
 		return nil
-	case s.InRecovery && v.LeadsStandbys():
+	case s.InRecovery && v.IsStandbyLeader():
 		return &dcs.Status{Optime: uint64(s.Position().LSN), Slots: slotPositions(v, false, retained), RetainSlots: retained}
 	case s.InRecovery:
 		return nil

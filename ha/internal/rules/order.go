@@ -40,7 +40,7 @@ func orderFailed(now time.Time, v *state.View) Verdict {
 		return pass("no operator request is in progress")
 	}
 	for _, kind := range []postgres.TaskKind{postgres.TaskStop, postgres.TaskWipe} {
-		if l := v.Last(kind); l != nil && l.Fault != nil && l.At.After(o.Since) {
+		if l := v.LastResult(kind); l != nil && l.Fault != nil && l.At.After(o.Since) {
 			why = l.Fault.Text
 		}
 	}
@@ -72,7 +72,7 @@ func orderBegun(now time.Time, v *state.View) Verdict {
 	if !doing(v, state.OrderReinitialize) || len(replies(v, "")) == 0 {
 		return pass("nobody waits for a reinitialization to begin")
 	}
-	l, began := v.Last(postgres.TaskClone), reinitializeBegan(v)
+	l, began := v.LastResult(postgres.TaskClone), reinitializeBegan(v)
 	switch {
 	case l != nil && l.At.After(v.Order.Since) && l.Fault != nil:
 		why := "the copy failed, and will be tried again: " + l.Fault.Text
@@ -94,13 +94,13 @@ func orderDone(now time.Time, v *state.View) Verdict {
 		return pass("the server does not accept connections yet")
 	case *pm == o.Before:
 		return pass("the server was not stopped yet")
-	case v.Holds() && !v.Primary() && !v.LeadsStandbys():
+	case v.HoldsKey() && !v.IsPrimary() && !v.IsStandbyLeader():
 		return pass("the server is about to be a primary again")
-	case v.Vacant() && v.Standby() && !v.Pause.Since.IsZero() && v.Vacancy.LastName == v.Self.Name && !v.Vacancy.Unseen:
+	case v.IsVacant() && v.IsStandby() && !v.Pause.Since.IsZero() && v.Vacancy.LastName == v.Self.Name && !v.Vacancy.Unseen:
 		return pass("this server was the last leader, and will lead again")
-	case v.Vacant() && v.Standby() && o.What == state.OrderTransition && v.Before(now, o.Since.Add(v.LongestTTL(now))):
+	case v.IsVacant() && v.IsStandby() && o.What == state.OrderTransition && v.Before(now, o.Since.Add(v.LongestTTL(now))):
 		return pass("there is no leader yet")
-	case o.What != state.OrderRestart && v.Standby() && !v.Local.NotStreaming.IsZero() && !v.Settings.Tags.NoStream && !v.ArchiveOnly() &&
+	case o.What != state.OrderRestart && v.IsStandby() && !v.Local.NotStreaming.IsZero() && !v.Settings.Tags.NoStream && !v.FollowsArchiveOnly() &&
 		!Delayed(v):
 		return pass("the server does not stream yet")
 	}
@@ -201,7 +201,7 @@ func orderRestart(now time.Time, v *state.View) Verdict {
 // restart takes the order. What is down is started by the rules for that.
 func restart(now time.Time, v *state.View, o state.Order, why string) Verdict {
 	o.What, o.Since = state.OrderRestart, now
-	if !v.Running() {
+	if !v.IsRunning() {
 		return act(why+": starting the server", state.SetOrder{Order: &o})
 	}
 	o.Before = *v.Local.Obs.Postmaster
@@ -252,7 +252,7 @@ func orderReinitialize(now time.Time, v *state.View) Verdict {
 		return act("refused: "+why, state.Reply{Command: c.ID, Refused: why})
 	}
 	o := &state.Order{What: state.OrderReinitialize, Since: now, Command: c.ID, FromLeader: a.FromLeader}
-	if v.Running() {
+	if v.IsRunning() {
 		o.Before = *v.Local.Obs.Postmaster
 	}
 	return act("a reinitialization is requested",
@@ -262,14 +262,14 @@ func orderReinitialize(now time.Time, v *state.View) Verdict {
 // orderWipe stops the server at once, as its data is discarded, and empties the data directory for
 // a reinitialization, if there still is a leader to copy from.
 func orderWipe(now time.Time, v *state.View) Verdict {
-	l := v.Last(postgres.TaskWipe)
+	l := v.LastResult(postgres.TaskWipe)
 	until, serves := stepsDown(now, v)
 	switch {
 	case !doing(v, state.OrderReinitialize) || v.Task != nil:
 		return pass("no reinitialization is due")
-	case l != nil && l.At.After(v.Order.Since) || v.NoData():
+	case l != nil && l.At.After(v.Order.Since) || v.NeedsData():
 		return pass("the data directory was emptied")
-	case !state.Feeds(v.LeaderMember()):
+	case !state.IsRunningLeader(v.LeaderMember()):
 		return keepData(now, v, "the leader has gone")
 	case serves:
 		return wait("a reinitialization is requested: waiting until the leader no longer needs this synchronous standby").until(until)
@@ -279,7 +279,7 @@ func orderWipe(now time.Time, v *state.View) Verdict {
 		return asking
 	case why != "":
 		return keepData(now, v, why)
-	case v.Running():
+	case v.IsRunning():
 		return act("stopping the server to reinitialize it", state.RunTask{Task: postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate}, Why: state.WhyReinitialize})
 	}
 	return act("emptying the data directory to reinitialize it", state.RunTask{Task: postgres.Task{Kind: postgres.TaskWipe, Lineage: lacking(v)}, Why: state.WhyReinitialize})
@@ -288,7 +288,7 @@ func orderWipe(now time.Time, v *state.View) Verdict {
 // lacking is the leader's log, if ours may hold what that lacks; nil: it has all of ours, or was
 // not asked. What a standby has streamed since is not lacking.
 func lacking(v *state.View) *postgres.Lineage {
-	if v.Verdict().Divergence == postgres.DivergenceNone {
+	if v.LineageVerdict().Divergence == postgres.DivergenceNone {
 		return nil
 	}
 	return v.Rejoin.Lineage
@@ -298,7 +298,7 @@ func lacking(v *state.View) *postgres.Lineage {
 // back.
 func keepData(now time.Time, v *state.View, why string) Verdict {
 	why += ": keeping the data directory"
-	if v.Running() {
+	if v.IsRunning() {
 		return act(why, append(replies(v, why), state.SetOrder{})...)
 	}
 	return act(why, append(replies(v, why), state.SetOrder{Order: &state.Order{What: state.OrderRestart, Since: now}})...)
@@ -383,7 +383,7 @@ func noRestart(now time.Time, v *state.View, r state.Restart) string {
 		return "Another restart is already scheduled"
 	case !r.At.IsZero() && v.Settings.Paused:
 		return "Can't schedule restart in the paused state"
-	case !r.At.IsZero() && !v.Running():
+	case !r.At.IsZero() && !v.IsRunning():
 		return "the server is down: there is nothing to restart later"
 	case !r.At.IsZero():
 		return ""
@@ -393,11 +393,11 @@ func noRestart(now time.Time, v *state.View, r state.Restart) string {
 		return "there is no data here to start a server on"
 	case !meets(v, r.If):
 		return "restart conditions are not satisfied"
-	case v.Running() && v.Local.Obs.Accepting == postgres.AcceptingStarting:
+	case v.IsRunning() && v.Local.Obs.Accepting == postgres.AcceptingStarting:
 		return "postgres is still starting"
 	case v.MayWrite() && !v.Leads():
 		return "this server accepts writes without the leader key: it would not restart as a primary"
-	case v.MayWrite() && !v.Authority(now):
+	case v.MayWrite() && !v.HasAuthority(now):
 		return "DCS is not accessible: the server could not be started again as a primary"
 	}
 	return ""
@@ -409,10 +409,10 @@ func noReinitialize(v *state.View, r state.Reinitialize) string {
 	switch {
 	case v.Leads() || v.Lease.State == state.LeaseDoubt:
 		return "I am the leader, can not reinitialize"
-	case v.Other() == nil:
+	case v.OtherLeader() == nil:
 		return "Cluster has no leader, can not reinitialize"
-	case !state.Feeds(v.LeaderMember()) || v.LeaderUpstream() == nil:
-		return "the leader " + v.Other().Name + " does not run: there would be nothing to copy"
+	case !state.IsRunningLeader(v.LeaderMember()) || v.LeaderUpstream() == nil:
+		return "the leader " + v.OtherLeader().Name + " does not run: there would be nothing to copy"
 	case engaged(v) != "" && !r.Force:
 		return engaged(v) + " already in progress"
 	case v.MayWrite():
@@ -463,12 +463,12 @@ const beginMoment = time.Second
 
 // reinitializeBegan is when the work on the data directory began; zero: it has not.
 func reinitializeBegan(v *state.View) time.Time {
-	switch t, l := v.Task, v.Last(postgres.TaskWipe); {
+	switch t, l := v.Task, v.LastResult(postgres.TaskWipe); {
 	case t != nil && t.Task.Kind == postgres.TaskWipe:
 		return t.Since
 	case l != nil && l.At.After(v.Order.Since):
 		return l.At
-	case v.NoData():
+	case v.NeedsData():
 		return v.Order.Since
 	}
 	return time.Time{}

@@ -41,7 +41,7 @@ func (p *PatroniLog) Next(v *state.View, chain []state.RuleID) []LogLine {
 		p.named = f.Candidate
 	}
 	lines := p.ownerLines(v)
-	if v.Holds() && !p.held && v.Primary() && !v.Closed() {
+	if v.HoldsKey() && !p.held && v.IsPrimary() && !v.IsClosedToClients() {
 		lines = append(lines, resultLine(v, "acquired session lock as a leader"))
 	}
 	states := stateLines(v)
@@ -50,7 +50,7 @@ func (p *PatroniLog) Next(v *state.View, chain []state.RuleID) []LogLine {
 			lines = append(lines, line)
 		}
 	}
-	p.states, p.held = states, v.Holds()
+	p.states, p.held = states, v.HoldsKey()
 	return lines
 }
 
@@ -65,7 +65,7 @@ func (p *PatroniLog) ownerLines(v *state.View) []LogLine {
 	}
 	lines := []LogLine{{slog.LevelInfo, "Lock owner: " + owner + "; I am " + v.Self.Name}}
 	if l != nil {
-		if p.owner != "" && owner != v.Self.Name && v.Standby() {
+		if p.owner != "" && owner != v.Self.Name && v.IsStandby() {
 			lines = append(lines, p.whyFollowing(v)...)
 		}
 		p.leader, p.rules, p.named = owner, nil, ""
@@ -111,7 +111,7 @@ func stateLines(v *state.View) (lines []LogLine) {
 	if l := v.LastTask; l != nil && l.Why == state.WhyDemote && l.Fault == nil && strings.HasPrefix(v.GaveUp, LostKey) {
 		lines = append(lines, LogLine{slog.LevelInfo, "demoted self because failed to update leader lock in DCS"})
 	}
-	if s := v.Settings.Sync; s.On() && s.Strict && CommitsBlocked(v) != "" && len(v.SyncWish().Active) == 0 {
+	if s := v.Settings.Sync; s.On() && s.Strict && CommitsBlocked(v) != "" && len(v.SyncTarget().Active) == 0 {
 		lines = append(lines, LogLine{slog.LevelWarn, "No active replication connections from Patroni members " +
 			"and synchronous_mode_strict is requested. Commits will be delayed."})
 	}
@@ -120,7 +120,7 @@ func stateLines(v *state.View) (lines []LogLine) {
 
 // resultLine is what Patroni logs at the end of a loop.
 func resultLine(v *state.View, text string) LogLine {
-	if v.Paused() {
+	if v.IsPaused() {
 		text = "PAUSE: " + text
 	}
 	return LogLine{slog.LevelInfo, text}

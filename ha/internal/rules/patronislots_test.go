@@ -37,11 +37,11 @@ func TestFailoverSlotBesidePatroni(t *testing.T) {
 func TestCopyLosesTheFailoverFlag(t *testing.T) {
 	v := standbyAmong(settings.Tags{ReplicateFrom: "b"}, tagged("b"))
 	v.Local.Obs.SQL.Slots = []postgres.Slot{{Name: "cdc", Named: true, Failover: true, Confirmed: 200}}
-	if got := v.Uncopied(); len(got) != 0 {
+	if got := v.CopiesNeedingRestart(); len(got) != 0 {
 		t.Errorf("it copies %v again, although the flags agree", got)
 	}
-	v.Store.Cluster.Status.Slots = map[string]uint64{"cdc": 200, state.CopiedSlot + "cdc": 7}
-	if got := state.JoinNames(v.Uncopied()); got != "cdc" {
+	v.Store.Cluster.Status.Slots = map[string]uint64{"cdc": 200, state.CopiedSlotPrefix + "cdc": 7}
+	if got := state.JoinNames(v.CopiesNeedingRestart()); got != "cdc" {
 		t.Errorf("the leader's slot has lost the flag, and the standby copies %q", got)
 	}
 }

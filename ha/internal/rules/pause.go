@@ -36,7 +36,7 @@ var pausedRules = []Rule{
 }
 
 func pausedNow(now time.Time, v *state.View) (bool, string) {
-	return v.Paused(), "the cluster is not in maintenance mode"
+	return v.IsPaused(), "the cluster is not in maintenance mode"
 }
 
 // pauseOldFence takes over the fence that an earlier run of this agent may have left: nobody would
@@ -84,7 +84,7 @@ func pauseWatchdogHold(now time.Time, v *state.View) Verdict {
 // mode goes first: it may lead after W.
 func pauseConfig(now time.Time, v *state.View) Verdict {
 	switch {
-	case v.Store.Cluster.Config != nil || !v.Vacant() || v.Foreign():
+	case v.Store.Cluster.Config != nil || !v.IsVacant() || v.StoreHasOtherCluster():
 		return pass("/config exists, or is for a leader to write")
 	case v.Before(now, v.Vacancy.Since.Add(2*v.LongestTTL(now))):
 		return pass("/config is missing, and a leader may come and write it")
@@ -100,9 +100,9 @@ func pauseOver(now time.Time, v *state.View) Verdict {
 		return pass("maintenance mode has no end time")
 	case v.Before(now, end):
 		return pass("maintenance mode lasts until " + isotime.Seconds(end))
-	case !v.Holds() && !(v.Vacant() && !v.Primary() && !v.Before(now, v.Vacancy.Since.Add(v.LongestTTL(now)))):
+	case !v.HoldsKey() && !(v.IsVacant() && !v.IsPrimary() && !v.Before(now, v.Vacancy.Since.Add(v.LongestTTL(now)))):
 		return pass("the leader will end maintenance mode if it returns soon")
-	case v.Vacant() && !lastLeaderStopped(v, now, v.Vacancy.Since):
+	case v.IsVacant() && !lastLeaderStopped(v, now, v.Vacancy.Since):
 		return pass("the last leader may still write, and nothing stops its server: maintenance mode lasts until that member returns, or an operator resumes")
 	case v.Store.Cluster.Config == nil || v.Store.Urgent:
 		return pass("the dynamic configuration has to be read first")
@@ -136,15 +136,15 @@ func pausedRelease(now time.Time, v *state.View) Verdict {
 		end = v.Local.Crashed.Add(v.Settings.LoopWait)
 	}
 	switch {
-	case !v.Holds():
+	case !v.HoldsKey():
 		return pass("we do not hold the leader key")
-	case v.LeadsStandbys() && v.Running():
+	case v.IsStandbyLeader() && v.IsRunning():
 		return pass("the server of the standby leader runs")
 	case v.MayWrite():
 		return pass("the server may write")
-	case !v.Running() && v.Before(now, end):
+	case !v.IsRunning() && v.Before(now, end):
 		return wait("the server was stopped manually: keeping the leader key for a moment").until(end)
-	case !v.Running() && v.Local.Unswept:
+	case !v.IsRunning() && v.Local.Unswept:
 		return sweepCrashed()
 	}
 	return act("the server is no longer a primary: releasing the leader key", Release(v, State(v)))
@@ -158,11 +158,11 @@ func sweepCrashed() Verdict {
 // pausedDown leaves a stopped server stopped, and an empty data directory empty.
 func pausedDown(now time.Time, v *state.View) Verdict {
 	switch {
-	case v.Running():
+	case v.IsRunning():
 		return pass("the server runs")
 	case v.Local.Unswept:
 		return sweepCrashed()
-	case v.NoData():
+	case v.NeedsData():
 		return wait("the data directory is empty, and is filled after maintenance mode")
 	}
 	return wait("the server is down, and stays down: restart this member to start it")
@@ -171,7 +171,7 @@ func pausedDown(now time.Time, v *state.View) Verdict {
 // pausedSecond leaves a second primary alone: somebody has promoted it by hand. Clients are not
 // sent there.
 func pausedSecond(now time.Time, v *state.View) Verdict {
-	l := v.Other()
+	l := v.OtherLeader()
 	if !v.MayWrite() || l == nil || l.Name == v.Self.Name {
 		return pass("this server is not a second primary")
 	}
@@ -181,7 +181,7 @@ func pausedSecond(now time.Time, v *state.View) Verdict {
 // pausedLastLeader lets the last leader take the key again before another primary does.
 func pausedLastLeader(now time.Time, v *state.View) Verdict {
 	end, last := v.Vacancy.Since.Add(v.LongestTTL(now)), v.Vacancy.LastName
-	if !v.Vacant() || !v.Primary() || last == "" || last == v.Self.Name || !v.Before(now, end) {
+	if !v.IsVacant() || !v.IsPrimary() || last == "" || last == v.Self.Name || !v.Before(now, end) {
 		return pass("nobody else has to go first")
 	}
 	return wait("%s led last, and may take the leader key again", last).until(end)
@@ -191,7 +191,7 @@ func pausedLastLeader(now time.Time, v *state.View) Verdict {
 // promoted it.
 func pausedAcquire(now time.Time, v *state.View) Verdict {
 	switch {
-	case !v.Vacant() || !v.Primary() || v.Closed():
+	case !v.IsVacant() || !v.IsPrimary() || v.IsClosedToClients():
 		return pass("somebody leads, or the server is not a primary")
 	case v.Store.Urgent:
 		return act("is the leader key still free?", state.LoadCluster{})
@@ -203,7 +203,7 @@ func pausedAcquire(now time.Time, v *state.View) Verdict {
 
 // pausedVacant elects nobody in maintenance mode.
 func pausedVacant(now time.Time, v *state.View) Verdict {
-	if !v.Vacant() {
+	if !v.IsVacant() {
 		return pass("there is a leader key")
 	}
 	return wait("there is no leader, and no election in maintenance mode: name a candidate, or end maintenance mode")
@@ -224,7 +224,7 @@ func these(ids ...state.RuleID) func(state.RuleID) bool {
 // anybody has told: the store may be away for long.
 func LeadsPaused(v *state.View) bool {
 	l, last := v.Store.Cluster.Leader, v.Vacancy.LastName
-	return v.Paused() && v.Primary() && (l == nil || l.Name == v.Self.Name) && (last == "" || last == v.Self.Name)
+	return v.IsPaused() && v.IsPrimary() && (l == nil || l.Name == v.Self.Name) && (last == "" || last == v.Self.Name)
 }
 
 // lastLeaderStopped reports whether it is proven that who led last does not write: it has said so

@@ -28,8 +28,8 @@ func slotPositions(v *state.View, all bool, retained []string) map[string]uint64
 	}
 	markSlots(v, at)
 	for _, s := range v.LogicalSlots() {
-		if v.Stranded(s.Name) { // the next leader, and the next run of this agent, have to know
-			at[state.LostSlot+s.Name] = v.LastSeen(s.Name)
+		if v.IsSlotMissingHere(s.Name) { // the next leader, and the next run of this agent, have to know
+			at[state.LostSlotPrefix+s.Name] = v.FormerSlotPosition(s.Name)
 		}
 	}
 	if own := postgres.SlotName(v.Self.Name); wanted(own) { // it is for our time as a standby

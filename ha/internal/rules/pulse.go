@@ -28,7 +28,7 @@ var pulseRules = []Rule{
 
 // pulseConfigure applies changed settings to the server, before anything else is asked of it.
 func pulseConfigure(now time.Time, v *state.View) Verdict {
-	if v.Configured.Done == v.Configured.Version && !v.NewStandbyRole() {
+	if v.Configured.Done == v.Configured.Version && !v.StandbyRoleChanged() {
 		if !v.Leads() && relaysFeedback(v) != v.Configured.Feedback {
 			return act("copies of logical slots in the cascade have changed: setting hot_standby_feedback",
 				state.Configure{Settings: serverSettings(v)})
@@ -45,7 +45,7 @@ func pulseObserve(now time.Time, v *state.View) Verdict {
 		return act("something happened to the server", state.Observe{})
 	case !v.Before(now, v.Local.Sent.Add(v.Settings.LoopWait)):
 		return act("the periodic check of the server is due", state.Observe{})
-	case v.StartsAsPrimary() && v.Local.Obs.Postmaster == nil && !v.Before(now, v.Local.Sent.Add(5*state.Retry)):
+	case v.StartsAsPrimary() && v.Local.Obs.Postmaster == nil && !v.Before(now, v.Local.Sent.Add(5*state.RetryInterval)):
 		return act("a server is starting: the fence needs to know its process", state.Observe{})
 	case !v.Before(now, resumedLook(v)) && v.Local.Sent.Before(resumedLook(v)):
 		return act("the standby streams again: does it replay what it gets?", state.Observe{})
@@ -65,7 +65,7 @@ func resumedLook(v *state.View) time.Time {
 // pulseSweep kills the leftover processes of a crashed server: its backends may continue answering
 // their clients. The guard does that, too, unless it is frozen or gone at that moment (safety 5.4).
 func pulseSweep(now time.Time, v *state.View) Verdict {
-	if !v.Local.Unswept || v.Running() {
+	if !v.Local.Unswept || v.IsRunning() {
 		return pass("no server crashed, or its leftover processes are gone")
 	}
 	return act("the server has crashed: killing leftover server processes", state.RunTask{Task: postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate}, Why: state.WhyCrash})
@@ -73,7 +73,7 @@ func pulseSweep(now time.Time, v *state.View) Verdict {
 
 // hung is when a request to the store counts as one that hangs, beyond what it takes by nature:
 // most are answered within some milliseconds.
-const hung = 3 * state.Retry
+const hung = 3 * state.RetryInterval
 
 // pulseHung cancels a leader's hanging request when a newer notification about the leader key has
 // arrived: the store is reachable again, and may have ended our session (safety 1.7). The next
@@ -82,7 +82,7 @@ func pulseHung(now time.Time, v *state.View) Verdict {
 	switch f := &v.Lanes[state.LaneStore]; {
 	case v.Lease.State != state.LeaseHeld || f.ID == 0 || !v.Store.LeaderHint.After(f.Since):
 		return pass("no pending request is older than the last notification about the leader key")
-	case v.Before(now, f.Since.Add(hung+state.Attempt(v.Session.Pace))):
+	case v.Before(now, f.Since.Add(hung+state.RenewalTimeout(v.Session.Pace))):
 		return pass("the request was sent a moment ago")
 	default:
 		return act("the leader key may have changed while a request hangs: cancelling the request", state.GiveUpRequest{Request: f.ID, Cause: "news of the leader key came past it"})
@@ -118,7 +118,7 @@ func givesKey(v *state.View) bool {
 func renewAt(v *state.View) time.Time {
 	switch at := v.ClockJump.At; {
 	case !v.Lease.RenewFailed.IsZero():
-		return v.Lease.RenewFailed.Add(state.Retry)
+		return v.Lease.RenewFailed.Add(state.RetryInterval)
 	case v.Lease.Unconfirmed && !v.Lease.Giving:
 		return v.Lease.Since
 	case v.ClockJump.By > 0 && v.Lease.Auth.Sent.Before(at):
@@ -172,7 +172,7 @@ func renewalPublishes(now time.Time, v *state.View, m dcs.MemberData) bool {
 // answer is unknown. It starts after half of the time that the present authority leaves to the
 // rules. An answer of the store is never overruled: a refusal demotes at once.
 func pulseFailsafe(now time.Time, v *state.View) Verdict {
-	members := v.InFailsafe()
+	members := v.FailsafeMembers()
 	// for certain: over a store without /failsafe, a restart would forget every promise
 	_, listed := v.Failsafe.Members[v.Self.Name]
 	switch {
@@ -180,14 +180,14 @@ func pulseFailsafe(now time.Time, v *state.View) Verdict {
 		return pass("failsafe_mode is off")
 	case !v.Leads() || !v.MayWrite() || !v.Before(now, v.Budget().Rule):
 		return pass("we do not lead")
-	case !v.StoreUnknown():
+	case !v.IsKeyUnconfirmed():
 		return pass("the store answers")
 	case !listed:
 		return pass("we are not in /failsafe")
 	case v.Before(now, failsafeAt(v)):
 		return pass("there is time, or the members were asked a moment ago")
 	}
-	return act("DCS is not accessible: asking every member of /failsafe", state.AskFailsafe{Members: v.Others(members), Ask: failsafeAsk(now, v)})
+	return act("DCS is not accessible: asking every member of /failsafe", state.AskFailsafe{Members: v.WithoutSelf(members), Ask: failsafeAsk(now, v)})
 }
 
 // pulseFence tells the guard of the new end of our authority, and disarms it when the server is
@@ -202,16 +202,16 @@ func pulseFence(now time.Time, v *state.View) Verdict {
 		return act("the server cannot write: disarming the fence", state.DisarmFence{Running: v.Local.Obs.Postmaster})
 	case !v.Leads() || !v.MayWrite():
 		return pass("nothing to extend")
-	case v.Guarded() && !v.Free(state.LaneWatchdog):
+	case v.IsGuarded() && !v.IsLaneFree(state.LaneWatchdog):
 		return pass("waiting for the watchdog's answer, which decides how long we may continue")
-	case v.Guarded() && f.Order.Postmaster == nil && v.StartsAsPrimary() && v.Local.Obs.Postmaster == nil:
+	case v.IsGuarded() && f.Order.Postmaster == nil && v.StartsAsPrimary() && v.Local.Obs.Postmaster == nil:
 		return pass("the fence guards the server that is being started; we do not know its process yet")
 	}
 	o := order(now, v)
 	switch {
 	case !v.Before(now, o.Fast):
 		return pass("our authority has ended")
-	case !v.Guarded() || o.Kill.After(f.Order.Kill) || firesEarly(v, o) || (f.Order.Postmaster == nil && o.Postmaster != nil):
+	case !v.IsGuarded() || o.Kill.After(f.Order.Kill) || firesEarly(v, o) || (f.Order.Postmaster == nil && o.Postmaster != nil):
 		return act("telling the fence when our authority ends", state.ArmFence{Order: o})
 	}
 	return pass("the fence knows the end of our authority")
@@ -224,7 +224,7 @@ func pulseSession(now time.Time, v *state.View) Verdict {
 	switch {
 	case v.Lease.State == state.LeaseHeld && !v.StoreChanged():
 		return pass("the renewal keeps the session")
-	case v.Foreign() && v.StoreChanged():
+	case v.StoreHasOtherCluster() && v.StoreChanged():
 		return pass("the store holds another cluster")
 	case !v.Local.Known || !v.NameChecked() || slotTaken(v) != nil:
 		return pass("our member key is not published yet")
@@ -247,7 +247,7 @@ func keepSession(now time.Time, v *state.View) state.KeepSession {
 // unknown whether the key is ours.
 func sessionTTL(now time.Time, v *state.View) time.Duration {
 	switch {
-	case !v.Holds() && !v.TookOver && v.OwnOldKey():
+	case !v.HoldsKey() && !v.TookOver && v.IsKeyFromEarlierRun():
 		return max(v.Settings.TTL, keyTTL(v, v.Self.Name))
 	case v.Before(now, moveAt(v)):
 		return v.AskedTTL
@@ -273,9 +273,9 @@ func sessionPeriod(v *state.View) time.Duration { return min(v.Settings.LoopWait
 // long outage.
 func sessionRetry(now time.Time, v *state.View) time.Duration {
 	if v.Before(now, v.Store.FailedAt.Add(2*time.Second)) {
-		return state.Retry
+		return state.RetryInterval
 	}
-	return 5 * state.Retry
+	return 5 * state.RetryInterval
 }
 
 // calmLoops is how many loops a change may wait that nothing is decided by, and driftLoops how many
@@ -340,19 +340,19 @@ func pulseSlots(now time.Time, v *state.View) Verdict {
 	switch {
 	case v.Task != nil || v.Local.Obs.SQL == nil || v.Local.Closed:
 		return pass("not now")
-	case v.MayWrite() && !v.Authority(now), v.Lease.State == state.LeasePromised:
+	case v.MayWrite() && !v.HasAuthority(now), v.Lease.State == state.LeasePromised:
 		return pass("we do not lead")
 	}
 	a := v.SlotOrder(now)
-	changes := state.Changes(a, v.Local.Obs.SQL.Slots)
+	changes := state.ChangesSlots(a, v.Local.Obs.SQL.Slots)
 	switch {
 	case !changes && len(a.Advance) == 0:
 		return pass("the slots are there")
 	case slotsCanWait(now, v, a):
 		return pass("the promotion goes first")
-	case v.Before(now, v.Configured.SlotsAt.Add(v.Settings.LoopWait)) && v.Configured.Slots == state.Key(a):
+	case v.Before(now, v.Configured.SlotsAt.Add(v.Settings.LoopWait)) && v.Configured.Slots == state.SlotOrderKey(a):
 		return pass("the slots were updated this loop")
-	case !changes && v.AtTheTop():
+	case !changes && v.IsReplicationRoot():
 		return act("members that stream from a standby have advanced: advancing their slots", a)
 	case !changes:
 		return act("the leader's slots have advanced: advancing ours", a)
@@ -375,7 +375,7 @@ func pulseAnswer(now time.Time, v *state.View) Verdict {
 				return act("a fresh read of the store was requested", state.Reply{Command: c.ID})
 			}
 		case state.Await:
-			if p, ok := state.Position(&v.Local); ok && p.LSN >= cmd.LSN {
+			if p, ok := state.LocalPosition(&v.Local); ok && p.LSN >= cmd.LSN {
 				return act("the awaited position is reached", state.Reply{Command: c.ID})
 			}
 			if !v.Before(now, v.Local.Sent.Add(awaitPause)) {

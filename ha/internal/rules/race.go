@@ -39,12 +39,12 @@ func vacantReplaying(now time.Time, v *state.View) Verdict {
 	case named(now, v) || !v.Before(now, end):
 		return pass("our position is a lower bound, but we have waited long enough, or an operator named this node")
 	}
-	return watch(now, v, state.Retry, "the server replays its own WAL, whose end is not known yet").until(end)
+	return watch(now, v, state.RetryInterval, "the server replays its own WAL, whose end is not known yet").until(end)
 }
 
 // vacantPoll asks every member for its WAL position, measured after the leader key disappeared.
 func vacantPoll(now time.Time, v *state.View) Verdict {
-	self, _ := state.Position(&v.Local)
+	self, _ := state.LocalPosition(&v.Local)
 	r := assessRace(v, now, v.Vacancy.Since, self)
 	switch {
 	case len(r.ask) > 0:
@@ -59,7 +59,7 @@ func vacantPoll(now time.Time, v *state.View) Verdict {
 // store that has lost /failsafe it also does while a member has accepted a leader by failsafe mode:
 // this node may never have heard of that leader.
 func vacantPrimaryAlive(now time.Time, v *state.View) Verdict {
-	self, _ := state.Position(&v.Local)
+	self, _ := state.LocalPosition(&v.Local)
 	r := assessRace(v, now, v.Vacancy.Since, self)
 	if r.writable == "" && r.promised != "" && (len(v.Store.Cluster.Failsafe) == 0 || v.StoreChanged()) {
 		return r.waitFor("%s has accepted a leader by failsafe mode, which may still be writable", r.promised)
@@ -73,7 +73,7 @@ func vacantPrimaryAlive(now time.Time, v *state.View) Verdict {
 // vacantOwnPosition reads our own WAL position once more after the answers, so that candidates of a
 // primary that still writes do not disqualify each other.
 func vacantOwnPosition(now time.Time, v *state.View) Verdict {
-	self, _ := state.Position(&v.Local)
+	self, _ := state.LocalPosition(&v.Local)
 	r := assessRace(v, now, v.Vacancy.Since, self)
 	if !v.Local.Sent.Before(r.heard) && v.Local.Sent.After(v.Vacancy.Since) {
 		return pass("our own position is as recent as the answers")
@@ -84,17 +84,17 @@ func vacantOwnPosition(now time.Time, v *state.View) Verdict {
 // vacantReceiving waits while WAL still arrives: the old primary is alive. It ends when no more WAL
 // arrives, or after primary_race_backoff (W if the last leader has a guard, or is not known).
 func vacantReceiving(now time.Time, v *state.View) Verdict {
-	if v.Primary() || v.Vacancy.Moved.IsZero() {
+	if v.IsPrimary() || v.Vacancy.Moved.IsZero() {
 		return pass("no more WAL arrives")
 	}
 	end := v.Vacancy.Since.Add(v.Settings.PrimaryRaceBackoff)
 	if guarded(&v.Vacancy) {
 		end = v.Vacancy.Since.Add(v.LongestTTL(now))
 	}
-	if !v.Before(now, end) || !v.Before(now, v.Vacancy.Moved.Add(5*state.Retry)) {
+	if !v.Before(now, end) || !v.Before(now, v.Vacancy.Moved.Add(5*state.RetryInterval)) {
 		return pass("no more WAL arrives, or we have waited long enough")
 	}
-	return watch(now, v, state.Retry, "WAL still arrives: the old primary may be alive").until(end)
+	return watch(now, v, state.RetryInterval, "WAL still arrives: the old primary may be alive").until(end)
 }
 
 // vacantBehind keeps a node out of the election while a member that may lead has more WAL, or a
@@ -105,7 +105,7 @@ func vacantBehind(now time.Time, v *state.View) Verdict {
 	if switchesStandbyLeader(v) && chosen(now, v) {
 		return pass("we are the candidate of a switchover, and the remote primary has all WAL")
 	}
-	self, _ := state.Position(&v.Local)
+	self, _ := state.LocalPosition(&v.Local)
 	r := assessRace(v, now, v.Vacancy.Since, self)
 	end := v.Vacancy.Since.Add(v.LongestTTL(now) + answerAge)
 	if r.ahead == "" || named(now, v) && !v.Before(now, end) {
@@ -122,10 +122,10 @@ func vacantBehind(now time.Time, v *state.View) Verdict {
 // leader has acknowledged. Only an operator who names it can let it lead anyway.
 func vacantAsynchronous(now time.Time, v *state.View) Verdict {
 	key := v.SyncKey()
-	if key.Leader == "" || v.Primary() || named(now, v) {
+	if key.Leader == "" || v.IsPrimary() || named(now, v) {
 		return pass("replication was asynchronous, or an operator named this node")
 	}
-	self, _ := state.Position(&v.Local)
+	self, _ := state.LocalPosition(&v.Local)
 	may, why := key.Race(v.Self.Name, votes(now, v, self))
 	if may {
 		return pass(why)
@@ -141,10 +141,10 @@ func vacantAsynchronous(now time.Time, v *state.View) Verdict {
 // vacantPriority lets a member with as much WAL and a higher failover_priority go first, unless an
 // operator named this node.
 func vacantPriority(now time.Time, v *state.View) Verdict {
-	self, _ := state.Position(&v.Local)
+	self, _ := state.LocalPosition(&v.Local)
 	r := assessRace(v, now, v.Vacancy.Since, self)
 	switch {
-	case r.tied == "" || v.Primary():
+	case r.tied == "" || v.IsPrimary():
 		return pass("no member with as much WAL has a higher priority")
 	case chosen(now, v):
 		return pass("an operator named this node")
@@ -158,10 +158,10 @@ func vacantPriority(now time.Time, v *state.View) Verdict {
 // more.
 func vacantListedFirst(now time.Time, v *state.View) Verdict {
 	all := v.Store.Cluster.Failsafe
-	if _, listed := all[v.Self.Name]; listed || len(all) == 0 || v.Primary() || chosen(now, v) {
+	if _, listed := all[v.Self.Name]; listed || len(all) == 0 || v.IsPrimary() || chosen(now, v) {
 		return pass("we are in /failsafe, there is none, or an operator named this node")
 	}
-	self, _ := state.Position(&v.Local)
+	self, _ := state.LocalPosition(&v.Local)
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		p, m := v.Peers[name], failsafePeer(v, name, all[name])
 		equal := p.Answer.Reachable && comparePositions(p.Answer.Position, self) == 0
@@ -179,12 +179,12 @@ func vacantListedFirst(now time.Time, v *state.View) Verdict {
 // has reached: always for a primary that was left behind, for standbys if check_timeline is set.
 func vacantTimeline(now time.Time, v *state.View) Verdict {
 	h := v.Store.Cluster.History
-	self, _ := state.Position(&v.Local)
+	self, _ := state.LocalPosition(&v.Local)
 	if v.Settings.StandbyCluster || len(h) == 0 || self.Timeline > postgres.Timeline(h[len(h)-1].Timeline) || self.Timeline == 0 {
 		return pass("no newer timeline is known")
 	}
 	newest := h[len(h)-1].Timeline + 1
-	if v.Primary() || v.Settings.CheckTimeline {
+	if v.IsPrimary() || v.Settings.CheckTimeline {
 		return wait("our timeline %d is older than the cluster's, %d", self.Timeline, newest)
 	}
 	return pass("our timeline is older than the cluster's, but check_timeline is off")
@@ -193,7 +193,7 @@ func vacantTimeline(now time.Time, v *state.View) Verdict {
 // vacantLagging excludes from the election a standby that is further behind the leader's last known
 // position than maximum_lag_on_failover, unless an operator named it.
 func vacantLagging(now time.Time, v *state.View) Verdict {
-	if chosen(now, v) || v.Primary() || lag(v) <= v.Settings.MaximumLagOnFailover {
+	if chosen(now, v) || v.IsPrimary() || lag(v) <= v.Settings.MaximumLagOnFailover {
 		return pass("we are not too far behind the leader's last known position")
 	}
 	return wait("this node lacks %d bytes of what the leader had, more than maximum_lag_on_failover", lag(v))
@@ -203,10 +203,10 @@ func vacantLagging(now time.Time, v *state.View) Verdict {
 // its own WAL. It ends after W, or after primary_start_timeout if that member may be the last
 // leader and this node may lack WAL. In synchronous mode the votes decide instead.
 func vacantUndecided(now time.Time, v *state.View) Verdict {
-	if v.Primary() || named(now, v) || v.SyncKey().Leader != "" {
+	if v.IsPrimary() || named(now, v) || v.SyncKey().Leader != "" {
 		return pass("the server is a primary, an operator named this node, or /sync proves that no commit is missing")
 	}
-	self, _ := state.Position(&v.Local)
+	self, _ := state.LocalPosition(&v.Local)
 	r := assessRace(v, now, v.Vacancy.Since, self)
 	if r.undecided == "" {
 		return pass("no member that may lead is about to report its position")
@@ -307,7 +307,7 @@ func hear(v *state.View, r *race, now, since time.Time, m *dcs.Member, patience 
 	p := v.Peers[m.Name]
 	age := answerAge
 	if !p.Answer.Reachable {
-		age = state.SilenceAge
+		age = state.UnreachableAnswerMaxAge
 	}
 	fresh := !p.At.IsZero() && !p.AskedAt.Before(since) && v.Before(now, p.At.Add(age))
 	if !fresh {
@@ -340,7 +340,7 @@ func hear(v *state.View, r *race, now, since time.Time, m *dcs.Member, patience 
 		a.Unfit = ""
 	}
 	barred := barred(now, v, m, &a) != ""
-	if !state.ExactSince(&p, since) {
+	if !state.HasExactPositionSince(&p, since) {
 		hearUndecided(v, r, now, m, barred)
 	}
 	if barred {
@@ -429,7 +429,7 @@ func handedOver(now time.Time, v *state.View) bool {
 // said of its log last is here. Who has led in between, unseen, has reserved a timeline that we do
 // not have.
 func handedToUs(now time.Time, v *state.View) bool {
-	self, known := state.Position(&v.Local)
+	self, known := state.LocalPosition(&v.Local)
 	return handedOver(now, v) && known && lag(v) <= 0 && self.Timeline >= postgres.Timeline(v.Store.Cluster.Reserved.Timeline)
 }
 
@@ -442,12 +442,12 @@ func looksForEnd(now time.Time, v *state.View) bool {
 // nextTimeline is the number that our promotion would take: above every number that a leader has
 // reserved, or that anybody tells of.
 func nextTimeline(v *state.View) postgres.Timeline {
-	self, _ := state.Position(&v.Local)
-	newest := max(self.Timeline, v.Newest, state.NewestOf(&v.Store.Cluster))
+	self, _ := state.LocalPosition(&v.Local)
+	newest := max(self.Timeline, v.Newest, state.NewestTimeline(&v.Store.Cluster))
 	for _, p := range v.Peers {
 		newest = max(newest, p.Answer.Position.Timeline)
 	}
-	if v.Primary() {
+	if v.IsPrimary() {
 		return newest // no promotion follows; what is in use is reserved all the same
 	}
 	if v.StoreChanged() || v.SystemID() == "" {
@@ -479,7 +479,7 @@ func lastPrimary(v *state.View) *dcs.Member {
 // zero: it has more. What an older timeline holds beyond the switch is on no way to the leader's
 // log, however long it is.
 func lag(v *state.View) int64 {
-	self, _ := state.Position(&v.Local)
+	self, _ := state.LocalPosition(&v.Local)
 	shared := uint64(self.LSN)
 	for _, h := range v.Store.Cluster.History {
 		if self.Timeline != 0 && h.Timeline >= uint32(self.Timeline) {
@@ -498,7 +498,7 @@ func chosen(now time.Time, v *state.View) bool {
 // acquire asks for the leader key as things stand.
 func acquire(v *state.View) state.AcquireKey {
 	m := Member(v)
-	if v.Standby() && !v.Settings.StandbyCluster {
+	if v.IsStandby() && !v.Settings.StandbyCluster {
 		m.Role = dcs.RolePromoted // it stands there before the server can write (safety 3.1)
 	}
 	return state.AcquireKey{Request: dcs.Acquire{Expect: expect(v), Member: m, Timeline: uint32(nextTimeline(v))}}

@@ -13,10 +13,10 @@ import (
 // tables.
 func lostStore(now time.Time, v *state.View) bool {
 	if v.Leads() {
-		return v.StoreUnknown() && !v.Before(now, v.Budget().Rule)
+		return v.IsKeyUnconfirmed() && !v.Before(now, v.Budget().Rule)
 	}
 	// The key was released or lost, or may have been: a successor gets the time to take over.
-	return v.Store.Problem != "" && v.Vacancy.LastName == v.Self.Name && !v.Vacant() && v.GaveUp != "" &&
+	return v.Store.Problem != "" && v.Vacancy.LastName == v.Self.Name && !v.IsVacant() && v.GaveUp != "" &&
 		!v.Before(now, v.Store.FailedAt.Add(v.Settings.TTL))
 }
 

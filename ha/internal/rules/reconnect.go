@@ -31,7 +31,7 @@ func givenUp(now time.Time, v *state.View, s postgres.Sender, senders []postgres
 	if s.State != "streaming" || peer.Prompted.IsZero() || now.Sub(peer.Prompted) > reconnectTime {
 		return false
 	}
-	if state.Still(progress, v.Local.Sent) && peer.Answer.NotStreaming && !peer.Old && peer.AskedAt.After(progress.Since) {
+	if state.IsStalled(progress, v.Local.Sent) && peer.Answer.NotStreaming && !peer.Old && peer.AskedAt.After(progress.Since) {
 		return true
 	}
 	return slices.ContainsFunc(senders, func(other postgres.Sender) bool {
@@ -43,7 +43,7 @@ func givenUp(now time.Time, v *state.View, s postgres.Sender, senders []postgres
 // for a standby.
 func seesWaitingCommits(v *state.View) bool {
 	sql := v.Local.Obs.SQL
-	return v.Primary() && sql != nil && sql.CommitsWait && !observedBeforeTask(v)
+	return v.IsPrimary() && sql != nil && sql.CommitsWait && !observedBeforeTask(v)
 }
 
 // reconnecting names a standby whose old sender was just ended, and that does not stream yet. The

@@ -23,7 +23,7 @@ var remoteRules = []Rule{
 }
 
 func followsRemote(_ time.Time, v *state.View) (bool, string) {
-	return v.Settings.StandbyCluster && (v.Holds() || v.Lease.State == state.LeaseDoubt), "we do not lead a standby cluster"
+	return v.Settings.StandbyCluster && (v.HoldsKey() || v.Lease.State == state.LeaseDoubt), "we do not lead a standby cluster"
 }
 
 // remoteDoubt reads the store first when an acquire or a release had an unknown outcome.
@@ -46,7 +46,7 @@ func remoteStartFailed(now time.Time, v *state.View) Verdict {
 	if d := leaderIncomplete(now, v); d.matched {
 		return d
 	}
-	if v.Running() || v.Local.StartFailures < 3 {
+	if v.IsRunning() || v.Local.StartFailures < 3 {
 		return pass("the server runs, or was not tried three times")
 	}
 	return act("the server failed to start three times: releasing the leader key", Release(v, dcs.StateStartFailed))
@@ -61,7 +61,7 @@ func remoteRequest(now time.Time, v *state.View) Verdict {
 			return d
 		}
 	}
-	if !v.RequestDue(now, f) || v.Store.Urgent || !v.Standby() {
+	if !v.RequestDue(now, f) || v.Store.Urgent || !v.IsStandby() {
 		return pass("no switchover is due")
 	}
 	good, why := goodCandidate(now, v, f)
@@ -74,11 +74,11 @@ func remoteRequest(now time.Time, v *state.View) Verdict {
 // remoteDemote makes a primary a standby of the remote one, when the configuration makes its
 // cluster a standby cluster. What it has to archive is archived before it follows.
 func remoteDemote(now time.Time, v *state.View) Verdict {
-	if !v.Primary() {
+	if !v.IsPrimary() {
 		return pass("the server is not a primary")
 	}
 	stop := postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast, Checkpoint: true}
-	stop.ArchiveEnd = v.ArchiveOnly()
+	stop.ArchiveEnd = v.FollowsArchiveOnly()
 	return act("demoting to a standby cluster", state.RunTask{Task: orderly(now, v, stop), Why: state.WhyStandby})
 }
 
@@ -99,7 +99,7 @@ func switchesStandbyLeader(v *state.View) bool {
 
 // onlyArchive is the restore_command of a standby cluster that names no server to stream from.
 func onlyArchive(v *state.View) string {
-	if v.Remote() != nil {
+	if v.RemotePrimary() != nil {
 		return ""
 	}
 	return v.Settings.Standby.RestoreCommand
@@ -109,7 +109,7 @@ func onlyArchive(v *state.View) string {
 // no server to rewind from; "": it has not. One that fails to start gives up the leader key, so
 // this holds without a leader, too.
 func archiveForked(v *state.View) string {
-	if !v.Local.Obs.Forked || !v.Settings.StandbyCluster || v.Remote() != nil || v.Other() != nil {
+	if !v.Local.Obs.Forked || !v.Settings.StandbyCluster || v.RemotePrimary() != nil || v.OtherLeader() != nil {
 		return ""
 	}
 	return "it has diverged from the newest timeline in the archive, and gets no rows from it: " +
@@ -118,7 +118,7 @@ func archiveForked(v *state.View) string {
 
 // noFirstCopy says why no member can be the first one of a standby cluster; "": one can be.
 func noFirstCopy(v *state.View) string {
-	if !v.Settings.StandbyCluster || v.Remote() != nil || slices.ContainsFunc(v.Settings.Standby.Methods, needsNoLeader) {
+	if !v.Settings.StandbyCluster || v.RemotePrimary() != nil || slices.ContainsFunc(v.Settings.Standby.Methods, needsNoLeader) {
 		return ""
 	}
 	return "the first copy of a standby cluster without a host comes from a backup, and standby_cluster.create_replica_methods names no method here that has no_leader: true"
@@ -136,7 +136,7 @@ func standbyConf(v *state.View, conf map[string]string) map[string]string {
 			conf[name] = value
 		}
 	}
-	if s.ApplyDelay != "" && v.Holds() {
+	if s.ApplyDelay != "" && v.HoldsKey() {
 		conf["recovery_min_apply_delay"] = s.ApplyDelay
 	}
 	return conf
@@ -162,7 +162,7 @@ func rewindTask(v *state.View) postgres.Task {
 	if !v.Settings.StandbyCluster {
 		return t
 	}
-	t.Upstream = cmp.Or(v.Remote(), t.Upstream)
+	t.Upstream = cmp.Or(v.RemotePrimary(), t.Upstream)
 	t.FromStandby = !t.Upstream.Primary
 	if s := v.Settings.Postgres.As(postgres.RoleReplica); v.Settings.Standby.RestoreCommand != "" {
 		t.OwnArchive = cmp.Or(s.Parameters["restore_command"], s.RecoveryConf["restore_command"])

@@ -90,11 +90,11 @@ func couldInherit(now time.Time, v *state.View) bool {
 
 // unfit says why a member cannot take over now; "": it can.
 func unfit(now time.Time, v *state.View, f *dcs.Failover, m *dcs.Member) string {
-	self, _ := state.Position(&v.Local)
+	self, _ := state.LocalPosition(&v.Local)
 	p := v.Peers[m.Name]
 	lag, barred := int64(self.LSN)-int64(p.Answer.Position.LSN), v.Candidate(m, &p.Answer).Barred()
 	if f.Leader != "" { // a failover goes wherever an operator wants
-		barred = v.Elected(m, &p.Answer).Barred()
+		barred = v.ElectionCandidate(m, &p.Answer).Barred()
 	}
 	switch {
 	case !p.Answer.Reachable:

@@ -15,7 +15,7 @@ func TestRefusalOfAStreamingCandidate(t *testing.T) {
 	priority := settings.SyncSettings{Mode: synchronous.Priority}
 	replaced := stallScene(priority, "b", "c")
 	replaced.still = []string{"b"}
-	replaced.run(state.StallPatience + time.Second)
+	replaced.run(state.StallTimeout + time.Second)
 	replaced.still = nil
 	replaced.run(time.Second)
 	for want, p := range map[string]*syncPrimary{
@@ -23,7 +23,7 @@ func TestRefusalOfAStreamingCandidate(t *testing.T) {
 		"cannot tell it from B": stallScene(priority, "b", "B"),
 	} {
 		p.v.Peers = map[string]state.PeerView{"b": {At: p.now, Answer: state.PeerAnswer{Reachable: true, InRecovery: true}}}
-		got := p.v.CannotJoin(&p.v.Store.Cluster.Members[0], p.v.SyncWish().Active)
+		got := p.v.SyncJoinProblem(&p.v.Store.Cluster.Members[0], p.v.SyncTarget().Active)
 		if !strings.Contains(got, want) {
 			t.Errorf("b %s, want: %s", got, want)
 		}

@@ -19,9 +19,9 @@ func noResume(now time.Time, v *state.View) string {
 	other := func(m dcs.Member) bool { return m.Name != v.Self.Name }
 	key, last := v.SyncKey(), postgres.LSN(c.Status.Optime)
 	switch {
-	case v.Running() || !v.HasData() || o.Control == nil || o.Control.State != postgres.ControlShutDown:
+	case v.IsRunning() || !v.HasData() || o.Control == nil || o.Control.State != postgres.ControlShutDown:
 		return "the server is not a primary that was shut down cleanly"
-	case o.Standby || o.NeverConsistent || o.Held || v.Closed() || v.Local.StartFailures > 0:
+	case o.Standby || o.NeverConsistent || o.Held || v.IsClosedToClients() || v.Local.StartFailures > 0:
 		return "the server needs recovery, is closed, or has failed to start"
 	case v.Settings.StandbyCluster || c.Failover != nil:
 		return "this is a standby cluster, or an operator has asked for a change of leader"
@@ -31,7 +31,7 @@ func noResume(now time.Time, v *state.View) string {
 		return "the store does not know this cluster as we do"
 	case len(c.Events) == 0 || c.Events[len(c.Events)-1].Leader != v.Self.Name:
 		return "the store does not show this node as the last leader"
-	case o.Control.Timeline != max(v.Newest, state.NewestOf(c)):
+	case o.Control.Timeline != max(v.Newest, state.NewestTimeline(c)):
 		return "the store does not show our timeline as the newest"
 	case last == 0 || last != o.Control.Checkpoint && last != o.Control.CheckpointEnd:
 		return "the store does not show our shutdown checkpoint as the last position"

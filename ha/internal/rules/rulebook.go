@@ -18,7 +18,7 @@ type Rule struct {
 // else: while they cannot begin, the next rules speak.
 func beside(lane state.Lane, check func(now time.Time, v *state.View) Verdict) func(now time.Time, v *state.View) Verdict {
 	return func(now time.Time, v *state.View) Verdict {
-		if !v.Free(lane) {
+		if !v.IsLaneFree(lane) {
 			return pass(v.Lanes[lane].Name + " is in progress")
 		}
 		d := check(now, v)

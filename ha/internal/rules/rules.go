@@ -60,14 +60,16 @@ func foundingNow(_ time.Time, v *state.View) (bool, string) {
 }
 
 func isEmpty(_ time.Time, v *state.View) (bool, string) {
-	return v.NoData(), "the data directory holds a cluster"
+	return v.NeedsData(), "the data directory holds a cluster"
 }
 
 func holdsKey(_ time.Time, v *state.View) (bool, string) {
-	return (v.Holds() || v.Lease.State == state.LeaseDoubt) && !v.Settings.StandbyCluster, "we do not hold the leader key"
+	return (v.HoldsKey() || v.Lease.State == state.LeaseDoubt) && !v.Settings.StandbyCluster, "we do not hold the leader key"
 }
 
-func isVacant(_ time.Time, v *state.View) (bool, string) { return v.Vacant(), "there is a leader key" }
+func isVacant(_ time.Time, v *state.View) (bool, string) {
+	return v.IsVacant(), "there is a leader key"
+}
 
 // Decides reports whether a verdict is the decision, or the next rule is asked. It rewrites a
 // verdict whose actions cannot begin now, or whose wait is over, and notes in v when to look again.

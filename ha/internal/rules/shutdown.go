@@ -24,15 +24,15 @@ var shutdownRules = []Rule{
 func shutdownLeave(now time.Time, v *state.View) Verdict {
 	t := v.Task
 	switch {
-	case !v.Paused():
+	case !v.IsPaused():
 		return pass("the cluster is not in maintenance mode")
 	case t != nil && t.Cancelled == "":
 		return act("shutting down", state.CancelTask{Task: t.ID, Cause: "the agent ends"})
 	case t != nil:
 		return wait("shutting down: waiting for %s to end", t.Task.Kind)
-	case v.Local.Unswept && !v.Running() && (v.LastTask == nil || v.LastTask.At.Before(v.Shutdown)): // one attempt
+	case v.Local.Unswept && !v.IsRunning() && (v.LastTask == nil || v.LastTask.At.Before(v.Shutdown)): // one attempt
 		return sweepCrashed()
-	case v.Fence.Armed || !v.Free(state.LaneFence) || !v.Free(state.LaneWatchdog):
+	case v.Fence.Armed || !v.IsLaneFree(state.LaneFence) || !v.IsLaneFree(state.LaneWatchdog):
 		return wait("shutting down: disarming the fence and the watchdog first")
 	}
 	return quit(v, "the agent has shut down, and has left the server as it is")
@@ -44,7 +44,7 @@ func shutdownCancel(now time.Time, v *state.View) Verdict {
 	switch {
 	case t == nil:
 		return pass("no task runs")
-	case v.Finishing():
+	case v.IsFinishingShutdown():
 		return finish(now, v)
 	case t.Task.Kind == postgres.TaskStop && t.Text != "":
 		return wait("shutting down: stopping the server: %s", t.Text)
@@ -63,7 +63,7 @@ func shutdownStop(now time.Time, v *state.View) Verdict {
 	if !v.Local.Known || observedBeforeTask(v) {
 		return wait("shutting down: checking whether the server runs")
 	}
-	if !v.Running() {
+	if !v.IsRunning() {
 		return pass("the server is down")
 	}
 	if until, yes := stepsDown(now, v); yes && v.Store.Problem == "" {
@@ -90,7 +90,7 @@ func shutdownPublish(now time.Time, v *state.View) Verdict {
 	switch {
 	case v.Session.ID == "" || v.Store.Problem != "":
 		return pass("DCS is not accessible")
-	case !v.Free(state.LaneStore):
+	case !v.IsLaneFree(state.LaneStore):
 		return wait("shutting down: updating the store")
 	case awaitsHeir(now, v):
 		return wait("shutting down: waiting for %s to take over", v.Store.Member.TanistHeir)
@@ -105,7 +105,7 @@ func shutdownPublish(now time.Time, v *state.View) Verdict {
 func shutdownWatchdog(now time.Time, v *state.View) Verdict {
 	w := &v.Watchdog
 	switch {
-	case !v.Free(state.LaneWatchdog):
+	case !v.IsLaneFree(state.LaneWatchdog):
 		return wait("shutting down: waiting for the watchdog")
 	case !w.State.Running || w.State.Endless || !w.StopFailed.IsZero() || watchdogNeeded(now, v) != "":
 		return pass("the watchdog is stopped, must stay on, or failed to stop")

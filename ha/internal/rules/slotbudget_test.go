@@ -91,7 +91,7 @@ func TestLogicalNotices(t *testing.T) {
 	v.Settings.Postgres.Controlled["wal_level"] = "logical"
 	v.Local.Obs.PendingRestart = map[string][2]string{"wal_level": {"replica", "logical"}}
 	told("they need wal_level logical, which requires a restart")
-	if here := v.NamedSlots(); len(here) > 0 {
+	if here := v.ConfiguredSlots(); len(here) > 0 {
 		t.Errorf("before the restart %v are asked for", here)
 	}
 	v.Local.Obs.PendingRestart = nil

@@ -21,17 +21,17 @@ func retainSlots(now time.Time, v *state.View) []string {
 		names = append(names, postgres.SlotName(v.Self.Name))
 	}
 	for i := range v.Store.Cluster.Members {
-		if m := &v.Store.Cluster.Members[i]; !state.Streamless(m) {
+		if m := &v.Store.Cluster.Members[i]; !state.NeverStreams(m) {
 			names = append(names, postgres.SlotName(m.Name))
 		}
 	}
 	for name, s := range v.AbsentSlots {
-		if v.Kept(now, s) {
+		if v.KeepsAbsentSlot(now, s) {
 			names = append(names, name)
 		}
 	}
 	slices.Sort(names)
-	return slices.DeleteFunc(slices.Compact(names), v.PermanentPhysical)
+	return slices.DeleteFunc(slices.Compact(names), v.IsPermanentPhysicalSlot)
 }
 
 // SharedSlots are sentences about members of which only one can stream, as their replication slots
@@ -58,7 +58,7 @@ func slotNotices(v *state.View) []string {
 		return nil
 	}
 	out := slices.Concat(slotWarnings(v), logicalNotices(v), driftNotices(v))
-	named := v.NamedSlots()
+	named := v.ConfiguredSlots()
 	for _, s := range sql.Slots {
 		for _, n := range named {
 			if n.Name == s.Name && n.Physical() != s.Physical {
@@ -71,9 +71,9 @@ func slotNotices(v *state.View) []string {
 		who := "which tanist did not create, and leaves alone"
 		if a := v.AbsentSlots[s.Name]; !a.Since.IsZero() {
 			who = "of an absent member, until " + a.Since.Add(v.Settings.Slots.TTL).Format(time.RFC3339) + " (member_slots_ttl)"
-		} else if state.IsNamed(named, s.Name) {
+		} else if state.ContainsSlot(named, s.Name) {
 			who = "which the configuration names"
-		} else if v.Ours(s) {
+		} else if v.IsClusterSlot(s) {
 			who = "of a member that does not stream"
 		}
 		held := max(int64(sql.Position().LSN)-int64(s.RestartLSN), 0) >> 20

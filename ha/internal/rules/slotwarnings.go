@@ -31,12 +31,12 @@ func SlotFailures(v *state.View) []string {
 	}
 	for _, s := range v.LogicalSlots() {
 		switch have := sql.Slot(s.Name); {
-		case !sql.InRecovery && v.Stranded(s.Name):
+		case !sql.InRecovery && v.IsSlotMissingHere(s.Name):
 			out = append(out, fmt.Sprintf(
 				"the logical slot %s was not copied from the last leader, and is not recreated: "+
 					"its consumer would silently miss changes. To start over, remove the slot from slots for a minute, "+
 					"then add it again", s.Name))
-		case sql.InRecovery && have != nil && !have.Synced && v.Store.Cluster.Status.Slots[state.LostSlot+s.Name] != 0:
+		case sql.InRecovery && have != nil && !have.Synced && v.Store.Cluster.Status.Slots[state.LostSlotPrefix+s.Name] != 0:
 			out = append(out, fmt.Sprintf(
 				"%s still has the logical slot %s, which the leader lacks, and keeps WAL for it: "+
 					"switch over to %[1]s to get it back, or remove it from slots", me, s.Name))
@@ -64,8 +64,8 @@ func patroniWarning(v *state.View) string {
 		return ""
 	}
 	var names []string
-	for _, s := range v.LastingSlots() {
-		if s.Failover && state.IsNamed(v.LogicalSlots(), s.Name) {
+	for _, s := range v.SurvivingSlots() {
+		if s.Failover && state.ContainsSlot(v.LogicalSlots(), s.Name) {
 			names = append(names, s.Name)
 		}
 	}

@@ -19,7 +19,7 @@ func leaderWithSlot() *state.View {
 		{NamedSlot: postgres.NamedSlot{Name: "cdc", Database: "d", Plugin: "p"}},
 	}
 	v.Store.Known, v.Local.Known = true, true
-	v.Local.Obs.Postmaster, v.Local.Obs.SQL = &postgres.Postmaster{PID: 1}, &postgres.SQLFacts{ServerVersion: state.SyncsSlots}
+	v.Local.Obs.Postmaster, v.Local.Obs.SQL = &postgres.Postmaster{PID: 1}, &postgres.SQLFacts{ServerVersion: state.SlotSyncVersion}
 	return v
 }
 
@@ -28,7 +28,7 @@ func TestSlotFailureIsShown(t *testing.T) {
 	v, now := leaderWithSlot(), time.Unix(1e9, 0)
 	check := func(when string, want bool) {
 		t.Helper()
-		state.FoldSlotsSeen(now, v)
+		state.FoldSlotsObserved(now, v)
 		for where, text := range map[string]string{
 			"log": state.JoinNames(SlotFailures(v)), "list": Member(v).TanistSlots, "explain": state.JoinNames(slotNotices(v)),
 		} {

@@ -13,17 +13,17 @@ import (
 // stalled only if its startup process asks for more WAL and gets none.
 
 // awaitsWAL reports whether the standby has replayed all that it has, and asks for more.
-func awaitsWAL(v *state.View) bool { return v.Standby() && v.Local.Obs.SQL.AwaitsWAL }
+func awaitsWAL(v *state.View) bool { return v.IsStandby() && v.Local.Obs.SQL.AwaitsWAL }
 
 // Delayed reports whether the standby has WAL to replay, and a recovery_min_apply_delay that holds
 // it back. After a start it does not stream until it has replayed that.
 func Delayed(v *state.View) bool {
-	if !v.Standby() || awaitsWAL(v) {
+	if !v.IsStandby() || awaitsWAL(v) {
 		return false
 	}
 	const name = "recovery_min_apply_delay"
 	s, ofLeader := v.Settings.Postgres.As(postgres.RoleReplica), ""
-	if v.LeadsStandbys() {
+	if v.IsStandbyLeader() {
 		s, ofLeader = v.Settings.Postgres.As(postgres.RoleStandbyLeader), v.Settings.Standby.ApplyDelay
 	}
 	delay, _ := postgres.ParseInt(cmp.Or(ofLeader, s.Parameters[name], s.RecoveryConf[name]), "ms")
@@ -34,7 +34,7 @@ func Delayed(v *state.View) bool {
 // did not answer does not count.
 func stalledForLong(now time.Time, v *state.View) bool {
 	since := v.Local.Stalled
-	if since.IsZero() || !v.Standby() {
+	if since.IsZero() || !v.IsStandby() {
 		return false
 	}
 	if v.Rejoin.Answers.After(since) {

@@ -10,7 +10,7 @@ import (
 
 // pausedByHand reports whether somebody has paused the replay. It is left alone.
 func pausedByHand(v *state.View) bool {
-	return v.Standby() && v.Local.Obs.SQL.ReplayPaused && len(v.Local.Obs.Lacks) == 0
+	return v.IsStandby() && v.Local.Obs.SQL.ReplayPaused && len(v.Local.Obs.Lacks) == 0
 }
 
 // restartPatience is how long a standby that needs a restart lets others go first. They may be

@@ -18,9 +18,9 @@ import (
 func standbySlots(v *state.View) (value string, keep bool) {
 	sql := v.Local.Obs.SQL
 	switch {
-	case v.Store.Known && !v.HoldsConsumersBack(), sql != nil && sql.ServerVersion < state.SyncsSlots:
+	case v.Store.Known && !v.ManagesStandbySlots(), sql != nil && sql.ServerVersion < state.SlotSyncVersion:
 		return "", false
-	case v.Store.Known && v.Local.Known && !v.Leads() && !v.MayWrite() && !v.OwnOldKey():
+	case v.Store.Known && v.Local.Known && !v.Leads() && !v.MayWrite() && !v.IsKeyFromEarlierRun():
 		return "", false
 	case sql == nil || !v.Leads():
 		return v.Configured.StandbySlots, v.Configured.StandbySlots == ""
@@ -43,7 +43,7 @@ func standbySlots(v *state.View) (value string, keep bool) {
 // it joins /sync, and both settings reach the server in one reload.
 func awaitedSlots(v *state.View) []string {
 	names, _ := postgres.ParseSyncNames(v.Sync.Value) // the server has taken it
-	return state.SlotsOf(memberNames(v, names, nil).Names)
+	return state.SlotNames(memberNames(v, names, nil).Names)
 }
 
 // streamingSlots are the slots of the members that may lead and have caught up with our server.
@@ -57,7 +57,7 @@ func streamingSlots(v *state.View) []string {
 			continue
 		}
 		if slices.ContainsFunc(sql.Senders, func(w postgres.Sender) bool {
-			return w.State == "streaming" && v.ShownAs(m.Name, w.Application)
+			return w.State == "streaming" && v.MatchesApplicationName(m.Name, w.Application)
 		}) {
 			slots = append(slots, s.Name)
 		}
@@ -69,7 +69,7 @@ func streamingSlots(v *state.View) []string {
 func configureStandbySlots(v *state.View) Verdict {
 	value, keep := standbySlots(v)
 	c := &v.Configured
-	if keep || value == c.StandbySlots && !(c.KeptStandbySlots && v.HoldsConsumersBack()) {
+	if keep || value == c.StandbySlots && !(c.KeptStandbySlots && v.ManagesStandbySlots()) {
 		return pass("the server knows the settings")
 	}
 	if value == "" && c.StandbySlots == "" { // the files may have a list from an earlier run

@@ -85,7 +85,7 @@ func startSlotTaken(now time.Time, v *state.View) Verdict {
 // the same time, the first by name stays. Whoever has data may be needed and is let in; notices
 // tell of the two.
 func slotTaken(v *state.View) *dcs.Member {
-	if !v.Settings.Postgres.UseSlots || !v.NoData() || v.Task != nil || v.Initialize.Mine != nil {
+	if !v.Settings.Postgres.UseSlots || !v.NeedsData() || v.Task != nil || v.Initialize.Mine != nil {
 		return nil
 	}
 	for i := range v.Store.Cluster.Members {
@@ -108,7 +108,7 @@ func startOtherCluster(now time.Time, v *state.View) Verdict {
 		return pass("nothing to compare")
 	case mine == theirs:
 		return pass("the data directory belongs to this cluster")
-	case v.StoreChanged() && v.Holds():
+	case v.StoreChanged() && v.HoldsKey():
 		return pass("the store that answers is not the one that knows us as leader")
 	case v.StoreChanged() && v.Changed.Founded && v.Task == nil:
 		return wait("%s, and it holds another cluster: %s, not %s; waiting for ours", v.Changed.Why, theirs, mine)
@@ -116,10 +116,10 @@ func startOtherCluster(now time.Time, v *state.View) Verdict {
 		return pass("the data directory belongs to another cluster; a task runs on it")
 	case (v.Initialize.Mine != nil || v.Initialize.Founded) && !v.Initialize.Opened:
 		return pass("the data directory was made here, and another cluster was bootstrapped meanwhile")
-	case v.Closed() && v.Running():
+	case v.IsClosedToClients() && v.IsRunning():
 		return act("another cluster was bootstrapped, this one was never opened: stopping the server",
 			state.RunTask{Task: postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate}, Why: state.WhyFound})
-	case v.Closed():
+	case v.IsClosedToClients():
 		return act("another cluster was bootstrapped, this one was never opened: moving it aside",
 			state.RunTask{Task: postgres.Task{Kind: postgres.TaskWipe, Rename: true}, Why: state.WhyFound})
 	}
@@ -138,7 +138,7 @@ func startDataUnusable(now time.Time, v *state.View) Verdict {
 	if v.Self.Fenced && v.Fence.Armed { // it knows whether the server is down, where we see nothing
 		return wait("the data directory cannot be used, and the fence is not disarmed yet: %s", o.Problem)
 	}
-	if v.Lease.State == state.LeaseHeld && !v.Running() {
+	if v.Lease.State == state.LeaseHeld && !v.IsRunning() {
 		return act("the data directory cannot be used: releasing the leader key", Release(v, dcs.StateStopped))
 	}
 	return wait("the data directory cannot be used: %s", o.Problem)
@@ -150,11 +150,11 @@ func startDataUnusable(now time.Time, v *state.View) Verdict {
 // cluster's (safety 1.6). Otherwise the key is left to expire.
 func startTakeOver(now time.Time, v *state.View) Verdict {
 	switch {
-	case v.TookOver || v.Holds():
+	case v.TookOver || v.HoldsKey():
 		return pass("the takeover was already tried")
 	case v.StoreChanged():
 		return pass("the store was wiped, restored or replaced: what it says of us may come from a backup")
-	case !v.OwnOldKey():
+	case !v.IsKeyFromEarlierRun():
 		return pass("no leader key of an earlier run of ours")
 	case !v.HasData() || v.SystemID() == "" || v.SystemID() != v.LocalSystemID():
 		return pass("the data directory is not the cluster's")
@@ -171,11 +171,11 @@ func startTakeOver(now time.Time, v *state.View) Verdict {
 func startDismiss(now time.Time, v *state.View) Verdict {
 	f := &v.Fence
 	switch {
-	case !v.Self.Fenced || v.Running() || v.Task != nil:
+	case !v.Self.Fenced || v.IsRunning() || v.Task != nil:
 		return pass("a server runs, or nothing guards it")
-	case !f.Armed && (v.Holds() || v.Free(state.LaneFence)):
+	case !f.Armed && (v.HoldsKey() || v.IsLaneFree(state.LaneFence)):
 		return pass("the fence is not armed")
-	case f.Armed && f.Order.Postmaster == nil && v.Holds() && !f.Dismissed:
+	case f.Armed && f.Order.Postmaster == nil && v.HoldsKey() && !f.Dismissed:
 		return pass("the fence is armed for the server that is about to be started")
 	case f.Problem != "":
 		return wait("the server is down, and the fence cannot be disarmed: %s", f.Problem)
@@ -190,11 +190,11 @@ const outsidePatience = 2 * time.Second
 // restart starts it again, and a second start would collide with that. The new server is adopted.
 func startStoppedOutside(now time.Time, v *state.View) Verdict {
 	end := v.Local.Halted.Add(outsidePatience)
-	if v.Local.Halted.IsZero() || v.Running() || v.Task != nil || !v.Before(now, end) {
+	if v.Local.Halted.IsZero() || v.IsRunning() || v.Task != nil || !v.Before(now, end) {
 		return pass("nobody else has just shut the server down")
 	}
 	const why = "the server was shut down outside the agent: waiting a moment for it to be started again"
-	return watch(now, v, state.Retry, why).until(end)
+	return watch(now, v, state.RetryInterval, why).until(end)
 }
 
 // startReadOnly starts the server of a leader that has lost the store as a standby without an
@@ -202,7 +202,7 @@ func startStoppedOutside(now time.Time, v *state.View) Verdict {
 // renewal.
 func startReadOnly(now time.Time, v *state.View) Verdict {
 	switch {
-	case v.Running() || v.Task != nil || !v.HasData():
+	case v.IsRunning() || v.Task != nil || !v.HasData():
 		return pass("the server runs, or cannot be started now")
 	case v.Settings.StandbyCluster || MemberPaused(v):
 		return pass("this is a standby cluster, or this member is paused")

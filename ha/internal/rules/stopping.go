@@ -12,10 +12,10 @@ import (
 func orderly(now time.Time, v *state.View, t postgres.Task) postgres.Task {
 	t.Patience = v.Settings.HandoverTimeout
 	t.KeepAside = v.Shutdown.IsZero() && !v.Settings.Paused && !MemberPaused(v) // else follow.archive does not run
-	if t.By.IsZero() && v.Holds() {
+	if t.By.IsZero() && v.HoldsKey() {
 		t.Heirs = heirs(v, "")
 	}
-	if limit := v.Settings.PrimaryStopTimeout; limit > 0 && t.By.IsZero() && v.Holds() && v.Settings.Sync.On() {
+	if limit := v.Settings.PrimaryStopTimeout; limit > 0 && t.By.IsZero() && v.HoldsKey() && v.Settings.Sync.On() {
 		t.By = now.Add(limit + limit/2) // it is ended at once when two thirds of that have passed
 	}
 	for i := range v.Store.Cluster.Members {
@@ -37,9 +37,9 @@ const archivePatience = 5 * time.Minute
 func finish(now time.Time, v *state.View) Verdict {
 	t := v.Task
 	end, why := t.PhaseAt.Add(archivePatience), "it has had five minutes to archive its WAL"
-	if v.Holds() || v.Vacant() && v.Shutdown.IsZero() {
+	if v.HoldsKey() || v.IsVacant() && v.Shutdown.IsZero() {
 		since := t.PhaseAt
-		if v.Vacant() && v.Vacancy.Since.After(since) {
+		if v.IsVacant() && v.Vacancy.Since.After(since) {
 			since = v.Vacancy.Since
 		}
 		if soon := since.Add(v.Settings.HandoverTimeout); soon.Before(end) {

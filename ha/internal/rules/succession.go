@@ -39,7 +39,7 @@ func WhyVacant(now time.Time, v *state.View) (why string, silent bool) {
 		return "a failover to " + f.Candidate + " was asked for", false
 	case m != nil && m.Data.TanistCause != "":
 		return last + " has given the leader key up: " + m.Data.TanistCause, false
-	case v.Departed(last) != nil:
+	case v.DepartedMember(last) != nil:
 		return last + " has given the leader key up: its agent was stopped", false
 	case StoreWasAway(v):
 		return fmt.Sprintf("DCS was not accessible for %v, and the leader key of %s has expired", v.Store.Outage.To.Sub(v.Store.Outage.From).Round(time.Second), last), false
@@ -91,7 +91,7 @@ func event(now time.Time, v *state.View) dcs.Event {
 	}
 	// the former leader's answer may have come later
 	for _, kind := range []postgres.TaskKind{postgres.TaskPromote, postgres.TaskStart} {
-		if l := v.Last(kind); l != nil && l.At.After(s.Asked) {
+		if l := v.LastResult(kind); l != nil && l.At.After(s.Asked) {
 			now = l.At
 		}
 	}

@@ -25,13 +25,13 @@ var syncRules = []Rule{
 }
 
 func syncNow(_ time.Time, v *state.View) (bool, string) {
-	return v.Holds() && (v.Settings.Sync.On() || v.Sync.Managed || v.Store.Cluster.Sync != nil || v.Local.Obs.Held), "we do not lead, or replication is asynchronous"
+	return v.HoldsKey() && (v.Settings.Sync.On() || v.Sync.Managed || v.Store.Cluster.Sync != nil || v.Local.Obs.Held), "we do not lead, or replication is asynchronous"
 }
 
 // syncPromote sets up synchronous replication before a new leader accepts writes: /sync and
 // synchronous_standby_names name the candidates for the next election.
 func syncPromote(now time.Time, v *state.View) Verdict {
-	if v.Primary() || !v.Standby() || leaderLate(now, v).matched {
+	if v.IsPrimary() || !v.IsStandby() || leaderLate(now, v).matched {
 		return pass("the server is a primary, does not answer, or is not certain to lead")
 	}
 	if v.Store.Urgent {
@@ -43,7 +43,7 @@ func syncPromote(now time.Time, v *state.View) Verdict {
 // prepared is the next step before a promotion; it passes when nothing is left to do.
 func prepared(v *state.View) Verdict {
 	s := syncState(v)
-	key, names := synchronous.BeforePromotion(s.Key, v.Self.Name, v.SyncWish())
+	key, names := synchronous.BeforePromotion(s.Key, v.Self.Name, v.SyncTarget())
 	switch {
 	case !key.Equal(s.Key) && key.Leader == "":
 		return syncStep(v, synchronous.Step{Do: synchronous.DeleteKey, Why: "replication is asynchronous from now on"})
@@ -69,11 +69,11 @@ func unprepared(v *state.View) string {
 		return ""
 	case prepared(v).matched:
 		return "/sync, or synchronous_standby_names, is not ready"
-	case !v.Sync.InForce && v.Configured.Problem != "":
+	case v.SyncPhase() != state.SyncInForce && v.Configured.Problem != "":
 		return "cannot set synchronous_standby_names: " + v.Configured.Problem
-	case v.Sync.Value == "" && v.Standby() && v.Local.Obs.SQL.SynchronousStandbyNames == "":
+	case v.Sync.Value == "" && v.IsStandby() && v.Local.Obs.SQL.SynchronousStandbyNames == "":
 		return "" // /sync promises nothing yet, and no commit will wait
-	case !v.Sync.InForce:
+	case v.SyncPhase() != state.SyncInForce:
 		return "the server is about to apply synchronous_standby_names"
 	}
 	return ""
@@ -98,7 +98,7 @@ func preparedBy(now time.Time, v *state.View) time.Time {
 // syncKeep takes the next step while the server accepts writes: standbys have come or gone, or the
 // settings have changed.
 func syncKeep(now time.Time, v *state.View) Verdict {
-	if !v.Primary() || !settled(v) || v.Local.Stale {
+	if !v.IsPrimary() || !settled(v) || v.Local.Stale {
 		return pass("the server is not a primary, or must be checked first")
 	}
 	if names := returning(now, v); len(names) > 0 {
@@ -107,7 +107,7 @@ func syncKeep(now time.Time, v *state.View) Verdict {
 	if name := reconnecting(now, v); name != "" {
 		return pass(name + " is about to reconnect")
 	}
-	d := syncStep(v, synchronous.Next(syncState(v), v.SyncWish()))
+	d := syncStep(v, synchronous.Next(syncState(v), v.SyncTarget()))
 	if d.matched && v.Store.Urgent {
 		return act("reading /sync", state.LoadCluster{})
 	}
@@ -128,13 +128,13 @@ func syncLook(now time.Time, v *state.View) Verdict {
 func syncPause(v *state.View) time.Duration {
 	since := v.Sync.Told
 	for _, kind := range []postgres.TaskKind{postgres.TaskStart, postgres.TaskPromote} {
-		if l := v.Last(kind); l != nil && l.At.After(since) {
+		if l := v.LastResult(kind); l != nil && l.At.After(since) {
 			since = l.At
 		}
 	}
 	pause := max(v.Local.Sent.Sub(since)/8, awaitPause)
-	applying := v.Sync.Managed && !v.Sync.InForce && !v.Sync.Foreign
-	if pause < time.Second && (applying || v.Local.Obs.Held || v.Primary() && synchronous.Next(syncState(v), v.SyncWish()).Do == synchronous.Wait) {
+	applying := v.SyncPhase().IsApplying()
+	if pause < time.Second && (applying || v.Local.Obs.Held || v.IsPrimary() && synchronous.Next(syncState(v), v.SyncTarget()).Do == synchronous.Wait) {
 		return pause
 	}
 	return time.Second
@@ -144,7 +144,7 @@ func syncPause(v *state.View) time.Duration {
 // Otherwise a client could read a row that the next crash loses.
 func syncOpen(now time.Time, v *state.View) Verdict {
 	switch {
-	case !v.Local.Obs.Held || !v.Primary():
+	case !v.Local.Obs.Held || !v.IsPrimary():
 		return pass("no server is kept closed")
 	case !v.Settings.Sync.On():
 		return act("synchronous mode was switched off: opening the server to clients", state.RunTask{Task: postgres.Task{Kind: postgres.TaskOpen}, Why: state.WhyCrash})
@@ -181,14 +181,14 @@ func syncPrompt(now time.Time, v *state.View) Verdict {
 	senders := v.MemberSenders()
 	blocks := func(s postgres.Sender) bool {
 		p := v.Standbys[s.Application]
-		return state.Acknowledges(s) && state.Still(p, v.Local.Sent) && v.HoldsUpCommits(s) && !v.Overtaken(p)
+		return state.IsSynchronousSender(s) && state.IsStalled(p, v.Local.Sent) && v.HoldsUpCommits(s) && !v.IsOvertaken(p)
 	}
 	if !slices.ContainsFunc(senders, blocks) {
 		return pass("no stalled standby holds up commits")
 	}
 	for _, s := range senders {
 		m, peer := state.FindMember(&v.Store.Cluster, s.Application), v.Peers[s.Application]
-		stalled := m != nil && s.PID != 0 && state.Still(v.Standbys[m.Name], v.Local.Sent)
+		stalled := m != nil && s.PID != 0 && state.IsStalled(v.Standbys[m.Name], v.Local.Sent)
 		if stalled && peer.Asking == 0 && !v.Before(now, peer.Sent.Add(promptPause)) {
 			return act("commits wait, and the stream of "+m.Name+" stands still", state.PromptPeer{Member: *m})
 		}
@@ -201,7 +201,12 @@ func syncPrompt(now time.Time, v *state.View) Verdict {
 
 // syncState is how things are for package synchronous.
 func syncState(v *state.View) synchronous.State {
-	s := synchronous.State{Leader: v.Self.Name, Key: synchronous.KeyOf(v.Store.Cluster.Sync), InForce: !v.Sync.Managed || v.Sync.InForce}
+	phase := v.SyncPhase()
+	s := synchronous.State{
+		Leader:  v.Self.Name,
+		Key:     synchronous.KeyOf(v.Store.Cluster.Sync),
+		InForce: phase == state.SyncUnmanaged || phase == state.SyncInForce,
+	}
 	if sql := v.Local.Obs.SQL; sql != nil {
 		s.Names, _ = postgres.ParseSyncNames(sql.SynchronousStandbyNames) // the server has taken it
 		s.Confirmed = synchronous.Confirmed(v.MemberSenders(), v.Sync.At)
@@ -214,7 +219,7 @@ func syncState(v *state.View) synchronous.State {
 		// any client, also one whose sender is never idle.
 		s.InForce, s.Confirmed = true, nil
 	}
-	if v.Sync.Foreign && v.Settings.Sync.On() { // as if there were no names
+	if phase.WasOverridden() && v.Settings.Sync.On() { // as if there were no names
 		s.InForce, s.Names, s.Confirmed = true, postgres.SyncNames{}, nil
 	}
 	return s
@@ -236,7 +241,7 @@ func syncStep(v *state.View, s synchronous.Step) Verdict {
 		if !v.Settings.Sync.On() {
 			return act(s.Why, state.SetSyncNames{Value: s.Names.String()})
 		}
-		if len(s.Names.Names) == 0 && v.Primary() {
+		if len(s.Names.Names) == 0 && v.IsPrimary() {
 			s.Why += fallBack(v)
 		}
 		return act(s.Why, state.SetSyncNames{Managed: true, Value: serverNames(v, s.Names)})
@@ -248,10 +253,10 @@ func syncStep(v *state.View, s synchronous.Step) Verdict {
 // taken a write: whoever could have led instead may do so. nil: it stays as it is.
 func syncBefore(v *state.View) *dcs.Sync {
 	o, server := &v.Local.Obs, v.Local.Dead
-	if v.Running() {
+	if v.IsRunning() {
 		server = *o.Postmaster
 	}
-	ended := !v.Running() && o.Control != nil && o.Control.State == postgres.ControlShutDownInRecovery
+	ended := !v.IsRunning() && o.Control != nil && o.Control.State == postgres.ControlShutDownInRecovery
 	asked := o.PromotionAsked || v.Local.PromotionAsked == server && server != postgres.Postmaster{}
 	if v.MayWrite() || !o.Standby || asked && !ended {
 		return nil
@@ -268,7 +273,7 @@ func serverSettings(v *state.View) postgres.Settings {
 	if v.Settings.StandbyCluster {
 		s.RecoveryConf, s.Parameters = standbyConf(v, s.RecoveryConf), standbyParameters(v)
 		s.StandbyCluster, s.OnlyArchive = true, onlyArchive(v)
-		if v.LeadsStandbys() && len(s.Roles) > 0 { // for the server itself, it is one standby of two kinds
+		if v.IsStandbyLeader() && len(s.Roles) > 0 { // for the server itself, it is one standby of two kinds
 			s.Roles = maps.Clone(s.Roles)
 			s.Roles[postgres.RoleReplica] = s.Roles[postgres.RoleStandbyLeader]
 		}
@@ -290,7 +295,7 @@ func serverSettings(v *state.View) postgres.Settings {
 // syncDuty reports whether a leader counts on this standby: it is in /sync.
 func syncDuty(v *state.View) bool {
 	k := v.SyncKey()
-	return v.Standby() && k.Leader != v.Self.Name && k.Voters.Has(v.Self.Name)
+	return v.IsStandby() && k.Leader != v.Self.Name && k.Voters.Has(v.Self.Name)
 }
 
 // stepsDown reports whether this standby asks to be released from synchronous duty: it is about to
@@ -306,7 +311,7 @@ func stepsDown(now time.Time, v *state.View) (until time.Time, yes bool) {
 
 // EarlyCommitters says whose commits are acknowledged before a synchronous standby has them.
 func EarlyCommitters(v *state.View) []string {
-	if !v.Settings.Sync.On() || !v.Primary() {
+	if !v.Settings.Sync.On() || !v.IsPrimary() {
 		return nil
 	}
 	return v.Local.Obs.EarlyCommits
@@ -314,7 +319,7 @@ func EarlyCommitters(v *state.View) []string {
 
 // syncNotices tell of them, and of names that are not ours.
 func syncNotices(v *state.View) (n []string) {
-	if sql := v.Local.Obs.SQL; sql != nil && v.Sync.Foreign && sql.SynchronousStandbyNames != v.Sync.Value {
+	if sql := v.Local.Obs.SQL; sql != nil && v.SyncPhase().WasOverridden() && sql.SynchronousStandbyNames != v.Sync.Value {
 		n = append(n, fmt.Sprintf("the server uses synchronous_standby_names = %q instead of the agent's %q: somebody has overridden it", sql.SynchronousStandbyNames, v.Sync.Value))
 	}
 	for _, who := range EarlyCommitters(v) {
@@ -329,9 +334,9 @@ const EarlyCommits = "acknowledged before a synchronous standby has them: commit
 // returning names synchronous standbys that are given time to come back to a server that was just
 // started: they need a second to notice that it runs. It would do without them at once otherwise.
 func returning(now time.Time, v *state.View) synchronous.Names {
-	l := v.Last(postgres.TaskStart)
+	l := v.LastResult(postgres.TaskStart)
 	if l == nil || !l.Task.AsPrimary || !v.Settings.Sync.On() || !v.Before(now, l.At.Add(v.Settings.HandoverTimeout)) {
 		return nil
 	}
-	return synchronous.KeyOf(v.Store.Cluster.Sync).Voters.Without(v.SyncWish().Active...)
+	return synchronous.KeyOf(v.Store.Cluster.Sync).Voters.Without(v.SyncTarget().Active...)
 }

@@ -16,7 +16,7 @@ const blockedPatience = 5 * time.Second
 
 // CommitsBlocked says why commits hang; "": they do not.
 func CommitsBlocked(v *state.View) string {
-	if v.CommitsBlocked.IsZero() || !v.Primary() || v.Local.Sent.Sub(v.CommitsBlocked) < blockedPatience {
+	if v.CommitsBlocked.IsZero() || !v.IsPrimary() || v.Local.Sent.Sub(v.CommitsBlocked) < blockedPatience {
 		return ""
 	}
 	hint := "start a standby, or repair its link"
@@ -33,12 +33,12 @@ func CommitsBlocked(v *state.View) string {
 // StandbyNotices name the members that a synchronous primary does not choose, where no tag says
 // why.
 func StandbyNotices(v *state.View) (notices []string) {
-	if !v.Settings.Sync.On() || !v.Primary() || v.Local.Obs.SQL == nil {
+	if !v.Settings.Sync.On() || !v.IsPrimary() || v.Local.Obs.SQL == nil {
 		return nil
 	}
 	for i := range v.Store.Cluster.Members {
 		name := v.Store.Cluster.Members[i].Name
-		switch problem := v.NameProblem(name); {
+		switch problem := v.SyncNameProblem(name); {
 		case name == v.Self.Name:
 		case problem != "":
 			notices = append(notices,
@@ -56,7 +56,7 @@ func StandbyNotices(v *state.View) (notices []string) {
 // connections is how many WAL senders the server would count under the name of a member.
 func connections(v *state.View, member string) (n int) {
 	for _, s := range v.Local.Obs.SQL.Senders {
-		if s.Flush != 0 && v.ShownAs(member, s.Application) {
+		if s.Flush != 0 && v.MatchesApplicationName(member, s.Application) {
 			n++
 		}
 	}
@@ -65,7 +65,7 @@ func connections(v *state.View, member string) (n int) {
 
 // ChangesSync reports whether a leader changes its synchronous standbys, or /sync. That is logged.
 func ChangesSync(v *state.View, do []state.Action) bool {
-	return v.Holds() && slices.ContainsFunc(do, func(a state.Action) bool {
+	return v.HoldsKey() && slices.ContainsFunc(do, func(a state.Action) bool {
 		_, names := a.(state.SetSyncNames)
 		_, key := a.(state.WriteSync)
 		return names || key
@@ -80,12 +80,12 @@ const standbyLost = " (hint: check the standbys and their links)"
 // released.
 func fallBack(v *state.View) string {
 	const effect = ": commits are asynchronous until one streams"
-	promotion := v.Last(postgres.TaskPromote)
+	promotion := v.LastResult(postgres.TaskPromote)
 	expected := promotion != nil && v.Local.Sent.Sub(promotion.At) < blockedPatience
 	names, _ := postgres.ParseSyncNames(v.Sync.Value) // the server has taken it
 	for _, name := range memberNames(v, names, nil).Names {
 		m := state.FindMember(&v.Store.Cluster, name)
-		expected = expected || name == synchronous.Nobody || m != nil && state.Member(&v.Settings.Sync, m).Never
+		expected = expected || name == synchronous.Nobody || m != nil && state.SyncMember(&v.Settings.Sync, m).Never
 	}
 	if expected {
 		return effect

@@ -40,7 +40,7 @@ func newSyncPrimary(sync settings.SyncSettings, members ...string) *syncPrimary 
 }
 
 func (p *syncPrimary) connect(name string) {
-	name = state.AsShown(postgres.ApplicationName(name, p.version))
+	name = state.TruncateApplicationName(postgres.ApplicationName(name, p.version))
 	p.senders = append(p.senders, postgres.Sender{Application: name, State: "streaming", Flush: p.end})
 }
 
@@ -53,7 +53,7 @@ func (p *syncPrimary) facts() *postgres.SQLFacts {
 	p.end += 100
 	f := &postgres.SQLFacts{Flush: p.end, SynchronousStandbyNames: p.names, SyncSettled: true, ServerVersion: p.version}
 	names, _ := postgres.ParseSyncNames(p.names)
-	listed := synchronous.NamesOf(state.ShownNames(names).Names...)
+	listed := synchronous.NamesOf(state.TruncatedSyncNames(names).Names...)
 	for i := range p.senders {
 		s := &p.senders[i]
 		if s.Flush != 0 && !slices.Contains(p.still, s.Application) {
@@ -75,7 +75,7 @@ func (p *syncPrimary) run(d time.Duration) {
 		p.now = p.now.Add(100 * time.Millisecond)
 		seen := postgres.Observation{Postmaster: &postgres.Postmaster{PID: 1}, SQL: p.facts()}
 		p.v = state.Fold(p.now, p.v, state.Observed{Sent: p.now, Observation: seen})
-		d := syncStep(&p.v, synchronous.Next(syncState(&p.v), p.v.SyncWish()))
+		d := syncStep(&p.v, synchronous.Next(syncState(&p.v), p.v.SyncTarget()))
 		if ChangesSync(&p.v, d.Do) {
 			p.steps = append(p.steps, Reason{Rule: "sync.keep", Text: d.Text})
 		}

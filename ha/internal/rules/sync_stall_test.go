@@ -40,7 +40,7 @@ func TestStalledStandbyIsReplaced(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			p := stallScene(tt.settings, strings.Fields(tt.members)...)
 			p.still = strings.Fields(tt.still)
-			p.run(state.StallPatience + time.Second)
+			p.run(state.StallTimeout + time.Second)
 			p.want(t, tt.names, tt.voters)
 			if got, _, _ := strings.Cut(Member(&p.v).TanistStandbys, " "); got != tt.noticed {
 				t.Errorf("the member key says %q", Member(&p.v).TanistStandbys)
@@ -65,7 +65,7 @@ func TestStandbyIsNotReplacedWithoutCause(t *testing.T) {
 		"it is slow": func(p *syncPrimary) {
 			p.still = []string{"b"}
 			for range 10 {
-				p.run(state.StallPatience / 2)
+				p.run(state.StallTimeout / 2)
 				p.senders[0].Flush++
 			}
 			p.still = nil
@@ -74,7 +74,7 @@ func TestStandbyIsNotReplacedWithoutCause(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			p := stallScene(settings.SyncSettings{Mode: synchronous.Priority}, "b", "c")
 			happen(p)
-			p.run(2 * state.StallPatience)
+			p.run(2 * state.StallTimeout)
 			p.want(t, "b", "b")
 		})
 	}
@@ -86,7 +86,7 @@ func TestFlappingLink(t *testing.T) {
 	p := stallScene(settings.SyncSettings{Mode: synchronous.Priority}, "b", "c")
 	for range 4 {
 		p.still = []string{"b"}
-		p.run(2 * state.StallPatience)
+		p.run(2 * state.StallTimeout)
 		p.still = nil
 		p.run(state.StallProbation / 2)
 		p.want(t, "c", "c")
@@ -95,7 +95,7 @@ func TestFlappingLink(t *testing.T) {
 	p.want(t, "b", "b")
 
 	p.still = []string{"b"}
-	p.run(2 * state.StallPatience)
+	p.run(2 * state.StallTimeout)
 	p.still = nil
 	p.disconnect("c")
 	p.run(time.Second)
@@ -107,7 +107,7 @@ func TestFlappingLink(t *testing.T) {
 func TestStallBeforeTheListIsInForce(t *testing.T) {
 	p := stallScene(settings.SyncSettings{Mode: synchronous.Priority}, "b", "c")
 	p.still, p.v.Sync, p.v.Standbys = []string{"b"}, state.SyncView{}, nil
-	p.run(state.StallPatience + time.Second)
+	p.run(state.StallTimeout + time.Second)
 	p.want(t, "c", "c")
 }
 
@@ -115,9 +115,9 @@ func TestStallBeforeTheListIsInForce(t *testing.T) {
 func TestSecondStallDuringProbation(t *testing.T) {
 	p := stallScene(settings.SyncSettings{Mode: synchronous.Priority}, "b", "c")
 	p.still = []string{"b"}
-	p.run(2 * state.StallPatience)
+	p.run(2 * state.StallTimeout)
 	p.want(t, "c", "c")
 	p.still = []string{"c"}
-	p.run(2 * state.StallPatience)
+	p.run(2 * state.StallTimeout)
 	p.want(t, "b", "b")
 }

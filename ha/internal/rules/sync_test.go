@@ -28,7 +28,7 @@ func TestSyncTags(t *testing.T) {
 		{map[string]any{"sync_priority": "0"}, true, 0},
 		{map[string]any{"sync_priority": "2"}, false, 2},
 	} {
-		m := state.Member((&settings.SyncSettings{}), &dcs.Member{Data: dcs.MemberData{Tags: tt.tags}})
+		m := state.SyncMember((&settings.SyncSettings{}), &dcs.Member{Data: dcs.MemberData{Tags: tt.tags}})
 		if m.Never != tt.never || m.Priority != tt.priority {
 			t.Errorf("%v: never %v, priority %d; want %v, %d", tt.tags, m.Never, m.Priority, tt.never, tt.priority)
 		}
@@ -73,7 +73,7 @@ func (s *syncServer) shows(names string, b postgres.LSN) {
 
 // does tells the next step, and carries it out if it writes /sync.
 func (s *syncServer) does() synchronous.Do {
-	step := synchronous.Next(syncState(&s.v), s.v.SyncWish())
+	step := synchronous.Next(syncState(&s.v), s.v.SyncTarget())
 	if step.Do == synchronous.WriteKey {
 		s.v.Store.Cluster.Sync = step.Key.Sync()
 	}
@@ -146,7 +146,7 @@ func TestSynchronousPerReadsTheTags(t *testing.T) {
 	}
 	for per, want := range map[string]string{"": "b", "dc": "c"} {
 		v.Settings.Sync.Per = per
-		if got := v.SyncWish().Chosen.String(); got != want {
+		if got := v.SyncTarget().Chosen.String(); got != want {
 			t.Errorf("synchronous_per %q: chosen %q, want %q", per, got, want)
 		}
 	}
@@ -201,7 +201,7 @@ func TestLowerBoundConfirmsNoStandby(t *testing.T) {
 	} {
 		sql.SynchronousStandbyNames, sql.SyncSettled = "b", true
 		v.Local.Obs.SQL = &sql
-		state.FoldSyncSeen(v.Local.At, &v)
+		state.FoldSyncObserved(v.Local.At, &v)
 	}
 	if !v.Sync.InForce || v.Sync.At != 900 {
 		t.Errorf("%+v, want the names in force at 900", v.Sync)

@@ -24,15 +24,15 @@ func taskPointless(now time.Time, v *state.View) Verdict {
 	switch {
 	case t.Cancelled != "":
 		return pass("the task is ending")
-	case t.Task.Kind == postgres.TaskArchive && v.Vacant():
+	case t.Task.Kind == postgres.TaskArchive && v.IsVacant():
 		return act("there is no leader, and this node may be needed: archiving waits", state.CancelTask{Task: t.ID, Cause: "nobody leads"})
 	case t.Task.Kind == postgres.TaskArchive && !v.Before(now, t.Since.Add(archivePatience)):
 		return act(state.ArchiveTooSlow+": this member rejoins without archiving it", state.CancelTask{Task: t.ID, Cause: state.ArchiveTooSlow})
 	case t.Task.Kind == postgres.TaskClone || t.Task.Kind == postgres.TaskRewind:
-		if up, l := t.Task.Upstream, v.Other(); up != nil && l != nil && l.Name != up.Name && up.Name != state.RemoteName && state.FindMember(&v.Store.Cluster, up.Name) == nil {
+		if up, l := t.Task.Upstream, v.OtherLeader(); up != nil && l != nil && l.Name != up.Name && up.Name != state.RemoteName && state.FindMember(&v.Store.Cluster, up.Name) == nil {
 			return act("the source of the copy has gone: "+up.Name, state.CancelTask{Task: t.ID, Cause: "its source, " + up.Name + ", has gone"})
 		}
-	case t.Task.Kind == postgres.TaskStart && t.Task.AsPrimary && v.Holds() && !v.Before(now, t.Since.Add(startLimit(v))):
+	case t.Task.Kind == postgres.TaskStart && t.Task.AsPrimary && v.HoldsKey() && !v.Before(now, t.Since.Add(startLimit(v))):
 		ask, _ := askCandidates(now, v)
 		switch {
 		case couldLead(now, v) != nil:
@@ -70,7 +70,7 @@ func taskIncomplete(now time.Time, v *state.View) Verdict { return leaderIncompl
 // the copy was made of, its log is compared anew.
 func asksOldLeader(v *state.View) bool {
 	t, u, l := v.Task, v.Upstream(), v.LeaderMember()
-	if t.Task.Kind != postgres.TaskStart || t.Task.AsPrimary || v.Other() == nil || u == nil || !v.LeaderReady() {
+	if t.Task.Kind != postgres.TaskStart || t.Task.AsPrimary || v.OtherLeader() == nil || u == nil || !v.LeaderReady() {
 		return false
 	}
 	if _, _, known := postgres.StandingOf(v.Local.Obs); !known {
@@ -102,7 +102,7 @@ func startLimit(v *state.View) time.Duration {
 func taskRunning(now time.Time, v *state.View) Verdict {
 	t := v.Task
 	switch {
-	case v.Finishing():
+	case v.IsFinishingShutdown():
 		return finish(now, v)
 	case t.Cancelled != "":
 		return wait("%s is ending: %s", t.Task.Kind, t.Cancelled)

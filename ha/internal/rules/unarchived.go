@@ -17,7 +17,7 @@ func unarchived(v *state.View) string {
 	switch o := &v.Local.Obs; {
 	case o.KeptAside != "":
 		parts = append(parts, o.KeptAside)
-	case o.Unarchived > 0 && v.ArchiveOnly() && !v.StandbysArchive():
+	case o.Unarchived > 0 && v.FollowsArchiveOnly() && !v.StandbysArchive():
 		parts = append(parts, fmt.Sprintf("%d WAL files at the end of its timeline are only in its pg_wal "+
 			"(hint: its log says why; archive them by hand)", o.Unarchived))
 	}

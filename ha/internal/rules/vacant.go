@@ -78,7 +78,7 @@ func vacantResume(now time.Time, v *state.View) Verdict {
 // vacantDown starts the server as a standby without an upstream: only a running server can report
 // its position and be promoted at once.
 func vacantDown(now time.Time, v *state.View) Verdict {
-	if v.Running() {
+	if v.IsRunning() {
 		return pass("the server runs")
 	}
 	return act("starting as a secondary", standbyStart(v, ""))
@@ -89,7 +89,7 @@ func vacantNotReady(now time.Time, v *state.View) Verdict {
 	if v.Local.Obs.SQL != nil {
 		return pass("the server answers")
 	}
-	pause := state.Retry
+	pause := state.RetryInterval
 	if v.Local.Obs.Refused {
 		pause = lookPause(v)
 	}
@@ -99,7 +99,7 @@ func vacantNotReady(now time.Time, v *state.View) Verdict {
 // vacantStarved restarts a standby that cannot be promoted without a restart. It does not wait for
 // others: there is no leader.
 func vacantStarved(now time.Time, v *state.View) Verdict {
-	if why := v.Starved(); why != "" {
+	if why := v.SettingsTooSmall(); why != "" {
 		return feed(now, v, why)
 	}
 	return pass("no insufficient setting has paused the replay")
@@ -107,11 +107,11 @@ func vacantStarved(now time.Time, v *state.View) Verdict {
 
 // vacantNotAllowed keeps a node out of the election by its own settings.
 func vacantNotAllowed(now time.Time, v *state.View) Verdict {
-	if v.Primary() {
+	if v.IsPrimary() {
 		return pass("the server is a primary already")
 	}
 	f := ownSettings(v) // the watchdog, which may come back, has a rule of its own
-	if why := f.Bar(); why != "" {
+	if why := f.Objection(); why != "" {
 		return wait("%s: this node %s", notAllowedLine, why)
 	}
 	return pass("this node may lead")
@@ -123,7 +123,7 @@ func vacantNotAllowed(now time.Time, v *state.View) Verdict {
 func vacantUnfit(now time.Time, v *state.View) Verdict {
 	why, end := unfitDisk(v), unfitEnd(now, v).Add(answerAge) // who has room goes first
 	switch {
-	case why == "" || v.Primary():
+	case why == "" || v.IsPrimary():
 		return pass("the disks accept writes, or the server is a primary already")
 	case named(now, v) || !v.Before(now, end):
 		return pass(why + ", but nobody else has taken over, or an operator named this node")
@@ -138,7 +138,7 @@ func vacantForbidden(now time.Time, v *state.View) Verdict {
 	if end.IsZero() {
 		return pass("pre_promote has not refused")
 	}
-	return wait("others may lead: %s", v.Last(postgres.TaskPromote).Fault).until(end)
+	return wait("others may lead: %s", v.LastResult(postgres.TaskPromote).Fault).until(end)
 }
 
 // vacantFenceRefused lets others go first for a loop when our fence could not be armed a moment
@@ -303,12 +303,12 @@ func vacantCandidateNamed(now time.Time, v *state.View) Verdict {
 	end := v.Vacancy.Since.Add(v.LongestTTL(now))
 	p := v.Peers[f.Candidate]
 	asked := !p.At.IsZero() && !p.AskedAt.Before(v.Vacancy.Since)
-	self, _ := state.Position(&v.Local)
+	self, _ := state.LocalPosition(&v.Local)
 	switch {
 	case m == nil || !v.Before(now, end) || v.Candidate(m, nil).Barred() != "":
 		return pass("the named candidate " + f.Candidate + " cannot lead")
-	case f.Leader != "" && v.Elected(m, nil).Barred() != "": // its leader died before it was made synchronous
-		return pass("the named candidate " + f.Candidate + " " + v.Elected(m, nil).Barred())
+	case f.Leader != "" && v.ElectionCandidate(m, nil).Barred() != "": // its leader died before it was made synchronous
+		return pass("the named candidate " + f.Candidate + " " + v.ElectionCandidate(m, nil).Barred())
 	case asked && (!p.Answer.Reachable || !p.Answer.InRecovery):
 		return pass("the named candidate " + f.Candidate + " does not answer as a standby")
 	case asked && v.Candidate(m, &p.Answer).Barred() != "":
@@ -316,7 +316,7 @@ func vacantCandidateNamed(now time.Time, v *state.View) Verdict {
 	case asked && f.Leader != "" && comparePositions(p.Answer.Position, self) < 0 && !switchesStandbyLeader(v):
 		// Its leader died before the switchover: the rows go first.
 		return pass("the named candidate " + f.Candidate + " lacks part of the WAL that is here")
-	case v.Vacancy.Last != nil && v.Vacancy.Last.Data.TanistHeir == f.Candidate && v.Before(now, v.Vacancy.Since.Add(state.Hurry)):
+	case v.Vacancy.Last != nil && v.Vacancy.Last.Data.TanistHeir == f.Candidate && v.Before(now, v.Vacancy.Since.Add(state.MaxPublishDelay)):
 		// It has just answered the last leader, and a question would only delay it.
 	case p.Asking == 0 && (!asked || !v.Before(now, p.At.Add(time.Second))):
 		return act("can the named candidate "+f.Candidate+" lead?", state.PollPeer{Member: *m})
@@ -341,7 +341,7 @@ func vacantHandedToUs(now time.Time, v *state.View) Verdict {
 // leader.
 func vacantNotFounded(now time.Time, v *state.View) Verdict {
 	end := v.Vacancy.Since.Add(v.LongestTTL(now))
-	if v.SystemID() != "" || (v.Primary() && !v.Closed()) || !v.Before(now, end) || v.StoreChanged() {
+	if v.SystemID() != "" || (v.IsPrimary() && !v.IsClosedToClients()) || !v.Before(now, end) || v.StoreChanged() {
 		return pass("the cluster is known in the store, or enough time has passed")
 	}
 	if v.Store.Cluster.Initialize != nil {
@@ -358,7 +358,7 @@ func vacantUnproven(now time.Time, v *state.View) Verdict {
 		last = ""
 	}
 	switch f := v.Store.Cluster.Failover; {
-	case v.Pause.Since.IsZero() || v.Primary() || lastLeaderStopped(v, now, v.Vacancy.Since):
+	case v.Pause.Since.IsZero() || v.IsPrimary() || lastLeaderStopped(v, now, v.Vacancy.Since):
 		return pass("the cluster is not in maintenance mode, or nobody else can write")
 	case last != "" && v.Peers[last].Asking == 0 && v.Vacancy.Last != nil &&
 		(v.Peers[last].AskedAt.Before(v.Vacancy.Since) || f == nil && !v.Before(now, v.Peers[last].At.Add(time.Second))):
@@ -385,7 +385,7 @@ func vacantResumed(now time.Time, v *state.View) Verdict {
 	switch {
 	case v.Pause.Ended.IsZero() || !v.Before(now, end):
 		return pass("maintenance mode has not just ended")
-	case v.Primary() || lastLeaderStopped(v, now, since):
+	case v.IsPrimary() || lastLeaderStopped(v, now, since):
 		return pass("nobody else can write")
 	case last == nil || v.Vacancy.Unseen:
 		return wait("maintenance mode has just ended, and whoever led may still write").until(end)
@@ -400,7 +400,7 @@ func vacantResumed(now time.Time, v *state.View) Verdict {
 // members return at once. After a shutdown of the whole cluster the last leader may return last: a
 // node that lacks some of its WAL waits up to W for it.
 func vacantNewcomer(now time.Time, v *state.View) Verdict {
-	if v.Vacancy.LastName != "" || v.Primary() {
+	if v.Vacancy.LastName != "" || v.IsPrimary() {
 		return pass("we know who led last")
 	}
 	lag, end := lag(v), v.Vacancy.Since.Add(newcomerTime(v))
@@ -423,7 +423,7 @@ func vacantNewcomer(now time.Time, v *state.View) Verdict {
 func vacantLeftBehind(now time.Time, v *state.View) Verdict {
 	end, last := v.Vacancy.Since.Add(v.LongestTTL(now)), v.Vacancy.LastName
 	switch {
-	case !v.Vacancy.Ended || named(now, v) || v.Primary() || lag(v) <= 0:
+	case !v.Vacancy.Ended || named(now, v) || v.IsPrimary() || lag(v) <= 0:
 		return pass("we lack no WAL of a leader that shut down cleanly")
 	case state.FindMember(&v.Store.Cluster, last) == nil && v.SyncKey().Leader != "" || !v.Before(now, end):
 		return pass(last + " does not come back")

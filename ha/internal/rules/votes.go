@@ -30,7 +30,7 @@ func votes(now time.Time, v *state.View, self postgres.Position) []synchronous.A
 	var votes []synchronous.Answer
 	quiet := quietSince(now, v)
 	for name, p := range v.Peers {
-		if a := &p.Answer; state.ExactSince(&p, quiet) && a.Position.Timeline != 0 &&
+		if a := &p.Answer; state.HasExactPositionSince(&p, quiet) && a.Position.Timeline != 0 &&
 			!p.AskedAt.Before(quiet) && v.Before(now, p.At.Add(answerAge)) {
 			votes = append(votes, synchronous.Answer{Name: name, Ahead: comparePositions(a.Position, self) > 0, Never: a.Tags.NoFailover})
 		}

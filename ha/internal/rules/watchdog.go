@@ -44,7 +44,7 @@ func watchdogRefused(now time.Time, v *state.View) Verdict {
 	switch {
 	case why == "":
 		return pass("the watchdog is armed, can be, or is not required")
-	case !v.Holds() || !v.MayWrite():
+	case !v.HoldsKey() || !v.MayWrite():
 		return pass("nothing can write here")
 	case v.Task != nil && v.Task.Task.Kind == postgres.TaskStop:
 		return pass("the server is being stopped")
@@ -72,7 +72,7 @@ func watchdogKeep(now time.Time, v *state.View) Verdict {
 		return pass("the watchdog was not kept alive: " + w.Problem)
 	case !watchdogLate(now, v, o) && (w.State.Running || o.Renewal.After(w.Used)):
 		return act("the leader key was renewed: keeping the watchdog alive", state.ArmWatchdog{Order: o})
-	case w.State.Running || !v.Holds():
+	case w.State.Running || !v.HoldsKey():
 		return pass("the renewal took so long that the watchdog would outlive it")
 	}
 	return act("too little authority is left for the watchdog: renewing first", renewal(now, v))
@@ -112,7 +112,7 @@ func watchdogHold(now time.Time, v *state.View) Verdict {
 }
 
 // watchdogPause is the time between two attempts at a device that does not obey.
-const watchdogPause = 2 * state.Retry
+const watchdogPause = 2 * state.RetryInterval
 
 // watchdogNeeded says why the watchdog must stay on; "": nothing can write, and nothing is about
 // to.
@@ -120,9 +120,9 @@ func watchdogNeeded(now time.Time, v *state.View) string {
 	switch t := v.Task; {
 	case v.MayWrite():
 		return "the server may write"
-	case t != nil && t.Task.Kind == postgres.TaskStop && !v.Finishing() && (v.Local.WasPrimary || v.PromotionPending() || !v.Local.Obs.Standby):
+	case t != nil && t.Task.Kind == postgres.TaskStop && !v.IsFinishingShutdown() && (v.Local.WasPrimary || v.PromotionPending() || !v.Local.Obs.Standby):
 		return "the server is being stopped"
-	case !v.Running() && !v.Local.Crashed.IsZero() && !sweptByFence(v) && !sweptByTask(v):
+	case !v.IsRunning() && !v.Local.Crashed.IsZero() && !sweptByFence(v) && !sweptByTask(v):
 		return "the server crashed: some of its processes may be left"
 	case v.Leads() && v.Shutdown.IsZero() && v.Before(now, v.Budget().Rule):
 		return "we lead"
@@ -143,7 +143,7 @@ func sweptByFence(v *state.View) bool {
 // with a sweep.
 func sweptByTask(v *state.View) bool {
 	for _, kind := range []postgres.TaskKind{postgres.TaskStop, postgres.TaskRecover, postgres.TaskRewind, postgres.TaskWipe, postgres.TaskClone} {
-		if l := v.Last(kind); l != nil && l.Fault == nil && l.At.After(v.Local.Crashed) {
+		if l := v.LastResult(kind); l != nil && l.Fault == nil && l.At.After(v.Local.Crashed) {
 			return true
 		}
 	}
@@ -293,7 +293,7 @@ func watchdogWord(v *state.View) string {
 	switch {
 	case watchdogRefuses(v.Watchdog.Failed, v) != "":
 		return dcs.WatchdogFailed
-	case watchdogGuards(v) && v.Primary():
+	case watchdogGuards(v) && v.IsPrimary():
 		return dcs.WatchdogArmed
 	}
 	return ""

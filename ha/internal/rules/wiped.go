@@ -24,13 +24,13 @@ var wipedRules = []Rule{
 
 // wiped reports whether we lead by the word of a store that is not there any more.
 func wiped(_ time.Time, v *state.View) (bool, string) {
-	return v.Holds() && v.StoreChanged(), "the store is the one that our authority came from"
+	return v.HoldsKey() && v.StoreChanged(), "the store is the one that our authority came from"
 }
 
 // wipedOver reads the store when our authority has ended, or nothing is left to protect: the node
 // then trusts what the store shows.
 func wipedOver(now time.Time, v *state.View) Verdict {
-	if v.Authority(now) && v.MayWrite() {
+	if v.HasAuthority(now) && v.MayWrite() {
 		return pass("our authority is still valid")
 	}
 	return act("our authority from the previous store has ended: reading the store that answers now", state.LoadCluster{})
@@ -39,7 +39,7 @@ func wipedOver(now time.Time, v *state.View) Verdict {
 // wipedForeign keeps leading while the store of another cluster answers, until our authority ends
 // or our own store is back.
 func wipedForeign(now time.Time, v *state.View) Verdict {
-	if !v.Foreign() {
+	if !v.StoreHasOtherCluster() {
 		return pass("the store knows no other cluster than ours")
 	}
 	end := v.Budget().Rule
@@ -85,7 +85,7 @@ func wipedAcquire(now time.Time, v *state.View) Verdict {
 	if i := v.Store.Cluster.Initialize; i != nil {
 		r.Expect.InitializeCreated = i.Entry.Created
 	}
-	if v.OwnOldKey() {
+	if v.IsKeyFromEarlierRun() {
 		r.Takeover = v.Store.Cluster.Leader
 	}
 	who := "all members are present"

@@ -7,9 +7,9 @@ const (
 	// member does not say whether it is exact.
 	steadyTime = time.Second
 	// undecidedPause is the time between two polls of a member without an exact position.
-	UndecidedPause = 5 * Retry
+	UndecidedPollInterval = 5 * RetryInterval
 	// stoppedPatience is how long a server that is down or silent is given to begin its start.
-	StoppedPatience = 2 * time.Second
+	StoppedServerGrace = 2 * time.Second
 )
 
 // record notes an answer, and what it proves.
@@ -19,20 +19,20 @@ func (p *PeerView) record(now time.Time, e *PeerAnswered) {
 	if seen := now.Add(-a.Age); seen.Before(e.Sent) {
 		p.Seen = seen
 	}
-	if p.Steady.IsZero() || a.Position != p.Answer.Position || now.Sub(p.At) > SilenceAge {
+	if p.Steady.IsZero() || a.Position != p.Answer.Position || now.Sub(p.At) > UnreachableAnswerMaxAge {
 		p.Steady = now
 	}
 	p.Asking, p.At, p.AskedAt, p.Answer = 0, now, e.Sent, *a
 	switch {
-	case !a.Reachable || ExactSince(p, e.Sent):
+	case !a.Reachable || HasExactPositionSince(p, e.Sent):
 		p.Undecided = time.Time{}
 	case p.Undecided.IsZero():
 		p.Undecided = now
 	}
 }
 
-// ExactSince reports whether the last answer tells where the member's WAL ended at t or later.
-func ExactSince(p *PeerView, t time.Time) bool {
+// HasExactPositionSince reports whether the last answer tells where the member's WAL ended at t or later.
+func HasExactPositionSince(p *PeerView, t time.Time) bool {
 	a, seen := &p.Answer, p.AskedAt
 	if !p.Seen.IsZero() {
 		seen = p.Seen

@@ -34,7 +34,7 @@ func NewBudget(a Authority, loopWait time.Duration) Budget {
 // nothing but renew sees no request, and opens and hands over nothing.
 func (b Budget) paced(a Authority, p dcs.Pace) Budget {
 	if p.Takes > 0 {
-		b.Period = min(max(b.Period, 2*Attempt(p)), max(b.Rule.Sub(a.Sent)-2*(Attempt(p)+Retry), Attempt(p)))
+		b.Period = min(max(b.Period, 2*RenewalTimeout(p)), max(b.Rule.Sub(a.Sent)-2*(RenewalTimeout(p)+RetryInterval), RenewalTimeout(p)))
 	}
 	if p.Every > 0 {
 		b.Period = min(b.Period, p.Every)
@@ -42,9 +42,9 @@ func (b Budget) paced(a Authority, p dcs.Pace) Budget {
 	return b
 }
 
-// Attempt is what a renewal must be given to succeed: what it takes by nature, and a quarter more
+// RenewalTimeout is what a renewal must be given to succeed: what it takes by nature, and a quarter more
 // for the ways to the store and back.
-func Attempt(p dcs.Pace) time.Duration { return p.Takes + p.Takes/4 }
+func RenewalTimeout(p dcs.Pace) time.Duration { return p.Takes + p.Takes/4 }
 
 // Order is what the fence is told of b.
 func (b Budget) Order() FenceOrder { return FenceOrder{Fast: b.Fast, Quit: b.Quit, Kill: b.Kill} }

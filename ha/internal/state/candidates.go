@@ -30,8 +30,8 @@ func CandidateIn(c *dcs.Cluster, m *dcs.Member, a *PeerAnswer) Candidate {
 // Barred says why the member may not lead, as a phrase that follows its name; "": it may, as far as
 // is known.
 func (c Candidate) Barred() string {
-	f := Facts(c)
-	return f.Bar()
+	f := CandidateFactsOf(c)
+	return f.Objection()
 }
 
 // CandidateFacts are what counts when a member is asked whether it may lead.
@@ -45,9 +45,9 @@ type CandidateFacts struct {
 	asynchronous bool   // it is not in /sync, and may lack acknowledged commits
 }
 
-// Bar is the one list of reasons why a member may not lead. Races, hand-overs, the checks of
+// Objection is the one list of reasons why a member may not lead. Races, hand-overs, the checks of
 // requests, prompts and explanations all ask here.
-func (f *CandidateFacts) Bar() string {
+func (f *CandidateFacts) Objection() string {
 	switch {
 	case f.Never:
 		return "is tagged as nofailover"
@@ -67,8 +67,8 @@ func (f *CandidateFacts) Bar() string {
 	return ""
 }
 
-// Facts are those that everybody can know of a member.
-func Facts(c Candidate) CandidateFacts {
+// CandidateFactsOf are those that everybody can know of a member.
+func CandidateFactsOf(c Candidate) CandidateFacts {
 	f := CandidateFacts{Never: NeverLeads(c.Member), asynchronous: c.Sync.Leader != "" && !c.Sync.Lists(c.Member.Name)}
 	if a := c.Answer; a != nil {
 		f.Never, f.aside = f.Never || a.Tags.NoFailover, a.WatchdogFailed
@@ -85,9 +85,9 @@ func (v *View) Candidate(m *dcs.Member, a *PeerAnswer) Candidate {
 	return c
 }
 
-// Elected is another member where it is asked whether it may lead without having been given all of
+// ElectionCandidate is another member where it is asked whether it may lead without having been given all of
 // the last leader's log.
-func (v *View) Elected(m *dcs.Member, a *PeerAnswer) Candidate {
+func (v *View) ElectionCandidate(m *dcs.Member, a *PeerAnswer) Candidate {
 	c := v.Candidate(m, a)
 	c.Sync = v.SyncKey()
 	return c
@@ -99,9 +99,9 @@ func NeverLeads(m *dcs.Member) bool { return tags.Failover(m.Data.Tags).Never }
 // FailoverPriority is a member's failover_priority: 1 unless set, and 0 with nofailover.
 func FailoverPriority(m *dcs.Member) int { return tags.Failover(m.Data.Tags).Priority }
 
-// Prefers reports whether a member is a better successor than another. A place in /sync counts
+// IsBetterSuccessor reports whether a member is a better successor than another. A place in /sync counts
 // first, then the logical slots that it has, then its failover_priority.
-func (v *View) Prefers(name, other string) bool {
+func (v *View) IsBetterSuccessor(name, other string) bool {
 	if k := v.SyncKey(); k.Lists(name) != k.Lists(other) {
 		return k.Lists(name)
 	}
@@ -121,7 +121,7 @@ func takesOver(v *View, a *PeerAnswer) bool {
 	}
 	c := v.Candidate(m, a)
 	if h := v.Handover; h != nil && h.Request != 0 && h.Candidate == "" { // a switchover can be given up
-		c = v.Elected(m, a)
+		c = v.ElectionCandidate(m, a)
 	}
 	return c.Barred() == "" && heirHasSlots(v, a)
 }

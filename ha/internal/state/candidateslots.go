@@ -17,39 +17,39 @@ func (c Candidate) MissingSlots() []string {
 	if c.Cluster == nil || c.Answer == nil {
 		return nil
 	}
-	return Lacks(c.Answer, markedSlots(c.Cluster.Status))
+	return SlotsMissingOn(c.Answer, markedSlots(c.Cluster.Status))
 }
 
-// Lacks lists those of the slots that the member is known not to have.
-func Lacks(a *PeerAnswer, slots []string) []string {
+// SlotsMissingOn lists those of the slots that the member is known not to have.
+func SlotsMissingOn(a *PeerAnswer, slots []string) []string {
 	if a.LogicalSlots == nil {
 		return nil
 	}
 	return slices.DeleteFunc(slots, func(name string) bool { return slices.Contains(a.LogicalSlots, name) })
 }
 
-// LastingSlotNames are the names of lastingSlots, as last published if the server does not answer.
-func (v *View) LastingSlotNames() []string {
+// SurvivingSlotNames are the names of lastingSlots, as last published if the server does not answer.
+func (v *View) SurvivingSlotNames() []string {
 	if v.Local.Obs.SQL == nil {
 		return markedSlots(v.Store.Cluster.Status)
 	}
 	var names []string
-	for _, s := range v.LastingSlots() {
+	for _, s := range v.SurvivingSlots() {
 		names = append(names, s.Name)
 	}
 	return names
 }
 
-// NeedsSlots reports whether f is an operator's switchover that must keep all logical slots. A
+// SwitchoverNeedsSlots reports whether f is an operator's switchover that must keep all logical slots. A
 // leader that hands over by its own decision is never refused.
-func (v *View) NeedsSlots(f *dcs.Failover) bool {
+func (v *View) SwitchoverNeedsSlots(f *dcs.Failover) bool {
 	return f != nil && f == v.Store.Cluster.Failover && f.Leader != "" && !f.AllowSlotLoss
 }
 
 // noteHandoverSlots records the slots in a hand-over that begins: a stopped server cannot be asked.
 func noteHandoverSlots(v *View, h *Handover) {
-	h.Slots = JoinNames(v.LastingSlotNames())
-	h.NeedsSlots = h.Slots != "" && h.Request != 0 && v.NeedsSlots(v.Store.Cluster.Failover)
+	h.Slots = JoinNames(v.SurvivingSlotNames())
+	h.NeedsSlots = h.Slots != "" && h.Request != 0 && v.SwitchoverNeedsSlots(v.Store.Cluster.Failover)
 }
 
 // SlotsLostWith counts the slots that are lost if the hand-over goes to a member, by its last
@@ -60,12 +60,12 @@ func (v *View) SlotsLostWith(member string) int {
 		return 0
 	}
 	answer := v.Peers[member].Answer
-	return len(Lacks(&answer, strings.Split(h.Slots, ",")))
+	return len(SlotsMissingOn(&answer, strings.Split(h.Slots, ",")))
 }
 
 // heirHasSlots reports whether the member that gave this answer has the slots that the hand-over
 // needs.
 func heirHasSlots(v *View, a *PeerAnswer) bool {
 	h := v.Handover
-	return h == nil || !h.NeedsSlots || len(Lacks(a, strings.Split(h.Slots, ","))) == 0
+	return h == nil || !h.NeedsSlots || len(SlotsMissingOn(a, strings.Split(h.Slots, ","))) == 0
 }

@@ -9,8 +9,8 @@ import (
 // CopiesAllSlots reports whether the agent makes and advances all copies on our standby.
 func (v *View) CopiesAllSlots() bool { return v.Settings.Tags.ReplicateFrom != "" && v.CopiesSlots() }
 
-// Relays are the standbys between a member with that name and tag and the leader, by their tags.
-func (v *View) Relays(name, from string) []*dcs.Member {
+// IntermediateStandbys are the standbys between a member with that name and tag and the leader, by their tags.
+func (v *View) IntermediateStandbys(name, from string) []*dcs.Member {
 	var chain []*dcs.Member
 	c := &v.Store.Cluster
 	for m := FindMember(c, from); m != nil; m = FindMember(c, ReplicateFrom(m)) {
@@ -26,14 +26,14 @@ func (v *View) Relays(name, from string) []*dcs.Member {
 // send feedback only for copies of their own.
 const withoutRelayedFeedback = "0.1.0"
 
-// FeedbackGap says why the feedback of a standby would not reach the leader, and what to do about
+// FeedbackProblem says why the feedback of a standby would not reach the leader, and what to do about
 // it; "": it does reach it.
-func (v *View) FeedbackGap(name, from string) (why, hint string) {
-	for _, m := range v.Relays(name, from) {
+func (v *View) FeedbackProblem(name, from string) (why, hint string) {
+	for _, m := range v.IntermediateStandbys(name, from) {
 		d := &m.Data
 		ownCopies := d.TanistFormat >= 2 && !NeverLeads(m) && ReplicateFrom(m) == ""
 		switch {
-		case Streamless(m):
+		case NeverStreams(m):
 			return "its WAL comes from " + m.Name + ", which has the tag nostream", "change these tags"
 		case d.Tanist == withoutRelayedFeedback && !ownCopies:
 			return "the release on " + m.Name + " does not pass on hot_standby_feedback", "upgrade " + m.Name
@@ -42,10 +42,10 @@ func (v *View) FeedbackGap(name, from string) (why, hint string) {
 	return "", ""
 }
 
-// CopyObstacle says why our standby cannot keep copies, and what to do about it; "": it can.
-func (v *View) CopyObstacle() (why, hint string) {
+// SlotCopyProblem says why our standby cannot keep copies, and what to do about it; "": it can.
+func (v *View) SlotCopyProblem() (why, hint string) {
 	if v.Settings.Tags.NoStream {
 		return "its tag nostream keeps it from streaming from the primary", "remove that tag"
 	}
-	return v.FeedbackGap(v.Self.Name, v.Settings.Tags.ReplicateFrom)
+	return v.FeedbackProblem(v.Self.Name, v.Settings.Tags.ReplicateFrom)
 }

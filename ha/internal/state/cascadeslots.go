@@ -15,12 +15,12 @@ import (
 
 // KeepsAllSlots reports whether this server keeps the slots of members that stream from others.
 func (v *View) KeepsAllSlots() bool {
-	return v.Settings.Postgres.UseSlots && v.Settings.Slots.TTL > 0 && (v.Holds() || !v.Settings.Tags.NoFailover)
+	return v.Settings.Postgres.UseSlots && v.Settings.Slots.TTL > 0 && (v.HoldsKey() || !v.Settings.Tags.NoFailover)
 }
 
 // cascadedSlots are the slots that a leader keeps for members that stream from a standby.
 func cascadedSlots(now time.Time, v *View) []string {
-	if !v.Holds() || !v.KeepsAllSlots() {
+	if !v.HoldsKey() || !v.KeepsAllSlots() {
 		return nil
 	}
 	var names []string
@@ -30,7 +30,7 @@ func cascadedSlots(now time.Time, v *View) []string {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(v.AbsentSlots)) {
-		if s := v.AbsentSlots[name]; v.Kept(now, s) && !v.streamsHere(name, s.From) {
+		if s := v.AbsentSlots[name]; v.KeepsAbsentSlot(now, s) && !v.streamsHere(name, s.From) {
 			names = append(names, name)
 		}
 	}
@@ -39,7 +39,7 @@ func cascadedSlots(now time.Time, v *View) []string {
 
 // cascades reports whether a member streams from another server than that of this leader.
 func (v *View) cascades(m *dcs.Member) bool {
-	return m != nil && m.Name != v.Self.Name && !Streamless(m) && !v.streamsHere(m.Name, ReplicateFrom(m))
+	return m != nil && m.Name != v.Self.Name && !NeverStreams(m) && !v.streamsHere(m.Name, ReplicateFrom(m))
 }
 
 // FollowedMember is the member by whose position an unused slot advances; nil: there is none. A
@@ -50,18 +50,18 @@ func (v *View) FollowedMember(s postgres.Slot) *dcs.Member {
 		return nil
 	}
 	m := v.slotOwner(s.Name)
-	if m != nil && v.AtTheTop() && ReplicateFrom(m) == "" {
+	if m != nil && v.IsReplicationRoot() && ReplicateFrom(m) == "" {
 		return nil // it streams through this slot when it can
 	}
 	return m
 }
 
-// AtTheTop reports whether our server is the one that the other members get their WAL from.
-func (v *View) AtTheTop() bool { return !v.Local.Obs.SQL.InRecovery || v.LeadsStandbys() }
+// IsReplicationRoot reports whether our server is the one that the other members get their WAL from.
+func (v *View) IsReplicationRoot() bool { return !v.Local.Obs.SQL.InRecovery || v.IsStandbyLeader() }
 
 // leadersPosition is where a slot is on the leader that our standby follows; 0: unknown.
 func (v *View) leadersPosition(slot string) postgres.LSN {
-	if v.AtTheTop() {
+	if v.IsReplicationRoot() {
 		return 0
 	}
 	return postgres.LSN(max(v.Store.Cluster.Status.Slots[slot], v.Failsafe.Promise.Slots[slot]))
@@ -71,7 +71,7 @@ func (v *View) leadersPosition(slot string) postgres.LSN {
 func (v *View) slotOwner(slot string) *dcs.Member {
 	for i := range v.Store.Cluster.Members {
 		m := &v.Store.Cluster.Members[i]
-		if m.Name != v.Self.Name && !Streamless(m) && postgres.SlotName(m.Name) == slot {
+		if m.Name != v.Self.Name && !NeverStreams(m) && postgres.SlotName(m.Name) == slot {
 			return m
 		}
 	}

@@ -17,7 +17,7 @@ func (v *View) Before(now, t time.Time) bool {
 	return true
 }
 
-// Authority reports whether the server may take writes now.
-func (v *View) Authority(now time.Time) bool {
+// HasAuthority reports whether the server may take writes now.
+func (v *View) HasAuthority(now time.Time) bool {
 	return !v.Lease.Auth.Sent.IsZero() && v.Before(now, v.Lease.Auth.End())
 }

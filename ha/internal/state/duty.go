@@ -29,8 +29,8 @@ func (d Duty) String() string {
 // Upstream is the server that this standby is to stream from once its log is known to be a part of
 // the leader's; nil: nobody is known.
 func (v *View) Upstream() *postgres.Upstream {
-	if v.LeadsStandbys() {
-		return v.Remote()
+	if v.IsStandbyLeader() {
+		return v.RemotePrimary()
 	}
 	if m := intermediate(v); m != nil && !v.Settings.Tags.NoStream {
 		return v.UpstreamOf(m)
@@ -59,7 +59,7 @@ func intermediate(v *View) *dcs.Member {
 
 // catchesUpFromArchive reports whether a member that is meant to stream still reads the archive.
 func catchesUpFromArchive(m *dcs.Member) bool {
-	return m.Data.ReplicationState == "in archive recovery" && !Streamless(m)
+	return m.Data.ReplicationState == "in archive recovery" && !NeverStreams(m)
 }
 
 func streamsFromLeader(v *View) bool {

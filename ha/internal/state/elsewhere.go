@@ -25,7 +25,7 @@ const elsewherePatience = 3 * time.Second
 // known.
 func (v *View) streamsElsewhere() string {
 	u := v.Local.Upstream
-	if !v.Standby() || !v.Local.UpstreamSet || v.Task != nil {
+	if !v.IsStandby() || !v.Local.UpstreamSet || v.Task != nil {
 		return ""
 	}
 	r := v.Local.Obs.SQL.Receiver
@@ -51,16 +51,16 @@ func leftoverStream(now time.Time, v *View) Elsewhere {
 	return Elsewhere{}
 }
 
-// Misled reports whether the server has to be told again whom to follow.
-func (v *View) Misled() bool {
+// HasWrongUpstream reports whether the server has to be told again whom to follow.
+func (v *View) HasWrongUpstream() bool {
 	e := &v.Local.Elsewhere
-	return v.SignalGone() || e.From != "" && !e.Corrected && !v.Local.Sent.Before(e.Since.Add(elsewherePatience))
+	return v.LacksStandbySignal() || e.From != "" && !e.Corrected && !v.Local.Sent.Before(e.Since.Add(elsewherePatience))
 }
 
-// SignalGone reports whether a standby has lacked standby.signal for a while. It would come up
+// LacksStandbySignal reports whether a standby has lacked standby.signal for a while. It would come up
 // writable after a restart by hand, and PostgreSQL would end at its promotion. A promotion deletes
 // the file itself, so nothing is done in maintenance mode, where people may promote.
-func (v *View) SignalGone() bool {
+func (v *View) LacksStandbySignal() bool {
 	since := v.Local.NoSignal
-	return !since.IsZero() && !v.Paused() && v.Local.Sent.Sub(since) >= elsewherePatience
+	return !since.IsZero() && !v.IsPaused() && v.Local.Sent.Sub(since) >= elsewherePatience
 }

@@ -28,7 +28,7 @@ func TestStandbyIsToldAgain(t *testing.T) {
 		}
 		for i, want := range []bool{false, tt.want} {
 			now := time.Unix(1000, 0).Add(time.Duration(i) * elsewherePatience)
-			if v = Fold(now, v, Observed{Sent: now, Observation: seen}); v.Misled() != want {
+			if v = Fold(now, v, Observed{Sent: now, Observation: seen}); v.HasWrongUpstream() != want {
 				t.Errorf("%s, observation %d: misled is %t", name, i+1, !want)
 			}
 		}

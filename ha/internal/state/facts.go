@@ -29,8 +29,8 @@ func (v *View) shortestTTL(now time.Time) time.Duration {
 	return v.Settings.TTL
 }
 
-// Running reports whether a postmaster runs on our data directory.
-func (v *View) Running() bool { return v.Local.Known && v.Local.Obs.Postmaster != nil }
+// IsRunning reports whether a postmaster runs on our data directory.
+func (v *View) IsRunning() bool { return v.Local.Known && v.Local.Obs.Postmaster != nil }
 
 // MayWrite reports whether the server may be acknowledging commits of ordinary clients; in doubt it
 // says yes.
@@ -39,7 +39,7 @@ func (v *View) MayWrite() bool {
 		return true
 	}
 	o := &v.Local.Obs
-	if !v.Running() || v.Closed() || v.Finishing() {
+	if !v.IsRunning() || v.IsClosedToClients() || v.IsFinishingShutdown() {
 		return false
 	}
 	if v.PromotionPending() {
@@ -58,37 +58,37 @@ func (v *View) PromotionPending() bool {
 	return p != nil && (*p == v.Local.PromotionAsked || v.Local.Obs.PromotionAsked)
 }
 
-// Closed reports whether ordinary clients are kept out: the cluster was made, and not opened yet.
-func (v *View) Closed() bool { return v.Local.Closed || v.Local.Obs.Closed }
+// IsClosedToClients reports whether ordinary clients are kept out: the cluster was made, and not opened yet.
+func (v *View) IsClosedToClients() bool { return v.Local.Closed || v.Local.Obs.Closed }
 
-// Primary reports whether the server is known to run, not in recovery. Where it lets clients in,
+// IsPrimary reports whether the server is known to run, not in recovery. Where it lets clients in,
 // but not us, its control file says so.
-func (v *View) Primary() bool {
+func (v *View) IsPrimary() bool {
 	o := &v.Local.Obs
 	if o.SQL == nil {
-		return v.Running() && o.Refused && o.Control != nil && o.Control.State == postgres.ControlInProduction
+		return v.IsRunning() && o.Refused && o.Control != nil && o.Control.State == postgres.ControlInProduction
 	}
-	return v.Running() && !o.SQL.InRecovery
+	return v.IsRunning() && !o.SQL.InRecovery
 }
 
-// Standby reports whether the server is known to run in recovery.
-func (v *View) Standby() bool {
-	return v.Running() && v.Local.Obs.SQL != nil && v.Local.Obs.SQL.InRecovery
+// IsStandby reports whether the server is known to run in recovery.
+func (v *View) IsStandby() bool {
+	return v.IsRunning() && v.Local.Obs.SQL != nil && v.Local.Obs.SQL.InRecovery
 }
 
-// Holds reports whether the leader key is ours as far as the store has said, whether or not that
+// HoldsKey reports whether the leader key is ours as far as the store has said, whether or not that
 // may still be believed.
-func (v *View) Holds() bool { return v.Lease.State == LeaseHeld }
+func (v *View) HoldsKey() bool { return v.Lease.State == LeaseHeld }
 
 // Budget is that of our authority, within what the watchdog leaves of it, and with renewals as the
 // store wants them.
 func (v *View) Budget() Budget {
-	a := v.Bounded()
+	a := v.WatchdogBoundedAuthority()
 	return NewBudget(a, v.Settings.LoopWait).paced(a, v.Session.Pace)
 }
 
-// Other is the leader if it is somebody else's key; nil otherwise.
-func (v *View) Other() *dcs.Leader {
+// OtherLeader is the leader if it is somebody else's key; nil otherwise.
+func (v *View) OtherLeader() *dcs.Leader {
 	l := v.Store.Cluster.Leader
 	if l == nil || (v.Session.ID != "" && l.Meta.Session == v.Session.ID) {
 		return nil
@@ -96,8 +96,8 @@ func (v *View) Other() *dcs.Leader {
 	return l
 }
 
-// Vacant reports whether the store showed no leader key when it was last read.
-func (v *View) Vacant() bool { return v.Store.Known && v.Store.Cluster.Leader == nil }
+// IsVacant reports whether the store showed no leader key when it was last read.
+func (v *View) IsVacant() bool { return v.Store.Known && v.Store.Cluster.Leader == nil }
 
 // SystemID is that of the cluster, "" while it is not founded. Garbage in the key is none: the
 // leader writes over it.
@@ -125,8 +125,8 @@ func (v *View) ShutDownCleanly() bool {
 	return c != nil && (c.State == postgres.ControlShutDown || c.State == postgres.ControlShutDownInRecovery)
 }
 
-// NoData reports whether the data directory has to be filled first.
-func (v *View) NoData() bool {
+// NeedsData reports whether the data directory has to be filled first.
+func (v *View) NeedsData() bool {
 	return v.Local.Known && (v.Local.Obs.DataDir == postgres.DataDirEmpty || v.Local.Obs.DataDir == postgres.DataDirUnfinished)
 }
 
@@ -165,11 +165,11 @@ func (v *View) UpstreamOf(m *dcs.Member) *postgres.Upstream {
 
 func JoinNames(names []string) string { return strings.Join(names, ",") }
 
-// Truthy reads a tag as Patroni does.
-func Truthy(x any) bool { return tags.True(x) }
+// TagIsTrue reads a tag as Patroni does.
+func TagIsTrue(x any) bool { return tags.True(x) }
 
-// Position is how far our log reaches, if the server answers.
-func Position(l *LocalView) (postgres.Position, bool) {
+// LocalPosition is how far our log reaches, if the server answers.
+func LocalPosition(l *LocalView) (postgres.Position, bool) {
 	if !l.Known || l.Obs.SQL == nil {
 		return postgres.Position{}, false
 	}

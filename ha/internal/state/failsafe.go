@@ -57,14 +57,14 @@ type Promise struct {
 // said, or the promises stand in for it.
 func (v *View) Leads() bool { return v.Lease.State == LeaseHeld || v.Lease.State == LeasePromised }
 
-// Promised reports whether the promises stand in for a leader key that has expired, and the server
+// LeadsByPromises reports whether the promises stand in for a leader key that has expired, and the server
 // still needs them.
-func (v *View) Promised(now time.Time) bool {
-	return v.Lease.State == LeasePromised && v.Authority(now) && v.MayWrite()
+func (v *View) LeadsByPromises(now time.Time) bool {
+	return v.Lease.State == LeasePromised && v.HasAuthority(now) && v.MayWrite()
 }
 
-// InFailsafe is every member that may be in /failsafe.
-func (v *View) InFailsafe() map[string]string {
+// FailsafeMembers is every member that may be in /failsafe.
+func (v *View) FailsafeMembers() map[string]string {
 	f := &v.Failsafe
 	if len(f.Doubt) == 0 && len(f.Writing) == 0 {
 		return f.Members
@@ -78,8 +78,8 @@ func (v *View) InFailsafe() map[string]string {
 	return all
 }
 
-// Others is the members of a map without this node.
-func (v *View) Others(members map[string]string) map[string]string {
+// WithoutSelf is the members of a map without this node.
+func (v *View) WithoutSelf(members map[string]string) map[string]string {
 	m := maps.Clone(members)
 	delete(m, v.Self.Name)
 	return m
@@ -88,11 +88,11 @@ func (v *View) Others(members map[string]string) map[string]string {
 // failsafeSlots are the slots that a leader keeps for members of /failsafe: after an outage of the
 // store their keys come back one by one.
 func failsafeSlots(v *View) []string {
-	if !v.Holds() || !v.Settings.Failsafe {
+	if !v.HoldsKey() || !v.Settings.Failsafe {
 		return nil
 	}
 	var names []string
-	for name := range v.Others(v.Failsafe.Members) {
+	for name := range v.WithoutSelf(v.Failsafe.Members) {
 		if FindMember(&v.Store.Cluster, name) == nil {
 			names = append(names, postgres.SlotName(name))
 		}
@@ -101,9 +101,9 @@ func failsafeSlots(v *View) []string {
 	return names
 }
 
-// StoreUnknown reports whether a leader does not know whether its key is still its own: nobody has
+// IsKeyUnconfirmed reports whether a leader does not know whether its key is still its own: nobody has
 // said no, and nobody says yes.
-func (v *View) StoreUnknown() bool {
+func (v *View) IsKeyUnconfirmed() bool {
 	if v.StoreChanged() {
 		return false // another store answers: nobody is bound by the /failsafe of the old one
 	}

@@ -2,10 +2,10 @@ package state
 
 import "github.com/tanist-ha/tanist/postgres"
 
-// Guarded reports whether the fence has acknowledged an order for the server that runs here, or for
+// IsGuarded reports whether the fence has acknowledged an order for the server that runs here, or for
 // the one that is about to be started if none does. An order for a postmaster that has died is none
 // for its successor. A node without a fence has nobody to ask.
-func (v *View) Guarded() bool {
+func (v *View) IsGuarded() bool {
 	f, pm := &v.Fence, v.Local.Obs.Postmaster
 	switch {
 	case !v.Self.Fenced:

@@ -67,7 +67,7 @@ func (ShutdownAsked) fold(now time.Time, v *View) {
 
 func (e Commanded) fold(now time.Time, v *View) {
 	v.Commands = append(v.Commands[:len(v.Commands):len(v.Commands)], PendingCommand{e.ID, e.Command, now})
-	if _, ok := e.Command.(Await); ok && now.Sub(v.Local.Awaited) > 2*Hurry { // anybody may ask, also without a pause
+	if _, ok := e.Command.(Await); ok && now.Sub(v.Local.Awaited) > 2*MaxPublishDelay { // anybody may ask, also without a pause
 		v.Local.Awaited = now
 	}
 	if _, ok := e.Command.(Refresh); ok {
@@ -195,7 +195,7 @@ func (e PeerAnswered) fold(now time.Time, v *View) {
 			n.Advanced = now
 		}
 		if e.Answer.Reachable && e.Answer.Position.LSN >= h.End && takesOver(v, &e.Answer) &&
-			(h.Reached == "" || v.Lease.State == LeaseHeld && v.Prefers(e.Answer.Name, h.Reached)) {
+			(h.Reached == "" || v.Lease.State == LeaseHeld && v.IsBetterSuccessor(e.Answer.Name, h.Reached)) {
 			n.Reached, n.ReachedAt = e.Answer.Name, now
 		}
 		v.Handover = &n

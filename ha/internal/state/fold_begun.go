@@ -56,8 +56,8 @@ func (a ReleaseKey) begun(now time.Time, v *View, _ uint64) {
 }
 
 func (a RunTask) begun(now time.Time, v *View, id uint64) {
-	if a.Why == WhySlots || a.Why == WhyRestart && len(v.Copyable()) > 0 {
-		v.Configured.Copied = v.CopyAttempt(now)
+	if a.Why == WhySlots || a.Why == WhyRestart && len(v.CopyableSlots()) > 0 {
+		v.Configured.Copied = v.NewCopyAttempt(now)
 	}
 	if a.Task.Kind == postgres.TaskClone || a.Task.Kind == postgres.TaskRewind {
 		v.Configured.Copied = CopyAttempt{} // the slots go with the data: the last restart may have helped
@@ -84,12 +84,12 @@ func (Observe) begun(_ time.Time, v *View, _ uint64) { v.Local.Stale = false }
 
 func (a Configure) begun(_ time.Time, v *View, _ uint64) {
 	c := &v.Configured
-	if v.NewStandbyRole() || c.Done == c.Version {
+	if v.StandbyRoleChanged() || c.Done == c.Version {
 		c.Version++ // so that it is tried again if it fails
 	}
 	c.StandbySlots, c.KeptStandbySlots = a.Settings.StandbySlots, a.Settings.KeepStandbySlots
 	c.Feedback = a.Settings.Feedback
-	c.Sent, c.Leading = c.Version, v.LeadsStandbys()
+	c.Sent, c.Leading = c.Version, v.IsStandbyLeader()
 }
 
 func (a EnsureSlots) begun(_ time.Time, v *View, _ uint64) { foldSlotsAsked(v, a) }
@@ -152,7 +152,7 @@ func foldUnarchived(v *View, t postgres.Task) {
 		return
 	case t.Kind == postgres.TaskWipe && !t.Rename:
 		when = "the data directory was emptied"
-	case t.Kind == postgres.TaskFollow && v.RejoinsRunning():
+	case t.Kind == postgres.TaskFollow && v.RejoinsWithoutRestart():
 		when = "the server began to follow the leader"
 	default:
 		return
@@ -163,7 +163,7 @@ func foldUnarchived(v *View, t postgres.Task) {
 // foldLeaderAsStandby notes that the primary of this leader key is started as a standby. Its
 // timeline is used, so its promotion reserves another one with a renewal (C9).
 func foldLeaderAsStandby(v *View, t postgres.Task) {
-	if t.Kind != postgres.TaskStart || t.AsPrimary || !v.Holds() || v.Lease.Late || v.Settings.StandbyCluster {
+	if t.Kind != postgres.TaskStart || t.AsPrimary || !v.HoldsKey() || v.Lease.Late || v.Settings.StandbyCluster {
 		return
 	}
 	if v.Local.WasPrimary {

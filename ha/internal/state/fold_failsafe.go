@@ -30,20 +30,20 @@ func foldPromised(now time.Time, v *View, mine bool) {
 	case mine: // an acquire whose answer was lost
 		auth := v.Lease.Auth
 		v.Lease = Lease{State: LeaseHeld, Leader: c.Leader.Meta, Since: now, Decided: v.Lease.Decided, Timeline: v.Lease.Timeline,
-			Auth: laterEnd(auth, v.Proven())}
+			Auth: laterEnd(auth, v.SessionAuthority())}
 		v.Failsafe.Doubt = nil
 	case c.Leader != nil:
 		v.lost("the store shows another leader key")
 	case !knows(v, c.Failsafe):
 		v.lost("the leader key is gone, and /failsafe is not the one that was asked by")
-	case !v.Promised(now):
+	case !v.LeadsByPromises(now):
 		v.Lease = Lease{Cause: v.Lease.Cause}
 	}
 }
 
 // knows reports whether /failsafe, as read, has this node in it and nobody whom it has not asked.
 func knows(v *View, read map[string]string) bool {
-	known := v.InFailsafe()
+	known := v.FailsafeMembers()
 	for name := range read {
 		if _, ok := known[name]; !ok {
 			return false
@@ -92,7 +92,7 @@ func foldFailsafeWritten(now time.Time, v *View, e Renewed) {
 func (e FailsafeAnswered) fold(now time.Time, v *View) {
 	f := &v.Failsafe
 	f.Asked = nil
-	if !v.StoreUnknown() || !v.MayWrite() || !v.Before(now, v.Budget().Rule) {
+	if !v.IsKeyUnconfirmed() || !v.MayWrite() || !v.Before(now, v.Budget().Rule) {
 		return
 	}
 	f.Reached = map[string]postgres.LSN{}
@@ -102,7 +102,7 @@ func (e FailsafeAnswered) fold(now time.Time, v *View) {
 		}
 	}
 	ttl, problem := v.shortestTTL(now), ""
-	names := slices.Sorted(maps.Keys(v.Others(v.InFailsafe())))
+	names := slices.Sorted(maps.Keys(v.WithoutSelf(v.FailsafeMembers())))
 	for _, name := range names {
 		i := slices.IndexFunc(e.Answers, func(a FailsafeAnswer) bool { return a.Name == name })
 		switch {

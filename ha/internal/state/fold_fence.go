@@ -58,7 +58,7 @@ func (e FenceLost) fold(now time.Time, v *View) {
 // foldGuarded notes since when a server that may write has been without a guard.
 func foldGuarded(now time.Time, v *View) {
 	switch f := &v.Fence; {
-	case !v.Self.Fenced || v.Guarded() || !v.MayWrite() || v.Paused():
+	case !v.Self.Fenced || v.IsGuarded() || !v.MayWrite() || v.IsPaused():
 		f.Unguarded = time.Time{}
 	case f.Unguarded.IsZero():
 		f.Unguarded = now

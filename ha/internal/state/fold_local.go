@@ -20,7 +20,7 @@ func (e Observed) fold(now time.Time, v *View) {
 	if l.Known && l.Obs.SQL != nil {
 		l.Before, l.BeforeSent = l.Obs.SQL.Position(), l.Sent
 	}
-	if p, ok := Position(l); ok && e.Observation.SQL != nil && !v.Vacancy.Since.IsZero() && l.Sent.After(v.Vacancy.Since) &&
+	if p, ok := LocalPosition(l); ok && e.Observation.SQL != nil && !v.Vacancy.Since.IsZero() && l.Sent.After(v.Vacancy.Since) &&
 		!l.Obs.SQL.LowerBound && e.Observation.SQL.Position().LSN > p.LSN {
 		v.Vacancy.Moved = now
 	}
@@ -42,12 +42,12 @@ func (e Observed) fold(now time.Time, v *View) {
 	foldLowerBound(now, v)
 	foldIncapable(now, v)
 	l.Outdated = outdated(now, v)
-	FoldSyncSeen(now, v)
+	FoldSyncObserved(now, v)
 	foldProgress(v)
 	foldBlocked(v)
 	foldSyncBefore(v)
 	foldHeld(now, v)
-	FoldSlotsSeen(now, v)
+	FoldSlotsObserved(now, v)
 }
 
 // foldAlive notes how the server lives, and a death that no exit event has told.
@@ -72,7 +72,7 @@ func foldAlive(now time.Time, v *View, old *LocalView) {
 		if l.WasPrimary {
 			l.Demoted = false
 		}
-	} else if v.Primary() {
+	} else if v.IsPrimary() {
 		l.WasPrimary = true
 	}
 }
@@ -97,7 +97,7 @@ func foldStreaming(now time.Time, v *View) {
 		v.Local.NotStreaming = now
 	}
 	switch {
-	case v.Starved() == "":
+	case v.SettingsTooSmall() == "":
 		v.Local.Starved = time.Time{}
 	case v.Local.Starved.IsZero():
 		v.Local.Starved = now
@@ -117,7 +117,7 @@ func foldElsewhere(now time.Time, v *View) {
 // foldSignal notes since when a standby that we configured streams without standby.signal.
 func foldSignal(v *View) {
 	switch l := &v.Local; {
-	case !v.Standby() || l.Obs.Standby || l.Obs.DataDir != postgres.DataDirReady || !l.UpstreamSet ||
+	case !v.IsStandby() || l.Obs.Standby || l.Obs.DataDir != postgres.DataDirReady || !l.UpstreamSet ||
 		l.Obs.SQL.Receiver == nil: // a promotion ends the receiver first
 		l.NoSignal = time.Time{}
 	case l.NoSignal.IsZero():
@@ -148,7 +148,7 @@ func foldLowerBound(now time.Time, v *View) {
 // foldIncapable notes since when.
 func foldIncapable(now time.Time, v *View) {
 	switch l := &v.Local; {
-	case v.Incapable() == nil:
+	case v.DisablingProblem() == nil:
 		l.Incapable = time.Time{}
 	case l.Incapable.IsZero():
 		l.Incapable = now
@@ -192,7 +192,7 @@ func foldDied(now time.Time, v *View, orderly bool) {
 	if v.Local.WasPrimary {
 		v.Local.Crashed, v.Local.Unswept = now, !orderly
 	}
-	if orderly && (!v.Local.WasPrimary || v.Authority(now)) { // else the guard has stopped it
+	if orderly && (!v.Local.WasPrimary || v.HasAuthority(now)) { // else the guard has stopped it
 		v.Local.Halted = now
 	}
 	v.Local.Stale = true
@@ -201,7 +201,7 @@ func foldDied(now time.Time, v *View, orderly bool) {
 func FoldTaskBegun(now time.Time, v *View, a RunTask) {
 	switch a.Task.Kind {
 	case postgres.TaskStop:
-		if ill := v.Incapable(); ill != nil && a.Ailment != "" {
+		if ill := v.DisablingProblem(); ill != nil && a.Ailment != "" {
 			v.Local.StoppedFor = settings.WithParameter(v.Local.StoppedFor, ill.Kind, now)
 		}
 		if a.Why == WhyRejoin {
@@ -216,7 +216,7 @@ func FoldTaskBegun(now time.Time, v *View, a RunTask) {
 		case WhySwitchover, WhyShutdown:
 			if v.Lease.State == LeaseHeld {
 				h := &Handover{Why: a.Why}
-				if p, ok := Position(&v.Local); ok {
+				if p, ok := LocalPosition(&v.Local); ok {
 					h.Timeline = p.Timeline
 				}
 				if f := v.Store.Cluster.Failover; a.Why == WhySwitchover && v.RequestDue(now, f) {
@@ -436,7 +436,7 @@ func foldRewound(now time.Time, v *View, e TaskDone) {
 // foldAstray remembers that our log has diverged from a leader's until it streams again: the leader
 // may not answer the next time, or another may lead.
 func foldAstray(v *View) {
-	switch d := v.Verdict(); d.Divergence {
+	switch d := v.LineageVerdict(); d.Divergence {
 	case postgres.DivergenceRewind, postgres.DivergenceClone, postgres.DivergenceUnrelated:
 		v.Local.Astray = d.Reason
 	case postgres.DivergenceNone:

@@ -14,9 +14,9 @@ func foldPauseRead(now time.Time, v *View) {
 	switch {
 	case !v.Settings.Paused && !p.Read.IsZero():
 		*p = PauseView{Ended: now}
-	case v.Settings.Paused && p.Read.IsZero() && !(v.MayWrite() && !v.Leads() && v.Other() != nil && !v.OwnOldKey()):
+	case v.Settings.Paused && p.Read.IsZero() && !(v.MayWrite() && !v.Leads() && v.OtherLeader() != nil && !v.IsKeyFromEarlierRun()):
 		*p = PauseView{Read: now}
-	case !p.Since.IsZero() && v.Order == nil && v.Vacant() && v.inherits():
+	case !p.Since.IsZero() && v.Order == nil && v.IsVacant() && v.inherits():
 		v.Order = &Order{What: OrderTransition, Since: now}
 	}
 }
@@ -34,7 +34,7 @@ func foldPause(now time.Time, v *View) {
 	if !s.Known && v.Settings.Paused && p.Read.IsZero() {
 		p.Read, p.Since = now, now
 	}
-	told := s.Member.Pause && !s.MemberAt.IsZero() && v.Free(LaneStore)
+	told := s.Member.Pause && !s.MemberAt.IsZero() && v.IsLaneFree(LaneStore)
 	if p.Read.IsZero() || !p.Since.IsZero() || v.MayWrite() && !told {
 		return
 	}
@@ -49,10 +49,10 @@ func foldPause(now time.Time, v *View) {
 func changesOver(v *View) bool {
 	t := v.Task
 	switch {
-	case v.Handover != nil || v.Holds() && !v.Primary() && !v.LeadsStandbys() || v.Vacant() && v.inherits():
+	case v.Handover != nil || v.HoldsKey() && !v.IsPrimary() && !v.IsStandbyLeader() || v.IsVacant() && v.inherits():
 		return true
 	case t == nil:
-		return v.HasData() && !v.Running()
+		return v.HasData() && !v.IsRunning()
 	case TouchesOnlyConnections(t.Task.Kind):
 		return false
 	}

@@ -23,11 +23,11 @@ func FoldSlots(now time.Time, v *View, was *dcs.Cluster) {
 		}
 	}
 	for i := range was.Members {
-		if m := &was.Members[i]; !Streamless(m) {
+		if m := &was.Members[i]; !NeverStreams(m) {
 			note(postgres.SlotName(m.Name), ReplicateFrom(m))
 		}
 	}
-	if !v.Holds() { // else it is our own list
+	if !v.HoldsKey() { // else it is our own list
 		for _, name := range v.Store.Cluster.Status.RetainSlots {
 			note(name, "")
 		}
@@ -44,7 +44,7 @@ func FoldSlots(now time.Time, v *View, was *dcs.Cluster) {
 	}
 	delete(absent, postgres.SlotName(v.Self.Name))
 	for name := range absent {
-		if v.PermanentPhysical(name) { // it goes when it leaves the configuration
+		if v.IsPermanentPhysicalSlot(name) { // it goes when it leaves the configuration
 			absent[name] = AbsentSlot{}
 		}
 	}
@@ -56,7 +56,7 @@ func FoldSlots(now time.Time, v *View, was *dcs.Cluster) {
 // foldSlotsAsked forgets the absent members whose slots are dropped and not made again: else they
 // would be.
 func foldSlotsAsked(v *View, a EnsureSlots) {
-	v.Configured.Slots = Key(a)
+	v.Configured.Slots = SlotOrderKey(a)
 	absent := maps.Clone(v.AbsentSlots)
 	for _, name := range a.Drop {
 		if !slices.Contains(a.Want, name) {
@@ -82,9 +82,9 @@ func (e SlotsEnsured) fold(now time.Time, v *View) {
 	}
 }
 
-// FoldSlotsSeen forgets a failure when nothing is left to do, as after a change of the
+// FoldSlotsObserved forgets a failure when nothing is left to do, as after a change of the
 // configuration.
-func FoldSlotsSeen(now time.Time, v *View) {
+func FoldSlotsObserved(now time.Time, v *View) {
 	c, sql := &v.Configured, v.Local.Obs.SQL
 	if !c.SlotsFailed {
 		return
@@ -94,7 +94,7 @@ func FoldSlotsSeen(now time.Time, v *View) {
 		busy := slices.ContainsFunc(sql.Slots, func(s postgres.Slot) bool { // the next attempt may be running
 			return !s.Physical && s.Active && !s.Synced && (sql.InRecovery || s.Confirmed == 0)
 		})
-		if busy || Changes(a, sql.Slots) || len(a.Advance) > 0 {
+		if busy || ChangesSlots(a, sql.Slots) || len(a.Advance) > 0 {
 			return
 		}
 	}

@@ -47,7 +47,7 @@ func (s *StoreView) covers(h dcs.Hint) bool {
 // eachWordCounts reports whether a member's word may decide something: while nobody leads, or
 // somebody hands over.
 func (v *View) eachWordCounts() bool {
-	return v.Store.Cluster.Leader == nil || v.Store.Cluster.Failover != nil || v.Handover != nil && v.Holds()
+	return v.Store.Cluster.Leader == nil || v.Store.Cluster.Failover != nil || v.Handover != nil && v.HoldsKey()
 }
 
 // CountsOnStandbys reports whether we choose synchronous standbys, by what the members say of
@@ -127,7 +127,7 @@ func (e Loaded) fold(now time.Time, v *View) {
 		was, missed = nil, false
 	}
 	syncEnded := s.Cluster.Sync != nil && e.Cluster.Sync == nil && !v.Sync.Managed
-	if (!s.Known || syncEnded) && !v.Settings.Sync.On() && !v.NoData() {
+	if (!s.Known || syncEnded) && !v.Settings.Sync.On() && !v.NeedsData() {
 		v.Configured.Version++ // synchronous_standby_names was left as it was until now
 	}
 	before := s.Cluster
@@ -145,7 +145,7 @@ func (e Loaded) fold(now time.Time, v *View) {
 	if e.Cluster.Config != nil && v.ConfigRefused == "" {
 		v.ConfigRaw = e.Cluster.Config.Raw
 	}
-	v.Newest = max(v.Newest, NewestOf(&e.Cluster))
+	v.Newest = max(v.Newest, NewestTimeline(&e.Cluster))
 	foldMixed(now, v)
 	if m := FindMember(&e.Cluster, v.Self.Name); v.Session.ID != "" && (m == nil || m.Meta.Session != v.Session.ID) {
 		v.Store.MemberAt = time.Time{} // somebody has deleted our member key
@@ -153,7 +153,7 @@ func (e Loaded) fold(now time.Time, v *View) {
 	foldLeaderSeen(now, v)
 	foldFailsafeSeen(now, v, e.Sent)
 	foldVacancy(now, v, missed)
-	v.Vacancy.Unseen = v.Vacancy.Unseen || missed && v.Vacant() && acquiredBetween(&before, &e.Cluster, v.Vacancy.LastName)
+	v.Vacancy.Unseen = v.Vacancy.Unseen || missed && v.IsVacant() && acquiredBetween(&before, &e.Cluster, v.Vacancy.LastName)
 	foldStoreSettled(now, v, was)
 	if v.Rejoin.Leader != leaderLife(&e.Cluster) {
 		v.Rejoin = Rejoin{Leader: leaderLife(&e.Cluster), Since: now}
@@ -201,7 +201,7 @@ func foldLeaderSeen(now time.Time, v *View) {
 		// It is dated from the session's last confirmation, whatever became of the acquire (safety
 		// 1.4).
 		v.Lease.State, v.Lease.Leader, v.Lease.Since = LeaseHeld, l.Meta, now
-		v.Lease.Auth = v.Proven()
+		v.Lease.Auth = v.SessionAuthority()
 		v.Lease.Late, v.Lease.Looked, v.Lease.Unconfirmed = true, now, true
 	case v.Lease.State == LeaseDoubt || v.Lease.State == LeaseLost:
 		if !mine {
@@ -215,12 +215,14 @@ func foldLeaderSeen(now time.Time, v *View) {
 
 // leaseOf is the lease by a leader key that was found to live with our session.
 func leaseOf(now time.Time, v *View, l dcs.Meta) Lease {
-	return Lease{State: LeaseHeld, Leader: l, Since: now, Decided: now, Late: true, Looked: now, Unconfirmed: true, Auth: v.Proven()}
+	return Lease{State: LeaseHeld, Leader: l, Since: now, Decided: now, Late: true, Looked: now, Unconfirmed: true, Auth: v.SessionAuthority()}
 }
 
-// Proven is the authority that a leader key gives which lives with our session. A keepalive alone
+// SessionAuthority is the authority that a leader key gives which lives with our session. A keepalive alone
 // proves nothing: a leader of the store that was deposed may have answered it.
-func (v *View) Proven() Authority { return Authority{Sent: v.Session.Proven, TTL: v.Session.TTL} }
+func (v *View) SessionAuthority() Authority {
+	return Authority{Sent: v.Session.Proven, TTL: v.Session.TTL}
+}
 
 func (v *View) lost(cause string) {
 	v.Lease = Lease{State: LeaseLost, Cause: cause}
@@ -259,7 +261,7 @@ func foldVacancy(now time.Time, v *View, missed bool) {
 		v.Vacancy.Last = m
 		v.Vacancy.Ended = v.Vacancy.Ended || m.Data.Role == dcs.RoleDemoted && m.Data.State == dcs.StateStopped
 	}
-	if d := v.Departed(v.Vacancy.LastName); d != nil { // an agent that exits deletes its member key
+	if d := v.DepartedMember(v.Vacancy.LastName); d != nil { // an agent that exits deletes its member key
 		v.Vacancy.Ended = v.Vacancy.Ended || d.Role == dcs.RoleDemoted && d.State == dcs.StateStopped
 	}
 }

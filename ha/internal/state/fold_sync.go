@@ -8,68 +8,84 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// FoldSyncSeen notes when synchronous_standby_names is in force. The first look that shows the
-// value says where the log was then; a later one has to show that all senders go by it, and that
-// they and the checkpointer have been at rest since.
-func FoldSyncSeen(now time.Time, v *View) {
+// FoldSyncObserved moves the [SyncPhase] on by an observation.
+func FoldSyncObserved(now time.Time, v *View) {
 	s, sql := &v.Sync, v.Local.Obs.SQL
-	// of an earlier run of this agent, or the user's: the next steps begin there
-	if sql != nil && !sql.InRecovery && (v.Settings.Sync.On() || v.Store.Cluster.Sync != nil) && !s.Managed {
+	wanted := v.Settings.Sync.On() || v.Store.Cluster.Sync != nil
+	if wanted && sql != nil && !sql.InRecovery && v.SyncPhase() == SyncUnmanaged {
+		// The value is the user's, or that of an earlier run of this agent. The next steps begin there.
 		*s = SyncView{Managed: true, Value: sql.SynchronousStandbyNames}
 		v.Configured.Version++
 	}
-	// what another one had in force says nothing of this one
 	if pm := v.Local.Obs.Postmaster; pm != nil && *pm != s.Of {
-		s.Of, s.Shown, s.InForce = *pm, false, false
+		s.Of = *pm
+		s.enter(v.SyncPhase().unconfirmed()) // what another postmaster used says nothing of this one
 	}
-	if !s.Managed || sql == nil || v.Configured.Done != v.Configured.Version {
-		return
+	switch {
+	case v.SyncPhase() == SyncUnmanaged || sql == nil || v.Configured.Done != v.Configured.Version:
+	case sql.SynchronousStandbyNames == s.Value:
+		foldSyncValueShown(v, sql)
+	default:
+		foldSyncValueDiffers(now, v, sql)
 	}
-	if sql.SynchronousStandbyNames != s.Value {
-		foldSyncForeign(now, v)
-		return
-	}
+}
+
+// foldSyncValueShown handles an observation that shows our value. The first one gives the WAL
+// position at that time. A later one must show that all senders use the value, and that they and
+// the checkpointer have been idle since.
+func foldSyncValueShown(v *View, sql *postgres.SQLFacts) {
+	s := &v.Sync
 	s.Differs = time.Time{}
-	if s.Foreign && synchronous.KeyOf(v.Store.Cluster.Sync).Copies() <= 0 && !v.Store.Urgent && v.Free(LaneStore) {
-		s.Foreign, s.Shown, s.InForce = false, false, false // from here on it is as if the names were new
+	if v.SyncPhase().WasOverridden() && syncKeyPromisesNothing(v) {
+		s.enter(SyncReloading) // from here on, the value counts as new
 	}
 	if s.AtLeast {
 		s.At, s.AtLeast = sql.Position().LSN, sql.LowerBound
 	}
-	if s.InForce || s.Foreign {
-		s.Shown = true
-		return
-	}
-	names, _ := postgres.ParseSyncNames(s.Value) // the server has taken it
-	// No sender of a standby has a priority. Each reads the names again after the promotion.
-	if s.Shown && sql.SyncSettled && (sql.InRecovery || synchronous.InForce(ShownNames(names), sql.Senders, 0)) {
-		s.InForce = true
-	}
-	if !s.Shown || s.InForce {
-		s.Shown, s.At, s.AtLeast = true, sql.Position().LSN, sql.LowerBound
+	switch v.SyncPhase() {
+	case SyncOverridden:
+		s.enter(SyncRestored)
+	case SyncReloading:
+		s.enter(SyncShown)
+		s.At, s.AtLeast = sql.Position().LSN, sql.LowerBound
+	case SyncShown:
+		names, _ := postgres.ParseSyncNames(s.Value) // the server has accepted it
+		// No sender of a standby has a priority. Each reads the names again after the promotion.
+		if sql.SyncSettled && (sql.InRecovery || synchronous.InForce(TruncatedSyncNames(names), sql.Senders, 0)) {
+			s.enter(SyncInForce)
+			s.At, s.AtLeast = sql.Position().LSN, sql.LowerBound
+		}
 	}
 }
 
-// foldSyncForeign notes that the server goes by other names than it was told: somebody has changed
-// them, by ALTER SYSTEM or on the command line. It is told once more. What a primary has
-// acknowledged meanwhile may be nowhere else, so that /sync has to say so before the names count
-// again.
-func foldSyncForeign(now time.Time, v *View) {
-	s := &v.Sync
+// syncKeyPromisesNothing reports whether an up-to-date /sync promises no copy of the commits.
+func syncKeyPromisesNothing(v *View) bool {
+	return synchronous.KeyOf(v.Store.Cluster.Sync).Copies() <= 0 && !v.Store.Urgent && v.IsLaneFree(LaneStore)
+}
+
+// foldSyncValueDiffers handles an observation that shows another value: it was changed by ALTER
+// SYSTEM or on the command line. The server is configured once more. Commits that a primary has
+// acknowledged meanwhile may be nowhere else, so /sync must say so before our value counts again.
+func foldSyncValueDiffers(now time.Time, v *View, sql *postgres.SQLFacts) {
+	s, phase := &v.Sync, v.SyncPhase()
 	if s.Differs.IsZero() {
 		s.Differs = now
 	}
-	if !s.InForce && !s.Shown && v.Before(now, s.Differs.Add(reloadTime)) {
-		return // it is about to read them
+	wasShown := phase != phase.unconfirmed()
+	if !wasShown && v.Before(now, s.Differs.Add(reloadTime)) {
+		return // the server is about to read our value
 	}
-	takesWrites := !v.Local.Obs.SQL.InRecovery
-	if s.Told.IsZero() && s.Value == "" { // we only found it so: to empty it again would break what /sync may promise
-		s.Value = v.Local.Obs.SQL.SynchronousStandbyNames
+	if s.Told.IsZero() && s.Value == "" { // we only found it empty: emptying it again could break /sync
+		s.Value = sql.SynchronousStandbyNames
 	}
-	if s.Shown || takesWrites && !s.Foreign {
+	next := phase.unconfirmed()
+	if !sql.InRecovery {
+		next = SyncOverridden
+	}
+	if next != phase {
 		v.Configured.Version++
 	}
-	s.Shown, s.InForce, s.Foreign = false, false, s.Foreign || takesWrites
+	s.enter(next)
 }
 
 // reloadTime is how long a server may take to read settings that it was told.
@@ -77,7 +93,7 @@ const reloadTime = 2 * time.Second
 
 // begun notes what /sync said before a promotion: if that does not come about, it is true again.
 func (a WriteSync) begun(_ time.Time, v *View, _ uint64) {
-	if v.Lease.SyncBefore != nil || !v.Standby() {
+	if v.Lease.SyncBefore != nil || !v.IsStandby() {
 		return
 	}
 	v.Lease.SyncBefore = &dcs.Sync{} // there was none
@@ -96,9 +112,9 @@ func foldSyncBefore(v *View) {
 // foldHeld notes since when a primary has been closed to clients.
 func foldHeld(now time.Time, v *View) {
 	switch l := &v.Local; {
-	case !l.Obs.Held || !v.Running():
+	case !l.Obs.Held || !v.IsRunning():
 		l.Held = time.Time{}
-	case l.Held.IsZero() && v.Primary():
+	case l.Held.IsZero() && v.IsPrimary():
 		l.Held = now
 	}
 }
@@ -107,7 +123,7 @@ func foldHeld(now time.Time, v *View) {
 // commits.
 func foldProgress(v *View) {
 	sql, at := v.Local.Obs.SQL, v.Local.Sent
-	if !v.Settings.Sync.On() || !v.Running() || sql != nil && sql.InRecovery {
+	if !v.Settings.Sync.On() || !v.IsRunning() || sql != nil && sql.InRecovery {
 		v.Standbys = nil
 		return
 	}
@@ -128,11 +144,11 @@ func foldProgress(v *View) {
 	for _, s := range senders {
 		p, isMember := all[s.Application]
 		switch {
-		case !isMember || !Acknowledges(s):
+		case !isMember || !IsSynchronousSender(s):
 			continue
-		case !Still(p, at):
+		case !IsStalled(p, at):
 			p.Stalled = time.Time{} // it is listed and works: there is no reason for another change
-		case p.Waited && v.HoldsUpCommits(s) && v.Overtaken(p):
+		case p.Waited && v.HoldsUpCommits(s) && v.IsOvertaken(p):
 			p.Stalled = at
 		}
 		all[s.Application] = p
@@ -144,7 +160,7 @@ func foldProgress(v *View) {
 func foldBlocked(v *View) {
 	o := &v.Local.Obs
 	switch {
-	case !v.Primary() || o.Held:
+	case !v.IsPrimary() || o.Held:
 		v.CommitsBlocked = time.Time{}
 	case o.SQL == nil:
 	case missingStandbys(v) <= 0 || !v.Settings.Sync.On() && !o.SQL.CommitsWait:

@@ -105,7 +105,7 @@ func foldStoreSettled(now time.Time, v *View, was *dcs.Leader) {
 	if l == nil {
 		l = was
 	}
-	if !v.StoreChanged() || l == nil || v.Foreign() || (l.Name == v.Self.Name && !v.mine(l)) {
+	if !v.StoreChanged() || l == nil || v.StoreHasOtherCluster() || (l.Name == v.Self.Name && !v.mine(l)) {
 		return
 	}
 	if l.Meta.Created > v.Changed.Read || !v.Before(now, v.Changed.Since.Add(v.LongestTTL(now))) {
@@ -122,5 +122,5 @@ func (v *View) mine(l *dcs.Leader) bool {
 // is not the one that gave it to us, nobody has taken it, and our authority lasts.
 func leadsOn(now time.Time, v *View) bool {
 	l := v.Store.Cluster.Leader
-	return v.StoreChanged() && v.Authority(now) && v.MayWrite() && (l == nil || l.Name == v.Self.Name || v.Foreign())
+	return v.StoreChanged() && v.HasAuthority(now) && v.MayWrite() && (l == nil || l.Name == v.Self.Name || v.StoreHasOtherCluster())
 }

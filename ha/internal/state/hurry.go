@@ -1,4 +1,4 @@
 package state
 
-// Hurry is how long a step of a change of leader may hold the member key back.
-const Hurry = 5 * Retry
+// MaxPublishDelay is how long a step of a change of leader may hold the member key back.
+const MaxPublishDelay = 5 * RetryInterval

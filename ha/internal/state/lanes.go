@@ -1,4 +1,4 @@
 package state
 
-// Free reports whether a lane can take an action.
-func (v *View) Free(l Lane) bool { return v.Lanes[l].ID == 0 }
+// IsLaneFree reports whether a lane can take an action.
+func (v *View) IsLaneFree(l Lane) bool { return v.Lanes[l].ID == 0 }

@@ -2,12 +2,12 @@ package state
 
 import "github.com/tanist-ha/tanist/postgres"
 
-// Verdict judges our log against the leader's, as far as known.
-func (v *View) Verdict() postgres.Verdict {
+// LineageVerdict judges our log against the leader's, as far as known.
+func (v *View) LineageVerdict() postgres.Verdict {
 	if v.Local.Cloned {
 		return postgres.Verdict{Divergence: postgres.DivergenceNone, Reason: "the server was cloned a moment ago"}
 	}
-	if v.ArchiveOnly() {
+	if v.FollowsArchiveOnly() {
 		return postgres.Verdict{Divergence: postgres.DivergenceNone, Reason: "there is only an archive, and no server to compare with"}
 	}
 	if v.Rejoin.Lineage == nil {

@@ -10,9 +10,9 @@ import (
 // consumer goes on at the next primary. Where there was none, the next leader does not make the
 // slot anew: it would lack what was written in between, and nothing would tell the consumer so.
 
-// SyncsSlots is the first version whose standbys copy logical slots by themselves
+// SlotSyncVersion is the first version whose standbys copy logical slots by themselves
 // (sync_replication_slots).
-const SyncsSlots = 170000
+const SlotSyncVersion = 170000
 
 // LogicalSlots are those of the configuration.
 func (v *View) LogicalSlots() []postgres.NamedSlot {
@@ -28,15 +28,15 @@ func (v *View) LogicalSlots() []postgres.NamedSlot {
 	return slots
 }
 
-// Decodes reports whether the log is to hold what logical slots need.
+// HasLogicalWALLevel reports whether the log is to hold what logical slots need.
 // A mistyped wal_level leaves the server with the one before, so its slots are still looked after.
-func (v *View) Decodes() bool {
+func (v *View) HasLogicalWALLevel() bool {
 	s := &v.Settings.Postgres
 	return s.Controlled["wal_level"] == "logical" || slices.Contains(s.Mistyped, "wal_level")
 }
 
-// LevelChanges reports whether the server gets another wal_level at its next start.
-func (v *View) LevelChanges() bool {
+// WALLevelChangePending reports whether the server gets another wal_level at its next start.
+func (v *View) WALLevelChangePending() bool {
 	_, changes := v.Local.Obs.PendingRestart["wal_level"]
 	return changes
 }
@@ -46,10 +46,10 @@ func (v *View) LevelChanges() bool {
 func (v *View) CopiesSlots() bool {
 	t := v.Settings.Tags
 	wanted := len(v.LogicalSlots()) > 0 && !t.NoFailover || t.ReplicateFrom == "" && hasSyncedCopies(v)
-	if !wanted || !v.Decodes() {
+	if !wanted || !v.HasLogicalWALLevel() {
 		return false
 	}
-	obstacle, _ := v.CopyObstacle()
+	obstacle, _ := v.SlotCopyProblem()
 	return obstacle == ""
 }
 
@@ -62,51 +62,51 @@ func hasSyncedCopies(v *View) bool {
 		slices.ContainsFunc(sql.Slots, func(s postgres.Slot) bool { return s.Synced })
 }
 
-// LostSlot stands in /status before the name of a slot that an earlier leader had and the present
+// LostSlotPrefix stands in /status before the name of a slot that an earlier leader had and the present
 // one has not. No slot can be called so.
-const LostSlot = "lost:"
+const LostSlotPrefix = "lost:"
 
-// LastSeen is how far the consumer of a slot had come under a leader before us, by the /status that
+// FormerSlotPosition is how far the consumer of a slot had come under a leader before us, by the /status that
 // it has left; 0: there was no such slot.
-func (v *View) LastSeen(slot string) uint64 {
+func (v *View) FormerSlotPosition(slot string) uint64 {
 	at := v.Store.Cluster.Status.Slots
-	return max(at[slot], at[LostSlot+slot])
+	return max(at[slot], at[LostSlotPrefix+slot])
 }
 
-// Stranded reports whether a slot was on a leader before us, and is not here.
-func (v *View) Stranded(slot string) bool {
-	return v.LastSeen(slot) != 0 && v.Local.Obs.SQL.Slot(slot) == nil
+// IsSlotMissingHere reports whether a slot was on a leader before us, and is not here.
+func (v *View) IsSlotMissingHere(slot string) bool {
+	return v.FormerSlotPosition(slot) != 0 && v.Local.Obs.SQL.Slot(slot) == nil
 }
 
 // logicalHere are the logical slots that this server has to have by our doing.
 func logicalHere(v *View) []postgres.NamedSlot {
-	if v.Local.Obs.SQL.InRecovery || !v.Decodes() || v.LevelChanges() {
+	if v.Local.Obs.SQL.InRecovery || !v.HasLogicalWALLevel() || v.WALLevelChangePending() {
 		return nil
 	}
 	var here []postgres.NamedSlot
 	for _, s := range v.LogicalSlots() {
-		if !v.Stranded(s.Name) {
+		if !v.IsSlotMissingHere(s.Name) {
 			here = append(here, s)
 		}
 	}
 	return here
 }
 
-// Outlived reports whether a logical slot of ours is of no use any more: the configuration does not
+// IsSlotObsolete reports whether a logical slot of ours is of no use any more: the configuration does not
 // name it, or it is on a standby that cannot keep it as a copy. There it would keep WAL for ever.
 // One that was lost stays on a primary: its consumer has to learn of that.
-func (v *View) Outlived(s postgres.Slot) bool {
+func (v *View) IsSlotObsolete(s postgres.Slot) bool {
 	sql := v.Local.Obs.SQL
 	switch {
 	case s.Active || !s.Named || s.Synced && sql.InRecovery || !v.mayDrop(s):
 		return false
-	case !IsNamed(v.LogicalSlots(), s.Name):
+	case !ContainsSlot(v.LogicalSlots(), s.Name):
 		return true
 	case !sql.InRecovery:
 		return false
 	case s.Lost():
 		return true
-	case v.CopiesAllSlots(), v.CopiesSlots() && !s.Failover && !v.leaderMarks(SyncedSlot, s.Name):
+	case v.CopiesAllSlots(), v.CopiesSlots() && !s.Failover && !v.leaderMarks(SyncedSlotPrefix, s.Name):
 		return false // a copy that we advance
 	}
 	return v.streamsFromOther() && leaderHas(v, s) // otherwise it may be the only one
@@ -115,22 +115,22 @@ func (v *View) Outlived(s postgres.Slot) bool {
 // streamsFromOther reports whether our standby follows another leader. Until then it may be
 // elected, and its slots may be the only ones.
 func (v *View) streamsFromOther() bool {
-	return (v.Other() != nil || v.Settings.StandbyCluster) && v.Local.Obs.SQL.Replication() == "streaming"
+	return (v.OtherLeader() != nil || v.Settings.StandbyCluster) && v.Local.Obs.SQL.Replication() == "streaming"
 }
 
-// BlocksSync reports whether s is the original of a failover slot that the leader has taken over.
+// BlocksSlotSync reports whether s is the original of a failover slot that the leader has taken over.
 // PostgreSQL leaves it on a former primary, where it keeps WAL for ever, and copies no slot to that
 // standby while it is there.
-func (v *View) BlocksSync(s postgres.Slot) bool {
-	if v.CopiesAllSlots() && IsNamed(v.LogicalSlots(), s.Name) {
+func (v *View) BlocksSlotSync(s postgres.Slot) bool {
+	if v.CopiesAllSlots() && ContainsSlot(v.LogicalSlots(), s.Name) {
 		return false // it is our copy
 	}
 	return s.Failover && !s.Synced && v.streamsFromOther() && v.Store.Cluster.Status.Slots[s.Name] != 0
 }
 
-// Superseded reports whether such an original may go, whoever has made it: its consumer has read on
+// IsSlotSuperseded reports whether such an original may go, whoever has made it: its consumer has read on
 // at the leader.
-func (v *View) Superseded(s postgres.Slot) bool {
-	return v.BlocksSync(s) && postgres.LSN(v.Store.Cluster.Status.Slots[s.Name]) > s.Confirmed &&
+func (v *View) IsSlotSuperseded(s postgres.Slot) bool {
+	return v.BlocksSlotSync(s) && postgres.LSN(v.Store.Cluster.Status.Slots[s.Name]) > s.Confirmed &&
 		!s.Active && !v.Settings.Paused && !v.ignored(s)
 }

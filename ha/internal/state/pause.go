@@ -14,14 +14,14 @@ type PauseView struct {
 	Ended time.Time `json:",omitzero"` // when it was read that it is over, after it was requested
 }
 
-// Paused reports whether maintenance mode is in force. What an operator has ordered, and what was
+// IsPaused reports whether maintenance mode is in force. What an operator has ordered, and what was
 // under way before, is carried out as at any other time.
-func (v *View) Paused() bool {
+func (v *View) IsPaused() bool {
 	switch {
 	case v.Pause.Since.IsZero() || v.Handover != nil:
 		return false
 	case v.Order != nil:
-		return !v.Shutdown.IsZero() && v.Running() && v.Task == nil // the agent ends, and leaves a server that runs
+		return !v.Shutdown.IsZero() && v.IsRunning() && v.Task == nil // the agent ends, and leaves a server that runs
 	}
 	return !namedHere(v)
 }

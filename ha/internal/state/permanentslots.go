@@ -16,11 +16,11 @@ func matches(m settings.SlotMatcher, s postgres.Slot) bool {
 	return m != settings.SlotMatcher{} && same(m.Name, s.Name) && same(m.Type, kind) && same(m.Database, s.Database) && same(m.Plugin, s.Plugin)
 }
 
-// NamedSlots are the slots of the configuration that this server has to have. A standby has them as
+// ConfiguredSlots are the slots of the configuration that this server has to have. A standby has them as
 // well, so that its log reaches back far enough when it is promoted; one that never is needs none.
 // A member has no slot for itself.
-func (v *View) NamedSlots() []postgres.NamedSlot {
-	if !v.Settings.Postgres.UseSlots || v.Settings.Tags.NoFailover && !v.Holds() {
+func (v *View) ConfiguredSlots() []postgres.NamedSlot {
+	if !v.Settings.Postgres.UseSlots || v.Settings.Tags.NoFailover && !v.HoldsKey() {
 		return nil
 	}
 	var named []postgres.NamedSlot
@@ -38,13 +38,13 @@ func (v *View) physicalHere(p settings.PermanentSlot) bool {
 	return p.Physical() && (p.ClusterType == "" || (p.ClusterType == settings.OfStandby) == v.Settings.StandbyCluster)
 }
 
-// PermanentPhysical reports whether the configuration asks for a physical slot of that name.
-func (v *View) PermanentPhysical(slot string) bool {
+// IsPermanentPhysicalSlot reports whether the configuration asks for a physical slot of that name.
+func (v *View) IsPermanentPhysicalSlot(slot string) bool {
 	return slices.ContainsFunc(v.Settings.Slots.Permanent,
 		func(p settings.PermanentSlot) bool { return p.Name == slot && v.physicalHere(p) })
 }
 
-func IsNamed(named []postgres.NamedSlot, slot string) bool {
+func ContainsSlot(named []postgres.NamedSlot, slot string) bool {
 	return slices.ContainsFunc(named, func(n postgres.NamedSlot) bool { return n.Name == slot })
 }
 
@@ -58,7 +58,7 @@ func adoptable(v *View, s postgres.Slot, named []postgres.NamedSlot) bool {
 	case s.Physical:
 		return slices.Contains(named, postgres.NamedSlot{Name: s.Name})
 	case s.Synced:
-		return IsNamed(v.LogicalSlots(), s.Name)
+		return ContainsSlot(v.LogicalSlots(), s.Name)
 	case s.Confirmed == 0:
 		return false // it is being created
 	}
@@ -89,10 +89,10 @@ func advance(v *View, a EnsureSlots, followed []string) map[string]postgres.LSN 
 			continue
 		}
 		reached, at := slotTarget(v, s), s.RestartLSN
-		follows := IsNamed(a.Named, s.Name) || v.AtTheTop() && slices.Contains(a.Want, s.Name) ||
+		follows := ContainsSlot(a.Named, s.Name) || v.IsReplicationRoot() && slices.Contains(a.Want, s.Name) ||
 			slices.Contains(followed, s.Name) && (s.HoldsRows || at+fewestAdvance <= reached)
 		if !s.Physical {
-			at, follows = s.Confirmed, s.Named && !s.Synced && IsNamed(v.LogicalSlots(), s.Name)
+			at, follows = s.Confirmed, s.Named && !s.Synced && ContainsSlot(v.LogicalSlots(), s.Name)
 		}
 		if follows && at < reached {
 			to[s.Name] = reached
@@ -108,5 +108,5 @@ func advance(v *View, a EnsureSlots, followed []string) map[string]postgres.LSN 
 // one of the configuration while that cannot be read.
 func (v *View) mayDrop(s postgres.Slot) bool {
 	c := &v.Store.Cluster
-	return !v.Settings.Paused && v.Ours(s) && !v.ignored(s) && (!s.Named || v.Store.Known && c.Config != nil && v.ConfigRefused == "")
+	return !v.Settings.Paused && v.IsClusterSlot(s) && !v.ignored(s) && (!s.Named || v.Store.Known && c.Config != nil && v.ConfigRefused == "")
 }

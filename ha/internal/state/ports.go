@@ -45,7 +45,7 @@ type PeerAnswer struct {
 	// Unverified says that this may be so, and the member does not tell: Patroni, or a release
 	// before 0.3.0.
 	Unverified bool `json:",omitempty"`
-	// NoData says that it has no position, and will have none without a leader to copy from.
+	// NeedsData says that it has no position, and will have none without a leader to copy from.
 	NoData bool `json:",omitempty"`
 	// FailsafeActive says that it leads by failsafe mode, or has accepted a leader that does.
 	FailsafeActive bool `json:",omitempty"`

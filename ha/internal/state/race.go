@@ -7,12 +7,12 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// SilenceAge is the same for a member that did not answer: it takes the whole of pollTimeout to say
+// UnreachableAnswerMaxAge is the same for a member that did not answer: it takes the whole of pollTimeout to say
 // so, and while one silent member is asked again the silence of the others must not go out of date.
-const SilenceAge = 6 * time.Second
+const UnreachableAnswerMaxAge = 6 * time.Second
 
-// NewestOf is the highest timeline that the store tells of.
-func NewestOf(c *dcs.Cluster) postgres.Timeline {
+// NewestTimeline is the highest timeline that the store tells of.
+func NewestTimeline(c *dcs.Cluster) postgres.Timeline {
 	newest := postgres.Timeline(c.Reserved.Timeline)
 	if n := len(c.History); n > 0 {
 		newest = max(newest, postgres.Timeline(c.History[n-1].Timeline)+1)

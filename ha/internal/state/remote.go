@@ -10,8 +10,8 @@ import (
 // RemoteName stands for the name of a member.
 const RemoteName = "the remote primary"
 
-// Remote is the other cluster's primary; nil: there is only its archive.
-func (v *View) Remote() *postgres.Upstream {
+// RemotePrimary is the other cluster's primary; nil: there is only its archive.
+func (v *View) RemotePrimary() *postgres.Upstream {
 	s := &v.Settings.Standby
 	if s.Host == "" {
 		return nil
@@ -19,22 +19,22 @@ func (v *View) Remote() *postgres.Upstream {
 	return &postgres.Upstream{Name: RemoteName, Host: s.Host, Port: s.Port, Slot: s.Slot, Primary: strings.Contains(s.Host, ",")}
 }
 
-// ArchiveOnly reports whether our server gets its log from the archive of another cluster, and from
+// FollowsArchiveOnly reports whether our server gets its log from the archive of another cluster, and from
 // nowhere else: it leads a standby cluster that names no server to stream from.
-func (v *View) ArchiveOnly() bool { return v.LeadsStandbys() && v.Remote() == nil }
+func (v *View) FollowsArchiveOnly() bool { return v.IsStandbyLeader() && v.RemotePrimary() == nil }
 
-// LeadsStandbys reports whether this node holds the leader key of a standby cluster.
-func (v *View) LeadsStandbys() bool { return v.Settings.StandbyCluster && v.Holds() }
+// IsStandbyLeader reports whether this node holds the leader key of a standby cluster.
+func (v *View) IsStandbyLeader() bool { return v.Settings.StandbyCluster && v.HoldsKey() }
 
-// NewStandbyRole reports whether the server's settings depend on who leads the standby cluster, and
+// StandbyRoleChanged reports whether the server's settings depend on who leads the standby cluster, and
 // that has changed since it was given them.
-func (v *View) NewStandbyRole() bool {
+func (v *View) StandbyRoleChanged() bool {
 	s := &v.Settings
-	return v.Configured.Leading != v.LeadsStandbys() && s.StandbyCluster && (s.Standby.ApplyDelay != "" || len(s.Postgres.Roles) > 0)
+	return v.Configured.Leading != v.IsStandbyLeader() && s.StandbyCluster && (s.Standby.ApplyDelay != "" || len(s.Postgres.Roles) > 0)
 }
 
-// Feeds reports whether a member leads and its server runs, or is about to: others copy it and
+// IsRunningLeader reports whether a member leads and its server runs, or is about to: others copy it and
 // stream from it.
-func Feeds(m *dcs.Member) bool {
+func IsRunningLeader(m *dcs.Member) bool {
 	return RunsAsPrimary(m) || m != nil && m.Data.Role == dcs.RoleStandbyLeader && m.Data.State == dcs.StateRunning
 }

@@ -21,19 +21,19 @@ func (v *View) AsynchronousCandidate(f *dcs.Failover) *dcs.Member {
 	return FindMember(&v.Store.Cluster, f.Candidate)
 }
 
-// CannotJoin says why commits must not be made to wait for a candidate; "": they may. active are
+// SyncJoinProblem says why commits must not be made to wait for a candidate; "": they may. active are
 // the standbys that could be synchronous.
-func (v *View) CannotJoin(m *dcs.Member, active synchronous.Names) string {
+func (v *View) SyncJoinProblem(m *dcs.Member, active synchronous.Names) string {
 	p, sql := v.Peers[m.Name], v.Local.Obs.SQL
 	switch barred := v.Candidate(m, &p.Answer).Barred(); {
 	case p.At.Before(v.RequestSeen) || !p.Answer.Reachable:
 		return "does not answer"
 	case barred != "":
 		return barred
-	case Member(&v.Settings.Sync, m).Never:
+	case SyncMember(&v.Settings.Sync, m).Never:
 		return "is tagged as nosync"
-	case v.NameProblem(m.Name) != "":
-		return "needs another name (" + v.NameProblem(m.Name) + ")"
+	case v.SyncNameProblem(m.Name) != "":
+		return "needs another name (" + v.SyncNameProblem(m.Name) + ")"
 	case !active.Has(m.Name) && !v.Standbys[m.Name].Stalled.IsZero():
 		return "has held up commits, and has not kept up for " + StallProbation.String() + " since"
 	case sql == nil || !active.Has(m.Name):
@@ -54,11 +54,11 @@ func (v *View) CannotJoin(m *dcs.Member, active synchronous.Names) string {
 // withCandidate is the chosen standbys and the candidate of a switchover that is due.
 func withCandidate(v *View, w synchronous.Wish) synchronous.Names {
 	f := v.Store.Cluster.Failover
-	if !v.Primary() || !v.RequestDue(v.Now, f) || f.Leader != v.Self.Name {
+	if !v.IsPrimary() || !v.RequestDue(v.Now, f) || f.Leader != v.Self.Name {
 		return w.Chosen
 	}
 	m := FindMember(&v.Store.Cluster, f.Candidate)
-	if m == nil || !w.Active.Has(m.Name) || v.AsynchronousCandidate(f) != nil && v.CannotJoin(m, w.Active) != "" {
+	if m == nil || !w.Active.Has(m.Name) || v.AsynchronousCandidate(f) != nil && v.SyncJoinProblem(m, w.Active) != "" {
 		return w.Chosen
 	}
 	return w.Chosen.With(m.Name)

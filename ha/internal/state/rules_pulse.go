@@ -2,5 +2,5 @@ package state
 
 import "time"
 
-// Retry is the pause between two attempts at an overdue renewal.
-const Retry = 100 * time.Millisecond
+// RetryInterval is the pause between two attempts at an overdue renewal.
+const RetryInterval = 100 * time.Millisecond

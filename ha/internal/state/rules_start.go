@@ -13,9 +13,9 @@ func (v *View) NameChecked() bool {
 	return m == nil || m.Data.APIURL == "" || (!p.At.IsZero() && (!a.Reachable || a.StartID == v.Self.StartID || stranger))
 }
 
-// OwnOldKey reports whether the leader key was left by an earlier run of this node.
-func (v *View) OwnOldKey() bool {
-	l := v.Other()
+// IsKeyFromEarlierRun reports whether the leader key was left by an earlier run of this node.
+func (v *View) IsKeyFromEarlierRun() bool {
+	l := v.OtherLeader()
 	if l == nil || l.Name != v.Self.Name || l.Meta.Session == "" {
 		return false
 	}

@@ -4,9 +4,9 @@ package state
 // nobody leads there yet.
 func (v *View) StoreChanged() bool { return !v.Changed.Since.IsZero() }
 
-// Foreign reports whether the store that answers now holds another cluster than the one in our data
+// StoreHasOtherCluster reports whether the store that answers now holds another cluster than the one in our data
 // directory.
-func (v *View) Foreign() bool {
+func (v *View) StoreHasOtherCluster() bool {
 	mine, theirs := v.LocalSystemID(), v.SystemID()
 	return mine != "" && theirs != "" && mine != theirs
 }

@@ -23,8 +23,8 @@ func (v *View) SlotsToCopy() []string {
 	return names
 }
 
-// Uncopied are the missing copies that a restart would take over.
-func (v *View) Uncopied() []string {
+// CopiesNeedingRestart are the missing copies that a restart would take over.
+func (v *View) CopiesNeedingRestart() []string {
 	sql := v.Local.Obs.SQL
 	if sql == nil {
 		return nil
@@ -32,17 +32,17 @@ func (v *View) Uncopied() []string {
 	if v.CopiesAllSlots() {
 		return v.MissingCopies()
 	}
-	if l := v.LeaderMember(); sql.ServerVersion < SyncsSlots || l != nil && l.Data.Tanist == "" {
+	if l := v.LeaderMember(); sql.ServerVersion < SlotSyncVersion || l != nil && l.Data.Tanist == "" {
 		return v.MissingCopies() // Patroni makes no failover slots
 	}
-	return slices.DeleteFunc(v.MissingCopies(), func(name string) bool { return !v.leaderMarks(CopiedSlot, name) })
+	return slices.DeleteFunc(v.MissingCopies(), func(name string) bool { return !v.leaderMarks(CopiedSlotPrefix, name) })
 }
 
 // outdatedCopy reports whether a copy in a cascade has to be replaced. PostgreSQL's synchronization
 // is off there, so nothing advances a copy that it has made, or clears a failover flag that the
 // leader's slot has lost.
 func outdatedCopy(v *View, s *postgres.Slot) bool {
-	return v.CopiesAllSlots() && (s.Synced || s.Failover && v.leaderMarks(CopiedSlot, s.Name))
+	return v.CopiesAllSlots() && (s.Synced || s.Failover && v.leaderMarks(CopiedSlotPrefix, s.Name))
 }
 
 // MissingCopies are the logical slots of the leader that our standby could have and has not.
@@ -61,18 +61,18 @@ func (v *View) MissingCopies() []string {
 	return names
 }
 
-// CopyAttempt is the last restart that was to take over copies of logical slots.
+// NewCopyAttempt is the last restart that was to take over copies of logical slots.
 type CopyAttempt struct {
 	For   string // the leader, and its slots
 	At    time.Time
 	Tries int
 }
 
-// CopyAttempt is a restart for copies that begins now.
-func (v *View) CopyAttempt(now time.Time) CopyAttempt {
+// NewCopyAttempt is a restart for copies that begins now.
+func (v *View) NewCopyAttempt(now time.Time) CopyAttempt {
 	a := CopyAttempt{At: now, Tries: 1}
 	if l := v.Store.Cluster.Leader; l != nil {
-		a.For = l.Name + ": " + JoinNames(v.Copyable())
+		a.For = l.Name + ": " + JoinNames(v.CopyableSlots())
 	}
 	if last := v.Configured.Copied; last.For == a.For {
 		a.Tries += last.Tries
@@ -80,10 +80,10 @@ func (v *View) CopyAttempt(now time.Time) CopyAttempt {
 	return a
 }
 
-// Copyable are the missing copies for which our WAL reaches back far enough. A slot whose consumer
+// CopyableSlots are the missing copies for which our WAL reaches back far enough. A slot whose consumer
 // is idle must not keep the others from being copied.
-func (v *View) Copyable() []string {
-	return slices.DeleteFunc(v.Uncopied(), func(slot string) bool { return !logReaches(v, slot) })
+func (v *View) CopyableSlots() []string {
+	return slices.DeleteFunc(v.CopiesNeedingRestart(), func(slot string) bool { return !logReaches(v, slot) })
 }
 
 // logReaches reports whether our WAL reaches back to what the consumer of a slot needs: a copy is
@@ -96,7 +96,7 @@ func logReaches(v *View, slot string) bool {
 	if v.Local.Obs.SQL.Slot(slot) != nil {
 		return true
 	}
-	if restart, ok := published[RestartOfSlot+slot]; ok {
+	if restart, ok := published[SlotRestartPrefix+slot]; ok {
 		return postgres.LSN(restart) >= oldestWAL(v)
 	}
 	// Patroni and earlier releases tell only the confirmed position, which is an upper bound.

@@ -12,16 +12,16 @@ import (
 // is a prefix and the slot's name; no slot can be called so. Its value is the incarnation of the
 // leader key: /status is that of the former leader until the new one has written it.
 const (
-	SyncedSlot = "synced:" // a failover slot, which PostgreSQL copies
-	CopiedSlot = "copied:" // another one, which the agents copy
+	SyncedSlotPrefix = "synced:" // a failover slot, which PostgreSQL copies
+	CopiedSlotPrefix = "copied:" // another one, which the agents copy
 )
 
-// RestartOfSlot and a slot's name are the key of the position from which its consumer needs WAL.
-const RestartOfSlot = "restart:"
+// SlotRestartPrefix and a slot's name are the key of the position from which its consumer needs WAL.
+const SlotRestartPrefix = "restart:"
 
-// LastingSlots are the logical slots of our primary that the next leader should have: those of the
+// SurvivingSlots are the logical slots of our primary that the next leader should have: those of the
 // configuration, and the failover slots of applications.
-func (v *View) LastingSlots() []postgres.Slot {
+func (v *View) SurvivingSlots() []postgres.Slot {
 	sql := v.Local.Obs.SQL
 	if sql == nil || sql.InRecovery {
 		return nil
@@ -29,7 +29,7 @@ func (v *View) LastingSlots() []postgres.Slot {
 	var lasting []postgres.Slot
 	for _, s := range sql.Slots {
 		usable := !s.Physical && !s.Lost() && s.Confirmed != 0
-		if usable && (IsNamed(v.LogicalSlots(), s.Name) || s.Failover && !v.ignored(s)) {
+		if usable && (ContainsSlot(v.LogicalSlots(), s.Name) || s.Failover && !v.ignored(s)) {
 			lasting = append(lasting, s)
 		}
 	}
@@ -45,7 +45,7 @@ func (v *View) leaderMarks(mark, slot string) bool {
 // leaderHas reports whether the present leader is known to have a slot of our standby. Patroni and
 // earlier releases write no marks: there it shows when the consumer has advanced.
 func leaderHas(v *View, s postgres.Slot) bool {
-	return v.leaderMarks(SyncedSlot, s.Name) || v.leaderMarks(CopiedSlot, s.Name) ||
+	return v.leaderMarks(SyncedSlotPrefix, s.Name) || v.leaderMarks(CopiedSlotPrefix, s.Name) ||
 		postgres.LSN(v.Store.Cluster.Status.Slots[s.Name]) > s.Confirmed
 }
 
@@ -53,7 +53,7 @@ func leaderHas(v *View, s postgres.Slot) bool {
 func markedSlots(status dcs.Status) []string {
 	var names []string
 	for key := range status.Slots {
-		for _, mark := range []string{SyncedSlot, CopiedSlot} {
+		for _, mark := range []string{SyncedSlotPrefix, CopiedSlotPrefix} {
 			if name, marked := strings.CutPrefix(key, mark); marked {
 				names = append(names, name)
 			}

@@ -16,8 +16,8 @@ type AbsentSlot struct {
 	From  string    // whom the member streamed from by its tag replicatefrom; "": the leader
 }
 
-// Key tells one order from another.
-func Key(a EnsureSlots) string {
+// SlotOrderKey tells one order from another.
+func SlotOrderKey(a EnsureSlots) string {
 	key := JoinNames(a.Want) + ";" + JoinNames(a.Drop) + ";" + JoinNames(a.Free) + ";" + JoinNames(a.Adopt)
 	for _, n := range a.Named {
 		key += ";" + n.Name
@@ -30,45 +30,45 @@ func ReplicateFrom(m *dcs.Member) string {
 	return from
 }
 
-// Streamless reports whether a member never streams. Those of the first release do, whatever their
+// NeverStreams reports whether a member never streams. Those of the first release do, whatever their
 // tag says.
-func Streamless(m *dcs.Member) bool {
-	return Truthy(m.Data.Tags["nostream"]) && (m.Data.Tanist == "" || m.Data.TanistFormat >= dcs.MemberFormat)
+func NeverStreams(m *dcs.Member) bool {
+	return TagIsTrue(m.Data.Tags["nostream"]) && (m.Data.Tanist == "" || m.Data.TanistFormat >= dcs.MemberFormat)
 }
 
 // streamsHere reports whether a member whose tag replicatefrom is from streams from this node.
 func (v *View) streamsHere(name, from string) bool {
-	if l := v.Store.Cluster.Leader; l != nil && l.Name == name && !v.Holds() {
+	if l := v.Store.Cluster.Leader; l != nil && l.Name == name && !v.HoldsKey() {
 		return false // the tag of a leader has no effect
 	}
 	if m := v.cascade(name, from); m != nil {
 		return m.Name == v.Self.Name
 	}
-	return v.Holds()
+	return v.HoldsKey()
 }
 
-// Kept reports whether the slot of an absent member is still kept.
-func (v *View) Kept(now time.Time, s AbsentSlot) bool {
+// KeepsAbsentSlot reports whether the slot of an absent member is still kept.
+func (v *View) KeepsAbsentSlot(now time.Time, s AbsentSlot) bool {
 	return v.Before(now, s.Since.Add(v.Settings.Slots.TTL))
 }
 
-// WantSlots lists the physical slots that this node has to keep for other members: first of those
+// WantedMemberSlots lists the physical slots that this node has to keep for other members: first of those
 // that are there, in case max_replication_slots does not suffice for all.
-func (v *View) WantSlots(now time.Time) []string {
+func (v *View) WantedMemberSlots(now time.Time) []string {
 	if !v.Settings.Postgres.UseSlots {
 		return nil
 	}
 	want := append(failsafeSlots(v), v.VoterSlots()...)
 	for i := range v.Store.Cluster.Members {
 		m := &v.Store.Cluster.Members[i]
-		if m.Name != v.Self.Name && !Streamless(m) && v.streamsHere(m.Name, ReplicateFrom(m)) {
+		if m.Name != v.Self.Name && !NeverStreams(m) && v.streamsHere(m.Name, ReplicateFrom(m)) {
 			want = append(want, postgres.SlotName(m.Name))
 		}
 	}
 	slices.Sort(want)
 	want = slices.Compact(want)
 	for _, name := range slices.Sorted(maps.Keys(v.AbsentSlots)) {
-		if s := v.AbsentSlots[name]; v.Kept(now, s) && v.streamsHere(name, s.From) && !slices.Contains(want, name) {
+		if s := v.AbsentSlots[name]; v.KeepsAbsentSlot(now, s) && v.streamsHere(name, s.From) && !slices.Contains(want, name) {
 			want = append(want, name)
 		}
 	}
@@ -80,7 +80,7 @@ func (v *View) WantSlots(now time.Time) []string {
 // failover, and the member would not find the log that it needs.
 func mirrored(v *View) []string {
 	st := &v.Store.Cluster.Status
-	if !v.Standby() || v.Holds() || !v.KeepsAllSlots() {
+	if !v.IsStandby() || v.HoldsKey() || !v.KeepsAllSlots() {
 		return nil
 	}
 	var names []string
@@ -102,16 +102,16 @@ func mirrored(v *View) []string {
 // unusedHere reports whether nobody is expected to stream through a slot on this server: it only
 // follows the leader's slot, or the position of a member that streams from a standby.
 func unusedHere(v *View, slot string, named []postgres.NamedSlot, followed []string) bool {
-	return (IsNamed(named, slot) || slices.Contains(followed, slot)) &&
+	return (ContainsSlot(named, slot) || slices.Contains(followed, slot)) &&
 		(v.Local.Obs.SQL.InRecovery || v.cascades(v.slotOwner(slot)))
 }
 
 // SlotOrder is what has to be done to the slots of this server.
 func (v *View) SlotOrder(now time.Time) EnsureSlots {
-	a := EnsureSlots{Want: v.WantSlots(now), Named: v.NamedSlots()}
+	a := EnsureSlots{Want: v.WantedMemberSlots(now), Named: v.ConfiguredSlots()}
 	followed := append(mirrored(v), cascadedSlots(now, v)...)
 	a.Want = append(a.Want, fitting(v, slices.DeleteFunc(slices.Clone(followed), func(name string) bool {
-		return slices.Contains(a.Want, name) || IsNamed(a.Named, name)
+		return slices.Contains(a.Want, name) || ContainsSlot(a.Named, name)
 	}), a)...)
 	a.Advance = advance(v, a, followed)
 	for _, s := range v.Local.Obs.SQL.Slots {
@@ -120,7 +120,7 @@ func (v *View) SlotOrder(now time.Time) EnsureSlots {
 		}
 		switch {
 		case !s.Physical:
-			if v.Outlived(s) || v.Superseded(s) {
+			if v.IsSlotObsolete(s) || v.IsSlotSuperseded(s) {
 				a.Drop = append(a.Drop, s.Name)
 				delete(a.Advance, s.Name)
 			}
@@ -135,7 +135,7 @@ func (v *View) SlotOrder(now time.Time) EnsureSlots {
 			a.Drop = append(a.Drop, s.Name) // it keeps no WAL and cannot be advanced: it is made anew
 		case s.HoldsRows && unusedHere(v, s.Name, a.Named, followed):
 			a.Free = append(a.Free, s.Name) // its last user has left: the primary would keep these rows for ever
-		case slices.Contains(a.Want, s.Name), IsNamed(a.Named, s.Name):
+		case slices.Contains(a.Want, s.Name), ContainsSlot(a.Named, s.Name):
 		case needed(now, v, s.Name):
 			a.Leave = append(a.Leave, s.Name)
 		default:
@@ -150,10 +150,10 @@ func (v *View) ignored(s postgres.Slot) bool {
 	return slices.ContainsFunc(v.Settings.Slots.Ignore, func(m settings.SlotMatcher) bool { return matches(m, s) })
 }
 
-// Ours reports whether a slot is one of the cluster: it was made here, or has the name of a member
+// IsClusterSlot reports whether a slot is one of the cluster: it was made here, or has the name of a member
 // that is, or was, in the cluster. All others belong to people and programs that we know nothing
 // of.
-func (v *View) Ours(s postgres.Slot) bool {
+func (v *View) IsClusterSlot(s postgres.Slot) bool {
 	if _, away := v.AbsentSlots[s.Name]; away || s.Ours || s.Named {
 		return true
 	}
@@ -163,21 +163,21 @@ func (v *View) Ours(s postgres.Slot) bool {
 // needed reports whether an existing slot of an absent member is kept although this node would not
 // make it: it led when the member was there last, and may lead again.
 func needed(now time.Time, v *View, name string) bool {
-	if v.Settings.Tags.NoFailover && v.streamsFromOther() && !v.Holds() {
+	if v.Settings.Tags.NoFailover && v.streamsFromOther() && !v.HoldsKey() {
 		return false // it will not lead
 	}
 	s, away := v.AbsentSlots[name]
-	return away && v.Settings.Postgres.UseSlots && v.Kept(now, s)
+	return away && v.Settings.Postgres.UseSlots && v.KeepsAbsentSlot(now, s)
 }
 
-// Changes reports whether slots are to be made, adopted, dropped or freed.
-func Changes(a EnsureSlots, have []postgres.Slot) bool {
-	return len(a.Drop) > 0 || len(a.Free) > 0 || len(a.Adopt) > 0 || Missing(a, have)
+// ChangesSlots reports whether slots are to be made, adopted, dropped or freed.
+func ChangesSlots(a EnsureSlots, have []postgres.Slot) bool {
+	return len(a.Drop) > 0 || len(a.Free) > 0 || len(a.Adopt) > 0 || CreatesSlots(a, have)
 }
 
-// Missing reports whether a slot has to be made. One of another kind that has its name stays:
+// CreatesSlots reports whether a slot has to be made. One of another kind that has its name stays:
 // slotNotices tells of it.
-func Missing(a EnsureSlots, have []postgres.Slot) bool {
+func CreatesSlots(a EnsureSlots, have []postgres.Slot) bool {
 	there := func(name string) bool {
 		return slices.ContainsFunc(have, func(s postgres.Slot) bool { return s.Name == name })
 	}

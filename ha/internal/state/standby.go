@@ -10,13 +10,13 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 )
 
-// Starved says why PostgreSQL itself has paused the replay: settings of this standby are smaller
+// SettingsTooSmall says why PostgreSQL itself has paused the replay: settings of this standby are smaller
 // than its primary's. Only a restart gives it what it needs, and only after one can it be promoted.
 // "" if it has not; a pause that somebody asked for, a conflict and recovery_min_apply_delay are
 // none.
-func (v *View) Starved() string {
+func (v *View) SettingsTooSmall() string {
 	o := &v.Local.Obs
-	if !v.Standby() || !o.SQL.ReplayPaused || len(o.Lacks) == 0 {
+	if !v.IsStandby() || !o.SQL.ReplayPaused || len(o.Lacks) == 0 {
 		return ""
 	}
 	var parts []string
@@ -30,10 +30,10 @@ func (v *View) Starved() string {
 // read. "" if it does, or if nobody has anything newer: without a leader that runs, standbys go on
 // to serve.
 func outdated(now time.Time, v *View) string {
-	if !v.Standby() {
+	if !v.IsStandby() {
 		return ""
 	}
-	if why := v.Starved(); why != "" {
+	if why := v.SettingsTooSmall(); why != "" {
 		return "its replay is paused until a restart: " + why
 	}
 	if v.Local.Obs.Held {
@@ -45,9 +45,9 @@ func outdated(now time.Time, v *View) string {
 		return ""
 	case v.Local.Astray != "":
 		return "it has diverged from the leader: " + v.Local.Astray
-	case v.Other() == nil || !Feeds(m) || m.Data.State != dcs.StateRunning:
+	case v.OtherLeader() == nil || !IsRunningLeader(m) || m.Data.State != dcs.StateRunning:
 		return ""
-	case v.Local.Obs.SQL.Restores && (v.Settings.Tags.NoStream || !v.Repointed()):
+	case v.Local.Obs.SQL.Restores && (v.Settings.Tags.NoStream || !v.NeedsNewUpstream()):
 		// it reads the archive, and gets an upstream only if its WAL fits
 		return ""
 	case v.Local.UpstreamSet && v.Local.Upstream == nil:

@@ -5,11 +5,11 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// HoldsConsumersBack reports whether the agent keeps synchronized_standby_slots in this cluster. A
+// ManagesStandbySlots reports whether the agent keeps synchronized_standby_slots in this cluster. A
 // value of the user overrules ours wherever it is set; here it only saves the reloads.
-func (v *View) HoldsConsumersBack() bool {
+func (v *View) ManagesStandbySlots() bool {
 	s := &v.Settings.Postgres
-	return s.UseSlots && v.Decodes() && !v.Settings.StandbyCluster &&
+	return s.UseSlots && v.HasLogicalWALLevel() && !v.Settings.StandbyCluster &&
 		s.Parameter(postgres.RolePrimary, "synchronized_standby_slots") == ""
 }
 
@@ -17,14 +17,14 @@ func (v *View) HoldsConsumersBack() bool {
 // these slots even after member_slots_ttl: a slot that is gone holds no consumer back.
 func (v *View) VoterSlots() []string {
 	sql := v.Local.Obs.SQL
-	if v.Store.Cluster.Sync == nil || !v.Leads() || sql == nil || sql.ServerVersion < SyncsSlots ||
-		!v.HoldsConsumersBack() {
+	if v.Store.Cluster.Sync == nil || !v.Leads() || sql == nil || sql.ServerVersion < SlotSyncVersion ||
+		!v.ManagesStandbySlots() {
 		return nil
 	}
-	return SlotsOf(synchronous.KeyOf(v.Store.Cluster.Sync).Voters.Without(v.Self.Name))
+	return SlotNames(synchronous.KeyOf(v.Store.Cluster.Sync).Voters.Without(v.Self.Name))
 }
 
-func SlotsOf(members []string) []string {
+func SlotNames(members []string) []string {
 	var slots []string
 	for _, name := range members {
 		slots = append(slots, postgres.SlotName(name))

@@ -20,8 +20,8 @@ type Succession struct {
 	LeftBehind int64 `json:",omitempty"`
 }
 
-// Departed is the word that a member has left whose agent has shut down cleanly; nil: it has not.
-func (v *View) Departed(name string) *dcs.Departure {
+// DepartedMember is the word that a member has left whose agent has shut down cleanly; nil: it has not.
+func (v *View) DepartedMember(name string) *dcs.Departure {
 	for i := range v.Store.Cluster.Left {
 		if d := &v.Store.Cluster.Left[i]; d.Name == name && FindMember(&v.Store.Cluster, name) == nil {
 			return d

@@ -21,19 +21,21 @@ func (v *View) ApplicationName(member string) string {
 	return postgres.ApplicationName(member, version)
 }
 
-// AsShown cuts an application name as pg_stat_replication does.
-func AsShown(name string) string { return name[:min(len(name), postgres.MaxApplicationName)] }
+// TruncateApplicationName cuts an application name as pg_stat_replication does.
+func TruncateApplicationName(name string) string {
+	return name[:min(len(name), postgres.MaxApplicationName)]
+}
 
-// ShownAs reports whether pg_stat_replication shows a member under this name, in any case.
-func (v *View) ShownAs(member, application string) bool {
-	return strings.EqualFold(AsShown(v.ApplicationName(member)), application)
+// MatchesApplicationName reports whether pg_stat_replication shows a member under this name, in any case.
+func (v *View) MatchesApplicationName(member, application string) bool {
+	return strings.EqualFold(TruncateApplicationName(v.ApplicationName(member)), application)
 }
 
 // twinOf is another member that our server cannot tell from this one; "": there is none.
 func twinOf(v *View, member string) string {
-	application := AsShown(v.ApplicationName(member))
+	application := TruncateApplicationName(v.ApplicationName(member))
 	for i := range v.Store.Cluster.Members {
-		if other := v.Store.Cluster.Members[i].Name; other != member && v.ShownAs(other, application) {
+		if other := v.Store.Cluster.Members[i].Name; other != member && v.MatchesApplicationName(other, application) {
 			return other
 		}
 	}
@@ -45,7 +47,7 @@ func (v *View) MemberSenders() []postgres.Sender {
 	senders := slices.Clone(v.Local.Obs.SQL.Senders)
 	for i := range senders {
 		for j := range v.Store.Cluster.Members {
-			if name := v.Store.Cluster.Members[j].Name; v.ShownAs(name, senders[i].Application) {
+			if name := v.Store.Cluster.Members[j].Name; v.MatchesApplicationName(name, senders[i].Application) {
 				senders[i].Application = name
 				break
 			}
@@ -54,20 +56,20 @@ func (v *View) MemberSenders() []postgres.Sender {
 	return senders
 }
 
-// ShownNames is a list with the names under which pg_stat_replication shows its standbys. A long
+// TruncatedSyncNames is a list with the names under which pg_stat_replication shows its standbys. A long
 // name matches a standby only if the server's escapes have made it long.
-func ShownNames(list postgres.SyncNames) postgres.SyncNames {
+func TruncatedSyncNames(list postgres.SyncNames) postgres.SyncNames {
 	list.Names = slices.Clone(list.Names)
 	for i, entry := range list.Names {
 		if strings.Contains(entry, `\x`) {
-			list.Names[i] = AsShown(entry)
+			list.Names[i] = TruncateApplicationName(entry)
 		}
 	}
 	return list
 }
 
-// NameProblem says why a member cannot be a synchronous standby under its name; "": it can.
-func (v *View) NameProblem(member string) string {
+// SyncNameProblem says why a member cannot be a synchronous standby under its name; "": it can.
+func (v *View) SyncNameProblem(member string) string {
 	if problem := synchronous.NameProblem(member); problem != "" {
 		return problem
 	}

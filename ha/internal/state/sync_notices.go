@@ -9,7 +9,7 @@ func missingStandbys(v *View) int {
 		return 0
 	}
 	for _, s := range v.MemberSenders() {
-		if Acknowledges(s) && !Still(v.Standbys[s.Application], v.Local.Sent) {
+		if IsSynchronousSender(s) && !IsStalled(v.Standbys[s.Application], v.Local.Sent) {
 			names.Num--
 		}
 	}

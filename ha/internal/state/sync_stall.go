@@ -14,7 +14,7 @@ import (
 
 const (
 	// stallPatience is how long the flush position of a standby may stand still behind our WAL.
-	StallPatience = 2 * time.Second
+	StallTimeout = 2 * time.Second
 	// stallProbation is how long a replaced standby has to keep moving before it is chosen again.
 	StallProbation = 15 * time.Second
 )
@@ -28,9 +28,9 @@ type StandbyProgress struct {
 	Stalled time.Time    `json:",omitzero"`  // it has held up commits, and last stood still then; zero: no probation
 }
 
-// Still reports whether the standby had stood still for too long at the time of an observation.
-func Still(p StandbyProgress, at time.Time) bool {
-	return !p.Since.IsZero() && at.Sub(p.Since) >= StallPatience
+// IsStalled reports whether the standby had stood still for too long at the time of an observation.
+func IsStalled(p StandbyProgress, at time.Time) bool {
+	return !p.Since.IsZero() && at.Sub(p.Since) >= StallTimeout
 }
 
 // next is the progress after an observation that shows the standby at flush.
@@ -45,7 +45,7 @@ func (p StandbyProgress) next(at time.Time, flush postgres.LSN, sql *postgres.SQ
 	}
 	switch {
 	case p.Stalled.IsZero():
-	case Still(p, at):
+	case IsStalled(p, at):
 		p.Stalled = at
 	case at.Sub(p.Stalled) >= StallProbation:
 		p.Stalled = time.Time{}
@@ -59,20 +59,20 @@ func (v *View) HoldsUpCommits(s postgres.Sender) bool {
 	names, _ := postgres.ParseSyncNames(v.Local.Obs.SQL.SynchronousStandbyNames) // the server has taken it
 	ahead := 0
 	for _, other := range v.Local.Obs.SQL.Senders {
-		if Acknowledges(other) && other.Flush > s.Flush {
+		if IsSynchronousSender(other) && other.Flush > s.Flush {
 			ahead++
 		}
 	}
 	return ahead < names.Num
 }
 
-// Acknowledges reports whether the server counts a sender for synchronous commits.
-func Acknowledges(s postgres.Sender) bool { return s.SyncPriority > 0 && s.State == "streaming" }
+// IsSynchronousSender reports whether the server counts a sender for synchronous commits.
+func IsSynchronousSender(s postgres.Sender) bool { return s.SyncPriority > 0 && s.State == "streaming" }
 
-// Overtaken reports whether an eligible standby has the WAL that this one lacks, and still moves.
+// IsOvertaken reports whether an eligible standby has the WAL that this one lacks, and still moves.
 // If all are cut off, the list stays: those in /sync are the only ones that could take over.
-func (v *View) Overtaken(p StandbyProgress) bool {
-	active := v.SyncWish().Active
+func (v *View) IsOvertaken(p StandbyProgress) bool {
+	active := v.SyncTarget().Active
 	for name, other := range v.Standbys {
 		eligible := active.Has(name) || !other.Stalled.IsZero() // one on probation is better than none
 		if eligible && other.Flush >= p.Lacks && (other.Since.IsZero() || other.Since.Equal(v.Local.Sent)) {
@@ -90,10 +90,10 @@ func chooseMoving(v *View, members []synchronous.Member, p synchronous.Policy) (
 	for i := range members {
 		m, progress := &members[i], v.Standbys[members[i].Name]
 		listed := slices.ContainsFunc(senders, func(s postgres.Sender) bool {
-			return s.Application == m.Name && Acknowledges(s)
+			return s.Application == m.Name && IsSynchronousSender(s)
 		})
 		onProbation := !progress.Stalled.IsZero()
-		m.Never = m.Never || Still(progress, v.Local.Sent) && (onProbation || !listed)
+		m.Never = m.Never || IsStalled(progress, v.Local.Sent) && (onProbation || !listed)
 		settled[i].Never = m.Never || onProbation
 	}
 	if chosen, active = synchronous.Choose(settled, senders, p); len(chosen) > 0 {

@@ -16,15 +16,15 @@ func (v *View) StandbysArchive() bool {
 // TriedArchiving reports whether the files had their turn: since the server ran last or, if it
 // runs, under this leader.
 func (v *View) TriedArchiving() bool {
-	l := v.Last(postgres.TaskArchive)
-	return v.Local.Archived || v.Running() && l != nil && l.At.After(v.Rejoin.Since)
+	l := v.LastResult(postgres.TaskArchive)
+	return v.Local.Archived || v.IsRunning() && l != nil && l.At.After(v.Rejoin.Since)
 }
 
-// RejoinsRunning reports whether a standby that was started without an upstream is about to follow
+// RejoinsWithoutRestart reports whether a standby that was started without an upstream is about to follow
 // the leader. Of an adopted server we know only that it has received nothing since its start.
-func (v *View) RejoinsRunning() bool {
+func (v *View) RejoinsWithoutRestart() bool {
 	l := &v.Local
-	if l.NotStreaming.IsZero() || !v.Repointed() || v.Verdict().Divergence != postgres.DivergenceNone {
+	if l.NotStreaming.IsZero() || !v.NeedsNewUpstream() || v.LineageVerdict().Divergence != postgres.DivergenceNone {
 		return false
 	}
 	if l.UpstreamSet {

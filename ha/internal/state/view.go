@@ -289,8 +289,8 @@ type TaskResult struct {
 	Outcome postgres.Outcome
 }
 
-// Last is how the last task of that kind has ended; nil: none has.
-func (v *View) Last(kind postgres.TaskKind) *TaskResult {
+// LastResult is how the last task of that kind has ended; nil: none has.
+func (v *View) LastResult(kind postgres.TaskKind) *TaskResult {
 	if r := v.Results[kind]; r != nil {
 		return r
 	}
