@@ -18,7 +18,8 @@ import (
 
 // IsCut reports whether a connection was closed in the middle of a request.
 func IsCut(err error) bool {
-	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, unix.ECONNRESET) || errors.Is(err, unix.EPIPE)
+return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
+errors.Is(err, unix.ECONNRESET) || errors.Is(err, unix.EPIPE)
 }
 
 // Row reads the columns of a row in order.
@@ -88,7 +89,7 @@ func (r *Row) JSON(into any) {
 	}
 }
 
-// Parse reads a position out of JSON; "" and null are none.
+// ParseLSN parses a position from a JSON value. An empty string or null gives 0.
 func (r *Row) Parse(s string) postgres.LSN {
 	if s == "" {
 		return 0
@@ -163,7 +164,7 @@ func Close(conn postgres.Conn) {
 	_ = conn.Close(ctx)
 }
 
-// Code is the SQLSTATE that a server answered with, "" if it did not answer.
+// Code returns the SQLSTATE of a server error, or "" for any other error.
 func Code(err error) string {
 	var se *postgres.ServerError
 	if errors.As(err, &se) {

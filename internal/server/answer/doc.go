@@ -1,2 +1,2 @@
-// Package answer reads what PostgreSQL answers to a query, and why it refuses one.
+// Package answer parses PostgreSQL's query results and error codes.
 package answer

@@ -2,12 +2,7 @@
 // may still acknowledge something. The guard and the agent ask the same question before they kill a
 // server.
 //
-// A server that has obeyed SIGINT ends its clients, then its background and WAL writer, and only
-// then takes its last checkpoint: with nobody left but checkpointer, logger, archiver and WAL
-// senders it cannot go back to serving clients, and its WAL senders take no more commands. Such a
-// server may finish, however long the checkpoint lasts. The proof is two scans, LookApart apart,
-// that have no other child in common (see Only): a child that was seen once is a client that is
-// being refused. A postmaster without any of the others proves nothing: it may be about to start.
+// After SIGINT a server ends its clients, then its background writer and WAL writer, and only then takes its shutdown checkpoint. Once only the checkpointer, logger, archiver and WAL senders are left, it cannot serve clients again, and its WAL senders accept no more commands. Such a server may finish, however long the checkpoint takes. The proof is two scans, ScanInterval apart, that have no other child in common (see IsOnlyFinishing): a child seen only once is a client that is being refused. A postmaster without any of these processes proves nothing: it may be about to start.
 package finishing
 
 import (
@@ -24,13 +19,15 @@ var (
 	walSender      = []byte("walsender ")
 	streams        = []byte(" streaming ")
 	rests          = []byte(" idle")
-	decodes        = []byte(" START_REPLICATION") // what a logical one is at
+	decodes        = []byte(" START_REPLICATION") // the activity of a logical WAL sender
 	ioWorker       = []byte("io worker ")
 	bareIOWorker   = []byte("io worker")       // with update_process_title off
 	statistics     = []byte("stats collector") // on 14, until the last checkpoint is done
 	lastCheckpoint = []byte("checkpointer performing shutdown checkpoint")
 	finishers      = [...][]byte{[]byte("checkpointer"), []byte("archiver")}
-	archiving      = [...][]byte{[]byte("archiver archiving "), []byte("archiver last was "), []byte("archiver failed on ")}
+	archiving      = [...][]byte{
+[]byte("archiver archiving "), []byte("archiver last was "), []byte("archiver failed on "),
+}
 	helpers        = [...][]byte{[]byte("logger"), []byte("walsummarizer"), statistics, bareIOWorker}
 )
 
@@ -38,17 +35,14 @@ var (
 type Role uint8
 
 const (
-	Serves      Role = iota // it may acknowledge something, or nobody knows
-	Attends                 // the logger, which outlives all, and others that serve nobody by themselves
-	Finishes                // a process that outlives the clients in an orderly stop
-	Checkpoints             // such a one, while it makes the last checkpoint
-	Sends                   // such a one that sends WAL to a replication client
+	Serves      Role = iota // may acknowledge a commit, or is unknown
+	Attends                 // the logger, and others that serve no client themselves
+	Finishes                // outlives the clients in a clean shutdown
+	Checkpoints             // the checkpointer during the shutdown checkpoint
+	Sends                   // sends WAL to a replication client
 )
 
-// Duty tells the role of a process by its title (PostgreSQL 14 to 18; see GetBackendTypeDesc in its
-// source). The name of the cluster may stand before it. A title of a client names its user,
-// database and host, so it has more words than any of these; one of a database role named
-// "walsender" ends with what it works on, a WAL sender's does not.
+// RoleOfTitle derives the role of a process from its title (PostgreSQL 14 to 18; see GetBackendTypeDesc in its source). The cluster name may come first. A client's title names its user, database and host, so it has more words than any of these. For a database role named "walsender" the title ends with the current command, unlike that of a WAL sender.
 func Duty(title []byte) Role {
 	text, ok := bytes.CutPrefix(bytes.TrimRight(title, "\x00 "), titlePrefix)
 	for ok {
@@ -82,7 +76,8 @@ func dutyOf(text []byte) Role {
 	if n, ok := bytes.CutPrefix(text, ioWorker); ok && isNumber(n) {
 		return Attends // it works for others (since 18)
 	}
-	if bytes.HasPrefix(text, walSender) && (bytes.Contains(text, streams) || bytes.HasSuffix(text, rests) || bytes.HasSuffix(text, decodes)) {
+	if bytes.HasPrefix(text, walSender) &&
+(bytes.Contains(text, streams) || bytes.HasSuffix(text, rests) || bytes.HasSuffix(text, decodes)) {
 		return Sends
 	}
 	return Serves
@@ -99,8 +94,7 @@ func maySend(title []byte) bool {
 	return ok
 }
 
-// Titled reports whether a server process has got a title. One that still has the command line of
-// its postmaster was not let in yet: it refuses its client, or was told to end with all others.
+// HasTitle reports whether a server process has set its title. One that still has the postmaster's command line has not admitted its client: it is refusing it, or was signalled to exit with all the others.
 func Titled(commandLine []byte) bool { return bytes.HasPrefix(commandLine, titlePrefix) }
 
 func isNumber(b []byte) bool {

@@ -5,39 +5,37 @@ import (
 	"slices"
 )
 
-// Look is what one scan of the children of a postmaster has found. It has preallocated storage,
-// because the guard must not allocate.
+// Scan is the result of one scan of a postmaster's children. Its storage is preallocated, because the guard must not allocate.
 type Look struct {
 	own     [256]byte // how the postmaster's own command line begins
 	ownSize int
 
-	serving  [64]Child // who may still acknowledge something
+	serving  [64]Child // children that may still acknowledge a commit
 	served   int
-	overflow bool // more than there is room for
+	overflow bool // serving was too small
 
-	finisher    bool // there was a child that only an orderly stop leaves, beside the logger
-	checkpoint  bool // is being made: WAL senders have more to send at its end
+	finisher    bool // a child with a role in a clean shutdown was seen, other than the logger
+	checkpoint  bool // WAL senders have more to send after the checkpoint
 	senders     [64]int32
 	sending     int
 	unclear     [64]int32 // those of serving that may be WAL senders
 	unclearSize int
 }
 
-// Child is one process, and no later one of the same pid.
+// Child identifies one process, even if its pid is reused.
 type Child struct {
 	PID   int32
 	Start uint64 // clock ticks since boot
 }
 
-// Begin forgets what l has seen. commandLine is the postmaster's own; none: it cannot be read.
+// Reset clears l. commandLine is the postmaster's, or empty if it cannot be read.
 func (l *Look) Begin(commandLine []byte) {
 	l.served, l.overflow, l.finisher, l.checkpoint, l.sending = 0, false, false, false, 0
 	l.unclearSize = 0
 	l.ownSize = copy(l.own[:], commandLine)
 }
 
-// See notes a child by its title. A true answer says that it may serve a client: then Serves has to
-// be told, unless the child has ended.
+// AddChild records a child by its title. If the child may serve a client, it returns true, and the caller must call AddServing unless the child has exited.
 func (l *Look) See(pid int32, title []byte) (mayServe bool) {
 	switch Duty(title) {
 	case Attends:
@@ -61,7 +59,7 @@ func (l *Look) See(pid int32, title []byte) (mayServe bool) {
 	return false
 }
 
-// Serves notes a child that lives and may acknowledge something.
+// AddServing records a live child that may acknowledge a commit.
 func (l *Look) Serves(c Child) {
 	if l.served == len(l.serving) {
 		l.overflow = true
@@ -71,18 +69,16 @@ func (l *Look) Serves(c Child) {
 	l.served++
 }
 
-// refused reports whether a child still has the command line of its postmaster: it gets a title
-// when the postmaster has let the client in, before it does anything for it. One that was forked
-// before the shutdown began was told to end with all others, and one that was forked since refuses.
+// isUntitled reports whether a child still has the postmaster's command line. A child sets its title when its client is admitted, before it does any work. If it was forked before the shutdown began, it was signalled to exit. If it was forked later, it refuses its client.
 func (l *Look) refused(title []byte) bool {
 	own := l.own[:l.ownSize]
 	return len(own) > 0 && !Titled(own) && bytes.HasPrefix(title, own)
 }
 
-// Only reports whether a server only finishes its shutdown, by two scans of it, LookApart apart.
+// IsOnlyFinishing reports whether two scans, ScanInterval apart, prove that a server is only finishing its shutdown.
 func Only(a, b *Look) bool { return a.finisher && b.finisher && !a.meets(b) }
 
-// meets reports whether a child that may serve is in both looks.
+// sharesServingChild reports whether a child that may serve clients is in both scans.
 func (l *Look) meets(other *Look) bool {
 	if l.overflow || other.overflow {
 		return true
@@ -97,8 +93,7 @@ func (l *Look) meets(other *Look) bool {
 	return false
 }
 
-// Senders are the WAL senders that alone hold up a server which only finishes: none while it makes
-// its last checkpoint, as they have more to send then.
+// Senders returns the WAL senders that block a finishing server. It returns none during the shutdown checkpoint, because they have more to send after it.
 func (l *Look) Senders() []int32 {
 	if l.checkpoint {
 		return nil
@@ -106,9 +101,7 @@ func (l *Look) Senders() []int32 {
 	return l.senders[:l.sending]
 }
 
-// InTheWay lists the WAL senders for which alone a server waits that was told to stop, by two scans
-// of it, LookApart apart. Unlike Only it proves nothing: it includes those whose title does not say
-// what they do. With update_process_title off it cannot see the last checkpoint either.
+// BlockingSenders lists the WAL senders if a stopping server waits only for them, based on two scans ScanInterval apart. Unlike IsOnlyFinishing it proves nothing: it includes senders whose title shows no activity. With update_process_title off it cannot detect the shutdown checkpoint either.
 func InTheWay(a, b *Look) []int32 {
 	if a.overflow || b.overflow || b.checkpoint || !a.finisher && a.unclearSize == 0 {
 		return nil

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// children make a look: by title, those that may serve with the time of their start.
+// scanOf builds a scan from children and their titles.
 func look(children map[Child]string) *Look {
 	l := &Look{}
 	l.Begin([]byte("/usr/bin/postgres\x00-D\x00/data\x00"))
@@ -18,33 +18,47 @@ func look(children map[Child]string) *Look {
 }
 
 func TestOnly(t *testing.T) {
-	const client, walSender = "postgres: app app 10.0.0.1(4711) idle", "postgres: walsender replicator 10.0.0.1(4712) streaming 0/5000"
-	checkpointer := Child{2, 1}
-	stopping := look(map[Child]string{checkpointer: "postgres: checkpointer", {3, 1}: "postgres: logger"})
-	served := look(map[Child]string{checkpointer: "postgres: checkpointer", {8, 1}: client})
-	for name, tc := range map[string]struct {
-		a, b *Look
-		want bool
-	}{
-		"nobody is served":                        {stopping, stopping, true},
-		"a client in both looks":                  {served, served, false},
-		"a client in one look is refused":         {stopping, served, true},
-		"another client with the same pid":        {served, look(map[Child]string{checkpointer: "postgres: checkpointer", {8, 2}: client}), true},
-		"the postmaster's own command line":       {stopping, look(map[Child]string{checkpointer: "postgres: checkpointer", {8, 1}: "/usr/bin/postgres\x00-D\x00/data\x00"}), true},
-		"no child: it may be about to start":      {stopping, &Look{}, false},
-		"the logger alone: it may be, too":        {look(map[Child]string{{3, 1}: "postgres: logger"}), stopping, false},
-		"more clients than can be compared":       {&Look{finisher: true, overflow: true}, stopping, false},
-		"a WAL sender that streams, and no other": {look(map[Child]string{{9, 1}: walSender}), look(map[Child]string{{9, 1}: walSender}), true},
-	} {
-		if got := Only(tc.a, tc.b); got != tc.want {
-			t.Errorf("%s: %v", name, got)
-		}
-	}
+const (
+client = "postgres: app app 10.0.0.1(4711) idle"
+walSender = "postgres: walsender replicator 10.0.0.1(4712) streaming 0/5000"
+)
+checkpointer := Child{2, 1}
+withCheckpointer := func(c Child, title string) *Look {
+return look(map[Child]string{checkpointer: "postgres: checkpointer", c: title})
+}
+stopping := withCheckpointer(Child{3, 1}, "postgres: logger")
+served := withCheckpointer(Child{8, 1}, client)
+untitled := withCheckpointer(Child{8, 1}, "/usr/bin/postgres\x00-D\x00/data\x00")
+onlyLogger := look(map[Child]string{{3, 1}: "postgres: logger"})
+onlySender := look(map[Child]string{{9, 1}: walSender})
+for name, tc := range map[string]struct {
+a, b *Look
+want bool
+}{
+"no client is served": {stopping, stopping, true},
+"a client in both scans": {served, served, false},
+"a client in one scan is refused": {stopping, served, true},
+"another client with the same pid": {served, withCheckpointer(Child{8, 2}, client), true},
+"the postmaster's own command line": {stopping, untitled, true},
+"no child: it may be about to start": {stopping, &Look{}, false},
+"only the logger: it may be starting": {onlyLogger, stopping, false},
+"more clients than can be compared": {&Look{finisher: true, overflow: true}, stopping, false},
+"only a streaming WAL sender": {onlySender, onlySender, true},
+} {
+if got := Only(tc.a, tc.b); got != tc.want {
+t.Errorf("%s: %v", name, got)
+}
+}
 
-	if got := look(map[Child]string{checkpointer: "postgres: archiver", {9, 1}: walSender}).Senders(); !slices.Equal(got, []int32{9}) {
+archiving := look(map[Child]string{checkpointer: "postgres: archiver", {9, 1}: walSender})
+if got := archiving.Senders(); !slices.Equal(got, []int32{9}) {
 		t.Errorf("WAL senders in the way: %v", got)
 	}
-	if got := look(map[Child]string{checkpointer: "postgres: checkpointer performing shutdown checkpoint", {9, 1}: walSender}).Senders(); len(got) != 0 {
+checkpointing := look(map[Child]string{
+checkpointer: "postgres: checkpointer performing shutdown checkpoint",
+{9, 1}: walSender,
+})
+if got := checkpointing.Senders(); len(got) != 0 {
 		t.Errorf("WAL senders in the way of a checkpoint: %v", got)
 	}
 }

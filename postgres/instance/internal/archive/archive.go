@@ -17,11 +17,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )
 
-// A primary that was stopped while its archiver was behind leaves files of its log that nobody has
-// but itself. As a standby it does not archive them (archive_mode=on), and removes them; a rewind
-// or a clone throws them away. So they are saved before.
+// A primary that was stopped while its archiver lagged holds WAL files that exist nowhere else. As a standby it removes them without archiving (archive_mode=on), and a rewind or a clone discards them. So they are archived first.
 
-// archivePause bounds the pause between two attempts at an archive that does not take a file.
+// maxRetryInterval limits the backoff between attempts to archive a file.
 const archivePause = 10 * time.Second
 
 // Archive carries out TaskArchive, for the files that a leader with t.Lineage can use; for all if
@@ -42,7 +40,7 @@ func (a *Archiver) Archive(ctx context.Context, t postgres.Task, phase func(post
 	if len(files) == 0 {
 		return nil
 	}
-	if err := a.Conf.WriteRole(nil); err != nil { // what was set while the server was down counts
+	if err := a.Conf.WriteRole(nil); err != nil { // apply settings changed while the server was down
 		return err
 	}
 	line, err := a.archiveCommand(ctx)
@@ -105,7 +103,7 @@ func (a *Archiver) report(ctx context.Context, files []string, err error) error 
 	return nil
 }
 
-// archiveCommand is the command that the server would archive with; "": archiving is off.
+// archiveCommand returns the server's archive_command, or "" if archiving is off.
 func (a *Archiver) archiveCommand(ctx context.Context) (string, error) {
 	mode, err := a.Conf.AskAsPrimary(ctx, "archive_mode")
 	if err != nil || mode == "off" {
@@ -127,8 +125,7 @@ func (a *Archiver) archiveCommand(ctx context.Context) (string, error) {
 	return line, err
 }
 
-// archiveAll hands files to the archive, one after the other. One that is not taken is tried again
-// until ctx ends.
+// archiveAll archives files in order. It retries a failed file until ctx ends.
 func (a *Archiver) archiveAll(ctx context.Context, line string, files []string, phase func(postgres.Phase)) error {
 	said := ""
 	say := func(text string) {

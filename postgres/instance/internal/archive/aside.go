@@ -17,11 +17,10 @@ import (
 // each: asynchronous archivers look there. They are copies, not links, as PostgreSQL reuses its
 // segments.
 
-// leastRoom is how much space stays free, however small the copies are.
+// minFreeSpace is how much space stays free, however small the copies are.
 const leastRoom = 64 << 20
 
-// folder is where the files of the cluster in the data directory are kept; "": there is no cluster.
-// It is named after the system identifier, so that no other cluster's archive gets them.
+// asideFolder is where this cluster's files are kept, or "" if there is no cluster. It is named after the system identifier, so that the files never reach another cluster's archive.
 func (a *Archiver) folder() string {
 	id := a.Data.SystemID()
 	if id == "" {
@@ -108,7 +107,7 @@ func (a *Archiver) keepAside(ctx context.Context, line string, files []string) (
 	return files, nil
 }
 
-// copyAside writes the status last: a file without one is half a copy.
+// copyAside writes the status file last: without one, a copy is incomplete.
 func copyAside(from, to, name string) error {
 	ready, target := status(to, name)+".ready", filepath.Join(to, name)
 	if disk.Exists(ready) {

@@ -36,10 +36,10 @@ type backlog struct {
 	since   time.Time // when the first of them became the first
 	failed  bool      // the last attempt has failed
 	running bool      // a goroutine works on them
-	held    bool      // it must not: they are being archived from pg_wal
+	held    bool      // the goroutine must wait: the files are being archived from pg_wal
 }
 
-// Backlog describes the files that are kept aside, "" if there are none, and the trouble with them.
+// Backlog describes the files that are kept aside ("" if none) and returns any health problem.
 func (a *Archiver) Backlog() (string, []postgres.Ailment) {
 	b := &a.backlog
 	b.mu.Lock()
@@ -122,7 +122,8 @@ func (a *Archiver) work(ctx context.Context) {
 				continue
 			}
 			if failed = name; ctx.Err() == nil && a.backlog.fail() {
-				a.Log.Warn("WAL that was kept aside is not archived yet (hint: repair the archive, and keep the folder)",
+				a.Log.Warn("WAL that was kept aside is not archived yet " +
+"(hint: repair the archive, and keep the folder)",
 					"file", name, "folder", folder, "error", err)
 			}
 		}
@@ -144,7 +145,7 @@ func (b *backlog) hold(on bool) {
 	b.held = on
 }
 
-// archiveKept archives one file of the folder, with the archive_command of today.
+// archiveKept archives one file of the folder with the current archive_command.
 func (a *Archiver) archiveKept(agent context.Context, folder, name string) error {
 	line, err := a.archiveCommand(agent)
 	if err != nil {

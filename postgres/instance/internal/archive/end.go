@@ -12,7 +12,7 @@ import (
 // PostgreSQL never archives the file with its shutdown checkpoint, as that is not full. A cluster
 // that takes over through the archive needs it.
 
-// endNote is a file of the data directory that asks the next start for this, under any agent.
+// endRequestFile, in the data directory, requests this from the next start, even by another agent.
 const endNote = "tanist.archive-end"
 
 // endPatience bounds how long a start waits for the archive.
@@ -26,12 +26,10 @@ type End struct {
 	a           *Archiver
 	line        string
 	files, kept []string
-	problem     error // why there is no line
+	problem     error // why there is no command
 }
 
-// PrepareEnd marks the file with the shutdown checkpoint of c for the archive, if the start t is
-// asked for that, and keeps it aside with those that the archiver has left. The data directory must
-// be a standby's by now: then nothing more is written on that timeline. Close the result.
+// PrepareEnd marks the file with the shutdown checkpoint of c for archiving, if that was requested for the start t. It keeps the file aside with the other unarchived ones. The data directory must already be a standby's, so that nothing more is written on that timeline. The caller must close the result.
 func (a *Archiver) PrepareEnd(ctx context.Context, t postgres.Task, c *postgres.Control) (*End, error) {
 	asked := t.ArchiveEnd || t.Upstream == nil && disk.Exists(a.Data.Under(endNote))
 	if !asked || t.AsPrimary || c.State != postgres.ControlShutDown {

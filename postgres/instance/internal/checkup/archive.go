@@ -9,8 +9,7 @@ import (
 // archivePatience is how long one file may take to be archived.
 const archivePatience = time.Minute
 
-// waiting is the file of the log that has waited for the archive the longest. A command that hangs,
-// or is empty, reports no failure.
+// oldestUnarchived is the WAL file that has waited longest for the archive. Its age matters because a command that hangs or is empty reports no failure.
 type waiting struct {
 	file  string
 	since time.Time
@@ -31,9 +30,11 @@ func (c *Checkup) Archive(ready []string, failed string) []postgres.Ailment {
 	}
 	switch {
 	case failed != "":
-		return ails(postgres.ArchiveFails, "archive_command fails with %s: WAL accumulates until the disk is full", failed)
+		return ails(postgres.ArchiveFails,
+"archive_command fails with %s: WAL accumulates until the disk is full", failed)
 	case time.Since(w.since) > archivePatience:
-		return ails(postgres.ArchiveFails, "%s has waited for the archive for over a minute: archive_command is empty, or hangs; WAL "+
+		return ails(postgres.ArchiveFails,
+"%s has waited for the archive for over a minute: archive_command is empty, or hangs; WAL "+
 			"accumulates until the disk is full", w.file)
 	}
 	return nil

@@ -21,21 +21,19 @@ type Checkup struct {
 	Life *life.Life
 
 	disk, door trial
-	full       bool // owned by the test of the disks
+	full       bool // owned by the disk probe
 	logMu      sync.Mutex
 	log        waiting
 }
 
 const (
-	// hangs is how long a test may take. A disk under a heavy checkpoint needs seconds to confirm a
-	// write.
+// hangThreshold is how long a probe may take. A disk under a heavy checkpoint needs seconds to confirm a write.
 	hangs = 10 * time.Second
-	// diskRest and doorRest are between two tests of a kind. A server may log every client that
-	// comes.
+// The intervals between two probes of each kind. A server may log every connection.
 	diskRest, doorRest = time.Second, 5 * time.Second
 )
 
-// Begin starts the tests that are due. running says that there is a server to ask.
+// Begin starts the probes that are due. running says whether a server is running.
 func (c *Checkup) Begin(running bool) {
 	c.disk.begin(c.Life, diskRest, c.tryDisks)
 	if running {
@@ -43,16 +41,22 @@ func (c *Checkup) Begin(running bool) {
 	}
 }
 
-// Results are what the last tests have found, and those that hang.
+// Results returns the problems that the last probes found, and reports probes that hang.
 func (c *Checkup) Results(running bool) []postgres.Ailment {
-	all := c.disk.results(postgres.Ailment{Kind: postgres.DiskHangs, Cause: "a write to the disk of the data directory hangs"})
+	all := c.disk.results(postgres.Ailment{
+Kind: postgres.DiskHangs,
+Cause: "a write to the disk of the data directory hangs",
+})
 	if running {
-		all = append(all, c.door.results(postgres.Ailment{Kind: postgres.ServerHangs, Cause: "the postmaster does not answer new clients"})...)
+		all = append(all, c.door.results(postgres.Ailment{
+Kind: postgres.ServerHangs,
+Cause: "the postmaster does not answer new clients",
+})...)
 	}
 	return all
 }
 
-// trial is one kind of test.
+// periodicProbe is the state of one kind of probe.
 type trial struct {
 	mu    sync.Mutex
 	busy  bool

@@ -13,7 +13,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
-// room is the size of a file of the log. A server that has no room for the next one ends.
+// walSegmentSize is the size of a WAL file. A server without space for the next one exits.
 const room = 16 << 20
 
 // tryDisks writes a page to the disk of the data directory, and to that of pg_wal where that is
@@ -35,7 +35,7 @@ func (c *Checkup) tryDisks(context.Context) []postgres.Ailment {
 func (c *Checkup) tryDisk(what, dir string) []postgres.Ailment {
 	least := int64(room)
 	if c.full {
-		least *= 2 // it may not change with every file that comes and goes
+		least *= 2 // hysteresis: the result must not flip with each file
 	}
 	free, err := disk.Free(dir), write(dir)
 	switch {
@@ -53,8 +53,7 @@ func ails(kind postgres.AilmentKind, format string, args ...any) []postgres.Ailm
 	return []postgres.Ailment{{Kind: kind, Cause: fmt.Sprintf(format, args...)}}
 }
 
-// probe is what a file is called that cannot be without a name. pg_basebackup and pg_rewind pass
-// over what begins so.
+// probeFileName is used where unnamed files are not supported. pg_basebackup and pg_rewind skip files with this prefix.
 const probe = "pgsql_tmp.tanist"
 
 // write puts a page on the disk, in a file that leaves no trace.

@@ -7,7 +7,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// tryDoor asks the postmaster as a new client does. A server that starts or stops answers, too.
+// probePostmaster connects like a new client. A starting or stopping server responds too.
 func (c *Checkup) tryDoor(ctx context.Context) []postgres.Ailment {
 	if refusal := c.Door.Ring(ctx); refusal != "" {
 		return ails(postgres.NoNewSessions, "the server cannot serve new clients: %s", strings.TrimSpace(refusal))

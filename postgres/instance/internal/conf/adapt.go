@@ -12,7 +12,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
-// What only a running server can tell of new settings, it is asked before it reads them.
+// Some settings can be validated only by a running server. That happens before it reloads them.
 
 // Adapt writes the files for a running server, without the settings that it rejects. It reports
 // whether something changed.
@@ -44,18 +44,16 @@ func (cf *Files) Adapt(ctx context.Context) (bool, error) {
 	return true, err
 }
 
-// accessFile is one that says who may log in. Its lines stand or fall together: without one of
-// them, the others would let in whom it was to keep out.
+// accessFile is pg_hba.conf or pg_ident.conf. Its lines are accepted or rejected together: dropping one could admit clients that it was meant to reject.
 type accessFile struct {
 	name    string // as in the configuration
 	path    string
 	lines   []string
-	problem func(ctx context.Context) (string, error) // asks the server what it thinks of the file as it is now
+	problem func(ctx context.Context) (string, error) // has the server check the current file
 	before  []byte
 }
 
-// refusesFile puts the file before in the place of one that has an error. A server that cannot be
-// asked finds it out itself, and keeps what it has.
+// revertIfInvalid restores the previous file if the new one has an error. A server that cannot be queried detects the error itself, and keeps its current rules.
 func (cf *Files) refusesFile(ctx context.Context, f accessFile) (bool, error) {
 	if now, err := os.ReadFile(f.path); err != nil || f.before == nil || bytes.Equal(now, f.before) {
 		return false, nil
@@ -74,14 +72,16 @@ func (cf *Files) refusesFile(ctx context.Context, f accessFile) (bool, error) {
 // without GSSAPI) is shown as one, but the server only logs it and accepts the file (PostgreSQL
 // source, parse_hba_line). Users have such lines.
 func HBAProblem(ctx context.Context, ask Asker) (string, error) {
-	return firstError(ctx, ask, "SELECT line_number, error FROM pg_hba_file_rules WHERE error IS NOT NULL AND error NOT LIKE '%record cannot match because%' LIMIT 1")
+	return firstError(ctx, ask, "SELECT line_number, error FROM pg_hba_file_rules " +
+"WHERE error IS NOT NULL AND error NOT LIKE '%record cannot match because%' LIMIT 1")
 }
 
 func (cf *Files) identProblem(ctx context.Context) (string, error) {
 	if cf.Data.Major < 15 {
 		return cf.identProblemWithoutView(ctx)
 	}
-	return firstError(ctx, cf.Ask, "SELECT line_number, error FROM pg_ident_file_mappings WHERE error IS NOT NULL LIMIT 1")
+	return firstError(ctx, cf.Ask,
+"SELECT line_number, error FROM pg_ident_file_mappings WHERE error IS NOT NULL LIMIT 1")
 }
 
 func (cf *Files) hbaProblem(ctx context.Context) (string, error) { return HBAProblem(ctx, cf.Ask) }
@@ -98,8 +98,7 @@ func firstError(ctx context.Context, ask Asker, query string) (string, error) {
 	return "line " + v.Text() + ": " + redact.Text(v.Text()), nil
 }
 
-// tryLibraries loads what each session is to load after the reload. With one that is missing,
-// nobody but the agent could log in any more.
+// checkSessionLibraries loads the libraries that each session will load after the reload. If one is missing, only the agent could still log in.
 func (cf *Files) tryLibraries(ctx context.Context, s postgres.Settings) {
 	const name = "session_preload_libraries"
 	value := s.Parameters[name]

@@ -11,8 +11,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// ServerArguments is the command line of the server: what must be the same on all members cannot be
-// changed by a file.
+// ServerArguments returns the server's command line. Settings that must match on all members go there, so that no file can override them.
 func (cf *Files) ServerArguments(s postgres.Settings, control *postgres.Control, standby bool) []string {
 	// A data_directory in the files would win over -D, and a clone has the files of its source.
 	args := []string{"-D", cf.Data.Path, "--config_file=" + cf.Path(".conf"), "--data_directory=" + cf.Data.Path}
@@ -23,10 +22,7 @@ func (cf *Files) ServerArguments(s postgres.Settings, control *postgres.Control,
 	return args
 }
 
-// Controlled are the settings of the command line. A standby must not have less room in shared
-// memory than the primary whose WAL it replays had (PostgreSQL documentation, "Administrator's
-// Overview" of hot standby), so values of pg_control win there. Nor may it reach a recovery target,
-// which would promote it.
+// Controlled returns the settings for the command line. A standby's shared memory settings must be at least those of the primary whose WAL it replays (PostgreSQL documentation, "Administrator's Overview" of hot standby), so larger values in pg_control win. A standby also has no recovery target, because reaching one would promote it.
 func (cf *Files) Controlled(s postgres.Settings, control *postgres.Control, standby bool) map[string]string {
 	all := maps.Clone(s.Controlled)
 	if all == nil {

@@ -15,21 +15,20 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )
 
-// restores reports whether a standby looks into an archive as well.
+// hasRestoreCommand reports whether the settings give a standby a restore_command.
 func (cf *Files) restores() bool {
 	s, _ := cf.Current()
 	return cf.recoverySection(s, Stream{})["restore_command"] != ""
 }
 
-// AskSetting asks PostgreSQL for a setting as a server on the data directory would have it: files
-// that postgresql.conf includes may have it, too.
+// QuerySetting has PostgreSQL evaluate a setting for the data directory. This covers files that postgresql.conf includes.
 func (cf *Files) AskSetting(ctx context.Context, name string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
 	defer cancel()
 	args := append(cf.ServerArguments(postgres.Settings{}, nil, false), "-C", name)
 	cmd := exec.CommandContext(ctx, cf.Data.Programs.Path(program.Postgres), args...)
 	cmd.Env, cmd.Dir, cmd.WaitDelay = program.Plain(), cf.Data.StateDir, time.Second
-	out, err := cmd.Output() // what it complains of goes to standard error
+	out, err := cmd.Output() // errors go to standard error
 	if failed := (*exec.ExitError)(nil); errors.As(err, &failed) {
 		return "", fmt.Errorf("postgres -C %s: %w: %s", name, err, program.LastOf(failed.Stderr))
 	}
@@ -54,7 +53,7 @@ func (cf *Files) MayRestore(ctx context.Context) bool {
 		return true
 	}
 	value, err := cf.AskSetting(ctx, "restore_command")
-	return err != nil || value != "" // what cannot be found out is left to PostgreSQL
+	return err != nil || value != "" // if unknown, let PostgreSQL decide
 }
 
 const SocketDirectories = "unix_socket_directories"
@@ -68,7 +67,7 @@ func (cf *Files) SocketLocks(ctx context.Context) []string {
 	if !given || strings.Contains(strings.ToLower(string(auto)), SocketDirectories) {
 		var err error
 		if list, err = cf.AskSetting(ctx, SocketDirectories); err != nil {
-			// the server will fail at the same, and say so
+// The server will fail for the same reason, and report it.
 			cf.Log.Debug("could not query the socket directories", "error", err)
 			return nil
 		}

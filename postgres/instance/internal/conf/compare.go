@@ -11,19 +11,21 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// runningQuery and writtenQuery are what the server has in force, and what it finds in its files.
+// runningQuery lists the active settings, and writtenQuery those in the server's files.
 const (
-	runningQuery = "SELECT name, vartype, unit, setting, boot_val, source, pending_restart FROM pg_settings ORDER BY lower(name)"
-	writtenQuery = "SELECT lower(name), setting, applied, sourcefile FROM pg_file_settings WHERE name IS NOT NULL ORDER BY seqno"
+	runningQuery = "SELECT name, vartype, unit, setting, boot_val, source, pending_restart " +
+"FROM pg_settings ORDER BY lower(name)"
+	writtenQuery = "SELECT lower(name), setting, applied, sourcefile " +
+"FROM pg_file_settings WHERE name IS NOT NULL ORDER BY seqno"
 )
 
-// line is the last one about a setting in a file.
+// settingLine is the last line for a setting in one file.
 type line struct {
 	value, file string
 	applied     bool
 }
 
-// lines are those about one setting.
+// settingLines holds a setting's line in the agent's file, postgresql.auto.conf and other files.
 type lines struct{ agent, alter, other *line }
 
 // comparison is what the settings of a server are compared with.
@@ -31,7 +33,7 @@ type comparison struct {
 	given   map[string]string // by the agent's settings, or by the agent; names in lower case
 	ours    func(name string) bool
 	command map[string]string // of the command line, for a standby
-	sizes   map[string]int    // what a standby must have, for its primary has it
+	sizes   map[string]int    // minimums for a standby, taken from its primary
 	written map[string]*lines
 	standby bool
 }
@@ -84,8 +86,7 @@ func (cf *Files) comparison(ctx context.Context) comparison {
 	return c
 }
 
-// sort puts a row of writtenQuery to the others about its setting. A later line overrules an
-// earlier one.
+// addSettingLine adds a row of writtenQuery to all. A later line overrides an earlier one.
 func (cf *Files) sort(all map[string]*lines, r *answer.Row) {
 	name := r.Text()
 	l := &line{value: r.Text(), applied: r.Bool(), file: r.Text()}
@@ -111,7 +112,7 @@ func ofSession(source string) bool {
 	return false
 }
 
-// compare reads a row of runningQuery. given is false for a setting that nobody gives a value.
+// compare reads a row of runningQuery. given is false for a setting that is not configured.
 func (c *comparison) compare(r *answer.Row) (p postgres.Parameter, given bool) {
 	p.Name = r.Text()
 	kind, unit := r.Text(), r.Text()
@@ -139,8 +140,9 @@ func (c *comparison) compare(r *answer.Row) (p postgres.Parameter, given bool) {
 		if c.ours(name) {
 			p.WantedFrom = postgres.FromSettings
 		}
-	case onCommandLine || name == "config_file" || name == "data_directory" || strings.HasPrefix(name, "recovery_target"):
-		return p, false // of no server that is started here
+case onCommandLine || name == "config_file" || name == "data_directory" ||
+strings.HasPrefix(name, "recovery_target"):
+return p, false // the agent always overrides these
 	case in.other != nil:
 		p.Wanted, p.WantedFrom = show(in.other.value), postgres.ParameterSource(in.other.file)
 	case in.alter == nil && !pending:
@@ -170,8 +172,7 @@ func (l *lines) applied(otherwise string) string {
 	return otherwise
 }
 
-// inForce reports whether PostgreSQL itself says that it has taken the configured value: it knows
-// spellings that we do not.
+// inForce reports whether PostgreSQL says that it applied the configured value. It accepts spellings that we do not know.
 func (l *lines) inForce(want string, given bool) bool {
 	if given {
 		return l.agent != nil && l.agent.applied && l.agent.value == want
@@ -179,7 +180,7 @@ func (l *lines) inForce(want string, given bool) bool {
 	return l.other != nil && l.other.applied
 }
 
-// runsFrom finds out where a value is from that is not the configured one.
+// runsFrom finds the source of a running value that differs from the configured one.
 func (c *comparison) runsFrom(
 	name string, show func(string) string, p postgres.Parameter, in *lines, source string,
 ) postgres.ParameterSource {

@@ -55,7 +55,7 @@ func (cf *Files) TryAgain() {
 	cf.setback.Store(nil)
 }
 
-// Learn finds out from the files what an earlier agent had done.
+// LoadState reads from the files the state that an earlier agent left.
 func (cf *Files) Learn() {
 	cf.mu.Lock()
 	cf.follows = cf.readStream()
@@ -64,8 +64,7 @@ func (cf *Files) Learn() {
 	cf.LearnAccess()
 }
 
-// LearnAccess finds out whether the server that runs, or is started next, keeps ordinary clients
-// out. What cannot be read changes nothing.
+// LoadAccessState reads whether the running or next server rejects ordinary clients. A read error leaves the state unchanged.
 func (cf *Files) LearnAccess() {
 	raw, err := os.ReadFile(cf.HBAPath())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

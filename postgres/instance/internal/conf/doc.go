@@ -13,8 +13,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
 )
 
-// Files are the configuration files of one server, and the settings that they are made of. New
-// makes them.
+// Files manages the configuration files of one server, and the settings behind them. Create it with New.
 type Files struct {
 	Config
 
@@ -25,14 +24,13 @@ type Files struct {
 
 	wanted  atomic.Uint64 // counts the calls of Set
 	verdict verdict
-	setback atomic.Pointer[setback] // nil: the last start went well, or failed over something else
+	setback atomic.Pointer[setback] // nil unless a start failed after the settings changed
 
 	standby  atomic.Bool // the files were written for a standby last
 	closed   atomic.Bool // the server that runs keeps ordinary clients out
-	held     atomic.Bool // but lets standbys stream
-	restored atomic.Bool // it was made from a backup, and is closed since
-	// The server is being started with English messages. What it ends over is looked up in its last
-	// words; its log is in the user's language again once it runs.
+	held     atomic.Bool // it is closed, but standbys may stream
+	restored atomic.Bool // it was restored from a backup and not opened yet
+// useEnglishMessages is set during a start, so that the reason of a failure can be matched in the server's log. Once the server runs, it logs in the user's language again.
 	plainWords atomic.Bool
 }
 

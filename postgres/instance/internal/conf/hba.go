@@ -43,9 +43,7 @@ func renderLines(lines []string) []byte {
 	return []byte(confMark + "\n" + strings.Join(lines, "\n") + "\n")
 }
 
-// writeAccess writes pg_hba.conf and pg_ident.conf where they are ours and the settings have lines
-// for them. A closed server stays closed: what it is opened with changes. It reports whether
-// something changed.
+// writeAccess writes pg_hba.conf and pg_ident.conf if the agent manages them and the settings have lines for them. A closed server stays closed: only the rules saved for its opening change. It reports whether something changed.
 func (cf *Files) writeAccess(s postgres.Settings) (bool, error) {
 	hba := cf.HBAPath()
 	if cf.closed.Load() {
@@ -86,7 +84,8 @@ func (cf *Files) CloseAccess() error {
 	if cf.restored.Load() {
 		mark += restoredMark + "\n"
 	}
-	lines := mark + "local all " + super + " peer map=" + identMap + "\nlocal replication " + super + " peer map=" + identMap + "\n"
+	lines := mark + "local all " + super + " peer map=" + identMap + "\n" +
+"local replication " + super + " peer map=" + identMap + "\n"
 	if err := disk.Write(cf.identPath(), []byte(ident), cf.Data.FileMode()); err != nil {
 		return err
 	}
@@ -97,8 +96,7 @@ func (cf *Files) CloseAccess() error {
 	return nil
 }
 
-// saveAccess saves what a server that is open is closed with, which is to be put back. closed is
-// what its pg_ident.conf becomes: whoever died between the two files has saved the other one.
+// saveAccess saves the access files of an open server, to be restored later. closed is the content of pg_ident.conf while closed. If the file already has it, an earlier agent saved the original and died before it wrote pg_hba.conf.
 func (cf *Files) saveAccess(closed string) error {
 	hba, err := os.ReadFile(cf.HBAPath())
 	if err != nil || isClosed(hba) {
@@ -116,8 +114,7 @@ func (cf *Files) saveAccess(closed string) error {
 	return cf.put(cf.HBAPath(), cf.HBAPath()+OpenSuffix, hba)
 }
 
-// put writes what was read from one access file to another. A link stays a link: its target may be
-// managed by somebody else.
+// copyAccessFile writes content, read from one access file, to another. A link stays a link, because another tool may manage its target.
 func (cf *Files) put(from, to string, content []byte) error {
 	if target, err := os.Readlink(from); err == nil {
 		return disk.Link(target, to)
@@ -161,15 +158,18 @@ func (cf *Files) OpenAccess(s postgres.Settings) error {
 func (cf *Files) CheckClosable() error {
 	s, _ := cf.Current()
 	if !cf.ownsHBA(s) {
-		return errors.New("hba_file names a file that the agent does not manage, so the new server cannot be kept closed to clients " +
+		return errors.New("hba_file names a file that the agent does not manage, " +
+"so the new server cannot be kept closed to clients " +
 			"(hint: give the lines as pg_hba, or remove hba_file until the cluster is bootstrapped)")
 	}
 	if !cf.ownsIdent(s) {
-		return errors.New("ident_file names a file that the agent does not manage, so the agent cannot log in to the new server (hint: " +
+		return errors.New("ident_file names a file that the agent does not manage, " +
+"so the agent cannot log in to the new server (hint: " +
 			"give the lines as pg_ident, or remove ident_file until the cluster is bootstrapped)")
 	}
 	if dirs, set := s.Parameters["unix_socket_directories"]; set && strings.TrimSpace(dirs) == "" {
-		return errors.New("unix_socket_directories is empty, but a new server accepts only the agent, over the Unix socket (hint: set a " +
+		return errors.New("unix_socket_directories is empty, " +
+"but a new server accepts only the agent, over the Unix socket (hint: set a " +
 			"directory until the cluster is bootstrapped)")
 	}
 	return nil

@@ -46,7 +46,7 @@ func (cf *Files) Hold() error {
 		if entered {
 			return nil
 		}
-		// whoever was to open the server has died over it
+// An earlier agent died while it opened the server.
 		return disk.Write(cf.identPath(), []byte(ident+"\n"+entry), cf.Data.FileMode())
 	}
 	rules, err := cf.replicationRules(string(open))
@@ -54,7 +54,9 @@ func (cf *Files) Hold() error {
 		return err
 	}
 	own := []string{
-		HeldMark, "# The rules for everybody are in " + cf.HBAPath() + OpenSuffix, `local all "` + cf.Superuser + `" peer map=` + identMap,
+		HeldMark,
+"# The rules for everybody are in " + cf.HBAPath() + OpenSuffix,
+`local all "` + cf.Superuser + `" peer map=` + identMap,
 	}
 	if err := cf.put(cf.identPath(), cf.identPath()+OpenSuffix, []byte(ident)); err != nil {
 		return err
@@ -113,14 +115,14 @@ func (cf *Files) Unhold() error {
 	return nil
 }
 
-// ReopenCopy lets clients in to a copy where the files of an earlier server here keep them out:
-// those of a bootstrap that failed, in a folder of their own.
+// ReopenCopy lets clients into a new copy whose access files are still closed. A failed bootstrap leaves such files in a separate configuration folder.
 func (cf *Files) ReopenCopy() {
 	if cf.LearnAccess(); !cf.Closed() {
 		return
 	}
 	if err := cf.Unhold(); err != nil {
-		cf.Log.Warn("could not replace a pg_hba.conf from an earlier bootstrap: it still rejects clients", "file", cf.HBAPath(), "error", err)
+		cf.Log.Warn("could not replace a pg_hba.conf from an earlier bootstrap: it still rejects clients",
+"file", cf.HBAPath(), "error", err)
 	}
 }
 

@@ -9,20 +9,16 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
 )
 
-// A standby goes for the newest timeline that it finds a history file of. An archive may hold files
-// that lead nowhere: of a promotion that was never done, or of a test restore whose server archived
-// to the same place. PostgreSQL then refuses to start ("is not a child of this server's history"),
-// also on a fresh copy, or waits for log that nobody writes. So a standby of a leader finds no
-// timeline there that its leader does not know; what is newer comes over the stream.
+// A standby targets the newest timeline for which it finds a history file. An archive may hold dead-end files, from a promotion that never completed or from a test restore that archived to the same place. PostgreSQL then refuses to start ("is not a child of this server's history"), even on a fresh copy, or waits for WAL that no server writes. So timelines that the leader does not know are hidden from its standbys. Newer ones arrive by streaming.
 
 // knownHistories is what a standby may find in an archive.
 type knownHistories struct {
-	newest postgres.Timeline // the last timeline whose history it finds; 0: any
-	leads  postgres.Timeline // the timeline of the last leader that was asked
-	astray bool              // the last start failed, as recovery went for a timeline that does not come from ours
-	hidden bool              // the server was started without such a timeline
-	away   bool              // the last start failed, as restore_command ended in a way that PostgreSQL ends over
-	other  string            // restore_command of files that are not ours; asked for only after such starts
+newest postgres.Timeline // the last timeline whose history is visible; 0 for no limit
+leads postgres.Timeline // the timeline of the last leader that was queried
+astray bool // the last start failed: its target timeline does not descend from ours
+hidden bool // the server was started with such a timeline hidden
+away bool // the last start failed on a fatal exit status of restore_command
+other string // restore_command from the user's files; read only after such failures
 }
 
 // LimitArchive is called before a standby of u starts on the data of c. A standby without an
@@ -56,7 +52,7 @@ func (cf *Files) NoteStart(err error) {
 	cf.histories.away = err != nil && strings.Contains(err.Error(), "could not restore file")
 	cf.histories.astray = err != nil && (strings.Contains(err.Error(), "is not a child of this server's history") ||
 		strings.Contains(err.Error(), "does not contain minimum recovery point") ||
-		// it has looked in that timeline's file
+// PostgreSQL searched the WAL file of the wrong timeline.
 		strings.Contains(err.Error(), "could not locate a valid checkpoint record"))
 }
 
@@ -86,8 +82,7 @@ func (cf *Files) FollowArchive(u *postgres.Upstream) {
 	}
 }
 
-// command is restore_command for such a standby. A promotion has to see every number that is taken,
-// so that it takes another one.
+// command wraps restore_command for such a standby. A promotion must see every timeline number in use, so that it picks a free one.
 func (a knownHistories) command(own string, onlySource bool) string {
 	if own == "" {
 		own = a.other
@@ -119,9 +114,5 @@ func usersCommand(command string) string {
 	return command
 }
 
-// outlive keeps a standby alive whose archive is out of reach. PostgreSQL takes most failures of
-// restore_command for "there is no such file", and tries again later; but it ends if the status is
-// above 125, as that of ssh is when the other host is away (255), or of a shell that does not find
-// the program. Then all standbys would end when they lose their leader, and none could be promoted.
-// 143 is an order to end (SIGTERM), which holds.
+// maskErrors keeps a standby alive while its archive is unreachable. PostgreSQL treats most failures of restore_command as a missing file and retries later. But it exits on a status above 125, such as 255 from ssh for an unreachable host, or that of a shell that cannot find the program. All standbys would then exit when they lose their leader, and none could be promoted. Status 143 (SIGTERM) is a request to stop, and is passed on.
 const outlive = "trap 's=$?; [ $s -le 125 ] || [ $s = 143 ] || exit 1' EXIT; "

@@ -171,7 +171,7 @@ func (cf *Files) AddBootstrapRules() error {
 		return nil
 	}
 	if _, err := os.Readlink(cf.HBAPath()); err == nil {
-		return nil // somebody else manages it
+		return nil // another tool manages it
 	}
 	theirs, errTheirs := os.ReadFile(source)
 	ours, errOurs := os.ReadFile(cf.HBAPath())
@@ -186,9 +186,7 @@ func (cf *Files) AddBootstrapRules() error {
 	return disk.Write(cf.HBAPath(), []byte(string(ours)+"\n"+strings.Join(missing, "\n")+"\n"), cf.Data.FileMode())
 }
 
-// missingRules lists the lines of bootstrap that the source has and ours lacks, in the source's
-// order. Lines that reject and stand before one of them come along: else we would admit more than
-// the source.
+// missingRules lists the lines of bootstrap that the source has and ours lacks, in the source's order. It includes preceding reject lines, because we must not admit more than the source.
 func missingRules(bootstrap, source, ours string) (missing []string) {
 	wanted, known := hba.Lines(bootstrap), hba.Lines(ours)
 	var rejecting []string

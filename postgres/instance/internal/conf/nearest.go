@@ -6,8 +6,7 @@ import (
 	"strings"
 )
 
-// outOfRange finds a number that PostgreSQL does not take, and the bounds, in the unit that a
-// number without one has. Newer versions write that behind them.
+// outOfRange matches a rejected number and its bounds, in the parameter's base unit. Newer versions print the unit after each number.
 var outOfRange = regexp.MustCompile(`(-?[0-9.e+-]+)(?: \w+)? is outside the valid range for parameter "[^"]+" ` +
 	`\((-?[0-9.e+-]+)(?: \w+)? \.\. (-?[0-9.e+-]+)(?: \w+)?\)`)
 
@@ -18,14 +17,13 @@ var overflow = regexp.MustCompile(`parameter "([^"]+)": [^\n]*\n[^\n]*HINT:  Val
 // tooLarge is added to the complaint about such a value.
 const tooLarge = " (value exceeds integer range)"
 
-// nearest is the value next to one that is out of range, as PostgreSQL has complained of it; "": it
-// is wrong for another reason.
+// nearestValidValue returns the bound closest to an out-of-range value, given PostgreSQL's error message. It returns "" if the value is invalid for another reason.
 func nearest(value, complaint string) string {
 	if strings.HasSuffix(complaint, tooLarge) {
 		if strings.HasPrefix(strings.TrimSpace(value), "-") {
 			return "-2147483648"
 		}
-		return "2147483647" // the bounds are asked for with this one
+		return "2147483647" // the next check reveals the real bounds
 	}
 	m := outOfRange.FindStringSubmatch(complaint)
 	if m == nil {

@@ -14,8 +14,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
-// A new cluster may be made from the backup of another one. Its log is replayed, as far as its
-// founder wants, before anybody is let in.
+// A new cluster may be restored from the backup of another one. Its WAL is replayed up to the configured target before any client is admitted.
 
 // restoredMark follows ClosedMark in the pg_hba.conf of such a server.
 const restoredMark = "# Made from a backup: it archives nothing until then."
@@ -40,8 +39,7 @@ func (cf *Files) PrepareRecovery(own map[string]string, keep bool) error {
 	return cf.Data.Touch("recovery.signal")
 }
 
-// writeRecovery puts settings of recovery where tools that restore backups leave theirs, and in the
-// place of those.
+// writeRecovery writes recovery settings to postgresql.auto.conf, replacing those that a restore tool left there.
 func (cf *Files) writeRecovery(own map[string]string) error {
 	if _, err := cf.stripAutoConf(recoveryNames); err != nil {
 		return err
@@ -73,8 +71,7 @@ func (cf *Files) RecoveryArguments() []string {
 	return []string{"--hot_standby=off", "--recovery_target_action=promote", "--archive_cleanup_command="}
 }
 
-// keepAccess saves who is let in to the server that a backup is of, as far as the settings do not
-// say it anew.
+// ensureHBAFile keeps the pg_hba.conf of a restored backup, or creates an empty one.
 func (cf *Files) keepAccess() error {
 	if disk.Exists(cf.HBAPath()) {
 		return nil

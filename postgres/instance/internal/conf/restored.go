@@ -7,9 +7,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// A backup that somebody has restored by hand comes with recovery.signal, and postgresql.auto.conf
-// says where its log is to be had and how far it is to be replayed (pgBackRest writes it so). As a
-// standby of nobody such a copy replays all that there is.
+// A manually restored backup comes with recovery.signal, and its postgresql.auto.conf says where to get WAL and how far to replay it (pgBackRest does this). As a standby without an upstream, such a copy replays all available WAL.
 
 // CheckRestored refuses a restored backup whose WAL was to be replayed only up to a recovery
 // target: what came after it may be why the backup was restored.
@@ -23,16 +21,18 @@ func (cf *Files) CheckRestored(ctx context.Context) error {
 			return fmt.Errorf("a backup was restored here, but its recovery target is unknown: %w", err)
 		}
 		if target != "" {
-			return fmt.Errorf("a backup was restored here, and must be recovered up to %s = '%s' first (hint: start PostgreSQL without "+
-				"the agent, wait until it accepts writes, stop it, and start the agent; or delete recovery.signal to replay all WAL)",
+			return fmt.Errorf("a backup was restored here, and must be recovered up to %s = '%s' first " +
+"(hint: start PostgreSQL without "+
+				"the agent, wait until it accepts writes, stop it, and start the agent; " +
+"or delete recovery.signal to replay all WAL)",
 				name, target)
 		}
 	}
 	return nil
 }
 
-// keepsArchive reports whether a standby of st goes on with the restore_command of
-// postgresql.auto.conf: one of nobody, that has no other.
+// keepsArchive reports whether a standby of st keeps the restore_command of postgresql.auto.conf. It does if it has no upstream and no other restore_command.
 func (cf *Files) keepsArchive(s postgres.Settings, st *Stream) bool {
-	return st != nil && st.Conninfo == "" && cf.histories.other == "" && cf.recoverySection(s, Stream{})["restore_command"] == ""
+	return st != nil && st.Conninfo == "" && cf.histories.other == "" &&
+cf.recoverySection(s, Stream{})["restore_command"] == ""
 }

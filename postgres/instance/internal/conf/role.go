@@ -57,8 +57,7 @@ func (cf *Files) WriteRole(st *Stream) error {
 	return err
 }
 
-// lockUsable locks cf.mu, and returns the settings as they can be written for a server of that
-// kind. While PostgreSQL is asked for them, nobody waits for the lock.
+// lockUsable locks cf.mu and returns the validated settings for that role. The lock is not held during validation.
 func (cf *Files) lockUsable(standby bool) postgres.Settings {
 	for {
 		cf.mu.Lock()

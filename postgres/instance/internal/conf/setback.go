@@ -11,12 +11,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// A server may end over settings that no question to PostgreSQL finds out: more memory than there
-// is, a certificate or a library that is missing, two values that do not fit together. The next
-// start takes those of the last start that went well. Once the server runs, it is told the others
-// by a reload, as it was before: what needs a restart waits.
+// A start can fail on settings that validation does not catch: too much memory, a missing certificate or library, or two conflicting values. The next start then uses the settings of the last successful one. Once the server runs, a reload applies the new settings, and those that need a restart stay pending.
 
-// startSettings is what of the settings a start depends on.
+// startSettings is the part of the settings that a start depends on.
 type startSettings struct {
 	Parameters, Controlled, RecoveryConf map[string]string
 	HBA, Ident                           []string
@@ -26,23 +23,29 @@ func startSettingsOf(s postgres.Settings) startSettings {
 	return startSettings{s.Parameters, s.Controlled, s.RecoveryConf, s.HBA, s.Ident}
 }
 
-// setback is a start that failed with settings which had changed since the last one that went well.
+// startFallback records a start that failed after the settings had changed.
 type setback struct {
 	wanted, before startSettings
 	changed        []string // the names of what differs
 	why            string
-	overcome       bool // the server has started with those before
+	overcome       bool // the server has started with the previous settings
 }
 
 func (b *setback) String() string {
-	return "PostgreSQL does not start with the current settings (changed: " + strings.Join(b.changed, ", ") + "); it was started with " +
-		"the previous settings, and changes that need a restart are postponed (reload the agent to retry them at the next start): " + b.why
+	return "PostgreSQL does not start with the current settings (changed: " +
+strings.Join(b.changed, ", ") + "); it was started with " +
+		"the previous settings, and changes that need a restart are postponed " +
+"(reload the agent to retry them at the next start): " + b.why
 }
 
 // changes are the names of the settings that differ.
 func (s startSettings) changes(before startSettings) []string {
 	names := map[string]bool{}
-	for _, pair := range [][2]map[string]string{{s.RecoveryConf, before.RecoveryConf}, {s.Parameters, before.Parameters}, {s.Controlled, before.Controlled}} {
+	for _, pair := range [][2]map[string]string{
+{s.RecoveryConf, before.RecoveryConf},
+{s.Parameters, before.Parameters},
+{s.Controlled, before.Controlled},
+} {
 		for k := range pair {
 			for name, value := range pair[k] {
 				if other, ok := pair[1-k][name]; !ok || other != value {
@@ -64,7 +67,8 @@ func (cf *Files) Startable(s postgres.Settings) (from postgres.Settings, back bo
 	if b == nil || !reflect.DeepEqual(b.wanted, startSettingsOf(s)) {
 		return s, false
 	}
-	s.Parameters, s.Controlled, s.RecoveryConf, s.HBA, s.Ident = b.before.Parameters, b.before.Controlled, b.before.RecoveryConf, b.before.HBA, b.before.Ident
+s.Parameters, s.Controlled, s.RecoveryConf = b.before.Parameters, b.before.Controlled, b.before.RecoveryConf
+s.HBA, s.Ident = b.before.HBA, b.before.Ident
 	return s, true
 }
 
@@ -80,7 +84,7 @@ func (cf *Files) StartFailed(s postgres.Settings, back bool, why string) {
 	var before startSettings
 	raw, err := os.ReadFile(cf.startedPath())
 	if err != nil || json.Unmarshal(raw, &before) != nil {
-		return // no start before went well
+		return // no earlier start succeeded
 	}
 	if changed := startSettingsOf(cf.usable(s)).changes(before); len(changed) > 0 {
 		cf.setback.Store(&setback{wanted: startSettingsOf(s), before: before, changed: changed, why: why})
@@ -94,7 +98,8 @@ func (cf *Files) StartWorked(s postgres.Settings, back bool) {
 		now := *b
 		now.overcome = true
 		cf.setback.Store(&now)
-		cf.Log.Warn("PostgreSQL does not start with the current settings: it was started with the previous settings", "changed", b.changed, "reason", b.why)
+		cf.Log.Warn("PostgreSQL does not start with the current settings: it was started with the previous settings",
+"changed", b.changed, "reason", b.why)
 		return
 	}
 	cf.setback.Store(nil)

@@ -12,8 +12,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
-// A server that was bootstrapped from a backup archives nothing until it is opened. The history of
-// a timeline that came to nothing would mislead the next recovery from that archive.
+// A server that was bootstrapped from a backup archives nothing until it is opened. The history file of an abandoned timeline would mislead the next recovery from that archive.
 
 // archiverNames are the settings that make a server write to an archive.
 var archiverNames = []string{"archive_command", "archive_library"}
@@ -64,7 +63,8 @@ func (cf *Files) silenceAutoConf() error {
 		return nil
 	}
 	cf.Log.Warn("the backup sets archive_command or archive_library in postgresql.auto.conf: once this member " +
-		"leads, that overrides the agent's configuration (hint: ALTER SYSTEM RESET, if it is another cluster's archive)")
+		"leads, that overrides the agent's configuration " +
+"(hint: ALTER SYSTEM RESET, if it is another cluster's archive)")
 	if err := disk.Write(file, withheld, cf.Data.FileMode()); err != nil {
 		return err
 	}
@@ -79,7 +79,7 @@ func (cf *Files) writeAutoConf(content []byte) error {
 // settingName is the name that a line of a configuration file sets, in lower case.
 func settingName(line string) string {
 	name := strings.TrimSpace(line)
-	if end := strings.IndexAny(name, "= \t"); end > 0 { // PostgreSQL wants no "="
+	if end := strings.IndexAny(name, "= \t"); end > 0 { // the "=" is optional
 		name = name[:end]
 	}
 	return strings.ToLower(name)

@@ -8,9 +8,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
-// An agent may die after it has written a file, and before it has told the server. The next one
-// finds out by the time at which the server has read its files. A server that was about to be
-// opened is special: it is closed still, and who tells it to read its files lets clients in.
+// An agent may die after writing a file and before reloading the server. The next agent detects this from the server's configuration load time. A server that was about to be opened needs care: it is still closed, and a reload would admit clients.
 
 // shutSuffix names the pg_hba.conf of a closed server while it is being opened.
 const shutSuffix = ".shut"

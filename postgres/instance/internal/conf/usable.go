@@ -20,29 +20,26 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )
 
-// The names under which the lines of pg_hba.conf and pg_ident.conf stand among the parameters.
+// The keys under which the lines of pg_hba.conf and pg_ident.conf are kept among the parameters.
 const (
 	accessRules = "pg_hba"
 	identMaps   = "pg_ident"
 )
 
-// verdict is what the installed PostgreSQL says to the users' settings. One that it does not know,
-// or whose value it does not take, makes it refuse the whole file: later changes would have no
-// effect, and no server would start again.
+// validation caches which of the user's settings the installed PostgreSQL accepts. One unknown name or invalid value makes it reject the whole file: later changes would have no effect, and the server would not start again.
 type verdict struct {
-	mu      sync.Mutex           // held while PostgreSQL is asked
-	on      map[string]string    // the settings that it is about; nil: it has to be asked
-	granted map[string]string    // what is written of them, some with the value before
-	refused map[string]string    // by name: what became of it, and why
-	heard   map[string][2]string // by name: a value that a running server has refused, and why
+mu sync.Mutex // held during validation
+on map[string]string // the validated settings; nil forces a new validation
+granted map[string]string // what is written, some with their previous value
+refused map[string]string // by name: what was done instead, and why
+heard map[string][2]string // by name: a value that a running server rejected, and why
 
-	sentences atomic.Pointer[[]string] // the same for people; a look at the server does not wait for it
-
-	written atomic.Pointer[map[string]string] // granted, for such a look
+// Observations read these without waiting for mu.
+sentences atomic.Pointer[[]string] // rejected, as messages for people
+written atomic.Pointer[map[string]string] // same as accepted
 }
 
-// usable returns s without what PostgreSQL refuses, and tells the log of that once. Where there was
-// a value before, that one stays.
+// usableSettings returns s without the settings that PostgreSQL rejects, and logs each one once. A setting that had a previous value keeps it.
 func (cf *Files) usable(s postgres.Settings) postgres.Settings {
 	asked := map[string]string{}
 	for _, from := range []map[string]string{s.RecoveryConf, s.Parameters} {
@@ -108,7 +105,7 @@ func (v *verdict) hear(name, value, why string) {
 	v.heard[name], v.on = [2]string{value, why}, nil
 }
 
-// forget lets a running server be asked again: the library that was missing may be there by now.
+// clearRejections allows a new check by the running server: a missing library may exist by now.
 func (v *verdict) forget() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -117,12 +114,10 @@ func (v *verdict) forget() {
 	}
 }
 
-// trialTime bounds the question to PostgreSQL, which takes some 50 ms. Without an answer nothing is
-// refused.
+// validationTimeout bounds the validation, which takes about 50 ms. After a timeout nothing is rejected.
 const trialTime = 10 * time.Second
 
-// negotiate goes from what is asked for to what PostgreSQL takes. Unknown names hide wrong values,
-// so it is asked until it is content.
+// validateSettings reduces the requested settings to those that PostgreSQL accepts. Unknown names hide invalid values, so it repeats the check until no error is left.
 func (cf *Files) negotiate(asked map[string]string, heard map[string][2]string) (granted, refused map[string]string) {
 	granted, refused = maps.Clone(asked), map[string]string{}
 	before, ours := cf.readConf()
@@ -130,7 +125,7 @@ func (cf *Files) negotiate(asked map[string]string, heard map[string][2]string) 
 		old, had := before[name]
 		near := nearest(granted[name], why)
 		if name == "max_wal_size" || name == "min_wal_size" {
-			near = "" // with the least that it names itself, PostgreSQL does not start
+			near = "" // PostgreSQL does not start with the minimum that it reports
 		}
 		switch {
 		case near != "" && near != granted[name]: // as Patroni does
@@ -190,7 +185,9 @@ var complaint = regexp.MustCompile(`(?:LOG|ERROR|FATAL):  (.*parameter "([^"]+)"
 
 // tryParameters asks the server program to read a file with params. It stops before it looks at any
 // data.
-func (cf *Files) tryParameters(ctx context.Context, params map[string]string) (complaints map[string]string, err error) {
+func (cf *Files) tryParameters(
+ctx context.Context, params map[string]string,
+) (complaints map[string]string, err error) {
 	params = maps.Clone(params)
 	delete(params, accessRules)
 	delete(params, identMaps)
@@ -210,7 +207,8 @@ func (cf *Files) tryParameters(ctx context.Context, params map[string]string) (c
 	if err := os.WriteFile(file, conf.Bytes(), 0o600); err != nil {
 		return nil, err
 	}
-	cmd := exec.CommandContext(ctx, cf.Data.Programs.Path(program.Postgres), "-D", dir, "-C", "port", "-c", "log_min_messages=log", "-c", "lc_messages=C", "-c", "log_destination=stderr")
+	cmd := exec.CommandContext(ctx, cf.Data.Programs.Path(program.Postgres), "-D", dir, "-C", "port",
+"-c", "log_min_messages=log", "-c", "lc_messages=C", "-c", "log_destination=stderr")
 	cmd.Env = append(program.Environment(), "LC_ALL=C")
 	var said bytes.Buffer
 	cmd.Stderr = &said

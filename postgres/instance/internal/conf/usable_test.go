@@ -16,8 +16,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
-// TestUsableParameters: what the installed PostgreSQL does not know or take is left out, named with
-// its reason; the rest stays.
+// TestUsableParameters checks that rejected settings are left out and reported, and the rest stay.
 func TestUsableParameters(t *testing.T) {
 	pgtest.RunAll(t, func(t *testing.T, binDir string) {
 		log := &strings.Builder{}
@@ -28,7 +27,10 @@ func TestUsableParameters(t *testing.T) {
 		}
 		wide, bounds := map[string]string{}, map[string]string{}
 		for _, c := range [][3]string{
-			{"checkpoint_timeout", "1", "30"}, {"work_mem", "99999999GB", "2147483647"}, {"seq_page_cost", "-1.5", "0"}, {"deadlock_timeout", "0", "1"},
+			{"checkpoint_timeout", "1", "30"},
+{"work_mem", "99999999GB", "2147483647"},
+{"seq_page_cost", "-1.5", "0"},
+{"deadlock_timeout", "0", "1"},
 			{"bgwriter_delay", "1h", "10000"},
 		} {
 			wide[c[0]], bounds[c[0]] = c[1], c[2]
@@ -41,8 +43,12 @@ func TestUsableParameters(t *testing.T) {
 			t.Errorf("it is not said: %s", said)
 		}
 		log.Reset()
-		given := map[string]string{"shard_bufers": "1GB", "work_mem": "4 megabytes", "checkpoint_timeout": "1", "log_min_messages": "panic", "wal_compression": "maybe",
-			"log_line_prefix": "%m ", "server_version": "9", "pg_stat_statements.max": "100", "search_path": `"$user", public`, "log_directory": "it's"}
+		given := map[string]string{
+"shard_bufers": "1GB", "work_mem": "4 megabytes", "checkpoint_timeout": "1",
+"log_min_messages": "panic", "wal_compression": "maybe",
+			"log_line_prefix": "%m ", "server_version": "9", "pg_stat_statements.max": "100",
+"search_path": `"$user", public`, "log_directory": "it's",
+}
 		got := slices.Sorted(maps.Keys(usable(given)))
 		want := "checkpoint_timeout log_directory log_line_prefix log_min_messages pg_stat_statements.max search_path"
 		if strings.Join(got, " ") != want {
@@ -62,8 +68,7 @@ func TestUsableParameters(t *testing.T) {
 	})
 }
 
-// TestNobodyWaitsForTheQuestion: while PostgreSQL is asked about settings, a promotion or a stop
-// can look at those that are in force.
+// A promotion or a stop must be able to read the current settings during a validation.
 func TestNobodyWaitsForTheQuestion(t *testing.T) {
 	dir := t.TempDir()
 	asked := filepath.Join(dir, "asked")

@@ -33,7 +33,7 @@ func (c *Copier) Clone(ctx context.Context, t postgres.Task, phase func(postgres
 	}
 	if err := c.copyBy(ctx, t, methods, phase); err != nil {
 		if slices.ContainsFunc(methods, func(m postgres.ReplicaMethod) bool { return m.KeepData }) {
-			return err // it goes on there the next time
+			return err // the next attempt resumes from these files
 		}
 		return errors.Join(err, c.giveUp())
 	}
@@ -45,14 +45,15 @@ func (c *Copier) Clone(ctx context.Context, t postgres.Task, phase func(postgres
 	return c.finishClone(ctx)
 }
 
-// makeRoom sees to it that nobody needs the data directory. The methods empty it.
+// prepareClone ensures that nothing needs the data directory. The methods empty it.
 func (c *Copier) makeRoom(ctx context.Context, u *postgres.Upstream) error {
 	if err := c.Server.Down(); err != nil {
 		return err
 	}
 	switch state, problem := c.Data.Condition(); state {
 	case postgres.DataDirReady:
-		return errors.New("the data directory contains a complete cluster and is not overwritten (hint: to make a new copy, remove it first)")
+		return errors.New("the data directory contains a complete cluster and is not overwritten " +
+"(hint: to make a new copy, remove it first)")
 	case postgres.DataDirForeign, postgres.DataDirUnreadable:
 		return fmt.Errorf("the data directory is %s and is not overwritten: %s", state, problem)
 	}
@@ -70,17 +71,17 @@ func (c *Copier) makeRoom(ctx context.Context, u *postgres.Upstream) error {
 	return c.Data.WriteMarker(datadir.Marker{Work: postgres.TaskClone})
 }
 
-// noteMade notes what a base backup makes, in the data directory and outside of it, until the
-// returned function is called.
+// trackCreated records what a base backup creates, inside and outside the data directory, until the returned function is called.
 func (c *Copier) noteMade(ctx context.Context, u *postgres.Upstream) (stop func(), err error) {
 	places, err := c.emptyTablespaces(ctx, u)
 	if err != nil {
-		c.Log.Info("could not list the tablespaces: if the clone is interrupted, remove its files there manually", "upstream", u.Name, "error", err)
+		c.Log.Info("could not list the tablespaces: if the clone is interrupted, remove its files there manually",
+"upstream", u.Name, "error", err)
 	}
 	return c.Data.NoteMade(places)
 }
 
-// giveUp deletes half a copy.
+// discardPartialCopy deletes an incomplete copy and its marker.
 func (c *Copier) giveUp() error {
 	if err := c.clear(); err != nil {
 		return err
@@ -97,9 +98,11 @@ func (c *Copier) baseBackup(ctx context.Context, u *postgres.Upstream, phase fun
 		"--pgdata=" + c.Data.Path, "--wal-method=stream", "--progress", "--no-sync", "--no-clean",
 		"--dbname=" + c.Roles.ToolConninfo(c.Roles.Replication, u, "").Format(),
 	}
-	hasCheckpoint := slices.ContainsFunc(s.BaseBackup, func(o string) bool { return strings.HasPrefix(o, "--checkpoint") })
+	hasCheckpoint := slices.ContainsFunc(s.BaseBackup, func(o string) bool {
+return strings.HasPrefix(o, "--checkpoint")
+})
 	if !hasCheckpoint {
-		args = append(args, "--checkpoint=fast") // a new member is not made to wait for minutes
+		args = append(args, "--checkpoint=fast") // do not make a new member wait for minutes
 	}
 	local, err := c.Data.ReadLocal()
 	if err != nil {
@@ -108,7 +111,9 @@ func (c *Copier) baseBackup(ctx context.Context, u *postgres.Upstream, phase fun
 	args = append(args, walOption(s.BaseBackup, local)...)
 	progress := meter{work: "base backup", phase: phase}
 	cmd := program.Command{
-		Path: c.Data.Programs.Path(program.BaseBackup), Args: append(args, s.BaseBackup...), Env: c.Roles.ToolEnvironment(),
+		Path: c.Data.Programs.Path(program.BaseBackup),
+Args: append(args, s.BaseBackup...),
+Env: c.Roles.ToolEnvironment(),
 		Line: func(line string) { progress.read(line, time.Now()) },
 	}
 	if err := c.Hints.Clone(cmd.Run(ctx)); err != nil {

@@ -12,11 +12,10 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
 )
 
-// KeepLocal notes what the next copy must not take from its source. A failure is no reason to leave
-// the member without that copy.
+// KeepLocal saves the files that the next copy must not take from its source. A failure is only logged, because it must not block the copy.
 func (c *Copier) KeepLocal(ctx context.Context) {
 	if state, _ := c.Data.Condition(); state == postgres.DataDirEmpty || state == postgres.DataDirUnfinished {
-		return // the note of the first attempt holds
+		return // keep what the first attempt saved
 	}
 	files, err := c.tlsFiles(ctx)
 	if err != nil {
@@ -32,7 +31,8 @@ func (c *Copier) tlsFiles(ctx context.Context) (files []string, err error) {
 	if ssl, err := c.Conf.AskSetting(ctx, "ssl"); ssl != "on" {
 		return nil, err
 	}
-	for _, name := range []string{"ssl_cert_file", "ssl_key_file", "ssl_ca_file", "ssl_crl_file", "ssl_dh_params_file"} {
+names := []string{"ssl_cert_file", "ssl_key_file", "ssl_ca_file", "ssl_crl_file", "ssl_dh_params_file"}
+for _, name := range names {
 		file, err := c.Conf.AskSetting(ctx, name)
 		if err != nil {
 			return nil, err
@@ -75,14 +75,15 @@ func (c *Copier) clearWALDir(ctx context.Context, t postgres.Task) error {
 	return c.Data.MoveWALAside(folder, id.SystemID)
 }
 
-// restoreLocal gives a new copy what KeepLocal has noted.
+// restoreLocal puts the files that KeepLocal saved into a new copy.
 func (c *Copier) restoreLocal() error {
 	l, err := c.Data.ReadLocal()
 	if err != nil {
 		return err
 	}
 	if l.WAL != "" && c.Data.LinkedWAL() == "" {
-		c.Log.Warn("pg_wal was a link, and is in the data directory now (hint: to move it back, stop the agent, move its files and make the link)", "was", l.WAL)
+		c.Log.Warn("pg_wal was a link, and is in the data directory now " +
+"(hint: to move it back, stop the agent, move its files and make the link)", "was", l.WAL)
 	}
 	return c.Data.RestoreLocal(l)
 }

@@ -11,11 +11,10 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// secondTry is how long pg_basebackup is given before it is tried once more, where another method
-// would be next.
+// baseBackupRetryDelay is the pause before pg_basebackup is retried once, if another method follows.
 const secondTry = 5 * time.Second
 
-// methods are the ways to carry out t, in order.
+// methods returns the replica creation methods for t, in order.
 func (c *Copier) methods(t postgres.Task) ([]postgres.ReplicaMethod, error) {
 	s, _ := c.Conf.Current()
 	all := s.ReplicaMethods
@@ -28,16 +27,19 @@ func (c *Copier) methods(t postgres.Task) ([]postgres.ReplicaMethod, error) {
 	if t.Upstream != nil {
 		return all, nil
 	}
-	all = slices.DeleteFunc(slices.Clone(all), func(m postgres.ReplicaMethod) bool { return !m.NoLeader || m.Name == postgres.MethodBaseBackup })
+	all = slices.DeleteFunc(slices.Clone(all), func(m postgres.ReplicaMethod) bool {
+return !m.NoLeader || m.Name == postgres.MethodBaseBackup
+})
 	if len(all) == 0 {
 		return nil, errors.New("no upstream is specified, and every method in create_replica_methods needs one")
 	}
 	return all, nil
 }
 
-// copyBy tries the methods in order until one succeeds. What has failed is told with the progress
-// of the next.
-func (c *Copier) copyBy(ctx context.Context, t postgres.Task, methods []postgres.ReplicaMethod, phase func(postgres.Phase)) error {
+// copyBy tries the methods in order until one succeeds. The progress of each method names the one that failed before it.
+func (c *Copier) copyBy(
+ctx context.Context, t postgres.Task, methods []postgres.ReplicaMethod, phase func(postgres.Phase),
+) error {
 	var failed error
 	for k, m := range methods {
 		told := phase
@@ -56,13 +58,14 @@ func (c *Copier) copyBy(ctx context.Context, t postgres.Task, methods []postgres
 			break
 		}
 		if k+1 < len(methods) {
-			c.Log.Warn("a replica creation method failed; trying the next one", "method", m.Name, "next", methods[k+1].Name, "error", err)
+			c.Log.Warn("a replica creation method failed; trying the next one",
+"method", m.Name, "next", methods[k+1].Name, "error", err)
 		}
 	}
 	return oneLine(failed)
 }
 
-// after tells phases with the name of the method that has failed before.
+// withFailedMethod prefixes progress reports with the name of the method that failed.
 func after(method string, phase func(postgres.Phase)) func(postgres.Phase) {
 	return func(p postgres.Phase) {
 		if p.Text != "" {
@@ -82,8 +85,10 @@ func oneLine(err error) error {
 	return fmt.Errorf("%w; before that: %w", all[len(all)-1], oneLine(errors.Join(all[:len(all)-1]...)))
 }
 
-// try makes a copy by one method. others says that another one would be next.
-func (c *Copier) try(ctx context.Context, t postgres.Task, m postgres.ReplicaMethod, others bool, phase func(postgres.Phase)) error {
+// tryMethod makes a copy with one method. hasNext says that another method follows.
+func (c *Copier) try(
+ctx context.Context, t postgres.Task, m postgres.ReplicaMethod, others bool, phase func(postgres.Phase),
+) error {
 	if m.Name != postgres.MethodBaseBackup {
 		return c.restore(ctx, t, m, phase)
 	}
@@ -123,16 +128,17 @@ func (c *Copier) stream(ctx context.Context, t postgres.Task, phase func(postgre
 	if err == nil {
 		return nil
 	}
-	// pg_basebackup is told not to do this: it deletes by name, whatever has been mounted there
-	// meanwhile.
+// pg_basebackup runs with --no-clean, because it would delete by name, even if another volume has been mounted there since.
 	if left := c.clear(); left != nil {
 		return fmt.Errorf("%w; %w", err, left)
 	}
 	return err
 }
 
-// restore has a command of the user's restore a backup, and sees that it is of this cluster.
-func (c *Copier) restore(ctx context.Context, t postgres.Task, m postgres.ReplicaMethod, phase func(postgres.Phase)) error {
+// restore runs the user's command to restore a backup, and checks that it belongs to this cluster.
+func (c *Copier) restore(
+ctx context.Context, t postgres.Task, m postgres.ReplicaMethod, phase func(postgres.Phase),
+) error {
 	if !m.KeepData {
 		if err := c.Data.Vacate(); err != nil {
 			return err
@@ -145,7 +151,8 @@ func (c *Copier) restore(ctx context.Context, t postgres.Task, m postgres.Replic
 		connstring = c.Roles.ToolConninfo(c.Roles.Replication, u, "postgres").Format()
 	}
 	if !m.Plain {
-		args = append(slices.Clone(args), "--scope="+c.Conf.Scope, "--role=replica", "--datadir="+c.Data.Path, "--connstring="+connstring)
+		args = append(slices.Clone(args),
+"--scope="+c.Conf.Scope, "--role=replica", "--datadir="+c.Data.Path, "--connstring="+connstring)
 	}
 	phase(postgres.Phase{Name: postgres.PhaseProgress, Text: m.Name + " makes the copy"})
 	noted, err := c.Data.NoteMade(nil)
@@ -163,8 +170,7 @@ func (c *Copier) restore(ctx context.Context, t postgres.Task, m postgres.Replic
 	return nil
 }
 
-// check refuses a backup of another cluster, and one that ends on a branch which the upstream has
-// left.
+// checkRestored rejects a backup of another cluster, or on a timeline that the upstream abandoned.
 func (c *Copier) check(ctx context.Context, t postgres.Task) error {
 	if err := errors.Join(c.Server.Down(), c.Server.Sweep(ctx, nil)); err != nil {
 		return err
@@ -174,12 +180,14 @@ func (c *Copier) check(ctx context.Context, t postgres.Task) error {
 		return err
 	}
 	if t.SystemID != "" && control.SystemID != t.SystemID {
-		return fmt.Errorf("it belongs to another cluster: its system identifier is %s, and ours is %s", control.SystemID, t.SystemID)
+		return fmt.Errorf("it belongs to another cluster: its system identifier is %s, and ours is %s",
+control.SystemID, t.SystemID)
 	}
 	if t.Upstream == nil {
 		return nil
 	}
-	conn, err := c.Roles.OpenReplication(ctx, c.Roles.Today(c.Roles.Replication).Conninfo(t.Upstream.Host, t.Upstream.Port, "replication"))
+conninfo := c.Roles.Today(c.Roles.Replication).Conninfo(t.Upstream.Host, t.Upstream.Port, "replication")
+conn, err := c.Roles.OpenReplication(ctx, conninfo)
 	if err != nil {
 		return fmt.Errorf("ask %s for its timeline: %w", t.Upstream.Name, err)
 	}
@@ -189,7 +197,8 @@ func (c *Copier) check(ctx context.Context, t postgres.Task) error {
 		return err
 	}
 	if control.SystemID != id.SystemID {
-		return fmt.Errorf("it belongs to another cluster: its system identifier is %s, and that of %s is %s", control.SystemID, t.Upstream.Name, id.SystemID)
+		return fmt.Errorf("it belongs to another cluster: its system identifier is %s, and that of %s is %s",
+control.SystemID, t.Upstream.Name, id.SystemID)
 	}
 	var history postgres.History
 	if id.Timeline > 1 {

@@ -10,17 +10,16 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// progressLine finds what is done in a line of pg_basebackup or pg_rewind: "12345/67890 kB (18%),
-// 0/1 tablespace". The total is an estimate, which grows with what is done.
+// progressLine matches a progress line of pg_basebackup or pg_rewind: "12345/67890 kB (18%), 0/1 tablespace". The total is an estimate that may grow.
 var progressLine = regexp.MustCompile(`(\d+)/(\d+) kB \(\d+%\)`)
 
-// meter turns the lines of a program that copies into phases.
+// progressMeter turns the output of a copying program into progress phases.
 type meter struct {
 	work  string // "base backup"
 	phase func(postgres.Phase)
 
-	past []reading // of the last while, oldest first
-	next time.Time // when to tell again
+	past []reading // within rateWindow, oldest first
+	next time.Time // when to report again
 }
 
 type reading struct {
@@ -29,8 +28,8 @@ type reading struct {
 }
 
 const (
-	rateSpan   = 20 * time.Second // over which the rate is taken
-	tellPeriod = 5 * time.Second  // each phase wakes up who waits for the task
+	rateSpan   = 20 * time.Second // the rate is averaged over this time
+	tellPeriod = 5 * time.Second  // each report wakes the callers that wait for the task
 )
 
 // read takes a line that was written at now.

@@ -23,11 +23,11 @@ func TestProgress(t *testing.T) {
 		"waiting for checkpoint",
 		"      0/1048576 kB (0%), 0/1 tablespace",
 		" 102400/1048576 kB (9%), 0/1 tablespace",
-		" 204800/1048576 kB (19%), 0/1 tablespace", // too soon to tell again
+		" 204800/1048576 kB (19%), 0/1 tablespace", // too soon to report again
 		" 204800/1048576 kB (19%), 0/1 tablespace",
 		" 204800/1048576 kB (19%), 0/1 tablespace",
 		" 204800/1048576 kB (19%), 0/1 tablespace",
-		" 204800/1048576 kB (19%), 0/1 tablespace", // it stands still: the rate sinks
+		" 204800/1048576 kB (19%), 0/1 tablespace", // no progress: the rate drops
 		"1048576/1048576 kB (100%), 1/1 tablespace",
 	} {
 		m.read(line, began.Add(time.Duration(second)*time.Second))

@@ -23,25 +23,27 @@ func (c *Copier) Recover(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := c.Data.CheckConsistent(control); err != nil || control.State == postgres.ControlShutDown || control.State == postgres.ControlShutDownInRecovery {
+isShutDown := control.State == postgres.ControlShutDown || control.State == postgres.ControlShutDownInRecovery
+if err := c.Data.CheckConsistent(control); err != nil || isShutDown {
 		return err
 	}
 	return c.recoverSingle(ctx, control)
 }
 
-// refuseRewind is the end of a rewind of a copy that was never consistent: only the one whose copy
-// it is could have brought it to its end, and that is not who leads now. What was made here has no
-// row of its own, and is as good as a copy that was interrupted. What somebody else has put here is
-// left to the operator.
+// refuseRewind fails the rewind of a copy that was never consistent. Only its source could have completed it, and that server no longer leads. A copy that the agent made has no rows of its own, so it is treated as interrupted. Data that the agent did not create are left to the operator.
 func (c *Copier) refuseRewind(u *postgres.Upstream, why error) error {
 	m, err := c.Data.ReadMarker()
 	if err != nil {
 		return errors.Join(why, err)
 	}
 	if m == nil || c.Data.Ours() != nil {
-		return fmt.Errorf("rewind to %s: %w (hint: the data directory was not created here, so it is left unchanged: reinitialize this member)", u.Name, why)
+		return fmt.Errorf("rewind to %s: %w (hint: the data directory was not created here, " +
+"so it is left unchanged: reinitialize this member)", u.Name, why)
 	}
-	return errors.Join(c.spoilt(fmt.Errorf("rewind to %s: %w, so it must be reinitialized", u.Name, why)), c.Data.WriteMarker(datadir.Marker{Work: m.Work}))
+	return errors.Join(
+c.spoilt(fmt.Errorf("rewind to %s: %w, so it must be reinitialized", u.Name, why)),
+c.Data.WriteMarker(datadir.Marker{Work: m.Work}),
+)
 }
 
 // Rewind carries out TaskRewind: crash recovery first if pg_control asks for it, then pg_rewind.
@@ -69,7 +71,8 @@ func (c *Copier) Rewind(ctx context.Context, t postgres.Task, phase func(postgre
 	c.Discarded.Keep(ctx, t.Lineage)
 	if t.FromStandby {
 		if err := c.checkpointSource(ctx, u); err != nil {
-			c.Log.Info("no checkpoint on the source: pg_rewind may not see its timeline before the next one", "upstream", u.Name, "error", err)
+			c.Log.Info("no checkpoint on the source: pg_rewind may not see its timeline before the next one",
+"upstream", u.Name, "error", err)
 		}
 	}
 	return c.runRewind(ctx, t, phase)
@@ -95,9 +98,7 @@ func (c *Copier) checkpointSource(ctx context.Context, u *postgres.Upstream) err
 	return conn.Exec(ctx, "CHECKPOINT")
 }
 
-// recoverSingle lets the server replay its log in single-user mode, in which nobody can connect,
-// and shut down: pg_rewind wants a clean end. What archiving has not copied yet is kept: an
-// archive_command that fails keeps it.
+// recoverSingle runs crash recovery in single-user mode, where no client can connect, because pg_rewind needs a clean shutdown. A failing archive_command keeps the unarchived WAL from being removed.
 func (c *Copier) recoverSingle(ctx context.Context, control *postgres.Control) error {
 	s, _ := c.Conf.Current()
 	if err := c.Conf.WriteRole(nil); err != nil {
@@ -111,8 +112,14 @@ func (c *Copier) recoverSingle(ctx context.Context, control *postgres.Control) e
 	for name, least := range control.SharedMemory() {
 		args = append(args, "--"+name+"="+strconv.Itoa(least))
 	}
-	args = append(args, "--archive_mode=on", "--session_preload_libraries=", "--local_preload_libraries=", process.SingleMark, "template1")
-	cmd := program.Command{Path: c.Data.Programs.Path(program.Postgres), Args: args, Env: program.Environment("LC_ALL=C"), Dir: c.Data.Path}
+	args = append(args, "--archive_mode=on", "--session_preload_libraries=", "--local_preload_libraries=",
+process.SingleMark, "template1")
+	cmd := program.Command{
+Path: c.Data.Programs.Path(program.Postgres),
+Args: args,
+Env: program.Environment("LC_ALL=C"),
+Dir: c.Data.Path,
+}
 	err := cmd.Run(ctx)
 	// Whatever happened, the next start must not come up writable by itself.
 	if err := errors.Join(err, c.Data.Touch("standby.signal")); err != nil {
@@ -169,7 +176,10 @@ func (c *Copier) runRewind(ctx context.Context, t postgres.Task, phase func(post
 		if err := c.Conf.AdoptCopy(); err != nil {
 			return err
 		}
-		if err := errors.Join(c.Data.Remove("recovery.signal", "postmaster.pid"), c.Conf.AsStandby(conf.Following(u, c.Roles.PrimaryConninfo(u)))); err != nil {
+if err := errors.Join(
+c.Data.Remove("recovery.signal", "postmaster.pid"),
+c.Conf.AsStandby(conf.Following(u, c.Roles.PrimaryConninfo(u))),
+); err != nil {
 			return err
 		}
 		control, err := c.Data.ReadControl(ctx)
@@ -186,11 +196,11 @@ func (c *Copier) runRewind(ctx context.Context, t postgres.Task, phase func(post
 	case !begun:
 		return errors.Join(fmt.Errorf("rewind to %s: %w", u.Name, err), c.Data.RemoveMarker())
 	}
-	return c.spoilt(fmt.Errorf("rewind to %s was interrupted while it changed files, so this copy must be reinitialized: %w", u.Name, err))
+	return c.spoilt(fmt.Errorf("rewind to %s was interrupted while it changed files, " +
+"so this copy must be reinitialized: %w", u.Name, err))
 }
 
-// spoilt logs why a rewind has left nothing that can be started: what follows is another clone,
-// which does not tell.
+// logRewindFailure logs why a rewind left data that cannot be started. The clone that follows would not show the reason.
 func (c *Copier) spoilt(err error) error {
 	c.Log.Error("the rewind failed", "error", err)
 	return err
@@ -202,7 +212,8 @@ func (c *Copier) rewindArguments(ctx context.Context, t postgres.Task) []string 
 		source["target_session_attrs"] = "read-write"
 	}
 	args := []string{
-		"--target-pgdata=" + c.Data.Path, "--source-server=" + source.Format(), "--progress", "--no-ensure-shutdown", "--no-sync",
+		"--target-pgdata=" + c.Data.Path, "--source-server=" + source.Format(),
+"--progress", "--no-ensure-shutdown", "--no-sync",
 	}
 	s, _ := c.Conf.Current()
 	args = append(args, s.Rewind...)
@@ -210,14 +221,16 @@ func (c *Copier) rewindArguments(ctx context.Context, t postgres.Task) []string 
 	inPlace := file == filepath.Join(c.Data.Path, "postgresql.conf")
 	switch archive, err := c.Conf.AskSetting(ctx, "restore_command"); {
 	case err != nil:
-		c.Log.Warn("pg_rewind cannot fetch WAL from the archive: could not read restore_command from the configuration", "error", err)
+		c.Log.Warn("pg_rewind cannot fetch WAL from the archive: " +
+"could not read restore_command from the configuration", "error", err)
 	case archive == "":
 	case c.Data.Major >= 15:
 		args = append(args, "--restore-target-wal", "--config-file="+file)
 	case inPlace:
 		args = append(args, "--restore-target-wal")
 	default:
-		c.Log.Warn("pg_rewind cannot fetch WAL from the archive: before version 15 it finds the configuration in the data directory only", "config", file)
+		c.Log.Warn("pg_rewind cannot fetch WAL from the archive: " +
+"before version 15 it finds the configuration in the data directory only", "config", file)
 	}
 	return args
 }

@@ -12,7 +12,8 @@ import (
 
 // identify asks a server for its system identifier and timeline.
 func (c *Copier) identify(ctx context.Context, u *postgres.Upstream) (answer.Identity, error) {
-	conn, err := c.Roles.OpenReplication(ctx, c.Roles.Today(c.Roles.Replication).Conninfo(u.Host, u.Port, "replication"))
+conninfo := c.Roles.Today(c.Roles.Replication).Conninfo(u.Host, u.Port, "replication")
+conn, err := c.Roles.OpenReplication(ctx, conninfo)
 	if err != nil {
 		return answer.Identity{}, err
 	}
@@ -20,32 +21,34 @@ func (c *Copier) identify(ctx context.Context, u *postgres.Upstream) (answer.Ide
 	return answer.Identify(ctx, conn)
 }
 
-// checkSource says why a base backup would be in vain, before it takes hours. What the source does
-// not tell is left to pg_basebackup.
+// checkSource detects that a base backup would be useless, before it takes hours. Checks that the source does not respond to are left to pg_basebackup.
 func (c *Copier) checkSource(ctx context.Context, t postgres.Task) error {
 	u := t.Upstream
 	if id, err := c.identify(ctx, u); err == nil {
 		switch {
 		case t.SystemID != "" && id.SystemID != t.SystemID:
-			return fmt.Errorf("%s is not copied because it belongs to another cluster: its system identifier is %s, and ours is %s", u.Name, id.SystemID, t.SystemID)
+			return fmt.Errorf("%s is not copied because it belongs to another cluster: " +
+"its system identifier is %s, and ours is %s", u.Name, id.SystemID, t.SystemID)
 		case id.Timeline < t.Timeline:
-			return fmt.Errorf("%s is not copied because it is on timeline %d, and the leader is on timeline %d", u.Name, id.Timeline, t.Timeline)
+			return fmt.Errorf("%s is not copied because it is on timeline %d, and the leader is on timeline %d",
+u.Name, id.Timeline, t.Timeline)
 		}
 	}
 	size, err := c.sizeOf(ctx, u)
 	if err != nil {
-		c.Log.Info("could not query the size of the source: skipping the check for free space", "upstream", u.Name, "error", err)
+		c.Log.Info("could not query the size of the source: skipping the check for free space",
+"upstream", u.Name, "error", err)
 		return nil
 	}
 	free := disk.Free(c.Data.Path)
 	if free == nil || *free >= size || disk.Compresses(c.Data.Path) {
 		return nil
 	}
-	return fmt.Errorf("there is not enough space for a copy of %s: it needs %d MB, and %d MB are free in %s", u.Name, size>>20, *free>>20, c.Data.Path)
+	return fmt.Errorf("there is not enough space for a copy of %s: it needs %d MB, and %d MB are free in %s",
+u.Name, size>>20, *free>>20, c.Data.Path)
 }
 
-// checkMajor refuses a source of another major version. It asks without our session settings, which
-// that version may not know. A source that does not answer is left to the copy.
+// checkMajor rejects a source of another major version. It connects without our session settings, which that version may not know. An unreachable source is left for the copy to report.
 func (c *Copier) checkMajor(ctx context.Context, u *postgres.Upstream) error {
 	if u == nil {
 		return nil
@@ -70,12 +73,10 @@ func (c *Copier) checkMajor(ctx context.Context, u *postgres.Upstream) error {
 	return nil
 }
 
-// sizePatience bounds the question for the size: the source looks at each of its files.
+// sourceQueryTimeout bounds a query to the source. For its size, the source inspects every file.
 const sizePatience = 20 * time.Second
 
-// sizeOf is what a copy of u will take in the data directory at least: its databases outside of
-// tablespaces of their own. Everybody may ask for the tablespace of the database that he is
-// connected to.
+// sizeOf returns the minimum size of a copy of u: its databases outside separate tablespaces. Any role may query the size of its current database's tablespace.
 func (c *Copier) sizeOf(ctx context.Context, u *postgres.Upstream) (int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, sizePatience)
 	defer cancel()

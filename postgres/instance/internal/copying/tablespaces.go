@@ -13,8 +13,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// emptyTablespaces are the folders that the tablespaces of u will have here, as far as there is
-// nothing in them yet.
+// emptyTablespaces returns the local folders for the tablespaces of u that are missing or empty.
 func (c *Copier) emptyTablespaces(ctx context.Context, u *postgres.Upstream) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
@@ -23,7 +22,8 @@ func (c *Copier) emptyTablespaces(ctx context.Context, u *postgres.Upstream) ([]
 		return nil, err
 	}
 	defer answer.Close(conn)
-	rows, err := conn.Query(ctx, "SELECT l FROM pg_catalog.pg_tablespace t, pg_catalog.pg_tablespace_location(t.oid) l WHERE l LIKE '/%'")
+	rows, err := conn.Query(ctx,
+"SELECT l FROM pg_catalog.pg_tablespace t, pg_catalog.pg_tablespace_location(t.oid) l WHERE l LIKE '/%'")
 	if err != nil {
 		return nil, err
 	}

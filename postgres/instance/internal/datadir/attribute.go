@@ -16,8 +16,7 @@ import (
 
 const markerAttribute = "user.tanist.unfinished"
 
-// copyMarker sets the attribute where it is needed. A file system without attributes is no reason
-// to leave the member without data.
+// copyMarker sets the attribute where it is needed. A file system without attributes must not block the work, so a failure is only logged.
 func (d *Dir) copyMarker(m Marker) {
 	lasts := d.StateLasts()
 	if lasts && !d.Displaced {

@@ -19,8 +19,7 @@ import (
 // ControlPath names pg_control.
 func (d *Dir) ControlPath() string { return filepath.Join(d.Path, "global", "pg_control") }
 
-// ReadControl reads pg_control, and asks pg_controldata about what it cannot read. If the
-// configuration names a program for that, it is always asked.
+// ReadControl reads pg_control, and falls back to pg_controldata. If the configuration names a custom pg_controldata, that program is always used.
 func (d *Dir) ReadControl(ctx context.Context) (*postgres.Control, error) {
 	var c postgres.Control
 	ok := false
@@ -78,8 +77,7 @@ type ControlCache struct {
 	control  *postgres.Control
 }
 
-// settled is the age from which on a file's modification time tells every change: clocks of file
-// systems are coarse.
+// mtimeGranularity is the age after which a file's modification time reveals any further change. File system clocks are coarse.
 const settled = 100 * time.Millisecond
 
 // CachedControl is ReadControl, repeated only when pg_control has changed.
@@ -106,9 +104,10 @@ func (d *Dir) CachedControl(ctx context.Context, c *ControlCache) (*postgres.Con
 	return control, nil
 }
 
-// states by their number in pg_control.
+// states are indexed by their number in pg_control.
 var states = []postgres.ControlState{
-	postgres.ControlStartingUp, postgres.ControlShutDown, postgres.ControlShutDownInRecovery, postgres.ControlShuttingDown,
+	postgres.ControlStartingUp, postgres.ControlShutDown,
+postgres.ControlShutDownInRecovery, postgres.ControlShuttingDown,
 	postgres.ControlCrashRecovery, postgres.ControlArchiveRecovery, postgres.ControlInProduction,
 }
 

@@ -9,14 +9,10 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// checksumAt is where pg_control's checksum stands, by the version of its format: 14 to 16, 17, 18.
-// All that lies before it has the same place in each of them, on machines of 64 bits (PostgreSQL
-// source, pg_control.h).
+// checksumAt is the offset of pg_control's checksum by format version: PostgreSQL 14 to 16, 17, 18. On 64-bit machines the fields before it have the same offsets in all of them (PostgreSQL source, pg_control.h).
 var checksumAt = map[uint32]int{1300: 288, 1700: 288, 1800: 292}
 
-// peekControl reads pg_control without a program: to start one takes longer than all else between
-// the end of a primary's log and the promotion of its successor. What has another format, another
-// checksum, or is being written is left to pg_controldata.
+// peekControl reads pg_control directly. Starting a program would be the slowest step between the end of a primary's WAL and the promotion of its successor. A file with an unknown format, a wrong checksum or a write in progress is left to pg_controldata.
 func (d *Dir) peekControl() (c postgres.Control, ok bool) {
 	raw, err := os.ReadFile(d.ControlPath())
 	if err != nil {
@@ -32,7 +28,8 @@ func decodeControl(raw []byte) (c postgres.Control, ok bool) {
 	u32 := func(at int) uint32 { return binary.NativeEndian.Uint32(raw[at:]) }
 	u64 := func(at int) uint64 { return binary.NativeEndian.Uint64(raw[at:]) }
 	end, known := checksumAt[u32(8)]
-	if !known || crc32.Checksum(raw[:end], crc32.MakeTable(crc32.Castagnoli)) != u32(end) || int(u32(16)) >= len(states) || u32(224) != postgres.WALPageSize {
+	if !known || crc32.Checksum(raw[:end], crc32.MakeTable(crc32.Castagnoli)) != u32(end) ||
+int(u32(16)) >= len(states) || u32(224) != postgres.WALPageSize {
 		return c, false
 	}
 	return postgres.Control{

@@ -22,7 +22,7 @@ func (d *Dir) Condition() (c postgres.DataDir, problem string) {
 	return c, problem
 }
 
-// Look is Condition, and also reports what has left a directory unfinished.
+// Inspect is like Condition, and also reports which task left the directory unfinished.
 func (d *Dir) Look() (c postgres.DataDir, unfinished postgres.TaskKind, problem string) {
 	empty, err := isEmpty(d.Path)
 	switch {
@@ -50,7 +50,7 @@ func (d *Dir) Look() (c postgres.DataDir, unfinished postgres.TaskKind, problem 
 	return c, "", problem
 }
 
-// cluster sees whether the directory holds a cluster of our major.
+// checkCluster checks whether the directory holds a cluster of our major version.
 func (d *Dir) cluster() (c postgres.DataDir, problem string) {
 	raw, err := os.ReadFile(filepath.Join(d.Path, "PG_VERSION"))
 	switch {
@@ -61,12 +61,14 @@ func (d *Dir) cluster() (c postgres.DataDir, problem string) {
 		return postgres.DataDirUnreadable, fmt.Sprintf("the data directory cannot be read: %v", err)
 	}
 	if v := strings.TrimSpace(string(raw)); v != strconv.Itoa(d.Major) {
-		return postgres.DataDirForeign, fmt.Sprintf("%s holds a cluster of PostgreSQL %s, but the programs in use are of version %d "+
+		return postgres.DataDirForeign, fmt.Sprintf(
+"%s holds a cluster of PostgreSQL %s, but the programs in use are of version %d "+
 			"(hint: postgresql.bin_dir)", d.Path, v, d.Major)
 	}
 	switch _, err := os.Lstat(d.ControlPath()); {
 	case errors.Is(err, fs.ErrNotExist):
-		return postgres.DataDirForeign, fmt.Sprintf("%s has no global/pg_control: it is not a complete cluster (hint: an interrupted "+
+		return postgres.DataDirForeign, fmt.Sprintf("%s has no global/pg_control: it is not a complete cluster " +
+"(hint: an interrupted "+
 			"copy? Empty the directory to have it cloned)", d.Path)
 	case err != nil:
 		return postgres.DataDirUnreadable, fmt.Sprintf("the data directory cannot be read: %v", err)
@@ -74,15 +76,15 @@ func (d *Dir) cluster() (c postgres.DataDir, problem string) {
 	return postgres.DataDirReady, ""
 }
 
-// foreignOwner is a sentence if another user owns the data directory: PostgreSQL would refuse to
-// start.
+// foreignOwner returns a message if another user owns the data directory: PostgreSQL would refuse to start.
 func (d *Dir) foreignOwner() string {
 	info, err := os.Stat(d.Path)
 	if err != nil {
 		return ""
 	}
 	if st, ok := info.Sys().(*syscall.Stat_t); ok && int(st.Uid) != os.Geteuid() {
-		return fmt.Sprintf("%s belongs to user %d, but the agent runs as user %d (hint: chown -R %[3]d %[1]s)", d.Path, st.Uid, os.Geteuid())
+		return fmt.Sprintf("%s belongs to user %d, but the agent runs as user %d (hint: chown -R %[3]d %[1]s)",
+d.Path, st.Uid, os.Geteuid())
 	}
 	return ""
 }
@@ -139,9 +141,7 @@ func (d *Dir) Remove(names ...string) error {
 	return disk.SyncFolder(d.Path)
 }
 
-// Sync makes the data directory durable after a program that was told not to flush: one request for
-// each file system instead of one for each of some thousand files. Since Linux 5.8 it reports write
-// errors.
+// Sync makes the data directory durable after a program ran with --no-sync. It makes one syncfs call per file system instead of one fsync per file. Since Linux 5.8 syncfs reports write errors.
 func (d *Dir) Sync() error {
 	folders := []string{d.Path}
 	for _, l := range d.linkedFolders() {
@@ -163,8 +163,7 @@ func (d *Dir) Sync() error {
 	return nil // the agent has created nothing in a parent that it may not read
 }
 
-// Real is the data directory as the kernel names it. It is remembered until Resolve: Kill must
-// not ask a disk that hangs.
+// Real returns the data directory with links resolved. It is cached until Resolve, because Kill must not touch a disk that hangs.
 func (d *Dir) Real() string {
 	if known := d.real.Load(); known != nil {
 		return *known

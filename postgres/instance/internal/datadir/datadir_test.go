@@ -33,12 +33,12 @@ func TestMadeFolders(t *testing.T) {
 	}
 }
 
-// TestBackupLabels tells a copy from a primary that crashed during an exclusive backup, as there
-// could be up to 14: that is whole, and may be the only one that has its last rows.
+// TestBackupLabels distinguishes a copy from a primary that crashed during an exclusive backup (up to PostgreSQL 14). That primary is complete, and may hold the only copy of its last rows.
 func TestBackupLabels(t *testing.T) {
 	d := &Dir{Path: t.TempDir()}
 	label := func(method string) string {
-		return "START WAL LOCATION: 0/2000028 (file 000000010000000000000002)\nCHECKPOINT LOCATION: 0/2000060\nBACKUP METHOD: " + method + "\nBACKUP FROM: primary\n"
+		return "START WAL LOCATION: 0/2000028 (file 000000010000000000000002)\nCHECKPOINT LOCATION: 0/2000060\n" +
+"BACKUP METHOD: " + method + "\nBACKUP FROM: primary\n"
 	}
 	for _, tt := range []struct {
 		name, label string
@@ -67,13 +67,13 @@ func TestBackupLabels(t *testing.T) {
 
 func mustWrite(t *testing.T, path, content string) {
 	t.Helper()
-	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(content), 0o600)); err != nil {
+err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(content), 0o600))
+if err != nil {
 		t.Fatal(err)
 	}
 }
 
-// TestForeignDataUnderMarker: what somebody has put in the place of interrupted work is not ours to
-// delete.
+// The agent must not delete data that replaced its interrupted work.
 func TestForeignDataUnderMarker(t *testing.T) {
 	cluster := func(t *testing.T, dir string) {
 		mustWrite(t, dir+"/PG_VERSION", "15\n")
@@ -118,7 +118,11 @@ func TestForeignDataUnderMarker(t *testing.T) {
 			time.Sleep(1100 * time.Millisecond) // it is older than the work
 			empty(t, d)
 			mark(t, d, postgres.TaskClone)
-			if err := errors.Join(os.Remove(d.Path), os.Remove(d.Path+".volume/PG_VERSION"), os.Rename(d.Path+".volume", d.Path)); err != nil {
+			if err := errors.Join(
+os.Remove(d.Path),
+os.Remove(d.Path+".volume/PG_VERSION"),
+os.Rename(d.Path+".volume", d.Path),
+); err != nil {
 				t.Fatal(err)
 			}
 		}, postgres.DataDirForeign},
@@ -129,7 +133,7 @@ func TestForeignDataUnderMarker(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			empty(t, d) // as a command may that fills it
+			empty(t, d) // a restore command may do this
 			cluster(t, d.Path)
 			stop()
 		}, postgres.DataDirUnfinished},
@@ -176,38 +180,48 @@ func TestForeignDataUnderMarker(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			dir := t.TempDir()
-			d := &Dir{Path: dir + "/data", StateDir: dir, Major: 15, Programs: &program.Set{}, Log: slog.New(slog.DiscardHandler)}
+			d := &Dir{
+Path: dir + "/data", StateDir: dir, Major: 15,
+Programs: &program.Set{}, Log: slog.New(slog.DiscardHandler),
+}
 			c.make(t, d)
 			got, problem := d.Condition()
 			if got != c.want || got == postgres.DataDirForeign && !strings.Contains(problem, d.MarkerPath()) {
 				t.Errorf("%s: %s", got, problem)
 			}
 			err := d.Empty()
-			if left := disk.Exists(d.Path + "/global/pg_control"); left != (c.want == postgres.DataDirForeign) || left != (err != nil) {
+left := disk.Exists(d.Path + "/global/pg_control")
+if left != (c.want == postgres.DataDirForeign) || left != (err != nil) {
 				t.Errorf("emptied: %v, and something is left: %v", err, left)
 			}
 		})
 	}
 }
 
-// TestEmptyLeavesWhatIsBesideTheLog: pg_wal may link to a folder that has more than the log.
+// pg_wal may link to a folder that holds more than WAL.
 func TestEmptyLeavesWhatIsBesideTheLog(t *testing.T) {
 	dir, wal := t.TempDir(), t.TempDir()
-	d := &Dir{Path: dir + "/data", StateDir: dir, Major: 15, Programs: &program.Set{}, Log: slog.New(slog.DiscardHandler)}
+	d := &Dir{
+Path: dir + "/data", StateDir: dir, Major: 15,
+Programs: &program.Set{}, Log: slog.New(slog.DiscardHandler),
+}
 	mustWrite(t, d.Path+"/PG_VERSION", "15\n")
 	for _, name := range []string{
 		"000000010000000000000001", "00000001000000000000000A.partial", "000000010000000000000002.00000028.backup",
-		"00000002.history", "00000003.history.tmp123", "xlogtemp.42", "RECOVERYXLOG", "archive_status/000000010000000000000001.done",
+		"00000002.history", "00000003.history.tmp123", "xlogtemp.42", "RECOVERYXLOG",
+"archive_status/000000010000000000000001.done",
 		"summaries/0000000100000000010000280000000001000100.summary",
 		"archive/000000010000000000000001", "000000010000000000000001.gz", "notes.txt",
 	} {
 		mustWrite(t, wal+"/"+name, "x")
 	}
-	if err := errors.Join(os.Symlink(wal, d.Path+"/pg_wal"), d.WriteMarker(Marker{Work: postgres.TaskWipe}), d.Empty()); err != nil {
+err := errors.Join(os.Symlink(wal, d.Path+"/pg_wal"), d.WriteMarker(Marker{Work: postgres.TaskWipe}), d.Empty())
+if err != nil {
 		t.Fatal(err)
 	}
 	left, err := filepath.Glob(wal + "/*")
-	if want := []string{wal + "/000000010000000000000001.gz", wal + "/archive", wal + "/notes.txt"}; err != nil || !slices.Equal(left, want) {
+want := []string{wal + "/000000010000000000000001.gz", wal + "/archive", wal + "/notes.txt"}
+if err != nil || !slices.Equal(left, want) {
 		t.Errorf("left are %q, %v, want %q", left, err, want)
 	}
 	if entries, err := os.ReadDir(d.Path); err != nil || len(entries) != 0 {
@@ -221,7 +235,8 @@ func TestLinkedDataDirStays(t *testing.T) {
 	dir := t.TempDir()
 	d := &Dir{Path: dir + "/data", StateDir: dir, Major: 15}
 	mustWrite(t, dir+"/volume/PG_VERSION", "15")
-	if err := errors.Join(os.Symlink(dir+"/volume", d.Path), d.WriteMarker(Marker{Work: postgres.TaskWipe})); err != nil {
+err := errors.Join(os.Symlink(dir+"/volume", d.Path), d.WriteMarker(Marker{Work: postgres.TaskWipe}))
+if err != nil {
 		t.Fatal(err)
 	}
 	if err := d.Vacate(); err != nil || !disk.Exists(d.Path) || disk.Exists(dir+"/volume/PG_VERSION") {

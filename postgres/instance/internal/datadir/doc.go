@@ -1,7 +1,4 @@
-// Package datadir manages the files of a data directory, whether or not a server runs on it: what
-// state it is in, what was being done to it, pg_control, the histories of timelines, and how it is
-// made empty. Beside the directory are a lock against a second agent and a marker of unfinished
-// work.
+// Package datadir manages the files of a data directory, whether or not a server runs on it: its state, interrupted work, pg_control, timeline histories, and emptying it. Next to the directory it keeps a lock against a second agent and a marker of unfinished work.
 package datadir
 
 import (
@@ -23,10 +20,10 @@ type Dir struct {
 	Log       *slog.Logger
 
 	lockMu sync.Mutex             // guards lock
-	lock   *os.File               // nil: nobody is kept out
-	real   atomic.Pointer[string] // Path as the kernel names it; nil: not looked up yet
+	lock   *os.File               // nil while unlocked
+	real   atomic.Pointer[string] // Path with links resolved; nil until looked up
 
-	filling atomic.Bool // what appears in it is made by us
+	filling atomic.Bool // the agent is creating files in the directory
 
-	toldOfAttribute atomic.Bool // the log has said that the marker has no copy
+	toldOfAttribute atomic.Bool // the failure to copy the marker was logged
 }

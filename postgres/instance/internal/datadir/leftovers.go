@@ -11,42 +11,39 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
-// Volumes, orchestrators, copies and losses of power leave a data directory in states that
-// PostgreSQL refuses, although nothing of value is missing. What is proven harmless is mended
-// before a server or pg_rewind is run; the rest is named by a hint.
+// Volumes, orchestrators, copies and power losses leave a data directory in states that PostgreSQL rejects, although nothing of value is missing. Provably harmless problems are repaired before a server or pg_rewind runs. The others get a hint.
 
 // Tidy repairs the data directory. No server may be running on it.
 func (d *Dir) Tidy() error {
 	return errors.Join(d.narrowMode(), d.makeFolders(), d.dropEmptySettings(), d.putRecoveryConfAside())
 }
 
-// narrowMode takes rights away that PostgreSQL does not allow others to have: a volume may be given
-// to its user with mode 0777 or 2770 at each mount.
+// restrictMode removes permissions that PostgreSQL does not allow. A volume may get mode 0777 or 2770 at each mount.
 func (d *Dir) narrowMode() error {
 	info, err := os.Stat(d.Path)
 	if err != nil || info.Mode().Perm()&0o027 == 0 {
 		return err
 	}
 	mode := info.Mode().Perm() &^ 0o027
-	d.Log.Info("restricted the permissions of the data directory: other users had access", "was", fmt.Sprintf("%04o", info.Mode().Perm()), "is", fmt.Sprintf("%04o", mode))
+	d.Log.Info("restricted the permissions of the data directory: other users had access",
+"was", fmt.Sprintf("%04o", info.Mode().Perm()), "is", fmt.Sprintf("%04o", mode))
 	return os.Chmod(d.Path, mode)
 }
 
-// restFolders hold nothing that a server which is down needs: pg_basebackup leaves out what is in
-// them (PostgreSQL documentation, "Backing Up the Data Directory").
+// transientFolders hold nothing that a stopped server needs: pg_basebackup skips their contents (PostgreSQL documentation, "Backing Up the Data Directory").
 var restFolders = []string{"pg_dynshmem", "pg_notify", "pg_serial", "pg_snapshots", "pg_stat_tmp", "pg_subtrans"}
 
 // unusedFolders are empty in every server that is down, so that only a copy without empty folders
 // lacks them all.
 var unusedFolders = []string{"pg_dynshmem", "pg_serial", "pg_snapshots"}
 
-// otherFolders may be empty. If they are missing alone, what was in them may be missing, too.
+// otherFolders may be empty. If only they are missing, their contents may have been lost too.
 var otherFolders = []string{
-	"pg_commit_ts", "pg_logical", "pg_logical/mappings", "pg_logical/snapshots", "pg_replslot", "pg_stat", "pg_tblspc", "pg_twophase",
+	"pg_commit_ts", "pg_logical", "pg_logical/mappings", "pg_logical/snapshots",
+"pg_replslot", "pg_stat", "pg_tblspc", "pg_twophase",
 }
 
-// makeFolders makes those that a copy has left out because they were empty, as git and some ways of
-// rsync and object stores do.
+// makeFolders recreates empty folders that a copy skipped, as git, object stores and some rsync options do.
 func (d *Dir) makeFolders() error {
 	want := restFolders
 	if len(d.missing(unusedFolders)) == len(unusedFolders) {
@@ -79,8 +76,7 @@ func (d *Dir) missing(names []string) []string {
 	return lacking
 }
 
-// dropEmptySettings empties a postgresql.auto.conf of which a loss of power has left nothing but
-// its length: zeros, which PostgreSQL cannot read.
+// clearZeroedAutoConf empties a postgresql.auto.conf that a power loss filled with zeros, which PostgreSQL cannot parse.
 func (d *Dir) dropEmptySettings() error {
 	path := filepath.Join(d.Path, "postgresql.auto.conf")
 	raw, err := os.ReadFile(path)
@@ -90,17 +86,18 @@ func (d *Dir) dropEmptySettings() error {
 	if err != nil {
 		return err
 	}
-	d.Log.Warn("postgresql.auto.conf contains only zero bytes and is emptied: settings made by ALTER SYSTEM are lost", "bytes", len(raw))
+	d.Log.Warn("postgresql.auto.conf contains only zero bytes and is emptied: " +
+"settings made by ALTER SYSTEM are lost", "bytes", len(raw))
 	return disk.Write(path, nil, d.FileMode())
 }
 
-// putRecoveryConfAside renames a file that PostgreSQL up to 11 had, and that later ones refuse to
-// start with. All settings of recovery are ours.
+// putRecoveryConfAside renames the recovery.conf of PostgreSQL 11 and older, because later versions refuse to start with it. The agent writes all recovery settings itself.
 func (d *Dir) putRecoveryConfAside() error {
 	path := filepath.Join(d.Path, "recovery.conf")
 	if !disk.Exists(path) {
 		return nil
 	}
-	d.Log.Warn("recovery.conf is not supported by this version of PostgreSQL: it is renamed to recovery.conf.old; move its settings to recovery_conf")
+	d.Log.Warn("recovery.conf is not supported by this version of PostgreSQL: " +
+"it is renamed to recovery.conf.old; move its settings to recovery_conf")
 	return os.Rename(path, path+".old")
 }

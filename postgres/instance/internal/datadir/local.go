@@ -13,9 +13,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
-// Local is what belongs to the machine in a data directory, and would be lost with a copy of
-// another server's. It is noted beside the directory before a rewind or a wipe, and until the next
-// successful start, so that it outlives an interruption.
+// Local holds the machine-specific files of a data directory, which a copy of another server would replace. It is saved next to the directory before a rewind or a wipe, and kept until the next successful start, so that it survives an interruption.
 type Local struct {
 	WAL   string      `json:"wal,omitempty"` // the folder that pg_wal links to
 	Files []localFile `json:"files,omitempty"`
@@ -33,8 +31,7 @@ const localSuffix = ".local-files"
 
 func (d *Dir) localPath() string { return d.Beside(localSuffix) }
 
-// NoteLocal replaces the note by where pg_wal is, and by those of the files that exist in the data
-// directory.
+// SaveLocal saves the location of pg_wal and those of files that exist in the data directory. It replaces what was saved before.
 func (d *Dir) NoteLocal(files []string) error {
 	if err := d.ForgetLocal(); err != nil {
 		return err
@@ -115,20 +112,20 @@ func (d *Dir) readLocalFile(name string) (localFile, error) {
 	return f, err
 }
 
-// ReadLocal returns what was noted, which may be nothing.
+// ReadLocal returns what SaveLocal saved, which may be nothing.
 func (d *Dir) ReadLocal() (l Local, err error) {
 	raw, err := os.ReadFile(d.localPath())
 	if err == nil {
 		err = json.Unmarshal(raw, &l)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return l, fmt.Errorf("read %s: %w (hint: delete it to continue with the files of the source)", d.localPath(), err)
+		return l, fmt.Errorf("read %s: %w (hint: delete it to continue with the files of the source)",
+d.localPath(), err)
 	}
 	return l, nil
 }
 
-// LoosenLocal replaces the files by writable copies: pg_rewind fails at a link, and at a read-only
-// file. They are not removed, as it may log in with them.
+// MakeLocalWritable replaces the files with writable copies, because pg_rewind fails on a link or a read-only file. They are not removed, as pg_rewind may need them to log in.
 func (d *Dir) LoosenLocal(l Local) error {
 	for _, f := range l.Files {
 		content, err := os.ReadFile(d.Under(f.Name))
@@ -156,7 +153,8 @@ func (d *Dir) RestoreLocal(l Local) error {
 
 func (d *Dir) restoreLocalFile(f localFile) error {
 	path := d.Under(f.Name)
-	if now, err := d.readLocalFile(f.Name); err == nil && now.Link == f.Link && now.Mode == f.Mode && string(now.Content) == string(f.Content) {
+now, err := d.readLocalFile(f.Name)
+if err == nil && now.Link == f.Link && now.Mode == f.Mode && string(now.Content) == string(f.Content) {
 		return nil
 	}
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
@@ -173,7 +171,7 @@ func (d *Dir) restoreLocalFile(f localFile) error {
 	return disk.Link(f.Link, path)
 }
 
-// ForgetLocal deletes the note.
+// ForgetLocal deletes what SaveLocal saved.
 func (d *Dir) ForgetLocal() error {
 	if err := os.Remove(d.localPath()); !errors.Is(err, fs.ErrNotExist) {
 		return err

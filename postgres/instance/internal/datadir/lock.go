@@ -24,8 +24,7 @@ func (d *Dir) Lock() error {
 	return d.takeLock()
 }
 
-// KeepLock locks again if somebody has deleted the locked file, and reports whether that was so.
-// A second agent would create a new file and lock that.
+// EnsureLock locks again if the lock file was deleted, and reports whether it was. Otherwise a second agent could create a new file and lock that.
 func (d *Dir) KeepLock() (lost bool, err error) {
 	d.lockMu.Lock()
 	defer d.lockMu.Unlock()
@@ -57,7 +56,8 @@ func (d *Dir) takeLock() error {
 	if err != nil {
 		path = d.Path
 		if f, err = os.Open(path); err != nil {
-			return fmt.Errorf("lock the data directory: %w (hint: the agent must be able to write to %s)", err, d.StateDir)
+			return fmt.Errorf("lock the data directory: %w (hint: the agent must be able to write to %s)",
+err, d.StateDir)
 		}
 	}
 	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {

@@ -32,9 +32,7 @@ const markerSuffix = ".unfinished"
 // MarkerPath names the marker.
 func (d *Dir) MarkerPath() string { return d.Beside(markerSuffix) }
 
-// ReadMarker returns nil if nothing is unfinished. An error says nothing of the data directory: an
-// agent that is short of files or memory cannot read a marker, nor see that there is none. A
-// malformed marker counts as unfinished work.
+// ReadMarker returns nil if nothing is unfinished. An error says nothing about the data directory: an agent that is out of file descriptors or memory can neither read a marker nor see that there is none. A malformed marker counts as unfinished work.
 func (d *Dir) ReadMarker() (*Marker, error) {
 	raw, err := os.ReadFile(d.MarkerPath())
 	if errors.Is(err, fs.ErrNotExist) {
@@ -45,7 +43,7 @@ func (d *Dir) ReadMarker() (*Marker, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the marker of unfinished work: %w", err)
 	}
-	m := &Marker{Work: postgres.TaskClone} // whatever it was, the directory has to be made anew
+	m := &Marker{Work: postgres.TaskClone} // whatever the work was, the directory must be recreated
 	if json.Unmarshal(raw, m) != nil {
 		return &Marker{Work: postgres.TaskClone}, nil
 	}
@@ -64,7 +62,8 @@ func (d *Dir) WriteMarker(m Marker) error {
 	}
 	d.copyMarker(m)
 	if err := disk.Write(d.MarkerPath(), append(raw, '\n'), 0o600); err != nil {
-		return fmt.Errorf("write the marker of unfinished work: %w (hint: the agent must be able to write to %s)", err, d.StateDir)
+		return fmt.Errorf("write the marker of unfinished work: %w (hint: the agent must be able to write to %s)",
+err, d.StateDir)
 	}
 	return nil
 }

@@ -39,8 +39,7 @@ func ReadyFiles(folder string) []string {
 	return append(histories, files...)
 }
 
-// PromotionNote is a file of the data directory that holds the postmaster which was told to
-// promote. It says nothing of any other one; the next start as a standby removes it.
+// PromotionNote is a file in the data directory that identifies the postmaster whose promotion was requested. It applies to no other postmaster, and the next start as a standby removes it.
 const PromotionNote = "tanist.promotion"
 
 func (d *Dir) askedPath() string { return filepath.Join(d.Path, PromotionNote) }
@@ -54,15 +53,15 @@ func (d *Dir) NotePromotion(of postgres.Postmaster) error {
 	return nil
 }
 
-// PromotionAsked reports which postmaster was told to promote last. After an error it is not known.
+// PromotionRequested returns the postmaster whose promotion was requested last. After an error it is unknown.
 func (d *Dir) PromotionAsked() (p postgres.Postmaster, err error) {
 	raw, err := os.ReadFile(d.askedPath())
 	if errors.Is(err, fs.ErrNotExist) {
 		return p, nil
 	}
-	_, _ = fmt.Sscanf(string(raw), "%d %d", &p.PID, &p.Start) // half of it matches nobody
+	_, _ = fmt.Sscanf(string(raw), "%d %d", &p.PID, &p.Start) // a partial write matches no process
 	return p, err
 }
 
-// RestoredByHand reports whether somebody has put a backup here that has yet to be recovered.
+// RestoredByHand reports whether a manually restored backup here still needs recovery.
 func (d *Dir) RestoredByHand() bool { return disk.Exists(d.Path + "/recovery.signal") }

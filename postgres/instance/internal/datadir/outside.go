@@ -12,20 +12,16 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )
 
-// pg_basebackup puts tablespaces into folders outside of the data directory, which have to be
-// empty. If it breaks off it leaves there what it has made, and nothing in the data directory tells
-// of it. So the marker does: each folder that appears, while a clone is under way, where nothing
-// was before. Nothing else is ever deleted there.
+// pg_basebackup puts tablespaces into empty folders outside the data directory. If it is interrupted, its files stay there, and nothing in the data directory points to them. So the marker records each folder that appears in a previously empty location during a clone. Nothing else is ever deleted there.
 
-// noteEvery is how often a clone looks for new folders. What appears between two looks stays if the
-// agent is killed in that moment.
+// trackInterval is how often a clone scans for new folders. If the agent is killed, a folder that appeared since the last scan stays.
 const noteEvery = 100 * time.Millisecond
 
 // NoteNew writes the marker if something new has appeared.
 func (d *Dir) NoteNew(m *Marker, places []string) {
 	known, version := len(m.Made), d.noteVersion(m)
 	for _, place := range places {
-		// an odd path matches nothing, and is left alone
+// A path that is a malformed pattern matches nothing, and is left alone.
 		names, _ := filepath.Glob(filepath.Join(place, d.TablespacePrefix()+"*"))
 		for _, name := range names {
 			f, err := identify(name)
@@ -42,7 +38,7 @@ func (d *Dir) NoteNew(m *Marker, places []string) {
 	}
 }
 
-// noteVersion notes the PG_VERSION that the work has made.
+// recordVersionFile records the PG_VERSION that the work created, and reports whether it changed.
 func (d *Dir) noteVersion(m *Marker) bool {
 	now := d.subject()
 	if m.Of == nil || now.blind || now.Version == m.Of.Version || !m.Of.holds(&now) {
@@ -79,8 +75,7 @@ func (d *Dir) RemoveMade() error {
 	return nil
 }
 
-// usedByAnother names a server of this machine on another data directory that has its pg_wal or a
-// tablespace in a folder: a copy of its data directory has links to them.
+// usedByAnother names a local server on another data directory that has its pg_wal or a tablespace in folder. A copy of that server's data directory links to the same folders.
 func (d *Dir) usedByAnother(folder string) string {
 	real, err := filepath.EvalSymlinks(folder)
 	if err != nil {
@@ -89,7 +84,9 @@ func (d *Dir) usedByAnother(folder string) string {
 	pids, _ := proc.All()
 	for _, pid := range pids {
 		dir := proc.WorkingDir(pid)
-		if dir == "" || dir == d.Real() || filepath.Base(proc.Executable(pid)) != d.Programs.Name(program.Postgres) || finishing.Titled(proc.CommandLine(pid)) {
+		if dir == "" || dir == d.Real() ||
+filepath.Base(proc.Executable(pid)) != d.Programs.Name(program.Postgres) ||
+finishing.Titled(proc.CommandLine(pid)) {
 			continue
 		}
 		other := &Dir{Path: dir}
@@ -102,8 +99,7 @@ func (d *Dir) usedByAnother(folder string) string {
 	return ""
 }
 
-// NoteMade notes in the marker what the work makes, in the data directory and in places outside of
-// it, until the returned function is called.
+// TrackCreated records in the marker what the work creates, in the data directory and in places outside it, until the returned function is called.
 func (d *Dir) NoteMade(places []string) (stop func(), err error) {
 	m, err := d.ReadMarker()
 	if err != nil || m == nil {
@@ -123,7 +119,7 @@ func (d *Dir) NoteMade(places []string) (stop func(), err error) {
 			case <-tick.C:
 			}
 			d.NoteNew(m, places)
-			_ = os.Chtimes(d.MarkerPath(), time.Time{}, time.Now()) // a sign of life
+			_ = os.Chtimes(d.MarkerPath(), time.Time{}, time.Now()) // heartbeat
 		}
 	}()
 	return func() {

@@ -13,10 +13,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
-// A standby that does not find what it needs to become consistent asks its upstream for it, and
-// lets nobody in meanwhile; if its upstream does not have it, for ever (PostgreSQL source,
-// WaitForWALToBecomeAvailable). What can be known before is found out before. An archive may have
-// what is missing here: with a restore_command PostgreSQL decides.
+// A standby that lacks WAL to become consistent requests it from its upstream, and accepts no clients meanwhile. If the upstream lacks it too, it waits forever (PostgreSQL source, WaitForWALToBecomeAvailable). This file detects such cases in advance where possible. With a restore_command PostgreSQL decides, because an archive may have the missing WAL.
 
 // CheckWay refuses to start a standby whose checkpoint is not in the history of its recovery target
 // timeline: pg_wal has the history of a branch that forked off earlier. PostgreSQL reports this and
@@ -32,7 +29,8 @@ func (d *Dir) CheckWay(c *postgres.Control, mayRestore func() bool) error {
 	target := d.newestAfter(max(c.Timeline, c.MinRecoveryTimeline))
 	history, ok := d.historyOf(target)
 	if ok && timelineAt(target, history, begin.LSN) != begin.Timeline && !mayRestore() {
-		return fmt.Errorf("requested timeline %d is not a child of this server's history: its checkpoint at %s is on timeline %d (hint: "+
+		return fmt.Errorf("requested timeline %d is not a child of this server's history: " +
+"its checkpoint at %s is on timeline %d (hint: "+
 			"pg_wal holds the history file of an abandoned timeline; this member must be reinitialized)",
 			target, begin.LSN, begin.Timeline)
 	}
@@ -49,7 +47,8 @@ func (d *Dir) CheckBranch(c *postgres.Control, t postgres.Timeline, h postgres.H
 		begin = postgres.Position{Timeline: l.timeline, LSN: l.checkpoint}
 	}
 	if on := timelineAt(t, h, begin.LSN); on != begin.Timeline {
-		return fmt.Errorf("it begins at %s on timeline %d, and the leader's WAL was on timeline %d at that position", begin.LSN, begin.Timeline, on)
+		return fmt.Errorf("it begins at %s on timeline %d, and the leader's WAL was on timeline %d at that position",
+begin.LSN, begin.Timeline, on)
 	}
 	return nil
 }
@@ -78,7 +77,8 @@ func (d *Dir) CheckRewound(c *postgres.Control, mayRestore func() bool) error {
 		if mayRestore() {
 			return nil
 		}
-		return fmt.Errorf("its WAL must be replayed from %s, but the WAL at %s is no longer here or on the source", l.start, s)
+		return fmt.Errorf("its WAL must be replayed from %s, but the WAL at %s is no longer here or on the source",
+l.start, s)
 	}
 	return nil
 }
@@ -98,9 +98,7 @@ func (d *Dir) CheckConsistent(c *postgres.Control) error {
 	return err
 }
 
-// NeverConsistent reports whether the data are a copy whose recovery has not reached the end of its
-// backup, or what pg_rewind has noted as that. A primary that crashed during an exclusive backup
-// (up to 14) has such a label, too, and is complete: its WAL is here.
+// NeverConsistent reports whether the data are a copy whose recovery has not reached the end of its backup, or the equivalent point that pg_rewind recorded. A primary that crashed during an exclusive backup (up to PostgreSQL 14) has a backup label too, but is complete: its WAL is here.
 func (d *Dir) NeverConsistent(c *postgres.Control) (bool, error) {
 	if c.BackupStart != 0 && (c.BackupEnd != 0 || c.BackupEndRequired) {
 		return true, nil
@@ -109,10 +107,10 @@ func (d *Dir) NeverConsistent(c *postgres.Control) (bool, error) {
 	return l != nil && l.method != "pg_start_backup", err
 }
 
-// segmentsOn lists the segments of the log that are here on the way to a timeline, and the last of
-// them. Where a timeline begins, only its own file counts: that of its parent goes on with the
-// abandoned branch, and PostgreSQL would replay it if it found no other.
-func (d *Dir) segmentsOn(target postgres.Timeline, h postgres.History, size int) (have map[postgres.LSN]bool, last postgres.LSN, err error) {
+// segmentsOn lists the local WAL segments in the history of a timeline, and the last of them. Where a timeline begins, only its own file counts. The parent's file continues with the abandoned branch, and PostgreSQL would replay it if it found no other.
+func (d *Dir) segmentsOn(
+target postgres.Timeline, h postgres.History, size int,
+) (have map[postgres.LSN]bool, last postgres.LSN, err error) {
 	entries, err := os.ReadDir(filepath.Join(d.Path, "pg_wal"))
 	if err != nil {
 		return nil, 0, err
@@ -127,8 +125,7 @@ func (d *Dir) segmentsOn(target postgres.Timeline, h postgres.History, size int)
 	return have, last, nil
 }
 
-// newestAfter is the last number after t of which, without a gap, pg_wal has a history file
-// (PostgreSQL source, findNewestTimeLine).
+// newestAfter returns the last timeline in the unbroken sequence of history files after t (PostgreSQL source, findNewestTimeLine).
 func (d *Dir) newestAfter(t postgres.Timeline) postgres.Timeline {
 	for disk.Exists(d.HistoryPath(t + 1)) {
 		t++
@@ -136,7 +133,7 @@ func (d *Dir) newestAfter(t postgres.Timeline) postgres.Timeline {
 	return t
 }
 
-// historyOf reads the history of a timeline; false: it cannot be read, or has yet to be fetched.
+// historyOf reads the history of a timeline. It returns false if that is unreadable or not fetched yet.
 func (d *Dir) historyOf(t postgres.Timeline) (postgres.History, bool) {
 	if t == 1 {
 		return nil, true
@@ -146,7 +143,7 @@ func (d *Dir) historyOf(t postgres.Timeline) (postgres.History, bool) {
 	return h, err == nil && parsed == nil
 }
 
-// timelineAt is the timeline, on the way to the target, that a position belongs to.
+// timelineAt returns the timeline in the target's history that a position belongs to.
 func timelineAt(target postgres.Timeline, h postgres.History, l postgres.LSN) postgres.Timeline {
 	for _, s := range h {
 		if l < s.LSN {

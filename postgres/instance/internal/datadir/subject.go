@@ -13,23 +13,22 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// The marker lies beside the data directory, and outlives what it speaks of: somebody restores a
-// backup in its place, or a volume is mounted over it. Those data are not the agent's to delete. So
-// the marker names the folder, and its PG_VERSION: each cluster has one, which is written once.
+// The marker lies next to the data directory, and can outlive the data that it describes: an operator restores a backup there, or a volume is mounted over it. The agent must not delete such data. So the marker identifies the folder and its PG_VERSION, which each cluster writes once.
 
-// thing names one file or folder, and no later one in its place.
+// fileIdentity identifies one file or folder, and no later one at the same path.
 type thing struct {
 	Path   string `json:"path,omitempty"`
-	System string `json:"system,omitempty"` // the file system, where that does not tell Born
+	System string `json:"system,omitempty"` // the file system, if it does not report Born
 	Inode  uint64 `json:"inode"`
-	Born   int64  `json:"born"` // nanoseconds since 1970; 0: the file system does not tell
+	Born   int64  `json:"born"` // creation time in nanoseconds since 1970; 0 if unknown
 }
 
 func (t thing) exists() bool { return t.Inode != 0 }
 
 func identify(path string) (thing, error) {
 	var s unix.Statx_t
-	if err := unix.Statx(unix.AT_FDCWD, path, unix.AT_SYMLINK_NOFOLLOW, unix.STATX_INO|unix.STATX_BTIME, &s); err != nil {
+err := unix.Statx(unix.AT_FDCWD, path, unix.AT_SYMLINK_NOFOLLOW, unix.STATX_INO|unix.STATX_BTIME, &s)
+if err != nil {
 		return thing{}, fmt.Errorf("inspect %s: %w", path, err)
 	}
 	t := thing{Path: path, Inode: s.Ino, Born: s.Btime.Sec*1e9 + int64(s.Btime.Nsec)}
@@ -39,29 +38,28 @@ func identify(path string) (thing, error) {
 	return t, nil
 }
 
-// fileSystem tells file systems apart. Unlike the number of a device it outlives a restart of the
-// machine.
+// fileSystem identifies the file system of path. Unlike a device number, the result survives a reboot.
 func fileSystem(path string) string {
 	var s unix.Statfs_t
-	_ = unix.Statfs(path, &s) // then it is like no other
+	_ = unix.Statfs(path, &s) // on failure, the result matches no real file system
 	return fmt.Sprintf("%x %x", s.Type, s.Fsid.Val)
 }
 
-// subject is what some work is about.
+// dirIdentity identifies the data directory that some work applies to.
 type subject struct {
 	Since   int64 `json:"since"`   // when the work began; nanoseconds since 1970
-	Folder  thing `json:"folder"`  // the one above it while it does not exist
+	Folder  thing `json:"folder"`  // the nearest existing parent, if it is missing
 	Version thing `json:"version"` // PG_VERSION, if there is one
 
-	missing bool // the folder
-	blind   bool // what is there could not be seen
+	missing bool // the folder does not exist
+	blind   bool // the folder could not be inspected
 }
 
-// subject is what is there now.
+// currentIdentity identifies the data directory as it is now.
 func (d *Dir) subject() subject {
 	s := subject{Since: time.Now().Add(-time.Second).UnixNano()} // clocks of file systems are coarse
 	for at := d.Path; ; at = filepath.Dir(at) {
-		s.Folder = s.see(at + "/.") // a link leads to what is meant
+		s.Folder = s.see(at + "/.") // follow a link
 		if s.Folder.exists() || s.blind || at == "/" {
 			break
 		}
@@ -78,8 +76,7 @@ func (s *subject) see(path string) thing {
 	return t
 }
 
-// holds reports whether the folder that is there now is that of s, or was made by the work: a
-// volume that was mounted is older.
+// matchesFolder reports whether the current folder is that of s, or was created by the work. A volume that was mounted since is older than the work.
 func (s *subject) holds(now *subject) bool {
 	switch {
 	case now.missing || now.Folder == s.Folder:
@@ -90,7 +87,7 @@ func (s *subject) holds(now *subject) bool {
 	return now.Folder.System == s.Folder.System
 }
 
-// speaksOf reports whether the marker is about what is in the data directory now.
+// markerMatches reports whether the marker describes the current contents of the data directory.
 func (d *Dir) speaksOf(m *Marker) bool {
 	if empty, err := isEmpty(d.Path); err == nil && empty {
 		return true
@@ -110,11 +107,10 @@ func (d *Dir) speaksOf(m *Marker) bool {
 	return m.Of.holds(&now)
 }
 
-// lastWords is how long after the last sign of life the work may have gone on.
+// heartbeatSlack is how long the work may have continued after the marker's last heartbeat.
 const lastWords = 500 * time.Millisecond
 
-// bornWhileMarked reports whether something was made after a moment, and before the marker was
-// touched for the last time: NoteMade does so as long as the work goes on.
+// createdDuringWork reports whether t was created after since and before the marker's last heartbeat. TrackCreated touches the marker for as long as the work runs.
 func (d *Dir) bornWhileMarked(t thing, since int64) bool {
 	marker, err := os.Stat(d.MarkerPath())
 	return err == nil && t.Born != 0 && t.Born >= since && t.Born <= marker.ModTime().Add(lastWords).UnixNano()
@@ -136,6 +132,7 @@ func (d *Dir) Ours() error {
 }
 
 func (d *Dir) strange(m *Marker) string {
-	return fmt.Sprintf("%s records an interrupted %s, but %s now contains different data (hint: the data was not changed. If it is "+
+	return fmt.Sprintf("%s records an interrupted %s, but %s now contains different data " +
+"(hint: the data was not changed. If it is "+
 		"complete, %s; if not, empty the directory)", d.MarkerPath(), m.Work, d.Path, d.howToUnmark())
 }

@@ -38,10 +38,7 @@ func (d *Dir) Target() postgres.Lineage {
 	return postgres.Lineage{Timeline: t, History: h}
 }
 
-// ReserveTimeline ensures that the next promotion takes the number want. PostgreSQL takes the first
-// number after the one that it recovers for which there is no history file (PostgreSQL source,
-// findNewestTimeLine), so each number between gets one. They have to stay after the promotion, as
-// standbys ask for all of them.
+// ReserveTimeline ensures that the next promotion takes the number want. PostgreSQL takes the first number after its recovery timeline that has no history file (PostgreSQL source, findNewestTimeLine), so each number in between gets one. These files must stay after the promotion, because standbys request all of them.
 func (d *Dir) ReserveTimeline(now, want postgres.Timeline) error {
 	if want <= now {
 		return fmt.Errorf("timeline %d cannot follow timeline %d", want, now)
@@ -65,11 +62,7 @@ func (d *Dir) ReserveTimeline(now, want postgres.Timeline) error {
 	return nil
 }
 
-// CheckReached refuses to promote a server that targets a timeline which it has not reached: it has
-// fetched the history of a new leader, and that leader died before it had sent its WAL. PostgreSQL
-// (StartupXLOG, writeTimeLineHistory) would take that history for its own, and add a switch to it
-// at a point before its last. Without those files, a restart targets the local WAL. The first
-// result is the reason why a restart is needed.
+// CheckReached refuses to promote a server that targets a timeline which it has not reached: it fetched the history of a new leader, which died before sending its WAL. PostgreSQL (StartupXLOG, writeTimeLineHistory) would adopt that history, and append a switch that lies before the last one. CheckReached removes those files, so that a restart targets the local WAL. The first result says why a restart is needed.
 func (d *Dir) CheckReached(end postgres.LSN) (astray, err error) {
 	for t, skipped := range d.historyFiles() {
 		raw, err := os.ReadFile(d.HistoryPath(t))
@@ -78,9 +71,10 @@ func (d *Dir) CheckReached(end postgres.LSN) (astray, err error) {
 		}
 		h, err := postgres.ParseHistory(string(raw))
 		if skipped || err != nil || len(h) == 0 || h[len(h)-1].LSN <= end {
-			continue // what is no history, PostgreSQL refuses by itself
+			continue // PostgreSQL rejects a malformed history itself
 		}
-		astray = fmt.Errorf("its WAL ends at %s, and pg_wal has the history of timeline %d, which begins at %s: the server must be restarted first", end, t, h[len(h)-1].LSN)
+		astray = fmt.Errorf("its WAL ends at %s, and pg_wal has the history of timeline %d, which begins at %s: " +
+"the server must be restarted first", end, t, h[len(h)-1].LSN)
 		if err := d.Remove(filepath.Join("pg_wal", postgres.HistoryFileName(t))); err != nil {
 			return astray, fmt.Errorf("remove the history of timeline %d, which was not reached: %w", t, err)
 		}
@@ -88,12 +82,7 @@ func (d *Dir) CheckReached(end postgres.LSN) (astray, err error) {
 	return astray, nil
 }
 
-// DropUnreached removes, before a standby starts, the histories of timelines on its way of which
-// pg_wal holds nothing. PostgreSQL would target them, and read each segment of the newest timeline
-// that has it (PostgreSQL source, XLogFileReadAnyTLI): where the one after a switch is missing, it
-// replays what is here of the timeline before, also what lies beyond the switch and the new leader
-// never had, and receives the leader's WAL from there on. Without those files it asks its upstream,
-// and says that the timelines "forked off" if they did.
+// DropUnreached runs before a standby starts. It removes the history files of upcoming timelines that have no WAL in pg_wal. PostgreSQL would target them, and read each segment from the newest timeline that has it (PostgreSQL source, XLogFileReadAnyTLI). If the segment after a switch is missing, it replays the previous timeline's file, including records beyond the switch that the new leader never had, and then receives the leader's WAL from there. Without those files it asks its upstream, and reports that the timelines "forked off" if they did.
 func (d *Dir) DropUnreached(c *postgres.Control) error {
 	reached := max(c.Timeline, c.MinRecoveryTimeline)
 	target := d.newestAfter(reached)
@@ -119,12 +108,12 @@ func (d *Dir) DropUnreached(c *postgres.Control) error {
 			continue
 		}
 		var errs []error
-		// from the lowest on: killed in between, PostgreSQL does not find the others, see
-		// newestAfter
+// Remove the lowest first: if the agent is killed in between, PostgreSQL does not find the others (see newestAfter).
 		for t := sw.Parent + 1; t <= target; t++ {
 			errs = append(errs, d.Remove(filepath.Join("pg_wal", postgres.HistoryFileName(t))))
 		}
-		d.Log.Info("removed the history files of timelines that have no WAL here", "from", sw.Parent+1, "to", target, "switch", sw.LSN)
+		d.Log.Info("removed the history files of timelines that have no WAL here",
+"from", sw.Parent+1, "to", target, "switch", sw.LSN)
 		return errors.Join(errs...)
 	}
 	return nil
@@ -135,7 +124,8 @@ func (d *Dir) DropUnreached(c *postgres.Control) error {
 // too.
 func (d *Dir) ConfirmTimeline(want postgres.Timeline, archiving bool) error {
 	if !disk.Exists(d.HistoryPath(want)) {
-		return fmt.Errorf("the promotion did not use the requested timeline %d (hint: does the archive of restore_command hold a newer timeline?)", want)
+		return fmt.Errorf("the promotion did not use the requested timeline %d " +
+"(hint: does the archive of restore_command hold a newer timeline?)", want)
 	}
 	if !archiving {
 		return nil

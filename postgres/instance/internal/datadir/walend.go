@@ -32,9 +32,7 @@ var (
 	castagnoli  = crc32.MakeTable(crc32.Castagnoli)
 )
 
-// WALEnd is where the valid WAL in pg_wal ends, read from a position at which a record ends. A
-// standby that was restarted does not tell this until it has replayed that far. With an error, the
-// WAL reaches at least to the result.
+// WALEnd returns the end of the valid WAL in pg_wal, reading from the end of a record. A restarted standby does not report this until it has replayed that far. With an error, the result is a lower bound.
 //
 // Only one timeline is read. If pg_wal has WAL of a newer one, PostgreSQL alone knows what it will
 // replay, and the end is unknown.

@@ -38,9 +38,7 @@ func (d *Dir) PutAside() error {
 	return disk.SyncFolder(filepath.Dir(d.Path))
 }
 
-// moveTarget renames the folder behind a linked data directory to TARGET.failed, and points link at
-// it. The link shows the way to a person, and tells the next call that the folder is ours to
-// replace.
+// moveTarget renames the folder behind a linked data directory to TARGET.failed, and points link at it. The link helps an operator find the folder, and shows the next call that it may replace it.
 func moveTarget(target, link string) bool {
 	aside := target + ".failed"
 	if to, _ := os.Readlink(link); to == aside && os.RemoveAll(aside) != nil {
@@ -62,12 +60,14 @@ func (d *Dir) Empty() error {
 	}
 	for _, target := range d.linkedFolders() {
 		if other := d.usedByAnother(target.path); other != "" {
-			d.Log.Warn("the data directory links to a folder of another server; only the link is removed", "folder", target.path, "owner", other)
+			d.Log.Warn("the data directory links to a folder of another server; only the link is removed",
+"folder", target.path, "owner", other)
 			continue
 		}
 		left, err := removeContents(target.path, target.ours)
 		if len(left) > 0 {
-			d.Log.Warn("keeping unrelated files in a directory that the data directory links to", "folder", target.path, "stays", left)
+			d.Log.Warn("keeping unrelated files in a directory that the data directory links to",
+"folder", target.path, "stays", left)
 		}
 		if err == nil {
 			err = disk.SyncFolder(target.path)
@@ -105,9 +105,7 @@ type linkedFolder struct {
 	ours func(name string) bool // reports whether PostgreSQL has made an entry: others are not deleted
 }
 
-// logNames are what PostgreSQL makes in pg_wal, and we in its place: segments and what belongs to
-// them, histories, files that are not whole yet; and the folders in which WAL-G and WAL-E put
-// segments ahead of time.
+// walEntryPattern matches what PostgreSQL or the agent creates in pg_wal: segments and related files, histories and temporary files. It also matches the prefetch folders of WAL-G and WAL-E.
 var logNames = regexp.MustCompile(`^([0-9A-F]{24}(\.partial|\.[0-9A-F]{8}\.backup)?|[0-9A-F]{8}\.history(\.tmp\d*)?|` +
 	`xlogtemp.*|RECOVERYXLOG|RECOVERYHISTORY|archive_status|summaries|\.wal-[ge])$`)
 

@@ -25,7 +25,7 @@ type Keeper struct {
 	Log  *slog.Logger
 }
 
-// patience bounds how long a member's return waits for this.
+// keepTimeout bounds how long the copy may delay a member's rejoin.
 const patience = 2 * time.Minute
 
 // Keep copies the WAL of the stopped server that up does not have. It never blocks the repair: what
@@ -51,7 +51,7 @@ func (k *Keeper) keep(ctx context.Context, up postgres.Lineage, limit int64) err
 		return fmt.Errorf("%d MB of WAL is more than keep_diverged allows (%d MB)", p.bytes()>>20, limit>>20)
 	}
 	if p.read(ctx, k.Data); p.commits == 0 && p.problem == "" && p.start == p.from {
-		return nil // a shutdown checkpoint, as a rule: nobody misses it
+		return nil // usually just a shutdown checkpoint, which is not worth keeping
 	}
 	all := datadir.Beside(k.Data.StateDir, k.Data.Path, ".diverged")
 	to := filepath.Join(all, p.name())
@@ -64,11 +64,12 @@ func (k *Keeper) keep(ctx context.Context, up postgres.Lineage, limit int64) err
 	if err := k.copy(ctx, p, to); err != nil {
 		return errors.Join(err, os.RemoveAll(to))
 	}
-	k.Log.Warn("discarding transactions that the leader does not have; a copy of their WAL is kept", "transactions", p.commits, "timeline", p.timeline, "from", p.from, "folder", to)
+	k.Log.Warn("discarding transactions that the leader does not have; a copy of their WAL is kept",
+"transactions", p.commits, "timeline", p.timeline, "from", p.from, "folder", to)
 	return nil
 }
 
-// room makes room for p, below the limit and on the disk: what was kept first goes first.
+// makeSpace makes space for p, within the limit and on the disk. The oldest copies are deleted first.
 func (k *Keeper) room(all, to string, p *part, limit int64) error {
 	if err := errors.Join(os.RemoveAll(to), os.MkdirAll(all, 0o700)); err != nil {
 		return err
@@ -79,7 +80,7 @@ func (k *Keeper) room(all, to string, p *part, limit int64) error {
 	return dropOldest(all, limit-p.bytes())
 }
 
-// copy writes the report last: a folder without one is half a copy.
+// copy writes the report last: a folder without one is an incomplete copy.
 func (k *Keeper) copy(ctx context.Context, p *part, to string) error {
 	if err := os.Mkdir(to, 0o700); err != nil {
 		return err
@@ -99,7 +100,7 @@ func (k *Keeper) copy(ctx context.Context, p *part, to string) error {
 	return disk.Write(filepath.Join(to, reportName), []byte(p.report(to)), 0o600)
 }
 
-// dropOldest deletes kept log until the rest takes no more than limit.
+// dropOldest deletes the oldest copies until the rest fits in limit.
 func dropOldest(all string, limit int64) error {
 	entries, err := os.ReadDir(all)
 	if err != nil {

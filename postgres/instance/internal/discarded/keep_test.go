@@ -15,12 +15,17 @@ func TestRoomEvictsTheOldest(t *testing.T) {
 		all := t.TempDir()
 		for i, name := range []string{"b", "c", "a", "unfinished"} {
 			dir, at := filepath.Join(all, name), time.Unix(int64(1e9+i), 0)
-			err := errors.Join(os.Mkdir(dir, 0o700), os.WriteFile(filepath.Join(dir, "wal"), make([]byte, 100), 0o600), os.Chtimes(dir, at, at))
+			err := errors.Join(
+os.Mkdir(dir, 0o700),
+os.WriteFile(filepath.Join(dir, "wal"), make([]byte, 100), 0o600),
+os.Chtimes(dir, at, at),
+)
 			if err != nil {
 				t.Fatal(err)
 			}
 		}
-		if err := new(Keeper).room(all, filepath.Join(all, "unfinished"), &part{files: []string{"wal"}, segment: 100}, limit); err != nil {
+added := &part{files: []string{"wal"}, segment: 100}
+if err := new(Keeper).room(all, filepath.Join(all, "unfinished"), added, limit); err != nil {
 			t.Fatal(err)
 		}
 		entries, err := os.ReadDir(all)

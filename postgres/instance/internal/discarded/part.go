@@ -16,30 +16,30 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )
 
-// part is what is thrown away of a log.
+// divergedWAL is the part of a server's WAL that is about to be discarded.
 type part struct {
 	timeline postgres.Timeline
 	from     postgres.LSN
 	start    postgres.LSN // where the files begin: later than from, if the server has recycled the first ones
 	files    []string     // of pg_wal
-	segment  int64        // bytes of each
+	segment  int64        // in bytes
 
 	commits     int    // transactions that were committed there
-	first, last string // when
-	problem     string // why the log could not be read
+	first, last string // times of the first and the last commit
+	problem     string // why the WAL could not be read
 }
 
-// reportName is the file that tells what a folder of kept log is.
+// reportName is the file that describes a folder of kept WAL.
 const reportName = "report.txt"
 
 func (p *part) bytes() int64 { return int64(len(p.files)) * p.segment }
 
-// name is the same for the same log, so that a rewind that is tried again keeps it once.
+// name is the same for the same WAL, so that a retried rewind keeps only one copy.
 func (p *part) name() string {
 	return fmt.Sprintf("timeline-%d-from-%s", p.timeline, strings.ReplaceAll(p.from.String(), "/", "-"))
 }
 
-// part finds what the server has of the log beyond up's.
+// findDivergedWAL finds the server's WAL that up does not have.
 func (k *Keeper) part(ctx context.Context, up postgres.Lineage) (*part, error) {
 	c, err := k.Data.ReadControl(ctx)
 	if err != nil {
@@ -47,7 +47,8 @@ func (k *Keeper) part(ctx context.Context, up postgres.Lineage) (*part, error) {
 	}
 	timeline := max(c.Timeline, c.MinRecoveryTimeline)
 	history, _ := k.Data.ReadHistory(timeline) // timeline 1 has none
-	from, known := postgres.Leaves(postgres.Standing{Position: postgres.Position{Timeline: timeline}, History: history}, up)
+own := postgres.Standing{Position: postgres.Position{Timeline: timeline}, History: history}
+from, known := postgres.Leaves(own, up)
 	if !known {
 		return nil, fmt.Errorf("the position where timeline %d diverged from the leader's WAL is unknown", timeline)
 	}
@@ -58,15 +59,15 @@ func (k *Keeper) part(ctx context.Context, up postgres.Lineage) (*part, error) {
 	}
 	for _, e := range entries {
 		t, start, err := postgres.ParseWALFileName(e.Name(), c.WALSegmentSize)
-		if err == nil && t <= timeline && start+postgres.LSN(p.segment) > from && written(filepath.Join(k.Data.Path, "pg_wal", e.Name()), start) {
+		if err == nil && t <= timeline && start+postgres.LSN(p.segment) > from &&
+written(filepath.Join(k.Data.Path, "pg_wal", e.Name()), start) {
 			p.files, p.start = append(p.files, e.Name()), min(p.start, max(start, from))
 		}
 	}
 	return p, nil
 }
 
-// written reports whether a file of the log was begun, and is not an old one that waits under its
-// next name: each page tells its position (PostgreSQL source, XLogPageHeaderData).
+// isSegmentInUse reports whether a segment was written to, and is not a recycled file under its future name. Each page holds its own position (PostgreSQL source, XLogPageHeaderData).
 func written(path string, start postgres.LSN) bool {
 	f, err := os.Open(path)
 	if err != nil {
@@ -78,11 +79,12 @@ func written(path string, start postgres.LSN) bool {
 	return err == nil && postgres.LSN(binary.NativeEndian.Uint64(head[8:])) == start
 }
 
-// read counts the transactions, by pg_waldump. That ends with an error where the log ends, so only
-// what it says counts.
+// countCommits counts the transactions with pg_waldump. That program always fails at the end of the WAL, so only its output counts.
 func (p *part) read(ctx context.Context, d *datadir.Dir) {
 	cmd := program.Command{
-		Path: d.Programs.Path(program.WALDump), Args: append(p.arguments(filepath.Join(d.Path, "pg_wal")), "--rmgr=Transaction"), Env: program.Plain("TZ=UTC"),
+		Path: d.Programs.Path(program.WALDump),
+Args: append(p.arguments(filepath.Join(d.Path, "pg_wal")), "--rmgr=Transaction"),
+Env: program.Plain("TZ=UTC"),
 		Line: func(line string) {
 			_, at, ok := strings.Cut(line, "desc: COMMIT ")
 			if !ok {
@@ -101,13 +103,12 @@ func (p *part) read(ctx context.Context, d *datadir.Dir) {
 	}
 }
 
-// arguments let pg_waldump read the part from where it begins on the newest timeline: that has a
-// copy of what came before in the same file.
+// arguments make pg_waldump read from the start of p on the newest timeline. That timeline's first segment includes a copy of the earlier records.
 func (p *part) arguments(folder string) []string {
 	return []string{"--path=" + folder, fmt.Sprintf("--timeline=%d", p.timeline), "--start=" + p.start.String()}
 }
 
-// report is what an operator reads who looks for rows.
+// report is the text for an operator who wants to recover rows.
 func (p *part) report(folder string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "This WAL was discarded when its server became a standby of a leader that does not have it.\n\n")
@@ -121,12 +122,13 @@ func (p *part) report(folder string) string {
 		fmt.Fprintf(&b, "transactions: %d committed, from %s to %s\n", p.commits, p.first, p.last)
 	}
 	fmt.Fprintf(&b, "\nTo see what they changed: pg_waldump %s\n", strings.Join(p.arguments(folder), " "))
-	fmt.Fprintf(&b, "To recover the rows: restore a base backup from before %s elsewhere, let it replay these files with "+
+	fmt.Fprintf(&b, "To recover the rows: restore a base backup from before %s elsewhere, " +
+"let it replay these files with "+
 		"restore_command, and copy the rows manually.\n", p.from)
 	return b.String()
 }
 
-// newestFirst orders folders of kept log by age.
+// newestFirst sorts folders of kept WAL by age.
 func newestFirst(entries []fs.DirEntry) []fs.DirEntry {
 	age := func(e fs.DirEntry) int64 {
 		i, err := e.Info()
@@ -135,5 +137,7 @@ func newestFirst(entries []fs.DirEntry) []fs.DirEntry {
 		}
 		return -i.ModTime().UnixNano()
 	}
-	return slices.SortedFunc(slices.Values(entries), func(a, b fs.DirEntry) int { return int(min(max(age(a)-age(b), -1), 1)) })
+	return slices.SortedFunc(slices.Values(entries), func(a, b fs.DirEntry) int {
+return int(min(max(age(a)-age(b), -1), 1))
+})
 }

@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Free is how many bytes an ordinary user may still write on the file system of path; nil: unknown.
+// Free returns how many bytes an ordinary user may still write on the file system of path, or nil if that is unknown.
 func Free(path string) *int64 {
 	var s unix.Statfs_t
 	if unix.Statfs(path, &s) != nil || s.Blocks == 0 {

@@ -18,9 +18,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres/internal/rolepassword"
 )
 
-// Bootstrap carries out TaskBootstrap. The server that it leaves running is closed: nobody but the
-// superuser on this machine can log in until TaskOpen. Until then the marker says that the cluster
-// is unfinished.
+// Bootstrap carries out TaskBootstrap. It leaves a closed server running: only the local superuser can log in until TaskOpen. Until then the marker says that the cluster is unfinished.
 func (f *Founder) Bootstrap(ctx context.Context, phase func(postgres.Phase)) (postgres.Outcome, error) {
 	out, err := f.found(ctx, phase)
 	if err != nil {
@@ -85,7 +83,7 @@ func (f *Founder) found(ctx context.Context, phase func(postgres.Phase)) (postgr
 }
 
 func (f *Founder) initDB(ctx context.Context) error {
-	// It is not to tidy up: it deletes by name, whatever has been mounted there meanwhile.
+// Without --no-clean initdb would delete by name, even if another volume has been mounted there.
 	args := []string{"--pgdata=" + f.Data.Path, "--username=" + f.Roles.Superuser.Username, "--no-sync", "--no-clean"}
 	if p := f.Roles.Today(f.Roles.Superuser).Password; p != "" {
 		file := f.Data.Beside(".pwfile")
@@ -98,7 +96,11 @@ func (f *Founder) initDB(ctx context.Context) error {
 	if err := os.MkdirAll(f.Data.Path, 0o700); err != nil {
 		return err
 	}
-	c := program.Command{Path: f.Data.Programs.Path(program.InitDB), Args: append(args, f.InitDB...), Env: program.Environment()}
+	c := program.Command{
+Path: f.Data.Programs.Path(program.InitDB),
+Args: append(args, f.InitDB...),
+Env: program.Environment(),
+}
 	if err := c.Run(ctx); err != nil {
 		return fmt.Errorf("create a new cluster: %w", err)
 	}
@@ -112,7 +114,7 @@ func (f *Founder) populate(ctx context.Context) error {
 		return fmt.Errorf("connect to the new server: %w", err)
 	}
 	defer answer.Close(conn)
-	if f.Method != nil { // the backup has the password of its time
+	if f.Method != nil { // the backup may have an old password
 		if err := MakeRole(ctx, conn, f.Roles.Today(f.Roles.Superuser), "LOGIN", "SUPERUSER"); err != nil {
 			return err
 		}
@@ -146,7 +148,8 @@ func (f *Founder) makeRewindRole(ctx context.Context, conn postgres.Conn) error 
 		return err
 	}
 	for _, function := range rewindFunctions {
-		if err := conn.Exec(ctx, "GRANT EXECUTE ON FUNCTION pg_catalog."+function+" TO "+postgres.QuoteIdent(c.Username)); err != nil {
+grant := "GRANT EXECUTE ON FUNCTION pg_catalog." + function + " TO " + postgres.QuoteIdent(c.Username)
+if err := conn.Exec(ctx, grant); err != nil {
 			return fmt.Errorf("grant what pg_rewind needs: %w", err)
 		}
 	}
@@ -156,7 +159,8 @@ func (f *Founder) makeRewindRole(ctx context.Context, conn postgres.Conn) error 
 // makeUsers makes the roles of bootstrap.users.
 func (f *Founder) makeUsers(ctx context.Context, conn postgres.Conn) error {
 	if len(f.Users) > 0 {
-		f.Log.Warn("bootstrap.users is honoured, but Patroni dropped it in version 4: move these roles to post_bootstrap")
+		f.Log.Warn("bootstrap.users is honoured, but Patroni dropped it in version 4: " +
+"move these roles to post_bootstrap")
 	}
 	for _, u := range f.Users {
 		options := []string{"LOGIN"}
@@ -196,9 +200,7 @@ func MakeRole(ctx context.Context, conn postgres.Conn, c session.Role, options .
 	return nil
 }
 
-// storedPassword is what the server is told of a password. It would convert one with letters beyond
-// ASCII to the encoding of the database, if that has them at all, and then let nobody in: such a
-// one is told as the server stores it.
+// storedPassword returns the password as it is sent to the server. The server would convert a non-ASCII password to the database encoding, if it can at all, and logins would then fail. So such a password is sent as a verifier.
 func storedPassword(ctx context.Context, conn postgres.Conn, c session.Role) (string, error) {
 	if rolepassword.IsASCII(c.Password) {
 		return c.Password, nil

@@ -1,5 +1,4 @@
-// Package founding makes a new cluster: its data directory, a server that nobody but the agent can
-// log in to, and the roles in it.
+// Package founding bootstraps a new cluster: its data directory, a server that only the agent can log in to, and its roles.
 package founding
 
 import (

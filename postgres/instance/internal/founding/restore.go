@@ -16,12 +16,12 @@ type Method struct {
 	Name         string
 	Command      string            // shell-split
 	Args         []string          // follow it, as --name=value
-	Plain        bool              // it is not told --scope and --datadir
-	KeepRecovery bool              // the settings of recovery that it leaves are used
-	Recovery     map[string]string // used in their place, unless nil
+	Plain        bool              // do not pass --scope and --datadir
+	KeepRecovery bool              // use the recovery settings that the command leaves
+	Recovery     map[string]string // replaces those settings, unless nil
 }
 
-// runMethod has the data directory made, and prepares its recovery.
+// runMethod runs the user's command to create the data directory, and prepares its recovery.
 func (f *Founder) runMethod(ctx context.Context, phase func(postgres.Phase)) error {
 	m := f.Method
 	args := m.Args
@@ -43,22 +43,27 @@ func (f *Founder) runMethod(ctx context.Context, phase func(postgres.Phase)) err
 	if err := f.Server.Sweep(ctx, nil); err != nil {
 		return err
 	}
-	if err := errors.Join(f.Data.Tidy(), f.Data.Remove("postmaster.opts", "patroni.dynamic.json"), f.Conf.PrepareRecovery(m.Recovery, m.KeepRecovery)); err != nil {
+	if err := errors.Join(
+f.Data.Tidy(),
+f.Data.Remove("postmaster.opts", "patroni.dynamic.json"),
+f.Conf.PrepareRecovery(m.Recovery, m.KeepRecovery),
+); err != nil {
 		return err
 	}
 	phase(postgres.Phase{Name: postgres.PhaseProgress, Text: "replaying WAL on the data restored by " + m.Name})
 	return f.Data.Sync()
 }
 
-// reasonFile is in the data directory of a cluster that could not be founded.
+// reasonFile is written to the data directory of a failed bootstrap.
 const reasonFile = "bootstrap-failed.txt"
 
-// noteFailure leaves the reason where the data directory is kept for a look.
+// recordFailure writes the reason to the data directory, which is kept for inspection.
 func (f *Founder) noteFailure(reason error) {
 	if !disk.Exists(f.Data.Path) {
 		return
 	}
-	if err := os.WriteFile(filepath.Join(f.Data.Path, reasonFile), []byte(reason.Error()+"\n"), f.Data.FileMode()); err != nil {
+path := filepath.Join(f.Data.Path, reasonFile)
+if err := os.WriteFile(path, []byte(reason.Error()+"\n"), f.Data.FileMode()); err != nil {
 		f.Log.Debug("could not record why the bootstrap failed", "error", err)
 	}
 }

@@ -77,7 +77,7 @@ func (r Rule) String() string {
 // Read returns the rules of a file and of those that it includes, in order, for that major version.
 func Read(path string, major int) ([]Rule, error) { return reader{major: major}.file(path) }
 
-// Parse is Read for a text that stands at path.
+// Parse is like Read, with text as the content of path.
 func Parse(text, path string, major int) ([]Rule, error) {
 	return reader{major: major}.text(text, path)
 }
@@ -201,7 +201,7 @@ func records(text, path string) []Rule {
 	return all
 }
 
-// split takes a line apart. A field goes on after a token that a comma ends, also across blanks.
+// split splits a line into fields. A trailing comma continues a field, even across blanks.
 func split(line string) []Field {
 	var fields []Field
 	for listed := false; ; {

@@ -6,14 +6,14 @@ import (
 	"sync"
 )
 
-// Life is a group of goroutines with a shared lifetime.
+// Group is a set of goroutines with a shared lifetime.
 type Life struct {
 	ctx context.Context
 	end context.CancelFunc
 	all sync.WaitGroup
 }
 
-// Begin starts a Life. The caller must call End.
+// Begin starts a Group. The caller must call End.
 func Begin() *Life {
 	l := &Life{}
 	l.ctx, l.end = context.WithCancel(context.Background())

@@ -9,28 +9,30 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
 )
 
-// asking is a question to the server. It may outlast the look that asked it: on an overloaded
-// machine a new session needs longest, and who gives it up at each deadline begins anew for ever,
-// while clients that have their sessions work.
+// factsRequest is a query in flight. It may outlast the observation that started it. On an overloaded machine a new session is slowest, and aborting it at each deadline would retry forever, while clients with open sessions keep working.
 type asking struct {
 	of    postgres.Postmaster
 	since time.Time
 	end   context.CancelFunc
-	done  chan struct{} // closed when facts and err are there
+	done  chan struct{} // closed when facts and err are set
 	facts *postgres.SQLFacts
 	err   error
 }
 
-// patience is how long one question may take. Then the next one goes over a new connection, as this
-// one may have lost its other end.
+// requestTimeout bounds one request. The next one uses a new connection, as this one may be dead.
 const patience = 10 * time.Second
 
-// ask returns what the server says of itself, if it does so within ctx. That may be the answer to a
-// question of an earlier look, and older than this one. status is that of postmaster.pid.
-func (e *Observer) ask(ctx context.Context, r *process.Run, status string) (facts *postgres.SQLFacts, older time.Duration, err error) {
-	// a refusal would cost a process, which the shutdown waits for
+// requestFacts returns the server's facts, if they arrive before ctx ends. They may come from a request of an earlier observation, and older says how much earlier. status is that of postmaster.pid.
+func (e *Observer) ask(
+ctx context.Context, r *process.Run, status string,
+) (facts *postgres.SQLFacts, older time.Duration, err error) {
+// A refused connection would fork a process that the shutdown has to wait for.
 	if status == process.StatusStopping && e.Server.Stops(r) {
-		return nil, 0, &postgres.ServerError{Severity: "FATAL", Code: postgres.CodeCannotConnectNow, Message: "the database system is shutting down"}
+		return nil, 0, &postgres.ServerError{
+Severity: "FATAL",
+Code: postgres.CodeCannotConnectNow,
+Message: "the database system is shutting down",
+}
 	}
 	began := time.Now()
 	a := e.question(r)
@@ -42,7 +44,7 @@ func (e *Observer) ask(ctx context.Context, r *process.Run, status string) (fact
 	}
 }
 
-// question is the one that is open, or a new one.
+// currentRequest returns the request in flight, or starts a new one.
 func (e *Observer) question(r *process.Run) *asking {
 	e.askMu.Lock()
 	defer e.askMu.Unlock()
@@ -50,7 +52,7 @@ func (e *Observer) question(r *process.Run) *asking {
 		if a.of == r.ID {
 			return a
 		}
-		a.end() // nobody is left to answer it
+		a.end() // its postmaster is gone
 	}
 	a := &asking{of: r.ID, since: time.Now(), done: make(chan struct{})}
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
@@ -69,7 +71,7 @@ func (e *Observer) question(r *process.Run) *asking {
 	return a
 }
 
-// hush ends the open question.
+// cancelRequest cancels the request in flight.
 func (e *Observer) hush() {
 	e.askMu.Lock()
 	defer e.askMu.Unlock()

@@ -12,17 +12,17 @@ import (
 
 // checkpointer is what is known of that process.
 type checkpointer struct {
-	pid   int  // as the last query told
+	pid   int  // from the last query
 	awake bool // it was runnable or stopped before the current query
 }
 
-// probe is called before a query. Of a process that /proc does not show, the wait event has to do.
+// probe is called before a query. If /proc does not show the process, only the wait event counts.
 func (c *checkpointer) probe(of postgres.Postmaster) {
 	p, err := proc.Read(c.pid)
 	c.awake = err == nil && p.Parent == of.PID && p.State != 'S'
 }
 
-// confirm takes the pid that the query has told, and reports whether that process slept before it.
+// confirm records the pid from the query, and reports whether that process was asleep before it.
 func (c *checkpointer) confirm(pid int) bool {
 	probed := c.pid == pid
 	c.pid = pid

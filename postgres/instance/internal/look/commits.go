@@ -10,20 +10,17 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
 )
 
-// early is who does not wait for a synchronous standby, as of one moment.
+// earlyCommitSources is a snapshot of the roles, databases, sessions and configuration whose commits do not wait for a synchronous standby.
 type early struct {
 	of  postgres.Postmaster
 	at  time.Time
 	who []string
 }
 
-// commitsEvery is how often that is asked: it changes with an operator's command, and costs a read
-// of the configuration files.
+// commitsCheckInterval is how often the snapshot is refreshed. It changes only by an operator's command, and the query reads the configuration files.
 const commitsEvery = 10 * time.Second
 
-// commitsQuery lists where synchronous_commit is so low that a commit is acknowledged before a
-// standby has it. What a session has set itself no other can read: it shows as long as that was its
-// last statement.
+// commitsQuery lists where synchronous_commit is so low that a commit is acknowledged before a standby has it. A session's own setting cannot be read by others, so it shows only while it is that session's last statement.
 const commitsQuery = `SELECT DISTINCT who || ' (synchronous_commit = ' || lower(value) || ')' FROM (
  SELECT coalesce(nullif(concat_ws(' in ', 'role ' || r.rolname, 'database ' || d.datname), ''), 'all roles'), split_part(c, '=', 2)
  FROM pg_db_role_setting s CROSS JOIN unnest(s.setconfig) c LEFT JOIN pg_roles r ON r.oid = s.setrole LEFT JOIN pg_database d ON d.oid = s.setdatabase
@@ -38,11 +35,11 @@ const configuredQuery = `SELECT 'the configuration (synchronous_commit = ' || lo
  (SELECT setting FROM pg_file_settings WHERE lower(name) = 'synchronous_commit' ORDER BY seqno DESC LIMIT 1) last
  WHERE lower(setting) IN ('off', 'local', 'false', 'no', '0')`
 
-// learnCommits asks who acknowledges commits too early, on a server that has synchronous standbys.
-// e.mu is held, and the look has just succeeded.
+// refreshEarlyCommits finds out which commits are acknowledged too early, on a server with synchronous standbys. e.mu is held, and the facts query has just succeeded.
 func (e *Observer) learnCommits(ctx context.Context, r *process.Run, f *postgres.SQLFacts) {
 	last := e.early.Load()
-	if f.InRecovery || f.SynchronousStandbyNames == "" || last != nil && last.of == r.ID && time.Since(last.at) < commitsEvery {
+	if f.InRecovery || f.SynchronousStandbyNames == "" ||
+last != nil && last.of == r.ID && time.Since(last.at) < commitsEvery {
 		return
 	}
 	now := &early{of: r.ID, at: time.Now()}
@@ -54,7 +51,7 @@ func (e *Observer) learnCommits(ctx context.Context, r *process.Run, f *postgres
 		case err != nil:
 			e.Log.Warn("cannot determine which commits do not wait for synchronous standbys", "error", err)
 			if last != nil && last.of == r.ID {
-				now.who = last.who // an alarm does not end by silence
+				now.who = last.who // a failed query must not clear the alert
 			}
 			e.early.Store(now)
 			return

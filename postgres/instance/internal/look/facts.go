@@ -12,11 +12,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
 
-// factsQuery is the whole look in one round trip. Functions that fail on a primary or in recovery
-// stand behind CASE.
+// factsQuery gets all facts in one round trip. Functions that fail on a primary or in recovery are guarded by CASE.
 //
-// The last column writes a small record while commits wait for a standby: one that has become
-// synchronous releases them only when it has received something, and who waits writes nothing.
+// The last column writes a small record while commits wait for a standby. A standby that has just become synchronous releases them only after it receives something, and waiting sessions write nothing.
 const factsQuery = `SELECT rec.y,
  CASE WHEN NOT rec.y THEN ('x' || substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8))::bit(32)::bigint END,
  CASE WHEN NOT rec.y THEN pg_current_wal_flush_lsn() END,
@@ -60,16 +58,14 @@ const AwaitsWAL = `EXISTS (SELECT FROM pg_stat_activity
 const ReceiverIsSilent = `(r.last_msg_receipt_time < now() - interval '2 s'
  AND EXISTS (SELECT FROM pg_stat_activity a WHERE a.pid = r.pid AND a.wait_event = 'WalReceiverMain'))`
 
-// commitsWait is true while a commit waits for a standby. That also proves that the checkpointer
-// knows of a list, which is all that it has to know: a long checkpoint then holds up no change of
-// the list.
+// commitsWait is true while a commit waits for a standby. It also proves that the checkpointer knows that a list is set, which is all it needs to know. So a long checkpoint does not delay a change of the list.
 const commitsWait = `EXISTS (SELECT FROM pg_stat_activity WHERE wait_event = 'SyncRep')`
 
 // idleEvents matches the wait events after which the checkpointer or a WAL sender, physical or
 // logical, reads a changed configuration before it does anything else.
 const idleEvents = `'^(CheckpointerMain|CheckpointWriteDelay|WalSender.*|WaitForStandbyConfirmation)$'`
 
-// lookBySQL asks over the kept connection, and once more over a new one if that was broken.
+// queryFacts queries over the persistent connection, and retries once on a new one if it is broken.
 func (e *Observer) lookBySQL(ctx context.Context, r *process.Run) (*postgres.SQLFacts, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -98,7 +94,7 @@ func (e *Observer) lookBySQL(ctx context.Context, r *process.Run) (*postgres.SQL
 				e.drop()
 				return nil, err
 			}
-			// else it is about to be opened, and clients wait
+// Skip these while the server is about to be opened: clients are waiting.
 			if facts.InRecovery || !e.Conf.Held() || time.Since(facts.StartedAt) > time.Second {
 				e.learnPending(ctx, r)
 				e.learnCommits(ctx, r, facts)
@@ -106,8 +102,7 @@ func (e *Observer) lookBySQL(ctx context.Context, r *process.Run) (*postgres.SQL
 			return facts, nil
 		}
 		if !errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil && session.EndedByServer(err) {
-			// now, and not when the rest of this look is done: a server that starts anew may take
-			// its time to say so
+// Notify now, and not after this observation: a server that reinitializes may be slow to respond.
 			e.tell()
 		}
 		if answer.Code(err) != postgres.CodeQueryCanceled {
@@ -119,8 +114,7 @@ func (e *Observer) lookBySQL(ctx context.Context, r *process.Run) (*postgres.SQL
 	}
 }
 
-// query asks over the connection that there is. One that was kept answers soon, or has lost its
-// other end; a new one may need longest for its first question.
+// query runs factsQuery on the current connection. A reused one responds quickly or is dead, so it gets a short timeout. The first query on a new one may be slow.
 func (e *Observer) query(ctx context.Context, kept bool) ([][]*string, error) {
 	if kept {
 		var cancel context.CancelFunc
@@ -208,7 +202,7 @@ func readSenders(r *answer.Row, f *postgres.SQLFacts) {
 	}
 }
 
-// readSlots reads the slots; made tells which were made here.
+// readSlots reads the slots. made reports which ones this agent created.
 func readSlots(r *answer.Row, f *postgres.SQLFacts, made func(slot string) (forMember, forName bool)) {
 	var slots []struct {
 		Name                                string
@@ -221,23 +215,27 @@ func readSlots(r *answer.Row, f *postgres.SQLFacts, made func(slot string) (forM
 	r.JSON(&slots)
 	for _, s := range slots {
 		forMember, forName := made(s.Name)
-		f.Slots = append(f.Slots, postgres.Slot{Name: s.Name, Physical: s.Physical, Active: s.Active, RestartLSN: r.Parse(s.RestartLSN),
-			WALStatus: s.WALStatus, Ours: s.Physical && forMember, Named: forName, Database: s.Database, Plugin: s.Plugin, HoldsRows: s.HoldsRows,
-			Confirmed: r.Parse(s.Confirmed), Synced: s.Synced, Failover: s.Failover, Left: s.Left})
+		f.Slots = append(f.Slots, postgres.Slot{
+Name: s.Name, Physical: s.Physical, Active: s.Active,
+RestartLSN: r.Parse(s.RestartLSN),
+			WALStatus: s.WALStatus, Ours: s.Physical && forMember, Named: forName,
+Database: s.Database, Plugin: s.Plugin, HoldsRows: s.HoldsRows,
+Confirmed: r.Parse(s.Confirmed), Synced: s.Synced, Failover: s.Failover, Left: s.Left,
+})
 	}
 }
 
-// timelineMemory is what is known of the timeline of a standby between looks. SQL tells a standby's
-// timeline only while its WAL receiver lives; afterwards it is what the receiver had said, as long
-// as nothing was replayed beyond.
+// timelineCache keeps a standby's timeline between observations. SQL shows that timeline only while the WAL receiver runs. Afterwards the receiver's last value is valid until replay passes upTo.
 type timelineMemory struct {
 	of       postgres.Postmaster
 	timeline postgres.Timeline
 	upTo     postgres.LSN // timeline holds for positions up to here
 }
 
-// standbyTimeline tells on which timeline the position of a standby lies.
-func (e *Observer) standbyTimeline(ctx context.Context, of postgres.Postmaster, f *postgres.SQLFacts, known postgres.Timeline) postgres.Timeline {
+// standbyTimeline returns the timeline of a standby's position.
+func (e *Observer) standbyTimeline(
+ctx context.Context, of postgres.Postmaster, f *postgres.SQLFacts, known postgres.Timeline,
+) postgres.Timeline {
 	m := &e.memory
 	if m.of != of {
 		*m = timelineMemory{of: of}
@@ -263,19 +261,17 @@ func (e *Observer) standbyTimeline(ctx context.Context, of postgres.Postmaster, 
 	return max(m.timeline, known)
 }
 
-// newestTimeline is the highest timeline that a file in pg_wal belongs to; 0: unknown. A standby
-// has the history file of each timeline that it enters. This needs no new connection, which a
-// hand-over would wait for.
+// newestTimeline returns the highest timeline of any file in pg_wal, or 0 if unknown. A standby has the history file of each timeline that it enters. This needs no new connection, which would delay a leader change.
 func (e *Observer) newestTimeline(ctx context.Context) postgres.Timeline {
-	rows, err := e.conn.Query(ctx, `SELECT max(('x' || left(f, 8))::bit(32)::bigint) FROM pg_ls_dir('pg_wal') f WHERE f ~ '^[0-9A-F]{8}'`)
+	rows, err := e.conn.Query(ctx,
+`SELECT max(('x' || left(f, 8))::bit(32)::bigint) FROM pg_ls_dir('pg_wal') f WHERE f ~ '^[0-9A-F]{8}'`)
 	if err != nil || len(rows) != 1 {
 		return 0
 	}
 	return postgres.Timeline((&answer.Row{Cols: rows[0]}).Int())
 }
 
-// askTimeline asks by IDENTIFY_SYSTEM, which tells a standby's timeline of what it has received or
-// replayed last.
+// queryTimeline runs IDENTIFY_SYSTEM, which returns the timeline that a standby received or replayed last.
 func (e *Observer) askTimeline(ctx context.Context) (postgres.Timeline, error) {
 	ctx, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
 	defer cancel()

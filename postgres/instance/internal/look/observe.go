@@ -27,28 +27,28 @@ import (
 type Observer struct {
 	Parts
 
-	mu       sync.Mutex // one look at a time
+	mu       sync.Mutex // one query at a time
 	conn     postgres.Conn
-	tell     func()              // says that conn's backend has ended
-	untrip   func()              // ends the watch over it
-	of       postgres.Postmaster // whose connection conn is
-	prepared bool                // conn knows factsQuery
+	tell     func()              // reports that conn's backend has exited
+	untrip   func()              // stops watching that backend
+	of       postgres.Postmaster // the server that conn belongs to
+	prepared bool                // factsQuery is prepared on conn
 	memory   timelineMemory
 	scan     walScan
 
 	checkpointer checkpointer
 
 	askMu  sync.Mutex
-	asking *asking // nil: no question is open
+	asking *asking // nil if none
 
 	diskMu  sync.Mutex
-	disk    chan diskFacts       // the look at the disk that is under way; nil: none
-	control datadir.ControlCache // owned by that look
-	unkept  map[string]bool      // owned by it, too: own files that could not be restored
+	disk    chan diskFacts       // the disk read in progress; nil if none
+	control datadir.ControlCache // owned by that read
+	unkept  map[string]bool      // owned by that read: agent files that could not be restored
 
-	loaded  string                  // when the server has read its configuration, as the last look told
-	pending atomic.Pointer[pending] // what was learnt of it then; nil: nothing yet
-	early   atomic.Pointer[early]   // nil: not asked yet
+	loaded  string                  // the server's configuration load time, as last observed
+	pending atomic.Pointer[pending] // as of that time; nil before the first query
+	early   atomic.Pointer[early]   // nil before the first query
 
 	checkup checkup.Checkup
 
@@ -82,7 +82,7 @@ func (e *Observer) Close() {
 	e.drop()
 }
 
-// drop gives the kept connection up. e.mu is held.
+// closeConn closes the persistent connection. e.mu is held.
 func (e *Observer) drop() {
 	if e.conn != nil {
 		e.untrip()
@@ -91,7 +91,7 @@ func (e *Observer) drop() {
 	}
 }
 
-// diskFacts is the part of an observation that files tell.
+// diskFacts is the part of an observation that comes from files.
 type diskFacts struct {
 	dataDir postgres.DataDir
 	problem string
@@ -99,12 +99,12 @@ type diskFacts struct {
 	history postgres.History
 	target  postgres.Lineage // of a standby
 	standby bool
-	never   bool   // consistent
+	never   bool   // see datadir.Dir.NeverConsistent
 	status  string // of postmaster.pid
 
 	unfinished postgres.TaskKind
 	unarchived []string
-	asked      postgres.Postmaster // told to promote
+	asked      postgres.Postmaster // the postmaster that was told to promote
 	logRoom    *int64
 	overridden []string // see conf.Files.Overridden
 
@@ -129,8 +129,7 @@ func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 		o.Unarchived, o.Ails = len(d.unarchived), e.checkup.Results(false)
 		o.Forked, o.StoppedOutside = e.forked(o, d.target), e.Server.StoppedOutside(ctx)
 		e.hush()
-		// else the question that was ended has it, for as long as that takes: this look has its
-		// deadline
+// Do not wait for the lock: the cancelled request may still hold it, and this observation has a deadline.
 		if e.mu.TryLock() {
 			e.drop()
 			e.mu.Unlock()
@@ -153,7 +152,7 @@ func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 	}
 	if o.LockedOut = e.Door.KeptOut(); o.LockedOut != "" {
 		if o.SQL != nil {
-			e.Door.Knock() // else each look does
+			e.Door.Knock() // without a session, each observation tries to log in anyway
 		}
 	}
 	o.PendingRestart, o.EarlyCommits = e.pendingRestart(r), e.earlyCommits(r)
@@ -163,8 +162,7 @@ func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 	return o
 }
 
-// forked reports whether a standby is past the point where the timeline that it goes for branches
-// off.
+// forked reports whether a standby is past the point where its target timeline branches off.
 func (e *Observer) forked(o postgres.Observation, target postgres.Lineage) bool {
 	if o.Standby && o.SQL != nil && e.Conf.HidesFork() {
 		return true
@@ -177,20 +175,26 @@ func (e *Observer) forked(o postgres.Observation, target postgres.Lineage) bool 
 	return !passed || s.Position.LSN > point || s.Wrote && s.Position.LSN == point
 }
 
-// ails are what the server itself tells; f is nil where it does not answer.
+// healthProblems returns the problems that the server itself reports. f is nil if it did not respond.
 func (e *Observer) ails(f *postgres.SQLFacts, unarchived []string) (all []postgres.Ailment) {
 	if f == nil {
 		return nil
 	}
 	h := &f.Health
 	if h.Clients >= h.Room {
-		all = append(all, postgres.Ailment{Kind: postgres.ConnectionsFull, Cause: fmt.Sprintf("ordinary clients are refused: all of their %d connections are in use", h.Room)})
+		all = append(all, postgres.Ailment{
+Kind: postgres.ConnectionsFull,
+Cause: fmt.Sprintf("ordinary clients are refused: all of their %d connections are in use", h.Room),
+})
 	}
 	if h.BadPages > 0 {
-		all = append(all, postgres.Ailment{Kind: postgres.ChecksumFailed, Cause: "pages on the disk are damaged: pg_stat_database counts checksum failures"})
+		all = append(all, postgres.Ailment{
+Kind: postgres.ChecksumFailed,
+Cause: "pages on the disk are damaged: pg_stat_database counts checksum failures",
+})
 	}
 	if f.InRecovery {
-		return all // it archives nothing, as a rule: what it has left from its time as a primary waits for the next
+		return all // a standby usually does not archive: leftover files wait for its next promotion
 	}
 	return append(all, e.checkup.Archive(unarchived, h.ArchiveFailed)...)
 }
@@ -214,7 +218,7 @@ func (e *Observer) lookAtDisk(ctx context.Context) diskFacts {
 	e.diskMu.Unlock()
 	select {
 	case d := <-result:
-		result <- d // for others who wait for the same look
+		result <- d // for other callers that wait for the same read
 		return d
 	case <-ctx.Done():
 		return diskFacts{dataDir: postgres.DataDirUnreadable, problem: "the disk of the data directory does not answer"}
@@ -241,10 +245,13 @@ func (e *Observer) readDisk(ctx context.Context) diskFacts {
 	} else {
 		d.control = control
 		d.history, _ = e.Data.ReadHistory(control.Timeline) // absent: then empty
-		d.never, _ = e.Data.NeverConsistent(control)        // a label that cannot be read: PostgreSQL says so
+		d.never, _ = e.Data.NeverConsistent(control)        // PostgreSQL reports an unreadable label itself
 	}
 	if d.asked, err = e.Data.PromotionAsked(); err != nil {
-		return diskFacts{dataDir: postgres.DataDirUnreadable, problem: "the data directory cannot be read: " + err.Error()}
+		return diskFacts{
+dataDir: postgres.DataDirUnreadable,
+problem: "the data directory cannot be read: " + err.Error(),
+}
 	}
 	d.logRoom = disk.Free(filepath.Join(e.Data.Path, "pg_wal"))
 	d.unarchived, d.overridden = e.Data.Unarchived(), e.Conf.Overridden()

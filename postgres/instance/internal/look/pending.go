@@ -10,13 +10,13 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
 )
 
-// pending is what a restart of the server would change, as of one moment.
+// pendingSettings is a snapshot of what a restart of the server would change.
 type pending struct {
 	of      postgres.Postmaster
-	loaded  string // when that had read its configuration
+	loaded  string // the server's configuration load time
 	wanted  uint64 // how often Configure had been called
 	changes map[string][2]string
-	room    map[string]int // what the server runs with of the settings that Control.SharedMemory lists
+	room    map[string]int // running values of the settings in Control.SharedMemory
 }
 
 // pendingRestart lists the settings that r runs with, and that a restart would change: running and
@@ -29,11 +29,7 @@ func (e *Observer) pendingRestart(r *process.Run) map[string][2]string {
 	return maps.Clone(p.changes)
 }
 
-// settingsQuery lists the settings that a file or the command line may give another value at the
-// next start: name, kind, unit, running value, built-in default, whether the two may differ, and
-// the value in the files, if there is one. Those of a recovery to some point in time are not among
-// them: a restore leaves them in the files, and no server that is started here ever has them (see
-// controlled).
+// settingsQuery lists the settings that a file or the command line may change at the next start: name, kind, unit, running value, built-in default, whether the two may differ, and the value in the files, if any. It omits recovery targets. A restore leaves them in the files, but the agent always overrides them (see conf.Files.Controlled).
 const settingsQuery = `SELECT s.name, s.vartype, s.unit, s.setting, s.boot_val,
  s.pending_restart OR s.source = 'command line', f.setting IS NOT NULL, f.setting
 FROM pg_settings s LEFT JOIN (
@@ -42,9 +38,7 @@ FROM pg_settings s LEFT JOIN (
 WHERE (s.pending_restart OR s.source = 'command line' OR s.context = 'postmaster')
  AND s.name NOT LIKE 'recovery_target%' AND s.name <> 'hot_standby'`
 
-// learnPending asks what a restart would change, if something may have changed that since it was
-// asked last: another server runs, it has read its files anew, or other settings are wanted. e.mu
-// is held, and the look has just succeeded.
+// refreshPendingRestart queries what a restart would change. It does so only if another server runs, the server has reloaded, or the wanted settings have changed. e.mu is held, and the facts query has just succeeded.
 func (e *Observer) learnPending(ctx context.Context, r *process.Run) {
 	now := &pending{of: r.ID, loaded: e.loaded, wanted: e.Conf.Changes()}
 	if p := e.pending.Load(); p != nil && p.of == now.of && p.loaded == now.loaded && p.wanted == now.wanted {
@@ -56,8 +50,7 @@ func (e *Observer) learnPending(ctx context.Context, r *process.Run) {
 		return
 	}
 	s, _ := e.Conf.Current()
-	// As of a primary: a standby may run with more than is configured, as long as its primary did.
-	// That is a difference, and it is shown.
+// Compare with a primary's values. A standby may run with more than is configured because its primary did, and that difference must show.
 	given := e.Conf.Controlled(s, nil, false)
 	now.changes, now.room = map[string][2]string{}, map[string]int{}
 	for _, cols := range rows {
@@ -96,8 +89,7 @@ func readPending(r *answer.Row, given map[string]string) (name string, change [2
 	return name, change, change[0] != change[1]
 }
 
-// lacks compares the settings of a standby that size its shared memory with those that pg_control
-// has from the log.
+// undersizedSettings returns a standby's shared memory settings that are below the values which pg_control has from the WAL.
 func (e *Observer) lacks(r *process.Run, c *postgres.Control) map[string][2]int {
 	p := e.pending.Load()
 	if p == nil || p.of != r.ID {
@@ -115,7 +107,7 @@ func (e *Observer) lacks(r *process.Run, c *postgres.Control) map[string][2]int 
 	return lacks
 }
 
-// NeedsRestart reports whether r, a standby, cannot go on to replay before a restart.
+// NeedsRestart reports whether the standby r needs a restart to continue its replay.
 func (e *Observer) NeedsRestart(ctx context.Context, r *process.Run) bool {
 	c, err := e.Data.ReadControl(ctx)
 	return err == nil && len(e.lacks(r, c)) > 0

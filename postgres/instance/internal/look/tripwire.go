@@ -8,14 +8,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
 )
 
-// The kept connection is a tripwire. When one backend is killed, the postmaster ends all others and
-// starts anew on the same data: no postmaster dies, and nothing but the end of our own backend
-// tells of it. That end is seen without a request, and without a word over the connection, which is
-// not to be read while nobody asks
-// (docs/decisions/rules.md#how-is-a-crash-of-a-single-backend-noticed).
+// The persistent connection detects backend crashes. When one backend is killed, the postmaster ends all others and reinitializes. The postmaster survives, so only the exit of our own backend reveals this. The exit is detected by watching the process, because the connection must not be read between queries (docs/decisions/rules.md#how-is-a-crash-of-a-single-backend-noticed).
 
-// trip begins to watch the backend of conn. What it returns tells of its end, once, for who finds
-// that out first, and ends the watch.
+// watchBackend starts watching the backend of conn. notify reports its exit once, for whichever goroutine notices first. stopWatch ends the watch.
 func (e *Observer) trip(ctx context.Context, r *process.Run, conn postgres.Conn) (tell, untrip func(), err error) {
 	rows, err := conn.Query(ctx, "SELECT pg_backend_pid()")
 	if err != nil {
@@ -23,8 +18,7 @@ func (e *Observer) trip(ctx context.Context, r *process.Run, conn postgres.Conn)
 	}
 	tell = sync.OnceFunc(func() { e.tellDisturbed(r.ID) })
 	h := e.Door.Backend(rows)
-	// it has ended already, which the look that is under way finds out, or it runs where we see no
-	// processes
+// The backend has already exited, which the current observation will notice, or its process is not visible from here.
 	if h == nil {
 		return tell, func() {}, nil
 	}
@@ -39,7 +33,7 @@ func (e *Observer) trip(ctx context.Context, r *process.Run, conn postgres.Conn)
 	return tell, stop, nil
 }
 
-// tellDisturbed never blocks: who has not read the last one looks anyway.
+// sendSessionLost never blocks: an unread notification triggers an observation anyway.
 func (e *Observer) tellDisturbed(p postgres.Postmaster) {
 	select {
 	case e.disturbed <- p:

@@ -10,8 +10,7 @@ import (
 // Files that the agent wrote once may be deleted or changed later, by an operator or a cleaner of
 // temporary files. So each observation checks them.
 
-// keepOwnFiles restores the agent's files outside the data directory. It runs with the look at the
-// disk.
+// ensureAgentFiles restores the agent's files outside the data directory. It runs as part of the disk read.
 func (e *Observer) keepOwnFiles() {
 	if e.Server.Running() == nil { // a server stays in the folder that it was started in
 		e.Data.Resolve()
@@ -35,8 +34,7 @@ func (e *Observer) keepOwnFiles() {
 	}
 }
 
-// upstreamChanged reports whether a standby without a WAL receiver uses another primary_conninfo or
-// slot than it was given. e.mu is held, and the look has just succeeded.
+// upstreamChanged reports whether a standby without a WAL receiver uses another primary_conninfo or slot than it was given. e.mu is held, and the facts query has just succeeded.
 func (e *Observer) upstreamChanged(ctx context.Context, f *postgres.SQLFacts) bool {
 	_, want := e.Conf.Current()
 	if f.Receiver != nil || want.Conninfo == "" {

@@ -1,3 +1,2 @@
-// Package proc looks at processes of this machine through /proc, and holds on to one by a pidfd, so
-// that no signal hits a later process of the same pid.
+// Package proc inspects local processes through /proc, and refers to them by pidfd, so that no signal hits a later process with the same pid.
 package proc

@@ -58,7 +58,7 @@ func (h *Handle) Signal(sig unix.Signal) error {
 		}
 		sent := error(nil)
 		if conn.Control(func(fd uintptr) { sent = unix.PidfdSendSignal(int(fd), sig, nil, 0) }) != nil {
-			return os.ErrClosed // the error that it gives has no name
+			return os.ErrClosed // Control's own error is not exported
 		}
 		return sent
 	}
@@ -81,8 +81,7 @@ func (h *Handle) Alive() bool {
 	return p.Start == h.Start && !p.Zombie()
 }
 
-// hasEnded asks the pidfd, which takes no new file descriptor; it is unknown where there is none,
-// or where it is closed.
+// hasEnded polls the pidfd, which needs no new file descriptor. known is false if the pidfd is missing or closed.
 func (h *Handle) hasEnded() (ended, known bool) {
 	if h.fd == nil {
 		return false, false

@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Process is what /proc tells of one process (proc(5)).
+// Process is what /proc reports about one process (proc(5)).
 type Process struct {
 	PID, Parent int
 	State       byte   // 'Z' is a zombie, 'D' cannot be interrupted, 'T' is stopped
@@ -49,7 +49,14 @@ func Read(pid int) (Process, error) {
 	if err != nil {
 		return Process{}, fmt.Errorf("read %s: %w", procPath(pid, "stat"), err)
 	}
-	return Process{PID: pid, Parent: parent, State: fields[0][0], Exiting: flags&flagExiting != 0, Start: start, Catches: catches}, nil
+	return Process{
+PID: pid,
+Parent: parent,
+State: fields[0][0],
+Exiting: flags&flagExiting != 0,
+Start: start,
+Catches: catches,
+}, nil
 }
 
 // Wakeups counts how often a process has slept and run again; 0: unknown.
@@ -99,7 +106,7 @@ func WorksIn(pid int, dir string) bool {
 	}
 	theirs, err := os.Readlink(procPath(pid, "ns/mnt"))
 	if ours, ourErr := os.Readlink("/proc/self/ns/mnt"); err == nil && ourErr == nil && theirs == ours {
-		return true // also where the folder was removed, and made anew
+		return true // even if the folder was removed and recreated
 	}
 	there, err := os.Stat(procPath(pid, "cwd"))
 	if err != nil {
@@ -109,8 +116,7 @@ func WorksIn(pid int, dir string) bool {
 	return err == nil && os.SameFile(here, there)
 }
 
-// SeesAnotherFile reports whether path is known to lead a process to another file than us, as it
-// does in a container with a volume of its own.
+// SeesAnotherFile reports whether path is known to name a different file for the process than for us, as in a container with its own volume.
 func SeesAnotherFile(pid int, path string) bool {
 	there, errThere := os.Stat(procPath(pid, "root") + path)
 	here, errHere := os.Stat(path)

@@ -5,8 +5,7 @@ import (
 	"time"
 )
 
-// Pace is a ticker that begins fast and grows slower: for polling state that changes without
-// notification.
+// Backoff is a timer whose interval grows from Next to Limit, for polling and retries.
 type Pace struct {
 	Next, Limit time.Duration
 }

@@ -2,11 +2,10 @@ package proc
 
 import "golang.org/x/sys/unix"
 
-// KillTree ends a child of this process, which leads a process group, with that group and all that
-// it has started. Some programs leave the group, as timeout(1) does and shells with job control.
+// KillTree kills a child that leads a process group, along with that group and all its descendants. Some programs leave the group, such as timeout(1) and shells with job control.
 func KillTree(child int) {
 	tree := map[int]bool{child: true}
-	_ = unix.Kill(child, unix.SIGSTOP) // what is stopped starts no more
+	_ = unix.Kill(child, unix.SIGSTOP) // a stopped process cannot fork
 	for grown := true; grown; {
 		grown = false
 		pids, err := All()
@@ -23,7 +22,7 @@ func KillTree(child int) {
 			}
 		}
 	}
-	delete(tree, child) // it goes last: until then nobody else has its pid
+	delete(tree, child) // it is killed last, so that its pid is not reused before
 	for pid := range tree {
 		_ = unix.Kill(pid, unix.SIGKILL)
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/life"
 )
 
-// Keeper keeps the postmaster of one data directory. New makes one.
+// Supervisor manages the postmaster of one data directory. Create it with New.
 type Keeper struct {
 	Config
 
@@ -23,7 +23,7 @@ type Keeper struct {
 	adoptMu  sync.Mutex
 	current  atomic.Pointer[Run] // the postmaster that was last seen; Kill reads it without a lock
 	stopping atomic.Int64        // pid of the postmaster that was told to stop last
-	logBegin atomic.Int64        // where the lines of the run that was started last begin in the server's log
+	logBegin atomic.Int64        // offset in the server's log where the latest run begins
 	kills    atomic.Uint64       // how often Kill was called
 }
 
@@ -31,17 +31,17 @@ type Keeper struct {
 type Config struct {
 	Data       *datadir.Dir
 	ConfigFile string // postgresql.conf
-	LogFile    string // takes the server's standard error; "inherit": the agent's own does
+	LogFile    string // receives the server's stderr; "inherit" uses the agent's
 	Hints      *hints.About
 	Life       *life.Life
 	Log        *slog.Logger
-	Adopted    func() // called when a server was found that somebody else has started
+	Adopted    func() // called on finding a server that this agent did not start
 }
 
 // New makes a Keeper. It looks for no server yet.
 func New(c Config) *Keeper { return &Keeper{Config: c, exits: make(chan postgres.Exit, 16)} }
 
-// Launcher puts a guard before a server; see the interface of that name in package instance.
+// Launcher starts a server under a guard. See the interface of that name in package instance.
 type Launcher interface {
 	Command(argv []string) (path string, args []string)
 	Attach(ctx context.Context, pid int) error

@@ -14,10 +14,7 @@ import (
 // kernel.
 const killPatience = 2 * time.Second
 
-// Kill ends the server now, without SQL, locks or waiting for a running task: the postmaster is
-// stopped first, so that it neither starts nor reaps children while they are killed; then it is
-// killed, and what is left is swept. A start that is under way ends, too. A server that was told to
-// stop and only writes its last checkpoint serves no clients and is allowed to finish.
+// Kill ends the server now, without SQL, locks or waiting for a running task. It first suspends the postmaster, so that it neither forks nor reaps while its children are killed. Then it kills the postmaster and sweeps what is left. A start in progress ends too. A stopping server that only writes its shutdown checkpoint serves no clients, and may finish.
 func (k *Keeper) Kill(cause string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), killPatience)
 	defer cancel()
@@ -66,7 +63,7 @@ func killTree(ctx context.Context, h *proc.Handle) {
 		}
 		if h.Alive() {
 			for _, pid := range proc.Children(h.PID) {
-				_ = unix.Kill(pid, unix.SIGKILL) // a stopped parent reaps none, so no pid is given away
+				_ = unix.Kill(pid, unix.SIGKILL) // a stopped parent reaps no child, so no pid is reused
 			}
 		}
 	}

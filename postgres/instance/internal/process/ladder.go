@@ -19,11 +19,11 @@ import (
 // kills children that have not ended after 5 s (PostgreSQL source, SIGKILL_CHILDREN_AFTER_SECS).
 const immediatePatience = 8 * time.Second
 
-// ladder is when a stop turns harsher.
+// stopSchedule says when a stop escalates to stronger signals.
 type ladder struct {
 	first      unix.Signal
 	quit, kill time.Time       // zero: never
-	called     context.Context // cancelled: after the last checkpoint, the server is not waited for any more
+	called     context.Context // if cancelled, stop waiting after the shutdown checkpoint
 }
 
 // Unlimited is more time than anything takes.
@@ -40,15 +40,14 @@ func newLadder(mode postgres.StopMode, now time.Time, left time.Duration) ladder
 	return ladder{first: unix.SIGINT, quit: now.Add(left * 2 / 3), kill: now.Add(left)}
 }
 
-// Order is how a server is to end.
+// StopRequest says how a server is to be stopped.
 type Order struct {
 	Task    postgres.Task
 	Left    time.Duration  // how long it may take
 	Clients map[int]Client // replication clients, by the pid of their WAL sender; nil: not queried
 }
 
-// Stop tells r to end, and waits for that. Cancelled before the last checkpoint, ctx changes
-// nothing.
+// Stop signals r to shut down, and waits for its exit. Cancelling ctx has no effect before the shutdown checkpoint.
 func (k *Keeper) Stop(ctx context.Context, r *Run, o Order, phase func(postgres.Phase)) error {
 	f, _ := k.ReadPidFile()
 	r.Remember(f)
@@ -62,11 +61,10 @@ func (k *Keeper) Stop(ctx context.Context, r *Run, o Order, phase func(postgres.
 	return k.descend(context.WithoutCancel(ctx), r, l, bye, phase)
 }
 
-// Stops reports whether Stop has told r to end.
+// IsStopping reports whether Stop has signalled r.
 func (k *Keeper) Stops(r *Run) bool { return int(k.stopping.Load()) == r.ID.PID }
 
-// descend waits for the end of the server, sends the signals of the ladder, and tells when
-// pg_control says "shut down": WAL senders may still be sending then, and the archiver at work.
+// awaitStop waits for the server's exit, sends the scheduled signals, and reports when pg_control says "shut down". WAL senders and the archiver may still be working then.
 func (k *Keeper) descend(ctx context.Context, r *Run, l ladder, bye *farewell, phase func(postgres.Phase)) error {
 	control, err := os.Open(k.Data.ControlPath())
 	if err == nil {
@@ -77,7 +75,7 @@ func (k *Keeper) descend(ctx context.Context, r *Run, l ladder, bye *farewell, p
 	k.stopping.Store(int64(r.ID.PID))
 	told := false
 	rest := remainder{k: k, r: r, called: l.called}
-	// nobody leads until the end of the log is seen
+// Poll quickly: the cluster has no leader until the end of the WAL is seen.
 	look := proc.Pace{Next: time.Millisecond, Limit: 4 * time.Millisecond}
 	for look.Wait(ctx, r.Ended) {
 		if !told && control != nil {
@@ -92,8 +90,7 @@ func (k *Keeper) descend(ctx context.Context, r *Run, l ladder, bye *farewell, p
 			rest.look(now, phase)
 		}
 		if !l.quit.IsZero() && now.After(l.quit) {
-			// A server that only finishes its checkpoint or drains its WAL senders answers nobody:
-			// let it.
+// A server that only finishes its checkpoint or drains its WAL senders serves no client, so let it finish.
 			if k.harmless(ctx, r) {
 				l.quit = now.Add(100 * time.Millisecond)
 			} else {
@@ -115,7 +112,7 @@ func (k *Keeper) descend(ctx context.Context, r *Run, l ladder, bye *farewell, p
 	return nil
 }
 
-// tellShutDown tells PhaseShutDown once pg_control says so.
+// reportShutDown reports PhaseShutDown once pg_control says so.
 func (k *Keeper) tellShutDown(ctx context.Context, control *os.File, phase func(postgres.Phase)) bool {
 	state, err := datadir.PeekState(control)
 	if err != nil || state != postgres.ControlShutDown && state != postgres.ControlShutDownInRecovery {
@@ -138,7 +135,7 @@ func (k *Keeper) harmless(ctx context.Context, r *Run) bool {
 	before := lookAtChildren(r.ID.PID)
 	again := proc.Pace{Next: finishing.LookApart, Limit: finishing.LookApart}
 	if !again.Wait(ctx, r.Ended) {
-		return !r.Alive() // without a second look nothing is proven
+		return !r.Alive() // one scan proves nothing
 	}
 	return finishing.Only(before, lookAtChildren(r.ID.PID))
 }
@@ -147,7 +144,8 @@ func lookAtChildren(postmaster int) *finishing.Look {
 	l := &finishing.Look{}
 	l.Begin(proc.CommandLine(postmaster))
 	for _, pid := range proc.Children(postmaster) {
-		if p, err := proc.Read(pid); err == nil && !p.Zombie() && !p.Exiting && l.See(int32(pid), proc.CommandLine(pid)) {
+p, err := proc.Read(pid)
+if err == nil && !p.Zombie() && !p.Exiting && l.See(int32(pid), proc.CommandLine(pid)) {
 			l.Serves(finishing.Child{PID: int32(pid), Start: p.Start})
 		}
 	}

@@ -11,7 +11,8 @@ import (
 
 func TestLadder(t *testing.T) {
 	now := time.Unix(1000, 0)
-	if l := newLadder(postgres.StopFast, now, 9*time.Second); l.first != unix.SIGINT || l.quit.Sub(now) != 6*time.Second || l.kill.Sub(now) != 9*time.Second {
+l := newLadder(postgres.StopFast, now, 9*time.Second)
+if l.first != unix.SIGINT || l.quit.Sub(now) != 6*time.Second || l.kill.Sub(now) != 9*time.Second {
 		t.Errorf("%+v", l)
 	}
 	if l := newLadder(postgres.StopFast, now, Unlimited); !l.quit.IsZero() || !l.kill.IsZero() {
@@ -20,7 +21,8 @@ func TestLadder(t *testing.T) {
 	if l := newLadder(postgres.StopFast, now, -time.Second); l.kill != now {
 		t.Errorf("%+v", l)
 	}
-	if l := newLadder(postgres.StopImmediate, now, time.Minute); l.first != unix.SIGQUIT || l.kill.Sub(now) != immediatePatience {
+l = newLadder(postgres.StopImmediate, now, time.Minute)
+if l.first != unix.SIGQUIT || l.kill.Sub(now) != immediatePatience {
 		t.Errorf("%+v", l)
 	}
 }

@@ -24,8 +24,7 @@ type Launch struct {
 	Kills    uint64   // how often Kill had been called when the start began
 	Launcher Launcher // nil: the server is started without a guard
 	Locks    []string // files that the server will make beside its sockets
-	// it is ready only when its recovery has ended, and not when recovery runs without accepting
-	// connections (hot_standby off)
+// Recovers means that the server is ready only when its recovery has ended, and not while it recovers without accepting connections (hot_standby off).
 	Recovers bool
 }
 
@@ -33,7 +32,7 @@ type Launch struct {
 // was called since the start began, the server is ended.
 func (k *Keeper) Start(ctx context.Context, l Launch, phase func(postgres.Phase)) (*Run, error) {
 	if err := os.Remove(k.PidFilePath()); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, err // the sweep has proved that nobody is behind it
+		return nil, err // the sweep has proved that the file is stale
 	}
 	k.makeSocketFolders(l.Locks)
 	k.dropStaleLocks(l.Locks)
@@ -110,7 +109,7 @@ func (k *Keeper) spawn(ctx context.Context, l Launch, log *os.File) (*Run, error
 // fork makes the process and watches it.
 func (k *Keeper) fork(l Launch, g *gate, null, log *os.File) (*Run, error) {
 	path, args := g.command(append([]string{k.Data.Programs.Path(program.Postgres)}, l.Args...))
-	k.adoptMu.Lock() // nobody adopts it before we watch it as its parent
+	k.adoptMu.Lock() // prevent its adoption until we watch it as its parent
 	defer k.adoptMu.Unlock()
 	child, err := os.StartProcess(path, args, &os.ProcAttr{
 		Dir:   k.Data.Path,
@@ -119,10 +118,11 @@ func (k *Keeper) fork(l Launch, g *gate, null, log *os.File) (*Run, error) {
 		Sys:   &syscall.SysProcAttr{Setsid: true},
 	})
 	if err != nil {
-		return nil, fmt.Errorf("run %s: %w (hint: set postgresql.bin_dir to the folder of the PostgreSQL programs)", path, err)
+		return nil, fmt.Errorf("run %s: %w (hint: set postgresql.bin_dir to the folder of the PostgreSQL programs)",
+path, err)
 	}
 	h, err := proc.OpenChild(child.Pid)
-	if err != nil { // somebody else reaped it, or there is no /proc
+	if err != nil { // it was reaped elsewhere, or there is no /proc
 		_ = child.Kill()
 		state, _ := child.Wait()
 		return nil, fmt.Errorf("the server exited immediately (%v)", state)

@@ -13,15 +13,14 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 )
 
-// attachPatience bounds the wait for the guard. One that is silent for so long is dead for its
-// agent.
+// attachTimeout bounds the wait for the guard. The agent treats a guard that is silent for this long as dead.
 const attachPatience = 2 * time.Second
 
 // gate holds a process back that will become the postmaster. A nil gate is open.
 type gate struct {
 	launcher Launcher
-	hold     *os.File // a byte lets the process go; closed, or with us gone, it ends
-	wait     *os.File // the process's end
+	hold     *os.File // writing a byte releases the process; closing it, or our exit, ends the process
+	wait     *os.File // the child's end of the pipe
 }
 
 func newGate(l Launcher) (*gate, error) {
@@ -35,7 +34,7 @@ func newGate(l Launcher) (*gate, error) {
 	return &gate{l, hold, wait}, nil
 }
 
-// command is what to run so that argv is run.
+// command returns the command that runs argv behind the gate.
 func (g *gate) command(argv []string) (path string, args []string) {
 	if g == nil {
 		return argv[0], argv
@@ -51,15 +50,14 @@ func (g *gate) files(std ...*os.File) []*os.File {
 	return append(std, g.wait)
 }
 
-// close lets go of the pipe. A process that waits ends.
+// close closes the pipe, which ends a process that still waits.
 func (g *gate) close() {
 	if g != nil {
 		_, _ = g.hold.Close(), g.wait.Close() // the second time they are closed already
 	}
 }
 
-// open waits for the guard and lets r go. When it fails, r has ended without having been a server:
-// by itself, as the pipe was closed, or by force.
+// open waits for the guard and releases r. If it fails, r has exited without becoming a server, either because the pipe was closed or by force.
 func (g *gate) open(ctx context.Context, k *Keeper, kills uint64, r *Run) error {
 	if g == nil {
 		return nil
@@ -81,12 +79,14 @@ func (g *gate) open(ctx context.Context, k *Keeper, kills uint64, r *Run) error 
 			return err
 		}
 	}
-	return errors.Join(err, fmt.Errorf("cannot terminate a process that is waiting to start the server: %s", proc.Describe([]int{r.ID.PID})))
+	return errors.Join(err, fmt.Errorf("cannot terminate a process that is waiting to start the server: %s",
+proc.Describe([]int{r.ID.PID})))
 }
 
 func (g *gate) admit(ctx context.Context, k *Keeper, kills uint64, r *Run) error {
 	_ = g.wait.Close() // the process has its own
-	asked, cancel := context.WithTimeoutCause(ctx, attachPatience, fmt.Errorf("it did not answer within %v", attachPatience))
+timeout := fmt.Errorf("it did not answer within %v", attachPatience)
+asked, cancel := context.WithTimeoutCause(ctx, attachPatience, timeout)
 	defer cancel()
 	if err := g.launcher.Attach(asked, r.ID.PID); err != nil {
 		if cause := context.Cause(asked); cause != nil && !errors.Is(err, cause) {

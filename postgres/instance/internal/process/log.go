@@ -31,8 +31,7 @@ func (k *Keeper) openServerLog() (*serverLog, error) {
 	}
 	f, err := os.OpenFile(k.LogFile, os.O_CREATE|os.O_RDWR|os.O_APPEND, 0o600)
 	if err != nil {
-		// A log must not keep the server down. What it says of itself goes where the agent's words
-		// go.
+// A log problem must not keep the server down. Use the agent's stderr instead.
 		k.Log.Warn("the server's log could not be opened", "file", k.LogFile, "error", err)
 		return &serverLog{file: os.Stderr, shared: true}, nil
 	}
@@ -45,10 +44,11 @@ func (k *Keeper) openServerLog() (*serverLog, error) {
 	return &serverLog{file: f, offset: end}, nil
 }
 
-// lastWordsOf is why a server that we had started ended by itself, in its own words; "" if it was
-// told to end, or killed.
+// exitReason returns the last log lines of a server that we started and that exited by itself. It returns "" if the server was stopped or killed.
 func (k *Keeper) lastWordsOf(r *Run) string {
-	if status := r.ExitStatus(); r.told.Load() || status == "exit status 0" || !strings.HasPrefix(status, "exit status") || k.LogFile == "inherit" {
+status := r.ExitStatus()
+if r.told.Load() || status == "exit status 0" || !strings.HasPrefix(status, "exit status") ||
+k.LogFile == "inherit" {
 		return ""
 	}
 	f, err := os.Open(k.LogFile)
@@ -69,8 +69,7 @@ func (l *serverLog) close() {
 	}
 }
 
-// lastWords are the last lines that this run of the server wrote, to standard error or through the
-// logging collector.
+// logTail returns the last lines that this run of the server wrote, to standard error or through the logging collector.
 func (k *Keeper) lastWords(l *serverLog) string {
 	if l.shared {
 		return "its last messages are in the agent's log"
@@ -103,7 +102,7 @@ func (k *Keeper) lastWords(l *serverLog) string {
 	return words
 }
 
-// explainLog adds a hint to the server's last words.
+// explainLog returns the server's last log lines with a hint.
 func (k *Keeper) explainLog(log *serverLog) string {
 	words := k.lastWords(log)
 	if advice := k.Hints.Start(words); advice != "" {

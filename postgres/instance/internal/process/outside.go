@@ -11,8 +11,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// StoppedOutside reports whether the last postmaster has shut down at somebody else's request. Call
-// it when none runs: an observation may see that before Exits tells of it.
+// StoppedOutside reports whether the last postmaster was shut down by something other than the agent. Call it when none runs: an observation may notice that before Exits reports it.
 func (k *Keeper) StoppedOutside(ctx context.Context) bool {
 	r := k.Last()
 	if r == nil || r.Alive() && r.handle.Alive() {
@@ -26,8 +25,7 @@ func (k *Keeper) StoppedOutside(ctx context.Context) bool {
 	}
 }
 
-// endedOutside reports whether r has ended in order at somebody else's request. The exit status of
-// an adopted server is unknown: there its pidFile tells, which may be nil, or pg_control.
+// endedOutside reports whether r shut down cleanly without a request from the agent. The exit status of an adopted server is unknown, so its pidFile (which may be nil) or pg_control decides.
 func (k *Keeper) endedOutside(ctx context.Context, r *Run, pidFile *os.File) bool {
 	if status := r.ExitStatus(); r.told.Load() || status != "" {
 		return !r.told.Load() && status == "exit status 0"

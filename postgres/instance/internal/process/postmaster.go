@@ -19,25 +19,25 @@ import (
 
 const unixENOTDIR = unix.ENOTDIR
 
-// Run is one life of a postmaster that this Instance watches, whoever started it.
+// Run is one postmaster process that this Instance watches, whether started or adopted.
 type Run struct {
 	ID     postgres.Postmaster
 	handle *proc.Handle
-	child  *os.Process   // we are its parent
-	told   atomic.Bool   // it was told to end by us
-	ready  atomic.Bool   // it has let clients in since we started it
+	child  *os.Process   // nil if it was adopted
+	told   atomic.Bool   // the agent has signalled it to stop
+	ready  atomic.Bool   // it has accepted clients since we started it
 	Ended  chan struct{} // closed when it has ended and, if it is our child, was reaped
 
-	judged  chan struct{} // closed after Ended, when outside is set
-	outside bool          // it has shut down at somebody else's request
+	judged  chan struct{} // closed after Ended, once stoppedOutside is set
+	outside bool          // it shut down without a request from the agent
 
 	mu     sync.Mutex
-	Astray error    // why it must not be promoted before it was restarted
-	status string   // how it ended; set before ended is closed
-	file   *PidFile // as last read while it ran: postmaster.pid goes with an orderly end
+	Astray error    // why it needs a restart before it may be promoted
+	status string   // how it exited; set before Ended is closed
+	file   *PidFile // as last read while it ran: a clean exit removes postmaster.pid
 }
 
-// Alive reports whether the end has been seen; the process itself may be a moment ahead.
+// Alive reports whether no exit has been seen yet. The process may have exited a moment ago.
 func (r *Run) Alive() bool {
 	select {
 	case <-r.Ended:
@@ -47,7 +47,7 @@ func (r *Run) Alive() bool {
 	}
 }
 
-// Remember keeps what postmaster.pid said, if that is about r.
+// Remember caches f if it describes r.
 func (r *Run) Remember(f *PidFile) {
 	if f != nil && f.pid == r.ID.PID {
 		r.mu.Lock()
@@ -56,7 +56,7 @@ func (r *Run) Remember(f *PidFile) {
 	}
 }
 
-// Remembered is what postmaster.pid said last; nil: it was not read.
+// Remembered returns the cached postmaster.pid, or nil if it was never read.
 func (r *Run) Remembered() *PidFile {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -73,8 +73,7 @@ func (r *Run) ExitStatus() string {
 // Last returns the postmaster that was seen last, whether or not it still runs; nil: none was seen.
 func (k *Keeper) Last() *Run { return k.current.Load() }
 
-// Running returns the running postmaster, adopting it if somebody else started it; nil if none
-// runs.
+// Running returns the running postmaster, or nil. It adopts one that this agent did not start.
 func (k *Keeper) Running() *Run {
 	if r := k.current.Load(); r != nil && r.Alive() && r.handle.Alive() {
 		return r
@@ -117,7 +116,8 @@ func (k *Keeper) ProvenPostmaster(pid int) *proc.Handle {
 // Ours reports whether a process runs the PostgreSQL server with our data directory as its working
 // directory, as a postmaster and all its children do.
 func (k *Keeper) Ours(pid int) bool {
-	return filepath.Base(proc.Executable(pid)) == k.Data.Programs.Name(program.Postgres) && proc.WorksIn(pid, k.Data.Real())
+	return filepath.Base(proc.Executable(pid)) == k.Data.Programs.Name(program.Postgres) &&
+proc.WorksIn(pid, k.Data.Real())
 }
 
 func isChildTitle(args []string) bool {
@@ -143,8 +143,7 @@ func (k *Keeper) ServerFile() *PidFile {
 	return f
 }
 
-// watch makes h the current postmaster and tells its end through Exits. child is nil for an adopted
-// one.
+// watch makes h the current postmaster and reports its exit through Exits. child is nil for an adopted one.
 func (k *Keeper) watch(h *proc.Handle, child *os.Process) *Run {
 	r := &Run{
 		ID:     postgres.Postmaster{PID: h.PID, Start: h.Start},
@@ -156,13 +155,13 @@ func (k *Keeper) watch(h *proc.Handle, child *os.Process) *Run {
 	k.current.Store(r)
 	var pidFile *os.File
 	if child == nil {
-		pidFile, _ = os.Open(k.PidFilePath()) // without it, pg_control tells of a clean shutdown
+		pidFile, _ = os.Open(k.PidFilePath()) // without it, pg_control shows a clean shutdown
 	}
 	k.Life.Go(func(life context.Context) {
 		defer h.Close()
 		defer pidFile.Close()
 		if err := h.Wait(life); err != nil {
-			return // the Instance was closed; the server goes on
+			return // the Instance was closed; the server keeps running
 		}
 		status := proc.Reap(h.PID, child)
 		r.mu.Lock()
@@ -172,7 +171,7 @@ func (k *Keeper) watch(h *proc.Handle, child *os.Process) *Run {
 		r.outside = k.endedOutside(life, r, pidFile)
 		close(r.judged)
 		problem := k.lastWordsOf(r)
-		if problem == "" || !r.ready.Load() { // what a start has failed on, the start tells
+		if problem == "" || !r.ready.Load() { // Start reports a failed start itself
 			k.Log.Info("postmaster exited", "pid", h.PID, "status", status)
 		} else {
 			k.Log.Warn("the server exited unexpectedly", "pid", h.PID, "status", status, "problem", problem)
@@ -182,7 +181,7 @@ func (k *Keeper) watch(h *proc.Handle, child *os.Process) *Run {
 	return r
 }
 
-// tellExit never blocks: of more ends than anybody reads, the oldest is dropped.
+// sendExit never blocks: if the channel is full, the oldest exit is dropped.
 func (k *Keeper) tellExit(e postgres.Exit) {
 	for {
 		select {
@@ -197,7 +196,7 @@ func (k *Keeper) tellExit(e postgres.Exit) {
 	}
 }
 
-// Exits reports the exit of each postmaster, whoever started it, as it happens.
+// Exits reports the exit of each postmaster, started or adopted, as it happens.
 func (k *Keeper) Exits() <-chan postgres.Exit { return k.exits }
 
 // Signal sends sig to r. A process that is gone is not an error: its exit is reported elsewhere.
@@ -225,12 +224,9 @@ func (r *Run) AwaitEnd(ctx context.Context) error {
 	}
 }
 
-// hearsReload reports whether the server pid reads its configuration anew at SIGHUP. One that has
-// just been started does not yet: the signal would end it, and is not needed, as it prepares for
-// signals before it reads its configuration (PostgreSQL source, PostmasterMain). Until the guard
-// lets it go, the process is a copy of the agent's program. While one becomes the other, the kernel
-// names the new program already and still has the signal handlers of the old one, which go a moment
-// later (Linux source, begin_new_exec); those of a Go program have SIGPROF among them.
+// handlesSIGHUP reports whether the server pid reloads its configuration on SIGHUP. A server that has just been started does not yet. The signal would kill it, and is not needed, because it installs its handlers before it reads its configuration (PostgreSQL source, PostmasterMain).
+//
+// Until the guard releases it, the process is a copy of the agent's program. During exec the kernel briefly shows the new executable with the old signal handlers (Linux source, begin_new_exec). Those of a Go program include SIGPROF.
 func hearsReload(pid int) bool {
 	for look := (proc.Pace{Next: time.Millisecond, Limit: 10 * time.Millisecond}); ; {
 		if exe := proc.Executable(pid); exe != "" && exe == proc.Executable(os.Getpid()) {

@@ -14,29 +14,25 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 )
 
-// A server that stops in order waits for its WAL senders: with its last checkpoint until each of
-// them has noticed, and with its end until each client has everything. One whose client does not
-// read notices nothing, for as long as wal_sender_timeout allows, or for ever. Only members'
-// receivers are worth that wait.
+// A clean shutdown waits for the WAL senders twice: before the checkpoint until each has noticed the shutdown, and before the exit until each client has all WAL. A sender whose client does not read blocks it until wal_sender_timeout, or forever. Only the receivers of members are worth that wait.
 
-// outsiderPatience is how long a replication client that is no member may hold up a stop: time for
-// one that lives to get the rest of the log.
+// nonMemberGrace is how long a replication client that is not a member may delay a stop. That is enough for a healthy one to get the remaining WAL.
 const outsiderPatience = 500 * time.Millisecond
 
-// farewell is what a stop knows of the replication clients.
+// senderDrain tracks the WAL senders during a stop, and disconnects those that take too long.
 type farewell struct {
 	k       *Keeper
 	r       *Run
 	task    postgres.Task
-	clients map[int]Client  // as asked before the stop, by the pid of their WAL sender
-	before  *finishing.Look // the last look at the server's children; nil: none yet
-	since   time.Time       // since when WAL senders alone hold the server up; zero: they do not
-	next    time.Time       // when to look again
-	shown   string          // what phase has told last
+	clients map[int]Client  // as queried before the stop, by the pid of their WAL sender
+	before  *finishing.Look // of the server's children; nil before the first
+	since   time.Time       // since when only WAL senders block the stop; zero if they do not
+	next    time.Time       // when to scan again
+	shown   string          // the text of the last progress phase
 	ended   []int           // WAL senders that were told to end
 
 	shutDown  bool             // the last checkpoint is written
-	gaveWay   time.Time        // when a sender other than the favourite was last told to end
+	gaveWay   time.Time        // when a sender other than the preferred one was last told to end
 	lifeSigns map[int]lifeSign // by the pid of a WAL sender, from the last checkpoint on
 }
 
@@ -44,26 +40,24 @@ type farewell struct {
 type Client struct {
 	Application string
 	Text        string // for people
-	Silent      bool   // a member that made no progress before the stop, while an heir had all WAL
-	Favourite   bool   // the heir with the most WAL
+	Silent      bool   // a member that made no progress before the stop, while a successor had all WAL
+	Favourite   bool   // the successor with the most WAL
 }
 
-// lifeSign is when a WAL sender was last seen to have worked. It sleeps until its client reads or
-// replies, so that tells of the client's progress, through any proxy, when SQL no longer can.
+// senderActivity records when a WAL sender last woke up. It sleeps until its client reads or replies, so this shows the client's progress, through any proxy, when SQL is no longer available.
 type lifeSign struct {
 	wakeups uint64
 	at      time.Time
 }
 
-// checkpointed notes that the last checkpoint is written. There is more to send, so the time of
-// each receiver begins anew.
+// checkpointed records that the shutdown checkpoint is written. There is more to send, so each receiver's grace period restarts.
 func (f *farewell) checkpointed() {
 	if !f.shutDown {
 		f.shutDown, f.since, f.lifeSigns = true, time.Time{}, map[int]lifeSign{}
 	}
 }
 
-// watch notes which of the senders have worked since the last look.
+// recordActivity records which senders have woken up since the last poll.
 func (f *farewell) watch(senders []int, now time.Time) {
 	if !f.shutDown {
 		return
@@ -75,7 +69,7 @@ func (f *farewell) watch(senders []int, now time.Time) {
 	}
 }
 
-// look ends WAL senders that hold up the stop for longer than their clients are worth.
+// poll ends WAL senders that delay the stop beyond their grace period.
 func (f *farewell) look(now time.Time, overdue bool, phase func(postgres.Phase)) {
 	if now.Before(f.next) || f.task.Patience == 0 && !overdue {
 		return
@@ -112,7 +106,7 @@ func (f *farewell) look(now time.Time, overdue bool, phase func(postgres.Phase))
 	}
 }
 
-// inTheWay lists the WAL senders of a server that waits for nobody else.
+// blockingSenders lists the WAL senders if the server waits only for them.
 func (f *farewell) inTheWay() []int {
 	before, now := f.before, lookAtChildren(f.r.ID.PID)
 	f.before = now
@@ -129,8 +123,7 @@ func (f *farewell) inTheWay() []int {
 	return pids
 }
 
-// show tells whom the stop waits for. While there are others, the receivers of members are not
-// blamed before their time is over.
+// reportWaiting reports which clients the stop waits for. While there are others, members are not named until their grace period is over.
 func (f *farewell) show(senders []int, now time.Time, phase func(postgres.Phase)) {
 	var names, members []string
 	for _, pid := range senders {
@@ -154,8 +147,7 @@ func (f *farewell) show(senders []int, now time.Time, phase func(postgres.Phase)
 	}
 }
 
-// endSender asks a WAL sender of r to end. The first signal lets it say goodbye, for which it waits
-// until its client reads; the second cuts that short.
+// endSender signals a WAL sender of r to exit. After the first signal it sends a final message, and waits until its client reads it. The second signal ends that wait.
 func (k *Keeper) endSender(r *Run, pid int) {
 	h, err := proc.Open(pid)
 	if err != nil {
@@ -167,8 +159,7 @@ func (k *Keeper) endSender(r *Run, pid int) {
 	}
 }
 
-// patience is how long a WAL sender may hold up the stop. One that nobody could be asked about may
-// be a member's.
+// gracePeriod is how long a WAL sender may delay the stop. An unknown client may be a member.
 func (f *farewell) patience(pid int) time.Duration {
 	c, known := f.clients[pid]
 	isClient := func(member string) bool { return postgres.IsApplicationOf(c.Application, member) }
@@ -188,8 +179,7 @@ func (f *farewell) patience(pid int) time.Duration {
 	return f.task.Patience
 }
 
-// name is the client of a WAL sender for people: as asked, else from the title "walsender USER
-// HOST(PORT) …".
+// name describes the client of a WAL sender, from pg_stat_replication or else from the title "walsender USER HOST(PORT) …".
 func (f *farewell) name(pid int) string {
 	if c, known := f.clients[pid]; known {
 		return c.Text

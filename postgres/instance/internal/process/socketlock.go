@@ -17,11 +17,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )
 
-// PostgreSQL has a lock file beside each of its sockets, and refuses to start while some process
-// has the pid that is in it. Of a server that was killed that may be a zombie, for as long as its
-// parent does not reap it (process 1 of a container may never), or another program that was given
-// the pid. A loss of power leaves the file empty. So what is proven to be stale goes before a
-// start.
+// PostgreSQL has a lock file next to each socket, and refuses to start while any process has the pid in it. After a server was killed, that may be a zombie that its parent has not reaped (process 1 of a container may never do so), or another program that reused the pid. A power loss leaves the file empty. So locks that are provably stale are removed before a start.
 
 // makeSocketFolders creates those that are missing, as a folder below /run is after a reboot.
 func (k *Keeper) makeSocketFolders(locks []string) {
@@ -30,8 +26,7 @@ func (k *Keeper) makeSocketFolders(locks []string) {
 	}
 }
 
-// dropStaleLocks removes those of locks that a dead server has left. What it cannot tell is left to
-// PostgreSQL.
+// dropStaleLocks removes the locks that a dead server left. Unclear cases are left to PostgreSQL.
 func (k *Keeper) dropStaleLocks(locks []string) {
 	for _, lock := range locks {
 		why := k.staleLock(lock)
@@ -65,12 +60,13 @@ func (k *Keeper) staleLock(lock string) string {
 	}
 	p, err := proc.Read(f.pid)
 	if err != nil {
-		return "" // nobody has the pid, as PostgreSQL will see
+		return "" // no process has the pid, as PostgreSQL will see
 	}
 	if p.Zombie() {
 		return "process " + strconv.Itoa(f.pid) + " has ended, and its parent does not reap it"
 	}
-	if name := filepath.Base(proc.Executable(f.pid)); (name == "postgres" || name == k.Data.Programs.Name(program.Postgres)) && !k.Ours(f.pid) {
+name := filepath.Base(proc.Executable(f.pid))
+if (name == "postgres" || name == k.Data.Programs.Name(program.Postgres)) && !k.Ours(f.pid) {
 		return "" // another server, which may be about to listen
 	}
 	return "process " + strconv.Itoa(f.pid) + " is another program by now"

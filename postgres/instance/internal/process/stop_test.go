@@ -62,7 +62,7 @@ func titled(title string) (end func()) {
 	}
 }
 
-// A monitor that connects in vain every few seconds must not turn an orderly stop into a crash.
+// A monitor whose connections are refused every few seconds must not turn a clean stop into a crash.
 func TestRefusedClientsDoNotHurryAStop(t *testing.T) {
 	cmd := exec.Command("/proc/self/exe", refusingMark)
 	cmd.Stderr = os.Stderr

@@ -15,10 +15,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )
 
-// Sweep ends what a dead postmaster left: its children go on answering clients, and their shared
-// memory blocks the next start. It returns when no process is left and the shared memory has no
-// user; a process that cannot die (state D, a disk that hangs) is named in the error when ctx ends.
-// No postmaster may run.
+// Sweep kills the children of a dead postmaster. They keep serving clients, and their shared memory blocks the next start. It returns when no process is left and the shared memory is unused. If ctx ends first, the error names the processes that cannot die (state D, a disk that hangs). No postmaster may be running.
 func (k *Keeper) Sweep(ctx context.Context, last *PidFile) error {
 	if last == nil {
 		last, _ = k.ReadPidFile() // left by a crash
@@ -30,7 +27,7 @@ func (k *Keeper) Sweep(ctx context.Context, last *PidFile) error {
 			return fmt.Errorf("sweep: look for processes of the last postmaster: %w", err)
 		}
 		if err != nil {
-			continue // nobody knows
+			continue // unknown: retry
 		}
 		if i := slices.IndexFunc(left, ofUpgrade); i >= 0 {
 			return upgradeError(left[i])
@@ -47,10 +44,12 @@ func (k *Keeper) Sweep(ctx context.Context, last *PidFile) error {
 		}
 		if !look.Wait(ctx, nil) {
 			if len(left) == 0 {
-				return fmt.Errorf("sweep: %d processes still use the shared memory segment %d of the last postmaster: %w",
+				return fmt.Errorf("sweep: %d processes still use the shared memory segment %d " +
+"of the last postmaster: %w",
 					attached, last.shmID, context.Cause(ctx))
 			}
-			return fmt.Errorf("sweep: processes of the last postmaster cannot be terminated: %s: %w", proc.Describe(left), context.Cause(ctx))
+			return fmt.Errorf("sweep: processes of the last postmaster cannot be terminated: %s: %w",
+proc.Describe(left), context.Cause(ctx))
 		}
 	}
 }
@@ -63,7 +62,7 @@ func (k *Keeper) Down() error {
 	return nil
 }
 
-// AtRest returns pg_control of a complete data directory on which nothing runs.
+// PrepareOffline checks that the data directory is complete and that no server runs on it. It then sweeps and repairs the directory, and returns pg_control.
 func (k *Keeper) AtRest(ctx context.Context) (*postgres.Control, error) {
 	if err := k.Down(); err != nil {
 		return nil, err
@@ -159,8 +158,7 @@ func (k *Keeper) SweepTools() {
 	}
 }
 
-// EndScripts ends what is left of users' commands that were to fill the data directory: they would
-// go on to write there.
+// EndScripts kills what is left of user commands that fill the data directory. They would keep writing there.
 func (k *Keeper) EndScripts() error {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()

@@ -29,7 +29,7 @@ type Set struct {
 	Log   *slog.Logger      // receives the output of scripts
 }
 
-// Name is how a PostgreSQL program is called here.
+// Name returns the configured file name of a PostgreSQL program.
 func (s *Set) Name(name string) string {
 	if other := s.Names[name]; other != "" {
 		return filepath.Base(other)
@@ -51,8 +51,7 @@ func (s *Set) Path(name string) string {
 	return name
 }
 
-// Environment is the agent's environment without the variables that PostgreSQL should not see.
-// extra is added in the C locale's favour.
+// Environment is the agent's environment without the variables that PostgreSQL should not see. extra is appended, so its entries take precedence.
 func Environment(extra ...string) []string {
 	var env []string
 	for _, kv := range os.Environ() {
@@ -82,7 +81,7 @@ type Command struct {
 	Env  []string
 	Dir  string
 	Line func(string) // called with each line of its output, if set; progress bars end lines by carriage returns
-	// Gentle: it is ended by SIGTERM, so that it can tidy up. The caller terminates what is left.
+// Gentle ends the program with SIGTERM, so that it can clean up. The caller kills what is left.
 	Gentle bool
 }
 
@@ -107,12 +106,13 @@ func (c Command) Run(ctx context.Context) error {
 	out.flush()
 	switch {
 	case err == nil || errors.Is(err, exec.ErrWaitDelay):
-		// it went well, and left something running that holds its output
+// It succeeded, but may have left a process that holds its output open.
 		return nil
 	case ctx.Err() != nil:
 		return fmt.Errorf("%s: %w", filepath.Base(c.Path), context.Cause(ctx))
 	case errors.Is(err, os.ErrNotExist) || errors.Is(err, exec.ErrNotFound):
-		return fmt.Errorf("run %s: no such program (hint: set bin_dir to the folder of the PostgreSQL programs)", c.Path)
+		return fmt.Errorf("run %s: no such program " +
+"(hint: set bin_dir to the folder of the PostgreSQL programs)", c.Path)
 	}
 	return fmt.Errorf("%s: %w: %s", filepath.Base(c.Path), err, out)
 }
@@ -192,7 +192,8 @@ func (s *Set) Major() (int, error) {
 	path := s.Path(Postgres)
 	out, err := exec.Command(path, "--version").Output()
 	if err != nil {
-		return 0, fmt.Errorf("run %s: %w (hint: set postgresql.bin_dir to the folder of the PostgreSQL programs)", path, err)
+		return 0, fmt.Errorf("run %s: %w (hint: set postgresql.bin_dir to the folder of the PostgreSQL programs)",
+path, err)
 	}
 	_, rest, _ := strings.Cut(string(out), ") ")
 	digits := strings.TrimLeft(rest, " ")
@@ -209,8 +210,7 @@ func (s *Set) Major() (int, error) {
 	return major, nil
 }
 
-// worksOn is the variable by which the user's commands that fill a data directory are found again,
-// with all that they have started.
+// dataDirVariable marks the user's commands that fill a data directory, and their descendants, so that they can be found again.
 const worksOn = "TANIST_WORKS_ON="
 
 // WorksOn is in the environment of whatever was started by Fill for this data directory.

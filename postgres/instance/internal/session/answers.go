@@ -9,10 +9,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
 )
 
-// An error that a server answers with is not its silence. What it means is told by its SQLSTATE:
-// the texts are translated.
+// An error response proves that the server is alive. Errors are classified by SQLSTATE, because the texts are translated.
 
-// loginError says that no session came about.
+// loginError means that no session could be opened.
 type loginError struct{ err error }
 
 func (e *loginError) Error() string { return e.err.Error() }
@@ -21,10 +20,10 @@ func (e *loginError) Unwrap() error { return e.err }
 // NotIn marks err as a failure to open a session.
 func NotIn(err error) error { return &loginError{err} }
 
-// atTheDoor are the refusals of a login by a server that lets others in. All of them come after it
-// has found that it takes connections at all.
+// loginRejectionCodes mean that a server rejects this login but accepts others. The server sends them only after it has checked that it accepts connections at all.
 var atTheDoor = []string{
-	postgres.CodeInvalidAuth, postgres.CodeInvalidPassword, postgres.CodeTooManyConnections, postgres.CodeInsufficientPrivilege,
+	postgres.CodeInvalidAuth, postgres.CodeInvalidPassword, postgres.CodeTooManyConnections,
+postgres.CodeInsufficientPrivilege,
 	postgres.CodeUndefinedDatabase, postgres.CodeNotAccepting,
 }
 
@@ -35,11 +34,10 @@ func Refused(err error) bool {
 	return errors.As(err, &login) && (slices.Contains(atTheDoor, answer.Code(err)) || LockedOut(err))
 }
 
-// AcceptingDespite judges by the error of an observation, and by postmaster.pid if nothing
-// answered.
+// AcceptingDespite derives whether the server accepts connections from the error of an observation, or from postmaster.pid if there was no response.
 func AcceptingDespite(err error, status string) postgres.Accepting {
 	switch code := answer.Code(err); {
-	case code == postgres.CodeCannotConnectNow || code == postgres.CodeAdminShutdown || code == postgres.CodeCrashShutdown:
+case code == postgres.CodeCannotConnectNow, code == postgres.CodeAdminShutdown, code == postgres.CodeCrashShutdown:
 		return postgres.AcceptingStarting // or stopping: it takes no writes
 	case code != "":
 		return postgres.AcceptingYes

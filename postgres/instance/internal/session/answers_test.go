@@ -11,13 +11,13 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
 )
 
-// What a server answers says that it lives. Whether it takes writes is told by the SQLSTATE, as the
-// texts are translated.
+// Any response shows that a server is alive. The SQLSTATE says whether it takes writes, because the texts are translated.
 func TestAnswersOfAServer(t *testing.T) {
 	login := func(codes ...string) error {
 		var all refusals
 		for _, code := range codes {
-			all = append(all, fmt.Errorf("connect to host=localhost: %w", &postgres.ServerError{Severity: "FATAL", Code: code, Message: "der Text ist übersetzt"}))
+rejected := &postgres.ServerError{Severity: "FATAL", Code: code, Message: "der Text ist übersetzt"}
+all = append(all, fmt.Errorf("connect to host=localhost: %w", rejected))
 		}
 		return &loginError{all}
 	}
@@ -34,14 +34,32 @@ func TestAnswersOfAServer(t *testing.T) {
 		{"wrong password", login("28P01", "28000"), process.StatusReady, postgres.AcceptingYes, true},
 		{"no line of pg_hba.conf", login("28000", "28000"), process.StatusReady, postgres.AcceptingYes, true},
 		{"the agent's database is gone", login("3D000"), process.StatusReady, postgres.AcceptingYes, true},
-		{"starting up, in recovery or shutting down", login("57P03"), process.StatusReady, postgres.AcceptingStarting, false},
+		{
+"starting up, in recovery or shutting down", login("57P03"),
+process.StatusReady, postgres.AcceptingStarting, false,
+},
 		{"ended by a shutdown", login("57P01"), process.StatusReady, postgres.AcceptingStarting, false},
-		{"a query took too long", fmt.Errorf("query: %w", &postgres.ServerError{Code: "57014"}), process.StatusReady, postgres.AcceptingYes, false},
-		{"an expired certificate", &loginError{refusals{badCertificate}}, process.StatusReady, postgres.AcceptingYes, true},
-		{"an expired certificate, and it stops", &loginError{refusals{badCertificate}}, process.StatusStopping, postgres.AcceptingNo, true},
-		{"another server's answer", &loginError{refusals{errors.New("connection refused"), stranger}}, process.StatusStarting, postgres.AcceptingStarting, false},
+		{
+"a query took too long", fmt.Errorf("query: %w", &postgres.ServerError{Code: "57014"}),
+process.StatusReady, postgres.AcceptingYes, false,
+},
+		{
+"an expired certificate", &loginError{refusals{badCertificate}},
+process.StatusReady, postgres.AcceptingYes, true,
+},
+		{
+"an expired certificate, and it stops", &loginError{refusals{badCertificate}},
+process.StatusStopping, postgres.AcceptingNo, true,
+},
+		{
+"another server's answer", &loginError{refusals{errors.New("connection refused"), stranger}},
+process.StatusStarting, postgres.AcceptingStarting, false,
+},
 		{"silence", &loginError{refusals{context.DeadlineExceeded}}, process.StatusReady, postgres.AcceptingNo, false},
-		{"silence while it starts", &loginError{refusals{errors.New("connection refused")}}, process.StatusStarting, postgres.AcceptingStarting, false},
+		{
+"silence while it starts", &loginError{refusals{errors.New("connection refused")}},
+process.StatusStarting, postgres.AcceptingStarting, false,
+},
 	} {
 		if got := AcceptingDespite(tt.err, tt.status); got != tt.accepting {
 			t.Errorf("%s: accepting %q, want %q", tt.name, got, tt.accepting)

@@ -25,11 +25,11 @@ type Door struct {
 	Life *life.Life
 	Log  *slog.Logger
 
-	wayIn   atomic.Pointer[wayIn] // how the agent logged in last
+	wayIn   atomic.Pointer[wayIn] // the route of the last successful login
 	lockout atomic.Pointer[lockout]
 }
 
-// Rules say who may log in.
+// Rules describes the server's access rules.
 type Rules interface {
 	// Closed reports whether the server keeps ordinary clients out.
 	Closed() bool

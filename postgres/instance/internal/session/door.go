@@ -12,26 +12,22 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/hba"
 )
 
-// New access rules, a new certificate or another password may keep the agent out of its own server
-// while the session that it has goes on. That would show when it is started again, and nobody
-// thinks of the change any more. So a refusal is shown until the agent is let in again.
+// New access rules, a new certificate or a new password may lock the agent out of its own server while its existing session continues. That would show only at the next restart, long after the change. So a rejection is reported until a login succeeds again.
 
-// lockout is how the last login of the agent at its own server was refused.
+// lockout records that the local server rejected the agent's last login.
 type lockout struct {
 	why   string
-	again time.Time     // when to try again, while nothing else does
-	pause time.Duration // after that
+	again time.Time     // when to retry, unless another login happens first
+	pause time.Duration // the delay after that retry
 }
 
-// How long a lockout is believed: ever longer, as each try is a line or more in the server's log,
-// and anew from the shortest when the server was reloaded.
+// The bounds of the backoff between login retries. It grows because each attempt adds lines to the server's log, and it is reset by a reload.
 const (
 	knockFirst = 500 * time.Millisecond
 	knockLast  = 30 * time.Second
 )
 
-// noteLogin remembers what became of a login by all ways. Silence, and what a server says that lets
-// nobody in, change nothing.
+// recordLogin records the result of a login over all routes. A timeout, or an error from a server that accepts no clients at all, changes nothing.
 func (d *Door) noteLogin(err error) {
 	before := d.lockout.Load()
 	switch {
@@ -43,7 +39,8 @@ func (d *Door) noteLogin(err error) {
 	case before == nil:
 		hint := ""
 		if LockedOut(err) {
-			hint = " (hint: the agent needs a line of pg_hba.conf, such as: local all " + d.Roles.Superuser.Username + " peer)"
+			hint = " (hint: the agent needs a line of pg_hba.conf, such as: local all " +
+d.Roles.Superuser.Username + " peer)"
 		}
 		d.Log.Warn("the server rejects the agent's connections"+hint, "error", err, "event", "lockout")
 		d.lockout.Store(&lockout{err.Error(), time.Now().Add(knockFirst), knockFirst})
@@ -52,7 +49,7 @@ func (d *Door) noteLogin(err error) {
 	}
 }
 
-// KnockSoon is called when the server was told to read its configuration.
+// RecheckLogin makes the next login retry due now. Call it after a reload of the server.
 func (d *Door) KnockSoon() {
 	if l := d.lockout.Load(); l != nil {
 		d.lockout.CompareAndSwap(l, &lockout{l.why, time.Now(), knockFirst})
@@ -67,10 +64,11 @@ func (d *Door) KeptOut() string {
 	return ""
 }
 
-// Knock periodically checks whether a lockout is over. It does not wait for the result.
+// RetryLoginIfDue checks in the background whether a lockout is over, once the backoff has passed.
 func (d *Door) Knock() {
 	l, now := d.lockout.Load(), time.Now()
-	if l == nil || now.Before(l.again) || !d.lockout.CompareAndSwap(l, &lockout{l.why, now.Add(l.pause), min(2*l.pause, knockLast)}) {
+	if l == nil || now.Before(l.again) ||
+!d.lockout.CompareAndSwap(l, &lockout{l.why, now.Add(l.pause), min(2*l.pause, knockLast)}) {
 		return
 	}
 	d.Life.Go(func(ctx context.Context) {
@@ -82,12 +80,12 @@ func (d *Door) Knock() {
 	})
 }
 
-// refusal is why one way is closed.
+// routeError is why a login over one route failed.
 type refusal struct {
 	way      way
 	err      error
-	line     string // of pg_hba.conf, that has decided it; "": none, or it is not known
-	stranger bool   // it may be another server's answer, and tells nothing of ours
+	line     string // the deciding line of pg_hba.conf; empty if none or unknown
+	stranger bool   // the response may come from another server
 }
 
 func (r *refusal) Unwrap() error {
@@ -97,7 +95,7 @@ func (r *refusal) Unwrap() error {
 	return r.err
 }
 
-// Error leaves out what the driver says around the reason, as it is about the way once more.
+// Error omits the driver's wrapping text, which would repeat the route.
 func (r *refusal) Error() string {
 	why := r.err
 	var answer *postgres.ServerError
@@ -115,7 +113,7 @@ func (r *refusal) Error() string {
 	return text
 }
 
-// refusals are the errors of all ways, in one line.
+// routeErrors holds the errors of all routes, and prints them on one line.
 type refusals []error
 
 func (r refusals) Error() string {
@@ -128,8 +126,7 @@ func (r refusals) Error() string {
 
 func (r refusals) Unwrap() []error { return r }
 
-// sameEverywhere reports whether the server would give this answer to each way in: it concerns the
-// server, and not who asks from where.
+// isRouteIndependent reports whether every route would get this error, because it concerns the server and not the client or its address.
 func sameEverywhere(err error) bool {
 	switch answer.Code(err) {
 	case "", postgres.CodeInvalidAuth, postgres.CodeInvalidPassword:
@@ -138,8 +135,7 @@ func sameEverywhere(err error) bool {
 	return true
 }
 
-// LockedOut reports whether pg_hba.conf, the password or the server's certificate kept the agent
-// out. A way that did not answer in time may be open.
+// LockedOut reports whether pg_hba.conf, the password or the server's certificate kept the agent out. It is false if a route timed out, because that route may work.
 func LockedOut(err error) bool {
 	var all refusals
 	if !errors.As(err, &all) {
@@ -160,8 +156,7 @@ func LockedOut(err error) bool {
 	return found
 }
 
-// explainLogin says why the superuser was not let in by w, and which line of pg_hba.conf has
-// decided it.
+// explainLogin says why the superuser's login over w failed, and which line of pg_hba.conf decided it.
 func (d *Door) explainLogin(w way, err error) *refusal {
 	r := &refusal{way: w, err: err, stranger: w.far && !d.proven(w)}
 	if code := answer.Code(err); code != postgres.CodeInvalidAuth && code != postgres.CodeInvalidPassword {
@@ -172,7 +167,12 @@ func (d *Door) explainLogin(w way, err error) *refusal {
 	if readErr != nil {
 		return r
 	}
-	l := login{user: d.Roles.Superuser.Username, database: d.Roles.Database, from: w.host, tls: tls && d.Roles.Superuser.Options["sslmode"] != "disable"}
+	l := login{
+user: d.Roles.Superuser.Username,
+database: d.Roles.Database,
+from: w.host,
+tls: tls && d.Roles.Superuser.Options["sslmode"] != "disable",
+}
 	r.line = l.decidedBy(rules)
 	return r
 }

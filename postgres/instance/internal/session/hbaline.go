@@ -8,17 +8,15 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/hba"
 )
 
-// login is what pg_hba.conf is asked about.
+// login is a connection attempt to match against pg_hba.conf.
 type login struct {
 	user, database string
-	// the address that was connected to, on this machine: the client has the same; a folder for a
-	// socket
+// from is the local address that was connected to, which is also the client's address. For a socket it is the folder.
 	from string
 	tls  bool
 }
 
-// decidedBy finds the rule that decides about a login: the first that fits. It is for people, who
-// want to know where to look; "" if none fits.
+// matchingRule describes the first rule that matches the login, for an error message. It returns "" if none matches.
 func (l login) decidedBy(rules []hba.Rule) string {
 	for _, r := range rules {
 		var words []string
@@ -63,7 +61,8 @@ func (l login) fits(words []string) bool {
 
 func (l login) names(databases, users hba.Field) bool {
 	sameUser := databases.Has("sameuser") && l.user == l.database
-	return (databases.Has("all") || databases.Names(l.database) || sameUser) && (users.Has("all") || users.Names(l.user))
+	return (databases.Has("all") || databases.Names(l.database) || sameUser) &&
+(users.Has("all") || users.Names(l.user))
 }
 
 // comesFrom compares the address: a word, ADDRESS/BITS, or an address and its mask.

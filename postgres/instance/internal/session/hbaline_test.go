@@ -39,7 +39,8 @@ local   other, \
 		{"from elsewhere", login{"postgres", "postgres", "192.0.2.1", true}, 0},
 	} {
 		got := tt.l.decidedBy(rules)
-		if (got == "") != (tt.want == 0) || got != "" && !strings.HasPrefix(got, fmt.Sprintf("hba, line %d:", tt.want)) {
+prefix := fmt.Sprintf("hba, line %d:", tt.want)
+if (got == "") != (tt.want == 0) || got != "" && !strings.HasPrefix(got, prefix) {
 			t.Errorf("%s: %q, want line %d", tt.name, got, tt.want)
 		}
 	}

@@ -11,8 +11,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Connect opens a connection of the superuser to the local server, by the first route that works.
-// Each of its statements may take that long; 0: no timeout.
+// Connect opens a superuser connection to the local server, over the first route that works. statement is the statement timeout, or 0 for none.
 func (d *Door) Connect(ctx context.Context, statement time.Duration) (postgres.Conn, error) {
 	conn, err := d.enter(ctx, statement)
 	d.noteLogin(err)
@@ -22,7 +21,8 @@ func (d *Door) Connect(ctx context.Context, statement time.Duration) (postgres.C
 func (d *Door) enter(ctx context.Context, statement time.Duration) (postgres.Conn, error) {
 	var failed refusals
 	for _, w := range d.ways(d.Socket || d.Rules.Closed()) {
-		conn, err := d.Roles.OpenSession(ctx, d.Roles.Today(d.Roles.Superuser).Conninfo(w.host, w.port, d.Roles.Database), statement)
+conninfo := d.Roles.Today(d.Roles.Superuser).Conninfo(w.host, w.port, d.Roles.Database)
+conn, err := d.Roles.OpenSession(ctx, conninfo, statement)
 		if err == nil {
 			err = d.proveOurs(ctx, w, conn)
 		}
@@ -32,7 +32,7 @@ func (d *Door) enter(ctx context.Context, statement time.Duration) (postgres.Con
 		}
 		why := d.explainLogin(w, err)
 		if sameEverywhere(why) {
-			return nil, refusals{why} // whatever was said elsewhere: it may have been before
+			return nil, refusals{why} // the errors of earlier routes may be outdated
 		}
 		failed = append(failed, why)
 		if ctx.Err() != nil {
@@ -49,7 +49,8 @@ func (d *Door) ConnectTo(ctx context.Context, database string, statement time.Du
 	if in == nil {
 		return nil, errors.New("no working connection to the server is known yet")
 	}
-	conn, err := d.Roles.OpenSession(ctx, d.Roles.Today(d.Roles.Superuser).Conninfo(in.way.host, in.way.port, database), statement)
+conninfo := d.Roles.Today(d.Roles.Superuser).Conninfo(in.way.host, in.way.port, database)
+conn, err := d.Roles.OpenSession(ctx, conninfo, statement)
 	if err == nil {
 		err = d.proveOurs(ctx, in.way, conn)
 	}
@@ -74,7 +75,7 @@ func (d *Door) ConnectReplication(ctx context.Context) (postgres.Conn, error) {
 	var failed refusals
 	for _, w := range d.ways(d.SocketRepl || d.Socket) {
 		if w.far && !d.proven(w) {
-			continue // a physical walsender cannot tell whose it is
+			continue // a physical walsender cannot prove which server it belongs to
 		}
 		for _, c := range []Role{d.Roles.Replication, d.Roles.Superuser} {
 			conn, err := d.Roles.OpenReplication(ctx, d.Roles.Today(c).Conninfo(w.host, w.port, "replication"))

@@ -13,13 +13,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// sslRequest is the first message of a client that would like to encrypt. The answer is one byte,
-// and a client that leaves then stands in no log.
+// sslRequest is the first message of a client that wants TLS. The response is one byte, and a client that disconnects after it is not logged.
 var sslRequest = []byte{0, 0, 0, 8, 4, 210, 22, 47}
 
-// Ring asks the postmaster for an answer as a new client does, and waits for it until ctx ends. It
-// returns what the postmaster says if it can start no process for the client. "": it could, or it
-// has gone meanwhile.
+// ProbePostmaster connects like a new client, and waits for a response until ctx ends. It returns the postmaster's error if that cannot fork a backend. It returns "" if it can, or if it is gone.
 func (d *Door) Ring(ctx context.Context) (refusal string) {
 	host, port := d.Nearest()
 	network, address := "tcp", HostPort(host, port)
@@ -27,7 +24,7 @@ func (d *Door) Ring(ctx context.Context) (refusal string) {
 		network, address = "unix", filepath.Join(host, ".s.PGSQL."+strconv.Itoa(port))
 	}
 	conn, err := new(net.Dialer).DialContext(ctx, network, address)
-	for errors.Is(err, unix.EAGAIN) { // others wait already: nobody takes them
+	for errors.Is(err, unix.EAGAIN) { // the listen queue is full
 		select {
 		case <-ctx.Done():
 			return ""
@@ -36,7 +33,7 @@ func (d *Door) Ring(ctx context.Context) (refusal string) {
 		conn, err = new(net.Dialer).DialContext(ctx, network, address)
 	}
 	if err != nil {
-		return "" // who looks for the postmaster sees that
+		return "" // the process check reports a missing postmaster
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()

@@ -12,9 +12,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
-// Everybody on a machine can read the arguments of its programs. So what is secret of a role goes
-// by files: the password file has its password, and a service file the passphrase of its TLS key
-// (PostgreSQL documentation, "The Connection Service File").
+// Any local user can read the arguments of a program. So a role's secrets are passed in files: its password in the password file, and the passphrase of its TLS key in a service file (PostgreSQL documentation, "The Connection Service File").
 
 // Shown is ci without its secrets. A program with the environment of Secrets finds them again.
 func (r *Roles) Shown(ci postgres.Conninfo) postgres.Conninfo {
@@ -39,12 +37,12 @@ func (r *Roles) serviceFile() string { return r.PgPass + ".service" }
 
 func service(n int) string { return fmt.Sprintf("tanist%d", n) }
 
-// passphrases are those that a service file can hold: it ends a value with the line, and takes
-// blanks off that end.
+// passphrases returns those that a service file can hold. A value there ends with its line, and trailing blanks are removed.
 func (r *Roles) passphrases() (all []string) {
 	for _, c := range []Role{r.Replication, r.Rewind, r.Superuser} {
 		p := c.Options["sslpassword"]
-		if p != "" && strings.TrimRight(p, " \t\r\n\v\f") == p && !strings.Contains(p, "\n") && !slices.Contains(all, p) {
+fitsOnLine := strings.TrimRight(p, " \t\r\n\v\f") == p && !strings.Contains(p, "\n")
+if p != "" && fitsOnLine && !slices.Contains(all, p) {
 			all = append(all, p)
 		}
 	}

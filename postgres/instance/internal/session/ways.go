@@ -14,26 +14,22 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 )
 
-// way is an address at which the own server may let the agent in. pg_hba.conf and the names in the
-// server's certificate decide which one does: none is tried with less checking than the credentials
-// ask for.
+// route is an address at which the local server may accept the agent. pg_hba.conf and the names in the server's certificate decide which one works. No route is tried with weaker verification than the credentials require.
 type way struct {
 	host string // a folder for a socket
 	port int
-	// it may lead to another server, through a proxy or a shared address: who answers has to prove
-	// that it is ours
+// isIndirect means that it may lead to another server, through a proxy or a shared address. The server must then prove that it is ours.
 	far bool
 }
 
-// wayIn is the way by which a postmaster has let us in. It is tried first from then on, as each
-// refusal is a line in the server's log.
+// verifiedRoute is the route over which a postmaster accepted the agent. It is tried first from then on, because each rejection adds a line to the server's log.
 type wayIn struct {
 	of     postgres.Postmaster
 	closed bool
 	way    way
 }
 
-// ways are the ways to the own server, best first.
+// routes returns the routes to the local server, best first.
 func (d *Door) ways(preferSocket bool) []way {
 	port := d.localPort()
 	var ways []way
@@ -47,7 +43,8 @@ func (d *Door) ways(preferSocket bool) []way {
 		}
 		ways = slices.Insert(ways, at, way{host: socket, port: port})
 	}
-	if c := (way{host: d.ConnectHost, port: d.ConnectPort}); c.host != "" && !d.Rules.Closed() && !slices.Contains(ways, c) {
+c := way{host: d.ConnectHost, port: d.ConnectPort}
+if c.host != "" && !d.Rules.Closed() && !slices.Contains(ways, c) {
 		c.far = true
 		ways = append(ways, c)
 	}
@@ -86,7 +83,7 @@ func (d *Door) localHosts() []string {
 	return hosts
 }
 
-// remember notes that w has let us in.
+// rememberRoute records a successful login over w.
 func (d *Door) remember(w way) {
 	if r := d.Server.Last(); r != nil && !d.proven(w) {
 		d.wayIn.Store(&wayIn{of: r.ID, closed: d.Rules.Closed(), way: w})
@@ -106,10 +103,7 @@ func (d *Door) proven(w way) bool {
 	return in != nil && r != nil && in.way == w && in.of == r.ID && in.closed == d.Rules.Closed()
 }
 
-// proveOurs closes the connection unless the server behind it is ours: another one may have the
-// port on one of the addresses, or on all while ours fails to start. On this machine its process
-// tells; elsewhere the server is asked for postmaster.pid, whose first lines hold process, folder
-// and time of the start.
+// verifyOwnServer closes the connection unless its server is ours. Another server may hold the port on one address, or on all while ours fails to start. A local backend is identified by its process. Otherwise the server must return postmaster.pid, whose first lines hold the pid, the data directory and the start time.
 func (d *Door) proveOurs(ctx context.Context, w way, conn postgres.Conn) error {
 	if !w.far && (d.proven(w) || d.servedByOurs(ctx, conn)) {
 		return nil
@@ -149,7 +143,7 @@ func sameStart(a, b string) bool {
 	return len(x) > fixed && len(y) > fixed && slices.Equal(x[:fixed], y[:fixed])
 }
 
-// Backend holds the process that rows name, if it is one of our server.
+// Backend opens the process whose pid is in rows, if it belongs to our server.
 func (d *Door) Backend(rows [][]*string) *proc.Handle {
 	if len(rows) != 1 || len(rows[0]) != 1 || rows[0][0] == nil {
 		return nil

@@ -12,9 +12,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
-// Install puts the states of logical slots, by name, where a server that is down reads them at its
-// start. Slots of those names that are not ours stay. limit is max_replication_slots, 0 if unknown:
-// PostgreSQL does not start with more slots than that.
+// Install writes the state files of logical slots, by name, for a stopped server to read at its start. It leaves existing slots alone that the agent did not create. limit is max_replication_slots, or 0 if unknown: PostgreSQL does not start with more slots than that.
 func (k *Keeper) Install(states map[string][]byte, limit int) error {
 	if len(states) == 0 {
 		return nil
@@ -52,7 +50,7 @@ func (k *Keeper) install(name, dir string, state []byte) error {
 		return err
 	}
 	if err := disk.Write(filepath.Join(dir, "state"), state, 0o600); err != nil {
-		// PostgreSQL does not start over a slot without a state
+// PostgreSQL does not start if a slot has no state file.
 		return errors.Join(fmt.Errorf("copy slot %s: %w", name, err), os.RemoveAll(dir))
 	}
 	return disk.SyncFolder(filepath.Dir(dir))

@@ -21,7 +21,7 @@ type job struct {
 	server postgres.Postmaster
 	cancel context.CancelFunc
 	done   chan struct{}
-	err    error // of the statement; of the attempt before while it runs. Guarded by jobs.mu.
+	err    error // while it runs, the previous attempt's error; guarded by jobs.mu
 }
 
 // jobs holds the last job of each slot, unless it has succeeded.

@@ -11,11 +11,10 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
-// named stands before the name of a slot that was made because the configuration names it. No slot
-// can be called so: releases that know only the slots of members leave it alone.
+// configuredPrefix marks the record of a slot that was created because the configuration names it. No slot name can contain it, so releases that know only member slots ignore such a record.
 const named = "="
 
-// Load reads the file. Without it no slot is ours but by the name of a member.
+// Load reads the file. Without it, only slots named after a member count as ours.
 func (k *Keeper) Load() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -36,13 +35,14 @@ func (k *Keeper) Made(slot string) (forMember, forName bool) {
 	return k.made[slot], k.made[named+slot]
 }
 
-// remember notes slots that are made here, and forgets those that do not exist any more: who makes
-// one of that name later is not us. have lists those that exist; nil: nobody has looked.
+// remember records slots that are being created here. It forgets those that no longer exist, because a later slot of that name is not ours. have lists the existing slots, or is nil if they are unknown.
 func (k *Keeper) remember(have map[string]bool, making []string) error {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	made := maps.Clone(k.made)
-	maps.DeleteFunc(made, func(name string, _ bool) bool { return have != nil && !have[strings.TrimPrefix(name, named)] })
+	maps.DeleteFunc(made, func(name string, _ bool) bool {
+return have != nil && !have[strings.TrimPrefix(name, named)]
+})
 	for _, n := range making {
 		made[n] = true
 	}

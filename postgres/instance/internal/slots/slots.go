@@ -19,10 +19,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
 
-// Keeper makes and drops the slots of one server. It remembers, in a file beside the data
-// directory, which ones were made here. Nothing in PostgreSQL tells who made a slot, and a member
-// may have left the cluster for good while this server was down: what its slot keeps would fill the
-// disk.
+// Manager creates and drops the slots of one server. It records the ones that it created in a file next to the data directory, because PostgreSQL does not record a slot's creator. A member may leave the cluster while this server is down, and its slot would then fill the disk.
 type Keeper struct {
 	File   string // records which slots were created here
 	Door   *session.Door
@@ -37,7 +34,7 @@ type Keeper struct {
 
 var errNotRunning = errors.New("the server is not running")
 
-// createPhysical makes a physical slot that reserves the log from now on.
+// createPhysical returns the statement that creates a physical slot and reserves WAL immediately.
 func createPhysical(name string) string {
 	return "SELECT pg_catalog.pg_create_physical_replication_slot(" + postgres.QuoteLiteral(name) + ", true)"
 }
@@ -71,8 +68,7 @@ func (k *Keeper) Create(ctx context.Context, names []string) error {
 	return errors.Join(errs...)
 }
 
-// order is a list of changes that is being carried out. One that fails does not keep the others
-// from being tried.
+// changeBatch is a list of slot changes in progress. A failed change does not stop the others.
 type order struct {
 	*Keeper
 	ctx  context.Context
@@ -88,8 +84,10 @@ func (o *order) failed(what string, err error) {
 	}
 }
 
-// Change does what w says; unwanted stands for w.Drop. Work on logical slots goes on when ctx ends.
-func (k *Keeper) Change(ctx context.Context, w postgres.SlotOrder, unwanted func(name string, physical bool) bool) error {
+// Change carries out w, with unwanted in place of w.Drop. Work on logical slots continues after ctx ends.
+func (k *Keeper) Change(
+ctx context.Context, w postgres.SlotOrder, unwanted func(name string, physical bool) bool,
+) error {
 	if k.Server.Running() == nil {
 		return errNotRunning
 	}
@@ -119,7 +117,7 @@ func (k *Keeper) Change(ctx context.Context, w postgres.SlotOrder, unwanted func
 	return errors.Join(o.errs...)
 }
 
-// adopt records that slots of the configuration are ours, although somebody else has made them.
+// adopt records configured slots as ours, although the agent did not create them.
 func (o *order) adopt(names []string) {
 	for _, name := range names {
 		if _, ours := o.Made(name); ours || !o.have[name] {
@@ -147,8 +145,7 @@ func (o *order) create(slots []postgres.NamedSlot, physical bool) {
 	}
 }
 
-// created records a slot of the configuration if its creation has succeeded; err tells. One that
-// somebody else has made at the same moment may be of another kind, and is not ours yet.
+// recordIfCreated records a configured slot if err shows that its creation succeeded. A slot that another client created at the same moment may be of another kind, and is not ours yet.
 func (k *Keeper) created(name string, err error) error {
 	switch {
 	case answer.Code(err) == postgres.CodeDuplicateObject:
@@ -160,17 +157,17 @@ func (k *Keeper) created(name string, err error) error {
 	return k.remember(nil, []string{named + name})
 }
 
-// createLogical makes a logical slot that standbys copy, where they can.
+// createLogical returns the statement that creates a logical slot, with failover where supported.
 func createLogical(s postgres.NamedSlot, major int) string {
 	failover := ""
 	if major >= 17 {
 		failover = ", failover => true"
 	}
-	return "SELECT pg_catalog.pg_create_logical_replication_slot(" + postgres.QuoteLiteral(s.Name) + ", " + postgres.QuoteLiteral(s.Plugin) + failover + ")"
+	return "SELECT pg_catalog.pg_create_logical_replication_slot(" +
+postgres.QuoteLiteral(s.Name) + ", " + postgres.QuoteLiteral(s.Plugin) + failover + ")"
 }
 
-// drop drops the slots for which unwanted is true and that nobody uses, and learns which others
-// there are.
+// drop drops the inactive slots for which unwanted is true, and records which others exist.
 func (o *order) drop(unwanted func(name string, physical bool) bool) error {
 	rows, err := o.conn.Query(o.ctx, "SELECT slot_name, active, wal_status, slot_type = 'physical',"+
 		" database FROM pg_replication_slots WHERE NOT temporary")
@@ -189,7 +186,7 @@ func (o *order) drop(unwanted func(name string, physical bool) bool) error {
 		}
 		err := dropSlot(o.ctx, o.conn, name)
 		switch code := answer.Code(err); {
-		case code == postgres.CodeObjectInUse: // somebody has begun to use it
+		case code == postgres.CodeObjectInUse: // it has just become active
 		case err != nil && code != postgres.CodeUndefinedObject:
 			o.failed("drop slot "+name, err)
 		default:
@@ -204,7 +201,7 @@ func dropSlot(ctx context.Context, conn postgres.Conn, name string) error {
 	return conn.Exec(ctx, "SELECT pg_catalog.pg_drop_replication_slot("+postgres.QuoteLiteral(name)+")")
 }
 
-// advance moves the slots of one kind that nobody uses to their positions. A slot never goes back.
+// advance moves the inactive slots of one kind to their positions. A slot never moves back.
 func (o *order) advance(to map[string]postgres.LSN, physical bool) {
 	for _, name := range slices.Sorted(maps.Keys(to)) {
 		switch database, logical := o.in[name]; {
@@ -228,7 +225,7 @@ func advanceSlot(name, column string, to postgres.LSN) string {
 		" WHERE slot_name = " + postgres.QuoteLiteral(name) + " AND NOT active AND " + column + " < " + lsn
 }
 
-// unlessInUse is err, or nil if it says that somebody has begun to use the slot.
+// unlessInUse returns err, or nil if it says that the slot has become active.
 func unlessInUse(err error) error {
 	if answer.Code(err) == postgres.CodeObjectInUse {
 		return nil
@@ -243,7 +240,8 @@ const spare = "tanist_spare"
 // xmin, so it takes a new slot, and that begins at the last restartpoint. A slot that needs older
 // WAL stays as it is until its consumer has caught up.
 func (o *order) free(name string) error {
-	if err := o.conn.Exec(o.ctx, "SELECT pg_catalog.pg_create_physical_replication_slot('"+spare+"', true, true)"); err != nil {
+createSpare := "SELECT pg_catalog.pg_create_physical_replication_slot('" + spare + "', true, true)"
+if err := o.conn.Exec(o.ctx, createSpare); err != nil {
 		return err
 	}
 	slot := postgres.QuoteLiteral(name)
@@ -252,7 +250,8 @@ func (o *order) free(name string) error {
 		" WHERE n.slot_name = '"+spare+"' AND s.slot_name = "+slot+" AND n.restart_lsn <= s.restart_lsn")
 	if err == nil && len(reached) > 0 {
 		if err = dropSlot(o.ctx, o.conn, name); err == nil {
-			err = o.conn.Exec(o.ctx, "SELECT pg_catalog.pg_copy_physical_replication_slot('"+spare+"', "+slot+", false)")
+			err = o.conn.Exec(o.ctx,
+"SELECT pg_catalog.pg_copy_physical_replication_slot('"+spare+"', "+slot+", false)")
 		}
 	}
 	return errors.Join(unlessInUse(err), dropSlot(o.ctx, o.conn, spare))
