@@ -18,8 +18,8 @@ import (
 
 // IsCut reports whether a connection was closed in the middle of a request.
 func IsCut(err error) bool {
-return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
-errors.Is(err, unix.ECONNRESET) || errors.Is(err, unix.EPIPE)
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
+		errors.Is(err, unix.ECONNRESET) || errors.Is(err, unix.EPIPE)
 }
 
 // Row reads the columns of a row in order.

@@ -2,7 +2,13 @@
 // may still acknowledge something. The guard and the agent ask the same question before they kill a
 // server.
 //
-// After SIGINT a server ends its clients, then its background writer and WAL writer, and only then takes its shutdown checkpoint. Once only the checkpointer, logger, archiver and WAL senders are left, it cannot serve clients again, and its WAL senders accept no more commands. Such a server may finish, however long the checkpoint takes. The proof is two scans, ScanInterval apart, that have no other child in common (see IsOnlyFinishing): a child seen only once is a client that is being refused. A postmaster without any of these processes proves nothing: it may be about to start.
+// After SIGINT a server ends its clients, then its background writer and WAL writer, and only then
+// takes its shutdown checkpoint. Once only the checkpointer, logger, archiver and WAL senders are
+// left, it cannot serve clients again, and its WAL senders accept no more commands. Such a server
+// may finish, however long the checkpoint takes. The proof is two scans, ScanInterval apart, that
+// have no other child in common (see IsOnlyFinishing): a child seen only once is a client that is
+// being refused. A postmaster without any of these processes proves nothing: it may be about to
+// start.
 package finishing
 
 import (
@@ -14,79 +20,83 @@ import (
 const LookApart = 50 * time.Millisecond
 
 var (
-	titlePrefix    = []byte("postgres: ")
-	titleSeparator = []byte(": ")
-	walSender      = []byte("walsender ")
-	streams        = []byte(" streaming ")
-	rests          = []byte(" idle")
-	decodes        = []byte(" START_REPLICATION") // the activity of a logical WAL sender
-	ioWorker       = []byte("io worker ")
-	bareIOWorker   = []byte("io worker")       // with update_process_title off
-	statistics     = []byte("stats collector") // on 14, until the last checkpoint is done
-	lastCheckpoint = []byte("checkpointer performing shutdown checkpoint")
-	finishers      = [...][]byte{[]byte("checkpointer"), []byte("archiver")}
-	archiving      = [...][]byte{
-[]byte("archiver archiving "), []byte("archiver last was "), []byte("archiver failed on "),
-}
-	helpers        = [...][]byte{[]byte("logger"), []byte("walsummarizer"), statistics, bareIOWorker}
+	titlePrefix             = []byte("postgres: ")
+	titleSeparator          = []byte(": ")
+	walSender               = []byte("walsender ")
+	streamingInfix          = []byte(" streaming ")
+	idleSuffix              = []byte(" idle")
+	logicalSenderSuffix     = []byte(" START_REPLICATION") // the activity of a logical WAL sender
+	ioWorker                = []byte("io worker ")
+	bareIOWorker            = []byte("io worker")       // with update_process_title off
+	statsCollector          = []byte("stats collector") // on 14, until the last checkpoint is done
+	shutdownCheckpointTitle = []byte("checkpointer performing shutdown checkpoint")
+	finisherTitles          = [...][]byte{[]byte("checkpointer"), []byte("archiver")}
+	archiverPrefixes        = [...][]byte{
+		[]byte("archiver archiving "), []byte("archiver last was "), []byte("archiver failed on "),
+	}
+	auxiliaryTitles = [...][]byte{[]byte("logger"), []byte("walsummarizer"), statsCollector, bareIOWorker}
 )
 
 // Role is what a child of the postmaster is for.
 type Role uint8
 
 const (
-	Serves      Role = iota // may acknowledge a commit, or is unknown
-	Attends                 // the logger, and others that serve no client themselves
-	Finishes                // outlives the clients in a clean shutdown
-	Checkpoints             // the checkpointer during the shutdown checkpoint
-	Sends                   // sends WAL to a replication client
+	RoleServing       Role = iota // may acknowledge a commit, or is unknown
+	RoleAuxiliary                 // the logger, and others that serve no client themselves
+	RoleFinishing                 // outlives the clients in a clean shutdown
+	RoleCheckpointing             // the checkpointer during the shutdown checkpoint
+	RoleWALSender                 // sends WAL to a replication client
 )
 
-// RoleOfTitle derives the role of a process from its title (PostgreSQL 14 to 18; see GetBackendTypeDesc in its source). The cluster name may come first. A client's title names its user, database and host, so it has more words than any of these. For a database role named "walsender" the title ends with the current command, unlike that of a WAL sender.
-func Duty(title []byte) Role {
+// RoleOfTitle derives the role of a process from its title (PostgreSQL 14 to 18; see
+// GetBackendTypeDesc in its source). The cluster name may come first. A client's title names its
+// user, database and host, so it has more words than any of these. For a database role named
+// "walsender" the title ends with the current command, unlike that of a WAL sender.
+func RoleOfTitle(title []byte) Role {
 	text, ok := bytes.CutPrefix(bytes.TrimRight(title, "\x00 "), titlePrefix)
 	for ok {
-		if r := dutyOf(text); r != Serves {
+		if r := roleOfText(text); r != RoleServing {
 			return r
 		}
 		_, text, ok = bytes.Cut(text, titleSeparator)
 	}
-	return Serves
+	return RoleServing
 }
 
-func dutyOf(text []byte) Role {
-	for _, h := range helpers {
+func roleOfText(text []byte) Role {
+	for _, h := range auxiliaryTitles {
 		if bytes.Equal(text, h) {
-			return Attends
+			return RoleAuxiliary
 		}
 	}
-	if bytes.Equal(text, lastCheckpoint) {
-		return Checkpoints
+	if bytes.Equal(text, shutdownCheckpointTitle) {
+		return RoleCheckpointing
 	}
-	for _, f := range finishers {
+	for _, f := range finisherTitles {
 		if bytes.Equal(text, f) {
-			return Finishes
+			return RoleFinishing
 		}
 	}
-	for _, a := range archiving {
+	for _, a := range archiverPrefixes {
 		if file, ok := bytes.CutPrefix(text, a); ok && bytes.IndexByte(file, ' ') < 0 {
-			return Finishes
+			return RoleFinishing
 		}
 	}
 	if n, ok := bytes.CutPrefix(text, ioWorker); ok && isNumber(n) {
-		return Attends // it works for others (since 18)
+		return RoleAuxiliary // it works for others (since 18)
 	}
-	if bytes.HasPrefix(text, walSender) &&
-(bytes.Contains(text, streams) || bytes.HasSuffix(text, rests) || bytes.HasSuffix(text, decodes)) {
-		return Sends
+	hasSenderActivity := bytes.Contains(text, streamingInfix) ||
+		bytes.HasSuffix(text, idleSuffix) || bytes.HasSuffix(text, logicalSenderSuffix)
+	if bytes.HasPrefix(text, walSender) && hasSenderActivity {
+		return RoleWALSender
 	}
-	return Serves
+	return RoleServing
 }
 
-// maySend reports whether a title may be that of a WAL sender. With update_process_title off it
-// does not tell one that streams from one that runs SQL, nor from a client whose role is named
+// mayBeWALSender reports whether a title may be that of a WAL sender. With update_process_title off
+// it does not tell one that streams from one that runs SQL, nor from a client whose role is named
 // walsender.
-func maySend(title []byte) bool {
+func mayBeWALSender(title []byte) bool {
 	text, ok := bytes.CutPrefix(title, titlePrefix)
 	for ok && !bytes.HasPrefix(text, walSender) {
 		_, text, ok = bytes.Cut(text, titleSeparator)
@@ -94,7 +104,9 @@ func maySend(title []byte) bool {
 	return ok
 }
 
-// HasTitle reports whether a server process has set its title. One that still has the postmaster's command line has not admitted its client: it is refusing it, or was signalled to exit with all the others.
+// HasTitle reports whether a server process has set its title. One that still has the postmaster's
+// command line has not admitted its client: it is refusing it, or was signalled to exit with all
+// the others.
 func Titled(commandLine []byte) bool { return bytes.HasPrefix(commandLine, titlePrefix) }
 
 func isNumber(b []byte) bool {

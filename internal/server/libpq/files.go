@@ -24,8 +24,9 @@ func Setting(info postgres.Conninfo, key string) string {
 	return os.Getenv("PG" + strings.ToUpper(key))
 }
 
-// file is the file of a keyword, else its default in ~/.postgresql if that exists, else "".
-func file(info postgres.Conninfo, key, standard string) string {
+// fileOrDefault is the file of a keyword, else its default in ~/.postgresql if that exists, else
+// "".
+func fileOrDefault(info postgres.Conninfo, key, standard string) string {
 	if name := Setting(info, key); name != "" {
 		return name
 	}
@@ -54,8 +55,8 @@ func Missing(name string) bool {
 // without one, and ok is false.
 func ClientPair(info postgres.Conninfo) (pair tlsfile.Pair, ok bool) {
 	pair = tlsfile.Pair{
-		CertFile: file(info, "sslcert", "postgresql.crt"),
-		KeyFile:  file(info, "sslkey", "postgresql.key"),
+		CertFile: fileOrDefault(info, "sslcert", "postgresql.crt"),
+		KeyFile:  fileOrDefault(info, "sslkey", "postgresql.key"),
 		Password: Setting(info, "sslpassword"),
 	}
 	if pair.KeyFile == "" && Setting(info, "sslcert") == "" {
@@ -70,7 +71,7 @@ const SystemRoots = "system"
 // RootFile names the certificates of the trusted authorities. It is "" if none is known, or the
 // mode connects without it: sslmode=require checks the server only if the file exists.
 func RootFile(info postgres.Conninfo) string {
-	name := file(info, "sslrootcert", "root.crt")
+	name := fileOrDefault(info, "sslrootcert", "root.crt")
 	switch mode := Setting(info, "sslmode"); {
 	case name == SystemRoots, mode == "verify-ca", mode == "verify-full", mode == "require" && !Missing(name):
 		return name

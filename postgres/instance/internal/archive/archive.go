@@ -17,10 +17,12 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )
 
-// A primary that was stopped while its archiver lagged holds WAL files that exist nowhere else. As a standby it removes them without archiving (archive_mode=on), and a rewind or a clone discards them. So they are archived first.
+// A primary that was stopped while its archiver lagged holds WAL files that exist nowhere else. As
+// a standby it removes them without archiving (archive_mode=on), and a rewind or a clone discards
+// them. So they are archived first.
 
 // maxRetryInterval limits the backoff between attempts to archive a file.
-const archivePause = 10 * time.Second
+const maxRetryInterval = 10 * time.Second
 
 // Archive carries out TaskArchive, for the files that a leader with t.Lineage can use; for all if
 // that is nil.
@@ -49,30 +51,30 @@ func (a *Archiver) Archive(ctx context.Context, t postgres.Task, phase func(post
 	}
 	if t.KeepAside {
 		kept, why := a.keepAside(ctx, line, files)
-		if err := a.handOver(kept); err != nil {
+		if err := a.passToBackground(kept); err != nil {
 			return a.report(ctx, files, err)
 		}
 		if why == nil {
 			a.Log.Info("unarchived WAL is kept aside, and archived in the background",
-				"files", span(files), "folder", a.folder())
+				"files", describeFiles(files), "folder", a.asideFolder())
 			return nil
 		}
 		a.Log.Info("unarchived WAL cannot be kept aside: the rejoin waits for the archive", "reason", why)
 		files = files[len(kept):]
 	}
 	for _, name := range abandoned { // an asynchronous archiver takes all that is marked
-		if err := os.Remove(status(a.walFolder(), name) + ".ready"); err != nil {
+		if err := os.Remove(statusPath(a.walFolder(), name) + ".ready"); err != nil {
 			return a.report(ctx, files, err)
 		}
 	}
-	a.Log.Info("archiving the WAL that the stopped server left unarchived", "files", span(files))
+	a.Log.Info("archiving the WAL that the stopped server left unarchived", "files", describeFiles(files))
 	return a.report(ctx, files, a.archiveAll(ctx, line, files, phase))
 }
 
 func (a *Archiver) walFolder() string { return filepath.Join(a.Data.Path, "pg_wal") }
 
-// status is the path of the status file of a WAL file in folder, without its ending.
-func status(folder, name string) string { return filepath.Join(folder, "archive_status", name) }
+// statusPath is the path of the status file of a WAL file in folder, without its ending.
+func statusPath(folder, name string) string { return filepath.Join(folder, "archive_status", name) }
 
 // unarchived lists the files of pg_wal that wait for the archive. A crash can leave a mark without
 // its file.
@@ -83,13 +85,13 @@ func (a *Archiver) unarchived() []string {
 	})
 }
 
-func span(files []string) string {
+func describeFiles(files []string) string {
 	return fmt.Sprintf("%d WAL files, from %s to %s", len(files), files[0], files[len(files)-1])
 }
 
 // report logs and wraps the error, if any, with which the archiving of files has ended.
 func (a *Archiver) report(ctx context.Context, files []string, err error) error {
-	span := span(files)
+	span := describeFiles(files)
 	if err != nil && ctx.Err() != nil {
 		a.Log.Warn("WAL files are not in the archive yet", "files", len(a.Data.Unarchived()), "of", span, "error", err)
 		return fmt.Errorf("%s: %w (hint: take a new base backup if this member has rejoined)", span, err)
@@ -127,23 +129,23 @@ func (a *Archiver) archiveCommand(ctx context.Context) (string, error) {
 
 // archiveAll archives files in order. It retries a failed file until ctx ends.
 func (a *Archiver) archiveAll(ctx context.Context, line string, files []string, phase func(postgres.Phase)) error {
-	said := ""
-	say := func(text string) {
-		if text != said {
-			said = text
+	lastText := ""
+	report := func(text string) {
+		if text != lastText {
+			lastText = text
 			phase(postgres.Phase{Name: postgres.PhaseProgress, Text: text})
 		}
 	}
-	say(fmt.Sprintf("%d WAL files, starting at %s", len(files), files[0]))
+	report(fmt.Sprintf("%d WAL files, starting at %s", len(files), files[0]))
 	for _, name := range files {
-		again := proc.Pace{Next: time.Second, Limit: archivePause}
+		backoff := proc.Pace{Next: time.Second, Limit: maxRetryInterval}
 		for {
 			err := a.archiveOne(ctx, line, name)
 			if err == nil {
 				break
 			}
-			say(fmt.Sprintf("%s is not archived: %v", name, err))
-			if !again.Wait(ctx, nil) {
+			report(fmt.Sprintf("%s is not archived: %v", name, err))
+			if !backoff.Wait(ctx, nil) {
 				return fmt.Errorf("%w; %s is not archived: %w", context.Cause(ctx), name, err)
 			}
 		}
@@ -153,17 +155,17 @@ func (a *Archiver) archiveAll(ctx context.Context, line string, files []string, 
 
 // archiveOne archives a file of pg_wal, unless the server has done so meanwhile.
 func (a *Archiver) archiveOne(ctx context.Context, line, name string) error {
-	if !disk.Exists(status(a.walFolder(), name) + ".done") {
-		if err := a.run(ctx, line, "pg_wal", name); err != nil {
+	if !disk.Exists(statusPath(a.walFolder(), name) + ".done") {
+		if err := a.runCommand(ctx, line, "pg_wal", name); err != nil {
 			return err
 		}
 	}
-	return a.archived(name)
+	return a.finishFile(name)
 }
 
-// run runs archive_command as the archiver does (PostgreSQL documentation, "Setting Up WAL
+// runCommand runs archive_command as the archiver does (PostgreSQL documentation, "Setting Up WAL
 // Archiving"). folder is relative to the data directory.
-func (a *Archiver) run(ctx context.Context, line, folder, name string) error {
+func (a *Archiver) runCommand(ctx context.Context, line, folder, name string) error {
 	text := strings.NewReplacer("%%", "%", "%p", folder+"/"+name, "%f", name).Replace(line)
 	c := program.Command{Path: "/bin/sh", Args: []string{"-c", text}, Env: program.Environment(), Dir: a.Data.Path}
 	if err := c.Run(ctx); err != nil {
@@ -172,18 +174,18 @@ func (a *Archiver) run(ctx context.Context, line, folder, name string) error {
 	return nil
 }
 
-// archived marks a file as done in pg_wal, and deletes the copy that was kept aside, if any.
-func (a *Archiver) archived(name string) error {
-	a.backlog.files.Lock()
-	defer a.backlog.files.Unlock()
+// finishFile marks a file as done in pg_wal, and deletes the copy that was kept aside, if any.
+func (a *Archiver) finishFile(name string) error {
+	a.backlog.folderMu.Lock()
+	defer a.backlog.folderMu.Unlock()
 	if err := a.markDone(name); err != nil {
 		return err
 	}
-	folder := cmp.Or(a.folder(), a.backlog.folder)
-	if folder == "" || !disk.Exists(status(folder, name)+".ready") {
+	folder := cmp.Or(a.asideFolder(), a.backlog.folder)
+	if folder == "" || !disk.Exists(statusPath(folder, name)+".ready") {
 		return nil
 	}
-	if err := os.Remove(status(folder, name) + ".ready"); err != nil {
+	if err := os.Remove(statusPath(folder, name) + ".ready"); err != nil {
 		return err
 	}
 	return errors.Join(disk.SyncFolder(filepath.Join(folder, "archive_status")), os.Remove(filepath.Join(folder, name)))
@@ -191,7 +193,7 @@ func (a *Archiver) archived(name string) error {
 
 // markDone tells PostgreSQL that a file of pg_wal no longer waits for the archive.
 func (a *Archiver) markDone(name string) error {
-	s := status(a.walFolder(), name)
+	s := statusPath(a.walFolder(), name)
 	if err := os.Rename(s+".ready", s+".done"); !errors.Is(err, os.ErrNotExist) {
 		return err
 	}

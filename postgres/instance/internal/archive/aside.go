@@ -18,10 +18,11 @@ import (
 // segments.
 
 // minFreeSpace is how much space stays free, however small the copies are.
-const leastRoom = 64 << 20
+const minFreeSpace = 64 << 20
 
-// asideFolder is where this cluster's files are kept, or "" if there is no cluster. It is named after the system identifier, so that the files never reach another cluster's archive.
-func (a *Archiver) folder() string {
+// asideFolder is where this cluster's files are kept, or "" if there is no cluster. It is named
+// after the system identifier, so that the files never reach another cluster's archive.
+func (a *Archiver) asideFolder() string {
 	id := a.Data.SystemID()
 	if id == "" {
 		return ""
@@ -32,9 +33,9 @@ func (a *Archiver) folder() string {
 // plainPath matches what a shell takes as one word: archive_command need not quote %p.
 var plainPath = regexp.MustCompile(`^[\pL\pN_./%@+,:=-]+$`)
 
-// relative is the folder as archive_command sees it. The path is relative to the data directory, as
-// PostgreSQL's is: some commands put the data directory in front of it.
-func (a *Archiver) relative(folder string) (string, error) {
+// relativePath is the folder as archive_command sees it. The path is relative to the data
+// directory, as PostgreSQL's is: some commands put the data directory in front of it.
+func (a *Archiver) relativePath(folder string) (string, error) {
 	state, err := filepath.EvalSymlinks(a.Data.StateDir)
 	if err != nil {
 		return "", err
@@ -61,7 +62,7 @@ func (a *Archiver) checkAside(line string, files []string) error {
 	if !a.Data.StateLasts() {
 		return fmt.Errorf("%s may not survive this machine or container", a.Data.StateDir)
 	}
-	if _, err := a.relative(a.folder()); err != nil {
+	if _, err := a.relativePath(a.asideFolder()); err != nil {
 		return err
 	}
 	var size int64
@@ -70,15 +71,15 @@ func (a *Archiver) checkAside(line string, files []string) error {
 			size += info.Size()
 		}
 	}
-	return checkRoom(size, disk.Free(a.Data.StateDir))
+	return checkFreeSpace(size, disk.Free(a.Data.StateDir))
 }
 
-// checkRoom lets copies take half of the free space at most.
-func checkRoom(size int64, free *int64) error {
+// checkFreeSpace lets copies take half of the free space at most.
+func checkFreeSpace(size int64, free *int64) error {
 	switch {
 	case free == nil:
 		return errors.New("the free space is unknown")
-	case *free-size < max(size, leastRoom):
+	case *free-size < max(size, minFreeSpace):
 		return fmt.Errorf("%d MB of WAL would leave too little of the %d MB that are free", size>>20, *free>>20)
 	}
 	return nil
@@ -90,9 +91,9 @@ func (a *Archiver) keepAside(ctx context.Context, line string, files []string) (
 	if err := a.checkAside(line, files); err != nil {
 		return nil, err
 	}
-	a.backlog.files.Lock()
-	defer a.backlog.files.Unlock()
-	folder := a.folder()
+	a.backlog.folderMu.Lock()
+	defer a.backlog.folderMu.Unlock()
+	folder := a.asideFolder()
 	if err := disk.MakeFolder(filepath.Join(folder, "archive_status")); err != nil {
 		return nil, err
 	}
@@ -109,7 +110,7 @@ func (a *Archiver) keepAside(ctx context.Context, line string, files []string) (
 
 // copyAside writes the status file last: without one, a copy is incomplete.
 func copyAside(from, to, name string) error {
-	ready, target := status(to, name)+".ready", filepath.Join(to, name)
+	ready, target := statusPath(to, name)+".ready", filepath.Join(to, name)
 	if disk.Exists(ready) {
 		return nil
 	}
@@ -124,8 +125,8 @@ func copyAside(from, to, name string) error {
 	return disk.Write(ready, nil, 0o600)
 }
 
-// handOver leaves files that were kept aside to the background.
-func (a *Archiver) handOver(kept []string) error {
+// passToBackground leaves files that were kept aside to the background.
+func (a *Archiver) passToBackground(kept []string) error {
 	if len(kept) == 0 {
 		return nil
 	}

@@ -20,51 +20,52 @@ type Checkup struct {
 	Door *session.Door
 	Life *life.Life
 
-	disk, door trial
-	full       bool // owned by the disk probe
-	logMu      sync.Mutex
-	log        waiting
+	disk, login periodicProbe
+	isDiskFull  bool // owned by the disk probe
+	oldestMu    sync.Mutex
+	oldest      oldestUnarchived
 }
 
 const (
-// hangThreshold is how long a probe may take. A disk under a heavy checkpoint needs seconds to confirm a write.
-	hangs = 10 * time.Second
-// The intervals between two probes of each kind. A server may log every connection.
-	diskRest, doorRest = time.Second, 5 * time.Second
+	// hangThreshold is how long a probe may take. A disk under a heavy checkpoint needs seconds to
+	// confirm a write.
+	hangThreshold = 10 * time.Second
+	// The intervals between two probes of each kind. A server may log every connection.
+	diskProbeInterval, loginProbeInterval = time.Second, 5 * time.Second
 )
 
 // Begin starts the probes that are due. running says whether a server is running.
 func (c *Checkup) Begin(running bool) {
-	c.disk.begin(c.Life, diskRest, c.tryDisks)
+	c.disk.begin(c.Life, diskProbeInterval, c.probeDisks)
 	if running {
-		c.door.begin(c.Life, doorRest, c.tryDoor)
+		c.login.begin(c.Life, loginProbeInterval, c.probePostmaster)
 	}
 }
 
 // Results returns the problems that the last probes found, and reports probes that hang.
 func (c *Checkup) Results(running bool) []postgres.Ailment {
 	all := c.disk.results(postgres.Ailment{
-Kind: postgres.DiskHangs,
-Cause: "a write to the disk of the data directory hangs",
-})
+		Kind:  postgres.DiskHangs,
+		Cause: "a write to the disk of the data directory hangs",
+	})
 	if running {
-		all = append(all, c.door.results(postgres.Ailment{
-Kind: postgres.ServerHangs,
-Cause: "the postmaster does not answer new clients",
-})...)
+		all = append(all, c.login.results(postgres.Ailment{
+			Kind:  postgres.ServerHangs,
+			Cause: "the postmaster does not answer new clients",
+		})...)
 	}
 	return all
 }
 
 // periodicProbe is the state of one kind of probe.
-type trial struct {
-	mu    sync.Mutex
-	busy  bool
-	began time.Time
-	found []postgres.Ailment
+type periodicProbe struct {
+	mu       sync.Mutex
+	busy     bool
+	began    time.Time
+	problems []postgres.Ailment
 }
 
-func (t *trial) begin(l *life.Life, rest time.Duration, try func(context.Context) []postgres.Ailment) {
+func (t *periodicProbe) begin(l *life.Life, rest time.Duration, try func(context.Context) []postgres.Ailment) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.busy || time.Since(t.began) < rest {
@@ -75,15 +76,15 @@ func (t *trial) begin(l *life.Life, rest time.Duration, try func(context.Context
 		found := try(ctx)
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		t.busy, t.found = false, found
+		t.busy, t.problems = false, found
 	})
 }
 
-func (t *trial) results(hanging postgres.Ailment) []postgres.Ailment {
+func (t *periodicProbe) results(hanging postgres.Ailment) []postgres.Ailment {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.busy && time.Since(t.began) > hangs {
+	if t.busy && time.Since(t.began) > hangThreshold {
 		return []postgres.Ailment{hanging}
 	}
-	return t.found
+	return t.problems
 }

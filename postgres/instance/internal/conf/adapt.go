@@ -18,10 +18,10 @@ import (
 // whether something changed.
 func (cf *Files) Adapt(ctx context.Context) (bool, error) {
 	s, _ := cf.Current()
-	cf.tryLibraries(ctx, s)
+	cf.checkSessionLibraries(ctx, s)
 	files := []accessFile{
-		{accessRules, cf.HBAPath(), s.HBA, cf.hbaProblem, nil},
-		{identMaps, cf.identPath(), s.Ident, cf.identProblem, nil},
+		{hbaKey, cf.HBAPath(), s.HBA, cf.hbaProblem, nil},
+		{identKey, cf.identPath(), s.Ident, cf.identProblem, nil},
 	}
 	for n := range files {
 		files[n].before, _ = os.ReadFile(files[n].path)
@@ -32,7 +32,7 @@ func (cf *Files) Adapt(ctx context.Context) (bool, error) {
 	}
 	refused := false
 	for _, f := range files {
-		no, err := cf.refusesFile(ctx, f)
+		no, err := cf.revertIfInvalid(ctx, f)
 		if err != nil {
 			return true, err
 		}
@@ -44,7 +44,8 @@ func (cf *Files) Adapt(ctx context.Context) (bool, error) {
 	return true, err
 }
 
-// accessFile is pg_hba.conf or pg_ident.conf. Its lines are accepted or rejected together: dropping one could admit clients that it was meant to reject.
+// accessFile is pg_hba.conf or pg_ident.conf. Its lines are accepted or rejected together: dropping
+// one could admit clients that it was meant to reject.
 type accessFile struct {
 	name    string // as in the configuration
 	path    string
@@ -53,8 +54,9 @@ type accessFile struct {
 	before  []byte
 }
 
-// revertIfInvalid restores the previous file if the new one has an error. A server that cannot be queried detects the error itself, and keeps its current rules.
-func (cf *Files) refusesFile(ctx context.Context, f accessFile) (bool, error) {
+// revertIfInvalid restores the previous file if the new one has an error. A server that cannot be
+// queried detects the error itself, and keeps its current rules.
+func (cf *Files) revertIfInvalid(ctx context.Context, f accessFile) (bool, error) {
 	if now, err := os.ReadFile(f.path); err != nil || f.before == nil || bytes.Equal(now, f.before) {
 		return false, nil
 	}
@@ -62,7 +64,7 @@ func (cf *Files) refusesFile(ctx context.Context, f accessFile) (bool, error) {
 	if err != nil || problem == "" {
 		return false, nil
 	}
-	cf.verdict.hear(f.name, strings.Join(f.lines, "\n"), problem)
+	cf.validation.recordRejection(f.name, strings.Join(f.lines, "\n"), problem)
 	cf.mu.Lock()
 	defer cf.mu.Unlock()
 	return true, disk.Write(f.path, f.before, cf.Data.FileMode())
@@ -72,8 +74,8 @@ func (cf *Files) refusesFile(ctx context.Context, f accessFile) (bool, error) {
 // without GSSAPI) is shown as one, but the server only logs it and accepts the file (PostgreSQL
 // source, parse_hba_line). Users have such lines.
 func HBAProblem(ctx context.Context, ask Asker) (string, error) {
-	return firstError(ctx, ask, "SELECT line_number, error FROM pg_hba_file_rules " +
-"WHERE error IS NOT NULL AND error NOT LIKE '%record cannot match because%' LIMIT 1")
+	return firstError(ctx, ask, "SELECT line_number, error FROM pg_hba_file_rules "+
+		"WHERE error IS NOT NULL AND error NOT LIKE '%record cannot match because%' LIMIT 1")
 }
 
 func (cf *Files) identProblem(ctx context.Context) (string, error) {
@@ -81,7 +83,7 @@ func (cf *Files) identProblem(ctx context.Context) (string, error) {
 		return cf.identProblemWithoutView(ctx)
 	}
 	return firstError(ctx, cf.Ask,
-"SELECT line_number, error FROM pg_ident_file_mappings WHERE error IS NOT NULL LIMIT 1")
+		"SELECT line_number, error FROM pg_ident_file_mappings WHERE error IS NOT NULL LIMIT 1")
 }
 
 func (cf *Files) hbaProblem(ctx context.Context) (string, error) { return HBAProblem(ctx, cf.Ask) }
@@ -98,8 +100,9 @@ func firstError(ctx context.Context, ask Asker, query string) (string, error) {
 	return "line " + v.Text() + ": " + redact.Text(v.Text()), nil
 }
 
-// checkSessionLibraries loads the libraries that each session will load after the reload. If one is missing, only the agent could still log in.
-func (cf *Files) tryLibraries(ctx context.Context, s postgres.Settings) {
+// checkSessionLibraries loads the libraries that each session will load after the reload. If one is
+// missing, only the agent could still log in.
+func (cf *Files) checkSessionLibraries(ctx context.Context, s postgres.Settings) {
 	const name = "session_preload_libraries"
 	value := s.Parameters[name]
 	if written, _ := cf.readConf(); value == "" || value == written[name] {
@@ -108,7 +111,7 @@ func (cf *Files) tryLibraries(ctx context.Context, s postgres.Settings) {
 	for library := range strings.SplitSeq(value, ",") {
 		_, err := cf.Ask(ctx, "LOAD "+postgres.QuoteLiteral(strings.Trim(strings.TrimSpace(library), `"`)))
 		if answer.Code(err) == postgres.CodeUndefinedFile {
-			cf.verdict.hear(name, value, err.Error())
+			cf.validation.recordRejection(name, value, err.Error())
 			return
 		}
 	}

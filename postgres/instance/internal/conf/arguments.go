@@ -11,7 +11,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// ServerArguments returns the server's command line. Settings that must match on all members go there, so that no file can override them.
+// ServerArguments returns the server's command line. Settings that must match on all members go
+// there, so that no file can override them.
 func (cf *Files) ServerArguments(s postgres.Settings, control *postgres.Control, standby bool) []string {
 	// A data_directory in the files would win over -D, and a clone has the files of its source.
 	args := []string{"-D", cf.Data.Path, "--config_file=" + cf.Path(".conf"), "--data_directory=" + cf.Data.Path}
@@ -22,7 +23,10 @@ func (cf *Files) ServerArguments(s postgres.Settings, control *postgres.Control,
 	return args
 }
 
-// Controlled returns the settings for the command line. A standby's shared memory settings must be at least those of the primary whose WAL it replays (PostgreSQL documentation, "Administrator's Overview" of hot standby), so larger values in pg_control win. A standby also has no recovery target, because reaching one would promote it.
+// Controlled returns the settings for the command line. A standby's shared memory settings must be
+// at least those of the primary whose WAL it replays (PostgreSQL documentation, "Administrator's
+// Overview" of hot standby), so larger values in pg_control win. A standby also has no recovery
+// target, because reaching one would promote it.
 func (cf *Files) Controlled(s postgres.Settings, control *postgres.Control, standby bool) map[string]string {
 	all := maps.Clone(s.Controlled)
 	if all == nil {
@@ -32,7 +36,7 @@ func (cf *Files) Controlled(s postgres.Settings, control *postgres.Control, stan
 		delete(all, n)
 	}
 	all["listen_addresses"], all["port"], all["cluster_name"] = cf.Listen, strconv.Itoa(cf.Port), cf.ClusterName()
-	if _, chosen := s.Parameters[initSync]; !chosen && syncfsTellsErrors() {
+	if _, chosen := s.Parameters[initSync]; !chosen && syncfsReportsErrors() {
 		all[initSync] = "syncfs"
 	}
 	if !standby {
@@ -58,9 +62,9 @@ func (cf *Files) Controlled(s postgres.Settings, control *postgres.Control, stan
 // one syncfs of each file system (PostgreSQL documentation, "Error Handling").
 const initSync = "recovery_init_sync_method"
 
-// syncfsTellsErrors reports whether the kernel reports write errors from syncfs, as Linux does
+// syncfsReportsErrors reports whether the kernel reports write errors from syncfs, as Linux does
 // since 5.8.
-func syncfsTellsErrors() bool {
+func syncfsReportsErrors() bool {
 	var u unix.Utsname
 	if unix.Uname(&u) != nil {
 		return false

@@ -14,28 +14,28 @@ import (
 // runningQuery lists the active settings, and writtenQuery those in the server's files.
 const (
 	runningQuery = "SELECT name, vartype, unit, setting, boot_val, source, pending_restart " +
-"FROM pg_settings ORDER BY lower(name)"
+		"FROM pg_settings ORDER BY lower(name)"
 	writtenQuery = "SELECT lower(name), setting, applied, sourcefile " +
-"FROM pg_file_settings WHERE name IS NOT NULL ORDER BY seqno"
+		"FROM pg_file_settings WHERE name IS NOT NULL ORDER BY seqno"
 )
 
 // settingLine is the last line for a setting in one file.
-type line struct {
+type settingLine struct {
 	value, file string
 	applied     bool
 }
 
 // settingLines holds a setting's line in the agent's file, postgresql.auto.conf and other files.
-type lines struct{ agent, alter, other *line }
+type settingLines struct{ agent, alter, other *settingLine }
 
 // comparison is what the settings of a server are compared with.
 type comparison struct {
-	given   map[string]string // by the agent's settings, or by the agent; names in lower case
-	ours    func(name string) bool
-	command map[string]string // of the command line, for a standby
-	sizes   map[string]int    // minimums for a standby, taken from its primary
-	written map[string]*lines
-	standby bool
+	given            map[string]string // by the agent's settings, or by the agent; names in lower case
+	isUserConfigured func(name string) bool
+	command          map[string]string // of the command line, for a standby
+	sizes            map[string]int    // minimums for a standby, taken from its primary
+	written          map[string]*settingLines
+	standby          bool
 }
 
 // Parameters compares what the server runs with to what is configured. Settings that are not
@@ -51,7 +51,7 @@ func (cf *Files) Parameters(ctx context.Context) ([]postgres.Parameter, error) {
 	}
 	c := cf.comparison(ctx)
 	for _, cols := range inFiles {
-		cf.sort(c.written, &answer.Row{Cols: cols})
+		cf.addSettingLine(c.written, &answer.Row{Cols: cols})
 	}
 	var all []postgres.Parameter
 	for _, cols := range running {
@@ -64,19 +64,19 @@ func (cf *Files) Parameters(ctx context.Context) ([]postgres.Parameter, error) {
 
 func (cf *Files) comparison(ctx context.Context) comparison {
 	s, follows := cf.Current()
-	c := comparison{given: cf.parameters(s), written: map[string]*lines{}, standby: cf.isStandby()}
-	told := []map[string]string{s.Parameters, s.Controlled}
+	c := comparison{given: cf.parameters(s), written: map[string]*settingLines{}, standby: cf.isStandby()}
+	configured := []map[string]string{s.Parameters, s.Controlled}
 	if c.standby {
 		maps.Copy(c.given, cf.recoverySection(s, follows))
-		told = append(told, s.RecoveryConf)
+		configured = append(configured, s.RecoveryConf)
 		if control, err := cf.Data.ReadControl(ctx); err == nil {
 			c.sizes = control.SharedMemory()
 		}
 	}
 	maps.Copy(c.given, cf.Controlled(s, nil, false))
 	c.command = cf.Controlled(s, nil, true)
-	c.ours = func(name string) bool {
-		for _, from := range told {
+	c.isUserConfigured = func(name string) bool {
+		for _, from := range configured {
 			if _, ok := from[name]; ok {
 				return true
 			}
@@ -87,11 +87,11 @@ func (cf *Files) comparison(ctx context.Context) comparison {
 }
 
 // addSettingLine adds a row of writtenQuery to all. A later line overrides an earlier one.
-func (cf *Files) sort(all map[string]*lines, r *answer.Row) {
+func (cf *Files) addSettingLine(all map[string]*settingLines, r *answer.Row) {
 	name := r.Text()
-	l := &line{value: r.Text(), applied: r.Bool(), file: r.Text()}
+	l := &settingLine{value: r.Text(), applied: r.Bool(), file: r.Text()}
 	if all[name] == nil {
-		all[name] = &lines{}
+		all[name] = &settingLines{}
 	}
 	switch {
 	case l.file == cf.Path(".conf"):
@@ -103,8 +103,8 @@ func (cf *Files) sort(all map[string]*lines, r *answer.Row) {
 	}
 }
 
-// ofSession reports whether a value holds only for the agent's session, or for its role.
-func ofSession(source string) bool {
+// isSessionSource reports whether a value holds only for the agent's session, or for its role.
+func isSessionSource(source string) bool {
 	switch source {
 	case "client", "session", "user", "database", "database user":
 		return true
@@ -121,15 +121,15 @@ func (c *comparison) compare(r *answer.Row) (p postgres.Parameter, given bool) {
 	name := strings.ToLower(p.Name)
 	switch {
 	case name == "restore_command":
-		setting = usersCommand(setting)
-	case source == "command line" && !c.standby && (name == "hot_standby" || ofStandbys(name)):
+		setting = unwrapRestoreCommand(setting)
+	case source == "command line" && !c.standby && (name == "hot_standby" || isUserRecoverySetting(name)):
 		return p, false // left from the recovery that made this primary, and without effect on it
 	}
 	in := c.written[name]
 	if in == nil {
-		in = &lines{}
+		in = &settingLines{}
 	}
-	if ofSession(source) {
+	if isSessionSource(source) {
 		setting, source = in.applied(builtIn), "configuration file"
 	}
 	p.Runs, p.FreeText = show(setting), kind == "string"
@@ -137,12 +137,12 @@ func (c *comparison) compare(r *answer.Row) (p postgres.Parameter, given bool) {
 	switch _, onCommandLine := c.command[name]; {
 	case isGiven:
 		p.Wanted, p.WantedFrom = show(want), postgres.FromAgent
-		if c.ours(name) {
+		if c.isUserConfigured(name) {
 			p.WantedFrom = postgres.FromSettings
 		}
-case onCommandLine || name == "config_file" || name == "data_directory" ||
-strings.HasPrefix(name, "recovery_target"):
-return p, false // the agent always overrides these
+	case onCommandLine || name == "config_file" || name == "data_directory" ||
+		strings.HasPrefix(name, "recovery_target"):
+		return p, false // the agent always overrides these
 	case in.other != nil:
 		p.Wanted, p.WantedFrom = show(in.other.value), postgres.ParameterSource(in.other.file)
 	case in.alter == nil && !pending:
@@ -163,8 +163,8 @@ return p, false // the agent always overrides these
 }
 
 // applied is the value of the line that counts.
-func (l *lines) applied(otherwise string) string {
-	for _, one := range []*line{l.alter, l.agent, l.other} {
+func (l *settingLines) applied(otherwise string) string {
+	for _, one := range []*settingLine{l.alter, l.agent, l.other} {
 		if one != nil && one.applied {
 			return one.value
 		}
@@ -172,8 +172,9 @@ func (l *lines) applied(otherwise string) string {
 	return otherwise
 }
 
-// inForce reports whether PostgreSQL says that it applied the configured value. It accepts spellings that we do not know.
-func (l *lines) inForce(want string, given bool) bool {
+// inForce reports whether PostgreSQL says that it applied the configured value. It accepts
+// spellings that we do not know.
+func (l *settingLines) inForce(want string, given bool) bool {
 	if given {
 		return l.agent != nil && l.agent.applied && l.agent.value == want
 	}
@@ -182,7 +183,7 @@ func (l *lines) inForce(want string, given bool) bool {
 
 // runsFrom finds the source of a running value that differs from the configured one.
 func (c *comparison) runsFrom(
-	name string, show func(string) string, p postgres.Parameter, in *lines, source string,
+	name string, show func(string) string, p postgres.Parameter, in *settingLines, source string,
 ) postgres.ParameterSource {
 	switch {
 	case in.alter != nil && in.alter.applied && show(in.alter.value) == p.Runs:

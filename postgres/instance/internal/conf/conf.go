@@ -38,7 +38,9 @@ var targetNames = []string{
 	"recovery_target", "recovery_target_lsn", "recovery_target_name", "recovery_target_time", "recovery_target_xid",
 }
 
-// retryInterval is how long a standby waits before it requests missing WAL again. PostgreSQL's default is 5 s. A primary that restarts in 0.2 s would have no standby for that long, and its commits would exist nowhere else.
+// retryInterval is how long a standby waits before it requests missing WAL again. PostgreSQL's
+// default is 5 s. A primary that restarts in 0.2 s would have no standby for that long, and its
+// commits would exist nowhere else.
 const retryInterval = "wal_retrieve_retry_interval"
 
 // fileOnly are controlled settings that are not given on the command line.
@@ -88,10 +90,10 @@ func (cf *Files) parameters(s postgres.Settings) map[string]string {
 			p[syncNames] = written[syncNames]
 		}
 	}
-	if cf.plainWords.Load() {
+	if cf.useEnglishMessages.Load() {
 		p["lc_messages"] = "C"
 	}
-	cf.silence(p)
+	cf.disableArchiving(p)
 	if p["hba_file"] == "" {
 		p["hba_file"] = cf.HBAPath()
 	}
@@ -105,9 +107,9 @@ func (cf *Files) parameters(s postgres.Settings) map[string]string {
 const syncNames = "synchronous_standby_names"
 
 // isUserRecoverySetting reports whether name is a standby setting that users may set.
-func ofStandbys(name string) bool {
+func isUserRecoverySetting(name string) bool {
 	return slices.Contains(recoveryNames, name) &&
-!strings.HasPrefix(name, "recovery_target") && name != "promote_trigger_file"
+		!strings.HasPrefix(name, "recovery_target") && name != "promote_trigger_file"
 }
 
 // recoverySection are the settings of a standby of st. recovery_conf given among the parameters
@@ -123,7 +125,7 @@ func (cf *Files) recoverySection(s postgres.Settings, st Stream) map[string]stri
 		maps.Copy(r, s.RecoveryConf)
 	}
 	for n := range r {
-		if !ofStandbys(n) {
+		if !isUserRecoverySetting(n) {
 			delete(r, n)
 		}
 	}
@@ -151,7 +153,7 @@ func (cf *Files) renderConf(defaults, params, recovery map[string]string) ([]byt
 		base = cf.BaseName + ".base.conf"
 	}
 	var b bytes.Buffer
-fmt.Fprintf(&b, "%s\n# Put your own settings in the agent's configuration, or in %s.\n", confMark, base)
+	fmt.Fprintf(&b, "%s\n# Put your own settings in the agent's configuration, or in %s.\n", confMark, base)
 	err := writeParameters(&b, defaults)
 	fmt.Fprintf(&b, "include %s\n\n", postgres.QuoteGUC(base))
 	err = errors.Join(err, writeParameters(&b, params))
@@ -181,7 +183,7 @@ func (cf *Files) writeConf(s postgres.Settings, st *Stream) (bool, error) {
 	if err := cf.prepareBaseConf(); err != nil {
 		return false, err
 	}
-	if err := cf.silenceAutoConf(); err != nil {
+	if err := cf.disableArchivingInAutoConf(); err != nil {
 		return false, err
 	}
 	only, source, err := cf.onlyArchive(s, st != nil && st.Conninfo != "")
@@ -220,7 +222,9 @@ func (cf *Files) writeConf(s postgres.Settings, st *Stream) (bool, error) {
 	return changed || stripped, err
 }
 
-// prepareBaseConf ensures that the file included by postgresql.conf exists. The first postgresql.conf that the agent finds becomes that file. The original is saved even if a custom file is included instead, because ours overwrites it.
+// prepareBaseConf ensures that the file included by postgresql.conf exists. The first
+// postgresql.conf that the agent finds becomes that file. The original is saved even if a custom
+// file is included instead, because ours overwrites it.
 func (cf *Files) prepareBaseConf() error {
 	conf, base := cf.Path(".conf"), cf.Path(".base.conf")
 	if disk.Exists(base) {
@@ -238,8 +242,8 @@ func (cf *Files) prepareBaseConf() error {
 			return err
 		}
 	}
-kept, err := cf.keepAsBase(cf.Data.Under(cf.BaseName+".conf"), agentMark)
-if kept || err != nil || cf.Custom != "" {
+	kept, err := cf.keepAsBase(cf.Data.Under(cf.BaseName+".conf"), agentMark)
+	if kept || err != nil || cf.Custom != "" {
 		return err
 	}
 	return disk.Write(base, nil, cf.Data.FileMode())

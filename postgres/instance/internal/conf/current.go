@@ -15,11 +15,11 @@ import (
 func (cf *Files) Current() (postgres.Settings, Stream) {
 	cf.mu.Lock()
 	defer cf.mu.Unlock()
-	return cf.inRole(cf.standby.Load()), cf.follows
+	return cf.settingsForRole(cf.standby.Load()), cf.stream
 }
 
-// inRole are the settings for a server of that kind. cf.mu is held.
-func (cf *Files) inRole(standby bool) postgres.Settings {
+// settingsForRole are the settings for a server of that kind. cf.mu is held.
+func (cf *Files) settingsForRole(standby bool) postgres.Settings {
 	if standby {
 		return cf.keepMistyped(cf.settings.As(postgres.RoleReplica))
 	}
@@ -29,7 +29,7 @@ func (cf *Files) inRole(standby bool) postgres.Settings {
 // SetFollows records a standby's upstream. The files are updated with the next change.
 func (cf *Files) SetFollows(st Stream) {
 	cf.mu.Lock()
-	cf.follows = st
+	cf.stream = st
 	cf.mu.Unlock()
 }
 
@@ -37,34 +37,35 @@ func (cf *Files) SetFollows(st Stream) {
 func (cf *Files) Set(s postgres.Settings) {
 	cf.mu.Lock()
 	cf.settings = s
-	s = cf.inRole(cf.standby.Load())
+	s = cf.settingsForRole(cf.standby.Load())
 	cf.mu.Unlock()
-	if b := cf.setback.Load(); b != nil && !reflect.DeepEqual(b.wanted, startSettingsOf(s)) {
-		cf.setback.Store(nil)
+	if b := cf.fallback.Load(); b != nil && !reflect.DeepEqual(b.wanted, startSettingsOf(s)) {
+		cf.fallback.Store(nil)
 	}
-	cf.wanted.Add(1)
+	cf.changeCount.Add(1)
 }
 
 // Changes returns how often the settings were set.
-func (cf *Files) Changes() uint64 { return cf.wanted.Load() }
+func (cf *Files) Changes() uint64 { return cf.changeCount.Load() }
 
 // TryAgain allows a retry of the settings that PostgreSQL rejected or failed to start with: what
 // they refer to may have changed.
 func (cf *Files) TryAgain() {
-	cf.verdict.forget()
-	cf.setback.Store(nil)
+	cf.validation.clearRejections()
+	cf.fallback.Store(nil)
 }
 
 // LoadState reads from the files the state that an earlier agent left.
 func (cf *Files) Learn() {
 	cf.mu.Lock()
-	cf.follows = cf.readStream()
+	cf.stream = cf.readStream()
 	cf.mu.Unlock()
 	cf.standby.Store(cf.isStandby())
 	cf.LearnAccess()
 }
 
-// LoadAccessState reads whether the running or next server rejects ordinary clients. A read error leaves the state unchanged.
+// LoadAccessState reads whether the running or next server rejects ordinary clients. A read error
+// leaves the state unchanged.
 func (cf *Files) LearnAccess() {
 	raw, err := os.ReadFile(cf.HBAPath())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -81,4 +82,4 @@ func (cf *Files) Closed() bool { return cf.closed.Load() }
 
 // SpeakPlainly decides whether the next files make the server write English messages. It returns
 // the previous value.
-func (cf *Files) SpeakPlainly(on bool) (before bool) { return cf.plainWords.Swap(on) }
+func (cf *Files) SpeakPlainly(on bool) (before bool) { return cf.useEnglishMessages.Swap(on) }

@@ -13,25 +13,27 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
 )
 
-// Files manages the configuration files of one server, and the settings behind them. Create it with New.
+// Files manages the configuration files of one server, and the settings behind them. Create it with
+// New.
 type Files struct {
 	Config
 
 	mu        sync.Mutex // guards what follows, and the files
 	settings  postgres.Settings
-	follows   Stream // what a standby is told to follow
+	stream    Stream // what a standby is told to follow
 	histories knownHistories
 
-	wanted  atomic.Uint64 // counts the calls of Set
-	verdict verdict
-	setback atomic.Pointer[setback] // nil unless a start failed after the settings changed
+	changeCount atomic.Uint64 // counts the calls of Set
+	validation  validation
+	fallback    atomic.Pointer[startFallback] // nil unless a start failed after the settings changed
 
 	standby  atomic.Bool // the files were written for a standby last
 	closed   atomic.Bool // the server that runs keeps ordinary clients out
 	held     atomic.Bool // it is closed, but standbys may stream
 	restored atomic.Bool // it was restored from a backup and not opened yet
-// useEnglishMessages is set during a start, so that the reason of a failure can be matched in the server's log. Once the server runs, it logs in the user's language again.
-	plainWords atomic.Bool
+	// useEnglishMessages is set during a start, so that the reason of a failure can be matched in
+	// the server's log. Once the server runs, it logs in the user's language again.
+	useEnglishMessages atomic.Bool
 }
 
 // Config is what stays the same for the life of the files.

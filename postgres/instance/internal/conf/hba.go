@@ -43,7 +43,9 @@ func renderLines(lines []string) []byte {
 	return []byte(confMark + "\n" + strings.Join(lines, "\n") + "\n")
 }
 
-// writeAccess writes pg_hba.conf and pg_ident.conf if the agent manages them and the settings have lines for them. A closed server stays closed: only the rules saved for its opening change. It reports whether something changed.
+// writeAccess writes pg_hba.conf and pg_ident.conf if the agent manages them and the settings have
+// lines for them. A closed server stays closed: only the rules saved for its opening change. It
+// reports whether something changed.
 func (cf *Files) writeAccess(s postgres.Settings) (bool, error) {
 	hba := cf.HBAPath()
 	if cf.closed.Load() {
@@ -85,7 +87,7 @@ func (cf *Files) CloseAccess() error {
 		mark += restoredMark + "\n"
 	}
 	lines := mark + "local all " + super + " peer map=" + identMap + "\n" +
-"local replication " + super + " peer map=" + identMap + "\n"
+		"local replication " + super + " peer map=" + identMap + "\n"
 	if err := disk.Write(cf.identPath(), []byte(ident), cf.Data.FileMode()); err != nil {
 		return err
 	}
@@ -96,7 +98,9 @@ func (cf *Files) CloseAccess() error {
 	return nil
 }
 
-// saveAccess saves the access files of an open server, to be restored later. closed is the content of pg_ident.conf while closed. If the file already has it, an earlier agent saved the original and died before it wrote pg_hba.conf.
+// saveAccess saves the access files of an open server, to be restored later. closed is the content
+// of pg_ident.conf while closed. If the file already has it, an earlier agent saved the original
+// and died before it wrote pg_hba.conf.
 func (cf *Files) saveAccess(closed string) error {
 	hba, err := os.ReadFile(cf.HBAPath())
 	if err != nil || isClosed(hba) {
@@ -107,15 +111,16 @@ func (cf *Files) saveAccess(closed string) error {
 		return err
 	}
 	if string(ident) != closed {
-		if err := cf.put(cf.identPath(), cf.identPath()+OpenSuffix, ident); err != nil {
+		if err := cf.copyAccessFile(cf.identPath(), cf.identPath()+OpenSuffix, ident); err != nil {
 			return err
 		}
 	}
-	return cf.put(cf.HBAPath(), cf.HBAPath()+OpenSuffix, hba)
+	return cf.copyAccessFile(cf.HBAPath(), cf.HBAPath()+OpenSuffix, hba)
 }
 
-// copyAccessFile writes content, read from one access file, to another. A link stays a link, because another tool may manage its target.
-func (cf *Files) put(from, to string, content []byte) error {
+// copyAccessFile writes content, read from one access file, to another. A link stays a link,
+// because another tool may manage its target.
+func (cf *Files) copyAccessFile(from, to string, content []byte) error {
 	if target, err := os.Readlink(from); err == nil {
 		return disk.Link(target, to)
 	}
@@ -140,7 +145,7 @@ func (cf *Files) OpenAccess(s postgres.Settings) error {
 		if err != nil && !errors.Is(err, fs.ErrNotExist) { // older versions saved none for a new cluster
 			return err
 		}
-		if err := cf.put(cf.identPath()+OpenSuffix, cf.identPath(), saved); err != nil {
+		if err := cf.copyAccessFile(cf.identPath()+OpenSuffix, cf.identPath(), saved); err != nil {
 			return err
 		}
 	}
@@ -151,7 +156,7 @@ func (cf *Files) OpenAccess(s postgres.Settings) error {
 	if err != nil {
 		return err
 	}
-	return cf.put(cf.HBAPath()+OpenSuffix, cf.HBAPath(), raw)
+	return cf.copyAccessFile(cf.HBAPath()+OpenSuffix, cf.HBAPath(), raw)
 }
 
 // CheckClosable refuses settings with which a new server could not be kept closed.
@@ -159,17 +164,17 @@ func (cf *Files) CheckClosable() error {
 	s, _ := cf.Current()
 	if !cf.ownsHBA(s) {
 		return errors.New("hba_file names a file that the agent does not manage, " +
-"so the new server cannot be kept closed to clients " +
+			"so the new server cannot be kept closed to clients " +
 			"(hint: give the lines as pg_hba, or remove hba_file until the cluster is bootstrapped)")
 	}
 	if !cf.ownsIdent(s) {
 		return errors.New("ident_file names a file that the agent does not manage, " +
-"so the agent cannot log in to the new server (hint: " +
+			"so the agent cannot log in to the new server (hint: " +
 			"give the lines as pg_ident, or remove ident_file until the cluster is bootstrapped)")
 	}
 	if dirs, set := s.Parameters["unix_socket_directories"]; set && strings.TrimSpace(dirs) == "" {
 		return errors.New("unix_socket_directories is empty, " +
-"but a new server accepts only the agent, over the Unix socket (hint: set a " +
+			"but a new server accepts only the agent, over the Unix socket (hint: set a " +
 			"directory until the cluster is bootstrapped)")
 	}
 	return nil
@@ -185,7 +190,7 @@ func (cf *Files) PrepareFirstStart(restored bool) error {
 		return err
 	}
 	if cf.restored.Store(restored); restored {
-		if err := cf.keepAccess(); err != nil {
+		if err := cf.ensureHBAFile(); err != nil {
 			return err
 		}
 	}

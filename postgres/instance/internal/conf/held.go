@@ -46,7 +46,7 @@ func (cf *Files) Hold() error {
 		if entered {
 			return nil
 		}
-// An earlier agent died while it opened the server.
+		// An earlier agent died while it opened the server.
 		return disk.Write(cf.identPath(), []byte(ident+"\n"+entry), cf.Data.FileMode())
 	}
 	rules, err := cf.replicationRules(string(open))
@@ -55,13 +55,13 @@ func (cf *Files) Hold() error {
 	}
 	own := []string{
 		HeldMark,
-"# The rules for everybody are in " + cf.HBAPath() + OpenSuffix,
-`local all "` + cf.Superuser + `" peer map=` + identMap,
+		"# The rules for everybody are in " + cf.HBAPath() + OpenSuffix,
+		`local all "` + cf.Superuser + `" peer map=` + identMap,
 	}
-	if err := cf.put(cf.identPath(), cf.identPath()+OpenSuffix, []byte(ident)); err != nil {
+	if err := cf.copyAccessFile(cf.identPath(), cf.identPath()+OpenSuffix, []byte(ident)); err != nil {
 		return err
 	}
-	if err := cf.put(cf.HBAPath(), cf.HBAPath()+OpenSuffix, open); err != nil {
+	if err := cf.copyAccessFile(cf.HBAPath(), cf.HBAPath()+OpenSuffix, open); err != nil {
 		return err
 	}
 	if err := disk.Write(cf.identPath(), []byte(ident+"\n"+entry), cf.Data.FileMode()); err != nil {
@@ -115,14 +115,15 @@ func (cf *Files) Unhold() error {
 	return nil
 }
 
-// ReopenCopy lets clients into a new copy whose access files are still closed. A failed bootstrap leaves such files in a separate configuration folder.
+// ReopenCopy lets clients into a new copy whose access files are still closed. A failed bootstrap
+// leaves such files in a separate configuration folder.
 func (cf *Files) ReopenCopy() {
 	if cf.LearnAccess(); !cf.Closed() {
 		return
 	}
 	if err := cf.Unhold(); err != nil {
 		cf.Log.Warn("could not replace a pg_hba.conf from an earlier bootstrap: it still rejects clients",
-"file", cf.HBAPath(), "error", err)
+			"file", cf.HBAPath(), "error", err)
 	}
 }
 

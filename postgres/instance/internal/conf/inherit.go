@@ -186,7 +186,8 @@ func (cf *Files) AddBootstrapRules() error {
 	return disk.Write(cf.HBAPath(), []byte(string(ours)+"\n"+strings.Join(missing, "\n")+"\n"), cf.Data.FileMode())
 }
 
-// missingRules lists the lines of bootstrap that the source has and ours lacks, in the source's order. It includes preceding reject lines, because we must not admit more than the source.
+// missingRules lists the lines of bootstrap that the source has and ours lacks, in the source's
+// order. It includes preceding reject lines, because we must not admit more than the source.
 func missingRules(bootstrap, source, ours string) (missing []string) {
 	wanted, known := hba.Lines(bootstrap), hba.Lines(ours)
 	var rejecting []string

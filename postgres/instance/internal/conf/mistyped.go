@@ -7,7 +7,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// keepMistyped gives each setting of s.Mistyped its previous value. That value is in postgresql.conf, so it survives an agent restart, and a clone inherits it from its source.
+// keepMistyped gives each setting of s.Mistyped its previous value. That value is in
+// postgresql.conf, so it survives an agent restart, and a clone inherits it from its source.
 func (cf *Files) keepMistyped(s postgres.Settings) postgres.Settings {
 	if len(s.Mistyped) == 0 || s.Controlled == nil {
 		return s

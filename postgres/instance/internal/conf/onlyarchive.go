@@ -25,7 +25,8 @@ const (
 	restoreErrorFile = "tanist.restore-error"
 )
 
-// recordErrors replaces maskErrors on such a standby. An error stays recorded until the same file gets another result. The server survives it, except during a promotion, which must fail.
+// recordErrors replaces maskErrors on such a standby. An error stays recorded until the same file
+// gets another result. The server survives it, except during a promotion, which must fail.
 const recordErrors = `tanist_dir=$PWD; trap 's=$?; cd "$tanist_dir"; if [ $s -le 125 ]; then ` +
 	`! grep -qs "^%f " ` + restoreErrorFile + ` || rm ` + restoreErrorFile + `; ` +
 	`elif [ $s != 143 ]; then echo %f $s >` + restoreErrorFile + `; ` +

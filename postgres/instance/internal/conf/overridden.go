@@ -9,7 +9,7 @@ import (
 // Overridden returns a message for each configured parameter to which ALTER SYSTEM has given
 // another value. PostgreSQL prefers that one, so that a change of the configuration has no effect.
 func (cf *Files) Overridden() []string {
-	configured := cf.verdict.written.Load()
+	configured := cf.validation.written.Load()
 	if configured == nil {
 		return nil
 	}

@@ -11,9 +11,9 @@ import (
 )
 
 func TestOverriddenByAlterSystem(t *testing.T) {
-	cf := bare(t, 15)
+	cf := newTestFiles(t, 15)
 	cf.Data.Programs.Dir = pgtest.BinDir(t)
-	cf.usable(postgres.Settings{Parameters: map[string]string{"work_mem": "8MB", "temp_buffers": "9MB"}})
+	cf.usableSettings(postgres.Settings{Parameters: map[string]string{"work_mem": "8MB", "temp_buffers": "9MB"}})
 	const altered = "# Do not edit\nwork_mem = '5MB'\ntemp_buffers = '9MB'\nlock_timeout = '1h'\n"
 	if err := os.WriteFile(filepath.Join(cf.Data.Path, "postgresql.auto.conf"), []byte(altered), 0o600); err != nil {
 		t.Fatal(err)

@@ -14,7 +14,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
-// A new cluster may be restored from the backup of another one. Its WAL is replayed up to the configured target before any client is admitted.
+// A new cluster may be restored from the backup of another one. Its WAL is replayed up to the
+// configured target before any client is admitted.
 
 // restoredMark follows ClosedMark in the pg_hba.conf of such a server.
 const restoredMark = "# Made from a backup: it archives nothing until then."
@@ -39,7 +40,8 @@ func (cf *Files) PrepareRecovery(own map[string]string, keep bool) error {
 	return cf.Data.Touch("recovery.signal")
 }
 
-// writeRecovery writes recovery settings to postgresql.auto.conf, replacing those that a restore tool left there.
+// writeRecovery writes recovery settings to postgresql.auto.conf, replacing those that a restore
+// tool left there.
 func (cf *Files) writeRecovery(own map[string]string) error {
 	if _, err := cf.stripAutoConf(recoveryNames); err != nil {
 		return err
@@ -72,7 +74,7 @@ func (cf *Files) RecoveryArguments() []string {
 }
 
 // ensureHBAFile keeps the pg_hba.conf of a restored backup, or creates an empty one.
-func (cf *Files) keepAccess() error {
+func (cf *Files) ensureHBAFile() error {
 	if disk.Exists(cf.HBAPath()) {
 		return nil
 	}

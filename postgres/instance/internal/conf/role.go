@@ -20,7 +20,7 @@ func (cf *Files) rewrite() (bool, error) {
 	defer cf.mu.Unlock()
 	var st *Stream
 	if standby {
-		follows := cf.follows
+		follows := cf.stream
 		st = &follows
 	}
 	conf, err := cf.writeConf(s, st)
@@ -57,22 +57,23 @@ func (cf *Files) WriteRole(st *Stream) error {
 	return err
 }
 
-// lockUsable locks cf.mu and returns the validated settings for that role. The lock is not held during validation.
+// lockUsable locks cf.mu and returns the validated settings for that role. The lock is not held
+// during validation.
 func (cf *Files) lockUsable(standby bool) postgres.Settings {
 	for {
 		cf.mu.Lock()
 		cf.standby.Store(standby)
-		s := cf.inRole(standby)
+		s := cf.settingsForRole(standby)
 		cf.mu.Unlock()
-		kept, back := s, false
+		kept, isFallback := s, false
 		if !cf.Running() {
-			kept, back = cf.Startable(s)
+			kept, isFallback = cf.Startable(s)
 		}
-		if !back {
-			kept = cf.usable(s)
+		if !isFallback {
+			kept = cf.usableSettings(s)
 		}
 		cf.mu.Lock()
-		if reflect.DeepEqual(cf.inRole(standby), s) {
+		if reflect.DeepEqual(cf.settingsForRole(standby), s) {
 			return kept
 		}
 		cf.mu.Unlock()

@@ -28,14 +28,14 @@ func (c *Copier) Clone(ctx context.Context, t postgres.Task, phase func(postgres
 	if err := c.checkMajor(ctx, t.Upstream); err != nil {
 		return err
 	}
-	if err := c.makeRoom(ctx, t.Upstream); err != nil {
+	if err := c.prepareClone(ctx, t.Upstream); err != nil {
 		return err
 	}
 	if err := c.copyBy(ctx, t, methods, phase); err != nil {
 		if slices.ContainsFunc(methods, func(m postgres.ReplicaMethod) bool { return m.KeepData }) {
 			return err // the next attempt resumes from these files
 		}
-		return errors.Join(err, c.giveUp())
+		return errors.Join(err, c.discardPartialCopy())
 	}
 	if t.Upstream == nil {
 		if err := c.Conf.MarkOnlyArchive(); err != nil {
@@ -46,14 +46,14 @@ func (c *Copier) Clone(ctx context.Context, t postgres.Task, phase func(postgres
 }
 
 // prepareClone ensures that nothing needs the data directory. The methods empty it.
-func (c *Copier) makeRoom(ctx context.Context, u *postgres.Upstream) error {
+func (c *Copier) prepareClone(ctx context.Context, u *postgres.Upstream) error {
 	if err := c.Server.Down(); err != nil {
 		return err
 	}
 	switch state, problem := c.Data.Condition(); state {
 	case postgres.DataDirReady:
 		return errors.New("the data directory contains a complete cluster and is not overwritten " +
-"(hint: to make a new copy, remove it first)")
+			"(hint: to make a new copy, remove it first)")
 	case postgres.DataDirForeign, postgres.DataDirUnreadable:
 		return fmt.Errorf("the data directory is %s and is not overwritten: %s", state, problem)
 	}
@@ -71,18 +71,19 @@ func (c *Copier) makeRoom(ctx context.Context, u *postgres.Upstream) error {
 	return c.Data.WriteMarker(datadir.Marker{Work: postgres.TaskClone})
 }
 
-// trackCreated records what a base backup creates, inside and outside the data directory, until the returned function is called.
-func (c *Copier) noteMade(ctx context.Context, u *postgres.Upstream) (stop func(), err error) {
+// trackCreated records what a base backup creates, inside and outside the data directory, until the
+// returned function is called.
+func (c *Copier) trackCreated(ctx context.Context, u *postgres.Upstream) (stop func(), err error) {
 	places, err := c.emptyTablespaces(ctx, u)
 	if err != nil {
 		c.Log.Info("could not list the tablespaces: if the clone is interrupted, remove its files there manually",
-"upstream", u.Name, "error", err)
+			"upstream", u.Name, "error", err)
 	}
 	return c.Data.NoteMade(places)
 }
 
 // discardPartialCopy deletes an incomplete copy and its marker.
-func (c *Copier) giveUp() error {
+func (c *Copier) discardPartialCopy() error {
 	if err := c.clear(); err != nil {
 		return err
 	}
@@ -99,8 +100,8 @@ func (c *Copier) baseBackup(ctx context.Context, u *postgres.Upstream, phase fun
 		"--dbname=" + c.Roles.ToolConninfo(c.Roles.Replication, u, "").Format(),
 	}
 	hasCheckpoint := slices.ContainsFunc(s.BaseBackup, func(o string) bool {
-return strings.HasPrefix(o, "--checkpoint")
-})
+		return strings.HasPrefix(o, "--checkpoint")
+	})
 	if !hasCheckpoint {
 		args = append(args, "--checkpoint=fast") // do not make a new member wait for minutes
 	}
@@ -109,11 +110,11 @@ return strings.HasPrefix(o, "--checkpoint")
 		return err
 	}
 	args = append(args, walOption(s.BaseBackup, local)...)
-	progress := meter{work: "base backup", phase: phase}
+	progress := progressMeter{work: "base backup", phase: phase}
 	cmd := program.Command{
 		Path: c.Data.Programs.Path(program.BaseBackup),
-Args: append(args, s.BaseBackup...),
-Env: c.Roles.ToolEnvironment(),
+		Args: append(args, s.BaseBackup...),
+		Env:  c.Roles.ToolEnvironment(),
 		Line: func(line string) { progress.read(line, time.Now()) },
 	}
 	if err := c.Hints.Clone(cmd.Run(ctx)); err != nil {

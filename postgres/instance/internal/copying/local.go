@@ -12,7 +12,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
 )
 
-// KeepLocal saves the files that the next copy must not take from its source. A failure is only logged, because it must not block the copy.
+// KeepLocal saves the files that the next copy must not take from its source. A failure is only
+// logged, because it must not block the copy.
 func (c *Copier) KeepLocal(ctx context.Context) {
 	if state, _ := c.Data.Condition(); state == postgres.DataDirEmpty || state == postgres.DataDirUnfinished {
 		return // keep what the first attempt saved
@@ -31,8 +32,8 @@ func (c *Copier) tlsFiles(ctx context.Context) (files []string, err error) {
 	if ssl, err := c.Conf.AskSetting(ctx, "ssl"); ssl != "on" {
 		return nil, err
 	}
-names := []string{"ssl_cert_file", "ssl_key_file", "ssl_ca_file", "ssl_crl_file", "ssl_dh_params_file"}
-for _, name := range names {
+	names := []string{"ssl_cert_file", "ssl_key_file", "ssl_ca_file", "ssl_crl_file", "ssl_dh_params_file"}
+	for _, name := range names {
 		file, err := c.Conf.AskSetting(ctx, name)
 		if err != nil {
 			return nil, err
@@ -82,8 +83,8 @@ func (c *Copier) restoreLocal() error {
 		return err
 	}
 	if l.WAL != "" && c.Data.LinkedWAL() == "" {
-		c.Log.Warn("pg_wal was a link, and is in the data directory now " +
-"(hint: to move it back, stop the agent, move its files and make the link)", "was", l.WAL)
+		c.Log.Warn("pg_wal was a link, and is in the data directory now "+
+			"(hint: to move it back, stop the agent, move its files and make the link)", "was", l.WAL)
 	}
 	return c.Data.RestoreLocal(l)
 }

@@ -11,8 +11,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// baseBackupRetryDelay is the pause before pg_basebackup is retried once, if another method follows.
-const secondTry = 5 * time.Second
+// baseBackupRetryDelay is the pause before pg_basebackup is retried once, if another method
+// follows.
+const baseBackupRetryDelay = 5 * time.Second
 
 // methods returns the replica creation methods for t, in order.
 func (c *Copier) methods(t postgres.Task) ([]postgres.ReplicaMethod, error) {
@@ -28,25 +29,26 @@ func (c *Copier) methods(t postgres.Task) ([]postgres.ReplicaMethod, error) {
 		return all, nil
 	}
 	all = slices.DeleteFunc(slices.Clone(all), func(m postgres.ReplicaMethod) bool {
-return !m.NoLeader || m.Name == postgres.MethodBaseBackup
-})
+		return !m.NoLeader || m.Name == postgres.MethodBaseBackup
+	})
 	if len(all) == 0 {
 		return nil, errors.New("no upstream is specified, and every method in create_replica_methods needs one")
 	}
 	return all, nil
 }
 
-// copyBy tries the methods in order until one succeeds. The progress of each method names the one that failed before it.
+// copyBy tries the methods in order until one succeeds. The progress of each method names the one
+// that failed before it.
 func (c *Copier) copyBy(
-ctx context.Context, t postgres.Task, methods []postgres.ReplicaMethod, phase func(postgres.Phase),
+	ctx context.Context, t postgres.Task, methods []postgres.ReplicaMethod, phase func(postgres.Phase),
 ) error {
 	var failed error
 	for k, m := range methods {
-		told := phase
+		report := phase
 		if k > 0 {
-			told = after(methods[k-1].Name, phase)
+			report = withFailedMethod(methods[k-1].Name, phase)
 		}
-		err := c.try(ctx, t, m, k+1 < len(methods), told)
+		err := c.tryMethod(ctx, t, m, k+1 < len(methods), report)
 		if err == nil {
 			if len(methods) > 1 || m.Name != postgres.MethodBaseBackup {
 				c.Log.Info("the data were copied", "method", m.Name)
@@ -59,14 +61,14 @@ ctx context.Context, t postgres.Task, methods []postgres.ReplicaMethod, phase fu
 		}
 		if k+1 < len(methods) {
 			c.Log.Warn("a replica creation method failed; trying the next one",
-"method", m.Name, "next", methods[k+1].Name, "error", err)
+				"method", m.Name, "next", methods[k+1].Name, "error", err)
 		}
 	}
 	return oneLine(failed)
 }
 
 // withFailedMethod prefixes progress reports with the name of the method that failed.
-func after(method string, phase func(postgres.Phase)) func(postgres.Phase) {
+func withFailedMethod(method string, phase func(postgres.Phase)) func(postgres.Phase) {
 	return func(p postgres.Phase) {
 		if p.Text != "" {
 			p.Text = method + " has failed; " + p.Text
@@ -86,29 +88,29 @@ func oneLine(err error) error {
 }
 
 // tryMethod makes a copy with one method. hasNext says that another method follows.
-func (c *Copier) try(
-ctx context.Context, t postgres.Task, m postgres.ReplicaMethod, others bool, phase func(postgres.Phase),
+func (c *Copier) tryMethod(
+	ctx context.Context, t postgres.Task, m postgres.ReplicaMethod, hasNext bool, phase func(postgres.Phase),
 ) error {
 	if m.Name != postgres.MethodBaseBackup {
 		return c.restore(ctx, t, m, phase)
 	}
-	err := c.stream(ctx, t, phase)
-	if err == nil || !others || ctx.Err() != nil {
+	err := c.copyFromServer(ctx, t, phase)
+	if err == nil || !hasNext || ctx.Err() != nil {
 		return err
 	}
 	c.Log.Warn("pg_basebackup failed; retrying once", "error", err)
-	wait := time.NewTimer(secondTry)
+	wait := time.NewTimer(baseBackupRetryDelay)
 	defer wait.Stop()
 	select {
 	case <-ctx.Done():
 		return err
 	case <-wait.C:
 	}
-	return c.stream(ctx, t, phase)
+	return c.copyFromServer(ctx, t, phase)
 }
 
-// stream copies a running server.
-func (c *Copier) stream(ctx context.Context, t postgres.Task, phase func(postgres.Phase)) error {
+// copyFromServer copies a running server.
+func (c *Copier) copyFromServer(ctx context.Context, t postgres.Task, phase func(postgres.Phase)) error {
 	u := t.Upstream
 	if err := c.clear(); err != nil {
 		return err
@@ -119,16 +121,17 @@ func (c *Copier) stream(ctx context.Context, t postgres.Task, phase func(postgre
 	if err := c.clearWALDir(ctx, t); err != nil {
 		return err
 	}
-	noted, err := c.noteMade(ctx, u)
+	stopTracking, err := c.trackCreated(ctx, u)
 	if err != nil {
 		return err
 	}
 	err = c.baseBackup(ctx, u, phase)
-	noted()
+	stopTracking()
 	if err == nil {
 		return nil
 	}
-// pg_basebackup runs with --no-clean, because it would delete by name, even if another volume has been mounted there since.
+	// pg_basebackup runs with --no-clean, because it would delete by name, even if another volume
+	// has been mounted there since.
 	if left := c.clear(); left != nil {
 		return fmt.Errorf("%w; %w", err, left)
 	}
@@ -137,7 +140,7 @@ func (c *Copier) stream(ctx context.Context, t postgres.Task, phase func(postgre
 
 // restore runs the user's command to restore a backup, and checks that it belongs to this cluster.
 func (c *Copier) restore(
-ctx context.Context, t postgres.Task, m postgres.ReplicaMethod, phase func(postgres.Phase),
+	ctx context.Context, t postgres.Task, m postgres.ReplicaMethod, phase func(postgres.Phase),
 ) error {
 	if !m.KeepData {
 		if err := c.Data.Vacate(); err != nil {
@@ -152,26 +155,26 @@ ctx context.Context, t postgres.Task, m postgres.ReplicaMethod, phase func(postg
 	}
 	if !m.Plain {
 		args = append(slices.Clone(args),
-"--scope="+c.Conf.Scope, "--role=replica", "--datadir="+c.Data.Path, "--connstring="+connstring)
+			"--scope="+c.Conf.Scope, "--role=replica", "--datadir="+c.Data.Path, "--connstring="+connstring)
 	}
 	phase(postgres.Phase{Name: postgres.PhaseProgress, Text: m.Name + " makes the copy"})
-	noted, err := c.Data.NoteMade(nil)
+	stopTracking, err := c.Data.NoteMade(nil)
 	if err != nil {
 		return err
 	}
 	err = c.Data.Programs.Fill(ctx, c.Data.Path, m.Command, args, env)
 	err = errors.Join(err, c.Server.EndScripts())
-	if noted(); err != nil {
+	if stopTracking(); err != nil {
 		return fmt.Errorf("create a replica by %s: %w", m.Name, err)
 	}
-	if err := c.check(ctx, t); err != nil {
+	if err := c.checkRestored(ctx, t); err != nil {
 		return fmt.Errorf("the data restored by %s cannot be used: %w", m.Name, err)
 	}
 	return nil
 }
 
 // checkRestored rejects a backup of another cluster, or on a timeline that the upstream abandoned.
-func (c *Copier) check(ctx context.Context, t postgres.Task) error {
+func (c *Copier) checkRestored(ctx context.Context, t postgres.Task) error {
 	if err := errors.Join(c.Server.Down(), c.Server.Sweep(ctx, nil)); err != nil {
 		return err
 	}
@@ -181,13 +184,13 @@ func (c *Copier) check(ctx context.Context, t postgres.Task) error {
 	}
 	if t.SystemID != "" && control.SystemID != t.SystemID {
 		return fmt.Errorf("it belongs to another cluster: its system identifier is %s, and ours is %s",
-control.SystemID, t.SystemID)
+			control.SystemID, t.SystemID)
 	}
 	if t.Upstream == nil {
 		return nil
 	}
-conninfo := c.Roles.Today(c.Roles.Replication).Conninfo(t.Upstream.Host, t.Upstream.Port, "replication")
-conn, err := c.Roles.OpenReplication(ctx, conninfo)
+	conninfo := c.Roles.Today(c.Roles.Replication).Conninfo(t.Upstream.Host, t.Upstream.Port, "replication")
+	conn, err := c.Roles.OpenReplication(ctx, conninfo)
 	if err != nil {
 		return fmt.Errorf("ask %s for its timeline: %w", t.Upstream.Name, err)
 	}
@@ -198,7 +201,7 @@ conn, err := c.Roles.OpenReplication(ctx, conninfo)
 	}
 	if control.SystemID != id.SystemID {
 		return fmt.Errorf("it belongs to another cluster: its system identifier is %s, and that of %s is %s",
-control.SystemID, t.Upstream.Name, id.SystemID)
+			control.SystemID, t.Upstream.Name, id.SystemID)
 	}
 	var history postgres.History
 	if id.Timeline > 1 {

@@ -11,10 +11,10 @@ import (
 
 // Lines as pg_basebackup 14 to 18 writes them, once per second.
 func TestProgress(t *testing.T) {
-	var said []string
-	m := meter{work: "base backup", phase: func(p postgres.Phase) {
-		said = append(said, p.Text)
-		if p.Name != postgres.PhaseProgress || (p.Progress == nil) != (len(said) == 1) {
+	var reported []string
+	m := progressMeter{work: "base backup", phase: func(p postgres.Phase) {
+		reported = append(reported, p.Text)
+		if p.Name != postgres.PhaseProgress || (p.Progress == nil) != (len(reported) == 1) {
 			t.Errorf("%+v", p)
 		}
 	}}
@@ -39,7 +39,7 @@ func TestProgress(t *testing.T) {
 		"base backup: 0.2 of 1.0 GB, 33 MB/s, 25 s left",
 		"base backup: 1.0 of 1.0 GB, 146 MB/s",
 	}
-	if diff := cmp.Diff(want, said); diff != "" {
+	if diff := cmp.Diff(want, reported); diff != "" {
 		t.Error(diff)
 	}
 }

@@ -23,27 +23,29 @@ func (c *Copier) Recover(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-isShutDown := control.State == postgres.ControlShutDown || control.State == postgres.ControlShutDownInRecovery
-if err := c.Data.CheckConsistent(control); err != nil || isShutDown {
+	isShutDown := control.State == postgres.ControlShutDown || control.State == postgres.ControlShutDownInRecovery
+	if err := c.Data.CheckConsistent(control); err != nil || isShutDown {
 		return err
 	}
 	return c.recoverSingle(ctx, control)
 }
 
-// refuseRewind fails the rewind of a copy that was never consistent. Only its source could have completed it, and that server no longer leads. A copy that the agent made has no rows of its own, so it is treated as interrupted. Data that the agent did not create are left to the operator.
+// refuseRewind fails the rewind of a copy that was never consistent. Only its source could have
+// completed it, and that server no longer leads. A copy that the agent made has no rows of its own,
+// so it is treated as interrupted. Data that the agent did not create are left to the operator.
 func (c *Copier) refuseRewind(u *postgres.Upstream, why error) error {
 	m, err := c.Data.ReadMarker()
 	if err != nil {
 		return errors.Join(why, err)
 	}
 	if m == nil || c.Data.Ours() != nil {
-		return fmt.Errorf("rewind to %s: %w (hint: the data directory was not created here, " +
-"so it is left unchanged: reinitialize this member)", u.Name, why)
+		return fmt.Errorf("rewind to %s: %w (hint: the data directory was not created here, "+
+			"so it is left unchanged: reinitialize this member)", u.Name, why)
 	}
 	return errors.Join(
-c.spoilt(fmt.Errorf("rewind to %s: %w, so it must be reinitialized", u.Name, why)),
-c.Data.WriteMarker(datadir.Marker{Work: m.Work}),
-)
+		c.logRewindFailure(fmt.Errorf("rewind to %s: %w, so it must be reinitialized", u.Name, why)),
+		c.Data.WriteMarker(datadir.Marker{Work: m.Work}),
+	)
 }
 
 // Rewind carries out TaskRewind: crash recovery first if pg_control asks for it, then pg_rewind.
@@ -72,14 +74,14 @@ func (c *Copier) Rewind(ctx context.Context, t postgres.Task, phase func(postgre
 	if t.FromStandby {
 		if err := c.checkpointSource(ctx, u); err != nil {
 			c.Log.Info("no checkpoint on the source: pg_rewind may not see its timeline before the next one",
-"upstream", u.Name, "error", err)
+				"upstream", u.Name, "error", err)
 		}
 	}
 	return c.runRewind(ctx, t, phase)
 }
 
-// checkpointPatience bounds the wait for a checkpoint on the source of a rewind.
-const checkpointPatience = time.Minute
+// checkpointTimeout bounds the wait for a checkpoint on the source of a rewind.
+const checkpointTimeout = time.Minute
 
 // checkpointSource brings the timeline in the source's pg_control up to date: before version 16,
 // pg_rewind goes by the last checkpoint. The leader of an ordinary cluster makes one by itself
@@ -88,7 +90,7 @@ func (c *Copier) checkpointSource(ctx context.Context, u *postgres.Upstream) err
 	if c.Data.Major >= 16 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, checkpointPatience)
+	ctx, cancel := context.WithTimeout(ctx, checkpointTimeout)
 	defer cancel()
 	conn, err := c.Roles.OpenRewind(ctx, u)
 	if err != nil {
@@ -98,7 +100,9 @@ func (c *Copier) checkpointSource(ctx context.Context, u *postgres.Upstream) err
 	return conn.Exec(ctx, "CHECKPOINT")
 }
 
-// recoverSingle runs crash recovery in single-user mode, where no client can connect, because pg_rewind needs a clean shutdown. A failing archive_command keeps the unarchived WAL from being removed.
+// recoverSingle runs crash recovery in single-user mode, where no client can connect, because
+// pg_rewind needs a clean shutdown. A failing archive_command keeps the unarchived WAL from being
+// removed.
 func (c *Copier) recoverSingle(ctx context.Context, control *postgres.Control) error {
 	s, _ := c.Conf.Current()
 	if err := c.Conf.WriteRole(nil); err != nil {
@@ -113,13 +117,13 @@ func (c *Copier) recoverSingle(ctx context.Context, control *postgres.Control) e
 		args = append(args, "--"+name+"="+strconv.Itoa(least))
 	}
 	args = append(args, "--archive_mode=on", "--session_preload_libraries=", "--local_preload_libraries=",
-process.SingleMark, "template1")
+		process.SingleMark, "template1")
 	cmd := program.Command{
-Path: c.Data.Programs.Path(program.Postgres),
-Args: args,
-Env: program.Environment("LC_ALL=C"),
-Dir: c.Data.Path,
-}
+		Path: c.Data.Programs.Path(program.Postgres),
+		Args: args,
+		Env:  program.Environment("LC_ALL=C"),
+		Dir:  c.Data.Path,
+	}
 	err := cmd.Run(ctx)
 	// Whatever happened, the next start must not come up writable by itself.
 	if err := errors.Join(err, c.Data.Touch("standby.signal")); err != nil {
@@ -152,7 +156,7 @@ func (c *Copier) runRewind(ctx context.Context, t postgres.Task, phase func(post
 	if err != nil {
 		return err
 	}
-	begun, progress := false, meter{work: "rewind", phase: phase}
+	begun, progress := false, progressMeter{work: "rewind", phase: phase}
 	cmd := program.Command{
 		Path: c.Data.Programs.Path(program.Rewind), Args: c.rewindArguments(ctx, t),
 		Env: append(c.Roles.ToolEnvironment(), "PGOPTIONS="+c.Roles.RewindOptions()),
@@ -176,10 +180,10 @@ func (c *Copier) runRewind(ctx context.Context, t postgres.Task, phase func(post
 		if err := c.Conf.AdoptCopy(); err != nil {
 			return err
 		}
-if err := errors.Join(
-c.Data.Remove("recovery.signal", "postmaster.pid"),
-c.Conf.AsStandby(conf.Following(u, c.Roles.PrimaryConninfo(u))),
-); err != nil {
+		if err := errors.Join(
+			c.Data.Remove("recovery.signal", "postmaster.pid"),
+			c.Conf.AsStandby(conf.Following(u, c.Roles.PrimaryConninfo(u))),
+		); err != nil {
 			return err
 		}
 		control, err := c.Data.ReadControl(ctx)
@@ -187,7 +191,7 @@ c.Conf.AsStandby(conf.Following(u, c.Roles.PrimaryConninfo(u))),
 			return err
 		}
 		if err := c.Data.CheckRewound(control, func() bool { return c.Conf.MayRestore(ctx) }); err != nil {
-			return c.spoilt(fmt.Errorf("rewind to %s: %w, so this copy must be reinitialized", u.Name, err))
+			return c.logRewindFailure(fmt.Errorf("rewind to %s: %w, so this copy must be reinitialized", u.Name, err))
 		}
 		if err := c.Data.Sync(); err != nil {
 			return err
@@ -196,12 +200,13 @@ c.Conf.AsStandby(conf.Following(u, c.Roles.PrimaryConninfo(u))),
 	case !begun:
 		return errors.Join(fmt.Errorf("rewind to %s: %w", u.Name, err), c.Data.RemoveMarker())
 	}
-	return c.spoilt(fmt.Errorf("rewind to %s was interrupted while it changed files, " +
-"so this copy must be reinitialized: %w", u.Name, err))
+	return c.logRewindFailure(fmt.Errorf("rewind to %s was interrupted while it changed files, "+
+		"so this copy must be reinitialized: %w", u.Name, err))
 }
 
-// logRewindFailure logs why a rewind left data that cannot be started. The clone that follows would not show the reason.
-func (c *Copier) spoilt(err error) error {
+// logRewindFailure logs why a rewind left data that cannot be started. The clone that follows would
+// not show the reason.
+func (c *Copier) logRewindFailure(err error) error {
 	c.Log.Error("the rewind failed", "error", err)
 	return err
 }
@@ -213,7 +218,7 @@ func (c *Copier) rewindArguments(ctx context.Context, t postgres.Task) []string 
 	}
 	args := []string{
 		"--target-pgdata=" + c.Data.Path, "--source-server=" + source.Format(),
-"--progress", "--no-ensure-shutdown", "--no-sync",
+		"--progress", "--no-ensure-shutdown", "--no-sync",
 	}
 	s, _ := c.Conf.Current()
 	args = append(args, s.Rewind...)
@@ -221,16 +226,16 @@ func (c *Copier) rewindArguments(ctx context.Context, t postgres.Task) []string 
 	inPlace := file == filepath.Join(c.Data.Path, "postgresql.conf")
 	switch archive, err := c.Conf.AskSetting(ctx, "restore_command"); {
 	case err != nil:
-		c.Log.Warn("pg_rewind cannot fetch WAL from the archive: " +
-"could not read restore_command from the configuration", "error", err)
+		c.Log.Warn("pg_rewind cannot fetch WAL from the archive: "+
+			"could not read restore_command from the configuration", "error", err)
 	case archive == "":
 	case c.Data.Major >= 15:
 		args = append(args, "--restore-target-wal", "--config-file="+file)
 	case inPlace:
 		args = append(args, "--restore-target-wal")
 	default:
-		c.Log.Warn("pg_rewind cannot fetch WAL from the archive: " +
-"before version 15 it finds the configuration in the data directory only", "config", file)
+		c.Log.Warn("pg_rewind cannot fetch WAL from the archive: "+
+			"before version 15 it finds the configuration in the data directory only", "config", file)
 	}
 	return args
 }

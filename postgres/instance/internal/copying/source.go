@@ -12,8 +12,8 @@ import (
 
 // identify asks a server for its system identifier and timeline.
 func (c *Copier) identify(ctx context.Context, u *postgres.Upstream) (answer.Identity, error) {
-conninfo := c.Roles.Today(c.Roles.Replication).Conninfo(u.Host, u.Port, "replication")
-conn, err := c.Roles.OpenReplication(ctx, conninfo)
+	conninfo := c.Roles.Today(c.Roles.Replication).Conninfo(u.Host, u.Port, "replication")
+	conn, err := c.Roles.OpenReplication(ctx, conninfo)
 	if err != nil {
 		return answer.Identity{}, err
 	}
@@ -21,23 +21,24 @@ conn, err := c.Roles.OpenReplication(ctx, conninfo)
 	return answer.Identify(ctx, conn)
 }
 
-// checkSource detects that a base backup would be useless, before it takes hours. Checks that the source does not respond to are left to pg_basebackup.
+// checkSource detects that a base backup would be useless, before it takes hours. Checks that the
+// source does not respond to are left to pg_basebackup.
 func (c *Copier) checkSource(ctx context.Context, t postgres.Task) error {
 	u := t.Upstream
 	if id, err := c.identify(ctx, u); err == nil {
 		switch {
 		case t.SystemID != "" && id.SystemID != t.SystemID:
-			return fmt.Errorf("%s is not copied because it belongs to another cluster: " +
-"its system identifier is %s, and ours is %s", u.Name, id.SystemID, t.SystemID)
+			return fmt.Errorf("%s is not copied because it belongs to another cluster: "+
+				"its system identifier is %s, and ours is %s", u.Name, id.SystemID, t.SystemID)
 		case id.Timeline < t.Timeline:
 			return fmt.Errorf("%s is not copied because it is on timeline %d, and the leader is on timeline %d",
-u.Name, id.Timeline, t.Timeline)
+				u.Name, id.Timeline, t.Timeline)
 		}
 	}
 	size, err := c.sizeOf(ctx, u)
 	if err != nil {
 		c.Log.Info("could not query the size of the source: skipping the check for free space",
-"upstream", u.Name, "error", err)
+			"upstream", u.Name, "error", err)
 		return nil
 	}
 	free := disk.Free(c.Data.Path)
@@ -45,15 +46,16 @@ u.Name, id.Timeline, t.Timeline)
 		return nil
 	}
 	return fmt.Errorf("there is not enough space for a copy of %s: it needs %d MB, and %d MB are free in %s",
-u.Name, size>>20, *free>>20, c.Data.Path)
+		u.Name, size>>20, *free>>20, c.Data.Path)
 }
 
-// checkMajor rejects a source of another major version. It connects without our session settings, which that version may not know. An unreachable source is left for the copy to report.
+// checkMajor rejects a source of another major version. It connects without our session settings,
+// which that version may not know. An unreachable source is left for the copy to report.
 func (c *Copier) checkMajor(ctx context.Context, u *postgres.Upstream) error {
 	if u == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, sizePatience)
+	ctx, cancel := context.WithTimeout(ctx, sourceQueryTimeout)
 	defer cancel()
 	to := c.Roles.Today(c.Roles.Replication).Conninfo(u.Host, u.Port, "replication")
 	conn, err := c.Roles.Connector.Connect(ctx, postgres.ConnectParams{Conninfo: to, Replication: true})
@@ -74,11 +76,12 @@ func (c *Copier) checkMajor(ctx context.Context, u *postgres.Upstream) error {
 }
 
 // sourceQueryTimeout bounds a query to the source. For its size, the source inspects every file.
-const sizePatience = 20 * time.Second
+const sourceQueryTimeout = 20 * time.Second
 
-// sizeOf returns the minimum size of a copy of u: its databases outside separate tablespaces. Any role may query the size of its current database's tablespace.
+// sizeOf returns the minimum size of a copy of u: its databases outside separate tablespaces. Any
+// role may query the size of its current database's tablespace.
 func (c *Copier) sizeOf(ctx context.Context, u *postgres.Upstream) (int64, error) {
-	ctx, cancel := context.WithTimeout(ctx, sizePatience)
+	ctx, cancel := context.WithTimeout(ctx, sourceQueryTimeout)
 	defer cancel()
 	conn, err := c.Roles.OpenAnybody(ctx, u)
 	if err != nil {

@@ -23,7 +23,7 @@ func (c *Copier) emptyTablespaces(ctx context.Context, u *postgres.Upstream) ([]
 	}
 	defer answer.Close(conn)
 	rows, err := conn.Query(ctx,
-"SELECT l FROM pg_catalog.pg_tablespace t, pg_catalog.pg_tablespace_location(t.oid) l WHERE l LIKE '/%'")
+		"SELECT l FROM pg_catalog.pg_tablespace t, pg_catalog.pg_tablespace_location(t.oid) l WHERE l LIKE '/%'")
 	if err != nil {
 		return nil, err
 	}

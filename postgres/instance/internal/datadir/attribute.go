@@ -16,7 +16,8 @@ import (
 
 const markerAttribute = "user.tanist.unfinished"
 
-// copyMarker sets the attribute where it is needed. A file system without attributes must not block the work, so a failure is only logged.
+// copyMarker sets the attribute where it is needed. A file system without attributes must not block
+// the work, so a failure is only logged.
 func (d *Dir) copyMarker(m Marker) {
 	lasts := d.StateLasts()
 	if lasts && !d.Displaced {
@@ -27,7 +28,7 @@ func (d *Dir) copyMarker(m Marker) {
 		m.Made = nil
 		err = d.setAttribute(m)
 	}
-	if err != nil && !lasts && !d.toldOfAttribute.Swap(true) {
+	if err != nil && !lasts && !d.warnedAboutAttribute.Swap(true) {
 		d.Log.Warn("the marker of unfinished work may not survive this machine or container "+
 			"(hint: make the parent of the data directory a writable volume, "+
 			"or the data directory a folder in its volume)",

@@ -19,7 +19,8 @@ import (
 // ControlPath names pg_control.
 func (d *Dir) ControlPath() string { return filepath.Join(d.Path, "global", "pg_control") }
 
-// ReadControl reads pg_control, and falls back to pg_controldata. If the configuration names a custom pg_controldata, that program is always used.
+// ReadControl reads pg_control, and falls back to pg_controldata. If the configuration names a
+// custom pg_controldata, that program is always used.
 func (d *Dir) ReadControl(ctx context.Context) (*postgres.Control, error) {
 	var c postgres.Control
 	ok := false
@@ -28,7 +29,7 @@ func (d *Dir) ReadControl(ctx context.Context) (*postgres.Control, error) {
 	}
 	if !ok {
 		var err error
-		if c, err = d.askControl(ctx); err != nil {
+		if c, err = d.runControlData(ctx); err != nil {
 			return nil, err
 		}
 	}
@@ -40,8 +41,8 @@ func (d *Dir) ReadControl(ctx context.Context) (*postgres.Control, error) {
 	return &c, nil
 }
 
-// askControl runs pg_controldata.
-func (d *Dir) askControl(ctx context.Context) (postgres.Control, error) {
+// runControlData runs pg_controldata.
+func (d *Dir) runControlData(ctx context.Context) (postgres.Control, error) {
 	cmd := exec.CommandContext(ctx, d.Programs.Path(program.ControlData), "-D", d.Path)
 	cmd.Env = []string{"LC_ALL=C"}
 	cmd.WaitDelay = time.Second
@@ -77,8 +78,9 @@ type ControlCache struct {
 	control  *postgres.Control
 }
 
-// mtimeGranularity is the age after which a file's modification time reveals any further change. File system clocks are coarse.
-const settled = 100 * time.Millisecond
+// mtimeGranularity is the age after which a file's modification time reveals any further change.
+// File system clocks are coarse.
+const mtimeGranularity = 100 * time.Millisecond
 
 // CachedControl is ReadControl, repeated only when pg_control has changed.
 func (d *Dir) CachedControl(ctx context.Context, c *ControlCache) (*postgres.Control, error) {
@@ -98,7 +100,7 @@ func (d *Dir) CachedControl(ctx context.Context, c *ControlCache) (*postgres.Con
 		return nil, err
 	}
 	*c = ControlCache{modified: info.ModTime(), inode: inode, control: control}
-	if age := time.Since(info.ModTime()); age >= 0 && age < settled {
+	if age := time.Since(info.ModTime()); age >= 0 && age < mtimeGranularity {
 		c.control = nil // may change again without showing: read it once more next time
 	}
 	return control, nil
@@ -107,7 +109,7 @@ func (d *Dir) CachedControl(ctx context.Context, c *ControlCache) (*postgres.Con
 // states are indexed by their number in pg_control.
 var states = []postgres.ControlState{
 	postgres.ControlStartingUp, postgres.ControlShutDown,
-postgres.ControlShutDownInRecovery, postgres.ControlShuttingDown,
+	postgres.ControlShutDownInRecovery, postgres.ControlShuttingDown,
 	postgres.ControlCrashRecovery, postgres.ControlArchiveRecovery, postgres.ControlInProduction,
 }
 

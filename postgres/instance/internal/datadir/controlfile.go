@@ -9,10 +9,14 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// checksumAt is the offset of pg_control's checksum by format version: PostgreSQL 14 to 16, 17, 18. On 64-bit machines the fields before it have the same offsets in all of them (PostgreSQL source, pg_control.h).
+// checksumAt is the offset of pg_control's checksum by format version: PostgreSQL 14 to 16, 17, 18.
+// On 64-bit machines the fields before it have the same offsets in all of them (PostgreSQL source,
+// pg_control.h).
 var checksumAt = map[uint32]int{1300: 288, 1700: 288, 1800: 292}
 
-// peekControl reads pg_control directly. Starting a program would be the slowest step between the end of a primary's WAL and the promotion of its successor. A file with an unknown format, a wrong checksum or a write in progress is left to pg_controldata.
+// peekControl reads pg_control directly. Starting a program would be the slowest step between the
+// end of a primary's WAL and the promotion of its successor. A file with an unknown format, a wrong
+// checksum or a write in progress is left to pg_controldata.
 func (d *Dir) peekControl() (c postgres.Control, ok bool) {
 	raw, err := os.ReadFile(d.ControlPath())
 	if err != nil {
@@ -29,7 +33,7 @@ func decodeControl(raw []byte) (c postgres.Control, ok bool) {
 	u64 := func(at int) uint64 { return binary.NativeEndian.Uint64(raw[at:]) }
 	end, known := checksumAt[u32(8)]
 	if !known || crc32.Checksum(raw[:end], crc32.MakeTable(crc32.Castagnoli)) != u32(end) ||
-int(u32(16)) >= len(states) || u32(224) != postgres.WALPageSize {
+		int(u32(16)) >= len(states) || u32(224) != postgres.WALPageSize {
 		return c, false
 	}
 	return postgres.Control{

@@ -41,17 +41,17 @@ func (d *Dir) Look() (c postgres.DataDir, unfinished postgres.TaskKind, problem 
 	switch {
 	case err != nil:
 		return postgres.DataDirUnreadable, "", err.Error()
-	case m != nil && !m.Whole && !d.filling.Load() && !d.speaksOf(m):
-		return postgres.DataDirForeign, "", d.strange(m)
+	case m != nil && !m.Whole && !d.filling.Load() && !d.markerMatches(m):
+		return postgres.DataDirForeign, "", d.mismatchMessage(m)
 	case m != nil && !m.Whole:
 		return postgres.DataDirUnfinished, m.Work, fmt.Sprintf("%s of the data directory was interrupted", m.Work)
 	}
-	c, problem = d.cluster()
+	c, problem = d.checkCluster()
 	return c, "", problem
 }
 
 // checkCluster checks whether the directory holds a cluster of our major version.
-func (d *Dir) cluster() (c postgres.DataDir, problem string) {
+func (d *Dir) checkCluster() (c postgres.DataDir, problem string) {
 	raw, err := os.ReadFile(filepath.Join(d.Path, "PG_VERSION"))
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -62,13 +62,13 @@ func (d *Dir) cluster() (c postgres.DataDir, problem string) {
 	}
 	if v := strings.TrimSpace(string(raw)); v != strconv.Itoa(d.Major) {
 		return postgres.DataDirForeign, fmt.Sprintf(
-"%s holds a cluster of PostgreSQL %s, but the programs in use are of version %d "+
-			"(hint: postgresql.bin_dir)", d.Path, v, d.Major)
+			"%s holds a cluster of PostgreSQL %s, but the programs in use are of version %d "+
+				"(hint: postgresql.bin_dir)", d.Path, v, d.Major)
 	}
 	switch _, err := os.Lstat(d.ControlPath()); {
 	case errors.Is(err, fs.ErrNotExist):
-		return postgres.DataDirForeign, fmt.Sprintf("%s has no global/pg_control: it is not a complete cluster " +
-"(hint: an interrupted "+
+		return postgres.DataDirForeign, fmt.Sprintf("%s has no global/pg_control: it is not a complete cluster "+
+			"(hint: an interrupted "+
 			"copy? Empty the directory to have it cloned)", d.Path)
 	case err != nil:
 		return postgres.DataDirUnreadable, fmt.Sprintf("the data directory cannot be read: %v", err)
@@ -76,7 +76,8 @@ func (d *Dir) cluster() (c postgres.DataDir, problem string) {
 	return postgres.DataDirReady, ""
 }
 
-// foreignOwner returns a message if another user owns the data directory: PostgreSQL would refuse to start.
+// foreignOwner returns a message if another user owns the data directory: PostgreSQL would refuse
+// to start.
 func (d *Dir) foreignOwner() string {
 	info, err := os.Stat(d.Path)
 	if err != nil {
@@ -84,7 +85,7 @@ func (d *Dir) foreignOwner() string {
 	}
 	if st, ok := info.Sys().(*syscall.Stat_t); ok && int(st.Uid) != os.Geteuid() {
 		return fmt.Sprintf("%s belongs to user %d, but the agent runs as user %d (hint: chown -R %[3]d %[1]s)",
-d.Path, st.Uid, os.Geteuid())
+			d.Path, st.Uid, os.Geteuid())
 	}
 	return ""
 }
@@ -141,7 +142,8 @@ func (d *Dir) Remove(names ...string) error {
 	return disk.SyncFolder(d.Path)
 }
 
-// Sync makes the data directory durable after a program ran with --no-sync. It makes one syncfs call per file system instead of one fsync per file. Since Linux 5.8 syncfs reports write errors.
+// Sync makes the data directory durable after a program ran with --no-sync. It makes one syncfs
+// call per file system instead of one fsync per file. Since Linux 5.8 syncfs reports write errors.
 func (d *Dir) Sync() error {
 	folders := []string{d.Path}
 	for _, l := range d.linkedFolders() {
@@ -163,7 +165,8 @@ func (d *Dir) Sync() error {
 	return nil // the agent has created nothing in a parent that it may not read
 }
 
-// Real returns the data directory with links resolved. It is cached until Resolve, because Kill must not touch a disk that hangs.
+// Real returns the data directory with links resolved. It is cached until Resolve, because Kill
+// must not touch a disk that hangs.
 func (d *Dir) Real() string {
 	if known := d.real.Load(); known != nil {
 		return *known

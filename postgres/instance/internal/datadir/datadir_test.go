@@ -15,7 +15,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )
 
-func TestMadeFolders(t *testing.T) {
+func TestRemoveCreatedKeepsReplacedFolder(t *testing.T) {
 	dir := t.TempDir()
 	d := &Dir{Path: dir + "/data", StateDir: dir, Major: 15}
 	made := dir + "/space/PG_15_1"
@@ -25,7 +25,7 @@ func TestMadeFolders(t *testing.T) {
 		t.Fatalf("%+v, %v", f, err)
 	}
 	f.Born-- // another folder is there by now
-	if err := d.WriteMarker(Marker{Work: postgres.TaskClone, Made: []thing{f}}); err != nil {
+	if err := d.WriteMarker(Marker{Work: postgres.TaskClone, Made: []fileIdentity{f}}); err != nil {
 		t.Fatal(err)
 	}
 	if err := d.RemoveMade(); err != nil || !disk.Exists(made) {
@@ -33,12 +33,13 @@ func TestMadeFolders(t *testing.T) {
 	}
 }
 
-// TestBackupLabels distinguishes a copy from a primary that crashed during an exclusive backup (up to PostgreSQL 14). That primary is complete, and may hold the only copy of its last rows.
+// TestBackupLabels distinguishes a copy from a primary that crashed during an exclusive backup (up
+// to PostgreSQL 14). That primary is complete, and may hold the only copy of its last rows.
 func TestBackupLabels(t *testing.T) {
 	d := &Dir{Path: t.TempDir()}
 	label := func(method string) string {
 		return "START WAL LOCATION: 0/2000028 (file 000000010000000000000002)\nCHECKPOINT LOCATION: 0/2000060\n" +
-"BACKUP METHOD: " + method + "\nBACKUP FROM: primary\n"
+			"BACKUP METHOD: " + method + "\nBACKUP FROM: primary\n"
 	}
 	for _, tt := range []struct {
 		name, label string
@@ -67,8 +68,8 @@ func TestBackupLabels(t *testing.T) {
 
 func mustWrite(t *testing.T, path, content string) {
 	t.Helper()
-err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(content), 0o600))
-if err != nil {
+	err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(content), 0o600))
+	if err != nil {
 		t.Fatal(err)
 	}
 }
@@ -119,10 +120,10 @@ func TestForeignDataUnderMarker(t *testing.T) {
 			empty(t, d)
 			mark(t, d, postgres.TaskClone)
 			if err := errors.Join(
-os.Remove(d.Path),
-os.Remove(d.Path+".volume/PG_VERSION"),
-os.Rename(d.Path+".volume", d.Path),
-); err != nil {
+				os.Remove(d.Path),
+				os.Remove(d.Path+".volume/PG_VERSION"),
+				os.Rename(d.Path+".volume", d.Path),
+			); err != nil {
 				t.Fatal(err)
 			}
 		}, postgres.DataDirForeign},
@@ -181,17 +182,17 @@ os.Rename(d.Path+".volume", d.Path),
 			t.Parallel()
 			dir := t.TempDir()
 			d := &Dir{
-Path: dir + "/data", StateDir: dir, Major: 15,
-Programs: &program.Set{}, Log: slog.New(slog.DiscardHandler),
-}
+				Path: dir + "/data", StateDir: dir, Major: 15,
+				Programs: &program.Set{}, Log: slog.New(slog.DiscardHandler),
+			}
 			c.make(t, d)
 			got, problem := d.Condition()
 			if got != c.want || got == postgres.DataDirForeign && !strings.Contains(problem, d.MarkerPath()) {
 				t.Errorf("%s: %s", got, problem)
 			}
 			err := d.Empty()
-left := disk.Exists(d.Path + "/global/pg_control")
-if left != (c.want == postgres.DataDirForeign) || left != (err != nil) {
+			left := disk.Exists(d.Path + "/global/pg_control")
+			if left != (c.want == postgres.DataDirForeign) || left != (err != nil) {
 				t.Errorf("emptied: %v, and something is left: %v", err, left)
 			}
 		})
@@ -199,29 +200,29 @@ if left != (c.want == postgres.DataDirForeign) || left != (err != nil) {
 }
 
 // pg_wal may link to a folder that holds more than WAL.
-func TestEmptyLeavesWhatIsBesideTheLog(t *testing.T) {
+func TestEmptyKeepsUnrelatedFilesInWALDir(t *testing.T) {
 	dir, wal := t.TempDir(), t.TempDir()
 	d := &Dir{
-Path: dir + "/data", StateDir: dir, Major: 15,
-Programs: &program.Set{}, Log: slog.New(slog.DiscardHandler),
-}
+		Path: dir + "/data", StateDir: dir, Major: 15,
+		Programs: &program.Set{}, Log: slog.New(slog.DiscardHandler),
+	}
 	mustWrite(t, d.Path+"/PG_VERSION", "15\n")
 	for _, name := range []string{
 		"000000010000000000000001", "00000001000000000000000A.partial", "000000010000000000000002.00000028.backup",
 		"00000002.history", "00000003.history.tmp123", "xlogtemp.42", "RECOVERYXLOG",
-"archive_status/000000010000000000000001.done",
+		"archive_status/000000010000000000000001.done",
 		"summaries/0000000100000000010000280000000001000100.summary",
 		"archive/000000010000000000000001", "000000010000000000000001.gz", "notes.txt",
 	} {
 		mustWrite(t, wal+"/"+name, "x")
 	}
-err := errors.Join(os.Symlink(wal, d.Path+"/pg_wal"), d.WriteMarker(Marker{Work: postgres.TaskWipe}), d.Empty())
-if err != nil {
+	err := errors.Join(os.Symlink(wal, d.Path+"/pg_wal"), d.WriteMarker(Marker{Work: postgres.TaskWipe}), d.Empty())
+	if err != nil {
 		t.Fatal(err)
 	}
 	left, err := filepath.Glob(wal + "/*")
-want := []string{wal + "/000000010000000000000001.gz", wal + "/archive", wal + "/notes.txt"}
-if err != nil || !slices.Equal(left, want) {
+	want := []string{wal + "/000000010000000000000001.gz", wal + "/archive", wal + "/notes.txt"}
+	if err != nil || !slices.Equal(left, want) {
 		t.Errorf("left are %q, %v, want %q", left, err, want)
 	}
 	if entries, err := os.ReadDir(d.Path); err != nil || len(entries) != 0 {
@@ -235,8 +236,8 @@ func TestLinkedDataDirStays(t *testing.T) {
 	dir := t.TempDir()
 	d := &Dir{Path: dir + "/data", StateDir: dir, Major: 15}
 	mustWrite(t, dir+"/volume/PG_VERSION", "15")
-err := errors.Join(os.Symlink(dir+"/volume", d.Path), d.WriteMarker(Marker{Work: postgres.TaskWipe}))
-if err != nil {
+	err := errors.Join(os.Symlink(dir+"/volume", d.Path), d.WriteMarker(Marker{Work: postgres.TaskWipe}))
+	if err != nil {
 		t.Fatal(err)
 	}
 	if err := d.Vacate(); err != nil || !disk.Exists(d.Path) || disk.Exists(dir+"/volume/PG_VERSION") {

@@ -1,4 +1,6 @@
-// Package datadir manages the files of a data directory, whether or not a server runs on it: its state, interrupted work, pg_control, timeline histories, and emptying it. Next to the directory it keeps a lock against a second agent and a marker of unfinished work.
+// Package datadir manages the files of a data directory, whether or not a server runs on it: its
+// state, interrupted work, pg_control, timeline histories, and emptying it. Next to the directory
+// it keeps a lock against a second agent and a marker of unfinished work.
 package datadir
 
 import (
@@ -25,5 +27,5 @@ type Dir struct {
 
 	filling atomic.Bool // the agent is creating files in the directory
 
-	toldOfAttribute atomic.Bool // the failure to copy the marker was logged
+	warnedAboutAttribute atomic.Bool // the failure to copy the marker was logged
 }

@@ -13,7 +13,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
-// Local holds the machine-specific files of a data directory, which a copy of another server would replace. It is saved next to the directory before a rewind or a wipe, and kept until the next successful start, so that it survives an interruption.
+// Local holds the machine-specific files of a data directory, which a copy of another server would
+// replace. It is saved next to the directory before a rewind or a wipe, and kept until the next
+// successful start, so that it survives an interruption.
 type Local struct {
 	WAL   string      `json:"wal,omitempty"` // the folder that pg_wal links to
 	Files []localFile `json:"files,omitempty"`
@@ -31,7 +33,8 @@ const localSuffix = ".local-files"
 
 func (d *Dir) localPath() string { return d.Beside(localSuffix) }
 
-// SaveLocal saves the location of pg_wal and those of files that exist in the data directory. It replaces what was saved before.
+// SaveLocal saves the location of pg_wal and those of files that exist in the data directory. It
+// replaces what was saved before.
 func (d *Dir) NoteLocal(files []string) error {
 	if err := d.ForgetLocal(); err != nil {
 		return err
@@ -120,12 +123,13 @@ func (d *Dir) ReadLocal() (l Local, err error) {
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return l, fmt.Errorf("read %s: %w (hint: delete it to continue with the files of the source)",
-d.localPath(), err)
+			d.localPath(), err)
 	}
 	return l, nil
 }
 
-// MakeLocalWritable replaces the files with writable copies, because pg_rewind fails on a link or a read-only file. They are not removed, as pg_rewind may need them to log in.
+// MakeLocalWritable replaces the files with writable copies, because pg_rewind fails on a link or a
+// read-only file. They are not removed, as pg_rewind may need them to log in.
 func (d *Dir) LoosenLocal(l Local) error {
 	for _, f := range l.Files {
 		content, err := os.ReadFile(d.Under(f.Name))
@@ -153,8 +157,8 @@ func (d *Dir) RestoreLocal(l Local) error {
 
 func (d *Dir) restoreLocalFile(f localFile) error {
 	path := d.Under(f.Name)
-now, err := d.readLocalFile(f.Name)
-if err == nil && now.Link == f.Link && now.Mode == f.Mode && string(now.Content) == string(f.Content) {
+	now, err := d.readLocalFile(f.Name)
+	if err == nil && now.Link == f.Link && now.Mode == f.Mode && string(now.Content) == string(f.Content) {
 		return nil
 	}
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {

@@ -24,7 +24,8 @@ func (d *Dir) Lock() error {
 	return d.takeLock()
 }
 
-// EnsureLock locks again if the lock file was deleted, and reports whether it was. Otherwise a second agent could create a new file and lock that.
+// EnsureLock locks again if the lock file was deleted, and reports whether it was. Otherwise a
+// second agent could create a new file and lock that.
 func (d *Dir) KeepLock() (lost bool, err error) {
 	d.lockMu.Lock()
 	defer d.lockMu.Unlock()
@@ -57,7 +58,7 @@ func (d *Dir) takeLock() error {
 		path = d.Path
 		if f, err = os.Open(path); err != nil {
 			return fmt.Errorf("lock the data directory: %w (hint: the agent must be able to write to %s)",
-err, d.StateDir)
+				err, d.StateDir)
 		}
 	}
 	if err := unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {

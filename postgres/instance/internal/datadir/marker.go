@@ -20,19 +20,21 @@ type Marker struct {
 	// Whole says that the work was finished: the directory may be started, as a standby.
 	Whole bool `json:"whole"`
 	// Made is what an unfinished clone has made outside of the data directory.
-	Made []thing `json:"made,omitempty"`
+	Made []fileIdentity `json:"made,omitempty"`
 	// Of identifies the data that the work applies to. WriteMarker sets it; older versions did not.
-	Of *subject `json:"of,omitempty"`
+	Of *dirIdentity `json:"of,omitempty"`
 }
 
-func (m *Marker) has(f thing) bool { return slices.Contains(m.Made, f) }
+func (m *Marker) has(f fileIdentity) bool { return slices.Contains(m.Made, f) }
 
 const markerSuffix = ".unfinished"
 
 // MarkerPath names the marker.
 func (d *Dir) MarkerPath() string { return d.Beside(markerSuffix) }
 
-// ReadMarker returns nil if nothing is unfinished. An error says nothing about the data directory: an agent that is out of file descriptors or memory can neither read a marker nor see that there is none. A malformed marker counts as unfinished work.
+// ReadMarker returns nil if nothing is unfinished. An error says nothing about the data directory:
+// an agent that is out of file descriptors or memory can neither read a marker nor see that there
+// is none. A malformed marker counts as unfinished work.
 func (d *Dir) ReadMarker() (*Marker, error) {
 	raw, err := os.ReadFile(d.MarkerPath())
 	if errors.Is(err, fs.ErrNotExist) {
@@ -53,7 +55,7 @@ func (d *Dir) ReadMarker() (*Marker, error) {
 // WriteMarker returns when the marker is on disk.
 func (d *Dir) WriteMarker(m Marker) error {
 	if m.Of == nil {
-		now := d.subject()
+		now := d.currentIdentity()
 		m.Of = &now
 	}
 	raw, err := json.Marshal(m)
@@ -63,7 +65,7 @@ func (d *Dir) WriteMarker(m Marker) error {
 	d.copyMarker(m)
 	if err := disk.Write(d.MarkerPath(), append(raw, '\n'), 0o600); err != nil {
 		return fmt.Errorf("write the marker of unfinished work: %w (hint: the agent must be able to write to %s)",
-err, d.StateDir)
+			err, d.StateDir)
 	}
 	return nil
 }

@@ -39,23 +39,26 @@ func ReadyFiles(folder string) []string {
 	return append(histories, files...)
 }
 
-// PromotionNote is a file in the data directory that identifies the postmaster whose promotion was requested. It applies to no other postmaster, and the next start as a standby removes it.
+// PromotionNote is a file in the data directory that identifies the postmaster whose promotion was
+// requested. It applies to no other postmaster, and the next start as a standby removes it.
 const PromotionNote = "tanist.promotion"
 
-func (d *Dir) askedPath() string { return filepath.Join(d.Path, PromotionNote) }
+func (d *Dir) promotionNotePath() string { return filepath.Join(d.Path, PromotionNote) }
 
 // NotePromotion records which postmaster is about to be told to promote. The note concerns the
 // server that runs, so it need not reach the disk.
 func (d *Dir) NotePromotion(of postgres.Postmaster) error {
-	if err := os.WriteFile(d.askedPath(), fmt.Appendf(nil, "%d %d\n", of.PID, of.Start), d.FileMode()); err != nil {
+	content := fmt.Appendf(nil, "%d %d\n", of.PID, of.Start)
+	if err := os.WriteFile(d.promotionNotePath(), content, d.FileMode()); err != nil {
 		return fmt.Errorf("record the promotion request: %w", err)
 	}
 	return nil
 }
 
-// PromotionRequested returns the postmaster whose promotion was requested last. After an error it is unknown.
+// PromotionRequested returns the postmaster whose promotion was requested last. After an error it
+// is unknown.
 func (d *Dir) PromotionAsked() (p postgres.Postmaster, err error) {
-	raw, err := os.ReadFile(d.askedPath())
+	raw, err := os.ReadFile(d.promotionNotePath())
 	if errors.Is(err, fs.ErrNotExist) {
 		return p, nil
 	}

@@ -13,7 +13,10 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
-// A standby that lacks WAL to become consistent requests it from its upstream, and accepts no clients meanwhile. If the upstream lacks it too, it waits forever (PostgreSQL source, WaitForWALToBecomeAvailable). This file detects such cases in advance where possible. With a restore_command PostgreSQL decides, because an archive may have the missing WAL.
+// A standby that lacks WAL to become consistent requests it from its upstream, and accepts no
+// clients meanwhile. If the upstream lacks it too, it waits forever (PostgreSQL source,
+// WaitForWALToBecomeAvailable). This file detects such cases in advance where possible. With a
+// restore_command PostgreSQL decides, because an archive may have the missing WAL.
 
 // CheckWay refuses to start a standby whose checkpoint is not in the history of its recovery target
 // timeline: pg_wal has the history of a branch that forked off earlier. PostgreSQL reports this and
@@ -29,8 +32,8 @@ func (d *Dir) CheckWay(c *postgres.Control, mayRestore func() bool) error {
 	target := d.newestAfter(max(c.Timeline, c.MinRecoveryTimeline))
 	history, ok := d.historyOf(target)
 	if ok && timelineAt(target, history, begin.LSN) != begin.Timeline && !mayRestore() {
-		return fmt.Errorf("requested timeline %d is not a child of this server's history: " +
-"its checkpoint at %s is on timeline %d (hint: "+
+		return fmt.Errorf("requested timeline %d is not a child of this server's history: "+
+			"its checkpoint at %s is on timeline %d (hint: "+
 			"pg_wal holds the history file of an abandoned timeline; this member must be reinitialized)",
 			target, begin.LSN, begin.Timeline)
 	}
@@ -48,7 +51,7 @@ func (d *Dir) CheckBranch(c *postgres.Control, t postgres.Timeline, h postgres.H
 	}
 	if on := timelineAt(t, h, begin.LSN); on != begin.Timeline {
 		return fmt.Errorf("it begins at %s on timeline %d, and the leader's WAL was on timeline %d at that position",
-begin.LSN, begin.Timeline, on)
+			begin.LSN, begin.Timeline, on)
 	}
 	return nil
 }
@@ -78,7 +81,7 @@ func (d *Dir) CheckRewound(c *postgres.Control, mayRestore func() bool) error {
 			return nil
 		}
 		return fmt.Errorf("its WAL must be replayed from %s, but the WAL at %s is no longer here or on the source",
-l.start, s)
+			l.start, s)
 	}
 	return nil
 }
@@ -98,7 +101,9 @@ func (d *Dir) CheckConsistent(c *postgres.Control) error {
 	return err
 }
 
-// NeverConsistent reports whether the data are a copy whose recovery has not reached the end of its backup, or the equivalent point that pg_rewind recorded. A primary that crashed during an exclusive backup (up to PostgreSQL 14) has a backup label too, but is complete: its WAL is here.
+// NeverConsistent reports whether the data are a copy whose recovery has not reached the end of its
+// backup, or the equivalent point that pg_rewind recorded. A primary that crashed during an
+// exclusive backup (up to PostgreSQL 14) has a backup label too, but is complete: its WAL is here.
 func (d *Dir) NeverConsistent(c *postgres.Control) (bool, error) {
 	if c.BackupStart != 0 && (c.BackupEnd != 0 || c.BackupEndRequired) {
 		return true, nil
@@ -107,9 +112,11 @@ func (d *Dir) NeverConsistent(c *postgres.Control) (bool, error) {
 	return l != nil && l.method != "pg_start_backup", err
 }
 
-// segmentsOn lists the local WAL segments in the history of a timeline, and the last of them. Where a timeline begins, only its own file counts. The parent's file continues with the abandoned branch, and PostgreSQL would replay it if it found no other.
+// segmentsOn lists the local WAL segments in the history of a timeline, and the last of them. Where
+// a timeline begins, only its own file counts. The parent's file continues with the abandoned
+// branch, and PostgreSQL would replay it if it found no other.
 func (d *Dir) segmentsOn(
-target postgres.Timeline, h postgres.History, size int,
+	target postgres.Timeline, h postgres.History, size int,
 ) (have map[postgres.LSN]bool, last postgres.LSN, err error) {
 	entries, err := os.ReadDir(filepath.Join(d.Path, "pg_wal"))
 	if err != nil {
@@ -125,7 +132,8 @@ target postgres.Timeline, h postgres.History, size int,
 	return have, last, nil
 }
 
-// newestAfter returns the last timeline in the unbroken sequence of history files after t (PostgreSQL source, findNewestTimeLine).
+// newestAfter returns the last timeline in the unbroken sequence of history files after t
+// (PostgreSQL source, findNewestTimeLine).
 func (d *Dir) newestAfter(t postgres.Timeline) postgres.Timeline {
 	for disk.Exists(d.HistoryPath(t + 1)) {
 		t++
@@ -133,7 +141,8 @@ func (d *Dir) newestAfter(t postgres.Timeline) postgres.Timeline {
 	return t
 }
 
-// historyOf reads the history of a timeline. It returns false if that is unreadable or not fetched yet.
+// historyOf reads the history of a timeline. It returns false if that is unreadable or not fetched
+// yet.
 func (d *Dir) historyOf(t postgres.Timeline) (postgres.History, bool) {
 	if t == 1 {
 		return nil, true

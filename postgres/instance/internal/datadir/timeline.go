@@ -38,7 +38,10 @@ func (d *Dir) Target() postgres.Lineage {
 	return postgres.Lineage{Timeline: t, History: h}
 }
 
-// ReserveTimeline ensures that the next promotion takes the number want. PostgreSQL takes the first number after its recovery timeline that has no history file (PostgreSQL source, findNewestTimeLine), so each number in between gets one. These files must stay after the promotion, because standbys request all of them.
+// ReserveTimeline ensures that the next promotion takes the number want. PostgreSQL takes the first
+// number after its recovery timeline that has no history file (PostgreSQL source,
+// findNewestTimeLine), so each number in between gets one. These files must stay after the
+// promotion, because standbys request all of them.
 func (d *Dir) ReserveTimeline(now, want postgres.Timeline) error {
 	if want <= now {
 		return fmt.Errorf("timeline %d cannot follow timeline %d", want, now)
@@ -62,27 +65,36 @@ func (d *Dir) ReserveTimeline(now, want postgres.Timeline) error {
 	return nil
 }
 
-// CheckReached refuses to promote a server that targets a timeline which it has not reached: it fetched the history of a new leader, which died before sending its WAL. PostgreSQL (StartupXLOG, writeTimeLineHistory) would adopt that history, and append a switch that lies before the last one. CheckReached removes those files, so that a restart targets the local WAL. The first result says why a restart is needed.
-func (d *Dir) CheckReached(end postgres.LSN) (astray, err error) {
+// CheckReached refuses to promote a server that targets a timeline which it has not reached: it
+// fetched the history of a new leader, which died before sending its WAL. PostgreSQL (StartupXLOG,
+// writeTimeLineHistory) would adopt that history, and append a switch that lies before the last
+// one. CheckReached removes those files, so that a restart targets the local WAL. The first result
+// says why a restart is needed.
+func (d *Dir) CheckReached(end postgres.LSN) (restartReason, err error) {
 	for t, skipped := range d.historyFiles() {
 		raw, err := os.ReadFile(d.HistoryPath(t))
 		if err != nil {
-			return astray, fmt.Errorf("read the history of timeline %d: %w", t, err)
+			return restartReason, fmt.Errorf("read the history of timeline %d: %w", t, err)
 		}
 		h, err := postgres.ParseHistory(string(raw))
 		if skipped || err != nil || len(h) == 0 || h[len(h)-1].LSN <= end {
 			continue // PostgreSQL rejects a malformed history itself
 		}
-		astray = fmt.Errorf("its WAL ends at %s, and pg_wal has the history of timeline %d, which begins at %s: " +
-"the server must be restarted first", end, t, h[len(h)-1].LSN)
+		restartReason = fmt.Errorf("its WAL ends at %s, and pg_wal has the history of timeline %d, "+
+			"which begins at %s: the server must be restarted first", end, t, h[len(h)-1].LSN)
 		if err := d.Remove(filepath.Join("pg_wal", postgres.HistoryFileName(t))); err != nil {
-			return astray, fmt.Errorf("remove the history of timeline %d, which was not reached: %w", t, err)
+			return restartReason, fmt.Errorf("remove the history of timeline %d, which was not reached: %w", t, err)
 		}
 	}
-	return astray, nil
+	return restartReason, nil
 }
 
-// DropUnreached runs before a standby starts. It removes the history files of upcoming timelines that have no WAL in pg_wal. PostgreSQL would target them, and read each segment from the newest timeline that has it (PostgreSQL source, XLogFileReadAnyTLI). If the segment after a switch is missing, it replays the previous timeline's file, including records beyond the switch that the new leader never had, and then receives the leader's WAL from there. Without those files it asks its upstream, and reports that the timelines "forked off" if they did.
+// DropUnreached runs before a standby starts. It removes the history files of upcoming timelines
+// that have no WAL in pg_wal. PostgreSQL would target them, and read each segment from the newest
+// timeline that has it (PostgreSQL source, XLogFileReadAnyTLI). If the segment after a switch is
+// missing, it replays the previous timeline's file, including records beyond the switch that the
+// new leader never had, and then receives the leader's WAL from there. Without those files it asks
+// its upstream, and reports that the timelines "forked off" if they did.
 func (d *Dir) DropUnreached(c *postgres.Control) error {
 	reached := max(c.Timeline, c.MinRecoveryTimeline)
 	target := d.newestAfter(reached)
@@ -108,12 +120,13 @@ func (d *Dir) DropUnreached(c *postgres.Control) error {
 			continue
 		}
 		var errs []error
-// Remove the lowest first: if the agent is killed in between, PostgreSQL does not find the others (see newestAfter).
+		// Remove the lowest first: if the agent is killed in between, PostgreSQL does not find the
+		// others (see newestAfter).
 		for t := sw.Parent + 1; t <= target; t++ {
 			errs = append(errs, d.Remove(filepath.Join("pg_wal", postgres.HistoryFileName(t))))
 		}
 		d.Log.Info("removed the history files of timelines that have no WAL here",
-"from", sw.Parent+1, "to", target, "switch", sw.LSN)
+			"from", sw.Parent+1, "to", target, "switch", sw.LSN)
 		return errors.Join(errs...)
 	}
 	return nil
@@ -124,8 +137,8 @@ func (d *Dir) DropUnreached(c *postgres.Control) error {
 // too.
 func (d *Dir) ConfirmTimeline(want postgres.Timeline, archiving bool) error {
 	if !disk.Exists(d.HistoryPath(want)) {
-		return fmt.Errorf("the promotion did not use the requested timeline %d " +
-"(hint: does the archive of restore_command hold a newer timeline?)", want)
+		return fmt.Errorf("the promotion did not use the requested timeline %d "+
+			"(hint: does the archive of restore_command hold a newer timeline?)", want)
 	}
 	if !archiving {
 		return nil

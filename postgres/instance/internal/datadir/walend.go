@@ -32,7 +32,9 @@ var (
 	castagnoli  = crc32.MakeTable(crc32.Castagnoli)
 )
 
-// WALEnd returns the end of the valid WAL in pg_wal, reading from the end of a record. A restarted standby does not report this until it has replayed that far. With an error, the result is a lower bound.
+// WALEnd returns the end of the valid WAL in pg_wal, reading from the end of a record. A restarted
+// standby does not report this until it has replayed that far. With an error, the result is a lower
+// bound.
 //
 // Only one timeline is read. If pg_wal has WAL of a newer one, PostgreSQL alone knows what it will
 // replay, and the end is unknown.

@@ -38,7 +38,8 @@ func (d *Dir) PutAside() error {
 	return disk.SyncFolder(filepath.Dir(d.Path))
 }
 
-// moveTarget renames the folder behind a linked data directory to TARGET.failed, and points link at it. The link helps an operator find the folder, and shows the next call that it may replace it.
+// moveTarget renames the folder behind a linked data directory to TARGET.failed, and points link at
+// it. The link helps an operator find the folder, and shows the next call that it may replace it.
 func moveTarget(target, link string) bool {
 	aside := target + ".failed"
 	if to, _ := os.Readlink(link); to == aside && os.RemoveAll(aside) != nil {
@@ -61,13 +62,13 @@ func (d *Dir) Empty() error {
 	for _, target := range d.linkedFolders() {
 		if other := d.usedByAnother(target.path); other != "" {
 			d.Log.Warn("the data directory links to a folder of another server; only the link is removed",
-"folder", target.path, "owner", other)
+				"folder", target.path, "owner", other)
 			continue
 		}
-		left, err := removeContents(target.path, target.ours)
+		left, err := removeContents(target.path, target.isPostgresEntry)
 		if len(left) > 0 {
 			d.Log.Warn("keeping unrelated files in a directory that the data directory links to",
-"folder", target.path, "stays", left)
+				"folder", target.path, "stays", left)
 		}
 		if err == nil {
 			err = disk.SyncFolder(target.path)
@@ -101,12 +102,14 @@ func (d *Dir) Vacate() error {
 
 // linkedFolder is a folder outside of the data directory that belongs to it.
 type linkedFolder struct {
-	path string
-	ours func(name string) bool // reports whether PostgreSQL has made an entry: others are not deleted
+	path            string
+	isPostgresEntry func(name string) bool // reports whether PostgreSQL has made an entry: others are not deleted
 }
 
-// walEntryPattern matches what PostgreSQL or the agent creates in pg_wal: segments and related files, histories and temporary files. It also matches the prefetch folders of WAL-G and WAL-E.
-var logNames = regexp.MustCompile(`^([0-9A-F]{24}(\.partial|\.[0-9A-F]{8}\.backup)?|[0-9A-F]{8}\.history(\.tmp\d*)?|` +
+// walEntryPattern matches what PostgreSQL or the agent creates in pg_wal: segments and related
+// files, histories and temporary files. It also matches the prefetch folders of WAL-G and WAL-E.
+var walEntryPattern = regexp.MustCompile(`^([0-9A-F]{24}(\.partial|\.[0-9A-F]{8}\.backup)?|` +
+	`[0-9A-F]{8}\.history(\.tmp\d*)?|` +
 	`xlogtemp.*|RECOVERYXLOG|RECOVERYHISTORY|archive_status|summaries|\.wal-[ge])$`)
 
 // linkedFolders finds a pg_wal that is a link, and tablespaces; in those, only our major's folder
@@ -114,7 +117,7 @@ var logNames = regexp.MustCompile(`^([0-9A-F]{24}(\.partial|\.[0-9A-F]{8}\.backu
 func (d *Dir) linkedFolders() []linkedFolder {
 	var found []linkedFolder
 	if to, err := os.Readlink(filepath.Join(d.Path, "pg_wal")); err == nil {
-		found = append(found, linkedFolder{d.Under(to), logNames.MatchString})
+		found = append(found, linkedFolder{d.Under(to), walEntryPattern.MatchString})
 	}
 	links, _ := filepath.Glob(filepath.Join(d.Path, "pg_tblspc", "*")) // the pattern is well formed
 	spaces := func(name string) bool { return strings.HasPrefix(name, d.TablespacePrefix()) }

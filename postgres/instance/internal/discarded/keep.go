@@ -26,7 +26,7 @@ type Keeper struct {
 }
 
 // keepTimeout bounds how long the copy may delay a member's rejoin.
-const patience = 2 * time.Minute
+const keepTimeout = 2 * time.Minute
 
 // Keep copies the WAL of the stopped server that up does not have. It never blocks the repair: what
 // cannot be kept is logged.
@@ -35,7 +35,7 @@ func (k *Keeper) Keep(ctx context.Context, up *postgres.Lineage) {
 	if up == nil || s.KeepDiverged == 0 {
 		return
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("it takes longer than %s", patience))
+	ctx, cancel := context.WithTimeoutCause(ctx, keepTimeout, fmt.Errorf("it takes longer than %s", keepTimeout))
 	defer cancel()
 	if err := k.keep(ctx, *up, s.KeepDiverged); err != nil {
 		k.Log.Warn("discarding WAL that the leader does not have; no copy is kept", "error", err)
@@ -43,14 +43,14 @@ func (k *Keeper) Keep(ctx context.Context, up *postgres.Lineage) {
 }
 
 func (k *Keeper) keep(ctx context.Context, up postgres.Lineage, limit int64) error {
-	p, err := k.part(ctx, up)
+	p, err := k.findDivergedWAL(ctx, up)
 	if err != nil || len(p.files) == 0 {
 		return err
 	}
 	if p.bytes() > limit {
 		return fmt.Errorf("%d MB of WAL is more than keep_diverged allows (%d MB)", p.bytes()>>20, limit>>20)
 	}
-	if p.read(ctx, k.Data); p.commits == 0 && p.problem == "" && p.start == p.from {
+	if p.countCommits(ctx, k.Data); p.commits == 0 && p.problem == "" && p.start == p.from {
 		return nil // usually just a shutdown checkpoint, which is not worth keeping
 	}
 	all := datadir.Beside(k.Data.StateDir, k.Data.Path, ".diverged")
@@ -58,19 +58,20 @@ func (k *Keeper) keep(ctx context.Context, up postgres.Lineage, limit int64) err
 	if disk.Exists(filepath.Join(to, reportName)) {
 		return nil // by an earlier attempt
 	}
-	if err := k.room(all, to, p, limit); err != nil {
+	if err := k.makeSpace(all, to, p, limit); err != nil {
 		return err
 	}
 	if err := k.copy(ctx, p, to); err != nil {
 		return errors.Join(err, os.RemoveAll(to))
 	}
 	k.Log.Warn("discarding transactions that the leader does not have; a copy of their WAL is kept",
-"transactions", p.commits, "timeline", p.timeline, "from", p.from, "folder", to)
+		"transactions", p.commits, "timeline", p.timeline, "from", p.from, "folder", to)
 	return nil
 }
 
-// makeSpace makes space for p, within the limit and on the disk. The oldest copies are deleted first.
-func (k *Keeper) room(all, to string, p *part, limit int64) error {
+// makeSpace makes space for p, within the limit and on the disk. The oldest copies are deleted
+// first.
+func (k *Keeper) makeSpace(all, to string, p *divergedWAL, limit int64) error {
 	if err := errors.Join(os.RemoveAll(to), os.MkdirAll(all, 0o700)); err != nil {
 		return err
 	}
@@ -81,7 +82,7 @@ func (k *Keeper) room(all, to string, p *part, limit int64) error {
 }
 
 // copy writes the report last: a folder without one is an incomplete copy.
-func (k *Keeper) copy(ctx context.Context, p *part, to string) error {
+func (k *Keeper) copy(ctx context.Context, p *divergedWAL, to string) error {
 	if err := os.Mkdir(to, 0o700); err != nil {
 		return err
 	}

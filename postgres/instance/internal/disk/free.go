@@ -6,7 +6,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Free returns how many bytes an ordinary user may still write on the file system of path, or nil if that is unknown.
+// Free returns how many bytes an ordinary user may still write on the file system of path, or nil
+// if that is unknown.
 func Free(path string) *int64 {
 	var s unix.Statfs_t
 	if unix.Statfs(path, &s) != nil || s.Blocks == 0 {

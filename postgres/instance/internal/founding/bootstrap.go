@@ -18,18 +18,19 @@ import (
 	"github.com/tanist-ha/tanist/postgres/internal/rolepassword"
 )
 
-// Bootstrap carries out TaskBootstrap. It leaves a closed server running: only the local superuser can log in until TaskOpen. Until then the marker says that the cluster is unfinished.
+// Bootstrap carries out TaskBootstrap. It leaves a closed server running: only the local superuser
+// can log in until TaskOpen. Until then the marker says that the cluster is unfinished.
 func (f *Founder) Bootstrap(ctx context.Context, phase func(postgres.Phase)) (postgres.Outcome, error) {
-	out, err := f.found(ctx, phase)
+	out, err := f.createCluster(ctx, phase)
 	if err != nil {
 		if m, _ := f.Data.ReadMarker(); m != nil && m.Work == postgres.TaskBootstrap && f.Data.Ours() == nil {
-			f.noteFailure(err)
+			f.recordFailure(err)
 		}
 	}
 	return out, err
 }
 
-func (f *Founder) found(ctx context.Context, phase func(postgres.Phase)) (postgres.Outcome, error) {
+func (f *Founder) createCluster(ctx context.Context, phase func(postgres.Phase)) (postgres.Outcome, error) {
 	var out postgres.Outcome
 	kills := f.Server.Kills()
 	if c, problem := f.Data.Condition(); c != postgres.DataDirEmpty {
@@ -45,12 +46,12 @@ func (f *Founder) found(ctx context.Context, phase func(postgres.Phase)) (postgr
 	if f.Method != nil {
 		makeData = func() error { return f.runMethod(ctx, phase) }
 	}
-	noted, err := f.Data.NoteMade(nil)
+	stopTracking, err := f.Data.NoteMade(nil)
 	if err != nil {
 		return out, err
 	}
 	err = makeData()
-	if noted(); err != nil {
+	if stopTracking(); err != nil {
 		return out, err
 	}
 	f.Conf.SpeakPlainly(true)
@@ -83,7 +84,8 @@ func (f *Founder) found(ctx context.Context, phase func(postgres.Phase)) (postgr
 }
 
 func (f *Founder) initDB(ctx context.Context) error {
-// Without --no-clean initdb would delete by name, even if another volume has been mounted there.
+	// Without --no-clean initdb would delete by name, even if another volume has been mounted
+	// there.
 	args := []string{"--pgdata=" + f.Data.Path, "--username=" + f.Roles.Superuser.Username, "--no-sync", "--no-clean"}
 	if p := f.Roles.Today(f.Roles.Superuser).Password; p != "" {
 		file := f.Data.Beside(".pwfile")
@@ -97,10 +99,10 @@ func (f *Founder) initDB(ctx context.Context) error {
 		return err
 	}
 	c := program.Command{
-Path: f.Data.Programs.Path(program.InitDB),
-Args: append(args, f.InitDB...),
-Env: program.Environment(),
-}
+		Path: f.Data.Programs.Path(program.InitDB),
+		Args: append(args, f.InitDB...),
+		Env:  program.Environment(),
+	}
 	if err := c.Run(ctx); err != nil {
 		return fmt.Errorf("create a new cluster: %w", err)
 	}
@@ -148,8 +150,8 @@ func (f *Founder) makeRewindRole(ctx context.Context, conn postgres.Conn) error 
 		return err
 	}
 	for _, function := range rewindFunctions {
-grant := "GRANT EXECUTE ON FUNCTION pg_catalog." + function + " TO " + postgres.QuoteIdent(c.Username)
-if err := conn.Exec(ctx, grant); err != nil {
+		grant := "GRANT EXECUTE ON FUNCTION pg_catalog." + function + " TO " + postgres.QuoteIdent(c.Username)
+		if err := conn.Exec(ctx, grant); err != nil {
 			return fmt.Errorf("grant what pg_rewind needs: %w", err)
 		}
 	}
@@ -160,7 +162,7 @@ if err := conn.Exec(ctx, grant); err != nil {
 func (f *Founder) makeUsers(ctx context.Context, conn postgres.Conn) error {
 	if len(f.Users) > 0 {
 		f.Log.Warn("bootstrap.users is honoured, but Patroni dropped it in version 4: " +
-"move these roles to post_bootstrap")
+			"move these roles to post_bootstrap")
 	}
 	for _, u := range f.Users {
 		options := []string{"LOGIN"}
@@ -200,7 +202,9 @@ func MakeRole(ctx context.Context, conn postgres.Conn, c session.Role, options .
 	return nil
 }
 
-// storedPassword returns the password as it is sent to the server. The server would convert a non-ASCII password to the database encoding, if it can at all, and logins would then fail. So such a password is sent as a verifier.
+// storedPassword returns the password as it is sent to the server. The server would convert a
+// non-ASCII password to the database encoding, if it can at all, and logins would then fail. So
+// such a password is sent as a verifier.
 func storedPassword(ctx context.Context, conn postgres.Conn, c session.Role) (string, error) {
 	if rolepassword.IsASCII(c.Password) {
 		return c.Password, nil

@@ -1,4 +1,5 @@
-// Package founding bootstraps a new cluster: its data directory, a server that only the agent can log in to, and its roles.
+// Package founding bootstraps a new cluster: its data directory, a server that only the agent can
+// log in to, and its roles.
 package founding
 
 import (

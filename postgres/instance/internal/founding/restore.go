@@ -44,10 +44,10 @@ func (f *Founder) runMethod(ctx context.Context, phase func(postgres.Phase)) err
 		return err
 	}
 	if err := errors.Join(
-f.Data.Tidy(),
-f.Data.Remove("postmaster.opts", "patroni.dynamic.json"),
-f.Conf.PrepareRecovery(m.Recovery, m.KeepRecovery),
-); err != nil {
+		f.Data.Tidy(),
+		f.Data.Remove("postmaster.opts", "patroni.dynamic.json"),
+		f.Conf.PrepareRecovery(m.Recovery, m.KeepRecovery),
+	); err != nil {
 		return err
 	}
 	phase(postgres.Phase{Name: postgres.PhaseProgress, Text: "replaying WAL on the data restored by " + m.Name})
@@ -58,12 +58,12 @@ f.Conf.PrepareRecovery(m.Recovery, m.KeepRecovery),
 const reasonFile = "bootstrap-failed.txt"
 
 // recordFailure writes the reason to the data directory, which is kept for inspection.
-func (f *Founder) noteFailure(reason error) {
+func (f *Founder) recordFailure(reason error) {
 	if !disk.Exists(f.Data.Path) {
 		return
 	}
-path := filepath.Join(f.Data.Path, reasonFile)
-if err := os.WriteFile(path, []byte(reason.Error()+"\n"), f.Data.FileMode()); err != nil {
+	path := filepath.Join(f.Data.Path, reasonFile)
+	if err := os.WriteFile(path, []byte(reason.Error()+"\n"), f.Data.FileMode()); err != nil {
 		f.Log.Debug("could not record why the bootstrap failed", "error", err)
 	}
 }

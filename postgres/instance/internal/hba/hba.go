@@ -82,13 +82,13 @@ func Parse(text, path string, major int) ([]Rule, error) {
 	return reader{major: major}.text(text, path)
 }
 
-// deepest is PostgreSQL's limit for nested files.
-const deepest = 10
+// maxIncludeDepth is PostgreSQL's limit for nested files.
+const maxIncludeDepth = 10
 
 type reader struct{ major, depth int }
 
 func (r reader) file(path string) ([]Rule, error) {
-	if r.depth++; r.depth > deepest+1 {
+	if r.depth++; r.depth > maxIncludeDepth+1 {
 		return nil, fmt.Errorf("read %s: the files are nested too deeply", path)
 	}
 	raw, err := os.ReadFile(path)

@@ -13,7 +13,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
-// hint is the advice for a message of PostgreSQL. In the advice, {file} is the file that the message names, and {port}, {data} and {config} come from the server.
+// hint is the advice for a message of PostgreSQL. In the advice, {file} is the file that the
+// message names, and {port}, {data} and {config} come from the server.
 type hint struct {
 	symptom *regexp.Regexp
 	advice  string
@@ -27,12 +28,13 @@ func hints(pairs ...string) []hint {
 	return hs
 }
 
-// startHints are for the last messages of a server that failed to start, in PostgreSQL 14 to 18. The first match wins, so causes come before their consequences.
+// startHints are for the last messages of a server that failed to start, in PostgreSQL 14 to 18.
+// The first match wins, so causes come before their consequences.
 var startHints = hints(
 	`private key file "([^"]+)" has group or world access`,
-"the server's TLS key must be readable only by its owner: chmod 0600 {file}",
+	"the server's TLS key must be readable only by its owner: chmod 0600 {file}",
 	`private key file "([^"]+)" must be owned`,
-"the server's TLS key must belong to the user that runs PostgreSQL, or to root: {file}",
+	"the server's TLS key must belong to the user that runs PostgreSQL, or to root: {file}",
 	`could not (?:access|load) (?:private key|server certificate|root certificate|certificate revocation list) file "([^"]+)"`,
 	"ssl is on, and {file} is missing, unreadable or does not match: see ssl_cert_file, ssl_key_file and ssl_ca_file",
 	`data directory "[^"]+" has invalid permissions`, "chmod 0700 {data}",
@@ -45,47 +47,47 @@ var startHints = hints(
 	`could not create any TCP/IP sockets`, "is postgresql.listen an address of this machine, and port {port} free?",
 	`Unix-domain socket path "[^"]+" is too long`, "name a folder with a shorter path in unix_socket_directories",
 	`could not (?:create|open|remove old) lock file "([^"]+\.s\.PGSQL\.\d+\.lock)"`,
-"unix_socket_directories must name a folder that "+
+	"unix_socket_directories must name a folder that "+
 		"exists and that the server may write to; if {file} belongs to another user, that user or root must remove it",
 	`could not create any Unix-domain sockets`,
-"unix_socket_directories must name a folder that the server may write to",
+	"unix_socket_directories must name a folder that the server may write to",
 	`lock file "([^"]+\.s\.PGSQL\.\d+\.lock)" (?:already exists|is empty)`,
-"another server on this machine, or in a container that "+
+	"another server on this machine, or in a container that "+
 		"shares the folder, uses port {port}; if there is none: rm {file}",
 	`lock file "postmaster\.pid" already exists|pre-existing shared memory block`,
-"another server uses this data directory",
+	"another server uses this data directory",
 	`could not access the server configuration file`, "postgresql.conf is missing from {config}",
 	`could not load \S*hba\S*`,
-"the access rules have an error (see the preceding lines): check pg_hba in the configuration",
+	"the access rules have an error (see the preceding lines): check pg_hba in the configuration",
 	`could not map anonymous shared memory`,
-"shared_buffers needs more memory, or more huge pages, than this machine has free",
+	"shared_buffers needs more memory, or more huge pages, than this machine has free",
 	`unrecognized configuration parameter "[^"]+" in file "([^"]+)"`,
-"this version of PostgreSQL does not know that setting: remove it "+
+	"this version of PostgreSQL does not know that setting: remove it "+
 		"from the configuration, or from {file}",
 	`syntax error in file "([^"]+postgresql\.auto\.conf)"`,
-"the file is incomplete: delete the bad lines of {file}, and repeat the ALTER SYSTEM that they came from",
+	"the file is incomplete: delete the bad lines of {file}, and repeat the ALTER SYSTEM that they came from",
 	`configuration file "([^"]+)" contains errors`, "a setting is wrong; the preceding lines name it",
 	`could not access file "[^"]+": No such file`,
-"a library of shared_preload_libraries is not installed for this version of PostgreSQL",
+	"a library of shared_preload_libraries is not installed for this version of PostgreSQL",
 	`required WAL directory "([^"]+)" does not exist`,
-"{file} is missing, or a link to a folder that is not there: is its volume mounted?",
+	"{file} is missing, or a link to a folder that is not there: is its volume mounted?",
 	`could not open directory "([^"]+)": No such file`,
-"did a copy skip empty directories? If this one was empty: mkdir -m 0700 {file}; "+
+	"did a copy skip empty directories? If this one was empty: mkdir -m 0700 {file}; "+
 		"otherwise reinitialize this member",
 	`directory "([^"]+)" does not exist`,
-"a tablespace of the cluster is located there: " +
-"create that folder for the user that runs PostgreSQL, or mount its volume",
+	"a tablespace of the cluster is located there: "+
+		"create that folder for the user that runs PostgreSQL, or mount its volume",
 	`is not a child of this server's history`,
-"pg_wal or the archive holds the history file of an abandoned timeline; this member must be reinitialized",
+	"pg_wal or the archive holds the history file of an abandoned timeline; this member must be reinitialized",
 	`could not (?:locate required checkpoint record|find redo location)`,
-"this is a copy whose WAL is missing: restore_command has to "+
+	"this is a copy whose WAL is missing: restore_command has to "+
 		"find it in an archive; otherwise reinitialize this member",
 	`could not locate a valid checkpoint record|could not read file "global/pg_control"|incorrect checksum in control file|database files are incompatible with server`,
-	"the files of this member are damaged or incomplete: " +
-"reinitialize it if another member leads, else restore a backup",
+	"the files of this member are damaged or incomplete: "+
+		"reinitialize it if another member leads, else restore a backup",
 	`could not (?:open|read|write|create)[^;]*: Permission denied`,
-"everything in the data directory must belong to the user that runs PostgreSQL: " +
-"was something done there as root?",
+	"everything in the data directory must belong to the user that runs PostgreSQL: "+
+		"was something done there as root?",
 )
 
 // rewindHints are for the messages of pg_rewind.
@@ -93,34 +95,34 @@ var rewindHints = hints(
 	`could not open file "[^"]*\.s\.PGSQL\.\d+"`, "pg_rewind cannot copy a data directory with a socket in it: "+
 		"set unix_socket_directories to a folder outside of it, on all members",
 	`lost\+found`,
-"the data directory is the root of a volume. As root: rmdir {data}/lost+found; " +
-"or set postgresql.data_dir to a subdirectory",
+	"the data directory is the root of a volume. As root: rmdir {data}/lost+found; "+
+		"or set postgresql.data_dir to a subdirectory",
 	`could not open target file "([^"]+)": Permission denied`,
-"pg_rewind has to write to each file of the data directory: " +
-"make {file} writable for its owner, or keep it elsewhere",
+	"pg_rewind has to write to each file of the data directory: "+
+		"make {file} writable for its owner, or keep it elsewhere",
 	`permission denied for function pg_`,
-"on the leader, grant the user of postgresql.authentication.rewind " +
-"EXECUTE on pg_ls_dir(text, boolean, boolean), "+
-		"pg_stat_file(text, boolean), pg_read_binary_file(text) and pg_read_binary_file(text, bigint, bigint, boolean); " +
-"then restart this agent",
+	"on the leader, grant the user of postgresql.authentication.rewind "+
+		"EXECUTE on pg_ls_dir(text, boolean, boolean), "+
+		"pg_stat_file(text, boolean), pg_read_binary_file(text) and pg_read_binary_file(text, bigint, bigint, boolean); "+
+		"then restart this agent",
 )
 
 const (
 	readOnlyAdvice = "the file system is mounted read-only, as the kernel does after an error of the disk: " +
-"see dmesg; then mount -o remount,rw"
-	fullAdvice     = "the disk is full"
+		"see dmesg; then mount -o remount,rw"
+	fullAdvice = "the disk is full"
 )
 
 // Start is the advice for the last messages of a server that did not start; "" if there is none.
-func (a *About) Start(words string) string { return a.advise(startHints, words) }
+func (a *About) Start(messages string) string { return a.advise(startHints, messages) }
 
 // Rewind is the advice for the messages of pg_rewind.
-func (a *About) Rewind(words string) string { return a.advise(rewindHints, words) }
+func (a *About) Rewind(messages string) string { return a.advise(rewindHints, messages) }
 
 // advise returns the advice of the first hint that fits, "" if none does.
-func (a *About) advise(hs []hint, words string) string {
+func (a *About) advise(hs []hint, messages string) string {
 	for _, h := range hs {
-		m := h.symptom.FindStringSubmatch(words)
+		m := h.symptom.FindStringSubmatch(messages)
 		if m == nil {
 			continue
 		}
@@ -129,11 +131,11 @@ func (a *About) advise(hs []hint, words string) string {
 			file = disk.Under(a.DataDir, m[1])
 		}
 		return strings.NewReplacer(
-"{file}", file,
-"{port}", strconv.Itoa(a.Port),
-"{data}", a.DataDir,
-"{config}", a.ConfigDir,
-).Replace(h.advice)
+			"{file}", file,
+			"{port}", strconv.Itoa(a.Port),
+			"{data}", a.DataDir,
+			"{config}", a.ConfigDir,
+		).Replace(h.advice)
 	}
 	return ""
 }
@@ -156,7 +158,7 @@ func (a *About) Clone(err error) error {
 	if strings.Contains(err.Error(), `"`+a.DataDir+`"`) && disk.Exists(filepath.Join(a.DataDir, "lost+found")) {
 		return fmt.Errorf("%w (hint: %s)", err, a.Rewind("lost+found"))
 	}
-	return fmt.Errorf("%w (hint: a clone of this member did not create those files, " +
-"so they are left unchanged: empty that folder, or "+
+	return fmt.Errorf("%w (hint: a clone of this member did not create those files, "+
+		"so they are left unchanged: empty that folder, or "+
 		"name another one in postgresql.basebackup, as tablespace-mapping or waldir)", err)
 }

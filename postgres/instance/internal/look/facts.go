@@ -12,9 +12,12 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
 
-// factsQuery gets all facts in one round trip. Functions that fail on a primary or in recovery are guarded by CASE.
+// factsQuery gets all facts in one round trip. Functions that fail on a primary or in recovery are
+// guarded by CASE.
 //
-// The last column writes a small record while commits wait for a standby. A standby that has just become synchronous releases them only after it receives something, and waiting sessions write nothing.
+// The last column writes a small record while commits wait for a standby. A standby that has just
+// become synchronous releases them only after it receives something, and waiting sessions write
+// nothing.
 const factsQuery = `SELECT rec.y,
  CASE WHEN NOT rec.y THEN ('x' || substr(pg_walfile_name(pg_current_wal_lsn()), 1, 8))::bit(32)::bigint END,
  CASE WHEN NOT rec.y THEN pg_current_wal_flush_lsn() END,
@@ -31,7 +34,8 @@ const factsQuery = `SELECT rec.y,
    'PID', pid))
   FROM pg_stat_replication),
  (SELECT json_agg(json_build_object('Name', slot_name, 'Physical', slot_type = 'physical', 'Active', active,
-   'RestartLSN', restart_lsn, 'WALStatus', wal_status, 'Database', database, 'Plugin', plugin, 'HoldsRows', xmin IS NOT NULL,
+   'RestartLSN', restart_lsn, 'WALStatus', wal_status, 'Database', database, ` +
+	`'Plugin', plugin, 'HoldsRows', xmin IS NOT NULL,
    'Confirmed', confirmed_flush_lsn, 'Synced', to_jsonb(s) -> 'synced', 'Failover', to_jsonb(s) -> 'failover',
    'Left', safe_wal_size)) FROM pg_replication_slots s WHERE NOT temporary),
  extract(epoch FROM pg_conf_load_time()), coalesce(current_setting('restore_command', true), '') <> '',
@@ -43,7 +47,8 @@ const factsQuery = `SELECT rec.y,
  json_build_object('Clients', (SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'client backend'),
   'Room', current_setting('max_connections')::int - current_setting('superuser_reserved_connections')::int
    - coalesce(current_setting('reserved_connections', true)::int, 0),
-  'ArchiveFailed', (SELECT last_failed_wal FROM pg_stat_archiver WHERE last_failed_time > coalesce(last_archived_time, '-infinity')),
+  'ArchiveFailed', (SELECT last_failed_wal FROM pg_stat_archiver ` +
+	`WHERE last_failed_time > coalesce(last_archived_time, '-infinity')),
   'BadPages', (SELECT sum(checksum_failures) FROM pg_stat_database)),
  rec.y AND ` + AwaitsWAL + `, ` + ReceiverIsSilent + `,
  CASE WHEN NOT rec.y AND ` + commitsWait + ` THEN txid_current() END
@@ -58,7 +63,9 @@ const AwaitsWAL = `EXISTS (SELECT FROM pg_stat_activity
 const ReceiverIsSilent = `(r.last_msg_receipt_time < now() - interval '2 s'
  AND EXISTS (SELECT FROM pg_stat_activity a WHERE a.pid = r.pid AND a.wait_event = 'WalReceiverMain'))`
 
-// commitsWait is true while a commit waits for a standby. It also proves that the checkpointer knows that a list is set, which is all it needs to know. So a long checkpoint does not delay a change of the list.
+// commitsWait is true while a commit waits for a standby. It also proves that the checkpointer
+// knows that a list is set, which is all it needs to know. So a long checkpoint does not delay a
+// change of the list.
 const commitsWait = `EXISTS (SELECT FROM pg_stat_activity WHERE wait_event = 'SyncRep')`
 
 // idleEvents matches the wait events after which the checkpointer or a WAL sender, physical or
@@ -66,12 +73,12 @@ const commitsWait = `EXISTS (SELECT FROM pg_stat_activity WHERE wait_event = 'Sy
 const idleEvents = `'^(CheckpointerMain|CheckpointWriteDelay|WalSender.*|WaitForStandbyConfirmation)$'`
 
 // queryFacts queries over the persistent connection, and retries once on a new one if it is broken.
-func (e *Observer) lookBySQL(ctx context.Context, r *process.Run) (*postgres.SQLFacts, error) {
+func (e *Observer) queryFacts(ctx context.Context, r *process.Run) (*postgres.SQLFacts, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.of != r.ID {
-		e.drop()
-		e.of = r.ID
+	if e.postmaster != r.ID {
+		e.closeConn()
+		e.postmaster = r.ID
 	}
 	for again := e.conn != nil; ; again = false {
 		if e.conn == nil {
@@ -79,34 +86,35 @@ func (e *Observer) lookBySQL(ctx context.Context, r *process.Run) (*postgres.SQL
 			if err != nil {
 				return nil, session.NotIn(err)
 			}
-			tell, untrip, err := e.trip(ctx, r, conn)
+			notify, stopWatch, err := e.watchBackend(ctx, r, conn)
 			if err != nil {
 				answer.Close(conn)
 				return nil, fmt.Errorf("connect: %w", err)
 			}
-			e.conn, e.tell, e.untrip = conn, tell, untrip
+			e.conn, e.notifySessionLost, e.stopWatch = conn, notify, stopWatch
 		}
 		e.checkpointer.probe(r.ID)
 		rows, err := e.query(ctx, again)
 		if err == nil {
 			facts, err := e.readFacts(ctx, r, rows)
 			if err != nil {
-				e.drop()
+				e.closeConn()
 				return nil, err
 			}
-// Skip these while the server is about to be opened: clients are waiting.
+			// Skip these while the server is about to be opened: clients are waiting.
 			if facts.InRecovery || !e.Conf.Held() || time.Since(facts.StartedAt) > time.Second {
-				e.learnPending(ctx, r)
-				e.learnCommits(ctx, r, facts)
+				e.refreshPendingRestart(ctx, r)
+				e.refreshEarlyCommits(ctx, r, facts)
 			}
 			return facts, nil
 		}
 		if !errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil && session.EndedByServer(err) {
-// Notify now, and not after this observation: a server that reinitializes may be slow to respond.
-			e.tell()
+			// Notify now, and not after this observation: a server that reinitializes may be slow
+			// to respond.
+			e.notifySessionLost()
 		}
 		if answer.Code(err) != postgres.CodeQueryCanceled {
-			e.drop()
+			e.closeConn()
 		}
 		if !again || ctx.Err() != nil {
 			return nil, fmt.Errorf("query: %w", err)
@@ -114,7 +122,8 @@ func (e *Observer) lookBySQL(ctx context.Context, r *process.Run) (*postgres.SQL
 	}
 }
 
-// query runs factsQuery on the current connection. A reused one responds quickly or is dead, so it gets a short timeout. The first query on a new one may be slow.
+// query runs factsQuery on the current connection. A reused one responds quickly or is dead, so it
+// gets a short timeout. The first query on a new one may be slow.
 func (e *Observer) query(ctx context.Context, kept bool) ([][]*string, error) {
 	if kept {
 		var cancel context.CancelFunc
@@ -216,17 +225,18 @@ func readSlots(r *answer.Row, f *postgres.SQLFacts, made func(slot string) (forM
 	for _, s := range slots {
 		forMember, forName := made(s.Name)
 		f.Slots = append(f.Slots, postgres.Slot{
-Name: s.Name, Physical: s.Physical, Active: s.Active,
-RestartLSN: r.Parse(s.RestartLSN),
-			WALStatus: s.WALStatus, Ours: s.Physical && forMember, Named: forName,
-Database: s.Database, Plugin: s.Plugin, HoldsRows: s.HoldsRows,
-Confirmed: r.Parse(s.Confirmed), Synced: s.Synced, Failover: s.Failover, Left: s.Left,
-})
+			Name: s.Name, Physical: s.Physical, Active: s.Active,
+			RestartLSN: r.Parse(s.RestartLSN),
+			WALStatus:  s.WALStatus, Ours: s.Physical && forMember, Named: forName,
+			Database: s.Database, Plugin: s.Plugin, HoldsRows: s.HoldsRows,
+			Confirmed: r.Parse(s.Confirmed), Synced: s.Synced, Failover: s.Failover, Left: s.Left,
+		})
 	}
 }
 
-// timelineCache keeps a standby's timeline between observations. SQL shows that timeline only while the WAL receiver runs. Afterwards the receiver's last value is valid until replay passes upTo.
-type timelineMemory struct {
+// timelineCache keeps a standby's timeline between observations. SQL shows that timeline only while
+// the WAL receiver runs. Afterwards the receiver's last value is valid until replay passes upTo.
+type timelineCache struct {
 	of       postgres.Postmaster
 	timeline postgres.Timeline
 	upTo     postgres.LSN // timeline holds for positions up to here
@@ -234,26 +244,26 @@ type timelineMemory struct {
 
 // standbyTimeline returns the timeline of a standby's position.
 func (e *Observer) standbyTimeline(
-ctx context.Context, of postgres.Postmaster, f *postgres.SQLFacts, known postgres.Timeline,
+	ctx context.Context, of postgres.Postmaster, f *postgres.SQLFacts, known postgres.Timeline,
 ) postgres.Timeline {
-	m := &e.memory
+	m := &e.timelineCache
 	if m.of != of {
-		*m = timelineMemory{of: of}
+		*m = timelineCache{of: of}
 	}
 	position := max(f.Received, f.Replayed)
 	switch r := f.Receiver; {
 	case r == nil || r.Timeline == 0:
 	case r.Status == "streaming":
-		*m = timelineMemory{of: of, timeline: r.Timeline, upTo: position}
+		*m = timelineCache{of: of, timeline: r.Timeline, upTo: position}
 	case r.Timeline >= m.timeline: // it idles at the end of a timeline while the next comes from the archive
-		*m = timelineMemory{of: of, timeline: r.Timeline, upTo: f.Received}
+		*m = timelineCache{of: of, timeline: r.Timeline, upTo: f.Received}
 	}
 	if m.timeline != 0 && position > m.upTo && e.newestTimeline(ctx) == m.timeline {
 		m.upTo = position
 	}
 	if m.timeline == 0 || position > m.upTo {
-		if t, err := e.askTimeline(ctx); err == nil {
-			*m = timelineMemory{of: of, timeline: t, upTo: position}
+		if t, err := e.queryTimeline(ctx); err == nil {
+			*m = timelineCache{of: of, timeline: t, upTo: position}
 		} else if e.newestTimeline(ctx) != max(m.timeline, known) {
 			f.LowerBound = true // pg_control follows a timeline switch late
 		}
@@ -261,18 +271,21 @@ ctx context.Context, of postgres.Postmaster, f *postgres.SQLFacts, known postgre
 	return max(m.timeline, known)
 }
 
-// newestTimeline returns the highest timeline of any file in pg_wal, or 0 if unknown. A standby has the history file of each timeline that it enters. This needs no new connection, which would delay a leader change.
+// newestTimeline returns the highest timeline of any file in pg_wal, or 0 if unknown. A standby has
+// the history file of each timeline that it enters. This needs no new connection, which would delay
+// a leader change.
 func (e *Observer) newestTimeline(ctx context.Context) postgres.Timeline {
 	rows, err := e.conn.Query(ctx,
-`SELECT max(('x' || left(f, 8))::bit(32)::bigint) FROM pg_ls_dir('pg_wal') f WHERE f ~ '^[0-9A-F]{8}'`)
+		`SELECT max(('x' || left(f, 8))::bit(32)::bigint) FROM pg_ls_dir('pg_wal') f WHERE f ~ '^[0-9A-F]{8}'`)
 	if err != nil || len(rows) != 1 {
 		return 0
 	}
 	return postgres.Timeline((&answer.Row{Cols: rows[0]}).Int())
 }
 
-// queryTimeline runs IDENTIFY_SYSTEM, which returns the timeline that a standby received or replayed last.
-func (e *Observer) askTimeline(ctx context.Context) (postgres.Timeline, error) {
+// queryTimeline runs IDENTIFY_SYSTEM, which returns the timeline that a standby received or
+// replayed last.
+func (e *Observer) queryTimeline(ctx context.Context) (postgres.Timeline, error) {
 	ctx, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
 	defer cancel()
 	conn, err := e.Door.ConnectReplication(ctx)

@@ -27,32 +27,32 @@ import (
 type Observer struct {
 	Parts
 
-	mu       sync.Mutex // one query at a time
-	conn     postgres.Conn
-	tell     func()              // reports that conn's backend has exited
-	untrip   func()              // stops watching that backend
-	of       postgres.Postmaster // the server that conn belongs to
-	prepared bool                // factsQuery is prepared on conn
-	memory   timelineMemory
-	scan     walScan
+	mu                sync.Mutex // one query at a time
+	conn              postgres.Conn
+	notifySessionLost func()              // reports that conn's backend has exited
+	stopWatch         func()              // stops watching that backend
+	postmaster        postgres.Postmaster // the server that conn belongs to
+	prepared          bool                // factsQuery is prepared on conn
+	timelineCache     timelineCache
+	scan              walScan
 
 	checkpointer checkpointer
 
-	askMu  sync.Mutex
-	asking *asking // nil if none
+	requestMu sync.Mutex
+	inFlight  *factsRequest // nil if none
 
-	diskMu  sync.Mutex
-	disk    chan diskFacts       // the disk read in progress; nil if none
-	control datadir.ControlCache // owned by that read
-	unkept  map[string]bool      // owned by that read: agent files that could not be restored
+	diskMu        sync.Mutex
+	disk          chan diskFacts       // the disk read in progress; nil if none
+	control       datadir.ControlCache // owned by that read
+	restoreFailed map[string]bool      // owned by that read: agent files that could not be restored
 
-	loaded  string                  // the server's configuration load time, as last observed
-	pending atomic.Pointer[pending] // as of that time; nil before the first query
-	early   atomic.Pointer[early]   // nil before the first query
+	loaded           string                             // the server's configuration load time, as last observed
+	pending          atomic.Pointer[pendingSettings]    // as of that time; nil before the first query
+	earlyCommitCache atomic.Pointer[earlyCommitSources] // nil before the first query
 
 	checkup checkup.Checkup
 
-	disturbed chan postgres.Postmaster
+	sessionLost chan postgres.Postmaster
 }
 
 // Parts are the dependencies of an Observer.
@@ -70,43 +70,43 @@ type Parts struct {
 func New(p Parts) *Observer {
 	return &Observer{
 		Parts: p, checkup: checkup.Checkup{Data: p.Data, Door: p.Door, Life: p.Life},
-		disturbed: make(chan postgres.Postmaster, 1), unkept: map[string]bool{},
+		sessionLost: make(chan postgres.Postmaster, 1), restoreFailed: map[string]bool{},
 	}
 }
 
 // Close releases what is kept between observations.
 func (e *Observer) Close() {
-	e.hush()
+	e.cancelRequest()
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	e.drop()
+	e.closeConn()
 }
 
 // closeConn closes the persistent connection. e.mu is held.
-func (e *Observer) drop() {
+func (e *Observer) closeConn() {
 	if e.conn != nil {
-		e.untrip()
+		e.stopWatch()
 		answer.Close(e.conn)
-		e.conn, e.tell, e.untrip, e.prepared = nil, nil, nil, false
+		e.conn, e.notifySessionLost, e.stopWatch, e.prepared = nil, nil, nil, false
 	}
 }
 
 // diskFacts is the part of an observation that comes from files.
 type diskFacts struct {
-	dataDir postgres.DataDir
-	problem string
-	control *postgres.Control
-	history postgres.History
-	target  postgres.Lineage // of a standby
-	standby bool
-	never   bool   // see datadir.Dir.NeverConsistent
-	status  string // of postmaster.pid
+	dataDir         postgres.DataDir
+	problem         string
+	control         *postgres.Control
+	history         postgres.History
+	target          postgres.Lineage // of a standby
+	standby         bool
+	neverConsistent bool   // see datadir.Dir.NeverConsistent
+	status          string // of postmaster.pid
 
-	unfinished postgres.TaskKind
-	unarchived []string
-	asked      postgres.Postmaster // the postmaster that was told to promote
-	logRoom    *int64
-	overridden []string // see conf.Files.Overridden
+	unfinished         postgres.TaskKind
+	unarchived         []string
+	promotionRequested postgres.Postmaster // the postmaster that was told to promote
+	walFreeSpace       *int64
+	overridden         []string // see conf.Files.Overridden
 
 	restoreFile, restoreError string // see conf.Files.RestoreError
 }
@@ -115,35 +115,36 @@ type diskFacts struct {
 // seen is absent.
 func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 	var o postgres.Observation
-	d := e.lookAtDisk(ctx)
+	d := e.observeDisk(ctx)
 	o.DataDir, o.Problem, o.Control, o.History, o.Standby = d.dataDir, d.problem, d.control, d.history, d.standby
-	o.Unfinished, o.Closed, o.NeverConsistent = d.unfinished, e.Conf.Closed() && !e.Conf.Held(), d.never
+	o.Unfinished, o.Closed, o.NeverConsistent = d.unfinished, e.Conf.Closed() && !e.Conf.Held(), d.neverConsistent
 	o.Held = e.Conf.Held()
 	if d.control != nil && d.target.Timeline > d.control.Timeline {
 		o.Target = &d.target
 	}
-	o.LeftOut, o.LogRoom = append(e.Conf.LeftOut(), d.overridden...), d.logRoom
+	o.LeftOut, o.LogRoom = append(e.Conf.LeftOut(), d.overridden...), d.walFreeSpace
 	r := e.Server.Running()
 	e.checkup.Begin(r != nil)
 	if r == nil {
 		o.Unarchived, o.Ails = len(d.unarchived), e.checkup.Results(false)
 		o.Forked, o.StoppedOutside = e.forked(o, d.target), e.Server.StoppedOutside(ctx)
-		e.hush()
-// Do not wait for the lock: the cancelled request may still hold it, and this observation has a deadline.
+		e.cancelRequest()
+		// Do not wait for the lock: the cancelled request may still hold it, and this observation
+		// has a deadline.
 		if e.mu.TryLock() {
-			e.drop()
+			e.closeConn()
 			e.mu.Unlock()
 		}
 		return o
 	}
 	o.Postmaster = &postgres.Postmaster{PID: r.ID.PID, Start: r.ID.Start}
-	o.PromotionAsked = d.asked == r.ID
-	facts, older, err := e.ask(ctx, r, d.status)
+	o.PromotionAsked = d.promotionRequested == r.ID
+	facts, older, err := e.requestFacts(ctx, r, d.status)
 	switch {
 	case err == nil:
 		o.SQL, o.Older, o.Accepting = facts, older, postgres.AcceptingYes
 		if facts.InRecovery {
-			o.Lacks, o.Unarchived = e.lacks(r, d.control), len(d.unarchived)
+			o.Lacks, o.Unarchived = e.undersizedSettings(r, d.control), len(d.unarchived)
 		}
 	default:
 		o.SQLError = err.Error()
@@ -156,7 +157,7 @@ func (e *Observer) Observe(ctx context.Context) postgres.Observation {
 		}
 	}
 	o.PendingRestart, o.EarlyCommits = e.pendingRestart(r), e.earlyCommits(r)
-	o.Ails = append(e.checkup.Results(true), e.ails(facts, d.unarchived)...)
+	o.Ails = append(e.checkup.Results(true), e.healthProblems(facts, d.unarchived)...)
 	o.Ails = append(o.Ails, d.restoreFails(o.SQL)...)
 	o.Forked = e.forked(o, d.target)
 	return o
@@ -175,23 +176,24 @@ func (e *Observer) forked(o postgres.Observation, target postgres.Lineage) bool 
 	return !passed || s.Position.LSN > point || s.Wrote && s.Position.LSN == point
 }
 
-// healthProblems returns the problems that the server itself reports. f is nil if it did not respond.
-func (e *Observer) ails(f *postgres.SQLFacts, unarchived []string) (all []postgres.Ailment) {
+// healthProblems returns the problems that the server itself reports. f is nil if it did not
+// respond.
+func (e *Observer) healthProblems(f *postgres.SQLFacts, unarchived []string) (all []postgres.Ailment) {
 	if f == nil {
 		return nil
 	}
 	h := &f.Health
 	if h.Clients >= h.Room {
 		all = append(all, postgres.Ailment{
-Kind: postgres.ConnectionsFull,
-Cause: fmt.Sprintf("ordinary clients are refused: all of their %d connections are in use", h.Room),
-})
+			Kind:  postgres.ConnectionsFull,
+			Cause: fmt.Sprintf("ordinary clients are refused: all of their %d connections are in use", h.Room),
+		})
 	}
 	if h.BadPages > 0 {
 		all = append(all, postgres.Ailment{
-Kind: postgres.ChecksumFailed,
-Cause: "pages on the disk are damaged: pg_stat_database counts checksum failures",
-})
+			Kind:  postgres.ChecksumFailed,
+			Cause: "pages on the disk are damaged: pg_stat_database counts checksum failures",
+		})
 	}
 	if f.InRecovery {
 		return all // a standby usually does not archive: leftover files wait for its next promotion
@@ -199,9 +201,9 @@ Cause: "pages on the disk are damaged: pg_stat_database counts checksum failures
 	return append(all, e.checkup.Archive(unarchived, h.ArchiveFailed)...)
 }
 
-// lookAtDisk reads the files in a goroutine of their own: a disk that hangs must not hang the
+// observeDisk reads the files in a goroutine of their own: a disk that hangs must not hang the
 // agent. At most one such goroutine exists.
-func (e *Observer) lookAtDisk(ctx context.Context) diskFacts {
+func (e *Observer) observeDisk(ctx context.Context) diskFacts {
 	e.diskMu.Lock()
 	result := e.disk
 	if result == nil {
@@ -226,7 +228,7 @@ func (e *Observer) lookAtDisk(ctx context.Context) diskFacts {
 }
 
 func (e *Observer) readDisk(ctx context.Context) diskFacts {
-	e.keepOwnFiles()
+	e.ensureAgentFiles()
 	var d diskFacts
 	d.dataDir, d.unfinished, d.problem = e.Data.Look()
 	if d.dataDir != postgres.DataDirReady && d.dataDir != postgres.DataDirUnfinished {
@@ -244,16 +246,16 @@ func (e *Observer) readDisk(ctx context.Context) diskFacts {
 		}
 	} else {
 		d.control = control
-		d.history, _ = e.Data.ReadHistory(control.Timeline) // absent: then empty
-		d.never, _ = e.Data.NeverConsistent(control)        // PostgreSQL reports an unreadable label itself
+		d.history, _ = e.Data.ReadHistory(control.Timeline)    // absent: then empty
+		d.neverConsistent, _ = e.Data.NeverConsistent(control) // PostgreSQL reports an unreadable label itself
 	}
-	if d.asked, err = e.Data.PromotionAsked(); err != nil {
+	if d.promotionRequested, err = e.Data.PromotionAsked(); err != nil {
 		return diskFacts{
-dataDir: postgres.DataDirUnreadable,
-problem: "the data directory cannot be read: " + err.Error(),
-}
+			dataDir: postgres.DataDirUnreadable,
+			problem: "the data directory cannot be read: " + err.Error(),
+		}
 	}
-	d.logRoom = disk.Free(filepath.Join(e.Data.Path, "pg_wal"))
+	d.walFreeSpace = disk.Free(filepath.Join(e.Data.Path, "pg_wal"))
 	d.unarchived, d.overridden = e.Data.Unarchived(), e.Conf.Overridden()
 	d.standby = disk.Exists(filepath.Join(e.Data.Path, "standby.signal"))
 	if d.standby {

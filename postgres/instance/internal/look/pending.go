@@ -11,37 +11,44 @@ import (
 )
 
 // pendingSettings is a snapshot of what a restart of the server would change.
-type pending struct {
-	of      postgres.Postmaster
-	loaded  string // the server's configuration load time
-	wanted  uint64 // how often Configure had been called
-	changes map[string][2]string
-	room    map[string]int // running values of the settings in Control.SharedMemory
+type pendingSettings struct {
+	postmaster   postgres.Postmaster
+	loaded       string // the server's configuration load time
+	changeCount  uint64 // how often Configure had been called
+	changes      map[string][2]string
+	sharedMemory map[string]int // running values of the settings in Control.SharedMemory
 }
 
 // pendingRestart lists the settings that r runs with, and that a restart would change: running and
 // wanted value.
 func (e *Observer) pendingRestart(r *process.Run) map[string][2]string {
 	p := e.pending.Load()
-	if p == nil || p.of != r.ID || len(p.changes) == 0 {
+	if p == nil || p.postmaster != r.ID || len(p.changes) == 0 {
 		return nil // there are none, or it was not asked yet
 	}
 	return maps.Clone(p.changes)
 }
 
-// settingsQuery lists the settings that a file or the command line may change at the next start: name, kind, unit, running value, built-in default, whether the two may differ, and the value in the files, if any. It omits recovery targets. A restore leaves them in the files, but the agent always overrides them (see conf.Files.Controlled).
+// settingsQuery lists the settings that a file or the command line may change at the next start:
+// name, kind, unit, running value, built-in default, whether the two may differ, and the value in
+// the files, if any. It omits recovery targets. A restore leaves them in the files, but the agent
+// always overrides them (see conf.Files.Controlled).
 const settingsQuery = `SELECT s.name, s.vartype, s.unit, s.setting, s.boot_val,
  s.pending_restart OR s.source = 'command line', f.setting IS NOT NULL, f.setting
 FROM pg_settings s LEFT JOIN (
- SELECT DISTINCT ON (lower(name)) lower(name) AS name, setting FROM pg_file_settings WHERE name IS NOT NULL ORDER BY lower(name), seqno DESC
+ SELECT DISTINCT ON (lower(name)) lower(name) AS name, setting FROM pg_file_settings ` +
+	`WHERE name IS NOT NULL ORDER BY lower(name), seqno DESC
 ) f ON f.name = lower(s.name)
 WHERE (s.pending_restart OR s.source = 'command line' OR s.context = 'postmaster')
  AND s.name NOT LIKE 'recovery_target%' AND s.name <> 'hot_standby'`
 
-// refreshPendingRestart queries what a restart would change. It does so only if another server runs, the server has reloaded, or the wanted settings have changed. e.mu is held, and the facts query has just succeeded.
-func (e *Observer) learnPending(ctx context.Context, r *process.Run) {
-	now := &pending{of: r.ID, loaded: e.loaded, wanted: e.Conf.Changes()}
-	if p := e.pending.Load(); p != nil && p.of == now.of && p.loaded == now.loaded && p.wanted == now.wanted {
+// refreshPendingRestart queries what a restart would change. It does so only if another server
+// runs, the server has reloaded, or the wanted settings have changed. e.mu is held, and the facts
+// query has just succeeded.
+func (e *Observer) refreshPendingRestart(ctx context.Context, r *process.Run) {
+	now := &pendingSettings{postmaster: r.ID, loaded: e.loaded, changeCount: e.Conf.Changes()}
+	p := e.pending.Load()
+	if p != nil && p.postmaster == now.postmaster && p.loaded == now.loaded && p.changeCount == now.changeCount {
 		return
 	}
 	rows, err := e.conn.Query(ctx, settingsQuery)
@@ -50,16 +57,17 @@ func (e *Observer) learnPending(ctx context.Context, r *process.Run) {
 		return
 	}
 	s, _ := e.Conf.Current()
-// Compare with a primary's values. A standby may run with more than is configured because its primary did, and that difference must show.
+	// Compare with a primary's values. A standby may run with more than is configured because its
+	// primary did, and that difference must show.
 	given := e.Conf.Controlled(s, nil, false)
-	now.changes, now.room = map[string][2]string{}, map[string]int{}
+	now.changes, now.sharedMemory = map[string][2]string{}, map[string]int{}
 	for _, cols := range rows {
 		name, change, differs := readPending(&answer.Row{Cols: cols}, given)
 		if differs {
 			now.changes[name] = change
 		}
 		if n, err := strconv.Atoi(change[0]); err == nil {
-			now.room[name] = n
+			now.sharedMemory[name] = n
 		}
 	}
 	e.pending.Store(now)
@@ -89,15 +97,16 @@ func readPending(r *answer.Row, given map[string]string) (name string, change [2
 	return name, change, change[0] != change[1]
 }
 
-// undersizedSettings returns a standby's shared memory settings that are below the values which pg_control has from the WAL.
-func (e *Observer) lacks(r *process.Run, c *postgres.Control) map[string][2]int {
+// undersizedSettings returns a standby's shared memory settings that are below the values which
+// pg_control has from the WAL.
+func (e *Observer) undersizedSettings(r *process.Run, c *postgres.Control) map[string][2]int {
 	p := e.pending.Load()
-	if p == nil || p.of != r.ID {
+	if p == nil || p.postmaster != r.ID {
 		return nil
 	}
 	var lacks map[string][2]int
 	for name, least := range c.SharedMemory() {
-		if have, known := p.room[name]; known && have < least {
+		if have, known := p.sharedMemory[name]; known && have < least {
 			if lacks == nil {
 				lacks = map[string][2]int{}
 			}
@@ -110,5 +119,5 @@ func (e *Observer) lacks(r *process.Run, c *postgres.Control) map[string][2]int 
 // NeedsRestart reports whether the standby r needs a restart to continue its replay.
 func (e *Observer) NeedsRestart(ctx context.Context, r *process.Run) bool {
 	c, err := e.Data.ReadControl(ctx)
-	return err == nil && len(e.lacks(r, c)) > 0
+	return err == nil && len(e.undersizedSettings(r, c)) > 0
 }

@@ -15,8 +15,8 @@ import (
 // and acknowledged (safety 3.2). With a delayed or paused replay that lasts for hours, so the end
 // is read from the files.
 
-// scanTime is how long one observation reads WAL. The next one continues from there.
-const scanTime = 100 * time.Millisecond
+// scanTimeout is how long one observation reads WAL. The next one continues from there.
+const scanTimeout = 100 * time.Millisecond
 
 // replayQuery tells whether the startup process waits for WAL, and then how far it has replayed.
 const replayQuery = `SELECT EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'startup'
@@ -74,7 +74,7 @@ func (e *Observer) scanWAL(of postgres.Postmaster, from postgres.Position) (post
 		s.of, s.reached = of, from
 	}
 	e.Life.Go(func(ctx context.Context) {
-		ctx, cancel := context.WithTimeout(ctx, scanTime)
+		ctx, cancel := context.WithTimeout(ctx, scanTimeout)
 		defer cancel()
 		end, err := e.Data.WALEnd(ctx, s.reached)
 		s.reached.LSN = end
@@ -84,7 +84,7 @@ func (e *Observer) scanWAL(of postgres.Postmaster, from postgres.Position) (post
 	select {
 	case r := <-done:
 		return r.end, r.err
-	case <-time.After(2 * scanTime):
+	case <-time.After(2 * scanTimeout):
 		return from.LSN, errors.New("reading the WAL takes long")
 	}
 }

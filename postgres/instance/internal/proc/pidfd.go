@@ -81,7 +81,8 @@ func (h *Handle) Alive() bool {
 	return p.Start == h.Start && !p.Zombie()
 }
 
-// hasEnded polls the pidfd, which needs no new file descriptor. known is false if the pidfd is missing or closed.
+// hasEnded polls the pidfd, which needs no new file descriptor. known is false if the pidfd is
+// missing or closed.
 func (h *Handle) hasEnded() (ended, known bool) {
 	if h.fd == nil {
 		return false, false
@@ -100,13 +101,13 @@ func (h *Handle) hasEnded() (ended, known bool) {
 // Wait returns nil when the process has ended, or the context's error when that ends first.
 func (h *Handle) Wait(ctx context.Context) error {
 	if h.fd == nil {
-		return h.waitByLooking(ctx)
+		return h.waitByPolling(ctx)
 	}
 	stop := context.AfterFunc(ctx, func() { _ = h.fd.SetReadDeadline(time.Unix(1, 0)) })
 	defer stop()
 	conn, err := h.fd.SyscallConn()
 	if err != nil {
-		return h.waitByLooking(ctx)
+		return h.waitByPolling(ctx)
 	}
 	err = conn.Read(func(fd uintptr) bool {
 		fds := []unix.PollFd{{Fd: int32(fd), Events: unix.POLLIN}}
@@ -119,11 +120,11 @@ func (h *Handle) Wait(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	return h.waitByLooking(ctx)
+	return h.waitByPolling(ctx)
 }
 
-// waitByLooking serves kernels without pidfd_open, and seccomp profiles that forbid it.
-func (h *Handle) waitByLooking(ctx context.Context) error {
+// waitByPolling serves kernels without pidfd_open, and seccomp profiles that forbid it.
+func (h *Handle) waitByPolling(ctx context.Context) error {
 	tick := time.NewTicker(50 * time.Millisecond)
 	defer tick.Stop()
 	for h.Alive() {

@@ -50,13 +50,13 @@ func Read(pid int) (Process, error) {
 		return Process{}, fmt.Errorf("read %s: %w", procPath(pid, "stat"), err)
 	}
 	return Process{
-PID: pid,
-Parent: parent,
-State: fields[0][0],
-Exiting: flags&flagExiting != 0,
-Start: start,
-Catches: catches,
-}, nil
+		PID:     pid,
+		Parent:  parent,
+		State:   fields[0][0],
+		Exiting: flags&flagExiting != 0,
+		Start:   start,
+		Catches: catches,
+	}, nil
 }
 
 // Wakeups counts how often a process has slept and run again; 0: unknown.
@@ -116,7 +116,8 @@ func WorksIn(pid int, dir string) bool {
 	return err == nil && os.SameFile(here, there)
 }
 
-// SeesAnotherFile reports whether path is known to name a different file for the process than for us, as in a container with its own volume.
+// SeesAnotherFile reports whether path is known to name a different file for the process than for
+// us, as in a container with its own volume.
 func SeesAnotherFile(pid int, path string) bool {
 	there, errThere := os.Stat(procPath(pid, "root") + path)
 	here, errHere := os.Stat(path)

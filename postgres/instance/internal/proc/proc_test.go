@@ -59,15 +59,15 @@ func TestChildren(t *testing.T) {
 	}()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
-	look := Pace{Next: time.Millisecond, Limit: 10 * time.Millisecond}
+	backoff := Pace{Next: time.Millisecond, Limit: 10 * time.Millisecond}
 	for len(Children(cmd.Process.Pid)) != 1 {
-		if !look.Wait(ctx, nil) {
+		if !backoff.Wait(ctx, nil) {
 			t.Fatalf("children %v", Children(cmd.Process.Pid))
 		}
 	}
 }
 
-func TestWaitByLooking(t *testing.T) {
+func TestWaitByPolling(t *testing.T) {
 	cmd := exec.Command("sleep", "0.1")
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)

@@ -2,7 +2,8 @@ package proc
 
 import "golang.org/x/sys/unix"
 
-// KillTree kills a child that leads a process group, along with that group and all its descendants. Some programs leave the group, such as timeout(1) and shells with job control.
+// KillTree kills a child that leads a process group, along with that group and all its descendants.
+// Some programs leave the group, such as timeout(1) and shells with job control.
 func KillTree(child int) {
 	tree := map[int]bool{child: true}
 	_ = unix.Kill(child, unix.SIGSTOP) // a stopped process cannot fork

@@ -10,13 +10,16 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 )
 
-// killPatience bounds the steps of Kill: a process that does not stop or die within it hangs in the
+// killTimeout bounds the steps of Kill: a process that does not stop or die within it hangs in the
 // kernel.
-const killPatience = 2 * time.Second
+const killTimeout = 2 * time.Second
 
-// Kill ends the server now, without SQL, locks or waiting for a running task. It first suspends the postmaster, so that it neither forks nor reaps while its children are killed. Then it kills the postmaster and sweeps what is left. A start in progress ends too. A stopping server that only writes its shutdown checkpoint serves no clients, and may finish.
+// Kill ends the server now, without SQL, locks or waiting for a running task. It first suspends the
+// postmaster, so that it neither forks nor reaps while its children are killed. Then it kills the
+// postmaster and sweeps what is left. A start in progress ends too. A stopping server that only
+// writes its shutdown checkpoint serves no clients, and may finish.
 func (k *Keeper) Kill(cause string) error {
-	ctx, cancel := context.WithTimeout(context.Background(), killPatience)
+	ctx, cancel := context.WithTimeout(context.Background(), killTimeout)
 	defer cancel()
 	k.kills.Add(1)
 	r := k.current.Load()
@@ -34,7 +37,7 @@ func (k *Keeper) Kill(cause string) error {
 		killTree(ctx, h)
 		return k.awaitDeath(ctx, h, f)
 	}
-	if k.Stops(r) && k.harmless(ctx, r) {
+	if k.Stops(r) && k.isOnlyFinishing(ctx, r) {
 		k.Log.Info("not killing the server: it is finishing its shutdown", "pid", r.ID.PID, "cause", cause)
 		return nil
 	}
@@ -53,11 +56,11 @@ func (k *Keeper) Kills() uint64 { return k.kills.Load() }
 // killTree sends SIGKILL to the postmaster and all its children.
 func killTree(ctx context.Context, h *proc.Handle) {
 	if h.Signal(unix.SIGSTOP) == nil {
-		look := proc.Pace{Next: 200 * time.Microsecond, Limit: 5 * time.Millisecond}
+		backoff := proc.Pace{Next: 200 * time.Microsecond, Limit: 5 * time.Millisecond}
 		for stopped := false; !stopped; {
 			p, err := proc.Read(h.PID)
 			stopped = err != nil || p.Start != h.Start || p.Zombie() || p.State == 'T' || p.State == 't'
-			if !stopped && !look.Wait(ctx, nil) {
+			if !stopped && !backoff.Wait(ctx, nil) {
 				break
 			}
 		}
@@ -72,9 +75,9 @@ func killTree(ctx context.Context, h *proc.Handle) {
 
 // awaitDeath waits until the postmaster is gone and sweeps.
 func (k *Keeper) awaitDeath(ctx context.Context, h *proc.Handle, last *PidFile) error {
-	look := proc.Pace{Next: time.Millisecond, Limit: 20 * time.Millisecond}
+	backoff := proc.Pace{Next: time.Millisecond, Limit: 20 * time.Millisecond}
 	for h.Alive() {
-		if !look.Wait(ctx, nil) {
+		if !backoff.Wait(ctx, nil) {
 			return fmt.Errorf("kill: the postmaster cannot be terminated: %s", proc.Describe([]int{h.PID}))
 		}
 	}

@@ -24,7 +24,8 @@ type Launch struct {
 	Kills    uint64   // how often Kill had been called when the start began
 	Launcher Launcher // nil: the server is started without a guard
 	Locks    []string // files that the server will make beside its sockets
-// Recovers means that the server is ready only when its recovery has ended, and not while it recovers without accepting connections (hot_standby off).
+	// Recovers means that the server is ready only when its recovery has ended, and not while it
+	// recovers without accepting connections (hot_standby off).
 	Recovers bool
 }
 
@@ -49,10 +50,10 @@ func (k *Keeper) Start(ctx context.Context, l Launch, phase func(postgres.Phase)
 		return nil, errors.Join(errors.New("the server was killed while it was being started"), k.abandon(r))
 	}
 	phase(postgres.Phase{Name: postgres.PhaseStarting})
-	look := proc.Pace{Next: 2 * time.Millisecond, Limit: 5 * time.Millisecond}
+	backoff := proc.Pace{Next: 2 * time.Millisecond, Limit: 5 * time.Millisecond}
 	for began := time.Now(); ; {
 		if time.Since(began) > time.Second {
-			look.Limit = 20 * time.Millisecond // a long recovery
+			backoff.Limit = 20 * time.Millisecond // a long recovery
 		}
 		f, err := k.ReadPidFile()
 		if err == nil && f != nil && f.pid == r.ID.PID {
@@ -62,7 +63,7 @@ func (k *Keeper) Start(ctx context.Context, l Launch, phase func(postgres.Phase)
 				return r, nil
 			}
 		}
-		if look.Wait(ctx, r.Ended) {
+		if backoff.Wait(ctx, r.Ended) {
 			continue
 		}
 		if !r.Alive() {
@@ -119,7 +120,7 @@ func (k *Keeper) fork(l Launch, g *gate, null, log *os.File) (*Run, error) {
 	})
 	if err != nil {
 		return nil, fmt.Errorf("run %s: %w (hint: set postgresql.bin_dir to the folder of the PostgreSQL programs)",
-path, err)
+			path, err)
 	}
 	h, err := proc.OpenChild(child.Pid)
 	if err != nil { // it was reaped elsewhere, or there is no /proc

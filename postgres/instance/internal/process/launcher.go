@@ -13,8 +13,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 )
 
-// attachTimeout bounds the wait for the guard. The agent treats a guard that is silent for this long as dead.
-const attachPatience = 2 * time.Second
+// attachTimeout bounds the wait for the guard. The agent treats a guard that is silent for this
+// long as dead.
+const attachTimeout = 2 * time.Second
 
 // gate holds a process back that will become the postmaster. A nil gate is open.
 type gate struct {
@@ -57,7 +58,8 @@ func (g *gate) close() {
 	}
 }
 
-// open waits for the guard and releases r. If it fails, r has exited without becoming a server, either because the pipe was closed or by force.
+// open waits for the guard and releases r. If it fails, r has exited without becoming a server,
+// either because the pipe was closed or by force.
 func (g *gate) open(ctx context.Context, k *Keeper, kills uint64, r *Run) error {
 	if g == nil {
 		return nil
@@ -72,24 +74,24 @@ func (g *gate) open(ctx context.Context, k *Keeper, kills uint64, r *Run) error 
 		if force {
 			_ = r.handle.Signal(unix.SIGKILL) // it is frozen, or not what it should be
 		}
-		patience, cancel := context.WithTimeout(context.WithoutCancel(ctx), attachPatience)
-		left := r.AwaitEnd(patience)
+		waitCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), attachTimeout)
+		left := r.AwaitEnd(waitCtx)
 		cancel()
 		if left == nil {
 			return err
 		}
 	}
 	return errors.Join(err, fmt.Errorf("cannot terminate a process that is waiting to start the server: %s",
-proc.Describe([]int{r.ID.PID})))
+		proc.Describe([]int{r.ID.PID})))
 }
 
 func (g *gate) admit(ctx context.Context, k *Keeper, kills uint64, r *Run) error {
 	_ = g.wait.Close() // the process has its own
-timeout := fmt.Errorf("it did not answer within %v", attachPatience)
-asked, cancel := context.WithTimeoutCause(ctx, attachPatience, timeout)
+	timeout := fmt.Errorf("it did not answer within %v", attachTimeout)
+	attachCtx, cancel := context.WithTimeoutCause(ctx, attachTimeout, timeout)
 	defer cancel()
-	if err := g.launcher.Attach(asked, r.ID.PID); err != nil {
-		if cause := context.Cause(asked); cause != nil && !errors.Is(err, cause) {
+	if err := g.launcher.Attach(attachCtx, r.ID.PID); err != nil {
+		if cause := context.Cause(attachCtx); cause != nil && !errors.Is(err, cause) {
 			err = fmt.Errorf("%w (%w)", err, cause)
 		}
 		return fmt.Errorf("the server was not started because the guard did not attach to it: %w", err)
@@ -106,9 +108,9 @@ asked, cancel := context.WithTimeoutCause(ctx, attachPatience, timeout)
 	return nil
 }
 
-// held reports whether a process is held back to become a postmaster of our data directory: its
-// arguments hold a command line as package conf makes it, and it works there already.
-func (k *Keeper) held(pid int) bool {
+// isHeldAtGate reports whether a process is held back to become a postmaster of our data directory:
+// its arguments hold a command line as package conf makes it, and it works there already.
+func (k *Keeper) isHeldAtGate(pid int) bool {
 	if !proc.WorksIn(pid, k.Data.Real()) {
 		return false
 	}

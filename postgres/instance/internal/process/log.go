@@ -31,7 +31,7 @@ func (k *Keeper) openServerLog() (*serverLog, error) {
 	}
 	f, err := os.OpenFile(k.LogFile, os.O_CREATE|os.O_RDWR|os.O_APPEND, 0o600)
 	if err != nil {
-// A log problem must not keep the server down. Use the agent's stderr instead.
+		// A log problem must not keep the server down. Use the agent's stderr instead.
 		k.Log.Warn("the server's log could not be opened", "file", k.LogFile, "error", err)
 		return &serverLog{file: os.Stderr, shared: true}, nil
 	}
@@ -44,11 +44,12 @@ func (k *Keeper) openServerLog() (*serverLog, error) {
 	return &serverLog{file: f, offset: end}, nil
 }
 
-// exitReason returns the last log lines of a server that we started and that exited by itself. It returns "" if the server was stopped or killed.
-func (k *Keeper) lastWordsOf(r *Run) string {
-status := r.ExitStatus()
-if r.told.Load() || status == "exit status 0" || !strings.HasPrefix(status, "exit status") ||
-k.LogFile == "inherit" {
+// exitReason returns the last log lines of a server that we started and that exited by itself. It
+// returns "" if the server was stopped or killed.
+func (k *Keeper) exitReason(r *Run) string {
+	status := r.ExitStatus()
+	if r.stopRequested.Load() || status == "exit status 0" || !strings.HasPrefix(status, "exit status") ||
+		k.LogFile == "inherit" {
 		return ""
 	}
 	f, err := os.Open(k.LogFile)
@@ -69,18 +70,19 @@ func (l *serverLog) close() {
 	}
 }
 
-// logTail returns the last lines that this run of the server wrote, to standard error or through the logging collector.
-func (k *Keeper) lastWords(l *serverLog) string {
+// logTail returns the last lines that this run of the server wrote, to standard error or through
+// the logging collector.
+func (k *Keeper) logTail(l *serverLog) string {
 	if l.shared {
 		return "its last messages are in the agent's log"
 	}
-	words := program.Tail(io.NewSectionReader(l.file, l.offset, 1<<20))
-	if !strings.Contains(words, "logging collector") {
-		return words
+	tail := program.Tail(io.NewSectionReader(l.file, l.offset, 1<<20))
+	if !strings.Contains(tail, "logging collector") {
+		return tail
 	}
 	raw, err := os.ReadFile(filepath.Join(k.Data.Path, "current_logfiles"))
 	if err != nil {
-		return words
+		return tail
 	}
 	for line := range strings.Lines(string(raw)) {
 		kind, path, _ := strings.Cut(strings.TrimSpace(line), " ")
@@ -92,21 +94,21 @@ func (k *Keeper) lastWords(l *serverLog) string {
 		}
 		f, err := os.Open(path)
 		if err != nil {
-			return words
+			return tail
 		}
 		defer f.Close()
 		if info, err := f.Stat(); err == nil {
 			return program.Tail(io.NewSectionReader(f, max(0, info.Size()-4096), 4096))
 		}
 	}
-	return words
+	return tail
 }
 
 // explainLog returns the server's last log lines with a hint.
 func (k *Keeper) explainLog(log *serverLog) string {
-	words := k.lastWords(log)
-	if advice := k.Hints.Start(words); advice != "" {
-		return words + " (hint: " + advice + ")"
+	tail := k.logTail(log)
+	if advice := k.Hints.Start(tail); advice != "" {
+		return tail + " (hint: " + advice + ")"
 	}
-	return words + " (hint: the server's log is " + k.LogFile + ")"
+	return tail + " (hint: the server's log is " + k.LogFile + ")"
 }

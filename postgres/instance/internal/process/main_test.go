@@ -8,8 +8,8 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	if len(os.Args) > 1 && os.Args[1] == refusingMark {
-		os.Exit(refusing())
+	if len(os.Args) > 1 && os.Args[1] == fakePostmasterArg {
+		os.Exit(runFakePostmaster())
 	}
 	goleak.VerifyTestMain(m)
 }

@@ -21,15 +21,15 @@ const unixENOTDIR = unix.ENOTDIR
 
 // Run is one postmaster process that this Instance watches, whether started or adopted.
 type Run struct {
-	ID     postgres.Postmaster
-	handle *proc.Handle
-	child  *os.Process   // nil if it was adopted
-	told   atomic.Bool   // the agent has signalled it to stop
-	ready  atomic.Bool   // it has accepted clients since we started it
-	Ended  chan struct{} // closed when it has ended and, if it is our child, was reaped
+	ID            postgres.Postmaster
+	handle        *proc.Handle
+	child         *os.Process   // nil if it was adopted
+	stopRequested atomic.Bool   // the agent has signalled it to stop
+	ready         atomic.Bool   // it has accepted clients since we started it
+	Ended         chan struct{} // closed when it has ended and, if it is our child, was reaped
 
-	judged  chan struct{} // closed after Ended, once stoppedOutside is set
-	outside bool          // it shut down without a request from the agent
+	exitClassified chan struct{} // closed after Ended, once stoppedOutside is set
+	stoppedOutside bool          // it shut down without a request from the agent
 
 	mu     sync.Mutex
 	Astray error    // why it needs a restart before it may be promoted
@@ -79,7 +79,7 @@ func (k *Keeper) Running() *Run {
 		return r
 	}
 	f, err := k.ReadPidFile()
-	if err != nil || f == nil || f.standalone || ofUpgrade(f.pid) {
+	if err != nil || f == nil || f.standalone || isUpgradeServer(f.pid) {
 		return nil
 	}
 	k.adoptMu.Lock()
@@ -117,7 +117,7 @@ func (k *Keeper) ProvenPostmaster(pid int) *proc.Handle {
 // directory, as a postmaster and all its children do.
 func (k *Keeper) Ours(pid int) bool {
 	return filepath.Base(proc.Executable(pid)) == k.Data.Programs.Name(program.Postgres) &&
-proc.WorksIn(pid, k.Data.Real())
+		proc.WorksIn(pid, k.Data.Real())
 }
 
 func isChildTitle(args []string) bool {
@@ -143,14 +143,15 @@ func (k *Keeper) ServerFile() *PidFile {
 	return f
 }
 
-// watch makes h the current postmaster and reports its exit through Exits. child is nil for an adopted one.
+// watch makes h the current postmaster and reports its exit through Exits. child is nil for an
+// adopted one.
 func (k *Keeper) watch(h *proc.Handle, child *os.Process) *Run {
 	r := &Run{
-		ID:     postgres.Postmaster{PID: h.PID, Start: h.Start},
-		handle: h,
-		child:  child,
-		Ended:  make(chan struct{}),
-		judged: make(chan struct{}),
+		ID:             postgres.Postmaster{PID: h.PID, Start: h.Start},
+		handle:         h,
+		child:          child,
+		Ended:          make(chan struct{}),
+		exitClassified: make(chan struct{}),
 	}
 	k.current.Store(r)
 	var pidFile *os.File
@@ -168,21 +169,21 @@ func (k *Keeper) watch(h *proc.Handle, child *os.Process) *Run {
 		r.status = status
 		r.mu.Unlock()
 		close(r.Ended)
-		r.outside = k.endedOutside(life, r, pidFile)
-		close(r.judged)
-		problem := k.lastWordsOf(r)
+		r.stoppedOutside = k.endedOutside(life, r, pidFile)
+		close(r.exitClassified)
+		problem := k.exitReason(r)
 		if problem == "" || !r.ready.Load() { // Start reports a failed start itself
 			k.Log.Info("postmaster exited", "pid", h.PID, "status", status)
 		} else {
 			k.Log.Warn("the server exited unexpectedly", "pid", h.PID, "status", status, "problem", problem)
 		}
-		k.tellExit(postgres.Exit{Postmaster: r.ID, Status: status, Problem: problem, Outside: r.outside})
+		k.sendExit(postgres.Exit{Postmaster: r.ID, Status: status, Problem: problem, Outside: r.stoppedOutside})
 	})
 	return r
 }
 
 // sendExit never blocks: if the channel is full, the oldest exit is dropped.
-func (k *Keeper) tellExit(e postgres.Exit) {
+func (k *Keeper) sendExit(e postgres.Exit) {
 	for {
 		select {
 		case k.exits <- e:
@@ -202,9 +203,9 @@ func (k *Keeper) Exits() <-chan postgres.Exit { return k.exits }
 // Signal sends sig to r. A process that is gone is not an error: its exit is reported elsewhere.
 func (r *Run) Signal(sig unix.Signal) error {
 	if sig == unix.SIGINT || sig == unix.SIGQUIT || sig == unix.SIGTERM {
-		r.told.Store(true)
+		r.stopRequested.Store(true)
 	}
-	if sig == unix.SIGHUP && !hearsReload(r.ID.PID) {
+	if sig == unix.SIGHUP && !handlesSIGHUP(r.ID.PID) {
 		return nil
 	}
 	err := r.handle.Signal(sig)
@@ -224,11 +225,15 @@ func (r *Run) AwaitEnd(ctx context.Context) error {
 	}
 }
 
-// handlesSIGHUP reports whether the server pid reloads its configuration on SIGHUP. A server that has just been started does not yet. The signal would kill it, and is not needed, because it installs its handlers before it reads its configuration (PostgreSQL source, PostmasterMain).
+// handlesSIGHUP reports whether the server pid reloads its configuration on SIGHUP. A server that
+// has just been started does not yet. The signal would kill it, and is not needed, because it
+// installs its handlers before it reads its configuration (PostgreSQL source, PostmasterMain).
 //
-// Until the guard releases it, the process is a copy of the agent's program. During exec the kernel briefly shows the new executable with the old signal handlers (Linux source, begin_new_exec). Those of a Go program include SIGPROF.
-func hearsReload(pid int) bool {
-	for look := (proc.Pace{Next: time.Millisecond, Limit: 10 * time.Millisecond}); ; {
+// Until the guard releases it, the process is a copy of the agent's program. During exec the kernel
+// briefly shows the new executable with the old signal handlers (Linux source, begin_new_exec).
+// Those of a Go program include SIGPROF.
+func handlesSIGHUP(pid int) bool {
+	for backoff := (proc.Pace{Next: time.Millisecond, Limit: 10 * time.Millisecond}); ; {
 		if exe := proc.Executable(pid); exe != "" && exe == proc.Executable(os.Getpid()) {
 			return false
 		}
@@ -236,9 +241,9 @@ func hearsReload(pid int) bool {
 		if err != nil || p.Catches&(1<<(unix.SIGPROF-1)) == 0 {
 			return err != nil || p.Catches&(1<<(unix.SIGHUP-1)) != 0
 		}
-		if look.Next >= look.Limit { // a library of this server's handles SIGPROF, too
+		if backoff.Next >= backoff.Limit { // a library of this server's handles SIGPROF, too
 			return p.Catches&(1<<(unix.SIGHUP-1)) != 0
 		}
-		look.Wait(context.Background(), nil)
+		backoff.Wait(context.Background(), nil)
 	}
 }

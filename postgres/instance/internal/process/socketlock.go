@@ -17,7 +17,10 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )
 
-// PostgreSQL has a lock file next to each socket, and refuses to start while any process has the pid in it. After a server was killed, that may be a zombie that its parent has not reaped (process 1 of a container may never do so), or another program that reused the pid. A power loss leaves the file empty. So locks that are provably stale are removed before a start.
+// PostgreSQL has a lock file next to each socket, and refuses to start while any process has the
+// pid in it. After a server was killed, that may be a zombie that its parent has not reaped
+// (process 1 of a container may never do so), or another program that reused the pid. A power loss
+// leaves the file empty. So locks that are provably stale are removed before a start.
 
 // makeSocketFolders creates those that are missing, as a folder below /run is after a reboot.
 func (k *Keeper) makeSocketFolders(locks []string) {
@@ -48,7 +51,7 @@ const emptyLockAge = time.Second
 // data directory.
 func (k *Keeper) staleLock(lock string) string {
 	raw, err := os.ReadFile(lock)
-	if err != nil || !nobodyListens(strings.TrimSuffix(lock, ".lock")) {
+	if err != nil || !hasNoListener(strings.TrimSuffix(lock, ".lock")) {
 		return ""
 	}
 	f, err := parsePidFile(string(raw))
@@ -65,16 +68,16 @@ func (k *Keeper) staleLock(lock string) string {
 	if p.Zombie() {
 		return "process " + strconv.Itoa(f.pid) + " has ended, and its parent does not reap it"
 	}
-name := filepath.Base(proc.Executable(f.pid))
-if (name == "postgres" || name == k.Data.Programs.Name(program.Postgres)) && !k.Ours(f.pid) {
+	name := filepath.Base(proc.Executable(f.pid))
+	if (name == "postgres" || name == k.Data.Programs.Name(program.Postgres)) && !k.Ours(f.pid) {
 		return "" // another server, which may be about to listen
 	}
 	return "process " + strconv.Itoa(f.pid) + " is another program by now"
 }
 
-// nobodyListens reports whether a socket is known to have no server, in this container or in
+// hasNoListener reports whether a socket is known to have no server, in this container or in
 // another that shares the folder.
-func nobodyListens(socket string) bool {
+func hasNoListener(socket string) bool {
 	conn, err := net.DialTimeout("unix", socket, time.Second)
 	if err == nil {
 		_ = conn.Close()

@@ -12,20 +12,20 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// refusingMark makes the test binary look like a postmaster that writes its last checkpoint, while
-// a new client is refused every few milliseconds.
-const refusingMark = "refusing"
+// fakePostmasterArg makes the test binary look like a postmaster that writes its last checkpoint,
+// while a new client is refused every few milliseconds.
+const fakePostmasterArg = "refusing"
 
 func init() {
-	if len(os.Args) > 1 && os.Args[1] == refusingMark {
+	if len(os.Args) > 1 && os.Args[1] == fakePostmasterArg {
 		runtime.LockOSThread() // the kernel lists children by thread, and a postmaster has but one
 	}
 }
 
-func refusing() (code int) {
-	endCheckpoint := titled("postgres: checkpointer performing shutdown checkpoint")
+func runFakePostmaster() (code int) {
+	endCheckpoint := startWithTitle("postgres: checkpointer performing shutdown checkpoint")
 	defer endCheckpoint()
-	end := titled("postgres: app app 127.0.0.1(4711) startup")
+	end := startWithTitle("postgres: app app 127.0.0.1(4711) startup")
 	_, _ = os.Stdout.WriteString("ready\n")
 	done := make(chan struct{})
 	go func() {
@@ -39,14 +39,15 @@ func refusing() (code int) {
 			return 0
 		case <-time.After(5 * time.Millisecond):
 		}
-		next := titled("postgres: app app 127.0.0.1(4712) startup") // before the last one ends: there is always one
+		// before the last one ends: there is always one
+		next := startWithTitle("postgres: app app 127.0.0.1(4712) startup")
 		end()
 		end = next
 	}
 }
 
-// titled runs a process that shows as title and does nothing until it is told to end.
-func titled(title string) (end func()) {
+// startWithTitle runs a process that shows as title and does nothing until it is told to end.
+func startWithTitle(title string) (end func()) {
 	cmd := exec.Command("cat")
 	cmd.Args = []string{title}
 	in, err := cmd.StdinPipe()
@@ -62,9 +63,10 @@ func titled(title string) (end func()) {
 	}
 }
 
-// A monitor whose connections are refused every few seconds must not turn a clean stop into a crash.
+// A monitor whose connections are refused every few seconds must not turn a clean stop into a
+// crash.
 func TestRefusedClientsDoNotHurryAStop(t *testing.T) {
-	cmd := exec.Command("/proc/self/exe", refusingMark)
+	cmd := exec.Command("/proc/self/exe", fakePostmasterArg)
 	cmd.Stderr = os.Stderr
 	in, err1 := cmd.StdinPipe()
 	out, err2 := cmd.StdoutPipe()
@@ -80,7 +82,7 @@ func TestRefusedClientsDoNotHurryAStop(t *testing.T) {
 	}
 	r := &Run{ID: postgres.Postmaster{PID: cmd.Process.Pid}, Ended: make(chan struct{})}
 	for range 50 { // one that is not scheduled for long is seen twice
-		if (&Keeper{}).harmless(t.Context(), r) {
+		if (&Keeper{}).isOnlyFinishing(t.Context(), r) {
 			return
 		}
 	}

@@ -15,21 +15,24 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
 )
 
-// Sweep kills the children of a dead postmaster. They keep serving clients, and their shared memory blocks the next start. It returns when no process is left and the shared memory is unused. If ctx ends first, the error names the processes that cannot die (state D, a disk that hangs). No postmaster may be running.
+// Sweep kills the children of a dead postmaster. They keep serving clients, and their shared memory
+// blocks the next start. It returns when no process is left and the shared memory is unused. If ctx
+// ends first, the error names the processes that cannot die (state D, a disk that hangs). No
+// postmaster may be running.
 func (k *Keeper) Sweep(ctx context.Context, last *PidFile) error {
 	if last == nil {
 		last, _ = k.ReadPidFile() // left by a crash
 	}
-	look := proc.Pace{Next: time.Millisecond, Limit: 50 * time.Millisecond}
+	backoff := proc.Pace{Next: time.Millisecond, Limit: 50 * time.Millisecond}
 	for {
 		left, err := k.Orphans()
-		if err != nil && !look.Wait(ctx, nil) {
+		if err != nil && !backoff.Wait(ctx, nil) {
 			return fmt.Errorf("sweep: look for processes of the last postmaster: %w", err)
 		}
 		if err != nil {
 			continue // unknown: retry
 		}
-		if i := slices.IndexFunc(left, ofUpgrade); i >= 0 {
+		if i := slices.IndexFunc(left, isUpgradeServer); i >= 0 {
 			return upgradeError(left[i])
 		}
 		for _, pid := range left {
@@ -42,14 +45,14 @@ func (k *Keeper) Sweep(ctx context.Context, last *PidFile) error {
 		if len(left) == 0 && attached == 0 {
 			return nil
 		}
-		if !look.Wait(ctx, nil) {
+		if !backoff.Wait(ctx, nil) {
 			if len(left) == 0 {
-				return fmt.Errorf("sweep: %d processes still use the shared memory segment %d " +
-"of the last postmaster: %w",
+				return fmt.Errorf("sweep: %d processes still use the shared memory segment %d "+
+					"of the last postmaster: %w",
 					attached, last.shmID, context.Cause(ctx))
 			}
 			return fmt.Errorf("sweep: processes of the last postmaster cannot be terminated: %s: %w",
-proc.Describe(left), context.Cause(ctx))
+				proc.Describe(left), context.Cause(ctx))
 		}
 	}
 }
@@ -62,7 +65,8 @@ func (k *Keeper) Down() error {
 	return nil
 }
 
-// PrepareOffline checks that the data directory is complete and that no server runs on it. It then sweeps and repairs the directory, and returns pg_control.
+// PrepareOffline checks that the data directory is complete and that no server runs on it. It then
+// sweeps and repairs the directory, and returns pg_control.
 func (k *Keeper) AtRest(ctx context.Context) (*postgres.Control, error) {
 	if err := k.Down(); err != nil {
 		return nil, err
@@ -90,7 +94,7 @@ func (k *Keeper) Orphans() ([]int, error) {
 	return slices.DeleteFunc(pids, func(pid int) bool {
 		// In this order: during exec a process has no arguments, but it has its new executable by
 		// then.
-		return !proc.WorksIn(pid, dir) || !k.held(pid) && filepath.Base(proc.Executable(pid)) != name
+		return !proc.WorksIn(pid, dir) || !k.isHeldAtGate(pid) && filepath.Base(proc.Executable(pid)) != name
 	}), nil
 }
 
@@ -101,7 +105,7 @@ func (k *Keeper) killOrphan(pid int) {
 		return
 	}
 	defer h.Close()
-	if k.Ours(pid) || k.held(pid) {
+	if k.Ours(pid) || k.isHeldAtGate(pid) {
 		_ = h.Signal(unix.SIGKILL)
 	}
 }
@@ -158,11 +162,12 @@ func (k *Keeper) SweepTools() {
 	}
 }
 
-// EndScripts kills what is left of user commands that fill the data directory. They would keep writing there.
+// EndScripts kills what is left of user commands that fill the data directory. They would keep
+// writing there.
 func (k *Keeper) EndScripts() error {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
-	look := proc.Pace{Next: time.Millisecond, Limit: 50 * time.Millisecond}
+	backoff := proc.Pace{Next: time.Millisecond, Limit: 50 * time.Millisecond}
 	mark := program.WorksOn(k.Data.Path)
 	for {
 		pids, err := proc.All()
@@ -181,7 +186,7 @@ func (k *Keeper) EndScripts() error {
 				h.Close()
 			}
 		}
-		if !look.Wait(ctx, nil) {
+		if !backoff.Wait(ctx, nil) {
 			return fmt.Errorf("a command that fills the data directory cannot be terminated: %s", proc.Describe(left))
 		}
 	}

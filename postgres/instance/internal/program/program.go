@@ -51,7 +51,8 @@ func (s *Set) Path(name string) string {
 	return name
 }
 
-// Environment is the agent's environment without the variables that PostgreSQL should not see. extra is appended, so its entries take precedence.
+// Environment is the agent's environment without the variables that PostgreSQL should not see.
+// extra is appended, so its entries take precedence.
 func Environment(extra ...string) []string {
 	var env []string
 	for _, kv := range os.Environ() {
@@ -81,7 +82,7 @@ type Command struct {
 	Env  []string
 	Dir  string
 	Line func(string) // called with each line of its output, if set; progress bars end lines by carriage returns
-// Gentle ends the program with SIGTERM, so that it can clean up. The caller kills what is left.
+	// Gentle ends the program with SIGTERM, so that it can clean up. The caller kills what is left.
 	Gentle bool
 }
 
@@ -106,13 +107,13 @@ func (c Command) Run(ctx context.Context) error {
 	out.flush()
 	switch {
 	case err == nil || errors.Is(err, exec.ErrWaitDelay):
-// It succeeded, but may have left a process that holds its output open.
+		// It succeeded, but may have left a process that holds its output open.
 		return nil
 	case ctx.Err() != nil:
 		return fmt.Errorf("%s: %w", filepath.Base(c.Path), context.Cause(ctx))
 	case errors.Is(err, os.ErrNotExist) || errors.Is(err, exec.ErrNotFound):
-		return fmt.Errorf("run %s: no such program " +
-"(hint: set bin_dir to the folder of the PostgreSQL programs)", c.Path)
+		return fmt.Errorf("run %s: no such program "+
+			"(hint: set bin_dir to the folder of the PostgreSQL programs)", c.Path)
 	}
 	return fmt.Errorf("%s: %w: %s", filepath.Base(c.Path), err, out)
 }
@@ -193,7 +194,7 @@ func (s *Set) Major() (int, error) {
 	out, err := exec.Command(path, "--version").Output()
 	if err != nil {
 		return 0, fmt.Errorf("run %s: %w (hint: set postgresql.bin_dir to the folder of the PostgreSQL programs)",
-path, err)
+			path, err)
 	}
 	_, rest, _ := strings.Cut(string(out), ") ")
 	digits := strings.TrimLeft(rest, " ")
@@ -210,11 +211,12 @@ path, err)
 	return major, nil
 }
 
-// dataDirVariable marks the user's commands that fill a data directory, and their descendants, so that they can be found again.
-const worksOn = "TANIST_WORKS_ON="
+// dataDirVariable marks the user's commands that fill a data directory, and their descendants, so
+// that they can be found again.
+const dataDirVariable = "TANIST_WORKS_ON="
 
 // WorksOn is in the environment of whatever was started by Fill for this data directory.
-func WorksOn(dataDir string) string { return worksOn + dataDir }
+func WorksOn(dataDir string) string { return dataDirVariable + dataDir }
 
 // Fill runs a user's command that is to fill a data directory. If ctx ends it, a part of it may
 // still run: process.Keeper.EndScripts terminates it.

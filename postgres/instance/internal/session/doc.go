@@ -25,8 +25,8 @@ type Door struct {
 	Life *life.Life
 	Log  *slog.Logger
 
-	wayIn   atomic.Pointer[wayIn] // the route of the last successful login
-	lockout atomic.Pointer[lockout]
+	lastRoute atomic.Pointer[verifiedRoute] // the route of the last successful login
+	lockout   atomic.Pointer[lockout]
 }
 
 // Rules describes the server's access rules.

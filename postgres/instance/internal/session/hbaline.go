@@ -11,28 +11,30 @@ import (
 // login is a connection attempt to match against pg_hba.conf.
 type login struct {
 	user, database string
-// from is the local address that was connected to, which is also the client's address. For a socket it is the folder.
+	// from is the local address that was connected to, which is also the client's address. For a
+	// socket it is the folder.
 	from string
 	tls  bool
 }
 
-// matchingRule describes the first rule that matches the login, for an error message. It returns "" if none matches.
-func (l login) decidedBy(rules []hba.Rule) string {
+// matchingRule describes the first rule that matches the login, for an error message. It returns ""
+// if none matches.
+func (l login) matchingRule(rules []hba.Rule) string {
 	for _, r := range rules {
 		var words []string
 		for _, f := range r.Fields {
 			words = append(words, f.String())
 		}
-		if len(words) >= 4 && l.names(r.Fields[1], r.Fields[2]) && l.fits(words) {
+		if len(words) >= 4 && l.matchesNames(r.Fields[1], r.Fields[2]) && l.matchesConnection(words) {
 			// Options may hold the password of an LDAP or RADIUS server.
-			return fmt.Sprintf("%s, line %d: %s", r.File, r.Line, strings.Join(words[:methodOf(words)+1], " "))
+			return fmt.Sprintf("%s, line %d: %s", r.File, r.Line, strings.Join(words[:methodIndex(words)+1], " "))
 		}
 	}
 	return ""
 }
 
-// methodOf is the place of the method in a line.
-func methodOf(words []string) int {
+// methodIndex is the place of the method in a line.
+func methodIndex(words []string) int {
 	at := 4
 	if words[0] == "local" {
 		at = 3
@@ -44,29 +46,29 @@ func methodOf(words []string) int {
 	return min(at, len(words)-1)
 }
 
-func (l login) fits(words []string) bool {
+func (l login) matchesConnection(words []string) bool {
 	socket := strings.HasPrefix(l.from, "/")
 	switch words[0] {
 	case "local":
 		return socket
 	case "host", "hostnogssenc":
-		return !socket && l.comesFrom(words[3:])
+		return !socket && l.matchesAddress(words[3:])
 	case "hostssl":
-		return !socket && l.tls && l.comesFrom(words[3:])
+		return !socket && l.tls && l.matchesAddress(words[3:])
 	case "hostnossl":
-		return !socket && !l.tls && l.comesFrom(words[3:])
+		return !socket && !l.tls && l.matchesAddress(words[3:])
 	}
 	return false
 }
 
-func (l login) names(databases, users hba.Field) bool {
+func (l login) matchesNames(databases, users hba.Field) bool {
 	sameUser := databases.Has("sameuser") && l.user == l.database
 	return (databases.Has("all") || databases.Names(l.database) || sameUser) &&
-(users.Has("all") || users.Names(l.user))
+		(users.Has("all") || users.Names(l.user))
 }
 
-// comesFrom compares the address: a word, ADDRESS/BITS, or an address and its mask.
-func (l login) comesFrom(words []string) bool {
+// matchesAddress compares the address: a word, ADDRESS/BITS, or an address and its mask.
+func (l login) matchesAddress(words []string) bool {
 	at := words[0]
 	switch at {
 	case "all", "samehost", "samenet", l.from:
@@ -84,10 +86,10 @@ func (l login) comesFrom(words []string) bool {
 		return false
 	}
 	mask, err := netip.ParseAddr(words[1])
-	return err == nil && sameUnder(mask.AsSlice(), addr.AsSlice(), own.AsSlice())
+	return err == nil && equalUnderMask(mask.AsSlice(), addr.AsSlice(), own.AsSlice())
 }
 
-func sameUnder(mask, a, b []byte) bool {
+func equalUnderMask(mask, a, b []byte) bool {
 	if len(mask) != len(a) || len(a) != len(b) {
 		return false
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/hba"
 )
 
-func TestLineOfHBA(t *testing.T) {
+func TestMatchingHBARule(t *testing.T) {
 	const file = `# TYPE DATABASE USER ADDRESS METHOD
 local   replication  all                 peer
 hostssl all  all  127.0.0.1/32  scram-sha-256   # a comment
@@ -38,16 +38,16 @@ local   other, \
 		{"IPv6", login{"postgres", "app", "::1", false}, 5},
 		{"from elsewhere", login{"postgres", "postgres", "192.0.2.1", true}, 0},
 	} {
-		got := tt.l.decidedBy(rules)
-prefix := fmt.Sprintf("hba, line %d:", tt.want)
-if (got == "") != (tt.want == 0) || got != "" && !strings.HasPrefix(got, prefix) {
+		got := tt.l.matchingRule(rules)
+		prefix := fmt.Sprintf("hba, line %d:", tt.want)
+		if (got == "") != (tt.want == 0) || got != "" && !strings.HasPrefix(got, prefix) {
 			t.Errorf("%s: %q, want line %d", tt.name, got, tt.want)
 		}
 	}
 	for database, want := range map[string]string{
 		"ldap": "host ldap all 127.0.0.1 255.255.255.255 ldap", "radius": "host radius all 127.0.0.1/32 radius",
 	} {
-		if got := (login{"app", database, "127.0.0.1", false}).decidedBy(rules); !strings.HasSuffix(got, want) {
+		if got := (login{"app", database, "127.0.0.1", false}).matchingRule(rules); !strings.HasSuffix(got, want) {
 			t.Errorf("%s: %q, want %q, without options", database, got, want)
 		}
 	}

@@ -11,28 +11,29 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Connect opens a superuser connection to the local server, over the first route that works. statement is the statement timeout, or 0 for none.
+// Connect opens a superuser connection to the local server, over the first route that works.
+// statement is the statement timeout, or 0 for none.
 func (d *Door) Connect(ctx context.Context, statement time.Duration) (postgres.Conn, error) {
-	conn, err := d.enter(ctx, statement)
-	d.noteLogin(err)
+	conn, err := d.tryRoutes(ctx, statement)
+	d.recordLogin(err)
 	return conn, err
 }
 
-func (d *Door) enter(ctx context.Context, statement time.Duration) (postgres.Conn, error) {
-	var failed refusals
-	for _, w := range d.ways(d.Socket || d.Rules.Closed()) {
-conninfo := d.Roles.Today(d.Roles.Superuser).Conninfo(w.host, w.port, d.Roles.Database)
-conn, err := d.Roles.OpenSession(ctx, conninfo, statement)
+func (d *Door) tryRoutes(ctx context.Context, statement time.Duration) (postgres.Conn, error) {
+	var failed routeErrors
+	for _, w := range d.routes(d.Socket || d.Rules.Closed()) {
+		conninfo := d.Roles.Today(d.Roles.Superuser).Conninfo(w.host, w.port, d.Roles.Database)
+		conn, err := d.Roles.OpenSession(ctx, conninfo, statement)
 		if err == nil {
-			err = d.proveOurs(ctx, w, conn)
+			err = d.verifyOwnServer(ctx, w, conn)
 		}
 		if err == nil {
-			d.remember(w)
+			d.rememberRoute(w)
 			return conn, nil
 		}
 		why := d.explainLogin(w, err)
-		if sameEverywhere(why) {
-			return nil, refusals{why} // the errors of earlier routes may be outdated
+		if isRouteIndependent(why) {
+			return nil, routeErrors{why} // the errors of earlier routes may be outdated
 		}
 		failed = append(failed, why)
 		if ctx.Err() != nil {
@@ -45,14 +46,14 @@ conn, err := d.Roles.OpenSession(ctx, conninfo, statement)
 // ConnectTo opens a connection to another database of the local server, by the route that worked
 // before.
 func (d *Door) ConnectTo(ctx context.Context, database string, statement time.Duration) (postgres.Conn, error) {
-	in := d.wayIn.Load()
+	in := d.lastRoute.Load()
 	if in == nil {
 		return nil, errors.New("no working connection to the server is known yet")
 	}
-conninfo := d.Roles.Today(d.Roles.Superuser).Conninfo(in.way.host, in.way.port, database)
-conn, err := d.Roles.OpenSession(ctx, conninfo, statement)
+	conninfo := d.Roles.Today(d.Roles.Superuser).Conninfo(in.route.host, in.route.port, database)
+	conn, err := d.Roles.OpenSession(ctx, conninfo, statement)
 	if err == nil {
-		err = d.proveOurs(ctx, in.way, conn)
+		err = d.verifyOwnServer(ctx, in.route, conn)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("connect to database %s: %w", database, err)
@@ -72,9 +73,9 @@ func (d *Door) Ask(ctx context.Context, query string) ([][]*string, error) {
 
 // ConnectReplication opens a walsender connection to the local server.
 func (d *Door) ConnectReplication(ctx context.Context) (postgres.Conn, error) {
-	var failed refusals
-	for _, w := range d.ways(d.SocketRepl || d.Socket) {
-		if w.far && !d.proven(w) {
+	var failed routeErrors
+	for _, w := range d.routes(d.SocketRepl || d.Socket) {
+		if w.isIndirect && !d.isVerified(w) {
 			continue // a physical walsender cannot prove which server it belongs to
 		}
 		for _, c := range []Role{d.Roles.Replication, d.Roles.Superuser} {
@@ -82,9 +83,9 @@ func (d *Door) ConnectReplication(ctx context.Context) (postgres.Conn, error) {
 			if err == nil {
 				return conn, nil
 			}
-			why := &refusal{way: w, err: err}
-			if sameEverywhere(err) {
-				return nil, refusals{why}
+			why := &routeError{route: w, err: err}
+			if isRouteIndependent(err) {
+				return nil, routeErrors{why}
 			}
 			failed = append(failed, why)
 			if ctx.Err() != nil {

@@ -54,8 +54,8 @@ func (r *Roles) ChangePasswords(passwords map[string]string) { r.passwords.Store
 func (c Role) Conninfo(host string, port int, database string) postgres.Conninfo {
 	ci := postgres.Conninfo{}
 	maps.Copy(ci, c.Options)
-ci["host"], ci["port"], ci["dbname"] = host, strconv.Itoa(port), database
-ci["user"], ci["password"] = c.Username, c.Password
+	ci["host"], ci["port"], ci["dbname"] = host, strconv.Itoa(port), database
+	ci["user"], ci["password"] = c.Username, c.Password
 	ci["connect_timeout"] = "3"
 	return ci
 }
@@ -126,8 +126,8 @@ func (r *Roles) WritePassFile(host string, port int) error {
 func (r *Roles) writeSecrets() error {
 	disk.MakeMissing(filepath.Dir(r.PgPass), 0o755, r.Log)
 	if _, err := disk.WriteIfChanged(r.PgPass, r.passFile.lines, 0o600); err != nil {
-		return fmt.Errorf("write the password file: %w " +
-"(hint: postgresql.pgpass must name a file in a folder that the agent may write to)", err)
+		return fmt.Errorf("write the password file: %w "+
+			"(hint: postgresql.pgpass must name a file in a folder that the agent may write to)", err)
 	}
 	if err := os.Chmod(r.PgPass, 0o600); err != nil { // libpq ignores a file that others may read
 		return err
@@ -162,19 +162,20 @@ func (r *Roles) Today(c Role) Role {
 // OpenRewind connects to a database of u by the role that may read files there.
 func (r *Roles) OpenRewind(ctx context.Context, u *postgres.Upstream) (postgres.Conn, error) {
 	return r.Connector.Connect(ctx, postgres.ConnectParams{
-Conninfo: r.Today(r.Rewind).Conninfo(u.Host, u.Port, r.Database),
-Session: r.anybody(),
-})
+		Conninfo: r.Today(r.Rewind).Conninfo(u.Host, u.Port, r.Database),
+		Session:  r.commonSettings(),
+	})
 }
 
-// OpenAsAnyRole connects to a database of u as the first of our roles that is accepted. The superuser may not be allowed to connect from here.
+// OpenAsAnyRole connects to a database of u as the first of our roles that is accepted. The
+// superuser may not be allowed to connect from here.
 func (r *Roles) OpenAnybody(ctx context.Context, u *postgres.Upstream) (postgres.Conn, error) {
 	var errs []error
 	for _, c := range []Role{r.Replication, r.Rewind} {
 		conn, err := r.Connector.Connect(ctx, postgres.ConnectParams{
-Conninfo: r.Today(c).Conninfo(u.Host, u.Port, r.Database),
-Session: r.anybody(),
-})
+			Conninfo: r.Today(c).Conninfo(u.Host, u.Port, r.Database),
+			Session:  r.commonSettings(),
+		})
 		if err == nil {
 			return conn, nil
 		}

@@ -12,7 +12,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
-// Any local user can read the arguments of a program. So a role's secrets are passed in files: its password in the password file, and the passphrase of its TLS key in a service file (PostgreSQL documentation, "The Connection Service File").
+// Any local user can read the arguments of a program. So a role's secrets are passed in files: its
+// password in the password file, and the passphrase of its TLS key in a service file (PostgreSQL
+// documentation, "The Connection Service File").
 
 // Shown is ci without its secrets. A program with the environment of Secrets finds them again.
 func (r *Roles) Shown(ci postgres.Conninfo) postgres.Conninfo {
@@ -37,12 +39,13 @@ func (r *Roles) serviceFile() string { return r.PgPass + ".service" }
 
 func service(n int) string { return fmt.Sprintf("tanist%d", n) }
 
-// passphrases returns those that a service file can hold. A value there ends with its line, and trailing blanks are removed.
+// passphrases returns those that a service file can hold. A value there ends with its line, and
+// trailing blanks are removed.
 func (r *Roles) passphrases() (all []string) {
 	for _, c := range []Role{r.Replication, r.Rewind, r.Superuser} {
 		p := c.Options["sslpassword"]
-fitsOnLine := strings.TrimRight(p, " \t\r\n\v\f") == p && !strings.Contains(p, "\n")
-if p != "" && fitsOnLine && !slices.Contains(all, p) {
+		fitsOnLine := strings.TrimRight(p, " \t\r\n\v\f") == p && !strings.Contains(p, "\n")
+		if p != "" && fitsOnLine && !slices.Contains(all, p) {
 			all = append(all, p)
 		}
 	}

@@ -12,7 +12,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
-// Install writes the state files of logical slots, by name, for a stopped server to read at its start. It leaves existing slots alone that the agent did not create. limit is max_replication_slots, or 0 if unknown: PostgreSQL does not start with more slots than that.
+// Install writes the state files of logical slots, by name, for a stopped server to read at its
+// start. It leaves existing slots alone that the agent did not create. limit is
+// max_replication_slots, or 0 if unknown: PostgreSQL does not start with more slots than that.
 func (k *Keeper) Install(states map[string][]byte, limit int) error {
 	if len(states) == 0 {
 		return nil
@@ -43,14 +45,14 @@ func (k *Keeper) Install(states map[string][]byte, limit int) error {
 }
 
 func (k *Keeper) install(name, dir string, state []byte) error {
-	if err := k.remember(nil, []string{named + name}); err != nil {
+	if err := k.remember(nil, []string{configuredPrefix + name}); err != nil {
 		return err
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
 	if err := disk.Write(filepath.Join(dir, "state"), state, 0o600); err != nil {
-// PostgreSQL does not start if a slot has no state file.
+		// PostgreSQL does not start if a slot has no state file.
 		return errors.Join(fmt.Errorf("copy slot %s: %w", name, err), os.RemoveAll(dir))
 	}
 	return disk.SyncFolder(filepath.Dir(dir))

@@ -92,12 +92,12 @@ func (k *Keeper) Interrupt() {
 	clear(k.jobs.bySlot)
 }
 
-// loginTime bounds the login of a job.
-const loginTime = 10 * time.Second
+// loginTimeout bounds the login of a job.
+const loginTimeout = 10 * time.Second
 
 // execIn runs a statement in a database, without a timeout.
 func (k *Keeper) execIn(ctx context.Context, database, statement string) error {
-	login, cancel := context.WithTimeout(ctx, loginTime)
+	login, cancel := context.WithTimeout(ctx, loginTimeout)
 	defer cancel()
 	conn, err := k.Door.ConnectTo(login, database, session.Long)
 	if err != nil {

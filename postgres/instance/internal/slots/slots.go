@@ -19,7 +19,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
 
-// Manager creates and drops the slots of one server. It records the ones that it created in a file next to the data directory, because PostgreSQL does not record a slot's creator. A member may leave the cluster while this server is down, and its slot would then fill the disk.
+// Manager creates and drops the slots of one server. It records the ones that it created in a file
+// next to the data directory, because PostgreSQL does not record a slot's creator. A member may
+// leave the cluster while this server is down, and its slot would then fill the disk.
 type Keeper struct {
 	File   string // records which slots were created here
 	Door   *session.Door
@@ -27,9 +29,9 @@ type Keeper struct {
 	Life   *life.Life
 	Log    *slog.Logger
 
-	mu   sync.Mutex
-	made map[string]bool // replaced, never changed
-	jobs jobs
+	mu          sync.Mutex
+	createdHere map[string]bool // replaced, never changed
+	jobs        jobs
 }
 
 var errNotRunning = errors.New("the server is not running")
@@ -69,24 +71,25 @@ func (k *Keeper) Create(ctx context.Context, names []string) error {
 }
 
 // changeBatch is a list of slot changes in progress. A failed change does not stop the others.
-type order struct {
+type changeBatch struct {
 	*Keeper
-	ctx  context.Context
-	conn postgres.Conn
-	have map[string]bool   // the slots that exist
-	in   map[string]string // the databases of the logical ones
-	errs []error
+	ctx       context.Context
+	conn      postgres.Conn
+	existing  map[string]bool   // the slots that exist
+	databases map[string]string // the databases of the logical ones
+	errs      []error
 }
 
-func (o *order) failed(what string, err error) {
+func (o *changeBatch) addError(what string, err error) {
 	if err != nil {
 		o.errs = append(o.errs, fmt.Errorf("%s: %w", what, err))
 	}
 }
 
-// Change carries out w, with unwanted in place of w.Drop. Work on logical slots continues after ctx ends.
+// Change carries out w, with unwanted in place of w.Drop. Work on logical slots continues after ctx
+// ends.
 func (k *Keeper) Change(
-ctx context.Context, w postgres.SlotOrder, unwanted func(name string, physical bool) bool,
+	ctx context.Context, w postgres.SlotOrder, unwanted func(name string, physical bool) bool,
 ) error {
 	if k.Server.Running() == nil {
 		return errNotRunning
@@ -96,21 +99,21 @@ ctx context.Context, w postgres.SlotOrder, unwanted func(name string, physical b
 		return fmt.Errorf("connect: %w", err)
 	}
 	defer answer.Close(conn)
-	o := &order{Keeper: k, ctx: ctx, conn: conn, have: map[string]bool{}, in: map[string]string{}}
+	o := &changeBatch{Keeper: k, ctx: ctx, conn: conn, existing: map[string]bool{}, databases: map[string]string{}}
 	if err := o.drop(unwanted); err != nil {
 		return fmt.Errorf("list the slots: %w", err)
 	}
-	o.failed("record which slots were created here", k.remember(o.have, w.Members))
+	o.addError("record which slots were created here", k.remember(o.existing, w.Members))
 	o.adopt(w.Adopt)
 	for _, name := range w.Members {
-		if !o.have[name] {
-			o.failed("create slot "+name, createSlot(ctx, conn, name))
+		if !o.existing[name] {
+			o.addError("create slot "+name, createSlot(ctx, conn, name))
 		}
 	}
 	o.create(w.Named, true)
 	o.advance(w.Advance, true)
 	for _, name := range w.Free {
-		o.failed("free slot "+name, o.free(name))
+		o.addError("free slot "+name, o.clearXmin(name))
 	}
 	o.advance(w.Advance, false) // logical slots come last: they may use up the time
 	o.create(w.Named, false)
@@ -118,35 +121,36 @@ ctx context.Context, w postgres.SlotOrder, unwanted func(name string, physical b
 }
 
 // adopt records configured slots as ours, although the agent did not create them.
-func (o *order) adopt(names []string) {
+func (o *changeBatch) adopt(names []string) {
 	for _, name := range names {
-		if _, ours := o.Made(name); ours || !o.have[name] {
+		if _, ours := o.Made(name); ours || !o.existing[name] {
 			continue
 		}
-		err := o.remember(nil, []string{named + name})
-		if o.failed("adopt slot "+name, err); err == nil {
+		err := o.remember(nil, []string{configuredPrefix + name})
+		if o.addError("adopt slot "+name, err); err == nil {
 			o.Log.Info("adopted a configured replication slot", "slot", name)
 		}
 	}
 }
 
 // create makes the slots of one kind that the configuration names and that are missing.
-func (o *order) create(slots []postgres.NamedSlot, physical bool) {
+func (o *changeBatch) create(slots []postgres.NamedSlot, physical bool) {
 	for _, s := range slots {
 		switch {
-		case s.Physical() != physical || o.have[s.Name]:
+		case s.Physical() != physical || o.existing[s.Name]:
 		case physical:
-			o.failed("create slot "+s.Name, o.created(s.Name, o.conn.Exec(o.ctx, createPhysical(s.Name))))
+			o.addError("create slot "+s.Name, o.recordIfCreated(s.Name, o.conn.Exec(o.ctx, createPhysical(s.Name))))
 		default:
-			o.failed("create slot "+s.Name, o.inBackground(o.ctx, s.Name, func(ctx context.Context) error {
-				return o.created(s.Name, o.execIn(ctx, s.Database, createLogical(s, o.Server.Data.Major)))
+			o.addError("create slot "+s.Name, o.inBackground(o.ctx, s.Name, func(ctx context.Context) error {
+				return o.recordIfCreated(s.Name, o.execIn(ctx, s.Database, createLogical(s, o.Server.Data.Major)))
 			}))
 		}
 	}
 }
 
-// recordIfCreated records a configured slot if err shows that its creation succeeded. A slot that another client created at the same moment may be of another kind, and is not ours yet.
-func (k *Keeper) created(name string, err error) error {
+// recordIfCreated records a configured slot if err shows that its creation succeeded. A slot that
+// another client created at the same moment may be of another kind, and is not ours yet.
+func (k *Keeper) recordIfCreated(name string, err error) error {
 	switch {
 	case answer.Code(err) == postgres.CodeDuplicateObject:
 		return nil
@@ -154,7 +158,7 @@ func (k *Keeper) created(name string, err error) error {
 		return err
 	}
 	k.Log.Info("created a configured replication slot", "slot", name)
-	return k.remember(nil, []string{named + name})
+	return k.remember(nil, []string{configuredPrefix + name})
 }
 
 // createLogical returns the statement that creates a logical slot, with failover where supported.
@@ -164,11 +168,11 @@ func createLogical(s postgres.NamedSlot, major int) string {
 		failover = ", failover => true"
 	}
 	return "SELECT pg_catalog.pg_create_logical_replication_slot(" +
-postgres.QuoteLiteral(s.Name) + ", " + postgres.QuoteLiteral(s.Plugin) + failover + ")"
+		postgres.QuoteLiteral(s.Name) + ", " + postgres.QuoteLiteral(s.Plugin) + failover + ")"
 }
 
 // drop drops the inactive slots for which unwanted is true, and records which others exist.
-func (o *order) drop(unwanted func(name string, physical bool) bool) error {
+func (o *changeBatch) drop(unwanted func(name string, physical bool) bool) error {
 	rows, err := o.conn.Query(o.ctx, "SELECT slot_name, active, wal_status, slot_type = 'physical',"+
 		" database FROM pg_replication_slots WHERE NOT temporary")
 	if err != nil {
@@ -177,9 +181,9 @@ func (o *order) drop(unwanted func(name string, physical bool) bool) error {
 	for _, cols := range rows {
 		r := &answer.Row{Cols: cols}
 		name, active, status, physical := r.Text(), r.Bool(), r.Text(), r.Bool()
-		o.have[name] = true
+		o.existing[name] = true
 		if !physical {
-			o.in[name] = r.Text()
+			o.databases[name] = r.Text()
 		}
 		if active || !unwanted(name, physical) {
 			continue
@@ -188,9 +192,9 @@ func (o *order) drop(unwanted func(name string, physical bool) bool) error {
 		switch code := answer.Code(err); {
 		case code == postgres.CodeObjectInUse: // it has just become active
 		case err != nil && code != postgres.CodeUndefinedObject:
-			o.failed("drop slot "+name, err)
+			o.addError("drop slot "+name, err)
 		default:
-			delete(o.have, name)
+			delete(o.existing, name)
 			o.Log.Info("dropped an unused replication slot", "slot", name, "wal_status", status)
 		}
 	}
@@ -202,16 +206,16 @@ func dropSlot(ctx context.Context, conn postgres.Conn, name string) error {
 }
 
 // advance moves the inactive slots of one kind to their positions. A slot never moves back.
-func (o *order) advance(to map[string]postgres.LSN, physical bool) {
+func (o *changeBatch) advance(to map[string]postgres.LSN, physical bool) {
 	for _, name := range slices.Sorted(maps.Keys(to)) {
-		switch database, logical := o.in[name]; {
+		switch database, logical := o.databases[name]; {
 		case logical == physical:
 		case physical:
 			err := o.conn.Exec(o.ctx, advanceSlot(name, "restart_lsn", to[name]))
-			o.failed("advance slot "+name, unlessInUse(err))
+			o.addError("advance slot "+name, unlessInUse(err))
 		default:
 			statement := advanceSlot(name, "confirmed_flush_lsn", to[name])
-			o.failed("advance slot "+name, o.inBackground(o.ctx, name, func(ctx context.Context) error {
+			o.addError("advance slot "+name, o.inBackground(o.ctx, name, func(ctx context.Context) error {
 				return unlessInUse(o.execIn(ctx, database, statement))
 			}))
 		}
@@ -233,26 +237,26 @@ func unlessInUse(err error) error {
 	return err
 }
 
-// spare is a temporary slot that keeps the WAL while another one is replaced.
-const spare = "tanist_spare"
+// spareSlot is a temporary slot that keeps the WAL while another one is replaced.
+const spareSlot = "tanist_spare"
 
-// free replaces a slot by one that keeps the same WAL and has no xmin. A copy would inherit the
-// xmin, so it takes a new slot, and that begins at the last restartpoint. A slot that needs older
-// WAL stays as it is until its consumer has caught up.
-func (o *order) free(name string) error {
-createSpare := "SELECT pg_catalog.pg_create_physical_replication_slot('" + spare + "', true, true)"
-if err := o.conn.Exec(o.ctx, createSpare); err != nil {
+// clearXmin replaces a slot by one that keeps the same WAL and has no xmin. A copy would inherit
+// the xmin, so it takes a new slot, and that begins at the last restartpoint. A slot that needs
+// older WAL stays as it is until its consumer has caught up.
+func (o *changeBatch) clearXmin(name string) error {
+	createSpare := "SELECT pg_catalog.pg_create_physical_replication_slot('" + spareSlot + "', true, true)"
+	if err := o.conn.Exec(o.ctx, createSpare); err != nil {
 		return err
 	}
 	slot := postgres.QuoteLiteral(name)
 	reached, err := o.conn.Query(o.ctx, "SELECT pg_catalog.pg_replication_slot_advance(n.slot_name, s.restart_lsn)"+
 		" FROM pg_replication_slots n, pg_replication_slots s"+
-		" WHERE n.slot_name = '"+spare+"' AND s.slot_name = "+slot+" AND n.restart_lsn <= s.restart_lsn")
+		" WHERE n.slot_name = '"+spareSlot+"' AND s.slot_name = "+slot+" AND n.restart_lsn <= s.restart_lsn")
 	if err == nil && len(reached) > 0 {
 		if err = dropSlot(o.ctx, o.conn, name); err == nil {
 			err = o.conn.Exec(o.ctx,
-"SELECT pg_catalog.pg_copy_physical_replication_slot('"+spare+"', "+slot+", false)")
+				"SELECT pg_catalog.pg_copy_physical_replication_slot('"+spareSlot+"', "+slot+", false)")
 		}
 	}
-	return errors.Join(unlessInUse(err), dropSlot(o.ctx, o.conn, spare))
+	return errors.Join(unlessInUse(err), dropSlot(o.ctx, o.conn, spareSlot))
 }

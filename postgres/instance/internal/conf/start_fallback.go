@@ -1,0 +1,116 @@
+package conf
+
+import (
+	"encoding/json"
+	"maps"
+	"os"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// A start can fail on settings that validation does not catch: too much memory, a missing
+// certificate or library, or two conflicting values. The next start then uses the settings of the
+// last successful one. Once the server runs, a reload applies the new settings, and those that need
+// a restart stay pending.
+
+// startSettings is the part of the settings that a start depends on.
+type startSettings struct {
+	Parameters, Controlled, RecoveryConf map[string]string
+	HBA, Ident                           []string
+}
+
+func startSettingsOf(s postgres.Settings) startSettings {
+	return startSettings{s.Parameters, s.Controlled, s.RecoveryConf, s.HBA, s.Ident}
+}
+
+// startFallback records a start that failed after the settings had changed.
+type startFallback struct {
+	wanted, before startSettings
+	changed        []string // the names of what differs
+	why            string
+	hasStarted     bool // the server has started with the previous settings
+}
+
+func (b *startFallback) String() string {
+	return "PostgreSQL does not start with the current settings (changed: " +
+		strings.Join(b.changed, ", ") + "); it was started with " +
+		"the previous settings, and changes that need a restart are postponed " +
+		"(reload the agent to retry them at the next start): " + b.why
+}
+
+// changes are the names of the settings that differ.
+func (s startSettings) changes(before startSettings) []string {
+	names := map[string]bool{}
+	for _, pair := range [][2]map[string]string{
+		{s.RecoveryConf, before.RecoveryConf},
+		{s.Parameters, before.Parameters},
+		{s.Controlled, before.Controlled},
+	} {
+		for k := range pair {
+			for name, value := range pair[k] {
+				if other, ok := pair[1-k][name]; !ok || other != value {
+					names[name] = true
+				}
+			}
+		}
+	}
+	if !slices.Equal(s.HBA, before.HBA) {
+		names[hbaKey] = true
+	} // a wrong pg_ident.conf keeps no server from starting
+	return slices.Sorted(maps.Keys(names))
+}
+
+// Startable returns the settings for the next start: those of the last successful start, if a start
+// has failed with s.
+func (cf *Files) Startable(s postgres.Settings) (from postgres.Settings, isFallback bool) {
+	b := cf.fallback.Load()
+	if b == nil || !reflect.DeepEqual(b.wanted, startSettingsOf(s)) {
+		return s, false
+	}
+	s.Parameters, s.Controlled, s.RecoveryConf = b.before.Parameters, b.before.Controlled, b.before.RecoveryConf
+	s.HBA, s.Ident = b.before.HBA, b.before.Ident
+	return s, true
+}
+
+func (cf *Files) startedPath() string { return cf.Data.Beside(".started") }
+
+// StartFailed chooses the settings for the next start after one failed with s; why is PostgreSQL's
+// reason. If the previous settings failed too, the settings are not the cause.
+func (cf *Files) StartFailed(s postgres.Settings, isFallback bool, why string) {
+	cf.fallback.Store(nil)
+	if isFallback {
+		return
+	}
+	var before startSettings
+	raw, err := os.ReadFile(cf.startedPath())
+	if err != nil || json.Unmarshal(raw, &before) != nil {
+		return // no earlier start succeeded
+	}
+	if changed := startSettingsOf(cf.usableSettings(s)).changes(before); len(changed) > 0 {
+		cf.fallback.Store(&startFallback{wanted: startSettingsOf(s), before: before, changed: changed, why: why})
+	}
+}
+
+// StartWorked remembers the settings of a successful start. The file need not reach the disk: the
+// agent also works without it.
+func (cf *Files) StartWorked(s postgres.Settings, isFallback bool) {
+	if b := cf.fallback.Load(); isFallback && b != nil {
+		now := *b
+		now.hasStarted = true
+		cf.fallback.Store(&now)
+		cf.Log.Warn("PostgreSQL does not start with the current settings: it was started with the previous settings",
+			"changed", b.changed, "reason", b.why)
+		return
+	}
+	cf.fallback.Store(nil)
+	raw, err := json.Marshal(startSettingsOf(cf.usableSettings(s)))
+	if err == nil {
+		err = os.WriteFile(cf.startedPath(), raw, 0o600)
+	}
+	if err != nil {
+		cf.Log.Warn("the settings that the server has started with could not be saved", "error", err)
+	}
+}

@@ -1,0 +1,128 @@
+package conf
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
+)
+
+// A standby targets the newest timeline for which it finds a history file. An archive may hold
+// dead-end files, from a promotion that never completed or from a test restore that archived to the
+// same place. PostgreSQL then refuses to start ("is not a child of this server's history"), even on
+// a fresh copy, or waits for WAL that no server writes. So timelines that the leader does not know
+// are hidden from its standbys. Newer ones arrive by streaming.
+
+// knownHistories is what a standby may find in an archive.
+type knownHistories struct {
+	newest          postgres.Timeline // the last timeline whose history is visible; 0 for no limit
+	leaderTimeline  postgres.Timeline // the timeline of the last leader that was queried
+	failedOnFork    bool              // the last start failed: its target timeline does not descend from ours
+	isForkHidden    bool              // the server was started with such a timeline hidden
+	failedOnRestore bool              // the last start failed on a fatal exit status of restore_command
+	externalCommand string            // restore_command from the user's files; read only after such failures
+}
+
+// LimitArchive is called before a standby of u starts on the data of c. A standby without an
+// upstream replays the longest WAL available, unless that has failed.
+func (cf *Files) LimitArchive(ctx context.Context, c *postgres.Control, u *postgres.Upstream) {
+	cf.mu.Lock()
+	a := cf.histories
+	cf.mu.Unlock()
+	reached := max(c.Timeline, c.MinRecoveryTimeline)
+	a.isForkHidden = a.failedOnFork && u == nil
+	switch {
+	case u != nil && !u.NoStream:
+		a.newest = max(reached, a.leaderTimeline)
+	case a.failedOnFork:
+		a.newest = reached
+	default:
+		a.newest = 0
+	}
+	if (a.failedOnFork || a.failedOnRestore) && a.externalCommand == "" && !cf.hasRestoreCommand() {
+		a.externalCommand, _ = cf.AskSetting(ctx, "restore_command") // without it all stays as it is
+	}
+	cf.mu.Lock()
+	cf.histories = a
+	cf.mu.Unlock()
+}
+
+// NoteStart remembers whether a start as a standby has failed because of a timeline or the archive.
+func (cf *Files) NoteStart(err error) {
+	cf.mu.Lock()
+	defer cf.mu.Unlock()
+	cf.histories.failedOnRestore = err != nil && strings.Contains(err.Error(), "could not restore file")
+	cf.histories.failedOnFork = err != nil &&
+		(strings.Contains(err.Error(), "is not a child of this server's history") ||
+			strings.Contains(err.Error(), "does not contain minimum recovery point") ||
+			// PostgreSQL searched the WAL file of the wrong timeline.
+			strings.Contains(err.Error(), "could not locate a valid checkpoint record"))
+}
+
+// HidesFork reports whether a newer timeline of the archive is hidden from a standby without an
+// upstream, as it could not start with it.
+func (cf *Files) HidesFork() bool {
+	cf.mu.Lock()
+	defer cf.mu.Unlock()
+	return cf.histories.isForkHidden
+}
+
+// NoteLeader remembers the timeline of a leader.
+func (cf *Files) NoteLeader(t postgres.Timeline) {
+	cf.mu.Lock()
+	defer cf.mu.Unlock()
+	cf.histories.leaderTimeline = t
+}
+
+// FollowArchive limits what a running standby of u finds in the archive to the timelines that the
+// leader knows.
+func (cf *Files) FollowArchive(u *postgres.Upstream) {
+	cf.mu.Lock()
+	defer cf.mu.Unlock()
+	cf.histories.newest, cf.histories.isForkHidden = 0, false
+	if u != nil && !u.NoStream {
+		cf.histories.newest = cf.histories.leaderTimeline
+	}
+}
+
+// command wraps restore_command for such a standby. A promotion must see every timeline number in
+// use, so that it picks a free one.
+func (a knownHistories) command(own string, onlySource bool) string {
+	if own == "" {
+		own = a.externalCommand
+	}
+	if own == "" {
+		return ""
+	}
+	if a.newest != 0 {
+		own = fmt.Sprintf("%s%d%s%s", limitBegin, a.newest, limitEnd, own)
+	}
+	if onlySource {
+		return recordErrors + own
+	}
+	return maskErrors + own
+}
+
+// limitBegin and limitEnd, around the number of a timeline, hide the history files of later ones.
+const (
+	limitBegin = "f=%f; case $f in *.history) [ -e " + datadir.PromotionNote + " ] || [ $((0x${f%%.history})) -le "
+	limitEnd   = " ] || exit 1;; esac; "
+)
+
+// unwrapRestoreCommand is a restore_command without what the method command has put before it.
+func unwrapRestoreCommand(command string) string {
+	command = strings.TrimPrefix(strings.TrimPrefix(command, maskErrors), recordErrors)
+	if strings.HasPrefix(command, limitBegin) {
+		_, command, _ = strings.Cut(command, limitEnd)
+	}
+	return command
+}
+
+// maskErrors keeps a standby alive while its archive is unreachable. PostgreSQL treats most
+// failures of restore_command as a missing file and retries later. But it exits on a status above
+// 125, such as 255 from ssh for an unreachable host, or that of a shell that cannot find the
+// program. All standbys would then exit when they lose their leader, and none could be promoted.
+// Status 143 (SIGTERM) is a request to stop, and is passed on.
+const maskErrors = "trap 's=$?; [ $s -le 125 ] || [ $s = 143 ] || exit 1' EXIT; "

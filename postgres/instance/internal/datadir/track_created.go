@@ -1,0 +1,136 @@
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/tanist-ha/tanist/internal/server/finishing"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
+)
+
+// pg_basebackup puts tablespaces into empty folders outside the data directory. If it is
+// interrupted, its files stay there, and nothing in the data directory points to them. So the
+// marker records each folder that appears in a previously empty location during a clone. Nothing
+// else is ever deleted there.
+
+// trackInterval is how often a clone scans for new folders. If the agent is killed, a folder that
+// appeared since the last scan stays.
+const trackInterval = 100 * time.Millisecond
+
+// NoteNew writes the marker if something new has appeared.
+func (d *Dir) NoteNew(m *Marker, places []string) {
+	known, version := len(m.Made), d.recordVersionFile(m)
+	for _, place := range places {
+		// A path that is a malformed pattern matches nothing, and is left alone.
+		names, _ := filepath.Glob(filepath.Join(place, d.TablespacePrefix()+"*"))
+		for _, name := range names {
+			f, err := identify(name)
+			if err == nil && !m.has(f) {
+				m.Made = append(m.Made, f)
+			}
+		}
+	}
+	if len(m.Made) == known && !version {
+		return
+	}
+	if err := d.WriteMarker(*m); err != nil {
+		d.Log.Warn("could not record the files that the task creates", "error", err)
+	}
+}
+
+// recordVersionFile records the PG_VERSION that the work created, and reports whether it changed.
+func (d *Dir) recordVersionFile(m *Marker) bool {
+	now := d.currentIdentity()
+	if m.Of == nil || now.isUnreadable || now.Version == m.Of.Version || !m.Of.matchesFolder(&now) {
+		return false
+	}
+	m.Of.Version = now.Version // none, once the folder has been emptied
+	return true
+}
+
+// TablespacePrefix is how the folder of our major begins in a tablespace (PostgreSQL documentation,
+// "Database File Layout").
+func (d *Dir) TablespacePrefix() string { return fmt.Sprintf("PG_%d_", d.Major) }
+
+// RemoveMade deletes what an interrupted clone created outside of the data directory. Anything that
+// has replaced it since is left unchanged.
+func (d *Dir) RemoveMade() error {
+	m, err := d.ReadMarker()
+	if err != nil || m == nil || m.Whole {
+		return err
+	}
+	for _, made := range m.Made {
+		now, err := identify(made.Path)
+		if made.System == "" { // older versions wrote none
+			now.System = ""
+		}
+		if err != nil || now != made {
+			continue
+		}
+		if err := os.RemoveAll(made.Path); err != nil {
+			return fmt.Errorf("remove what an interrupted clone has left: %w", err)
+		}
+		d.Log.Info("removed what an interrupted clone had left outside of the data directory", "folder", made.Path)
+	}
+	return nil
+}
+
+// usedByAnother names a local server on another data directory that has its pg_wal or a tablespace
+// in folder. A copy of that server's data directory links to the same folders.
+func (d *Dir) usedByAnother(folder string) string {
+	real, err := filepath.EvalSymlinks(folder)
+	if err != nil {
+		return ""
+	}
+	pids, _ := proc.All()
+	for _, pid := range pids {
+		dir := proc.WorkingDir(pid)
+		if dir == "" || dir == d.Real() ||
+			filepath.Base(proc.Executable(pid)) != d.Programs.Name(program.Postgres) ||
+			finishing.Titled(proc.CommandLine(pid)) {
+			continue
+		}
+		other := &Dir{Path: dir}
+		for _, l := range other.linkedFolders() {
+			if to, err := filepath.EvalSymlinks(l.path); err == nil && to == real && !proc.SeesAnotherFile(pid, real) {
+				return fmt.Sprintf("the server on %s (process %d)", dir, pid)
+			}
+		}
+	}
+	return ""
+}
+
+// TrackCreated records in the marker what the work creates, in the data directory and in places
+// outside it, until the returned function is called.
+func (d *Dir) NoteMade(places []string) (stop func(), err error) {
+	m, err := d.ReadMarker()
+	if err != nil || m == nil {
+		return nil, errors.Join(err, d.Ours())
+	}
+	d.filling.Store(true)
+	d.NoteNew(m, nil)
+	end, done := make(chan struct{}), make(chan struct{})
+	go func() {
+		defer close(done)
+		tick := time.NewTicker(trackInterval)
+		defer tick.Stop()
+		for last := false; !last; {
+			select {
+			case <-end:
+				last = true
+			case <-tick.C:
+			}
+			d.NoteNew(m, places)
+			_ = os.Chtimes(d.MarkerPath(), time.Time{}, time.Now()) // heartbeat
+		}
+	}()
+	return func() {
+		close(end)
+		<-done
+		d.filling.Store(false)
+	}, nil
+}

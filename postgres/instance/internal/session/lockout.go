@@ -1,0 +1,185 @@
+package session
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/tanist-ha/tanist/internal/server/answer"
+	"github.com/tanist-ha/tanist/postgres"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/hba"
+)
+
+// New access rules, a new certificate or a new password may lock the agent out of its own server
+// while its existing session continues. That would show only at the next restart, long after the
+// change. So a rejection is reported until a login succeeds again.
+
+// lockout records that the local server rejected the agent's last login.
+type lockout struct {
+	reason  string
+	retryAt time.Time     // when to retry, unless another login happens first
+	backoff time.Duration // the delay after that retry
+}
+
+// The bounds of the backoff between login retries. It grows because each attempt adds lines to the
+// server's log, and it is reset by a reload.
+const (
+	minLoginRetry = 500 * time.Millisecond
+	maxLoginRetry = 30 * time.Second
+)
+
+// recordLogin records the result of a login over all routes. A timeout, or an error from a server
+// that accepts no clients at all, changes nothing.
+func (d *Door) recordLogin(err error) {
+	before := d.lockout.Load()
+	switch {
+	case err == nil:
+		if d.lockout.Swap(nil) != nil {
+			d.Log.Info("the server accepts the agent's connections again")
+		}
+	case !Refused(&loginError{err}):
+	case before == nil:
+		hint := ""
+		if LockedOut(err) {
+			hint = " (hint: the agent needs a line of pg_hba.conf, such as: local all " +
+				d.Roles.Superuser.Username + " peer)"
+		}
+		d.Log.Warn("the server rejects the agent's connections"+hint, "error", err, "event", "lockout")
+		d.lockout.Store(&lockout{err.Error(), time.Now().Add(minLoginRetry), minLoginRetry})
+	default:
+		d.lockout.CompareAndSwap(before, &lockout{err.Error(), before.retryAt, before.backoff})
+	}
+}
+
+// RecheckLogin makes the next login retry due now. Call it after a reload of the server.
+func (d *Door) KnockSoon() {
+	if l := d.lockout.Load(); l != nil {
+		d.lockout.CompareAndSwap(l, &lockout{l.reason, time.Now(), minLoginRetry})
+	}
+}
+
+// KeptOut returns why the server rejects the agent, or "" if it does not.
+func (d *Door) KeptOut() string {
+	if l := d.lockout.Load(); l != nil {
+		return l.reason
+	}
+	return ""
+}
+
+// RetryLoginIfDue checks in the background whether a lockout is over, once the backoff has passed.
+func (d *Door) Knock() {
+	l, now := d.lockout.Load(), time.Now()
+	if l == nil || now.Before(l.retryAt) ||
+		!d.lockout.CompareAndSwap(l, &lockout{l.reason, now.Add(l.backoff), min(2*l.backoff, maxLoginRetry)}) {
+		return
+	}
+	d.Life.Go(func(ctx context.Context) {
+		ctx, cancel := context.WithTimeout(ctx, Short)
+		defer cancel()
+		if conn, err := d.Connect(ctx, Short); err == nil {
+			answer.Close(conn)
+		}
+	})
+}
+
+// routeError is why a login over one route failed.
+type routeError struct {
+	route            route
+	err              error
+	line             string // the deciding line of pg_hba.conf; empty if none or unknown
+	maybeOtherServer bool   // the response may come from another server
+}
+
+func (r *routeError) Unwrap() error {
+	if r.maybeOtherServer {
+		return nil
+	}
+	return r.err
+}
+
+// Error omits the driver's wrapping text, which would repeat the route.
+func (r *routeError) Error() string {
+	why := r.err
+	var answer *postgres.ServerError
+	var certificate *tls.CertificateVerificationError
+	switch {
+	case errors.As(r.err, &answer):
+		why = answer
+	case errors.As(r.err, &certificate):
+		why = certificate
+	}
+	text := r.route.String() + ": " + strings.Join(strings.Fields(why.Error()), " ")
+	if r.line != "" {
+		text += " (" + r.line + ")"
+	}
+	return text
+}
+
+// routeErrors holds the errors of all routes, and prints them on one line.
+type routeErrors []error
+
+func (r routeErrors) Error() string {
+	var all []string
+	for _, err := range r {
+		all = append(all, strings.Join(strings.Fields(err.Error()), " "))
+	}
+	return strings.Join(all, "; ")
+}
+
+func (r routeErrors) Unwrap() []error { return r }
+
+// isRouteIndependent reports whether every route would get this error, because it concerns the
+// server and not the client or its address.
+func isRouteIndependent(err error) bool {
+	switch answer.Code(err) {
+	case "", postgres.CodeInvalidAuth, postgres.CodeInvalidPassword:
+		return false
+	}
+	return true
+}
+
+// LockedOut reports whether pg_hba.conf, the password or the server's certificate kept the agent
+// out. It is false if a route timed out, because that route may work.
+func LockedOut(err error) bool {
+	var all routeErrors
+	if !errors.As(err, &all) {
+		all = routeErrors{err}
+	}
+	found := false
+	for _, e := range all {
+		code := answer.Code(e)
+		var certificate *tls.CertificateVerificationError
+		var late interface{ Timeout() bool }
+		switch {
+		case code == postgres.CodeInvalidAuth || code == postgres.CodeInvalidPassword || errors.As(e, &certificate):
+			found = true
+		case errors.As(e, &late) && late.Timeout():
+			return false
+		}
+	}
+	return found
+}
+
+// explainLogin says why the superuser's login over w failed, and which line of pg_hba.conf decided
+// it.
+func (d *Door) explainLogin(w route, err error) *routeError {
+	r := &routeError{route: w, err: err, maybeOtherServer: w.isIndirect && !d.isVerified(w)}
+	if code := answer.Code(err); code != postgres.CodeInvalidAuth && code != postgres.CodeInvalidPassword {
+		return r
+	}
+	path, tls := d.Rules.LoginRules()
+	rules, readErr := hba.Read(path, d.Roles.Major)
+	if readErr != nil {
+		return r
+	}
+	l := login{
+		user:     d.Roles.Superuser.Username,
+		database: d.Roles.Database,
+		from:     w.host,
+		tls:      tls && d.Roles.Superuser.Options["sslmode"] != "disable",
+	}
+	r.line = l.matchingRule(rules)
+	return r
+}

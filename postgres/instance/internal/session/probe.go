@@ -1,0 +1,51 @@
+package session
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+)
+
+// sslRequest is the first message of a client that wants TLS. The response is one byte, and a
+// client that disconnects after it is not logged.
+var sslRequest = []byte{0, 0, 0, 8, 4, 210, 22, 47}
+
+// ProbePostmaster connects like a new client, and waits for a response until ctx ends. It returns
+// the postmaster's error if that cannot fork a backend. It returns "" if it can, or if it is gone.
+func (d *Door) Ring(ctx context.Context) (refusal string) {
+	host, port := d.Nearest()
+	network, address := "tcp", HostPort(host, port)
+	if strings.HasPrefix(host, "/") {
+		network, address = "unix", filepath.Join(host, ".s.PGSQL."+strconv.Itoa(port))
+	}
+	conn, err := new(net.Dialer).DialContext(ctx, network, address)
+	for errors.Is(err, unix.EAGAIN) { // the listen queue is full
+		select {
+		case <-ctx.Done():
+			return ""
+		case <-time.After(100 * time.Millisecond):
+		}
+		conn, err = new(net.Dialer).DialContext(ctx, network, address)
+	}
+	if err != nil {
+		return "" // the process check reports a missing postmaster
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	answer := make([]byte, 1)
+	if _, err := conn.Write(sslRequest); err != nil {
+		return ""
+	}
+	if _, err := io.ReadFull(conn, answer); err != nil || answer[0] != 'E' {
+		return ""
+	}
+	text, _ := io.ReadAll(io.LimitReader(conn, 1000))
+	return strings.Trim(string(text), "\x00\n")
+}
