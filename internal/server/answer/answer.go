@@ -99,14 +99,14 @@ func (r *Row) Parse(s string) postgres.LSN {
 	return l
 }
 
-// Identity is the answer to IDENTIFY_SYSTEM.
+// Identity is the result of IDENTIFY_SYSTEM.
 type Identity struct {
 	SystemID string
 	Timeline postgres.Timeline
 	LSN      postgres.LSN
 }
 
-// History asks over a replication connection for the history of a timeline.
+// History fetches the history of a timeline over a replication connection.
 func History(ctx context.Context, conn postgres.Conn, t postgres.Timeline) (postgres.History, error) {
 	rows, err := conn.Query(ctx, fmt.Sprintf("TIMELINE_HISTORY %d", t))
 	if err != nil {
@@ -115,7 +115,7 @@ func History(ctx context.Context, conn postgres.Conn, t postgres.Timeline) (post
 	return HistoryOf(rows)
 }
 
-// HistoryOf reads the answer to TIMELINE_HISTORY.
+// HistoryOf reads the result of TIMELINE_HISTORY.
 func HistoryOf(rows [][]*string) (postgres.History, error) {
 	if len(rows) != 1 || len(rows[0]) < 2 || rows[0][1] == nil {
 		return nil, errors.New("TIMELINE_HISTORY: unexpected result format")
@@ -136,7 +136,7 @@ func Identify(ctx context.Context, conn postgres.Conn) (Identity, error) {
 	return IdentityOf(rows)
 }
 
-// IdentityOf reads the answer to IDENTIFY_SYSTEM.
+// IdentityOf reads the result of IDENTIFY_SYSTEM.
 func IdentityOf(rows [][]*string) (Identity, error) {
 	if len(rows) != 1 || len(rows[0]) < 3 {
 		return Identity{}, errors.New("IDENTIFY_SYSTEM: unexpected result format")

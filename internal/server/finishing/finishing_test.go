@@ -45,7 +45,7 @@ func TestRoleOfTitle(t *testing.T) {
 		"":                                                                RoleServing,
 	} {
 		if got := RoleOfTitle([]byte(title)); got != want {
-			t.Errorf("Duty(%q) = %v, want %v", title, got, want)
+			t.Errorf("RoleOfTitle(%q) = %v, want %v", title, got, want)
 		}
 	}
 }

@@ -70,7 +70,7 @@ func (a *Archiver) Resume() {
 	}
 }
 
-// listBacklog reads the folder, and notes what waits there. backlog.files is held.
+// listBacklog reads the folder, and notes what waits there. backlog.folderMu is held.
 func (a *Archiver) listBacklog() (folder string, files []string) {
 	b := &a.backlog
 	if folder = cmp.Or(a.asideFolder(), b.folder); folder != "" { // the last one, during a clone

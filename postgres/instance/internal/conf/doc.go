@@ -20,7 +20,7 @@ type Files struct {
 
 	mu        sync.Mutex // guards what follows, and the files
 	settings  postgres.Settings
-	stream    Stream // what a standby is told to follow
+	stream    Stream // a standby's upstream
 	histories knownHistories
 
 	changeCount atomic.Uint64 // counts the calls of Set

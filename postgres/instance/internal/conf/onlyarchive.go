@@ -37,7 +37,7 @@ func (cf *Files) onlyArchivePath() string { return filepath.Join(cf.Data.Path, o
 // MarkOnlyArchive records that the standby gets its WAL from the archive alone.
 func (cf *Files) MarkOnlyArchive() error { return cf.Data.Touch(onlyArchiveFile) }
 
-// NoteSource updates the mark for a standby that is about to follow u, or nobody.
+// NoteSource updates the mark for a standby that is about to follow u, which may be nil.
 func (cf *Files) NoteSource(u *postgres.Upstream) error {
 	cf.mu.Lock()
 	defer cf.mu.Unlock()

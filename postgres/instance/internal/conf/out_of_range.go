@@ -11,7 +11,7 @@ import (
 var outOfRange = regexp.MustCompile(`(-?[0-9.e+-]+)(?: \w+)? is outside the valid range for parameter "[^"]+" ` +
 	`\((-?[0-9.e+-]+)(?: \w+)? \.\. (-?[0-9.e+-]+)(?: \w+)?\)`)
 
-// overflow finds parameters whose value does not fit into an integer. PostgreSQL tells no bounds
+// overflow finds parameters whose value does not fit into an integer. PostgreSQL prints no bounds
 // then.
 var overflow = regexp.MustCompile(`parameter "([^"]+)": [^\n]*\n[^\n]*HINT:  Value exceeds integer range`)
 

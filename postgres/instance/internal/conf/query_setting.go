@@ -48,7 +48,7 @@ func (cf *Files) AskAsPrimary(ctx context.Context, name string) (string, error) 
 	return cf.AskSetting(ctx, name)
 }
 
-// MayRestore is like restores, but also asks PostgreSQL.
+// MayRestore is like hasRestoreCommand, but also queries PostgreSQL.
 func (cf *Files) MayRestore(ctx context.Context) bool {
 	if cf.hasRestoreCommand() {
 		return true

@@ -82,7 +82,7 @@ func TestValidationDoesNotHoldTheLock(t *testing.T) {
 	cf.Set(postgres.Settings{Parameters: map[string]string{"work_mem": "8MB"}})
 	done := make(chan error)
 	go func() { done <- cf.WriteRole(nil) }()
-	answer, err := os.OpenFile(asked, os.O_WRONLY, 0) // returns when the question has been asked
+	answer, err := os.OpenFile(asked, os.O_WRONLY, 0) // returns once the validation has started
 	if err != nil {
 		t.Fatal(err)
 	}

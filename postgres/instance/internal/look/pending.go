@@ -24,7 +24,7 @@ type pendingSettings struct {
 func (e *Observer) pendingRestart(r *process.Run) map[string][2]string {
 	p := e.pending.Load()
 	if p == nil || p.postmaster != r.ID || len(p.changes) == 0 {
-		return nil // there are none, or it was not asked yet
+		return nil // there are none, or they were not queried yet
 	}
 	return maps.Clone(p.changes)
 }

@@ -18,7 +18,7 @@ import (
 // scanTimeout is how long one observation reads WAL. The next one continues from there.
 const scanTimeout = 100 * time.Millisecond
 
-// replayQuery tells whether the startup process waits for WAL, and then how far it has replayed.
+// replayQuery returns whether the startup process waits for WAL, and then how far it has replayed.
 const replayQuery = `SELECT EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'startup'
  AND wait_event IN ('RecoveryRetrieveRetryInterval', 'RecoveryWalStream')), pg_last_wal_replay_lsn()`
 

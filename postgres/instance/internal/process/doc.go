@@ -27,7 +27,7 @@ type Keeper struct {
 	kills    atomic.Uint64       // how often Kill was called
 }
 
-// Config is what a Keeper needs.
+// Config is what a Supervisor needs.
 type Config struct {
 	Data       *datadir.Dir
 	ConfigFile string // postgresql.conf
@@ -38,7 +38,7 @@ type Config struct {
 	Adopted    func() // called on finding a server that this agent did not start
 }
 
-// New makes a Keeper. It looks for no server yet.
+// New creates a Supervisor. It does not look for a server yet.
 func New(c Config) *Keeper { return &Keeper{Config: c, exits: make(chan postgres.Exit, 16)} }
 
 // Launcher starts a server under a guard. See the interface of that name in package instance.

@@ -219,7 +219,7 @@ const dataDirVariable = "TANIST_WORKS_ON="
 func WorksOn(dataDir string) string { return dataDirVariable + dataDir }
 
 // Fill runs a user's command that is to fill a data directory. If ctx ends it, a part of it may
-// still run: process.Keeper.EndScripts terminates it.
+// still run: process.Supervisor.EndScripts terminates it.
 func (s *Set) Fill(ctx context.Context, dataDir, line string, args, env []string) error {
 	return s.script(ctx, line, args, append(env, WorksOn(dataDir)), true)
 }
