@@ -153,7 +153,7 @@ func (cf *Files) renderConf(defaults, params, recovery map[string]string) ([]byt
 		base = cf.BaseName + ".base.conf"
 	}
 	var b bytes.Buffer
-	fmt.Fprintf(&b, "%s\n# Put your own settings in the agent's configuration, or in %s.\n", confMark, base)
+	fmt.Fprintf(&b, "%s\n# Settings of your own belong into the agent's configuration, or into %s.\n", confMark, base)
 	err := writeParameters(&b, defaults)
 	fmt.Fprintf(&b, "include %s\n\n", postgres.QuoteGUC(base))
 	err = errors.Join(err, writeParameters(&b, params))

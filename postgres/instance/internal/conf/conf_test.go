@@ -63,7 +63,8 @@ func TestConfFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	d := cf.Data.Path
-	want := confMark + "\n# Put your own settings in the agent's configuration, or in postgresql.base.conf.\n" +
+	want := confMark +
+		"\n# Settings of your own belong into the agent's configuration, or into postgresql.base.conf.\n" +
 		"include 'postgresql.base.conf'\n\n" +
 		"archive_command = 'cp \"%p\" ''x'''\ncluster_name = 'demo'\n" +
 		"hba_file = '" + d + "/pg_hba.conf'\nident_file = '" + d + "/pg_ident.conf'\n" +
