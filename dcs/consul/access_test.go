@@ -22,15 +22,17 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcert"
 )
 
-// TestTLS: both sides show certificates; what does not fit is one sentence that says where to look;
-// renewed files are taken up.
+// TestTLS: both sides present certificates. A mismatch gives an error with a hint, and renewed
+// files are picked up.
 func TestTLS(t *testing.T) {
 	ca, stranger := authority(t, "ca"), authority(t, "stranger")
 	client := issue(t, ca, "client")
-	srv := servertest.StartConsul(t, servertest.ConsulOptions{TLS: &servertest.TLS{CA: ca.File, Server: issue(t, ca, "server", "127.0.0.1"), Client: client}})[0]
+	certs := &servertest.TLS{CA: ca.File, Server: issue(t, ca, "server", "127.0.0.1"), Client: client}
+	srv := servertest.StartConsul(t, servertest.ConsulOptions{TLS: certs})[0]
 	good := &consul.TLS{CAFile: ca.File, CertFile: client.Cert, KeyFile: client.Key}
 	put(t, open(t, consul.Config{URL: srv.URL, TLS: good}), "/k", "v", nil)
-	put(t, open(t, consul.Config{URL: srv.URL, TLS: &consul.TLS{CertFile: client.Cert, KeyFile: client.Key, Insecure: true}}), "/k", "v", nil)
+	insecure := &consul.TLS{CertFile: client.Cert, KeyFile: client.Key, Insecure: true}
+	put(t, open(t, consul.Config{URL: srv.URL, TLS: insecure}), "/k", "v", nil)
 
 	mine := issue(t, stranger, "client")
 	old, err := ca.Expired("old")
@@ -42,17 +44,28 @@ func TestTLS(t *testing.T) {
 		tls       *consul.TLS
 		url, hint string
 	}{
-		"wrong CA":            {&consul.TLS{CAFile: stranger.File, CertFile: client.Cert, KeyFile: client.Key}, srv.URL, "the agent's certificate does not come from the authority in cacert"},
-		"another host":        {good, strings.Replace(srv.URL, "127.0.0.1", "localhost", 1), "the agent's certificate does not name this address"},
-		"no certificate":      {&consul.TLS{CAFile: ca.File}, srv.URL, badClient},
-		"strange cert":        {&consul.TLS{CAFile: ca.File, CertFile: mine.Cert, KeyFile: mine.Key}, srv.URL, badClient},
-		"expired cert":        {&consul.TLS{CAFile: ca.File, CertFile: old.Cert, KeyFile: old.Key}, srv.URL, "renew the client certificate (cert and key of the consul section), or correct the clock"},
-		"http to https":       {nil, strings.Replace(srv.URL, "https", "http", 1), "the agent speaks TLS: use https"},
-		"file does not exist": {&consul.TLS{CAFile: ca.File + ".gone"}, srv.URL, "check cacert, cert and key of the consul section"},
+		"wrong CA": {
+			&consul.TLS{CAFile: stranger.File, CertFile: client.Cert, KeyFile: client.Key}, srv.URL,
+			"the agent's certificate does not come from the authority in cacert",
+		},
+		"another host": {
+			good, strings.Replace(srv.URL, "127.0.0.1", "localhost", 1),
+			"the agent's certificate does not name this address",
+		},
+		"no certificate": {&consul.TLS{CAFile: ca.File}, srv.URL, badClient},
+		"strange cert":   {&consul.TLS{CAFile: ca.File, CertFile: mine.Cert, KeyFile: mine.Key}, srv.URL, badClient},
+		"expired cert": {
+			&consul.TLS{CAFile: ca.File, CertFile: old.Cert, KeyFile: old.Key}, srv.URL,
+			"renew the client certificate (cert and key of the consul section), or correct the clock",
+		},
+		"http to https": {nil, strings.Replace(srv.URL, "https", "http", 1), "the agent speaks TLS: use https"},
+		"file does not exist": {
+			&consul.TLS{CAFile: ca.File + ".gone"}, srv.URL, "check cacert, cert and key of the consul section",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			_ = unreadable(t, open(t, consul.Config{URL: c.url, TLS: c.tls}), "/", short, c.hint)
+			_ = wantReadError(t, open(t, consul.Config{URL: c.url, TLS: c.tls}), "/", short, c.hint)
 		})
 	}
 	t.Run("renewed", func(t *testing.T) {
@@ -71,31 +84,32 @@ func TestTLS(t *testing.T) {
 			}
 		}
 		install(mine)
-		b := open(t, consul.Config{URL: srv.URL, TLS: &consul.TLS{CAFile: ca.File, CertFile: files.Cert, KeyFile: files.Key}})
-		_ = unreadable(t, b, "/", short, badClient)
+		renewable := &consul.TLS{CAFile: ca.File, CertFile: files.Cert, KeyFile: files.Key}
+		b := open(t, consul.Config{URL: srv.URL, TLS: renewable})
+		_ = wantReadError(t, b, "/", short, badClient)
 		install(client)
 		put(t, b, "/k", "v", nil)
 	})
 }
 
-// TestUnreachable: who waits for a connection until the time is over is told where to, and what may
-// be in the way.
+// TestUnreachable: a timeout while connecting names the address and the possible causes.
 func TestUnreachable(t *testing.T) {
 	servertest.Slow(t)
 	where := servertest.Unreachable(t)
 	b := open(t, consul.Config{URL: "http://" + where})
-	_, brief := b.Read(within(t, short), "/")
-	// is one attempt, which is given up after 5 s
-	_, patient := b.Apply(within(t, 6*time.Second), dcs.Txn{Do: []dcs.Write{{Key: "/k"}}})
-	for _, err := range []error{brief, patient} {
-		wantError(t, err, dcs.ErrUnavailable, "is the host up and its address right, does a firewall drop what is sent to it, or does the server hang?")
+	_, readErr := b.Read(within(t, short), "/")
+	// A write makes one attempt to connect, which times out after 5 s.
+	_, writeErr := b.Apply(within(t, 6*time.Second), dcs.Txn{Do: []dcs.Write{{Key: "/k"}}})
+	for _, err := range []error{readErr, writeErr} {
+		wantError(t, err, dcs.ErrUnavailable,
+			"is the host up and its address right, does a firewall drop what is sent to it, or does the server hang?")
 		if !strings.Contains(err.Error(), where) {
 			t.Errorf("%q does not say where", err)
 		}
 	}
 }
 
-// TestExpiredCertificate: the sentence of the other side is passed on.
+// TestExpiredCertificate: an expired server certificate gives an error with a hint.
 func TestExpiredCertificate(t *testing.T) {
 	ca := authority(t, "ca")
 	expired, err := ca.Expired("server", "127.0.0.1")
@@ -111,7 +125,8 @@ func TestExpiredCertificate(t *testing.T) {
 	srv.Config.ErrorLog = log.New(io.Discard, "", 0)
 	srv.StartTLS()
 	t.Cleanup(srv.Close)
-	_ = unreadable(t, open(t, consul.Config{URL: srv.URL, TLS: &consul.TLS{CAFile: ca.File}}), "/", short, "renew the certificate, or correct the clock")
+	b := open(t, consul.Config{URL: srv.URL, TLS: &consul.TLS{CAFile: ca.File}})
+	_ = wantReadError(t, b, "/", short, "renew the certificate, or correct the clock")
 }
 
 // TestAccessControl: a token that may do what it must works; one that may not read does not make
@@ -132,7 +147,10 @@ func TestAccessControl(t *testing.T) {
 	x := session(t, good, time.Minute)
 	put(t, good, "/service/main/leader", "a", x)
 	if _, err := x.Confirm(within(t, limit), dcs.Txn{
-		If: []dcs.Cond{{Key: "/service/main/leader", Session: x.ID(), Value: []byte("a")}, {Key: "/service/main/sync", Absent: true}},
+		If: []dcs.Cond{
+			{Key: "/service/main/leader", Session: x.ID(), Value: []byte("a")},
+			{Key: "/service/main/sync", Absent: true},
+		},
 		Do: []dcs.Write{{Key: "/service/main/status", Value: []byte("{}")}},
 	}); err != nil {
 		t.Fatal(err)
@@ -143,9 +161,15 @@ func TestAccessControl(t *testing.T) {
 
 	const needs = "the token needs key_prefix write on the namespace, and session_prefix write"
 	for name, c := range map[string]struct{ token, hint string }{
-		"none":    {"", "set a token in the consul section that has key_prefix write on the namespace, and session_prefix write"},
+		"none": {
+			"",
+			"set a token in the consul section that has key_prefix write on the namespace, and session_prefix write",
+		},
 		"unknown": {"00000000-9d3c-4c5b-8f5e-0c2f3a4b5c6d", "Consul does not know the token of the consul section"},
-		"blind":   {token("blind", "session_prefix \"\" { policy = \"write\" }\n"), "the token needs key_prefix write on the namespace"},
+		"blind": {
+			token("blind", "session_prefix \"\" { policy = \"write\" }\n"),
+			"the token needs key_prefix write on the namespace",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := open(t, consul.Config{URL: srv.URL, Token: c.token})
@@ -155,9 +179,11 @@ func TestAccessControl(t *testing.T) {
 			wantError(t, err, dcs.ErrUnavailable, c.hint)
 		})
 	}
-	reader := open(t, consul.Config{URL: srv.URL, Token: token("reader", "key_prefix \"service/\" { policy = \"read\" }\n")})
+	readOnly := token("reader", "key_prefix \"service/\" { policy = \"read\" }\n")
+	reader := open(t, consul.Config{URL: srv.URL, Token: readOnly})
 	read(t, reader, "/service/main/")
-	_, err := reader.Apply(within(t, limit), dcs.Txn{Do: []dcs.Write{{Key: "/service/main/config", Value: []byte("{}")}}})
+	writeConfig := dcs.Txn{Do: []dcs.Write{{Key: "/service/main/config", Value: []byte("{}")}}}
+	_, err := reader.Apply(within(t, limit), writeConfig)
 	wantError(t, err, dcs.ErrUnavailable, needs)
 	_, err = reader.OpenSession(within(t, limit), time.Minute)
 	wantError(t, err, dcs.ErrUnavailable, needs)
@@ -165,22 +191,32 @@ func TestAccessControl(t *testing.T) {
 	put(t, reader, "/service/main/config", "{}", nil)
 }
 
-// TestSomethingElseListens: whatever else is behind the port, nothing it says is taken for an empty
-// store, a lost session or a write.
+// TestSomethingElseListens: no response from another kind of server is taken for an empty store, a
+// lost session or a successful write.
 func TestSomethingElseListens(t *testing.T) {
 	servertest.Slow(t)
 	web := httptest.NewServer(http.NotFoundHandler())
 	t.Cleanup(web.Close)
-	yes := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "<html>ok</html>") }))
+	yes := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, "<html>ok</html>")
+	}))
 	t.Cleanup(yes.Close)
 	const elsewhere = "something other than Consul listens there"
 	for name, c := range map[string]struct{ url, hint string }{
-		"a web server":           {web.URL, elsewhere},
-		"one that says yes":      {yes.URL, elsewhere},
-		"etcd":                   {servertest.StartEtcd(t, servertest.EtcdOptions{})[0].Endpoint, elsewhere},
-		"ZooKeeper":              {"http://" + servertest.StartZooKeeper(t, servertest.ZooKeeperOptions{})[0].Addr, "the connection was closed without an answer: the agent is shutting down, or something other than Consul listens there"},
-		"a server that says hi":  {"http://" + greeter(t), "something other than Consul listens there, or it speaks TLS: use https"},
-		"nobody":                 {"http://" + servertest.FreeAddress(t), "nothing listens there: is the Consul agent running?"},
+		"a web server":      {web.URL, elsewhere},
+		"one that says yes": {yes.URL, elsewhere},
+		"etcd":              {servertest.StartEtcd(t, servertest.EtcdOptions{})[0].Endpoint, elsewhere},
+		"ZooKeeper": {
+			"http://" + servertest.StartZooKeeper(t, servertest.ZooKeeperOptions{})[0].Addr,
+			"the connection was closed without an answer: " +
+				"the agent is shutting down, or something other than Consul listens there",
+		},
+		"a server that says hi": {
+			"http://" + startSSHGreeter(t), "something other than Consul listens there, or it speaks TLS: use https",
+		},
+		"nobody": {
+			"http://" + servertest.FreeAddress(t), "nothing listens there: is the Consul agent running?",
+		},
 		"nobody on IPv6":         {"http://[::1]:1", "nothing listens there: is the Consul agent running?"},
 		"a name that is unknown": {"http://consul.invalid:8500", "the host name cannot be resolved"},
 	} {
@@ -196,23 +232,24 @@ func TestSomethingElseListens(t *testing.T) {
 			if err == nil {
 				t.Fatal("opened a session")
 			}
-			_, err = b.Apply(within(t, short), dcs.Txn{Do: []dcs.Write{{Key: "/service/main/config", Value: []byte("{}")}}})
+			writeConfig := dcs.Txn{Do: []dcs.Write{{Key: "/service/main/config", Value: []byte("{}")}}}
+			_, err = b.Apply(within(t, short), writeConfig)
 			if err == nil {
 				t.Fatal("wrote")
 			}
 		})
 	}
-	srv := quick(t)
+	srv := sharedConsul(t)
 	_, err := open(t, consul.Config{URL: strings.Replace(srv.URL, "http", "https", 1)}).Read(within(t, short), "/")
 	wantError(t, err, dcs.ErrUnavailable, "the agent does not speak TLS: use http")
 	_, err = open(t, consul.Config{URL: srv.URL, Datacenter: "nowhere"}).Read(within(t, short), "/")
 	wantError(t, err, dcs.ErrUnavailable, "check dc in the consul section")
 }
 
-// TestGreeting: a server of another protocol may speak before the request has left or after it.
-// That it is another one is said either way.
-func TestGreeting(t *testing.T) {
-	b := open(t, consul.Config{URL: "http://" + greeter(t)})
+// TestOtherProtocolGreeting: a server of another protocol may send its greeting before or after the
+// request has left. The error names the wrong protocol in both cases.
+func TestOtherProtocolGreeting(t *testing.T) {
+	b := open(t, consul.Config{URL: "http://" + startSSHGreeter(t)})
 	ctx := httptrace.WithClientTrace(within(t, limit), &httptrace.ClientTrace{GotConn: func(c httptrace.GotConnInfo) {
 		for c.Conn.SetDeadline(time.Time{}) == nil { // it is closed as soon as the greeting is read
 			time.Sleep(time.Millisecond)
@@ -220,14 +257,15 @@ func TestGreeting(t *testing.T) {
 	}})
 	_, err := b.Read(ctx, "/service/main/")
 	wantError(t, err, dcs.ErrUnavailable, "something other than Consul listens there, or it speaks TLS: use https")
-	if text := err.Error(); !strings.Contains(text, `before it is asked: "SSH-2.0-OpenSSH_9.2\r\n"`) || strings.Contains(text, "%!") {
+	text := err.Error()
+	if !strings.Contains(text, `before it is asked: "SSH-2.0-OpenSSH_9.2\r\n"`) || strings.Contains(text, "%!") {
 		t.Errorf("got %q", text)
 	}
 }
 
 // TestIPv6: an address in brackets.
 func TestIPv6(t *testing.T) {
-	to, err := url.Parse(quick(t).URL)
+	to, err := url.Parse(sharedConsul(t).URL)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -247,8 +285,8 @@ func TestIPv6(t *testing.T) {
 	}
 }
 
-// greeter is a server of another protocol.
-func greeter(t *testing.T) string {
+// startSSHGreeter starts a server that sends an SSH greeting, and returns its address.
+func startSSHGreeter(t *testing.T) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -291,11 +329,11 @@ func TestConfig(t *testing.T) {
 			t.Errorf("%s: got %v, want %q", text, err, want)
 		}
 		if err != nil && strings.Contains(err.Error(), "secret") {
-			t.Errorf("the password is told: %v", err)
+			t.Errorf("the error shows the password: %v", err)
 		}
 	}
-	if err := (consul.Config{URL: "http://h", Consistency: "strong", TLS: &consul.TLS{KeyFile: "k"}}).Validate(); err == nil ||
-		!strings.Contains(err.Error(), "consistency") || !strings.Contains(err.Error(), "key file") {
+	err := consul.Config{URL: "http://h", Consistency: "strong", TLS: &consul.TLS{KeyFile: "k"}}.Validate()
+	if err == nil || !strings.Contains(err.Error(), "consistency") || !strings.Contains(err.Error(), "key file") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -18,13 +18,13 @@ import (
 
 // Backend is a dcs.Backend on Consul. It is safe for concurrent use.
 type Backend struct {
-	cfg   Config
-	token atomic.Pointer[string]
-	base  *url.URL
-	http  *http.Transport
-	api   *api.Client
-	era   *era
-	known *knowledge
+	cfg     Config
+	token   atomic.Pointer[string]
+	base    *url.URL
+	http    *http.Transport
+	api     *api.Client
+	tracker *storeTracker
+	cache   *keyCache
 
 	life *adapter.Life
 }
@@ -46,12 +46,18 @@ func New(cfg Config) (*Backend, error) {
 	if cfg.Logger == nil {
 		cfg.Logger = slog.New(slog.DiscardHandler)
 	}
-	b := &Backend{cfg: cfg, base: base, http: newTransport(base, cfg.TLS), known: newKnowledge(), life: adapter.NewLife(storeName, errClosed)}
-	b.era = &era{logger: cfg.Logger}
+	b := &Backend{
+		cfg:   cfg,
+		base:  base,
+		http:  newTransport(base, cfg.TLS),
+		cache: newKeyCache(),
+		life:  adapter.NewLife(storeName, errClosed),
+	}
+	b.tracker = &storeTracker{logger: cfg.Logger}
 	b.SetToken(cfg.Token)
 	b.api, err = api.NewClient(&api.Config{
-		Scheme: base.Scheme, Address: base.Host, Datacenter: cfg.Datacenter, Token: notFromEnvironment,
-		HttpClient: &http.Client{Transport: &strict{http: b.http, token: &b.token}},
+		Scheme: base.Scheme, Address: base.Host, Datacenter: cfg.Datacenter, Token: placeholderToken,
+		HttpClient: &http.Client{Transport: &strictTransport{http: b.http, token: &b.token}},
 	})
 	if err != nil {
 		return nil, fmt.Errorf("consul: make a client: %w", err)
@@ -77,24 +83,24 @@ func (b *Backend) Close() error {
 	return nil
 }
 
-// Read returns every key below prefix as of one moment, from a leader that has just asked the other
-// servers whether it is the leader.
+// Read returns every key below prefix as of one moment, from a leader that has just verified its
+// leadership with the other servers.
 func (b *Backend) Read(ctx context.Context, prefix string) (dcs.Snapshot, error) {
 	ctx, end, err := b.life.Begin(ctx, "read")
 	if err != nil {
 		return dcs.Snapshot{}, err
 	}
 	defer end()
-	from := b.era.now()
+	from := b.tracker.position()
 	entries, index, err := b.list(ctx, request{op: "read"}, prefix, api.QueryOptions{RequireConsistent: true})
 	if err != nil {
 		return dcs.Snapshot{}, err
 	}
-	version, err := b.witness(ctx, prefix, from, index)
+	version, err := b.snapshotVersion(ctx, prefix, from, index)
 	if err != nil {
 		return dcs.Snapshot{}, err
 	}
-	return dcs.Snapshot{Entries: entries, Version: version, StoreID: b.era.store()}, nil
+	return dcs.Snapshot{Entries: entries, Version: version, StoreID: b.tracker.storeID()}, nil
 }
 
 // Apply carries out tx.
@@ -106,17 +112,18 @@ func (b *Backend) Apply(ctx context.Context, tx dcs.Txn) (dcs.Applied, error) {
 	defer end()
 	a, err := b.apply(ctx, "apply", tx)
 	if errors.Is(err, dcs.ErrSessionLost) {
-		err = b.lostHere(ctx, tx, err)
+		err = b.verifySessionLost(ctx, tx, err)
 	}
 	return a, err
 }
 
-// lostHere looks, when a write's session is gone, whether the store is the one that granted it: a
-// Consul that was wiped, or another one, knows no session of ours, and that says nothing.
-func (b *Backend) lostHere(ctx context.Context, tx dcs.Txn, lost error) error {
+// verifySessionLost is called when a write's session is gone. It checks that this is the store that
+// granted the session. A wiped or different Consul knows none of our sessions, so its error proves
+// nothing.
+func (b *Backend) verifySessionLost(ctx context.Context, tx dcs.Txn, lost error) error {
 	for _, w := range tx.Do {
 		if x, ok := w.Session.(*session); ok {
-			return x.stillThere(ctx, "apply", w.Key, lost)
+			return x.verifyRefusal(ctx, "apply", w.Key, lost)
 		}
 	}
 	return lost

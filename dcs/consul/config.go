@@ -18,23 +18,22 @@ type Config struct {
 	// URL of the agent's HTTP API: "http://host:port" or "https://host:port". A missing port is
 	// 8500 (8501 with https).
 	URL string
-	// Token of Consul's access control; "": none.
+	// Token is for Consul's access control, empty if none.
 	Token string
-	// Datacenter whose servers keep the keys; "": the agent's own.
+	// Datacenter is the one whose servers keep the keys. Empty means the agent's own.
 	Datacenter string
-	// TLS names the certificate files for https; nil: the system's roots, and no client
+	// TLS names the certificate files for https. Nil means the system's roots and no client
 	// certificate.
 	TLS *TLS
-	// Consistency of watches, which only say that something may have changed. Reads and writes do
-	// not depend on it: they are always consistent.
+	// Consistency applies to watches, which only report that something may have changed. Reads and
+	// writes are always consistent.
 	Consistency Consistency
-	// Checks are names of health checks of the agent's node that a session ends with, long before
-	// its TTL, when one of them becomes critical. None is the safe choice: not even Consul's own
-	// "serfHealth".
+	// Checks names health checks of the agent's node. A session ends as soon as one of them becomes
+	// critical, long before its TTL. The safe choice is none, not even Consul's own "serfHealth".
 	Checks []string
 	// SessionName is shown by Consul's tools, e.g. "scope-member".
 	SessionName string
-	// Logger gets one line when something is not as configured; nil: no logging.
+	// Logger gets one line when something is not as configured. Nil disables logging.
 	Logger *slog.Logger
 }
 
@@ -43,22 +42,26 @@ type Consistency string
 
 // The consistency modes of watches.
 const (
-	Default    Consistency = "default"    // the leader answers, without asking whether it still is
-	Consistent Consistency = "consistent" // the leader asks the other servers first
-	Stale      Consistency = "stale"      // any server answers
+	Default    Consistency = "default"    // the leader responds without verifying its leadership
+	Consistent Consistency = "consistent" // the leader checks with the other servers first
+	Stale      Consistency = "stale"      // any server responds
 )
 
 // TLS names PEM files. They are read at each handshake, never kept.
 type TLS struct {
-	CAFile            string // authorities that the server's certificate must come from; "": the system's
-	CertFile, KeyFile string // client certificate, and its key if that is not in the same file
-	ServerName        string // name that the server's certificate must carry; "": the URL's host
-	Insecure          bool   // the server's certificate is not verified
+	// CAFile has the authorities that may issue the server's certificate. Empty means the system's.
+	CAFile string
+	// CertFile is the client certificate. KeyFile is its key, if that is in a separate file.
+	CertFile, KeyFile string
+	// ServerName is the name that the server's certificate must carry. Empty means the URL's host.
+	ServerName string
+	// Insecure skips the verification of the server's certificate.
+	Insecure bool
 }
 
 const (
-	plainPort  = "8500"
-	securePort = "8501"
+	defaultHTTPPort  = "8500"
+	defaultHTTPSPort = "8501"
 )
 
 // Validate reports everything that is wrong with c.
@@ -68,7 +71,8 @@ func (c Config) Validate() error {
 	switch c.Consistency {
 	case "", Default, Consistent, Stale:
 	default:
-		errs = append(errs, fmt.Errorf("consul: consistency %q: must be one of default, consistent, stale", c.Consistency))
+		errs = append(errs,
+			fmt.Errorf("consul: consistency %q: must be one of default, consistent, stale", c.Consistency))
 	}
 	if t := c.TLS; t != nil && t.CertFile == "" && t.KeyFile != "" {
 		errs = append(errs, errors.New("consul: a key file is given without a client certificate"))
@@ -79,7 +83,8 @@ func (c Config) Validate() error {
 // parseURL returns the scheme and host:port of text.
 func parseURL(text string) (*url.URL, error) {
 	bad := func(why string) (*url.URL, error) {
-		return nil, fmt.Errorf("consul: url %q: %s; write it as http://host:8500 or https://host:8501", redact.Address(text), why)
+		return nil, fmt.Errorf("consul: url %q: %s; write it as http://host:8500 or https://host:8501",
+			redact.Address(text), why)
 	}
 	u, err := url.Parse(text)
 	switch {
@@ -94,11 +99,12 @@ func parseURL(text string) (*url.URL, error) {
 	}
 	host, port := u.Hostname(), u.Port()
 	if port == "" {
-		if port = plainPort; u.Scheme == "https" {
-			port = securePort
+		if port = defaultHTTPPort; u.Scheme == "https" {
+			port = defaultHTTPSPort
 		}
 	}
-	if _, notIP := netip.ParseAddr(host); host == "" || strings.ContainsAny(host, " ,") || strings.Contains(host, ":") && notIP != nil {
+	_, notIP := netip.ParseAddr(host)
+	if host == "" || strings.ContainsAny(host, " ,") || strings.Contains(host, ":") && notIP != nil {
 		return bad("no host in it")
 	}
 	return &url.URL{Scheme: u.Scheme, Host: net.JoinHostPort(host, port)}, nil

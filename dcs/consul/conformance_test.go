@@ -10,9 +10,9 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
-// TestConformance holds the backend to the contract, on one real Consul and on three servers, each
-// behind proxies. Their sessions may be shorter than Consul's default allows, which saves time:
-// what a ttl is halved to, and by how much a session ends late, is the same.
+// TestConformance runs the contract suite through proxies against one and three real servers. To
+// save time they allow shorter sessions than Consul's default. That changes neither how a ttl is
+// halved nor how late a session ends.
 func TestConformance(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for sessions to end")
@@ -21,14 +21,16 @@ func TestConformance(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			servers := servertest.StartConsul(t, servertest.ConsulOptions{Servers: members, Config: map[string]any{
-				"session_ttl_min": "500ms", "limits": map[string]any{"http_max_conns_per_client": 2000, "txn_max_req_len": 1 << 20}}})
-			// an agent has one address; another server leads, if there is one
+				"session_ttl_min": "500ms",
+				"limits":          map[string]any{"http_max_conns_per_client": 2000, "txn_max_req_len": 1 << 20},
+			}})
+			// A backend has one address. With several servers, another one is the leader.
 			address := servers[len(servers)-1].Address
 			dcstest.Run(t, dcstest.Harness{
-				New: func(t testing.TB) dcs.Backend { return fresh(t, address) },
+				New: func(t testing.TB) dcs.Backend { return newBackend(t, address) },
 				Linked: func(t testing.TB) (dcs.Backend, dcstest.Link) {
 					addrs, link := dcstest.Proxy(t, address)
-					return fresh(t, addrs[0]), link
+					return newBackend(t, addrs[0]), link
 				},
 				Complete:    true,
 				MinTTL:      2 * time.Second,
@@ -38,8 +40,8 @@ func TestConformance(t *testing.T) {
 	}
 }
 
-// fresh is a handle that the suite closes.
-func fresh(t testing.TB, address string) dcs.Backend {
+// newBackend returns a backend that the caller closes.
+func newBackend(t testing.TB, address string) dcs.Backend {
 	t.Helper()
 	b, err := consul.New(consul.Config{URL: "http://" + address})
 	if err != nil {

@@ -12,10 +12,10 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
-// TestDeposedLeaderConfirmsNothing (safety 1.1, 2.3): a leader of Consul that was frozen and has
-// been replaced answers renewals after its thaw, even of sessions that the new leader has ended.
-// What Confirm promises holds all the same: a key that is gone is a conflict, and a session whose
-// time was running out at the new leader lives on for its TTL.
+// TestDeposedLeaderConfirmsNothing (safety 1.1, 2.3): a leader of Consul that was frozen and
+// replaced still accepts renewals when it resumes, even for sessions that the new leader has ended.
+// Confirm keeps its promise anyway. A missing key is a conflict, and a session that was about to
+// expire at the new leader lives for its TTL.
 func TestDeposedLeaderConfirmsNothing(t *testing.T) {
 	if testing.Short() {
 		t.Skip("three servers, elections, sessions that end")
@@ -54,7 +54,7 @@ func TestDeposedLeaderConfirmsNothing(t *testing.T) {
 				continue // too late, on a busy machine
 			}
 			confirmed++
-			awaitGone(t, d.watcher, key(i))
+			awaitGone(t, d.watcher, sessionKey(i))
 			if lived := time.Since(sent); lived < d.ttl {
 				t.Errorf("a session ended %s after a confirmation was asked for, promised %s", lived, d.ttl)
 			}
@@ -69,46 +69,46 @@ func TestDeposedLeaderConfirmsNothing(t *testing.T) {
 // notices.
 const deposedSessions = 8
 
-func key(i int) string { return fmt.Sprintf("/c/k%d", i) }
+func sessionKey(i int) string { return fmt.Sprintf("/c/k%d", i) }
 
-// deposed is a leader that is frozen, and has been replaced.
-type deposed struct {
+// deposedLeader is a leader that is frozen, and has been replaced.
+type deposedLeader struct {
 	leader, successor *servertest.Consul
 	sessions          []dcs.Session // opened at the leader, each with a key
 	ttl               time.Duration // of each
 	watcher           *consul.Backend
 }
 
-func depose(t *testing.T, servers []*servertest.Consul) *deposed {
+func depose(t *testing.T, servers []*servertest.Consul) *deposedLeader {
 	t.Helper()
 	leader, err := servers[0].Leader(within(t, limit), servers)
 	if err != nil || leader == nil {
 		t.Fatalf("no leader: %v", err)
 	}
-	d := &deposed{leader: leader}
+	d := &deposedLeader{leader: leader}
 	for i := range deposedSessions {
 		b := open(t, consul.Config{URL: leader.URL})
 		x := session(t, b, 6*time.Second)
-		put(t, b, key(i), "", x)
+		put(t, b, sessionKey(i), "", x)
 		d.sessions, d.ttl = append(d.sessions, x), x.TTL()
 	}
 	if err := leader.Pause(); err != nil {
 		t.Fatal(err)
 	}
-	d.successor = successor(t, servers, leader)
+	d.successor = awaitSuccessor(t, servers, leader)
 	d.watcher = open(t, consul.Config{URL: d.successor.URL})
 	return d
 }
 
-// confirm asks the frozen leader to confirm all sessions, then thaws it.
-func (d *deposed) confirm(t *testing.T) (sent time.Time, errs []error) {
+// confirm sends the frozen leader a confirmation for each session, then resumes it.
+func (d *deposedLeader) confirm(t *testing.T) (sent time.Time, errs []error) {
 	t.Helper()
 	errs = make([]error, len(d.sessions))
 	ended := make(chan struct{})
 	sent = time.Now()
 	for i, x := range d.sessions {
 		go func() {
-			_, errs[i] = x.Confirm(within(t, limit), dcs.Txn{If: []dcs.Cond{{Key: key(i), Session: x.ID()}}})
+			_, errs[i] = x.Confirm(within(t, limit), dcs.Txn{If: []dcs.Cond{{Key: sessionKey(i), Session: x.ID()}}})
 			ended <- struct{}{}
 		}()
 	}
@@ -122,8 +122,8 @@ func (d *deposed) confirm(t *testing.T) (sent time.Time, errs []error) {
 	return sent, errs
 }
 
-// successor waits until another server than old leads, and returns it.
-func successor(t *testing.T, servers []*servertest.Consul, old *servertest.Consul) *servertest.Consul {
+// awaitSuccessor waits until a server other than old is the leader, and returns it.
+func awaitSuccessor(t *testing.T, servers []*servertest.Consul, old *servertest.Consul) *servertest.Consul {
 	t.Helper()
 	for ctx := within(t, limit); ctx.Err() == nil; <-time.After(50 * time.Millisecond) {
 		for _, s := range servers {

@@ -14,23 +14,27 @@ import (
 )
 
 const (
-	// dialBudget bounds one attempt to connect, to the end of the TLS handshake.
-	dialBudget = 5 * time.Second
-	// headerLimit bounds the header of an answer.
-	headerLimit = 64 << 10
+	// dialTimeout bounds one attempt to connect, to the end of the TLS handshake.
+	dialTimeout = 5 * time.Second
+	// maxHeaderBytes bounds the header of a response.
+	maxHeaderBytes = 64 << 10
 )
 
 // newTransport prepares connections to one agent. There is no proxy, and no environment variable
 // that changes where requests go.
 func newTransport(base *url.URL, files *TLS) *http.Transport {
 	d := &net.Dialer{
-		Timeout: dialBudget,
+		Timeout: dialTimeout,
 		// A host that is gone is noticed within six seconds, also while a watch waits.
 		KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: 3 * time.Second, Interval: time.Second, Count: 3},
 	}
 	t := &http.Transport{
-		DialContext: reach.AskFirst(d.DialContext), MaxIdleConnsPerHost: 4, IdleConnTimeout: 90 * time.Second, MaxResponseHeaderBytes: headerLimit,
-		ReadBufferSize: 4 << 10, WriteBufferSize: 4 << 10,
+		DialContext:            reach.AskFirst(d.DialContext),
+		MaxIdleConnsPerHost:    4,
+		IdleConnTimeout:        90 * time.Second,
+		MaxResponseHeaderBytes: maxHeaderBytes,
+		ReadBufferSize:         4 << 10,
+		WriteBufferSize:        4 << 10,
 	}
 	if base.Scheme == "https" {
 		if files == nil {
@@ -47,14 +51,14 @@ func newTransport(base *url.URL, files *TLS) *http.Transport {
 func (t *TLS) dial(ctx context.Context, d *net.Dialer, network, address string) (net.Conn, error) {
 	cfg, err := t.load(address)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", errFiles, err)
+		return nil, fmt.Errorf("%w: %w", errTLSFiles, err)
 	}
 	raw, err := d.DialContext(ctx, network, address)
 	if err != nil {
 		return nil, err
 	}
 	conn := tls.Client(raw, cfg)
-	bounded, cancel := context.WithTimeout(ctx, dialBudget)
+	bounded, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	if err := conn.HandshakeContext(bounded); err != nil {
 		_ = raw.Close()

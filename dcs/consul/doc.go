@@ -7,24 +7,24 @@
 //
 // # Keys
 //
-// A key is called as in any store, without the slash at its beginning: /service/main/leader is
-// service/main/leader in Consul. Version is the raft index of the last write, Created that of the
-// first one.
+// A key has the same name as in any store, without the leading slash: /service/main/leader is
+// service/main/leader in Consul. Version is the raft index of the last write, and Created is that
+// of the first.
 //
 // # Sessions
 //
-// A session ends between one and two of its TTLs after its last renewal, and lives longer when
-// Consul's servers have elected another leader meanwhile, which restarts all session timers. So a
-// session is opened with half of the ttl that is asked for, and promises (Session.TTL) that half:
-// authority is counted from the lower bound, while others see the key disappear after ttl at the
-// latest. Consul's servers grant no less than 10 seconds unless told otherwise (session_ttl_min): a
-// smaller half is raised, and this is logged.
+// A session ends between one and two of its TTLs after its last renewal. It lives longer if
+// Consul's servers elect a new leader meanwhile, which restarts all session timers. So a session is
+// opened with half of the requested ttl, and promises that half (Session.TTL). Authority is counted
+// from the lower bound, while others see the key disappear after ttl at the latest. By default
+// Consul's servers grant at least 10 seconds (session_ttl_min). A smaller half is raised, and this
+// is logged.
 //
-// Three defaults of Consul would cost a leader its key. A session without a list of checks gets
-// serfHealth, the health of its agent's node as its neighbours see it, and ends within seconds of a
-// partition: the list is sent, and empty, unless Config.Checks says otherwise. A session's keys may
-// not be locked again for 15 seconds: the lock delay is 1 ms, as zero means the default. And a
-// session's keys are kept unless its behaviour is "delete".
+// Three defaults of Consul would cost a leader its key. First, a session without a list of checks
+// gets serfHealth, the health of its agent's node as its neighbours see it, and ends within seconds
+// of a partition. So the list is always sent, and is empty unless Config.Checks is set. Second, a
+// session's keys cannot be locked again for 15 seconds. So the lock delay is 1 ms, as zero means
+// the default. Third, a session's keys are kept unless its behaviour is "delete".
 //
 // A session belongs to the node of the agent that opened it. An agent that leaves the cluster
 // gracefully (consul leave, or a stop with leave_on_terminate) ends the session: an early end,
@@ -32,43 +32,43 @@
 //
 // # Renewals
 //
-// A renewal resets a timer in the memory of the server that considers itself the leader; nothing is
-// written. Session.Confirm therefore renews, then compares through the leader that the other
-// servers confirm, and renews once more after a long gap. A renewal that a deposed leader answered
-// does no harm otherwise: the time that ends is twice the time that is promised
+// A renewal writes nothing. It resets a timer in the memory of the server that considers itself the
+// leader. So Session.Confirm renews, then compares through a leader that the other servers confirm,
+// and renews again after a long gap. Without such a gap, a renewal accepted by a deposed leader
+// does no harm, because a session lasts twice as long as promised
 // (docs/decisions/stores.md#what-does-a-renewal-prove-on-consul).
 //
 // # Transactions
 //
-// Consul compares a key's absence, its last write and its session. Its creation and its value are
-// compared through the last write that they were seen with: an assumption, which is part of the
-// transaction. When it does not hold, nothing has happened; the key is read, and the transaction
-// evaluated again. In the ordinary case a transaction is one request. It takes up to 512 KiB, in
-// base64, unless limits.txn_max_req_len is raised; a larger value (512 KiB) is written alone.
+// Consul can compare a key's absence, its last write and its session. To compare its creation or
+// value, the transaction assumes that the write they were seen with is still the last, and checks
+// that. If the assumption fails, nothing has happened. The key is then read, and the transaction is
+// evaluated again. Usually a transaction is one request. It takes up to 512 KiB in base64, unless
+// limits.txn_max_req_len is raised. A larger value (up to 512 KiB) is written on its own.
 //
-// A write is sent once. It is sent again when it certainly did not reach the agent, or when Consul
-// has said that it did nothing (no leader, a rate limit). Everything that may be repeated (reads,
-// comparisons, renewals, opening and closing a session) is repeated until its context ends. The
-// outcome of a write without an answer is unknown, and is reported as such (dcs.ErrUnknown).
+// A write is sent once. It is resent only if it certainly did not reach the agent, or if Consul
+// reports that it did nothing (no leader, a rate limit). Reads, comparisons, renewals, and opening
+// and closing a session are retried until their context ends. A write without a response has an
+// unknown outcome (dcs.ErrUnknown).
 //
-// # What does not speak Consul, and the environment
+// # Other servers, and the environment
 //
-// "Not found" means an empty folder, and a session that has ended, but only in an answer of
-// Consul's own form: a web server, or an etcd, behind the port says it, too. So is a folder that a
-// token may not read: Consul leaves out what it does not show. Both are errors here, since an empty
-// store looks vacant to every node. The library does not make that difference; the transport below
-// it does, and keeps away what the library would take from CONSUL_* variables
+// "Not found" means an empty folder or an ended session, but only in a response of Consul's own
+// form. A web server or an etcd behind the port returns it too. A folder that the token may not
+// read also looks empty, because Consul omits hidden keys. Both cases are errors here, since an
+// empty store looks vacant to every node. The library does not make that distinction. The transport
+// below it does, and also removes what the library takes from CONSUL_* variables
 // (docs/decisions/stores.md#how-much-is-left-to-consuls-client-library).
 //
 // # Watches
 //
-// A watch is a chain of blocking queries for the folder. Each answer holds all of it; the
-// differences become hints. A key that comes and goes between two answers leaves no hint of its
-// own. Config.Consistency applies to watches alone: reads are always consistent.
+// A watch is a chain of blocking queries for the folder. Each response holds the whole folder, and
+// the differences become hints. A key that comes and goes between two responses gets no hint of its
+// own. Config.Consistency applies only to watches: reads are always consistent.
 //
-// # Which store
+// # Store identity
 //
-// Snapshot.StoreID is the trust domain that servers generate at bootstrap, and counts how often
-// their index went back since this handle was opened. Where Connect is disabled only the index
-// tells a wiped store.
+// Snapshot.StoreID is the trust domain that servers generate at bootstrap, plus how often their
+// index went back since this backend was opened. If Connect is disabled, only the index reveals a
+// wiped store.
 package consul

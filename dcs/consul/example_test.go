@@ -33,7 +33,7 @@ func Example() {
 		Do: []dcs.Write{{Key: "/service/example/leader", Value: []byte("a"), Session: session}},
 	})
 	if err != nil {
-		log.Panic(err) // errors.Is(err, dcs.ErrConflict): somebody else leads
+		log.Panic(err) // errors.Is(err, dcs.ErrConflict): another node is the leader
 	}
 	sent := time.Now()
 	_, err = session.Confirm(ctx, dcs.Txn{If: []dcs.Cond{{Key: "/service/example/leader", Session: session.ID()}}})
@@ -45,6 +45,6 @@ func Example() {
 
 // TestExample runs the example on a real agent.
 func TestExample(t *testing.T) {
-	t.Setenv("CONSUL_HTTP_ADDR", quick(t).URL)
+	t.Setenv("CONSUL_HTTP_ADDR", sharedConsul(t).URL)
 	Example()
 }

@@ -13,7 +13,11 @@ import (
 
 func entryOf(p *api.KVPair) dcs.Entry {
 	return dcs.Entry{
-		Key: "/" + p.Key, Value: p.Value, Version: dcs.Version(p.ModifyIndex), Created: dcs.Version(p.CreateIndex), Session: p.Session,
+		Key:     "/" + p.Key,
+		Value:   p.Value,
+		Version: dcs.Version(p.ModifyIndex),
+		Created: dcs.Version(p.CreateIndex),
+		Session: p.Session,
 	}
 }
 
@@ -27,20 +31,22 @@ func consulKey(key string) (string, error) {
 }
 
 // list reads every key below prefix, sorted, and the index of the folder.
-func (b *Backend) list(ctx context.Context, r request, prefix string, how api.QueryOptions) ([]dcs.Entry, dcs.Version, error) {
+func (b *Backend) list(
+	ctx context.Context, r request, prefix string, options api.QueryOptions,
+) ([]dcs.Entry, dcs.Version, error) {
 	var pairs api.KVPairs
 	var meta *api.QueryMeta
 	r.send = func(ctx context.Context) (err error) {
-		pairs, meta, err = b.api.KV().List(prefix, how.WithContext(ctx))
+		pairs, meta, err = b.api.KV().List(prefix, options.WithContext(ctx))
 		return err
 	}
 	err := b.do(ctx, r)
 	switch {
 	case err != nil:
 	case meta.ResultsFilteredByACLs:
-		err = b.fail(r.op, dcs.ErrUnavailable, errFiltered)
+		err = b.storeError(r.op, dcs.ErrUnavailable, errFilteredByACL)
 	case *b.token.Load() == "" && meta.DefaultACLPolicy == "deny":
-		err = b.mayRead(ctx, r.op, prefix)
+		err = b.checkReadAccess(ctx, r.op, prefix)
 	}
 	if err != nil {
 		return nil, 0, err
@@ -53,18 +59,18 @@ func (b *Backend) list(ctx context.Context, r request, prefix string, how api.Qu
 	return entries, dcs.Version(meta.LastIndex), nil
 }
 
-// mayRead asks for one key: without a token, and where nothing is allowed by default, Consul leaves
-// out of a folder what it does not show, and does not even say so.
-func (b *Backend) mayRead(ctx context.Context, op, prefix string) error {
-	_, _, err := b.one(ctx, op, absentKey(prefix))
+// checkReadAccess reads a single key. Without a token and with a default policy of deny, Consul
+// silently omits keys from a folder listing.
+func (b *Backend) checkReadAccess(ctx context.Context, op, prefix string) error {
+	_, _, err := b.readPair(ctx, op, absentKey(prefix))
 	return err
 }
 
-// absentKey is a key below prefix that nobody writes.
+// absentKey returns a key below prefix that is never written.
 func absentKey(prefix string) string { return strings.TrimSuffix(prefix, "/") + "/tanist-asks" }
 
-// one reads one key consistently, nil: there is none; and the index that Consul tells with it.
-func (b *Backend) one(ctx context.Context, op, key string) (*api.KVPair, dcs.Version, error) {
+// readPair reads one key consistently. It returns the key, nil if absent, and the response's index.
+func (b *Backend) readPair(ctx context.Context, op, key string) (*api.KVPair, dcs.Version, error) {
 	name, err := consulKey(key)
 	if err != nil {
 		return nil, 0, err
@@ -72,21 +78,21 @@ func (b *Backend) one(ctx context.Context, op, key string) (*api.KVPair, dcs.Ver
 	var found *api.KVPair
 	var meta *api.QueryMeta
 	err = b.do(ctx, request{op: op, send: func(ctx context.Context) (err error) {
-		found, meta, err = b.api.KV().Get(name, consistently(ctx))
+		found, meta, err = b.api.KV().Get(name, consistentOptions(ctx))
 		return err
 	}})
 	switch {
 	case err != nil:
 		return nil, 0, err
 	case meta.ResultsFilteredByACLs:
-		return nil, 0, b.fail(op, dcs.ErrUnavailable, errFiltered)
+		return nil, 0, b.storeError(op, dcs.ErrUnavailable, errFilteredByACL)
 	}
 	return found, dcs.Version(meta.LastIndex), nil
 }
 
-// entry reads one key as the rest of the program sees it.
-func (b *Backend) entry(ctx context.Context, op, key string) (*dcs.Entry, error) {
-	found, _, err := b.one(ctx, op, key)
+// readEntry is readPair that returns a dcs.Entry.
+func (b *Backend) readEntry(ctx context.Context, op, key string) (*dcs.Entry, error) {
+	found, _, err := b.readPair(ctx, op, key)
 	if err != nil || found == nil {
 		return nil, err
 	}
@@ -94,11 +100,13 @@ func (b *Backend) entry(ctx context.Context, op, key string) (*dcs.Entry, error)
 	return &e, nil
 }
 
-// consistently are the options of a read that the leader answers after it has asked the other
-// servers whether it still leads.
-func consistently(ctx context.Context) *api.QueryOptions {
+// consistentOptions returns the options of a read for which the leader first verifies its
+// leadership with the other servers.
+func consistentOptions(ctx context.Context) *api.QueryOptions {
 	return (&api.QueryOptions{RequireConsistent: true}).WithContext(ctx)
 }
 
-// plainly are those of a write.
-func plainly(ctx context.Context) *api.WriteOptions { return new(api.WriteOptions).WithContext(ctx) }
+// writeOptions returns the options of a write.
+func writeOptions(ctx context.Context) *api.WriteOptions {
+	return new(api.WriteOptions).WithContext(ctx)
+}

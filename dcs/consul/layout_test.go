@@ -9,14 +9,16 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
-// TestLayout holds names (without the leading slash), values and sessions of a cluster's keys to
-// Patroni's, as Consul's own interface shows them.
+// TestLayout checks that the names (without the leading slash), values and sessions of a cluster's
+// keys match Patroni's, as Consul's own API shows them.
 func TestLayout(t *testing.T) {
-	s := quick(t)
+	s := sharedConsul(t)
 	name := func(key string) string { return key[1:] }
-	dcstest.Layout(t, open(t, consul.Config{URL: "http://" + s.Address}), name, func(t testing.TB, folder string) map[string]dcstest.Stored {
+	b := open(t, consul.Config{URL: "http://" + s.Address})
+	dcstest.Layout(t, b, name, func(t testing.TB, folder string) map[string]dcstest.Stored {
 		var pairs []servertest.ConsulKV
-		if err := s.Do(within(t, limit), http.MethodGet, "/v1/kv/"+name(folder)+"?recurse&consistent", nil, &pairs); err != nil {
+		path := "/v1/kv/" + name(folder) + "?recurse&consistent"
+		if err := s.Do(within(t, limit), http.MethodGet, path, nil, &pairs); err != nil {
 			t.Fatal(err)
 		}
 		all := map[string]dcstest.Stored{}

@@ -45,7 +45,8 @@ func (s *sharedServer) start() {
 		return
 	}
 	var servers []*servertest.Consul
-	if servers, s.err = servertest.RunConsul(s.dir, servertest.ConsulOptions{Config: map[string]any{"session_ttl_min": "500ms"}}); s.err == nil {
+	options := servertest.ConsulOptions{Config: map[string]any{"session_ttl_min": "500ms"}}
+	if servers, s.err = servertest.RunConsul(s.dir, options); s.err == nil {
 		s.srv = servers[0]
 	}
 }
@@ -65,20 +66,20 @@ const short = 2 * time.Second
 
 // Steps that the tests of all stores take.
 var (
-	within     = storetest.Within
-	put        = storetest.Put
-	read       = storetest.Read
-	get        = storetest.Get
-	session    = storetest.Session
-	prepared   = storetest.Prepared
-	unreadable = storetest.Unreadable
-	awaitGone  = storetest.AwaitGone
-	authority  = storetest.Authority
-	issue      = storetest.Issue
+	within              = storetest.Within
+	put                 = storetest.Put
+	read                = storetest.Read
+	get                 = storetest.Get
+	session             = storetest.Session
+	withPreparedSession = storetest.Prepared
+	wantReadError       = storetest.Unreadable
+	awaitGone           = storetest.AwaitGone
+	authority           = storetest.Authority
+	issue               = storetest.Issue
 )
 
-// quick is the shared server, emptied.
-func quick(t testing.TB) *servertest.Consul {
+// sharedConsul returns the shared server, emptied.
+func sharedConsul(t testing.TB) *servertest.Consul {
 	t.Helper()
 	shared.once.Do(shared.start)
 	servertest.EndIfMissing(t, shared.err)

@@ -12,31 +12,34 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 )
 
-// step is an operation and what its failure means.
-type step struct {
+// txnStep is an operation and what its failure means.
+type txnStep struct {
 	api.KVTxnOp
-	condition bool // it is one of the caller's: a failure is a conflict. Else it is an assumption of ours about the key
+	// isCondition is set for a condition of the caller, whose failure is a conflict. Any other
+	// failure means that our assumption about the key was wrong.
+	isCondition bool
 }
 
-// plan is a transaction on its way to Consul.
-type plan struct {
-	steps  []step
-	unread []string // keys that must be read first: Consul cannot compare what is asked
-	puts   map[string]dcs.Write
+// txnPlan is a transaction translated into Consul's operations.
+type txnPlan struct {
+	steps      []txnStep
+	keysToRead []string // keys to read first, because Consul cannot compare their conditions
+	puts       map[string]dcs.Write
 }
 
-// look returns what is known of a key.
-type look func(key string) (e *dcs.Entry, known bool)
+// keyLookup returns what is known of a key.
+type keyLookup func(key string) (e *dcs.Entry, known bool)
 
-// compile turns tx into Consul's words. Consul compares three things: that a key is absent, the
-// index of its last write, and its session. The life of a key and its value are compared through
-// the index of the write that both were seen with: as long as it is the last one, they are as seen.
+// compileTxn translates tx into Consul's operations. Consul can compare three things: that a key is
+// absent, the index of its last write, and its session. A key's creation and value are compared
+// through the index of the write they were seen with. While that write is the last, they are
+// unchanged.
 //
-// Consul binds a key to a session only by locking it, which needs the key to be free, and an
-// ordinary write leaves the session as it is. So what a key is bound to must be known, too, or is
-// assumed and compared.
-func compile(tx dcs.Txn, known look) (*plan, error) {
-	p := &plan{puts: map[string]dcs.Write{}}
+// Consul binds a key to a session only by locking it, which needs the key to be free. An ordinary
+// write leaves the session unchanged. So a key's session must be known too, or be assumed and
+// compared.
+func compileTxn(tx dcs.Txn, known keyLookup) (*txnPlan, error) {
+	p := &txnPlan{puts: map[string]dcs.Write{}}
 	conds := map[string][]dcs.Cond{}
 	for _, c := range tx.If {
 		if c.Key == "" {
@@ -65,19 +68,19 @@ func compile(tx dcs.Txn, known look) (*plan, error) {
 	return p, nil
 }
 
-func (p *plan) add(condition bool, o api.KVTxnOp) error {
+func (p *txnPlan) add(condition bool, o api.KVTxnOp) error {
 	name, err := consulKey(o.Key)
 	if err != nil {
 		return err
 	}
 	o.Key = name
-	p.steps = append(p.steps, step{o, condition})
+	p.steps = append(p.steps, txnStep{o, condition})
 	return nil
 }
 
 // compare adds the conditions on one key.
-func (p *plan) compare(key string, conds []dcs.Cond, known look) error {
-	var all dcs.Cond // of them
+func (p *txnPlan) compare(key string, conds []dcs.Cond, known keyLookup) error {
+	var all dcs.Cond // conds merged into one
 	absent := false
 	for _, c := range conds {
 		absent = absent || c.Absent
@@ -103,35 +106,35 @@ func (p *plan) compare(key string, conds []dcs.Cond, known look) error {
 	if all.Created == 0 && all.Value == nil {
 		return nil
 	}
-	return p.pin(key, conds, all, known)
+	return p.pinIndex(key, conds, all, known)
 }
 
-// pin adds the comparison of the index with which life and value of a key were seen.
-func (p *plan) pin(key string, conds []dcs.Cond, all dcs.Cond, known look) error {
+// pinIndex adds a comparison with the index at which the key's creation and value were seen.
+func (p *txnPlan) pinIndex(key string, conds []dcs.Cond, all dcs.Cond, known keyLookup) error {
 	e, seen := known(key)
 	switch {
-	case seen && e != nil && every(conds, e):
+	case seen && e != nil && allCondsHold(conds, e):
 		return p.add(false, api.KVTxnOp{Verb: api.KVCheckIndex, Key: key, Index: uint64(e.Version)})
 	case !seen && all.Value == nil && all.Version == 0:
-		// A key whose last write is the one that began its life: nothing else has this index.
+		// Assume that the key's last write is the one that created it. Nothing else has this index.
 		return p.add(false, api.KVTxnOp{Verb: api.KVCheckIndex, Key: key, Index: uint64(all.Created)})
 	}
-	p.unread = append(p.unread, key)
+	p.keysToRead = append(p.keysToRead, key)
 	return nil
 }
 
-func every(conds []dcs.Cond, e *dcs.Entry) bool {
+func allCondsHold(conds []dcs.Cond, e *dcs.Entry) bool {
 	for _, c := range conds {
-		if !holds(c, e) {
+		if !condHolds(c, e) {
 			return false
 		}
 	}
 	return true
 }
 
-// write adds one write. The flags, which nobody reads, make a write of the same value a write:
-// Consul would leave the key's index as it was.
-func (p *plan) write(w dcs.Write, conds []dcs.Cond, known look, nonce uint64) error {
+// write adds one write. Random flags, which nothing reads, force a new index when the value is
+// unchanged. Consul would otherwise keep the old one.
+func (p *txnPlan) write(w dcs.Write, conds []dcs.Cond, known keyLookup, nonce uint64) error {
 	if w.Delete {
 		return p.add(false, api.KVTxnOp{Verb: api.KVDelete, Key: w.Key})
 	}
@@ -156,13 +159,13 @@ func (p *plan) write(w dcs.Write, conds []dcs.Cond, known look, nonce uint64) er
 	if err := p.add(false, put); err != nil || sure {
 		return err
 	}
-	// that it was not bound before, and so is not now
+	// Check that the key had no session, and so has none now.
 	return p.add(false, api.KVTxnOp{Verb: api.KVCheckSession, Key: w.Key})
 }
 
-// holderOf is the session that a key is bound to: sure if conditions say so, else as far as is
-// known.
-func holderOf(key string, conds []dcs.Cond, known look) (session string, sure bool) {
+// holderOf returns the session that a key is bound to. sure is true if a condition requires it.
+// Otherwise the session comes from the cache.
+func holderOf(key string, conds []dcs.Cond, known keyLookup) (session string, sure bool) {
 	for _, c := range conds {
 		if c.Absent || c.Session != "" {
 			return c.Session, true

@@ -16,15 +16,15 @@ import (
 	"github.com/tanist-ha/tanist/dcs/internal/adapter"
 )
 
-type named string
+type stubSession string
 
-func (n named) ID() string                                          { return string(n) }
-func (named) TTL() time.Duration                                    { return 0 }
-func (named) KeepAlive(context.Context) (dcs.Version, error)        { return 0, nil }
-func (named) Confirm(context.Context, dcs.Txn) (dcs.Applied, error) { return dcs.Applied{}, nil }
-func (named) Close(context.Context) error                           { return nil }
+func (n stubSession) ID() string                                          { return string(n) }
+func (stubSession) TTL() time.Duration                                    { return 0 }
+func (stubSession) KeepAlive(context.Context) (dcs.Version, error)        { return 0, nil }
+func (stubSession) Confirm(context.Context, dcs.Txn) (dcs.Applied, error) { return dcs.Applied{}, nil }
+func (stubSession) Close(context.Context) error                           { return nil }
 
-// TestCompile shows transactions in Consul's words, with what is known of keys. A question mark is
+// TestCompile shows transactions as Consul's operations, given some cached keys. A question mark is
 // an assumption.
 func TestCompile(t *testing.T) {
 	known := map[string]*dcs.Entry{
@@ -42,38 +42,80 @@ func TestCompile(t *testing.T) {
 		want   string
 		unread string
 	}{
-		{"acquire", dcs.Txn{If: []dcs.Cond{{Key: "/new", Absent: true}}, Do: put("/new", named("me"))}, "check-not-exists new; lock? new me", ""},
-		{"a key that nobody knows", dcs.Txn{Do: put("/new", nil)}, "set? new; check-session? new", ""},
-		{"one that is bound to another session", dcs.Txn{Do: put("/theirs", named("me"))}, "unlock? theirs them; lock? theirs me", ""},
-		{"unbind", dcs.Txn{Do: put("/mine", nil)}, "unlock? mine me", ""},
-		{"rebind", dcs.Txn{If: []dcs.Cond{{Key: "/a", Session: "old"}}, Do: put("/a", named("me"))}, "check-session a old; unlock? a old; lock? a me", ""},
-		{"still mine", dcs.Txn{If: []dcs.Cond{{Key: "/mine", Created: 5, Session: "me", Value: []byte("v")}}, Do: put("/free", nil)},
-			"check-session mine me; check-index? mine 9; set? free; check-session? free", ""},
-		{"a life of which only the beginning is known", dcs.Txn{If: []dcs.Cond{{Key: "/new", Created: 4}}, Do: put("/free", nil)},
-			"check-index? new 4; set? free; check-session? free", ""},
-		{"a value that is not known", dcs.Txn{If: []dcs.Cond{{Key: "/new", Value: []byte("v")}}, Do: put("/free", nil)}, "set? free; check-session? free", "/new"},
-		{"another life than the known one", dcs.Txn{If: []dcs.Cond{{Key: "/mine", Created: 4}}, Do: put("/free", nil)}, "set? free; check-session? free", "/mine"},
-		{"a key that was gone", dcs.Txn{If: []dcs.Cond{{Key: "/gone", Created: 4}}, Do: put("/gone", nil)}, "set? gone; check-session? gone", "/gone"},
-		{"versions", dcs.Txn{If: []dcs.Cond{{Key: "/mine", Version: 9}, {Key: "/no", Absent: true}}, Do: []dcs.Write{{Key: "/mine", Delete: true}}},
-			"check-index mine 9; check-not-exists no; delete? mine", ""},
+		{
+			name: "acquire",
+			tx:   dcs.Txn{If: []dcs.Cond{{Key: "/new", Absent: true}}, Do: put("/new", stubSession("me"))},
+			want: "check-not-exists new; lock? new me",
+		},
+		{name: "a key that is not cached", tx: dcs.Txn{Do: put("/new", nil)}, want: "set? new; check-session? new"},
+		{
+			name: "one that is bound to another session",
+			tx:   dcs.Txn{Do: put("/theirs", stubSession("me"))},
+			want: "unlock? theirs them; lock? theirs me",
+		},
+		{name: "unbind", tx: dcs.Txn{Do: put("/mine", nil)}, want: "unlock? mine me"},
+		{
+			name: "rebind",
+			tx:   dcs.Txn{If: []dcs.Cond{{Key: "/a", Session: "old"}}, Do: put("/a", stubSession("me"))},
+			want: "check-session a old; unlock? a old; lock? a me",
+		},
+		{
+			name: "still mine",
+			tx: dcs.Txn{
+				If: []dcs.Cond{{Key: "/mine", Created: 5, Session: "me", Value: []byte("v")}},
+				Do: put("/free", nil),
+			},
+			want: "check-session mine me; check-index? mine 9; set? free; check-session? free",
+		},
+		{
+			name: "only the creation is known",
+			tx:   dcs.Txn{If: []dcs.Cond{{Key: "/new", Created: 4}}, Do: put("/free", nil)},
+			want: "check-index? new 4; set? free; check-session? free",
+		},
+		{
+			name:   "a value that is not known",
+			tx:     dcs.Txn{If: []dcs.Cond{{Key: "/new", Value: []byte("v")}}, Do: put("/free", nil)},
+			want:   "set? free; check-session? free",
+			unread: "/new",
+		},
+		{
+			name:   "another creation than the cached one",
+			tx:     dcs.Txn{If: []dcs.Cond{{Key: "/mine", Created: 4}}, Do: put("/free", nil)},
+			want:   "set? free; check-session? free",
+			unread: "/mine",
+		},
+		{
+			name:   "a key that was gone",
+			tx:     dcs.Txn{If: []dcs.Cond{{Key: "/gone", Created: 4}}, Do: put("/gone", nil)},
+			want:   "set? gone; check-session? gone",
+			unread: "/gone",
+		},
+		{
+			name: "versions",
+			tx: dcs.Txn{
+				If: []dcs.Cond{{Key: "/mine", Version: 9}, {Key: "/no", Absent: true}},
+				Do: []dcs.Write{{Key: "/mine", Delete: true}},
+			},
+			want: "check-index mine 9; check-not-exists no; delete? mine",
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			p, err := compile(c.tx, func(key string) (*dcs.Entry, bool) { e, ok := known[key]; return e, ok })
+			p, err := compileTxn(c.tx, func(key string) (*dcs.Entry, bool) { e, ok := known[key]; return e, ok })
 			if err != nil {
 				t.Fatal(err)
 			}
-			if diff := cmp.Diff(c.want, p.text()); diff != "" || strings.Join(p.unread, " ") != c.unread {
-				t.Errorf("unread %v, want -, got +:\n%s", p.unread, diff)
+			if diff := cmp.Diff(c.want, p.text()); diff != "" || strings.Join(p.keysToRead, " ") != c.unread {
+				t.Errorf("unread %v, want -, got +:\n%s", p.keysToRead, diff)
 			}
 		})
 	}
 }
 
-func (p *plan) text() string {
+func (p *txnPlan) text() string {
 	var all []string
 	for _, s := range p.steps {
 		doubt := "?"
-		if s.condition {
+		if s.isCondition {
 			doubt = ""
 		}
 		words := string(s.Verb) + doubt + " " + s.Key
@@ -97,44 +139,52 @@ func TestMalformedTransactions(t *testing.T) {
 		"does not begin":       {Do: []dcs.Write{{Key: "a"}}},
 		"with a slash and a n": {If: []dcs.Cond{{Key: "/", Absent: true}}},
 	} {
-		if _, err := compile(tx, nothing); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := compileTxn(tx, nothing); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}
 }
 
-// TestWhatIsCertain: an answer counts as "nothing was changed" only if Consul gives it before it
+// TestClassifyStatus: an answer counts as "nothing was changed" only if Consul gives it before it
 // proposes a change.
-func TestWhatIsCertain(t *testing.T) {
-	for text, c := range map[string]struct {
+func TestClassifyStatus(t *testing.T) {
+	for _, c := range []struct {
+		text   string
 		status int
-		want   verdict
+		want   errorClass
 	}{
-		"No cluster leader": {http.StatusInternalServerError, noEffect},
-		"rate limit exceeded, try again later or against a different server": {http.StatusTooManyRequests, noEffect},
-		"rpc error making call: RPC rate limit exceeded":                     {http.StatusInternalServerError, noEffect},
-		"rpc error making call: Permission denied: token lacks":              {http.StatusForbidden, refused},
-		"Request body(1 bytes) too large":                                    {http.StatusRequestEntityTooLarge, refused},
-		"404 page not found":                                                 {http.StatusNotFound, refused},
-		"leadership lost while committing log":                               {http.StatusInternalServerError, failed},
-		"raft apply failed: timed out enqueuing operation":                   {http.StatusInternalServerError, failed},
-		"rpc error getting client: failed to get conn: EOF":                  {http.StatusInternalServerError, failed},
-		"Bad Gateway": {http.StatusBadGateway, failed},
+		{"No cluster leader", http.StatusInternalServerError, failedNoEffect},
+		{
+			"rate limit exceeded, try again later or against a different server",
+			http.StatusTooManyRequests, failedNoEffect,
+		},
+		{"rpc error making call: RPC rate limit exceeded", http.StatusInternalServerError, failedNoEffect},
+		{"rpc error making call: Permission denied: token lacks", http.StatusForbidden, refusedNoEffect},
+		{"Request body(1 bytes) too large", http.StatusRequestEntityTooLarge, refusedNoEffect},
+		{"404 page not found", http.StatusNotFound, refusedNoEffect},
+		{"leadership lost while committing log", http.StatusInternalServerError, failedMaybeApplied},
+		{"raft apply failed: timed out enqueuing operation", http.StatusInternalServerError, failedMaybeApplied},
+		{"rpc error getting client: failed to get conn: EOF", http.StatusInternalServerError, failedMaybeApplied},
+		{"Bad Gateway", http.StatusBadGateway, failedMaybeApplied},
 	} {
-		if got := judge(c.status, text); got != c.want {
-			t.Errorf("%d %s: verdict %d, want %d", c.status, text, got, c.want)
+		if got := classifyStatus(c.status, c.text); got != c.want {
+			t.Errorf("%d %s: class %d, want %d", c.status, c.text, got, c.want)
 		}
 	}
 }
 
-// TestErrorsOfTransactions: the reasons that Consul gives, all of them together, become one class.
-func TestErrorsOfTransactions(t *testing.T) {
+// TestClassifyTxnErrors: the reasons that Consul gives, all of them together, become one class.
+func TestClassifyTxnErrors(t *testing.T) {
 	b, err := New(Config{URL: "http://127.0.0.1:1"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer b.Close()
-	p := &plan{steps: []step{{api.KVTxnOp{Verb: api.KVCheckSession, Key: "a"}, true}, {api.KVTxnOp{Verb: api.KVCheckIndex, Key: "b"}, false}, {api.KVTxnOp{Verb: api.KVLock, Key: "c"}, false}}}
+	p := &txnPlan{steps: []txnStep{
+		{api.KVTxnOp{Verb: api.KVCheckSession, Key: "a"}, true},
+		{api.KVTxnOp{Verb: api.KVCheckIndex, Key: "b"}, false},
+		{api.KVTxnOp{Verb: api.KVLock, Key: "c"}, false},
+	}}
 	at := func(index int, what string) *api.TxnError { return &api.TxnError{OpIndex: index, What: what} }
 	stale, held := at(1, "failed index check for key"), at(2, "failed to lock key, lock is already held")
 	for name, c := range map[string]struct {
@@ -146,34 +196,38 @@ func TestErrorsOfTransactions(t *testing.T) {
 		"a condition, after others": {api.TxnErrors{at(0, "failed session check"), stale, held}, "", dcs.ErrConflict},
 		"assumptions":               {api.TxnErrors{stale, held}, "/b /c", nil},
 		"the session":               {api.TxnErrors{stale, at(2, "invalid session \"x\"")}, "", dcs.ErrSessionLost},
-		"a condition and a session": {api.TxnErrors{at(0, "failed session check"), at(2, "invalid session \"x\"")}, "", dcs.ErrConflict},
-		"a lock delay":              {api.TxnErrors{at(2, "failed to lock key due to lock delay")}, "", errLockDelay},
-		"permission":                {api.TxnErrors{at(0, "Permission denied: lacks permission")}, "", dcs.ErrUnavailable},
-		"something new":             {api.TxnErrors{at(2, "the moon is full")}, "", dcs.ErrUnavailable},
-		"no such operation":         {api.TxnErrors{at(7, "failed index check")}, "", dcs.ErrUnavailable},
-		"nothing":                   {nil, "", dcs.ErrUnavailable},
+		"a condition and a session": {
+			api.TxnErrors{at(0, "failed session check"), at(2, "invalid session \"x\"")}, "", dcs.ErrConflict,
+		},
+		"a lock delay":      {api.TxnErrors{at(2, "failed to lock key due to lock delay")}, "", errLockDelay},
+		"permission":        {api.TxnErrors{at(0, "Permission denied: lacks permission")}, "", dcs.ErrUnavailable},
+		"something new":     {api.TxnErrors{at(2, "the moon is full")}, "", dcs.ErrUnavailable},
+		"no such operation": {api.TxnErrors{at(7, "failed index check")}, "", dcs.ErrUnavailable},
+		"nothing":           {nil, "", dcs.ErrUnavailable},
 	} {
-		wrong, err := b.judgeTxn("apply", p, c.errs)
+		wrong, err := b.classifyTxnErrors("apply", p, c.errs)
 		if strings.Join(wrong, " ") != c.wrong || !errors.Is(err, c.class) || c.class == nil && err != nil {
 			t.Errorf("%s: wrong %v, error %v", name, wrong, err)
 		}
 	}
 }
 
-// TestDifferences: what two answers of a watch differ in becomes hints.
-func TestDifferences(t *testing.T) {
+// TestSendChangeHints: the differences between two responses of a watch become hints.
+func TestSendChangeHints(t *testing.T) {
 	was := map[string]dcs.Version{"/a": 1, "/b": 2, "/c": 3}
 	for name, c := range map[string]struct {
 		is   map[string]dcs.Version
 		want map[string]dcs.Version
 	}{
-		"written and new": {map[string]dcs.Version{"/a": 1, "/b": 7, "/c": 3, "/d": 8}, map[string]dcs.Version{"/b": 7, "/d": 8}},
-		"deleted":         {map[string]dcs.Version{"/a": 1, "/b": 2}, map[string]dcs.Version{"/c": 9}},
-		"came and went":   {was, map[string]dcs.Version{"": 9}},
-		"emptied":         {nil, map[string]dcs.Version{"/a": 9, "/b": 9, "/c": 9}},
+		"written and new": {
+			map[string]dcs.Version{"/a": 1, "/b": 7, "/c": 3, "/d": 8}, map[string]dcs.Version{"/b": 7, "/d": 8},
+		},
+		"deleted":       {map[string]dcs.Version{"/a": 1, "/b": 2}, map[string]dcs.Version{"/c": 9}},
+		"came and went": {was, map[string]dcs.Version{"": 9}},
+		"emptied":       {nil, map[string]dcs.Version{"/a": 9, "/b": 9, "/c": 9}},
 	} {
 		hints := adapter.NewHints()
-		differences(was, c.is, 9, hints)
+		sendChangeHints(was, c.is, 9, hints)
 		close(hints)
 		got := map[string]dcs.Version{}
 		for h := range hints {
@@ -185,14 +239,14 @@ func TestDifferences(t *testing.T) {
 	}
 }
 
-func TestLeastTTL(t *testing.T) {
+func TestMinTTLFromError(t *testing.T) {
 	for text, want := range map[string]time.Duration{
 		"rpc error: Invalid Session TTL '5000000000', must be between [10s=24h0m0s]": 10 * time.Second,
 		"Invalid Session TTL '1', must be between [1m0s=24h0m0s]":                    time.Minute,
 		"must be between [10s=24h0m0s]":                                              0,
 		"Invalid Session TTL":                                                        0,
 	} {
-		if got := leastTTL(errors.New(text)); got != want {
+		if got := minTTLFromError(errors.New(text)); got != want {
 			t.Errorf("%s: %s, want %s", text, got, want)
 		}
 	}

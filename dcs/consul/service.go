@@ -14,23 +14,24 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 )
 
-// Service is a member as Consul's catalog shows it to those who look for the cluster there, in the
-// form that Patroni gives it: DNS answers primary.SCOPE.service.consul. It is shown by the agent,
-// and ends no session.
+// Service is a member's entry in Consul's catalog, in Patroni's form: DNS resolves
+// primary.SCOPE.service.consul. It is registered with the agent, and never ends a session.
 type Service struct {
 	Scope, Member   string
 	Role            dcs.Role // primary, standby_leader or replica
 	ConnURL, APIURL string   // as published in the member key
-	Tags            []string // beside the role
+	Tags            []string // in addition to the role
 	CheckInterval   time.Duration
-	TLSServerName   string        // that the check of an https API expects; "": the host's
-	TTL             time.Duration // of the leader key: a service whose check fails for five times as long is dropped
+	// TLSServerName is the name that the check of an https API expects. Empty means the host.
+	TLSServerName string
+	// TTL is that of the leader key. A service whose check fails for five times as long is dropped.
+	TTL time.Duration
 }
 
-// nameLimit is the longest name that Patroni gives to a service.
-const nameLimit = 230
+// maxServiceNameLen is the longest name that Patroni gives to a service.
+const maxServiceNameLen = 230
 
-// Name is the name under which the cluster is found: the scope in the letters of DNS.
+// Name is the name under which the cluster is found: the scope, in characters that DNS allows.
 func (s Service) Name() string {
 	var b strings.Builder
 	for _, r := range strings.ToLower(s.Scope) {
@@ -44,7 +45,7 @@ func (s Service) Name() string {
 		}
 	}
 	name := b.String()
-	return name[:min(len(name), nameLimit)]
+	return name[:min(len(name), maxServiceNameLen)]
 }
 
 // ID is the name of this member's entry.
@@ -92,8 +93,9 @@ func (b *Backend) Register(ctx context.Context, s Service) error {
 	if err != nil {
 		return fmt.Errorf("consul register %s: %w", s.ID(), err)
 	}
-	return b.do(ctx, request{op: "register", changes: true, send: func(ctx context.Context) error {
-		return b.api.Agent().ServiceRegisterOpts(r, api.ServiceRegisterOpts{ReplaceExistingChecks: true}.WithContext(ctx))
+	return b.do(ctx, request{op: "register", mutates: true, send: func(ctx context.Context) error {
+		options := api.ServiceRegisterOpts{ReplaceExistingChecks: true}.WithContext(ctx)
+		return b.api.Agent().ServiceRegisterOpts(r, options)
 	}})
 }
 
@@ -104,18 +106,18 @@ func (b *Backend) Deregister(ctx context.Context, s Service) error {
 		return err
 	}
 	defer end()
-	err = b.do(ctx, request{op: "deregister", changes: true, send: func(ctx context.Context) error {
+	err = b.do(ctx, request{op: "deregister", mutates: true, send: func(ctx context.Context) error {
 		return b.api.Agent().ServiceDeregisterOpts(s.ID(), new(api.QueryOptions).WithContext(ctx))
 	}})
-	if said(err, "Unknown service", http.StatusNotFound) {
+	if isStatusError(err, "Unknown service", http.StatusNotFound) {
 		return nil
 	}
 	return err
 }
 
-// Registered reports whether the agent shows an entry under this member's ID that Register, or
-// Patroni, has made: a manual entry has another name, or does without the override of tags. An
-// entry that the token may not see counts as absent.
+// Registered reports whether the agent has an entry under this member's ID that Register or Patroni
+// made. A manual entry has another name, or lacks the tag override. An entry that the token may not
+// see counts as absent.
 func (b *Backend) Registered(ctx context.Context, s Service) (bool, error) {
 	ctx, end, err := b.life.Begin(ctx, "look for a service")
 	if err != nil {
@@ -127,7 +129,7 @@ func (b *Backend) Registered(ctx context.Context, s Service) (bool, error) {
 		found, _, err = b.api.Agent().Service(s.ID(), new(api.QueryOptions).WithContext(ctx))
 		return err
 	}})
-	if said(err, "", http.StatusNotFound, http.StatusForbidden) {
+	if isStatusError(err, "", http.StatusNotFound, http.StatusForbidden) {
 		return false, nil
 	}
 	return found != nil && found.Service == s.Name() && found.EnableTagOverride, err

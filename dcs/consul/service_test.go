@@ -16,7 +16,11 @@ import (
 
 func TestServiceName(t *testing.T) {
 	for scope, want := range map[string]string{
-		"main": "main", "My_Cluster.1 a": "my-cluster-1-a", "käse": "ku0228se", "a/b": "au0047b", strings.Repeat("x", 300): strings.Repeat("x", 230),
+		"main":                   "main",
+		"My_Cluster.1 a":         "my-cluster-1-a",
+		"käse":                   "ku0228se",
+		"a/b":                    "au0047b",
+		strings.Repeat("x", 300): strings.Repeat("x", 230),
 	} {
 		if got := (consul.Service{Scope: scope}).Name(); got != want {
 			t.Errorf("%q: %q, want %q", scope, got, want)
@@ -35,7 +39,7 @@ func TestServiceInTheCatalog(t *testing.T) {
 		}
 	}))
 	t.Cleanup(api.Close)
-	srv := quick(t)
+	srv := sharedConsul(t)
 	b := open(t, consul.Config{URL: srv.URL})
 	s := consul.Service{
 		Scope: "my_main", Member: "a", Role: dcs.RolePrimary, ConnURL: "postgres://10.0.0.1:5433/postgres",
@@ -46,8 +50,8 @@ func TestServiceInTheCatalog(t *testing.T) {
 		ServicePort               int
 		ServiceTags               []string
 	}
-	// shown waits until the catalog agrees: the agent tells the servers in its own time.
-	shown := func(want ...found) {
+	// awaitCatalog waits until the catalog has want. The agent updates the servers asynchronously.
+	awaitCatalog := func(want ...found) {
 		t.Helper()
 		var got []found
 		for ctx := within(t, limit); ctx.Err() == nil; <-time.After(50 * time.Millisecond) {
@@ -87,14 +91,15 @@ func TestServiceInTheCatalog(t *testing.T) {
 		if err := b.Register(within(t, limit), s); err != nil {
 			t.Fatal(err)
 		}
-		shown(found{"my_main/a", "10.0.0.1", 5433, c.tags})
+		awaitCatalog(found{"my_main/a", "10.0.0.1", 5433, c.tags})
 		wait(c.path)
 	}
 	var checks []struct {
 		ServiceID  string
 		Definition struct{ HTTP, Interval string }
 	}
-	if err := srv.Do(within(t, limit), http.MethodGet, "/v1/health/checks/my-main?consistent", nil, &checks); err != nil || len(checks) != 1 {
+	err := srv.Do(within(t, limit), http.MethodGet, "/v1/health/checks/my-main?consistent", nil, &checks)
+	if err != nil || len(checks) != 1 {
 		t.Fatalf("checks %+v, %v", checks, err)
 	}
 	registered := func(want bool) {
@@ -108,7 +113,7 @@ func TestServiceInTheCatalog(t *testing.T) {
 		if err := b.Deregister(within(t, limit), s); err != nil {
 			t.Fatal(err)
 		}
-		shown()
+		awaitCatalog()
 		registered(false)
 	}
 	byHand := map[string]any{"ID": s.ID(), "Name": s.Name(), "Address": "10.0.0.1", "Port": 5433}

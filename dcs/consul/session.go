@@ -16,13 +16,13 @@ import (
 
 // session is a session of Consul, bound to the node of the agent that is asked.
 type session struct {
-	backend *Backend
-	id      string
-	ttl     time.Duration
-	granted moment // of the store
+	backend   *Backend
+	id        string
+	ttl       time.Duration
+	grantedAt storePosition // the store's position when the session was opened
 
-	mu   sync.Mutex
-	last time.Time // before the newest renewal that certainly counts (or the opening) was sent
+	mu             sync.Mutex
+	trustedRenewal time.Time // taken before sending the newest trusted renewal, or the opening
 }
 
 var (
@@ -43,15 +43,17 @@ func (b *Backend) OpenSession(ctx context.Context, ttl time.Duration) (dcs.Sessi
 		return nil, err
 	}
 	defer end()
-	if b.era.store() == "" {
-		if err := b.identify(ctx); err != nil {
+	if b.tracker.storeID() == "" {
+		if err := b.readTrustDomain(ctx); err != nil {
 			return nil, err
 		}
 	}
-	s := &session{backend: b, ttl: ttl / 2, granted: b.era.now()}
+	s := &session{backend: b, ttl: ttl / 2, grantedAt: b.tracker.position()}
 	least, err := s.open(ctx)
 	if least > s.ttl {
-		b.cfg.Logger.Warn("raising the ttl: Consul does not grant a session that short (the ttl is twice the session TTL)", "ttl", ttl, "raised to", 2*least)
+		b.cfg.Logger.Warn(
+			"raising the ttl: Consul does not grant a session that short (the ttl is twice the session TTL)",
+			"ttl", ttl, "raised to", 2*least)
 		s.ttl = least
 		_, err = s.open(ctx)
 	}
@@ -61,35 +63,39 @@ func (b *Backend) OpenSession(ctx context.Context, ttl time.Duration) (dcs.Sessi
 	return s, nil
 }
 
-// open creates the session. If its TTL is too short, least is the shortest one.
+// open creates the session. If its TTL is too short, least is the servers' minimum.
 func (s *session) open(ctx context.Context) (least time.Duration, err error) {
 	b := s.backend
 	wanted := &api.SessionEntry{
-		Name: b.cfg.SessionName, TTL: s.ttl.String(), Behavior: api.SessionBehaviorDelete, LockDelay: lockDelay, NodeChecks: b.cfg.Checks,
+		Name:       b.cfg.SessionName,
+		TTL:        s.ttl.String(),
+		Behavior:   api.SessionBehaviorDelete,
+		LockDelay:  lockDelay,
+		NodeChecks: b.cfg.Checks,
 	}
 	create := b.api.Session().Create
 	if len(wanted.NodeChecks) == 0 {
-		// Create would have serfHealth end the session within seconds of a partition
+		// Create would add serfHealth, which ends the session within seconds of a partition.
 		create = b.api.Session().CreateNoChecks
 	}
 	began := time.Now()
-	err = b.do(ctx, request{op: "open session", changes: true, send: func(ctx context.Context) (err error) {
-		s.id, _, err = create(wanted, plainly(ctx))
+	err = b.do(ctx, request{op: "open session", mutates: true, send: func(ctx context.Context) (err error) {
+		s.id, _, err = create(wanted, writeOptions(ctx))
 		return err
 	}})
 	switch {
 	case err != nil:
-		return leastTTL(err), err
+		return minTTLFromError(err), err
 	case s.id == "":
-		return 0, b.fail("open session", dcs.ErrUnknown, errNotConsul)
+		return 0, b.storeError("open session", dcs.ErrUnknown, errNotConsul)
 	}
-	s.last = began
+	s.trustedRenewal = began
 	return 0, nil
 }
 
-// leastTTL reads the lower bound out of a refusal: "Invalid Session TTL '5000000000', must be
-// between [10s=24h0m0s]".
-func leastTTL(err error) time.Duration {
+// minTTLFromError reads the lower bound out of a refusal: "Invalid Session TTL '5000000000', must
+// be between [10s=24h0m0s]".
+func minTTLFromError(err error) time.Duration {
 	_, bounds, ok := strings.Cut(err.Error(), "must be between [")
 	if !ok || !strings.Contains(err.Error(), "Invalid Session TTL") {
 		return 0
@@ -102,14 +108,14 @@ func leastTTL(err error) time.Duration {
 	return least
 }
 
-// ID is Consul's.
+// ID is Consul's session id.
 func (s *session) ID() string { return s.id }
 
 // TTL is the time for which the session does not end by itself; it may take twice as long.
 func (s *session) TTL() time.Duration { return s.ttl }
 
-// Pace asks for a renewal in each quarter of the TTL: that is half of what was asked for, and what
-// is left of it behind a renewal is the outage that a leader survives (safety 2.3).
+// Pace asks for a renewal every quarter of the TTL. The TTL is only half of the requested ttl, and
+// what remains of it after a renewal is the outage that a leader survives (safety 2.3).
 func (s *session) Pace() dcs.Pace { return dcs.Pace{Every: s.ttl / 4} }
 
 // KeepAlive prolongs the session once.
@@ -122,100 +128,100 @@ func (s *session) KeepAlive(ctx context.Context) (dcs.Version, error) {
 	if err := s.renew(ctx, "keepalive"); err != nil {
 		return 0, err
 	}
-	return s.backend.era.now().index, nil
+	return s.backend.tracker.position().index, nil
 }
 
-// renew asks the leader to start the session's time again. It counts if it follows one that counts
-// within the TTL, see Confirm.
+// renew restarts the session's timer at the leader. The renewal is trusted if it follows a trusted
+// one within the TTL. See Confirm.
 func (s *session) renew(ctx context.Context, op string) error {
 	began := time.Now()
-	if err := s.ask(ctx, op); err != nil {
+	if err := s.sendRenewal(ctx, op); err != nil {
 		return err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if between(s.last, began) <= s.ttl {
-		s.last = began
+	if elapsed(s.trustedRenewal, began) <= s.ttl {
+		s.trustedRenewal = began
 	}
 	return nil
 }
 
-// ask sends one renewal.
-func (s *session) ask(ctx context.Context, op string) error {
+// sendRenewal sends one renewal.
+func (s *session) sendRenewal(ctx context.Context, op string) error {
 	var renewed *api.SessionEntry
-	err := s.backend.do(ctx, request{op: op, changes: true, send: func(ctx context.Context) (err error) {
-		renewed, _, err = s.backend.api.Session().Renew(s.id, plainly(ctx))
+	err := s.backend.do(ctx, request{op: op, mutates: true, send: func(ctx context.Context) (err error) {
+		renewed, _, err = s.backend.api.Session().Renew(s.id, writeOptions(ctx))
 		return err
 	}})
 	switch {
-	case said(err, "Session id", http.StatusNotFound): // a server of another kind says "not found", too
-		return s.backend.fail(op, dcs.ErrSessionLost, errNoSession)
+	case isStatusError(err, "Session id", http.StatusNotFound): // a server of another kind says "not found", too
+		return s.backend.storeError(op, dcs.ErrSessionLost, errNoSession)
 	case err != nil:
 		return err
 	case renewed == nil || renewed.ID != s.id:
-		return s.backend.fail(op, dcs.ErrUnknown, errNotConsul)
+		return s.backend.storeError(op, dcs.ErrUnknown, errNotConsul)
 	}
 	return nil
 }
 
 // Confirm prolongs the session and then applies tx.
 //
-// A renewal changes nothing but a timer in the memory of the server that takes itself for the
-// leader. A leader that was frozen and has been replaced may answer one after its thaw, before it
-// notices. That is harmless as long as renewals follow each other within one TTL, because the time
-// that runs out is two: the renewal before, or the new leader, which starts all sessions anew,
-// covers the false one. After a longer gap no renewal alone counts: the session is renewed twice,
-// with tx in between, which a deposed leader cannot apply. By then the agent has heard of the new
-// one, and the second renewal counts.
+// A renewal only changes a timer in the memory of the server that considers itself the leader. A
+// leader that was frozen and replaced may accept one when it resumes, before it notices. That is
+// harmless while renewals are at most one TTL apart, because a session lasts two TTLs. The false
+// renewal is then covered by the previous one, or by the new leader, which restarts all timers.
+// After a longer gap a single renewal is not trusted. The session is renewed twice with tx in
+// between, which a deposed leader cannot apply. By then the agent knows the new leader, so the
+// second renewal is trusted.
 //
-// When another store answers than the one that granted the session, or that one after it was
-// restored, what is missing there says nothing about the key: dcs.ErrUnknown.
+// If the store that responds did not grant the session, or was restored since, a missing key proves
+// nothing. The result is dcs.ErrUnknown.
 func (s *session) Confirm(ctx context.Context, tx dcs.Txn) (dcs.Applied, error) {
 	ctx, end, err := s.backend.life.Begin(ctx, "confirm")
 	if err != nil {
 		return dcs.Applied{}, err
 	}
 	defer end()
-	gap := s.sinceLast()
+	gap := s.sinceTrustedRenewal()
 	if err := s.renew(ctx, "confirm"); err != nil {
 		if errors.Is(err, dcs.ErrSessionLost) {
-			err = s.stillThere(ctx, "confirm", keyOf(tx), err)
+			err = s.verifyRefusal(ctx, "confirm", firstKey(tx), err)
 		}
 		return dcs.Applied{}, err
 	}
 	a, err := s.backend.apply(ctx, "confirm", tx)
 	switch {
 	case errors.Is(err, dcs.ErrConflict), errors.Is(err, dcs.ErrSessionLost):
-		return a, s.stillThere(ctx, "confirm", keyOf(tx), err)
+		return a, s.verifyRefusal(ctx, "confirm", firstKey(tx), err)
 	case err != nil:
-		return a, unknownAfter(err) // the session was prolonged
+		return a, reclassifyAsUnknown(err) // the session was prolonged
 	case gap <= s.ttl:
 		return a, nil
 	}
 	began := time.Now()
-	if err := s.ask(ctx, "confirm"); err != nil {
-		return dcs.Applied{}, unknownAfter(err)
+	if err := s.sendRenewal(ctx, "confirm"); err != nil {
+		return dcs.Applied{}, reclassifyAsUnknown(err)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.last = began
+	s.trustedRenewal = began
 	return a, nil
 }
 
-// sinceLast is the time since the newest renewal that counts was sent.
-func (s *session) sinceLast() time.Duration {
+// sinceTrustedRenewal returns the time since the newest trusted renewal was sent.
+func (s *session) sinceTrustedRenewal() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return between(s.last, time.Now())
+	return elapsed(s.trustedRenewal, time.Now())
 }
 
-// between is the time from a to b by the clock that shows more, as only the wall clock counts a
-// suspension of the machine.
-func between(a, b time.Time) time.Duration {
+// elapsed returns the time from a to b by the monotonic or the wall clock, whichever is longer.
+// Only the wall clock counts a suspension of the machine.
+func elapsed(a, b time.Time) time.Duration {
 	return max(b.Sub(a), b.Round(0).Sub(a.Round(0)))
 }
 
-func keyOf(tx dcs.Txn) string {
+func firstKey(tx dcs.Txn) string {
 	for _, c := range tx.If {
 		return c.Key
 	}
@@ -225,21 +231,21 @@ func keyOf(tx dcs.Txn) string {
 	return "/"
 }
 
-// stillThere looks, after a definite no, whether the store is the one that granted the session. If
-// it cannot tell, the no is unknown.
-func (s *session) stillThere(ctx context.Context, op, near string, no error) error {
-	if err := s.backend.probe(ctx, op, near, s.backend.era.now()); err != nil {
-		return unknownAfter(err)
+// verifyRefusal is called after a definite refusal. It returns the refusal if this is the store
+// that granted the session. Otherwise, or if that cannot be checked, the outcome is unknown.
+func (s *session) verifyRefusal(ctx context.Context, op, near string, refusal error) error {
+	if err := s.backend.probeStore(ctx, op, near, s.backend.tracker.position()); err != nil {
+		return reclassifyAsUnknown(err)
 	}
-	if !s.granted.sameStore(s.backend.era.now()) {
-		return s.backend.fail(op, dcs.ErrUnknown, errOtherStore)
+	if !s.grantedAt.sameStore(s.backend.tracker.position()) {
+		return s.backend.storeError(op, dcs.ErrUnknown, errOtherStore)
 	}
-	return no
+	return refusal
 }
 
-// unknownAfter corrects the class of the error that a confirmation ends with: after its first part
-// something has happened.
-func unknownAfter(err error) error {
+// reclassifyAsUnknown corrects the class of a confirmation's error. After its first step something
+// has already happened.
+func reclassifyAsUnknown(err error) error {
 	var e *dcs.StoreError
 	if errors.As(err, &e) && (e.Class == dcs.ErrUnavailable || e.Class == dcs.ErrSessionLost) {
 		e.Class = dcs.ErrUnknown
@@ -247,15 +253,15 @@ func unknownAfter(err error) error {
 	return err
 }
 
-// Close ends the session now. One that is gone already is as good.
+// Close ends the session now. A session that is already gone is not an error.
 func (s *session) Close(ctx context.Context) error {
 	ctx, end, err := s.backend.life.Begin(ctx, "close session")
 	if err != nil {
 		return err
 	}
 	defer end()
-	return s.backend.do(ctx, request{op: "close session", changes: true, send: func(ctx context.Context) error {
-		_, err := s.backend.api.Session().Destroy(s.id, plainly(ctx))
+	return s.backend.do(ctx, request{op: "close session", mutates: true, send: func(ctx context.Context) error {
+		_, err := s.backend.api.Session().Destroy(s.id, writeOptions(ctx))
 		return err
 	}})
 }

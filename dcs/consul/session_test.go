@@ -16,13 +16,17 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
-// TestSessionAsConsulShowsIt (safety 2.3): half of the ttl, at least what the servers grant, which
-// is said; keys are deleted with it; a lock delay of a millisecond; no check ends it.
+// TestSessionAsConsulShowsIt (safety 2.3): the TTL is half of the ttl, or else the servers'
+// minimum, which is logged. Keys are deleted with the session, the lock delay is a millisecond, and
+// no check ends it.
 func TestSessionAsConsulShowsIt(t *testing.T) {
 	srv := servertest.StartConsul(t, servertest.ConsulOptions{})[0]
 	var log servertest.Log
 	b := open(t, consul.Config{URL: srv.URL, SessionName: "main-a", Logger: slog.New(slog.NewTextHandler(&log, nil))})
-	for asked, want := range map[time.Duration]time.Duration{30 * time.Second: 15 * time.Second, 15 * time.Second: 10 * time.Second} {
+	for asked, want := range map[time.Duration]time.Duration{
+		30 * time.Second: 15 * time.Second,
+		15 * time.Second: 10 * time.Second,
+	} {
 		x := session(t, b, asked)
 		if x.TTL() != want {
 			t.Errorf("a ttl of %s: the session has %s, want %s", asked, x.TTL(), want)
@@ -34,7 +38,10 @@ func TestSessionAsConsulShowsIt(t *testing.T) {
 		if err != nil || got == nil {
 			t.Fatalf("session %s: %v, %v", x.ID(), got, err)
 		}
-		shown := servertest.ConsulSession{ID: x.ID(), Name: "main-a", Node: srv.Name, TTL: want.String(), Behavior: "delete", LockDelay: time.Millisecond, NodeChecks: []string{}}
+		shown := servertest.ConsulSession{
+			ID: x.ID(), Name: "main-a", Node: srv.Name, TTL: want.String(),
+			Behavior: "delete", LockDelay: time.Millisecond, NodeChecks: []string{},
+		}
 		if diff := cmp.Diff(shown, *got); diff != "" {
 			t.Errorf("want -, got +:\n%s", diff)
 		}
@@ -53,7 +60,8 @@ func TestNodeCheckEndsNoSession(t *testing.T) {
 	}
 	servers := servertest.StartConsul(t, servertest.ConsulOptions{Agents: 1})
 	server, agent := servers[0], servers[1]
-	plain, checked := open(t, consul.Config{URL: agent.URL}), open(t, consul.Config{URL: agent.URL, Checks: []string{"serfHealth"}})
+	plain := open(t, consul.Config{URL: agent.URL})
+	checked := open(t, consul.Config{URL: agent.URL, Checks: []string{"serfHealth"}})
 	put(t, plain, "/c/plain", "", session(t, plain, 4*time.Minute))
 	put(t, checked, "/c/checked", "", session(t, checked, 4*time.Minute))
 	agent.Kill()
@@ -64,17 +72,17 @@ func TestNodeCheckEndsNoSession(t *testing.T) {
 	}
 }
 
-// TestChecks: a session ends at once with a check that was asked for; without that check, or while
-// it is critical, none begins, and the error says why.
+// TestChecks: a session ends as soon as a configured check fails. While that check is missing or
+// critical, no session opens, and the error says why.
 func TestChecks(t *testing.T) {
 	servertest.Slow(t)
-	srv := quick(t)
+	srv := sharedConsul(t)
 	b := open(t, consul.Config{URL: srv.URL, Checks: []string{"disk"}})
 	refused := func(hint string) {
 		t.Helper()
 		_, err := b.OpenSession(within(t, short), 4*time.Minute)
 		class := dcs.ErrUnavailable
-		if errors.Is(err, dcs.ErrUnknown) { // the time was over between an attempt and its answer
+		if errors.Is(err, dcs.ErrUnknown) { // the deadline passed during an attempt
 			class = dcs.ErrUnknown
 		}
 		wantError(t, err, class, hint)
@@ -88,14 +96,16 @@ func TestChecks(t *testing.T) {
 	refused("a check of `checks` in the consul section does not exist on the agent's node")
 	ask("register", map[string]any{"ID": "disk", "Name": "disk", "TTL": "1h"})
 	t.Cleanup(func() {
-		if err := srv.Do(context.Background(), http.MethodPut, "/v1/agent/check/deregister/disk", nil, nil); err != nil {
+		err := srv.Do(context.Background(), http.MethodPut, "/v1/agent/check/deregister/disk", nil, nil)
+		if err != nil {
 			t.Error(err)
 		}
 	})
 	ctx := within(t, limit)
-	// the agent tells the servers in its own time
+	// The agent updates the servers asynchronously.
+	const criticalDisk = "/v1/health/state/critical?consistent&filter=CheckID==disk"
 	for known := []struct{ CheckID string }{}; len(known) == 0; <-time.After(20 * time.Millisecond) {
-		if err := srv.Do(ctx, http.MethodGet, "/v1/health/state/critical?consistent&filter=CheckID==disk", nil, &known); err != nil {
+		if err := srv.Do(ctx, http.MethodGet, criticalDisk, nil, &known); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -106,8 +116,8 @@ func TestChecks(t *testing.T) {
 	awaitGone(t, b, "/checks/leader")
 }
 
-// TestSessionEndsWithItsAgent (safety 1.7, 2.3): an agent that leaves in order takes its node, and
-// so its sessions, along. The watch tells.
+// TestSessionEndsWithItsAgent (safety 1.7, 2.3): an agent that leaves gracefully removes its node,
+// and so its sessions. The watch reports it.
 func TestSessionEndsWithItsAgent(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts an agent beside the server")
@@ -126,10 +136,10 @@ func TestSessionEndsWithItsAgent(t *testing.T) {
 // TestSessionEndsAfterItsTTL (safety 2.3): never before one TTL after the last renewal was sent;
 // Consul takes up to two.
 func TestSessionEndsAfterItsTTL(t *testing.T) {
-	srv := quick(t)
+	srv := sharedConsul(t)
 	b := open(t, consul.Config{URL: srv.URL})
 	var sent time.Time
-	x := prepared(t, b, 2*time.Second, func(x dcs.Session) error {
+	x := withPreparedSession(t, b, 2*time.Second, func(x dcs.Session) error {
 		_, err := b.Apply(within(t, limit), dcs.Txn{Do: []dcs.Write{{Key: "/c/k", Value: []byte{}, Session: x}}})
 		for i := 0; i < 4 && err == nil; i++ {
 			sent = time.Now()
@@ -153,7 +163,7 @@ func TestSessionEndsAfterItsTTL(t *testing.T) {
 
 // TestNoLockDelay (safety 2.3): a key whose session has just ended is free for the next.
 func TestNoLockDelay(t *testing.T) {
-	srv := quick(t)
+	srv := sharedConsul(t)
 	b := open(t, consul.Config{URL: srv.URL})
 	for range 20 {
 		x, y := session(t, b, time.Minute), session(t, b, time.Minute)
@@ -174,7 +184,8 @@ func TestNoLockDelay(t *testing.T) {
 	}
 }
 
-// TestWipedUnderTheLeader (safety 2.7): what is missing in another store is no "no".
+// TestWipedUnderTheLeader (safety 2.7): a key that is missing in a different store is not a
+// conflict.
 func TestWipedUnderTheLeader(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a server twice")
@@ -207,7 +218,7 @@ func TestWipedUnderTheLeader(t *testing.T) {
 }
 
 // TestRestoredUnderTheLeader (safety 2.7): a store that was restored from a snapshot goes back, and
-// is called otherwise.
+// gets a new store id.
 func TestRestoredUnderTheLeader(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a server")
@@ -231,8 +242,8 @@ func TestRestoredUnderTheLeader(t *testing.T) {
 	}
 }
 
-// TestLeaderOfConsulKilled: renewals go on over an election, and the session and its key survive
-// it.
+// TestLeaderOfConsulKilled: renewals continue through an election, and the session and its key
+// survive it.
 func TestLeaderOfConsulKilled(t *testing.T) {
 	if testing.Short() {
 		t.Skip("three servers")

@@ -13,55 +13,56 @@ import (
 )
 
 const (
-	// answerLimit bounds what is read of an answer. A cluster's folder takes some ten kilobytes.
-	answerLimit = 256 << 20
-	// textLimit bounds what is repeated of an answer that is an error.
-	textLimit = 300
+	// maxResponseBytes bounds how much of a response is read. A cluster's folder has about 10 kB.
+	maxResponseBytes = 256 << 20
+	// maxExcerptBytes bounds how much of an error response is quoted.
+	maxExcerptBytes = 300
 )
 
-// notFromEnvironment is the token that Consul's client is made with. Without one, and with one that
-// the environment holds as well, it reads there. A variable holds no NUL. It is never sent.
-const notFromEnvironment = "\x00"
+// placeholderToken is the token that Consul's client is made with. It is never sent. The client
+// reads the environment if it has no token, or one that equals the environment's. No variable can
+// hold a NUL.
+const placeholderToken = "\x00"
 
-// strict is the way of each request of Consul's client to the agent. The client takes for granted
-// that Consul answers, keeps the status of some refusals and the text of others, and adds what it
-// finds in the environment.
-type strict struct {
+// strictTransport carries each request of Consul's client to the agent. It makes up for three
+// habits of the client: it assumes that the server is Consul, it keeps only the status of some
+// refusals and only the text of others, and it adds settings from the environment.
+type strictTransport struct {
 	http  *http.Transport
 	token *atomic.Pointer[string]
 }
 
-// RoundTrip returns answers of Consul's that the client understands, read to their end. Each other
-// one is an error: an api.StatusError with status and text, or errNotConsul.
-func (s *strict) RoundTrip(asked *http.Request) (*http.Response, error) {
-	resp, err := s.http.RoundTrip(s.configured(asked))
+// RoundTrip returns the responses that come from Consul and that the client understands, fully
+// read. Any other is an error: an api.StatusError with status and text, or errNotConsul.
+func (s *strictTransport) RoundTrip(req *http.Request) (*http.Response, error) {
+	resp, err := s.http.RoundTrip(s.sanitize(req))
 	if err != nil {
 		return nil, err
 	}
-	body, err := io.ReadAll(io.LimitReader(resp.Body, answerLimit))
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
 	_ = resp.Body.Close()
 	if err != nil {
 		return nil, fmt.Errorf("read the answer: %w", err)
 	}
 	resp.Body = io.NopCloser(bytes.NewReader(body))
-	// An empty folder is told from a server of another kind by the index that Consul adds.
-	keys := asked.Method == http.MethodGet && strings.HasPrefix(asked.URL.Path, "/v1/kv/")
+	// Consul's index header distinguishes an empty folder from another kind of server.
+	keys := req.Method == http.MethodGet && strings.HasPrefix(req.URL.Path, "/v1/kv/")
 	switch {
-	case resp.StatusCode == http.StatusNotFound && keys && indexed(resp):
+	case resp.StatusCode == http.StatusNotFound && keys && hasIndexHeader(resp):
 		return resp, nil
-	case resp.StatusCode == http.StatusOK, resp.StatusCode == http.StatusConflict && asked.URL.Path == "/v1/txn":
-		if keys && !indexed(resp) || len(body) > 0 && !json.Valid(body) {
-			return nil, fmt.Errorf("%w: status %d: %s", errNotConsul, resp.StatusCode, beginning(body))
+	case resp.StatusCode == http.StatusOK, resp.StatusCode == http.StatusConflict && req.URL.Path == "/v1/txn":
+		if keys && !hasIndexHeader(resp) || len(body) > 0 && !json.Valid(body) {
+			return nil, fmt.Errorf("%w: status %d: %s", errNotConsul, resp.StatusCode, excerpt(body))
 		}
 		return resp, nil
 	}
-	return nil, api.StatusError{Code: resp.StatusCode, Body: beginning(body)}
+	return nil, api.StatusError{Code: resp.StatusCode, Body: excerpt(body)}
 }
 
-// configured is the request as the configuration wants it, without what the client took from the
-// environment.
-func (s *strict) configured(asked *http.Request) *http.Request {
-	r := asked.Clone(asked.Context())
+// sanitize returns a copy of the request with the configured token, and without what the client
+// took from the environment.
+func (s *strictTransport) sanitize(req *http.Request) *http.Request {
+	r := req.Clone(req.Context())
 	query := r.URL.Query()
 	query.Del("ns")
 	query.Del("partition")
@@ -76,11 +77,11 @@ func (s *strict) configured(asked *http.Request) *http.Request {
 	return r
 }
 
-func indexed(resp *http.Response) bool {
+func hasIndexHeader(resp *http.Response) bool {
 	index := resp.Header.Get("X-Consul-Index")
 	return index != "" && index != "0"
 }
 
-func beginning(body []byte) string {
-	return strings.TrimSpace(string(body[:min(len(body), textLimit)]))
+func excerpt(body []byte) string {
+	return strings.TrimSpace(string(body[:min(len(body), maxExcerptBytes)]))
 }

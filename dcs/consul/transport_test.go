@@ -19,10 +19,10 @@ import (
 	"github.com/tanist-ha/tanist/dcs/consul"
 )
 
-// TestNothingFromTheEnvironment: what an operator's shell holds for Consul's own tools moves no
-// key, and is shown to nobody.
+// TestNothingFromTheEnvironment: variables meant for Consul's own tools neither redirect keys nor
+// appear in requests.
 func TestNothingFromTheEnvironment(t *testing.T) {
-	to, err := url.Parse(quick(t).URL)
+	to, err := url.Parse(sharedConsul(t).URL)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -32,7 +32,8 @@ func TestNothingFromTheEnvironment(t *testing.T) {
 	front := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		mu.Lock()
 		asked++
-		if text := fmt.Sprint(r.URL.Query(), r.Header); strings.Contains(text, "hostile") || r.Header.Get("Authorization") != "" {
+		text := fmt.Sprint(r.URL.Query(), r.Header)
+		if strings.Contains(text, "hostile") || r.Header.Get("Authorization") != "" {
 			foreign = append(foreign, r.URL.Path+" "+text)
 		}
 		mu.Unlock()
@@ -41,9 +42,11 @@ func TestNothingFromTheEnvironment(t *testing.T) {
 	t.Cleanup(front.Close)
 	for name, value := range map[string]string{
 		api.HTTPAddrEnvName: "127.0.0.1:1", api.HTTPSSLEnvName: "true", api.HTTPSSLVerifyEnvName: "false",
-		api.HTTPTokenEnvName: "hostile", api.HTTPTokenFileEnvName: "/hostile/token", api.HTTPAuthEnvName: "hostile:hostile",
+		api.HTTPTokenEnvName: "hostile", api.HTTPTokenFileEnvName: "/hostile/token",
+		api.HTTPAuthEnvName:      "hostile:hostile",
 		api.HTTPNamespaceEnvName: "hostile", api.HTTPPartitionEnvName: "hostile",
-		api.HTTPCAFile: "/hostile/ca", api.HTTPCAPath: "/hostile", api.HTTPClientCert: "/hostile/cert", api.HTTPTLSServerName: "hostile",
+		api.HTTPCAFile: "/hostile/ca", api.HTTPCAPath: "/hostile",
+		api.HTTPClientCert: "/hostile/cert", api.HTTPTLSServerName: "hostile",
 	} {
 		t.Setenv(name, value)
 	}
@@ -53,8 +56,11 @@ func TestNothingFromTheEnvironment(t *testing.T) {
 	if _, err := x.Confirm(within(t, limit), dcs.Txn{If: []dcs.Cond{{Key: "/c/leader", Session: x.ID()}}}); err != nil {
 		t.Fatal(err)
 	}
-	awaitGoneAfter(t, b, "/c/leader", x)
-	s := consul.Service{Scope: "c", Member: "a", ConnURL: "postgres://h:5432/postgres", APIURL: front.URL, CheckInterval: time.Minute, TTL: time.Minute}
+	closeAndAwaitGone(t, b, "/c/leader", x)
+	s := consul.Service{
+		Scope: "c", Member: "a", ConnURL: "postgres://h:5432/postgres", APIURL: front.URL,
+		CheckInterval: time.Minute, TTL: time.Minute,
+	}
 	if _, err := b.Registered(within(t, limit), s); err != nil {
 		t.Fatal(err)
 	}
@@ -65,8 +71,8 @@ func TestNothingFromTheEnvironment(t *testing.T) {
 	}
 }
 
-// awaitGoneAfter ends the session and waits for its key to go.
-func awaitGoneAfter(t *testing.T, b dcs.Backend, key string, x dcs.Session) {
+// closeAndAwaitGone ends the session and waits for its key to go.
+func closeAndAwaitGone(t *testing.T, b dcs.Backend, key string, x dcs.Session) {
 	t.Helper()
 	if err := x.Close(within(t, limit)); err != nil {
 		t.Fatal(err)
@@ -74,26 +80,44 @@ func awaitGoneAfter(t *testing.T, b dcs.Backend, key string, x dcs.Session) {
 	awaitGone(t, b, key)
 }
 
-// TestAnswersAreTold: whatever an answer says, its status and its text are in the error; what it
-// means for a change depends on both. An answer that is not Consul's is not asked for again, as
-// whoever gave it may have passed the request on.
-func TestAnswersAreTold(t *testing.T) {
+// TestErrorsShowResponse: the error has the status and text of the response, and its class depends
+// on both. A request is not retried after a response that is not Consul's, because the sender may
+// have forwarded it.
+func TestErrorsShowResponse(t *testing.T) {
 	const renewed = "/v1/session/renew/"
 	for name, c := range map[string]struct {
-		path   string // of the request that is answered so; the others are answered by Consul's words
-		status int
-		text   string
-		class  error
-		told   string
+		path     string // of the request that gets this response; others get a normal one
+		status   int
+		text     string
+		class    error
+		wantText string
 	}{
-		"a write that was lost":          {"/v1/txn", 500, "leadership lost while committing log", dcs.ErrUnknown, "status 500: leadership lost while committing log"},
-		"a write that is not allowed":    {"/v1/txn", 403, "Permission denied", dcs.ErrUnavailable, "status 403: Permission denied"},
-		"a write, and a page":            {"/v1/txn", 200, "<html>welcome</html>", dcs.ErrUnknown, "unexpected response (is this a Consul server?): status 200: <html>welcome</html>"},
-		"a write, and another form":      {"/v1/txn", 200, `["welcome"]`, dcs.ErrUnknown, "unexpected response (is this a Consul server?)"},
+		"a write that was lost": {
+			"/v1/txn", 500, "leadership lost while committing log",
+			dcs.ErrUnknown, "status 500: leadership lost while committing log",
+		},
+		"a write that is not allowed": {
+			"/v1/txn", 403, "Permission denied",
+			dcs.ErrUnavailable, "status 403: Permission denied",
+		},
+		"a write, and a page": {
+			"/v1/txn", 200, "<html>welcome</html>",
+			dcs.ErrUnknown, "unexpected response (is this a Consul server?): status 200: <html>welcome</html>",
+		},
+		"a write, and another form": {
+			"/v1/txn", 200, `["welcome"]`,
+			dcs.ErrUnknown, "unexpected response (is this a Consul server?)",
+		},
 		"a write that is sent elsewhere": {"/v1/txn", 307, "", dcs.ErrUnknown, "status 307"},
 		"a session that has ended":       {renewed, 404, "Session id 'me' not found", dcs.ErrSessionLost, ""},
-		"a page that is not there":       {renewed, 404, "not found", dcs.ErrUnavailable, "unexpected response (is this a Consul server?): status 404: not found"},
-		"another session":                {renewed, 200, `[{"ID":"you"}]`, dcs.ErrUnknown, "unexpected response (is this a Consul server?)"},
+		"a page that is not there": {
+			renewed, 404, "not found",
+			dcs.ErrUnavailable, "unexpected response (is this a Consul server?): status 404: not found",
+		},
+		"another session": {
+			renewed, 200, `[{"ID":"you"}]`,
+			dcs.ErrUnknown, "unexpected response (is this a Consul server?)",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var asked atomic.Int32
@@ -121,8 +145,8 @@ func TestAnswersAreTold(t *testing.T) {
 			} else {
 				_, err = b.Apply(within(t, limit), dcs.Txn{Do: []dcs.Write{{Key: "/c/k", Value: []byte("v")}}})
 			}
-			if got := fmt.Sprint(err); !errors.Is(err, c.class) || !strings.Contains(got, c.told) || asked.Load() != 1 {
-				t.Errorf("asked %d times, got %v; want %v with %q", asked.Load(), err, c.class, c.told)
+			if !errors.Is(err, c.class) || !strings.Contains(fmt.Sprint(err), c.wantText) || asked.Load() != 1 {
+				t.Errorf("%d requests, got %v; want %v with %q", asked.Load(), err, c.class, c.wantText)
 			}
 		})
 	}

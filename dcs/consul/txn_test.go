@@ -17,7 +17,7 @@ import (
 // TestKeysAsPatroniWritesThem: no slash at the beginning, the value as it is, the session on the
 // key.
 func TestKeysAsPatroniWritesThem(t *testing.T) {
-	srv := quick(t)
+	srv := sharedConsul(t)
 	b := open(t, consul.Config{URL: srv.URL})
 	x := session(t, b, time.Minute)
 	put(t, b, "/service/main/leader", "a", x)
@@ -38,10 +38,10 @@ func TestKeysAsPatroniWritesThem(t *testing.T) {
 	}
 }
 
-// TestSameValueIsAWrite: Consul leaves the index of a key alone that is written as it is; we do
-// not.
+// TestSameValueIsAWrite: writing the same value gives a new version, although Consul itself would
+// keep the index.
 func TestSameValueIsAWrite(t *testing.T) {
-	b := open(t, consul.Config{URL: quick(t).URL})
+	b := open(t, consul.Config{URL: sharedConsul(t).URL})
 	x := session(t, b, time.Minute)
 	for _, bound := range []dcs.Session{nil, x} {
 		first := put(t, b, "/c/k", "v", bound)
@@ -52,10 +52,10 @@ func TestSameValueIsAWrite(t *testing.T) {
 	}
 }
 
-// TestOthersMoveTheKey: what this handle remembers of a key is old, as somebody else has changed
-// it: the transaction still does what its conditions say.
-func TestOthersMoveTheKey(t *testing.T) {
-	srv := quick(t)
+// TestTxnWithStaleCache: a transaction obeys its conditions even if another client has changed the
+// key and the cache is stale.
+func TestTxnWithStaleCache(t *testing.T) {
+	srv := sharedConsul(t)
 	b, other := open(t, consul.Config{URL: srv.URL}), open(t, consul.Config{URL: srv.URL})
 	x, y := session(t, b, time.Minute), session(t, other, time.Minute)
 	apply := func(tx dcs.Txn) error {
@@ -63,16 +63,20 @@ func TestOthersMoveTheKey(t *testing.T) {
 		return err
 	}
 	created := put(t, b, "/c/k", "v", x)
-	life := dcs.Cond{Key: "/c/k", Created: created}
+	sameCreation := dcs.Cond{Key: "/c/k", Created: created}
+	writeIf := func(conds ...dcs.Cond) error {
+		return apply(dcs.Txn{If: conds, Do: []dcs.Write{{Key: "/c/other"}}})
+	}
 
-	touched := put(t, other, "/c/k", "w", x) // another write, the same life
-	if err := apply(dcs.Txn{If: []dcs.Cond{life}, Do: []dcs.Write{{Key: "/c/other", Value: []byte("1")}}}); err != nil {
+	touched := put(t, other, "/c/k", "w", x) // another write, the same creation
+	writeOther := []dcs.Write{{Key: "/c/other", Value: []byte("1")}}
+	if err := apply(dcs.Txn{If: []dcs.Cond{sameCreation}, Do: writeOther}); err != nil {
 		t.Errorf("the key still lives: %v", err)
 	}
-	if err := apply(dcs.Txn{If: []dcs.Cond{life, {Key: "/c/k", Value: []byte("v")}}, Do: []dcs.Write{{Key: "/c/other"}}}); !errors.Is(err, dcs.ErrConflict) {
+	if err := writeIf(sameCreation, dcs.Cond{Key: "/c/k", Value: []byte("v")}); !errors.Is(err, dcs.ErrConflict) {
 		t.Errorf("another value: %v", err)
 	}
-	if err := apply(dcs.Txn{If: []dcs.Cond{{Key: "/c/k", Created: created, Version: touched, Value: []byte("w")}}, Do: []dcs.Write{{Key: "/c/other"}}}); err != nil {
+	if err := writeIf(dcs.Cond{Key: "/c/k", Created: created, Version: touched, Value: []byte("w")}); err != nil {
 		t.Errorf("the same write: %v", err)
 	}
 
@@ -89,31 +93,33 @@ func TestOthersMoveTheKey(t *testing.T) {
 	if _, err := other.Apply(within(t, limit), again); err != nil {
 		t.Fatal(err)
 	}
-	if err := apply(dcs.Txn{If: []dcs.Cond{life}, Do: []dcs.Write{{Key: "/c/other"}}}); !errors.Is(err, dcs.ErrConflict) {
+	if err := writeIf(sameCreation); !errors.Is(err, dcs.ErrConflict) {
 		t.Errorf("the key is gone: %v", err)
 	}
 	put(t, other, "/c/k", "y", nil)
-	if err := apply(dcs.Txn{If: []dcs.Cond{life}, Do: []dcs.Write{{Key: "/c/other"}}}); !errors.Is(err, dcs.ErrConflict) {
-		t.Errorf("another life: %v", err)
+	if err := writeIf(sameCreation); !errors.Is(err, dcs.ErrConflict) {
+		t.Errorf("the key was created again: %v", err)
 	}
 }
 
-// TestLargeValues: 512 KiB are more than Consul takes in a transaction. Alone, they are written all
-// the same, under conditions.
+// TestLargeValues: 512 KiB is more than Consul accepts in a transaction. Such a value can still be
+// written on its own, with conditions.
 func TestLargeValues(t *testing.T) {
-	b := open(t, consul.Config{URL: quick(t).URL})
+	b := open(t, consul.Config{URL: sharedConsul(t).URL})
 	big := bytes.Repeat([]byte("tanist! "), 64<<10)
 	write := dcs.Write{Key: "/c/history", Value: big}
-	a, err := b.Apply(within(t, limit), dcs.Txn{If: []dcs.Cond{{Key: "/c/history", Absent: true}}, Do: []dcs.Write{write}})
+	create := dcs.Txn{If: []dcs.Cond{{Key: "/c/history", Absent: true}}, Do: []dcs.Write{write}}
+	a, err := b.Apply(within(t, limit), create)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if e := get(t, b, "/c/history"); e == nil || e.Version != a.Version || !bytes.Equal(e.Value, big) {
 		t.Fatalf("applied as %d, read as %d", a.Version, e.Version)
 	}
-	_, err = b.Apply(within(t, limit), dcs.Txn{If: []dcs.Cond{{Key: "/c/history", Absent: true}}, Do: []dcs.Write{write}})
+	_, err = b.Apply(within(t, limit), create)
 	wantError(t, err, dcs.ErrConflict, "")
-	if _, err := b.Apply(within(t, limit), dcs.Txn{If: []dcs.Cond{{Key: "/c/history", Created: a.Version}}, Do: []dcs.Write{write}}); err != nil {
+	update := dcs.Txn{If: []dcs.Cond{{Key: "/c/history", Created: a.Version}}, Do: []dcs.Write{write}}
+	if _, err := b.Apply(within(t, limit), update); err != nil {
 		t.Fatal(err)
 	}
 	_, err = b.Apply(within(t, limit), dcs.Txn{Do: []dcs.Write{write, {Key: "/c/other"}}})
@@ -123,13 +129,13 @@ func TestLargeValues(t *testing.T) {
 	wantError(t, err, dcs.ErrUnavailable, "raise limits.kv_max_value_size on the servers")
 }
 
-// TestUnknownIsSaid: a write whose answer is lost may have happened; a renewal that got no answer
-// does not lose the session; a write that was never sent certainly did not happen.
-func TestUnknownIsSaid(t *testing.T) {
+// TestLostResponseIsUnknown: a write whose response is lost may have happened. A renewal without a
+// response does not lose the session. A write that was never sent certainly did not happen.
+func TestLostResponseIsUnknown(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for deadlines")
 	}
-	srv := quick(t)
+	srv := sharedConsul(t)
 	p := proxy(t, srv)
 	b, direct := open(t, consul.Config{URL: "http://" + p.Addr()}), open(t, consul.Config{URL: srv.URL})
 	x := session(t, b, 4*time.Minute)
@@ -160,10 +166,10 @@ func TestUnknownIsSaid(t *testing.T) {
 	wantError(t, err, dcs.ErrUnavailable, "nothing listens there: is the Consul agent running?")
 }
 
-// TestRequestWaitsForTheAgent: an agent that refuses connections for a while costs a request time,
-// and no failure.
+// TestRequestWaitsForTheAgent: an agent that refuses connections for a while delays a request, but
+// does not fail it.
 func TestRequestWaitsForTheAgent(t *testing.T) {
-	p := proxy(t, quick(t))
+	p := proxy(t, sharedConsul(t))
 	b := open(t, consul.Config{URL: "http://" + p.Addr()})
 	put(t, b, "/c/k", "1", nil)
 	p.Set(faultproxy.Cut)
@@ -174,7 +180,7 @@ func TestRequestWaitsForTheAgent(t *testing.T) {
 		_, err := b.Read(ctx, "/c/")
 		done <- err
 	}()
-	for tries := p.Accepted(); p.Accepted() < tries+3; { // it goes on trying
+	for tries := p.Accepted(); p.Accepted() < tries+3; { // it keeps trying
 		select {
 		case err := <-done:
 			t.Fatalf("gave up: %v", err)

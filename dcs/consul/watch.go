@@ -12,17 +12,17 @@ import (
 )
 
 const (
-	// waitFor is how long Consul holds a blocking query back when nothing changes; it adds up to a
-	// sixteenth.
-	waitFor = time.Minute
-	// earlyAnswer is when an answer without news comes too early.
-	earlyAnswer = 200 * time.Millisecond
-	// waitLimit is when such a query counts as lost.
-	waitLimit = waitFor + waitFor/8 + 10*time.Second
+	// watchWaitTime is how long Consul holds a blocking query when nothing changes. It adds up to a
+	// sixteenth as jitter.
+	watchWaitTime = time.Minute
+	// minWatchInterval paces the queries if they return early without a change.
+	minWatchInterval = 200 * time.Millisecond
+	// watchTimeout is when a blocking query counts as lost.
+	watchTimeout = watchWaitTime + watchWaitTime/8 + 10*time.Second
 )
 
-// Watch follows the folder with blocking queries: each returns the whole folder as soon as
-// something in it has changed, and the difference to the answer before tells which keys. The
+// Watch follows the folder with blocking queries. Each returns the whole folder as soon as
+// something in it changes, and the difference from the previous response shows which keys. The
 // channel is closed when a query fails.
 func (b *Backend) Watch(ctx context.Context, prefix string) (<-chan dcs.Hint, error) {
 	ctx, end, err := b.life.Begin(ctx, "watch")
@@ -38,18 +38,20 @@ func (b *Backend) Watch(ctx context.Context, prefix string) (<-chan dcs.Hint, er
 	b.life.Go(func() {
 		defer end()
 		defer close(hints)
-		b.follow(ctx, prefix, versionsOf(entries), index, hints)
+		b.watchLoop(ctx, prefix, versionsOf(entries), index, hints)
 	})
 	return hints, nil
 }
 
-// follow asks again and again, from index on, until a query fails.
-func (b *Backend) follow(ctx context.Context, prefix string, was map[string]dcs.Version, index dcs.Version, hints chan dcs.Hint) {
+// watchLoop repeats the blocking query, starting at index, until one fails.
+func (b *Backend) watchLoop(
+	ctx context.Context, prefix string, was map[string]dcs.Version, index dcs.Version, hints chan dcs.Hint,
+) {
 	for {
 		began := time.Now()
-		query, cancel := context.WithTimeoutCause(ctx, waitLimit, reach.ErrSilent)
-		entries, now, err := b.list(query, request{op: "watch", waits: true}, prefix, api.QueryOptions{
-			WaitIndex: uint64(index), WaitTime: waitFor,
+		query, cancel := context.WithTimeoutCause(ctx, watchTimeout, reach.ErrSilent)
+		entries, now, err := b.list(query, request{op: "watch", blocking: true}, prefix, api.QueryOptions{
+			WaitIndex: uint64(index), WaitTime: watchWaitTime,
 			AllowStale: b.cfg.Consistency == Stale, RequireConsistent: b.cfg.Consistency == Consistent,
 		})
 		cancel()
@@ -57,14 +59,14 @@ func (b *Backend) follow(ctx context.Context, prefix string, was map[string]dcs.
 			return
 		}
 		is := versionsOf(entries)
-		if now < index { // Consul dropped marks of deleted keys, or another store answers
+		if now < index { // Consul dropped tombstones, or a different store responds
 			adapter.Tell(hints, dcs.Hint{})
 		} else if now != index {
-			differences(was, is, now, hints)
+			sendChangeHints(was, is, now, hints)
 		}
-		if now == index && time.Since(began) < earlyAnswer {
-			select { // it should have waited: a bounded pace
-			case <-time.After(earlyAnswer):
+		if now == index && time.Since(began) < minWatchInterval {
+			select { // the query should have blocked, so avoid a busy loop
+			case <-time.After(minWatchInterval):
 			case <-ctx.Done():
 			}
 		}
@@ -80,10 +82,10 @@ func versionsOf(entries []dcs.Entry) map[string]dcs.Version {
 	return m
 }
 
-// differences sends a hint for each key that was written or deleted. A key that came and went
-// between two answers leaves a hint of nothing in particular, but in an empty folder, whose index
-// is that of all keys.
-func differences(was, is map[string]dcs.Version, now dcs.Version, hints chan dcs.Hint) {
+// sendChangeHints sends a hint for each key that was written or deleted. A key that came and went
+// between two responses gives a hint without a key. That does not apply to an empty folder, whose
+// index is that of all keys.
+func sendChangeHints(was, is map[string]dcs.Version, now dcs.Version, hints chan dcs.Hint) {
 	found := false
 	for key, v := range is {
 		if was[key] != v {

@@ -14,13 +14,14 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
-// TestTLS: both sides show certificates; what does not fit is an error that says where to look;
-// renewed files are taken up.
+// TestTLS: both sides present certificates. A mismatch gives an error with a hint, and renewed
+// files are picked up.
 func TestTLS(t *testing.T) {
 	servertest.Slow(t)
 	ca, stranger := authority(t, "ca"), authority(t, "stranger")
 	client := issue(t, ca, "client")
-	servers := servertest.StartEtcd(t, servertest.EtcdOptions{TLS: &servertest.TLS{CA: ca.File, Server: issue(t, ca, "server", "127.0.0.1"), Client: client}})
+	certs := &servertest.TLS{CA: ca.File, Server: issue(t, ca, "server", "127.0.0.1"), Client: client}
+	servers := servertest.StartEtcd(t, servertest.EtcdOptions{TLS: certs})
 	handle := func(tls *etcd3.TLS, endpoint string) *etcd3.Backend {
 		return open(t, etcd3.Config{Endpoints: []string{endpoint}, TLS: tls})
 	}
@@ -30,15 +31,24 @@ func TestTLS(t *testing.T) {
 	put(t, handle(good, bare), "/k", "v", nil)
 
 	mine, theirs := issue(t, stranger, "client"), strings.Replace(servers[0].Endpoint, "127.0.0.1", "localhost", 1)
+	const rejected = "the server did not accept the client certificate: check cert and key of the etcd section"
 	for name, c := range map[string]struct {
 		tls            *etcd3.TLS
 		endpoint, hint string
 	}{
-		"wrong CA":            {&etcd3.TLS{CAFile: stranger.File, CertFile: client.Cert, KeyFile: client.Key}, servers[0].Endpoint, "the server's certificate does not come from the authority in cacert"},
-		"another host":        {good, theirs, "the server's certificate does not name this address"},
-		"no certificate":      {&etcd3.TLS{CAFile: ca.File}, servers[0].Endpoint, "the server did not accept the client certificate: check cert and key of the etcd section"},
-		"strange cert":        {&etcd3.TLS{CAFile: ca.File, CertFile: mine.Cert, KeyFile: mine.Key}, servers[0].Endpoint, "the server did not accept the client certificate: check cert and key of the etcd section"},
-		"http to https":       {nil, "http://" + bare, "the server may speak TLS (use https in the address), or be something other than etcd"},
+		"wrong CA": {
+			&etcd3.TLS{CAFile: stranger.File, CertFile: client.Cert, KeyFile: client.Key}, servers[0].Endpoint,
+			"the server's certificate does not come from the authority in cacert",
+		},
+		"another host":   {good, theirs, "the server's certificate does not name this address"},
+		"no certificate": {&etcd3.TLS{CAFile: ca.File}, servers[0].Endpoint, rejected},
+		"strange cert": {
+			&etcd3.TLS{CAFile: ca.File, CertFile: mine.Cert, KeyFile: mine.Key}, servers[0].Endpoint, rejected,
+		},
+		"http to https": {
+			nil, "http://" + bare,
+			"the server may speak TLS (use https in the address), or be something other than etcd",
+		},
 		"file does not exist": {&etcd3.TLS{CAFile: ca.File + ".gone"}, servers[0].Endpoint, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -55,16 +65,16 @@ func TestTLS(t *testing.T) {
 		b := handle(&etcd3.TLS{CAFile: ca.File, CertFile: own.Cert, KeyFile: own.Key}, servers[0].Endpoint)
 		_, err := b.Read(within(t, short), "/")
 		wantError(t, err, dcs.ErrUnavailable, "")
-		replace(t, own.Key, client.Key)
-		replace(t, own.Cert, client.Cert)
+		replaceFile(t, own.Key, client.Key)
+		replaceFile(t, own.Cert, client.Cert)
 		if e := get(t, b, "/k"); e == nil {
 			t.Fatal("the key is missing")
 		}
 	})
 }
 
-// replace puts the content of another file in place of file.
-func replace(t *testing.T, file, by string) {
+// replaceFile puts the content of another file in place of file.
+func replaceFile(t *testing.T, file, by string) {
 	t.Helper()
 	raw, err := os.ReadFile(by)
 	if err == nil {
@@ -85,7 +95,7 @@ func TestPassword(t *testing.T) {
 	plain := open(t, etcd3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
 	user := open(t, etcd3.Config{Endpoints: servertest.EtcdEndpoints(servers), Username: "tanist", Password: "secret"})
 	put(t, user, "/service/k", "v", nil) // without authentication on the server, the password is not asked for
-	admin := official(t, clientv3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
+	admin := newEtcdClient(t, clientv3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
 	enableAuth(t, admin, "tanist", "secret", "/service/")
 
 	_, err := plain.Read(within(t, limit), "/service/")
@@ -114,8 +124,9 @@ func TestPassword(t *testing.T) {
 			break
 		}
 	}
-	tokensExpire(t)
-	if _, err := x.Confirm(within(t, limit), dcs.Txn{If: []dcs.Cond{{Key: "/service/leader", Session: x.ID()}}}); err != nil {
+	awaitTokenExpiry(t)
+	isLeader := dcs.Txn{If: []dcs.Cond{{Key: "/service/leader", Session: x.ID()}}}
+	if _, err := x.Confirm(within(t, limit), isLeader); err != nil {
 		t.Fatal(err)
 	}
 	servers[0].Kill() // tokens live in memory
@@ -128,8 +139,8 @@ func TestPassword(t *testing.T) {
 	}
 }
 
-// tokensExpire lets the tokens' second pass, and some: no event stands for that.
-func tokensExpire(t *testing.T) {
+// awaitTokenExpiry sleeps past the tokens' TTL of one second. There is no event to wait for.
+func awaitTokenExpiry(t *testing.T) {
 	t.Helper()
 	<-time.After(2500 * time.Millisecond)
 }
@@ -143,7 +154,8 @@ func enableAuth(t *testing.T, admin *clientv3.Client, user, password, prefix str
 		func(ctx context.Context) error { _, err := admin.UserGrantRole(ctx, "root", "root"); return err },
 		func(ctx context.Context) error { _, err := admin.RoleAdd(ctx, "tanist"); return err },
 		func(ctx context.Context) error {
-			_, err := admin.RoleGrantPermission(ctx, "tanist", prefix, clientv3.GetPrefixRangeEnd(prefix), clientv3.PermissionType(clientv3.PermReadWrite))
+			end, readWrite := clientv3.GetPrefixRangeEnd(prefix), clientv3.PermissionType(clientv3.PermReadWrite)
+			_, err := admin.RoleGrantPermission(ctx, "tanist", prefix, end, readWrite)
 			return err
 		},
 		func(ctx context.Context) error { _, err := admin.UserAdd(ctx, user, password); return err },
@@ -158,7 +170,7 @@ func enableAuth(t *testing.T, admin *clientv3.Client, user, password, prefix str
 }
 
 func TestRefusedConfigurations(t *testing.T) {
-	client := official(t, clientv3.Config{Endpoints: []string{"h"}})
+	client := newEtcdClient(t, clientv3.Config{Endpoints: []string{"h"}})
 	for want, cfg := range map[string]etcd3.Config{
 		"a client is given, and endpoints: the client has its own": {Client: client, Endpoints: []string{"h"}},
 		"and a discovery domain: the client has its own":           {Client: client, SRV: "example.org"},
@@ -173,7 +185,9 @@ func TestRefusedConfigurations(t *testing.T) {
 		"no host and port in it; write":                            {Endpoints: []string{"u:secret@h:1"}},
 		"a password is given without a user name":                  {Endpoints: []string{"h"}, Password: "p"},
 		"a user name is given without a password":                  {Endpoints: []string{"h"}, Username: "u"},
-		"without a client certificate":                             {Endpoints: []string{"h"}, TLS: &etcd3.TLS{KeyFile: "k"}},
+		"without a client certificate": {
+			Endpoints: []string{"h"}, TLS: &etcd3.TLS{KeyFile: "k"},
+		},
 	} {
 		if _, err := etcd3.New(cfg); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want an error with %q", err, want)

@@ -10,59 +10,59 @@ import (
 	"google.golang.org/grpc"
 )
 
-// endOfStream is how long a keepalive whose answer is here waits for the stream's orderly end.
+// streamEndTimeout is how long a keepalive that has its response waits for the stream to end.
 // Cancelling it at once would count as a failed request in etcd's metrics.
-const endOfStream = 100 * time.Millisecond
+const streamEndTimeout = 100 * time.Millisecond
 
-// keepAlive makes the call that prolongs a lease once. etcd has only a stream for it: one message
-// there, one back. The library's KeepAliveOnce turns round without a pause while the store says
-// that it is unavailable.
-func keepAlive(lease clientv3.LeaseID) call[*pb.LeaseKeepAliveResponse] {
-	return func(ctx context.Context, conn *grpc.ClientConn) (*pb.LeaseKeepAliveResponse, told, error) {
+// keepAliveCall returns the call that renews a lease once. etcd offers only a stream for that, so
+// it sends one message and receives one. The library's KeepAliveOnce is not used because it retries
+// without a pause while the store is unavailable.
+func keepAliveCall(lease clientv3.LeaseID) call[*pb.LeaseKeepAliveResponse] {
+	return func(ctx context.Context, conn *grpc.ClientConn) (*pb.LeaseKeepAliveResponse, callInfo, error) {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
-		stream, err := pb.NewLeaseClient(conn).LeaseKeepAlive(ctx, always...)
+		stream, err := pb.NewLeaseClient(conn).LeaseKeepAlive(ctx, callOptions...)
 		if err != nil {
-			return nil, told{}, err
+			return nil, callInfo{}, err
 		}
 		if err := stream.Send(&pb.LeaseKeepAliveRequest{ID: int64(lease)}); err != nil && err != io.EOF {
-			return nil, told{sent: true}, err
+			return nil, callInfo{sent: true}, err
 		} // io.EOF: the stream has ended, and Recv tells why
-		answer, err := stream.Recv()
+		response, err := stream.Recv()
 		if err != nil {
-			return nil, told{sent: true}, err
+			return nil, callInfo{sent: true}, err
 		}
-		// not before: etcd's grpc-proxy takes that for the end of its interest, and never answers
+		// Do not close earlier: etcd's grpc-proxy would drop the request and never respond.
 		_ = stream.CloseSend()
-		defer time.AfterFunc(endOfStream, cancel).Stop()
+		defer time.AfterFunc(streamEndTimeout, cancel).Stop()
 		_, _ = stream.Recv()
-		return answer, told{sent: true, header: answer.Header}, nil
+		return response, callInfo{sent: true, header: response.Header}, nil
 	}
 }
 
 // attempt is the outcome of one call on one endpoint.
 type attempt[T any] struct {
-	ep     *endpoint
-	answer T
-	told
+	ep       *endpoint
+	response T
+	callInfo
 	err error
 }
 
-// try makes one attempt; it is made again with another token if the one at hand is refused.
-func try[T any](ctx context.Context, l *login, ep *endpoint, c call[T]) attempt[T] {
+// tryEndpoint makes one attempt. If the auth token is rejected, it retries once with a new token.
+func tryEndpoint[T any](ctx context.Context, auth *authenticator, ep *endpoint, c call[T]) attempt[T] {
 	a := attempt[T]{ep: ep}
 	for second := range 2 {
-		prepared, token, err := l.prepare(ctx, ep.conn)
+		prepared, token, err := auth.prepare(ctx, ep.conn)
 		if err != nil {
-			a.told, a.err = told{}, err
+			a.callInfo, a.err = callInfo{}, err
 			return a
 		}
-		a.answer, a.told, a.err = c(prepared, ep.conn)
-		if a.err == nil || judge(a.err) != relogin || second == 1 {
+		a.response, a.callInfo, a.err = c(prepared, ep.conn)
+		if a.err == nil || classifyError(a.err) != tokenRejected || second == 1 {
 			return a
 		}
-		if err := l.renew(ctx, ep.conn, token); err != nil {
-			a.told, a.err = told{}, err
+		if err := auth.renew(ctx, ep.conn, token); err != nil {
+			a.callInfo, a.err = callInfo{}, err
 			return a
 		}
 	}

@@ -16,12 +16,12 @@ import (
 
 // Backend is a dcs.Backend on etcd v3. It is safe for concurrent use.
 type Backend struct {
-	pool  *pool
-	login *login
-	era   *era
+	pool    *pool
+	auth    *authenticator
+	tracker *storeTracker
 
-	members  members
-	versions versions
+	members  memberRefresh
+	versions versionChecks
 
 	life *adapter.Life
 }
@@ -43,8 +43,13 @@ func New(cfg Config) (*Backend, error) {
 	if err != nil {
 		return nil, fmt.Errorf("etcd: prepare connections: %w", err)
 	}
-	b := &Backend{pool: p, login: newLogin(cfg.Username, cfg.Password), era: &era{logger: cfg.Logger}, life: adapter.NewLife(storeName, errClosed)}
-	b.members.follow = cfg.FollowMembers
+	b := &Backend{
+		pool:    p,
+		auth:    newAuthenticator(cfg.Username, cfg.Password),
+		tracker: &storeTracker{logger: cfg.Logger},
+		life:    adapter.NewLife(storeName, errClosed),
+	}
+	b.members.enabled = cfg.FollowMembers
 	return b, nil
 }
 
@@ -64,7 +69,7 @@ func (b *Backend) Close() error {
 // keeps its own.
 func (b *Backend) SetCredentials(user, password string) {
 	if b.pool.client == nil {
-		b.login.change(user, password)
+		b.auth.setCredentials(user, password)
 	}
 }
 
@@ -75,13 +80,18 @@ func (b *Backend) Read(ctx context.Context, prefix string) (dcs.Snapshot, error)
 		return dcs.Snapshot{}, err
 	}
 	defer end()
-	r, err := repeat(ctx, b, kind{op: "read", linearizable: true}, seen(b, unary(func(ctx context.Context, over *line) (*clientv3.GetResponse, error) {
-		return over.kv().Get(ctx, prefix, clientv3.WithPrefix())
-	})))
+	getPrefix := unaryCall(func(ctx context.Context, conn *singleShotConn) (*clientv3.GetResponse, error) {
+		return conn.kv().Get(ctx, prefix, clientv3.WithPrefix())
+	})
+	r, err := sendWithRetry(ctx, b, requestKind{op: "read", linearizable: true}, withRevisionCheck(b, getPrefix))
 	if err != nil {
 		return dcs.Snapshot{}, err
 	}
-	return dcs.Snapshot{Entries: decodeEntries(r.Kvs), Version: dcs.Version(r.Header.Revision), StoreID: b.era.store()}, nil
+	return dcs.Snapshot{
+		Entries: decodeEntries(r.Kvs),
+		Version: dcs.Version(r.Header.Revision),
+		StoreID: b.tracker.storeID(),
+	}, nil
 }
 
 // Apply carries out tx. With writes it is sent once.
@@ -93,7 +103,7 @@ func (b *Backend) Apply(ctx context.Context, tx dcs.Txn) (dcs.Applied, error) {
 	defer end()
 	r, err := b.apply(ctx, "apply", tx)
 	if errors.Is(err, dcs.ErrSessionLost) {
-		err = b.lostHere(ctx, tx, err)
+		err = b.verifySessionLost(ctx, tx, err)
 	}
 	if err != nil {
 		return dcs.Applied{}, err
@@ -101,38 +111,39 @@ func (b *Backend) Apply(ctx context.Context, tx dcs.Txn) (dcs.Applied, error) {
 	if !r.Succeeded {
 		return dcs.Applied{}, &dcs.StoreError{Store: storeName, Op: "apply", Class: dcs.ErrConflict}
 	}
-	return applied(tx, r), nil
+	return decodeApplied(tx, r), nil
 }
 
-// lostHere looks, when a write's lease is gone, whether the store is the one that granted it: an
-// etcd that was wiped, or another one, knows no lease of ours, and that says nothing.
-func (b *Backend) lostHere(ctx context.Context, tx dcs.Txn, lost error) error {
+// verifySessionLost is called when a write's lease is gone. It checks that this is the store that
+// granted the lease. A wiped or different etcd knows none of our leases, so its error proves
+// nothing.
+func (b *Backend) verifySessionLost(ctx context.Context, tx dcs.Txn, lost error) error {
 	for _, w := range tx.Do {
 		if x, ok := w.Session.(*session); ok {
-			return x.stillThere(ctx, lost)
+			return x.verifyLost(ctx, lost)
 		}
 	}
 	return lost
 }
 
-// apply is Apply inside a request, without a judgement of the answer.
+// apply sends tx for a request that has already begun. It does not interpret the response.
 func (b *Backend) apply(ctx context.Context, op string, tx dcs.Txn) (*clientv3.TxnResponse, error) {
 	conds, ops, err := encodeTxn(tx)
 	if err != nil {
 		return nil, fmt.Errorf("etcd %s: %w", op, err)
 	}
-	send := unary(func(ctx context.Context, over *line) (*clientv3.TxnResponse, error) {
-		return over.kv().Txn(ctx).If(conds...).Then(ops...).Commit()
+	send := unaryCall(func(ctx context.Context, conn *singleShotConn) (*clientv3.TxnResponse, error) {
+		return conn.kv().Txn(ctx).If(conds...).Then(ops...).Commit()
 	})
 	if len(tx.Do) == 0 {
-		return repeat(ctx, b, kind{op: op, linearizable: true}, seen(b, send))
+		return sendWithRetry(ctx, b, requestKind{op: op, linearizable: true}, withRevisionCheck(b, send))
 	}
-	from := b.era.now()
-	r, err := once(ctx, b, kind{op: op, changes: true}, send)
+	from := b.tracker.position()
+	r, err := sendOnce(ctx, b, requestKind{op: op, mutates: true}, send)
 	if err != nil {
 		return nil, err
 	}
-	_ = b.era.see(r.Header, from) // what is applied is applied, whoever tells it
+	_ = b.tracker.checkRevision(r.Header, from) // the write was applied, even if this member is stale
 	return r, nil
 }
 
@@ -148,40 +159,43 @@ func (b *Backend) OpenSession(ctx context.Context, ttl time.Duration) (dcs.Sessi
 	}
 	defer end()
 	seconds := int64((ttl + time.Second - 1) / time.Second)
-	grant := seen(b, unary(func(ctx context.Context, over *line) (*clientv3.LeaseGrantResponse, error) {
-		return over.leases().Grant(ctx, seconds)
-	}))
-	r, err := repeat(ctx, b, kind{op: "open session", changes: true, linearizable: true}, grant)
+	grant := unaryCall(func(ctx context.Context, conn *singleShotConn) (*clientv3.LeaseGrantResponse, error) {
+		return conn.leases().Grant(ctx, seconds)
+	})
+	kind := requestKind{op: "open session", mutates: true, linearizable: true}
+	r, err := sendWithRetry(ctx, b, kind, withRevisionCheck(b, grant))
 	if err != nil {
 		return nil, err
 	}
 	if r.Error != "" {
-		return nil, &dcs.StoreError{Store: storeName, Op: "open session", Class: dcs.ErrUnavailable, Err: errors.New(r.Error)}
+		return nil, &dcs.StoreError{
+			Store: storeName, Op: "open session", Class: dcs.ErrUnavailable, Err: errors.New(r.Error),
+		}
 	}
-	x := &session{backend: b, lease: r.ID, ttl: time.Duration(r.TTL) * time.Second, store: b.era.store()}
+	x := &session{backend: b, lease: r.ID, ttl: time.Duration(r.TTL) * time.Second, storeID: b.tracker.storeID()}
 	b.followMembers(x.ttl)
 	return x, nil
 }
 
-// heard makes an answer from a member that is behind an error.
-func heard[T any](b *Backend, c call[T]) call[T] {
-	return func(ctx context.Context, conn *grpc.ClientConn) (T, told, error) {
-		answer, about, err := c(ctx, conn)
+// withTermCheck wraps c so that a response from a stale member becomes an error.
+func withTermCheck[T any](b *Backend, c call[T]) call[T] {
+	return func(ctx context.Context, conn *grpc.ClientConn) (T, callInfo, error) {
+		response, info, err := c(ctx, conn)
 		if err == nil {
-			err = b.era.hear(about.header)
+			err = b.tracker.checkTerm(info.header)
 		}
-		return answer, about, err
+		return response, info, err
 	}
 }
 
-// seen is heard for linearizable requests.
-func seen[T any](b *Backend, c call[T]) call[T] {
-	return func(ctx context.Context, conn *grpc.ClientConn) (T, told, error) {
-		from := b.era.now()
-		answer, about, err := c(ctx, conn)
+// withRevisionCheck is withTermCheck for linearizable requests. It also detects a restored store.
+func withRevisionCheck[T any](b *Backend, c call[T]) call[T] {
+	return func(ctx context.Context, conn *grpc.ClientConn) (T, callInfo, error) {
+		from := b.tracker.position()
+		response, info, err := c(ctx, conn)
 		if err == nil {
-			err = b.era.see(about.header, from)
+			err = b.tracker.checkRevision(info.header, from)
 		}
-		return answer, about, err
+		return response, info, err
 	}
 }

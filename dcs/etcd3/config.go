@@ -22,8 +22,8 @@ type Config struct {
 	Endpoints []string
 	// SRV is the domain whose DNS names the endpoints, instead of Endpoints:
 	// _etcd-client-ssl._tcp.DOMAIN (https), else _etcd-client._tcp.DOMAIN, and the older _etcd-ssl
-	// and _etcd; then _etcd-server-ssl and _etcd-server, by which the members find each other, and
-	// whose ports are asked for those of clients. SRVSuffix makes "_etcd-client-SUFFIX" of it.
+	// and _etcd. Then come _etcd-server-ssl and _etcd-server, which name the peer ports. Those are
+	// queried for the client addresses. SRVSuffix turns the name into "_etcd-client-SUFFIX".
 	SRV, SRVSuffix string
 	// Client is a client of etcd that the program has already, instead of Endpoints, SRV, Resolver,
 	// TLS and a password. Each of the endpoints that it has when New is called gets a connection of
@@ -41,27 +41,31 @@ type Config struct {
 	// when they leave: at the first session, and every ten TTLs. Endpoints are never dropped. Not
 	// for endpoints that are proxies.
 	FollowMembers bool
-	// Resolver resolves SRV and the names of endpoints; nil: the system's.
+	// Resolver resolves SRV and the names of endpoints. Nil means the system's resolver.
 	Resolver *net.Resolver
 	// InOrder makes the first endpoint the first to be asked. The default is to begin anywhere, so
 	// that the agents of a cluster spread over the members.
 	InOrder bool
-	// Username and Password for etcd's own authentication; both empty: none (or by client
-	// certificate).
+	// Username and Password are for etcd's own authentication. Leave both empty for none, or to
+	// authenticate by client certificate.
 	Username, Password string
-	// TLS names the certificate files; nil: https endpoints are verified by the system's roots and
-	// see no client certificate.
+	// TLS names the certificate files. If nil, https endpoints are verified against the system's
+	// roots and get no client certificate.
 	TLS *TLS
-	// Logger gets one line when the endpoint in use changes or an answer is refused; nil: no
+	// Logger gets one line when the endpoint in use changes or a response is rejected. Nil disables
 	// logging.
 	Logger *slog.Logger
 }
 
 // TLS names PEM files. They are read at each handshake, never kept.
 type TLS struct {
-	CAFile            string // authorities that the server's certificate must come from; "": the system's
-	CertFile, KeyFile string // client certificate, and its key if that is not in the same file
-	ServerName        string // name that the server's certificate must carry; "": the endpoint's host
+	// CAFile has the authorities that may issue the server's certificate. Empty means the system's.
+	CAFile string
+	// CertFile is the client certificate. KeyFile is its key, if that is in a separate file.
+	CertFile, KeyFile string
+	// ServerName is the name that the server's certificate must carry. Empty means the endpoint's
+	// host.
+	ServerName string
 }
 
 const defaultPort = "2379"
@@ -95,17 +99,17 @@ func (c Config) Validate() error {
 	return errors.Join(errs...)
 }
 
-// address is an endpoint, understood.
+// address is a parsed endpoint.
 type address struct {
 	hostport string
 	secure   bool
-	// as a client that was handed over has it, which alone knows whether it speaks TLS there; "":
-	// as above
+	// text is the endpoint as a supplied client spells it. Only that client knows whether it uses
+	// TLS there. If empty, hostport and secure apply.
 	text string
 }
 
-// is reports whether a and b are the same endpoint.
-func (a address) is(b address) bool {
+// equal reports whether a and b are the same endpoint.
+func (a address) equal(b address) bool {
 	return a.hostport == b.hostport && (a.secure == b.secure || a.text != "" || b.text != "")
 }
 
@@ -121,7 +125,8 @@ func (a address) String() string {
 
 func parseEndpoint(text string, secureByDefault bool) (address, error) {
 	bad := func(why string) (address, error) {
-		return address{}, fmt.Errorf("etcd: endpoint %q: %s; write it as http://host:2379 or https://host:2379", redact.Address(text), why)
+		return address{}, fmt.Errorf("etcd: endpoint %q: %s; write it as http://host:2379 or https://host:2379",
+			redact.Address(text), why)
 	}
 	a := address{hostport: text, secure: secureByDefault}
 	if strings.Contains(text, "://") {

@@ -10,9 +10,9 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
-// TestConformance holds the backend to the contract, on one real etcd of the distribution and on
-// three, and on one of version 3.6, each behind proxies; and on a client with the library's
-// defaults that was handed over.
+// TestConformance runs the contract suite through proxies against one and three servers of the
+// distribution's etcd, and one of version 3.6. It also runs it on a supplied client with the
+// library's defaults.
 func TestConformance(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for sessions to end")
@@ -21,8 +21,11 @@ func TestConformance(t *testing.T) {
 		servers servertest.EtcdOptions
 		open    func(testing.TB, ...string) dcs.Backend
 	}{
-		"one": {servertest.EtcdOptions{}, fresh}, "three": {servertest.EtcdOptions{Members: 3}, fresh}, "3.6": {servertest.EtcdOptions{Tool: "etcd36"}, fresh},
-		"one-client": {servertest.EtcdOptions{}, handedOver}, "three-client": {servertest.EtcdOptions{Members: 3}, handedOver},
+		"one":          {servertest.EtcdOptions{}, newBackend},
+		"three":        {servertest.EtcdOptions{Members: 3}, newBackend},
+		"3.6":          {servertest.EtcdOptions{Tool: "etcd36"}, newBackend},
+		"one-client":   {servertest.EtcdOptions{}, newWithSuppliedClient},
+		"three-client": {servertest.EtcdOptions{Members: 3}, newWithSuppliedClient},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -41,8 +44,8 @@ func TestConformance(t *testing.T) {
 	}
 }
 
-// fresh is a handle that the suite closes.
-func fresh(t testing.TB, endpoints ...string) dcs.Backend {
+// newBackend returns a backend that the caller closes.
+func newBackend(t testing.TB, endpoints ...string) dcs.Backend {
 	t.Helper()
 	b, err := etcd3.New(etcd3.Config{Endpoints: endpoints})
 	if err != nil {

@@ -26,14 +26,14 @@ func TestDeposedLeaderConfirmsNothing(t *testing.T) {
 	}
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{Members: 3, Isolable: true})
 	t.Run("revoked", func(t *testing.T) {
-		_, errs := askDeposed(t, servers, time.Minute, func(d *deposed) {
+		_, errs := confirmAtDeposedLeader(t, servers, time.Minute, func(d *deposedLeader) {
 			for _, x := range d.sessions {
-				if _, err := d.successor.Revoke(within(t, limit), lease(t, x)); err != nil {
+				if _, err := d.successor.Revoke(within(t, limit), leaseID(t, x)); err != nil {
 					t.Fatal(err)
 				}
 			}
 			// nothing is compared: the key, which has gone with its lease, would give it away
-		}, func(*deposed, int) dcs.Txn { return dcs.Txn{} })
+		}, func(*deposedLeader, int) dcs.Txn { return dcs.Txn{} })
 		for _, err := range errs {
 			if !errors.Is(err, dcs.ErrSessionLost) && !errors.Is(err, dcs.ErrUnknown) {
 				t.Errorf("the session has ended, and Confirm says: %v", err)
@@ -43,7 +43,7 @@ func TestDeposedLeaderConfirmsNothing(t *testing.T) {
 	t.Run("running out", func(t *testing.T) {
 		const ttl = 8 * time.Second
 		for range 3 { // on a busy machine all may be asked too late
-			if runningOut(t, servers, ttl) > 0 {
+			if confirmExpiringSessions(t, servers, ttl) > 0 {
 				return
 			}
 		}
@@ -51,23 +51,23 @@ func TestDeposedLeaderConfirmsNothing(t *testing.T) {
 	})
 }
 
-// runningOut has sessions confirmed whose time runs out at the successor, and waits for their end.
-// It says how many were.
-func runningOut(t *testing.T, servers []*servertest.Etcd, ttl time.Duration) (prolonged int) {
+// confirmExpiringSessions confirms sessions that are about to expire at the new leader, and waits
+// for their end. It returns how many were confirmed.
+func confirmExpiringSessions(t *testing.T, servers []*servertest.Etcd, ttl time.Duration) (prolonged int) {
 	t.Helper()
 	var sent time.Time
-	d, errs := askDeposed(t, servers, ttl, func(*deposed) {
+	d, errs := confirmAtDeposedLeader(t, servers, ttl, func(*deposedLeader) {
 		<-time.After(ttl * 5 / 8) // of the time that the successor has given them
 		sent = time.Now()
-	}, func(d *deposed, i int) dcs.Txn {
-		return dcs.Txn{If: []dcs.Cond{{Key: key(i), Session: d.sessions[i].ID()}}}
+	}, func(d *deposedLeader, i int) dcs.Txn {
+		return dcs.Txn{If: []dcs.Cond{{Key: sessionKey(i), Session: d.sessions[i].ID()}}}
 	})
 	for i, err := range errs {
 		if err != nil {
 			continue
 		}
 		prolonged++
-		awaitGone(t, d.watcher, key(i))
+		awaitGone(t, d.watcher, sessionKey(i))
 		if lived := time.Since(sent); lived < ttl {
 			t.Errorf("a session ended %s after a confirmation was asked for, promised %s", lived, ttl)
 		}
@@ -77,10 +77,10 @@ func runningOut(t *testing.T, servers []*servertest.Etcd, ttl time.Duration) (pr
 
 const deposedSessions = 8
 
-func key(i int) string { return fmt.Sprintf("/c/k%d", i) }
+func sessionKey(i int) string { return fmt.Sprintf("/c/k%d", i) }
 
-// deposed is a leader that is cut off and frozen, and has been replaced.
-type deposed struct {
+// deposedLeader is a leader that is cut off and frozen, and has been replaced.
+type deposedLeader struct {
 	leader    *servertest.Etcd
 	sessions  []dcs.Session    // opened at the leader, each with a key
 	direct    *clientv3.Client // at the leader
@@ -88,17 +88,17 @@ type deposed struct {
 	watcher   *etcd3.Backend // at the successor
 }
 
-func depose(t *testing.T, servers []*servertest.Etcd, ttl time.Duration) *deposed {
+func depose(t *testing.T, servers []*servertest.Etcd, ttl time.Duration) *deposedLeader {
 	t.Helper()
-	d := &deposed{leader: leading(t, servers)}
-	d.direct = official(t, clientv3.Config{Endpoints: []string{d.leader.Endpoint}})
+	d := &deposedLeader{leader: awaitEtcdLeader(t, servers)}
+	d.direct = newEtcdClient(t, clientv3.Config{Endpoints: []string{d.leader.Endpoint}})
 	if _, err := d.direct.Get(within(t, limit), "/"); err != nil { // connected before the freeze
 		t.Fatal(err)
 	}
 	for i := range deposedSessions {
 		b := open(t, etcd3.Config{Endpoints: []string{d.leader.Endpoint}})
 		x := session(t, b, ttl)
-		put(t, b, key(i), "", x)
+		put(t, b, sessionKey(i), "", x)
 		d.sessions = append(d.sessions, x)
 	}
 	if err := errors.Join(d.leader.Isolate(within(t, limit)), d.leader.Pause()); err != nil {
@@ -110,16 +110,19 @@ func depose(t *testing.T, servers []*servertest.Etcd, ttl time.Duration) *depose
 			others = append(others, s)
 		}
 	}
-	endpoint := leading(t, others).Endpoint
-	d.successor = official(t, clientv3.Config{Endpoints: []string{endpoint}})
+	endpoint := awaitEtcdLeader(t, others).Endpoint
+	d.successor = newEtcdClient(t, clientv3.Config{Endpoints: []string{endpoint}})
 	d.watcher = open(t, etcd3.Config{Endpoints: []string{endpoint}})
 	return d
 }
 
-// askDeposed deposes a leader, lets what happens meanwhile happen, and says what became of the
-// confirmations that the old leader was asked for. On a busy machine that one may notice that it is
-// alone before it answers, and shows nothing: then the next one is deposed.
-func askDeposed(t *testing.T, servers []*servertest.Etcd, ttl time.Duration, meanwhile func(*deposed), tx func(d *deposed, i int) dcs.Txn) (*deposed, []error) {
+// confirmAtDeposedLeader deposes a leader, calls meanwhile, and returns the results of
+// confirmations sent to the old leader. On a busy machine that leader may notice its isolation
+// before it responds, which proves nothing. Then the next leader is deposed.
+func confirmAtDeposedLeader(
+	t *testing.T, servers []*servertest.Etcd, ttl time.Duration,
+	meanwhile func(*deposedLeader), tx func(d *deposedLeader, i int) dcs.Txn,
+) (*deposedLeader, []error) {
 	t.Helper()
 	var err error
 	for range 5 {
@@ -130,19 +133,20 @@ func askDeposed(t *testing.T, servers []*servertest.Etcd, ttl time.Duration, mea
 			return d, errs
 		}
 	}
-	t.Fatalf("no deposed leader prolonged each lease, so the test shows nothing (etcd 3.4.31, 3.5.13 and newer do not): %v", err)
+	t.Fatalf("no deposed leader prolonged each lease, so the test shows nothing "+
+		"(etcd 3.4.31, 3.5.13 and newer do not): %v", err)
 	return nil, nil
 }
 
 // confirm asks the frozen leader to confirm all sessions, and thaws it. When it has answered bare
 // keepalives of them all, as one that does not know of its successor, it joins the others again.
 // The error is that of the keepalives.
-func (d *deposed) confirm(t *testing.T, tx func(i int) dcs.Txn) (errs []error, noticed error) {
+func (d *deposedLeader) confirm(t *testing.T, tx func(i int) dcs.Txn) (errs []error, noticed error) {
 	t.Helper()
 	errs, bare := make([]error, len(d.sessions)), make([]error, len(d.sessions))
 	var confirmations, keepalives sync.WaitGroup
 	for i, x := range d.sessions {
-		id := lease(t, x)
+		id := leaseID(t, x)
 		confirmations.Go(func() { _, errs[i] = x.Confirm(within(t, limit), tx(i)) })
 		keepalives.Go(func() { _, bare[i] = d.direct.KeepAliveOnce(within(t, limit), id) })
 	}
@@ -155,10 +159,10 @@ func (d *deposed) confirm(t *testing.T, tx func(i int) dcs.Txn) (errs []error, n
 	return errs, errors.Join(bare...)
 }
 
-// leading waits until one of servers is etcd's leader.
-func leading(t *testing.T, servers []*servertest.Etcd) *servertest.Etcd {
+// awaitEtcdLeader waits until one of servers is etcd's leader.
+func awaitEtcdLeader(t *testing.T, servers []*servertest.Etcd) *servertest.Etcd {
 	t.Helper()
-	c := official(t, clientv3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
+	c := newEtcdClient(t, clientv3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
 	for ctx := within(t, limit); ctx.Err() == nil; <-time.After(50 * time.Millisecond) {
 		for _, s := range servers {
 			once, cancel := context.WithTimeout(ctx, time.Second)
@@ -173,7 +177,7 @@ func leading(t *testing.T, servers []*servertest.Etcd) *servertest.Etcd {
 	return nil
 }
 
-func lease(t *testing.T, x dcs.Session) clientv3.LeaseID {
+func leaseID(t *testing.T, x dcs.Session) clientv3.LeaseID {
 	t.Helper()
 	var id int64
 	if _, err := fmt.Sscanf(x.ID(), "%x", &id); err != nil {

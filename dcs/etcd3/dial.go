@@ -12,32 +12,36 @@ import (
 )
 
 const (
-	// redialEvery bounds how far apart attempts to reach an endpoint start, however long it has
+	// redialInterval bounds how far apart attempts to reach an endpoint start, however long it has
 	// been away.
-	redialEvery = 500 * time.Millisecond
-	// dialBudget bounds one attempt from the first packet to the end of the TLS handshake.
+	redialInterval = 500 * time.Millisecond
+	// dialTimeout bounds one attempt from the first packet to the end of the TLS handshake.
 	// Connections between continents need a second.
-	dialBudget = 5 * time.Second
-	// silenceLimit is how long sent data may stay unacknowledged by the other kernel before the
+	dialTimeout = 5 * time.Second
+	// ackTimeout is how long sent data may stay unacknowledged by the other kernel before the
 	// connection is given up.
-	silenceLimit = 3 * time.Second
-	// pingEvery is how often an idle connection with a watch on it is tried end to end. gRPC allows
-	// no less, and etcd bans clients that ping more often than every 5 s.
-	pingEvery = 10 * time.Second
+	ackTimeout = 3 * time.Second
+	// pingInterval is how often an idle connection with a watch is checked end to end. It is gRPC's
+	// minimum, and etcd bans clients that ping more often than every 5 s.
+	pingInterval = 10 * time.Second
 )
 
-// newClient makes etcd's client for one endpoint. Nothing is sent before it is used. User and
-// password are ours to show (login): the library would authenticate anew for each stream.
+// newClient makes etcd's client for one endpoint. Nothing is sent before it is used. It gets no
+// credentials, because the library would authenticate again for each stream. See authenticator.
 func newClient(a address, files *TLS, d *net.Dialer) (*clientv3.Client, error) {
 	return clientv3.New(clientv3.Config{
 		Endpoints: []string{a.String()}, MaxUnaryRetries: 1, Logger: zap.NewNop(),
-		DialKeepAliveTime: pingEvery, DialKeepAliveTimeout: silenceLimit,
+		DialKeepAliveTime: pingInterval, DialKeepAliveTimeout: ackTimeout,
 		DialOptions: []grpc.DialOption{
 			grpc.WithTransportCredentials(transportCredentials(a, files)),
-			grpc.WithContextDialer(func(ctx context.Context, hostport string) (net.Conn, error) { return dial(ctx, d, hostport) }),
+			grpc.WithContextDialer(func(ctx context.Context, hostport string) (net.Conn, error) {
+				return dial(ctx, d, hostport)
+			}),
 			grpc.WithConnectParams(grpc.ConnectParams{
-				Backoff:           backoff.Config{BaseDelay: redialEvery / 5, Multiplier: 1.6, Jitter: 0.2, MaxDelay: redialEvery * 4 / 5},
-				MinConnectTimeout: dialBudget,
+				Backoff: backoff.Config{
+					BaseDelay: redialInterval / 5, Multiplier: 1.6, Jitter: 0.2, MaxDelay: redialInterval * 4 / 5,
+				},
+				MinConnectTimeout: dialTimeout,
 			}),
 			// requests are small; a connection is idle most of the time
 			grpc.WithReadBufferSize(8 << 10), grpc.WithWriteBufferSize(8 << 10),
@@ -46,14 +50,17 @@ func newClient(a address, files *TLS, d *net.Dialer) (*clientv3.Client, error) {
 	})
 }
 
-// newDialer makes a dialer whose connections the kernel looks after while they are idle, so that
-// this process can sleep.
+// newDialer makes a dialer with TCP keepalive. The kernel checks idle connections, so this process
+// can sleep.
 func newDialer(r *net.Resolver) *net.Dialer {
-	return &net.Dialer{Resolver: r, KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: 3 * time.Second, Interval: time.Second, Count: 3}}
+	return &net.Dialer{
+		Resolver:        r,
+		KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: 3 * time.Second, Interval: time.Second, Count: 3},
+	}
 }
 
 // dial makes a TCP connection. While the host does not answer, the kernel would wait longer and
-// longer between its attempts; so another one begins every redialEvery, and the first that gets
+// longer between its attempts; so another one begins every redialInterval, and the first that gets
 // through is used.
 func dial(ctx context.Context, d *net.Dialer, hostport string) (net.Conn, error) {
 	ctx, cancel := context.WithCancel(ctx)
@@ -73,7 +80,7 @@ func dial(ctx context.Context, d *net.Dialer, hostport string) (net.Conn, error)
 			}
 		}
 	}
-	again := time.NewTicker(redialEvery)
+	again := time.NewTicker(redialInterval)
 	defer again.Stop()
 	go attempt()
 	for running := 1; ; {

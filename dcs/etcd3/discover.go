@@ -12,7 +12,7 @@ import (
 
 // all returns every endpoint.
 func (p *pool) all(ctx context.Context) ([]*endpoint, error) {
-	if err := p.located(ctx); err != nil {
+	if err := p.awaitEndpoints(ctx); err != nil {
 		return nil, err
 	}
 	p.mu.Lock()
@@ -20,24 +20,24 @@ func (p *pool) all(ctx context.Context) ([]*endpoint, error) {
 	return slices.Clone(p.order), nil
 }
 
-// located waits until there are endpoints: those that DNS names, where none are configured.
-func (p *pool) located(ctx context.Context) error {
+// awaitEndpoints waits until DNS has named endpoints, if none are configured.
+func (p *pool) awaitEndpoints(ctx context.Context) error {
 	if p.srv == nil || p.size() > 0 {
 		return nil
 	}
 	select {
-	case p.srv.asking <- struct{}{}:
-		defer func() { <-p.srv.asking }()
+	case p.srv.lookupLock <- struct{}{}:
+		defer func() { <-p.srv.lookupLock }()
 	case <-ctx.Done():
 		return context.Cause(ctx)
 	}
 	for p.size() == 0 {
 		found, err := p.srv.lookup(ctx)
 		if err == nil {
-			return p.give(found)
+			return p.setSeeds(found)
 		}
 		select {
-		case <-time.After(redialEvery):
+		case <-time.After(redialInterval):
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
@@ -45,36 +45,36 @@ func (p *pool) located(ctx context.Context) error {
 	return nil
 }
 
-// lookAgain asks DNS once more, unless somebody else does, or did a moment ago.
-func (p *pool) lookAgain(ctx context.Context) {
+// refreshFromDNS repeats the DNS lookup, unless one is running or finished a moment ago.
+func (p *pool) refreshFromDNS(ctx context.Context) {
 	if p.srv == nil {
 		return
 	}
 	select {
-	case p.srv.asking <- struct{}{}:
-		defer func() { <-p.srv.asking }()
+	case p.srv.lookupLock <- struct{}{}:
+		defer func() { <-p.srv.lookupLock }()
 	default:
 		return
 	}
-	if !p.srv.due() {
+	if !p.srv.isLookupDue() {
 		return
 	}
 	found, err := p.srv.lookup(ctx)
 	if err == nil {
-		err = p.give(found)
+		err = p.setSeeds(found)
 	}
 	if err != nil {
 		p.logger.Debug("could not discover etcd endpoints from DNS", "error", err)
 	}
 }
 
-// give makes given the endpoints that are kept whatever the members say.
-func (p *pool) give(given []address) error {
+// setSeeds sets the endpoints that are kept even if etcd's member list lacks them.
+func (p *pool) setSeeds(given []address) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	var fresh []*endpoint
 	for _, a := range given {
-		if p.find(a) != nil || slices.ContainsFunc(fresh, func(ep *endpoint) bool { return ep.is(a) }) {
+		if p.find(a) != nil || slices.ContainsFunc(fresh, func(ep *endpoint) bool { return ep.equal(a) }) {
 			continue
 		}
 		ep, err := p.newEndpoint(a)
@@ -84,7 +84,7 @@ func (p *pool) give(given []address) error {
 		fresh = append(fresh, ep)
 	}
 	p.add(fresh)
-	p.given = given
+	p.seeds = given
 	return nil
 }
 
@@ -92,7 +92,7 @@ func (p *pool) give(given []address) error {
 func (p *pool) newEndpoint(a address) (*endpoint, error) {
 	ep := &endpoint{address: a, name: a.String()}
 	if p.client == nil {
-		own, err := newClient(a, p.files, p.dialer)
+		own, err := newClient(a, p.tlsFiles, p.dialer)
 		if err != nil {
 			return nil, err
 		}
@@ -104,7 +104,7 @@ func (p *pool) newEndpoint(a address) (*endpoint, error) {
 		return nil, err
 	}
 	ep.close = ep.conn.Close
-	p.wg.Go(func() { hurry(ep.conn) })
+	p.wg.Go(func() { capReconnectBackoff(ep.conn) })
 	return ep, nil
 }
 
@@ -112,12 +112,12 @@ func (p *pool) newEndpoint(a address) (*endpoint, error) {
 func (p *pool) add(fresh []*endpoint) {
 	for _, ep := range fresh {
 		p.order = append(p.order, ep)
-		p.silent[ep] = make(chan struct{})
+		p.unresponsive[ep] = make(chan struct{})
 	}
 }
 
 func (p *pool) find(a address) *endpoint {
-	if i := slices.IndexFunc(p.order, func(ep *endpoint) bool { return ep.is(a) }); i >= 0 {
+	if i := slices.IndexFunc(p.order, func(ep *endpoint) bool { return ep.equal(a) }); i >= 0 {
 		return p.order[i]
 	}
 	return nil
@@ -130,8 +130,8 @@ func (p *pool) has(a address) bool {
 	return p.find(a) != nil
 }
 
-// update takes fresh in, and drops the endpoints that are neither listed nor given. Requests that
-// use one of those go on.
+// update adds fresh and drops the endpoints that are neither listed nor seeds. Requests on a
+// dropped endpoint continue.
 func (p *pool) update(listed []address, fresh []*endpoint) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -140,7 +140,7 @@ func (p *pool) update(listed []address, fresh []*endpoint) {
 	}
 	p.add(fresh)
 	p.order = slices.DeleteFunc(p.order, func(ep *endpoint) bool {
-		if slices.ContainsFunc(listed, ep.is) || slices.ContainsFunc(p.given, ep.is) {
+		if slices.ContainsFunc(listed, ep.equal) || slices.ContainsFunc(p.seeds, ep.equal) {
 			return false
 		}
 		p.logger.Info("a member has left etcd", "endpoint", ep.name)
@@ -149,53 +149,53 @@ func (p *pool) update(listed []address, fresh []*endpoint) {
 	})
 }
 
-// members is when etcd is asked for its members.
-type members struct {
-	follow bool
+// memberRefresh schedules the requests for etcd's member list.
+type memberRefresh struct {
+	enabled bool
 
-	mu     sync.Mutex
-	asking bool
-	next   time.Time
+	mu      sync.Mutex
+	running bool
+	next    time.Time
 }
 
 const (
-	// membersEvery is the pause between two looks at the members, in TTLs of a session.
-	membersEvery = 10
-	// membersBudget bounds one look.
-	membersBudget = 10 * time.Second
+	// memberRefreshTTLs is the interval between refreshes of the member list, in session TTLs.
+	memberRefreshTTLs = 10
+	// memberRefreshTimeout bounds one refresh.
+	memberRefreshTimeout = 10 * time.Second
 )
 
-// followMembers looks at the members if it is time. It is called after a request of a session that
-// succeeded, and does not wait.
+// followMembers starts a refresh of the member list if one is due. It is called after each
+// successful request of a session, and does not wait.
 func (b *Backend) followMembers(ttl time.Duration) {
 	m := &b.members
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if !m.follow || m.asking || time.Now().Before(m.next) {
+	if !m.enabled || m.running || time.Now().Before(m.next) {
 		return
 	}
-	m.asking = true
+	m.running = true
 	b.life.Go(func() {
-		ctx, cancel := context.WithTimeout(b.life.Context(), membersBudget)
+		ctx, cancel := context.WithTimeout(b.life.Context(), memberRefreshTimeout)
 		defer cancel()
-		pause := membersEvery * ttl
-		if err := b.lookAtMembers(ctx); err != nil {
+		pause := memberRefreshTTLs * ttl
+		if err := b.refreshMembers(ctx); err != nil {
 			b.pool.logger.Debug("could not list the etcd members", "error", err)
 			pause = ttl
 		}
-		b.lookAtVersion(ctx)
+		b.checkVersion(ctx)
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		m.asking, m.next = false, time.Now().Add(pause)
+		m.running, m.next = false, time.Now().Add(pause)
 	})
 }
 
-// lookAtMembers asks DNS and etcd for endpoints. A member that is new here is believed to be where
-// it says it is once it has answered there, as itself: clusters whose members advertise
-// "localhost", or an address that leads elsewhere, are not rare.
-func (b *Backend) lookAtMembers(ctx context.Context) error {
-	b.pool.lookAgain(ctx)
-	r, err := repeat(ctx, b, kind{op: "list members"}, heard(b, unary(listMembers)))
+// refreshMembers gets the endpoints from DNS and etcd. A new member's advertised address is used
+// only after that member has responded there. Members often advertise "localhost" or an address
+// that leads elsewhere.
+func (b *Backend) refreshMembers(ctx context.Context) error {
+	b.pool.refreshFromDNS(ctx)
+	r, err := sendWithRetry(ctx, b, requestKind{op: "list members"}, withTermCheck(b, unaryCall(listMembers)))
 	if err != nil {
 		return err
 	}
@@ -203,18 +203,19 @@ func (b *Backend) lookAtMembers(ctx context.Context) error {
 	var fresh []*endpoint
 	for _, m := range r.Members {
 		for _, text := range m.ClientURLs {
-			a, err := parseEndpoint(text, b.pool.files != nil)
+			a, err := parseEndpoint(text, b.pool.tlsFiles != nil)
 			if err != nil || m.IsLearner {
 				continue // it cannot be used, or serves no requests
 			}
 			listed = append(listed, a)
-			if b.pool.has(a) || slices.ContainsFunc(fresh, func(ep *endpoint) bool { return ep.is(a) }) {
+			if b.pool.has(a) || slices.ContainsFunc(fresh, func(ep *endpoint) bool { return ep.equal(a) }) {
 				continue
 			}
-			ep, err := b.meet(ctx, a, r.Header.ClusterId, m.ID)
+			ep, err := b.connectToMember(ctx, a, r.Header.ClusterId, m.ID)
 			if err != nil {
-				b.pool.logger.Debug("an etcd member was not found at its advertised address", "endpoint", a.String(), "error", err)
-				continue // at the next look
+				b.pool.logger.Debug("an etcd member was not found at its advertised address",
+					"endpoint", a.String(), "error", err)
+				continue // retried at the next refresh
 			}
 			fresh = append(fresh, ep)
 		}
@@ -223,27 +224,27 @@ func (b *Backend) lookAtMembers(ctx context.Context) error {
 	return nil
 }
 
-func listMembers(ctx context.Context, over *line) (*clientv3.MemberListResponse, error) {
-	return over.cluster().MemberList(ctx, clientv3.WithSerializable())
+func listMembers(ctx context.Context, conn *singleShotConn) (*clientv3.MemberListResponse, error) {
+	return conn.cluster().MemberList(ctx, clientv3.WithSerializable())
 }
 
-var errNotThatMember = errors.New("another member, or another etcd, answers there")
+var errWrongMember = errors.New("another member, or another etcd, answers there")
 
-// meet connects to a, and makes sure that the member answers there.
-func (b *Backend) meet(ctx context.Context, a address, cluster, member uint64) (*endpoint, error) {
-	ctx, cancel := context.WithTimeout(ctx, third(ctx))
+// connectToMember connects to a, and makes sure that the member answers there.
+func (b *Backend) connectToMember(ctx context.Context, a address, cluster, member uint64) (*endpoint, error) {
+	ctx, cancel := context.WithTimeout(ctx, thirdOfTimeLeft(ctx))
 	defer cancel()
 	ep, err := b.pool.newEndpoint(a)
 	if err != nil {
 		return nil, err
 	}
-	if !connected(ctx, ep.conn, 0) {
+	if !awaitConnected(ctx, ep.conn, 0) {
 		return nil, errors.Join(context.Cause(ctx), ep.close())
 	}
-	got := try(ctx, b.login, ep, unary(listMembers))
+	got := tryEndpoint(ctx, b.auth, ep, unaryCall(listMembers))
 	err = got.err
-	if err == nil && (got.answer.Header.ClusterId != cluster || got.answer.Header.MemberId != member) {
-		err = errNotThatMember
+	if err == nil && (got.response.Header.ClusterId != cluster || got.response.Header.MemberId != member) {
+		err = errWrongMember
 	}
 	if err != nil {
 		return nil, errors.Join(err, ep.close())

@@ -100,7 +100,9 @@ func (s *nameServer) answer(m *dnsmessage.Message) {
 		for _, port := range ports {
 			m.Answers = append(m.Answers, dnsmessage.Resource{
 				Header: dnsmessage.ResourceHeader{Name: q.Name, Type: q.Type, Class: q.Class, TTL: 1},
-				Body:   &dnsmessage.SRVResource{Priority: 1, Port: port, Target: dnsmessage.MustNewName("member.etcd.test.")},
+				Body: &dnsmessage.SRVResource{
+					Priority: 1, Port: port, Target: dnsmessage.MustNewName("member.etcd.test."),
+				},
 			})
 		}
 	case q.Type == dnsmessage.TypeA && name == "member.etcd.test.":
@@ -113,21 +115,23 @@ func (s *nameServer) answer(m *dnsmessage.Message) {
 	}
 }
 
-// TestSRV finds etcd by DNS: by the records for clients, with and without a suffix, and by those of
-// the members; it says so where there are none, and begins once there are; and it looks again when
-// all that DNS had named are gone.
+// TestSRV finds etcd by DNS: by client records with and without a suffix, and by peer records.
+// Missing records give a clear error until they appear. The lookup is repeated when all servers
+// that DNS named are gone.
 func TestSRV(t *testing.T) {
 	servertest.Slow(t)
 	dns := startNameServer(t)
-	first, second := servertest.StartEtcd(t, servertest.EtcdOptions{})[0], servertest.StartEtcd(t, servertest.EtcdOptions{})[0]
+	first := servertest.StartEtcd(t, servertest.EtcdOptions{})[0]
+	second := servertest.StartEtcd(t, servertest.EtcdOptions{})[0]
 	handle := func(suffix string) *etcd3.Backend {
 		return open(t, etcd3.Config{SRV: "cluster.test", SRVSuffix: suffix, Resolver: dns.resolver()})
 	}
 	b := handle("")
-	for ctx := within(t, limit); ; { // the end of the request may cut a look short, and then it says so
+	for ctx := within(t, limit); ; { // the deadline may interrupt a lookup, which gives another error
 		_, err := b.Read(within(t, short), "/")
 		wantError(t, err, dcs.ErrUnavailable, "")
-		if strings.Contains(err.Error(), "domain cluster.test: ") && strings.Contains(err.Error(), "DNS has no etcd records for this domain") {
+		if strings.Contains(err.Error(), "domain cluster.test: ") &&
+			strings.Contains(err.Error(), "DNS has no etcd records for this domain") {
 			break
 		}
 		if ctx.Err() != nil {
@@ -166,15 +170,15 @@ func TestSRVFailure(t *testing.T) {
 	}
 }
 
-// TestFollowMembers: an agent that was told of one member of three goes on when that one dies, and
-// learns of one that replaces another.
+// TestFollowMembers: an agent configured with one member of three continues when that one dies, and
+// discovers a replacement member.
 func TestFollowMembers(t *testing.T) {
 	servertest.Slow(t)
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{Members: 3})
 	b := open(t, etcd3.Config{Endpoints: servertest.EtcdEndpoints(servers)[:1], FollowMembers: true})
 	put(t, b, "/k", "v", nil)
-	prepared(t, b, 2*time.Second, func(x dcs.Session) error { // looks at once, and every 20 s
-		// The look is over when the member that was told of may die.
+	withPreparedSession(t, b, 2*time.Second, func(x dcs.Session) error { // lists members now and every 20 s
+		// Wait for the refresh before killing the configured member.
 		for known := 0; known < 3; {
 			_, said, err := b.AskLegacy(within(t, limit), "/")
 			if err != nil {
@@ -191,19 +195,20 @@ func TestFollowMembers(t *testing.T) {
 	if e := get(t, b, "/k"); e == nil {
 		t.Error("the key is missing")
 	}
-	other := official(t, clientv3.Config{Endpoints: servertest.EtcdEndpoints(servers)[1:]})
+	other := newEtcdClient(t, clientv3.Config{Endpoints: servertest.EtcdEndpoints(servers)[1:]})
 	put(t, b, "/k", "w", nil)
 	if r, err := other.Get(within(t, limit), "/k"); err != nil || string(r.Kvs[0].Value) != "w" {
 		t.Errorf("another etcd was written to: %v, %v", r, err)
 	}
 }
 
-// TestFollowNobodyElse: a member that says it is at an address where another etcd answers is not
-// looked for there.
-func TestFollowNobodyElse(t *testing.T) {
+// TestFollowIgnoresWrongAddress: a member's advertised address is not used if a different etcd
+// responds there.
+func TestFollowIgnoresWrongAddress(t *testing.T) {
 	servertest.Slow(t)
 	stranger := servertest.StartEtcd(t, servertest.EtcdOptions{})[0]
-	server := servertest.StartEtcd(t, servertest.EtcdOptions{Args: []string{"--advertise-client-urls", stranger.Endpoint}})[0]
+	misleading := []string{"--advertise-client-urls", stranger.Endpoint}
+	server := servertest.StartEtcd(t, servertest.EtcdOptions{Args: misleading})[0]
 	b := open(t, etcd3.Config{Endpoints: []string{server.Endpoint}, FollowMembers: true})
 	x := session(t, b, 30*time.Second)
 	for range 20 {
@@ -225,9 +230,11 @@ func TestSRVOverTLS(t *testing.T) {
 	client := issue(t, ca, "client")
 	files := &etcd3.TLS{CAFile: ca.File, CertFile: client.Cert, KeyFile: client.Key}
 	start := func(name string, hosts ...string) *servertest.Etcd {
-		return servertest.StartEtcd(t, servertest.EtcdOptions{TLS: &servertest.TLS{CA: ca.File, Server: issue(t, ca, name, hosts...), Client: client}})[0]
+		certs := &servertest.TLS{CA: ca.File, Server: issue(t, ca, name, hosts...), Client: client}
+		return servertest.StartEtcd(t, servertest.EtcdOptions{TLS: certs})[0]
 	}
-	secure, plain := start("server", "127.0.0.1", "member.etcd.test"), servertest.StartEtcd(t, servertest.EtcdOptions{})[0]
+	secure := start("server", "127.0.0.1", "member.etcd.test")
+	plain := servertest.StartEtcd(t, servertest.EtcdOptions{})[0]
 	dns.set("_etcd-client-ssl._tcp.cluster.test.", secure)
 	dns.set("_etcd-client._tcp.cluster.test.", plain)
 	b := open(t, etcd3.Config{SRV: "cluster.test", Resolver: dns.resolver(), TLS: files})
@@ -240,5 +247,5 @@ func TestSRVOverTLS(t *testing.T) {
 	}
 	dns.set("_etcd-client-ssl-odd._tcp.cluster.test.", start("odd", "127.0.0.1"))
 	odd := open(t, etcd3.Config{SRV: "cluster.test", SRVSuffix: "odd", Resolver: dns.resolver(), TLS: files})
-	_ = unreadable(t, odd, "/", short, "the server's certificate does not name this address")
+	_ = wantReadError(t, odd, "/", short, "the server's certificate does not name this address")
 }

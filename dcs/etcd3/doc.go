@@ -1,24 +1,25 @@
 // Package etcd3 is the dcs.Backend on etcd v3 (3.4 and newer), through etcd's own client library.
 //
-//	b, err := etcd3.New(etcd3.Config{Endpoints: []string{"http://10.0.0.1:2379", "http://10.0.0.2:2379"}}) // or Client: yours
+//	b, err := etcd3.New(etcd3.Config{ // or set Client to your own
+//		Endpoints: []string{"http://10.0.0.1:2379", "http://10.0.0.2:2379"},
+//	})
 //	defer b.Close()
 //	client := dcs.NewClient(b, ...)
 //
-// # What is a request here
+// # Requests and retries
 //
-// The library makes the connections, one for each endpoint, and the requests; keepalives and
-// watches are streams of the generated stubs. A store that decides who may write wants to know what
-// was sent, when, how often and to whom, so that is decided here, whatever the settings of a client
-// that was handed over (docs/decisions/stores.md#how-much-is-left-to-etcds-client-library):
+// The library makes one connection per endpoint and sends the requests. Keepalives and watches are
+// streams of the generated stubs. Leader election depends on what was sent, when, how often and to
+// which member. So this package decides that, whatever the settings of a supplied client
+// (docs/decisions/stores.md#how-much-is-left-to-etcds-client-library):
 //
-//   - a transaction that writes is sent once. It moves on to another endpoint only when it
-//     certainly did not reach the first one. When an answer is lost or late, its outcome is
-//     reported as unknown (dcs.ErrUnknown);
-//   - everything that may be repeated (reads, comparisons, keepalives, opening and closing a
-//     session) is repeated: on another endpoint after an error, and beside the one that is still
-//     silent when a third of the remaining time is over, at most a second. The first answer counts;
-//   - one endpoint is used at a time, as long as it answers. Requests need a leader in etcd: a
-//     member that is cut off from the others says so at once, and another one is asked.
+//   - A transaction that writes is sent once. It moves to another endpoint only if it certainly
+//     did not reach the first. If the response is lost or late, the outcome is dcs.ErrUnknown.
+//   - Reads, comparisons, keepalives, and opening and closing a session are retried on another
+//     endpoint after an error. They are also sent to another endpoint in parallel after a third of
+//     the remaining time without a response, at most a second. The first response counts.
+//   - One endpoint is used for as long as it responds. Requests need a leader in etcd, so a member
+//     that is cut off from the others fails them at once, and another one is tried.
 //
 // # Dead connections
 //
@@ -26,7 +27,7 @@
 // seconds of unacknowledged data and six of idleness (by the kernel, at no cost to this process),
 // and a frozen process by the deadline of the request that it does not answer. Connections are made
 // two endpoints at a time, attempts start at most 500 ms apart, however long an outage has lasted,
-// and names are resolved again at each attempt. An endpoint that falls silent loses its watches:
+// and names are resolved again at each attempt. An unresponsive endpoint loses its watches:
 // their channels close, and the caller watches again, elsewhere.
 //
 // # Sessions, confirmation and old answers
@@ -42,12 +43,12 @@
 // # Endpoints
 //
 // Endpoints are configured, or found by DNS (Config.SRV). With Config.FollowMembers those that etcd
-// lists are added, each once it has answered there as the member that it is said to be; the
-// configured ones are kept whatever the list says. Each that is in use at such a check is asked its
-// version, once: leases may end early where it is older than 3.4.31 or 3.5.13, and the log says so.
+// lists are added, each once the expected member has responded there. Configured endpoints are
+// always kept. The endpoint in use at such a check is asked for its version, once. If it is older
+// than 3.4.31 or 3.5.13, leases may end early, and a warning is logged.
 //
-// Version 2 of the protocol has a keyspace of its own, which Patroni uses under its section etcd;
-// Backend.AskLegacy looks there.
+// Version 2 of the protocol has its own keyspace, which Patroni uses with its section etcd.
+// Backend.AskLegacy checks it.
 //
 // # Certificates and passwords
 //

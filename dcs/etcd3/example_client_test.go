@@ -21,7 +21,7 @@ import (
 func ExampleConfig_client() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	endpoints, stop, err := someEtcd(ctx)
+	endpoints, stop, err := startEtcd(ctx)
 	if err != nil {
 		fmt.Println(err)
 		return
@@ -70,24 +70,32 @@ func newNode(store ha.Store) (*ha.Node, error) {
 		return nil, err
 	}
 	return ha.NewNode(ha.Config{
-		Name: "a", Scope: "main", ConnURL: "postgres://127.0.0.1:5432/postgres", APIURL: "http://127.0.0.1:8008/patroni",
-		Clock: clock, Store: store, Postgres: nothing{}, Peers: peers, Fence: ha.Unfenced{}, Parse: ha.Always(ha.DefaultSettings()),
-		Logger: slog.New(slog.DiscardHandler),
+		Name:     "a",
+		Scope:    "main",
+		ConnURL:  "postgres://127.0.0.1:5432/postgres",
+		APIURL:   "http://127.0.0.1:8008/patroni",
+		Clock:    clock,
+		Store:    store,
+		Postgres: emptyDataDir{},
+		Peers:    peers,
+		Fence:    ha.Unfenced{},
+		Parse:    ha.Always(ha.DefaultSettings()),
+		Logger:   slog.New(slog.DiscardHandler),
 	})
 }
 
-// nothing is an empty data directory. A server is an instance.Instance.
-type nothing struct{}
+// emptyDataDir is an ha.Postgres without data. For a real server, use an instance.Instance.
+type emptyDataDir struct{}
 
-func (nothing) Observe(context.Context) postgres.Observation {
+func (emptyDataDir) Observe(context.Context) postgres.Observation {
 	return postgres.Observation{DataDir: postgres.DataDirEmpty}
 }
 
-func (nothing) Run(context.Context, postgres.Task, func(postgres.Phase)) (postgres.Outcome, error) {
+func (emptyDataDir) Run(context.Context, postgres.Task, func(postgres.Phase)) (postgres.Outcome, error) {
 	return postgres.Outcome{}, nil
 }
-func (nothing) Configure(context.Context, postgres.Settings) error { return nil }
-func (nothing) EnsureSlots(context.Context, []string) error        { return nil }
-func (nothing) Exits() <-chan postgres.Exit                        { return nil }
-func (nothing) Disturbed() <-chan postgres.Postmaster              { return nil }
-func (nothing) Kill(string) error                                  { return nil }
+func (emptyDataDir) Configure(context.Context, postgres.Settings) error { return nil }
+func (emptyDataDir) EnsureSlots(context.Context, []string) error        { return nil }
+func (emptyDataDir) Exits() <-chan postgres.Exit                        { return nil }
+func (emptyDataDir) Disturbed() <-chan postgres.Postmaster              { return nil }
+func (emptyDataDir) Kill(string) error                                  { return nil }

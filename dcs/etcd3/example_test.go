@@ -12,11 +12,11 @@ import (
 	"github.com/tanist-ha/tanist/dcs/etcd3"
 )
 
-// Two handles race for a leader key, and the winner proves that he still holds it.
+// Two sessions race for a leader key, and the winner proves that it still holds it.
 func Example() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	endpoints, stop, err := someEtcd(ctx)
+	endpoints, stop, err := startEtcd(ctx)
 	if err != nil {
 		fmt.Println(err)
 		return
@@ -54,8 +54,8 @@ func Example() {
 	// still the leader: true
 }
 
-// someEtcd runs an etcd of one member in this process.
-func someEtcd(ctx context.Context) (endpoints []string, stop func(), err error) {
+// startEtcd runs an etcd of one member in this process.
+func startEtcd(ctx context.Context) (endpoints []string, stop func(), err error) {
 	dir, err := os.MkdirTemp("", "etcd3-example-")
 	if err != nil {
 		return nil, nil, err

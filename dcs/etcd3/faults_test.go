@@ -15,13 +15,13 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
-// TestLostReply: the request went through and its answer did not: the fate is unknown, and never a
+// TestLostReply: the request was applied but its response was lost. The outcome is unknown, never a
 // conflict.
 func TestLostReply(t *testing.T) {
 	servertest.Slow(t)
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{})
 	direct := open(t, etcd3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
-	b, proxies := proxied(t, servers)
+	b, proxies := openViaProxies(t, servers)
 	x := session(t, b, 30*time.Second)
 	put(t, b, "/members/a", "1", x)
 	hints, err := direct.Watch(within(t, limit), "/leader")
@@ -74,15 +74,15 @@ func TestNothingListens(t *testing.T) {
 // retryTimeout is the default of retry_timeout, which bounds each request of an agent.
 const retryTimeout = 10 * time.Second
 
-// TestUnreachable: who waits for a connection until the time is over is told where to, and what may
-// be in the way.
+// TestUnreachable: a timeout while connecting names the address and the possible causes.
 func TestUnreachable(t *testing.T) {
 	servertest.Slow(t)
 	where := servertest.Unreachable(t)
 	for _, d := range []time.Duration{short, 6 * time.Second} { // an attempt to connect is given up after 5 s
 		b := open(t, etcd3.Config{Endpoints: []string{where}})
 		_, err := b.Read(within(t, d), "/")
-		wantError(t, err, dcs.ErrUnavailable, "is the host up and its address right, does a firewall drop what is sent to it, or does the server hang?")
+		wantError(t, err, dcs.ErrUnavailable,
+			"is the host up and its address right, does a firewall drop what is sent to it, or does the server hang?")
 		if !strings.Contains(err.Error(), where) {
 			t.Errorf("%q does not say where", err)
 		}
@@ -98,7 +98,7 @@ func TestFailover(t *testing.T) {
 		"gone": faultproxy.Cut, "silent": faultproxy.HalfOpen, "deaf": faultproxy.DropReplies,
 	} {
 		t.Run(name, func(t *testing.T) {
-			b, proxies := proxied(t, servers)
+			b, proxies := openViaProxies(t, servers)
 			x := session(t, b, 30*time.Second)
 			put(t, b, "/leader", "a", x)
 			hints, err := b.Watch(within(t, limit), "/")
@@ -109,7 +109,7 @@ func TestFailover(t *testing.T) {
 			if _, err := b.Read(within(t, retryTimeout), "/"); err != nil {
 				t.Fatal(err)
 			}
-			closed(t, hints) // the silent endpoint has lost its watch
+			awaitWatchEnd(t, hints) // the silent endpoint has lost its watch
 			ctx := within(t, limit)
 			if _, err := x.Confirm(ctx, dcs.Txn{If: []dcs.Cond{{Key: "/leader", Value: []byte("a")}}}); err != nil {
 				t.Fatal(err)
@@ -128,7 +128,7 @@ func TestFailover(t *testing.T) {
 // deadline.
 func TestWriteToSilentEndpoint(t *testing.T) {
 	servertest.Slow(t)
-	b, proxies := proxied(t, servertest.StartEtcd(t, servertest.EtcdOptions{Members: 3}))
+	b, proxies := openViaProxies(t, servertest.StartEtcd(t, servertest.EtcdOptions{Members: 3}))
 	put(t, b, "/k", "v", nil)
 	failOver(proxies, faultproxy.HalfOpen)
 	ctx := within(t, limit)
@@ -142,8 +142,8 @@ func TestWriteToSilentEndpoint(t *testing.T) {
 	}
 }
 
-// TestFrozenMember: a stopped process keeps its connections open. Its cluster goes on, and so do
-// we.
+// TestFrozenMember: a stopped process keeps its connections open. Its cluster continues, and so
+// does the backend.
 func TestFrozenMember(t *testing.T) {
 	servertest.Slow(t)
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{Members: 3})
@@ -171,36 +171,39 @@ func TestFrozenMember(t *testing.T) {
 	}
 }
 
-// TestFrozenMemberWhileAuthenticating: who waits for a token of a frozen member does not keep
-// others from asking another member for one. A connection that is frozen is given up by pings only
-// after 13 s.
+// TestFrozenMemberWhileAuthenticating: a request that waits for a token from a frozen member does
+// not keep others from getting one from another member. Pings detect a frozen connection only after
+// 13 s.
 func TestFrozenMemberWhileAuthenticating(t *testing.T) {
 	servertest.Slow(t)
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{Members: 3})
-	enableAuth(t, official(t, clientv3.Config{Endpoints: servertest.EtcdEndpoints(servers)}), "tanist", "p", "/service/")
+	admin := newEtcdClient(t, clientv3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
+	enableAuth(t, admin, "tanist", "p", "/service/")
 	b := open(t, etcd3.Config{Endpoints: servertest.EtcdEndpoints(servers), Username: "tanist", Password: "p"})
-	inUse, others := reading(t, b, servers)
+	inUse, others := findServerInUse(t, b, servers)
 	if err := inUse.Pause(); err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = inUse.Resume() }()
-	leading(t, others)
+	awaitEtcdLeader(t, others)
 	b.SetCredentials("root", "root") // there is no token, and a connection to the frozen member
 	if _, err := b.Read(within(t, retryTimeout), "/service/"); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// reading reads until one server alone has served it, and tells which.
-func reading(t *testing.T, b *etcd3.Backend, servers []*servertest.Etcd) (inUse *servertest.Etcd, others []*servertest.Etcd) {
+// findServerInUse reads until exactly one server has served a read, and returns that server.
+func findServerInUse(
+	t *testing.T, b *etcd3.Backend, servers []*servertest.Etcd,
+) (inUse *servertest.Etcd, others []*servertest.Etcd) {
 	t.Helper()
 	for range 10 {
-		before := ranges(t, servers)
+		before := countReads(t, servers)
 		if _, err := b.Read(within(t, limit), "/service/"); err != nil {
 			t.Fatal(err)
 		}
 		others = nil
-		for i, n := range ranges(t, servers) {
+		for i, n := range countReads(t, servers) {
 			if n > before[i] {
 				inUse = servers[i]
 			} else {
@@ -215,8 +218,8 @@ func reading(t *testing.T, b *etcd3.Backend, servers []*servertest.Etcd) (inUse 
 	return nil, nil
 }
 
-// ranges tells how many reads each server has served.
-func ranges(t *testing.T, servers []*servertest.Etcd) []int {
+// countReads returns how many reads each server has served.
+func countReads(t *testing.T, servers []*servertest.Etcd) []int {
 	t.Helper()
 	var all []int
 	for _, s := range servers {
@@ -229,9 +232,9 @@ func ranges(t *testing.T, servers []*servertest.Etcd) []int {
 	return all
 }
 
-// TestBackAgain: requests that are under way when the store comes back are served, though it had
-// been away for longer than the pauses between attempts grow.
-func TestBackAgain(t *testing.T) {
+// TestRequestsSurviveRestart: requests that are under way when the store comes back are served,
+// though it had been away for longer than the pauses between attempts grow.
+func TestRequestsSurviveRestart(t *testing.T) {
 	servertest.Slow(t)
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{})
 	b := open(t, etcd3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
@@ -241,7 +244,7 @@ func TestBackAgain(t *testing.T) {
 		t.Fatal(err)
 	}
 	servers[0].Kill()
-	closed(t, hints)
+	awaitWatchEnd(t, hints)
 	_, err = b.Read(within(t, 2*short), "/")
 	wantError(t, err, dcs.ErrUnavailable, "")
 	result := make(chan error, 1)
@@ -258,7 +261,7 @@ func TestBackAgain(t *testing.T) {
 }
 
 // TestEtcdLeaderChange: while members of etcd die one after the other and come back, a session that
-// is confirmed again and again is never told that it has lost anything.
+// is confirmed repeatedly never gets a conflict or a lost session.
 func TestEtcdLeaderChange(t *testing.T) {
 	servertest.Slow(t)
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{Members: 3})

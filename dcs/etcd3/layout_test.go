@@ -15,7 +15,8 @@ import (
 // interface shows them.
 func TestLayout(t *testing.T) {
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{})
-	dcstest.Layout(t, open(t, etcd3.Config{Endpoints: servertest.EtcdEndpoints(servers)}), nil, func(t testing.TB, folder string) map[string]dcstest.Stored {
+	b := open(t, etcd3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
+	dcstest.Layout(t, b, nil, func(t testing.TB, folder string) map[string]dcstest.Stored {
 		end := []byte(folder)
 		end[len(end)-1]++
 		question, err := json.Marshal(map[string][]byte{"key": []byte(folder), "range_end": end})

@@ -25,16 +25,16 @@ const short = 1500 * time.Millisecond
 
 // Steps that the tests of all stores take.
 var (
-	within     = storetest.Within
-	get        = storetest.Get
-	session    = storetest.Session
-	prepared   = storetest.Prepared
-	unreadable = storetest.Unreadable
-	wantError  = storetest.WantError
-	closed     = storetest.AwaitEnd
-	awaitGone  = storetest.AwaitGone
-	authority  = storetest.Authority
-	issue      = storetest.Issue
+	within              = storetest.Within
+	get                 = storetest.Get
+	session             = storetest.Session
+	withPreparedSession = storetest.Prepared
+	wantReadError       = storetest.Unreadable
+	wantError           = storetest.WantError
+	awaitWatchEnd       = storetest.AwaitEnd
+	awaitGone           = storetest.AwaitGone
+	authority           = storetest.Authority
+	issue               = storetest.Issue
 )
 
 func open(t testing.TB, cfg etcd3.Config) *etcd3.Backend {
@@ -51,10 +51,10 @@ func open(t testing.TB, cfg etcd3.Config) *etcd3.Backend {
 	return b
 }
 
-// proxied puts a proxy before each server and returns a handle that knows only those. It uses the
-// first one: the others refuse connections until the test lets them pass, as on a busy machine one
-// of them might answer earlier.
-func proxied(t testing.TB, servers []*servertest.Etcd) (*etcd3.Backend, []*faultproxy.Proxy) {
+// openViaProxies puts a proxy in front of each server and returns a backend that knows only the
+// proxies. It uses the first. The others refuse connections until the test opens them, because on a
+// busy machine one of them might respond earlier.
+func openViaProxies(t testing.TB, servers []*servertest.Etcd) (*etcd3.Backend, []*faultproxy.Proxy) {
 	t.Helper()
 	var proxies []*faultproxy.Proxy
 	cfg := etcd3.Config{InOrder: true}

@@ -15,10 +15,10 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
-// TestMemberReplaced: a member whose host is gone is removed, and another one with empty data takes
-// its place at another address. A client that was told of the first alone goes on, learns of the
-// newcomer, and is served when that is needed for a majority; the store is the same one all the
-// time, and a leader goes on proving that it leads.
+// TestMemberReplaced: a dead member is removed and replaced by an empty one at another address. A
+// client configured with only the dead member continues, discovers the new one, and is served when
+// that one is needed for a majority. The store id stays the same, and the leader's confirmations
+// keep succeeding.
 func TestMemberReplaced(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for a look at etcd's members")
@@ -33,10 +33,10 @@ func TestMemberReplaced(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	knows(t, b, servers[1].Endpoint)
-	knows(t, b, servers[2].Endpoint)
+	awaitDiscovery(t, b, servers[1].Endpoint)
+	awaitDiscovery(t, b, servers[2].Endpoint)
 
-	admin := official(t, clientv3.Config{Endpoints: servertest.EtcdEndpoints(servers)[1:]})
+	admin := newEtcdClient(t, clientv3.Config{Endpoints: servertest.EtcdEndpoints(servers)[1:]})
 	list, err := admin.MemberList(within(t, limit))
 	if err != nil {
 		t.Fatal(err)
@@ -44,19 +44,25 @@ func TestMemberReplaced(t *testing.T) {
 	servers[0].Kill()
 	for _, m := range list.Members {
 		if slices.Contains(m.ClientURLs, servers[0].Endpoint) {
-			made(t, rpctypes.ErrMemberNotFound, func(ctx context.Context) error { _, err := admin.MemberRemove(ctx, m.ID); return err })
+			changeMembership(t, rpctypes.ErrMemberNotFound, func(ctx context.Context) error {
+				_, err := admin.MemberRemove(ctx, m.ID)
+				return err
+			})
 		}
 	}
-	confirmed(t, x, tx)
+	mustConfirm(t, x, tx)
 	fresh := servertest.JoinEtcd(t, servers[1:], func(peer string) error {
-		made(t, rpctypes.ErrPeerURLExist, func(ctx context.Context) error { _, err := admin.MemberAdd(ctx, []string{peer}); return err })
+		changeMembership(t, rpctypes.ErrPeerURLExist, func(ctx context.Context) error {
+			_, err := admin.MemberAdd(ctx, []string{peer})
+			return err
+		})
 		return nil
 	})
-	confirmed(t, x, tx)
-	knows(t, b, fresh.Endpoint)
+	mustConfirm(t, x, tx)
+	awaitDiscovery(t, b, fresh.Endpoint)
 
 	servers[1].Kill() // the newcomer and one of the old are the majority
-	confirmed(t, x, tx)
+	mustConfirm(t, x, tx)
 	put(t, b, "/k", "v", nil)
 	after, err := b.Read(within(t, limit), "/")
 	if err != nil || after.StoreID != before.StoreID || after.Version <= before.Version {
@@ -64,10 +70,9 @@ func TestMemberReplaced(t *testing.T) {
 	}
 }
 
-// made makes a change of etcd's members, again for as long as etcd calls itself unhealthy or does
-// not answer: members must have seen each other for 5 s. An answer of before says that it was made
-// already.
-func made(t *testing.T, before error, change func(context.Context) error) {
+// changeMembership retries change while etcd is unhealthy or does not respond: members must have
+// been connected for 5 s. The error errAlreadyDone counts as success.
+func changeMembership(t *testing.T, errAlreadyDone error, change func(context.Context) error) {
 	t.Helper()
 	ctx := within(t, 2*limit)
 	again := time.NewTicker(200 * time.Millisecond)
@@ -77,7 +82,7 @@ func made(t *testing.T, before error, change func(context.Context) error) {
 		err := change(bounded)
 		cancel()
 		switch {
-		case err == nil, errors.Is(err, before):
+		case err == nil, errors.Is(err, errAlreadyDone):
 			return
 		case ctx.Err() != nil:
 			t.Fatal(err)
@@ -86,9 +91,9 @@ func made(t *testing.T, before error, change func(context.Context) error) {
 	}
 }
 
-// knows keeps short sessions alive, which looks at etcd's members every 20 s, until the endpoint is
-// one of the backend's.
-func knows(t *testing.T, b *etcd3.Backend, endpoint string) {
+// awaitDiscovery keeps short sessions alive until the backend knows endpoint. That refreshes the
+// member list every 20 s.
+func awaitDiscovery(t *testing.T, b *etcd3.Backend, endpoint string) {
 	t.Helper()
 	ctx := within(t, 2*limit)
 	again := time.NewTicker(200 * time.Millisecond)

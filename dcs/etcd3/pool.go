@@ -16,7 +16,7 @@ import (
 	"google.golang.org/grpc/connectivity"
 )
 
-// endpoint is one member of etcd, or what stands before it.
+// endpoint is one member of etcd, or a proxy in front of it.
 type endpoint struct {
 	address
 	name  string
@@ -26,25 +26,31 @@ type endpoint struct {
 
 // pool holds the endpoints in the order in which they should be asked: the one in use first.
 type pool struct {
-	logger *slog.Logger
-	client *clientv3.Client // that was handed over; nil: each endpoint has its own
-	files  *TLS
-	dialer *net.Dialer
-	srv    *srv           // nil: the endpoints are configured
-	wg     sync.WaitGroup // of the goroutines that wait for connections
+	logger   *slog.Logger
+	client   *clientv3.Client // supplied by the caller, or nil if each endpoint has its own
+	tlsFiles *TLS
+	dialer   *net.Dialer
+	srv      *srvDiscovery  // nil: the endpoints are configured
+	wg       sync.WaitGroup // of the goroutines that wait for connections
 
-	mu      sync.Mutex
-	given   []address // configured, or named by DNS: kept whatever the members say
-	order   []*endpoint
-	retired []*endpoint                 // left the list; somebody may still use them
-	inUse   *endpoint                   // the last that answered; nil: none has yet
-	silent  map[*endpoint]chan struct{} // closed when the endpoint falls silent, then made anew
+	mu           sync.Mutex
+	seeds        []address // configured or named by DNS, kept even if etcd does not list them
+	order        []*endpoint
+	retired      []*endpoint                 // dropped from order, but requests may still use them
+	inUse        *endpoint                   // the last that responded, nil if none has
+	unresponsive map[*endpoint]chan struct{} // closed and replaced when the endpoint times out
 }
 
 func newPool(cfg Config) (*pool, error) {
-	p := &pool{logger: cfg.Logger, client: cfg.Client, files: cfg.TLS, dialer: newDialer(cfg.Resolver), silent: map[*endpoint]chan struct{}{}}
+	p := &pool{
+		logger:       cfg.Logger,
+		client:       cfg.Client,
+		tlsFiles:     cfg.TLS,
+		dialer:       newDialer(cfg.Resolver),
+		unresponsive: map[*endpoint]chan struct{}{},
+	}
 	if cfg.SRV != "" {
-		p.srv = newSRV(cfg, p.askPeers)
+		p.srv = newSRVDiscovery(cfg, p.clientAddrsFromPeers)
 		return p, nil
 	}
 	var given []address
@@ -61,7 +67,7 @@ func newPool(cfg Config) (*pool, error) {
 	if !cfg.InOrder {
 		rand.Shuffle(len(given), func(i, j int) { given[i], given[j] = given[j], given[i] })
 	}
-	if err := p.give(given); err != nil {
+	if err := p.setSeeds(given); err != nil {
 		return nil, errors.Join(err, p.close())
 	}
 	return p, nil
@@ -103,8 +109,8 @@ func (p *pool) current() *endpoint {
 	return p.inUse
 }
 
-// avoid makes ep the last to be asked.
-func (p *pool) avoid(ep *endpoint) {
+// moveToBack makes ep the last to be asked.
+func (p *pool) moveToBack(ep *endpoint) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if i := slices.Index(p.order, ep); i >= 0 {
@@ -112,37 +118,37 @@ func (p *pool) avoid(ep *endpoint) {
 	}
 }
 
-// fellSilent says that ep did not answer in time: its watches end, as they are probably as dead as
-// the request was.
-func (p *pool) fellSilent(ep *endpoint) {
-	p.avoid(ep)
+// markUnresponsive records that ep did not respond in time. Its watches end, as they are probably
+// dead too.
+func (p *pool) markUnresponsive(ep *endpoint) {
+	p.moveToBack(ep)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	close(p.silent[ep])
-	p.silent[ep] = make(chan struct{})
+	close(p.unresponsive[ep])
+	p.unresponsive[ep] = make(chan struct{})
 }
 
-// silence returns a channel that is closed when ep falls silent.
-func (p *pool) silence(ep *endpoint) <-chan struct{} {
+// unresponsiveSignal returns a channel that is closed when ep is marked unresponsive.
+func (p *pool) unresponsiveSignal(ep *endpoint) <-chan struct{} {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.silent[ep]
+	return p.unresponsive[ep]
 }
 
-// ready returns the first connected endpoint for which use is true, connecting if there is none.
-// With nothing to choose from it waits for ctx.
-func (p *pool) ready(ctx context.Context, use func(*endpoint) bool) (*endpoint, error) {
+// awaitReady returns the first connected endpoint for which use is true, connecting if there is
+// none. With nothing to choose from it waits for ctx.
+func (p *pool) awaitReady(ctx context.Context, use func(*endpoint) bool) (*endpoint, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, context.Cause(ctx)
 	}
 	for {
-		if err := p.located(ctx); err != nil {
+		if err := p.awaitEndpoints(ctx); err != nil {
 			return nil, err
 		}
 		p.mu.Lock()
 		order := slices.Clone(p.order)
 		p.mu.Unlock()
-		// use takes locks under which we are asked
+		// Call use without mu: it takes locks whose holders call the pool.
 		candidates := slices.DeleteFunc(order, func(ep *endpoint) bool { return !use(ep) })
 		for _, ep := range candidates {
 			if ep.conn.GetState() == connectivity.Ready {
@@ -152,22 +158,22 @@ func (p *pool) ready(ctx context.Context, use func(*endpoint) bool) (*endpoint, 
 		if p.srv == nil {
 			return p.connect(ctx, candidates)
 		}
-		// Those that DNS named may all be gone, and others be named by now.
-		waiting, cancel := context.WithTimeout(ctx, srvPause)
+		// The endpoints from DNS may all be gone, and DNS may name others by now.
+		waiting, cancel := context.WithTimeout(ctx, srvLookupInterval)
 		ep, err := p.connect(waiting, candidates)
 		cancel()
 		if err == nil || ctx.Err() != nil {
 			return ep, err
 		}
-		p.lookAgain(ctx)
+		p.refreshFromDNS(ctx)
 	}
 }
 
-// headStart is what the first candidate has before the second, so that a healthy store gets one
-// connection and not two.
+// headStart is the delay between dialing the first and the second candidate, so that a healthy
+// store gets only one connection.
 const headStart = 30 * time.Millisecond
 
-// connect brings candidates up, two at a time, and returns the first that is.
+// connect dials candidates two at a time and returns the first that connects.
 func (p *pool) connect(ctx context.Context, candidates []*endpoint) (*endpoint, error) {
 	waiting, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -176,7 +182,7 @@ func (p *pool) connect(ctx context.Context, candidates []*endpoint) (*endpoint, 
 		p.wg.Add(1)
 		go func() {
 			defer p.wg.Done()
-			if connected(waiting, ep.conn, time.Duration(i/2)*redialEvery/2+time.Duration(i%2)*headStart) {
+			if awaitConnected(waiting, ep.conn, time.Duration(i/2)*redialInterval/2+time.Duration(i%2)*headStart) {
 				up <- ep
 			}
 		}()
@@ -189,8 +195,8 @@ func (p *pool) connect(ctx context.Context, candidates []*endpoint) (*endpoint, 
 	}
 }
 
-// connected waits until conn is up, beginning after a pause.
-func connected(ctx context.Context, conn *grpc.ClientConn, pause time.Duration) bool {
+// awaitConnected waits until conn is up, beginning after a pause.
+func awaitConnected(ctx context.Context, conn *grpc.ClientConn, pause time.Duration) bool {
 	if pause > 0 {
 		select {
 		case <-ctx.Done():
@@ -214,9 +220,9 @@ func connected(ctx context.Context, conn *grpc.ClientConn, pause time.Duration) 
 	}
 }
 
-// first names the endpoint that would be asked next, "" if none is known, and reports whether one
-// of them is connected.
-func (p *pool) first() (name string, up bool) {
+// firstEndpoint names the endpoint that would be asked next, "" if none is known, and reports
+// whether one of them is connected.
+func (p *pool) firstEndpoint() (name string, up bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, ep := range p.order {
@@ -226,31 +232,31 @@ func (p *pool) first() (name string, up bool) {
 	return name, up
 }
 
-// complaint asks gRPC why there is no connection, in the order of the endpoints. It sends nothing
-// to an endpoint that is down.
-func (p *pool) complaint() (name string, err error) {
+// connectError returns the first endpoint for which gRPC knows why it has no connection, and that
+// error. It sends nothing to an endpoint that is down.
+func (p *pool) connectError() (name string, err error) {
 	p.mu.Lock()
 	order := slices.Clone(p.order)
 	p.mu.Unlock()
 	if len(order) == 0 {
-		return p.srv.complaint()
+		return p.srv.lastError()
 	}
 	for _, ep := range order {
-		if err := ep.failure(); err != nil {
+		if err := ep.connectError(); err != nil {
 			return ep.name, err
 		}
 	}
 	return "", nil
 }
 
-// failure is why the endpoint has no connection; nil if that is unknown. gRPC tells it only as the
-// error of a request, which fails at once. If the connection comes up meanwhile, the request is
-// cancelled: the caller's time is over.
-func (ep *endpoint) failure() error {
+// connectError returns why the endpoint has no connection, or nil if that is unknown. gRPC reveals
+// it only as the error of a request, which fails at once. If the connection comes up meanwhile, the
+// request is cancelled, because the caller's deadline has passed.
+func (ep *endpoint) connectError() error {
 	if ep.conn.GetState() != connectivity.TransientFailure {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience) // an embedder's interceptor may block
+	ctx, cancel := context.WithTimeout(context.Background(), hedgeDelay) // an embedder's interceptor may block
 	var watcher sync.WaitGroup
 	defer watcher.Wait()
 	defer cancel()
@@ -258,8 +264,8 @@ func (ep *endpoint) failure() error {
 		ep.conn.WaitForStateChange(ctx, connectivity.TransientFailure)
 		cancel()
 	})
-	_, _, err := unary(func(ctx context.Context, over *line) (*clientv3.AuthStatusResponse, error) {
-		return over.auth().AuthStatus(ctx)
+	_, _, err := unaryCall(func(ctx context.Context, conn *singleShotConn) (*clientv3.AuthStatusResponse, error) {
+		return conn.auth().AuthStatus(ctx)
 	})(ctx, ep.conn)
 	if ctx.Err() != nil {
 		return nil

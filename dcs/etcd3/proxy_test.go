@@ -20,7 +20,7 @@ func TestGRPCProxy(t *testing.T) {
 	t.Parallel()
 	proxy := grpcProxy(t, servertest.StartEtcd(t, servertest.EtcdOptions{})[0])
 	dcstest.Run(t, dcstest.Harness{
-		New:         func(t testing.TB) dcs.Backend { return fresh(t, proxy) },
+		New:         func(t testing.TB) dcs.Backend { return newBackend(t, proxy) },
 		MinTTL:      2 * time.Second,
 		NoLeakCheck: true, // runs side by side; TestMain checks when all have ended
 	})
@@ -35,8 +35,11 @@ func grpcProxy(t *testing.T, s *servertest.Etcd) string {
 	}
 	address := servertest.FreeAddress(t)
 	url := "http://" + address
-	p := &grpcProxyServer{servertest.Process{Program: "etcd's proxy", Args: []string{program, "grpc-proxy", "start", "--endpoints", s.Endpoint, "--listen-addr", address},
-		LogFile: filepath.Join(t.TempDir(), "proxy.log")}}
+	p := &grpcProxyServer{servertest.Process{
+		Program: "etcd's proxy",
+		Args:    []string{program, "grpc-proxy", "start", "--endpoints", s.Endpoint, "--listen-addr", address},
+		LogFile: filepath.Join(t.TempDir(), "proxy.log"),
+	}}
 	b := open(t, etcd3.Config{Endpoints: []string{url}})
 	p.Serves = func(ctx context.Context) bool {
 		_, err := b.Read(ctx, "/")

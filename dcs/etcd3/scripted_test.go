@@ -18,26 +18,26 @@ import (
 	"github.com/tanist-ha/tanist/dcs/etcd3"
 )
 
-// scripted speaks etcd's protocol and says what a test tells it to: answers that a real etcd gives
-// only at rare moments.
-type scripted struct {
+// scriptedServer speaks etcd's protocol with responses set by the test, which a real etcd gives
+// only rarely.
+type scriptedServer struct {
 	pb.UnimplementedKVServer
 	pb.UnimplementedLeaseServer
 
-	mu    sync.Mutex
-	alive []uint64 // raft terms of the next keepalives; the last one is repeated
-	txns  []answer // the next answers to transactions; the last one is repeated
-	heard []string // the requests, in short
+	mu             sync.Mutex
+	keepAliveTerms []uint64      // raft terms of the next keepalives; the last one is repeated
+	txns           []txnResponse // the next answers to transactions; the last one is repeated
+	requests       []string      // the requests, in short
 }
 
-type answer struct {
-	term  uint64
-	other bool // another cluster answers
-	no    bool // conditions do not hold
-	err   error
+type txnResponse struct {
+	term         uint64
+	otherCluster bool // another cluster answers
+	conflict     bool // conditions do not hold
+	err          error
 }
 
-func next[T any](list *[]T) T {
+func popOrRepeatLast[T any](list *[]T) T {
 	first := (*list)[0]
 	if len(*list) > 1 {
 		*list = (*list)[1:]
@@ -45,42 +45,46 @@ func next[T any](list *[]T) T {
 	return first
 }
 
-func (s *scripted) LeaseGrant(context.Context, *pb.LeaseGrantRequest) (*pb.LeaseGrantResponse, error) {
-	return &pb.LeaseGrantResponse{Header: &pb.ResponseHeader{ClusterId: 1, RaftTerm: 1, Revision: 1}, ID: 7, TTL: 30}, nil
+func (s *scriptedServer) LeaseGrant(context.Context, *pb.LeaseGrantRequest) (*pb.LeaseGrantResponse, error) {
+	header := &pb.ResponseHeader{ClusterId: 1, RaftTerm: 1, Revision: 1}
+	return &pb.LeaseGrantResponse{Header: header, ID: 7, TTL: 30}, nil
 }
 
-func (s *scripted) LeaseKeepAlive(stream grpc.BidiStreamingServer[pb.LeaseKeepAliveRequest, pb.LeaseKeepAliveResponse]) error {
+func (s *scriptedServer) LeaseKeepAlive(
+	stream grpc.BidiStreamingServer[pb.LeaseKeepAliveRequest, pb.LeaseKeepAliveResponse],
+) error {
 	r, err := stream.Recv()
 	if err != nil {
 		return err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.heard = append(s.heard, "keepalive")
-	return stream.Send(&pb.LeaseKeepAliveResponse{Header: &pb.ResponseHeader{ClusterId: 1, RaftTerm: next(&s.alive), Revision: 1}, ID: r.ID, TTL: 30})
+	s.requests = append(s.requests, "keepalive")
+	header := &pb.ResponseHeader{ClusterId: 1, RaftTerm: popOrRepeatLast(&s.keepAliveTerms), Revision: 1}
+	return stream.Send(&pb.LeaseKeepAliveResponse{Header: header, ID: r.ID, TTL: 30})
 }
 
-func (s *scripted) Txn(_ context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
+func (s *scriptedServer) Txn(_ context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if r.Success[0].GetRequestPut() != nil {
-		s.heard = append(s.heard, "write")
+		s.requests = append(s.requests, "write")
 	} else {
-		s.heard = append(s.heard, "compare")
+		s.requests = append(s.requests, "compare")
 	}
-	a := next(&s.txns)
+	a := popOrRepeatLast(&s.txns)
 	if a.err != nil {
 		return nil, a.err
 	}
 	h := &pb.ResponseHeader{ClusterId: 1, RaftTerm: a.term, Revision: 9}
-	if a.other {
+	if a.otherCluster {
 		h.ClusterId = 2
 	}
-	return &pb.TxnResponse{Header: h, Succeeded: !a.no}, nil
+	return &pb.TxnResponse{Header: h, Succeeded: !a.conflict}, nil
 }
 
 // serve runs s, and returns its address.
-func (s *scripted) serve(t *testing.T) string {
+func (s *scriptedServer) serve(t *testing.T) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -104,33 +108,37 @@ func (s *scripted) serve(t *testing.T) string {
 func TestConfirmNeedsOneTerm(t *testing.T) {
 	for name, c := range map[string]struct {
 		alive []uint64
-		txns  []answer
+		txns  []txnResponse
 		want  error
 		heard []string
 	}{
-		"same term": {[]uint64{5}, []answer{{term: 5}}, nil, []string{"keepalive", "write"}},
-		"deposed leader took the keepalive": {[]uint64{5, 6}, []answer{{term: 6}}, nil,
+		"same term": {[]uint64{5}, []txnResponse{{term: 5}}, nil, []string{"keepalive", "write"}},
+		"deposed leader took the keepalive": {[]uint64{5, 6}, []txnResponse{{term: 6}}, nil,
 			[]string{"keepalive", "write", "keepalive", "compare"}},
-		"and goes on taking them": {[]uint64{5, 5, 5, 6}, []answer{{term: 6}}, nil,
+		"and goes on taking them": {[]uint64{5, 5, 5, 6}, []txnResponse{{term: 6}}, nil,
 			[]string{"keepalive", "write", "keepalive", "keepalive", "keepalive", "compare"}},
-		"terms change all the time": {[]uint64{5, 6, 7}, []answer{{term: 6}, {term: 7}}, nil,
+		"terms change all the time": {[]uint64{5, 6, 7}, []txnResponse{{term: 6}, {term: 7}}, nil,
 			[]string{"keepalive", "write", "keepalive", "compare", "keepalive", "compare"}},
-		"lost between the terms, though something was written": {[]uint64{5, 6}, []answer{{term: 6}, {term: 6, no: true}}, dcs.ErrUnknown,
-			[]string{"keepalive", "write", "keepalive", "compare"}},
-		"not ours": {[]uint64{5}, []answer{{term: 6, no: true}}, dcs.ErrConflict, []string{"keepalive", "write"}},
+		"lost between the terms, though something was written": {
+			[]uint64{5, 6}, []txnResponse{{term: 6}, {term: 6, conflict: true}}, dcs.ErrUnknown,
+			[]string{"keepalive", "write", "keepalive", "compare"},
+		},
+		"not ours": {[]uint64{5}, []txnResponse{{term: 6, conflict: true}}, dcs.ErrConflict,
+			[]string{"keepalive", "write"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := &scripted{alive: c.alive, txns: c.txns}
+			s := &scriptedServer{keepAliveTerms: c.alive, txns: c.txns}
 			b := open(t, etcd3.Config{Endpoints: []string{s.serve(t)}})
 			x := session(t, b, 30e9)
 			applied, err := x.Confirm(within(t, limit), dcs.Txn{
 				If: []dcs.Cond{{Key: "/leader", Session: x.ID()}},
 				Do: []dcs.Write{{Key: "/status"}},
 			})
-			if !errors.Is(err, c.want) || errors.Is(err, dcs.ErrConflict) != (c.want == dcs.ErrConflict) || err == nil && applied.Version != 9 {
+			if !errors.Is(err, c.want) || errors.Is(err, dcs.ErrConflict) != (c.want == dcs.ErrConflict) ||
+				err == nil && applied.Version != 9 {
 				t.Errorf("got %+v, %v; want %v", applied, err, c.want)
 			}
-			if diff := cmp.Diff(c.heard, s.heard); diff != "" {
+			if diff := cmp.Diff(c.heard, s.requests); diff != "" {
 				t.Errorf("requests (-want +got):\n%s", diff)
 			}
 		})
@@ -145,11 +153,13 @@ func TestWriteIsSentOnce(t *testing.T) {
 		want  error
 		sent  int
 	}{
-		"timeout in etcd":          {rpctypes.ErrGRPCTimeout, dcs.ErrUnknown, 1},
-		"leader failed":            {rpctypes.ErrGRPCTimeoutDueToLeaderFail, dcs.ErrUnknown, 1},
-		"server stopped":           {rpctypes.ErrGRPCStopped, dcs.ErrUnknown, 1},
-		"leader changed":           {rpctypes.ErrGRPCLeaderChanged, dcs.ErrUnknown, 1},
-		"deadline from a proxy":    {status.Error(codes.DeadlineExceeded, "context deadline exceeded"), dcs.ErrUnknown, 1},
+		"timeout in etcd": {rpctypes.ErrGRPCTimeout, dcs.ErrUnknown, 1},
+		"leader failed":   {rpctypes.ErrGRPCTimeoutDueToLeaderFail, dcs.ErrUnknown, 1},
+		"server stopped":  {rpctypes.ErrGRPCStopped, dcs.ErrUnknown, 1},
+		"leader changed":  {rpctypes.ErrGRPCLeaderChanged, dcs.ErrUnknown, 1},
+		"deadline from a proxy": {
+			status.Error(codes.DeadlineExceeded, "context deadline exceeded"), dcs.ErrUnknown, 1,
+		},
 		"unavailable from a proxy": {status.Error(codes.Unavailable, "upstream"), dcs.ErrUnknown, 1},
 		"leader loss as unknown":   {status.Error(codes.Unknown, "raft proposal dropped"), dcs.ErrUnknown, 1},
 		"no leader":                {rpctypes.ErrGRPCNoLeader, nil, 2},
@@ -159,12 +169,17 @@ func TestWriteIsSentOnce(t *testing.T) {
 		"lease gone":               {rpctypes.ErrGRPCLeaseNotFound, dcs.ErrSessionLost, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
-			for how, open := range map[string]func(testing.TB, ...string) dcs.Backend{"our client": fresh, "a client that was handed over": handedOver, "one that repeats": stubborn} {
-				s := &scripted{txns: []answer{{err: c.first}, {term: 5}}}
+			for how, open := range map[string]func(testing.TB, ...string) dcs.Backend{
+				"our client":        newBackend,
+				"a supplied client": newWithSuppliedClient,
+				"a retrying client": newWithRetryingClient,
+			} {
+				s := &scriptedServer{txns: []txnResponse{{err: c.first}, {term: 5}}}
 				b := open(t, s.serve(t))
 				_, err := b.Apply(within(t, limit), dcs.Txn{Do: []dcs.Write{{Key: "/k"}}})
-				if !errors.Is(err, c.want) || len(s.heard) != c.sent {
-					t.Errorf("%s: got %v after %d requests; want %v after %d", how, err, len(s.heard), c.want, c.sent)
+				if !errors.Is(err, c.want) || len(s.requests) != c.sent {
+					t.Errorf("%s: got %v after %d requests; want %v after %d",
+						how, err, len(s.requests), c.want, c.sent)
 				}
 				if err := b.Close(); err != nil {
 					t.Error(err)
@@ -182,14 +197,16 @@ func TestLeaseOfAnotherStore(t *testing.T) {
 		want  error
 	}{"the same store": {false, dcs.ErrSessionLost}, "another one": {true, dcs.ErrUnknown}} {
 		t.Run(name, func(t *testing.T) {
-			s := &scripted{txns: []answer{{err: rpctypes.ErrGRPCLeaseNotFound}, {term: 5, other: c.other}}}
+			s := &scriptedServer{txns: []txnResponse{
+				{err: rpctypes.ErrGRPCLeaseNotFound}, {term: 5, otherCluster: c.other},
+			}}
 			b := open(t, etcd3.Config{Endpoints: []string{s.serve(t)}})
 			x := session(t, b, 30e9)
 			_, err := b.Apply(within(t, limit), dcs.Txn{Do: []dcs.Write{{Key: "/members/a", Session: x}}})
 			if !errors.Is(err, c.want) {
 				t.Errorf("got %v, want %v", err, c.want)
 			}
-			if diff := cmp.Diff([]string{"write", "compare"}, s.heard); diff != "" {
+			if diff := cmp.Diff([]string{"write", "compare"}, s.requests); diff != "" {
 				t.Errorf("requests (-want +got):\n%s", diff)
 			}
 		})

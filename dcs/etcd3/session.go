@@ -16,7 +16,7 @@ type session struct {
 	backend *Backend
 	lease   clientv3.LeaseID
 	ttl     time.Duration
-	store   string // that granted it
+	storeID string // that granted it
 }
 
 var _ dcs.Session = (*session)(nil)
@@ -24,8 +24,8 @@ var _ dcs.Session = (*session)(nil)
 var (
 	errNoLease    = errors.New("the lease has expired or was revoked")
 	errOtherStore = errors.New("the session was granted by a different store")
-	// errChangedAfter: what Confirm wrote went through, and did not stay.
-	errChangedAfter = errors.New("etcd's leader changed meanwhile, and so did the keys")
+	// errChangedAfterWrite means that Confirm's writes were applied and then changed again.
+	errChangedAfterWrite = errors.New("etcd's leader changed meanwhile, and so did the keys")
 )
 
 // ID is the lease id in hexadecimal.
@@ -50,11 +50,12 @@ func (s *session) KeepAlive(ctx context.Context) (dcs.Version, error) {
 }
 
 func (s *session) keepAlive(ctx context.Context, op string) (*pb.ResponseHeader, error) {
-	r, err := repeat(ctx, s.backend, kind{op: op, changes: true}, heard(s.backend, keepAlive(s.lease)))
+	renew := withTermCheck(s.backend, keepAliveCall(s.lease))
+	r, err := sendWithRetry(ctx, s.backend, requestKind{op: op, mutates: true}, renew)
 	switch {
 	case err != nil:
 		return nil, err
-	case s.backend.era.store() != s.store:
+	case s.backend.tracker.storeID() != s.storeID:
 		return nil, &dcs.StoreError{Store: storeName, Op: op, Class: dcs.ErrSessionLost, Err: errOtherStore}
 	case r.TTL <= 0:
 		return nil, &dcs.StoreError{Store: storeName, Op: op, Class: dcs.ErrSessionLost, Err: errNoLease}
@@ -69,13 +70,13 @@ func (s *session) keepAlive(ctx context.Context, op string) (*pb.ResponseHeader,
 // keepalive is filled before the lease is prolonged, and a transaction that goes through later in
 // that same term shows that the leader of that term was still the real one.
 //
-// When tx was applied and only its term did not fit, the repetition compares instead of writing:
-// the keys that tx wrote must still be as it left them, the others as tx wanted them. If they are
-// not, that is no conflict, which says that nothing was written: dcs.ErrUnknown, and the next
-// confirmation tells.
+// If tx was applied and only its term differed, the retry compares instead of writing. The keys
+// that tx wrote must be as it left them, and the others as tx required. If they are not, the result
+// is dcs.ErrUnknown, because a conflict would mean that nothing was written. The next confirmation
+// settles it.
 //
-// When another store answers than the one that granted the session, or that one after it was
-// restored, what is missing there says nothing about the key: dcs.ErrUnknown.
+// If the store that responds did not grant the session, or was restored since, a missing key proves
+// nothing. The result is dcs.ErrUnknown.
 func (s *session) Confirm(ctx context.Context, tx dcs.Txn) (dcs.Applied, error) {
 	ctx, end, err := s.backend.life.Begin(ctx, "confirm")
 	if err != nil {
@@ -86,25 +87,25 @@ func (s *session) Confirm(ctx context.Context, tx dcs.Txn) (dcs.Applied, error) 
 	for {
 		alive, err := s.keepAlive(ctx, "confirm")
 		if errors.Is(err, errNoLease) {
-			err = s.stillThere(ctx, err)
+			err = s.verifyLost(ctx, err)
 		}
 		if err != nil {
-			return dcs.Applied{}, unknownAfter(first != nil, err)
+			return dcs.Applied{}, reclassifyAsUnknown(first != nil, err)
 		}
 		r, err := s.backend.apply(ctx, "confirm", tx)
 		switch {
 		case err != nil:
-			return dcs.Applied{}, unknownAfter(true, err) // the lease was prolonged
-		case s.backend.era.store() != s.store:
-			return dcs.Applied{}, &dcs.StoreError{Store: storeName, Op: "confirm", Class: dcs.ErrUnknown, Err: errOtherStore}
+			return dcs.Applied{}, reclassifyAsUnknown(true, err) // the lease was prolonged
+		case s.backend.tracker.storeID() != s.storeID:
+			return dcs.Applied{}, confirmUnknownError(errOtherStore)
 		case !r.Succeeded && first != nil:
-			return dcs.Applied{}, &dcs.StoreError{Store: storeName, Op: "confirm", Class: dcs.ErrUnknown, Err: errChangedAfter}
+			return dcs.Applied{}, confirmUnknownError(errChangedAfterWrite)
 		case !r.Succeeded:
 			return dcs.Applied{}, &dcs.StoreError{Store: storeName, Op: "confirm", Class: dcs.ErrConflict}
 		}
 		if first == nil {
-			a := applied(tx, r)
-			first, tx = &a, again(tx, a.Version)
+			a := decodeApplied(tx, r)
+			first, tx = &a, recheckTxn(tx, a.Version)
 		}
 		if r.Header.RaftTerm == alive.RaftTerm {
 			return *first, nil
@@ -112,21 +113,26 @@ func (s *session) Confirm(ctx context.Context, tx dcs.Txn) (dcs.Applied, error) 
 	}
 }
 
-// stillThere looks, when the lease is gone, whether the store is the one that granted it: a
-// keepalive's answer does not show that.
-func (s *session) stillThere(ctx context.Context, gone error) error {
+// confirmUnknownError is the error of a confirmation whose outcome is unknown because of cause.
+func confirmUnknownError(cause error) error {
+	return &dcs.StoreError{Store: storeName, Op: "confirm", Class: dcs.ErrUnknown, Err: cause}
+}
+
+// verifyLost is called when the lease is gone. It checks that this is the store that granted the
+// lease, which a keepalive's response does not show.
+func (s *session) verifyLost(ctx context.Context, gone error) error {
 	if _, err := s.backend.apply(ctx, "compare", dcs.Txn{}); err != nil {
-		return unknownAfter(true, err)
+		return reclassifyAsUnknown(true, err)
 	}
-	if s.backend.era.store() != s.store {
+	if s.backend.tracker.storeID() != s.storeID {
 		return &dcs.StoreError{Store: storeName, Op: "compare", Class: dcs.ErrUnknown, Err: errOtherStore}
 	}
 	return gone
 }
 
-// unknownAfter corrects the class of the error that a confirmation ends with: after its first part
-// something has happened, and another store's word about the session is none about the key.
-func unknownAfter(somethingHappened bool, err error) error {
+// reclassifyAsUnknown corrects the class of a confirmation's error. After its first step something
+// has already happened, and a session lost in a different store proves nothing about the key.
+func reclassifyAsUnknown(somethingHappened bool, err error) error {
 	var e *dcs.StoreError
 	if errors.As(err, &e) && (somethingHappened && e.Class == dcs.ErrUnavailable || errors.Is(e.Err, errOtherStore)) {
 		e.Class = dcs.ErrUnknown
@@ -134,17 +140,17 @@ func unknownAfter(somethingHappened bool, err error) error {
 	return err
 }
 
-// Close revokes the lease, and with it its keys. A lease that is gone already is as good.
+// Close revokes the lease, and with it its keys. A lease that is already gone is not an error.
 func (s *session) Close(ctx context.Context) error {
 	ctx, end, err := s.backend.life.Begin(ctx, "close session")
 	if err != nil {
 		return err
 	}
 	defer end()
-	revoke := unary(func(ctx context.Context, over *line) (*clientv3.LeaseRevokeResponse, error) {
-		return over.leases().Revoke(ctx, s.lease)
+	revoke := unaryCall(func(ctx context.Context, conn *singleShotConn) (*clientv3.LeaseRevokeResponse, error) {
+		return conn.leases().Revoke(ctx, s.lease)
 	})
-	_, err = repeat(ctx, s.backend, kind{op: "close session", changes: true}, revoke)
+	_, err = sendWithRetry(ctx, s.backend, requestKind{op: "close session", mutates: true}, revoke)
 	if errors.Is(err, dcs.ErrSessionLost) {
 		return nil
 	}

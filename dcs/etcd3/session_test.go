@@ -13,8 +13,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
-// official is etcd's own client, as a second opinion.
-func official(t testing.TB, cfg clientv3.Config) *clientv3.Client {
+// newEtcdClient is etcd's own client, as a second opinion.
+func newEtcdClient(t testing.TB, cfg clientv3.Config) *clientv3.Client {
 	t.Helper()
 	cfg.Logger = zap.NewNop()
 	c, err := clientv3.New(cfg)
@@ -30,7 +30,7 @@ func official(t testing.TB, cfg clientv3.Config) *clientv3.Client {
 func TestSessionIsALease(t *testing.T) {
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{})
 	b := open(t, etcd3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
-	other := official(t, clientv3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
+	other := newEtcdClient(t, clientv3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
 	x := session(t, b, 1500*time.Millisecond)
 	if x.TTL() != 2*time.Second {
 		t.Errorf("a session of 1.5 s has a TTL of %s; want 2 s, in whole seconds", x.TTL())
@@ -69,7 +69,7 @@ func TestSessionIsALease(t *testing.T) {
 func TestConfirmSeesDeletion(t *testing.T) {
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{})
 	b := open(t, etcd3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
-	other := official(t, clientv3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
+	other := newEtcdClient(t, clientv3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
 	x := session(t, b, 30*time.Second)
 	created := put(t, b, "/leader", "a", x)
 	tx := dcs.Txn{
@@ -125,10 +125,10 @@ func TestWipedStore(t *testing.T) {
 	put(t, b, "/leader", "a", session(t, b, 30*time.Second))
 }
 
-// TestCost counts requests by etcd's own metrics: a keepalive is one, a confirmation two, a read or
-// a transaction one, and a watch one for its whole life. None of them counts as failed, which
-// operators have alerts for.
-func TestCost(t *testing.T) {
+// TestRequestCounts counts requests by etcd's own metrics: a keepalive is one, a confirmation two,
+// a read or a transaction one, and a watch one for its whole life. None of them counts as failed,
+// which operators have alerts for.
+func TestRequestCounts(t *testing.T) {
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{})
 	b := open(t, etcd3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
 	x := session(t, b, 30*time.Second)
@@ -158,7 +158,11 @@ func TestCost(t *testing.T) {
 			got[k] = d
 		}
 	}
-	want := map[string]int{"LeaseKeepAlive": 2 * n, "LeaseKeepAlive OK": 2 * n, "Txn": n, "Txn OK": n, "Range": n, "Range OK": n}
+	want := map[string]int{
+		"LeaseKeepAlive": 2 * n, "LeaseKeepAlive OK": 2 * n,
+		"Txn": n, "Txn OK": n,
+		"Range": n, "Range OK": n,
+	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("requests that etcd handled (-want +got):\n%s", diff)
 	}

@@ -10,38 +10,43 @@ import (
 	"time"
 )
 
-// srv finds endpoints by DNS, as RFC 2782 and etcd's discovery guide have it.
-type srv struct {
+// srvDiscovery finds endpoints by DNS, following RFC 2782 and etcd's discovery guide.
+type srvDiscovery struct {
 	domain, suffix string
 	resolver       *net.Resolver
-	asking         chan struct{} // capacity 1: held by the one who asks
-	// ask turns addresses where members talk to each other into those for clients.
-	ask func(ctx context.Context, peers []address) ([]address, error)
+	lookupLock     chan struct{} // capacity 1, held during a lookup
+	// resolvePeers turns peer addresses into client addresses.
+	resolvePeers func(ctx context.Context, peers []address) ([]address, error)
 
-	mu   sync.Mutex
-	last time.Time // when DNS was asked last
-	err  error     // of that attempt
+	mu         sync.Mutex
+	lastLookup time.Time // when DNS was asked last
+	err        error     // of that attempt
 }
 
-func newSRV(cfg Config, ask func(context.Context, []address) ([]address, error)) *srv {
+func newSRVDiscovery(cfg Config, resolvePeers func(context.Context, []address) ([]address, error)) *srvDiscovery {
 	r := cfg.Resolver
 	if r == nil {
 		r = net.DefaultResolver
 	}
-	return &srv{domain: cfg.SRV, suffix: cfg.SRVSuffix, resolver: r, asking: make(chan struct{}, 1), ask: ask}
+	return &srvDiscovery{
+		domain:       cfg.SRV,
+		suffix:       cfg.SRVSuffix,
+		resolver:     r,
+		lookupLock:   make(chan struct{}, 1),
+		resolvePeers: resolvePeers,
+	}
 }
 
 // srvService is a name that is looked up.
 type srvService struct {
 	name   string
 	secure bool
-	// its records name the ports on which the members talk to each other: who is there is asked for
-	// the ports of clients
+	// peers is set if the records name peer ports, which are then queried for the client addresses.
 	peers bool
 }
 
-// srvServices are looked up in this order until one is known: those for clients, under the present
-// and the former name, then those that etcd itself starts by. The order is Patroni's.
+// srvServices are looked up in this order until one exists: the client records under their current
+// and former names, then the records that etcd itself bootstraps from. The order is Patroni's.
 var srvServices = []srvService{
 	{"etcd-client-ssl", true, false}, {"etcd-client", false, false}, {"etcd-ssl", true, false}, {"etcd", false, false},
 	{"etcd-server-ssl", true, true}, {"etcd-server", false, true},
@@ -50,32 +55,31 @@ var srvServices = []srvService{
 var errNoSRV = errors.New("DNS has no etcd records for this domain")
 
 // lookup returns the endpoints, by priority and weight of their records.
-func (s *srv) lookup(ctx context.Context) ([]address, error) {
+func (s *srvDiscovery) lookup(ctx context.Context) ([]address, error) {
 	var firstErr error
 	for _, service := range srvServices {
 		found, err := s.records(ctx, service)
 		var dns *net.DNSError
 		if err != nil && !(errors.As(err, &dns) && dns.IsNotFound) {
-			// A name that could not be looked up may be the one that is there: the next must not
-			// take its place.
-			return nil, s.failed(err)
+			// The name whose lookup failed may exist, so do not fall back to the next one.
+			return nil, s.recordResult(err)
 		}
 		if len(found) > 0 && service.peers {
-			found, err = s.ask(ctx, found)
-			return found, s.failed(err)
+			found, err = s.resolvePeers(ctx, found)
+			return found, s.recordResult(err)
 		}
 		if len(found) > 0 {
-			return found, s.failed(nil)
+			return found, s.recordResult(nil)
 		}
 		if firstErr == nil {
 			firstErr = err
 		}
 	}
-	return nil, s.failed(errors.Join(errNoSRV, firstErr))
+	return nil, s.recordResult(errors.Join(errNoSRV, firstErr))
 }
 
 // records looks one name up.
-func (s *srv) records(ctx context.Context, service srvService) ([]address, error) {
+func (s *srvDiscovery) records(ctx context.Context, service srvService) ([]address, error) {
 	name := service.name
 	if s.suffix != "" {
 		name += "-" + s.suffix
@@ -84,29 +88,30 @@ func (s *srv) records(ctx context.Context, service srvService) ([]address, error
 	var found []address
 	for _, r := range records {
 		host := strings.TrimSuffix(r.Target, ".")
-		found = append(found, address{hostport: net.JoinHostPort(host, strconv.Itoa(int(r.Port))), secure: service.secure})
+		hostport := net.JoinHostPort(host, strconv.Itoa(int(r.Port)))
+		found = append(found, address{hostport: hostport, secure: service.secure})
 	}
 	return found, err
 }
 
-func (s *srv) failed(err error) error {
+func (s *srvDiscovery) recordResult(err error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.err, s.last = err, time.Now()
+	s.err, s.lastLookup = err, time.Now()
 	return err
 }
 
-// srvPause is how long DNS is left alone after an answer.
-const srvPause = 5 * time.Second
+// srvLookupInterval is the minimum time between a DNS response and the next refresh.
+const srvLookupInterval = 5 * time.Second
 
-func (s *srv) due() bool {
+func (s *srvDiscovery) isLookupDue() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return time.Since(s.last) > srvPause
+	return time.Since(s.lastLookup) > srvLookupInterval
 }
 
-// complaint says why no endpoint is known.
-func (s *srv) complaint() (name string, err error) {
+// lastError says why no endpoint is known.
+func (s *srvDiscovery) lastError() (name string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return "domain " + s.domain, s.err

@@ -21,17 +21,22 @@ func transportCredentials(a address, files *TLS) credentials.TransportCredential
 	if files == nil {
 		files = &TLS{}
 	}
-	return &freshTLS{TransportCredentials: credentials.NewTLS(&tls.Config{MinVersion: tls.VersionTLS12}), files: *files}
+	return &reloadingTLS{
+		TransportCredentials: credentials.NewTLS(&tls.Config{MinVersion: tls.VersionTLS12}),
+		files:                *files,
+	}
 }
 
-// freshTLS is TLS whose certificates are read from their files at each handshake, so that renewing
-// them needs no restart.
-type freshTLS struct {
+// reloadingTLS is TLS whose certificates are read from their files at each handshake, so that
+// renewing them needs no restart.
+type reloadingTLS struct {
 	credentials.TransportCredentials // of an empty configuration: tells gRPC what kind this is
 	files                            TLS
 }
 
-func (f *freshTLS) ClientHandshake(ctx context.Context, authority string, raw net.Conn) (net.Conn, credentials.AuthInfo, error) {
+func (f *reloadingTLS) ClientHandshake(
+	ctx context.Context, authority string, raw net.Conn,
+) (net.Conn, credentials.AuthInfo, error) {
 	cfg, err := f.files.load()
 	if err != nil {
 		return nil, nil, err
@@ -40,16 +45,17 @@ func (f *freshTLS) ClientHandshake(ctx context.Context, authority string, raw ne
 	if err != nil {
 		return nil, nil, tlsfile.Refusal(err, cfg)
 	}
-	return &tellingConn{Conn: tlsfile.Telling(conn, cfg), unreadable: make(chan struct{})}, info, nil
+	return &alertReportingConn{Conn: tlsfile.Telling(conn, cfg), readFailed: make(chan struct{})}, info, nil
 }
 
-// tellingConn prefers the reason. In TLS 1.3 the client is done before the server has looked at its
-// certificate; a refusal arrives as an alert to read, while a write may find the connection closed
-// first, and its error says nothing.
-type tellingConn struct {
+// alertReportingConn makes a failed write return the read error, which has the reason. In TLS 1.3
+// the client finishes the handshake before the server has checked its certificate. A refusal
+// arrives as an alert to read, but a write may find the connection closed first and get a
+// meaningless error.
+type alertReportingConn struct {
 	net.Conn
 	once       sync.Once
-	unreadable chan struct{} // closed when err is set
+	readFailed chan struct{} // closed when err is set
 	err        error
 }
 
@@ -57,22 +63,22 @@ type tellingConn struct {
 // of microseconds.
 const alertWait = 100 * time.Millisecond
 
-func (c *tellingConn) Read(b []byte) (int, error) {
+func (c *alertReportingConn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if err != nil {
 		c.once.Do(func() {
 			c.err = err
-			close(c.unreadable)
+			close(c.readFailed)
 		})
 	}
 	return n, err
 }
 
-func (c *tellingConn) Write(b []byte) (int, error) {
+func (c *alertReportingConn) Write(b []byte) (int, error) {
 	n, err := c.Conn.Write(b)
 	if err != nil {
 		select {
-		case <-c.unreadable:
+		case <-c.readFailed:
 			err = c.err
 		case <-time.After(alertWait):
 		}
@@ -80,8 +86,8 @@ func (c *tellingConn) Write(b []byte) (int, error) {
 	return n, err
 }
 
-func (f *freshTLS) Clone() credentials.TransportCredentials {
-	return &freshTLS{TransportCredentials: f.TransportCredentials.Clone(), files: f.files}
+func (f *reloadingTLS) Clone() credentials.TransportCredentials {
+	return &reloadingTLS{TransportCredentials: f.TransportCredentials.Clone(), files: f.files}
 }
 
 func (t TLS) load() (*tls.Config, error) {

@@ -11,7 +11,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 )
 
-// encodeTxn turns tx into the library's words.
+// encodeTxn converts tx to the library's comparisons and operations.
 func encodeTxn(tx dcs.Txn) (conds []clientv3.Cmp, ops []clientv3.Op, err error) {
 	for _, c := range tx.If {
 		cs, err := encodeCond(c)
@@ -89,8 +89,8 @@ func encodeWrite(w dcs.Write) (clientv3.Op, error) {
 	return clientv3.OpPut(w.Key, string(w.Value), clientv3.WithLease(lease)), nil
 }
 
-// applied is what the answer to tx says, if tx was carried out.
-func applied(tx dcs.Txn, r *clientv3.TxnResponse) dcs.Applied {
+// decodeApplied converts the response to a transaction that succeeded.
+func decodeApplied(tx dcs.Txn, r *clientv3.TxnResponse) dcs.Applied {
 	a := dcs.Applied{Version: dcs.Version(r.Header.Revision)}
 	if n := len(r.Responses); tx.Count != "" && n > 0 {
 		a.Count = int(r.Responses[n-1].GetResponseRange().GetCount())
@@ -98,10 +98,10 @@ func applied(tx dcs.Txn, r *clientv3.TxnResponse) dcs.Applied {
 	return a
 }
 
-// again returns the transaction that proves, some time after tx was applied as version v, that tx's
-// conditions hold then, too: the keys that tx wrote must still be as it left them, all others as tx
-// wanted them.
-func again(tx dcs.Txn, v dcs.Version) dcs.Txn {
+// recheckTxn returns a transaction that proves that the conditions of tx still hold after tx was
+// applied as version v. The keys that tx wrote must be as it left them, and all others as tx
+// required.
+func recheckTxn(tx dcs.Txn, v dcs.Version) dcs.Txn {
 	wrote := map[string]dcs.Write{}
 	for _, w := range tx.Do {
 		wrote[w.Key] = w
@@ -127,7 +127,12 @@ func again(tx dcs.Txn, v dcs.Version) dcs.Txn {
 func decodeEntries(kvs []*mvccpb.KeyValue) []dcs.Entry {
 	entries := make([]dcs.Entry, 0, len(kvs))
 	for _, kv := range kvs {
-		e := dcs.Entry{Key: string(kv.Key), Value: kv.Value, Version: dcs.Version(kv.ModRevision), Created: dcs.Version(kv.CreateRevision)}
+		e := dcs.Entry{
+			Key:     string(kv.Key),
+			Value:   kv.Value,
+			Version: dcs.Version(kv.ModRevision),
+			Created: dcs.Version(kv.CreateRevision),
+		}
 		if kv.Lease != 0 {
 			e.Session = formatSession(clientv3.LeaseID(kv.Lease))
 		}

@@ -20,14 +20,14 @@ import (
 // from it, holds a cluster. Patroni keeps its clusters in it under the section etcd.
 type Legacy int
 
-// The zero value is the one to be careful with.
+// The zero value is the cautious one.
 const (
 	LegacyUnknown Legacy = iota // an endpoint that might serve version 2 did not say
 	LegacyAbsent                // the cluster is not there, or version 2 is not served at all
 	LegacyFound                 // the cluster is there
 )
 
-// LegacyAnswer is what one endpoint said.
+// LegacyAnswer is the result from one endpoint.
 type LegacyAnswer struct {
 	Endpoint string
 	Legacy   Legacy
@@ -37,10 +37,10 @@ type LegacyAnswer struct {
 // AskLegacy asks each endpoint for the cluster below prefix ("/service/batman/") in the keyspace of
 // version 2, once, until ctx ends.
 //
-// Found wins over everything. The cluster is absent if a member says so with a quorum behind it, or
-// if the etcd cluster is of version 3.6 or newer, which has no version 2 any more; and it is if no
-// endpoint serves version 2: that is a setting of each member (--enable-v2), so one that does not
-// serve it speaks for itself only. Everything else is unknown, a refused password above all.
+// LegacyFound from any endpoint wins. The cluster is absent if a quorum read says so, or if etcd is
+// 3.6 or newer, which has no version 2. It is also absent if no endpoint serves version 2. That is
+// a setting of each member (--enable-v2), so one such member proves nothing about the others.
+// Everything else is unknown, in particular a rejected password.
 func (b *Backend) AskLegacy(ctx context.Context, prefix string) (Legacy, []LegacyAnswer, error) {
 	ctx, end, err := b.life.Begin(ctx, "ask version 2")
 	if err != nil {
@@ -52,7 +52,9 @@ func (b *Backend) AskLegacy(ctx context.Context, prefix string) (Legacy, []Legac
 		err = errOnlyV3
 	}
 	if err != nil {
-		return LegacyUnknown, nil, &dcs.StoreError{Store: storeName, Op: "ask version 2", Class: dcs.ErrUnavailable, Err: err}
+		return LegacyUnknown, nil, &dcs.StoreError{
+			Store: storeName, Op: "ask version 2", Class: dcs.ErrUnavailable, Err: err,
+		}
 	}
 	asked := make([]legacyAnswer, len(endpoints))
 	var each sync.WaitGroup
@@ -60,20 +62,20 @@ func (b *Backend) AskLegacy(ctx context.Context, prefix string) (Legacy, []Legac
 		each.Go(func() { asked[i] = b.askLegacy(ctx, ep, prefix) })
 	}
 	each.Wait()
-	said := make([]LegacyAnswer, len(asked))
+	answers := make([]LegacyAnswer, len(asked))
 	for i, a := range asked {
-		said[i] = a.LegacyAnswer
+		answers[i] = a.LegacyAnswer
 	}
-	return verdictOn(asked), said, nil
+	return combineLegacyAnswers(asked), answers, nil
 }
 
-// legacyAnswer is LegacyAnswer and for whom it was given.
+// legacyAnswer is a LegacyAnswer with its scope.
 type legacyAnswer struct {
 	LegacyAnswer
-	forAll bool // for the whole of etcd, not for one member
+	clusterWide bool // for the whole of etcd, not for one member
 }
 
-func verdictOn(asked []legacyAnswer) Legacy {
+func combineLegacyAnswers(asked []legacyAnswer) Legacy {
 	forAll, unknown := false, len(asked) == 0
 	for _, a := range asked {
 		switch {
@@ -81,7 +83,7 @@ func verdictOn(asked []legacyAnswer) Legacy {
 			return LegacyFound
 		case a.Legacy == LegacyUnknown:
 			unknown = true
-		case a.forAll:
+		case a.clusterWide:
 			forAll = true
 		}
 	}
@@ -103,13 +105,15 @@ func (b *Backend) askLegacy(ctx context.Context, ep *endpoint, prefix string) le
 		return answer(LegacyUnknown, false, err.Error())
 	}
 	defer client.CloseIdleConnections()
-	status, body, err := b.get(ctx, client, ep.name+"/version")
+	status, body, err := b.httpGet(ctx, client, ep.name+"/version")
 	var version struct{ EtcdCluster string }
-	if err == nil && status == http.StatusOK && json.Unmarshal(body, &version) == nil && atLeast(version.EtcdCluster, noV2Since) {
+	hasVersion := err == nil && status == http.StatusOK && json.Unmarshal(body, &version) == nil
+	if hasVersion && isVersionAtLeast(version.EtcdCluster, noV2Since) {
 		return answer(LegacyAbsent, true, "etcd "+version.EtcdCluster+" has no version 2")
 	}
 	// With a quorum: a member that is behind must not deny what the others have.
-	status, body, err = b.get(ctx, client, ep.name+"/v2/keys"+strings.TrimSuffix(prefix, "/")+"?quorum=true&recursive=true")
+	keysURL := ep.name + "/v2/keys" + strings.TrimSuffix(prefix, "/") + "?quorum=true&recursive=true"
+	status, body, err = b.httpGet(ctx, client, keysURL)
 	if err != nil {
 		return answer(LegacyUnknown, false, "no answer: "+err.Error())
 	}
@@ -157,8 +161,8 @@ func (n legacyNode) holdsKeys() bool {
 	return false
 }
 
-// atLeast compares a version "3.6.1" with major and minor; what cannot be read is older.
-func atLeast(version string, least [2]int) bool {
+// isVersionAtLeast compares a version "3.6.1" with major and minor; what cannot be read is older.
+func isVersionAtLeast(version string, least [2]int) bool {
 	major, rest, _ := strings.Cut(version, ".")
 	minor, _, _ := strings.Cut(rest, ".")
 	a, err := strconv.Atoi(major)
@@ -169,11 +173,12 @@ func atLeast(version string, least [2]int) bool {
 	return a > least[0] || a == least[0] && b >= least[1]
 }
 
-// largestLegacy bounds what is read of an answer over plain HTTP. A cluster has some kilobytes.
-const largestLegacy = 16 << 20
+// maxHTTPResponseSize bounds what is read of an answer over plain HTTP. A cluster has some
+// kilobytes.
+const maxHTTPResponseSize = 16 << 20
 
-func (b *Backend) get(ctx context.Context, client *http.Client, url string) (status int, body []byte, err error) {
-	user, password := b.login.credentials()
+func (b *Backend) httpGet(ctx context.Context, client *http.Client, url string) (status int, body []byte, err error) {
+	user, password := b.auth.credentials()
 	return get(ctx, client, url, user, password)
 }
 
@@ -190,27 +195,28 @@ func get(ctx context.Context, client *http.Client, url, user, password string) (
 	if err != nil {
 		var of interface{ Unwrap() error }
 		if errors.As(err, &of) {
-			err = of.Unwrap() // without the URL, which is said already
+			err = of.Unwrap() // drop the URL, which the caller already names
 		}
 		return 0, nil, err
 	}
 	defer resp.Body.Close()
-	body, err = io.ReadAll(io.LimitReader(resp.Body, largestLegacy))
+	body, err = io.ReadAll(io.LimitReader(resp.Body, maxHTTPResponseSize))
 	return resp.StatusCode, body, err
 }
 
-// httpClient makes a client that trusts and shows what a connection to a does.
+// httpClient makes an HTTP client with the same certificates as the gRPC connection to a.
 func (p *pool) httpClient(a address) (*http.Client, error) {
 	t := &http.Transport{DialContext: reach.AskFirst(p.dialer.DialContext)}
 	if a.secure {
 		var files TLS
-		if p.files != nil {
-			files = *p.files
+		if p.tlsFiles != nil {
+			files = *p.tlsFiles
 		}
 		var err error
 		if t.TLSClientConfig, err = files.load(); err != nil {
 			return nil, err
 		}
 	}
-	return &http.Client{Transport: t, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}, nil
+	noRedirect := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	return &http.Client{Transport: t, CheckRedirect: noRedirect}, nil
 }

@@ -19,15 +19,15 @@ import (
 func TestLegacy(t *testing.T) {
 	v2 := servertest.StartEtcd(t, servertest.EtcdOptions{Args: []string{"--enable-v2"}})[0].Endpoint
 	plain := servertest.StartEtcd(t, servertest.EtcdOptions{})[0].Endpoint
-	newest := embedded(t)
+	newest := startEmbeddedEtcd(t)
 	putV2(t, v2, "/service/old/initialize", "7543210987654321001")
 	putV2(t, v2, "/service/old/members/a", "{}")
 	putV2(t, v2, "/service/empty/members/a", "{}")
 	deleteV2(t, v2, "/service/empty/members/a")
 	putV2(t, v2, "/service/15/main/config", "{}")
 	nobody := "http://" + servertest.FreeAddress(t)
-	locked := answering(t, http.StatusUnauthorized, `{"message":"Insufficient credentials"}`)
-	other := answering(t, http.StatusOK, "welcome")
+	locked := startHTTPStub(t, http.StatusUnauthorized, `{"message":"Insufficient credentials"}`)
+	other := startHTTPStub(t, http.StatusOK, "welcome")
 	for name, c := range map[string]struct {
 		endpoints []string
 		scope     string
@@ -62,7 +62,8 @@ func TestLegacy(t *testing.T) {
 func TestLegacyOverTLS(t *testing.T) {
 	ca := authority(t, "ca")
 	client := issue(t, ca, "client")
-	server := servertest.StartEtcd(t, servertest.EtcdOptions{TLS: &servertest.TLS{CA: ca.File, Server: issue(t, ca, "server", "127.0.0.1"), Client: client}})[0]
+	certs := &servertest.TLS{CA: ca.File, Server: issue(t, ca, "server", "127.0.0.1"), Client: client}
+	server := servertest.StartEtcd(t, servertest.EtcdOptions{TLS: certs})[0]
 	for want, tls := range map[etcd3.Legacy]*etcd3.TLS{
 		etcd3.LegacyAbsent:  {CAFile: ca.File, CertFile: client.Cert, KeyFile: client.Key},
 		etcd3.LegacyUnknown: {CAFile: ca.File},
@@ -74,7 +75,7 @@ func TestLegacyOverTLS(t *testing.T) {
 	}
 }
 
-func embedded(t *testing.T) string {
+func startEmbeddedEtcd(t *testing.T) string {
 	t.Helper()
 	configs, err := embedetcd.Local(1, t.TempDir(), nil)
 	if err != nil {
@@ -88,7 +89,7 @@ func embedded(t *testing.T) string {
 	return members[0].Endpoints()[0]
 }
 
-func answering(t *testing.T, status int, body string) string {
+func startHTTPStub(t *testing.T, status int, body string) string {
 	t.Helper()
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(status)

@@ -8,48 +8,50 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 )
 
-// versions is what is known of the versions of the servers: each endpoint that is in use when
-// etcd's members are looked at is asked once.
-type versions struct {
-	mu     sync.Mutex
-	asked  map[*endpoint]bool
-	warned bool
+// versionChecks tracks the checks of server versions. The endpoint in use at a refresh of the
+// member list is checked once.
+type versionChecks struct {
+	mu      sync.Mutex
+	checked map[*endpoint]bool
+	warned  bool
 }
 
-// lookAtVersion asks the endpoint in use for its version, and warns, once, of one whose leases may
+// checkVersion asks the endpoint in use for its version, and warns, once, of one whose leases may
 // end early.
-func (b *Backend) lookAtVersion(ctx context.Context) {
+func (b *Backend) checkVersion(ctx context.Context) {
 	ep := b.pool.current()
-	if ep == nil || !b.versions.due(ep) {
+	if ep == nil || !b.versions.claimCheck(ep) {
 		return
 	}
-	got := try(ctx, b.login, ep, unary(func(ctx context.Context, over *line) (*clientv3.StatusResponse, error) {
-		return over.maintenance().Status(ctx, ep.name)
-	}))
+	getStatus := unaryCall(func(ctx context.Context, conn *singleShotConn) (*clientv3.StatusResponse, error) {
+		return conn.maintenance().Status(ctx, ep.name)
+	})
+	got := tryEndpoint(ctx, b.auth, ep, getStatus)
 	if got.err != nil {
 		b.pool.logger.Debug("could not read the etcd version", "endpoint", ep.name, "error", got.err)
 		return
 	}
-	if version := got.answer.Version; revokesWhenDeposed(version) && b.versions.first() {
+	if version := got.response.Version; revokesWhenDeposed(version) && b.versions.claimWarning() {
 		b.pool.logger.Warn("this etcd may expire sessions early when the disk of its leader hangs",
-			"endpoint", ep.name, "version", version, "hint", "use etcd 3.4.31, 3.5.13 or newer on all its servers (etcd's issue 15247)")
+			"endpoint", ep.name, "version", version,
+			"hint", "use etcd 3.4.31, 3.5.13 or newer on all its servers (etcd's issue 15247)")
 	}
 }
 
-func (v *versions) due(ep *endpoint) bool {
+func (v *versionChecks) claimCheck(ep *endpoint) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if v.warned || v.asked[ep] {
+	if v.warned || v.checked[ep] {
 		return false
 	}
-	if v.asked == nil {
-		v.asked = map[*endpoint]bool{}
+	if v.checked == nil {
+		v.checked = map[*endpoint]bool{}
 	}
-	v.asked[ep] = true
+	v.checked[ep] = true
 	return true
 }
 
-func (v *versions) first() bool {
+func (v *versionChecks) claimWarning() bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	was := v.warned
@@ -57,8 +59,8 @@ func (v *versions) first() bool {
 	return !was
 }
 
-// revokesWhenDeposed says of a version of etcd that a leader that was deposed while its disk hung
-// may revoke leases that its successor has renewed. Cured in 3.4.31, 3.5.13 and 3.6
+// revokesWhenDeposed reports whether, in this version of etcd, a leader that was deposed while its
+// disk hung may revoke leases that its successor has renewed. Fixed in 3.4.31, 3.5.13 and 3.6
 // (https://github.com/etcd-io/etcd/issues/15247). A version that cannot be read is trusted.
 func revokesWhenDeposed(version string) bool {
 	var major, minor, patch int

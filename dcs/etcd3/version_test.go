@@ -12,7 +12,8 @@ import (
 
 func TestRevokesWhenDeposed(t *testing.T) {
 	for version, want := range map[string]bool{
-		"3.3.27": true, "3.4.23": true, "3.4.30": true, "3.4.31": false, "3.4.42": false, "3.5.0-rc.1": true, "3.5.12": true, "3.5.13": false, "3.5.16+ds1": false,
+		"3.3.27": true, "3.4.23": true, "3.4.30": true, "3.4.31": false, "3.4.42": false,
+		"3.5.0-rc.1": true, "3.5.12": true, "3.5.13": false, "3.5.16+ds1": false,
 		"3.6.0": false, "3.7.0-alpha.0": false, "4.0.0": false, "": false, "not provided": false, "3.4": false,
 	} {
 		if got := revokesWhenDeposed(version); got != want {
@@ -21,22 +22,25 @@ func TestRevokesWhenDeposed(t *testing.T) {
 	}
 }
 
-// TestOldVersionIsSaid: a server whose leases may end early (Debian 12's is one) is warned of once,
-// with a way out, and a newer one is not. Either is asked once.
-func TestOldVersionIsSaid(t *testing.T) {
+// TestOldVersionWarning: a server whose leases may end early (Debian 12's is one) is warned of
+// once, with a way out, and a newer one is not. Either is asked once.
+func TestOldVersionWarning(t *testing.T) {
 	servertest.Slow(t)
 	for name, c := range map[string]struct {
 		tool string
 		says []string // the warning; nil: none
 	}{
-		"3.4.23": {"", []string{"expire sessions early", "endpoint=http://127.0.0.1:", "version=3.4.23", "use etcd 3.4.31, 3.5.13 or newer"}},
-		"3.6":    {"etcd36", nil},
+		"3.4.23": {"", []string{
+			"expire sessions early", "endpoint=http://127.0.0.1:", "version=3.4.23", "use etcd 3.4.31, 3.5.13 or newer",
+		}},
+		"3.6": {"etcd36", nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			server := servertest.StartEtcd(t, servertest.EtcdOptions{Tool: c.tool})[0]
 			var log servertest.Log
-			b, err := New(Config{Endpoints: []string{server.Endpoint}, FollowMembers: true, Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))})
+			logger := slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
+			b, err := New(Config{Endpoints: []string{server.Endpoint}, FollowMembers: true, Logger: logger})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -59,11 +63,11 @@ func TestOldVersionIsSaid(t *testing.T) {
 			if _, err := x.KeepAlive(ctx); err != nil {
 				t.Fatal(err)
 			}
-			b.lookAtVersion(ctx)
+			b.checkVersion(ctx)
 			if n := asked(); n != 1 {
 				t.Errorf("asked %d times", n)
 			}
-			if err := b.Close(); err != nil { // waits for what goes on
+			if err := b.Close(); err != nil { // waits for background work
 				t.Fatal(err)
 			}
 			said := log.String()

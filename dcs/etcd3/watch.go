@@ -18,8 +18,8 @@ import (
 	"github.com/tanist-ha/tanist/dcs/internal/adapter"
 )
 
-// span returns the first key below prefix and the first behind.
-func span(prefix string) (first, end []byte) {
+// prefixRange returns the key range [first, end) of the keys with prefix.
+func prefixRange(prefix string) (first, end []byte) {
 	if prefix == "" {
 		prefix = "\x00"
 		return []byte(prefix), []byte(prefix)
@@ -27,28 +27,28 @@ func span(prefix string) (first, end []byte) {
 	return []byte(prefix), []byte(clientv3.GetPrefixRangeEnd(prefix))
 }
 
-// stream is an established watch and its end.
-type stream struct {
+// watchStream is an established watch and the means to end it.
+type watchStream struct {
 	pb.Watch_WatchClient
-	ep     *endpoint
-	silent <-chan struct{}
-	end    context.CancelFunc
-	early  []*mvccpb.Event // of one range, before the others were watched
+	ep           *endpoint
+	unresponsive <-chan struct{}
+	end          context.CancelFunc
+	earlyEvents  []*mvccpb.Event // of one range, before the others were watched
 }
 
 // Watch establishes a watch on one endpoint and returns when etcd has confirmed it, which counts as
 // one request. It ends, and its channel with it, when ctx or the connection ends, when that member
-// loses its leader or falls silent, and when etcd cancels it.
+// loses its leader or stops responding, and when etcd cancels it.
 func (b *Backend) Watch(ctx context.Context, prefix string) (<-chan dcs.Hint, error) {
-	first, last := span(prefix)
+	first, last := prefixRange(prefix)
 	return b.watch(ctx, []*pb.WatchCreateRequest{{Key: first, RangeEnd: last}})
 }
 
-// WatchQuietly implements dcs.QuietWatcher: one stream with a watch of what lies before quiet, of
-// what lies behind it, and of the deletions in it.
+// WatchQuietly implements dcs.QuietWatcher. One stream carries three watches: the keys before
+// quiet, the keys after it, and the deletions in it.
 func (b *Backend) WatchQuietly(ctx context.Context, prefix, quiet string) (<-chan dcs.Hint, error) {
-	first, last := span(prefix)
-	from, to := span(quiet)
+	first, last := prefixRange(prefix)
+	from, to := prefixRange(quiet)
 	return b.watch(ctx, []*pb.WatchCreateRequest{
 		{Key: first, RangeEnd: from},
 		{Key: from, RangeEnd: to, Filters: []pb.WatchCreateRequest_FilterType{pb.WatchCreateRequest_NOPUT}},
@@ -77,7 +77,7 @@ func (b *Backend) watch(ctx context.Context, ranges []*pb.WatchCreateRequest) (<
 	b.life.Go(func() { // ends the stream
 		defer s.end()
 		select {
-		case <-s.silent:
+		case <-s.unresponsive:
 		case <-s.Context().Done():
 		}
 	})
@@ -85,49 +85,50 @@ func (b *Backend) watch(ctx context.Context, ranges []*pb.WatchCreateRequest) (<
 }
 
 // openWatch goes from endpoint to endpoint until one has confirmed the watch.
-func (b *Backend) openWatch(ctx context.Context, ranges []*pb.WatchCreateRequest) (*stream, error) {
-	t := newTour("watch", b.pool)
+func (b *Backend) openWatch(ctx context.Context, ranges []*pb.WatchCreateRequest) (*watchStream, error) {
+	t := newRotation("watch", b.pool)
 	for {
-		if !t.left() {
+		if !t.hasUntried() {
 			select {
-			case <-t.pause():
-				t.again()
+			case <-t.backoff():
+				t.nextRound()
 			case <-ctx.Done():
-				return nil, t.expired(ctx, false)
+				return nil, t.timeoutError(ctx, false)
 			}
 		}
 		ep, err := t.next(ctx)
 		if err != nil {
-			return nil, t.expired(ctx, false)
+			return nil, t.timeoutError(ctx, false)
 		}
-		a := try(ctx, b.login, ep, func(ctx context.Context, conn *grpc.ClientConn) (*stream, told, error) {
+		open := func(ctx context.Context, conn *grpc.ClientConn) (*watchStream, callInfo, error) {
 			s, err := b.watchOn(ctx, ep, ranges)
-			return s, told{sent: true}, err
-		})
-		if a.err == nil {
-			t.won(ep)
-			return a.answer, nil
+			return s, callInfo{sent: true}, err
 		}
-		if err := t.final(ctx, ep, a.err, b.login.named()); err != nil {
+		a := tryEndpoint(ctx, b.auth, ep, open)
+		if a.err == nil {
+			t.recordSuccess(ep)
+			return a.response, nil
+		}
+		if err := t.permanentError(ctx, ep, a.err, b.auth.hasUser()); err != nil {
 			return nil, err
 		}
-		t.fail(ep, false, a.err)
+		t.recordFailure(ep, false, a.err)
 	}
 }
 
 // watchOn asks ep for a watch and waits for the confirmation, though not for long if there are
 // others to ask.
-func (b *Backend) watchOn(ctx context.Context, ep *endpoint, ranges []*pb.WatchCreateRequest) (*stream, error) {
-	silent := b.pool.silence(ep)
-	patient := third(ctx)
+func (b *Backend) watchOn(ctx context.Context, ep *endpoint, ranges []*pb.WatchCreateRequest) (*watchStream, error) {
+	silent := b.pool.unresponsiveSignal(ep)
+	timeout := thirdOfTimeLeft(ctx)
 	ctx, end := context.WithCancel(ctx)
 	if b.pool.size() > 1 {
-		giveUp := time.AfterFunc(min(patience, patient), end)
+		giveUp := time.AfterFunc(min(hedgeDelay, timeout), end)
 		defer giveUp.Stop()
 	}
-	s := &stream{ep: ep, silent: silent, end: end}
+	s := &watchStream{ep: ep, unresponsive: silent, end: end}
 	var err error
-	if s.Watch_WatchClient, err = pb.NewWatchClient(ep.conn).Watch(ctx, always...); err == nil {
+	if s.Watch_WatchClient, err = pb.NewWatchClient(ep.conn).Watch(ctx, callOptions...); err == nil {
 		err = s.create(ranges)
 	}
 	if err != nil {
@@ -137,9 +138,9 @@ func (b *Backend) watchOn(ctx context.Context, ep *endpoint, ranges []*pb.WatchC
 	return s, nil
 }
 
-// create asks for a watch of each range and waits until all are there. What happens meanwhile is
-// told by deliver.
-func (s *stream) create(ranges []*pb.WatchCreateRequest) error {
+// create requests a watch of each range and waits until all exist. Events that arrive meanwhile are
+// kept for deliver.
+func (s *watchStream) create(ranges []*pb.WatchCreateRequest) error {
 	for _, r := range ranges {
 		err := s.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: r}})
 		if err != nil && err != io.EOF { // io.EOF: the stream has ended, and Recv tells why
@@ -152,21 +153,26 @@ func (s *stream) create(ranges []*pb.WatchCreateRequest) error {
 		case err != nil:
 			return err
 		case r.Canceled:
-			return refusal(r)
+			return watchRefusalError(r)
 		case r.Created:
 			created++
 		default:
-			s.early = append(s.early, r.Events...)
+			s.earlyEvents = append(s.earlyEvents, r.Events...)
 		}
 	}
 	return nil
 }
 
 // deliver passes the keys of changes on until the stream ends.
-func (s *stream) deliver(hints chan dcs.Hint) {
-	for events := s.early; ; {
+func (s *watchStream) deliver(hints chan dcs.Hint) {
+	for events := s.earlyEvents; ; {
 		for _, e := range events {
-			adapter.Tell(hints, dcs.Hint{Key: string(e.Kv.Key), Version: dcs.Version(e.Kv.ModRevision), Put: e.Type == mvccpb.Event_PUT, Value: e.Kv.Value})
+			adapter.Tell(hints, dcs.Hint{
+				Key:     string(e.Kv.Key),
+				Version: dcs.Version(e.Kv.ModRevision),
+				Put:     e.Type == mvccpb.Event_PUT,
+				Value:   e.Kv.Value,
+			})
 		}
 		r, err := s.Recv()
 		if err != nil || r.Canceled {
@@ -176,13 +182,16 @@ func (s *stream) deliver(hints chan dcs.Hint) {
 	}
 }
 
-// refusal turns the reason of a watch that etcd did not begin into an error of etcd's kind: the
-// permission is checked here, not before.
-func refusal(r *pb.WatchResponse) error {
+// watchRefusalError turns the reason of a refused watch into one of etcd's errors. For a watch,
+// etcd reports a missing permission only this way.
+func watchRefusalError(r *pb.WatchResponse) error {
 	if strings.Contains(r.CancelReason, "permission denied") {
 		return rpctypes.ErrGRPCPermissionDenied
 	}
-	for _, known := range []error{rpctypes.ErrGRPCInvalidAuthToken, rpctypes.ErrGRPCAuthOldRevision, rpctypes.ErrGRPCUserEmpty} {
+	tokenErrors := []error{
+		rpctypes.ErrGRPCInvalidAuthToken, rpctypes.ErrGRPCAuthOldRevision, rpctypes.ErrGRPCUserEmpty,
+	}
+	for _, known := range tokenErrors {
 		if strings.Contains(r.CancelReason, rpctypes.ErrorDesc(known)) {
 			return known
 		}

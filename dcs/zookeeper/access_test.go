@@ -25,11 +25,13 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcert"
 )
 
-// TestDigest: nodes that belong to a digest are closed to everybody else, who is told what to do.
+// TestDigest: nodes that belong to a digest are closed to other clients, which get an error with a
+// hint.
 func TestDigest(t *testing.T) {
-	s := lasting(t, servertest.ZooKeeperOptions{})
+	s := startLongSessionServer(t, servertest.ZooKeeperOptions{})
 	hash := sha1.Sum([]byte("tanist:secret"))
-	acl := []zookeeper.ACL{{Scheme: "digest", ID: "tanist:" + base64.StdEncoding.EncodeToString(hash[:]), Perms: zookeeper.PermAll}}
+	id := "tanist:" + base64.StdEncoding.EncodeToString(hash[:])
+	acl := []zookeeper.ACL{{Scheme: "digest", ID: id, Perms: zookeeper.PermAll}}
 	auth := func(credential string) []zookeeper.Auth {
 		return []zookeeper.Auth{{Scheme: "digest", Credential: credential}}
 	}
@@ -37,7 +39,7 @@ func TestDigest(t *testing.T) {
 	x := session(t, b, time.Minute)
 	put(t, b, "members/a", "{}", x)
 	if get(t, b, "members/a") == nil {
-		t.Fatal("the owner does not see his key")
+		t.Fatal("the owner does not see its key")
 	}
 	const why = "other credentials own these nodes: check auth_data of the zookeeper section, and set_acls"
 	for name, a := range map[string][]zookeeper.Auth{"none": nil, "wrong password": auth("tanist:other")} {
@@ -45,14 +47,17 @@ func TestDigest(t *testing.T) {
 			other := open(t, zookeeper.Config{Hosts: []string{s.Addr}, Auth: a})
 			_, err := other.Read(within(t, limit), folder)
 			wantError(t, err, dcs.ErrUnavailable, why)
-			_, err = other.Apply(within(t, limit), dcs.Txn{Do: []dcs.Write{{Key: folder + "config", Value: []byte("{}")}}})
+			writeConfig := dcs.Txn{Do: []dcs.Write{{Key: folder + "config", Value: []byte("{}")}}}
+			_, err = other.Apply(within(t, limit), writeConfig)
 			wantError(t, err, dcs.ErrUnavailable, why)
 		})
 	}
 	t.Run("unknown scheme", func(t *testing.T) {
-		other := open(t, zookeeper.Config{Hosts: []string{s.Addr}, Auth: []zookeeper.Auth{{Scheme: "kerberos", Credential: "x"}}})
+		kerberos := []zookeeper.Auth{{Scheme: "kerberos", Credential: "x"}}
+		other := open(t, zookeeper.Config{Hosts: []string{s.Addr}, Auth: kerberos})
 		_, err := other.Read(within(t, limit), folder)
-		wantError(t, err, dcs.ErrUnavailable, "ZooKeeper refused the credentials: check auth_data of the zookeeper section")
+		wantError(t, err, dcs.ErrUnavailable,
+			"ZooKeeper refused the credentials: check auth_data of the zookeeper section")
 	})
 }
 
@@ -72,19 +77,21 @@ func TestTLS(t *testing.T) {
 	must(t, err)
 	stranger, err := other.Issue("stranger")
 	must(t, err)
-	late, err := ca.Expired("late")
+	expiredClient, err := ca.Expired("late")
 	must(t, err)
-	s := lasting(t, servertest.ZooKeeperOptions{TLS: &servertest.ZooKeeperTLS{CA: ca.File, Server: server}})
+	certs := &servertest.ZooKeeperTLS{CA: ca.File, Server: server}
+	s := startLongSessionServer(t, servertest.ZooKeeperOptions{TLS: certs})
 	good := zookeeper.TLS{CAFile: ca.File, CertFile: client.Cert, KeyFile: client.Key}
 
 	b := open(t, zookeeper.Config{Hosts: []string{s.Secure}, TLS: &good})
 	x := session(t, b, time.Minute)
 	put(t, b, "leader", "a", x)
 	put(t, b, "config", "{}", nil)
-	if _, err := x.Confirm(within(t, limit), dcs.Txn{If: []dcs.Cond{{Key: folder + "leader", Session: x.ID()}}}); err != nil {
+	if _, err := x.Confirm(within(t, limit), ifLeader(x)); err != nil {
 		t.Fatal(err)
 	}
-	unverified := open(t, zookeeper.Config{Hosts: []string{s.Secure}, TLS: &zookeeper.TLS{CertFile: client.Cert, KeyFile: client.Key, SkipVerify: true}})
+	skipVerify := &zookeeper.TLS{CertFile: client.Cert, KeyFile: client.Key, SkipVerify: true}
+	unverified := open(t, zookeeper.Config{Hosts: []string{s.Secure}, TLS: skipVerify})
 	if get(t, unverified, "leader") == nil {
 		t.Fatal("verify: off does not see the key")
 	}
@@ -96,18 +103,28 @@ func TestTLS(t *testing.T) {
 		tls  *zookeeper.TLS
 		hint string
 	}{
-		"wrong authority":   {s.Secure, &zookeeper.TLS{CAFile: other.File, CertFile: client.Cert, KeyFile: client.Key}, "the server's certificate does not come from the authority in cacert"},
-		"name not in it":    {"localhost:" + port, &good, "the server's certificate does not name this address"},
-		"no certificate":    {s.Secure, &zookeeper.TLS{CAFile: ca.File}, badClient},
-		"not its authority": {s.Secure, &zookeeper.TLS{CAFile: ca.File, CertFile: stranger.Cert, KeyFile: stranger.Key}, badClient},
-		"expired":           {s.Secure, &zookeeper.TLS{CAFile: ca.File, CertFile: late.Cert, KeyFile: late.Key}, "renew the client certificate (cert and key of the zookeeper section), or correct the clock"},
-		"plain port":        {s.Addr, &good, "the server does not speak TLS there: use its secureClientPort, or use_ssl: false"},
-		"without TLS":       {s.Secure, nil, ""},
+		"wrong authority": {
+			s.Secure, &zookeeper.TLS{CAFile: other.File, CertFile: client.Cert, KeyFile: client.Key},
+			"the server's certificate does not come from the authority in cacert",
+		},
+		"name not in it": {"localhost:" + port, &good, "the server's certificate does not name this address"},
+		"no certificate": {s.Secure, &zookeeper.TLS{CAFile: ca.File}, badClient},
+		"not its authority": {
+			s.Secure, &zookeeper.TLS{CAFile: ca.File, CertFile: stranger.Cert, KeyFile: stranger.Key}, badClient,
+		},
+		"expired": {
+			s.Secure, &zookeeper.TLS{CAFile: ca.File, CertFile: expiredClient.Cert, KeyFile: expiredClient.Key},
+			"renew the client certificate (cert and key of the zookeeper section), or correct the clock",
+		},
+		"plain port": {
+			s.Addr, &good, "the server does not speak TLS there: use its secureClientPort, or use_ssl: false",
+		},
+		"without TLS": {s.Secure, nil, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			b := open(t, zookeeper.Config{Hosts: []string{tc.at}, TLS: tc.tls})
-			err := unreadable(t, b, folder, 2*short, tc.hint)
+			err := wantReadError(t, b, folder, 2*short, tc.hint)
 			// the server hangs up, or waits for more
 			if !strings.Contains(err.Error(), "(") || tc.tls == nil && !strings.Contains(err.Error(), "use_ssl") {
 				t.Fatalf("%v gives no hint", err)
@@ -124,8 +141,9 @@ func TestTLS(t *testing.T) {
 				must(t, os.WriteFile(to, raw, 0o600))
 			}
 		}
-		install(late)
-		b := open(t, zookeeper.Config{Hosts: []string{s.Secure}, TLS: &zookeeper.TLS{CAFile: ca.File, CertFile: files.Cert, KeyFile: files.Key}})
+		install(expiredClient)
+		renewable := &zookeeper.TLS{CAFile: ca.File, CertFile: files.Cert, KeyFile: files.Key}
+		b := open(t, zookeeper.Config{Hosts: []string{s.Secure}, TLS: renewable})
 		if _, err := b.Read(within(t, 2*short), folder); err == nil {
 			t.Fatal("the expired certificate was accepted")
 		}
@@ -138,14 +156,14 @@ func TestTLS(t *testing.T) {
 		t.Parallel()
 		expired, err := ca.Expired("expired", "127.0.0.1")
 		must(t, err)
-		b := open(t, zookeeper.Config{Hosts: []string{greeterTLS(t, expired)}, TLS: &good})
-		_ = unreadable(t, b, folder, short, "renew the certificate, or correct the clock")
+		b := open(t, zookeeper.Config{Hosts: []string{startTLSListener(t, expired)}, TLS: &good})
+		_ = wantReadError(t, b, folder, short, "renew the certificate, or correct the clock")
 	})
 }
 
-// greeterTLS listens with a certificate, and says nothing more. No client that looks at the
-// certificate needs it to be ZooKeeper.
-func greeterTLS(t *testing.T, files testcert.Files) string {
+// startTLSListener completes TLS handshakes and sends nothing else. That is enough for a client
+// that rejects the certificate.
+func startTLSListener(t *testing.T, files testcert.Files) string {
 	t.Helper()
 	pair, err := tls.LoadX509KeyPair(files.Cert, files.Key)
 	if err != nil {
@@ -169,8 +187,8 @@ func greeterTLS(t *testing.T, files testcert.Files) string {
 	return l.Addr().String()
 }
 
-// TestNotZooKeeper: something else behind the port is found out, and named, without reading a
-// length out of its first words.
+// TestNotZooKeeper: another kind of server behind the port is detected and reported. Its first
+// bytes are not taken for a packet length.
 func TestNotZooKeeper(t *testing.T) {
 	servertest.Slow(t)
 	const why = "something other than ZooKeeper listens there, or it requires TLS: check hosts and use_ssl"
@@ -202,7 +220,7 @@ func TestNotZooKeeper(t *testing.T) {
 			}
 		}()
 		b := open(t, zookeeper.Config{Hosts: []string{l.Addr().String()}})
-		_ = unreadable(t, b, folder, short, why)
+		_ = wantReadError(t, b, folder, short, why)
 	})
 }
 
@@ -236,15 +254,21 @@ func TestIPv6(t *testing.T) {
 	put(t, b, "k", "v", nil)
 }
 
-// TestConfig: what cannot be right is said before anything is sent.
+// TestConfig: an invalid configuration is rejected before anything is sent.
 func TestConfig(t *testing.T) {
 	for want, cfg := range map[string]zookeeper.Config{
 		"zookeeper: no host is given": {Folder: "/s/m"},
-		`zookeeper: host "xxxxx@a": no host and port in it; write it as host:2181`:              {Hosts: []string{"u:secret@a"}, Folder: "/s/m"},
-		`zookeeper: host "http://a": the address must not have a scheme; write it as host:2181`: {Hosts: []string{"http://a"}, Folder: "/s/m"},
-		`zookeeper: host "a:": no host and port in it; write it as host:2181`:                   {Hosts: []string{"a:"}, Folder: "/s/m"},
-		`zookeeper: folder "/": want an absolute path below the root`:                           {Hosts: []string{"a"}, Folder: "/"},
-		"zookeeper: a key file is given without a client certificate":                           {Hosts: []string{"a"}, Folder: "/s/m", TLS: &zookeeper.TLS{KeyFile: "k"}},
+		`zookeeper: host "xxxxx@a": no host and port in it; write it as host:2181`: {
+			Hosts: []string{"u:secret@a"}, Folder: "/s/m",
+		},
+		`zookeeper: host "http://a": the address must not have a scheme; write it as host:2181`: {
+			Hosts: []string{"http://a"}, Folder: "/s/m",
+		},
+		`zookeeper: host "a:": no host and port in it; write it as host:2181`: {Hosts: []string{"a:"}, Folder: "/s/m"},
+		`zookeeper: folder "/": want an absolute path below the root`:         {Hosts: []string{"a"}, Folder: "/"},
+		"zookeeper: a key file is given without a client certificate": {
+			Hosts: []string{"a"}, Folder: "/s/m", TLS: &zookeeper.TLS{KeyFile: "k"},
+		},
 	} {
 		if _, err := zookeeper.New(cfg); err == nil || err.Error() != want {
 			t.Errorf("got %v, want %s", err, want)
@@ -252,9 +276,8 @@ func TestConfig(t *testing.T) {
 	}
 }
 
-// TestExhibitor: the servers are those that Exhibitor names at the time of connecting; a host of
-// Exhibitor that is away, or answers nonsense, is passed over, and while none answers the last list
-// counts.
+// TestExhibitor: the servers are those that Exhibitor names at the time of connecting. An Exhibitor
+// host that is down or returns nonsense is skipped. While none responds, the last list is used.
 func TestExhibitor(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts servers of its own")

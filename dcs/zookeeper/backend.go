@@ -13,37 +13,37 @@ import (
 	"github.com/tanist-ha/tanist/dcs/internal/adapter"
 )
 
-// guardName is the node in the folder by which transactions guard each other. Patroni passes over
+// guardName is the node in the folder that transactions use to detect each other. Patroni ignores
 // names that it does not know.
 const guardName = "tanist-guard"
 
-// baseTimeout is asked for the session that reads, watches, and writes without a session of the
-// caller go over.
-const baseTimeout = 30 * time.Second
+// baseSessionTimeout is requested for the backend's own session. That session carries reads,
+// watches, and writes that name no session.
+const baseSessionTimeout = 30 * time.Second
 
 // Backend is a dcs.Backend on ZooKeeper. It is safe for concurrent use.
 type Backend struct {
-	cfg   Config
-	pool  *pool
-	era   *era
-	base  *link
-	root  string // topmost node of the folder
-	guard string
+	cfg      Config
+	pool     *pool
+	tracker  *storeTracker
+	baseLink *sessionLink
+	root     string // topmost node of the folder
+	guard    string
 
-	life *adapter.Life // of requests, watches and beats
+	life *adapter.Life // of requests, watches and pings
 
 	mu     sync.Mutex
-	links  map[*link]struct{}
-	shapes map[string]shape
-	ticks  map[string]tick // of each server that has told it
+	links  map[*sessionLink]struct{}
+	shapes map[string]treeShape // by folder
+	ticks  map[string]tickRange // by server, once known for good
 
-	provisional map[string]tick // estimates for servers that left `conf` unanswered
-	tries       map[string]int  // how many estimates were made for each
-	estimated   bool            // the log has said that a tick is an estimate
+	provisionalTicks map[string]tickRange // estimates for servers that left `conf` unanswered
+	confAttempts     map[string]int       // how many estimates were made for each
+	warnedOfEstimate bool                 // the warning about an estimated tick was logged
 }
 
-// shape is what was below a folder when it was read last.
-type shape struct{ nodes, folders []string }
+// treeShape lists what was below a folder when it was last read.
+type treeShape struct{ nodes, folders []string }
 
 var _ dcs.Backend = (*Backend)(nil)
 
@@ -60,36 +60,44 @@ func New(cfg Config) (*Backend, error) {
 		cfg.Now = time.Now
 	}
 	if len(cfg.ACL) == 0 {
-		cfg.ACL = everybody
+		cfg.ACL = openACL
 	}
 	folder := folderOf(cfg.Folder)
 	top, _, _ := strings.Cut(folder[1:], "/")
 	b := &Backend{
-		cfg: cfg, pool: newPool(cfg), era: &era{logger: cfg.Logger}, root: "/" + top, guard: path.Join(folder, guardName),
-		life: adapter.NewLife(storeName, errClosed), links: map[*link]struct{}{}, shapes: map[string]shape{}, ticks: map[string]tick{},
-		provisional: map[string]tick{}, tries: map[string]int{},
+		cfg:              cfg,
+		pool:             newPool(cfg),
+		tracker:          &storeTracker{logger: cfg.Logger},
+		root:             "/" + top,
+		guard:            path.Join(folder, guardName),
+		life:             adapter.NewLife(storeName, errClosed),
+		links:            map[*sessionLink]struct{}{},
+		shapes:           map[string]treeShape{},
+		ticks:            map[string]tickRange{},
+		provisionalTicks: map[string]tickRange{},
+		confAttempts:     map[string]int{},
 	}
-	b.base = b.link(baseTimeout, true)
+	b.baseLink = b.addLink(baseSessionTimeout, true)
 	return b, nil
 }
 
-// link makes a link that ends with the backend.
-func (b *Backend) link(ask time.Duration, keyless bool) *link {
-	l := newLink(b, ask, keyless)
+// addLink makes a sessionLink that ends with the backend.
+func (b *Backend) addLink(ask time.Duration, keyless bool) *sessionLink {
+	l := newSessionLink(b, ask, keyless)
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.links[l] = struct{}{}
 	return l
 }
 
-func (b *Backend) forget(l *link) {
+func (b *Backend) removeLink(l *sessionLink) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	delete(b.links, l)
 }
 
-// silent ends all connections to a server that has left a request without an answer.
-func (b *Backend) silent(server string) {
+// disconnectFrom closes all connections to a server that has left a request unanswered.
+func (b *Backend) disconnectFrom(server string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for l := range b.links {
@@ -107,23 +115,23 @@ func (b *Backend) Close() error {
 	if !b.life.End() {
 		return nil
 	}
-	if c, _ := b.base.current(); c != nil { // nothing lives with its session: the server need not keep it
+	if c, _ := b.baseLink.current(); c != nil { // the session owns no keys, so end it now
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		_, _, _ = c.do(ctx, request{op: opCloseSession})
 		cancel()
 	}
 	b.mu.Lock()
 	links := b.links
-	b.links = map[*link]struct{}{}
+	b.links = map[*sessionLink]struct{}{}
 	b.mu.Unlock()
 	for l := range links {
-		l.shut(errClosed)
+		l.shutdown(errClosed)
 	}
 	b.life.Wait()
 	return nil
 }
 
-func (b *Backend) guess(dir string) (nodes, folders []string) {
+func (b *Backend) cachedShape(dir string) (nodes, folders []string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if s, ok := b.shapes[dir]; ok {
@@ -132,10 +140,10 @@ func (b *Backend) guess(dir string) (nodes, folders []string) {
 	return nil, []string{dir}
 }
 
-func (b *Backend) remember(dir string, nodes, folders []string) {
+func (b *Backend) cacheShape(dir string, nodes, folders []string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.shapes[dir] = shape{nodes, folders}
+	b.shapes[dir] = treeShape{nodes, folders}
 }
 
 // Read returns every key below prefix as of one moment.
@@ -149,11 +157,16 @@ func (b *Backend) Read(ctx context.Context, prefix string) (dcs.Snapshot, error)
 		return dcs.Snapshot{}, err
 	}
 	defer end()
-	v, err := repeat(ctx, b.base, "read", dcs.ErrUnavailable, func(ctx context.Context, c *conn) (*view, error) { return b.tree(ctx, c, dir) })
+	read := func(ctx context.Context, c *conn) (*treeView, error) { return b.readTree(ctx, c, dir) }
+	v, err := sendWithRetry(ctx, b.baseLink, "read", dcs.ErrUnavailable, read)
 	if err != nil {
 		return dcs.Snapshot{}, err
 	}
-	return dcs.Snapshot{Entries: v.entries(prefix, b.guard), Version: dcs.Version(v.zxid), StoreID: b.era.store()}, nil
+	return dcs.Snapshot{
+		Entries: v.entries(prefix, b.guard),
+		Version: dcs.Version(v.zxid),
+		StoreID: b.tracker.storeID(),
+	}, nil
 }
 
 // dirOf is the node below which all keys with prefix lie.
@@ -165,9 +178,9 @@ func dirOf(prefix string) (string, error) {
 	return path.Clean(prefix[:i+1]), nil
 }
 
-// OpenSession opens a session. ZooKeeper grants between 2 and 20 ticks, unless it is set up
-// otherwise; less than 5 are raised to 5, as a proof that the session lives takes more than one
-// (see the package comment).
+// OpenSession opens a session. By default ZooKeeper grants between 2 and 20 ticks. A ttl below 5
+// ticks is raised to 5, because proving that the session is alive takes more than one (see the
+// package comment).
 func (b *Backend) OpenSession(ctx context.Context, ttl time.Duration) (dcs.Session, error) {
 	if ttl <= 0 {
 		return nil, fmt.Errorf("zookeeper open session: invalid ttl %s", ttl)
@@ -179,25 +192,30 @@ func (b *Backend) OpenSession(ctx context.Context, ttl time.Duration) (dcs.Sessi
 	defer end()
 	tick, err := b.tickTime(ctx, ttl)
 	if err != nil {
-		return nil, failed("open session", "", dcs.ErrUnavailable, err)
+		return nil, storeError("open session", "", dcs.ErrUnavailable, err)
 	}
-	s := &session{backend: b, asked: ttl, link: b.link(max(ttl, minTicks*tick), false), proof: proof{clock: b.cfg.Now, tick: tick}}
+	s := &session{
+		backend:      b,
+		requestedTTL: ttl,
+		link:         b.addLink(max(ttl, minSessionTicks*tick), false),
+		proof:        renewalProof{clock: b.cfg.Now, tick: tick},
+	}
 	opening := b.cfg.Now()
-	_, err = repeat(ctx, s.link, "open session", dcs.ErrUnavailable, func(ctx context.Context, c *conn) (*view, error) {
-		return b.look(ctx, c, nil, nil)
-	})
+	readRoot := func(ctx context.Context, c *conn) (*treeView, error) { return b.readNodes(ctx, c, nil, nil) }
+	_, err = sendWithRetry(ctx, s.link, "open session", dcs.ErrUnavailable, readRoot)
 	if err != nil {
-		b.forget(s.link)
-		s.link.shut(errClosed)
+		b.removeLink(s.link)
+		s.link.shutdown(errClosed)
 		return nil, err
 	}
-	s.ttl, s.proof.proven = s.link.granted(), opening
-	s.store = b.era.store()
+	s.ttl, s.proof.proven = s.link.grantedTimeout(), opening
+	s.storeID = b.tracker.storeID()
 	if s.ttl != ttl {
-		b.cfg.Logger.Warn("ZooKeeper grants a session timeout that differs from the ttl", "ttl", ttl, "granted", s.ttl, "tick", tick)
+		b.cfg.Logger.Warn("ZooKeeper grants a session timeout that differs from the ttl",
+			"ttl", ttl, "granted", s.ttl, "tick", tick)
 	}
 	return s, nil
 }
 
-// minTicks is the shortest session that is asked for.
-const minTicks = 5
+// minSessionTicks is the shortest session timeout that is requested, in ticks.
+const minSessionTicks = 5

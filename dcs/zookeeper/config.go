@@ -20,41 +20,41 @@ import (
 type Config struct {
 	// Hosts are the members of the ensemble, "host:port"; a missing port is 2181.
 	Hosts []string
-	// Discover, if not nil, returns the hosts instead, and is asked again before connecting when
-	// its answer is older than DiscoverEvery (0: five minutes). An error leaves the last answer in
-	// force. See Exhibitor.
+	// Discover, if not nil, returns the hosts instead. It is called again before connecting when
+	// its result is older than DiscoverEvery (five minutes if 0). After an error the last result is
+	// kept. See Exhibitor.
 	Discover      func(context.Context) ([]string, error)
 	DiscoverEvery time.Duration
 	// InOrder makes the first host the first to be asked. The default is to begin anywhere, so that
 	// the agents of a cluster spread over the members.
 	InOrder bool
-	// Folder is the folder below which all keys lie, "/service/main/" for a cluster: the
-	// transactions below it guard each other by one node in it (see the package comment), so every
-	// handle on the same keys has to name the same folder.
+	// Folder is the folder below which all keys lie, "/service/main/" for a cluster. Transactions
+	// detect each other by one node in it (see the package comment), so every backend on the same
+	// keys must name the same folder.
 	Folder string
 	// Auth is sent to each server after connecting.
 	Auth []Auth
-	// ACL is given to each node that is created. Empty: everybody may do everything.
+	// ACL is given to each node that is created. If empty, anyone may do anything.
 	ACL []ACL
-	// TLS: nil means none.
+	// TLS is nil for plain connections.
 	TLS *TLS
-	// Tick is ZooKeeper's tickTime, for servers that do not tell it (`4lw.commands.whitelist`
-	// without conf). 0: it is taken from the shortest and the longest session that a server grants,
-	// which are 2 and 20 ticks. Where both minSessionTimeout and maxSessionTimeout are set, only
-	// Tick is right.
+	// Tick is ZooKeeper's tickTime, for servers that do not report it (`4lw.commands.whitelist`
+	// without conf). If 0, it is derived from the shortest and the longest session that a server
+	// grants, which are 2 and 20 ticks. If both minSessionTimeout and maxSessionTimeout are set,
+	// only Tick gives the right value.
 	Tick time.Duration
-	// Now is the clock by which the age of a session's proof is measured; it has to count the time
-	// that the machine was suspended. Nil: time.Now, which does not.
+	// Now is the clock that measures the age of a session's proof. It must count the time that the
+	// machine was suspended. Nil means time.Now, which does not.
 	Now func() time.Time
-	// Logger gets one line when the server in use changes, or a session's TTL is not what was
-	// asked; nil: no logging.
+	// Logger gets one line when the server in use changes, or a session's TTL is not the requested
+	// one. Nil disables logging.
 	Logger *slog.Logger
 }
 
 // Auth is a credential, for example of scheme "digest" with "user:password".
 type Auth struct{ Scheme, Credential string }
 
-// ACL permits what Perms says to whom Scheme and ID name ("world" and "anyone", "digest" and
+// ACL grants Perms to the identity that Scheme and ID name ("world" and "anyone", "digest" and
 // "user:hash", "x509" and a distinguished name).
 type ACL struct {
 	Scheme, ID string
@@ -74,13 +74,13 @@ const (
 	PermAll = PermRead | PermWrite | PermCreate | PermDelete | PermAdmin
 )
 
-// everybody is the access list of a node when none is configured.
-var everybody = []ACL{{Scheme: "world", ID: "anyone", Perms: PermAll}}
+// openACL is the access list of a node when none is configured.
+var openACL = []ACL{{Scheme: "world", ID: "anyone", Perms: PermAll}}
 
 const (
-	defaultPort     = "2181"
-	defaultTick     = 2 * time.Second
-	defaultDiscover = 5 * time.Minute
+	defaultPort             = "2181"
+	defaultTick             = 2 * time.Second
+	defaultDiscoverInterval = 5 * time.Minute
 )
 
 // Validate reports everything that is wrong with c.
@@ -120,7 +120,8 @@ func parseHost(text string) (string, error) {
 	}
 	_, notIP := netip.ParseAddr(host)
 	_, notPort := strconv.ParseUint(port, 10, 16)
-	if host == "" || notPort != nil || strings.ContainsAny(host, "/ ,@") || strings.Contains(host, ":") && notIP != nil {
+	if host == "" || notPort != nil || strings.ContainsAny(host, "/ ,@") ||
+		strings.Contains(host, ":") && notIP != nil {
 		return bad("no host and port in it")
 	}
 	return net.JoinHostPort(host, port), nil

@@ -12,8 +12,7 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
-// TestConformance holds the backend to the contract, on one real ZooKeeper and on three, each
-// behind proxies.
+// TestConformance runs the contract suite through proxies against one and three real servers.
 func TestConformance(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for sessions to end")
@@ -21,12 +20,14 @@ func TestConformance(t *testing.T) {
 	for name, members := range map[string]int{"one": 1, "three": 3} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			hosts := servertest.ZooKeeperAddrs(servertest.StartZooKeeper(t, servertest.ZooKeeperOptions{Members: members, Config: []string{"maxSessionTimeout=120000", "maxClientCnxns=0"}}))
+			hosts := servertest.ZooKeeperAddrs(servertest.StartZooKeeper(t, servertest.ZooKeeperOptions{
+				Members: members, Config: []string{"maxSessionTimeout=120000", "maxClientCnxns=0"},
+			}))
 			dcstest.Run(t, dcstest.Harness{
-				New: func(t testing.TB) dcs.Backend { return fresh(t, hosts...) },
+				New: func(t testing.TB) dcs.Backend { return newBackend(t, hosts...) },
 				Linked: func(t testing.TB) (dcs.Backend, dcstest.Link) {
 					addrs, link := dcstest.Proxy(t, hosts...)
-					return fresh(t, addrs...), link
+					return newBackend(t, addrs...), link
 				},
 				Complete:    true,
 				MinTTL:      time.Second,
@@ -40,16 +41,17 @@ func TestConformance(t *testing.T) {
 func onWrite(p *faultproxy.Proxy, f func()) {
 	const multi, barrier = 14, 8 + 9 // the operation, and the length of one that writes nothing
 	p.Watch(func(request []byte) {
-		if len(request) >= 12 && binary.BigEndian.Uint32(request[8:]) == multi && binary.BigEndian.Uint32(request) > barrier {
+		isMulti := len(request) >= 12 && binary.BigEndian.Uint32(request[8:]) == multi
+		if isMulti && binary.BigEndian.Uint32(request) > barrier {
 			p.Watch(nil)
 			f()
 		}
 	})
 }
 
-// fresh is a handle that the suite closes. It knows the tick: if a busy server were late to tell
-// it, the estimate would be seconds.
-func fresh(t testing.TB, hosts ...string) dcs.Backend {
+// newBackend returns a backend that the caller closes. Its tick is configured, because the estimate
+// would be seconds if a busy server reported it late.
+func newBackend(t testing.TB, hosts ...string) dcs.Backend {
 	t.Helper()
 	b, err := zookeeper.New(zookeeper.Config{Hosts: hosts, Folder: "/tanist-test/", Tick: 200 * time.Millisecond})
 	if err != nil {

@@ -11,15 +11,14 @@ import (
 	"time"
 )
 
-// maxAnswer bounds what is read as one answer: a length beyond it is no length, but the first bytes
-// of something else.
-const maxAnswer = 64 << 20
+// maxReplyBytes bounds one reply. A larger length is really the first bytes of another protocol.
+const maxReplyBytes = 64 << 20
 
-// maxRequest is what a server takes by default (jute.maxbuffer).
-const maxRequest = 0xfffff
+// maxRequestBytes is the servers' default limit (jute.maxbuffer).
+const maxRequestBytes = 0xfffff
 
-// hello is the outcome of a handshake.
-type hello struct {
+// sessionInfo is the outcome of a handshake.
+type sessionInfo struct {
 	session  int64
 	password []byte // proves the session to the next server
 	timeout  time.Duration
@@ -28,45 +27,44 @@ type hello struct {
 // reply is the answer to a request.
 type reply struct {
 	zxid int64
-	code code
+	code errorCode
 	body []byte
 }
 
-// conn is one connection, with one session of ZooKeeper on it. Answers come in the order of
-// requests, and requests may be sent before earlier ones are answered: a read that is sent after a
-// write sees that write.
+// conn is one connection that carries one ZooKeeper session. Requests may be pipelined, and replies
+// come in their order. A read that is sent after a write sees that write.
 type conn struct {
 	server string
-	hello
+	sessionInfo
 	net    net.Conn
 	done   chan struct{} // closed when the connection has ended; err is set then
 	reader sync.WaitGroup
 
-	mu      sync.Mutex
-	err     error
-	xid     int32
-	waiting map[int32]chan reply
-	watches map[*watch]struct{}
-	armed   map[string]bool // folders that the server watches for this connection
+	mu          sync.Mutex
+	err         error
+	xid         int32
+	pending     map[int32]chan reply
+	watches     map[*watch]struct{}
+	watchedDirs map[string]bool // folders that the server watches for this connection
 }
 
-// greet performs the handshake on raw for a new session (known.session is 0) or a known one, and
-// starts the reader. errExpired: the server does not know the session any more.
-func greet(ctx context.Context, raw net.Conn, server string, known hello, auth []Auth) (*conn, error) {
+// newConn performs the handshake on raw for a new session (known.session is 0) or a known one, and
+// starts the reader. It returns errExpired if the server no longer knows the session.
+func newConn(ctx context.Context, raw net.Conn, server string, known sessionInfo, auth []Auth) (*conn, error) {
 	stop := context.AfterFunc(ctx, func() { _ = raw.SetDeadline(time.Unix(1, 0)) })
 	h, err := handshake(raw, known)
 	if !stop() || err != nil {
 		_ = raw.Close()
 		if ctx.Err() != nil && !errors.Is(err, errExpired) {
-			err = errMute
+			err = errNoHandshakeReply
 		}
 		return nil, err
 	}
 	c := &conn{
-		server: server, hello: h, net: raw, done: make(chan struct{}),
-		waiting: map[int32]chan reply{}, watches: map[*watch]struct{}{}, armed: map[string]bool{},
+		server: server, sessionInfo: h, net: raw, done: make(chan struct{}),
+		pending: map[int32]chan reply{}, watches: map[*watch]struct{}{}, watchedDirs: map[string]bool{},
 	}
-	c.reader.Go(c.read)
+	c.reader.Go(c.readLoop)
 	if err := c.authenticate(ctx, auth); err != nil {
 		c.close(err)
 		return nil, err
@@ -76,7 +74,7 @@ func greet(ctx context.Context, raw net.Conn, server string, known hello, auth [
 
 // handshake asks for a session. lastZxidSeen is 0: reads do not rely on the server being up to
 // date, as a write precedes them.
-func handshake(raw net.Conn, known hello) (hello, error) {
+func handshake(raw net.Conn, known sessionInfo) (sessionInfo, error) {
 	var e encoder
 	e.int32(0) // length, filled in below
 	e.int32(0) // version of the protocol
@@ -90,24 +88,24 @@ func handshake(raw net.Conn, known hello) (hello, error) {
 	e.bool(false) // not read-only
 	binary.BigEndian.PutUint32(e.buf, uint32(len(e.buf)-4))
 	if _, err := raw.Write(e.buf); err != nil {
-		return hello{}, err
+		return sessionInfo{}, err
 	}
 	body, err := readPacket(raw, 1<<10)
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		err = errHungUp
 	}
 	if err != nil {
-		return hello{}, err
+		return sessionInfo{}, err
 	}
 	d := decoder{buf: body}
 	_ = d.int32() // version of the protocol
-	h := hello{timeout: time.Duration(d.int32()) * time.Millisecond, session: d.int64()}
+	h := sessionInfo{timeout: time.Duration(d.int32()) * time.Millisecond, session: d.int64()}
 	h.password = append([]byte(nil), d.bytes()...)
 	switch {
 	case d.err != nil:
-		return hello{}, errGarbage
+		return sessionInfo{}, errNotZooKeeper
 	case h.session == 0:
-		return hello{}, errExpired
+		return sessionInfo{}, errExpired
 	}
 	return h, nil
 }
@@ -119,14 +117,14 @@ func readPacket(r io.Reader, limit int) ([]byte, error) {
 	}
 	n := binary.BigEndian.Uint32(head[:])
 	if int64(n) > int64(limit) {
-		return nil, errGarbage
+		return nil, errNotZooKeeper
 	}
 	body := make([]byte, n)
 	_, err := io.ReadFull(r, body)
 	return body, err
 }
 
-// authenticate shows the credentials.
+// authenticate sends the credentials.
 func (c *conn) authenticate(ctx context.Context, auth []Auth) error {
 	for _, a := range auth {
 		var e encoder
@@ -144,15 +142,15 @@ func (c *conn) authenticate(ctx context.Context, auth []Auth) error {
 	return nil
 }
 
-// request is one to send.
+// request is an operation code and its encoded body.
 type request struct {
 	op   int32
 	body []byte
 }
 
-// do sends requests together and waits for all answers. sent tells whether any of them may have
+// do sends requests together and waits for all replies. sent reports whether any of them may have
 // reached the server.
-func (c *conn) do(ctx context.Context, requests ...request) (answers []reply, sent bool, err error) {
+func (c *conn) do(ctx context.Context, requests ...request) (replies []reply, sent bool, err error) {
 	channels, err := c.send(ctx, requests)
 	if err != nil {
 		return nil, channels != nil, err
@@ -160,20 +158,20 @@ func (c *conn) do(ctx context.Context, requests ...request) (answers []reply, se
 	for _, ch := range channels {
 		select {
 		case r := <-ch:
-			answers = append(answers, r)
+			replies = append(replies, r)
 			continue
 		case <-c.done:
 		case <-ctx.Done():
-			return nil, true, errSilent
+			return nil, true, errNoReply
 		}
-		select { // what came before the end counts
+		select { // a reply that arrived before the connection ended still counts
 		case r := <-ch:
-			answers = append(answers, r)
+			replies = append(replies, r)
 		default:
 			return nil, true, c.err
 		}
 	}
-	return answers, true, nil
+	return replies, true, nil
 }
 
 // send writes requests. Channels are nil if nothing can have reached the server.
@@ -189,13 +187,13 @@ func (c *conn) send(ctx context.Context, requests []request) ([]chan reply, erro
 	var e encoder
 	channels := make([]chan reply, 0, len(requests))
 	for _, r := range requests {
-		if 8+len(r.body) > maxRequest {
+		if 8+len(r.body) > maxRequestBytes {
 			return nil, errTooLarge
 		}
 		ch := make(chan reply, 1)
 		channels = append(channels, ch)
-		xid := c.number(r.op)
-		c.waiting[xid] = ch
+		xid := c.nextXID(r.op)
+		c.pending[xid] = ch
 		e.int32(int32(8 + len(r.body)))
 		e.int32(xid)
 		e.int32(r.op)
@@ -204,7 +202,7 @@ func (c *conn) send(ctx context.Context, requests []request) ([]chan reply, erro
 	stop := context.AfterFunc(ctx, func() { _ = c.net.SetWriteDeadline(time.Unix(1, 0)) })
 	_, err := c.net.Write(e.buf)
 	if !stop() && err == nil {
-		err = errSilent // the deadline may have been set after the write: what comes next would fail
+		err = errNoReply // the deadline may have been set after the write, and would fail the next one
 	}
 	if err != nil {
 		_ = c.net.Close() // the reader notices
@@ -213,8 +211,8 @@ func (c *conn) send(ctx context.Context, requests []request) ([]chan reply, erro
 	return channels, nil
 }
 
-// number is that of the next request; some have fixed ones.
-func (c *conn) number(op int32) int32 {
+// nextXID returns the id of the next request. Pings and auth requests have fixed ids.
+func (c *conn) nextXID(op int32) int32 {
 	switch op {
 	case opPing:
 		return xidPing
@@ -225,15 +223,15 @@ func (c *conn) number(op int32) int32 {
 	return c.xid
 }
 
-// read delivers answers and events until the connection ends.
-func (c *conn) read() {
+// readLoop delivers replies and events until the connection ends.
+func (c *conn) readLoop() {
 	for {
-		body, err := readPacket(c.net, maxAnswer)
+		body, err := readPacket(c.net, maxReplyBytes)
 		if err == nil {
 			err = c.deliver(body)
 		}
 		if err != nil {
-			c.ended(err)
+			c.finish(err)
 			return
 		}
 	}
@@ -241,29 +239,29 @@ func (c *conn) read() {
 
 func (c *conn) deliver(body []byte) error {
 	d := decoder{buf: body}
-	xid, r := d.int32(), reply{zxid: d.int64(), code: code(d.int32())}
+	xid, r := d.int32(), reply{zxid: d.int64(), code: errorCode(d.int32())}
 	r.body = d.buf
 	if d.err != nil {
-		return errGarbage
+		return errNotZooKeeper
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if xid == xidEvent {
 		kind, _, path := d.int32(), d.int32(), d.string()
 		for w := range c.watches {
-			w.tell(kind, path)
+			w.notify(kind, path)
 		}
 		return d.err
 	}
-	if ch := c.waiting[xid]; ch != nil {
-		delete(c.waiting, xid)
+	if ch := c.pending[xid]; ch != nil {
+		delete(c.pending, xid)
 		ch <- r
 	}
 	return nil
 }
 
-// ended lets everybody know.
-func (c *conn) ended(err error) {
+// finish records that the connection has ended, ends its watches and wakes pending requests.
+func (c *conn) finish(err error) {
 	_ = c.net.Close()
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -277,7 +275,7 @@ func (c *conn) ended(err error) {
 	close(c.done)
 }
 
-// close ends the connection; why is what pending requests are told.
+// close ends the connection. Pending requests fail with why.
 func (c *conn) close(why error) {
 	c.mu.Lock()
 	if c.err == nil {

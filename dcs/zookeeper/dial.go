@@ -21,53 +21,58 @@ import (
 )
 
 const (
-	// redialEvery bounds how far apart attempts to reach a server start, however long the ensemble
-	// has been away.
-	redialEvery = 500 * time.Millisecond
+	// redialInterval bounds how far apart attempts to reach a server start, however long the
+	// ensemble has been away.
+	redialInterval = 500 * time.Millisecond
 	// retryPause is between attempts that fail at once, after all servers were tried.
 	retryPause = 100 * time.Millisecond
-	// dialBudget bounds one attempt from the first packet to the end of the TLS handshake.
-	dialBudget = 5 * time.Second
-	// silenceLimit is how long sent data may stay unacknowledged by the other kernel before the
+	// dialTimeout bounds one attempt from the first packet to the end of the TLS handshake.
+	dialTimeout = 5 * time.Second
+	// ackTimeout is how long sent data may stay unacknowledged by the other kernel before the
 	// connection is given up.
-	silenceLimit = 3 * time.Second
+	ackTimeout = 3 * time.Second
 )
 
 // TLS names PEM files. They are read at each connect, never kept.
 type TLS struct {
-	CAFile            string // authorities that the server's certificate must come from; "": the system's
-	CertFile, KeyFile string // client certificate, and its key if that is not in the same file
-	KeyPassword       string // of an encrypted key
-	SkipVerify        bool   // the server may show any certificate
+	// CAFile has the authorities that may issue the server's certificate. Empty means the system's.
+	CAFile string
+	// CertFile is the client certificate. KeyFile is its key, if that is in a separate file.
+	CertFile, KeyFile string
+	// KeyPassword decrypts an encrypted key.
+	KeyPassword string
+	// SkipVerify accepts any server certificate.
+	SkipVerify bool
 }
 
 func (t TLS) load(host string) (*tls.Config, error) {
-	cfg, err := tlsfile.Client(t.CAFile, tlsfile.Pair{CertFile: t.CertFile, KeyFile: t.KeyFile, Password: t.KeyPassword})
+	pair := tlsfile.Pair{CertFile: t.CertFile, KeyFile: t.KeyFile, Password: t.KeyPassword}
+	cfg, err := tlsfile.Client(t.CAFile, pair)
 	if err == nil {
 		cfg.ServerName, cfg.InsecureSkipVerify = host, t.SkipVerify
 	}
 	return cfg, err
 }
 
-// pool knows the servers, and which one to ask first.
+// pool holds the servers, and which one to try first.
 type pool struct {
-	tls      *TLS
-	logger   *slog.Logger
-	discover func(context.Context) ([]string, error)
-	every    time.Duration
+	tls              *TLS
+	logger           *slog.Logger
+	discover         func(context.Context) ([]string, error)
+	discoverInterval time.Duration
 
-	mu      sync.Mutex
-	servers []string
-	next    int
-	used    string    // server that was connected last
-	asked   time.Time // when discover was
-	trouble dialed    // what was wrong last, while nobody is connected
+	mu           sync.Mutex
+	servers      []string
+	next         int
+	lastUsed     string     // server that was connected last
+	discoveredAt time.Time  // when discover was last called
+	lastFailure  dialResult // cleared by a successful connection
 }
 
 func newPool(cfg Config) *pool {
-	p := &pool{tls: cfg.TLS, logger: cfg.Logger, discover: cfg.Discover, every: cfg.DiscoverEvery}
-	if p.every == 0 {
-		p.every = defaultDiscover
+	p := &pool{tls: cfg.TLS, logger: cfg.Logger, discover: cfg.Discover, discoverInterval: cfg.DiscoverEvery}
+	if p.discoverInterval == 0 {
+		p.discoverInterval = defaultDiscoverInterval
 	}
 	for _, h := range cfg.Hosts {
 		hostport, _ := parseHost(h) // validated
@@ -79,10 +84,10 @@ func newPool(cfg Config) *pool {
 	return p
 }
 
-// learn asks for the list of servers if there is somebody to ask, and it is time.
-func (p *pool) learn(ctx context.Context) error {
+// refreshServers calls discover, if it is set and the list is empty or old.
+func (p *pool) refreshServers(ctx context.Context) error {
 	p.mu.Lock()
-	due := p.discover != nil && (len(p.servers) == 0 || time.Since(p.asked) >= p.every)
+	due := p.discover != nil && (len(p.servers) == 0 || time.Since(p.discoveredAt) >= p.discoverInterval)
 	p.mu.Unlock()
 	if !due {
 		return nil
@@ -95,7 +100,7 @@ func (p *pool) learn(ctx context.Context) error {
 			return err
 		}
 		p.logger.Warn("the list of ZooKeeper servers cannot be read; the last one stays in force", "error", err)
-		p.asked = time.Now()
+		p.discoveredAt = time.Now()
 		return nil
 	}
 	var servers []string
@@ -109,12 +114,12 @@ func (p *pool) learn(ctx context.Context) error {
 	if len(servers) == 0 {
 		return errors.New("the list of ZooKeeper servers is empty")
 	}
-	p.servers, p.next, p.asked = servers, 0, time.Now()
+	p.servers, p.next, p.discoveredAt = servers, 0, time.Now()
 	return nil
 }
 
-// choose returns the server of the n-th attempt.
-func (p *pool) choose(n int) (server string, all int) {
+// serverForAttempt returns the server of the n-th attempt.
+func (p *pool) serverForAttempt(n int) (server string, all int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.servers[(p.next+n)%len(p.servers)], len(p.servers)
@@ -127,45 +132,45 @@ func (p *pool) list() []string {
 	return slices.Clone(p.servers)
 }
 
-// won makes server the one to ask first.
-func (p *pool) won(server string) {
+// recordSuccess makes server the one to try first.
+func (p *pool) recordSuccess(server string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.point(server, 0)
-	p.trouble = dialed{}
-	if p.used != server {
-		p.logger.Info("connected to ZooKeeper", "server", server, "before", p.used)
-		p.used = server
+	p.setNext(server, 0)
+	p.lastFailure = dialResult{}
+	if p.lastUsed != server {
+		p.logger.Info("connected to ZooKeeper", "server", server, "before", p.lastUsed)
+		p.lastUsed = server
 	}
 }
 
-// failed notes what is wrong with a server.
-func (p *pool) failed(server string, err error) {
+// recordFailure remembers the error of an attempt to connect.
+func (p *pool) recordFailure(server string, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.trouble = dialed{server: server, err: err}
+	p.lastFailure = dialResult{server: server, err: err}
 }
 
-// complaint is what is known to those who have waited, for as long as ctx, for a connection that
-// somebody else is making. Another session may have met it: no conclusion may be drawn from it, and
-// only its text is passed on.
-func (p *pool) complaint(ctx context.Context) (server string, err error) {
+// lastConnectError is the error for a request whose ctx ended while another request was connecting.
+// The failure may have been another session's, so only its text is passed on, and callers cannot
+// match it.
+func (p *pool) lastConnectError(ctx context.Context) (server string, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.trouble.err != nil {
-		return p.trouble.server, fmt.Errorf("%v (%w)", p.trouble.err, context.Cause(ctx))
+	if p.lastFailure.err != nil {
+		return p.lastFailure.server, fmt.Errorf("%v (%w)", p.lastFailure.err, context.Cause(ctx))
 	}
 	return "", reach.NoConnection(context.Cause(ctx))
 }
 
-// lost makes the server after this one the next to ask.
-func (p *pool) lost(server string) {
+// moveOnFrom makes the server after this one the next to try.
+func (p *pool) moveOnFrom(server string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.point(server, 1)
+	p.setNext(server, 1)
 }
 
-func (p *pool) point(server string, offset int) {
+func (p *pool) setNext(server string, offset int) {
 	for i, s := range p.servers {
 		if s == server {
 			p.next = (i + offset) % len(p.servers)
@@ -173,83 +178,85 @@ func (p *pool) point(server string, offset int) {
 	}
 }
 
-// dialed is the outcome of an attempt to connect.
-type dialed struct {
+// dialResult is the outcome of an attempt to connect.
+type dialResult struct {
 	conn   net.Conn
 	server string
 	err    error
 }
 
-// dial connects to one of the servers: attempts begin at once after a failure and 500 ms after one
-// that says nothing, until one succeeds or ctx ends. The error is then the last one that was met,
-// other than for want of time.
+// dial tries the servers until one connects or ctx ends. The next attempt starts at once after a
+// failure, or after 500 ms without a result. The error is the last one that was not caused by the
+// end of ctx.
 func (p *pool) dial(ctx context.Context) (net.Conn, string, error) {
-	if err := p.learn(ctx); err != nil {
+	if err := p.refreshServers(ctx); err != nil {
 		return nil, "", err
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	results := make(chan dialed)
-	var last dialed
+	results := make(chan dialResult)
+	var last dialResult
 	timer := time.NewTimer(0) // begins the next attempt
 	defer timer.Stop()
 	for n := 0; ; {
 		select {
 		case <-timer.C:
-			server, _ := p.choose(n)
+			server, _ := p.serverForAttempt(n)
 			n++
 			go func() { // ends with its attempt, which ends with ctx
 				c, err := p.connect(ctx, server)
 				select {
-				case results <- dialed{c, server, err}:
+				case results <- dialResult{c, server, err}:
 				case <-ctx.Done():
 					if c != nil {
 						_ = c.Close()
 					}
 				}
 			}()
-			timer.Reset(redialEvery)
+			timer.Reset(redialInterval)
 		case r := <-results:
 			if r.err == nil {
 				return r.conn, r.server, nil
 			}
-			if !cutOff(ctx, r.err) {
-				p.failed(r.server, r.err)
+			if !isContextEnd(ctx, r.err) {
+				p.recordFailure(r.server, r.err)
 				last = r
 			}
 			pause := time.Duration(0)
-			if _, all := p.choose(n); n >= all {
+			if _, all := p.serverForAttempt(n); n >= all {
 				pause = retryPause
 			}
 			timer.Reset(pause)
 		case <-ctx.Done():
 			if last.err == nil {
-				last = dialed{err: reach.NoConnection(context.Cause(ctx))}
-				last.server, _ = p.choose(0)
+				last = dialResult{err: reach.NoConnection(context.Cause(ctx))}
+				last.server, _ = p.serverForAttempt(0)
 			}
 			return nil, last.server, last.err
 		}
 	}
 }
 
-// cutOff reports whether an attempt failed because ctx was over, which says nothing of the server.
-func cutOff(ctx context.Context, err error) bool {
+// isContextEnd reports whether an attempt failed because ctx ended, which is not the server's
+// fault.
+func isContextEnd(ctx context.Context, err error) bool {
 	deadline, ok := ctx.Deadline()
 	var t interface{ Timeout() bool }
 	return ctx.Err() != nil || ok && !time.Now().Before(deadline) && errors.As(err, &t) && t.Timeout()
 }
 
-// connect makes one connection, TLS included. The kernel looks after it while it is idle, so that
-// this process can sleep.
+// connect makes one connection, TLS included. The kernel checks it while it is idle, so this
+// process can sleep.
 func (p *pool) connect(ctx context.Context, server string) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, dialBudget)
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
 	d := net.Dialer{
 		KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: 3 * time.Second, Interval: time.Second, Count: 3},
 		Control: func(_, _ string, raw syscall.RawConn) error {
 			var set error
 			err := raw.Control(func(fd uintptr) {
-				set = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(silenceLimit.Milliseconds()))
+				millis := int(ackTimeout.Milliseconds())
+				set = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, millis)
 			})
 			return errors.Join(err, set)
 		},

@@ -8,68 +8,70 @@
 //	client := dcs.NewClient(b, ...)
 //
 // A key is a node (a "znode") of the same path. A version is the number of the transaction that
-// wrote the node last (mzxid), an incarnation that of the one that created it (czxid), a session
-// the owner of an ephemeral node. Folders are made when they are needed; a node without data that
-// has, or had, children is a folder and not a key.
+// last wrote the node (mzxid), and an incarnation is that of the one that created it (czxid). A
+// session is the owner of an ephemeral node. Folders are created when needed. A node without data
+// that has, or had, children is a folder and not a key.
 //
 // # Reads
 //
 // A read is two requests in one packet: a transaction that changes nothing, and a multiRead of all
-// nodes and lists of children. The transaction is committed by a majority like any other, and what
-// follows it over the same connection sees all that was committed before; ZooKeeper's own `sync`
-// would believe a leader that was deposed and has not noticed. The multiRead is carried out while
-// no transaction is applied, so what it shows is one moment. Which nodes there are is guessed from
-// the last read, and read again if that was wrong.
+// nodes and lists of children. A majority commits the transaction like any other, so a request that
+// follows it on the same connection sees all that was committed before. ZooKeeper's own `sync`
+// would trust a leader that was deposed and has not noticed. No transaction is applied while a
+// multiRead runs, so it shows one moment. The set of nodes is guessed from the last read, and the
+// read is repeated if the guess was wrong.
 //
 // # Transactions and the guard
 //
-// ZooKeeper's multi is atomic, but all that it can compare is how often a node was written since
-// its creation: a number that begins at 0 again when the node is deleted and recreated, and nothing
-// that could say "still absent". So a transaction here is three things: read the nodes concerned,
-// decide, and send one multi with the writes that also
+// ZooKeeper's multi is atomic, but it can only compare how often a node was written since its
+// creation. That number restarts at 0 when the node is deleted and recreated, and it cannot express
+// "still absent". So a transaction here has three steps: read the nodes concerned, decide, and send
+// one multi with the writes. That multi also
 //
-//   - writes the guard, the node "tanist-guard" in the folder, at the version that was seen: every
-//     transaction of this package does, so if the guard
-//     has not moved, no node has been changed by this package;
+//   - writes the guard, the node "tanist-guard" in the folder, at the version that was read. Every
+//     transaction of this package does, so an unchanged guard means that this package has changed
+//     no node;
 //   - checks the version of each node that a condition or a write names, which catches writers that
 //     do not know the guard.
 //
-// When either has moved, nothing was written, and the transaction retries until its context ends.
-// So nodes and tools of tanist are held to the contract in full. What remains is for others, a
-// Patroni member or an operator who writes between the read and the multi (a few milliseconds, or
-// as long as this process is frozen; but no longer than the session, without which no multi that
-// binds a key succeeds): a key that they delete and recreate with the same number of writes, and
-// one that was to be absent, is not written by the transaction, and is created by them just then,
-// are not noticed.
+// If either has changed, nothing was written, and the transaction retries until its context ends.
+// So the contract holds in full among tanist's nodes and tools. A gap remains for other writers,
+// such as a Patroni member or an operator, between the read and the multi. That is a few
+// milliseconds, or as long as this process is frozen. It is never longer than the session, without
+// which no multi that binds a key succeeds. Two of their changes go unnoticed there: deleting and
+// recreating a key with the same number of writes, and creating a key that must be absent and that
+// the transaction does not write.
 //
-// All keys of a transaction lie below one folder, and every handle on them has to name the same
+// All keys of a transaction lie below one folder, and every backend on them must name the same one
 // (Config.Folder).
 //
 // # Sessions, and what proves that one lives
 //
-// Each dcs.Session has a connection of its own, which it makes when it is used: nothing here sends
-// a ping on behalf of a session, and nothing connects by itself. An agent that is frozen loses its
-// session after the granted timeout.
+// Each dcs.Session has its own connection, which it makes when it is used. Nothing here pings on
+// behalf of a session, and nothing connects by itself. So a frozen agent loses its session after
+// the granted timeout.
 //
-// A request that a follower has answered has not prolonged anything yet: it is the leader who
-// counts, and it hears which sessions were active with the follower's answer to its next ping, half
+// A reply from a follower does not mean that the session was prolonged. The leader keeps the
+// timers, and it learns which sessions were active from the follower's reply to its next ping, half
 // a tick later. A follower that freezes in between never passes that on. So KeepAlive is one write,
-// and the session tells by Proven (dcs.Dated) since when it is certain to live: the newest write
-// that was acknowledged a tick or more before another one was sent over the same connection, which
-// then was acknowledged, too. Confirm makes such a pair, and takes a tick (tickTime, two seconds by
-// default). Each server is asked for its tick, and the longest counts: with the four-letter command
-// `conf` if the whitelist allows it, else by the shortest and the longest session that it grants. A
-// server that has not answered is asked again with each renewal. Sessions end on a tick's boundary,
-// up to one tick late, never early.
+// and Proven (dcs.Dated) reports since when the session is certainly alive. That is the newest
+// write whose acknowledgement came at least a tick before another acknowledged write was sent on
+// the same connection. Confirm makes such a pair, and takes a tick (tickTime, two seconds by
+// default).
 //
-// To put a key under another session is to delete and create it, in one multi over that session's
-// connection. A transaction binds keys to one session.
+// Each server is asked for its tick, and the longest counts. The tick comes from the four-letter
+// command `conf` if the whitelist allows it, or else from the shortest and the longest session that
+// the server grants. A server that has not replied is asked again with each renewal. Sessions end
+// on a tick boundary, up to one tick late and never early.
 //
-// # Lost answers
+// Moving a key to another session deletes and recreates it, in one multi on that session's
+// connection. A transaction binds keys to only one session.
 //
-// A transaction that writes is sent once. When its answer is lost, or the server falls silent, it
-// is dcs.ErrUnknown. Everything else is repeated on another server until the context ends. Attempts
-// to connect start at most 500 ms apart, two at a time, however long an outage lasts.
+// # Lost replies
+//
+// A transaction that writes is sent once. If its reply is lost, or the server stops responding, the
+// outcome is dcs.ErrUnknown. Everything else is retried on another server until the context ends.
+// Attempts to connect start at most 500 ms apart, two at a time, however long an outage lasts.
 //
 // A store that was wiped, restored, or is another one, is recognised by transaction numbers that go
 // back and by the creation of the topmost folder; dcs.Snapshot.StoreID changes then.

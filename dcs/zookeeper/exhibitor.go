@@ -22,14 +22,14 @@ type Exhibitor struct {
 	Port  int
 }
 
-// exhibitorBudget bounds how long one host is waited for.
-const exhibitorBudget = 3 * time.Second
+// exhibitorTimeout bounds how long one host is waited for.
+const exhibitorTimeout = 3 * time.Second
 
-// Servers asks one host after the other, beginning anywhere.
+// Servers queries the hosts in random order until one returns the list.
 func (e Exhibitor) Servers(ctx context.Context) ([]string, error) {
 	errs := []error{errors.New("cannot get the list of ZooKeeper servers from Exhibitor")}
 	for _, i := range rand.Perm(len(e.Hosts)) {
-		servers, err := e.ask(ctx, net.JoinHostPort(e.Hosts[i], strconv.Itoa(e.Port)))
+		servers, err := e.queryHost(ctx, net.JoinHostPort(e.Hosts[i], strconv.Itoa(e.Port)))
 		if err == nil {
 			return servers, nil
 		}
@@ -38,14 +38,17 @@ func (e Exhibitor) Servers(ctx context.Context) ([]string, error) {
 	return nil, errors.Join(errs...)
 }
 
-func (e Exhibitor) ask(ctx context.Context, at string) ([]string, error) {
-	ctx, cancel := context.WithTimeout(ctx, exhibitorBudget)
+func (e Exhibitor) queryHost(ctx context.Context, at string) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, exhibitorTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+at+"/exhibitor/v1/cluster/list", nil)
 	if err != nil {
 		return nil, err
 	}
-	client := &http.Client{Transport: &http.Transport{DialContext: reach.AskFirst(new(net.Dialer).DialContext), DisableKeepAlives: true}}
+	client := &http.Client{Transport: &http.Transport{
+		DialContext:       reach.AskFirst(new(net.Dialer).DialContext),
+		DisableKeepAlives: true,
+	}}
 	resp, err := client.Do(req)
 	if err != nil {
 		return nil, err

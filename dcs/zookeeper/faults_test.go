@@ -14,11 +14,11 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
-// TestLostReply: the request went through and its answer did not: the fate is unknown, and never a
+// TestLostReply: the request was applied but its reply was lost. The outcome is unknown, never a
 // conflict.
 func TestLostReply(t *testing.T) {
 	servertest.Slow(t)
-	s := lasting(t, servertest.ZooKeeperOptions{})
+	s := startLongSessionServer(t, servertest.ZooKeeperOptions{})
 	direct := open(t, zookeeper.Config{Hosts: []string{s.Addr}})
 	p := proxy(t, s)
 	b := open(t, zookeeper.Config{Hosts: []string{p.Addr()}})
@@ -45,7 +45,7 @@ func TestLostReply(t *testing.T) {
 	wantError(t, err, dcs.ErrUnavailable, "")
 
 	p.Set(faultproxy.Pass)
-	if _, err := x.Confirm(within(t, limit), dcs.Txn{If: []dcs.Cond{{Key: folder + "leader", Session: x.ID()}}}); err != nil {
+	if _, err := x.Confirm(within(t, limit), ifLeader(x)); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -73,7 +73,7 @@ func TestNothingListens(t *testing.T) {
 		_, err := b.Read(patient, folder)
 		ended <- err
 	}()
-	for range 2 { // one makes the connection for all: who waits for that is told as much
+	for range 2 { // one request connects for all, and those that wait get the same hint
 		_, err = b.Read(within(t, short), folder)
 		wantError(t, err, dcs.ErrUnavailable, why)
 	}
@@ -81,15 +81,15 @@ func TestNothingListens(t *testing.T) {
 	wantError(t, <-ended, dcs.ErrUnavailable, why)
 }
 
-// TestUnreachable: who waits for a connection until the time is over is told where to, and what may
-// be in the way.
+// TestUnreachable: a timeout while connecting names the address and the possible causes.
 func TestUnreachable(t *testing.T) {
 	servertest.Slow(t)
 	where := servertest.Unreachable(t)
 	for _, d := range []time.Duration{short, 6 * time.Second} { // an attempt to connect is given up after 5 s
 		b := open(t, zookeeper.Config{Hosts: []string{where}})
 		_, err := b.Read(within(t, d), folder)
-		wantError(t, err, dcs.ErrUnavailable, "is the host up and its address right, does a firewall drop what is sent to it, or does the server hang?")
+		wantError(t, err, dcs.ErrUnavailable,
+			"is the host up and its address right, does a firewall drop what is sent to it, or does the server hang?")
 		if !strings.Contains(err.Error(), where) {
 			t.Errorf("%q does not say where", err)
 		}
@@ -102,7 +102,9 @@ func TestFailover(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts servers of its own")
 	}
-	servers := servertest.StartZooKeeper(t, servertest.ZooKeeperOptions{Members: 3, Config: []string{"maxSessionTimeout=60000"}})
+	servers := servertest.StartZooKeeper(t, servertest.ZooKeeperOptions{
+		Members: 3, Config: []string{"maxSessionTimeout=60000"},
+	})
 	for name, fault := range map[string]faultproxy.Mode{
 		"gone": faultproxy.Cut, "silent": faultproxy.HalfOpen, "deaf": faultproxy.DropReplies,
 	} {
@@ -121,7 +123,7 @@ func TestFailover(t *testing.T) {
 			if _, err := b.Read(within(t, limit), folder); err != nil {
 				t.Fatal(err)
 			}
-			closed(t, hints)
+			awaitWatchEnd(t, hints)
 			confirm := dcs.Txn{If: []dcs.Cond{{Key: folder + "leader", Value: []byte("a"), Session: x.ID()}}}
 			if _, err := x.Confirm(within(t, limit), confirm); err != nil {
 				t.Fatal(err)
@@ -138,13 +140,15 @@ func TestFailover(t *testing.T) {
 	}
 }
 
-// TestLeaderOfZooKeeperDies: while members die one after the other and come back, a session that is
-// confirmed again and again is never told that it has lost anything.
+// TestLeaderOfZooKeeperDies: while members die and come back one after the other, repeated
+// confirmations never report a conflict or a lost session.
 func TestLeaderOfZooKeeperDies(t *testing.T) {
 	if testing.Short() {
 		t.Skip("restarts three servers")
 	}
-	servers := servertest.StartZooKeeper(t, servertest.ZooKeeperOptions{Members: 3, Config: []string{"maxSessionTimeout=120000"}})
+	servers := servertest.StartZooKeeper(t, servertest.ZooKeeperOptions{
+		Members: 3, Config: []string{"maxSessionTimeout=120000"},
+	})
 	b := open(t, zookeeper.Config{Hosts: servertest.ZooKeeperAddrs(servers)})
 	x := session(t, b, 100*time.Second)
 	put(t, b, "leader", "a", x)
@@ -193,13 +197,15 @@ func TestLeaderOfZooKeeperDies(t *testing.T) {
 	}
 }
 
-// TestMajorityLost: without a majority nothing is answered, and nothing is claimed; with it,
-// everything goes on.
+// TestMajorityLost: without a majority no request gets a definite result. With it, everything
+// continues.
 func TestMajorityLost(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts servers of its own")
 	}
-	servers := servertest.StartZooKeeper(t, servertest.ZooKeeperOptions{Members: 3, Config: []string{"maxSessionTimeout=120000"}})
+	servers := servertest.StartZooKeeper(t, servertest.ZooKeeperOptions{
+		Members: 3, Config: []string{"maxSessionTimeout=120000"},
+	})
 	b := open(t, zookeeper.Config{Hosts: servertest.ZooKeeperAddrs(servers)})
 	x := session(t, b, 100*time.Second)
 	put(t, b, "leader", "a", x)
@@ -207,7 +213,7 @@ func TestMajorityLost(t *testing.T) {
 	servers[2].Kill()
 	_, err := b.Read(within(t, short), folder)
 	wantError(t, err, dcs.ErrUnavailable, "")
-	_, err = b.Apply(within(t, short), dcs.Txn{Do: []dcs.Write{{Key: folder + "leader", Value: []byte("b"), Session: x}}})
+	_, err = b.Apply(within(t, short), putTxn("leader", "b", x))
 	if !errors.Is(err, dcs.ErrUnknown) && !errors.Is(err, dcs.ErrUnavailable) {
 		t.Fatalf("write to a minority: %v", err)
 	}
@@ -218,19 +224,19 @@ func TestMajorityLost(t *testing.T) {
 	if err := servers[1].Restart(within(t, limit)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := x.Confirm(within(t, limit), dcs.Txn{If: []dcs.Cond{{Key: folder + "leader", Session: x.ID()}}}); err != nil {
+	if _, err := x.Confirm(within(t, limit), ifLeader(x)); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// TestWiped: a store whose data is gone knows neither key nor session. What it says about the key
-// is no answer, its name is another one, and a keepalive finds out that another session is needed
-// (safety 2.7). A backup that is put back is another store, too.
+// TestWiped: a store whose data is gone knows neither key nor session. Requests about the key have
+// an unknown outcome, the store id changes, and a keepalive reports the session as lost (safety
+// 2.7). A restored backup is a different store too.
 func TestWiped(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts servers of its own")
 	}
-	s := lasting(t, servertest.ZooKeeperOptions{})
+	s := startLongSessionServer(t, servertest.ZooKeeperOptions{})
 	b := open(t, zookeeper.Config{Hosts: []string{s.Addr}})
 	put(t, b, "config", "{}", nil)
 	s.Kill()
@@ -250,7 +256,10 @@ func TestWiped(t *testing.T) {
 		}
 	}
 	lose(t, func() error { return nil })
-	for name, how := range map[string]func() error{"wiped": s.Wipe, "restored": func() error { return s.Load(backup) }} {
+	for name, how := range map[string]func() error{
+		"wiped":    s.Wipe,
+		"restored": func() error { return s.Load(backup) },
+	} {
 		t.Run(name, func(t *testing.T) {
 			x := session(t, b, time.Minute)
 			for range 5 {
@@ -260,11 +269,11 @@ func TestWiped(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			mine := dcs.Txn{If: []dcs.Cond{{Key: folder + "leader", Session: x.ID()}}}
+			mine := ifLeader(x)
 			lose(t, how)
 			_, err = x.Confirm(within(t, limit), mine)
 			wantError(t, err, dcs.ErrUnknown, "")
-			_, err = b.Apply(within(t, limit), dcs.Txn{Do: []dcs.Write{{Key: folder + "leader", Value: []byte("a"), Session: x}}})
+			_, err = b.Apply(within(t, limit), putTxn("leader", "a", x))
 			wantError(t, err, dcs.ErrUnknown, "")
 			if _, err := x.KeepAlive(within(t, limit)); !errors.Is(err, dcs.ErrSessionLost) {
 				t.Fatalf("keepalive: %v", err)
@@ -282,7 +291,8 @@ func TestWiped(t *testing.T) {
 	}
 }
 
-// TestSessionExpires: the session ends when nobody keeps it alive, and what is said then is final.
+// TestSessionExpires: a session that is not kept alive ends, and all its requests then report it as
+// lost.
 func TestSessionExpires(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts servers of its own")
@@ -290,8 +300,8 @@ func TestSessionExpires(t *testing.T) {
 	s := servertest.StartZooKeeper(t, servertest.ZooKeeperOptions{})[0]
 	b := open(t, zookeeper.Config{Hosts: []string{s.Addr}})
 	var hints <-chan dcs.Hint
-	x := prepared(t, b, time.Second, func(x dcs.Session) error {
-		_, err := b.Apply(within(t, limit), dcs.Txn{Do: []dcs.Write{{Key: folder + "leader", Value: []byte("a"), Session: x}}})
+	x := withPreparedSession(t, b, time.Second, func(x dcs.Session) error {
+		_, err := b.Apply(within(t, limit), putTxn("leader", "a", x))
 		if err == nil {
 			hints, err = b.Watch(within(t, limit), folder)
 		}
@@ -306,9 +316,9 @@ func TestSessionExpires(t *testing.T) {
 	if e := get(t, b, "leader"); e != nil {
 		t.Fatalf("the leader key is still there: %+v", e)
 	}
-	_, err := x.Confirm(within(t, limit), dcs.Txn{If: []dcs.Cond{{Key: folder + "leader", Session: x.ID()}}})
+	_, err := x.Confirm(within(t, limit), ifLeader(x))
 	wantError(t, err, dcs.ErrSessionLost, "")
-	_, err = b.Apply(within(t, limit), dcs.Txn{Do: []dcs.Write{{Key: folder + "leader", Value: []byte("a"), Session: x}}})
+	_, err = b.Apply(within(t, limit), putTxn("leader", "a", x))
 	wantError(t, err, dcs.ErrSessionLost, "")
 	if _, err := x.KeepAlive(within(t, limit)); !errors.Is(err, dcs.ErrSessionLost) {
 		t.Fatal(err)
@@ -318,11 +328,13 @@ func TestSessionExpires(t *testing.T) {
 // TestOtherOwner: a key of the right name and value under another session is not ours, and moving
 // it to ours is one transaction (safety 1.3).
 func TestOtherOwner(t *testing.T) {
-	s := lasting(t, servertest.ZooKeeperOptions{})
+	s := startLongSessionServer(t, servertest.ZooKeeperOptions{})
 	b := open(t, zookeeper.Config{Hosts: []string{s.Addr}})
 	old, fresh := session(t, b, time.Minute), session(t, b, time.Minute)
 	put(t, b, "leader", "a", old)
-	_, err := fresh.Confirm(within(t, limit), dcs.Txn{If: []dcs.Cond{{Key: folder + "leader", Session: fresh.ID(), Value: []byte("a")}}})
+	_, err := fresh.Confirm(within(t, limit), dcs.Txn{
+		If: []dcs.Cond{{Key: folder + "leader", Session: fresh.ID(), Value: []byte("a")}},
+	})
 	wantError(t, err, dcs.ErrConflict, "")
 	before := get(t, b, "leader")
 	a, err := b.Apply(within(t, limit), dcs.Txn{

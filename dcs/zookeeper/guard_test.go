@@ -11,17 +11,19 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
-// TestOvertaken: somebody changes the store between the look of a transaction and its writes. What
-// makes a condition false is a conflict, and everything else costs another look. A stranger is one
-// who does not know the guard, as Patroni: to ZooKeeper, a handle with another folder.
-func TestOvertaken(t *testing.T) {
+// TestConcurrentWriteDuringTxn: another client changes the store between a transaction's read and
+// its writes. A change that makes a condition false is a conflict. Any other costs another read. A
+// "friend" uses the same guard. A "stranger" does not, like Patroni: here it is a backend with
+// another folder.
+func TestConcurrentWriteDuringTxn(t *testing.T) {
 	s := servertest.StartZooKeeper(t, servertest.ZooKeeperOptions{})[0]
 	p := proxy(t, s)
 	b := open(t, zookeeper.Config{Hosts: []string{p.Addr()}})
 	friend := open(t, zookeeper.Config{Hosts: []string{s.Addr}})
 	stranger := open(t, zookeeper.Config{Hosts: []string{s.Addr}, Folder: "/service"})
-	again := func(t *testing.T, b dcs.Backend, key string) { // the same name, value and number of writes: another life
-		if _, err := b.Apply(within(t, limit), dcs.Txn{Do: []dcs.Write{{Key: folder + key, Delete: true}}}); err != nil {
+	// recreate keeps the name, the value and the number of writes.
+	recreate := func(t *testing.T, b dcs.Backend, key string) {
+		if _, err := b.Apply(within(t, limit), deleteTxn(key)); err != nil {
 			t.Fatal(err)
 		}
 		put(t, b, key, "a", nil)
@@ -30,7 +32,7 @@ func TestOvertaken(t *testing.T) {
 		between  func(t *testing.T)
 		conflict bool
 	}{
-		"friend makes the key anew":       {func(t *testing.T) { again(t, friend, "leader") }, true},
+		"friend makes the key anew":       {func(t *testing.T) { recreate(t, friend, "leader") }, true},
 		"friend writes the key":           {func(t *testing.T) { put(t, friend, "leader", "b", nil) }, true},
 		"friend creates the absent one":   {func(t *testing.T) { put(t, friend, "sync", "{}", nil) }, true},
 		"friend creates ours":             {func(t *testing.T) { put(t, friend, "new", "b", nil) }, true},
@@ -42,7 +44,7 @@ func TestOvertaken(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			for _, key := range []string{"sync", "new", "leader"} {
-				if _, err := friend.Apply(within(t, limit), dcs.Txn{Do: []dcs.Write{{Key: folder + key, Delete: true}}}); err != nil {
+				if _, err := friend.Apply(within(t, limit), deleteTxn(key)); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -59,21 +61,22 @@ func TestOvertaken(t *testing.T) {
 				Do: []dcs.Write{{Key: folder + "new", Value: []byte("a")}},
 			})
 			if !hit {
-				t.Fatal("nobody came between")
+				t.Fatal("the concurrent change was not made")
 			}
 			if tc.conflict != errors.Is(err, dcs.ErrConflict) || !tc.conflict && err != nil {
 				t.Fatalf("got %v", err)
 			}
-			if n := get(t, friend, "new"); !tc.conflict && (n == nil || string(n.Value) != "a") || tc.conflict && n != nil && string(n.Value) == "a" {
+			n := get(t, friend, "new")
+			if written := n != nil && string(n.Value) == "a"; written == tc.conflict {
 				t.Fatalf("after %v the store holds %+v", err, n)
 			}
 		})
 	}
 }
 
-// TestOneMoment: while two keys are always written together, nobody reads them apart, on whichever
-// member.
-func TestOneMoment(t *testing.T) {
+// TestReadIsAtomic: two keys that are always written together are always read together, even on
+// another member.
+func TestReadIsAtomic(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts servers of its own")
 	}
@@ -84,7 +87,8 @@ func TestOneMoment(t *testing.T) {
 		defer close(done)
 		for i := range 200 {
 			v := []byte(strconv.Itoa(i))
-			_, err := writer.Apply(within(t, limit), dcs.Txn{Do: []dcs.Write{{Key: folder + "a", Value: v}, {Key: folder + "m/b", Value: v}}})
+			both := dcs.Txn{Do: []dcs.Write{{Key: folder + "a", Value: v}, {Key: folder + "m/b", Value: v}}}
+			_, err := writer.Apply(within(t, limit), both)
 			if err != nil {
 				t.Errorf("write: %v", err)
 				return
@@ -98,8 +102,10 @@ func TestOneMoment(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if n := len(snap.Entries); n != 0 && (n != 2 || string(snap.Entries[0].Value) != string(snap.Entries[1].Value) ||
-			snap.Entries[0].Version != snap.Entries[1].Version) || snap.Version < last {
+		e := snap.Entries
+		isConsistent := len(e) == 0 ||
+			len(e) == 2 && string(e[0].Value) == string(e[1].Value) && e[0].Version == e[1].Version
+		if !isConsistent || snap.Version < last {
 			t.Fatalf("read %d: %+v after %d", reads, snap, last)
 		}
 		reads, last = reads+1, snap.Version
@@ -112,9 +118,9 @@ func TestOneMoment(t *testing.T) {
 	}
 }
 
-// TestFolders: a folder is no key, empty keys are, and the guard shows nowhere.
+// TestFolders: a folder is not a key, an empty key is, and the guard is never shown.
 func TestFolders(t *testing.T) {
-	s := lasting(t, servertest.ZooKeeperOptions{})
+	s := startLongSessionServer(t, servertest.ZooKeeperOptions{})
 	b := open(t, zookeeper.Config{Hosts: []string{s.Addr}})
 	hints, err := b.Watch(within(t, limit), folder)
 	if err != nil {
@@ -127,7 +133,8 @@ func TestFolders(t *testing.T) {
 		t.Fatal(err)
 	}
 	snap, err := b.Read(within(t, limit), folder)
-	if err != nil || len(snap.Entries) != 1 || snap.Entries[0].Key != folder+"initialize" || snap.Entries[0].Value == nil {
+	if err != nil || len(snap.Entries) != 1 ||
+		snap.Entries[0].Key != folder+"initialize" || snap.Entries[0].Value == nil {
 		t.Fatalf("%+v, %v", snap.Entries, err)
 	}
 	if all, err := b.Read(within(t, limit), "/"); err != nil || len(all.Entries) != 1 {
@@ -146,9 +153,9 @@ func TestFolders(t *testing.T) {
 	}
 }
 
-// TestOutside: keys that the guard does not protect, and requests that ZooKeeper cannot serve, are
-// refused before anything is sent.
-func TestOutside(t *testing.T) {
+// TestInvalidTxnIsRejected: keys that the guard does not protect, and requests that ZooKeeper
+// cannot serve, are refused before anything is sent.
+func TestInvalidTxnIsRejected(t *testing.T) {
 	b := open(t, zookeeper.Config{Hosts: []string{servertest.FreeAddress(t)}})
 	for name, tx := range map[string]dcs.Txn{
 		"another folder": {Do: []dcs.Write{{Key: "/service/other/leader"}}},
@@ -157,7 +164,8 @@ func TestOutside(t *testing.T) {
 		"contradictory":  {If: []dcs.Cond{{Key: folder + "leader", Absent: true, Version: 1}}},
 	} {
 		_, err := b.Apply(within(t, limit), tx)
-		if err == nil || errors.Is(err, dcs.ErrUnavailable) || errors.Is(err, dcs.ErrUnknown) || errors.Is(err, dcs.ErrConflict) {
+		if err == nil || errors.Is(err, dcs.ErrUnavailable) || errors.Is(err, dcs.ErrUnknown) ||
+			errors.Is(err, dcs.ErrConflict) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -23,14 +23,15 @@ const (
 	opError        int32 = -1
 )
 
-// Numbers that answers have in the place of a request's.
+// Fixed ids that some replies have instead of a request's id.
 const (
 	xidEvent int32 = -1
 	xidPing  int32 = -2
 	xidAuth  int32 = -4
 )
 
-// What addWatch asks for: every event below a path, until the connection ends.
+// watchPersistentRecursive makes addWatch report every event below a path until the connection
+// ends.
 const watchPersistentRecursive int32 = 1
 
 // Kinds of nodes that create makes.
@@ -64,17 +65,17 @@ func (e *encoder) string(v string) {
 	e.buf = append(e.buf, v...)
 }
 
-// decoder reads it. After the first error everything is zero.
+// decoder reads jute. After the first error, all reads return zero.
 type decoder struct {
 	buf []byte
 	err error
 }
 
-var errShort = errors.New("truncated response from ZooKeeper")
+var errTruncated = errors.New("truncated response from ZooKeeper")
 
 func (d *decoder) take(n int) []byte {
 	if d.err == nil && (n < 0 || n > len(d.buf)) {
-		d.err = errShort
+		d.err = errTruncated
 	}
 	if d.err != nil {
 		return nil
@@ -124,12 +125,12 @@ func (d *decoder) strings() []string {
 
 // stat is what ZooKeeper keeps about a node (org.apache.zookeeper.data.Stat).
 type stat struct {
-	czxid, mzxid    int64 // the transactions that created it and that wrote it last
-	ctime           int64 // milliseconds of the wall clock of ZooKeeper's leader
-	version         int32 // writes of the data since its creation
-	cversion        int32 // children that came or went
-	owner           int64 // the session that an ephemeral node ends with
-	numberOfChilden int32
+	czxid, mzxid int64 // the transactions that created it and that wrote it last
+	ctime        int64 // milliseconds of the wall clock of ZooKeeper's leader
+	version      int32 // writes of the data since its creation
+	cversion     int32 // creations and deletions of children
+	owner        int64 // the session of an ephemeral node
+	numChildren  int32
 }
 
 func (d *decoder) stat() stat {
@@ -140,7 +141,7 @@ func (d *decoder) stat() stat {
 	_ = d.int32() // version of the ACL
 	s.owner = d.int64()
 	_ = d.int32() // length of the data
-	s.numberOfChilden = d.int32()
+	s.numChildren = d.int32()
 	_ = d.int64() // pzxid
 	return s
 }
@@ -188,27 +189,27 @@ func encodeOperations(ops []operation) []byte {
 	return e.buf
 }
 
-// result is the answer to one operation.
-type result struct {
-	code     code
+// opResult is the result of one operation.
+type opResult struct {
+	code     errorCode
 	data     []byte
 	stat     stat
 	children []string
 }
 
-// decodeResults is the reverse, for n operations.
-func decodeResults(body []byte, n int) ([]result, error) {
+// decodeResults decodes the reply to a multi or multiRead of n operations.
+func decodeResults(body []byte, n int) ([]opResult, error) {
 	d := decoder{buf: body}
-	out := make([]result, 0, n)
+	out := make([]opResult, 0, n)
 	for d.err == nil {
 		kind, done, _ := d.int32(), d.bool(), d.int32()
 		if done {
 			break
 		}
-		var r result
+		var r opResult
 		switch kind {
 		case opError:
-			r.code = code(d.int32())
+			r.code = errorCode(d.int32())
 		case opCreate:
 			_ = d.string() // the path
 		case opSetData:

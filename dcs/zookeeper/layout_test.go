@@ -14,13 +14,13 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
-// TestLayout holds names, values and lifetimes of a cluster's znodes to Patroni's, as a client of
-// the plainest kind sees them. Beside them lies our tanist-guard, which Patroni passes over.
+// TestLayout checks that the names, values and lifetimes of a cluster's znodes match Patroni's, as
+// a minimal client sees them. The only addition is tanist-guard, which Patroni ignores.
 func TestLayout(t *testing.T) {
 	servers := servertest.StartZooKeeper(t, servertest.ZooKeeperOptions{Config: []string{"maxSessionTimeout=120000"}})
 	b := open(t, zookeeper.Config{Hosts: servertest.ZooKeeperAddrs(servers), Folder: "/tanist-layout/batman/"})
 	dcstest.Layout(t, b, nil, func(t testing.TB, folder string) map[string]dcstest.Stored {
-		p := dialPlain(t, servertest.ZooKeeperAddrs(servers)[0])
+		p := dialMinimal(t, servertest.ZooKeeperAddrs(servers)[0])
 		defer p.c.Close()
 		all := map[string]dcstest.Stored{}
 		p.walk(strings.TrimSuffix(folder, "/"), all)
@@ -29,21 +29,21 @@ func TestLayout(t *testing.T) {
 	})
 }
 
-// plain is a client that can ask for data and children, and nothing else.
-type plain struct {
+// minimalClient can read data and children, and nothing else.
+type minimalClient struct {
 	t   testing.TB
 	c   net.Conn
 	xid uint32
 }
 
-func dialPlain(t testing.TB, addr string) *plain {
+func dialMinimal(t testing.TB, addr string) *minimalClient {
 	t.Helper()
 	c, err := net.Dial("tcp", addr)
 	if err != nil {
 		t.Fatal(err)
 	}
 	_ = c.SetDeadline(time.Now().Add(limit))
-	p := &plain{t: t, c: c}
+	p := &minimalClient{t: t, c: c}
 	hello := make([]byte, 4+8+4+8+4+16) // protocol, last zxid, timeout, session, password
 	binary.BigEndian.PutUint32(hello[12:], 4000)
 	binary.BigEndian.PutUint32(hello[24:], 16)
@@ -52,14 +52,14 @@ func dialPlain(t testing.TB, addr string) *plain {
 	return p
 }
 
-func (p *plain) send(b []byte) {
+func (p *minimalClient) send(b []byte) {
 	p.t.Helper()
 	if _, err := p.c.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(b))), b...)); err != nil {
 		p.t.Fatal(err)
 	}
 }
 
-func (p *plain) receive() []byte {
+func (p *minimalClient) receive() []byte {
 	p.t.Helper()
 	var size [4]byte
 	if _, err := io.ReadFull(p.c, size[:]); err != nil {
@@ -72,8 +72,8 @@ func (p *plain) receive() []byte {
 	return b
 }
 
-// ask sends a request about a node and returns the answer behind its header.
-func (p *plain) ask(op uint32, node string) []byte {
+// query sends a request about a node and returns the reply without its header.
+func (p *minimalClient) query(op uint32, node string) []byte {
 	p.t.Helper()
 	p.xid++
 	b := binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(nil, p.xid), op)
@@ -86,8 +86,8 @@ func (p *plain) ask(op uint32, node string) []byte {
 	return answer[16:]
 }
 
-// text takes a length and as many bytes off b.
-func text(b []byte) (string, []byte) {
+// cutString splits b into a length-prefixed string and the rest.
+func cutString(b []byte) (string, []byte) {
 	n := int32(binary.BigEndian.Uint32(b))
 	b = b[4:]
 	if n < 0 {
@@ -97,12 +97,12 @@ func text(b []byte) (string, []byte) {
 }
 
 // walk collects the nodes below a node.
-func (p *plain) walk(node string, all map[string]dcstest.Stored) {
+func (p *minimalClient) walk(node string, all map[string]dcstest.Stored) {
 	p.t.Helper()
 	const getData, getChildren = 4, 8
-	value, stat := text(p.ask(getData, node))
+	value, stat := cutString(p.query(getData, node))
 	owner := binary.BigEndian.Uint64(stat[44:]) // behind two transactions, two times and three versions
-	children := p.ask(getChildren, node)
+	children := p.query(getChildren, node)
 	n := binary.BigEndian.Uint32(children)
 	if n == 0 || value != "" {
 		all[node] = dcstest.Stored{Value: value, Bound: owner != 0}
@@ -110,7 +110,7 @@ func (p *plain) walk(node string, all map[string]dcstest.Stored) {
 	rest := children[4:]
 	for range n {
 		var name string
-		name, rest = text(rest)
+		name, rest = cutString(rest)
 		p.walk(path.Join(node, name), all)
 	}
 }

@@ -26,15 +26,15 @@ const folder = "/service/main/"
 
 // Steps that the tests of all stores take.
 var (
-	within     = storetest.Within
-	session    = storetest.Session
-	prepared   = storetest.Prepared
-	unreadable = storetest.Unreadable
-	wantError  = storetest.WantError
-	closed     = storetest.AwaitEnd
+	within              = storetest.Within
+	session             = storetest.Session
+	withPreparedSession = storetest.Prepared
+	wantReadError       = storetest.Unreadable
+	wantError           = storetest.WantError
+	awaitWatchEnd       = storetest.AwaitEnd
 )
 
-// open returns a handle; an empty folder means the tests' own.
+// open returns a backend. Its folder defaults to the tests' own.
 func open(t testing.TB, cfg zookeeper.Config) *zookeeper.Backend {
 	t.Helper()
 	if cfg.Folder == "" {
@@ -52,8 +52,9 @@ func open(t testing.TB, cfg zookeeper.Config) *zookeeper.Backend {
 	return b
 }
 
-// lasting starts a server that grants sessions of a minute, which outlive a stall of the machine.
-func lasting(t testing.TB, o servertest.ZooKeeperOptions) *servertest.ZooKeeper {
+// startLongSessionServer starts a server that grants sessions of a minute, which outlive a stall of
+// the machine.
+func startLongSessionServer(t testing.TB, o servertest.ZooKeeperOptions) *servertest.ZooKeeper {
 	t.Helper()
 	o.Config = append(o.Config, "maxSessionTimeout=60000")
 	return servertest.StartZooKeeper(t, o)[0]
@@ -70,7 +71,22 @@ func put(t testing.TB, b dcs.Backend, key, value string, x dcs.Session) dcs.Vers
 	return storetest.Put(t, b, folder+key, value, x)
 }
 
-// get reads one; nil: there is none.
+// putTxn returns a transaction that writes a key of the tests' folder.
+func putTxn(key, value string, x dcs.Session) dcs.Txn {
+	return dcs.Txn{Do: []dcs.Write{{Key: folder + key, Value: []byte(value), Session: x}}}
+}
+
+// deleteTxn returns a transaction that deletes a key of the tests' folder.
+func deleteTxn(key string) dcs.Txn {
+	return dcs.Txn{Do: []dcs.Write{{Key: folder + key, Delete: true}}}
+}
+
+// ifLeader returns a transaction that only checks that x holds the leader key.
+func ifLeader(x dcs.Session) dcs.Txn {
+	return dcs.Txn{If: []dcs.Cond{{Key: folder + "leader", Session: x.ID()}}}
+}
+
+// get reads a key of the tests' folder. It returns nil if the key is absent.
 func get(t testing.TB, b dcs.Backend, key string) *dcs.Entry {
 	t.Helper()
 	return storetest.Get(t, b, folder+key)

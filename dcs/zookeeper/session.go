@@ -10,18 +10,18 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 )
 
-// session is a session of ZooKeeper that keys live with.
+// session is a ZooKeeper session that keys can be bound to.
 type session struct {
-	backend *Backend
-	link    *link
-	asked   time.Duration // the ttl of OpenSession
-	ttl     time.Duration
-	proof   proof
+	backend      *Backend
+	link         *sessionLink
+	requestedTTL time.Duration // the ttl of OpenSession
+	ttl          time.Duration
+	proof        renewalProof
 
-	revising sync.Mutex // held while servers are asked for their ticks
+	tickRefreshLock sync.Mutex // held while servers are asked for their ticks
 
-	mu    sync.Mutex
-	store string // that has granted it, or accepted it last
+	mu      sync.Mutex
+	storeID string // of the store that granted the session, or last accepted it
 }
 
 var (
@@ -34,108 +34,112 @@ var (
 func (s *session) ID() string {
 	s.link.mu.Lock()
 	defer s.link.mu.Unlock()
-	return formatSession(s.link.known.session)
+	return formatSession(s.link.info.session)
 }
 
-// TTL is what ZooKeeper granted. A server to which the session has moved may have granted less, as
-// its tickTime differs: that counts from then on.
-func (s *session) TTL() time.Duration { return min(s.ttl, s.link.granted()) }
+// TTL is what ZooKeeper granted. If the session moves to a server with another tickTime that grants
+// less, the shorter time applies from then on.
+func (s *session) TTL() time.Duration { return min(s.ttl, s.link.grantedTimeout()) }
 
-// Proven tells how long ago the newest request was sent that has certainly prolonged the session
+// Proven returns the time since the newest request that certainly prolonged the session was sent
 // (see dcs.Dated).
 func (s *session) Proven() time.Duration { return s.proof.age() }
 
 // Pace says that a confirmation takes a tick.
-func (s *session) Pace() dcs.Pace { return dcs.Pace{Takes: s.proof.takes()} }
+func (s *session) Pace() dcs.Pace { return dcs.Pace{Takes: s.proof.currentTick()} }
 
-// KeepAlive is one write that changes nothing. It prolongs the session; how much of that is proven
-// already, Proven tells. The version is 0: ZooKeeper's numbers grow with everything that happens in
-// it, and say nothing about the cluster.
+// KeepAlive prolongs the session with one write that changes nothing. Proven reports how much of
+// that is proven yet. The version is 0, because ZooKeeper's numbers grow with all its activity and
+// say nothing about the cluster.
 func (s *session) KeepAlive(ctx context.Context) (dcs.Version, error) {
 	ctx, end, err := s.backend.life.Begin(ctx, "keepalive")
 	if err != nil {
 		return 0, err
 	}
 	defer end()
-	s.reviseTick()
-	_, err = repeat(ctx, s.link, "keepalive", dcs.ErrUnknown, func(ctx context.Context, c *conn) (struct{}, error) {
+	s.refreshTick()
+	emptyWrite := func(ctx context.Context, c *conn) (struct{}, error) {
 		before := s.proof.now()
-		answers, _, err := c.do(ctx, barrier)
-		if err == nil && answers[0].code != 0 {
-			err = answers[0].code
+		replies, _, err := c.do(ctx, barrier)
+		if err == nil && replies[0].code != 0 {
+			err = replies[0].code
 		}
 		if err == nil {
-			s.proof.acknowledged(c, before)
+			s.proof.recordAck(c, before)
 		}
 		return struct{}{}, err
-	})
+	}
+	_, err = sendWithRetry(ctx, s.link, "keepalive", dcs.ErrUnknown, emptyWrite)
 	return 0, err
 }
 
-// Confirm writes nothing, waits for a tick, and then applies tx: over one connection, so that the
-// second acknowledgement proves that the first write has prolonged the session. Conditions that do
-// not hold at the beginning are a conflict at once; a context that ends within the tick is an
-// unknown at once, as the next attempt may have more time.
+// Confirm sends an empty write, waits for a tick, and then applies tx. Both use one connection, so
+// the second acknowledgement proves that the first write prolonged the session. Conditions that do
+// not hold at the start are a conflict at once. If ctx would end within the tick, the result is
+// dcs.ErrUnknown at once, as the next attempt may have more time.
 func (s *session) Confirm(ctx context.Context, tx dcs.Txn) (dcs.Applied, error) {
-	x, err := s.backend.check(tx)
+	x, err := s.backend.validateTxn(tx)
 	if err != nil {
 		return dcs.Applied{}, err
 	}
 	if x != nil && x != s {
-		return dcs.Applied{}, errors.New("zookeeper: a confirmation writes a key of another session: ZooKeeper creates nodes only for the requesting session")
+		return dcs.Applied{}, errors.New("zookeeper: a confirmation writes a key of another session: " +
+			"ZooKeeper creates nodes only for the requesting session")
 	}
 	ctx, end, err := s.backend.life.Begin(ctx, "confirm")
 	if err != nil {
 		return dcs.Applied{}, err
 	}
 	defer end()
-	s.reviseTick()
+	s.refreshTick()
+	firstWrite := func(ctx context.Context, c *conn) (*conn, error) {
+		_, err := s.backend.tryTxn(ctx, c, dcs.Txn{If: tx.If}, &s.proof)
+		return c, err
+	}
 	for {
-		c, err := repeat(ctx, s.link, "confirm", dcs.ErrUnavailable, func(ctx context.Context, c *conn) (*conn, error) {
-			_, err := s.backend.try(ctx, c, dcs.Txn{If: tx.If}, &s.proof)
-			return c, err
-		})
+		c, err := sendWithRetry(ctx, s.link, "confirm", dcs.ErrUnavailable, firstWrite)
 		if err != nil {
-			return dcs.Applied{}, s.verdict(ctx, err)
+			return dcs.Applied{}, s.verifyStore(ctx, err)
 		}
-		if end, ok := ctx.Deadline(); ok && time.Until(end) < s.proof.takes() {
-			// the session was prolonged, perhaps
-			return dcs.Applied{}, failed("confirm", c.server, dcs.ErrUnknown, fmt.Errorf("%w: a tick is %s", errNoTime, s.proof.takes()))
+		if end, ok := ctx.Deadline(); ok && time.Until(end) < s.proof.currentTick() {
+			// The session may have been prolonged.
+			cause := fmt.Errorf("%w: a tick is %s", errNoTimeForTick, s.proof.currentTick())
+			return dcs.Applied{}, storeError("confirm", c.server, dcs.ErrUnknown, cause)
 		}
 		if !s.awaitTick(ctx, c) {
-			if ctx.Err() != nil { // the session was prolonged, perhaps
-				return dcs.Applied{}, failed("confirm", c.server, dcs.ErrUnknown, context.Cause(ctx))
+			if ctx.Err() != nil { // the session may have been prolonged
+				return dcs.Applied{}, storeError("confirm", c.server, dcs.ErrUnknown, context.Cause(ctx))
 			}
 			continue
 		}
-		a, err := s.applyOver(ctx, c, tx)
+		a, err := s.applyOnConn(ctx, c, tx)
 		if errors.Is(err, errReplaced) {
 			continue
 		}
-		return a, s.verdict(ctx, err)
+		return a, s.verifyStore(ctx, err)
 	}
 }
 
-// applyOver is the second half of a confirmation. No other connection than c will do: errReplaced,
-// if that has failed and there may be time for another pair. Else c is given nearly all the time
-// that is left.
-func (s *session) applyOver(ctx context.Context, c *conn, tx dcs.Txn) (dcs.Applied, error) {
-	limit := third(ctx)
-	if end, ok := ctx.Deadline(); ok && time.Until(end) < limit+s.proof.takes() {
+// applyOnConn is the second half of a confirmation, which must use c. It returns errReplaced if c
+// has failed and there may be time for another pair of writes. If there would be no time for one, c
+// gets nearly all the time that is left.
+func (s *session) applyOnConn(ctx context.Context, c *conn, tx dcs.Txn) (dcs.Applied, error) {
+	limit := attemptTimeout(ctx)
+	if end, ok := ctx.Deadline(); ok && time.Until(end) < limit+s.proof.currentTick() {
 		limit = time.Until(end) * 9 / 10
 	}
 	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	for {
-		out, err := s.backend.try(limited, c, tx, &s.proof)
+		out, err := s.backend.tryTxn(limited, c, tx, &s.proof)
 		if err != nil {
-			done, err := s.link.settle(ctx, "confirm", dcs.ErrUnknown, c, err)
+			done, err := s.link.handleFailure(ctx, "confirm", dcs.ErrUnknown, c, err)
 			if !done {
 				err = errReplaced
 			}
 			return dcs.Applied{}, err
 		}
-		if !out.again {
+		if !out.needsRetry {
 			return dcs.Applied{Version: dcs.Version(out.zxid)}, nil
 		}
 	}
@@ -144,12 +148,12 @@ func (s *session) applyOver(ctx context.Context, c *conn, tx dcs.Txn) (dcs.Appli
 // awaitTick waits for a tick; it reports false if the connection or ctx ends first, or the tick has
 // grown meanwhile.
 func (s *session) awaitTick(ctx context.Context, c *conn) bool {
-	tick := s.proof.takes()
+	tick := s.proof.currentTick()
 	timer := time.NewTimer(tick)
 	defer timer.Stop()
 	select {
 	case <-timer.C:
-		return s.proof.takes() == tick
+		return s.proof.currentTick() == tick
 	case <-c.done:
 	case <-ctx.Done():
 	}
@@ -159,25 +163,25 @@ func (s *session) awaitTick(ctx context.Context, c *conn) bool {
 // apply carries out a transaction that binds keys to the session.
 func (s *session) apply(ctx context.Context, op string, tx dcs.Txn) (dcs.Applied, error) {
 	a, err := s.backend.apply(ctx, s.link, op, tx, &s.proof)
-	return a, s.verdict(ctx, err)
+	return a, s.verifyStore(ctx, err)
 }
 
-// verdict looks, when the session is lost, whether the store is the one that granted it: one that
-// was wiped, or is another one, knows no session of ours, and that says nothing about the key.
-func (s *session) verdict(ctx context.Context, err error) error {
+// verifyStore checks, if err is a lost session, that this is the store that granted the session. A
+// wiped or different store knows none of our sessions, so its error proves nothing about the key.
+// If err is nil, it records the current store.
+func (s *session) verifyStore(ctx context.Context, err error) error {
 	if !errors.Is(err, dcs.ErrSessionLost) {
 		if err == nil {
 			s.mu.Lock()
-			s.store = s.backend.era.store()
+			s.storeID = s.backend.tracker.storeID()
 			s.mu.Unlock()
 		}
 		return err
 	}
-	_, readErr := repeat(ctx, s.backend.base, "compare", dcs.ErrUnavailable, func(ctx context.Context, c *conn) (*view, error) {
-		return s.backend.look(ctx, c, nil, nil)
-	})
+	readRoot := func(ctx context.Context, c *conn) (*treeView, error) { return s.backend.readNodes(ctx, c, nil, nil) }
+	_, readErr := sendWithRetry(ctx, s.backend.baseLink, "compare", dcs.ErrUnavailable, readRoot)
 	s.mu.Lock()
-	same := s.store == s.backend.era.store()
+	same := s.storeID == s.backend.tracker.storeID()
 	s.mu.Unlock()
 	var e *dcs.StoreError
 	if errors.As(err, &e) && (readErr != nil || !same) {
@@ -186,21 +190,22 @@ func (s *session) verdict(ctx context.Context, err error) error {
 	return err
 }
 
-// Close ends the session, and with it its keys. One that is over already is as good.
+// Close ends the session, and with it its keys. A session that has already ended is not an error.
 func (s *session) Close(ctx context.Context) error {
 	ctx, end, err := s.backend.life.Begin(ctx, "close session")
 	if err != nil {
 		return err
 	}
 	defer end()
-	_, err = repeat(ctx, s.link, "close session", dcs.ErrUnknown, func(ctx context.Context, c *conn) (struct{}, error) {
+	closeSession := func(ctx context.Context, c *conn) (struct{}, error) {
 		_, _, err := c.do(ctx, request{op: opCloseSession})
 		return struct{}{}, err
-	})
+	}
+	_, err = sendWithRetry(ctx, s.link, "close session", dcs.ErrUnknown, closeSession)
 	if err != nil && !errors.Is(err, dcs.ErrSessionLost) {
 		return err
 	}
-	s.link.shut(errExpired)
-	s.backend.forget(s.link)
+	s.link.shutdown(errExpired)
+	s.backend.removeLink(s.link)
 	return nil
 }

@@ -14,33 +14,33 @@ import (
 	"time"
 )
 
-// tick is what is known of a server's tickTime: it lies between the two.
-type tick struct{ least, most time.Duration }
+// tickRange is the range in which a server's tickTime is known to lie.
+type tickRange struct{ least, most time.Duration }
 
-// confTries is how often a server that grants sessions may leave `conf` unanswered before the
-// estimate of its tick counts beside the ticks that other servers have told. One late answer must
-// not slow a session down for good.
-const confTries = 3
+// maxConfTries is how often a server that grants sessions may leave `conf` unanswered before its
+// estimated tick counts alongside the ticks that other servers reported. One late reply must not
+// slow a session down for good.
+const maxConfTries = 3
 
-// tickTime is the tickTime by which the proof of a session of ttl is made: the longest of the
-// servers that answer, as each of them may come to lead the ensemble, and the leader's is the one
-// that counts. It fails only if no server can be reached.
+// tickTime returns the tick to use for the proof of a session of ttl. It is the longest of the
+// servers that reply, because the leader's tick counts and any of them may become the leader. It
+// fails only if no server can be reached.
 func (b *Backend) tickTime(ctx context.Context, ttl time.Duration) (time.Duration, error) {
 	raw, first, err := b.pool.dial(ctx)
 	if err != nil {
 		return 0, err
 	}
 	b.learnTick(ctx, raw, first)
-	b.learnTicks(ctx, b.untold(), redialEvery) // the session asks slower ones later
+	b.learnTicks(ctx, b.serversWithUnknownTick(), redialInterval) // the session asks slower ones later
 	return b.longestTick(ttl), nil
 }
 
-// untold lists the servers whose tick is not known.
-func (b *Backend) untold() []string {
+// serversWithUnknownTick lists the servers that must still be asked for their tick.
+func (b *Backend) serversWithUnknownTick() []string {
 	servers := b.pool.list()
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return slices.DeleteFunc(servers, func(s string) bool { return b.ticks[s] != tick{} })
+	return slices.DeleteFunc(servers, func(s string) bool { return b.ticks[s] != tickRange{} })
 }
 
 // learnTicks asks the servers in parallel, for limit at most.
@@ -58,60 +58,64 @@ func (b *Backend) learnTicks(ctx context.Context, servers []string, limit time.D
 	all.Wait()
 }
 
-// reviseTick asks, in the background, the servers that were down or slow when the session was
+// refreshTick asks, in the background, the servers that were down or slow when the session was
 // opened. A session lasts for months, and such a server may come to lead with a longer tick. The
 // caller is a request of the backend.
-func (s *session) reviseTick() {
-	if !s.revising.TryLock() {
+func (s *session) refreshTick() {
+	if !s.tickRefreshLock.TryLock() {
 		return
 	}
 	b := s.backend
 	b.life.Go(func() {
-		defer s.revising.Unlock()
-		b.learnTicks(b.life.Context(), b.untold(), dialBudget)
-		if tick := b.longestTick(s.asked); s.proof.lengthen(tick) {
-			b.cfg.Logger.Warn("a ZooKeeper server has a longer tickTime than the others: renewals take longer from now on (hint: "+
-				"give all servers the same tickTime, and restart this agent if ttl is less than five of these ticks)", "tick", tick)
+		defer s.tickRefreshLock.Unlock()
+		b.learnTicks(b.life.Context(), b.serversWithUnknownTick(), dialTimeout)
+		if tick := b.longestTick(s.requestedTTL); s.proof.raiseTick(tick) {
+			b.cfg.Logger.Warn("a ZooKeeper server has a longer tickTime than the others: "+
+				"renewals take longer from now on (hint: give all servers the same tickTime, "+
+				"and restart this agent if ttl is less than five of these ticks)", "tick", tick)
 		}
 	})
 }
 
-// longestTick sums up what the servers have told. Provisional estimates can only make it longer.
+// longestTick returns the longest known tick. Provisional estimates can only make it longer.
 func (b *Backend) longestTick(ttl time.Duration) time.Duration {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	ticks := maps.Clone(b.provisional)
-	maps.DeleteFunc(ticks, func(server string, _ tick) bool { return len(b.ticks) > 0 && b.tries[server] < confTries })
+	ticks := maps.Clone(b.provisionalTicks)
+	maps.DeleteFunc(ticks, func(server string, _ tickRange) bool {
+		return len(b.ticks) > 0 && b.confAttempts[server] < maxConfTries
+	})
 	maps.Copy(ticks, b.ticks)
 	var longest time.Duration
 	if len(b.ticks) == 0 {
 		longest = cmp.Or(b.cfg.Tick, defaultTick)
 	}
 	for server, t := range ticks {
-		taken, sure := t.taken(ttl)
-		if !sure && !b.estimated {
-			b.estimated = true
-			b.cfg.Logger.Warn("ZooKeeper does not report its tickTime, and its session limits are inconsistent: using an estimate (hint: "+
-				"set zookeeper.tick_time, or add conf to 4lw.commands.whitelist)", "server", server, "tick", taken)
+		taken, sure := t.estimate(ttl)
+		if !sure && !b.warnedOfEstimate {
+			b.warnedOfEstimate = true
+			b.cfg.Logger.Warn("ZooKeeper does not report its tickTime, and its session limits are inconsistent: "+
+				"using an estimate (hint: set zookeeper.tick_time, or add conf to 4lw.commands.whitelist)",
+				"server", server, "tick", taken)
 		}
 		longest = max(longest, taken)
 	}
 	return longest
 }
 
-// taken is the tick that is reckoned with. Too long a one costs time, too short a one makes the
-// proof false: so where the limits of sessions differ, as somebody has set one of them, it is the
-// longer, if ttl leaves room for that. The lower limit is believed if it is that of ZooKeeper's
-// default tick: the upper one is often raised.
-func (t tick) taken(ttl time.Duration) (taken time.Duration, sure bool) {
+// estimate returns the tick to use. One that is too long costs time, and one that is too short
+// makes the proof false. So if the bounds differ because an operator has set a session limit, it
+// takes the longer, as far as ttl leaves room. The lower bound is trusted if it is ZooKeeper's
+// default tick, because the upper limit is often raised.
+func (t tickRange) estimate(ttl time.Duration) (taken time.Duration, sure bool) {
 	if t.least >= t.most || t.least == defaultTick {
 		return t.least, true
 	}
-	return max(t.least, min(t.most, ttl/minTicks)), false
+	return max(t.least, min(t.most, ttl/minSessionTicks)), false
 }
 
-// learnTick asks a server over raw, which it closes, unless it is known what it says. A server that
-// does not answer is asked again the next time.
+// learnTick asks a server for its tick over raw, unless the tick is known, and closes raw. A server
+// that does not reply is asked again next time.
 func (b *Backend) learnTick(ctx context.Context, raw net.Conn, server string) {
 	defer raw.Close()
 	b.mu.Lock()
@@ -120,7 +124,7 @@ func (b *Backend) learnTick(ctx context.Context, raw net.Conn, server string) {
 	if known {
 		return
 	}
-	t, final := b.askTick(ctx, raw, server)
+	t, final := b.queryTick(ctx, raw, server)
 	if t.least == 0 {
 		return
 	}
@@ -130,31 +134,32 @@ func (b *Backend) learnTick(ctx context.Context, raw net.Conn, server string) {
 		b.ticks[server] = t
 		return
 	}
-	b.provisional[server] = t
-	b.tries[server]++
+	b.provisionalTicks[server] = t
+	b.confAttempts[server]++
 }
 
-// askTick asks by the four-letter command `conf`, which the whitelist leaves out by default. Else
-// the configured tick counts, else what the limits of sessions say: they are 2 and 20 ticks, unless
-// somebody has set them.
-func (b *Backend) askTick(ctx context.Context, raw net.Conn, server string) (t tick, final bool) {
-	answer := askConf(ctx, raw)
-	if told, ok := parseTick(answer); ok {
-		return tick{told, told}, true
+// queryTick tries the four-letter command `conf`, which the whitelist omits by default. It falls
+// back to the configured tick, and then to the session limits. Those are 2 and 20 ticks, unless an
+// operator has set them.
+func (b *Backend) queryTick(ctx context.Context, raw net.Conn, server string) (t tickRange, final bool) {
+	answer := queryConf(ctx, raw)
+	if reported, ok := parseTick(answer); ok {
+		return tickRange{reported, reported}, true
 	}
 	if b.cfg.Tick != 0 {
-		return tick{b.cfg.Tick, b.cfg.Tick}, true
+		return tickRange{b.cfg.Tick, b.cfg.Tick}, true
 	}
-	t = b.tickOfLimits(ctx, server)
-	_, sure := t.taken(0)
-	return t, sure || answer != "" // a refusal has a text; a server that was slow or cut off may tell the next time
+	t = b.tickFromSessionLimits(ctx, server)
+	_, sure := t.estimate(0)
+	// A refusal has a text. A server that was slow or cut off may reply next time.
+	return t, sure || answer != ""
 }
 
-// askConf returns what the server answers to `conf` in time, which may be nothing.
-func askConf(ctx context.Context, raw net.Conn) string {
+// queryConf returns the part of the server's reply to `conf` that arrives in time, possibly empty.
+func queryConf(ctx context.Context, raw net.Conn) string {
 	stop := context.AfterFunc(ctx, func() { _ = raw.Close() })
 	defer stop()
-	_ = raw.SetDeadline(time.Now().Add(third(ctx)))
+	_ = raw.SetDeadline(time.Now().Add(attemptTimeout(ctx)))
 	if _, err := io.WriteString(raw, "conf"); err != nil {
 		return ""
 	}
@@ -162,29 +167,32 @@ func askConf(ctx context.Context, raw net.Conn) string {
 	return string(answer)
 }
 
-// tickOfLimits is what a server's shortest and longest session say of its tick; zero: it did not
-// answer.
-func (b *Backend) tickOfLimits(ctx context.Context, server string) tick {
-	shortest, err := b.grant(ctx, server, time.Millisecond)
+// tickFromSessionLimits derives a server's tick from its shortest and longest session. It returns
+// zero if the server did not reply.
+func (b *Backend) tickFromSessionLimits(ctx context.Context, server string) tickRange {
+	shortest, err := b.probeGrantedTimeout(ctx, server, time.Millisecond)
 	if err != nil {
-		return tick{}
+		return tickRange{}
 	}
-	longest, err := b.grant(ctx, server, math.MaxInt32*time.Millisecond)
+	longest, err := b.probeGrantedTimeout(ctx, server, math.MaxInt32*time.Millisecond)
 	if err != nil {
-		return tick{}
+		return tickRange{}
 	}
-	return tick{shortest / 2, longest / 20}
+	return tickRange{shortest / 2, longest / 20}
 }
 
-// grant tells which timeout a server grants to a session that asks for one, and ends that session.
-func (b *Backend) grant(ctx context.Context, server string, ask time.Duration) (time.Duration, error) {
-	limited, cancel := context.WithTimeout(ctx, third(ctx))
+// probeGrantedTimeout opens a session with the requested timeout, ends it, and returns the timeout
+// that was granted.
+func (b *Backend) probeGrantedTimeout(
+	ctx context.Context, server string, requested time.Duration,
+) (time.Duration, error) {
+	limited, cancel := context.WithTimeout(ctx, attemptTimeout(ctx))
 	defer cancel()
 	raw, err := b.pool.connect(limited, server)
 	if err != nil {
 		return 0, err
 	}
-	c, err := greet(limited, raw, server, hello{timeout: ask}, nil)
+	c, err := newConn(limited, raw, server, sessionInfo{timeout: requested}, nil)
 	if err != nil {
 		return 0, err
 	}

@@ -11,10 +11,10 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 )
 
-// Apply carries out tx. It goes over the connection of the session that tx names, as ZooKeeper
-// makes ephemeral nodes for no other.
+// Apply carries out tx. It uses the connection of the session that tx names, because ZooKeeper
+// creates ephemeral nodes only for the requesting session.
 func (b *Backend) Apply(ctx context.Context, tx dcs.Txn) (dcs.Applied, error) {
-	s, err := b.check(tx)
+	s, err := b.validateTxn(tx)
 	if err != nil {
 		return dcs.Applied{}, err
 	}
@@ -26,11 +26,11 @@ func (b *Backend) Apply(ctx context.Context, tx dcs.Txn) (dcs.Applied, error) {
 	if s != nil {
 		return s.apply(ctx, "apply", tx)
 	}
-	return b.apply(ctx, b.base, "apply", tx, nil)
+	return b.apply(ctx, b.baseLink, "apply", tx, nil)
 }
 
-// check finds what is wrong with tx whatever the store holds, and the session that it needs.
-func (b *Backend) check(tx dcs.Txn) (*session, error) {
+// validateTxn checks tx without reading the store, and returns the session that it needs, if any.
+func (b *Backend) validateTxn(tx dcs.Txn) (*session, error) {
 	var x *session
 	for _, c := range tx.If {
 		if err := b.checkKey(c.Key); err != nil {
@@ -52,7 +52,8 @@ func (b *Backend) check(tx dcs.Txn) (*session, error) {
 		case !ok:
 			return nil, fmt.Errorf("zookeeper: %s is bound to a session of another kind of store", w.Key)
 		case x != nil && x != s:
-			return nil, errors.New("zookeeper: one transaction names two sessions: ZooKeeper creates nodes only for the requesting session")
+			return nil, errors.New("zookeeper: one transaction names two sessions: " +
+				"ZooKeeper creates nodes only for the requesting session")
 		}
 		x = s
 	}
@@ -67,84 +68,88 @@ func (b *Backend) checkKey(key string) error {
 	return nil
 }
 
-// outcome is how one try of a transaction ended.
-type outcome struct {
-	zxid  int64
-	again bool // somebody else was faster: nothing happened, and the conditions have to be looked at again
+// txnOutcome is how one try of a transaction ended.
+type txnOutcome struct {
+	zxid       int64
+	needsRetry bool // another writer was faster, so nothing was written
 }
 
-// apply looks at the conditions and sends the writes guarded by what it saw, again and again while
-// others are faster. noted, if not nil, is told of each transaction that the server has
-// acknowledged.
-func (b *Backend) apply(ctx context.Context, l *link, op string, tx dcs.Txn, noted *proof) (dcs.Applied, error) {
+// apply evaluates the conditions and sends the writes, guarded by what it read. It retries while
+// other writers are faster. proof, if not nil, records each transaction that the server
+// acknowledges.
+func (b *Backend) apply(
+	ctx context.Context, l *sessionLink, op string, tx dcs.Txn, proof *renewalProof,
+) (dcs.Applied, error) {
+	try := func(ctx context.Context, c *conn) (txnOutcome, error) { return b.tryTxn(ctx, c, tx, proof) }
 	for {
-		out, err := repeat(ctx, l, op, dcs.ErrUnavailable, func(ctx context.Context, c *conn) (outcome, error) { return b.try(ctx, c, tx, noted) })
+		out, err := sendWithRetry(ctx, l, op, dcs.ErrUnavailable, try)
 		switch {
 		case err != nil:
 			return dcs.Applied{}, err
-		case !out.again:
+		case !out.needsRetry:
 			return dcs.Applied{Version: dcs.Version(out.zxid)}, nil
 		}
 	}
 }
 
-// lostAnswer marks the error of a write whose fate is unknown.
-type lostAnswer struct{ err error }
+// lostReplyError marks the error of a write whose outcome is unknown.
+type lostReplyError struct{ err error }
 
-func (e *lostAnswer) Error() string { return e.err.Error() }
-func (e *lostAnswer) Unwrap() error { return e.err }
+func (e *lostReplyError) Error() string { return e.err.Error() }
+func (e *lostReplyError) Unwrap() error { return e.err }
 
 // errConflict is a condition that does not hold.
 var errConflict = errors.New("the store holds something else")
 
-// try is one round: look, decide, write.
-func (b *Backend) try(ctx context.Context, c *conn, tx dcs.Txn, noted *proof) (outcome, error) {
-	before := noted.now()
-	v, err := b.look(ctx, c, b.concerned(tx), nil)
+// tryTxn makes one try: it reads the nodes, evaluates the conditions, and writes.
+func (b *Backend) tryTxn(ctx context.Context, c *conn, tx dcs.Txn, proof *renewalProof) (txnOutcome, error) {
+	before := proof.now()
+	v, err := b.readNodes(ctx, c, b.nodesToRead(tx), nil)
 	if err != nil {
-		return outcome{}, err
+		return txnOutcome{}, err
 	}
-	noted.acknowledged(c, before)
+	proof.recordAck(c, before)
 	for _, cond := range tx.If {
-		if n, ok := v.nodes[cond.Key]; !holds(cond, n, ok && !n.folder()) {
-			return outcome{}, errConflict
+		if n, ok := v.nodes[cond.Key]; !condHolds(cond, n, ok && !n.isFolder()) {
+			return txnOutcome{}, errConflict
 		}
 	}
 	if len(tx.Do) == 0 {
-		return outcome{zxid: v.zxid}, nil
+		return txnOutcome{zxid: v.zxid}, nil
 	}
 	if _, ok := v.nodes[b.guard]; !ok {
-		return outcome{again: true}, b.makeGuard(ctx, c)
+		return txnOutcome{needsRetry: true}, b.createGuard(ctx, c)
 	}
-	ops := b.operations(tx, v, c.session)
-	from := b.era.now()
-	before = noted.now()
-	answers, sent, err := c.do(ctx, request{op: opMulti, body: encodeOperations(ops)})
+	ops := b.guardedOperations(tx, v, c.session)
+	from := b.tracker.position()
+	before = proof.now()
+	replies, sent, err := c.do(ctx, request{op: opMulti, body: encodeOperations(ops)})
 	if err != nil {
 		if sent {
-			err = &lostAnswer{err}
+			err = &lostReplyError{err}
 		}
-		return outcome{}, err
+		return txnOutcome{}, err
 	}
-	noted.acknowledged(c, before)
-	why, which, err := verdict(answers[0], len(ops))
+	proof.recordAck(c, before)
+	why, which, err := findFailedOp(replies[0], len(ops))
 	switch {
 	case err != nil:
-		return outcome{}, &lostAnswer{err}
+		return txnOutcome{}, &lostReplyError{err}
 	case why == 0:
 		root := v.nodes[b.root].stat
-		b.era.see(from, answers[0].zxid, &root)
-		return outcome{zxid: answers[0].zxid}, nil
+		b.tracker.observe(from, replies[0].zxid, &root)
+		return txnOutcome{zxid: replies[0].zxid}, nil
 	case why == codeBadVersion || why == codeNoNode || why == codeNodeExists:
-		return outcome{again: true}, nil
+		return txnOutcome{needsRetry: true}, nil
 	case which < 0:
-		return outcome{}, why
+		return txnOutcome{}, why
 	}
-	return outcome{}, fmt.Errorf("write %s: %w", ops[which].path, why)
+	return txnOutcome{}, fmt.Errorf("write %s: %w", ops[which].path, why)
 }
 
-// verdict finds the part that made a multi fail; why is 0 if none did.
-func verdict(r reply, n int) (why code, which int, err error) {
+// findFailedOp returns the code and index of the operation that made a multi fail. why is 0 if none
+// did.
+func findFailedOp(r reply, n int) (why errorCode, which int, err error) {
 	results, err := decodeResults(r.body, n)
 	if err != nil {
 		if r.code != 0 {
@@ -152,7 +157,7 @@ func verdict(r reply, n int) (why code, which int, err error) {
 		}
 		return 0, -1, err
 	}
-	const rolledBack = code(-2) // of the parts beside the one that failed
+	const rolledBack = errorCode(-2) // of the parts beside the one that failed
 	for i, part := range results {
 		if part.code != 0 && part.code != rolledBack {
 			return part.code, i, nil
@@ -161,8 +166,8 @@ func verdict(r reply, n int) (why code, which int, err error) {
 	return r.code, -1, nil
 }
 
-// holds reports whether a node, if there is one, fits a condition.
-func holds(c dcs.Cond, n node, present bool) bool {
+// condHolds reports whether a node, if there is one, fits a condition.
+func condHolds(c dcs.Cond, n node, present bool) bool {
 	switch {
 	case !present:
 		return c.Absent || c.Version == 0 && c.Created == 0 && c.Session == "" && c.Value == nil
@@ -176,10 +181,10 @@ func holds(c dcs.Cond, n node, present bool) bool {
 	return true
 }
 
-// concerned lists the nodes that tx compares and writes, the folders above those that it may
+// nodesToRead lists the nodes that tx compares and writes, the folders above those that it may
 // create, and the guard.
-func (b *Backend) concerned(tx dcs.Txn) []string {
-	seen := map[string]bool{b.guard: true, b.root: true} // look reads the root anyway
+func (b *Backend) nodesToRead(tx dcs.Txn) []string {
+	seen := map[string]bool{b.guard: true, b.root: true} // readNodes reads the root anyway
 	nodes := []string{b.guard}
 	add := func(p string) {
 		if !seen[p] {
@@ -193,7 +198,7 @@ func (b *Backend) concerned(tx dcs.Txn) []string {
 	for _, w := range tx.Do {
 		add(w.Key)
 		if !w.Delete {
-			for _, p := range b.above(w.Key) {
+			for _, p := range b.parentFolders(w.Key) {
 				add(p)
 			}
 		}
@@ -201,8 +206,8 @@ func (b *Backend) concerned(tx dcs.Txn) []string {
 	return nodes
 }
 
-// above lists the folders between the cluster's and a key, the topmost first.
-func (b *Backend) above(key string) []string {
+// parentFolders lists the folders between the cluster's and a key, the topmost first.
+func (b *Backend) parentFolders(key string) []string {
 	var all []string
 	for p := path.Dir(key); p != path.Dir(b.guard); p = path.Dir(p) {
 		all = append([]string{p}, all...)
@@ -210,10 +215,10 @@ func (b *Backend) above(key string) []string {
 	return all
 }
 
-// operations turns tx into a multi that happens only if nothing has changed since v: not the guard,
-// which every transaction of this package changes, and not the version of any node that was looked
-// at, which protects from those who do not know the guard.
-func (b *Backend) operations(tx dcs.Txn, v *view, session int64) []operation {
+// guardedOperations turns tx into a multi that succeeds only if nothing has changed since v. It
+// checks the guard, which every transaction of this package changes. It also checks the version of
+// each node that was read, to catch writers that do not know the guard.
+func (b *Backend) guardedOperations(tx dcs.Txn, v *treeView, session int64) []operation {
 	ops := []operation{{kind: opSetData, path: b.guard, version: v.nodes[b.guard].stat.version}}
 	written := map[string]bool{}
 	for _, w := range tx.Do {
@@ -234,17 +239,17 @@ func (b *Backend) operations(tx dcs.Txn, v *view, session int64) []operation {
 		}
 		switch {
 		case w.Delete:
-			if there && !n.folder() {
+			if there && !n.isFolder() {
 				ops = append(ops, operation{kind: opDelete, path: w.Key, version: n.stat.version})
 			}
 			continue
 		case there && n.stat.owner == owner:
 			ops = append(ops, operation{kind: opSetData, path: w.Key, data: w.Value, version: n.stat.version})
 			continue
-		case there: // a node keeps its session: another one is made
+		case there: // a node's session cannot be changed, so recreate the node
 			ops = append(ops, operation{kind: opDelete, path: w.Key, version: n.stat.version})
 		}
-		for _, p := range b.above(w.Key) {
+		for _, p := range b.parentFolders(w.Key) {
 			if _, ok := v.nodes[p]; !ok && !made[p] {
 				made[p] = true
 				ops = append(ops, operation{kind: opCreate, path: p, acl: b.cfg.ACL, flags: flagPersistent})
@@ -255,17 +260,18 @@ func (b *Backend) operations(tx dcs.Txn, v *view, session int64) []operation {
 	return ops
 }
 
-// makeGuard creates the guard and the folders above it that are missing. Somebody else may do the
-// same at the same time.
-func (b *Backend) makeGuard(ctx context.Context, c *conn) error {
+// createGuard creates the guard and any missing folders above it. Another client may do the same
+// concurrently.
+func (b *Backend) createGuard(ctx context.Context, c *conn) error {
 	var p string
 	for _, name := range strings.Split(b.guard[1:], "/") {
 		p += "/" + name
-		answers, _, err := c.do(ctx, request{op: opMulti, body: encodeOperations([]operation{{kind: opCreate, path: p, acl: b.cfg.ACL}})})
+		create := []operation{{kind: opCreate, path: p, acl: b.cfg.ACL}}
+		replies, _, err := c.do(ctx, request{op: opMulti, body: encodeOperations(create)})
 		if err != nil {
 			return err
 		}
-		why, _, err := verdict(answers[0], 1)
+		why, _, err := findFailedOp(replies[0], 1)
 		if err != nil {
 			return err
 		}

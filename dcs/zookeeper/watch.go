@@ -12,12 +12,12 @@ import (
 // eventCreated is the kind of event that a new node makes.
 const eventCreated int32 = 1
 
-// watch is one caller's. Its fields are used under the lock of its connection.
+// watch is the state of one call of Watch. Its fields are guarded by the lock of its connection.
 type watch struct {
 	prefix, guard string
 	hints         chan dcs.Hint
-	over          bool
-	forget        func() bool // makes the caller's context forget w; nil: it does not know it yet
+	ended         bool
+	detach        func() bool // detaches the watch from the caller's context, nil until attached
 }
 
 // Watch asks the server in use for a persistent, recursive watch (ZooKeeper 3.6) and returns when
@@ -33,35 +33,35 @@ func (b *Backend) Watch(ctx context.Context, prefix string) (<-chan dcs.Hint, er
 	}
 	defer end()
 	w := &watch{prefix: prefix, guard: b.guard, hints: adapter.NewHints()}
-	c, err := repeat(within, b.base, "watch", dcs.ErrUnavailable, func(ctx context.Context, c *conn) (*conn, error) { return c, c.watch(ctx, dir, w) })
+	register := func(ctx context.Context, c *conn) (*conn, error) { return c, c.addWatch(ctx, dir, w) }
+	c, err := sendWithRetry(within, b.baseLink, "watch", dcs.ErrUnavailable, register)
 	if err != nil {
 		return nil, err
 	}
-	c.endWith(ctx, w)
+	c.endWatchWithContext(ctx, w)
 	return w.hints, nil
 }
 
-// endWith ends w with ctx, which may live for much longer than the connection: a watch that has
-// ended is nothing to it any more.
-func (c *conn) endWith(ctx context.Context, w *watch) {
+// endWatchWithContext ends w when ctx ends. ctx may live much longer than the connection, so a
+// watch that ends first is detached from it.
+func (c *conn) endWatchWithContext(ctx context.Context, w *watch) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	w.forget = context.AfterFunc(ctx, func() { c.unwatch(w) })
-	if w.over {
-		w.forget()
+	w.detach = context.AfterFunc(ctx, func() { c.unwatch(w) })
+	if w.ended {
+		w.detach()
 	}
 }
 
-// watch adds w, and has the server watch dir if it does not yet: for this connection it is asked
-// once.
-func (c *conn) watch(ctx context.Context, dir string, w *watch) error {
+// addWatch adds w, and asks the server to watch dir. That request is sent once per connection.
+func (c *conn) addWatch(ctx context.Context, dir string, w *watch) error {
 	c.mu.Lock()
 	if c.err != nil {
 		defer c.mu.Unlock()
 		return c.err
 	}
 	c.watches[w] = struct{}{}
-	armed := c.armed[dir]
+	armed := c.watchedDirs[dir]
 	c.mu.Unlock()
 	if armed {
 		return nil
@@ -69,9 +69,9 @@ func (c *conn) watch(ctx context.Context, dir string, w *watch) error {
 	var e encoder
 	e.string(dir)
 	e.int32(watchPersistentRecursive)
-	answers, _, err := c.do(ctx, request{opAddWatch, e.buf})
-	if err == nil && answers[0].code != 0 {
-		err = answers[0].code
+	replies, _, err := c.do(ctx, request{opAddWatch, e.buf})
+	if err == nil && replies[0].code != 0 {
+		err = replies[0].code
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -82,7 +82,7 @@ func (c *conn) watch(ctx context.Context, dir string, w *watch) error {
 	if c.err != nil {
 		return c.err
 	}
-	c.armed[dir] = true
+	c.watchedDirs[dir] = true
 	return nil
 }
 
@@ -94,20 +94,20 @@ func (c *conn) unwatch(w *watch) {
 }
 
 func (w *watch) end() {
-	if w.forget != nil {
-		w.forget()
+	if w.detach != nil {
+		w.detach()
 	}
-	if !w.over {
-		w.over = true
+	if !w.ended {
+		w.ended = true
 		close(w.hints)
 	}
 }
 
-// tell passes an event on. That something was created directly below the prefix is told as
-// "anything may have changed": it may be a folder.
-func (w *watch) tell(kind int32, p string) {
+// notify passes an event on. A creation directly below the prefix is reported as "anything may have
+// changed", because it may be a folder.
+func (w *watch) notify(kind int32, p string) {
 	switch {
-	case w.over || p == w.guard || !strings.HasPrefix(p, w.prefix):
+	case w.ended || p == w.guard || !strings.HasPrefix(p, w.prefix):
 		return
 	case kind == eventCreated && path.Dir(p) == path.Clean(w.prefix):
 		p = ""

@@ -10,17 +10,17 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
-// laden is a context that tells how many functions wait for its end.
-type laden struct {
+// countingContext counts the functions that wait for its end.
+type countingContext struct {
 	context.Context
 	waiting atomic.Int64
 }
 
-// Value hides from package context that it made the context within.
-func (l *laden) Value(any) any { return nil }
+// Value hides the embedded context from package context, which would otherwise bypass AfterFunc.
+func (l *countingContext) Value(any) any { return nil }
 
 // AfterFunc is what package context asks a foreign context for.
-func (l *laden) AfterFunc(f func()) (stop func() bool) {
+func (l *countingContext) AfterFunc(f func()) (stop func() bool) {
 	l.waiting.Add(1)
 	unhook := context.AfterFunc(l.Context, func() { l.waiting.Add(-1); f() })
 	return func() bool {
@@ -32,9 +32,9 @@ func (l *laden) AfterFunc(f func()) (stop func() bool) {
 	}
 }
 
-// TestLostWatchIsForgotten: the context of a watch lives as long as an agent, a connection until it
-// breaks. What waited for the end of the context goes with the connection, or each reconnect would
-// leave a dead one behind.
+// TestLostWatchIsForgotten: the context of a watch lives as long as the agent, but a connection
+// only until it breaks. The function that waits for the context must go with the connection, or
+// each reconnect would leak one.
 func TestLostWatchIsForgotten(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts servers of its own")
@@ -42,7 +42,7 @@ func TestLostWatchIsForgotten(t *testing.T) {
 	s := servertest.StartZooKeeper(t, servertest.ZooKeeperOptions{})[0]
 	p := proxy(t, s)
 	b := open(t, zookeeper.Config{Hosts: []string{p.Addr()}})
-	ctx := &laden{Context: within(t, limit)}
+	ctx := &countingContext{Context: within(t, limit)}
 	for range 3 {
 		hints, err := b.Watch(ctx, folder)
 		if err != nil {

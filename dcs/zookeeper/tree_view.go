@@ -12,9 +12,9 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 )
 
-// view is what one multiRead shows: nodes, and the children of some of them, as of one moment. A
-// server carries out the parts of a multiRead while it applies no transaction.
-type view struct {
+// treeView is the result of one multiRead: nodes, and the children of some of them, as of one
+// moment. A server applies no transaction while it runs a multiRead.
+type treeView struct {
 	zxid     int64 // everything up to here is included
 	nodes    map[string]node
 	children map[string][]string
@@ -26,18 +26,18 @@ type node struct {
 	stat stat
 }
 
-// folder reports whether n only holds other nodes. A key may be empty, too; but only a folder ever
+// isFolder reports whether n only holds other nodes. A key may be empty too, but only a folder ever
 // had children.
-func (n node) folder() bool { return len(n.data) == 0 && n.stat.cversion > 0 }
+func (n node) isFolder() bool { return len(n.data) == 0 && n.stat.cversion > 0 }
 
-// barrier is a transaction that changes nothing. ZooKeeper commits it like any other, by a
-// majority, and a read that is sent after it over the same connection sees all that was committed
-// before: `sync` alone would believe a leader that was deposed and does not know it yet.
+// barrier is a transaction that changes nothing. A majority commits it like any other, so a read
+// sent after it on the same connection sees all that was committed before. `sync` alone would trust
+// a leader that was deposed and does not know it yet.
 var barrier = request{op: opMulti, body: encodeOperations(nil)}
 
-// look reads nodes, and children of folders, after a barrier. Absent nodes are missing from the
-// view.
-func (b *Backend) look(ctx context.Context, c *conn, nodes, folders []string) (*view, error) {
+// readNodes reads nodes, and children of folders, after a barrier. Absent nodes are missing from
+// the view.
+func (b *Backend) readNodes(ctx context.Context, c *conn, nodes, folders []string) (*treeView, error) {
 	nodes = append(slices.Clone(nodes), b.root)
 	ops := make([]operation, 0, len(nodes)+len(folders))
 	for _, p := range nodes {
@@ -46,21 +46,21 @@ func (b *Backend) look(ctx context.Context, c *conn, nodes, folders []string) (*
 	for _, p := range folders {
 		ops = append(ops, operation{kind: opGetChildren, path: p})
 	}
-	from := b.era.now()
-	answers, _, err := c.do(ctx, barrier, request{op: opMultiRead, body: encodeOperations(ops)})
+	from := b.tracker.position()
+	replies, _, err := c.do(ctx, barrier, request{op: opMultiRead, body: encodeOperations(ops)})
 	if err != nil {
 		return nil, err
 	}
-	for _, r := range answers {
+	for _, r := range replies {
 		if r.code != 0 {
 			return nil, r.code
 		}
 	}
-	results, err := decodeResults(answers[1].body, len(ops))
+	results, err := decodeResults(replies[1].body, len(ops))
 	if err != nil {
 		return nil, err
 	}
-	v := &view{zxid: answers[0].zxid, nodes: map[string]node{}, children: map[string][]string{}}
+	v := &treeView{zxid: replies[0].zxid, nodes: map[string]node{}, children: map[string][]string{}}
 	for i, r := range results {
 		switch {
 		case r.code == codeNoNode:
@@ -76,17 +76,17 @@ func (b *Backend) look(ctx context.Context, c *conn, nodes, folders []string) (*
 	if n, ok := v.nodes[b.root]; ok {
 		root = &n.stat
 	}
-	b.era.see(from, v.zxid, root)
+	b.tracker.observe(from, v.zxid, root)
 	return v, nil
 }
 
-// tree reads everything below dir. Which nodes there are is guessed from the last time, and the
-// guess is part of what is read: when it was wrong, the whole is read again. So a tree that has not
-// changed its shape takes one round trip.
-func (b *Backend) tree(ctx context.Context, c *conn, dir string) (*view, error) {
-	nodes, folders := b.guess(dir)
+// readTree reads everything below dir. It guesses the set of nodes from the last read, and repeats
+// the read if the result shows that the guess was wrong. So a tree that has not changed its shape
+// takes one round trip.
+func (b *Backend) readTree(ctx context.Context, c *conn, dir string) (*treeView, error) {
+	nodes, folders := b.cachedShape(dir)
 	for {
-		v, err := b.look(ctx, c, nodes, folders)
+		v, err := b.readNodes(ctx, c, nodes, folders)
 		if err != nil {
 			return nil, err
 		}
@@ -96,24 +96,24 @@ func (b *Backend) tree(ctx context.Context, c *conn, dir string) (*view, error) 
 		right := slices.Equal(found, nodes) && slices.Equal(inner, folders)
 		nodes, folders = found, inner
 		if right {
-			b.remember(dir, nodes, folders)
+			b.cacheShape(dir, nodes, folders)
 			return v, nil
 		}
 	}
 }
 
-// shape lists the nodes that v shows below dir, and those of them, and dir, whose children have to
-// be known.
-func (v *view) shape(dir string) (nodes, folders []string) {
+// shape lists the nodes that v shows below dir, and the folders whose children must be read,
+// including dir.
+func (v *treeView) shape(dir string) (nodes, folders []string) {
 	folders = []string{dir}
-	for _, f := range v.known(dir) {
+	for _, f := range v.listedFolders(dir) {
 		for _, child := range v.children[f] {
 			p := path.Join(f, child)
 			if p == "/zookeeper" {
-				continue // its own
+				continue // ZooKeeper's own subtree
 			}
 			nodes = append(nodes, p)
-			if v.nodes[p].stat.numberOfChilden > 0 {
+			if v.nodes[p].stat.numChildren > 0 {
 				folders = append(folders, p)
 			}
 		}
@@ -121,8 +121,8 @@ func (v *view) shape(dir string) (nodes, folders []string) {
 	return nodes, folders
 }
 
-// known lists dir and the folders below it that still exist and whose children are known.
-func (v *view) known(dir string) []string {
+// listedFolders lists dir and the folders below it that still exist and whose children are known.
+func (v *treeView) listedFolders(dir string) []string {
 	all := []string{dir}
 	for i := 0; i < len(all); i++ {
 		for _, child := range v.children[all[i]] {
@@ -135,10 +135,10 @@ func (v *view) known(dir string) []string {
 }
 
 // entries are the keys with prefix that v shows.
-func (v *view) entries(prefix, guard string) []dcs.Entry {
+func (v *treeView) entries(prefix, guard string) []dcs.Entry {
 	entries := []dcs.Entry{}
 	for p, n := range v.nodes {
-		if strings.HasPrefix(p, prefix) && p != guard && !n.folder() {
+		if strings.HasPrefix(p, prefix) && p != guard && !n.isFolder() {
 			entries = append(entries, n.entry(p))
 		}
 	}

@@ -19,22 +19,23 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
-// handedOver is a handle on a client with the library's defaults.
-func handedOver(t testing.TB, endpoints ...string) dcs.Backend {
+// newWithSuppliedClient returns a backend on a client with the library's defaults.
+func newWithSuppliedClient(t testing.TB, endpoints ...string) dcs.Backend {
 	t.Helper()
-	b, err := etcd3.New(etcd3.Config{Client: official(t, clientv3.Config{Endpoints: endpoints})})
+	b, err := etcd3.New(etcd3.Config{Client: newEtcdClient(t, clientv3.Config{Endpoints: endpoints})})
 	if err != nil {
 		t.Fatal(err)
 	}
 	return b
 }
 
-// stubborn is a handle on a client for which gRPC itself repeats what was unavailable.
-func stubborn(t testing.TB, endpoints ...string) dcs.Backend {
+// newWithRetryingClient returns a backend on a client for which gRPC retries UNAVAILABLE.
+func newWithRetryingClient(t testing.TB, endpoints ...string) dcs.Backend {
 	t.Helper()
 	const again = `{"methodConfig": [{"name": [{}], "retryPolicy": {
-		"maxAttempts": 4, "initialBackoff": "0.01s", "maxBackoff": "0.01s", "backoffMultiplier": 1, "retryableStatusCodes": ["UNAVAILABLE"]}}]}`
-	b, err := etcd3.New(etcd3.Config{Client: official(t, clientv3.Config{Endpoints: endpoints,
+		"maxAttempts": 4, "initialBackoff": "0.01s", "maxBackoff": "0.01s", "backoffMultiplier": 1,
+		"retryableStatusCodes": ["UNAVAILABLE"]}}]}`
+	b, err := etcd3.New(etcd3.Config{Client: newEtcdClient(t, clientv3.Config{Endpoints: endpoints,
 		DialOptions: []grpc.DialOption{grpc.WithDisableServiceConfig(), grpc.WithDefaultServiceConfig(again)}})})
 	if err != nil {
 		t.Fatal(err)
@@ -42,20 +43,26 @@ func stubborn(t testing.TB, endpoints ...string) dcs.Backend {
 	return b
 }
 
-// TestClientWritesOnce: the library sends a transaction again whose answer was "deadline exceeded"
-// before the caller's time was over. An interceptor that bounds each attempt is enough for that,
-// where answers are lost. The second answer would say that somebody else has the key that the first
-// write took.
+// TestClientWritesOnce: the library resends a transaction that got "deadline exceeded" before the
+// caller's deadline. Lost responses and an interceptor with a timeout per attempt are enough to
+// cause that. The second response would claim that another node holds the key that the first write
+// took.
 func TestClientWritesOnce(t *testing.T) {
 	servertest.Slow(t)
 	server := servertest.StartEtcd(t, servertest.EtcdOptions{})[0]
 	p := proxy(t, server)
-	impatient := func(ctx context.Context, method string, request, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+	withTimeout := func(
+		ctx context.Context, method string, request, reply any,
+		cc *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
+	) error {
 		ctx, cancel := context.WithTimeout(ctx, short)
 		defer cancel()
 		return invoke(ctx, method, request, reply, cc, opts...)
 	}
-	client := official(t, clientv3.Config{Endpoints: []string{"http://" + p.Addr()}, DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(impatient)}})
+	client := newEtcdClient(t, clientv3.Config{
+		Endpoints:   []string{"http://" + p.Addr()},
+		DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(withTimeout)},
+	})
 	b := open(t, etcd3.Config{Client: client})
 	x := session(t, b, 30*time.Second)
 	if _, err := client.Get(within(t, limit), "/"); err != nil { // has a connection of its own
@@ -85,7 +92,8 @@ func TestClientWritesOnce(t *testing.T) {
 		t.Errorf("sent %d times: %v", n, err)
 	}
 	p.Set(faultproxy.Pass)
-	if e := get(t, open(t, etcd3.Config{Endpoints: []string{server.Endpoint}}), "/leader"); e == nil || e.Session != x.ID() {
+	direct := open(t, etcd3.Config{Endpoints: []string{server.Endpoint}})
+	if e := get(t, direct, "/leader"); e == nil || e.Session != x.ID() {
 		t.Errorf("the write did not go through: %+v", e)
 	}
 }
@@ -95,7 +103,7 @@ func TestClientWritesOnce(t *testing.T) {
 func TestClientConnectsAgain(t *testing.T) {
 	servertest.Slow(t)
 	p := proxy(t, servertest.StartEtcd(t, servertest.EtcdOptions{})[0])
-	b := open(t, etcd3.Config{Client: official(t, clientv3.Config{Endpoints: []string{"http://" + p.Addr()}})})
+	b := open(t, etcd3.Config{Client: newEtcdClient(t, clientv3.Config{Endpoints: []string{"http://" + p.Addr()}})})
 	put(t, b, "/k", "v", nil)
 	p.Set(faultproxy.Cut)
 	read := make(chan error, 1)
@@ -122,33 +130,36 @@ func TestClientWithCertificates(t *testing.T) {
 	servertest.Slow(t)
 	ca := authority(t, "ca")
 	own := issue(t, ca, "client")
-	server := servertest.StartEtcd(t, servertest.EtcdOptions{TLS: &servertest.TLS{CA: ca.File, Server: issue(t, ca, "server", "127.0.0.1"), Client: own}})[0]
+	certs := &servertest.TLS{CA: ca.File, Server: issue(t, ca, "server", "127.0.0.1"), Client: own}
+	server := servertest.StartEtcd(t, servertest.EtcdOptions{TLS: certs})[0]
 	certificates, err := transport.TLSInfo{TrustedCAFile: ca.File, CertFile: own.Cert, KeyFile: own.Key}.ClientConfig()
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, endpoint := range []string{server.Endpoint, strings.TrimPrefix(server.Endpoint, "https://")} {
-		b := open(t, etcd3.Config{FollowMembers: true, Client: official(t, clientv3.Config{Endpoints: []string{endpoint}, TLS: certificates})})
+		client := newEtcdClient(t, clientv3.Config{Endpoints: []string{endpoint}, TLS: certificates})
+		b := open(t, etcd3.Config{FollowMembers: true, Client: client})
 		put(t, b, "/k", "v", session(t, b, 30*time.Second))
-		// over HTTP, for which the certificates cannot be had
+		// AskLegacy uses HTTP, and the client's certificates are not available for that.
 		_, _, err := b.AskLegacy(within(t, limit), "/service/main/")
 		wantError(t, err, dcs.ErrUnavailable, "")
 	}
 }
 
-// TestClientWithPassword: a client that was handed over authenticates for each keepalive, one from
-// our settings once.
+// TestClientWithPassword: a supplied client authenticates for each keepalive. A client made from
+// our settings authenticates once.
 func TestClientWithPassword(t *testing.T) {
 	servertest.Slow(t)
 	server := servertest.StartEtcd(t, servertest.EtcdOptions{Tool: "etcd36", Args: []string{"--auth-token-ttl=1"}})[0]
 	endpoints := []string{server.Endpoint}
-	enableAuth(t, official(t, clientv3.Config{Endpoints: endpoints}), "tanist", "secret", "/service/")
+	enableAuth(t, newEtcdClient(t, clientv3.Config{Endpoints: endpoints}), "tanist", "secret", "/service/")
+	supplied := newEtcdClient(t, clientv3.Config{Endpoints: endpoints, Username: "tanist", Password: "secret"})
 	for name, c := range map[string]struct {
 		cfg  etcd3.Config
 		cost int // of three keepalives
 	}{
-		"handed over": {etcd3.Config{Client: official(t, clientv3.Config{Endpoints: endpoints, Username: "tanist", Password: "secret"})}, 3},
-		"settings":    {etcd3.Config{Endpoints: endpoints, Username: "tanist", Password: "secret"}, 0},
+		"supplied": {etcd3.Config{Client: supplied}, 3},
+		"settings": {etcd3.Config{Endpoints: endpoints, Username: "tanist", Password: "secret"}, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := open(t, c.cfg)
@@ -170,7 +181,7 @@ func TestClientWithPassword(t *testing.T) {
 			if n := after["Authenticate"] - before["Authenticate"]; n != c.cost {
 				t.Errorf("three keepalives cost %d authentications, want %d", n, c.cost)
 			}
-			tokensExpire(t)
+			awaitTokenExpiry(t)
 			put(t, b, "/service/leader", "b", x)
 		})
 	}

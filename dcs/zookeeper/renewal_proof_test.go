@@ -16,12 +16,12 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
-// TestFrozenFollower: a follower that freezes right after it has answered a write takes with it
-// that the session was active: the session ends less than its TTL after that write was sent. What
-// the session calls proven is never wrong (safety 2.4).
+// TestFrozenFollower: a follower that freezes right after acknowledging a write never reports the
+// activity to the leader. The session then ends less than its TTL after that write was sent. Proven
+// must still be right (safety 2.4).
 //
-// It freezes a moment after the reply, in which the leader may ask, so a try may fail to show the
-// early end.
+// The follower freezes a moment after the reply, and the leader may ping it in that moment. So one
+// try may fail to show the early end.
 func TestFrozenFollower(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for sessions to end")
@@ -42,15 +42,16 @@ func TestFrozenFollower(t *testing.T) {
 		b := open(t, zookeeper.Config{Hosts: []string{follower.Addr}})
 		key := "members/" + string(rune('a'+i))
 		var sent time.Time
-		x := prepared(t, b, 4*time.Second, func(x dcs.Session) error {
-			a, err := b.Apply(within(t, limit), dcs.Txn{Do: []dcs.Write{{Key: folder + key, Value: []byte("{}"), Session: x}}})
+		x := withPreparedSession(t, b, 4*time.Second, func(x dcs.Session) error {
+			a, err := b.Apply(within(t, limit), putTxn(key, "{}", x))
 			if err != nil {
 				return err
 			}
 			if get(t, watcher, key) == nil {
 				return fmt.Errorf("the other servers do not have %s: %w", key, dcs.ErrSessionLost)
 			}
-			if _, err := x.Confirm(within(t, limit), dcs.Txn{If: []dcs.Cond{{Key: folder + key, Created: a.Version, Session: x.ID()}}}); err != nil {
+			stillOurs := dcs.Txn{If: []dcs.Cond{{Key: folder + key, Created: a.Version, Session: x.ID()}}}
+			if _, err := x.Confirm(within(t, limit), stillOurs); err != nil {
 				return err
 			}
 			<-time.After(x.TTL() / 2) // the session grows old, which is what is measured
@@ -62,11 +63,12 @@ func TestFrozenFollower(t *testing.T) {
 			t.Fatal(err)
 		}
 		proven := time.Now().Add(-x.(dcs.Dated).Proven())
-		ended := goneAt(t, watcher, key)
+		ended := awaitGone(t, watcher, key)
 		if err := follower.Resume(); err != nil {
 			t.Fatal(err)
 		}
-		t.Logf("timeout %s: ended %s after the last write was sent, %s after what was proven", x.TTL(), ended.Sub(sent), ended.Sub(proven))
+		t.Logf("timeout %s: ended %s after the last write was sent, %s after what was proven",
+			x.TTL(), ended.Sub(sent), ended.Sub(proven))
 		if !proven.Before(sent) {
 			t.Fatal("the last write was taken for its own proof")
 		}
@@ -80,8 +82,8 @@ func TestFrozenFollower(t *testing.T) {
 	t.Fatalf("in %d tries the write before the freeze always counted", tries)
 }
 
-// goneAt waits until a key is gone and tells when that was heard.
-func goneAt(t testing.TB, b dcs.Backend, key string) time.Time {
+// awaitGone waits until a key is gone and returns when that was noticed.
+func awaitGone(t testing.TB, b dcs.Backend, key string) time.Time {
 	t.Helper()
 	for {
 		hints, err := b.Watch(within(t, limit), folder)
@@ -99,13 +101,13 @@ func goneAt(t testing.TB, b dcs.Backend, key string) time.Time {
 	}
 }
 
-// TestConfirmTakesATick: a confirmation is a pair of writes a tick apart, so a context that ends
-// before leaves it unknown; one that comes through is proof of its first write.
+// TestConfirmTakesATick: a confirmation is a pair of writes a tick apart. If its context ends
+// earlier, the outcome is unknown. If it succeeds, it proves its first write.
 func TestConfirmTakesATick(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts servers of its own")
 	}
-	s := lasting(t, servertest.ZooKeeperOptions{Tick: 600 * time.Millisecond})
+	s := startLongSessionServer(t, servertest.ZooKeeperOptions{Tick: 600 * time.Millisecond})
 	b := open(t, zookeeper.Config{Hosts: []string{s.Addr}})
 	x := session(t, b, time.Minute)
 	put(t, b, "leader", "a", x)
@@ -128,9 +130,9 @@ func TestConfirmTakesATick(t *testing.T) {
 	}
 }
 
-// TestGranted: ZooKeeper grants what it wants; what it granted is told, and that it differs is
-// said.
-func TestGranted(t *testing.T) {
+// TestGrantedTimeout: TTL returns the timeout that ZooKeeper granted, and a difference from the
+// requested one is logged.
+func TestGrantedTimeout(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts servers of its own")
 	}
@@ -148,16 +150,19 @@ func TestGranted(t *testing.T) {
 	}
 }
 
-// TestGrantedAnew: a session that moves to a server with a shorter tick has the time that this one
-// grants, and ends that early.
-func TestGrantedAnew(t *testing.T) {
+// TestTimeoutShrinksOnAnotherServer: a session that moves to a server with a shorter tick gets that
+// server's shorter timeout.
+func TestTimeoutShrinksOnAnotherServer(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts servers of its own")
 	}
-	servers := servertest.StartZooKeeper(t, servertest.ZooKeeperOptions{Members: 3, Ticks: []time.Duration{time.Second, 500 * time.Millisecond, 500 * time.Millisecond}})
+	servers := servertest.StartZooKeeper(t, servertest.ZooKeeperOptions{
+		Members: 3, Ticks: []time.Duration{time.Second, 500 * time.Millisecond, 500 * time.Millisecond},
+	})
 	other := proxy(t, servers[1])
 	other.Set(faultproxy.Cut) // until the first one fails: on a busy machine it might answer earlier
-	x := session(t, open(t, zookeeper.Config{Hosts: []string{servers[0].Addr, other.Addr()}, InOrder: true}), 20*time.Second)
+	b := open(t, zookeeper.Config{Hosts: []string{servers[0].Addr, other.Addr()}, InOrder: true})
+	x := session(t, b, 20*time.Second)
 	if x.TTL() != 20*time.Second {
 		t.Fatalf("granted %s", x.TTL())
 	}
@@ -171,9 +176,9 @@ func TestGrantedAnew(t *testing.T) {
 	}
 }
 
-// TestTickNotTold: a server that does not answer `conf`, as ZooKeeper's default is, tells its tick
-// by the sessions that it grants. The smallest ttl is five ticks.
-func TestTickNotTold(t *testing.T) {
+// TestTickWithoutConf: if a server refuses `conf`, as it does by default, its tick is derived from
+// the sessions that it grants. The smallest ttl is five ticks.
+func TestTickWithoutConf(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts servers of its own")
 	}
@@ -184,18 +189,27 @@ func TestTickNotTold(t *testing.T) {
 		want   time.Duration // what a ttl of a second becomes
 		warned bool
 	}{
-		"long":             {tick: 5 * time.Second, want: 25 * time.Second},
-		"short":            {tick: 300 * time.Millisecond, want: 1500 * time.Millisecond},
-		"configured":       {tick: 300 * time.Millisecond, set: time.Second, want: 5 * time.Second},
-		"longer sessions":  {tick: 2 * time.Second, limits: []string{"maxSessionTimeout=600000"}, want: 10 * time.Second},
-		"shorter sessions": {tick: 2 * time.Second, limits: []string{"minSessionTimeout=200"}, want: time.Second, warned: true},
+		"long":       {tick: 5 * time.Second, want: 25 * time.Second},
+		"short":      {tick: 300 * time.Millisecond, want: 1500 * time.Millisecond},
+		"configured": {tick: 300 * time.Millisecond, set: time.Second, want: 5 * time.Second},
+		"longer sessions": {
+			tick: 2 * time.Second, limits: []string{"maxSessionTimeout=600000"}, want: 10 * time.Second,
+		},
+		"shorter sessions": {
+			tick: 2 * time.Second, limits: []string{"minSessionTimeout=200"}, want: time.Second, warned: true,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := servertest.StartZooKeeper(t, servertest.ZooKeeperOptions{Tick: tc.tick, Config: append(tc.limits, "4lw.commands.whitelist=srvr,mntr")})[0]
+			s := servertest.StartZooKeeper(t, servertest.ZooKeeperOptions{
+				Tick: tc.tick, Config: append(tc.limits, "4lw.commands.whitelist=srvr,mntr"),
+			})[0]
 			var log bytes.Buffer
-			x := session(t, open(t, zookeeper.Config{Hosts: []string{s.Addr}, Tick: tc.set, Logger: slog.New(slog.NewTextHandler(&log, nil))}), time.Second)
-			if warned := strings.Contains(log.String(), "does not report its tickTime"); x.TTL() != tc.want || warned != tc.warned {
+			logger := slog.New(slog.NewTextHandler(&log, nil))
+			b := open(t, zookeeper.Config{Hosts: []string{s.Addr}, Tick: tc.set, Logger: logger})
+			x := session(t, b, time.Second)
+			warned := strings.Contains(log.String(), "does not report its tickTime")
+			if x.TTL() != tc.want || warned != tc.warned {
 				t.Errorf("granted %s, want %s; log:\n%s", x.TTL(), tc.want, log.String())
 			}
 		})
@@ -210,8 +224,9 @@ func TestTicksDiffer(t *testing.T) {
 		t.Skip("starts servers of its own")
 	}
 	const usual, longest = 500 * time.Millisecond, 700 * time.Millisecond
-	servers := servertest.StartZooKeeper(t, servertest.ZooKeeperOptions{Members: 3, Ticks: []time.Duration{usual, longest, usual},
-		Config: []string{"maxSessionTimeout=60000"}})
+	servers := servertest.StartZooKeeper(t, servertest.ZooKeeperOptions{
+		Members: 3, Ticks: []time.Duration{usual, longest, usual}, Config: []string{"maxSessionTimeout=60000"},
+	})
 	late := proxy(t, servers[1])
 	late.Set(faultproxy.Cut)
 	b := open(t, zookeeper.Config{Hosts: []string{servers[0].Addr, late.Addr(), servers[2].Addr}, InOrder: true})
@@ -238,16 +253,18 @@ func holdFirstRequest(t *testing.T, p *faultproxy.Proxy) {
 	})
 }
 
-// TestConfIsSwallowed: `conf` gets no answer at all, as behind a proxy that only passes the client
+// TestConfUnanswered: `conf` gets no answer at all, as behind a proxy that only passes the client
 // protocol. The tick is then estimated, with a warning. The default of 2 s would make the proof
 // false.
-func TestConfIsSwallowed(t *testing.T) {
+func TestConfUnanswered(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a server of its own")
 	}
 	t.Parallel()
 	const tick = 5 * time.Second
-	s := servertest.StartZooKeeper(t, servertest.ZooKeeperOptions{Tick: tick, Config: []string{"maxSessionTimeout=600000"}})[0]
+	s := servertest.StartZooKeeper(t, servertest.ZooKeeperOptions{
+		Tick: tick, Config: []string{"maxSessionTimeout=600000"},
+	})[0]
 	p := proxy(t, s)
 	p.Watch(func(request []byte) {
 		if string(request) == "conf" {
@@ -255,8 +272,10 @@ func TestConfIsSwallowed(t *testing.T) {
 		}
 	})
 	var log bytes.Buffer
-	x := session(t, open(t, zookeeper.Config{Hosts: []string{p.Addr()}, Logger: slog.New(slog.NewTextHandler(&log, nil))}), 30*time.Second)
-	if got := x.(dcs.Paced).Pace().Takes; got < tick || !strings.Contains(log.String(), "does not report its tickTime") {
+	logger := slog.New(slog.NewTextHandler(&log, nil))
+	x := session(t, open(t, zookeeper.Config{Hosts: []string{p.Addr()}, Logger: logger}), 30*time.Second)
+	got := x.(dcs.Paced).Pace().Takes
+	if got < tick || !strings.Contains(log.String(), "does not report its tickTime") {
 		t.Errorf("the tick is taken for %s; log:\n%s", got, log.String())
 	}
 }

@@ -8,14 +8,13 @@ import (
 	"net/http"
 )
 
-// askPeers asks the ports on which etcd's members talk to each other, one after the other, where
-// clients are served. The first that answers speaks for all. Certificates are verified as on the
-// ports of clients.
-func (p *pool) askPeers(ctx context.Context, peers []address) ([]address, error) {
+// clientAddrsFromPeers queries etcd's peer ports in turn for the client addresses. The first
+// response is used. Certificates are verified as on the client ports.
+func (p *pool) clientAddrsFromPeers(ctx context.Context, peers []address) ([]address, error) {
 	var errs []error
 	for _, peer := range peers {
-		one, done := context.WithTimeout(ctx, third(ctx))
-		found, err := p.askPeer(one, peer)
+		one, done := context.WithTimeout(ctx, thirdOfTimeLeft(ctx))
+		found, err := p.clientAddrsFromPeer(one, peer)
 		done()
 		if err == nil {
 			return found, nil
@@ -27,7 +26,7 @@ func (p *pool) askPeers(ctx context.Context, peers []address) ([]address, error)
 
 var errNoClientURL = errors.New("no member serves clients")
 
-func (p *pool) askPeer(ctx context.Context, peer address) ([]address, error) {
+func (p *pool) clientAddrsFromPeer(ctx context.Context, peer address) ([]address, error) {
 	client, err := p.httpClient(peer)
 	if err != nil {
 		return nil, err
@@ -50,7 +49,7 @@ func (p *pool) askPeer(ctx context.Context, peer address) ([]address, error) {
 	var found []address
 	for _, m := range members {
 		for _, text := range m.ClientURLs {
-			if a, err := parseEndpoint(text, p.files != nil); err == nil && !m.IsLearner {
+			if a, err := parseEndpoint(text, p.tlsFiles != nil); err == nil && !m.IsLearner {
 				found = append(found, a)
 			}
 		}

@@ -11,9 +11,9 @@ import (
 	"google.golang.org/grpc/connectivity"
 )
 
-// What is said and done only where a client was handed over (Config.Client).
+// This file has the code that applies only to a client supplied by the caller (Config.Client).
 
-// validateClient refuses what a client that was handed over brings along.
+// validateClient rejects the settings that a supplied client already has.
 func (c Config) validateClient() error {
 	var errs []error
 	for _, own := range []struct {
@@ -36,8 +36,8 @@ func (c Config) validateClient() error {
 	return errors.Join(errs...)
 }
 
-// addressesOf are the endpoints of a client that was handed over. It understands more than we do:
-// unix:///run/etcd.
+// addressesOf returns the endpoints of a supplied client. They may have forms that parseEndpoint
+// does not accept, such as unix:///run/etcd.
 func addressesOf(c *clientv3.Client) []address {
 	var all []address
 	for _, text := range c.Endpoints() {
@@ -53,16 +53,16 @@ func addressesOf(c *clientv3.Client) []address {
 	return all
 }
 
-// hurry keeps the pauses between attempts to connect short, which a client that was handed over
-// lets grow to two minutes. It ends with conn.
-func hurry(conn *grpc.ClientConn) {
+// capReconnectBackoff keeps the pauses between connection attempts short. A supplied client lets
+// them grow to two minutes. It returns when conn is closed.
+func capReconnectBackoff(conn *grpc.ClientConn) {
 	ctx := context.Background()
 	for state := conn.GetState(); state != connectivity.Shutdown; state = conn.GetState() {
 		if state != connectivity.TransientFailure {
 			conn.WaitForStateChange(ctx, state)
 			continue
 		}
-		once, cancel := context.WithTimeout(ctx, redialEvery)
+		once, cancel := context.WithTimeout(ctx, redialInterval)
 		if !conn.WaitForStateChange(once, state) {
 			conn.ResetConnectBackoff()
 		}
@@ -70,5 +70,5 @@ func hurry(conn *grpc.ClientConn) {
 	}
 }
 
-// errOnlyV3 says why a client that was handed over cannot ask.
+// errOnlyV3 explains why AskLegacy fails with a supplied client.
 var errOnlyV3 = errors.New("a v3 client cannot query the v2 API: configure endpoints")

@@ -14,9 +14,9 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 )
 
-// TestRenewalAfterAGap (safety 2.1, 2.3): a renewal that comes later than a TTL after the last one
-// that counts may have been answered by a leader that was deposed, and so may the one after it.
-// Until a transaction has gone through between two renewals, each confirmation makes such a pair.
+// TestRenewalAfterAGap (safety 2.1, 2.3): a renewal more than a TTL after the last trusted one may
+// have been accepted by a deposed leader, and so may the next. Each confirmation renews twice until
+// a transaction has succeeded between two renewals.
 func TestRenewalAfterAGap(t *testing.T) {
 	var mu sync.Mutex
 	var asked []string
@@ -32,7 +32,8 @@ func TestRenewalAfterAGap(t *testing.T) {
 		case "session":
 			fmt.Fprint(w, `[{"ID":"me"}]`)
 		case "kv":
-			fmt.Fprint(w, `[{"Key":"leader","Value":"YQ==","CreateIndex":5,"ModifyIndex":5,"LockIndex":1,"Session":"me"}]`)
+			fmt.Fprint(w,
+				`[{"Key":"leader","Value":"YQ==","CreateIndex":5,"ModifyIndex":5,"LockIndex":1,"Session":"me"}]`)
 		}
 	}))
 	defer srv.Close()
@@ -42,11 +43,14 @@ func TestRenewalAfterAGap(t *testing.T) {
 	}
 	defer b.Close()
 	begin := time.Now()
-	x := &session{backend: b, id: "me", ttl: time.Hour, granted: b.era.now(), last: begin.Add(-2 * time.Hour)}
+	x := &session{
+		backend: b, id: "me", ttl: time.Hour,
+		grantedAt: b.tracker.position(), trustedRenewal: begin.Add(-2 * time.Hour),
+	}
 	if _, err := x.KeepAlive(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if !x.last.Before(begin) {
+	if !x.trustedRenewal.Before(begin) {
 		t.Error("a renewal after a gap counts by itself")
 	}
 	compare := dcs.Txn{If: []dcs.Cond{{Key: "/leader", Created: 5, Session: "me"}}}
@@ -58,7 +62,7 @@ func TestRenewalAfterAGap(t *testing.T) {
 	if diff := cmp.Diff([]string{"session", "session", "kv", "session", "session", "kv"}, asked); diff != "" {
 		t.Errorf("a keepalive, a confirmation after a gap, and one after that: want -, got +:\n%s", diff)
 	}
-	if x.last.Before(begin) {
+	if x.trustedRenewal.Before(begin) {
 		t.Error("a pair of renewals does not count")
 	}
 }

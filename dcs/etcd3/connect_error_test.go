@@ -13,12 +13,15 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 )
 
-// The reason for a failed connection reaches the user also if the process gets no CPU time for a
-// moment.
-func TestComplaintOfAStalledProcess(t *testing.T) {
+// TestConnectErrorSurvivesStall: the reason for a failed connection reaches the user also if the
+// process gets no CPU time for a moment.
+func TestConnectErrorSurvivesStall(t *testing.T) {
 	const reason = "certificate signed by unknown authority"
 	refuse := func(context.Context, string) (net.Conn, error) { return nil, errors.New(reason) }
-	stall := func(ctx context.Context, method string, in, out any, c *grpc.ClientConn, next grpc.UnaryInvoker, o ...grpc.CallOption) error {
+	stall := func(
+		ctx context.Context, method string, in, out any,
+		c *grpc.ClientConn, next grpc.UnaryInvoker, o ...grpc.CallOption,
+	) error {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -37,7 +40,7 @@ func TestComplaintOfAStalledProcess(t *testing.T) {
 		conn.WaitForStateChange(t.Context(), s)
 	}
 	p := &pool{order: []*endpoint{{name: "etcd", conn: conn}}}
-	if name, err := p.complaint(); name != "etcd" || err == nil || !strings.Contains(err.Error(), reason) {
+	if name, err := p.connectError(); name != "etcd" || err == nil || !strings.Contains(err.Error(), reason) {
 		t.Errorf("got %q, %v; want the reason of the dialer", name, err)
 	}
 }

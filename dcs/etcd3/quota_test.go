@@ -17,12 +17,13 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
-// TestNoSpace: an etcd whose quota is used up takes no write, and says how to make room; a leader
-// goes on proving that it leads.
+// TestNoSpace: an etcd whose quota is used up refuses writes, and the error says how to make room.
+// The leader's confirmations keep succeeding.
 func TestNoSpace(t *testing.T) {
 	// etcd learns of its size when it commits to disk, by default every 100 ms: until then, any
 	// number of writes fits.
-	servers := servertest.StartEtcd(t, servertest.EtcdOptions{Args: []string{"--quota-backend-bytes", "65536", "--backend-batch-limit", "1"}})
+	smallQuota := []string{"--quota-backend-bytes", "65536", "--backend-batch-limit", "1"}
+	servers := servertest.StartEtcd(t, servertest.EtcdOptions{Args: smallQuota})
 	b := open(t, etcd3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
 	x := session(t, b, 60*time.Second)
 	put(t, b, "/leader", "a", x)
@@ -44,11 +45,12 @@ func TestNoSpace(t *testing.T) {
 	wantError(t, err, dcs.ErrUnknown, hint)
 }
 
-// TestNoSpaceMayHideSuccess: etcd looks at its quota before a write is proposed and again when it
-// is applied. A write that passes the first look and not the second is applied, and answered as if
-// the quota had refused it (etcd's issue 16659).
+// TestNoSpaceMayHideSuccess: etcd checks its quota before a write is proposed and again when it is
+// applied. A write that passes only the first check is applied, but gets the quota error (etcd's
+// issue 16659).
 func TestNoSpaceMayHideSuccess(t *testing.T) {
-	servers := servertest.StartEtcd(t, servertest.EtcdOptions{Args: []string{"--quota-backend-bytes", "2097152", "--backend-batch-limit", "1"}})
+	smallQuota := []string{"--quota-backend-bytes", "2097152", "--backend-batch-limit", "1"}
+	servers := servertest.StartEtcd(t, servertest.EtcdOptions{Args: smallQuota})
 	b := open(t, etcd3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
 	type refusal struct {
 		key string
@@ -82,16 +84,16 @@ func TestNoSpaceMayHideSuccess(t *testing.T) {
 	}
 }
 
-// TestRebindWithoutRoom: the quota ends between the grant of a session of another ttl and the move
-// of the leader key to it. The leader goes on proving that it leads, under the session that has the
-// key, and moves it when there is room again.
+// TestRebindWithoutRoom: the quota runs out after a session with a new ttl is granted and before
+// the leader key moves to it. The leader keeps confirming under the old session, and moves the key
+// when there is room again.
 func TestRebindWithoutRoom(t *testing.T) {
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{})
-	admin := official(t, clientv3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
+	admin := newEtcdClient(t, clientv3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
 	var ends bool
-	b := granting{open(t, etcd3.Config{Endpoints: servertest.EtcdEndpoints(servers)}), func() {
+	b := grantHookBackend{open(t, etcd3.Config{Endpoints: servertest.EtcdEndpoints(servers)}), func() {
 		if ends {
-			alarm(t, admin, pb.AlarmRequest_ACTIVATE)
+			setNoSpaceAlarm(t, admin, pb.AlarmRequest_ACTIVATE)
 		}
 	}}
 	c := dcs.NewClient(b, dcs.Options{Scope: "c", Name: "a"})
@@ -113,9 +115,10 @@ func TestRebindWithoutRoom(t *testing.T) {
 			t.Fatalf("without room: %+v, %v; want %+v", again, err, held)
 		}
 	}
-	alarm(t, admin, pb.AlarmRequest_DEACTIVATE)
+	setNoSpaceAlarm(t, admin, pb.AlarmRequest_DEACTIVATE)
 	ends = false
-	if moved, err := c.Renew(ctx, longer); err != nil || moved.TTL != longer.TTL || moved.Leader.Created != held.Leader.Created {
+	moved, err := c.Renew(ctx, longer)
+	if err != nil || moved.TTL != longer.TTL || moved.Leader.Created != held.Leader.Created {
 		t.Errorf("with room again: %+v, %v", moved, err)
 	}
 	if err := c.Close(ctx); err != nil {
@@ -123,13 +126,13 @@ func TestRebindWithoutRoom(t *testing.T) {
 	}
 }
 
-// granting calls granted after each grant of a session.
-type granting struct {
+// grantHookBackend calls granted after each grant of a session.
+type grantHookBackend struct {
 	dcs.Backend
 	granted func()
 }
 
-func (g granting) OpenSession(ctx context.Context, ttl time.Duration) (dcs.Session, error) {
+func (g grantHookBackend) OpenSession(ctx context.Context, ttl time.Duration) (dcs.Session, error) {
 	x, err := g.Backend.OpenSession(ctx, ttl)
 	if err == nil {
 		g.granted()
@@ -137,11 +140,12 @@ func (g granting) OpenSession(ctx context.Context, ttl time.Duration) (dcs.Sessi
 	return x, err
 }
 
-// alarm raises or clears the alarm that a quota raises.
-func alarm(t *testing.T, admin *clientv3.Client, action pb.AlarmRequest_AlarmAction) {
+// setNoSpaceAlarm raises or clears the alarm that a quota raises.
+func setNoSpaceAlarm(t *testing.T, admin *clientv3.Client, action pb.AlarmRequest_AlarmAction) {
 	t.Helper()
 	maintenance := pb.NewMaintenanceClient(admin.ActiveConnection())
-	if _, err := maintenance.Alarm(within(t, limit), &pb.AlarmRequest{Action: action, Alarm: pb.AlarmType_NOSPACE, MemberID: 1}); err != nil {
+	request := &pb.AlarmRequest{Action: action, Alarm: pb.AlarmType_NOSPACE, MemberID: 1}
+	if _, err := maintenance.Alarm(within(t, limit), request); err != nil {
 		t.Fatal(err)
 	}
 }

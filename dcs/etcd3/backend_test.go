@@ -19,18 +19,20 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
-// TestWatchTellsRevocation: a session that an operator ends shows in the leader's watch at once, as
-// the deletion of the key (safety 1.7).
-func TestWatchTellsRevocation(t *testing.T) {
+// TestWatchReportsRevocation: a session that an operator ends shows in the leader's watch at once,
+// as the deletion of the key (safety 1.7).
+func TestWatchReportsRevocation(t *testing.T) {
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{})
 	b := open(t, etcd3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
-	other := official(t, clientv3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
+	other := newEtcdClient(t, clientv3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
 	x := session(t, b, 1000*time.Second)
 	put(t, b, "/c/leader", "a", x)
 	lease := get(t, b, "/c/leader").Session
 	for name, watch := range map[string]func(context.Context) (<-chan dcs.Hint, error){
-		"all":   func(ctx context.Context) (<-chan dcs.Hint, error) { return b.Watch(ctx, "/c/") },
-		"quiet": func(ctx context.Context) (<-chan dcs.Hint, error) { return b.WatchQuietly(ctx, "/c/", "/c/members/") },
+		"all": func(ctx context.Context) (<-chan dcs.Hint, error) { return b.Watch(ctx, "/c/") },
+		"quiet": func(ctx context.Context) (<-chan dcs.Hint, error) {
+			return b.WatchQuietly(ctx, "/c/", "/c/members/")
+		},
 	} {
 		hints, err := watch(within(t, limit))
 		if err != nil {
@@ -59,8 +61,8 @@ func revoke(t *testing.T, other *clientv3.Client, session string) {
 	}
 }
 
-// TestQuietWatch: writes below the quiet folder are not told, deletions there and everything beside
-// it are, with their values.
+// TestQuietWatch: writes below the quiet folder are not reported. Deletions there and all changes
+// outside it are, with their values.
 func TestQuietWatch(t *testing.T) {
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{})
 	b := open(t, etcd3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
@@ -116,12 +118,13 @@ func TestCount(t *testing.T) {
 }
 
 // TestLeaderKeyWithoutLease: a leader key that was put by hand, or restored without its lease,
-// never expires (safety 2.8). It is read as one without a session, and nobody takes it for his own,
-// or for a vacancy, whatever name it bears.
+// never expires (safety 2.8). It is read as a key without a session. No node treats it as its own
+// or as vacant, whatever name it holds.
 func TestLeaderKeyWithoutLease(t *testing.T) {
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{})
-	other := official(t, clientv3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
-	c := dcs.NewClient(open(t, etcd3.Config{Endpoints: servertest.EtcdEndpoints(servers)}), dcs.Options{Scope: "c", Name: "a"})
+	other := newEtcdClient(t, clientv3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
+	b := open(t, etcd3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
+	c := dcs.NewClient(b, dcs.Options{Scope: "c", Name: "a"})
 	ctx := within(t, limit)
 	if _, err := c.KeepAlive(ctx, dcs.KeepAlive{TTL: 30 * time.Second}); err != nil {
 		t.Fatal(err)
@@ -137,7 +140,8 @@ func TestLeaderKeyWithoutLease(t *testing.T) {
 		if _, err := c.Acquire(ctx, dcs.Acquire{}); !errors.Is(err, dcs.ErrConflict) {
 			t.Errorf("the key of %s is acquired: %v", name, err)
 		}
-		if _, err := c.Renew(ctx, dcs.Renew{Leader: cluster.Leader.Meta, TTL: 30 * time.Second}); !errors.Is(err, dcs.ErrConflict) {
+		renewal := dcs.Renew{Leader: cluster.Leader.Meta, TTL: 30 * time.Second}
+		if _, err := c.Renew(ctx, renewal); !errors.Is(err, dcs.ErrConflict) {
 			t.Errorf("the key of %s is renewed: %v", name, err)
 		}
 	}
@@ -172,17 +176,19 @@ func TestRebind(t *testing.T) {
 		t.Fatal(err)
 	}
 	moved, err := c.Renew(ctx, dcs.Renew{Leader: held.Leader, TTL: 60 * time.Second, Member: member})
-	if err != nil || moved.TTL != 60*time.Second || moved.Leader.Session == held.Leader.Session || moved.Leader.Created != held.Leader.Created {
+	if err != nil || moved.TTL != 60*time.Second ||
+		moved.Leader.Session == held.Leader.Session || moved.Leader.Created != held.Leader.Created {
 		t.Fatalf("held %+v, then %+v, %v", held, moved, err)
 	}
 	if h := <-hints; !h.Put {
 		t.Errorf("the leader key was away: %+v", h)
 	}
 	cluster, err := c.Load(ctx)
-	if err != nil || cluster.Leader == nil || cluster.Leader.Meta.Session != moved.Leader.Session || cluster.Members[0].Meta.Session != moved.Leader.Session {
+	if err != nil || cluster.Leader == nil ||
+		cluster.Leader.Meta.Session != moved.Leader.Session || cluster.Members[0].Meta.Session != moved.Leader.Session {
 		t.Errorf("the store has %+v, %+v, %v", cluster.Leader, cluster.Members, err)
 	}
-	leases, err := official(t, clientv3.Config{Endpoints: servertest.EtcdEndpoints(servers)}).Leases(ctx)
+	leases, err := newEtcdClient(t, clientv3.Config{Endpoints: servertest.EtcdEndpoints(servers)}).Leases(ctx)
 	if err != nil || len(leases.Leases) != 1 {
 		t.Errorf("leases %+v, %v; want the new one alone", leases, err)
 	}
@@ -197,7 +203,7 @@ func TestDeposedLeader(t *testing.T) {
 	b := open(t, etcd3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
 	x := session(t, b, 120*time.Second)
 	tx := dcs.Txn{If: []dcs.Cond{{Key: "/leader", Created: put(t, b, "/leader", "a", x), Session: x.ID()}}}
-	leader := leading(t, servers)
+	leader := awaitEtcdLeader(t, servers)
 	if err := leader.Pause(); err != nil {
 		t.Fatal(err)
 	}
@@ -207,22 +213,22 @@ func TestDeposedLeader(t *testing.T) {
 			_ = leader.Resume()
 		}
 	}()
-	confirmed(t, x, tx)
+	mustConfirm(t, x, tx)
 	if err := leader.Resume(); err != nil {
 		t.Fatal(err)
 	}
 	resumed = true
-	// By the frozen member alone, first in its old term perhaps: what it answers is refused until
-	// it has learned of the new one.
+	// Use only the member that was frozen. It may still be in its old term. Its responses are
+	// rejected until it learns the new one.
 	old := open(t, etcd3.Config{Endpoints: []string{leader.Endpoint}})
 	if _, err := old.Apply(within(t, limit), tx); err != nil {
 		t.Errorf("by the deposed leader: %v", err)
 	}
-	confirmed(t, x, tx)
+	mustConfirm(t, x, tx)
 }
 
-// confirmed confirms, again while the fate is unknown: never a no.
-func confirmed(t *testing.T, x dcs.Session, tx dcs.Txn) {
+// mustConfirm retries Confirm while the outcome is unknown. A definite refusal fails the test.
+func mustConfirm(t *testing.T, x dcs.Session, tx dcs.Txn) {
 	t.Helper()
 	ctx := within(t, 2*limit)
 	for {
@@ -251,16 +257,18 @@ func TestIPv6(t *testing.T) {
 }
 
 // TestPasswordChanges: a password that was changed in etcd is refused until it is changed here, and
-// then requests go on.
+// then requests succeed again.
 func TestPasswordChanges(t *testing.T) {
 	servertest.Slow(t)
 	servers := servertest.StartEtcd(t, servertest.EtcdOptions{})
-	admin := official(t, clientv3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
+	admin := newEtcdClient(t, clientv3.Config{Endpoints: servertest.EtcdEndpoints(servers)})
 	enableAuth(t, admin, "tanist", "old", "/service/")
 	b := open(t, etcd3.Config{Endpoints: servertest.EtcdEndpoints(servers), Username: "tanist", Password: "old"})
 	x := session(t, b, 60*time.Second)
 	put(t, b, "/service/leader", "a", x)
-	root := official(t, clientv3.Config{Endpoints: servertest.EtcdEndpoints(servers), Username: "root", Password: "root"})
+	root := newEtcdClient(t, clientv3.Config{
+		Endpoints: servertest.EtcdEndpoints(servers), Username: "root", Password: "root",
+	})
 	if _, err := root.UserChangePassword(within(t, limit), "tanist", "new"); err != nil {
 		t.Fatal(err)
 	}
@@ -270,7 +278,8 @@ func TestPasswordChanges(t *testing.T) {
 		t.Errorf("the password is told: %v", err)
 	}
 	b.SetCredentials("tanist", "new")
-	if _, err := x.Confirm(within(t, limit), dcs.Txn{If: []dcs.Cond{{Key: "/service/leader", Session: x.ID()}}}); err != nil {
+	isLeader := dcs.Txn{If: []dcs.Cond{{Key: "/service/leader", Session: x.ID()}}}
+	if _, err := x.Confirm(within(t, limit), isLeader); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -287,8 +296,10 @@ func TestExpiredCertificates(t *testing.T) {
 	server := &servertest.TLS{CA: ca.File, Server: issue(t, ca, "server", "127.0.0.1"), Client: client}
 	for _, tool := range []string{"", "etcd36"} { // the older one says "bad certificate"
 		good := servertest.StartEtcd(t, servertest.EtcdOptions{TLS: server, Tool: tool})[0]
-		b := open(t, etcd3.Config{Endpoints: []string{good.Endpoint}, TLS: &etcd3.TLS{CAFile: ca.File, CertFile: old.Cert, KeyFile: old.Key}})
-		err = unreadable(t, b, "/", short, "renew the client certificate (cert and key of the etcd section), or correct the clock")
+		expired := &etcd3.TLS{CAFile: ca.File, CertFile: old.Cert, KeyFile: old.Key}
+		b := open(t, etcd3.Config{Endpoints: []string{good.Endpoint}, TLS: expired})
+		err = wantReadError(t, b, "/", short,
+			"renew the client certificate (cert and key of the etcd section), or correct the clock")
 		if !strings.Contains(err.Error(), ": the client certificate expired on 2") {
 			t.Errorf("the cause is not said: %v", err)
 		}
@@ -305,13 +316,13 @@ func TestExpiredCertificates(t *testing.T) {
 	// an etcd with such a certificate does not become ready
 	serve(t, l, func(c net.Conn) { _ = c.(*tls.Conn).Handshake() })
 	b := open(t, etcd3.Config{Endpoints: []string{"https://" + l.Addr().String()}, TLS: &etcd3.TLS{CAFile: ca.File}})
-	_ = unreadable(t, b, "/", short, "renew the certificate, or correct the clock")
+	_ = wantReadError(t, b, "/", short, "renew the certificate, or correct the clock")
 }
 
-// TestOtherServers: what stands behind the port is no etcd.
+// TestOtherServers: the server behind the port is not etcd.
 func TestOtherServers(t *testing.T) {
 	servertest.Slow(t)
-	web := answering(t, 200, "welcome")
+	web := startHTTPStub(t, 200, "welcome")
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -327,16 +338,19 @@ func TestOtherServers(t *testing.T) {
 		"HTTP":       {web, elsewhere},
 		"talks back": {"http://" + l.Addr().String(), elsewhere},
 		// it hangs up, as TLS does
-		"ZooKeeper": {"http://" + zookeeper, "the server may speak TLS (use https in the address), or be something other than etcd"},
+		"ZooKeeper": {
+			"http://" + zookeeper,
+			"the server may speak TLS (use https in the address), or be something other than etcd",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := open(t, etcd3.Config{Endpoints: []string{c.endpoint}})
-			_ = unreadable(t, b, "/", short, c.hint)
+			_ = wantReadError(t, b, "/", short, c.hint)
 		})
 	}
 }
 
-// serve lets each connection be answered by f, and closed.
+// serve handles each connection with f and then closes it.
 func serve(t *testing.T, l net.Listener, f func(net.Conn)) {
 	t.Helper()
 	var all sync.WaitGroup
