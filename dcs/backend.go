@@ -14,16 +14,16 @@ var (
 	ErrConflict = errors.New("condition does not hold")
 	// ErrUnknown: the outcome of the request is unknown; it may have happened, or may still happen.
 	ErrUnknown = errors.New("outcome unknown")
-	// ErrSettled is an ErrUnknown that the store has answered: it has carried the request out or
-	// never will, and does not tell which. A linearizable read shows it. (etcd, for a write that
-	// its quota refuses.)
+	// ErrSettled is an ErrUnknown that cannot take effect later: the store has replied, and has
+	// either applied the request or never will. A linearizable read shows which. etcd replies this
+	// way to a write that exceeds its quota.
 	ErrSettled = fmt.Errorf("%w, though settled", ErrUnknown)
 	// ErrUnavailable: the store did not serve the request, and it certainly had no effect.
 	ErrUnavailable = errors.New("store unavailable")
-	// ErrSessionLost: the session has ended; this is final, open another. A store other than the
-	// one that granted the session (it was wiped, restored, or stands behind the same address)
-	// knows nothing of it: where the backend can tell, Apply and Confirm return ErrUnknown then,
-	// and only Session.KeepAlive returns ErrSessionLost, as another session has to be opened.
+	// ErrSessionLost: the session has ended for good, so open another. A store other than the one
+	// that granted the session (wiped, restored, or replaced behind the same address) does not know
+	// the session. If the backend can detect that, Apply and Confirm return ErrUnknown, and only
+	// Session.KeepAlive returns ErrSessionLost, because a new session must be opened.
 	ErrSessionLost = errors.New("session lost")
 )
 
@@ -41,12 +41,12 @@ type Incarnation struct {
 type Entry struct {
 	Key     string
 	Value   []byte
-	Version Version // of the last write of this key
-	Created Version // of the write that created this life of the key
-	Session string  // the session that the key is bound to, or ""
+	Version Version // version of the last write of this key
+	Created Version // version of the write that created this incarnation
+	Session string  // the session that the key is bound to; empty if none
 }
 
-// Incarnation names the life of the key that e was read from.
+// Incarnation returns the incarnation of the key that e was read from.
 func (e Entry) Incarnation() Incarnation { return Incarnation{Key: e.Key, Created: e.Created} }
 
 // Cond is one comparison of a transaction. The zero value of each field but Key means "any".
@@ -67,35 +67,37 @@ type Write struct {
 	Session Session // the key ends with this session; nil: it stays, unbound
 }
 
-// Txn is applied as one: every condition holds and every write happens, or nothing does.
-// Without writes it is a linearizable comparison. Keys of Do are distinct.
+// Txn is applied atomically: either every condition holds and every write happens, or nothing is
+// written. Without writes it is a linearizable comparison. Keys of Do are distinct.
 type Txn struct {
 	If []Cond
 	Do []Write
-	// Count is a prefix below which the keys are counted at the same moment; "": none. A
-	// QuietWatcher does that, others need not.
+	// Count is an optional prefix whose keys are counted in the same transaction. Only a
+	// QuietWatcher has to support it.
 	Count string
 }
 
 // Applied is the store's response to a request that it carried out.
 type Applied struct {
-	Version Version // of this transaction's writes, as entries will show it; without writes, of the comparison
-	Count   int     // how many keys there are below Txn.Count, after the writes
+	// Version is the version of this transaction's writes, as entries will show it. Without writes,
+	// it is the version at which the comparison was made.
+	Version Version
+	Count   int // how many keys there are below Txn.Count, after the writes
 }
 
-// Snapshot is the answer of a Read: one moment of the store where it can give one.
+// Snapshot is the result of a Read. It shows a single point in time if the store supports that.
 type Snapshot struct {
 	Entries []Entry // sorted by key
 	Version Version // everything up to here is included; 0 where the store has no such number
-	StoreID string  // identity of the store, "" where it has none: another value means another store
+	StoreID string  // identifies the store; empty if the store has no identity
 }
 
 // Hint says that something below the watched prefix has changed.
 type Hint struct {
-	Key     string  // which key; "" means: anything may have changed
-	Version Version // of the change, 0 if not known
-	Put     bool    // the change was a write, and not a deletion; false where the watch does not tell
-	Value   []byte  // that the change left; nil where the watch does not tell
+	Key     string  // the changed key; empty if anything may have changed
+	Version Version // version of the change; 0 if unknown
+	Put     bool    // true for a write; false for a deletion, or if unknown
+	Value   []byte  // the new value; nil if the watch does not report it
 }
 
 // Backend is all that a store must provide; package dcs builds the rest on it.
@@ -134,7 +136,7 @@ type Session interface {
 	// the moment before the last successful KeepAlive (or Confirm, or the opening) was called.
 	TTL() time.Duration
 	// KeepAlive renews the session once. Nothing else may renew it in the background. It returns
-	// the version that the store had reached (0 where it does not say).
+	// the store's current version, or 0 if the store does not report it.
 	KeepAlive(ctx context.Context) (Version, error)
 	// Confirm prolongs the session and then applies tx such that success proves both: that this
 	// session was prolonged by the store's present leadership, and that tx's conditions held after
@@ -144,33 +146,33 @@ type Session interface {
 	Close(ctx context.Context) error
 }
 
-// Dated is a capability of a Session, found by assertion, for stores in which the answer to one
-// request does not prove yet that the session was prolonged (ZooKeeper). KeepAlive is then one
-// request, and promises nothing by itself; Confirm keeps the whole promise, and may take longer.
+// Dated is an optional interface for a Session, for stores in which the reply to a single request
+// does not yet prove that the session was prolonged (ZooKeeper). KeepAlive is then one request and
+// guarantees nothing by itself. Confirm keeps its full guarantee, and may take longer.
 type Dated interface {
-	// Proven returns how long ago the newest request was sent that has certainly prolonged the
-	// session: it does not end by itself before TTL has passed since then. The opening counts.
+	// Proven returns the age of the newest request that is known to have prolonged the session,
+	// including the request that opened it. The session does not expire before TTL has passed since
+	// that request was sent.
 	Proven() time.Duration
 }
 
-// Paced is a capability of a Session, found by assertion, for stores that constrain the timing of
-// its renewals.
+// Paced is an optional interface for a Session, for stores that constrain the timing of renewals.
 type Paced interface {
 	Pace() Pace
 }
 
 // Pace is what a store requires of the renewals of a session. Zero means no requirement.
 type Pace struct {
-	// Takes is how long a Confirm takes however fast the store answers (ZooKeeper: a tick). One
-	// with less time until its deadline cannot succeed.
+	// Takes is the minimum duration of a Confirm (ZooKeeper: one tick). A Confirm with an earlier
+	// deadline cannot succeed.
 	Takes time.Duration
-	// Every is the longest time that shall pass between two renewals (Consul: a quarter of the
-	// session's TTL, as safety 2.3 says).
+	// Every is the longest allowed interval between two renewals (Consul: a quarter of the
+	// session's TTL, see safety 2.3).
 	Every time.Duration
 }
 
-// QuietWatcher is a Backend whose watch can be spared the noise of keys that change all the time:
-// every member's position, sent to every member, would cost the store the square of their number.
+// QuietWatcher is a Backend whose watch can filter out keys that change all the time. Sending every
+// member's position to every member is a load that grows quadratically with their number.
 //
 // A caller may still need to detect new keys, so a QuietWatcher also implements Txn.Count.
 type QuietWatcher interface {

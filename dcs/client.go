@@ -15,64 +15,63 @@ import (
 // Options identifies the cluster and the node of a client.
 type Options struct {
 	Namespace string // folder of all clusters; empty: DefaultNamespace; "/": RootNamespace
-	// name of the cluster; without one the client names the clusters that there are, and refuses
-	// everything else
+	// Scope is the name of the cluster. Without it the client can only list clusters.
 	Scope  string
-	Name   string       // name of this node; may be empty for a client that only reads or sends requests (a tool)
+	Name   string       // name of this node; may be empty for a tool, which has no session
 	Logger *slog.Logger // nil: no logging
 }
 
 // Client is one node's access to the store. It is safe for concurrent use; requests that concern
 // the session and the keys that are bound to it are serialized.
 type Client struct {
-	backend Backend
-	all     Backend // the same, also for a client without a scope
-	prefix  string
-	folder  string // of all clusters
-	scope   string
-	name    string
-	log     *slog.Logger
-	hints   hinter
+	backend         Backend
+	unscopedBackend Backend // like backend, but also usable without a scope
+	prefix          string
+	namespacePrefix string // the folder of all clusters
+	scope           string
+	name            string
+	log             *slog.Logger
+	hints           hintWatcher
 
-	turn chan struct{} // held during a request that concerns the session
+	sessionLock chan struct{} // a cancellable lock, held during a request that concerns the session
 
-	// Changed by whoever holds turn, under mu where Load looks at it.
-	mu       sync.Mutex
-	closed   bool
-	session  Session       // nil: none, or it was lost
-	asked    time.Duration // what session was asked for
-	old      []Session     // superseded, not yet closed
-	moving   *move         // a re-bind to another session, of unknown fate
-	came     string        // id of the session that the leader key was moved from last
-	leads    bool          // by our own requests, the leader key is or may be bound to session
-	founding bool          // /initialize is or may be bound to session
-	lead     Meta          // the leader key as moved last; zero: not known
-	wrote    bool          // this client has written the member key at least once
-	member   []byte        // the member key as it stands under session; nil: not known
-	status   []byte        // /status as we wrote it; nil: not known
-	failsafe []byte        // /failsafe as we wrote it; nil: not known
+	// Changed by the holder of sessionLock, and also under mu if Load reads the field.
+	mu                sync.Mutex
+	closed            bool
+	session           Session        // nil if there is none or it was lost
+	requestedTTL      time.Duration  // the TTL that was requested for session
+	oldSessions       []Session      // superseded, not yet closed
+	pendingRebind     *rebindAttempt // a rebind to another session whose outcome is unknown
+	previousSessionID string         // id of the session that the leader key was last moved from
+	mayLead           bool           // our requests bound the leader key to session, or may have
+	bootstrapping     bool           // /initialize is or may be bound to session
+	leaderKey         Meta           // the leader key after its last move; zero if unknown
+	hasWrittenMember  bool           // this client has written the member key at least once
+	storedMember      []byte         // the member key as stored under session; nil if unknown
+	storedStatus      []byte         // /status as we wrote it; nil if unknown
+	storedFailsafe    []byte         // /failsafe as we wrote it; nil if unknown
 
-	// Of those who do not listen to the members (see attentive); owned by whoever holds turn.
-	told     []byte  // our member key without positions, as all were told of it
-	unproven int     // keepalives since the leader key was last seen to be what was read
-	reached  Version // that the store had reached then
+	// State for running without the member watch (see needsMemberWatch), guarded by sessionLock.
+	announcedMember      []byte  // our member key without positions, as last announced in /news
+	keepalivesSinceCheck int     // keepalives since the last successful leader check
+	versionAtCheck       Version // the store's version at that check
 
-	certain atomic.Bool // no keys of this cluster are elsewhere, see checkFormer
-	seen    seen        // what Load saw last
-	decoder decoder
+	formerLocationChecked atomic.Bool // no keys of this cluster are elsewhere, see checkFormerLocation
+	lastLoad              loadSummary // what Load saw last
+	decoder               decoder
 }
 
-// seen is what later requests need of the last Load.
-type seen struct {
-	version Version
-	storeID string
-	leader  *Leader
-	member  *Entry // our own
-	members int    // how many member keys there are
-	empty   *Entry // the leader key, if it is there with an empty value
-	noSync  Version
-	status  Status
-	left    bool // our own departure
+// loadSummary holds what later requests need from the last Load.
+type loadSummary struct {
+	version          Version
+	storeID          string
+	leader           *Leader
+	ownMember        *Entry  // our own member key
+	memberCount      int     // how many member keys there are
+	emptyLeaderKey   *Entry  // the leader key, if it exists with an empty value
+	emptySyncVersion Version // version of /sync, if it exists but names no leader
+	status           Status
+	hasOwnDeparture  bool // the store holds a departure record of this node
 }
 
 // NewClient returns a client for one node of one cluster. It makes no request. The caller owns the
@@ -83,25 +82,31 @@ func NewClient(b Backend, o Options) *Client {
 		log = slog.New(slog.DiscardHandler)
 	}
 	c := &Client{
-		backend: b, all: b, prefix: Prefix(o.Namespace, o.Scope), name: o.Name,
-		folder: Prefix(o.Namespace, ""), scope: o.Scope, log: log.With("scope", o.Scope), turn: make(chan struct{}, 1),
+		backend:         b,
+		unscopedBackend: b,
+		prefix:          Prefix(o.Namespace, o.Scope),
+		name:            o.Name,
+		namespacePrefix: Prefix(o.Namespace, ""),
+		scope:           o.Scope,
+		log:             log.With("scope", o.Scope),
+		sessionLock:     make(chan struct{}, 1),
 	}
 	if strings.Trim(o.Scope, "/") == "" {
-		c.backend = scopeless{b}
+		c.backend = scopelessBackend{b}
 	}
-	c.hints.client, c.hints.out = c, make(chan Hint, hintsKept)
+	c.hints.client, c.hints.out = c, make(chan Hint, hintBufferSize)
 	if o, ok := b.(Operable); ok {
-		c.decoder.remove = o.DeleteCommand
+		c.decoder.deleteCommand = o.DeleteCommand
 	}
 	return c
 }
 
-// Identity is the node that the client was made for; name is "" for a tool's.
+// Identity returns the cluster and node that the client was made for. A tool's name is empty.
 func (c *Client) Identity() (scope, name string) { return c.scope, c.name }
 
-// Clusters is Scopes of the client's namespace.
+// Clusters lists the clusters in the client's namespace, see Scopes.
 func (c *Client) Clusters(ctx context.Context) ([]string, error) {
-	return Scopes(ctx, c.all, c.folder)
+	return Scopes(ctx, c.unscopedBackend, c.namespacePrefix)
 }
 
 // Prefix is the folder that holds the cluster's keys.
@@ -117,11 +122,11 @@ type Error struct {
 
 func (e *Error) Error() string { return e.Op + " " + e.Key + ": " + e.Err.Error() }
 
-// Unwrap makes errors.Is find ErrConflict and its like.
+// Unwrap lets errors.Is find ErrConflict and the other error classes.
 func (e *Error) Unwrap() error { return e.Err }
 
-// fail wraps err; nil stays nil.
-func (c *Client) fail(op, key string, err error, hint string) error {
+// wrapError wraps err in an Error. It returns nil for nil.
+func (c *Client) wrapError(op, key string, err error, hint string) error {
 	if err == nil {
 		return nil
 	}
@@ -130,56 +135,56 @@ func (c *Client) fail(op, key string, err error, hint string) error {
 
 var errClientClosed = errors.New("the client is closed")
 
-// enter waits for the turn. leave gives it back.
-func (c *Client) enter(ctx context.Context, op string) error {
+// lockSession takes sessionLock. It fails if ctx ends first or the client is closed.
+func (c *Client) lockSession(ctx context.Context, op string) error {
 	select {
-	case c.turn <- struct{}{}:
+	case c.sessionLock <- struct{}{}:
 	default:
 		select {
-		case c.turn <- struct{}{}:
+		case c.sessionLock <- struct{}{}:
 		case <-ctx.Done():
 			return fmt.Errorf("%s: wait for an earlier request: %w (%w)", op, ErrUnavailable, context.Cause(ctx))
 		}
 	}
 	if c.closed {
-		c.leave()
+		c.unlockSession()
 		return fmt.Errorf("%s: %w (%w)", op, ErrUnavailable, errClientClosed)
 	}
 	return nil
 }
 
-func (c *Client) leave() { <-c.turn }
+func (c *Client) unlockSession() { <-c.sessionLock }
 
 // Load reads the whole cluster, linearizably. It needs no session.
 func (c *Client) Load(ctx context.Context) (Cluster, error) {
 	snap, err := c.backend.Read(ctx, c.prefix)
 	if err != nil {
-		return Cluster{}, c.fail("read", "", err, "")
+		return Cluster{}, c.wrapError("read", "", err, "")
 	}
-	if err := c.checkFormer(ctx, snap); err != nil {
+	if err := c.checkFormerLocation(ctx, snap); err != nil {
 		return Cluster{}, err
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	cluster := c.decoder.decode(c.prefix, snap)
-	c.learn(&cluster, snap)
-	c.hints.attend(c.attentive(&cluster))
+	c.recordLoad(&cluster, snap)
+	c.hints.setMemberWatch(c.needsMemberWatch(&cluster))
 	return cluster, nil
 }
 
-// learn notes what a read says about our own keys: what was changed by others must be written
-// again.
-func (c *Client) learn(cluster *Cluster, snap Snapshot) {
-	if snap.StoreID == c.seen.storeID && snap.Version < c.seen.version {
+// recordLoad stores what a read shows about our own keys. A key that another writer has changed is
+// dropped from the cache, so that it is written again.
+func (c *Client) recordLoad(cluster *Cluster, snap Snapshot) {
+	if snap.StoreID == c.lastLoad.storeID && snap.Version < c.lastLoad.version {
 		return // overtaken by a later read
 	}
-	s := seen{version: snap.Version, storeID: snap.StoreID, leader: cluster.Leader, status: cluster.Status}
+	s := loadSummary{version: snap.Version, storeID: snap.StoreID, leader: cluster.Leader, status: cluster.Status}
 	var status, failsafe []byte
 	for i := range snap.Entries {
 		e := &snap.Entries[i]
 		name, ok := strings.CutPrefix(e.Key, c.prefix)
 		if strings.HasPrefix(name, keyMembers) {
-			s.members++
+			s.memberCount++
 		}
 		switch {
 		case !ok:
@@ -188,85 +193,88 @@ func (c *Client) learn(cluster *Cluster, snap Snapshot) {
 		case name == keyFailsafe:
 			failsafe = e.Value
 		case name == keyLeader && len(e.Value) == 0:
-			s.empty = e
+			s.emptyLeaderKey = e
 		case name == keySync && cluster.Sync == nil:
-			s.noSync = e.Version
+			s.emptySyncVersion = e.Version
 		case name == keyMembers+c.name:
-			s.member = e
+			s.ownMember = e
 		case name == keyLeft+c.name:
-			s.left = true
+			s.hasOwnDeparture = true
 		}
 	}
-	c.seen = s
-	if s.member == nil || c.session == nil || s.member.Session != c.session.ID() || !bytes.Equal(s.member.Value, c.member) {
-		c.member = nil
+	c.lastLoad = s
+	memberIsUnchanged := s.ownMember != nil && c.session != nil &&
+		s.ownMember.Session == c.session.ID() && bytes.Equal(s.ownMember.Value, c.storedMember)
+	if !memberIsUnchanged {
+		c.storedMember = nil
 	}
-	c.founding = c.session != nil && cluster.Initialize != nil && cluster.Initialize.Entry.Session == c.session.ID()
-	if !bytes.Equal(status, c.status) {
-		c.status = nil
+	c.bootstrapping = c.session != nil && cluster.Initialize != nil &&
+		cluster.Initialize.Entry.Session == c.session.ID()
+	if !bytes.Equal(status, c.storedStatus) {
+		c.storedStatus = nil
 	}
-	if !bytes.Equal(failsafe, c.failsafe) {
-		c.failsafe = nil
+	if !bytes.Equal(failsafe, c.storedFailsafe) {
+		c.storedFailsafe = nil
 	}
 }
 
-// ours reports whether l is our name under session x.
-func (c *Client) ours(l *Leader, x Session) bool {
+// isOurLeaderKey reports whether l holds our name and is bound to session x.
+func (c *Client) isOurLeaderKey(l *Leader, x Session) bool {
 	return l != nil && l.Name == c.name && l.Meta.Session == x.ID()
 }
 
-// carries reports whether the session may carry a key beside the member key: the leader key, or
-// /initialize while we bootstrap. Our requests, or the last Load, say so.
-func (c *Client) carries() bool {
+// mayHoldLockKeys reports whether the leader key or /initialize may be bound to the session,
+// judging by our own requests and the last Load.
+func (c *Client) mayHoldLockKeys() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.leads || c.founding || c.session != nil && c.ours(c.seen.leader, c.session)
+	return c.mayLead || c.bootstrapping || c.session != nil && c.isOurLeaderKey(c.lastLoad.leader, c.session)
 }
 
-// stillCarries reads whether it does.
-func (c *Client) stillCarries(ctx context.Context) (bool, error) {
-	if err := c.resolve(ctx); err != nil {
+// stillHoldsLockKeys reads the store to verify what mayHoldLockKeys assumes.
+func (c *Client) stillHoldsLockKeys(ctx context.Context) (bool, error) {
+	if err := c.resolvePendingRebind(ctx); err != nil {
 		return true, err
 	}
 	cluster, err := c.Load(ctx)
 	if err != nil {
 		return true, err
 	}
-	if c.ours(cluster.Leader, c.session) {
+	if c.isOurLeaderKey(cluster.Leader, c.session) {
 		return true, nil
 	}
-	if c.isFounding() {
+	if c.isBootstrapping() {
 		return true, nil
 	}
-	c.setLeads(false)
+	c.setMayLead(false)
 	return false, nil
 }
 
-func (c *Client) isFounding() bool {
+func (c *Client) isBootstrapping() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.founding
+	return c.bootstrapping
 }
 
-func (c *Client) setFounding(yes bool) {
+func (c *Client) setBootstrapping(yes bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.founding = yes
+	c.bootstrapping = yes
 }
 
-// forget drops what we believed to be stored, after a write of unknown fate.
-func (c *Client) forget() {
+// invalidateWriteCache drops the cached values of our keys after a write with unknown outcome.
+func (c *Client) invalidateWriteCache() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.member, c.status, c.failsafe = nil, nil, nil
+	c.storedMember, c.storedStatus, c.storedFailsafe = nil, nil, nil
 }
 
-// lost drops the session, which the store has ended, and with it the keys that lived with it.
-func (c *Client) lost() {
+// dropSession forgets a session that has ended, and the keys that were bound to it.
+func (c *Client) dropSession() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.session, c.leads, c.founding, c.lead, c.came = nil, false, false, Meta{}, ""
-	c.member, c.status, c.failsafe = nil, nil, nil
+	c.session, c.mayLead, c.bootstrapping, c.leaderKey, c.previousSessionID = nil, false, false, Meta{}, ""
+	c.storedMember, c.storedStatus, c.storedFailsafe = nil, nil, nil
 }
 
 // Close ends the session, so that the member key disappears, and the goroutine behind Hints. If the
@@ -274,41 +282,43 @@ func (c *Client) lost() {
 // once the server has stopped.
 func (c *Client) Close(ctx context.Context) error {
 	c.hints.stop()
-	if err := c.enter(ctx, "close"); err != nil {
+	if err := c.lockSession(ctx, "close"); err != nil {
 		if errors.Is(err, errClientClosed) {
 			return nil
 		}
 		return err
 	}
-	defer c.leave()
+	defer c.unlockSession()
 	c.mu.Lock()
 	c.closed = true
 	c.mu.Unlock()
 	if c.session == nil {
 		return nil
 	}
-	if c.carries() || c.moving != nil {
-		if still, err := c.stillCarries(ctx); still || err != nil {
-			c.log.Info("session left to expire: other keys besides the member key are bound to it", "session", c.session.ID())
+	if c.mayHoldLockKeys() || c.pendingRebind != nil {
+		if still, err := c.stillHoldsLockKeys(ctx); still || err != nil {
+			c.log.Info("session left to expire: other keys besides the member key are bound to it",
+				"session", c.session.ID())
 			return nil
 		}
 	}
-	c.closeOld(ctx)
+	c.closeOldSessions(ctx)
 	err := c.session.Close(ctx)
 	if err != nil && !errors.Is(err, ErrSessionLost) {
-		return c.fail("end the session of", keyMembers+c.name, err, "the member key disappears when the session expires")
+		return c.wrapError("end the session of", keyMembers+c.name, err,
+			"the member key disappears when the session expires")
 	}
-	c.lost()
+	c.dropSession()
 	return nil
 }
 
-// closeOld ends superseded sessions. Nothing that we need is bound to them; one that cannot be
-// ended expires.
-func (c *Client) closeOld(ctx context.Context) {
-	for _, x := range c.old {
+// closeOldSessions ends superseded sessions. Nothing that we need is bound to them, so one that
+// cannot be closed is left to expire.
+func (c *Client) closeOldSessions(ctx context.Context) {
+	for _, x := range c.oldSessions {
 		if err := x.Close(ctx); err != nil && !errors.Is(err, ErrSessionLost) {
 			c.log.Debug("superseded session left to expire", "session", x.ID(), "error", err)
 		}
 	}
-	c.old = nil
+	c.oldSessions = nil
 }

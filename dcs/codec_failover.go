@@ -27,18 +27,18 @@ func (f Failover) MarshalJSON() ([]byte, error) {
 	return Marshal(out)
 }
 
-// decodeFailover returns nil for "no request". A request of which any part cannot be understood is
-// none: without its leader it would be a failover instead of a switchover, and without its time it
-// would happen now.
+// decodeFailover returns nil if there is no request. A partly invalid request counts as none:
+// without its leader it would be a failover instead of a switchover, and without its time it would
+// happen now.
 func decodeFailover(value []byte) (*Failover, []string) {
 	value = bytes.TrimSpace(value)
 	if len(value) == 0 {
 		return nil, nil
 	}
 	if !json.Valid(value) {
-		return legacyFailover(string(value))
+		return parseLegacyFailover(string(value))
 	}
-	f, err := parseFields(value)
+	f, err := parseLenientObject(value)
 	if err != nil {
 		return nil, []string{"its value " + err.Error() + "; no failover is carried out"}
 	}
@@ -48,10 +48,10 @@ func decodeFailover(value []byte) (*Failover, []string) {
 		if t, ok := parseTime(at); ok {
 			r.ScheduledAt = &t
 		} else {
-			f.bad = append(f.bad, "scheduled_at")
+			f.invalidFields = append(f.invalidFields, "scheduled_at")
 		}
 	}
-	if len(f.bad) > 0 {
+	if len(f.invalidFields) > 0 {
 		return nil, []string{strings.Replace(f.problems()[0], "ignored", "not guessed: no failover is carried out", 1)}
 	}
 	if r.Leader == "" && r.Candidate == "" {
@@ -60,11 +60,11 @@ func decodeFailover(value []byte) (*Failover, []string) {
 	return r, nil
 }
 
-// legacyFailover reads "leader:candidate", either of them optional.
-func legacyFailover(text string) (*Failover, []string) {
+// parseLegacyFailover reads "leader:candidate", either of them optional.
+func parseLegacyFailover(text string) (*Failover, []string) {
 	leader, candidate, _ := strings.Cut(text, ":")
 	leader, candidate = strings.TrimSpace(leader), strings.TrimSpace(candidate)
-	if len(text) > 512 || !plainName(leader) || !plainName(candidate) {
+	if len(text) > 512 || !isPlausibleName(leader) || !isPlausibleName(candidate) {
 		return nil, []string{"its value is neither a JSON object nor leader:candidate; no failover is carried out"}
 	}
 	if leader == "" && candidate == "" {
@@ -73,8 +73,8 @@ func legacyFailover(text string) (*Failover, []string) {
 	return &Failover{Leader: leader, Candidate: candidate}, nil
 }
 
-// plainName tells a member's name from garbage.
-func plainName(s string) bool {
+// isPlausibleName reports whether s looks like a member's name rather than garbage.
+func isPlausibleName(s string) bool {
 	return !strings.ContainsFunc(s, func(r rune) bool {
 		return r <= ' ' || r > '~' || strings.ContainsRune(`{}[]"'\:,/`, r)
 	})
@@ -113,7 +113,7 @@ func decodeSync(value []byte) (*Sync, []string) {
 	if len(bytes.TrimSpace(value)) == 0 {
 		return nil, nil
 	}
-	f, err := parseFields(value)
+	f, err := parseLenientObject(value)
 	if err != nil {
 		return nil, []string{"its value " + err.Error() + "; it is treated as empty"}
 	}
@@ -121,7 +121,7 @@ func decodeSync(value []byte) (*Sync, []string) {
 	if n := f.number("quorum"); n <= 1<<20 {
 		s.Quorum = int(n)
 	} else {
-		f.bad = append(f.bad, "quorum")
+		f.invalidFields = append(f.invalidFields, "quorum")
 	}
 	if s.Leader == "" {
 		return nil, f.problems()

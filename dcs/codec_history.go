@@ -28,20 +28,20 @@ func (l *HistoryLine) UnmarshalJSON(b []byte) error {
 	if len(raw) < 3 {
 		return fmt.Errorf("has %d fields instead of 3 to 5", len(raw))
 	}
-	tl, err := natural(raw[0])
+	tl, err := parseJSONUint(raw[0])
 	if err != nil || tl == 0 || tl > 0xffffffff {
 		return fmt.Errorf("has no timeline in its first field")
 	}
-	lsn, err := natural(raw[1])
+	lsn, err := parseJSONUint(raw[1])
 	if err != nil {
 		return fmt.Errorf("has no position in its second field")
 	}
-	*l = HistoryLine{Timeline: uint32(tl), LSN: lsn, Reason: scalar(raw[2])}
+	*l = HistoryLine{Timeline: uint32(tl), LSN: lsn, Reason: scalarText(raw[2])}
 	if len(raw) > 3 {
-		l.Timestamp = scalar(raw[3])
+		l.Timestamp = scalarText(raw[3])
 	}
 	if len(raw) > 4 {
-		l.Leader = scalar(raw[4])
+		l.Leader = scalarText(raw[4])
 	}
 	return nil
 }
@@ -54,7 +54,7 @@ func (h History) MarshalJSON() ([]byte, error) {
 	return Marshal([]HistoryLine(h))
 }
 
-// Timeline is the cluster's timeline as the key tells it: one more than the last switch, 1 for an
+// Timeline is the cluster's timeline according to the key: one more than the last switch, 1 for an
 // empty history, and 0 for a key that is absent or garbage (a nil History).
 func (h History) Timeline() uint32 {
 	switch {

@@ -24,7 +24,7 @@ func (m *MemberData) UnmarshalJSON(b []byte) error {
 // before 1.0.
 func decodeMember(value []byte) (MemberData, []string) {
 	if bytes.HasPrefix(value, []byte("postgres")) {
-		data, err := legacyMember(string(value))
+		data, err := parseLegacyMember(string(value))
 		if err != nil {
 			return MemberData{}, []string{err.Error()}
 		}
@@ -32,13 +32,14 @@ func decodeMember(value []byte) (MemberData, []string) {
 	}
 	data, problems, err := parseMember(value)
 	if err != nil {
-		return MemberData{}, []string{"its value " + err.Error() + "; the member is there, but nothing is known about it"}
+		problem := "its value " + err.Error() + "; the member is there, but nothing is known about it"
+		return MemberData{}, []string{problem}
 	}
 	return data, problems
 }
 
 func parseMember(b []byte) (MemberData, []string, error) {
-	f, err := parseFields(b)
+	f, err := parseLenientObject(b)
 	if err != nil {
 		return MemberData{}, nil, err
 	}
@@ -87,7 +88,7 @@ func parseMember(b []byte) (MemberData, []string, error) {
 	case n <= 0xffffffff:
 		m.Timeline = uint32(n)
 	default:
-		f.bad = append(f.bad, "timeline")
+		f.invalidFields = append(f.invalidFields, "timeline")
 	}
 	var schedule map[string]json.RawMessage
 	if f.read("scheduled_restart", &schedule) {
@@ -98,7 +99,7 @@ func parseMember(b []byte) (MemberData, []string, error) {
 
 // tags reads an object of any values. One that JSON allows and Go's numbers cannot hold is left
 // out.
-func (f *fields) tags(name string) map[string]any {
+func (f *lenientObject) tags(name string) map[string]any {
 	var raw map[string]json.RawMessage
 	if !f.read(name, &raw) || len(raw) == 0 {
 		return nil
@@ -107,7 +108,7 @@ func (f *fields) tags(name string) map[string]any {
 	for k, r := range raw {
 		var v any
 		if json.Unmarshal(r, &v) != nil {
-			f.bad = append(f.bad, name+"."+k)
+			f.invalidFields = append(f.invalidFields, name+"."+k)
 			continue
 		}
 		tags[k] = v
@@ -117,20 +118,21 @@ func (f *fields) tags(name string) map[string]any {
 
 // pendingChanges reads settings and their old and new values, which some versions wrote as numbers
 // or booleans.
-func (f *fields) pendingChanges(name string) map[string]PendingChange {
+func (f *lenientObject) pendingChanges(name string) map[string]PendingChange {
 	var raw map[string]map[string]json.RawMessage
 	if !f.read(name, &raw) || len(raw) == 0 {
 		return nil
 	}
 	changes := make(map[string]PendingChange, len(raw))
 	for setting, c := range raw {
-		changes[setting] = PendingChange{OldValue: scalar(c["old_value"]), NewValue: scalar(c["new_value"])}
+		changes[setting] = PendingChange{OldValue: scalarText(c["old_value"]), NewValue: scalarText(c["new_value"])}
 	}
 	return changes
 }
 
-// scalar is a JSON string's text, or another value as it stands; null and absence are "".
-func scalar(r json.RawMessage) string {
+// scalarText returns a JSON string's text, or any other value verbatim. It is empty for null and
+// for no value.
+func scalarText(r json.RawMessage) string {
 	var s string
 	if len(r) == 0 || string(r) == "null" {
 		return ""
@@ -141,11 +143,12 @@ func scalar(r json.RawMessage) string {
 	return string(r)
 }
 
-// legacyMember parses postgres://host/db?application_name=API_URL.
-func legacyMember(value string) (MemberData, error) {
+// parseLegacyMember parses postgres://host/db?application_name=API_URL.
+func parseLegacyMember(value string) (MemberData, error) {
 	u, err := url.Parse(value)
 	if err != nil || !strings.HasPrefix(value, u.Scheme+"://") {
-		return MemberData{}, errors.New("its value looks like a connection URL of an old Patroni and cannot be parsed as one")
+		return MemberData{}, errors.New(
+			"its value looks like a connection URL of an old Patroni and cannot be parsed as one")
 	}
 	api := u.Query().Get("application_name")
 	u.RawQuery = ""

@@ -9,7 +9,7 @@ import (
 // DecodeStatus reads the value of /status, as a hint brings it. What cannot be understood is
 // absent; ok is false if nothing can be understood.
 func DecodeStatus(value []byte) (s Status, ok bool) {
-	if len(value) > maxValue {
+	if len(value) > maxValueSize {
 		return Status{}, false
 	}
 	s, problems := decodeStatus(value)
@@ -24,13 +24,13 @@ func decodeStatus(value []byte) (Status, []string) {
 		return Status{}, nil
 	}
 	if value[0] != '{' {
-		n, err := natural(value)
+		n, err := parseJSONUint(value)
 		if err != nil {
 			return Status{}, []string{"its value is neither a JSON object nor a position; it is ignored"}
 		}
 		return Status{Optime: n}, nil
 	}
-	f, err := parseFields(value)
+	f, err := parseLenientObject(value)
 	if err != nil {
 		return Status{}, []string{"its value " + err.Error() + "; it is ignored"}
 	}
@@ -39,17 +39,17 @@ func decodeStatus(value []byte) (Status, []string) {
 	return s, f.problems()
 }
 
-// slots reads an object of positions and leaves out what is none.
-func (f *fields) slots(name string) map[string]uint64 {
+// slots reads an object of WAL positions and skips invalid ones.
+func (f *lenientObject) slots(name string) map[string]uint64 {
 	var raw map[string]json.RawMessage
 	if !f.read(name, &raw) || raw == nil {
 		return nil
 	}
 	slots := make(map[string]uint64, len(raw))
 	for k, r := range raw {
-		n, err := natural(r)
+		n, err := parseJSONUint(r)
 		if err != nil {
-			f.bad = append(f.bad, name+"."+k)
+			f.invalidFields = append(f.invalidFields, name+"."+k)
 			continue
 		}
 		slots[k] = n
@@ -57,8 +57,8 @@ func (f *fields) slots(name string) map[string]uint64 {
 	return slots
 }
 
-// decodeFailsafe reads name to api_url. One wrong value spoils the whole: with a member left out, a
-// leader would keep on without having asked everybody.
+// decodeFailsafe reads the map from member name to api_url. One invalid value invalidates the whole
+// map: with a member missing, a leader would keep running without having contacted every member.
 func decodeFailsafe(value []byte) (map[string]string, []string) {
 	var m map[string]*string
 	if json.Unmarshal(value, &m) != nil || m == nil {
@@ -78,7 +78,9 @@ func decodeFailsafe(value []byte) (map[string]string, []string) {
 func decodeConfig(value []byte) (json.RawMessage, []string) {
 	t := bytes.TrimSpace(value)
 	if len(t) == 0 || t[0] != '{' || !json.Valid(t) {
-		return nil, []string{"its value is not a JSON object; the cluster runs as if there were no dynamic configuration"}
+		return nil, []string{
+			"its value is not a JSON object; the cluster runs as if there were no dynamic configuration",
+		}
 	}
 	return json.RawMessage(value), nil
 }

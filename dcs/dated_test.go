@@ -9,11 +9,10 @@ import (
 	"github.com/tanist-ha/tanist/dcs/memory"
 )
 
-// TestDatedSession: in a store whose answers prove nothing at once, a keepalive tells since when
-// the session is certain to live, and an acquire is one write while that proof is young, and a
-// confirmation when it is not (safety 1.4 and 2.4).
+// With a Dated session, a keepalive reports the age of the last proven renewal. An acquire is a
+// single write while that proof is recent, and a Confirm otherwise (safety 1.4 and 2.4).
 func TestDatedSession(t *testing.T) {
-	w := newWorld(t)
+	w := newTestEnv(t)
 	w.store = memory.New(memory.Options{Now: func() time.Time { return w.now }, Tick: 2 * time.Second})
 	a := w.node("a")
 	keep := func(age time.Duration) {
@@ -24,26 +23,26 @@ func TestDatedSession(t *testing.T) {
 		}
 	}
 	keep(0) // the opening
-	w.pass(10 * time.Second)
+	w.advance(10 * time.Second)
 	keep(0 + 10*time.Second)
-	w.pass(time.Second)
+	w.advance(time.Second)
 	keep(11 * time.Second) // half a tick after the last: that one is not proven
-	w.pass(9 * time.Second)
+	w.advance(9 * time.Second)
 	keep(9 * time.Second)
 
 	acquire := func(kind string, age time.Duration) {
 		t.Helper()
-		a.asked = nil
+		a.requests = nil
 		h, err := a.Acquire(t.Context(), dcs.Acquire{Expect: dcs.Expect{IgnoreInitialize: true}})
-		if err != nil || h.Age != age || h.Pace.Takes != 2*time.Second || !slices.Contains(a.asked, kind) {
-			t.Fatalf("acquired with %+v by %q: %v; want age %s by %s", h, a.asked, err, age, kind)
+		if err != nil || h.Age != age || h.Pace.Takes != 2*time.Second || !slices.Contains(a.requests, kind) {
+			t.Fatalf("acquired with %+v by %q: %v; want age %s by %s", h, a.requests, err, age, kind)
 		}
 		if err := a.Release(t.Context(), dcs.Release{Leader: h.Leader}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	w.pass(5 * time.Second)
+	w.advance(5 * time.Second)
 	acquire("apply", 5*time.Second) // it proves the keepalive before it
-	w.pass(16 * time.Second)
+	w.advance(16 * time.Second)
 	acquire("confirm", 0)
 }

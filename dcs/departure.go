@@ -13,11 +13,11 @@ type Departure struct {
 	Name  string    `json:"-"`
 	At    time.Time `json:"at"`
 	Why   string    `json:"why"`
-	State State     `json:"state,omitempty"` // of its server
+	State State     `json:"state,omitempty"` // state of its server
 	Role  Role      `json:"role,omitempty"`
 }
 
-// decodeDeparture reads one; what is none tells nothing.
+// decodeDeparture reads a departure record. An invalid one yields the zero value.
 func decodeDeparture(value []byte) (Departure, []string) {
 	var d Departure
 	if err := json.Unmarshal(value, &d); err != nil {
@@ -33,12 +33,12 @@ func (c *Client) Depart(ctx context.Context, d Departure, forget ...string) erro
 	if err != nil {
 		return fmt.Errorf("encode the departure: %w", err)
 	}
-	if err := c.enter(ctx, "depart"); err != nil {
+	if err := c.lockSession(ctx, "depart"); err != nil {
 		return err
 	}
-	defer c.leave()
+	defer c.unlockSession()
 	if c.session == nil {
-		return nil // this node was no member, or its session is lost: others know no more of it
+		return nil // this node never joined, or its session is already lost
 	}
 	tx := Txn{Do: []Write{{Key: c.prefix + keyLeft + c.name, Value: value}}}
 	for _, name := range forget {
@@ -47,15 +47,15 @@ func (c *Client) Depart(ctx context.Context, d Departure, forget ...string) erro
 		}
 	}
 	_, err = c.backend.Apply(ctx, tx)
-	return c.fail("write", keyLeft+c.name, err, "")
+	return c.wrapError("write", keyLeft+c.name, err, "")
 }
 
-// returned adds to a write of the member key that the node's departure is over, if the store still
-// has word of one.
-func (c *Client) returned(tx *Txn) {
+// addDepartureDelete adds the deletion of this node's departure record to tx, if the last Load
+// showed one.
+func (c *Client) addDepartureDelete(tx *Txn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.seen.left {
+	if c.lastLoad.hasOwnDeparture {
 		tx.Do = append(tx.Do, Write{Key: c.prefix + keyLeft + c.name, Delete: true})
 	}
 }

@@ -3,10 +3,10 @@
 //
 // There are three main types.
 //
-// A [Backend] is a store, seen through as few promises as possible: linearizable reads,
-// transactions of several keys with conditions, sessions that end by themselves, and hints that
-// something changed. Adapters for real stores are in packages below this one; dcstest holds them,
-// and yours, to the contract. Package memory is a whole store in one process.
+// A [Backend] is a store, reduced to a minimal contract: linearizable reads, conditional
+// transactions over several keys, sessions that expire, and hints that something changed. Adapters
+// for real stores are in packages below this one. Package dcstest checks them, and yours, against
+// the contract. Package memory is a complete in-process store.
 //
 // A [Cluster] is what the store holds about one cluster, decoded: one moment, a plain value. The
 // keys and their JSON are those of Patroni 4.1, byte for byte, so that both may serve one cluster
@@ -18,24 +18,23 @@
 //
 //	client := dcs.NewClient(backend, dcs.Options{Scope: "main", Name: "a"})
 //	cluster, err := client.Load(ctx)                      // one linearizable read
-//	alive, err := client.KeepAlive(ctx, dcs.KeepAlive{…}) // each loop; one request when nothing changed
+//	alive, err := client.KeepAlive(ctx, dcs.KeepAlive{…}) // each loop; usually one request
 //	held, err := client.Acquire(ctx, dcs.Acquire{…})      // at most one node succeeds
-//	held, err = client.Renew(ctx, dcs.Renew{…})           // proof that the key is still ours; keepalive and one compare
-//	err = client.Release(ctx, dcs.Release{…})             // last status, member key and leader key in one transaction
+//	held, err = client.Renew(ctx, dcs.Renew{…})           // proves that the key is still ours
+//	err = client.Release(ctx, dcs.Release{…})             // one transaction, with the last status
 //
 // A non-member, such as a control plane, can watch: [Scopes] lists the clusters of a store, and
 // [Client.Watch] is a loop over the changes of one of them.
 //
 // # Answers
 //
-// There are three answers to "am I the leader?", and they are never merged. Success of Renew is a
-// yes, dated by the caller from the moment before the request. [ErrConflict] is a no: the store has
-// said so. [ErrUnknown] and [ErrUnavailable] are neither. A lost write is never taken for a failed
-// one: the client forgets what it believed to be stored, and finds out by reading before it writes
-// again.
+// The question "am I the leader?" has three distinct answers. A successful Renew means yes, and the
+// caller counts its validity from the moment before the request. [ErrConflict] means no, confirmed
+// by the store. [ErrUnknown] and [ErrUnavailable] mean neither. A write without a reply is never
+// treated as failed: the client drops its cached values, and reads before it writes again.
 //
-// A name in the leader key proves nothing. The proof is the life of the key (its creation) together
-// with the session that it is bound to; [Meta] carries both.
+// A name in the leader key proves nothing. The proof is the key's incarnation (its creation
+// version) together with the session that it is bound to. [Meta] carries both.
 //
 // # Time
 //

@@ -18,8 +18,8 @@ import (
 	"github.com/tanist-ha/tanist/dcs/memory"
 )
 
-// goldens reads the files below testdata/layout/dir of dcstest: keys and their values.
-func goldens(t *testing.T, dir string) map[string]string {
+// readGoldenFiles reads the files below testdata/layout/dir of dcstest: keys and their values.
+func readGoldenFiles(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	root, all := filepath.Join("dcstest/testdata/layout", dir), map[string]string{}
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
@@ -44,15 +44,16 @@ func pairs(values map[string]string) (all []string) {
 	return all
 }
 
-// TestGoldenPatroni decodes what Patroni 4.1 writes, without a word of complaint, and writes the
-// same bytes for the same content.
+// TestGoldenPatroni decodes what Patroni 4.1 writes without any problem, and writes the same bytes
+// for the same content.
 func TestGoldenPatroni(t *testing.T) {
-	values := goldens(t, "patroni")
-	c := cluster(pairs(values)...)
+	values := readGoldenFiles(t, "patroni")
+	c := decodeKeys(pairs(values)...)
 	if len(c.Problems) > 0 {
 		t.Fatalf("problems: %q", c.Problems)
 	}
-	if c.Initialize.SystemID != values["initialize"] || c.Leader.Name != values["leader"] || c.Status.Optime != 50331976 || c.History.Timeline() != 3 {
+	if c.Initialize.SystemID != values["initialize"] || c.Leader.Name != values["leader"] ||
+		c.Status.Optime != 50331976 || c.History.Timeline() != 3 {
 		t.Errorf("decoded %+v", c)
 	}
 	encoded := map[string]any{
@@ -77,8 +78,8 @@ func TestGoldenPatroni(t *testing.T) {
 			t.Errorf("%s is not ASCII", key)
 		}
 	}
-	for key, value := range goldens(t, "tanist") {
-		c := cluster(key, value)
+	for key, value := range readGoldenFiles(t, "tanist") {
+		c := decodeKeys(key, value)
 		if len(c.Problems) > 0 {
 			t.Errorf("%s: problems %q", key, c.Problems)
 		}
@@ -92,7 +93,8 @@ func TestGoldenPatroni(t *testing.T) {
 func TestGoldenLegacy(t *testing.T) {
 	n1 := dcs.MemberData{ConnURL: "postgres://10.1.0.10:5432/postgres", APIURL: "http://10.1.0.10:8008/patroni"}
 	before4 := n1
-	before4.State, before4.Role, before4.Version, before4.XLogLocation, before4.Timeline = dcs.StateRunning, dcs.RolePrimary, "3.3.0", 50331976, 3
+	before4.State, before4.Role, before4.Version = dcs.StateRunning, dcs.RolePrimary, "3.3.0"
+	before4.XLogLocation, before4.Timeline = 50331976, 3
 	switched := dcs.HistoryLine{Timeline: 1, LSN: 50331808, Reason: "no recovery target specified"}
 	dated := switched
 	dated.Timestamp = "2026-03-01T10:11:12.131415+00:00"
@@ -110,13 +112,13 @@ func TestGoldenLegacy(t *testing.T) {
 		"history.before-2.0":        {History: dcs.History{dated}},
 		"initialize.bootstrapping":  {Initialize: &dcs.Initialize{}},
 	}
-	values := goldens(t, "legacy")
+	values := readGoldenFiles(t, "legacy")
 	for name, value := range values {
 		key, _, _ := strings.Cut(name, ".")
-		got := cluster(key, value)
+		got := decodeKeys(key, value)
 		w, ok := want[name]
 		if !ok {
-			t.Errorf("%s: nobody says what it means", name)
+			t.Errorf("%s: no expected value", name)
 		}
 		blind := cmp.FilterPath(func(p cmp.Path) bool { // where it was read does not matter here
 			switch p.Last().String() {
@@ -134,8 +136,8 @@ func TestGoldenLegacy(t *testing.T) {
 	}
 }
 
-// TestLayout holds the client on a store in memory to the golden files; the real stores have tests
-// of the same name.
+// TestLayout compares what the client writes to an in-memory store with the golden files. The real
+// stores have tests of the same name.
 func TestLayout(t *testing.T) {
 	store := memory.New(memory.Options{})
 	dcstest.Layout(t, store.Backend(), nil, func(t testing.TB, folder string) map[string]dcstest.Stored {
@@ -155,9 +157,12 @@ func TestLayout(t *testing.T) {
 // write.
 func TestGoldenTime(t *testing.T) {
 	at := time.Date(2026, 3, 1, 11, 0, 0, 0, time.UTC)
-	for _, text := range []string{"2026-03-01T12:00:00+01:00", "2026-03-01 12:00+01", "2026-03-01T11:00:00Z", "2026-03-01T12:00:00.000000+0100"} {
+	for _, text := range []string{
+		"2026-03-01T12:00:00+01:00", "2026-03-01 12:00+01", "2026-03-01T11:00:00Z", "2026-03-01T12:00:00.000000+0100",
+	} {
 		value, _ := json.Marshal(map[string]string{"leader": "n1", "scheduled_at": text})
-		if f := cluster("failover", string(value)).Failover; f == nil || f.ScheduledAt == nil || !f.ScheduledAt.Equal(at) {
+		f := decodeKeys("failover", string(value)).Failover
+		if f == nil || f.ScheduledAt == nil || !f.ScheduledAt.Equal(at) {
 			t.Errorf("%s is read as %+v", text, f)
 		}
 	}

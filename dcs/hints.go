@@ -7,46 +7,46 @@ import (
 	"time"
 )
 
-// Limits of the pause before a lost watch is made again.
+// Limits of the backoff before a lost watch is restarted.
 const (
-	firstPause = 50 * time.Millisecond
-	lastPause  = 500 * time.Millisecond
+	minWatchBackoff = 50 * time.Millisecond
+	maxWatchBackoff = 500 * time.Millisecond
 )
 
-// hintsKept is how many hints wait for a reader before they become one.
-const hintsKept = 16
+// hintBufferSize is how many unread hints are buffered before they are merged into one.
+const hintBufferSize = 16
 
-// hinter owns the goroutines that watch: one for everything, or, where the backend can leave
-// members' puts out, one for all the rest and one for the members, which runs while they matter
-// (see Client.attentive).
-type hinter struct {
+// hintWatcher owns the goroutines that watch the store. With a QuietWatcher there are two: one for
+// everything but writes of member keys, and one for the member keys, which runs only while it is
+// needed (see Client.needsMemberWatch). With other backends, one goroutine watches everything.
+type hintWatcher struct {
 	client *Client
 
-	mu      sync.Mutex
-	out     chan Hint
-	cancel  context.CancelFunc // nil: not started
-	ctx     context.Context
-	members context.CancelFunc // ends the watch of the members; nil: there is none
-	calm    bool               // the members do not matter now
-	running sync.WaitGroup
-	stopped bool
+	mu                sync.Mutex
+	out               chan Hint
+	cancel            context.CancelFunc // nil: not started
+	ctx               context.Context
+	cancelMemberWatch context.CancelFunc // ends the member watch; nil if none runs
+	skipMembers       bool               // the member watch is not needed now
+	running           sync.WaitGroup
+	stopped           bool
 
-	sending sync.Mutex
+	sendMu sync.Mutex
 }
 
-// watch is a way to watch.
-type watch func(ctx context.Context) (<-chan Hint, error)
+// watchFunc opens a watch.
+type watchFunc func(ctx context.Context) (<-chan Hint, error)
 
 // Hints reports what has changed, with names relative to the cluster's folder ("leader",
 // "members/a"). The zero Hint says that anything may have changed: it comes after each (re-)start
 // of the watch, and in the place of hints that were not read. The channel is never closed, and
 // never blocks anything. The first call starts the goroutine that Close ends.
 //
-// On backends that can leave it out, the noise of other members' positions is not sent to a standby
-// of a leader that runs as primary. What else changes in a member key is: see Client.attentive.
+// On backends that can filter them out, changes of other members' positions are not sent to a
+// standby whose leader runs as primary. Other changes of a member key cause a hint for "news".
 func (c *Client) Hints() <-chan Hint { return c.hints.start() }
 
-func (h *hinter) start() <-chan Hint {
+func (h *hintWatcher) start() <-chan Hint {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.cancel != nil || h.stopped {
@@ -54,44 +54,44 @@ func (h *hinter) start() <-chan Hint {
 	}
 	h.ctx, h.cancel = context.WithCancel(context.Background())
 	b, prefix := h.client.backend, h.client.prefix
-	quiet := h.client.quiet()
+	quiet := h.client.quietWatcher()
 	if quiet == nil {
-		h.begin(h.ctx, func(ctx context.Context) (<-chan Hint, error) { return b.Watch(ctx, prefix) })
+		h.startWatch(h.ctx, func(ctx context.Context) (<-chan Hint, error) { return b.Watch(ctx, prefix) })
 		return h.out
 	}
-	h.begin(h.ctx, func(ctx context.Context) (<-chan Hint, error) {
+	h.startWatch(h.ctx, func(ctx context.Context) (<-chan Hint, error) {
 		return quiet.WatchQuietly(ctx, prefix, prefix+keyMembers)
 	})
-	h.listen()
+	h.syncMemberWatch()
 	return h.out
 }
 
-// attend begins or ends the watch of the members. It does not wait.
-func (h *hinter) attend(yes bool) {
+// setMemberWatch starts or stops the member watch. It does not wait.
+func (h *hintWatcher) setMemberWatch(yes bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.calm = !yes
-	h.listen()
+	h.skipMembers = !yes
+	h.syncMemberWatch()
 }
 
-// listen makes the watch of the members what calm says. mu is held.
-func (h *hinter) listen() {
+// syncMemberWatch starts or stops the member watch to match skipMembers. The caller holds mu.
+func (h *hintWatcher) syncMemberWatch() {
 	b, prefix := h.client.backend, h.client.prefix
-	if h.client.quiet() == nil || h.cancel == nil || h.stopped || h.calm == (h.members == nil) {
+	if h.client.quietWatcher() == nil || h.cancel == nil || h.stopped || h.skipMembers == (h.cancelMemberWatch == nil) {
 		return
 	}
-	if h.calm {
-		h.members()
-		h.members = nil
+	if h.skipMembers {
+		h.cancelMemberWatch()
+		h.cancelMemberWatch = nil
 		return
 	}
 	var ctx context.Context
-	ctx, h.members = context.WithCancel(h.ctx)
-	h.begin(ctx, func(ctx context.Context) (<-chan Hint, error) { return b.Watch(ctx, prefix+keyMembers) })
+	ctx, h.cancelMemberWatch = context.WithCancel(h.ctx)
+	h.startWatch(ctx, func(ctx context.Context) (<-chan Hint, error) { return b.Watch(ctx, prefix+keyMembers) })
 }
 
 // stop ends the goroutines and waits for them.
-func (h *hinter) stop() {
+func (h *hintWatcher) stop() {
 	h.mu.Lock()
 	h.stopped = true
 	cancel := h.cancel
@@ -102,12 +102,13 @@ func (h *hinter) stop() {
 	}
 }
 
-func (h *hinter) begin(ctx context.Context, w watch) {
+func (h *hintWatcher) startWatch(ctx context.Context, w watchFunc) {
 	h.running.Go(func() { h.run(ctx, w) })
 }
 
-// run watches until ctx ends. A watch that brought something, or lasted, is made again at once.
-func (h *hinter) run(ctx context.Context, w watch) {
+// run watches until ctx ends. A lost watch is restarted without backoff if it delivered a hint or
+// lasted more than a second.
+func (h *hintWatcher) run(ctx context.Context, w watchFunc) {
 	c, pause := h.client, time.Duration(0)
 	for ctx.Err() == nil {
 		began := time.Now()
@@ -121,7 +122,7 @@ func (h *hinter) run(ctx context.Context, w watch) {
 				continue
 			}
 		}
-		pause = min(max(2*pause, firstPause), lastPause)
+		pause = min(max(2*pause, minWatchBackoff), maxWatchBackoff)
 		timer := time.NewTimer(pause)
 		select {
 		case <-timer.C:
@@ -131,14 +132,14 @@ func (h *hinter) run(ctx context.Context, w watch) {
 	}
 }
 
-func (h *hinter) forward(hints <-chan Hint) (n int) {
+func (h *hintWatcher) forward(hints <-chan Hint) (n int) {
 	for hint := range hints {
 		hint.Key = strings.TrimPrefix(hint.Key, h.client.prefix)
-		if nested(hint.Key) {
+		if isInForeignSubfolder(hint.Key) {
 			continue
 		}
 		if hint.Key != keyStatus && hint.Key != keyNews {
-			hint.Value = nil // nobody looks at it, and it would be kept with the flight record
+			hint.Value = nil // unused, and it would end up in the flight record
 		}
 		h.send(hint)
 		n++
@@ -146,11 +147,11 @@ func (h *hinter) forward(hints <-chan Hint) (n int) {
 	return n
 }
 
-// send does not block: nobody else sends meanwhile, so that after emptying a full channel there is
-// room.
-func (h *hinter) send(hint Hint) {
-	h.sending.Lock()
-	defer h.sending.Unlock()
+// send never blocks. If the buffer is full, it replaces all buffered hints with the zero Hint. That
+// fits because senders are serialized.
+func (h *hintWatcher) send(hint Hint) {
+	h.sendMu.Lock()
+	defer h.sendMu.Unlock()
 	select {
 	case h.out <- hint:
 		return

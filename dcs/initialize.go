@@ -6,36 +6,35 @@ import (
 	"fmt"
 )
 
-// Initialize creates /initialize, empty: the right to bootstrap the cluster. ErrConflict: somebody
-// else has it, or had it. The key is bound to this node's session until SetInitialize makes it
-// permanent, so that a bootstrapping node that dies leaves the right to others instead of an empty
-// key that nobody may touch.
+// Initialize creates an empty /initialize, which grants the right to bootstrap the cluster. It
+// returns ErrConflict if the key exists. The key is bound to this node's session until
+// SetInitialize makes it permanent, so that another node can bootstrap if this one dies.
 func (c *Client) Initialize(ctx context.Context) (Initialize, error) {
-	if err := c.enter(ctx, "initialize"); err != nil {
+	if err := c.lockSession(ctx, "initialize"); err != nil {
 		return Initialize{}, err
 	}
-	defer c.leave()
+	defer c.unlockSession()
 	if c.session == nil {
-		return Initialize{}, c.fail("create", keyInitialize, ErrSessionLost, "")
+		return Initialize{}, c.wrapError("create", keyInitialize, ErrSessionLost, "")
 	}
 	key := c.prefix + keyInitialize
 	a, err := c.backend.Apply(ctx, Txn{
 		If: []Cond{{Key: key, Absent: true}},
 		Do: []Write{{Key: key, Value: []byte{}, Session: c.session}},
 	})
-	c.settle(err)
+	c.handleWriteError(err)
 	if err != nil {
 		if c.session != nil && !errors.Is(err, ErrConflict) && !errors.Is(err, ErrUnavailable) {
-			c.setFounding(true) // it may be
+			c.setBootstrapping(true) // the write may have happened
 		}
-		return Initialize{}, c.fail("create", keyInitialize, err, "")
+		return Initialize{}, c.wrapError("create", keyInitialize, err, "")
 	}
-	c.setFounding(true)
+	c.setBootstrapping(true)
 	return Initialize{Entry: Meta{Version: a.Version, Created: a.Version, Session: c.session.ID()}}, nil
 }
 
-// SetInitialize writes the system identifier over prev, in exactly the state in which prev was
-// read; nil: over nothing.
+// SetInitialize writes the system identifier if the key is still exactly as prev shows it. If prev
+// is nil, the key must be absent.
 func (c *Client) SetInitialize(ctx context.Context, prev *Initialize, systemID string) error {
 	if !ValidSystemID(systemID) {
 		return fmt.Errorf("set %s%s: %s is not a system identifier", c.prefix, keyInitialize, quote(systemID))
@@ -49,11 +48,11 @@ func (c *Client) SetInitialize(ctx context.Context, prev *Initialize, systemID s
 		}
 	}
 	_, err := c.backend.Apply(ctx, Txn{If: []Cond{cond}, Do: []Write{{Key: key, Value: []byte(systemID)}}})
-	return c.fail("set", keyInitialize, err, "")
+	return c.wrapError("set", keyInitialize, err, "")
 }
 
-// CancelInitialize deletes /initialize if it is still this life of it, and nobody has written it
-// since. It leaves alone what another bootstrap created in the meantime.
+// CancelInitialize deletes /initialize if it is still the same incarnation and has not been written
+// since. It leaves a key alone that another bootstrap created in the meantime.
 func (c *Client) CancelInitialize(ctx context.Context, mine Initialize) error {
 	key := c.prefix + keyInitialize
 	if mine.Entry.Created == 0 {
@@ -63,13 +62,13 @@ func (c *Client) CancelInitialize(ctx context.Context, mine Initialize) error {
 		If: []Cond{{Key: key, Created: mine.Entry.Created, Version: mine.Entry.Version}},
 		Do: []Write{{Key: key, Delete: true}},
 	})
-	return c.fail("delete", keyInitialize, err, "")
+	return c.wrapError("delete", keyInitialize, err, "")
 }
 
-// PutHistory writes /history, only while leader is the present life of the leader key.
+// PutHistory writes /history, only while leader is the current incarnation of the leader key.
 func (c *Client) PutHistory(ctx context.Context, leader Meta, h History) error {
 	if leader.Created == 0 {
-		return c.fail("write", keyHistory, errors.New("the leader key's creation version is missing"), "")
+		return c.wrapError("write", keyHistory, errors.New("the leader key's creation version is missing"), "")
 	}
 	value, err := Marshal(h)
 	if err != nil {
@@ -79,5 +78,5 @@ func (c *Client) PutHistory(ctx context.Context, leader Meta, h History) error {
 		If: []Cond{{Key: c.prefix + keyLeader, Created: leader.Created, Value: []byte(c.name)}},
 		Do: []Write{{Key: c.prefix + keyHistory, Value: value}},
 	})
-	return c.fail("write", keyHistory, err, "")
+	return c.wrapError("write", keyHistory, err, "")
 }

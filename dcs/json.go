@@ -19,11 +19,12 @@ func Marshal(v any) ([]byte, error) {
 	if err := enc.Encode(v); err != nil {
 		return nil, err
 	}
-	return ascii(bytes.TrimSuffix(buf.Bytes(), []byte("\n"))), nil
+	return escapeNonASCII(bytes.TrimSuffix(buf.Bytes(), []byte("\n"))), nil
 }
 
-// ascii escapes what is not printable ASCII, which in valid JSON stands only inside strings.
-func ascii(b []byte) []byte {
+// escapeNonASCII escapes DEL and all non-ASCII characters. In valid JSON they occur only inside
+// strings.
+func escapeNonASCII(b []byte) []byte {
 	at := bytes.IndexFunc(b, func(r rune) bool { return r >= 0x7f })
 	if at < 0 {
 		return b
@@ -50,15 +51,15 @@ var (
 	errNotArray  = errors.New("is not a JSON array")
 )
 
-// fields reads a JSON object without trusting it: a field of the wrong type is absent, and its name
-// is noted.
-type fields struct {
-	obj map[string]json.RawMessage
-	bad []string
+// lenientObject reads an untrusted JSON object. A field of the wrong type counts as absent, and its
+// name is recorded.
+type lenientObject struct {
+	obj           map[string]json.RawMessage
+	invalidFields []string
 }
 
-func parseFields(b []byte) (*fields, error) {
-	f := &fields{}
+func parseLenientObject(b []byte) (*lenientObject, error) {
+	f := &lenientObject{}
 	if err := json.Unmarshal(b, &f.obj); err != nil || f.obj == nil {
 		return nil, errNotObject
 	}
@@ -66,7 +67,7 @@ func parseFields(b []byte) (*fields, error) {
 }
 
 // raw returns a field that is there and not null.
-func (f *fields) raw(name string) (json.RawMessage, bool) {
+func (f *lenientObject) raw(name string) (json.RawMessage, bool) {
 	r, ok := f.obj[name]
 	if !ok || string(r) == "null" {
 		return nil, false
@@ -75,19 +76,19 @@ func (f *fields) raw(name string) (json.RawMessage, bool) {
 }
 
 // read unmarshals a field into v and notes the name of one that does not fit.
-func (f *fields) read(name string, v any) bool {
+func (f *lenientObject) read(name string, v any) bool {
 	r, ok := f.raw(name)
 	if !ok {
 		return false
 	}
 	if json.Unmarshal(r, v) != nil {
-		f.bad = append(f.bad, name)
+		f.invalidFields = append(f.invalidFields, name)
 		return false
 	}
 	return true
 }
 
-func (f *fields) str(name string) string {
+func (f *lenientObject) str(name string) string {
 	var s string
 	if !f.read(name, &s) {
 		return ""
@@ -95,34 +96,34 @@ func (f *fields) str(name string) string {
 	return s
 }
 
-func (f *fields) boolean(name string) (value, ok bool) {
+func (f *lenientObject) boolean(name string) (value, ok bool) {
 	ok = f.read(name, &value)
 	return value && ok, ok
 }
 
 // number reads a natural number; Patroni takes one written as a string too.
-func (f *fields) number(name string) uint64 {
+func (f *lenientObject) number(name string) uint64 {
 	r, ok := f.raw(name)
 	if !ok {
 		return 0
 	}
-	n, err := natural(r)
+	n, err := parseJSONUint(r)
 	if err != nil {
-		f.bad = append(f.bad, name)
+		f.invalidFields = append(f.invalidFields, name)
 	}
 	return n
 }
 
-// natural parses 7 or "7".
-func natural(r json.RawMessage) (uint64, error) {
+// parseJSONUint parses 7 or "7".
+func parseJSONUint(r json.RawMessage) (uint64, error) {
 	text := strings.TrimSpace(string(r))
 	if len(text) > 1 && text[0] == '"' && text[len(text)-1] == '"' {
 		text = strings.TrimSpace(text[1 : len(text)-1])
 	}
-	return parseNatural(text)
+	return parseUint63(text)
 }
 
-func parseNatural(text string) (uint64, error) {
+func parseUint63(text string) (uint64, error) {
 	n, err := strconv.ParseUint(text, 10, 63) // Patroni and PostgreSQL compare these as signed numbers
 	if err != nil {
 		return 0, err
@@ -130,16 +131,16 @@ func parseNatural(text string) (uint64, error) {
 	return n, nil
 }
 
-// problems says which fields were passed over.
-func (f *fields) problems() []string {
-	switch len(f.bad) {
+// problems describes the fields that were ignored.
+func (f *lenientObject) problems() []string {
+	switch len(f.invalidFields) {
 	case 0:
 		return nil
 	case 1:
-		return []string{fmt.Sprintf("its field %s cannot be understood and is ignored", quote(f.bad[0]))}
+		return []string{fmt.Sprintf("its field %s cannot be understood and is ignored", quote(f.invalidFields[0]))}
 	}
-	names := make([]string, 0, len(f.bad))
-	for _, n := range f.bad[:min(len(f.bad), 10)] {
+	names := make([]string, 0, len(f.invalidFields))
+	for _, n := range f.invalidFields[:min(len(f.invalidFields), 10)] {
 		names = append(names, quote(n))
 	}
 	return []string{fmt.Sprintf("its fields %s cannot be understood and are ignored", strings.Join(names, ", "))}

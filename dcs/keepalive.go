@@ -10,7 +10,7 @@ import (
 
 // KeepAlive prolongs this node's session and keeps its member key with it. It opens a session if
 // there is none, if it was lost, or if it was asked for another TTL; the member key then moves to
-// the new one before the old one is closed. With nothing new to say it is one request.
+// the new one before the old one is closed. If nothing has changed, it makes one request.
 //
 // While the leader key is ours, a changed TTL is left to Renew, which moves both keys in one
 // transaction; while we bootstrap, it waits.
@@ -26,11 +26,11 @@ func (c *Client) KeepAlive(ctx context.Context, r KeepAlive) (Alive, error) {
 	if err != nil {
 		return Alive{}, err
 	}
-	if err := c.enter(ctx, "keepalive"); err != nil {
+	if err := c.lockSession(ctx, "keepalive"); err != nil {
 		return Alive{}, err
 	}
-	defer c.leave()
-	keep, err := c.keeps(ctx, r.TTL)
+	defer c.unlockSession()
+	keep, err := c.shouldKeepSession(ctx, r.TTL)
 	if err != nil {
 		return Alive{}, err
 	}
@@ -38,31 +38,36 @@ func (c *Client) KeepAlive(ctx context.Context, r KeepAlive) (Alive, error) {
 		v, err := c.session.KeepAlive(ctx)
 		switch {
 		case err == nil:
-			a := Alive{Session: c.session.ID(), TTL: min(r.TTL, c.session.TTL()), Age: c.age(), Pace: c.pace(), Version: v}
+			a := Alive{
+				Session: c.session.ID(),
+				TTL:     min(r.TTL, c.session.TTL()),
+				Age:     c.provenAge(),
+				Pace:    c.pace(),
+				Version: v,
+			}
 			if !c.Attentive() {
-				a.Version = 0 // whatever moved may be what we do not listen to
-				return a, c.putMemberProving(ctx, r.Member, data, v)
+				a.Version = 0 // unwatched member keys advance the version too
+				return a, c.putMemberAfterKeepAlive(ctx, r.Member, data, v)
 			}
 			return a, c.putMember(ctx, r.Member, data)
 		case !errors.Is(err, ErrSessionLost):
-			return Alive{}, c.fail("keep alive the session of", keyMembers+c.name, err, "")
+			return Alive{}, c.wrapError("keep alive the session of", keyMembers+c.name, err, "")
 		}
 		c.log.Info("the session was lost", "session", c.session.ID())
-		c.lost()
+		c.dropSession()
 	}
-	return c.replace(ctx, r, data)
+	return c.replaceSession(ctx, r, data)
 }
 
-// age is how long ago the TTL began that is certain, for a session that cannot say it of its last
-// request.
-func (c *Client) age() time.Duration {
+// provenAge returns the age of a Dated session's last proven renewal, and 0 for other sessions.
+func (c *Client) provenAge() time.Duration {
 	if d, ok := c.session.(Dated); ok {
 		return d.Proven()
 	}
 	return 0
 }
 
-// pace is what the store asks of the renewals of the session.
+// pace returns the store's timing requirements for renewals of the session.
 func (c *Client) pace() Pace {
 	if p, ok := c.session.(Paced); ok {
 		return p.Pace()
@@ -70,82 +75,82 @@ func (c *Client) pace() Pace {
 	return Pace{}
 }
 
-// keeps reports whether the present session serves for ttl: it was asked for that, or it carries
-// more than the member key.
-func (c *Client) keeps(ctx context.Context, ttl time.Duration) (bool, error) {
+// shouldKeepSession reports whether the current session stays in use: it was opened with ttl, or
+// more than the member key is bound to it.
+func (c *Client) shouldKeepSession(ctx context.Context, ttl time.Duration) (bool, error) {
 	if c.session == nil {
 		return false, nil
 	}
-	if err := c.resolve(ctx); err != nil {
-		return false, c.fail("keep alive the session of", keyMembers+c.name, err, "")
+	if err := c.resolvePendingRebind(ctx); err != nil {
+		return false, c.wrapError("keep alive the session of", keyMembers+c.name, err, "")
 	}
-	if ttl == c.asked {
+	if ttl == c.requestedTTL {
 		return true, nil
 	}
-	if !c.carries() {
+	if !c.mayHoldLockKeys() {
 		return false, nil
 	}
-	return c.stillCarries(ctx)
+	return c.stillHoldsLockKeys(ctx)
 }
 
-// replace opens a session in the place of the present one, which may be nil and does not carry the
+// replaceSession opens a session to replace the current one, which may be nil and does not hold the
 // leader key.
-func (c *Client) replace(ctx context.Context, r KeepAlive, data []byte) (Alive, error) {
+func (c *Client) replaceSession(ctx context.Context, r KeepAlive, data []byte) (Alive, error) {
 	x, err := c.backend.OpenSession(ctx, r.TTL)
 	if err != nil {
-		return Alive{}, c.fail("open a session for", keyMembers+c.name, err, "")
+		return Alive{}, c.wrapError("open a session for", keyMembers+c.name, err, "")
 	}
-	c.adopt(x, r.TTL)
+	c.adoptSession(x, r.TTL)
 	if err := c.putMember(ctx, r.Member, data); err != nil {
 		return Alive{}, err
 	}
 	return Alive{Session: x.ID(), TTL: min(r.TTL, x.TTL()), Pace: c.pace(), Opened: true}, nil
 }
 
-// adopt makes x the session; the former one waits to be closed.
-func (c *Client) adopt(x Session, asked time.Duration) {
+// adoptSession makes x the current session and queues the previous one for closing.
+func (c *Client) adoptSession(x Session, asked time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.session != nil {
-		c.old = append(c.old, c.session)
+		c.oldSessions = append(c.oldSessions, c.session)
 	}
-	c.session, c.asked, c.member = x, asked, nil
+	c.session, c.requestedTTL, c.storedMember = x, asked, nil
 }
 
-// putMember writes the member key under the session if it does not stand so already, then ends
-// superseded sessions.
+// putMember writes the member key under the session unless it is up to date, then ends superseded
+// sessions.
 func (c *Client) putMember(ctx context.Context, m MemberData, data []byte) error {
-	return c.putMemberIf(ctx, m, data, nil)
+	return c.putMemberWithCheck(ctx, m, data, nil)
 }
 
-// putMemberIf is putMember, which where it writes compares what proof says first, if that is not
-// nil.
-func (c *Client) putMemberIf(ctx context.Context, m MemberData, data []byte, proof *proof) error {
-	if !c.wrote {
+// putMemberWithCheck is putMember with an optional leader check, which runs only if the key is
+// written.
+func (c *Client) putMemberWithCheck(ctx context.Context, m MemberData, data []byte, check *leaderCheck) error {
+	if !c.hasWrittenMember {
 		if _, err := c.Load(ctx); err != nil {
 			return err
 		}
-		if c.leftBehind() {
+		if c.hasKeysOfEarlierRun() {
 			return nil
 		}
 	}
-	if !c.standsAs(data) {
+	if !c.isMemberStored(data) {
 		tx := Txn{Do: []Write{c.memberWrite(data)}}
-		c.returned(&tx)
-		made, err := c.tell(m, &tx)
+		c.addDepartureDelete(&tx)
+		onCommit, err := c.addNewsWrite(m, &tx)
 		if err != nil {
 			return err
 		}
-		err = c.applyProving(ctx, tx, proof)
-		c.settle(err)
+		err = c.applyWithLeaderCheck(ctx, tx, check)
+		c.handleWriteError(err)
 		if err != nil {
-			return c.fail("write", keyMembers+c.name, err, "")
+			return c.wrapError("write", keyMembers+c.name, err, "")
 		}
-		made()
-		c.stands(data)
+		onCommit()
+		c.recordMemberStored(data)
 	}
-	if len(c.old) > 0 {
-		c.closeOld(ctx)
+	if len(c.oldSessions) > 0 {
+		c.closeOldSessions(ctx)
 	}
 	return nil
 }
@@ -155,38 +160,38 @@ func (c *Client) memberWrite(data []byte) Write {
 	return Write{Key: c.prefix + keyMembers + c.name, Value: data, Session: c.session}
 }
 
-// standsAs reports whether the member key is data already, under the session.
-func (c *Client) standsAs(data []byte) bool {
+// isMemberStored reports whether the member key already holds data, under the session.
+func (c *Client) isMemberStored(data []byte) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.member != nil && bytes.Equal(c.member, data)
+	return c.storedMember != nil && bytes.Equal(c.storedMember, data)
 }
 
-// stands notes that the member key is data, under the session.
-func (c *Client) stands(data []byte) {
+// recordMemberStored records that the member key holds data, under the session.
+func (c *Client) recordMemberStored(data []byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.wrote, c.member = true, data
+	c.hasWrittenMember, c.storedMember = true, data
 }
 
-// settle draws the conclusions from the error of a write.
-func (c *Client) settle(err error) {
+// handleWriteError drops the state that a failed write has made invalid or uncertain.
+func (c *Client) handleWriteError(err error) {
 	switch {
 	case err == nil:
 	case errors.Is(err, ErrSessionLost):
-		c.lost()
+		c.dropSession()
 	case errors.Is(err, ErrConflict), errors.Is(err, ErrUnavailable):
 	default:
-		c.forget()
+		c.invalidateWriteCache()
 	}
 }
 
-// leftBehind reports whether the last Load showed leader and member key of our name under one
-// session that is not ours.
-func (c *Client) leftBehind() bool {
+// hasKeysOfEarlierRun reports whether the last Load showed the leader key and the member key of our
+// name under one session that is not ours.
+func (c *Client) hasKeysOfEarlierRun() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	l, m := c.seen.leader, c.seen.member
+	l, m := c.lastLoad.leader, c.lastLoad.ownMember
 	return l != nil && m != nil && l.Name == c.name && l.Meta.Session != "" &&
 		l.Meta.Session == m.Session && (c.session == nil || m.Session != c.session.ID())
 }
@@ -199,12 +204,12 @@ func (c *Client) PutMember(ctx context.Context, m MemberData) error {
 	if err != nil {
 		return err
 	}
-	if err := c.enter(ctx, "put member"); err != nil {
+	if err := c.lockSession(ctx, "put member"); err != nil {
 		return err
 	}
-	defer c.leave()
+	defer c.unlockSession()
 	if c.session == nil {
-		return c.fail("write", keyMembers+c.name, ErrSessionLost, "")
+		return c.wrapError("write", keyMembers+c.name, ErrSessionLost, "")
 	}
 	return c.putMember(ctx, m, data)
 }

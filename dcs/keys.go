@@ -14,15 +14,18 @@ const (
 	keyHistory      = "history"
 	keySync         = "sync"
 	keyFailsafe     = "failsafe"
-	// ours alone, see Client.attentive: the name of the member that last changed more than its
-	// position
+
+	// The remaining keys are tanist's own. Patroni ignores keys that it does not know.
+
+	// keyNews names the member that last changed more than its position, see
+	// Client.needsMemberWatch.
 	keyNews   = "news"
-	keyEvents = "events" // ours alone, see Event
-	keyLeft   = "left/"  // ours alone, see Departure
-	keyTanist = "tanist" // ours alone, see Reserved; Patroni passes over names that it does not know
+	keyEvents = "events" // see Event
+	keyLeft   = "left/"  // see Departure
+	keyTanist = "tanist" // see Reserved
 )
 
-// DefaultNamespace is where Patroni keeps its clusters unless it is told otherwise.
+// DefaultNamespace is where Patroni keeps its clusters by default.
 const DefaultNamespace = "service"
 
 // Prefix is the folder of a cluster, "/namespace/scope/", with repeated slashes squeezed. An empty

@@ -5,10 +5,9 @@ import (
 	"time"
 )
 
-// Cluster is everything the store holds about one cluster, decoded. It is a value: nobody changes
-// it after Load.
+// Cluster is everything the store holds about one cluster, decoded. It is read-only after Load.
 type Cluster struct {
-	Version         Version // of the read
+	Version         Version // the store's version at the read
 	StoreID         string
 	Initialize      *Initialize // nil: key absent
 	Leader          *Leader     // nil: key absent or empty: the cluster is vacant
@@ -35,8 +34,7 @@ func (c *Cluster) LeaderName() string {
 	return c.Leader.Name
 }
 
-// APIURLs are the addresses of the members' REST APIs, the leader's first: whom to ask about the
-// cluster, or to change it.
+// APIURLs returns the addresses of the members' REST APIs, the leader's first.
 func (c *Cluster) APIURLs() (urls []string) {
 	for _, m := range c.Members {
 		switch {
@@ -50,8 +48,8 @@ func (c *Cluster) APIURLs() (urls []string) {
 	return urls
 }
 
-// Initialize is the key that settles who may bootstrap: empty while that goes on, then the system
-// identifier.
+// Initialize is the key that decides which node may bootstrap. It is empty during the bootstrap,
+// and then holds the system identifier.
 type Initialize struct {
 	SystemID string
 	Entry    Meta
@@ -129,40 +127,45 @@ type MemberData struct {
 	Timeline               uint32                   `json:"timeline,omitempty"`
 	ScheduledRestart       json.RawMessage          `json:"scheduled_restart,omitempty"`
 	Pause                  bool                     `json:"pause,omitempty"`
-	// the tanist version: a mark that this member is one of ours (safety 11.2)
+	// Tanist is the tanist version. It marks the member as run by tanist (safety 11.2).
 	Tanist string `json:"tanist,omitempty"`
-	// the timeline of a server that is down, if no leader has reserved it
+	// TanistTimeline is the timeline of a stopped server, if no leader has reserved it.
 	TanistTimeline uint64 `json:"tanist_timeline,omitempty"`
-	// MemberFormat of the release that wrote it; 0: the first one
+	// TanistFormat is the MemberFormat of the writer, or 0 for the first release.
 	TanistFormat uint64 `json:"tanist_format,omitempty"`
-	// seconds that the session of its keys was asked for: no authority or guard of its agent's run
-	// outlives them
+	// TanistTTL is the TTL in seconds that was requested for the member's session. No authority or
+	// guard of this run of its agent lasts longer.
 	TanistTTL uint64 `json:"tanist_ttl,omitempty"`
-	// WatchdogArmed or WatchdogFailed
+	// TanistWatchdog is WatchdogArmed, WatchdogFailed or empty.
 	TanistWatchdog string `json:"tanist_watchdog,omitempty"`
-	// no guard would end its server if its agent died
+	// TanistUnfenced is set if no guard would stop the server when the agent dies.
 	TanistUnfenced bool `json:"tanist_unfenced,omitempty"`
-	// why a standby does not show what the leader has
+	// TanistOutdated explains why a standby does not show the leader's data.
 	TanistOutdated string `json:"tanist_outdated,omitempty"`
-	TanistPaused   bool   `json:"tanist_paused,omitempty"` // its replay is paused
-	// why its server refuses new sessions of its agent
+	// TanistPaused is set while WAL replay is paused.
+	TanistPaused bool `json:"tanist_paused,omitempty"`
+	// TanistLockedOut explains why the server refuses new connections from its agent.
 	TanistLockedOut string `json:"tanist_locked_out,omitempty"`
-	// settings that its server rejects, in sentences
+	// TanistLeftOut describes the settings that the server rejects.
 	TanistLeftOut string `json:"tanist_left_out,omitempty"`
-	// how much WAL its replication slots keep, if it is a lot
+	// TanistKept describes how much WAL the replication slots retain, if it is a lot.
 	TanistKept string `json:"tanist_kept,omitempty"`
-	// warnings about its replication slots, one per line
+	// TanistSlots holds warnings about replication slots, one per line.
 	TanistSlots string `json:"tanist_slots,omitempty"`
-	// progress of the copy that fills its data directory, or why that has failed
+	// TanistCopy is the progress of the copy that fills the data directory, or why it failed.
 	TanistCopy string `json:"tanist_copy,omitempty"`
-	TanistAils string `json:"tanist_ails,omitempty"` // problems of its server or its disks, in sentences
-	// which of its WAL files could not be archived, and why
+	// TanistAils describes health problems of the server or its disks.
+	TanistAils string `json:"tanist_ails,omitempty"`
+	// TanistUnarchived explains which WAL files could not be archived, and why.
 	TanistUnarchived string `json:"tanist_unarchived,omitempty"`
-	// why members are not synchronous
+	// TanistStandbys explains why members are not synchronous.
 	TanistStandbys string `json:"tanist_standbys,omitempty"`
-	TanistEarly    string `json:"tanist_early,omitempty"` // whose commits do not wait for the synchronous standbys
-	TanistCause    string `json:"tanist_cause,omitempty"` // why it gave the leader key up last
-	// the member that it has given the leader key up for, because that member has all of its WAL
+	// TanistEarly describes whose commits do not wait for the synchronous standbys.
+	TanistEarly string `json:"tanist_early,omitempty"`
+	// TanistCause explains why the member last released the leader key.
+	TanistCause string `json:"tanist_cause,omitempty"`
+	// TanistHeir is the successor for which the member released the leader key. The successor has
+	// all of the member's WAL.
 	TanistHeir string `json:"tanist_heir,omitempty"`
 }
 
@@ -170,7 +173,7 @@ type MemberData struct {
 // release, which publishes none, writes no /sync and elects without it.
 const MemberFormat = 2
 
-// What a member says of its watchdog.
+// The values of MemberData.TanistWatchdog.
 const (
 	WatchdogArmed  = "armed"  // it is a primary, and the watchdog would reset its machine
 	WatchdogFailed = "failed" // it must have one and cannot arm it: it does not lead
@@ -225,10 +228,10 @@ type HistoryLine struct {
 // History is the /history key: a JSON array of arrays.
 type History []HistoryLine
 
-// Reserved is the key that is tanist's own. Timeline is the highest timeline number that any leader
-// has reserved: a promotion takes the next one in the transaction that acquires the leader key, so
-// that two servers never call two branches by one number. (PostgreSQL picks the number from what it
-// finds locally; a node that never heard of its predecessor's promotion would pick it again.)
+// Reserved is tanist's own key. Timeline is the highest timeline number that any leader has
+// reserved. A promotion reserves the next one in the transaction that acquires the leader key, so
+// that two branches never get the same number. (PostgreSQL picks the number from its local files,
+// so a node that missed its predecessor's promotion would pick the same one again.)
 type Reserved struct {
 	Version  Version `json:"-"`
 	Timeline uint32  `json:"timeline"`

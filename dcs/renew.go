@@ -7,77 +7,77 @@ import (
 	"fmt"
 )
 
-// Renew proves that the leader key is still ours, and prolongs its session. Success is a yes, which
-// the caller dates from the moment before the call. ErrConflict and ErrSessionLost are a no: the
-// key is gone, belongs to another node, or was recreated. Everything else is unknown: try again.
-// With nothing to write it costs a keepalive and one compare.
+// Renew proves that the leader key is still ours, and prolongs its session. On success the TTL
+// counts from the moment before the call. ErrConflict and ErrSessionLost mean that leadership is
+// lost: the key is gone, belongs to another node, or was recreated. After any other error the
+// outcome is unknown, so retry. With nothing to write it costs a keepalive and one compare.
 //
 // A TTL other than the session's opens a new session, moves leader and member key to it in one
 // transaction, and counts only after a renewal of that session; the old one is closed last. It
 // waits while /initialize is bound to the session.
 func (c *Client) Renew(ctx context.Context, r Renew) (Held, error) {
-	if err := c.enter(ctx, "renew"); err != nil {
+	if err := c.lockSession(ctx, "renew"); err != nil {
 		return Held{}, err
 	}
-	defer c.leave()
-	lead, err := c.present(ctx, r.Leader)
-	if err == nil && r.TTL > 0 && r.TTL != c.asked && !c.isFounding() {
+	defer c.unlockSession()
+	lead, err := c.currentLeaderKey(ctx, r.Leader)
+	if err == nil && r.TTL > 0 && r.TTL != c.requestedTTL && !c.isBootstrapping() {
 		lead, err = c.rebind(ctx, r, lead)
 	}
 	if err != nil {
-		return Held{}, c.fail("renew", keyLeader, err, "")
+		return Held{}, c.wrapError("renew", keyLeader, err, "")
 	}
-	tx := Txn{If: []Cond{c.mine(lead)}}
-	if r.Timeline != 0 { // nobody else reserves while the key is ours
-		tx.Do = append(tx.Do, c.reservation(r.Timeline))
+	tx := Txn{If: []Cond{c.leaderKeyCond(lead)}}
+	if r.Timeline != 0 { // no other node reserves while the key is ours
+		tx.Do = append(tx.Do, c.reserveTimelineWrite(r.Timeline))
 	}
-	status, failsafe, err := c.news(r, &tx)
+	status, failsafe, err := c.addStatusAndFailsafeWrites(r, &tx)
 	if err != nil {
 		return Held{}, err
 	}
-	published, err := c.publish(r, &tx)
+	onCommit, err := c.addMemberWrite(r, &tx)
 	if err != nil {
 		return Held{}, err
 	}
-	if c.quiet() != nil {
+	if c.quietWatcher() != nil {
 		tx.Count = c.prefix + keyMembers
 	}
 	a, err := c.session.Confirm(ctx, tx)
 	ttl := c.ttl()   // the session may have moved to a server that grants it less time
 	pace := c.pace() // and the next attempt may need more
 	if errors.Is(err, ErrConflict) {
-		c.setLeads(false)
+		c.setMayLead(false)
 	}
-	c.settle(err)
+	c.handleWriteError(err)
 	if err != nil {
-		return Held{TTL: ttl, Pace: pace}, c.fail("renew", keyLeader, err, "")
+		return Held{TTL: ttl, Pace: pace}, c.wrapError("renew", keyLeader, err, "")
 	}
 	c.mu.Lock()
-	c.leads, c.status, c.failsafe = true, status, failsafe
-	unheard := tx.Count != "" && a.Count != c.seen.members
+	c.mayLead, c.storedStatus, c.storedFailsafe = true, status, failsafe
+	unheard := tx.Count != "" && a.Count != c.lastLoad.memberCount
 	c.mu.Unlock()
-	published()
+	onCommit()
 	return Held{Leader: lead, TTL: ttl, Pace: pace, Version: a.Version, Unheard: unheard}, nil
 }
 
-// publish adds the write of the member key, if it is asked for and needed. published is to be
-// called when it was made.
-func (c *Client) publish(r Renew, tx *Txn) (published func(), err error) {
+// addMemberWrite adds the write of the member key to tx, if it is requested and needed. Call
+// onCommit after tx succeeded.
+func (c *Client) addMemberWrite(r Renew, tx *Txn) (onCommit func(), err error) {
 	data, err := encodeMember(r.Member)
-	if err != nil || !r.Publish || c.standsAs(data) {
+	if err != nil || !r.Publish || c.isMemberStored(data) {
 		return func() {}, err
 	}
 	tx.Do = append(tx.Do, c.memberWrite(data))
-	c.returned(tx)
-	made, err := c.tell(r.Member, tx)
-	return func() { made(); c.stands(data) }, err
+	c.addDepartureDelete(tx)
+	onNewsCommit, err := c.addNewsWrite(r.Member, tx)
+	return func() { onNewsCommit(); c.recordMemberStored(data) }, err
 }
 
-// news adds the writes of what changed since it was written last, and returns both values as they
-// stand afterwards.
-func (c *Client) news(r Renew, tx *Txn) (status, failsafe []byte, err error) {
+// addStatusAndFailsafeWrites adds writes of /status and /failsafe to tx if they have changed. It
+// returns the values that both keys hold after tx.
+func (c *Client) addStatusAndFailsafeWrites(r Renew, tx *Txn) (status, failsafe []byte, err error) {
 	c.mu.Lock()
-	status, failsafe = c.status, c.failsafe
+	status, failsafe = c.storedStatus, c.storedFailsafe
 	c.mu.Unlock()
 	if r.Status != nil {
 		value, err := c.encodeStatus(*r.Status)
@@ -102,23 +102,23 @@ func (c *Client) news(r Renew, tx *Txn) (status, failsafe []byte, err error) {
 	return status, failsafe, nil
 }
 
-// present turns the leader key as the caller held it last into what it is now: a re-bind may have
-// moved it since. It fails with ErrConflict if the key cannot be ours, and with ErrSessionLost if
-// there is no session.
-func (c *Client) present(ctx context.Context, held Meta) (Meta, error) {
+// currentLeaderKey returns the current form of the leader key that the caller last held, since a
+// rebind may have moved it. It fails with ErrConflict if the key cannot be ours, and with
+// ErrSessionLost if there is no session.
+func (c *Client) currentLeaderKey(ctx context.Context, held Meta) (Meta, error) {
 	if c.session == nil {
 		return Meta{}, ErrSessionLost
 	}
-	if err := c.resolve(ctx); err != nil {
+	if err := c.resolvePendingRebind(ctx); err != nil {
 		return Meta{}, err
 	}
 	switch {
 	case held.Session == c.session.ID() && held.Created != 0:
 		return held, nil
-	case held.Session == "" || held.Session != c.came:
+	case held.Session == "" || held.Session != c.previousSessionID:
 		return Meta{}, ErrConflict
-	case c.lead.Created != 0:
-		return c.lead, nil
+	case c.leaderKey.Created != 0:
+		return c.leaderKey, nil
 	}
 	return c.readLeader(ctx)
 }

@@ -2,21 +2,23 @@ package dcs
 
 import "time"
 
-// Alive is the answer to a KeepAlive.
+// Alive is the result of a KeepAlive.
 type Alive struct {
-	Session string        // id of the session that our member key is bound to
-	TTL     time.Duration // the smaller of asked and granted: what authority may be counted from (safety 1.3)
-	// how long before this answer the TTL began that is certain: 0 means with the call (see Dated)
-	Age     time.Duration
-	Pace    Pace    `json:",omitzero"` // of renewals of that session
-	Version Version // that the store had reached, 0 if it does not say: newer than our Cluster means "read again"
-	Opened  bool    // the session is new (first call, another ttl, or the old one was lost)
+	Session string // id of the session that our member key is bound to
+	// TTL is the smaller of the requested and the granted TTL. It bounds authority (safety 1.3).
+	TTL time.Duration
+	// Age is how long before this reply the TTL started. 0 means with the call (see Dated).
+	Age  time.Duration
+	Pace Pace `json:",omitzero"` // timing requirements for renewals
+	// Version is the store's version, or 0 if unknown. If it is newer than our Cluster, read again.
+	Version Version
+	Opened  bool // the session is new (first call, another ttl, or the old one was lost)
 }
 
 // KeepAlive asks to prolong this node's session (one for the member key and the leader key),
 // opening one if there is none, if it was lost, or if TTL differs from the one it was opened with.
 // A new session carries the member key over. While this node holds the leader key, a changed TTL is
-// the business of Renew, which moves both keys in one transaction.
+// handled by Renew, which moves both keys in one transaction.
 type KeepAlive struct {
 	TTL    time.Duration
 	Member MemberData
@@ -24,31 +26,34 @@ type KeepAlive struct {
 
 // Acquire asks for the leader key.
 type Acquire struct {
-	Expect Expect // what the decision to race was made on; any difference is ErrConflict (safety 3.6)
-	// not nil: re-bind exactly this life of the key, which an earlier run of this node left (safety
-	// 1.6)
+	// Expect is what the decision to race was based on. Any difference is ErrConflict (safety 3.6).
+	Expect Expect
+	// Takeover, if set, rebinds exactly this incarnation of the key, which an earlier run of this
+	// node left (safety 1.6).
 	Takeover *Leader
 	Member   MemberData
-	Timeline uint32 // to reserve in the same transaction (see Reserved); 0: none
+	Timeline uint32 // reserved in the same transaction (see Reserved); 0 for none
 }
 
 // Expect holds the versions of the keys that a decision read; zero means "was absent".
 type Expect struct {
 	Sync, Failsafe, History Version
 	Reserved                Version
-	InitializeCreated       Version // not 0: /initialize must still be this life of it (closed bootstrap, safety 5.3)
-	IgnoreInitialize        bool    // true: do not compare /initialize at all
+	// InitializeCreated is the incarnation that /initialize must still have (closed bootstrap,
+	// safety 5.3).
+	InitializeCreated Version
+	IgnoreInitialize  bool // true: do not compare /initialize at all
 }
 
 // Held is the leader key as we hold it.
 type Held struct {
 	Leader Meta          // its incarnation and session
-	TTL    time.Duration // of the session; also beside an error, if it may have become shorter
-	// how long before this answer the TTL began that is certain: 0 means with the call (see Dated)
+	TTL    time.Duration // the session's TTL; also set with an error if it may have become shorter
+	// Age is how long before this reply the TTL started. 0 means with the call (see Dated).
 	Age     time.Duration
-	Pace    Pace    `json:",omitzero"` // of renewals of that session
-	Version Version // that the store had reached
-	Unheard bool    // there are more or fewer members than the last Load has shown: it is time for another
+	Pace    Pace    `json:",omitzero"` // timing requirements for renewals
+	Version Version // the store's version
+	Unheard bool    // the number of members differs from the last Load, so load again
 }
 
 // Renew asks for proof that the leader key is still ours, prolonging its session; a changed Status
@@ -57,10 +62,10 @@ type Held struct {
 type Renew struct {
 	Leader   Meta // as last held
 	TTL      time.Duration
-	Status   *Status           // nil: nothing to say; equal to the last written one: not written again
-	Failsafe map[string]string // nil: leave alone; else written if it differs from the last written one
-	Member   MemberData        // for a re-bind, or
-	Publish  bool              // to be written if it differs from what is written
+	Status   *Status           // written if not nil and different from the last written value
+	Failsafe map[string]string // written if not nil and different from the last written value
+	Member   MemberData        // written by a rebind, or with Publish
+	Publish  bool              // write Member if it differs from the stored value
 	Timeline uint32            `json:",omitempty"` // to reserve in the same transaction (see Reserved); 0: none
 }
 
@@ -70,7 +75,6 @@ type Release struct {
 	Leader Meta
 	Status *Status
 	Member MemberData
-	// what /sync says from then on, whatever it says now; one without a leader deletes it; nil: it
-	// stays as it is
+	// Sync, if set, overwrites /sync unconditionally. A Sync without a leader deletes the key.
 	Sync *Sync `json:",omitempty"`
 }

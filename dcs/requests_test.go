@@ -18,18 +18,18 @@ import (
 const systemID = "7543210987654321001"
 
 func TestInitialize(t *testing.T) {
-	w := newWorld(t)
+	w := newTestEnv(t)
 	a, b := w.node("a"), w.node("b")
 	_, err := a.Initialize(t.Context())
-	w.is(err, dcs.ErrSessionLost) // it takes a session
-	a.alive(ttl)
-	b.alive(ttl)
+	w.requireErrorIs(err, dcs.ErrSessionLost) // it takes a session
+	a.keepAlive(ttl)
+	b.keepAlive(ttl)
 	mine, err := a.Initialize(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, err = b.Initialize(t.Context())
-	w.is(err, dcs.ErrConflict)
+	w.requireErrorIs(err, dcs.ErrConflict)
 	w.equal(*b.load().Initialize, mine)
 	if err := a.CancelInitialize(t.Context(), mine); err != nil {
 		t.Fatal(err)
@@ -38,32 +38,32 @@ func TestInitialize(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.is(a.CancelInitialize(t.Context(), mine), dcs.ErrConflict) // frozen for a while
-	w.is(a.SetInitialize(t.Context(), &mine, systemID), dcs.ErrConflict)
-	w.is(a.SetInitialize(t.Context(), nil, systemID), dcs.ErrConflict)
+	w.requireErrorIs(a.CancelInitialize(t.Context(), mine), dcs.ErrConflict) // frozen for a while
+	w.requireErrorIs(a.SetInitialize(t.Context(), &mine, systemID), dcs.ErrConflict)
+	w.requireErrorIs(a.SetInitialize(t.Context(), nil, systemID), dcs.ErrConflict)
 	if err := b.SetInitialize(t.Context(), &theirs, systemID); err != nil {
 		t.Fatal(err)
 	}
 	w.equal(a.load().Initialize.SystemID, systemID)
-	w.is(b.CancelInitialize(t.Context(), theirs), dcs.ErrConflict) // it is done, not to be cancelled
+	w.requireErrorIs(b.CancelInitialize(t.Context(), theirs), dcs.ErrConflict) // it is done, not to be cancelled
 	if err := b.SetInitialize(t.Context(), nil, "12"); err == nil {
 		t.Fatal("12 was taken for a system identifier")
 	}
 }
 
-// A founder who dies leaves the right to others; one who lives keeps it, whatever the ttl is
-// meanwhile; and what is done stays.
-func TestInitializeLivesWithItsFounder(t *testing.T) {
-	w := newWorld(t)
+// If the bootstrapping node dies, another node may bootstrap. While it lives it keeps the key, even
+// if the ttl changes. After the bootstrap the key is permanent.
+func TestInitializeIsBoundToBootstrappingSession(t *testing.T) {
+	w := newTestEnv(t)
 	a, b := w.node("a"), w.node("b")
-	first := a.alive(ttl)
-	b.alive(ttl)
+	first := a.keepAlive(ttl)
+	b.keepAlive(ttl)
 	if _, err := a.Initialize(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	w.equal(a.alive(2*ttl).Session, first.Session) // another session would end the right
-	w.pass(ttl)
-	b.alive(ttl)
+	w.equal(a.keepAlive(2*ttl).Session, first.Session) // another session would end the right
+	w.advance(ttl)
+	b.keepAlive(ttl)
 	theirs, err := b.Initialize(t.Context())
 	if err != nil {
 		t.Fatal(err)
@@ -71,17 +71,17 @@ func TestInitializeLivesWithItsFounder(t *testing.T) {
 	if err := b.SetInitialize(t.Context(), &theirs, systemID); err != nil {
 		t.Fatal(err)
 	}
-	if got := b.alive(2 * ttl); !got.Opened {
-		t.Fatalf("the other ttl is not taken after the founding: %+v", got)
+	if got := b.keepAlive(2 * ttl); !got.Opened {
+		t.Fatalf("the new ttl is not applied after the bootstrap: %+v", got)
 	}
-	w.pass(4 * ttl)
+	w.advance(4 * ttl)
 	if i := a.load().Initialize; i == nil || i.SystemID != systemID || i.Entry.Session != "" {
 		t.Fatalf("after everybody's end: %+v", i)
 	}
 }
 
 func TestPutConfig(t *testing.T) {
-	w := newWorld(t)
+	w := newTestEnv(t)
 	a := w.node("a")
 	ctx := t.Context()
 	if err := a.PutConfig(ctx, 0, []byte(`{ "ttl": 30 }`)); err != nil {
@@ -89,12 +89,12 @@ func TestPutConfig(t *testing.T) {
 	}
 	c := a.load().Config
 	w.equal(string(c.Raw), `{"ttl":30}`)
-	w.is(a.PutConfig(ctx, 0, []byte(`{}`)), dcs.ErrConflict)
+	w.requireErrorIs(a.PutConfig(ctx, 0, []byte(`{}`)), dcs.ErrConflict)
 	if err := a.PutConfig(ctx, c.Version, []byte(`{"ttl":20}`)); err != nil {
 		t.Fatal(err)
 	}
 	err := a.PutConfig(ctx, c.Version, []byte(`{"ttl":40}`))
-	w.is(err, dcs.ErrConflict)
+	w.requireErrorIs(err, dcs.ErrConflict)
 	var e *dcs.Error
 	if !errors.As(err, &e) || e.Hint == "" || !strings.Contains(err.Error(), "/service/batman/config") {
 		t.Fatalf("error %#v", err)
@@ -111,7 +111,7 @@ func TestPutConfig(t *testing.T) {
 }
 
 func TestFailoverRequest(t *testing.T) {
-	w := newWorld(t)
+	w := newTestEnv(t)
 	a := w.node("a")
 	ctx := t.Context()
 	if err := a.PutFailover(ctx, 0, dcs.Failover{}); err == nil {
@@ -122,11 +122,11 @@ func TestFailoverRequest(t *testing.T) {
 	}
 	f := a.load().Failover
 	w.equal(*f, dcs.Failover{Version: f.Version, Leader: "a", Candidate: "b"})
-	w.is(a.PutFailover(ctx, 0, dcs.Failover{Candidate: "c"}), dcs.ErrConflict)
+	w.requireErrorIs(a.PutFailover(ctx, 0, dcs.Failover{Candidate: "c"}), dcs.ErrConflict)
 	if err := a.PutFailover(ctx, f.Version, dcs.Failover{Candidate: "c"}); err != nil {
 		t.Fatal(err)
 	}
-	w.is(a.ClearFailover(ctx, f.Version), dcs.ErrConflict)
+	w.requireErrorIs(a.ClearFailover(ctx, f.Version), dcs.ErrConflict)
 	f = a.load().Failover
 	if err := a.ClearFailover(ctx, f.Version); err != nil {
 		t.Fatal(err)
@@ -137,7 +137,7 @@ func TestFailoverRequest(t *testing.T) {
 	if err := a.PutFailover(ctx, 0, dcs.Failover{Candidate: "c"}); err != nil { // over the empty one
 		t.Fatal(err)
 	}
-	w.is(a.DeleteFailover(ctx, f.Version), dcs.ErrConflict)
+	w.requireErrorIs(a.DeleteFailover(ctx, f.Version), dcs.ErrConflict)
 	if err := a.DeleteFailover(ctx, 0); err != nil {
 		t.Fatal(err)
 	}
@@ -148,9 +148,9 @@ func TestFailoverRequest(t *testing.T) {
 }
 
 func TestPutHistory(t *testing.T) {
-	w := newWorld(t)
+	w := newTestEnv(t)
 	a := w.node("a")
-	a.alive(ttl)
+	a.keepAlive(ttl)
 	h := a.acquire()
 	lines := dcs.History{{Timeline: 1, LSN: 5, Reason: "r", Timestamp: "2026-03-01T10:11:12+00:00", Leader: "a"}}
 	if err := a.PutHistory(t.Context(), h.Leader, lines); err != nil {
@@ -158,12 +158,13 @@ func TestPutHistory(t *testing.T) {
 	}
 	w.equal(a.load().History, lines)
 	w.store.Delete(folder + "leader")
-	w.is(a.PutHistory(t.Context(), h.Leader, nil), dcs.ErrConflict)
-	again, err := a.Acquire(t.Context(), dcs.Acquire{Expect: dcs.Expect{IgnoreInitialize: true, History: a.load().HistoryVersion}})
+	w.requireErrorIs(a.PutHistory(t.Context(), h.Leader, nil), dcs.ErrConflict)
+	expect := dcs.Expect{IgnoreInitialize: true, History: a.load().HistoryVersion}
+	again, err := a.Acquire(t.Context(), dcs.Acquire{Expect: expect})
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.is(a.PutHistory(t.Context(), h.Leader, nil), dcs.ErrConflict)
+	w.requireErrorIs(a.PutHistory(t.Context(), h.Leader, nil), dcs.ErrConflict)
 	if err := a.PutHistory(t.Context(), again.Leader, nil); err != nil {
 		t.Fatal(err)
 	}
@@ -193,8 +194,8 @@ func TestHints(t *testing.T) {
 				t.Fatalf("hint of %q, want %q", h.Key, key)
 			}
 		}
-		expect("") // the watch stands
-		expect("") // and so does that of the members
+		expect("") // the main watch has started
+		expect("") // and so has the member watch
 		store.Put(folder+"leader", []byte("a"))
 		expect("leader")
 		store.Put(folder+"members/a", []byte("a"))
@@ -232,8 +233,8 @@ func TestHints(t *testing.T) {
 	})
 }
 
-// TestQuietHints: a standby of a settled leader is not told of each position, and of everything
-// else; whoever leads hears all.
+// A standby of a stable leader gets hints for everything but positions. A leader whose members do
+// not publish a tanist version gets all hints.
 func TestQuietHints(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := memory.New(memory.Options{})
@@ -249,16 +250,16 @@ func TestQuietHints(t *testing.T) {
 				return slices.Compact(keys)
 			}
 		}
-		a, heardByA := node("a")
-		b, heardByB := node("b")
+		a, hintsOfA := node("a")
+		b, hintsOfB := node("b")
 		check := func(what string, got []string, want ...string) {
 			t.Helper()
 			if diff := cmp.Diff(want, got); diff != "" {
 				t.Errorf("%s (-want +got):\n%s", what, diff)
 			}
 		}
-		check("what one hears first", heardByA(), "")
-		check("and the other", heardByB(), "")
+		check("what one hears first", hintsOfA(), "")
+		check("and the other", hintsOfB(), "")
 		member := dcs.MemberData{State: dcs.StateRunning, Role: dcs.RolePrimary, XLogLocation: 1}
 		keep := func(c *dcs.Client) {
 			t.Helper()
@@ -275,37 +276,37 @@ func TestQuietHints(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		check("what a new leader hears", heardByA(), "leader", "members/a", "news")
-		check("what its standby does", heardByB(), "leader", "members/a", "news")
+		check("what a new leader hears", hintsOfA(), "leader", "members/a", "news")
+		check("what its standby does", hintsOfB(), "leader", "members/a", "news")
 		if !a.Attentive() || b.Attentive() {
 			t.Errorf("attentive: the leader %t, its standby %t", a.Attentive(), b.Attentive())
 		}
 
 		member = dcs.MemberData{State: dcs.StateRunning, Role: dcs.RoleReplica, XLogLocation: 1}
 		keep(b)
-		check("a new member, at the leader", heardByA(), "members/b", "news")
-		check("at a standby", heardByB(), "news")
+		check("a new member, at the leader", hintsOfA(), "members/b", "news")
+		check("at a standby", hintsOfB(), "news")
 		member.XLogLocation++
 		keep(b)
-		check("a position, at the leader", heardByA(), "members/b")
-		check("at a standby", heardByB())
+		check("a position, at the leader", hintsOfA(), "members/b")
+		check("at a standby", hintsOfB())
 		member.Tags = map[string]any{"nofailover": true}
 		keep(b)
-		check("a tag, at a standby", heardByB(), "news")
+		check("a tag, at a standby", hintsOfB(), "news")
 
-		// A watch that is lost in silence shows in the leader key, which is compared now and then
-		// while the store moves on.
+		// The leader key is checked periodically while the store's version advances. That detects a
+		// watch that was lost silently.
 		store.Delete(folder + "leader")
-		check("the vacancy", heardByB(), "leader")
+		check("the vacancy", hintsOfB(), "leader")
 		for range 6 {
 			store.Put("/elsewhere", nil)
 			keep(b)
 		}
-		check("the comparison", heardByB(), "")
+		check("the comparison", hintsOfB(), "")
 		if _, err := b.Load(t.Context()); err != nil {
 			t.Fatal(err)
 		}
-		check("the members are heard again", heardByB(), "")
+		check("the members are heard again", hintsOfB(), "")
 		for _, c := range []*dcs.Client{a, b} {
 			if err := c.Close(t.Context()); err != nil {
 				t.Fatal(err)

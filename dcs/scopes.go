@@ -11,8 +11,8 @@ import (
 // A scope may have slashes, so the folder of cluster 15 may hold that of cluster 15/main. Stores
 // read and watch by prefix; this file tells the keys of the two apart.
 
-// belongs reports whether name, below a cluster's folder, is one of its keys.
-func belongs(name string) bool {
+// isClusterKey reports whether name, below a cluster's folder, is one of its keys.
+func isClusterKey(name string) bool {
 	switch name {
 	case keyInitialize, keyLeader, keyConfig, keyStatus, keyLegacyOptime, keyFailover, keyHistory, keySync,
 		keyFailsafe, keyNews, keyEvents, keyTanist:
@@ -22,22 +22,24 @@ func belongs(name string) bool {
 	return folder == keyMembers || folder == keyLeft
 }
 
-// nested reports whether name, below a cluster's folder, is in a subfolder that is not the
-// cluster's.
-func nested(name string) bool { return strings.Contains(name, "/") && !belongs(name) }
+// isInForeignSubfolder reports whether name, below a cluster's folder, is in a subfolder that is
+// not the cluster's.
+func isInForeignSubfolder(name string) bool {
+	return strings.Contains(name, "/") && !isClusterKey(name)
+}
 
-// scopeOf is the cluster that a key below a namespace belongs to; "": it is no key of a cluster.
+// scopeOf returns the cluster that a key below a namespace belongs to, or "" if there is none.
 func scopeOf(key string) string {
 	for i := range len(key) {
-		if key[i] == '/' && belongs(key[i+1:]) {
+		if key[i] == '/' && isClusterKey(key[i+1:]) {
 			return key[:i]
 		}
 	}
 	return ""
 }
 
-// within reports whether key is in the folder of one of the scopes.
-func within(scopes []string, key string) bool {
+// isInAnyScope reports whether key is in the folder of one of the scopes.
+func isInAnyScope(scopes []string, key string) bool {
 	return slices.ContainsFunc(scopes, func(scope string) bool { return strings.HasPrefix(key, scope+"/") })
 }
 
@@ -52,7 +54,7 @@ func CheckScope(scope string) error {
 		switch {
 		case part == "." || part == "..":
 			return fmt.Errorf("%q has the part %q, which stores read as a path", scope, part)
-		case i > 0 && (belongs(part) || belongs(part+"/") || part == path.Dir(keyLegacyOptime)):
+		case i > 0 && (isClusterKey(part) || isClusterKey(part+"/") || part == path.Dir(keyLegacyOptime)):
 			return fmt.Errorf("%q is the place of a key of the cluster %s", scope, path.Join(parts[:i]...))
 		}
 	}
@@ -69,11 +71,11 @@ func Scopes(ctx context.Context, b Backend, namespace string) ([]string, error) 
 		return nil, fmt.Errorf("list the clusters below %s: %w", folder, err)
 	}
 	names := scopesIn(folder, all)
-	if folder == RootNamespace { // all else in the store is there, too
+	if folder == RootNamespace { // the root also holds everything else in the store
 		return slices.DeleteFunc(names, func(name string) bool { return strings.Contains(name, "/") }), nil
 	}
 	for _, e := range all.Entries { // a cluster that has not been bootstrapped may have only other keys
-		if key := strings.TrimPrefix(e.Key, folder); strings.Contains(key, "/") && !within(names, key) {
+		if key := strings.TrimPrefix(e.Key, folder); strings.Contains(key, "/") && !isInAnyScope(names, key) {
 			names = append(names, path.Dir(key))
 		}
 	}
@@ -93,27 +95,27 @@ func scopesIn(folder string, all Snapshot) []string {
 	return slices.Compact(names)
 }
 
-// removedAtOnce is how many keys are removed in one transaction; stores take at least twice as
+// deleteBatchSize is how many keys are removed in one transaction; stores take at least twice as
 // many.
-const removedAtOnce = 32
+const deleteBatchSize = 32
 
 // Remove deletes all keys of the cluster, also those of other tools. Clusters whose scope continues
 // this one after a slash are not touched. After an error some of the keys may be gone.
 func (c *Client) Remove(ctx context.Context) error {
 	all, err := c.backend.Read(ctx, c.prefix)
 	if err != nil {
-		return c.fail("read", "", err, "")
+		return c.wrapError("read", "", err, "")
 	}
 	others := scopesIn(c.prefix, all)
 	var deletions []Write
 	for _, e := range all.Entries {
-		if name := strings.TrimPrefix(e.Key, c.prefix); belongs(name) || !within(others, name) {
+		if name := strings.TrimPrefix(e.Key, c.prefix); isClusterKey(name) || !isInAnyScope(others, name) {
 			deletions = append(deletions, Write{Key: e.Key, Delete: true})
 		}
 	}
-	for some := range slices.Chunk(deletions, removedAtOnce) {
+	for some := range slices.Chunk(deletions, deleteBatchSize) {
 		if _, err := c.backend.Apply(ctx, Txn{Do: some}); err != nil {
-			return c.fail("delete", "", err, "")
+			return c.wrapError("delete", "", err, "")
 		}
 	}
 	return nil

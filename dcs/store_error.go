@@ -7,9 +7,9 @@ import "strings"
 type StoreError struct {
 	Store  string // "etcd", "consul" or "zookeeper"
 	Op     string // the request: "read", "apply", "keepalive", ...
-	Server string // who answered or failed to; "" if none was asked or could be reached
+	Server string // the server that was contacted; empty if none was tried or reachable
 	Class  error  // ErrConflict, ErrUnknown, ErrSettled, ErrUnavailable or ErrSessionLost
-	Err    error  // what the store, the network or the context said; may be nil
+	Err    error  // the cause from the store, the network or the context; may be nil
 	Hint   string // what an operator can do about it; may be ""
 }
 

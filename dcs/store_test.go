@@ -5,5 +5,5 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 )
 
-// The client is the store that a node asks for.
+// Client implements the store interface that a node needs.
 var _ ha.Store = (*dcs.Client)(nil)

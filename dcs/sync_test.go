@@ -7,9 +7,9 @@ import (
 )
 
 func TestPutSync(t *testing.T) {
-	w := newWorld(t)
+	w := newTestEnv(t)
 	a := w.node("a")
-	a.alive(ttl)
+	a.keepAlive(ttl)
 	h := a.acquire()
 	put := func(prev dcs.Version, s *dcs.Sync) error { return a.PutSync(t.Context(), h.Leader, prev, s) }
 
@@ -18,11 +18,11 @@ func TestPutSync(t *testing.T) {
 	}
 	first := a.load().Sync
 	w.equal(first, &dcs.Sync{Version: first.Version, Leader: "a", Standby: "b,c", Quorum: 1})
-	w.is(put(0, &dcs.Sync{Leader: "a"}), dcs.ErrConflict)
+	w.requireErrorIs(put(0, &dcs.Sync{Leader: "a"}), dcs.ErrConflict)
 	if err := put(first.Version, &dcs.Sync{Leader: "a"}); err != nil {
 		t.Fatal(err)
 	}
-	w.is(put(first.Version, nil), dcs.ErrConflict)
+	w.requireErrorIs(put(first.Version, nil), dcs.ErrConflict)
 	if err := put(a.load().Sync.Version, nil); err != nil || a.load().Sync != nil {
 		t.Fatalf("%v, and /sync is %v", err, a.load().Sync)
 	}
@@ -31,7 +31,7 @@ func TestPutSync(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	// Who gives the leader key up may say what /sync says from then on.
+	// A release can set /sync in the same transaction.
 	release := func(says *dcs.Sync) *dcs.Sync {
 		if err := a.Release(t.Context(), dcs.Release{Leader: h.Leader, Sync: says}); err != nil {
 			t.Fatal(err)
@@ -57,5 +57,5 @@ func TestPutSync(t *testing.T) {
 		t.Fatal(err)
 	}
 	w.store.Delete(folder + "leader")
-	w.is(put(a.load().Sync.Version, nil), dcs.ErrConflict)
+	w.requireErrorIs(put(a.load().Sync.Version, nil), dcs.ErrConflict)
 }

@@ -24,7 +24,7 @@ type Update struct {
 //
 //	for now, err := range client.Watch(ctx) {
 //		if err != nil {
-//			log.Print(err) // the store does not answer; the loop goes on when it does
+//			log.Print(err) // the store is unavailable; the loop continues when it is back
 //		}
 //		for _, name := range now.Leaders {
 //			log.Print(name, " leads")
@@ -45,23 +45,23 @@ func (c *Client) Watch(ctx context.Context) iter.Seq2[Update, error] {
 
 // Limits of a watcher's reads.
 const (
-	readTimeout = 10 * time.Second // of one
-	readAgain   = time.Minute      // without a hint: a watch may be lost in silence
+	readTimeout    = 10 * time.Second // timeout of one read
+	rereadInterval = time.Minute      // read even without a hint: a watch may be lost silently
 )
 
 // watcher is one loop over Watch.
 type watcher struct {
-	client   *Client
-	yield    func(Update, error) bool
-	last     Update
-	read     bool   // last was
-	away     bool   // the caller knows that the store does not answer
-	leader   string // who has begun to lead last
-	timeline uint32 // switches of earlier ones are known
+	client         *Client
+	yield          func(Update, error) bool
+	last           Update
+	hasRead        bool   // last holds a successful read
+	outageReported bool   // the current outage was reported to the caller
+	leader         string // the leader that was reported last
+	timeline       uint32 // history lines of earlier timelines are already known
 }
 
-// errLeft says that the caller wants no more.
-var errLeft = errors.New("the loop was left")
+// errCallerStopped means that the caller has left the loop.
+var errCallerStopped = errors.New("the loop was left")
 
 func (w *watcher) run(ctx context.Context) {
 	for pause := time.Duration(0); ctx.Err() == nil; {
@@ -70,16 +70,16 @@ func (w *watcher) run(ctx context.Context) {
 		if err == nil {
 			err = w.follow(ctx, hints)
 		}
-		if ctx.Err() != nil || errors.Is(err, errLeft) {
+		if ctx.Err() != nil || errors.Is(err, errCallerStopped) {
 			return
 		}
-		if err != nil && !w.away {
-			w.away, w.last.Leaders = true, nil
+		if err != nil && !w.outageReported {
+			w.outageReported, w.last.Leaders = true, nil
 			if !w.yield(w.last, fmt.Errorf("watch %s: %w", w.client.prefix, err)) {
 				return
 			}
 		}
-		if pause = min(max(2*pause, firstPause), lastPause); time.Since(began) > time.Second {
+		if pause = min(max(2*pause, minWatchBackoff), maxWatchBackoff); time.Since(began) > time.Second {
 			pause = 0
 		}
 		select {
@@ -91,10 +91,10 @@ func (w *watcher) run(ctx context.Context) {
 
 // follow reads the cluster, and again after each hint, until the watch is lost.
 func (w *watcher) follow(ctx context.Context, hints <-chan Hint) error {
-	again := time.NewTicker(readAgain)
+	again := time.NewTicker(rereadInterval)
 	defer again.Stop()
 	for {
-		if err := w.look(ctx); err != nil {
+		if err := w.readAndYield(ctx); err != nil {
 			return err
 		}
 		select {
@@ -112,8 +112,8 @@ func (w *watcher) follow(ctx context.Context, hints <-chan Hint) error {
 	}
 }
 
-// look reads the cluster and passes it on if it has changed.
-func (w *watcher) look(ctx context.Context) error {
+// readAndYield reads the cluster and yields it if it has changed.
+func (w *watcher) readAndYield(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	c, err := w.client.Load(ctx)
@@ -121,19 +121,19 @@ func (w *watcher) look(ctx context.Context) error {
 		return err
 	}
 	before := w.last.Cluster
-	before.Version = c.Version // of the whole store
-	if w.read && !w.away && reflect.DeepEqual(before, c) {
+	before.Version = c.Version // ignore it: any write to the store changes it
+	if w.hasRead && !w.outageReported && reflect.DeepEqual(before, c) {
 		return nil
 	}
-	w.last, w.read, w.away = Update{c, w.leaders(&c)}, true, false
+	w.last, w.hasRead, w.outageReported = Update{c, w.newLeaders(&c)}, true, false
 	if !w.yield(w.last, nil) {
-		return errLeft
+		return errCallerStopped
 	}
 	return nil
 }
 
-// leaders are those who have begun to lead since the last call.
-func (w *watcher) leaders(c *Cluster) (began []string) {
+// newLeaders returns the members that became leader since the last call.
+func (w *watcher) newLeaders(c *Cluster) (began []string) {
 	lead := func(name string) {
 		if name != "" && name != w.leader {
 			began, w.leader = append(began, name), name
@@ -147,7 +147,8 @@ func (w *watcher) leaders(c *Cluster) (began []string) {
 	if c.Leader != nil {
 		lead(c.Leader.Name)
 	}
-	if now := c.History.Timeline(); !w.read || now > w.timeline { // the key may be away for a while, with all others
+	// Never go back: the history key may be absent for a while, together with all other keys.
+	if now := c.History.Timeline(); !w.hasRead || now > w.timeline {
 		w.timeline = now
 	}
 	return began

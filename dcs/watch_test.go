@@ -11,15 +11,14 @@ import (
 	"github.com/tanist-ha/tanist/dcs/memory"
 )
 
-// leaderships plays clusters whose leader changes: it writes the leader key and the history as an
-// agent does.
-type leaderships struct {
+// leaderSimulator writes the leader key and the history as an agent does.
+type leaderSimulator struct {
 	t       *testing.T
 	backend dcs.Backend
 	history dcs.History
 }
 
-func (l *leaderships) put(key string, value any) {
+func (l *leaderSimulator) put(key string, value any) {
 	l.t.Helper()
 	raw, err := dcs.Marshal(value)
 	if name, ok := value.(string); ok {
@@ -33,16 +32,21 @@ func (l *leaderships) put(key string, value any) {
 	}
 }
 
-func (l *leaderships) leads(name string) { l.put("leader", name) }
+func (l *leaderSimulator) leads(name string) { l.put("leader", name) }
 
-func (l *leaderships) promoted(name string) {
-	l.history = append(l.history, dcs.HistoryLine{Timeline: uint32(len(l.history) + 1), LSN: 1, Reason: "no recovery target specified", Leader: name})
+func (l *leaderSimulator) promoted(name string) {
+	l.history = append(l.history, dcs.HistoryLine{
+		Timeline: uint32(len(l.history) + 1),
+		LSN:      1,
+		Reason:   "no recovery target specified",
+		Leader:   name,
+	})
 	l.put("history", l.history)
 }
 
 func TestWatch(t *testing.T) {
 	store := memory.New(memory.Options{})
-	l := &leaderships{t: t, backend: store.Backend()}
+	l := &leaderSimulator{t: t, backend: store.Backend()}
 	l.leads("a")
 	l.promoted("x")
 	l.promoted("a")
@@ -75,7 +79,7 @@ func TestWatch(t *testing.T) {
 		}
 		step := steps[0]
 		got = append(got, now.Leaders...)
-		if leader := now.Leader; step.now == "" && leader != nil || step.now != "" && (leader == nil || leader.Name != step.now) {
+		if now.LeaderName() != step.now {
 			continue // an Update in the middle of the step
 		}
 		if strings.Join(got, " ") != step.want {
@@ -88,10 +92,10 @@ func TestWatch(t *testing.T) {
 	}
 }
 
-// An outage is told once, and its end by the next Update.
+// An outage is reported once, and the next Update marks its end.
 func TestWatchOverAnOutage(t *testing.T) {
 	store := memory.New(memory.Options{})
-	(&leaderships{t: t, backend: store.Backend()}).leads("a")
+	(&leaderSimulator{t: t, backend: store.Backend()}).leads("a")
 	backend := store.Backend()
 	var down atomic.Bool
 	var refused atomic.Int32
@@ -104,24 +108,24 @@ func TestWatchOverAnOutage(t *testing.T) {
 		}
 		return memory.Served
 	})
-	var told []string
+	var reported []string
 	for now, err := range dcs.NewClient(backend, dcs.Options{Scope: "batman"}).Watch(t.Context()) {
-		said := now.Leader.Name + " " + strings.Join(now.Leaders, " ")
+		summary := now.Leader.Name + " " + strings.Join(now.Leaders, " ")
 		if errors.Is(err, dcs.ErrUnavailable) {
-			said += "away"
+			summary += "away"
 		} else if err != nil {
 			t.Fatal(err)
 		}
-		if told = append(told, said); len(told) == 3 {
+		if reported = append(reported, summary); len(reported) == 3 {
 			break
 		}
-		if len(told) == 1 {
+		if len(reported) == 1 {
 			down.Store(true)
 			backend.BreakWatches()
 		}
 	}
-	if got := strings.Join(told, ", "); got != "a a, a away, a " {
-		t.Errorf("told %q", got)
+	if got := strings.Join(reported, ", "); got != "a a, a away, a " {
+		t.Errorf("reported %q", got)
 	}
 }
 
@@ -136,7 +140,8 @@ func TestWatchEndsWithItsContext(t *testing.T) {
 func TestScopes(t *testing.T) {
 	b := memory.New(memory.Options{}).Backend()
 	for _, key := range []string{
-		"/service/b/leader", "/service/a/leader", "/service/a/config", "/other/c/leader", "/d/config", "/registry/pods/x",
+		"/service/b/leader", "/service/a/leader", "/service/a/config",
+		"/other/c/leader", "/d/config", "/registry/pods/x",
 	} {
 		if _, err := b.Apply(t.Context(), dcs.Txn{Do: []dcs.Write{{Key: key, Value: []byte("x")}}}); err != nil {
 			t.Fatal(err)

@@ -29,17 +29,24 @@ func (s *suite) client(t testing.TB, name string) *dcs.Client {
 	return c
 }
 
-// clientTTL is of the sessions of clients, which are to live for as long as a test.
+// clientTTL is a session TTL that lasts for a whole test.
 func (s *suite) clientTTL() time.Duration { return max(10*s.MinTTL, 10*time.Second) }
 
-func data(role dcs.Role) dcs.MemberData {
-	return dcs.MemberData{ConnURL: "postgres://h:5432/postgres", APIURL: "http://h:8008/patroni", State: dcs.StateRunning, Role: role, Version: "4.1.4"}
+func memberData(role dcs.Role) dcs.MemberData {
+	return dcs.MemberData{
+		ConnURL: "postgres://h:5432/postgres",
+		APIURL:  "http://h:8008/patroni",
+		State:   dcs.StateRunning,
+		Role:    role,
+		Version: "4.1.4",
+	}
 }
 
-// keepAliveAs keeps c's session, at n times the smallest TTL.
+// keepAliveAs keeps c's session alive, with n times clientTTL.
 func (s *suite) keepAliveAs(t testing.TB, c *dcs.Client, n int) dcs.Alive {
 	t.Helper()
-	a, err := c.KeepAlive(s.ctx, dcs.KeepAlive{TTL: s.clientTTL() * time.Duration(n), Member: data(dcs.RoleReplica)})
+	ttl := s.clientTTL() * time.Duration(n)
+	a, err := c.KeepAlive(s.ctx, dcs.KeepAlive{TTL: ttl, Member: memberData(dcs.RoleReplica)})
 	if err != nil {
 		t.Fatalf("keepalive: %v", err)
 	}
@@ -48,7 +55,7 @@ func (s *suite) keepAliveAs(t testing.TB, c *dcs.Client, n int) dcs.Alive {
 
 func (s *suite) acquireBy(t testing.TB, c *dcs.Client, a dcs.Acquire) dcs.Held {
 	t.Helper()
-	a.Expect.IgnoreInitialize, a.Member = true, data(dcs.RolePromoted)
+	a.Expect.IgnoreInitialize, a.Member = true, memberData(dcs.RolePromoted)
 	h, err := c.Acquire(s.ctx, a)
 	if err != nil {
 		t.Fatalf("acquire: %v", err)
@@ -56,11 +63,14 @@ func (s *suite) acquireBy(t testing.TB, c *dcs.Client, a dcs.Acquire) dcs.Held {
 	return h
 }
 
-// renewBy renews h at n times the smallest TTL, and checks that the store shows what came of it.
+// renewBy renews h with n times clientTTL, and checks that the store shows the result.
 func (s *suite) renewBy(t testing.TB, c *dcs.Client, h dcs.Held, n int, optime uint64) dcs.Held {
 	t.Helper()
 	h, err := c.Renew(s.ctx, dcs.Renew{
-		Leader: h.Leader, TTL: s.clientTTL() * time.Duration(n), Member: data(dcs.RolePrimary), Status: &dcs.Status{Optime: optime},
+		Leader: h.Leader,
+		TTL:    s.clientTTL() * time.Duration(n),
+		Member: memberData(dcs.RolePrimary),
+		Status: &dcs.Status{Optime: optime},
 	})
 	if err != nil {
 		t.Fatalf("renew: %v", err)
@@ -89,13 +99,15 @@ func testTerm(t *testing.T, s *suite) {
 	s.keepAliveAs(t, a, 1)
 	s.keepAliveAs(t, b, 1)
 	h := s.acquireBy(t, a, dcs.Acquire{})
-	if _, err := b.Acquire(s.ctx, dcs.Acquire{Expect: dcs.Expect{IgnoreInitialize: true}}); !errors.Is(err, dcs.ErrConflict) {
+	acquire := dcs.Acquire{Expect: dcs.Expect{IgnoreInitialize: true}}
+	if _, err := b.Acquire(s.ctx, acquire); !errors.Is(err, dcs.ErrConflict) {
 		t.Fatalf("a second leader: %v", err)
 	}
 	for i := range uint64(3) {
 		h = s.renewBy(t, a, h, 1, i/2+1)
 	}
-	if err := a.Release(s.ctx, dcs.Release{Leader: h.Leader, Status: &dcs.Status{Optime: 9}, Member: data(dcs.RoleDemoted)}); err != nil {
+	release := dcs.Release{Leader: h.Leader, Status: &dcs.Status{Optime: 9}, Member: memberData(dcs.RoleDemoted)}
+	if err := a.Release(s.ctx, release); err != nil {
 		t.Fatalf("release: %v", err)
 	}
 	c := s.load(t, b)
@@ -106,7 +118,7 @@ func testTerm(t *testing.T, s *suite) {
 	if _, err := a.Renew(s.ctx, dcs.Renew{Leader: h.Leader, TTL: s.clientTTL()}); !errors.Is(err, dcs.ErrConflict) {
 		t.Fatalf("the former leader renews: %v", err)
 	}
-	if err := b.Release(s.ctx, dcs.Release{Leader: hb.Leader, Member: data(dcs.RoleDemoted)}); err != nil {
+	if err := b.Release(s.ctx, dcs.Release{Leader: hb.Leader, Member: memberData(dcs.RoleDemoted)}); err != nil {
 		t.Fatalf("release: %v", err)
 	}
 }
@@ -130,7 +142,7 @@ func testChangedTTL(t *testing.T, s *suite) {
 	if m := s.load(t, a).Members; len(m) != 1 || m[0].Meta.Session != moved.Leader.Session {
 		t.Fatalf("members %+v", m)
 	}
-	if err := a.Release(s.ctx, dcs.Release{Leader: moved.Leader, Member: data(dcs.RoleDemoted)}); err != nil {
+	if err := a.Release(s.ctx, dcs.Release{Leader: moved.Leader, Member: memberData(dcs.RoleDemoted)}); err != nil {
 		t.Fatalf("release: %v", err)
 	}
 }
@@ -147,10 +159,11 @@ func testTakeover(t *testing.T, s *suite) {
 		t.Fatalf("taken over as %+v, want session %s", h.Leader, alive.Session)
 	}
 	h = s.renewBy(t, again, h, 1, 1)
-	if _, err := killed.Renew(s.ctx, dcs.Renew{Leader: old.Meta, TTL: s.clientTTL()}); !errors.Is(err, dcs.ErrConflict) {
+	staleRenew := dcs.Renew{Leader: old.Meta, TTL: s.clientTTL()}
+	if _, err := killed.Renew(s.ctx, staleRenew); !errors.Is(err, dcs.ErrConflict) {
 		t.Fatalf("the earlier run renews: %v", err)
 	}
-	if err := again.Release(s.ctx, dcs.Release{Leader: h.Leader, Member: data(dcs.RoleDemoted)}); err != nil {
+	if err := again.Release(s.ctx, dcs.Release{Leader: h.Leader, Member: memberData(dcs.RoleDemoted)}); err != nil {
 		t.Fatalf("release: %v", err)
 	}
 }

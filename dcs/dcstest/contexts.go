@@ -13,9 +13,9 @@ var contextTests = []test{
 	{name: "context/closed-handle", run: testClosedHandle},
 }
 
-// fails expects that a request was not served, and that nothing claims a definite answer of the
-// store.
-func fails(t testing.TB, what string, err error) {
+// expectNotServed checks that err is ErrUnavailable or ErrUnknown, and does not claim a definite
+// reply from the store.
+func expectNotServed(t testing.TB, what string, err error) {
 	t.Helper()
 	switch {
 	case err == nil:
@@ -27,7 +27,7 @@ func fails(t testing.TB, what string, err error) {
 	}
 }
 
-// testCancelled: each method gives up at once when its context is over, and does nothing.
+// testCancelled checks that each method returns at once and has no effect if its context has ended.
 func testCancelled(t *testing.T, s *suite) {
 	b := s.open(t)
 	x := s.longSession(t, b)
@@ -36,23 +36,24 @@ func testCancelled(t *testing.T, s *suite) {
 	ctx, cancel := context.WithCancel(s.ctx)
 	cancel()
 	_, err := b.Read(ctx, s.prefix)
-	fails(t, "Read", err)
+	expectNotServed(t, "Read", err)
 	_, err = b.Apply(ctx, dcs.Txn{Do: []dcs.Write{{Key: s.key("k"), Value: []byte("w")}}})
-	fails(t, "Apply", err)
+	expectNotServed(t, "Apply", err)
 	_, err = b.OpenSession(ctx, s.MinTTL)
-	fails(t, "OpenSession", err)
+	expectNotServed(t, "OpenSession", err)
 	_, err = x.KeepAlive(ctx)
-	fails(t, "KeepAlive", err)
+	expectNotServed(t, "KeepAlive", err)
 	_, err = x.Confirm(ctx, dcs.Txn{If: []dcs.Cond{{Key: s.key("k"), Session: x.ID()}}})
-	fails(t, "Confirm", err)
-	fails(t, "Close of a session", x.Close(ctx))
+	expectNotServed(t, "Confirm", err)
+	expectNotServed(t, "Close of a session", x.Close(ctx))
 	if hints, err := b.Watch(ctx, s.prefix); err == nil {
-		s.ends(t, hints) // either form is right
+		s.awaitWatchClosed(t, hints) // either form is right
 	} else {
-		fails(t, "Watch", err)
+		expectNotServed(t, "Watch", err)
 	}
 	if got, want := describe(s.read(t, b)), describe(before); got != want {
-		t.Fatalf("requests that were cancelled before they were made changed something:\nbefore\n%s\nafter\n%s", want, got)
+		t.Fatalf("requests that were cancelled before they were made changed something:\nbefore\n%s\nafter\n%s",
+			want, got)
 	}
 }
 
@@ -63,9 +64,9 @@ func testClosedHandle(t *testing.T, s *suite) {
 		t.Fatal(err)
 	}
 	_, err := b.Read(s.ctx, s.prefix)
-	fails(t, "Read", err)
+	expectNotServed(t, "Read", err)
 	_, err = b.Apply(s.ctx, dcs.Txn{Do: []dcs.Write{{Key: s.key("k"), Value: []byte("w")}}})
-	fails(t, "Apply", err)
+	expectNotServed(t, "Apply", err)
 	_, err = x.KeepAlive(s.ctx)
-	fails(t, "KeepAlive", err)
+	expectNotServed(t, "KeepAlive", err)
 }

@@ -9,9 +9,9 @@
 //		})
 //	}
 //
-// With [Harness.Linked] it also disturbs the connection to the store: answers that are lost after
-// the request went through, connections that are cut, hosts that fall silent. [Proxy] does that for
-// every store that is reached over TCP:
+// With [Harness.Linked] it also injects network faults: replies that are lost after the request was
+// applied, connections that are cut, and hosts that stop responding. [Proxy] does that for every
+// store that is reached over TCP:
 //
 //	Linked: func(t testing.TB) (dcs.Backend, dcstest.Link) {
 //		addrs, link := dcstest.Proxy(t, srv.Addr())
@@ -20,21 +20,27 @@
 //
 // Without it those tests are skipped; [Harness.Complete] makes that a failure.
 //
-// The suite uses keys below "/tanist-test/" only, another folder for each test, so that it can run
-// on a store that holds other things. It waits for events, never for a guessed time: a session's
-// end is awaited through a watch, with a generous limit (Harness.Patience) that only a broken store
-// reaches. A store with a clock of its own gives [Harness.Advance]. The tests in which a session
-// has to end run side by side, under the name "waiting", so that a store whose sessions are long is
-// no reason to run the suite rarely.
+// The suite uses only keys below "/tanist-test/", with a separate folder for each test, so it can
+// run on a store that holds other data. It waits for events, never for a guessed time. For example,
+// it awaits a session's end through a watch, with a generous timeout (Harness.Patience) that only a
+// broken store reaches. A store with its own clock provides [Harness.Advance]. Tests that wait for
+// a session to end run concurrently, under the name "waiting", so the suite stays fast even if the
+// store's sessions are long.
 //
-// What it checks, in the words of the contract: a Read sees every write that ended before it and is
-// sorted; a transaction happens whole or not at all; a key that was deleted and created again is
-// another key; sessions end on time, never before their TTL counted from when the last renewal was
-// sent, and take their keys along; a session that lives proves nothing about a key; watches hint at
-// every change or are closed; contexts are honoured; a request whose outcome is unknown is never
-// called a conflict; and concurrent histories are those of a register, and of a register with
-// leases (checked with porcupine).
+// The suite checks that:
 //
-// That it finds what it looks for is shown on broken twins of package memory: see TestTwins and
-// TestMutants.
+//   - a Read is sorted, and sees every write that finished before it;
+//   - a transaction is atomic;
+//   - a key that was deleted and created again is a new incarnation;
+//   - sessions expire on time, never before their TTL has passed since the last renewal was sent,
+//     and their keys are deleted with them;
+//   - a live session proves nothing about a key;
+//   - a watch sends a hint for every change, or is closed;
+//   - contexts are honoured;
+//   - a request whose outcome is unknown is never reported as a conflict;
+//   - concurrent histories are linearizable, for a register and for a register with leases
+//     (checked with porcupine).
+//
+// TestTwins and TestMutants show that the suite detects deliberately broken variants of package
+// memory.
 package dcstest

@@ -23,22 +23,22 @@ var faultTests = []test{
 	{name: "fault/expiry-behind-a-cut", run: testExpiryCut, waits: true},
 }
 
-// deadline of a request that is meant to run into it.
-const short = time.Second
+// shortTimeout is the timeout of a request that is expected to time out.
+const shortTimeout = time.Second
 
-// attempt is a request that a fault meets.
+// attempt is a request that is made during a fault.
 type attempt struct {
 	name string
 	do   func(ctx context.Context) error
-	key  string // what it writes, if anything: proof that it was carried out
+	key  string // the key that it writes, if any; shows whether it was applied
 	err  error
 }
 
-// testFault: whatever is wrong with the way to the store, each request returns when its context
-// ends, none claims an answer of the store, none says "no effect" when there was one, and all is
-// well again when the fault has passed.
+// testFault checks that during a fault each request returns when its context ends, none claims a
+// reply from the store, and none that was applied reports "no effect". It also checks that the
+// backend recovers after the fault.
 func testFault(t *testing.T, s *suite, f Fault) {
-	b, link := s.linked(t)
+	b, link := s.openLinked(t)
 	observer := s.open(t)
 	x := s.longSession(t, b)
 	s.put(t, b, "leader", "a", x)
@@ -50,10 +50,20 @@ func testFault(t *testing.T, s *suite, f Fault) {
 	attempts := []*attempt{
 		{name: "Read", do: func(ctx context.Context) error { _, err := b.Read(ctx, s.prefix); return err }},
 		{name: "compare", do: apply(dcs.Txn{If: []dcs.Cond{led}})},
-		{name: "compare what does not hold", do: apply(dcs.Txn{If: []dcs.Cond{{Key: s.key("leader"), Value: []byte("b")}}})},
-		{name: "create", do: apply(dcs.Txn{If: []dcs.Cond{{Key: s.key("created"), Absent: true}}, Do: write("created")}), key: "created"},
+		{
+			name: "compare what does not hold",
+			do:   apply(dcs.Txn{If: []dcs.Cond{{Key: s.key("leader"), Value: []byte("b")}}}),
+		},
+		{
+			name: "create",
+			do:   apply(dcs.Txn{If: []dcs.Cond{{Key: s.key("created"), Absent: true}}, Do: write("created")}),
+			key:  "created",
+		},
 		{name: "put", do: apply(dcs.Txn{Do: write("put")}), key: "put"},
-		{name: "OpenSession", do: func(ctx context.Context) error { _, err := b.OpenSession(ctx, s.MinTTL); return err }},
+		{name: "OpenSession", do: func(ctx context.Context) error {
+			_, err := b.OpenSession(ctx, s.MinTTL)
+			return err
+		}},
 		{name: "KeepAlive", do: func(ctx context.Context) error { _, err := x.KeepAlive(ctx); return err }},
 		{name: "Confirm", do: func(ctx context.Context) error {
 			_, err := x.Confirm(ctx, dcs.Txn{If: []dcs.Cond{led}, Do: write("confirmed")})
@@ -61,36 +71,36 @@ func testFault(t *testing.T, s *suite, f Fault) {
 		}, key: "confirmed"},
 		{name: "Watch", do: func(ctx context.Context) error {
 			hints, err := b.Watch(ctx, s.prefix)
-			if err == nil { // a store that says so before it has asked loses the watch then
-				s.ends(t, hints)
+			if err == nil { // a backend that returns before contacting the store must close the watch
+				s.awaitWatchClosed(t, hints)
 				err = dcs.ErrUnavailable
 			}
 			return err
 		}},
 	}
 	link(f)
-	s.makeAll(t, attempts)
+	s.runAttempts(t, attempts)
 	link(Healthy)
 	for _, a := range attempts {
-		fails(t, a.name, a.err)
+		expectNotServed(t, a.name, a.err)
 		if a.key != "" && !errors.Is(a.err, dcs.ErrUnknown) && s.get(t, observer, a.key) != nil {
 			t.Errorf("%s: %v, but it was carried out", a.name, a.err)
 		}
 	}
-	s.recovers(t, "read", func(ctx context.Context) error { _, err := b.Read(ctx, s.prefix); return err })
-	s.recovers(t, "confirm", func(ctx context.Context) error {
+	s.awaitReadable(t, b)
+	s.awaitRecovery(t, "confirm", func(ctx context.Context) error {
 		_, err := x.Confirm(ctx, dcs.Txn{If: []dcs.Cond{led}})
 		return err
 	})
 }
 
-// makeAll makes all requests at once, with a short deadline, and waits for their ends.
-func (s *suite) makeAll(t *testing.T, attempts []*attempt) {
+// runAttempts makes all requests concurrently, with a short timeout, and waits for them.
+func (s *suite) runAttempts(t *testing.T, attempts []*attempt) {
 	t.Helper()
 	var wg sync.WaitGroup
 	for _, a := range attempts {
 		wg.Go(func() {
-			ctx, cancel := context.WithTimeout(s.ctx, short)
+			ctx, cancel := context.WithTimeout(s.ctx, shortTimeout)
 			defer cancel()
 			a.err = a.do(ctx)
 		})
@@ -102,18 +112,26 @@ func (s *suite) makeAll(t *testing.T, attempts []*attempt) {
 	select {
 	case <-done:
 	case <-limit.C:
-		t.Fatalf("requests with a deadline of %s have not ended after %s", short, s.Patience)
+		t.Fatalf("requests with a deadline of %s have not ended after %s", shortTimeout, s.Patience)
 	}
 }
 
-// recovers repeats a request until it is served; a definite refusal, or no service at all, fails.
-func (s *suite) recovers(t *testing.T, what string, do func(context.Context) error) {
+// awaitReadable retries a read until it is served.
+func (s *suite) awaitReadable(t *testing.T, b dcs.Backend) {
+	t.Helper()
+	s.awaitRecovery(t, "read", func(ctx context.Context) error { _, err := b.Read(ctx, s.prefix); return err })
+}
+
+// awaitRecovery retries a request until it is served. A definite rejection or a timeout fails the
+// test.
+func (s *suite) awaitRecovery(t *testing.T, what string, do func(context.Context) error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(s.ctx, s.Patience)
 	defer cancel()
 	var err error
 	for ctx.Err() == nil {
-		once, done := context.WithTimeout(s.ctx, 2*short) // also the last one: its error is reported
+		// Not derived from ctx: the last attempt needs its full time too, as its error is reported.
+		once, done := context.WithTimeout(s.ctx, 2*shortTimeout)
 		if err = do(once); err == nil {
 			done()
 			return
@@ -122,16 +140,16 @@ func (s *suite) recovers(t *testing.T, what string, do func(context.Context) err
 			done()
 			t.Fatalf("%s after a fault: %v", what, err)
 		}
-		s.tick(t, 50*time.Millisecond) // a bounded pace
+		s.waitFor(t, 50*time.Millisecond) // limit the retry rate
 		done()
 	}
 	t.Fatalf("%s: the handle does not recover: %v", what, err)
 }
 
-// testSlow: on a slow way everything works, and a session is counted from when its renewal was
-// sent.
+// testSlow checks that everything works on a slow link, and that a session's TTL counts from when
+// its renewal was sent.
 func testSlow(t *testing.T, s *suite) {
-	b, link := s.linked(t)
+	b, link := s.openLinked(t)
 	observer := s.open(t)
 	link(Slow)
 	s.await(t, b, "another's write is seen", func(snap dcs.Snapshot) bool {
@@ -144,31 +162,31 @@ func testSlow(t *testing.T, s *suite) {
 	if !errors.Is(err, dcs.ErrConflict) {
 		t.Fatalf("got %v, want ErrConflict", err)
 	}
-	x, sent := s.alive(t, b, "leader")
-	s.endsAfter(t, observer, x, "leader", sent)
+	x, sent := s.putWithShortSession(t, b, "leader")
+	s.expectExpiryAfterTTL(t, observer, x, "leader", sent)
 }
 
-// testUnknown loses the answers to a write from some moment on: before it was sent, and then, on a
-// slow way, after ever more of its round trips, as not every store does a transaction in one.
-// Whatever was lost, a write that was carried out is never called a conflict, nor without effect.
+// testUnknown drops the replies to a write, first from the start, and then, on a slow link, after
+// more and more round trips (some stores need several for a transaction). A write that was applied
+// must never be reported as a conflict or as having had no effect.
 func testUnknown(t *testing.T, s *suite) {
 	observer := s.open(t)
 	var wg sync.WaitGroup
 	var met atomic.Int32
 	for n := range 10 {
-		b, link := s.linked(t)
+		b, link := s.openLinked(t)
 		wg.Go(func() {
 			for _, tx := range s.leaderChanges(t, observer, fmt.Sprint(n)) {
 				s.read(t, b) // connected
 				healed := loseReplies(link, n)
-				ctx, cancel := context.WithTimeout(s.ctx, 3*short)
+				ctx, cancel := context.WithTimeout(s.ctx, 3*shortTimeout)
 				_, err := b.Apply(ctx, tx)
 				cancel()
 				healed()
-				if s.judge(t, observer, tx, err) {
+				if s.checkOutcome(t, observer, tx, err) {
 					met.Add(1)
 				}
-				s.recovers(t, "read", func(ctx context.Context) error { _, err := b.Read(ctx, s.prefix); return err })
+				s.awaitReadable(t, b)
 			}
 		})
 	}
@@ -176,8 +194,8 @@ func testUnknown(t *testing.T, s *suite) {
 	t.Logf("%d writes were carried out, and of unknown fate", met.Load())
 }
 
-// loseReplies loses the answers from now on, or, on a slow way, after about n round trips. The
-// function that it returns ends that.
+// loseReplies drops replies from now on, or, if n > 0, after about n round trips on a slow link.
+// The returned function ends the fault.
 func loseReplies(link Link, n int) (heal func()) {
 	if n == 0 {
 		link(LostReplies)
@@ -185,7 +203,7 @@ func loseReplies(link Link, n int) (heal func()) {
 	}
 	link(Slow)
 	lost := make(chan struct{})
-	lose := time.AfterFunc(slowness*time.Duration(2*n)-slowness/2, func() {
+	lose := time.AfterFunc(slowLinkDelay*time.Duration(2*n)-slowLinkDelay/2, func() {
 		defer close(lost)
 		link(LostReplies)
 	})
@@ -197,18 +215,19 @@ func loseReplies(link Link, n int) (heal func()) {
 	}
 }
 
-// judge checks what is said of a change whose conditions held and which nobody else makes, and
-// reports whether it was made and is unknown.
-func (s *suite) judge(t *testing.T, observer dcs.Backend, tx dcs.Txn, err error) bool {
+// checkOutcome checks the error of an uncontended transaction whose conditions held. It reports
+// whether the transaction was applied although its outcome was unknown.
+func (s *suite) checkOutcome(t *testing.T, observer dcs.Backend, tx dcs.Txn, err error) bool {
 	t.Helper()
-	made := s.made(t, observer, tx)
+	made := s.wasApplied(t, observer, tx)
 	unknown := errors.Is(err, dcs.ErrUnknown)
 	switch {
 	case err == nil && !made:
 		t.Errorf("%+v is said to be done, and is not", tx)
 	case errors.Is(err, dcs.ErrConflict):
 		t.Errorf("%+v (made: %v) met nobody, and is called a conflict: %v", tx, made, err)
-	case err != nil && !unknown && !errors.Is(err, dcs.ErrUnavailable), unknown && errors.Is(err, dcs.ErrUnavailable):
+	case err != nil && !unknown && !errors.Is(err, dcs.ErrUnavailable),
+		unknown && errors.Is(err, dcs.ErrUnavailable):
 		t.Errorf("%+v (made: %v) is neither unknown nor unavailable: %v", tx, made, err)
 	case err != nil && !unknown && made:
 		t.Errorf("%+v was made, and is said to have had no effect: %v", tx, err)
@@ -216,16 +235,16 @@ func (s *suite) judge(t *testing.T, observer dcs.Backend, tx dcs.Txn, err error)
 	return unknown && made
 }
 
-func (s *suite) made(t testing.TB, b dcs.Backend, tx dcs.Txn) bool {
+func (s *suite) wasApplied(t testing.TB, b dcs.Backend, tx dcs.Txn) bool {
 	t.Helper()
 	e := find(s.read(t, b), tx.Do[0].Key)
 	return e != nil && string(e.Value) == string(tx.Do[0].Value)
 }
 
-// testRepeated: a client library that sends a request again, because the answer to the first was
-// lost, gets the store's "no" to the second, which says nothing about the first.
+// testRepeated covers client libraries that resend a request after a lost reply. The store rejects
+// the second request, which says nothing about the outcome of the first.
 func testRepeated(t *testing.T, s *suite) {
-	b, link := s.linked(t)
+	b, link := s.openLinked(t)
 	observer := s.open(t)
 	for _, tx := range s.leaderChanges(t, observer, "") {
 		s.read(t, b)
@@ -233,50 +252,56 @@ func testRepeated(t *testing.T, s *suite) {
 		result := make(chan error, 1)
 		ctx, cancel := context.WithTimeout(s.ctx, s.Patience)
 		go func() { _, err := b.Apply(ctx, tx); result <- err }()
-		for since := time.Now(); time.Since(since) < short && !s.made(t, observer, tx); {
-			s.tick(t, 10*time.Millisecond) // a store that needs several round trips gets stuck in the first one
+		for since := time.Now(); time.Since(since) < shortTimeout && !s.wasApplied(t, observer, tx); {
+			s.waitFor(t, 10*time.Millisecond) // a store that needs several round trips gets stuck in the first one
 		}
 		link(Healthy) // and the connections that lost answers are closed
 		err := <-result
 		cancel()
-		s.judge(t, observer, tx, err)
-		s.recovers(t, "read", func(ctx context.Context) error { _, err := b.Read(ctx, s.prefix); return err })
+		s.checkOutcome(t, observer, tx, err)
+		s.awaitReadable(t, b)
 	}
 }
 
-// leaderChanges are an acquire and a conditional write, whose conditions do not hold any more once
-// they have been made.
+// leaderChanges returns an acquire and a conditional write. Each invalidates its own condition when
+// it is applied.
 func (s *suite) leaderChanges(t *testing.T, b dcs.Backend, id string) []dcs.Txn {
 	t.Helper()
 	v := s.create(t, b, "sync"+id, "s")
 	return []dcs.Txn{
-		{If: []dcs.Cond{{Key: s.key("leader" + id), Absent: true}}, Do: []dcs.Write{{Key: s.key("leader" + id), Value: []byte("a")}}},
-		{If: []dcs.Cond{{Key: s.key("sync" + id), Version: v, Created: v}}, Do: []dcs.Write{{Key: s.key("sync" + id), Value: []byte("t")}}},
+		{
+			If: []dcs.Cond{{Key: s.key("leader" + id), Absent: true}},
+			Do: []dcs.Write{{Key: s.key("leader" + id), Value: []byte("a")}},
+		},
+		{
+			If: []dcs.Cond{{Key: s.key("sync" + id), Version: v, Created: v}},
+			Do: []dcs.Write{{Key: s.key("sync" + id), Value: []byte("t")}},
+		},
 	}
 }
 
-// testWatchLoss: a change that a fault hides from a watch is told afterwards, or the watch is
+// testWatchLoss checks that a change during a fault is reported afterwards, or that the watch is
 // closed.
 func testWatchLoss(t *testing.T, s *suite) {
 	for _, f := range []Fault{Cut, LostReplies, Silent} {
 		t.Run(f.String(), func(t *testing.T) {
-			b, link := s.linked(t)
+			b, link := s.openLinked(t)
 			observer := s.open(t)
 			for round := range 2 {
-				hints := s.working(t, b, observer, fmt.Sprint(round))
+				hints := s.openWorkingWatch(t, b, observer, fmt.Sprint(round))
 				link(f)
 				s.put(t, observer, "hidden", fmt.Sprint(round), nil)
 				link(Healthy)
 				s.expectOrEnd(t, hints, "hidden")
-				s.recovers(t, "read", func(ctx context.Context) error { _, err := b.Read(ctx, s.prefix); return err })
+				s.awaitReadable(t, b)
 			}
 		})
 	}
 }
 
-// working returns a watch of b that has told of a change. A loaded store may close one before that,
-// which is no silence.
-func (s *suite) working(t testing.TB, b, observer dcs.Backend, value string) <-chan dcs.Hint {
+// openWorkingWatch returns a watch of b that has reported a change. It retries, because a store
+// under load may close a watch early, which the contract allows.
+func (s *suite) openWorkingWatch(t testing.TB, b, observer dcs.Backend, value string) <-chan dcs.Hint {
 	t.Helper()
 	for range 5 {
 		hints := s.watch(t, b)
@@ -290,7 +315,7 @@ func (s *suite) working(t testing.TB, b, observer dcs.Backend, value string) <-c
 }
 
 // expectOrEnd waits for a hint of name, or for the end of the watch. It reports whether the watch
-// goes on.
+// is still open.
 func (s *suite) expectOrEnd(t testing.TB, hints <-chan dcs.Hint, name string) (open bool) {
 	t.Helper()
 	limit := time.NewTimer(s.Patience)
@@ -308,25 +333,25 @@ func (s *suite) expectOrEnd(t testing.TB, hints <-chan dcs.Hint, name string) (o
 	}
 }
 
-// testExpiryCut: a session whose owner is cut off ends by itself, not before its TTL, and nothing
-// renews it behind the owner's back; the owner learns of it when he is back.
+// testExpiryCut checks that the session of a disconnected client expires, not before its TTL, and
+// that nothing renews it in the background. The client learns of the expiry when it reconnects.
 func testExpiryCut(t *testing.T, s *suite) {
-	b, link := s.linked(t)
+	b, link := s.openLinked(t)
 	observer := s.open(t)
-	x, sent := s.alive(t, b, "leader")
+	x, sent := s.putWithShortSession(t, b, "leader")
 	link(Cut)
-	s.endsAfter(t, observer, x, "leader", sent)
+	s.expectExpiryAfterTTL(t, observer, x, "leader", sent)
 	link(Healthy)
 	ctx, cancel := context.WithTimeout(s.ctx, s.Patience)
 	defer cancel()
 	var err error
 	for ctx.Err() == nil && !errors.Is(err, dcs.ErrSessionLost) {
-		once, done := context.WithTimeout(ctx, 2*short)
+		once, done := context.WithTimeout(ctx, 2*shortTimeout)
 		if _, err = x.KeepAlive(once); err == nil {
 			t.Error("keepalive of a session that has ended: no error")
 		}
 		done()
-		s.tick(t, 50*time.Millisecond)
+		s.waitFor(t, 50*time.Millisecond)
 	}
 	if !errors.Is(err, dcs.ErrSessionLost) {
 		t.Fatalf("keepalive of a session that has ended: %v", err)

@@ -29,17 +29,17 @@ type Harness struct {
 	// Complete makes it a failure if a test would have to be skipped because the Harness lacks what
 	// it needs.
 	Complete bool
-	// MinTTL is the shortest TTL that can be asked for without being raised (0: one second). Tests
-	// of expiry last a few times as long, side by side.
+	// MinTTL is the shortest TTL that the store grants without raising it. The default is one
+	// second. Tests of expiry last a few times as long, and run concurrently.
 	MinTTL time.Duration
 	// Advance moves the store's clock, where it has one of its own, and ends the sessions that are
 	// overdue then. Nil: real time.
 	Advance func(d time.Duration)
-	// Patience is how long an event may take that a correct store does produce, beyond TTLs. 0: 30
-	// seconds.
+	// Patience is the timeout, on top of TTLs, for an event that a correct store must produce. The
+	// default is 30 seconds.
 	Patience time.Duration
-	// NoLeakCheck leaves the search for forgotten goroutines out, for a store that runs in this
-	// process, or runs of the suite side by side.
+	// NoLeakCheck disables the check for leaked goroutines. Set it if the store runs in this
+	// process, or if several suites run concurrently.
 	NoLeakCheck bool
 }
 
@@ -54,7 +54,9 @@ func Run(t *testing.T, h Harness) {
 	if h.Patience == 0 {
 		h.Patience = 30 * time.Second
 	}
-	groups := [][]test{keyTests, txnTests, sessionTests, watchTests, contextTests, raceTests, clientTests, faultTests, leaseTests}
+	groups := [][]test{
+		keyTests, txnTests, sessionTests, watchTests, contextTests, raceTests, clientTests, faultTests, leaseTests,
+	}
 	for _, tt := range slices.Concat(groups...) {
 		if !tt.waits {
 			t.Run(tt.name, func(t *testing.T) { h.run(t, tt) })
@@ -63,8 +65,8 @@ func Run(t *testing.T, h Harness) {
 	t.Run("waiting", func(t *testing.T) { h.runWaiting(t, slices.Concat(groups...)) })
 }
 
-// runWaiting runs the tests in which time passes: all at once, as they use no processor, unless
-// they move one clock. (t.Parallel would run as many as there are processors.)
+// runWaiting runs the tests that wait for time to pass. They use no CPU, so they all run at once,
+// unless they share a fake clock. (t.Parallel would run only as many as there are CPUs.)
 func (h Harness) runWaiting(t *testing.T, tests []test) {
 	h.checkLeaks(t)
 	h.NoLeakCheck = true
@@ -85,8 +87,8 @@ func (h Harness) runWaiting(t *testing.T, tests []test) {
 type test struct {
 	name     string
 	run      func(t *testing.T, s *suite)
-	waits    bool // time passes in it: it runs beside others
-	realTime bool // it makes no sense on a clock that the test advances
+	waits    bool // it waits for time to pass, and runs concurrently with others
+	realTime bool // it is skipped on a fake clock
 }
 
 // suite is what one subtest works with.
@@ -106,7 +108,8 @@ func (h Harness) run(t *testing.T, tt test) {
 	tt.run(t, &suite{Harness: h, ctx: ctx, prefix: "/tanist-test/" + hex.EncodeToString(id[:]) + "/"})
 }
 
-// checkLeaks looks for forgotten goroutines when t ends, after everything that is registered later.
+// checkLeaks checks for leaked goroutines when t ends, after all cleanups that are registered
+// later.
 func (h Harness) checkLeaks(t *testing.T) {
 	if !h.NoLeakCheck {
 		old := goleak.IgnoreCurrent()
@@ -130,8 +133,9 @@ func closeAfter(t testing.TB, b dcs.Backend) {
 	})
 }
 
-// linked returns a fresh handle and the Link to disturb it; both end, healthy, with the test.
-func (s *suite) linked(t testing.TB) (dcs.Backend, Link) {
+// openLinked returns a fresh handle and its Link. At the test's end the link is healed and the
+// handle closed.
+func (s *suite) openLinked(t testing.TB) (dcs.Backend, Link) {
 	t.Helper()
 	if s.Linked == nil {
 		if s.Complete {
@@ -168,9 +172,9 @@ func (s *suite) get(t testing.TB, b dcs.Backend, name string) *dcs.Entry {
 	return nil
 }
 
-// must applies tx. A write without conditions is made again where its outcome is unknown, as it can
-// be on a busy machine.
-func (s *suite) must(t testing.TB, b dcs.Backend, tx dcs.Txn) dcs.Applied {
+// mustApply applies tx. It retries an unconditional write whose outcome is unknown, which can
+// happen on a busy machine.
+func (s *suite) mustApply(t testing.TB, b dcs.Backend, tx dcs.Txn) dcs.Applied {
 	t.Helper()
 	a, err := b.Apply(s.ctx, tx)
 	for err != nil && len(tx.If) == 0 && errors.Is(err, dcs.ErrUnknown) && s.ctx.Err() == nil {
@@ -185,14 +189,17 @@ func (s *suite) must(t testing.TB, b dcs.Backend, tx dcs.Txn) dcs.Applied {
 // put writes one key without conditions.
 func (s *suite) put(t testing.TB, b dcs.Backend, name, value string, x dcs.Session) dcs.Applied {
 	t.Helper()
-	return s.must(t, b, dcs.Txn{Do: []dcs.Write{{Key: s.key(name), Value: []byte(value), Session: x}}})
+	return s.mustApply(t, b, dcs.Txn{Do: []dcs.Write{{Key: s.key(name), Value: []byte(value), Session: x}}})
 }
 
 // create writes a new key, and returns its version. Unlike with put, an attempt that arrives after
 // its repetition changes nothing.
 func (s *suite) create(t testing.TB, b dcs.Backend, name, value string) dcs.Version {
 	t.Helper()
-	tx := dcs.Txn{If: []dcs.Cond{{Key: s.key(name), Absent: true}}, Do: []dcs.Write{{Key: s.key(name), Value: []byte(value)}}}
+	tx := dcs.Txn{
+		If: []dcs.Cond{{Key: s.key(name), Absent: true}},
+		Do: []dcs.Write{{Key: s.key(name), Value: []byte(value)}},
+	}
 	for again := false; ; again = true {
 		a, err := b.Apply(s.ctx, tx)
 		if err == nil {
@@ -209,25 +216,25 @@ func (s *suite) create(t testing.TB, b dcs.Backend, name, value string) dcs.Vers
 
 func (s *suite) delete(t testing.TB, b dcs.Backend, name string) dcs.Applied {
 	t.Helper()
-	return s.must(t, b, dcs.Txn{Do: []dcs.Write{{Key: s.key(name), Delete: true}}})
+	return s.mustApply(t, b, dcs.Txn{Do: []dcs.Write{{Key: s.key(name), Delete: true}}})
 }
 
 func (s *suite) session(t testing.TB, b dcs.Backend) dcs.Session {
 	t.Helper()
-	return s.sessionOf(t, b, s.MinTTL)
+	return s.sessionWithTTL(t, b, s.MinTTL)
 }
 
-// longSession does not end while a test disturbs things.
+// longSession opens a session that outlasts the faults of a test.
 func (s *suite) longSession(t testing.TB, b dcs.Backend) dcs.Session {
 	t.Helper()
-	return s.sessionOf(t, b, max(s.MinTTL, time.Minute))
+	return s.sessionWithTTL(t, b, max(s.MinTTL, time.Minute))
 }
 
-func (s *suite) sessionOf(t testing.TB, b dcs.Backend, ttl time.Duration) dcs.Session {
+func (s *suite) sessionWithTTL(t testing.TB, b dcs.Backend, ttl time.Duration) dcs.Session {
 	t.Helper()
 	began := time.Now()
 	x, err := b.OpenSession(s.ctx, ttl)
-	for tries := 1; stalled(err, began, ttl) && tries < 10; tries++ {
+	for tries := 1; isCausedByStall(err, began, ttl) && tries < 10; tries++ {
 		began = time.Now()
 		x, err = b.OpenSession(s.ctx, ttl)
 	}
@@ -240,9 +247,10 @@ func (s *suite) sessionOf(t testing.TB, b dcs.Backend, ttl time.Duration) dcs.Se
 	return x
 }
 
-// alive opens a short session, puts name under it, and keeps it alive once: since sent. On a
-// machine that was too busy for that within the session's TTL it begins anew.
-func (s *suite) alive(t testing.TB, b dcs.Backend, name string) (x dcs.Session, sent time.Time) {
+// putWithShortSession opens a short session, writes name under it, and renews it once. It returns
+// the time from which the TTL counts. It starts over if the machine was too busy to finish within
+// the TTL.
+func (s *suite) putWithShortSession(t testing.TB, b dcs.Backend, name string) (x dcs.Session, sent time.Time) {
 	t.Helper()
 	for range 10 {
 		opened := time.Now()
@@ -253,9 +261,9 @@ func (s *suite) alive(t testing.TB, b dcs.Backend, name string) (x dcs.Session, 
 			_, err = x.KeepAlive(s.ctx)
 		}
 		if err == nil {
-			return x, since(x, sent)
+			return x, ttlStart(x, sent)
 		}
-		if !stalled(err, opened, x.TTL()) {
+		if !isCausedByStall(err, opened, x.TTL()) {
 			t.Fatalf("%s after a session of %s was opened: %v", time.Since(opened), x.TTL(), err)
 		}
 	}
@@ -263,15 +271,16 @@ func (s *suite) alive(t testing.TB, b dcs.Backend, name string) (x dcs.Session, 
 	return nil, sent
 }
 
-// stalled reports whether a busy machine explains err: d has passed, and the session has ended or
-// the store gave no answer. A store whose members were stalled elects a new leader, and drops the
-// requests that were under way.
-func stalled(err error, since time.Time, d time.Duration) bool {
-	return time.Since(since) >= d && (errors.Is(err, dcs.ErrSessionLost) || errors.Is(err, dcs.ErrUnknown) || errors.Is(err, dcs.ErrUnavailable))
+// isCausedByStall reports whether a busy machine explains err: d has passed, and the session has
+// ended or the store did not reply. A store whose members were stalled elects a new leader, and
+// drops the requests in flight.
+func isCausedByStall(err error, since time.Time, d time.Duration) bool {
+	return time.Since(since) >= d &&
+		(errors.Is(err, dcs.ErrSessionLost) || errors.Is(err, dcs.ErrUnknown) || errors.Is(err, dcs.ErrUnavailable))
 }
 
-// refused expects err to be target, and the folder to be as before.
-func (s *suite) refused(t testing.TB, b dcs.Backend, before dcs.Snapshot, err, target error) {
+// expectRejected checks that err is target, and that the folder still matches before.
+func (s *suite) expectRejected(t testing.TB, b dcs.Backend, before dcs.Snapshot, err, target error) {
 	t.Helper()
 	if !errors.Is(err, target) {
 		t.Fatalf("got error %v, want %v", err, target)
@@ -284,7 +293,7 @@ func (s *suite) refused(t testing.TB, b dcs.Backend, before dcs.Snapshot, err, t
 	}
 }
 
-// await reads until done says so, woken by hints.
+// await reads after each hint until done returns true.
 func (s *suite) await(t testing.TB, b dcs.Backend, what string, done func(dcs.Snapshot) bool) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(s.ctx, s.Patience+3*s.MinTTL)
@@ -301,7 +310,7 @@ func (s *suite) await(t testing.TB, b dcs.Backend, what string, done func(dcs.Sn
 			}
 			if done(snap) {
 				cancel()
-				s.ends(t, hints)
+				s.awaitWatchClosed(t, hints)
 				return
 			}
 			_, open = <-hints
@@ -335,7 +344,8 @@ func describe(snap dcs.Snapshot) string {
 		if len(v) > 40 {
 			v = v[:40] + "..."
 		}
-		b.WriteString(e.Key + " = " + v + " version " + itoa(e.Version) + " created " + itoa(e.Created) + " session " + e.Session + "\n")
+		b.WriteString(e.Key + " = " + v + " version " + itoa(e.Version) + " created " + itoa(e.Created) +
+			" session " + e.Session + "\n")
 	}
 	return b.String()
 }

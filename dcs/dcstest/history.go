@@ -9,17 +9,18 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// never is when an operation returns that may have happened, may still happen, or may not. A model
-// must accept it in every state.
-const never = math.MaxInt64
+// neverReturns is the return time of an operation that may or may not happen, now or later. A model
+// must accept such an operation in every state.
+const neverReturns = math.MaxInt64
 
-// linearizable fails t unless the history fits the model.
-func (s *suite) linearizable(t *testing.T, model porcupine.Model, history []porcupine.Operation) {
+// expectLinearizable fails t unless the history fits the model.
+func (s *suite) expectLinearizable(t *testing.T, model porcupine.Model, history []porcupine.Operation) {
 	t.Helper()
-	switch verdict(model, history, s.Patience) {
+	switch checkHistory(model, history, s.Patience) {
 	case porcupine.Illegal:
 		for _, op := range history {
-			t.Logf("client %d [%s, %s] %s", op.ClientId, time.Duration(op.Call), time.Duration(op.Return), model.DescribeOperation(op.Input, op.Output))
+			t.Logf("client %d [%s, %s] %s", op.ClientId, time.Duration(op.Call), time.Duration(op.Return),
+				model.DescribeOperation(op.Input, op.Output))
 		}
 		t.Fatal("the history is not linearizable")
 	case porcupine.Unknown:
@@ -27,15 +28,16 @@ func (s *suite) linearizable(t *testing.T, model porcupine.Model, history []porc
 	}
 }
 
-// verdict is porcupine's, from a smaller search. An operation that never returns and changes
-// nothing fits anywhere, so each one would double the search, and a slow store makes many. Here it
-// fits only after the end of the history.
-func verdict(model porcupine.Model, history []porcupine.Operation, limit time.Duration) porcupine.CheckResult {
+// checkHistory returns porcupine's result, from a smaller search. An operation that never returns
+// and changes nothing fits anywhere, so each one would double the search, and a slow store produces
+// many. Here such an operation fits only after the end of the history.
+func checkHistory(model porcupine.Model, history []porcupine.Operation, limit time.Duration) porcupine.CheckResult {
 	type end struct{} // the last operation that returns, and the state after it
 	type pending struct{ input any }
-	history = append(slices.Clone(history), porcupine.Operation{Input: end{}, Call: never - 2, Return: never - 1})
+	last := porcupine.Operation{Input: end{}, Call: neverReturns - 2, Return: neverReturns - 1}
+	history = append(slices.Clone(history), last)
 	for i, op := range history {
-		if op.Return == never {
+		if op.Return == neverReturns {
 			history[i].Input = pending{op.Input}
 		}
 	}

@@ -14,7 +14,7 @@ func itoa(v dcs.Version) string { return strconv.FormatInt(int64(v), 10) }
 
 var keyTests = []test{
 	{name: "keys/write-read-delete", run: testCRUD},
-	{name: "keys/read-sees-what-was-written", run: testFresh},
+	{name: "keys/read-sees-what-was-written", run: testReadSeesWrites},
 	{name: "keys/sorted-and-exact-prefix", run: testSorted},
 	{name: "keys/large-value", run: testLargeValue},
 	{name: "keys/any-bytes", run: testAnyBytes},
@@ -54,8 +54,8 @@ func testCRUD(t *testing.T, s *suite) {
 	s.delete(t, a, "k") // absent: no error
 }
 
-// testFresh: a Read sees all writes that ended before it, whoever made them.
-func testFresh(t *testing.T, s *suite) {
+// testReadSeesWrites checks that a Read sees all writes that finished before it, from any handle.
+func testReadSeesWrites(t *testing.T, s *suite) {
 	a, b := s.open(t), s.open(t)
 	for i := range 30 {
 		want := fmt.Sprint(i)
@@ -106,13 +106,13 @@ func testAnyBytes(t *testing.T, s *suite) {
 	if e := s.get(t, b, "raw"); e == nil || !bytes.Equal(e.Value, raw) {
 		t.Fatalf("bytes did not come back as written: %q", e.Value)
 	}
-	s.must(t, b, dcs.Txn{If: []dcs.Cond{{Key: s.key("raw"), Value: raw}}}) // and compare
+	s.mustApply(t, b, dcs.Txn{If: []dcs.Cond{{Key: s.key("raw"), Value: raw}}}) // and compare
 }
 
 func testOwnCopy(t *testing.T, s *suite) {
 	b := s.open(t)
 	v := []byte("before")
-	s.must(t, b, dcs.Txn{Do: []dcs.Write{{Key: s.key("k"), Value: v}}})
+	s.mustApply(t, b, dcs.Txn{Do: []dcs.Write{{Key: s.key("k"), Value: v}}})
 	copy(v, "after!")
 	if e := s.get(t, b, "k"); string(e.Value) != "before" {
 		t.Fatalf("the caller's later change of his buffer shows in the store: %q", e.Value)

@@ -36,13 +36,13 @@ type Stored struct {
 	Bound bool // it ends with a session: a lease, a lock, an ephemeral node
 }
 
-// Inspect reads what the store holds below a folder ("/namespace/scope/") without the backend, by
-// the store's own names of the keys.
+// Inspect reads the keys below a folder ("/namespace/scope/") directly from the store, bypassing
+// the backend. It returns them under the store's own names.
 type Inspect func(t testing.TB, folder string) map[string]Stored
 
 // Layout has a [dcs.Client] write every key of a cluster through a backend, and compares names,
-// values and lifetimes with Patroni's. The store's name of a key is name(key), where key begins
-// with a slash; nil: the key itself.
+// values and lifetimes with Patroni's. The function name maps a key, which begins with a slash, to
+// the store's name for it. If name is nil, the two are the same.
 func Layout(t *testing.T, b dcs.Backend, name func(key string) string, inspect Inspect) {
 	t.Helper()
 	if name == nil {
@@ -50,7 +50,8 @@ func Layout(t *testing.T, b dcs.Backend, name func(key string) string, inspect I
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
-	l := &layout{ctx: ctx, t: t, c: dcs.NewClient(b, dcs.Options{Namespace: "tanist-layout", Scope: "batman", Name: "n1"})}
+	client := dcs.NewClient(b, dcs.Options{Namespace: "tanist-layout", Scope: "batman", Name: "n1"})
+	l := &layoutWriter{ctx: ctx, t: t, c: client}
 	if c, err := l.c.Load(ctx); err != nil || len(c.Members) > 0 || c.Leader != nil {
 		t.Fatalf("the folder %s is not empty: %+v, %v", l.c.Prefix(), c, err)
 	}
@@ -85,15 +86,15 @@ func Layout(t *testing.T, b dcs.Backend, name func(key string) string, inspect I
 	l.must(l.c.Close(ctx))
 }
 
-// layout writes keys, and notes what must stand there.
-type layout struct {
+// layoutWriter writes keys, and records their expected values.
+type layoutWriter struct {
 	ctx  context.Context
 	t    *testing.T
 	c    *dcs.Client
 	held dcs.Held
 }
 
-func (l *layout) must(err error) {
+func (l *layoutWriter) must(err error) {
 	l.t.Helper()
 	if err != nil {
 		l.t.Fatal(err)
@@ -101,7 +102,7 @@ func (l *layout) must(err error) {
 }
 
 // golden reads a golden value into v, and returns it as it must be stored.
-func (l *layout) golden(name string, v any) Stored {
+func (l *layoutWriter) golden(name string, v any) Stored {
 	l.t.Helper()
 	text := Golden(l.t, name)
 	if v != nil {
@@ -112,7 +113,7 @@ func (l *layout) golden(name string, v any) Stored {
 
 const layoutTTL = 30 * time.Second
 
-func (l *layout) bootstrap() map[string]Stored {
+func (l *layoutWriter) bootstrap() map[string]Stored {
 	l.t.Helper()
 	want := map[string]Stored{}
 	var m dcs.MemberData
@@ -123,14 +124,14 @@ func (l *layout) bootstrap() map[string]Stored {
 	l.must(err)
 	_, err = l.c.Initialize(l.ctx)
 	l.must(err)
-	// as Patroni's while somebody bootstraps, but that it ends with him
+	// The same value as during Patroni's bootstrap, but bound to the session.
 	want["initialize"] = Stored{Value: "", Bound: true}
 	want["config"] = l.golden("patroni/config", nil)
 	l.must(l.c.PutConfig(l.ctx, 0, []byte(strings.ReplaceAll(want["config"].Value, ",", ", "))))
 	return want
 }
 
-func (l *layout) lead(want map[string]Stored) {
+func (l *layoutWriter) lead(want map[string]Stored) {
 	l.t.Helper()
 	var m dcs.MemberData
 	member := l.golden("tanist/members/n1", &m)
@@ -149,7 +150,13 @@ func (l *layout) lead(want map[string]Stored) {
 	var status dcs.Status
 	var failsafe map[string]string
 	want["status"], want["failsafe"] = l.golden("patroni/status", &status), l.golden("patroni/failsafe", &failsafe)
-	l.held, err = l.c.Renew(l.ctx, dcs.Renew{Leader: l.held.Leader, TTL: layoutTTL, Member: m, Status: &status, Failsafe: failsafe})
+	l.held, err = l.c.Renew(l.ctx, dcs.Renew{
+		Leader:   l.held.Leader,
+		TTL:      layoutTTL,
+		Member:   m,
+		Status:   &status,
+		Failsafe: failsafe,
+	})
 	l.must(err)
 
 	var history dcs.History
@@ -161,10 +168,11 @@ func (l *layout) lead(want map[string]Stored) {
 		At        time.Time `json:"scheduled_at"`
 	}
 	want["failover"] = l.golden("patroni/failover", &failover)
-	l.must(l.c.PutFailover(l.ctx, 0, dcs.Failover{Leader: failover.Leader, Candidate: failover.Candidate, ScheduledAt: &failover.At}))
+	request := dcs.Failover{Leader: failover.Leader, Candidate: failover.Candidate, ScheduledAt: &failover.At}
+	l.must(l.c.PutFailover(l.ctx, 0, request))
 }
 
-func (l *layout) release(want map[string]Stored) {
+func (l *layoutWriter) release(want map[string]Stored) {
 	l.t.Helper()
 	cluster, err := l.c.Load(l.ctx)
 	l.must(err)

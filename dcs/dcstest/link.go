@@ -28,8 +28,8 @@ func (f Fault) String() string {
 // be called from any goroutine.
 type Link func(Fault)
 
-// slowness is how late each piece of data arrives on a slow way, in each direction.
-const slowness = 50 * time.Millisecond
+// slowLinkDelay is the delay of a Slow link, in each direction.
+const slowLinkDelay = 50 * time.Millisecond
 
 // Proxy starts a TCP proxy in front of each target (host:port, or SCHEME://host:port), which ends
 // with t, and returns where it listens, in the same order and with the same scheme, together with
@@ -70,6 +70,6 @@ func disturb(p *faultproxy.Proxy, f Fault) {
 		p.Set(faultproxy.HalfOpen)
 	case Slow:
 		p.Set(faultproxy.Pass)
-		p.SetDelay(slowness)
+		p.SetDelay(slowLinkDelay)
 	}
 }

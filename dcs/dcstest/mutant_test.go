@@ -26,41 +26,41 @@ func ExampleRun() {
 			MinTTL: 200 * time.Millisecond,
 		})
 	}
-	_ = test // func TestConformance(t *testing.T) is how it stands in a test file
+	_ = test // in a test file, this is func TestConformance(t *testing.T)
 }
 
-// broken is a store with one defect. Each hook may replace what the healthy store does.
-type broken struct {
+// brokenBackend is a store with one defect. Each hook may replace what the healthy store does.
+type brokenBackend struct {
 	dcs.Backend
-	tx      func(dcs.Txn) []dcs.Txn                              // what Apply and Confirm really do, in turn
-	session func(dcs.Session) dcs.Session                        // what OpenSession really returns
-	read    func(dcs.Snapshot) dcs.Snapshot                      // what Read really returns
-	hints   func(context.Context, <-chan dcs.Hint) chan dcs.Hint // what Watch really sends
-	errs    func(error) error                                    // how Apply really fails
-	again   bool                                                 // Apply is repeated until its outcome is known
-	wrote   func()                                               // called after each Apply
+	tx           func(dcs.Txn) []dcs.Txn                              // what Apply and Confirm really do, in turn
+	session      func(dcs.Session) dcs.Session                        // what OpenSession really returns
+	read         func(dcs.Snapshot) dcs.Snapshot                      // what Read really returns
+	hints        func(context.Context, <-chan dcs.Hint) chan dcs.Hint // what Watch really sends
+	errs         func(error) error                                    // how Apply really fails
+	retryUnknown bool                                                 // Apply is repeated until its outcome is known
+	afterApply   func()                                               // called after each Apply
 }
 
-func (b *broken) Apply(ctx context.Context, tx dcs.Txn) (a dcs.Applied, err error) {
+func (b *brokenBackend) Apply(ctx context.Context, tx dcs.Txn) (a dcs.Applied, err error) {
 	txs := []dcs.Txn{tx}
 	if b.tx != nil {
 		txs = b.tx(tx)
 	}
 	for n, tx := range txs {
 		if n > 0 {
-			<-time.After(time.Millisecond) // the way to a real store
+			<-time.After(time.Millisecond) // the latency of a real store
 		}
 		if a, err = b.Backend.Apply(ctx, unwrap(tx)); err != nil {
 			break
 		}
 	}
-	if b.wrote != nil {
-		b.wrote()
+	if b.afterApply != nil {
+		b.afterApply()
 	}
 	if b.errs != nil {
 		err = b.errs(err)
 	}
-	if b.again && errors.Is(err, dcs.ErrUnknown) && ctx.Err() == nil {
+	if b.retryUnknown && errors.Is(err, dcs.ErrUnknown) && ctx.Err() == nil {
 		<-time.After(time.Millisecond)
 		return b.Apply(ctx, tx)
 	}
@@ -71,14 +71,14 @@ func (b *broken) Apply(ctx context.Context, tx dcs.Txn) (a dcs.Applied, err erro
 func unwrap(tx dcs.Txn) dcs.Txn {
 	tx.Do = slices.Clone(tx.Do)
 	for i, w := range tx.Do {
-		if d, ok := w.Session.(*defect); ok {
+		if d, ok := w.Session.(*brokenSession); ok {
 			tx.Do[i].Session = d.Session
 		}
 	}
 	return tx
 }
 
-func (b *broken) OpenSession(ctx context.Context, ttl time.Duration) (dcs.Session, error) {
+func (b *brokenBackend) OpenSession(ctx context.Context, ttl time.Duration) (dcs.Session, error) {
 	x, err := b.Backend.OpenSession(ctx, ttl)
 	if err == nil && b.session != nil {
 		x = b.session(x)
@@ -86,7 +86,7 @@ func (b *broken) OpenSession(ctx context.Context, ttl time.Duration) (dcs.Sessio
 	return x, err
 }
 
-func (b *broken) Read(ctx context.Context, prefix string) (dcs.Snapshot, error) {
+func (b *brokenBackend) Read(ctx context.Context, prefix string) (dcs.Snapshot, error) {
 	s, err := b.Backend.Read(ctx, prefix)
 	if err == nil && b.read != nil {
 		s = b.read(s)
@@ -94,7 +94,7 @@ func (b *broken) Read(ctx context.Context, prefix string) (dcs.Snapshot, error) 
 	return s, err
 }
 
-func (b *broken) Watch(ctx context.Context, prefix string) (<-chan dcs.Hint, error) {
+func (b *brokenBackend) Watch(ctx context.Context, prefix string) (<-chan dcs.Hint, error) {
 	in, err := b.Backend.Watch(ctx, prefix)
 	if err != nil || b.hints == nil {
 		return in, err
@@ -102,8 +102,8 @@ func (b *broken) Watch(ctx context.Context, prefix string) (<-chan dcs.Hint, err
 	return b.hints(ctx, in), nil
 }
 
-// defect is a session that does something else.
-type defect struct {
+// brokenSession is a session whose methods can be overridden.
+type brokenSession struct {
 	dcs.Session
 	keepAlive func() (dcs.Version, error)
 	confirm   func(context.Context, dcs.Txn) (dcs.Applied, error)
@@ -111,36 +111,36 @@ type defect struct {
 	ttl       time.Duration
 }
 
-func (d *defect) KeepAlive(ctx context.Context) (dcs.Version, error) {
+func (d *brokenSession) KeepAlive(ctx context.Context) (dcs.Version, error) {
 	if d.keepAlive != nil {
 		return d.keepAlive()
 	}
 	return d.Session.KeepAlive(ctx)
 }
 
-func (d *defect) Confirm(ctx context.Context, tx dcs.Txn) (dcs.Applied, error) {
+func (d *brokenSession) Confirm(ctx context.Context, tx dcs.Txn) (dcs.Applied, error) {
 	if d.confirm != nil {
 		return d.confirm(ctx, tx)
 	}
 	return d.Session.Confirm(ctx, unwrap(tx))
 }
 
-func (d *defect) Close(ctx context.Context) error {
+func (d *brokenSession) Close(ctx context.Context) error {
 	if d.close != nil {
 		return d.close()
 	}
 	return d.Session.Close(ctx)
 }
 
-func (d *defect) TTL() time.Duration {
+func (d *brokenSession) TTL() time.Duration {
 	if d.ttl != 0 {
 		return d.ttl
 	}
 	return d.Session.TTL()
 }
 
-// each changes a copy of every condition.
-func each(change func(*dcs.Cond)) func(dcs.Txn) []dcs.Txn {
+// mapConds changes a copy of every condition.
+func mapConds(change func(*dcs.Cond)) func(dcs.Txn) []dcs.Txn {
 	return func(tx dcs.Txn) []dcs.Txn {
 		conds := append([]dcs.Cond(nil), tx.If...)
 		for i := range conds {
@@ -152,18 +152,18 @@ func each(change func(*dcs.Cond)) func(dcs.Txn) []dcs.Txn {
 
 // mutant is a defect, and the tests that must find it.
 type mutant struct {
-	mutate func(b *broken, s *memory.Store)
-	by     []string
+	mutate     func(b *brokenBackend, s *memory.Store)
+	detectedBy []string
 }
 
-// twins are the six that every reader of a store's documentation should fear most.
-var twins = map[string]mutant{
-	// Whoever asks for a renewal soon after another one gets the other one's answer, as in client
-	// libraries that bound the rate of keepalives.
-	"renewal dated from the reply": {func(b *broken, _ *memory.Store) {
+// worstMutants are the six most dangerous defects of a backend.
+var worstMutants = map[string]mutant{
+	// A renewal soon after another one gets the earlier reply, as in client libraries that limit
+	// the rate of keepalives.
+	"renewal dated from the reply": {func(b *brokenBackend, _ *memory.Store) {
 		b.session = func(x dcs.Session) dcs.Session {
 			replied := time.Time{}
-			return &defect{Session: x, keepAlive: func() (v dcs.Version, err error) {
+			return &brokenSession{Session: x, keepAlive: func() (v dcs.Version, err error) {
 				if time.Since(replied) > x.TTL() {
 					v, err = x.KeepAlive(context.Background())
 					replied = time.Now()
@@ -172,11 +172,11 @@ var twins = map[string]mutant{
 			}}
 		}
 	}, []string{"waiting/session/lives-exactly-while-kept-alive"}},
-	"conflict for unknown": {func(b *broken, _ *memory.Store) {
-		b.errs = func(err error) error { return instead(err, dcs.ErrUnknown, dcs.ErrConflict) }
+	"conflict for unknown": {func(b *brokenBackend, _ *memory.Store) {
+		b.errs = func(err error) error { return replaceError(err, dcs.ErrUnknown, dcs.ErrConflict) }
 	}, []string{"waiting/fault/unknown-is-no-conflict", "waiting/fault/lost-replies"}},
-	// Lives are told apart by what stands in them.
-	"ABA": {func(b *broken, _ *memory.Store) {
+	// Incarnations are compared by their values.
+	"ABA": {func(b *brokenBackend, _ *memory.Store) {
 		values := map[dcs.Version][]byte{}
 		b.read = func(s dcs.Snapshot) dcs.Snapshot {
 			for _, e := range s.Entries {
@@ -184,24 +184,26 @@ var twins = map[string]mutant{
 			}
 			return s
 		}
-		b.tx = each(func(c *dcs.Cond) {
+		b.tx = mapConds(func(c *dcs.Cond) {
 			if v := max(c.Created, c.Version); v != 0 {
 				c.Created, c.Version, c.Value = 0, 0, values[v]
 			}
 		})
 	}, []string{"txn/aba"}},
-	"early expiry": {func(b *broken, s *memory.Store) {
+	"early expiry": {func(b *brokenBackend, s *memory.Store) {
 		b.session = func(x dcs.Session) dcs.Session {
 			end := time.AfterFunc(x.TTL()*2/3, func() { s.EndSession(x.ID()) })
-			return &defect{Session: x, keepAlive: func() (dcs.Version, error) {
+			return &brokenSession{Session: x, keepAlive: func() (dcs.Version, error) {
 				end.Reset(x.TTL() * 2 / 3)
 				return x.KeepAlive(context.Background())
 			}}
 		}
 	}, []string{
-		"waiting/session/lives-exactly-while-kept-alive", "waiting/fault/expiry-behind-a-cut", "waiting/race/linearizable-with-leases",
+		"waiting/session/lives-exactly-while-kept-alive",
+		"waiting/fault/expiry-behind-a-cut",
+		"waiting/race/linearizable-with-leases",
 	}},
-	"watch lost in silence": {func(b *broken, _ *memory.Store) {
+	"watch lost in silence": {func(b *brokenBackend, _ *memory.Store) {
 		b.hints = func(ctx context.Context, in <-chan dcs.Hint) chan dcs.Hint {
 			out := make(chan dcs.Hint, 1000)
 			go func() {
@@ -214,8 +216,8 @@ var twins = map[string]mutant{
 			return out
 		}
 	}, []string{"waiting/fault/watch-is-not-lost-in-silence"}},
-	// A cache that only its owner's writes renew.
-	"stale read": {func(b *broken, _ *memory.Store) {
+	// A cache that only the handle's own writes invalidate.
+	"stale read": {func(b *brokenBackend, _ *memory.Store) {
 		var cache *dcs.Snapshot
 		var mu sync.Mutex
 		b.read = func(s dcs.Snapshot) dcs.Snapshot {
@@ -226,7 +228,7 @@ var twins = map[string]mutant{
 			}
 			return *cache
 		}
-		b.wrote = func() {
+		b.afterApply = func() {
 			mu.Lock()
 			defer mu.Unlock()
 			cache = nil
@@ -234,8 +236,8 @@ var twins = map[string]mutant{
 	}, []string{"keys/read-sees-what-was-written", "race/linearizable"}},
 }
 
-// instead replaces one answer by another.
-func instead(err, is, becomes error) error {
+// replaceError returns becomes if err matches is, and err otherwise.
+func replaceError(err, is, becomes error) error {
 	if errors.Is(err, is) {
 		return becomes
 	}
@@ -244,30 +246,33 @@ func instead(err, is, becomes error) error {
 
 // mutants are other defects that real adapters have had, or nearly had.
 var mutants = map[string]mutant{
-	"creation is not compared": {func(b *broken, _ *memory.Store) { b.tx = each(func(c *dcs.Cond) { c.Created = 0 }) },
-		[]string{"txn/each-condition", "txn/aba"}},
-	"version is not compared": {func(b *broken, _ *memory.Store) { b.tx = each(func(c *dcs.Cond) { c.Version = 0 }) },
-		[]string{"txn/each-condition"}},
-	"session is not compared": {func(b *broken, _ *memory.Store) { b.tx = each(func(c *dcs.Cond) { c.Session = "" }) },
-		[]string{"txn/each-condition"}},
-	"empty value is any value": {func(b *broken, _ *memory.Store) {
-		b.tx = each(func(c *dcs.Cond) {
+	"creation is not compared": {func(b *brokenBackend, _ *memory.Store) {
+		b.tx = mapConds(func(c *dcs.Cond) { c.Created = 0 })
+	}, []string{"txn/each-condition", "txn/aba"}},
+	"version is not compared": {func(b *brokenBackend, _ *memory.Store) {
+		b.tx = mapConds(func(c *dcs.Cond) { c.Version = 0 })
+	}, []string{"txn/each-condition"}},
+	"session is not compared": {func(b *brokenBackend, _ *memory.Store) {
+		b.tx = mapConds(func(c *dcs.Cond) { c.Session = "" })
+	}, []string{"txn/each-condition"}},
+	"empty value is any value": {func(b *brokenBackend, _ *memory.Store) {
+		b.tx = mapConds(func(c *dcs.Cond) {
 			if len(c.Value) == 0 {
 				c.Value = nil
 			}
 		})
 	}, []string{"txn/each-condition"}},
-	"only the first condition counts": {func(b *broken, _ *memory.Store) {
+	"only the first condition counts": {func(b *brokenBackend, _ *memory.Store) {
 		b.tx = func(tx dcs.Txn) []dcs.Txn { return []dcs.Txn{{If: tx.If[:min(1, len(tx.If))], Do: tx.Do}} }
 	}, []string{"txn/all-or-nothing"}},
-	"a leader's life is taken from its session": {func(b *broken, _ *memory.Store) {
-		b.tx = each(func(c *dcs.Cond) {
+	"a leader's life is taken from its session": {func(b *brokenBackend, _ *memory.Store) {
+		b.tx = mapConds(func(c *dcs.Cond) {
 			if c.Session != "" {
 				c.Created, c.Value = 0, nil
 			}
 		})
 	}, []string{"txn/while-the-leader-key-lives"}},
-	"keys are written one by one": {func(b *broken, _ *memory.Store) {
+	"keys are written one by one": {func(b *brokenBackend, _ *memory.Store) {
 		b.tx = func(tx dcs.Txn) []dcs.Txn {
 			var all []dcs.Txn
 			for _, w := range tx.Do {
@@ -277,39 +282,43 @@ var mutants = map[string]mutant{
 			return append(all, dcs.Txn{If: tx.If})
 		}
 	}, []string{"txn/several-keys-one-version"}},
-	"check, then write": {func(b *broken, _ *memory.Store) {
+	"check, then write": {func(b *brokenBackend, _ *memory.Store) {
 		b.tx = func(tx dcs.Txn) []dcs.Txn { return []dcs.Txn{{If: tx.If}, {Do: tx.Do}} }
 	}, []string{"race/one-winner", "race/linearizable"}},
-	"a conflict is called unknown": {func(b *broken, _ *memory.Store) {
-		b.errs = func(err error) error { return instead(err, dcs.ErrConflict, dcs.ErrUnknown) }
+	"a conflict is called unknown": {func(b *brokenBackend, _ *memory.Store) {
+		b.errs = func(err error) error { return replaceError(err, dcs.ErrConflict, dcs.ErrUnknown) }
 	}, []string{"txn/create-only"}},
-	"a cancelled request is called a conflict": {func(b *broken, _ *memory.Store) {
-		b.errs = func(err error) error { return instead(err, context.Canceled, dcs.ErrConflict) }
+	"a cancelled request is called a conflict": {func(b *brokenBackend, _ *memory.Store) {
+		b.errs = func(err error) error { return replaceError(err, context.Canceled, dcs.ErrConflict) }
 	}, []string{"context/cancelled"}},
-	"a request is repeated, and the second answer believed": {func(b *broken, _ *memory.Store) { b.again = true },
-		[]string{"waiting/fault/repeated-is-no-conflict"}},
-	"a write whose answer was lost had no effect": {func(b *broken, _ *memory.Store) {
-		b.errs = func(err error) error { return instead(err, dcs.ErrUnknown, dcs.ErrUnavailable) }
+	"a request is repeated, and the second answer believed": {func(b *brokenBackend, _ *memory.Store) {
+		b.retryUnknown = true
+	}, []string{"waiting/fault/repeated-is-no-conflict"}},
+	"a write whose answer was lost had no effect": {func(b *brokenBackend, _ *memory.Store) {
+		b.errs = func(err error) error { return replaceError(err, dcs.ErrUnknown, dcs.ErrUnavailable) }
 	}, []string{"waiting/fault/lost-replies", "waiting/fault/unknown-is-no-conflict"}},
-	"a store that cannot be asked has lost the session": {func(b *broken, _ *memory.Store) {
+	"a store that cannot be asked has lost the session": {func(b *brokenBackend, _ *memory.Store) {
 		b.session = func(x dcs.Session) dcs.Session {
-			return &defect{Session: x, keepAlive: func() (dcs.Version, error) {
+			return &brokenSession{Session: x, keepAlive: func() (dcs.Version, error) {
 				v, err := x.KeepAlive(context.Background())
-				return v, instead(err, dcs.ErrUnavailable, dcs.ErrSessionLost)
+				return v, replaceError(err, dcs.ErrUnavailable, dcs.ErrSessionLost)
 			}}
 		}
 	}, []string{"waiting/fault/cut"}},
-	"keepalive says yes to a lost session": {func(b *broken, _ *memory.Store) {
+	"keepalive says yes to a lost session": {func(b *brokenBackend, _ *memory.Store) {
 		b.session = func(x dcs.Session) dcs.Session {
-			return &defect{Session: x, keepAlive: func() (dcs.Version, error) { _, _ = x.KeepAlive(context.Background()); return 0, nil }}
+			return &brokenSession{Session: x, keepAlive: func() (dcs.Version, error) {
+				_, _ = x.KeepAlive(context.Background())
+				return 0, nil
+			}}
 		}
 	}, []string{"session/close-deletes", "waiting/fault/expiry-behind-a-cut"}},
-	"keepalive does nothing": {func(b *broken, _ *memory.Store) {
+	"keepalive does nothing": {func(b *brokenBackend, _ *memory.Store) {
 		b.session = func(x dcs.Session) dcs.Session {
-			return &defect{Session: x, keepAlive: func() (dcs.Version, error) { return 0, nil }}
+			return &brokenSession{Session: x, keepAlive: func() (dcs.Version, error) { return 0, nil }}
 		}
 	}, []string{"waiting/session/lives-exactly-while-kept-alive"}},
-	"a session is renewed behind its owner's back": {func(b *broken, _ *memory.Store) {
+	"a session is renewed behind its owner's back": {func(b *brokenBackend, _ *memory.Store) {
 		b.session = func(x dcs.Session) dcs.Session {
 			go func() {
 				for range time.Tick(x.TTL() / 3) {
@@ -319,29 +328,31 @@ var mutants = map[string]mutant{
 			return x
 		}
 	}, []string{"waiting/session/lives-exactly-while-kept-alive"}},
-	"confirm trusts the session alone": {func(b *broken, _ *memory.Store) {
+	"confirm trusts the session alone": {func(b *brokenBackend, _ *memory.Store) {
 		b.session = func(x dcs.Session) dcs.Session {
-			return &defect{Session: x, confirm: func(ctx context.Context, tx dcs.Txn) (dcs.Applied, error) {
+			return &brokenSession{Session: x, confirm: func(ctx context.Context, tx dcs.Txn) (dcs.Applied, error) {
 				v, err := x.KeepAlive(ctx)
 				return dcs.Applied{Version: v}, err
 			}}
 		}
 	}, []string{"session/confirm-is-definite-about-a-deleted-key"}},
-	"confirm does not prolong": {func(b *broken, _ *memory.Store) {
+	"confirm does not prolong": {func(b *brokenBackend, _ *memory.Store) {
 		b.session = func(x dcs.Session) dcs.Session {
-			return &defect{Session: x, confirm: func(ctx context.Context, tx dcs.Txn) (dcs.Applied, error) { return b.Apply(ctx, tx) }}
+			return &brokenSession{Session: x, confirm: b.Apply}
 		}
 	}, []string{"waiting/session/confirm-prolongs"}},
-	"the ttl is longer than what the store granted": {func(b *broken, _ *memory.Store) {
-		b.session = func(x dcs.Session) dcs.Session { return &defect{Session: x, ttl: 2 * x.TTL()} }
+	"the ttl is longer than what the store granted": {func(b *brokenBackend, _ *memory.Store) {
+		b.session = func(x dcs.Session) dcs.Session { return &brokenSession{Session: x, ttl: 2 * x.TTL()} }
 	}, []string{"waiting/fault/expiry-behind-a-cut", "waiting/race/linearizable-with-leases"}},
-	"close leaves the keys": {func(b *broken, _ *memory.Store) {
-		b.session = func(x dcs.Session) dcs.Session { return &defect{Session: x, close: func() error { return nil }} }
+	"close leaves the keys": {func(b *brokenBackend, _ *memory.Store) {
+		b.session = func(x dcs.Session) dcs.Session {
+			return &brokenSession{Session: x, close: func() error { return nil }}
+		}
 	}, []string{"session/close-deletes"}},
-	"reads are not sorted": {func(b *broken, _ *memory.Store) {
+	"reads are not sorted": {func(b *brokenBackend, _ *memory.Store) {
 		b.read = func(s dcs.Snapshot) dcs.Snapshot { slices.Reverse(s.Entries); return s }
 	}, []string{"keys/sorted-and-exact-prefix"}},
-	"hints are lost when the reader is slow": {func(b *broken, _ *memory.Store) {
+	"hints are lost when the reader is slow": {func(b *brokenBackend, _ *memory.Store) {
 		b.hints = relay(func(out chan dcs.Hint, h dcs.Hint) {
 			select {
 			case out <- h:
@@ -349,7 +360,7 @@ var mutants = map[string]mutant{
 			}
 		})
 	}, []string{"watch/merged-but-not-lost"}},
-	"a watch outlives its context": {func(b *broken, _ *memory.Store) {
+	"a watch outlives its context": {func(b *brokenBackend, _ *memory.Store) {
 		b.hints = func(_ context.Context, in <-chan dcs.Hint) chan dcs.Hint {
 			out := make(chan dcs.Hint, 1000)
 			go func() {
@@ -360,7 +371,7 @@ var mutants = map[string]mutant{
 			return out
 		}
 	}, []string{"watch/closed-with-its-context"}},
-	"a goroutine is forgotten": {func(b *broken, _ *memory.Store) {
+	"a goroutine is forgotten": {func(b *brokenBackend, _ *memory.Store) {
 		b.session = func(x dcs.Session) dcs.Session {
 			go func() { select {} }()
 			return x
@@ -381,15 +392,14 @@ func relay(send func(chan dcs.Hint, dcs.Hint)) func(context.Context, <-chan dcs.
 	}
 }
 
-// TestTwins shows that the suite fails on each of the six, by the tests that are meant to find
-// them.
-func TestTwins(t *testing.T) { runMutants(t, twins) }
+// TestTwins shows that each of worstMutants fails the tests that are meant to detect it.
+func TestTwins(t *testing.T) { runMutants(t, worstMutants) }
 
-// TestMutants shows it of the others.
+// TestMutants shows the same for the other defects.
 func TestMutants(t *testing.T) { runMutants(t, mutants) }
 
-// runMutants runs each test that must find a defect on a store that has it. That test fails, which
-// cannot be undone in this process: it has one of its own, in which nothing else runs.
+// runMutants runs each test that must detect a defect on a store that has it. The expected failure
+// cannot be undone within this process, so each test runs in its own child process.
 func runMutants(t *testing.T, mutants map[string]mutant) {
 	if name := os.Getenv("DCSTEST_MUTANT"); name != "" {
 		runOn(t, 2*time.Second, mutants[name].mutate)
@@ -399,7 +409,7 @@ func runMutants(t *testing.T, mutants map[string]mutant) {
 		t.Skip("starts a process for each defect")
 	}
 	for name, m := range mutants {
-		for _, by := range m.by {
+		for _, by := range m.detectedBy {
 			t.Run(name+" by "+path.Base(by), func(t *testing.T) { t.Parallel(); mustFail(t, name, by) })
 		}
 	}
@@ -415,22 +425,23 @@ func mustFail(t *testing.T, name, by string) {
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run="+pattern, "-test.v", "-test.timeout=2m")
 	cmd.Env = append(os.Environ(), "DCSTEST_MUTANT="+name)
 	out, err := cmd.CombinedOutput()
-	if ended := (*exec.ExitError)(nil); !errors.As(err, &ended) || !strings.Contains(string(out), "--- FAIL: "+top+"/"+by+" (") {
+	var exitErr *exec.ExitError
+	if !errors.As(err, &exitErr) || !strings.Contains(string(out), "--- FAIL: "+top+"/"+by+" (") {
 		t.Fatalf("not found by %s: %v\n%s", by, err, out)
 	}
 	if strings.Contains(string(out), "panic:") {
-		t.Fatalf("it was no test that failed:\n%s", out)
+		t.Fatalf("it panicked instead of failing a test:\n%s", out)
 	}
 }
 
-// TestNoMutant runs the whole suite on the same wrapping without a defect: it is the defects that
-// are found.
-func TestNoMutant(t *testing.T) { runOn(t, time.Minute, func(*broken, *memory.Store) {}) }
+// TestNoMutant runs the whole suite on the same wrapper without a defect, to show that the wrapper
+// itself causes no failure.
+func TestNoMutant(t *testing.T) { runOn(t, time.Minute, func(*brokenBackend, *memory.Store) {}) }
 
-func runOn(t *testing.T, patience time.Duration, mutate func(*broken, *memory.Store)) {
+func runOn(t *testing.T, timeout time.Duration, mutate func(*brokenBackend, *memory.Store)) {
 	store := memory.New(memory.Options{})
 	wrap := func(inner *memory.Backend) dcs.Backend {
-		b := &broken{Backend: inner}
+		b := &brokenBackend{Backend: inner}
 		mutate(b, store)
 		return b
 	}
@@ -442,11 +453,11 @@ func runOn(t *testing.T, patience time.Duration, mutate func(*broken, *memory.St
 		},
 		Complete: true,
 		MinTTL:   300 * time.Millisecond,
-		Patience: patience,
+		Patience: timeout,
 	})
 }
 
-// link makes the requests of b meet the fate that belongs to a fault.
+// link returns a Link that injects the matching memory.Fate into the requests of b.
 func link(b *memory.Backend) dcstest.Link {
 	return func(f dcstest.Fault) {
 		fate := map[dcstest.Fault]memory.Fate{

@@ -60,7 +60,8 @@ func testOneWinner(t *testing.T, s *suite) {
 		wg.Wait()
 		e := s.get(t, handles[0], key)
 		if wins.Load() != 1 || e == nil || string(e.Value) != fmt.Sprint(winner.Load()) {
-			t.Fatalf("round %d: %d winners, the last is %d, and the key holds %+v", round, wins.Load(), winner.Load(), e)
+			t.Fatalf("round %d: %d winners, the last is %d, and the key holds %+v",
+				round, wins.Load(), winner.Load(), e)
 		}
 	}
 	for _, x := range sessions {
@@ -70,26 +71,26 @@ func testOneWinner(t *testing.T, s *suite) {
 	}
 }
 
-// casOp is one operation on one key: a read, or a change from what an earlier read gave to a value
-// that is unique.
+// casOp is one operation on one key: a read, or a compare-and-set from the value last read to a
+// unique value.
 type casOp struct {
 	write    bool
 	from, to string // "": absent
 }
 
-// casOut is its answer.
-type casOut struct {
+// casResult is the result of a casOp.
+type casResult struct {
 	value    string // of a read
 	conflict bool
 	unknown  bool
 }
 
-// casModel is a register that can be absent. An operation of unknown fate returns at the end of
-// time: if its change did not happen, then it is placed after everything that could see it.
+// casModel is a register that can be absent. An operation with unknown outcome returns at the end
+// of time, so that it can be ordered after everything that could observe it.
 var casModel = porcupine.Model{
 	Init: func() any { return "" },
 	Step: func(state, input, output any) (bool, any) {
-		at, in, out := state.(string), input.(casOp), output.(casOut)
+		at, in, out := state.(string), input.(casOp), output.(casResult)
 		switch {
 		case !in.write:
 			return out.value == at, at
@@ -106,8 +107,8 @@ var casModel = porcupine.Model{
 	DescribeOperation: func(input, output any) string { return fmt.Sprintf("%+v -> %+v", input, output) },
 }
 
-// testLinearizable lets several handles read and compare-and-set one key, and has porcupine judge
-// the history.
+// testLinearizable lets several handles read and compare-and-set one key, and checks the history
+// with porcupine.
 func testLinearizable(t *testing.T, s *suite) {
 	const clients, each = 5, 60
 	start, together := time.Now(), make(chan struct{})
@@ -119,7 +120,7 @@ func testLinearizable(t *testing.T, s *suite) {
 	}
 	for id, b := range handles {
 		wg.Go(func() {
-			<-together // or the first may be done before the last is there
+			<-together // otherwise the first may finish before the last starts
 			histories[id] = s.casClient(b, id, each, start)
 		})
 	}
@@ -131,12 +132,12 @@ func testLinearizable(t *testing.T, s *suite) {
 	}
 	changes := 0
 	for _, op := range all {
-		in, out := op.Input.(casOp), op.Output.(casOut)
+		in, out := op.Input.(casOp), op.Output.(casResult)
 		if in.write && !out.conflict && !out.unknown {
 			changes++
 		}
 	}
-	s.linearizable(t, casModel, all)
+	s.expectLinearizable(t, casModel, all)
 	if changes < clients {
 		t.Fatalf("only %d of %d operations changed anything: the history proves little", changes, len(all))
 	}
@@ -149,7 +150,7 @@ func (s *suite) casClient(b dcs.Backend, id, n int, start time.Time) []porcupine
 	var ops []porcupine.Operation
 	key := s.key("register")
 	for i := range n {
-		runtime.Gosched() // a store without a way to it would serve one client after the other
+		runtime.Gosched() // an in-process store would otherwise serve the clients one by one
 		call := int64(time.Since(start))
 		snap, err := b.Read(s.ctx, s.prefix)
 		if err != nil {
@@ -160,7 +161,7 @@ func (s *suite) casClient(b dcs.Backend, id, n int, start time.Time) []porcupine
 			value, cond = string(e.Value), dcs.Cond{Key: key, Version: e.Version, Created: e.Created}
 		}
 		ops = append(ops, porcupine.Operation{
-			ClientId: id, Input: casOp{}, Output: casOut{value: value}, Call: call, Return: int64(time.Since(start)),
+			ClientId: id, Input: casOp{}, Output: casResult{value: value}, Call: call, Return: int64(time.Since(start)),
 		})
 		if rng.IntN(3) == 0 {
 			continue // reads only: what it reads next is what others wrote
@@ -177,23 +178,23 @@ func (s *suite) casClient(b dcs.Backend, id, n int, start time.Time) []porcupine
 		}
 		end := int64(time.Since(start))
 		if out.unknown {
-			end = never
+			end = neverReturns
 		}
 		ops = append(ops, porcupine.Operation{ClientId: id, Input: in, Output: out, Call: call, Return: end})
 	}
 	return ops
 }
 
-// casApply tells what came of tx; not done means that it certainly had no effect and no answer.
-func casApply(ctx context.Context, b dcs.Backend, tx dcs.Txn) (out casOut, done bool) {
+// casApply applies tx and classifies the result. If done is false, the store did not serve it.
+func casApply(ctx context.Context, b dcs.Backend, tx dcs.Txn) (out casResult, done bool) {
 	switch _, err := b.Apply(ctx, tx); {
 	case err == nil:
-		return casOut{}, true
+		return casResult{}, true
 	case errors.Is(err, dcs.ErrConflict):
-		return casOut{conflict: true}, true
+		return casResult{conflict: true}, true
 	case errors.Is(err, dcs.ErrUnavailable):
-		return casOut{}, false
+		return casResult{}, false
 	default:
-		return casOut{unknown: true}, true
+		return casResult{unknown: true}, true
 	}
 }

@@ -11,7 +11,7 @@ import (
 var sessionTests = []test{
 	{name: "session/ttl", run: testTTL},
 	{name: "session/close-deletes", run: testSessionClose},
-	{name: "session/lost-is-final", run: testLost},
+	{name: "session/lost-is-final", run: testSessionLossIsFinal},
 	{name: "session/confirm", run: testConfirm},
 	{name: "session/confirm-is-definite-about-a-deleted-key", run: testConfirmDeleted},
 	{name: "session/lives-exactly-while-kept-alive", run: testExpiry, waits: true},
@@ -24,7 +24,8 @@ func testTTL(t *testing.T, s *suite) {
 	x := s.session(t, b)
 	// Consul's TTL is half of what is asked
 	if long := s.longSession(t, b); x.TTL() < s.MinTTL/2 || long.TTL() < x.TTL() {
-		t.Fatalf("asked for %s, which the store is said to grant, and got %s; for more, %s", s.MinTTL, x.TTL(), long.TTL())
+		t.Fatalf("asked for %s, which the store is said to grant, and got %s; for more, %s",
+			s.MinTTL, x.TTL(), long.TTL())
 	}
 	if y := s.session(t, b); y.ID() == x.ID() {
 		t.Fatalf("two sessions have id %q", x.ID())
@@ -56,33 +57,35 @@ func testSessionClose(t *testing.T, s *suite) {
 	}
 }
 
-// testExpiry: a session lives on beyond its TTL while it is kept alive, and not less than TTL after
-// the last KeepAlive was sent.
+// testExpiry checks that a session outlives its TTL while it is kept alive, and lasts at least TTL
+// after the last KeepAlive was sent.
 func testExpiry(t *testing.T, s *suite) {
 	b := s.open(t)
-	x, sent := s.livesBy(t, b, func(x dcs.Session) error { _, err := x.KeepAlive(s.ctx); return err })
-	s.endsAfter(t, b, x, "leader", sent)
+	x, sent := s.renewPastTTL(t, b, func(x dcs.Session) error { _, err := x.KeepAlive(s.ctx); return err })
+	s.expectExpiryAfterTTL(t, b, x, "leader", sent)
 	s.awaitGone(t, b, "members/a")
 	if _, err := x.KeepAlive(s.ctx); !errors.Is(err, dcs.ErrSessionLost) {
 		t.Fatalf("keepalive after expiry: %v", err)
 	}
 }
 
-// livesBy renews a session with two keys for longer than its TTL, and returns it with the moment
-// since when it promises to live for another one. On a machine that was too busy to renew in time
-// it begins anew.
-func (s *suite) livesBy(t *testing.T, b dcs.Backend, renew func(dcs.Session) error) (x dcs.Session, sent time.Time) {
+// renewPastTTL renews a session with two keys for longer than its TTL. It returns the session and
+// the time from which its last TTL counts. It starts over if the machine was too busy to renew in
+// time.
+func (s *suite) renewPastTTL(
+	t *testing.T, b dcs.Backend, renew func(dcs.Session) error,
+) (x dcs.Session, sent time.Time) {
 	t.Helper()
 	for range 5 {
-		x, sent = s.alive(t, b, "leader")
+		x, sent = s.putWithShortSession(t, b, "leader")
 		_, err := b.Apply(s.ctx, dcs.Txn{Do: []dcs.Write{{Key: s.key("members/a"), Value: []byte("{}"), Session: x}}})
 		for until, last := sent.Add(x.TTL()*5/4), false; err == nil && !last; {
 			last = time.Now().After(until)
 			before := sent
 			sent = time.Now()
 			if err = renew(x); err == nil {
-				sent = since(x, sent)
-			} else if !ended(err) || time.Since(before) < x.TTL() {
+				sent = ttlStart(x, sent)
+			} else if !indicatesSessionEnd(err) || time.Since(before) < x.TTL() {
 				t.Fatalf("renew a session that was renewed %s ago: %v", time.Since(before), err)
 			}
 			switch {
@@ -91,7 +94,7 @@ func (s *suite) livesBy(t *testing.T, b dcs.Backend, renew func(dcs.Session) err
 				s.Advance(x.TTL() / 2)
 				until = until.Add(-x.TTL() / 2)
 			default:
-				s.tick(t, x.TTL()/4)
+				s.waitFor(t, x.TTL()/4)
 			}
 		}
 		if err == nil {
@@ -102,15 +105,15 @@ func (s *suite) livesBy(t *testing.T, b dcs.Backend, renew func(dcs.Session) err
 	return nil, sent
 }
 
-// ended reports whether a renewal failed as it does when the session has ended; where it ended
-// between the two parts of a confirmation, its key is missing.
-func ended(err error) bool {
+// indicatesSessionEnd reports whether a renewal failed because the session has ended. If it ended
+// between the two parts of a Confirm, its key is missing, which is a conflict.
+func indicatesSessionEnd(err error) bool {
 	return errors.Is(err, dcs.ErrSessionLost) || errors.Is(err, dcs.ErrConflict)
 }
 
-// since is the moment from which x promises to live for its TTL, after a KeepAlive that was sent at
+// ttlStart returns the time from which the TTL of x counts, after a KeepAlive that was sent at
 // sent.
-func since(x dcs.Session, sent time.Time) time.Time {
+func ttlStart(x dcs.Session, sent time.Time) time.Time {
 	if d, ok := x.(dcs.Dated); ok {
 		now := time.Now()
 		if proven := now.Add(-d.Proven()); proven.Before(sent) {
@@ -120,9 +123,9 @@ func since(x dcs.Session, sent time.Time) time.Time {
 	return sent
 }
 
-// endsAfter awaits the end of x by the disappearance of name, and checks that it comes not before
-// its TTL has passed since sent.
-func (s *suite) endsAfter(t *testing.T, b dcs.Backend, x dcs.Session, name string, sent time.Time) {
+// expectExpiryAfterTTL waits until the key name disappears with x, and checks that the TTL has
+// passed since sent.
+func (s *suite) expectExpiryAfterTTL(t *testing.T, b dcs.Backend, x dcs.Session, name string, sent time.Time) {
 	t.Helper()
 	if s.Advance != nil {
 		s.Advance(x.TTL() - time.Millisecond)
@@ -148,8 +151,8 @@ func (s *suite) keepAlive(t *testing.T, x dcs.Session) {
 	}
 }
 
-// tick lets real time pass: expiry is the one thing here that no event stands for.
-func (s *suite) tick(t *testing.T, d time.Duration) {
+// waitFor lets real time pass, for the few cases in which there is no event to wait for.
+func (s *suite) waitFor(t *testing.T, d time.Duration) {
 	t.Helper()
 	timer := time.NewTimer(d)
 	defer timer.Stop()
@@ -160,7 +163,7 @@ func (s *suite) tick(t *testing.T, d time.Duration) {
 	}
 }
 
-func testLost(t *testing.T, s *suite) {
+func testSessionLossIsFinal(t *testing.T, s *suite) {
 	b := s.open(t)
 	x := s.longSession(t, b)
 	if err := x.Close(s.ctx); err != nil {
@@ -171,9 +174,9 @@ func testLost(t *testing.T, s *suite) {
 		{Key: s.key("other"), Value: []byte("1")},
 		{Key: s.key("leader"), Value: []byte("a"), Session: x},
 	}})
-	s.refused(t, b, before, err, dcs.ErrSessionLost)
+	s.expectRejected(t, b, before, err, dcs.ErrSessionLost)
 	_, err = x.Confirm(s.ctx, dcs.Txn{Do: []dcs.Write{{Key: s.key("status"), Value: []byte("{}")}}})
-	s.refused(t, b, before, err, dcs.ErrSessionLost)
+	s.expectRejected(t, b, before, err, dcs.ErrSessionLost)
 	if _, err := x.KeepAlive(s.ctx); !errors.Is(err, dcs.ErrSessionLost) {
 		t.Fatalf("keepalive: %v", err)
 	}
@@ -190,7 +193,10 @@ func testConfirm(t *testing.T, s *suite) {
 			t.Fatal(err)
 		}
 	}
-	a, err := x.Confirm(s.ctx, dcs.Txn{If: []dcs.Cond{mine}, Do: []dcs.Write{{Key: s.key("status"), Value: []byte("7")}}})
+	a, err := x.Confirm(s.ctx, dcs.Txn{
+		If: []dcs.Cond{mine},
+		Do: []dcs.Write{{Key: s.key("status"), Value: []byte("7")}},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -200,18 +206,18 @@ func testConfirm(t *testing.T, s *suite) {
 	}
 }
 
-// testConfirmProlongs: a confirmation is a keepalive.
+// testConfirmProlongs checks that Confirm also acts as a keepalive.
 func testConfirmProlongs(t *testing.T, s *suite) {
 	b := s.open(t)
-	x, sent := s.livesBy(t, b, func(x dcs.Session) error {
+	x, sent := s.renewPastTTL(t, b, func(x dcs.Session) error {
 		_, err := x.Confirm(s.ctx, dcs.Txn{If: []dcs.Cond{{Key: s.key("leader"), Session: x.ID()}}})
 		return err
 	})
-	s.endsAfter(t, b, x, "leader", sent)
+	s.expectExpiryAfterTTL(t, b, x, "leader", sent)
 }
 
-// testConfirmDeleted: the session lives, the key does not. Whoever trusts keepalives alone believes
-// that he still leads.
+// testConfirmDeleted deletes the key of a live session. A node that trusted keepalives alone would
+// believe that it still leads.
 func testConfirmDeleted(t *testing.T, s *suite) {
 	b, operator := s.open(t), s.open(t)
 	x := s.longSession(t, b)
@@ -223,17 +229,17 @@ func testConfirmDeleted(t *testing.T, s *suite) {
 	before := s.read(t, b)
 	tx := dcs.Txn{If: []dcs.Cond{mine}, Do: []dcs.Write{{Key: s.key("status"), Value: []byte("7")}}}
 	_, err := x.Confirm(s.ctx, tx)
-	s.refused(t, b, before, err, dcs.ErrConflict)
-	s.put(t, operator, "leader", "a", x) // another life, with the same name and session
+	s.expectRejected(t, b, before, err, dcs.ErrConflict)
+	s.put(t, operator, "leader", "a", x) // a new incarnation, with the same name and session
 	before = s.read(t, b)
 	_, err = x.Confirm(s.ctx, tx)
-	s.refused(t, b, before, err, dcs.ErrConflict)
+	s.expectRejected(t, b, before, err, dcs.ErrConflict)
 }
 
 func testSessionOutlivesHandle(t *testing.T, s *suite) {
 	b := s.open(t)
 	a := s.New(t)
-	x, _ := s.alive(t, a, "leader")
+	x, _ := s.putWithShortSession(t, a, "leader")
 	if err := a.Close(); err != nil {
 		t.Fatal(err)
 	}

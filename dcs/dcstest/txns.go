@@ -14,7 +14,7 @@ var txnTests = []test{
 	{name: "txn/several-keys-one-version", run: testOneVersion},
 	{name: "txn/compare-only", run: testCompareOnly},
 	{name: "txn/aba", run: testABA},
-	{name: "txn/while-the-leader-key-lives", run: testWhile},
+	{name: "txn/while-the-leader-key-lives", run: testLeaderGuardedWrites},
 	{name: "txn/rebind", run: testRebind},
 }
 
@@ -24,17 +24,17 @@ func testCreateOnly(t *testing.T, s *suite) {
 		If: []dcs.Cond{{Key: s.key("leader"), Absent: true}},
 		Do: []dcs.Write{{Key: s.key("leader"), Value: []byte("a")}},
 	}
-	s.must(t, b, tx)
+	s.mustApply(t, b, tx)
 	before := s.read(t, b)
 	_, err := b.Apply(s.ctx, tx)
-	s.refused(t, b, before, err, dcs.ErrConflict)
+	s.expectRejected(t, b, before, err, dcs.ErrConflict)
 	s.put(t, b, "empty", "", nil)
 	before = s.read(t, b)
 	_, err = b.Apply(s.ctx, dcs.Txn{
 		If: []dcs.Cond{{Key: s.key("empty"), Absent: true}},
 		Do: []dcs.Write{{Key: s.key("empty"), Value: []byte("a")}},
 	})
-	s.refused(t, b, before, err, dcs.ErrConflict) // an empty value is not absence
+	s.expectRejected(t, b, before, err, dcs.ErrConflict) // an empty value is not absence
 }
 
 func testEachCondition(t *testing.T, s *suite) {
@@ -61,7 +61,8 @@ func testEachCondition(t *testing.T, s *suite) {
 		{"old value", dcs.Cond{Key: k, Value: []byte("v1")}, false},
 		{"empty value", dcs.Cond{Key: k, Value: []byte{}}, false},
 		{"all", dcs.Cond{Key: k, Version: e.Version, Created: e.Created, Session: x.ID(), Value: []byte("v2")}, true},
-		{"all but value", dcs.Cond{Key: k, Version: e.Version, Created: e.Created, Session: x.ID(), Value: []byte("v")}, false},
+		{"all but value",
+			dcs.Cond{Key: k, Version: e.Version, Created: e.Created, Session: x.ID(), Value: []byte("v")}, false},
 		{"absent", dcs.Cond{Key: k, Absent: true}, false},
 		{"absent key is absent", dcs.Cond{Key: s.key("no"), Absent: true}, true},
 		{"absent key has no version", dcs.Cond{Key: s.key("no"), Version: e.Version}, false},
@@ -76,7 +77,7 @@ func testEachCondition(t *testing.T, s *suite) {
 			before := s.read(t, b)
 			_, err := b.Apply(s.ctx, tx)
 			if !c.holds {
-				s.refused(t, b, before, err, dcs.ErrConflict)
+				s.expectRejected(t, b, before, err, dcs.ErrConflict)
 				return
 			}
 			if err != nil {
@@ -109,8 +110,8 @@ func testAllOrNothing(t *testing.T, s *suite) {
 	}
 	before := s.read(t, b)
 	_, err := b.Apply(s.ctx, tx("sync")) // the last of three conditions fails
-	s.refused(t, b, before, err, dcs.ErrConflict)
-	s.must(t, b, tx("failsafe"))
+	s.expectRejected(t, b, before, err, dcs.ErrConflict)
+	s.mustApply(t, b, tx("failsafe"))
 	if s.get(t, b, "leader") == nil || s.get(t, b, "members/a") == nil || s.get(t, b, "sync") != nil {
 		t.Fatalf("after the transaction:\n%s", describe(s.read(t, b)))
 	}
@@ -118,7 +119,7 @@ func testAllOrNothing(t *testing.T, s *suite) {
 
 func testOneVersion(t *testing.T, s *suite) {
 	b := s.open(t)
-	a := s.must(t, b, dcs.Txn{Do: []dcs.Write{
+	a := s.mustApply(t, b, dcs.Txn{Do: []dcs.Write{
 		{Key: s.key("a"), Value: []byte("1")}, {Key: s.key("b"), Value: []byte("2")},
 	}})
 	for _, k := range []string{"a", "b"} {
@@ -132,18 +133,18 @@ func testCompareOnly(t *testing.T, s *suite) {
 	b := s.open(t)
 	s.put(t, b, "k", "v", nil)
 	before := s.read(t, b)
-	s.must(t, b, dcs.Txn{If: []dcs.Cond{{Key: s.key("k"), Value: []byte("v")}}})
+	s.mustApply(t, b, dcs.Txn{If: []dcs.Cond{{Key: s.key("k"), Value: []byte("v")}}})
 	_, err := b.Apply(s.ctx, dcs.Txn{If: []dcs.Cond{{Key: s.key("k"), Value: []byte("w")}}})
-	s.refused(t, b, before, err, dcs.ErrConflict)
+	s.expectRejected(t, b, before, err, dcs.ErrConflict)
 }
 
-// testABA: the same name and value, and the same number of writes, but another life: under the same
-// session, another one, and none.
+// testABA checks that a recreated key is a new incarnation, even with the same value and number of
+// writes: under the same session, another one, and none.
 func testABA(t *testing.T, s *suite) {
 	b := s.open(t)
 	x, y := s.longSession(t, b), s.longSession(t, b)
 	create := func(x dcs.Session) dcs.Entry {
-		s.must(t, b, dcs.Txn{
+		s.mustApply(t, b, dcs.Txn{
 			If: []dcs.Cond{{Key: s.key("leader"), Absent: true}},
 			Do: []dcs.Write{{Key: s.key("leader"), Value: []byte("a"), Session: x}},
 		})
@@ -164,18 +165,19 @@ func testABA(t *testing.T, s *suite) {
 			}
 			before := s.read(t, b)
 			_, err := b.Apply(s.ctx, drop(old))
-			s.refused(t, b, before, err, dcs.ErrConflict)
-			_, err = b.Apply(s.ctx, dcs.Txn{If: []dcs.Cond{{Key: s.key("leader"), Version: old.Version}}, Do: drop(old).Do})
-			s.refused(t, b, before, err, dcs.ErrConflict)
+			s.expectRejected(t, b, before, err, dcs.ErrConflict)
+			atOldVersion := []dcs.Cond{{Key: s.key("leader"), Version: old.Version}}
+			_, err = b.Apply(s.ctx, dcs.Txn{If: atOldVersion, Do: drop(old).Do})
+			s.expectRejected(t, b, before, err, dcs.ErrConflict)
 		}
-		s.must(t, b, drop(now))
+		s.mustApply(t, b, drop(now))
 		lives = append(lives, now)
 	}
 }
 
-// testWhile: what a leader writes, he writes only while the life of the leader key is the one that
-// he holds; its later writes do not matter.
-func testWhile(t *testing.T, s *suite) {
+// testLeaderGuardedWrites checks that a leader's writes succeed only while it holds the current
+// incarnation of the leader key. Rewriting that key does not change its incarnation.
+func testLeaderGuardedWrites(t *testing.T, s *suite) {
 	b, operator := s.open(t), s.open(t)
 	x, y := s.longSession(t, b), s.longSession(t, b)
 	s.put(t, b, "leader", "a", x)
@@ -185,12 +187,15 @@ func testWhile(t *testing.T, s *suite) {
 		n++
 		return dcs.Txn{
 			If: []dcs.Cond{{Key: life.Key, Created: life.Created, Session: x.ID(), Value: []byte("a")}},
-			Do: []dcs.Write{{Key: s.key("status"), Value: fmt.Append(nil, n)}, {Key: s.key("history"), Value: fmt.Append(nil, n)}},
+			Do: []dcs.Write{
+				{Key: s.key("status"), Value: fmt.Append(nil, n)},
+				{Key: s.key("history"), Value: fmt.Append(nil, n)},
+			},
 		}
 	}
-	s.must(t, b, status())
-	s.put(t, b, "leader", "a", x) // written again, and the same life
-	s.must(t, b, status())
+	s.mustApply(t, b, status())
+	s.put(t, b, "leader", "a", x) // rewritten, but still the same incarnation
+	s.mustApply(t, b, status())
 	for _, change := range []func(){
 		func() { s.put(t, operator, "leader", "b", x) },
 		func() { s.delete(t, operator, "leader") },
@@ -204,7 +209,7 @@ func testWhile(t *testing.T, s *suite) {
 		}
 		before := s.read(t, b)
 		_, err := b.Apply(s.ctx, status())
-		s.refused(t, b, before, err, dcs.ErrConflict)
+		s.expectRejected(t, b, before, err, dcs.ErrConflict)
 	}
 }
 
@@ -224,10 +229,10 @@ func testRebind(t *testing.T, s *suite) {
 			{Key: s.key("members/a"), Value: []byte("{}"), Session: fresh},
 		},
 	}
-	s.must(t, b, tx)
+	s.mustApply(t, b, tx)
 	before := s.read(t, b)
 	_, err := b.Apply(s.ctx, tx) // its conditions do not hold any more
-	s.refused(t, b, before, err, dcs.ErrConflict)
+	s.expectRejected(t, b, before, err, dcs.ErrConflict)
 	if err := old.Close(s.ctx); err != nil {
 		t.Fatal(err)
 	}

@@ -20,23 +20,23 @@ var watchTests = []test{
 	{name: "watch/closed-with-its-handle", run: testWatchHandleClosed},
 }
 
-// expect waits for a hint that covers a key.
-func (s *suite) expect(t testing.TB, hints <-chan dcs.Hint, name string) {
+// expectHint waits for a hint that covers a key.
+func (s *suite) expectHint(t testing.TB, hints <-chan dcs.Hint, name string) {
 	t.Helper()
-	s.expectSince(t, hints, name, 0)
+	s.expectHintSince(t, hints, name, 0)
 }
 
-// expectSince passes over hints that say of themselves that they are older than v.
-func (s *suite) expectSince(t testing.TB, hints <-chan dcs.Hint, name string, v dcs.Version) {
+// expectHintSince is like expectHint, but skips hints with a version older than v.
+func (s *suite) expectHintSince(t testing.TB, hints <-chan dcs.Hint, name string, v dcs.Version) {
 	t.Helper()
-	if !s.hears(t, hints, name, v) {
+	if !s.awaitHint(t, hints, name, v) {
 		t.Fatalf("the watch was closed while waiting for a hint of %s", name)
 	}
 }
 
-// hears waits for a hint that covers a key, not older than v. It returns false if the watch is
+// awaitHint waits for a hint that covers a key, not older than v. It returns false if the watch is
 // closed: a store may lose one, as when its leader changes.
-func (s *suite) hears(t testing.TB, hints <-chan dcs.Hint, name string, v dcs.Version) bool {
+func (s *suite) awaitHint(t testing.TB, hints <-chan dcs.Hint, name string, v dcs.Version) bool {
 	t.Helper()
 	limit := time.NewTimer(s.Patience + 3*s.MinTTL)
 	defer limit.Stop()
@@ -67,7 +67,7 @@ func (s *suite) watch(t testing.TB, b dcs.Backend) <-chan dcs.Hint {
 		cancel()
 		t.Fatalf("watch: %v", err)
 	}
-	t.Cleanup(func() { cancel(); s.ends(t, hints) })
+	t.Cleanup(func() { cancel(); s.awaitWatchClosed(t, hints) })
 	return hints
 }
 
@@ -76,40 +76,40 @@ func testWatchChanges(t *testing.T, s *suite) {
 	s.put(t, a, "config", "{}", nil)
 	hints := s.watch(t, b)
 	s.put(t, a, "leader", "a", nil)
-	s.expect(t, hints, "leader")
+	s.expectHint(t, hints, "leader")
 	s.put(t, a, "config", `{"ttl":30}`, nil)
-	s.expect(t, hints, "config")
+	s.expectHint(t, hints, "config")
 	s.delete(t, a, "leader")
-	s.expect(t, hints, "leader")
+	s.expectHint(t, hints, "leader")
 	x := s.longSession(t, a)
 	s.put(t, a, "members/a", "{}", x)
-	s.expect(t, hints, "members/a")
+	s.expectHint(t, hints, "members/a")
 	if err := x.Close(s.ctx); err != nil {
 		t.Fatal(err)
 	}
-	s.expect(t, hints, "members/a")
+	s.expectHint(t, hints, "members/a")
 	s.put(t, a, "a/folder/of/folders", "1", nil)
-	s.expect(t, hints, "a/folder/of/folders")
+	s.expectHint(t, hints, "a/folder/of/folders")
 }
 
-// testWatchExpiry: the end of a session that nobody closes is a change like any other.
+// testWatchExpiry checks that a session's expiry is reported like any other change.
 func testWatchExpiry(t *testing.T, s *suite) {
 	a, b := s.open(t), s.open(t)
 	hints := s.watch(t, b)
-	y, _ := s.alive(t, a, "members/b")
-	s.expect(t, hints, "members/b")
+	y, _ := s.putWithShortSession(t, a, "members/b")
+	s.expectHint(t, hints, "members/b")
 	if s.Advance != nil {
 		s.Advance(y.TTL())
 	}
-	for s.get(t, b, "members/b") != nil { // a change may be told more than once
-		if !s.hears(t, hints, "members/b", 0) {
+	for s.get(t, b, "members/b") != nil { // a change may be reported more than once
+		if !s.awaitHint(t, hints, "members/b", 0) {
 			hints = s.watch(t, b) // and read again
 		}
 	}
 }
 
-// testWatchFromCall: what changes right after the call is told, each time: a watch that is lost is
-// made again, and nothing falls between.
+// testWatchFromCall checks that a change right after the call of Watch is always reported, so that
+// restarting a watch leaves no gap.
 func testWatchFromCall(t *testing.T, s *suite) {
 	a, b := s.open(t), s.open(t)
 	for i := range 20 {
@@ -122,12 +122,12 @@ func testWatchFromCall(t *testing.T, s *suite) {
 		if i%2 == 0 {
 			s.put(t, a, name, fmt.Sprint(i), nil)
 		} else {
-			s.delete(t, a, name) // which may be absent: then nothing has changed, so
+			s.delete(t, a, name) // no change if the key is absent, so write it too
 			s.put(t, a, name, fmt.Sprint(i), nil)
 		}
-		s.expect(t, hints, name)
+		s.expectHint(t, hints, name)
 		cancel()
-		s.ends(t, hints)
+		s.awaitWatchClosed(t, hints)
 	}
 }
 
@@ -150,11 +150,11 @@ func testWatchPrefix(t *testing.T, s *suite) {
 		}
 	}
 	cancel()
-	s.ends(t, hints)
+	s.awaitWatchClosed(t, hints)
 }
 
-// testWatchMerged writes much more than a reader takes, who then must still learn that the last key
-// has changed; over and over, as a hint is lost in one moment and not in the next.
+// testWatchMerged writes far more than the reader consumes. The reader must still learn that the
+// last key has changed. It repeats that, because hints may be lost only occasionally.
 func testWatchMerged(t *testing.T, s *suite) {
 	b := s.open(t)
 	hints := s.watch(t, b)
@@ -164,12 +164,12 @@ func testWatchMerged(t *testing.T, s *suite) {
 		for i := range 30 {
 			many.Do = append(many.Do, dcs.Write{Key: s.key(fmt.Sprintf("k%d", i)), Value: value})
 		}
-		s.must(t, b, many)
+		s.mustApply(t, b, many)
 		for i := range 3 {
 			s.put(t, b, fmt.Sprintf("k%d", i), fmt.Sprint(i), nil)
 		}
 		last := s.put(t, b, fmt.Sprintf("last%d", round), "1", nil)
-		s.expectSince(t, hints, fmt.Sprintf("last%d", round), last.Version)
+		s.expectHintSince(t, hints, fmt.Sprintf("last%d", round), last.Version)
 	}
 }
 
@@ -181,8 +181,8 @@ func testWatchClosed(t *testing.T, s *suite) {
 		t.Fatal(err)
 	}
 	cancel()
-	s.ends(t, hints)
-	s.put(t, b, "k", "1", nil) // the handle lives on
+	s.awaitWatchClosed(t, hints)
+	s.put(t, b, "k", "1", nil) // the handle still works
 }
 
 func testWatchHandleClosed(t *testing.T, s *suite) {
@@ -194,11 +194,11 @@ func testWatchHandleClosed(t *testing.T, s *suite) {
 	if err := b.Close(); err != nil {
 		t.Fatal(err)
 	}
-	s.ends(t, hints)
+	s.awaitWatchClosed(t, hints)
 }
 
-// ends waits for a watch to be closed.
-func (s *suite) ends(t testing.TB, hints <-chan dcs.Hint) {
+// awaitWatchClosed waits for a watch to be closed.
+func (s *suite) awaitWatchClosed(t testing.TB, hints <-chan dcs.Hint) {
 	t.Helper()
 	limit := time.NewTimer(s.Patience)
 	defer limit.Stop()

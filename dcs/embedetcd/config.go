@@ -25,71 +25,76 @@ type Config struct {
 
 	ClientURLs          []string // where clients are served, http(s)://host:port
 	PeerURLs            []string // where the other members are served
-	AdvertiseClientURLs []string // what clients are told; empty: ClientURLs
-	AdvertisePeerURLs   []string // what members are told; empty: PeerURLs
+	AdvertiseClientURLs []string // addresses announced to clients; default ClientURLs
+	AdvertisePeerURLs   []string // addresses announced to members; default PeerURLs
 
-	// InitialCluster lists all members, this one included, the same on each; empty: this one alone.
-	// It matters on the first start only.
+	// InitialCluster lists all members, this one included, and must be the same on each. If it is
+	// empty, this is the only member. It matters on the first start only.
 	InitialCluster []Peer
-	Token          string // tells clusters apart that are made from the same addresses; "": "tanist"
-	Existing       bool   // never bootstrap a cluster: with an empty data directory, wait for a running one and join it
+	Token          string // distinguishes clusters with the same addresses; default "tanist"
+	// Existing forbids a bootstrap: with an empty data directory, the member waits for a running
+	// cluster and joins it.
+	Existing bool
 
 	ClientTLS, PeerTLS *TLS // needed for https addresses
 
-	Heartbeat time.Duration // of etcd's leader, 100 ms if 0; not less than the longest round trip between members
-	Election  time.Duration // 1 s if 0; at least 10 heartbeats and at most 50 s
+	// Heartbeat is the heartbeat interval of etcd's leader, 100 ms if 0. It should be at least the
+	// longest round trip between members.
+	Heartbeat time.Duration
+	// Election is the election timeout, 1 s if 0. It must be between 10 heartbeats and 50 s.
+	Election time.Duration
 
 	// CompactAfter is the age at which old versions of keys are dropped, 10 minutes if 0. With
 	// CompactKeep above 0 it is not the age but the number of revisions that are kept.
 	CompactAfter time.Duration
 	CompactKeep  int64
-	QuotaBytes   int64 // size of the database that makes etcd refuse writes, 256 MiB if 0; at least 16 MiB
+	// QuotaBytes is the database size at which etcd rejects writes: 256 MiB if 0, at least 16 MiB.
+	QuotaBytes int64
 
-	// Logger gets etcd's log: its information as debug, warnings and errors as such; nil: no
-	// logging.
+	// Logger receives etcd's log, with its info entries at debug level. Nil disables logging.
 	Logger *slog.Logger
 }
 
 // Peer is a member as the others know it.
 type Peer struct{ Name, URL string }
 
-// TLS names PEM files. Certificate and key are read at each handshake; the authorities at the
-// start. With CAFile, whoever connects must show a certificate of that authority. One certificate
+// TLS names PEM files. The certificate and key are read at each handshake, the CA file only at the
+// start. With CAFile, every client must present a certificate from that authority. One certificate
 // serves both sides of a connection between members.
 type TLS = members.TLS
 
 // Validate reports everything that is wrong with c.
 func (c Config) Validate() error {
-	_, err := c.etcd()
+	_, err := c.toEtcdConfig()
 	return err
 }
 
-// etcd translates c.
-func (c Config) etcd() (*embed.Config, error) {
+// toEtcdConfig validates c and translates it to etcd's configuration.
+func (c Config) toEtcdConfig() (*embed.Config, error) {
 	var errs []error
-	bad := func(format string, args ...any) { errs = append(errs, fmt.Errorf("embedded etcd: "+format, args...)) }
+	addError := func(format string, args ...any) { errs = append(errs, fmt.Errorf("embedded etcd: "+format, args...)) }
 	if c.Name == "" || strings.ContainsAny(c.Name, "=,") {
-		bad("%q is not a valid member name", c.Name)
+		addError("%q is not a valid member name", c.Name)
 	}
 	if c.DataDir == "" {
-		bad("no data directory is given")
+		addError("no data directory is given")
 	}
 	e := embed.NewConfig()
 	e.Name, e.Dir = c.Name, filepath.Clean(c.DataDir)
 	e.InitialClusterToken = c.token()
-	e.ListenClientUrls = parseURLs(c.ClientURLs, "client address", c.ClientTLS, bad)
-	e.ListenPeerUrls = parseURLs(c.PeerURLs, "peer address", c.PeerTLS, bad)
+	e.ListenClientUrls = parseURLs(c.ClientURLs, "client address", c.ClientTLS, addError)
+	e.ListenPeerUrls = parseURLs(c.PeerURLs, "peer address", c.PeerTLS, addError)
 	e.AdvertiseClientUrls, e.AdvertisePeerUrls = e.ListenClientUrls, e.ListenPeerUrls
 	if len(c.AdvertiseClientURLs) > 0 {
-		e.AdvertiseClientUrls = parseURLs(c.AdvertiseClientURLs, "advertised client address", c.ClientTLS, bad)
+		e.AdvertiseClientUrls = parseURLs(c.AdvertiseClientURLs, "advertised client address", c.ClientTLS, addError)
 	}
 	if len(c.AdvertisePeerURLs) > 0 {
-		e.AdvertisePeerUrls = parseURLs(c.AdvertisePeerURLs, "advertised peer address", c.PeerTLS, bad)
+		e.AdvertisePeerUrls = parseURLs(c.AdvertisePeerURLs, "advertised peer address", c.PeerTLS, addError)
 	}
 	e.ClientTLSInfo, e.PeerTLSInfo = tlsInfo(c.ClientTLS), tlsInfo(c.PeerTLS)
-	e.InitialCluster = c.initialCluster(bad)
-	c.timing(e, bad)
-	c.sizes(e, bad)
+	e.InitialCluster = c.initialCluster(addError)
+	c.applyTiming(e, addError)
+	c.applySizeLimits(e, addError)
 	return e, errors.Join(errs...)
 }
 
@@ -123,10 +128,10 @@ func (c Config) peers() []Peer {
 	return out
 }
 
-func (c Config) initialCluster(bad func(string, ...any)) string {
+func (c Config) initialCluster(addError func(string, ...any)) string {
 	peers := c.peers()
 	if !slices.ContainsFunc(peers, func(p Peer) bool { return p.Name == c.Name }) {
-		bad("the initial cluster does not contain this member, %q", c.Name)
+		addError("the initial cluster does not contain this member, %q", c.Name)
 	}
 	parts := make([]string, len(peers))
 	for i, p := range peers {
@@ -135,7 +140,7 @@ func (c Config) initialCluster(bad func(string, ...any)) string {
 	return strings.Join(parts, ",")
 }
 
-func (c Config) timing(e *embed.Config, bad func(string, ...any)) {
+func (c Config) applyTiming(e *embed.Config, addError func(string, ...any)) {
 	for _, d := range []struct {
 		name     string
 		value    time.Duration
@@ -148,29 +153,31 @@ func (c Config) timing(e *embed.Config, bad func(string, ...any)) {
 		switch {
 		case d.value == 0:
 		case d.value < d.min || d.value > d.max:
-			bad("a %s of %s: must be between %s and %s", d.name, d.value, d.min, d.max)
+			addError("a %s of %s: must be between %s and %s", d.name, d.value, d.min, d.max)
 		default:
 			*d.into = uint(d.value / time.Millisecond)
 		}
 	}
 	if e.ElectionMs < 10*e.TickMs {
-		bad("an election timeout of %d ms with a heartbeat of %d ms: must be at least ten heartbeats", e.ElectionMs, e.TickMs)
+		addError("an election timeout of %d ms with a heartbeat of %d ms: must be at least ten heartbeats",
+			e.ElectionMs, e.TickMs)
 	}
 }
 
-// Sizes of a database. The keys of a PostgreSQL cluster take some kilobytes, and their old versions
-// of ten minutes some more.
+// Limits of the database size. The keys of a PostgreSQL cluster take a few kilobytes, and ten
+// minutes of their old versions a few more.
 const (
 	minQuota     = 16 << 20
 	defaultQuota = 256 << 20
 )
 
-func (c Config) sizes(e *embed.Config, bad func(string, ...any)) {
+func (c Config) applySizeLimits(e *embed.Config, addError func(string, ...any)) {
 	switch {
 	case c.CompactKeep < 0 || c.CompactAfter < 0:
-		bad("the retention time of old versions cannot be negative")
+		addError("the retention time of old versions cannot be negative")
 	case c.CompactKeep > 0:
-		e.AutoCompactionMode, e.AutoCompactionRetention = embed.CompactorModeRevision, strconv.FormatInt(c.CompactKeep, 10)
+		e.AutoCompactionMode = embed.CompactorModeRevision
+		e.AutoCompactionRetention = strconv.FormatInt(c.CompactKeep, 10)
 	case c.CompactAfter > 0:
 		e.AutoCompactionMode, e.AutoCompactionRetention = embed.CompactorModePeriodic, c.CompactAfter.String()
 	default:
@@ -181,22 +188,22 @@ func (c Config) sizes(e *embed.Config, bad func(string, ...any)) {
 		e.QuotaBackendBytes = c.QuotaBytes
 	}
 	if e.QuotaBackendBytes < minQuota {
-		bad("a quota of %d bytes: must be at least %d", e.QuotaBackendBytes, minQuota)
+		addError("a quota of %d bytes: must be at least %d", e.QuotaBackendBytes, minQuota)
 	}
 }
 
-func parseURLs(texts []string, what string, t *TLS, bad func(string, ...any)) []url.URL {
+func parseURLs(texts []string, what string, t *TLS, addError func(string, ...any)) []url.URL {
 	if len(texts) == 0 {
-		bad("no %s is given", what)
+		addError("no %s is given", what)
 	}
 	var urls []url.URL
 	for _, text := range texts {
 		u, err := url.Parse(text)
 		switch {
 		case err != nil, u.Scheme != "http" && u.Scheme != "https", u.Port() == "", u.User != nil:
-			bad("%s %q: write it as http://host:port or https://host:port", what, redact.Address(text))
+			addError("%s %q: write it as http://host:port or https://host:port", what, redact.Address(text))
 		case u.Scheme == "https" && t == nil:
-			bad("%s %q: https needs certificate and key", what, redact.Address(text))
+			addError("%s %q: https needs certificate and key", what, redact.Address(text))
 		default:
 			urls = append(urls, *u)
 		}
@@ -212,5 +219,10 @@ func tlsInfo(t *TLS) transport.TLSInfo {
 	if key == "" {
 		key = t.CertFile
 	}
-	return transport.TLSInfo{CertFile: t.CertFile, KeyFile: key, TrustedCAFile: t.CAFile, ClientCertAuth: t.CAFile != ""}
+	return transport.TLSInfo{
+		CertFile:       t.CertFile,
+		KeyFile:        key,
+		TrustedCAFile:  t.CAFile,
+		ClientCertAuth: t.CAFile != "",
+	}
 }

@@ -18,9 +18,9 @@ type dataDir struct {
 	lock *os.File
 }
 
-// lockName is a file in the data directory. Only this package knows it; etcd looks at its own
-// folder, member, alone.
-const lockName = "tanist.lock"
+// lockFileName is this package's lock file in the data directory. etcd ignores it, because it only
+// uses the subfolder "member".
+const lockFileName = "tanist.lock"
 
 // openDataDir makes the directory if it is missing, refuses one that others may change, and takes
 // the lock. It may hang as long as the disk does.
@@ -33,12 +33,15 @@ func openDataDir(path string) (*dataDir, error) {
 		return nil, fmt.Errorf("inspect the data directory: %w", err)
 	}
 	if st, ok := info.Sys().(*syscall.Stat_t); ok && int(st.Uid) != os.Geteuid() && os.Geteuid() != 0 {
-		return nil, fmt.Errorf("the data directory %s belongs to user %d, and this process runs as %d: change its owner", path, st.Uid, os.Geteuid())
+		return nil, fmt.Errorf(
+			"the data directory %s belongs to user %d, and this process runs as %d: change its owner",
+			path, st.Uid, os.Geteuid())
 	}
 	if info.Mode().Perm()&0o022 != 0 {
-		return nil, fmt.Errorf("the data directory %s may be written by others (mode %04o): chmod 700 it", path, info.Mode().Perm())
+		return nil, fmt.Errorf("the data directory %s may be written by others (mode %04o): chmod 700 it",
+			path, info.Mode().Perm())
 	}
-	lock, err := os.OpenFile(filepath.Join(path, lockName), os.O_RDWR|os.O_CREATE|unix.O_CLOEXEC, 0o600)
+	lock, err := os.OpenFile(filepath.Join(path, lockFileName), os.O_RDWR|os.O_CREATE|unix.O_CLOEXEC, 0o600)
 	if err != nil {
 		return nil, fmt.Errorf("open the lock of the data directory: %w", err)
 	}
@@ -57,8 +60,8 @@ func openDataDir(path string) (*dataDir, error) {
 	return d, nil
 }
 
-// refuseForeignEtcd says at once what etcd would wait for: that a stand-alone etcd has the database
-// open.
+// refuseForeignEtcd fails at once if a stand-alone etcd has the database open. The embedded etcd
+// would block on that lock.
 func (d *dataDir) refuseForeignEtcd() error {
 	db, err := os.OpenFile(filepath.Join(d.path, "member", "snap", "db"), os.O_RDWR, 0)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -74,16 +77,15 @@ func (d *dataDir) refuseForeignEtcd() error {
 	return nil
 }
 
-// started reports whether a member has ever run on this directory: whether it has a log. It is what
-// etcd asks, too.
-func (d *dataDir) started() (bool, error) {
+// hasWAL reports whether a member has ever run on this directory. Like etcd, it checks for a WAL.
+func (d *dataDir) hasWAL() (bool, error) {
 	logs, err := filepath.Glob(filepath.Join(d.path, "member", "wal", "*.wal"))
 	return len(logs) > 0, err
 }
 
-// clear puts away what a start has left that did not come as far as a log. What has no log has
-// never voted.
-func (d *dataDir) clear() error {
+// moveAsideUnfinished renames what is left of a start that never wrote a WAL. A member without a
+// WAL has never voted.
+func (d *dataDir) moveAsideUnfinished() error {
 	from := filepath.Join(d.path, "member")
 	err := os.Rename(from, fmt.Sprintf("%s.unfinished-%d", from, time.Now().UnixNano()))
 	if errors.Is(err, fs.ErrNotExist) {

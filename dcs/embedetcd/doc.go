@@ -5,7 +5,11 @@
 //		Name: "node1", DataDir: "/var/lib/tanist/etcd",
 //		ClientURLs: []string{"http://10.0.0.1:2379"},
 //		PeerURLs:   []string{"http://10.0.0.1:2380"},
-//		InitialCluster: []embedetcd.Peer{{"node1", "http://10.0.0.1:2380"}, {"node2", "http://10.0.0.2:2380"}, {"node3", "http://10.0.0.3:2380"}},
+//		InitialCluster: []embedetcd.Peer{
+//			{"node1", "http://10.0.0.1:2380"},
+//			{"node2", "http://10.0.0.2:2380"},
+//			{"node3", "http://10.0.0.3:2380"},
+//		},
 //	})
 //	defer member.Stop(ctx)
 //
@@ -14,36 +18,38 @@
 //
 // # What it promises, and what it does not
 //
-// Start returns when the member takes part. It serves requests when a majority of the cluster takes
-// part too (WaitReady). A member that cannot continue (a broken disk, damaged files) stops: Done
-// closes and Err returns the reason. It does not end the process, as a stand-alone etcd would:
-// PostgreSQL beside it may be the primary, and has its authority from the majority of the other
-// members. A disk that hangs makes Start and Stop return with their context, and nothing else wait.
+// Start returns when the member is running. It serves requests once a majority of the cluster runs
+// too (WaitReady). A member that cannot continue (a broken disk, damaged files) stops: Done closes
+// and Err returns the reason. Unlike a stand-alone etcd it does not end the process, because the
+// local PostgreSQL may be the primary, and gets its authority from the majority of the other
+// members. If the disk hangs, Start and Stop return when their context ends, and nothing else
+// blocks.
 //
-// One member dies with its machine; two die with either; three survive one, five survive two.
+// Clusters of one or two members survive no failure. Three survive one, and five survive two.
 //
 // # Bootstrapping, joining, replacing
 //
-// A member with an empty data directory asks the other members of the list InitialCluster for their
-// state. If one of them runs, it joins that cluster: under a new identity, and without a vote until
-// it has caught up; an identity that the cluster knows at its address is removed first, because its
-// data is lost. If each of them answers that it is empty too, they bootstrap a cluster. Otherwise
-// it waits. So the first start needs all members, and one whose disk was lost is replaced by
-// starting it again. An identity never runs on two disks.
+// A member with an empty data directory queries the other members of InitialCluster. If one of them
+// runs, it joins that cluster under a new identity, without a vote until it has caught up. An
+// identity that the cluster knows at its address is removed first, because its data is lost. If all
+// of them reply that they are empty too, they bootstrap a cluster. Otherwise it waits. So the first
+// start needs all members, and a member whose disk was lost is replaced by starting it again. An
+// identity never runs on two disks.
 //
 // A member with data resumes. If it was removed meanwhile, it stops and reports that.
 //
-// # Upkeep
+// # Maintenance
 //
-// Old versions of keys are dropped (CompactAfter, CompactKeep), and each member looks at its
-// database every minute (Tidy): mostly free space is given back, one member at a time, and a
-// database that has reached its quota is cleared and takes writes again when all have room.
+// Old versions of keys are dropped (CompactAfter, CompactKeep), and each member checks its database
+// every minute (Tidy). A file that is mostly free space is defragmented, one member at a time. A
+// database that has reached its quota is compacted, and accepts writes again when all members have
+// free space.
 //
 // # Members far apart
 //
-// Heartbeat is not less than the longest round trip, Election at least ten heartbeats. For members
-// 50 to 100 ms apart (a round trip of 100 to 200 ms): 200 ms and 2 s, and sessions of 5 s or more
-// live (TestDistantMembers). The same on all members.
+// Heartbeat should be at least the longest round trip, and Election at least ten heartbeats. For
+// members 50 to 100 ms apart (a round trip of 100 to 200 ms), use 200 ms and 2 s. Sessions of 5 s
+// or more then stay alive (TestDistantMembers). Use the same values on all members.
 //
 // The data directory is etcd's own and must not lie inside PostgreSQL's, which a clone replaces.
 package embedetcd

@@ -14,46 +14,48 @@ import (
 	"github.com/tanist-ha/tanist/dcs/embedetcd/members"
 )
 
-// enter finds out what a member with an empty data directory is to do, does what must come first,
-// and leaves in e what etcd needs to know. It returns the id that a running cluster has given to
-// this member; 0: it founds a cluster.
-func (s *Server) enter(ctx context.Context, cfg Config, e *embed.Config) (uint64, error) {
-	g, err := newGreeter(ctx, cfg, e.InitialCluster, e.ListenPeerUrls)
+// bootstrapOrJoin decides whether a member with an empty data directory bootstraps a cluster or
+// joins one, prepares that, and updates e accordingly. It returns the id that a running cluster has
+// assigned to this member, or 0 for a bootstrap.
+func (s *Server) bootstrapOrJoin(ctx context.Context, cfg Config, e *embed.Config) (uint64, error) {
+	d, err := newDiscovery(ctx, cfg, e.InitialCluster, e.ListenPeerUrls)
 	if err != nil {
 		return 0, err
 	}
-	defer g.close()
-	say := saying(cfg, "the embedded etcd member is waiting")
+	defer d.close()
+	logWait := newWaitLogger(cfg, "the embedded etcd member is waiting")
 	for {
-		view, err := g.decide(ctx, say)
-		if errors.Is(err, errFounded) {
+		view, err := d.decide(ctx, logWait)
+		if errors.Is(err, errBootstrap) {
 			e.ClusterState = embed.ClusterStateFlagNew
-			cfg.logger().Info("all members of the initial cluster are reachable and empty: bootstrapping the etcd cluster", "members", e.InitialCluster)
+			cfg.logger().Info(
+				"all members of the initial cluster are reachable and empty: bootstrapping the etcd cluster",
+				"members", e.InitialCluster)
 			return 0, nil
 		}
 		if err != nil {
 			return 0, err
 		}
-		id, err := join(ctx, cfg, e, g, view)
+		id, err := join(ctx, cfg, e, d, view)
 		if err == nil {
 			return id, nil
 		}
-		say(err)
+		logWait(err)
 		select {
 		case <-ctx.Done():
 			return 0, fmt.Errorf("%w (%w)", err, context.Cause(ctx))
-		case <-time.After(joinEvery):
+		case <-time.After(joinRetryInterval):
 		}
 	}
 }
 
-// joinEvery is the pause between attempts to join.
-const joinEvery = time.Second
+// joinRetryInterval is the pause between attempts to join.
+const joinRetryInterval = time.Second
 
-// join makes this member one of the cluster that view shows: under a new identity, without a vote
-// at first. What the cluster knows at this member's address is an identity whose memory is lost,
-// and is removed: it must not vote again, as it no longer knows what it has voted for.
-func join(ctx context.Context, cfg Config, e *embed.Config, g *greeter, view clusterView) (uint64, error) {
+// join adds this member to the cluster in view, as a learner with a new identity. An identity that
+// the cluster knows at this member's address has lost its data, and is removed first. It must not
+// vote again, because it no longer knows how it has voted.
+func join(ctx context.Context, cfg Config, e *embed.Config, d *discovery, view clusterView) (uint64, error) {
 	var endpoints []string
 	for _, m := range view.members {
 		endpoints = append(endpoints, m.ClientURLs...)
@@ -67,20 +69,22 @@ func join(ctx context.Context, cfg Config, e *embed.Config, g *greeter, view clu
 	if err != nil {
 		return 0, err
 	}
-	own := texts(e.AdvertisePeerUrls)
+	own := urlStrings(e.AdvertisePeerUrls)
 	for _, m := range list {
 		if !overlap(m.PeerURLs, own) {
 			if m.Name == cfg.Name {
-				return 0, fmt.Errorf("the cluster has a member %s at %s, and this one is at %s: give this one another name, or, if that "+
-					"one is permanently gone, remove it: tanistctl etcd remove %s",
+				return 0, fmt.Errorf("the cluster has a member %s at %s, and this one is at %s: "+
+					"give this one another name, or, if that one is permanently gone, "+
+					"remove it: tanistctl etcd remove %s",
 					m.Name, strings.Join(m.PeerURLs, ","), strings.Join(own, ","), m.Name)
 			}
 			continue
 		}
-		if err := g.isOwn(ctx, own); err != nil {
+		if err := d.checkOwnAddresses(ctx, own); err != nil {
 			return 0, err
 		}
-		cfg.logger().Warn("the data directory is empty, and the cluster knows a member at this address: removing that identity, to join with a new one",
+		cfg.logger().Warn("the data directory is empty, and the cluster knows a member at this address: "+
+			"removing that identity, to join with a new one",
 			"name", m.Name, "id", fmt.Sprintf("%x", m.ID))
 		if err := cluster.Remove(ctx, m.ID); err != nil {
 			return 0, err
@@ -88,43 +92,46 @@ func join(ctx context.Context, cfg Config, e *embed.Config, g *greeter, view clu
 	}
 	id, all, err := cluster.AddLearner(ctx, own)
 	if err != nil {
-		return 0, inTheWay(err, list)
+		return 0, addLearnerHint(err, list)
 	}
-	cfg.logger().Info("joining the etcd cluster, without a vote until this member has caught up", "cluster", view.id, "id", fmt.Sprintf("%x", id))
-	e.ClusterState, e.InitialCluster = embed.ClusterStateFlagExisting, joinCluster(cfg.Name, id, all)
+	cfg.logger().Info("joining the etcd cluster, without a vote until this member has caught up",
+		"cluster", view.id, "id", fmt.Sprintf("%x", id))
+	e.ClusterState, e.InitialCluster = embed.ClusterStateFlagExisting, formatInitialCluster(cfg.Name, id, all)
 	return id, nil
 }
 
-// inTheWay explains why a member was not added: etcd takes one without a vote at a time, and waits
-// for ever for one whose host was lost before it ran.
-func inTheWay(err error, list []members.Member) error {
+// addLearnerHint explains why a member was not added: etcd allows one learner at a time, and waits
+// forever for one whose host was lost before it ran.
+func addLearnerHint(err error, list []members.Member) error {
 	for _, m := range list {
 		if m.Learner {
-			return fmt.Errorf("%w (hint: member %x at %s has no vote yet; if it is permanently gone, remove it: tanistctl etcd remove %x)",
+			return fmt.Errorf("%w (hint: member %x at %s has no vote yet; "+
+				"if it is permanently gone, remove it: tanistctl etcd remove %x)",
 				err, m.ID, strings.Join(m.PeerURLs, ","), m.ID)
 		}
 	}
 	return err
 }
 
-// isOwn makes sure that nobody but this process answers at the addresses urls: then the member that
-// the cluster knows there is gone.
-func (g *greeter) isOwn(ctx context.Context, urls []string) error {
+// checkOwnAddresses verifies that this very process replies at urls. That proves that the member
+// which the cluster knows there is gone.
+func (d *discovery) checkOwnAddresses(ctx context.Context, urls []string) error {
 	for _, u := range urls {
-		h, view, err := g.ask(ctx, u)
+		h, view, err := d.sendHello(ctx, u)
 		switch {
 		case err != nil:
 			return fmt.Errorf("make sure that %s leads to this member: %w", u, err)
-		case view != nil || h.StartID != g.own.StartID:
-			return fmt.Errorf("another process answers at %s, which this member gives as its own address: correct peer_advertise", u)
+		case view != nil || h.StartID != d.ownHello.StartID:
+			return fmt.Errorf("another process answers at %s, which this member gives as its own address: "+
+				"correct peer_advertise", u)
 		}
 	}
 	return nil
 }
 
-// joinCluster is what etcd wants to be told of all members: NAME=URL,... Members that have not run
-// yet have no name, and any will do.
-func joinCluster(name string, id uint64, all []members.Member) string {
+// formatInitialCluster lists all members in etcd's format, NAME=URL,... Members that have not run
+// yet have no name, and get a placeholder.
+func formatInitialCluster(name string, id uint64, all []members.Member) string {
 	var parts []string
 	for _, m := range all {
 		n := m.Name
@@ -141,33 +148,32 @@ func joinCluster(name string, id uint64, all []members.Member) string {
 	return strings.Join(parts, ",")
 }
 
-// vote asks the others to give this member a vote, until they have done it. It returns when it has
-// one, or with the member.
-func (s *Server) vote(cfg Config) {
-	defer close(s.voter)
+// becomeVoter requests this learner's promotion until it succeeds or the member ends.
+func (s *Server) becomeVoter(cfg Config) {
+	defer close(s.promoted)
 	select {
 	case <-s.etcd.Server.ReadyNotify(): // before that, a new member does not know that it is a learner
 	case <-s.done:
 		return
 	}
-	say := saying(cfg, "the embedded etcd member is waiting")
+	logWait := newWaitLogger(cfg, "the embedded etcd member is waiting")
 	for s.etcd.Server.IsLearner() {
-		if err := s.askVote(cfg); err != nil {
-			say(fmt.Errorf("it has no vote yet: %w", err))
+		if err := s.requestPromotion(cfg); err != nil {
+			logWait(fmt.Errorf("it has no vote yet: %w", err))
 		}
 		select {
 		case <-s.done:
 			return
-		case <-time.After(joinEvery / 2):
+		case <-time.After(joinRetryInterval / 2):
 		}
 	}
 }
 
-// askVoteTimeout bounds one round of asking the others for the vote.
-const askVoteTimeout = 10 * time.Second
+// promotionTimeout bounds one round of requests for the learner's promotion.
+const promotionTimeout = 10 * time.Second
 
-func (s *Server) askVote(cfg Config) error {
-	ctx, cancel := context.WithTimeout(s.streams, askVoteTimeout)
+func (s *Server) requestPromotion(cfg Config) error {
+	ctx, cancel := context.WithTimeout(s.streamCtx, promotionTimeout)
 	defer cancel()
 	var endpoints []string
 	for _, m := range s.etcd.Server.Cluster().Members() {
@@ -183,7 +189,7 @@ func (s *Server) askVote(cfg Config) error {
 	return cluster.Promote(ctx, uint64(s.etcd.Server.MemberID()))
 }
 
-func texts(urls []url.URL) []string {
+func urlStrings(urls []url.URL) []string {
 	out := make([]string, len(urls))
 	for i := range urls {
 		out[i] = urls[i].String()

@@ -22,15 +22,15 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
-// settled asks the cluster of s who belongs to it, until want holds.
-func settled(t testing.TB, s *embedetcd.Server, want func([]members.Member) bool) []members.Member {
+// awaitMembers polls the member list of the cluster of s until want holds.
+func awaitMembers(t testing.TB, s *embedetcd.Server, want func([]members.Member) bool) []members.Member {
 	t.Helper()
 	c, err := members.Open(s.Endpoints(), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	ctx := within(t, limit)
+	ctx := within(t, testTimeout)
 	var last []members.Member
 	for again := time.NewTicker(50 * time.Millisecond); ; {
 		if got, err := c.List(ctx); err == nil {
@@ -59,19 +59,19 @@ func healthy(n int) func([]members.Member) bool {
 	}
 }
 
-// waiting begins to start a member, and returns when its log says why it waits. giveUp ends the
-// start and returns its error.
-func waiting(t testing.TB, cfg embedetcd.Config, why string) (giveUp func() error) {
+// startUntilWaiting begins to start a member, and returns when it has logged the reason why it
+// waits. giveUp cancels the start and returns its error.
+func startUntilWaiting(t testing.TB, cfg embedetcd.Config, why string) (giveUp func() error) {
 	t.Helper()
 	log := &servertest.Log{}
 	cfg.Logger = slog.New(slog.NewTextHandler(log, nil))
-	ctx, cancel := context.WithCancel(within(t, limit))
+	ctx, cancel := context.WithCancel(within(t, testTimeout))
 	ended := make(chan error, 1)
 	go func() {
 		_, err := embedetcd.Start(ctx, cfg)
 		ended <- err
 	}()
-	log.Wait(within(t, limit), t, why)
+	log.Wait(within(t, testTimeout), t, why)
 	return func() error {
 		cancel()
 		return <-ended
@@ -80,22 +80,22 @@ func waiting(t testing.TB, cfg embedetcd.Config, why string) (giveUp func() erro
 
 func stop(t testing.TB, s *embedetcd.Server) {
 	t.Helper()
-	if err := s.Stop(within(t, limit)); err != nil {
+	if err := s.Stop(within(t, testTimeout)); err != nil {
 		t.Fatal(err)
 	}
 }
 
 func get(t testing.TB, b dcs.Backend, key string) string {
 	t.Helper()
-	snap, err := b.Read(within(t, limit), key)
+	snap, err := b.Read(within(t, testTimeout), key)
 	if err != nil || len(snap.Entries) != 1 {
 		t.Fatalf("read %s: %+v, %v", key, snap, err)
 	}
 	return string(snap.Entries[0].Value)
 }
 
-// TestFoundingWaitsForAll: two of three empty members found nothing, whoever is away; all three do.
-func TestFoundingWaitsForAll(t *testing.T) {
+// Two of three empty members do not bootstrap a cluster. All three do.
+func TestBootstrapWaitsForAllMembers(t *testing.T) {
 	servertest.Slow(t)
 	configs, err := embedetcd.Local(3, t.TempDir(), nil)
 	if err != nil {
@@ -103,7 +103,7 @@ func TestFoundingWaitsForAll(t *testing.T) {
 	}
 	log := &servertest.Log{}
 	configs[0].Logger = slog.New(slog.NewTextHandler(log, nil))
-	ctx, cancel := context.WithCancel(within(t, limit))
+	ctx, cancel := context.WithCancel(within(t, testTimeout))
 	type result struct {
 		s   *embedetcd.Server
 		err error
@@ -115,7 +115,7 @@ func TestFoundingWaitsForAll(t *testing.T) {
 	}
 	go run(ctx, configs[0])
 	go run(ctx, configs[1])
-	log.Wait(within(t, limit), t, "m2 does not answer")
+	log.Wait(within(t, testTimeout), t, "m2 does not answer")
 	cancel()
 	for range 2 {
 		if r := <-started; !errors.Is(r.err, context.Canceled) {
@@ -127,14 +127,14 @@ func TestFoundingWaitsForAll(t *testing.T) {
 			t.Fatalf("two of three have begun: %v, %v", wal, err)
 		}
 	}
-	settled(t, startAll(t, configs)[0], healthy(3))
+	awaitMembers(t, startAll(t, configs)[0], healthy(3))
 }
 
-// TestDisagreement: members that were told different things found nothing and say what differs.
-func TestDisagreement(t *testing.T) {
+// Members with different settings do not bootstrap a cluster, and log the difference.
+func TestMismatchedSettingsPreventBootstrap(t *testing.T) {
 	for name, tc := range map[string]struct {
-		change func(*embedetcd.Config)
-		say    string
+		change  func(*embedetcd.Config)
+		wantLog string
 	}{
 		"token":   {func(c *embedetcd.Config) { c.Token = "other" }, "cluster token"},
 		"members": {func(c *embedetcd.Config) { c.InitialCluster = c.InitialCluster[:2] }, "has the initial cluster"},
@@ -149,7 +149,7 @@ func TestDisagreement(t *testing.T) {
 			log := &servertest.Log{}
 			configs[0].Logger = slog.New(slog.NewTextHandler(log, nil))
 			tc.change(&configs[1])
-			ctx, cancel := context.WithCancel(within(t, limit))
+			ctx, cancel := context.WithCancel(within(t, testTimeout))
 			ended := make(chan error, 2)
 			for _, cfg := range configs[:2] {
 				go func() {
@@ -157,7 +157,7 @@ func TestDisagreement(t *testing.T) {
 					ended <- err
 				}()
 			}
-			log.Wait(within(t, limit), t, tc.say)
+			log.Wait(within(t, testTimeout), t, tc.wantLog)
 			cancel()
 			for range 2 {
 				if err := <-ended; err == nil {
@@ -168,15 +168,14 @@ func TestDisagreement(t *testing.T) {
 	}
 }
 
-// TestLostDisk: a member whose data directory is gone comes back by being started, under a new
-// identity, with a vote in the end; the data is there. Without a majority it waits instead of
-// voting with an empty memory.
+// A member that lost its data directory rejoins under a new identity when it is started, gets the
+// data, and then a vote. Without a majority it waits instead of voting without its data.
 func TestLostDisk(t *testing.T) {
 	servertest.Slow(t)
-	configs, servers := found(t, 3)
+	configs, servers := bootstrapCluster(t, 3)
 	b := open(t, etcd3.Config{Endpoints: append(servers[0].Endpoints(), servers[1].Endpoints()...)})
 	put(t, b, "/k", "v")
-	before := settled(t, servers[0], healthy(3))
+	before := awaitMembers(t, servers[0], healthy(3))
 	stop(t, servers[2])
 	if err := os.RemoveAll(configs[2].DataDir); err != nil {
 		t.Fatal(err)
@@ -185,13 +184,13 @@ func TestLostDisk(t *testing.T) {
 	// The members 0 and 1 hold the write. With 1 away, an empty 2 under its old identity would make
 	// a majority with 0.
 	stop(t, servers[1])
-	if err := waiting(t, configs[2], "this needs a majority")(); !errors.Is(err, context.Canceled) {
+	if err := startUntilWaiting(t, configs[2], "this needs a majority")(); !errors.Is(err, context.Canceled) {
 		t.Fatalf("an empty member without a majority: %v", err)
 	}
 
 	startAll(t, configs[1:2])
 	third := startAll(t, configs[2:])
-	after := settled(t, third[0], healthy(3))
+	after := awaitMembers(t, third[0], healthy(3))
 	if before[2].ID == after[2].ID || before[0].ID != after[0].ID || before[1].ID != after[1].ID {
 		t.Fatalf("identities before %+v, after %+v", before, after)
 	}
@@ -220,7 +219,7 @@ func TestGrow(t *testing.T) {
 			joining = append(joining, cfg)
 		}
 		running = append(running, startAll(t, joining)...) // etcd takes one learner at a time: they take turns
-		settled(t, running[0], healthy(n))
+		awaitMembers(t, running[0], healthy(n))
 	}
 	stop(t, running[0])
 	stop(t, running[1])
@@ -229,18 +228,18 @@ func TestGrow(t *testing.T) {
 	}
 }
 
-// TestRemoved: a member that was removed while it was away ends and says what to do; with an empty
-// data directory it joins anew.
+// A member that was removed while it was down stops with advice on what to do. With an empty data
+// directory it joins again.
 func TestRemoved(t *testing.T) {
 	servertest.Slow(t)
-	configs, servers := found(t, 3)
+	configs, servers := bootstrapCluster(t, 3)
 	stop(t, servers[2])
 	c, err := members.Open(servers[0].Endpoints(), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	ctx := within(t, limit)
+	ctx := within(t, testTimeout)
 	list, err := c.List(ctx)
 	if err != nil {
 		t.Fatal(err)
@@ -266,33 +265,35 @@ func TestRemoved(t *testing.T) {
 	if err := os.RemoveAll(configs[2].DataDir); err != nil {
 		t.Fatal(err)
 	}
-	settled(t, startAll(t, configs[2:])[0], healthy(3))
+	awaitMembers(t, startAll(t, configs[2:])[0], healthy(3))
 }
 
-// TestOtherAddress: a name that the cluster has elsewhere is not taken over, and an address that
-// leads elsewhere is noticed.
+// A joining member cannot take over the name or the address of another member.
 func TestOtherAddress(t *testing.T) {
 	servertest.Slow(t)
-	configs, servers := found(t, 3)
+	configs, servers := bootstrapCluster(t, 3)
 	moved, err := embedetcd.Local(1, t.TempDir(), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	refused := func(cfg embedetcd.Config, want string) {
 		t.Helper()
-		if err := waiting(t, cfg, want)(); err == nil {
+		if err := startUntilWaiting(t, cfg, want)(); err == nil {
 			t.Error("it started")
 		}
 	}
-	name := moved[0] // on another address, under the name of a member that lives
-	name.Name, name.InitialCluster = "m2", append([]embedetcd.Peer{{Name: "m2", URL: name.PeerURLs[0]}}, configs[0].InitialCluster[:2]...)
+	withFirstTwo := func(name, url string) []embedetcd.Peer {
+		return append([]embedetcd.Peer{{Name: name, URL: url}}, configs[0].InitialCluster[:2]...)
+	}
+	name := moved[0] // on another address, under the name of a running member
+	name.Name, name.InitialCluster = "m2", withFirstTwo("m2", name.PeerURLs[0])
 	refused(name, "tanistctl etcd remove m2")
 
-	address := moved[0] // listens elsewhere, and says that it is at the address of a member that lives
+	address := moved[0] // listens elsewhere, but advertises the address of a running member
 	address.Name, address.AdvertisePeerURLs = "new", configs[2].PeerURLs
-	address.InitialCluster = append([]embedetcd.Peer{{Name: "new", URL: configs[2].PeerURLs[0]}}, configs[0].InitialCluster[:2]...)
+	address.InitialCluster = withFirstTwo("new", configs[2].PeerURLs[0])
 	refused(address, "another process answers")
-	settled(t, servers[0], healthy(3))
+	awaitMembers(t, servers[0], healthy(3))
 
 	c, err := members.Open(configs[0].ClientURLs, nil)
 	if err != nil {
@@ -300,27 +301,29 @@ func TestOtherAddress(t *testing.T) {
 	}
 	defer c.Close()
 	add := func() (uint64, error) {
-		id, _, err := c.AddLearner(within(t, limit), []string{"http://127.0.0.1:1"}) // its host is lost before it runs
+		// its host is lost before it runs
+		id, _, err := c.AddLearner(within(t, testTimeout), []string{"http://127.0.0.1:1"})
 		return id, err
 	}
 	lost, err := add()
 	for again := time.NewTicker(200 * time.Millisecond); err != nil; lost, err = add() {
-		// as etcd calls each one whose members met less than five seconds ago
+		// etcd reports this until the members have been connected for five seconds
 		if !strings.Contains(err.Error(), "unhealthy cluster") {
 			t.Fatal(err)
 		}
 		<-again.C
 	}
 	next := moved[0]
-	next.Name, next.InitialCluster = "m3", append([]embedetcd.Peer{{Name: "m3", URL: next.PeerURLs[0]}}, configs[0].InitialCluster[:2]...)
+	next.Name, next.InitialCluster = "m3", withFirstTwo("m3", next.PeerURLs[0])
 	refused(next, fmt.Sprintf("tanistctl etcd remove %x", lost))
 }
 
-// TestDataDirectory: one process at a time, and nobody else's.
+// A data directory is used by one process at a time, and must not be writable by others.
 func TestDataDirectory(t *testing.T) {
-	configs, _ := found(t, 1)
+	configs, _ := bootstrapCluster(t, 1)
 	again := configs[0]
-	if _, err := embedetcd.Start(within(t, limit), again); err == nil || !strings.Contains(err.Error(), "another process runs an etcd member") {
+	_, err := embedetcd.Start(within(t, testTimeout), again)
+	if err == nil || !strings.Contains(err.Error(), "another process runs an etcd member") {
 		t.Errorf("a second member on the directory: %v", err)
 	}
 	again.DataDir = filepath.Join(t.TempDir(), "open")
@@ -330,37 +333,40 @@ func TestDataDirectory(t *testing.T) {
 	if err := os.Chmod(again.DataDir, 0o777); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := embedetcd.Start(within(t, limit), again); err == nil || !strings.Contains(err.Error(), "chmod 700") {
+	_, err = embedetcd.Start(within(t, testTimeout), again)
+	if err == nil || !strings.Contains(err.Error(), "chmod 700") {
 		t.Errorf("a directory that all may write: %v", err)
 	}
 }
 
-// TestLookKnowsWhoAnswers: an identity that is lost is not healthy because another one answers at
-// its address.
-func TestLookKnowsWhoAnswers(t *testing.T) {
-	m := settled(t, start(t, 1)[0], healthy(1))[0]
+// A lost identity does not count as healthy just because another member replies at its address.
+func TestLookVerifiesMemberIdentity(t *testing.T) {
+	m := awaitMembers(t, start(t, 1)[0], healthy(1))[0]
 	lost := []members.Member{{ID: m.ID + 1, Name: m.Name, ClientURLs: m.ClientURLs}}
-	members.Look(within(t, limit), lost, nil)
-	if m := lost[0]; m.Healthy || m.Leader || m.SizeBytes != 0 || !strings.Contains(m.Problem, "another member answers") {
+	members.Look(within(t, testTimeout), lost, nil)
+	m = lost[0]
+	if m.Healthy || m.Leader || m.SizeBytes != 0 || !strings.Contains(m.Problem, "another member answers") {
 		t.Fatalf("%+v", m)
 	}
 }
 
-// TestWaitingMemberEndsNoSession: an empty member that waits at the address of the cluster's dead
-// leader knows nothing of its sessions. To those who still ask there, as followers do until they
-// elect, it must not say "not found": that would end the session of a healthy primary.
+// An empty member that waits at the address of the cluster's dead leader knows none of its
+// sessions. Followers still send requests there until they elect a new leader. It must not reply
+// "not found", which would end the session of a healthy primary.
 func TestWaitingMemberEndsNoSession(t *testing.T) {
 	configs, err := embedetcd.Local(3, t.TempDir(), nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx := within(t, limit)
-	giveUp := waiting(t, configs[0], "does not answer")
+	ctx := within(t, testTimeout)
+	giveUp := startUntilWaiting(t, configs[0], "does not answer")
 	at := configs[0].PeerURLs[0]
-	if _, err := leasehttp.RenewHTTP(ctx, 1, at+leasehttp.LeasePrefix, http.DefaultTransport); err == nil || errors.Is(err, lease.ErrLeaseNotFound) {
+	_, err = leasehttp.RenewHTTP(ctx, 1, at+leasehttp.LeasePrefix, http.DefaultTransport)
+	if err == nil || errors.Is(err, lease.ErrLeaseNotFound) {
 		t.Errorf("a renewal asked of it: %v", err)
 	}
-	if _, err := leasehttp.TimeToLiveHTTP(ctx, 1, false, at+leasehttp.LeaseInternalPrefix, http.DefaultTransport); err == nil || errors.Is(err, lease.ErrLeaseNotFound) {
+	_, err = leasehttp.TimeToLiveHTTP(ctx, 1, false, at+leasehttp.LeaseInternalPrefix, http.DefaultTransport)
+	if err == nil || errors.Is(err, lease.ErrLeaseNotFound) {
 		t.Errorf("the rest of a session asked of it: %v", err)
 	}
 	if err := giveUp(); !errors.Is(err, context.Canceled) {

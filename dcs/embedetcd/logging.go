@@ -14,31 +14,32 @@ import (
 	"go.uber.org/zap/zapcore"
 )
 
-// newLogger makes the logger that etcd writes to, until over says that the member has ended: what
-// etcd complains of then is its own end. What etcd calls fatal, and its panics, call died and end
-// the goroutine instead of the process. So does the one end of a member that etcd only logs: it was
-// removed from its cluster.
-func newLogger(to *slog.Logger, died func(string), over func() bool) *zap.Logger {
+// newLogger returns the logger for etcd. Once hasEnded reports true, all entries are logged at
+// debug level, because they are only about the shutdown. Fatal and panic entries call onFatal and
+// end the goroutine instead of the process. Removal from the cluster, which etcd merely logs, also
+// calls onFatal.
+func newLogger(to *slog.Logger, onFatal func(string), hasEnded func() bool) *zap.Logger {
 	if to == nil {
 		to = slog.New(slog.DiscardHandler)
 	}
-	hook := dieHook(died)
-	return zap.New(&bridge{to: to, died: died, over: over, complaints: new(complaints)}, zap.WithFatalHook(hook), zap.WithPanicHook(hook))
+	hook := fatalHook(onFatal)
+	core := &zapToSlog{to: to, onFatal: onFatal, hasEnded: hasEnded, warnings: new(warningFilter)}
+	return zap.New(core, zap.WithFatalHook(hook), zap.WithPanicHook(hook))
 }
 
-// serverError is what etcd logs when the other members have told it that it is one of them no
-// longer.
-const serverError = "server error"
+// memberRemovedMessage is what etcd logs when it learns that it was removed from the cluster.
+const memberRemovedMessage = "server error"
 
-// dieHook runs after an entry of level panic or fatal was written, on the goroutine that wrote it.
-type dieHook func(string)
+// fatalHook runs after an entry of level panic or fatal was written, on the goroutine that wrote
+// it.
+type fatalHook func(string)
 
-func (d dieHook) OnWrite(e *zapcore.CheckedEntry, fields []zapcore.Field) {
-	d(described(e.Message, fields))
+func (d fatalHook) OnWrite(e *zapcore.CheckedEntry, fields []zapcore.Field) {
+	d(appendErrorFields(e.Message, fields))
 	runtime.Goexit()
 }
 
-func described(text string, fields []zapcore.Field) string {
+func appendErrorFields(text string, fields []zapcore.Field) string {
 	for _, f := range fields {
 		if err, ok := f.Interface.(error); ok && f.Type == zapcore.ErrorType {
 			text += ": " + err.Error()
@@ -47,22 +48,22 @@ func described(text string, fields []zapcore.Field) string {
 	return text
 }
 
-// bridge is a zap core that writes to slog.
-type bridge struct {
-	to         *slog.Logger
-	died       func(string)
-	over       func() bool
-	complaints *complaints
-	fields     []zapcore.Field
+// zapToSlog is a zap core that writes to slog.
+type zapToSlog struct {
+	to       *slog.Logger
+	onFatal  func(string)
+	hasEnded func() bool
+	warnings *warningFilter
+	fields   []zapcore.Field
 }
 
-// Enabled lets warnings through in any case: one of them is looked at.
-func (b *bridge) Enabled(l zapcore.Level) bool {
-	return l >= zapcore.WarnLevel || b.to.Enabled(context.Background(), level(l))
+// Enabled always lets warnings through, because Write must see memberRemovedMessage.
+func (b *zapToSlog) Enabled(l zapcore.Level) bool {
+	return l >= zapcore.WarnLevel || b.to.Enabled(context.Background(), slogLevel(l))
 }
 
-// level maps etcd's levels: what it tells in passing is detail to whoever embeds it.
-func level(l zapcore.Level) slog.Level {
+// slogLevel maps etcd's levels. Its info entries are only debug detail for the embedding program.
+func slogLevel(l zapcore.Level) slog.Level {
 	switch {
 	case l < zapcore.InfoLevel:
 		return slog.LevelDebug - 4
@@ -74,25 +75,27 @@ func level(l zapcore.Level) slog.Level {
 	return slog.LevelError
 }
 
-func (b *bridge) With(fields []zapcore.Field) zapcore.Core {
+func (b *zapToSlog) With(fields []zapcore.Field) zapcore.Core {
 	with := *b
 	with.fields = append(slices.Clone(b.fields), fields...)
 	return &with
 }
 
-func (b *bridge) Check(e zapcore.Entry, to *zapcore.CheckedEntry) *zapcore.CheckedEntry {
+func (b *zapToSlog) Check(e zapcore.Entry, to *zapcore.CheckedEntry) *zapcore.CheckedEntry {
 	if b.Enabled(e.Level) {
 		return to.AddCore(e, b)
 	}
 	return to
 }
 
-func (b *bridge) Write(e zapcore.Entry, fields []zapcore.Field) error {
-	if e.Message == serverError {
-		b.died(described("it is no longer a member of its cluster", fields) + "; to let it join again, under a new identity, stop it and empty its data directory")
+func (b *zapToSlog) Write(e zapcore.Entry, fields []zapcore.Field) error {
+	if e.Message == memberRemovedMessage {
+		b.onFatal(appendErrorFields("it is no longer a member of its cluster", fields) +
+			"; to let it join again, under a new identity, stop it and empty its data directory")
 	}
-	level := level(e.Level)
-	if b.over() || (e.Level == zapcore.WarnLevel || e.Level == zapcore.ErrorLevel) && routine(e.Message) && !b.complaints.last(e.Message, e.Time) {
+	level := slogLevel(e.Level)
+	isWarnOrError := e.Level == zapcore.WarnLevel || e.Level == zapcore.ErrorLevel
+	if b.hasEnded() || isWarnOrError && isRoutineWarning(e.Message) && !b.warnings.shouldLog(e.Message, e.Time) {
 		level = slog.LevelDebug
 	}
 	if !b.to.Enabled(context.Background(), level) {
@@ -111,48 +114,50 @@ func (b *bridge) Write(e zapcore.Entry, fields []zapcore.Field) error {
 	return nil
 }
 
-func (b *bridge) Sync() error { return nil }
+func (b *zapToSlog) Sync() error { return nil }
 
-// routine reports whether a complaint of etcd is harmless as long as it passes. Examples are a slow
-// request, a restarted member, a quorum that is not there yet, and the way in which etcd is
-// embedded here.
-func routine(message string) bool {
+// isRoutineWarning reports whether a warning from etcd is harmless unless it persists. Examples are
+// a slow request, a restarted member, a quorum that is not there yet, and warnings about how etcd
+// is embedded here.
+func isRoutineWarning(message string) bool {
 	return slices.ContainsFunc([]string{
 		"took too long", "request stats", "slow fdatasync", "buffer is full",
-		"streaming connection with remote peer", "peer became inactive", "prober detected unhealthy status", "failed to find remote peer", "failed to reach the peer URL", "failed to get version", "failed to unmarshal response",
+		"streaming connection with remote peer", "peer became inactive", "prober detected unhealthy status",
+		"failed to find remote peer", "failed to reach the peer URL", "failed to get version",
+		"failed to unmarshal response",
 		"read index", "ReadIndex", "quorum is not active",
 		"Running http and grpc server on single port", "simple token is not cryptographically signed",
 		"failed to update cluster version", "failed to publish local member", "failed to get downgrade enabled status",
 		"failed to read body of response", "because current member isn't a leader",
-		// of a database that was made a moment ago
+		// logged for a newly created database
 		"Failed to detect schema version", "failed to update storage version",
 	}, func(part string) bool { return strings.Contains(message, part) })
 }
 
-// complaints are etcd's routine warnings. Only what it goes on to complain of is worth a line.
-type complaints struct {
+// warningFilter tracks etcd's routine warnings, so that only persistent ones are logged.
+type warningFilter struct {
 	mu    sync.Mutex
-	known map[string]*complaint // by message
+	known map[string]*warningHistory // by message
 }
 
-type complaint struct{ first, newest, told time.Time }
+type warningHistory struct{ firstSeen, lastSeen, lastLogged time.Time }
 
-// last notes a complaint, and reports whether it lasts and was not told for a while.
-func (c *complaints) last(message string, now time.Time) bool {
+// shouldLog records a warning, and reports whether it persists and was not logged recently.
+func (c *warningFilter) shouldLog(message string, now time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	k := c.known[message]
-	if k == nil || now.Sub(k.newest) > soon/2 { // etcd repeats within seconds what lasts
-		k = &complaint{first: now}
+	if k == nil || now.Sub(k.lastSeen) > warnGracePeriod/2 { // etcd repeats a persistent warning within seconds
+		k = &warningHistory{firstSeen: now}
 		if c.known == nil {
-			c.known = map[string]*complaint{}
+			c.known = map[string]*warningHistory{}
 		}
 		c.known[message] = k
 	}
-	k.newest = now
-	if now.Sub(k.first) < soon || !k.told.IsZero() && now.Sub(k.told) < again {
+	k.lastSeen = now
+	if now.Sub(k.firstSeen) < warnGracePeriod || !k.lastLogged.IsZero() && now.Sub(k.lastLogged) < warnRepeatInterval {
 		return false
 	}
-	k.told = now
+	k.lastLogged = now
 	return true
 }

@@ -14,14 +14,14 @@ import (
 
 func logTo(b *bytes.Buffer) *slog.Logger { return slog.New(slog.NewTextHandler(b, nil)) }
 
-// Of etcd's routine warnings only those are passed on that last, and nothing of what it says about
-// its own end.
-func TestEtcdComplains(t *testing.T) {
+// Routine warnings from etcd are logged only if they persist, and nothing is logged about its own
+// shutdown.
+func TestOnlyPersistentRoutineWarningsAreLogged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var b bytes.Buffer
 		over := false
 		log := newLogger(logTo(&b), func(string) {}, func() bool { return over }).With(zap.Int("peer", 1))
-		told := func(what string, times int) {
+		wantLines := func(what string, times int) {
 			t.Helper()
 			if got := strings.Count(b.String(), "\n"); got != times {
 				t.Errorf("%s: %d lines, want %d:\n%s", what, got, times, b.String())
@@ -32,42 +32,42 @@ func TestEtcdComplains(t *testing.T) {
 			log.Warn("prober detected unhealthy status")
 			time.Sleep(5 * time.Second)
 		}
-		told("25 s", 0)
+		wantLines("25 s", 0)
 		time.Sleep(20 * time.Second)
 		log.Warn("prober detected unhealthy status")
-		told("the next member is restarted", 0)
+		wantLines("the next member is restarted", 0)
 		time.Sleep(time.Hour)
 		for range 60 { // a member is away for five minutes
 			log.Warn("prober detected unhealthy status")
 			time.Sleep(5 * time.Second)
 		}
-		told("5 min", 1)
+		wantLines("5 min", 1)
 		log.Error("failed to update storage version") // a new member; etcd tries again after 4 s
-		told("an error that passes", 0)
+		wantLines("an error that passes", 0)
 		for range 10 {
 			time.Sleep(4 * time.Second)
 			log.Error("failed to update storage version")
 		}
-		told("an error that lasts", 1)
+		wantLines("an error that lasts", 1)
 		log.Error("the disk is broken")
 		log.Warn("a file is damaged")
-		told("what is no routine", 2)
+		wantLines("what is no routine", 2)
 		over = true
 		log.Error("the listener is closed")
-		told("an error at the end", 0)
+		wantLines("an error at the end", 0)
 	})
 }
 
-// What a member waits for is told once, and as a warning when it lasts.
-func TestSaying(t *testing.T) {
+// The reason for waiting is logged once, and as a warning if it persists.
+func TestWaitLogger(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var b bytes.Buffer
-		say := saying(Config{Logger: logTo(&b)}, "waiting")
+		logWait := newWaitLogger(Config{Logger: logTo(&b)}, "waiting")
 		for range 300 {
-			say(errors.New("b does not answer"))
+			logWait(errors.New("b does not answer"))
 			time.Sleep(time.Second)
 		}
-		say(errors.New("c does not answer"))
+		logWait(errors.New("c does not answer"))
 		var levels []string
 		for line := range strings.Lines(b.String()) {
 			levels = append(levels, strings.Fields(line)[1])

@@ -13,9 +13,9 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/faultproxy"
 )
 
-// TestMain looks for forgotten goroutines. Two kinds are etcd's own: those that a breakdown at the
-// start leaves (TestDamagedData), and HTTP connections between members, which end some seconds
-// after the members.
+// TestMain checks for leaked goroutines. It ignores two kinds that are etcd's own: those left by a
+// crash at the start (TestDamagedData), and HTTP connections between members, which end a few
+// seconds after the members.
 func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m,
 		goleak.IgnoreTopFunction("go.etcd.io/etcd/server/v3/storage.OpenBackend"),
@@ -28,20 +28,20 @@ func TestMain(m *testing.M) {
 	)
 }
 
-// limit ends a test that hangs; no test measures with it.
-const limit = 3 * time.Minute
+// testTimeout ends a hung test. No test measures time with it.
+const testTimeout = 3 * time.Minute
 
 var within = storetest.Within
 
 // start runs n members for t.
 func start(t testing.TB, n int) []*embedetcd.Server {
 	t.Helper()
-	_, servers := found(t, n)
+	_, servers := bootstrapCluster(t, n)
 	return servers
 }
 
-// found runs n members for t and tells how they were configured.
-func found(t testing.TB, n int) ([]embedetcd.Config, []*embedetcd.Server) {
+// bootstrapCluster runs n members for t, and also returns their configurations.
+func bootstrapCluster(t testing.TB, n int) ([]embedetcd.Config, []*embedetcd.Server) {
 	t.Helper()
 	configs, err := embedetcd.Local(n, t.TempDir(), nil)
 	if err != nil {
@@ -53,7 +53,7 @@ func found(t testing.TB, n int) ([]embedetcd.Config, []*embedetcd.Server) {
 // startAll runs members for t.
 func startAll(t testing.TB, configs []embedetcd.Config) []*embedetcd.Server {
 	t.Helper()
-	servers, err := embedetcd.StartAll(within(t, limit), configs)
+	servers, err := embedetcd.StartAll(within(t, testTimeout), configs)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,7 +65,7 @@ func startAll(t testing.TB, configs []embedetcd.Config) []*embedetcd.Server {
 
 func stopAfter(t testing.TB, s *embedetcd.Server) {
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), limit)
+		ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 		defer cancel()
 		if err := s.Stop(ctx); err != nil {
 			t.Error(err)
@@ -73,9 +73,9 @@ func stopAfter(t testing.TB, s *embedetcd.Server) {
 	})
 }
 
-// distant describes n members whose connections among each other are slow by delay in each
+// distantConfigs describes n members whose connections among each other are slow by delay in each
 // direction, with the settings that doc.go recommends for that.
-func distant(t testing.TB, n int, delay time.Duration) []embedetcd.Config {
+func distantConfigs(t testing.TB, n int, delay time.Duration) []embedetcd.Config {
 	t.Helper()
 	configs, err := embedetcd.Local(n, t.TempDir(), nil)
 	if err != nil {

@@ -37,13 +37,15 @@ func openReleased(t *testing.T, name string) {
 	}
 	configs[0].DataDir = dir
 	servers := startAll(t, configs)
-	client := dcs.NewClient(open(t, etcd3.Config{Endpoints: servers[0].Endpoints()}), dcs.Options{Scope: "demo", Name: "reader"})
-	c, err := client.Load(within(t, limit))
+	backend := open(t, etcd3.Config{Endpoints: servers[0].Endpoints()})
+	client := dcs.NewClient(backend, dcs.Options{Scope: "demo", Name: "reader"})
+	c, err := client.Load(within(t, testTimeout))
 	if err != nil {
 		t.Fatal(err)
 	}
 	got, err := json.MarshalIndent(map[string]any{
-		"initialize": c.Initialize.SystemID, "leader": c.Leader.Name, "members": data(c.Members), "config": c.Config.Raw, "status": c.Status,
+		"initialize": c.Initialize.SystemID, "leader": c.Leader.Name, "members": memberDataByName(c.Members),
+		"config": c.Config.Raw, "status": c.Status,
 		"history": c.History, "failover": c.Failover, "problems": c.Problems,
 		"sync": c.Sync, "failsafe": c.Failsafe, "events": c.Events, "reserved": c.Reserved,
 	}, "", "  ")
@@ -59,7 +61,7 @@ func openReleased(t *testing.T, name string) {
 	}
 }
 
-func data(members []dcs.Member) map[string]dcs.MemberData {
+func memberDataByName(members []dcs.Member) map[string]dcs.MemberData {
 	all := map[string]dcs.MemberData{}
 	for _, m := range members {
 		all[m.Name] = m.Data

@@ -15,19 +15,19 @@ import (
 type Server struct {
 	cfg       Config
 	endpoints []string
-	streams   context.Context // of clients: ended first, so that a stop need not wait for their watches
+	streamCtx context.Context // ends client streams first, so that Stop need not wait for watches
 	etcd      *embed.Etcd
-	done      chan struct{} // closed by end
+	done      chan struct{} // closed by finish
 
-	mu  sync.Mutex
-	err error
-	end context.CancelFunc // ends streams
+	mu            sync.Mutex
+	err           error
+	cancelStreams context.CancelFunc
 
-	dir   *dataDir
-	voter chan struct{} // closed when the member has a vote, or has ended
+	dir      *dataDir
+	promoted chan struct{} // closed when the member has a vote, or has ended
 
-	tidying sync.Mutex
-	waited  map[uint64]int // in how many looks in a row a member was waited for; with tidying held
+	tidyMu      sync.Mutex
+	defragWaits map[uint64]int // consecutive checks in which we waited for a member; guarded by tidyMu
 
 	stopOnce sync.Once
 	stopped  chan struct{} // etcd's goroutines have ended
@@ -44,55 +44,62 @@ var ErrStopped = errors.New("it was stopped")
 // cluster knew at its address is removed. If all of them are empty too, they bootstrap a cluster.
 // Otherwise it waits, and logs which members it waits for.
 func Start(ctx context.Context, cfg Config) (*Server, error) {
-	e, err := cfg.etcd()
+	e, err := cfg.toEtcdConfig()
 	if err != nil {
 		return nil, err
 	}
 	if err := ctx.Err(); err != nil {
 		return nil, fmt.Errorf("embedded etcd: start: %w", context.Cause(ctx))
 	}
-	s := &Server{done: make(chan struct{}), stopped: make(chan struct{}), voter: make(chan struct{}), waited: map[uint64]int{}, cfg: cfg}
-	s.streams, s.end = context.WithCancel(context.Background())
+	s := &Server{
+		cfg:         cfg,
+		done:        make(chan struct{}),
+		stopped:     make(chan struct{}),
+		promoted:    make(chan struct{}),
+		defragWaits: map[uint64]int{},
+	}
+	s.streamCtx, s.cancelStreams = context.WithCancel(context.Background())
 	for _, u := range e.AdvertiseClientUrls {
 		s.endpoints = append(s.endpoints, u.String())
 	}
 	if err := s.start(ctx, cfg, e); err != nil {
-		s.end()
+		s.cancelStreams()
 		return nil, fmt.Errorf("embedded etcd: start: %w", err)
 	}
 	return s, nil
 }
 
 func (s *Server) start(ctx context.Context, cfg Config, e *embed.Config) error {
-	dir, fresh, err := openOrGiveUp(ctx, e.Dir)
+	dir, fresh, err := openDataDirCancellable(ctx, e.Dir)
 	if err != nil {
 		return err
 	}
 	s.dir = dir
 	var id uint64
 	if fresh {
-		if id, err = s.enter(ctx, cfg, e); err != nil {
+		if id, err = s.bootstrapOrJoin(ctx, cfg, e); err != nil {
 			dir.close()
 			return err
 		}
 	}
-	e.ZapLoggerBuilder = embed.NewZapLoggerBuilder(newLogger(cfg.Logger, s.died, func() bool { return s.Err() != nil }))
-	e.GRPCAdditionalServerOptions = []grpc.ServerOption{grpc.ChainStreamInterceptor(s.endable)}
-	if err := s.run(ctx, e); err != nil {
+	hasEnded := func() bool { return s.Err() != nil }
+	e.ZapLoggerBuilder = embed.NewZapLoggerBuilder(newLogger(cfg.Logger, s.recordFatal, hasEnded))
+	e.GRPCAdditionalServerOptions = []grpc.ServerOption{grpc.ChainStreamInterceptor(s.interceptStream)}
+	if err := s.runEtcd(ctx, e); err != nil {
 		return err
 	}
 	if got := uint64(s.etcd.Server.MemberID()); id != 0 && got != id {
-		s.died(fmt.Sprintf("it joined as %x, and was added as %x", got, id))
+		s.recordFatal(fmt.Sprintf("it joined as %x, and was added as %x", got, id))
 	}
-	go s.watch()
-	go s.vote(cfg)
-	go s.upkeep()
+	go s.watchForExit()
+	go s.becomeVoter(cfg)
+	go s.runMaintenance()
 	return nil
 }
 
-// openOrGiveUp opens the data directory in a goroutine of its own: the disk may hang, and a caller
-// that waits no longer must not hang with it.
-func openOrGiveUp(ctx context.Context, path string) (dir *dataDir, fresh bool, err error) {
+// openDataDirCancellable opens the data directory in its own goroutine, so that the caller can give
+// up if the disk hangs.
+func openDataDirCancellable(ctx context.Context, path string) (dir *dataDir, fresh bool, err error) {
 	type opened struct {
 		dir   *dataDir
 		fresh bool
@@ -100,7 +107,7 @@ func openOrGiveUp(ctx context.Context, path string) (dir *dataDir, fresh bool, e
 	}
 	result := make(chan opened, 1)
 	go func() {
-		dir, fresh, err := openFresh(path)
+		dir, fresh, err := prepareDataDir(path)
 		result <- opened{dir, fresh, err}
 	}()
 	select {
@@ -116,15 +123,15 @@ func openOrGiveUp(ctx context.Context, path string) (dir *dataDir, fresh bool, e
 	}
 }
 
-// openFresh opens the data directory and reports whether no member has run on it yet.
-func openFresh(path string) (*dataDir, bool, error) {
+// prepareDataDir opens the data directory and reports whether no member has run on it yet.
+func prepareDataDir(path string) (*dataDir, bool, error) {
 	dir, err := openDataDir(path)
 	if err != nil {
 		return nil, false, err
 	}
-	started, err := dir.started()
+	started, err := dir.hasWAL()
 	if err == nil && !started {
-		err = dir.clear()
+		err = dir.moveAsideUnfinished()
 	}
 	if err != nil {
 		dir.close()
@@ -133,22 +140,22 @@ func openFresh(path string) (*dataDir, bool, error) {
 	return dir, !started, nil
 }
 
-// endPatience is how long a member that dies while it starts is given to free its ports.
-const endPatience = 5 * time.Second
+// abortTimeout is how long a member that fails during its start is given to free its ports.
+const abortTimeout = 5 * time.Second
 
-// launch is a start of etcd in a goroutine of its own: etcd may end that goroutine (see newLogger),
-// or take longer than anybody waits.
-type launch struct {
-	over chan struct{} // closed with the end of the goroutine
-	etcd *embed.Etcd   // set then, or err; neither: etcd has ended the goroutine
+// etcdLaunch is a start of etcd in its own goroutine, because etcd may end that goroutine (see
+// newLogger), or outlast the caller's context.
+type etcdLaunch struct {
+	done chan struct{} // closed when the goroutine ends
+	etcd *embed.Etcd   // the result, like err; both stay nil if etcd ended the goroutine
 	err  error
 }
 
-func launchEtcd(cfg *embed.Config) *launch {
-	l := &launch{over: make(chan struct{})}
+func launchEtcd(cfg *embed.Config) *etcdLaunch {
+	l := &etcdLaunch{done: make(chan struct{})}
 	go func() {
-		defer close(l.over)
-		defer func() { // some damage to its files makes etcd trip over itself
+		defer close(l.done)
+		defer func() { // some kinds of damage to its files make etcd panic
 			if r := recover(); r != nil {
 				l.err = fmt.Errorf("etcd crashed (%v); its files in %s may be damaged", r, cfg.Dir)
 			}
@@ -158,16 +165,16 @@ func launchEtcd(cfg *embed.Config) *launch {
 	return l
 }
 
-// undo ends what was launched, so that its ports are free again. Of a member that has died it waits
-// for endPatience: what waits inside etcd for a goroutine that has ended waits for ever, but most
-// often etcd has only said why it will end.
-func (l *launch) undo(died <-chan struct{}) {
+// abort stops the launched etcd, so that its ports are free again. After a fatal error it waits at
+// most abortTimeout. The launch usually still returns, but it blocks forever if it waits for a
+// goroutine that the error has ended.
+func (l *etcdLaunch) abort(died <-chan struct{}) {
 	select {
-	case <-l.over:
+	case <-l.done:
 	case <-died:
 		select {
-		case <-l.over:
-		case <-time.After(endPatience):
+		case <-l.done:
+		case <-time.After(abortTimeout):
 			return
 		}
 	}
@@ -176,17 +183,17 @@ func (l *launch) undo(died <-chan struct{}) {
 	}
 }
 
-// run starts etcd. On an error the data directory is closed, at the latest when what was begun is
-// undone.
-func (s *Server) run(ctx context.Context, cfg *embed.Config) error {
+// runEtcd starts etcd. On an error the data directory is closed, at the latest when the launch has
+// been aborted.
+func (s *Server) runEtcd(ctx context.Context, cfg *embed.Config) error {
 	l := launchEtcd(cfg)
 	select {
-	case <-l.over:
+	case <-l.done:
 	case <-s.done:
 		undone := make(chan struct{})
 		go func() {
 			defer close(undone)
-			l.undo(s.done)
+			l.abort(s.done)
 		}()
 		select {
 		case <-undone:
@@ -195,9 +202,9 @@ func (s *Server) run(ctx context.Context, cfg *embed.Config) error {
 		s.dir.close()
 		return s.Err()
 	case <-ctx.Done():
-		go func() { // a start that comes too late
+		go func() { // clean up when the abandoned start finishes
 			defer s.dir.close()
-			l.undo(s.done)
+			l.abort(s.done)
 		}()
 		return context.Cause(ctx)
 	}
@@ -213,31 +220,33 @@ func (s *Server) run(ctx context.Context, cfg *embed.Config) error {
 	return nil
 }
 
-// watch notices when etcd ends by itself. It ends with the member.
-func (s *Server) watch() {
+// watchForExit records an unexpected exit of etcd. It ends with the member.
+func (s *Server) watchForExit() {
 	select {
 	case err := <-s.etcd.Err():
-		s.died(fmt.Sprint(err))
+		s.recordFatal(fmt.Sprint(err))
 	case <-s.etcd.Server.StopNotify():
-		s.died("it stopped unexpectedly")
+		s.recordFatal("it stopped unexpectedly")
 	case <-s.done:
 	}
 }
 
-// endable makes streams of clients end with s.streams.
-func (s *Server) endable(srv any, ss grpc.ServerStream, _ *grpc.StreamServerInfo, handler grpc.StreamHandler) error {
+// interceptStream makes client streams end with s.streamCtx.
+func (s *Server) interceptStream(
+	srv any, ss grpc.ServerStream, _ *grpc.StreamServerInfo, handler grpc.StreamHandler,
+) error {
 	ctx, cancel := context.WithCancel(ss.Context())
 	defer cancel()
-	defer context.AfterFunc(s.streams, cancel)()
-	return handler(srv, &endableStream{ss, ctx})
+	defer context.AfterFunc(s.streamCtx, cancel)()
+	return handler(srv, &cancellableStream{ss, ctx})
 }
 
-type endableStream struct {
+type cancellableStream struct {
 	grpc.ServerStream
 	ctx context.Context
 }
 
-func (s *endableStream) Context() context.Context { return s.ctx }
+func (s *cancellableStream) Context() context.Context { return s.ctx }
 
 // Endpoints are the addresses for clients.
 func (s *Server) Endpoints() []string { return append([]string(nil), s.endpoints...) }
@@ -253,7 +262,7 @@ func (s *Server) WaitReady(ctx context.Context) error {
 		return fmt.Errorf("embedded etcd: wait for a majority of the members: %w", context.Cause(ctx))
 	}
 	select {
-	case <-s.voter:
+	case <-s.promoted:
 		return nil
 	case <-s.done:
 		return fmt.Errorf("embedded etcd: %w", s.Err())
@@ -272,7 +281,7 @@ func (s *Server) Err() error {
 	return s.err
 }
 
-func (s *Server) died(why string) { s.finish(fmt.Errorf("it shut itself down: %s", why)) }
+func (s *Server) recordFatal(why string) { s.finish(fmt.Errorf("it shut itself down: %s", why)) }
 
 func (s *Server) finish(err error) {
 	s.mu.Lock()
@@ -289,7 +298,7 @@ func (s *Server) finish(err error) {
 func (s *Server) Stop(ctx context.Context) error {
 	s.stopOnce.Do(func() {
 		s.finish(ErrStopped)
-		s.end()
+		s.cancelStreams()
 		go func() {
 			defer close(s.stopped)
 			defer s.dir.close()

@@ -17,8 +17,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
-// TestConformance holds dcs/etcd3 to the contract on embedded members, one and three of them, each
-// behind proxies.
+// TestConformance runs the conformance suite on dcs/etcd3 against one and three embedded members,
+// each behind a proxy.
 func TestConformance(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for sessions to end")
@@ -39,7 +39,7 @@ func TestConformance(t *testing.T) {
 				endpoints = append(endpoints, s.Endpoints()...)
 			}
 			dcstest.Run(t, dcstest.Harness{
-				New:         func(t testing.TB) dcs.Backend { return fresh(t, endpoints) },
+				New:         func(t testing.TB) dcs.Backend { return newBackend(t, endpoints) },
 				Linked:      func(t testing.TB) (dcs.Backend, dcstest.Link) { return linked(t, endpoints) },
 				Complete:    true,
 				MinTTL:      3 * time.Second,
@@ -49,15 +49,15 @@ func TestConformance(t *testing.T) {
 	}
 }
 
-// linked is a handle with proxies of its own before the members.
+// linked returns a handle with its own proxies in front of the members.
 func linked(t testing.TB, endpoints []string) (dcs.Backend, dcstest.Link) {
 	t.Helper()
 	addrs, link := dcstest.Proxy(t, endpoints...)
-	return fresh(t, addrs), link
+	return newBackend(t, addrs), link
 }
 
-// fresh is a handle that the suite closes.
-func fresh(t testing.TB, endpoints []string) dcs.Backend {
+// newBackend returns a handle that the suite closes.
+func newBackend(t testing.TB, endpoints []string) dcs.Backend {
 	t.Helper()
 	b, err := etcd3.New(etcd3.Config{Endpoints: endpoints})
 	if err != nil {
@@ -82,7 +82,8 @@ func open(t testing.TB, cfg etcd3.Config) *etcd3.Backend {
 
 func put(t testing.TB, b dcs.Backend, key, value string) {
 	t.Helper()
-	if _, err := b.Apply(within(t, limit), dcs.Txn{Do: []dcs.Write{{Key: key, Value: []byte(value)}}}); err != nil {
+	tx := dcs.Txn{Do: []dcs.Write{{Key: key, Value: []byte(value)}}}
+	if _, err := b.Apply(within(t, testTimeout), tx); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -94,7 +95,7 @@ func TestRestart(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx := within(t, limit)
+	ctx := within(t, testTimeout)
 	first, err := embedetcd.StartAll(ctx, configs)
 	if err != nil {
 		t.Fatal(err)
@@ -127,8 +128,8 @@ func TestRestart(t *testing.T) {
 // TestMajority: a member alone of three is started but not ready, and two of three serve.
 func TestMajority(t *testing.T) {
 	servertest.Slow(t)
-	configs, servers := found(t, 3)
-	ctx := within(t, limit)
+	configs, servers := bootstrapCluster(t, 3)
+	ctx := within(t, testTimeout)
 	for _, s := range servers {
 		if err := s.Stop(ctx); err != nil {
 			t.Fatal(err)
@@ -167,11 +168,14 @@ func TestRefusedConfigurations(t *testing.T) {
 		"no client address":            func(c *embedetcd.Config) { c.ClientURLs = nil },
 		"write it as http://host:port": func(c *embedetcd.Config) { c.PeerURLs = []string{"10.0.0.1:2380"} },
 		"does not contain this member": func(c *embedetcd.Config) { c.Name = "other" },
-		"at least ten heartbeats":      func(c *embedetcd.Config) { c.Heartbeat, c.Election = time.Second, 9*time.Second },
+		"at least ten heartbeats": func(c *embedetcd.Config) {
+			c.Heartbeat, c.Election = time.Second, 9*time.Second
+		},
 	} {
 		cfg := good[0]
 		change(&cfg)
-		if _, err := embedetcd.Start(within(t, limit), cfg); err == nil || !strings.Contains(err.Error(), want) {
+		_, err := embedetcd.Start(within(t, testTimeout), cfg)
+		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want an error with %q", err, want)
 		}
 	}
@@ -183,14 +187,15 @@ func TestAddressInUse(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	servers, err := embedetcd.StartAll(within(t, limit), configs)
+	servers, err := embedetcd.StartAll(within(t, testTimeout), configs)
 	if err != nil {
 		t.Fatal(err)
 	}
 	stopAfter(t, servers[0])
 	again := configs[0]
 	again.DataDir = t.TempDir()
-	if _, err := embedetcd.Start(within(t, limit), again); err == nil || !strings.Contains(err.Error(), "address already in use") {
+	_, err = embedetcd.Start(within(t, testTimeout), again)
+	if err == nil || !strings.Contains(err.Error(), "address already in use") {
 		t.Fatalf("got %v", err)
 	}
 }
@@ -204,24 +209,25 @@ func TestDamagedData(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			servers, err := embedetcd.StartAll(within(t, limit), configs)
+			servers, err := embedetcd.StartAll(within(t, testTimeout), configs)
 			if err != nil {
 				t.Fatal(err)
 			}
 			put(t, open(t, etcd3.Config{Endpoints: servers[0].Endpoints()}), "/k", "v")
-			if err := servers[0].Stop(within(t, limit)); err != nil {
+			if err := servers[0].Stop(within(t, testTimeout)); err != nil {
 				t.Fatal(err)
 			}
 			files, err := filepath.Glob(filepath.Join(configs[0].DataDir, pattern))
 			if err != nil || len(files) == 0 {
 				t.Fatalf("no such file of etcd: %v", err)
 			}
-			if err := os.WriteFile(files[0], []byte(strings.Repeat("this is not a file of etcd. ", 1000)), 0o600); err != nil {
+			garbage := []byte(strings.Repeat("this is not a file of etcd. ", 1000))
+			if err := os.WriteFile(files[0], garbage, 0o600); err != nil {
 				t.Fatal(err)
 			}
 			log := &servertest.Log{}
 			configs[0].Logger = slog.New(slog.NewTextHandler(log, nil))
-			if _, err = embedetcd.Start(within(t, limit), configs[0]); err == nil {
+			if _, err = embedetcd.Start(within(t, testTimeout), configs[0]); err == nil {
 				t.Fatal("started on damaged data")
 			}
 			t.Logf("error: %v", err)

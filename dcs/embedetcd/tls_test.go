@@ -13,8 +13,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcert"
 )
 
-// secure describes n members that speak TLS to each other and to clients.
-func secure(t testing.TB, n int) (configs []embedetcd.Config, ca *testcert.CA, files testcert.Files) {
+// tlsConfigs describes n members that speak TLS to each other and to clients.
+func tlsConfigs(t testing.TB, n int) (configs []embedetcd.Config, ca *testcert.CA, files testcert.Files) {
 	t.Helper()
 	dir := t.TempDir()
 	ca, err := testcert.New(dir, "ca")
@@ -34,7 +34,9 @@ func secure(t testing.TB, n int) (configs []embedetcd.Config, ca *testcert.CA, f
 	}
 	for i := range configs {
 		cfg := &configs[i]
-		cfg.ClientURLs, cfg.PeerURLs, cfg.InitialCluster = []string{https(cfg.ClientURLs[0])}, []string{https(cfg.PeerURLs[0])}, all
+		cfg.ClientURLs = []string{https(cfg.ClientURLs[0])}
+		cfg.PeerURLs = []string{https(cfg.PeerURLs[0])}
+		cfg.InitialCluster = all
 	}
 	if err := configs[0].Validate(); err == nil || !strings.Contains(err.Error(), "https needs certificate and key") {
 		t.Fatalf("https without certificates: %v", err)
@@ -51,11 +53,11 @@ func secure(t testing.TB, n int) (configs []embedetcd.Config, ca *testcert.CA, f
 	return configs, ca, files
 }
 
-// TestTLS: members show certificates to each other, also those that found and that join, and
-// clients show theirs. A renewed certificate is used without a restart; a stranger gets nowhere.
+// Members and clients present certificates, also while members bootstrap or join. A renewed
+// certificate is used without a restart. A certificate from another authority is rejected.
 func TestTLS(t *testing.T) {
 	servertest.Slow(t)
-	configs, ca, files := secure(t, 3)
+	configs, ca, files := tlsConfigs(t, 3)
 	servers := startAll(t, configs)
 	address := strings.TrimPrefix(servers[0].Endpoints()[0], "https://")
 	serial := func() string {
@@ -63,7 +65,11 @@ func TestTLS(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		conn, err := tls.Dial("tcp", address, &tls.Config{InsecureSkipVerify: true, Certificates: []tls.Certificate{pair}, NextProtos: []string{"h2"}})
+		conn, err := tls.Dial("tcp", address, &tls.Config{
+			InsecureSkipVerify: true,
+			Certificates:       []tls.Certificate{pair},
+			NextProtos:         []string{"h2"},
+		})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -94,12 +100,13 @@ func TestTLS(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := members.Open(servers[0].Endpoints(), &members.TLS{CertFile: stranger.Cert, KeyFile: stranger.Key, CAFile: ca.File})
+	strangerTLS := &members.TLS{CertFile: stranger.Cert, KeyFile: stranger.Key, CAFile: ca.File}
+	c, err := members.Open(servers[0].Endpoints(), strangerTLS)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	if list, err := c.List(within(t, limit)); err == nil {
+	if list, err := c.List(within(t, testTimeout)); err == nil {
 		t.Errorf("a stranger sees %v", list)
 	}
 }

@@ -27,7 +27,7 @@ var _ dcs.Backend = (*Backend)(nil)
 func (b *Backend) Read(ctx context.Context, prefix string) (dcs.Snapshot, error) {
 	var snap dcs.Snapshot
 	err := b.request(ctx, Op{Kind: "read", Key: prefix}, func(s *Store) error {
-		found := s.below(prefix)
+		found := s.entriesBelow(prefix)
 		snap = dcs.Snapshot{Version: s.version, StoreID: s.id}
 		snap.Entries = append(make([]dcs.Entry, 0, len(found)), found...)
 		return nil
@@ -50,18 +50,18 @@ func (b *Backend) Apply(ctx context.Context, tx dcs.Txn) (dcs.Applied, error) {
 func (b *Backend) OpenSession(ctx context.Context, ttl time.Duration) (dcs.Session, error) {
 	var x *Session
 	err := b.request(ctx, Op{Kind: "open"}, func(s *Store) error {
-		l, err := s.open(ttl)
+		l, err := s.openLease(ttl)
 		if err != nil {
 			return err
 		}
-		x = &Session{backend: b, id: l.id, ttl: l.ttl, store: s.id}
+		x = &Session{backend: b, id: l.id, ttl: l.ttl, storeID: s.id}
 		return nil
 	})
 	if err != nil {
 		return nil, err
 	}
 	if b.store.opts.Tick > 0 {
-		return dated{x}, nil
+		return datedSession{x}, nil
 	}
 	return x, nil
 }
@@ -77,13 +77,14 @@ func (b *Backend) Close() error {
 	return nil
 }
 
-// request is the way of every request: context, injected fate, expiry, then do under the lock.
+// request is the path of every request: it checks the context, applies the injected fate, expires
+// sessions, and then calls do under the lock.
 func (b *Backend) request(ctx context.Context, op Op, do func(*Store) error) error {
-	return b.fated(ctx, op, func(s *Store, _ Fate) error { return do(s) })
+	return b.requestWithFate(ctx, op, func(s *Store, _ Fate) error { return do(s) })
 }
 
-// fated is request for those that ask whose answer it is.
-func (b *Backend) fated(ctx context.Context, op Op, do func(*Store, Fate) error) error {
+// requestWithFate is like request, and also passes the injected fate to do.
+func (b *Backend) requestWithFate(ctx context.Context, op Op, do func(*Store, Fate) error) error {
 	if err := ctx.Err(); err != nil {
 		return fmt.Errorf("%s: %w (%w)", op.Kind, dcs.ErrUnavailable, context.Cause(ctx))
 	}
@@ -101,9 +102,9 @@ func (b *Backend) fated(ctx context.Context, op Op, do func(*Store, Fate) error)
 	}
 	s := b.store
 	s.mu.Lock()
-	s.expire()
+	s.expireSessions()
 	err := do(s, fate)
-	s.unlock()
+	s.unlockAndNotify()
 	switch fate {
 	case ReplyLost:
 		return fmt.Errorf("%s: %w (reply lost, injected)", op.Kind, dcs.ErrUnknown)
@@ -124,17 +125,17 @@ var (
 // apply checks everything before it changes anything. The lock is held.
 func (s *Store) apply(tx dcs.Txn) (dcs.Applied, error) {
 	for _, c := range tx.If {
-		if err := s.check(c); err != nil {
+		if err := s.checkCond(c); err != nil {
 			return dcs.Applied{}, err
 		}
 	}
 	for i, w := range tx.Do {
-		if err := s.admit(tx.Do[:i], w); err != nil {
+		if err := s.validateWrite(tx.Do[:i], w); err != nil {
 			return dcs.Applied{}, err
 		}
 	}
 	if len(tx.Do) == 0 {
-		return dcs.Applied{Version: s.version, Count: s.count(tx.Count)}, nil
+		return dcs.Applied{Version: s.version, Count: s.countKeys(tx.Count)}, nil
 	}
 	s.version++
 	for _, w := range tx.Do {
@@ -147,23 +148,23 @@ func (s *Store) apply(tx dcs.Txn) (dcs.Applied, error) {
 			l = s.sessions[w.Session.ID()]
 		}
 		if l != nil && s.opts.Tick > 0 {
-			s.answer(l) // a write over the session's connection is as good as a keepalive
+			s.ackByFollower(l) // a write over the session's connection counts as a keepalive
 		}
 		s.put(w, l)
 	}
-	return dcs.Applied{Version: s.version, Count: s.count(tx.Count)}, nil
+	return dcs.Applied{Version: s.version, Count: s.countKeys(tx.Count)}, nil
 }
 
-// count is how many keys there are below prefix; none below "".
-func (s *Store) count(prefix string) int {
+// countKeys returns the number of keys below prefix, or 0 for an empty prefix.
+func (s *Store) countKeys(prefix string) int {
 	if prefix == "" {
 		return 0
 	}
-	return len(s.below(prefix))
+	return len(s.entriesBelow(prefix))
 }
 
-// below are the entries whose keys begin with prefix.
-func (s *Store) below(prefix string) []dcs.Entry {
+// entriesBelow returns the entries whose keys begin with prefix.
+func (s *Store) entriesBelow(prefix string) []dcs.Entry {
 	from, _ := s.find(prefix)
 	to := from
 	for to < len(s.entries) && strings.HasPrefix(s.entries[to].Key, prefix) {
@@ -172,8 +173,8 @@ func (s *Store) below(prefix string) []dcs.Entry {
 	return s.entries[from:to]
 }
 
-// admit refuses writes that cannot be carried out.
-func (s *Store) admit(earlier []dcs.Write, w dcs.Write) error {
+// validateWrite rejects a write that cannot be applied.
+func (s *Store) validateWrite(earlier []dcs.Write, w dcs.Write) error {
 	if w.Key == "" {
 		return errors.New("a write has no key")
 	}
@@ -185,12 +186,12 @@ func (s *Store) admit(earlier []dcs.Write, w dcs.Write) error {
 	if w.Session == nil || w.Delete {
 		return nil
 	}
-	x, ok := of(w.Session)
+	x, ok := unwrapSession(w.Session)
 	if !ok || x.backend.store != s {
 		return fmt.Errorf("session of %q belongs to another store", w.Key)
 	}
-	if x.store != s.id {
-		return fmt.Errorf("session %s of %s: %w (%w)", x.id, x.store, dcs.ErrUnknown, errOtherStore)
+	if x.storeID != s.id {
+		return fmt.Errorf("session %s of %s: %w (%w)", x.id, x.storeID, dcs.ErrUnknown, errOtherStore)
 	}
 	if s.sessions[x.id] == nil {
 		return fmt.Errorf("session %s: %w", x.id, dcs.ErrSessionLost)
@@ -198,13 +199,13 @@ func (s *Store) admit(earlier []dcs.Write, w dcs.Write) error {
 	return nil
 }
 
-// check evaluates one condition. A condition that asks for nothing holds.
-func (s *Store) check(c dcs.Cond) error {
-	any := c.Version == 0 && c.Created == 0 && c.Session == "" && c.Value == nil
-	if c.Absent && !any {
+// checkCond evaluates one condition. A condition that asks for nothing holds.
+func (s *Store) checkCond(c dcs.Cond) error {
+	matchesAny := c.Version == 0 && c.Created == 0 && c.Session == "" && c.Value == nil
+	if c.Absent && !matchesAny {
 		return fmt.Errorf("condition on %q combines absence with other requirements", c.Key)
 	}
-	if any && !c.Absent {
+	if matchesAny && !c.Absent {
 		return nil
 	}
 	i, ok := s.find(c.Key)

@@ -41,8 +41,8 @@ func TestConformanceOwnClock(t *testing.T) {
 	})
 }
 
-// linked is a handle whose requests meet the fate that the link says. Who has no network has no
-// answer that comes later: a request without one ends at once.
+// linked returns a handle and a Link that injects faults into its requests. There is no network, so
+// a request without a reply fails at once.
 func linked(store *memory.Store) (dcs.Backend, dcstest.Link) {
 	b := store.Backend()
 	var mu sync.Mutex

@@ -9,8 +9,8 @@ import (
 	"github.com/tanist-ha/tanist/dcs/memory"
 )
 
-// A simulator owns the time: nothing happens between its steps, and it is told what each step
-// changed.
+// A simulator controls the clock: nothing happens between its steps, and it is notified of what
+// each step changed.
 func Example() {
 	ctx := context.Background()
 	now := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)

@@ -19,11 +19,11 @@ const (
 	Refused                 // dcs.ErrUnavailable: no effect
 	RequestLost             // dcs.ErrUnknown, and it had no effect
 	ReplyLost               // dcs.ErrUnknown, although it was carried out
-	Full                    // dcs.ErrSettled, and it had no effect: there is no room for it (a quota of etcd)
-	FullNow                 // dcs.ErrSettled, although it was carried out: it took the last room
-	// Deposed: a leader of the store that was deposed and does not know answers keepalives, of
-	// which its successor never hears; everything else is served by the successor. A Confirm whose
-	// two parts were answered by two leaders is dcs.ErrUnknown.
+	Full                    // dcs.ErrSettled, and it had no effect: the store is full (etcd's quota)
+	FullNow                 // dcs.ErrSettled, although it was carried out: it filled the store
+	// Deposed simulates a deposed leader of the store that still answers keepalives. They never
+	// reach its successor, which serves everything else. A Confirm whose two parts were answered by
+	// two leaders is dcs.ErrUnknown.
 	Deposed
 )
 

@@ -15,7 +15,7 @@ type Session struct {
 	backend *Backend
 	id      string
 	ttl     time.Duration
-	store   string // identity of the store that granted it
+	storeID string // identity of the store that granted it
 }
 
 var _ dcs.Session = (*Session)(nil)
@@ -23,18 +23,18 @@ var _ dcs.Session = (*Session)(nil)
 // ID is the session's number, in hex.
 func (x *Session) ID() string { return x.id }
 
-// TTL is what was granted: what was asked, or Options.MinTTL.
+// TTL returns the granted TTL: the requested one, but at least Options.MinTTL.
 func (x *Session) TTL() time.Duration { return x.ttl }
 
 // KeepAlive restarts the TTL, from the store's present time.
 func (x *Session) KeepAlive(ctx context.Context) (dcs.Version, error) {
 	var v dcs.Version
-	err := x.backend.fated(ctx, Op{Kind: "keepalive", Session: x.id}, func(s *Store, fate Fate) error {
+	err := x.backend.requestWithFate(ctx, Op{Kind: "keepalive", Session: x.id}, func(s *Store, fate Fate) error {
 		if fate == Deposed {
 			return nil
 		}
-		if x.store != s.id {
-			return fmt.Errorf("session %s of %s: %w (%w)", x.id, x.store, dcs.ErrSessionLost, errOtherStore)
+		if x.storeID != s.id {
+			return fmt.Errorf("session %s of %s: %w (%w)", x.id, x.storeID, dcs.ErrSessionLost, errOtherStore)
 		}
 		if err := s.keepAlive(x.id); err != nil {
 			return err
@@ -49,9 +49,10 @@ func (x *Session) KeepAlive(ctx context.Context) (dcs.Version, error) {
 // session can confirm neither.
 func (x *Session) Confirm(ctx context.Context, tx dcs.Txn) (dcs.Applied, error) {
 	var a dcs.Applied
-	err := x.backend.fated(ctx, Op{Kind: "confirm", Session: x.id, Txn: &tx}, func(s *Store, fate Fate) error {
-		if x.store != s.id {
-			return fmt.Errorf("session %s of %s: %w (%w)", x.id, x.store, dcs.ErrUnknown, errOtherStore)
+	op := Op{Kind: "confirm", Session: x.id, Txn: &tx}
+	err := x.backend.requestWithFate(ctx, op, func(s *Store, fate Fate) error {
+		if x.storeID != s.id {
+			return fmt.Errorf("session %s of %s: %w (%w)", x.id, x.storeID, dcs.ErrUnknown, errOtherStore)
 		}
 		var err error
 		switch {
@@ -68,27 +69,29 @@ func (x *Session) Confirm(ctx context.Context, tx dcs.Txn) (dcs.Applied, error) 
 	return a, err
 }
 
-// dated is a session of a store that keeps sessions as ZooKeeper does.
-type dated struct{ *Session }
+// datedSession is a session that behaves as in ZooKeeper (see Options.Tick).
+type datedSession struct{ *Session }
 
 var (
-	_ dcs.Dated = dated{}
-	_ dcs.Paced = dated{}
+	_ dcs.Dated = datedSession{}
+	_ dcs.Paced = datedSession{}
 )
 
-// Proven tells how old the last proof is that the session was prolonged.
-func (x dated) Proven() time.Duration { return x.backend.store.now().Sub(x.backend.store.Proven(x.id)) }
+// Proven returns the age of the last request that is known to have prolonged the session.
+func (x datedSession) Proven() time.Duration {
+	return x.backend.store.now().Sub(x.backend.store.Proven(x.id))
+}
 
-// Pace says that a proof takes a tick. The caller lets it pass: nothing here waits (see
-// Options.Tick).
-func (x dated) Pace() dcs.Pace { return dcs.Pace{Takes: x.backend.store.opts.Tick} }
+// Pace reports that a proof takes one tick. The caller must let that time pass, because nothing
+// here waits (see Options.Tick).
+func (x datedSession) Pace() dcs.Pace { return dcs.Pace{Takes: x.backend.store.opts.Tick} }
 
-// of finds the session in what a transaction names.
-func of(x dcs.Session) (*Session, bool) {
+// unwrapSession returns the Session behind x, if x belongs to this package.
+func unwrapSession(x dcs.Session) (*Session, bool) {
 	switch x := x.(type) {
 	case *Session:
 		return x, true
-	case dated:
+	case datedSession:
 		return x.Session, true
 	}
 	return nil, false
@@ -97,27 +100,31 @@ func of(x dcs.Session) (*Session, bool) {
 // Close ends the session. Closing one that has ended already is no error.
 func (x *Session) Close(ctx context.Context) error {
 	return x.backend.request(ctx, Op{Kind: "close", Session: x.id}, func(s *Store) error {
-		if l := s.sessions[x.id]; l != nil && x.store == s.id {
-			s.end(l)
+		if l := s.sessions[x.id]; l != nil && x.storeID == s.id {
+			s.endLease(l)
 		}
 		return nil
 	})
 }
 
-// open starts a session. The lock is held, here and below.
-func (s *Store) open(ttl time.Duration) (*lease, error) {
+// openLease starts a session. The lock is held, here and below.
+func (s *Store) openLease(ttl time.Duration) (*lease, error) {
 	if ttl <= 0 {
 		return nil, fmt.Errorf("ttl %s is not positive", ttl)
 	}
 	ttl = max(ttl, s.opts.MinTTL)
-	s.opened++
+	s.openedCount++
 	l := &lease{
-		id: strconv.FormatInt(int64(0x1000+s.opened), 16), seq: s.opened, ttl: ttl, deadline: s.now().Add(ttl), proven: s.now(),
+		id:         strconv.FormatInt(int64(0x1000+s.openedCount), 16),
+		seq:        s.openedCount,
+		ttl:        ttl,
+		deadline:   s.now().Add(ttl),
+		lastProven: s.now(),
 	}
 	s.sessions[l.id] = l
-	if s.due.IsZero() || l.deadline.Before(s.due) {
-		s.due = l.deadline
-		s.schedule()
+	if s.nextExpiry.IsZero() || l.deadline.Before(s.nextExpiry) {
+		s.nextExpiry = l.deadline
+		s.scheduleExpiry()
 	}
 	return l, nil
 }
@@ -128,48 +135,48 @@ func (s *Store) keepAlive(id string) error {
 		return fmt.Errorf("session %s: %w", id, dcs.ErrSessionLost)
 	}
 	if s.opts.Tick > 0 {
-		s.answer(l)
+		s.ackByFollower(l)
 		return nil
 	}
 	l.deadline = s.now().Add(l.ttl)
 	return nil
 }
 
-// answer is a follower's answer: the leader hears of it later, and it shows that the leader has
-// heard of those a tick before.
-func (s *Store) answer(l *lease) {
+// ackByFollower records a follower's reply to a keepalive. The leader learns of it later. The reply
+// also proves that the leader has received the keepalives that are at least a tick old.
+func (s *Store) ackByFollower(l *lease) {
 	now := s.now()
-	if l.heard.IsZero() {
-		l.heard = now.Add(s.opts.Tick / 2)
+	if l.reachesLeaderAt.IsZero() {
+		l.reachesLeaderAt = now.Add(s.opts.Tick / 2)
 	}
 	n := 0
 	for n < len(l.acked) && !l.acked[n].Add(s.opts.Tick).After(now) {
-		l.proven = l.acked[n]
+		l.lastProven = l.acked[n]
 		n++
 	}
 	l.acked = append(l.acked[n:], now)
 }
 
-// touch lets the store's leader hear of the keepalives that its followers have answered.
-func (s *Store) touch() {
+// deliverKeepAlives passes keepalives that followers have acknowledged on to the store's leader.
+func (s *Store) deliverKeepAlives() {
 	now := s.now()
 	for _, l := range s.sessions {
-		if !l.heard.IsZero() && !now.Before(l.heard) {
-			l.deadline, l.heard = l.heard.Add(l.ttl), time.Time{}
+		if !l.reachesLeaderAt.IsZero() && !now.Before(l.reachesLeaderAt) {
+			l.deadline, l.reachesLeaderAt = l.reachesLeaderAt.Add(l.ttl), time.Time{}
 		}
 	}
 }
 
-// expire ends what is overdue, in the order in which it became so.
-func (s *Store) expire() {
+// expireSessions ends overdue sessions, in the order of their deadlines.
+func (s *Store) expireSessions() {
 	if s.opts.Tick > 0 {
-		s.touch()
+		s.deliverKeepAlives()
 	}
-	if s.due.IsZero() {
+	if s.nextExpiry.IsZero() {
 		return
 	}
 	now := s.now()
-	if now.Before(s.due) {
+	if now.Before(s.nextExpiry) {
 		return
 	}
 	var over []*lease
@@ -185,14 +192,14 @@ func (s *Store) expire() {
 		return a.seq - b.seq
 	})
 	for _, l := range over {
-		s.end(l)
+		s.endLease(l)
 	}
-	s.due = s.earliest()
-	s.schedule()
+	s.nextExpiry = s.earliestDeadline()
+	s.scheduleExpiry()
 }
 
-// end ends a session: its keys go with it, all at one version.
-func (s *Store) end(l *lease) {
+// endLease ends a session and deletes its keys, all at one version.
+func (s *Store) endLease(l *lease) {
 	delete(s.sessions, l.id)
 	if len(l.keys) == 0 {
 		return
@@ -204,7 +211,7 @@ func (s *Store) end(l *lease) {
 	}
 }
 
-func (s *Store) earliest() time.Time {
+func (s *Store) earliestDeadline() time.Time {
 	var first time.Time
 	for _, l := range s.sessions {
 		if first.IsZero() || l.deadline.Before(first) {
@@ -214,13 +221,13 @@ func (s *Store) earliest() time.Time {
 	return first
 }
 
-// schedule sets the timer that ends sessions in real time. A caller with a clock of his own ticks
-// himself.
-func (s *Store) schedule() {
-	if s.opts.Now != nil || s.due.IsZero() {
+// scheduleExpiry sets the timer that ends sessions in real time. A caller with its own clock calls
+// Tick instead.
+func (s *Store) scheduleExpiry() {
+	if s.opts.Now != nil || s.nextExpiry.IsZero() {
 		return
 	}
-	wait := time.Until(s.due)
+	wait := time.Until(s.nextExpiry)
 	if s.timer == nil {
 		s.timer = time.AfterFunc(wait, func() { s.Tick() })
 		return

@@ -29,10 +29,10 @@ type Options struct {
 	StoreID string
 	// Tick, if set, makes the store keep sessions as ZooKeeper does: a keepalive is answered by a
 	// follower, and counts only when that follower has answered its leader's next ping, half a tick
-	// later. LoseTouches is a follower that froze in between.
+	// later. LoseTouches simulates a follower that froze in between.
 	Tick time.Duration
-	// AnyTerm is a defect on purpose: a Confirm believes a keepalive that was answered by another
-	// leader of the store than what follows it (see Deposed).
+	// AnyTerm enables a deliberate defect: Confirm succeeds although its keepalive and its
+	// transaction were answered by different leaders of the store (see Deposed).
 	AnyTerm bool
 }
 
@@ -40,17 +40,17 @@ type Options struct {
 type Store struct {
 	opts Options
 
-	mu       sync.Mutex
-	id       string
-	wipes    int
-	version  dcs.Version
-	entries  []dcs.Entry // sorted by key
-	sessions map[string]*lease
-	opened   int       // sessions ever opened: their ids
-	due      time.Time // no session ends before; zero: no session
-	timer    *time.Timer
-	watches  map[*watch]struct{}
-	changes  []dcs.Hint // made under the lock, told after it
+	mu          sync.Mutex
+	id          string
+	wipes       int
+	version     dcs.Version
+	entries     []dcs.Entry // sorted by key
+	sessions    map[string]*lease
+	openedCount int       // how many sessions were ever opened; the source of their ids
+	nextExpiry  time.Time // no session ends before this; zero if there is none
+	timer       *time.Timer
+	watches     map[*watch]struct{}
+	changes     []dcs.Hint // collected under the lock, passed to OnChange after it
 }
 
 // lease is the store's side of a session.
@@ -59,10 +59,12 @@ type lease struct {
 	seq      int
 	ttl      time.Duration
 	deadline time.Time
-	heard    time.Time   // with Tick: when the leader hears of the last keepalives; zero: it has
-	proven   time.Time   // with Tick: the last keepalive of which it is certain that the leader has heard
-	acked    []time.Time // with Tick: those after it, over the connection of now
 	keys     []string
+
+	// The remaining fields are used only with Options.Tick.
+	reachesLeaderAt time.Time   // when the leader learns of pending keepalives; zero if there are none
+	lastProven      time.Time   // the last keepalive that the leader has certainly received
+	acked           []time.Time // later keepalives, acknowledged over the current connection
 }
 
 // New makes an empty store.
@@ -85,10 +87,10 @@ func (s *Store) Backend() *Backend {
 func (s *Store) Tick() int {
 	s.mu.Lock()
 	before := len(s.sessions)
-	s.expire()
-	s.schedule() // a timer that was early, because of a keepalive, is set anew
+	s.expireSessions()
+	s.scheduleExpiry() // a timer that was early, because of a keepalive, is set anew
 	n := before - len(s.sessions)
-	s.unlock()
+	s.unlockAndNotify()
 	return n
 }
 
@@ -96,43 +98,43 @@ func (s *Store) Tick() int {
 func (s *Store) NextExpiry() (time.Time, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.due = s.earliest()
-	s.schedule()
-	return s.due, !s.due.IsZero()
+	s.nextExpiry = s.earliestDeadline()
+	s.scheduleExpiry()
+	return s.nextExpiry, !s.nextExpiry.IsZero()
 }
 
 // EndSession ends a session before its time, as a deposed leader of a store or an operator may do.
 // It reports whether there was one.
 func (s *Store) EndSession(id string) bool {
 	s.mu.Lock()
-	defer s.unlock()
-	s.expire()
+	defer s.unlockAndNotify()
+	s.expireSessions()
 	l := s.sessions[id]
 	if l == nil {
 		return false
 	}
-	s.end(l)
+	s.endLease(l)
 	return true
 }
 
-// LoseTouches is a follower that froze after it had answered a keepalive of the session, and before
-// its leader heard of it (Options.Tick).
+// LoseTouches simulates a follower that froze after answering a keepalive of the session, before
+// passing it on to its leader (Options.Tick).
 func (s *Store) LoseTouches(id string) {
 	s.mu.Lock()
-	defer s.unlock()
-	s.expire()
+	defer s.unlockAndNotify()
+	s.expireSessions()
 	if l := s.sessions[id]; l != nil {
-		l.heard, l.acked = time.Time{}, nil
+		l.reachesLeaderAt, l.acked = time.Time{}, nil
 	}
 }
 
-// Proven is when the last request arrived of which it is certain that it has prolonged the session:
-// another one was answered a tick later (Options.Tick). Zero: there is no such session.
+// Proven returns when the last request arrived that has certainly prolonged the session, because
+// another one was answered a tick later (Options.Tick). It is zero if there is no such session.
 func (s *Store) Proven(id string) time.Time {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if l := s.sessions[id]; l != nil {
-		return l.proven
+		return l.lastProven
 	}
 	return time.Time{}
 }
@@ -140,8 +142,8 @@ func (s *Store) Proven(id string) time.Time {
 // RestartSessions gives every session its full TTL again, as a new etcd leader does.
 func (s *Store) RestartSessions() {
 	s.mu.Lock()
-	defer s.unlock()
-	s.expire()
+	defer s.unlockAndNotify()
+	s.expireSessions()
 	now := s.now()
 	for _, l := range s.sessions {
 		l.deadline = now.Add(l.ttl)
@@ -152,12 +154,12 @@ func (s *Store) RestartSessions() {
 // as in a new store.
 func (s *Store) Wipe() {
 	s.mu.Lock()
-	defer s.unlock()
+	defer s.unlockAndNotify()
 	s.wipes++
 	s.id = fmt.Sprintf("%s-wiped-%d", s.opts.StoreID, s.wipes)
-	s.entries, s.version, s.due = nil, 1, time.Time{}
+	s.entries, s.version, s.nextExpiry = nil, 1, time.Time{}
 	clear(s.sessions)
-	s.changed(dcs.Hint{Version: s.version})
+	s.recordChange(dcs.Hint{Version: s.version})
 }
 
 // Copy is a backup of a Store.
@@ -170,8 +172,8 @@ type Copy struct {
 // Backup copies everything that the store holds now.
 func (s *Store) Backup() Copy {
 	s.mu.Lock()
-	defer s.unlock()
-	s.expire()
+	defer s.unlockAndNotify()
+	s.expireSessions()
 	c := Copy{entries: slices.Clone(s.entries), version: s.version}
 	for _, l := range s.sessions {
 		k := *l
@@ -181,12 +183,12 @@ func (s *Store) Backup() Copy {
 	return c
 }
 
-// Restore puts a backup in the place of what the store holds, as etcd does from a snapshot:
-// versions go back, the sessions in the backup live again, for a whole TTL, with their keys, and
-// the identity is another one, so that nobody can prolong them.
+// Restore replaces the store's contents with a backup, as etcd does from a snapshot. Versions go
+// back, and the sessions in the backup live again for a whole TTL, with their keys. The store gets
+// a new identity, so those sessions cannot be prolonged.
 func (s *Store) Restore(c Copy) {
 	s.mu.Lock()
-	defer s.unlock()
+	defer s.unlockAndNotify()
 	s.wipes++
 	s.id = fmt.Sprintf("%s-restored-%d", s.opts.StoreID, s.wipes)
 	s.entries, s.version = slices.Clone(c.entries), c.version
@@ -196,16 +198,16 @@ func (s *Store) Restore(c Copy) {
 		l.keys, l.deadline = slices.Clone(l.keys), now.Add(l.ttl)
 		s.sessions[l.id] = &l
 	}
-	s.due = s.earliest()
-	s.schedule()
-	s.changed(dcs.Hint{Version: s.version})
+	s.nextExpiry = s.earliestDeadline()
+	s.scheduleExpiry()
+	s.recordChange(dcs.Hint{Version: s.version})
 }
 
 // Sessions lists the ids of the sessions that live, oldest first.
 func (s *Store) Sessions() []string {
 	s.mu.Lock()
-	defer s.unlock()
-	s.expire()
+	defer s.unlockAndNotify()
+	s.expireSessions()
 	live := make([]*lease, 0, len(s.sessions))
 	for _, l := range s.sessions {
 		live = append(live, l)
@@ -221,8 +223,8 @@ func (s *Store) Sessions() []string {
 // Put writes one key without a session, as an operator with the store's own tool would.
 func (s *Store) Put(key string, value []byte) dcs.Version {
 	s.mu.Lock()
-	defer s.unlock()
-	s.expire()
+	defer s.unlockAndNotify()
+	s.expireSessions()
 	s.version++
 	s.put(dcs.Write{Key: key, Value: value}, nil)
 	return s.version
@@ -231,8 +233,8 @@ func (s *Store) Put(key string, value []byte) dcs.Version {
 // Delete removes one key, as an operator would. It reports whether there was one.
 func (s *Store) Delete(key string) bool {
 	s.mu.Lock()
-	defer s.unlock()
-	s.expire()
+	defer s.unlockAndNotify()
+	s.expireSessions()
 	if _, ok := s.find(key); !ok {
 		return false
 	}
@@ -248,8 +250,8 @@ func (s *Store) now() time.Time {
 	return time.Now()
 }
 
-// unlock releases the lock and then tells what was changed under it.
-func (s *Store) unlock() {
+// unlockAndNotify releases the lock and then passes the changes made under it to OnChange.
+func (s *Store) unlockAndNotify() {
 	news := s.changes
 	s.changes = nil
 	s.mu.Unlock()
@@ -258,10 +260,11 @@ func (s *Store) unlock() {
 	}
 }
 
-// changed notes a change of key for watches and OnChange. The lock is held.
-func (s *Store) changed(h dcs.Hint) {
+// recordChange sends a change to the watches and queues it for OnChange. The lock is held.
+func (s *Store) recordChange(h dcs.Hint) {
 	for w := range s.watches {
-		if h.Key == "" || strings.HasPrefix(h.Key, w.prefix) && !(h.Put && w.quiet != "" && strings.HasPrefix(h.Key, w.quiet)) {
+		isFiltered := h.Put && w.quietPrefix != "" && strings.HasPrefix(h.Key, w.quietPrefix)
+		if h.Key == "" || strings.HasPrefix(h.Key, w.prefix) && !isFiltered {
 			adapter.Tell(w.ch, h)
 		}
 	}
@@ -272,7 +275,9 @@ func (s *Store) changed(h dcs.Hint) {
 
 // find returns where key is, or where it would be inserted.
 func (s *Store) find(key string) (int, bool) {
-	return slices.BinarySearchFunc(s.entries, key, func(e dcs.Entry, k string) int { return strings.Compare(e.Key, k) })
+	return slices.BinarySearchFunc(s.entries, key, func(e dcs.Entry, k string) int {
+		return strings.Compare(e.Key, k)
+	})
 }
 
 // put writes w at the present version, under l if it is not nil.
@@ -292,7 +297,7 @@ func (s *Store) put(w dcs.Write, l *lease) {
 	if l != nil {
 		l.keys = append(l.keys, w.Key)
 	}
-	s.changed(dcs.Hint{Key: w.Key, Version: s.version, Put: true, Value: e.Value})
+	s.recordChange(dcs.Hint{Key: w.Key, Version: s.version, Put: true, Value: e.Value})
 }
 
 // remove deletes key, if it is there, at the present version.
@@ -303,7 +308,7 @@ func (s *Store) remove(key string) {
 	}
 	s.unbind(s.entries[i])
 	s.entries = slices.Delete(s.entries, i, i+1)
-	s.changed(dcs.Hint{Key: key, Version: s.version})
+	s.recordChange(dcs.Hint{Key: key, Version: s.version})
 }
 
 // unbind takes e out of the list of its session.

@@ -26,25 +26,27 @@ func must[T any](t testing.TB) func(T, error) T {
 func TestExpiryIsOrdered(t *testing.T) {
 	for range 20 {
 		now := time.Unix(0, 0)
-		var told []string
+		var changes []string
 		s := memory.New(memory.Options{
 			Now:      func() time.Time { return now },
-			OnChange: func(h dcs.Hint) { told = append(told, fmt.Sprint(h.Key, h.Version)) },
+			OnChange: func(h dcs.Hint) { changes = append(changes, fmt.Sprint(h.Key, h.Version)) },
 		})
 		b := s.Backend()
 		for i, ttl := range []time.Duration{5, 3, 4, 3} {
 			x := must[dcs.Session](t)(b.OpenSession(t.Context(), ttl*time.Second))
 			for _, k := range []string{"z", "a"} {
-				must[dcs.Applied](t)(b.Apply(t.Context(), dcs.Txn{Do: []dcs.Write{{Key: fmt.Sprint(i, k), Session: x}}}))
+				tx := dcs.Txn{Do: []dcs.Write{{Key: fmt.Sprint(i, k), Session: x}}}
+				must[dcs.Applied](t)(b.Apply(t.Context(), tx))
 			}
 		}
-		told = nil
+		changes = nil
 		now = now.Add(10 * time.Second)
 		if n := s.Tick(); n != 4 {
 			t.Fatalf("%d sessions ended", n)
 		}
-		if want := []string{"1a10", "1z10", "3a11", "3z11", "2a12", "2z12", "0a13", "0z13"}; !slices.Equal(told, want) {
-			t.Fatalf("told %v, want %v", told, want)
+		want := []string{"1a10", "1z10", "3a11", "3z11", "2a12", "2z12", "0a13", "0z13"}
+		if !slices.Equal(changes, want) {
+			t.Fatalf("told %v, want %v", changes, want)
 		}
 	}
 }
@@ -78,7 +80,7 @@ func TestChangesMayUseTheStore(t *testing.T) {
 	}
 }
 
-// TestWipe: another identity, no sessions, versions from the start, and everybody is told.
+// A wipe changes the store's identity, ends all sessions, resets versions and notifies watches.
 func TestWipe(t *testing.T) {
 	s := memory.New(memory.Options{})
 	b := s.Backend()
@@ -100,9 +102,9 @@ func TestWipe(t *testing.T) {
 	}
 }
 
-// TestTouch: as in ZooKeeper, an answered keepalive counts when the follower that answered has told
-// its leader.
-func TestTouch(t *testing.T) {
+// As in ZooKeeper, an acknowledged keepalive counts only once the follower has passed it on to its
+// leader.
+func TestKeepAliveCountsWhenLeaderReceivesIt(t *testing.T) {
 	now := time.Unix(0, 0)
 	s := memory.New(memory.Options{Now: func() time.Time { return now }, Tick: 2 * time.Second})
 	b := s.Backend()
@@ -114,7 +116,7 @@ func TestTouch(t *testing.T) {
 	}
 	alive(5 * time.Second)
 	must[dcs.Applied](t)(x.Confirm(t.Context(), dcs.Txn{}))
-	if !alive(17 * time.Second) { // told at 6 s
+	if !alive(17 * time.Second) { // the leader got it at 6 s
 		t.Fatal("it ended early")
 	}
 	must[dcs.Version](t)(x.KeepAlive(t.Context()))
@@ -144,8 +146,8 @@ func TestDeposed(t *testing.T) {
 	}
 }
 
-// TestRestore: keys, versions and sessions of then, under another identity; nobody prolongs a
-// session of the store before.
+// A restore brings back the backup's keys, versions and sessions under a new identity. Restored
+// sessions cannot be prolonged.
 func TestRestore(t *testing.T) {
 	now := time.Unix(0, 0)
 	s := memory.New(memory.Options{Now: func() time.Time { return now }})
@@ -167,7 +169,8 @@ func TestRestore(t *testing.T) {
 	if _, err := x.Confirm(t.Context(), dcs.Txn{}); !errors.Is(err, dcs.ErrUnknown) {
 		t.Fatalf("confirm: %v", err)
 	}
-	if _, err := b.Apply(t.Context(), dcs.Txn{Do: []dcs.Write{{Key: "k", Session: x}}}); !errors.Is(err, dcs.ErrUnknown) {
+	tx := dcs.Txn{Do: []dcs.Write{{Key: "k", Session: x}}}
+	if _, err := b.Apply(t.Context(), tx); !errors.Is(err, dcs.ErrUnknown) {
 		t.Fatalf("apply: %v", err)
 	}
 	now = now.Add(time.Second)
@@ -199,7 +202,7 @@ func TestEndAndRestartSessions(t *testing.T) {
 	}
 }
 
-// Requests that no store could carry out are refused, and mean nothing else.
+// Malformed requests fail with an error that belongs to none of the error classes.
 func TestMalformed(t *testing.T) {
 	b, other := memory.New(memory.Options{}).Backend(), memory.New(memory.Options{}).Backend()
 	foreign := must[dcs.Session](t)(other.OpenSession(t.Context(), time.Minute))
@@ -223,7 +226,8 @@ func BenchmarkConfirm(b *testing.B) {
 	s := memory.New(memory.Options{Now: func() time.Time { return now }})
 	h := s.Backend()
 	x := must[dcs.Session](b)(h.OpenSession(b.Context(), time.Minute))
-	must[dcs.Applied](b)(h.Apply(b.Context(), dcs.Txn{Do: []dcs.Write{{Key: "leader", Value: []byte("a"), Session: x}}}))
+	acquire := dcs.Txn{Do: []dcs.Write{{Key: "leader", Value: []byte("a"), Session: x}}}
+	must[dcs.Applied](b)(h.Apply(b.Context(), acquire))
 	tx := dcs.Txn{If: []dcs.Cond{{Key: "leader", Session: x.ID(), Value: []byte("a")}}}
 	for b.Loop() {
 		now = now.Add(time.Millisecond)
@@ -244,8 +248,10 @@ func BenchmarkRead(b *testing.B) {
 
 func BenchmarkClientLoad(b *testing.B) {
 	s := memory.New(memory.Options{})
+	const member = `{"conn_url":"postgres://10.1.0.10:5432/postgres",` +
+		`"state":"running","role":"replica","version":"4.1.4"}`
 	for i := range 5 {
-		s.Put(fmt.Sprintf("/service/main/members/n%d", i), []byte(`{"conn_url":"postgres://10.1.0.10:5432/postgres","state":"running","role":"replica","version":"4.1.4"}`))
+		s.Put(fmt.Sprintf("/service/main/members/n%d", i), []byte(member))
 	}
 	c := dcs.NewClient(s.Backend(), dcs.Options{Scope: "main", Name: "n1"})
 	for b.Loop() {

@@ -9,11 +9,11 @@ import (
 
 // watch is one reader of hints. The store's lock guards it.
 type watch struct {
-	backend *Backend
-	prefix  string
-	quiet   string // puts below it are not told; "": all are
-	ch      chan dcs.Hint
-	ended   bool
+	backend     *Backend
+	prefix      string
+	quietPrefix string // puts below this prefix are not reported; empty to report all
+	ch          chan dcs.Hint
+	ended       bool
 }
 
 // Watch sends a hint for each change below prefix until ctx ends or the handle is closed. It starts
@@ -24,7 +24,7 @@ func (b *Backend) Watch(ctx context.Context, prefix string) (<-chan dcs.Hint, er
 
 // WatchQuietly implements dcs.QuietWatcher.
 func (b *Backend) WatchQuietly(ctx context.Context, prefix, quiet string) (<-chan dcs.Hint, error) {
-	w := &watch{backend: b, prefix: prefix, quiet: quiet, ch: adapter.NewHints()}
+	w := &watch{backend: b, prefix: prefix, quietPrefix: quiet, ch: adapter.NewHints()}
 	err := b.request(ctx, Op{Kind: "watch", Key: prefix}, func(s *Store) error {
 		s.watches[w], b.watches[w] = struct{}{}, struct{}{}
 		return nil

@@ -28,21 +28,21 @@ import (
 	"github.com/tanist-ha/tanist/internal/output/redact"
 )
 
-// TLS names PEM files. As a member's own they are read at each handshake, and with CAFile whoever
-// connects must show a certificate of that authority. As a client's they are read when a connection
-// is opened, and the server must show one of it.
+// TLS names PEM files. A member reads them at each handshake, and with CAFile requires a client
+// certificate from that authority. A client reads them when it opens a connection, and requires a
+// server certificate from that authority.
 type TLS struct{ CertFile, KeyFile, CAFile string }
 
-// client is how a client with these files speaks TLS.
-func (t *TLS) client() (*tls.Config, error) {
+// clientConfig returns the TLS configuration of a client with these files.
+func (t *TLS) clientConfig() (*tls.Config, error) {
 	if t == nil {
 		t = &TLS{}
 	}
 	return tlsfile.Client(t.CAFile, tlsfile.Pair{CertFile: t.CertFile, KeyFile: t.KeyFile})
 }
 
-// Cluster asks the members of an etcd cluster about the cluster itself, and changes who belongs to
-// it. Make it with Open and close it.
+// Cluster queries and changes the membership of an etcd cluster. Create it with Open, and close it
+// after use.
 type Cluster struct {
 	endpoints []string
 	conns     []*grpc.ClientConn
@@ -51,16 +51,16 @@ type Cluster struct {
 // Member is one member as the cluster knows it.
 type Member struct {
 	ID         uint64
-	Name       string // "": it was added and has never run
+	Name       string // empty if it was added but has never run
 	PeerURLs   []string
 	ClientURLs []string
-	Learner    bool // it copies, and has no vote yet
+	Learner    bool // it is catching up, and has no vote yet
 	Leader     bool
 	Healthy    bool   // it answered just now, and knows a leader
-	Problem    string // why not, or what it complains about, such as a full database
-	SizeBytes  int64  // of its database
-	InUseBytes int64  // of that, what is not free space
-	Version    string // of its etcd
+	Problem    string // why it is not healthy, or its alarms, such as a full database
+	SizeBytes  int64  // size of its database
+	InUseBytes int64  // SizeBytes without the free space
+	Version    string // its etcd version
 }
 
 // Open prepares connections to the client addresses endpoints. Nothing is sent yet.
@@ -74,14 +74,15 @@ func Open(endpoints []string, files *TLS) (*Cluster, error) {
 		}
 		creds := insecure.NewCredentials()
 		if u.Scheme == "https" {
-			cfg, err := files.client()
+			cfg, err := files.clientConfig()
 			if err != nil {
 				c.Close()
 				return nil, fmt.Errorf("etcd: %w", err)
 			}
 			creds = credentials.NewTLS(cfg)
 		}
-		conn, err := grpc.NewClient("passthrough:///"+u.Host, grpc.WithTransportCredentials(creds), grpc.WithDisableServiceConfig(), grpc.WithDisableRetry())
+		conn, err := grpc.NewClient("passthrough:///"+u.Host,
+			grpc.WithTransportCredentials(creds), grpc.WithDisableServiceConfig(), grpc.WithDisableRetry())
 		if err != nil {
 			c.Close()
 			return nil, fmt.Errorf("etcd: %w", err)
@@ -101,7 +102,7 @@ func (c *Cluster) Close() {
 	}
 }
 
-// tryAll asks one member after the other until one answers. f must be safe to be asked twice.
+// tryAll calls f on one member after the other until it succeeds. f must be safe to repeat.
 func tryAll[T any](ctx context.Context, c *Cluster, f func(context.Context, *grpc.ClientConn) (T, error)) (T, error) {
 	var none T
 	var errs []error
@@ -117,8 +118,7 @@ func tryAll[T any](ctx context.Context, c *Cluster, f func(context.Context, *grp
 	return none, errors.Join(errs...)
 }
 
-// requestTimeout bounds a request about the cluster: etcd itself answers within an election, and
-// then some.
+// requestTimeout bounds a request about the cluster. It allows for an election, with a margin.
 const requestTimeout = 5 * time.Second
 
 // List returns the members of the cluster, sorted by name. It does not report their health: see
@@ -130,20 +130,26 @@ func (c *Cluster) List(ctx context.Context) ([]Member, error) {
 	if err != nil {
 		return nil, fmt.Errorf("etcd: list the cluster members (this needs a majority of its members): %w", err)
 	}
-	return known(r.Members), nil
+	return convertMembers(r.Members), nil
 }
 
-func known(list []*pb.Member) []Member {
+func convertMembers(list []*pb.Member) []Member {
 	out := make([]Member, 0, len(list))
 	for _, m := range list {
-		out = append(out, Member{ID: m.ID, Name: m.Name, PeerURLs: m.PeerURLs, ClientURLs: m.ClientURLs, Learner: m.IsLearner})
+		out = append(out, Member{
+			ID:         m.ID,
+			Name:       m.Name,
+			PeerURLs:   m.PeerURLs,
+			ClientURLs: m.ClientURLs,
+			Learner:    m.IsLearner,
+		})
 	}
 	slices.SortFunc(out, func(a, b Member) int { return strings.Compare(a.Name, b.Name) })
 	return out
 }
 
-// look fills in how a member is.
-func (m *Member) look(ctx context.Context, files *TLS) {
+// queryStatus fills in the member's health, size and version.
+func (m *Member) queryStatus(ctx context.Context, files *TLS) {
 	c, err := Open(m.ClientURLs, files)
 	if err != nil {
 		m.Problem = "it has not run yet"
@@ -172,7 +178,7 @@ func Look(ctx context.Context, members []Member, files *TLS) {
 	for i := range members {
 		go func() {
 			defer func() { done <- struct{}{} }()
-			members[i].look(ctx, files)
+			members[i].queryStatus(ctx, files)
 		}()
 	}
 	for range members {
@@ -202,10 +208,11 @@ func (c *Cluster) AddLearner(ctx context.Context, peerURLs []string) (uint64, []
 	var errs []error
 	for i, conn := range c.conns {
 		bounded, cancel := context.WithTimeout(ctx, requestTimeout)
-		r, err := pb.NewClusterClient(conn).MemberAdd(bounded, &pb.MemberAddRequest{PeerURLs: peerURLs, IsLearner: true})
+		request := &pb.MemberAddRequest{PeerURLs: peerURLs, IsLearner: true}
+		r, err := pb.NewClusterClient(conn).MemberAdd(bounded, request)
 		cancel()
 		if err == nil {
-			return r.Member.ID, known(r.Members), nil
+			return r.Member.ID, convertMembers(r.Members), nil
 		}
 		errs = append(errs, fmt.Errorf("%s: %s", c.endpoints[i], status.Convert(err).Message()))
 	}

@@ -1,5 +1,5 @@
-// Package adapter is what adapters for stores do in the same way, whichever store it is: requests
-// and watches end with the handle that they were made on, and a watch never waits for its reader.
+// Package adapter holds code that all store adapters share: requests and watches end with the
+// handle that they were made on, and a watch never waits for its reader.
 package adapter
 
 import (
@@ -9,32 +9,32 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 )
 
-// Life is the time from the creation of a handle to its Close.
+// Life tracks the requests of a handle, from its creation to its Close.
 type Life struct {
-	store  string
-	over   error // what is said afterwards
-	ctx    context.Context
-	cancel context.CancelCauseFunc
+	store     string
+	errClosed error // the error of requests after End
+	ctx       context.Context
+	cancel    context.CancelCauseFunc
 
 	mu    sync.Mutex
 	ended bool
-	wg    sync.WaitGroup // of requests and what they have begun
+	wg    sync.WaitGroup // counts requests and their goroutines
 }
 
-// NewLife starts a Life. store is what errors call the store.
-func NewLife(store string, over error) *Life {
-	l := &Life{store: store, over: over}
+// NewLife starts a Life. store names the store in errors. Requests after End fail with errClosed.
+func NewLife(store string, errClosed error) *Life {
+	l := &Life{store: store, errClosed: errClosed}
 	l.ctx, l.cancel = context.WithCancelCause(context.Background())
 	return l
 }
 
-// Begin starts a request: its context ends with the caller's and with the handle. Each needs its
-// end. Nothing is sent for a caller whose time is over.
+// Begin starts a request. The returned context ends with the caller's context or with the handle.
+// The caller must call end. Begin fails if either has already ended, so that nothing is sent.
 func (l *Life) Begin(ctx context.Context, op string) (within context.Context, end func(), err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.ended {
-		err = l.over
+		err = l.errClosed
 	} else if ctx.Err() != nil {
 		err = context.Cause(ctx)
 	}
@@ -43,7 +43,7 @@ func (l *Life) Begin(ctx context.Context, op string) (within context.Context, en
 	}
 	l.wg.Add(1)
 	within, cancel := context.WithCancelCause(ctx)
-	detach := context.AfterFunc(l.ctx, func() { cancel(l.over) })
+	detach := context.AfterFunc(l.ctx, func() { cancel(l.errClosed) })
 	return within, func() {
 		detach()
 		cancel(nil)
@@ -51,26 +51,26 @@ func (l *Life) Begin(ctx context.Context, op string) (within context.Context, en
 	}, nil
 }
 
-// Go runs f beside the request from which it is called. Close waits for it.
+// Go runs f in a goroutine on behalf of a running request. Wait waits for it.
 func (l *Life) Go(f func()) { l.wg.Go(f) }
 
 // Context ends with the handle.
 func (l *Life) Context() context.Context { return l.ctx }
 
-// End ends all requests; false: somebody else has done so. Wait returns when they have ended.
+// End cancels all requests, and returns false if it was called before. Use Wait to wait for them.
 func (l *Life) End() bool {
 	l.mu.Lock()
 	was := l.ended
 	l.ended = true
 	l.mu.Unlock()
-	l.cancel(l.over)
+	l.cancel(l.errClosed)
 	return !was
 }
 
-// Wait returns when everything that was begun has ended.
+// Wait returns when all requests and their goroutines have ended.
 func (l *Life) Wait() { l.wg.Wait() }
 
-// Unanswered is the class of a request without an answer.
+// Unanswered returns the error class of a request that got no reply.
 func Unanswered(mayHaveHappened bool) error {
 	if mayHaveHappened {
 		return dcs.ErrUnknown

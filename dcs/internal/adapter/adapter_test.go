@@ -12,13 +12,12 @@ import (
 	"github.com/tanist-ha/tanist/dcs/internal/adapter"
 )
 
-var errOver = errors.New("the backend is closed")
+var errClosed = errors.New("the backend is closed")
 
-// The end of a handle ends its requests, with a reason, and waits for them and for what they have
-// begun.
+// End cancels the handle's requests with a cause, and Wait waits for them and their goroutines.
 func TestEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := adapter.NewLife("store", errOver)
+		l := adapter.NewLife("store", errClosed)
 		ctx, end, err := l.Begin(t.Context(), "watch")
 		if err != nil {
 			t.Fatal(err)
@@ -37,8 +36,8 @@ func TestEnd(t *testing.T) {
 			t.Error("want true from the first End alone")
 		}
 		l.Wait()
-		if cause != errOver || l.Context().Err() == nil {
-			t.Errorf("the request ended with %v, want %v", cause, errOver)
+		if cause != errClosed || l.Context().Err() == nil {
+			t.Errorf("the request ended with %v, want %v", cause, errClosed)
 		}
 	})
 }
@@ -47,16 +46,16 @@ func TestEnd(t *testing.T) {
 func TestBegin(t *testing.T) {
 	late, cancel := context.WithCancel(t.Context())
 	cancel()
-	open, ended := adapter.NewLife("store", errOver), adapter.NewLife("store", errOver)
+	open, ended := adapter.NewLife("store", errClosed), adapter.NewLife("store", errClosed)
 	ended.End()
 	for name, c := range map[string]struct {
 		life *adapter.Life
 		ctx  context.Context
 		want error
 	}{
-		"the handle is closed":        {ended, t.Context(), errOver},
+		"the handle is closed":        {ended, t.Context(), errClosed},
 		"the caller's time is over":   {open, late, context.Canceled},
-		"both, which the handle says": {ended, late, errOver},
+		"both, which the handle says": {ended, late, errClosed},
 	} {
 		_, _, err := c.life.Begin(c.ctx, "read")
 		if !errors.Is(err, c.want) || !errors.Is(err, dcs.ErrUnavailable) {
@@ -67,7 +66,7 @@ func TestBegin(t *testing.T) {
 }
 
 // Hints that nobody takes are merged, and the last change is covered.
-func TestTell(t *testing.T) {
+func TestUnreadHintsAreMerged(t *testing.T) {
 	hints := make(chan dcs.Hint, 2)
 	for v := range dcs.Version(5) {
 		adapter.Tell(hints, dcs.Hint{Key: "k", Version: v + 1})

@@ -2,14 +2,14 @@ package adapter
 
 import "github.com/tanist-ha/tanist/dcs"
 
-// hintsKept is how many hints may wait for the reader before they are merged.
-const hintsKept = 64
+// hintBufferSize is how many hints may wait for the reader before they are merged.
+const hintBufferSize = 64
 
 // NewHints makes the channel of a watch.
-func NewHints() chan dcs.Hint { return make(chan dcs.Hint, hintsKept) }
+func NewHints() chan dcs.Hint { return make(chan dcs.Hint, hintBufferSize) }
 
-// Tell puts a hint into the channel of a watch, and never waits: when the reader is behind, hints
-// are merged into "anything may have changed". There is one writer at a time.
+// Tell puts a hint into the channel of a watch without blocking. When the reader is behind, hints
+// are merged into "anything may have changed". Only one goroutine may send at a time.
 func Tell(hints chan dcs.Hint, h dcs.Hint) {
 	for {
 		select {

@@ -1,5 +1,5 @@
-// Package storetest has the steps that the tests of all adapters for stores take, beside the
-// conformance tests: each fails the test if it cannot be taken.
+// Package storetest has helpers that the tests of all store adapters share. Each helper fails the
+// test on an error.
 package storetest
 
 import (
@@ -13,10 +13,10 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcert"
 )
 
-// Limit ends a test that hangs; no test measures with it.
+// Limit is the timeout that ends a hung test. No test measures time with it.
 const Limit = 3 * time.Minute
 
-// Within is a context that ends after d, or with the test.
+// Within returns a context that ends after d, or with the test.
 func Within(t testing.TB, d time.Duration) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), d)
@@ -30,8 +30,8 @@ func Session(t testing.TB, b dcs.Backend, ttl time.Duration) dcs.Session {
 	return Prepared(t, b, ttl, func(dcs.Session) error { return nil })
 }
 
-// Prepared opens a session and takes the steps that need it alive. If a busy machine made them
-// outlast its TTL, it begins anew with another session. One that is lost earlier fails the test.
+// Prepared opens a session and runs steps, which need it alive. If a busy machine made them outlast
+// its TTL, it starts over with another session. A session that is lost earlier fails the test.
 func Prepared(t testing.TB, b dcs.Backend, ttl time.Duration, steps func(dcs.Session) error) dcs.Session {
 	t.Helper()
 	for tries := 1; ; tries++ {
@@ -111,7 +111,7 @@ func AwaitEnd(t testing.TB, hints <-chan dcs.Hint) {
 	}
 }
 
-// WantError wants an error of a class. hint is what it advises; "": anything.
+// WantError checks that err is a StoreError of the class, and has the hint unless that is empty.
 func WantError(t testing.TB, err, class error, hint string) {
 	t.Helper()
 	var e *dcs.StoreError
@@ -123,17 +123,17 @@ func WantError(t testing.TB, err, class error, hint string) {
 	}
 }
 
-// Unreadable wants a read of prefix to be unavailable with hint, and returns the error. Such a read
-// lasts until its deadline, so d is short. If the time ran out with no word from the server, the
-// read is repeated with more.
+// Unreadable checks that a read of prefix is unavailable with hint, and returns the error. Such a
+// read lasts until its deadline, so d should be short. If the time ran out without a reply from the
+// server, the read is retried with a longer timeout.
 func Unreadable(t testing.TB, b dcs.Backend, prefix string, d time.Duration, hint string) error {
 	t.Helper()
 	for longest := 8 * d; ; d *= 2 {
 		began := time.Now()
 		_, err := b.Read(Within(t, d), prefix)
 		var e *dcs.StoreError
-		unheard := errors.As(err, &e) && time.Since(began) >= d && (e.Hint == "" || strings.Contains(e.Hint, "hang"))
-		if !unheard || hint == "" || e.Hint == hint || d == longest {
+		timedOut := errors.As(err, &e) && time.Since(began) >= d && (e.Hint == "" || strings.Contains(e.Hint, "hang"))
+		if !timedOut || hint == "" || e.Hint == hint || d == longest {
 			WantError(t, err, dcs.ErrUnavailable, hint)
 			return err
 		}
@@ -141,7 +141,7 @@ func Unreadable(t testing.TB, b dcs.Backend, prefix string, d time.Duration, hin
 	}
 }
 
-// Authority makes an authority that issues certificates.
+// Authority creates a certificate authority.
 func Authority(t testing.TB, name string) *testcert.CA {
 	t.Helper()
 	ca, err := testcert.New(t.TempDir(), name)

@@ -15,8 +15,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs/etcd3"
 )
 
-// TestHungDisk: a member whose disk does not answer hangs nobody: neither its process, when it
-// starts or stops it, nor the other members.
+// A member whose disk hangs blocks neither Start, nor Stop, nor the other members.
 func TestHungDisk(t *testing.T) {
 	if testing.Short() || os.Getuid() != 0 {
 		t.Skip("freezes a file system in a loop device, which needs root")
@@ -35,7 +34,8 @@ func TestHungDisk(t *testing.T) {
 	put(t, b, "/k", "during")
 	fresh := configs[2]
 	fresh.DataDir = filepath.Join(disk, "fresh")
-	if _, err := embedetcd.Start(within(t, time.Second), fresh); err == nil || !strings.Contains(err.Error(), "does not answer") {
+	_, err = embedetcd.Start(within(t, time.Second), fresh)
+	if err == nil || !strings.Contains(err.Error(), "does not answer") {
 		t.Errorf("a start on a hung disk: %v", err)
 	}
 	if err := servers[2].Stop(within(t, time.Second)); !errors.Is(err, context.DeadlineExceeded) {
@@ -44,7 +44,7 @@ func TestHungDisk(t *testing.T) {
 	put(t, b, "/k", "after")
 	thaw()
 	stop(t, servers[2])
-	settled(t, startAll(t, configs[2:])[0], healthy(3))
+	awaitMembers(t, startAll(t, configs[2:])[0], healthy(3))
 }
 
 // loopDisk mounts a small file system of its own.

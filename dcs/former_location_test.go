@@ -8,27 +8,28 @@ import (
 	"github.com/tanist-ha/tanist/dcs/memory"
 )
 
-// TestFormer: with the namespace "/", a cluster is read only where no keys below /service/ may be
-// its own.
-func TestFormer(t *testing.T) {
+// TestKeysAtFormerLocation: with the namespace "/", a cluster is read only where no keys below
+// /service/ may be its own.
+func TestKeysAtFormerLocation(t *testing.T) {
 	const id, other = "7000000000000000001", "7000000000000000002"
 	for name, c := range map[string]struct {
 		keys    map[string]string
 		refused bool
 	}{
-		"nothing anywhere":             {nil, false},
-		"Patroni's alone":              {map[string]string{"/demo/initialize": id, "/demo/leader": "p"}, false},
-		"the former alone":             {map[string]string{"/service/demo/initialize": id, "/service/demo/leader": "a"}, true},
-		"the former, without a member": {map[string]string{"/service/demo/initialize": id}, true},
-		"the same twice":               {map[string]string{"/demo/initialize": id, "/service/demo/initialize": id}, true},
-		"being founded":                {map[string]string{"/demo/initialize": id, "/service/demo/initialize": ""}, true},
-		"two clusters of one name":     {map[string]string{"/demo/initialize": id, "/service/demo/initialize": other}, false},
-		"another scope":                {map[string]string{"/service/demo2/initialize": id}, false},
+		"nothing anywhere":    {nil, false},
+		"only Patroni's keys": {map[string]string{"/demo/initialize": id, "/demo/leader": "p"}, false},
+		"only former keys":    {map[string]string{"/service/demo/initialize": id, "/service/demo/leader": "a"}, true},
+		"former, no member":   {map[string]string{"/service/demo/initialize": id}, true},
+		"same cluster twice":  {map[string]string{"/demo/initialize": id, "/service/demo/initialize": id}, true},
+		"during bootstrap":    {map[string]string{"/demo/initialize": id, "/service/demo/initialize": ""}, true},
+		"different clusters":  {map[string]string{"/demo/initialize": id, "/service/demo/initialize": other}, false},
+		"another scope":       {map[string]string{"/service/demo2/initialize": id}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := memory.New(memory.Options{}).Backend()
 			for key, value := range c.keys {
-				if _, err := b.Apply(t.Context(), dcs.Txn{Do: []dcs.Write{{Key: key, Value: []byte(value)}}}); err != nil {
+				tx := dcs.Txn{Do: []dcs.Write{{Key: key, Value: []byte(value)}}}
+				if _, err := b.Apply(t.Context(), tx); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -43,9 +44,8 @@ func TestFormer(t *testing.T) {
 	}
 }
 
-// TestFormerIsLookedForOnce: what was certain once costs no second request, and what was not known
-// is asked again.
-func TestFormerIsLookedForOnce(t *testing.T) {
+// The former location is read until the check has succeeded once, and never after that.
+func TestFormerLocationIsCheckedOnce(t *testing.T) {
 	b := memory.New(memory.Options{}).Backend()
 	reads, cut := 0, true
 	b.Inject(func(op memory.Op) memory.Fate {

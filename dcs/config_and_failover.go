@@ -8,18 +8,18 @@ import (
 	"fmt"
 )
 
-// hintChanged is for people whose change met another one.
-const hintChanged = "somebody else changed it in the meantime: read it again, then repeat the change"
+// hintConcurrentChange is the operator's hint for a write that conflicted with another.
+const hintConcurrentChange = "somebody else changed it in the meantime: read it again, then repeat the change"
 
 // PutConfig writes the dynamic configuration, a JSON object, over the one at version prev. With
-// prev 0 there must be none, or one that is no JSON object and so is shown as none. ErrConflict:
-// somebody else has changed it.
+// prev 0 the key must be absent or hold no JSON object. It returns ErrConflict if another writer
+// has changed the key.
 func (c *Client) PutConfig(ctx context.Context, prev Version, raw []byte) error {
 	value, err := encodeConfig(raw)
 	if err != nil {
-		return c.fail("write", keyConfig, err, "")
+		return c.wrapError("write", keyConfig, err, "")
 	}
-	cond, err := c.over(ctx, keyConfig, prev, func(v []byte) bool {
+	cond, err := c.overwriteCond(ctx, keyConfig, prev, func(v []byte) bool {
 		raw, _ := decodeConfig(v)
 		return raw == nil
 	})
@@ -28,13 +28,13 @@ func (c *Client) PutConfig(ctx context.Context, prev Version, raw []byte) error 
 			If: []Cond{cond}, Do: []Write{{Key: cond.Key, Value: value}},
 		})
 	}
-	return c.fail("write", keyConfig, err, changed(err))
+	return c.wrapError("write", keyConfig, err, conflictHint(err))
 }
 
 // ErrTooLarge is the error of a dynamic configuration that members would not read.
 var ErrTooLarge = errors.New("the dynamic configuration is too large")
 
-// CheckConfig returns the error that PutConfig has for raw, whatever the store holds.
+// CheckConfig validates raw as PutConfig does, without contacting the store.
 func CheckConfig(raw []byte) error {
 	_, err := encodeConfig(raw)
 	return err
@@ -43,50 +43,51 @@ func CheckConfig(raw []byte) error {
 // encodeConfig returns a dynamic configuration as it is stored.
 func encodeConfig(raw []byte) ([]byte, error) {
 	if _, problems := decodeConfig(raw); problems != nil {
-		return nil, errNotObjectGiven
+		return nil, errConfigNotObject
 	}
 	var compact bytes.Buffer
 	if err := json.Compact(&compact, raw); err != nil {
 		return nil, err
 	}
-	value := ascii(compact.Bytes())
-	if len(value) > maxValue {
-		return nil, fmt.Errorf("%w: it has %d bytes, and members read at most %d", ErrTooLarge, len(value), maxValue)
+	value := escapeNonASCII(compact.Bytes())
+	if len(value) > maxValueSize {
+		return nil, fmt.Errorf("%w: it has %d bytes, and members read at most %d",
+			ErrTooLarge, len(value), maxValueSize)
 	}
 	return value, nil
 }
 
-var errNotObjectGiven = fmt.Errorf("the configuration %w", errNotObject)
+var errConfigNotObject = fmt.Errorf("the configuration %w", errNotObject)
 
-// changed is the hint for a conflict.
-func changed(err error) string {
+// conflictHint returns the operator's hint if err is a conflict, and "" otherwise.
+func conflictHint(err error) string {
 	if errors.Is(err, ErrConflict) {
-		return hintChanged
+		return hintConcurrentChange
 	}
 	return ""
 }
 
-// over is the condition that key is still at version prev; for 0, that it is absent, or as it is
-// now, if that counts as empty.
-func (c *Client) over(ctx context.Context, name string, prev Version, empty func([]byte) bool) (Cond, error) {
+// overwriteCond returns the condition that the key is still at version prev. For prev 0, the key
+// must be absent, or hold a value that counts as empty and stay unchanged.
+func (c *Client) overwriteCond(ctx context.Context, name string, prev Version, empty func([]byte) bool) (Cond, error) {
 	key := c.prefix + name
 	if prev != 0 {
 		return Cond{Key: key, Version: prev}, nil
 	}
-	e, err := c.entry(ctx, name)
+	e, err := c.readEntry(ctx, name)
 	switch {
 	case err != nil:
 		return Cond{}, err
 	case e == nil:
 		return Cond{Key: key, Absent: true}, nil
-	case len(e.Value) > maxValue || empty(e.Value):
+	case len(e.Value) > maxValueSize || empty(e.Value):
 		return Cond{Key: key, Version: e.Version, Created: e.Created}, nil
 	}
 	return Cond{}, ErrConflict
 }
 
-// entry reads one key of the cluster; nil: it is absent.
-func (c *Client) entry(ctx context.Context, name string) (*Entry, error) {
+// readEntry reads one key of the cluster. It returns nil if the key is absent.
+func (c *Client) readEntry(ctx context.Context, name string) (*Entry, error) {
 	snap, err := c.backend.Read(ctx, c.prefix)
 	if err != nil {
 		return nil, fmt.Errorf("read before: %w", err)
@@ -99,9 +100,8 @@ func (c *Client) entry(ctx context.Context, name string) (*Entry, error) {
 	return nil, nil
 }
 
-// noRequest reports whether the value of /failover asks for nothing, or for nothing that can be
-// understood.
-func noRequest(value []byte) bool {
+// isEmptyFailover reports whether the value of /failover holds no valid request.
+func isEmptyFailover(value []byte) bool {
 	f, _ := decodeFailover(value)
 	return f == nil
 }
@@ -116,15 +116,15 @@ func (c *Client) PutFailover(ctx context.Context, prev Version, f Failover) erro
 	if err != nil {
 		return fmt.Errorf("encode the request: %w", err)
 	}
-	cond, err := c.over(ctx, keyFailover, prev, noRequest)
+	cond, err := c.overwriteCond(ctx, keyFailover, prev, isEmptyFailover)
 	if err == nil {
 		_, err = c.backend.Apply(ctx, Txn{If: []Cond{cond}, Do: []Write{{Key: cond.Key, Value: value}}})
 	}
-	hint := changed(err)
+	hint := conflictHint(err)
 	if hint != "" && prev == 0 {
 		hint = "another switchover or failover is already requested: wait for it, or cancel it first"
 	}
-	return c.fail("write", keyFailover, err, hint)
+	return c.wrapError("write", keyFailover, err, hint)
 }
 
 // ClearFailover empties /failover, as Patroni does when a request is done, if it is still at
@@ -138,7 +138,7 @@ func (c *Client) ClearFailover(ctx context.Context, prev Version) error {
 		If: []Cond{{Key: key, Version: prev}},
 		Do: []Write{{Key: key, Value: []byte("{}")}},
 	})
-	return c.fail("clear", keyFailover, err, "")
+	return c.wrapError("clear", keyFailover, err, "")
 }
 
 // DeleteFailover removes the request at version prev; with 0, whichever there is. It is the
@@ -150,5 +150,5 @@ func (c *Client) DeleteFailover(ctx context.Context, prev Version) error {
 		tx.If = []Cond{{Key: key, Version: prev}}
 	}
 	_, err := c.backend.Apply(ctx, tx)
-	return c.fail("delete", keyFailover, err, changed(err))
+	return c.wrapError("delete", keyFailover, err, conflictHint(err))
 }

@@ -22,9 +22,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
-// TestFullDatabase: a database that has reached its quota takes writes again after the members have
-// tidied up, which they do one at a time and with the leadership handed over; live data that does
-// not fit is said, and stays.
+// A database that has reached its quota accepts writes again after maintenance, which members do
+// one at a time and never as leader. Live data that does not fit is reported and kept.
 func TestFullDatabase(t *testing.T) {
 	if testing.Short() {
 		t.Skip("writes 16 MiB to three members")
@@ -37,11 +36,12 @@ func TestFullDatabase(t *testing.T) {
 	all, log := &servertest.Log{}, make([]*servertest.Log, len(configs))
 	for i := range configs {
 		log[i] = &servertest.Log{}
-		configs[i].QuotaBytes, configs[i].Logger = quota, slog.New(slog.NewTextHandler(io.MultiWriter(log[i], all), nil))
+		configs[i].QuotaBytes = quota
+		configs[i].Logger = slog.New(slog.NewTextHandler(io.MultiWriter(log[i], all), nil))
 	}
 	servers := startAll(t, configs)
-	// who takes the writes raises the alarm: if that is the leader, it has to give up the
-	// leadership to be rewritten
+	// The member that takes the writes raises the alarm. Use the leader, which has to give up the
+	// leadership before it defragments.
 	full := 0
 	for i, s := range servers {
 		if s.Leads() {
@@ -53,7 +53,7 @@ func TestFullDatabase(t *testing.T) {
 	fill := func(key string) {
 		t.Helper()
 		for range 100 {
-			_, err := b.Apply(within(t, limit), dcs.Txn{Do: []dcs.Write{{Key: key, Value: value}}})
+			_, err := b.Apply(within(t, testTimeout), dcs.Txn{Do: []dcs.Write{{Key: key, Value: value}}})
 			switch {
 			case err == nil:
 			case strings.Contains(err.Error(), "space"):
@@ -66,27 +66,27 @@ func TestFullDatabase(t *testing.T) {
 	}
 	fill("/versions")
 	put := func() error {
-		_, err := b.Apply(within(t, limit), dcs.Txn{Do: []dcs.Write{{Key: "/k", Value: []byte("v")}}})
+		_, err := b.Apply(within(t, testTimeout), dcs.Txn{Do: []dcs.Write{{Key: "/k", Value: []byte("v")}}})
 		return err
 	}
 	if put() == nil {
 		t.Fatal("a full database takes writes")
 	}
-	// tidyAll has each member look once, and shows that none rewrites its file while it leads.
+	// tidyAll runs Tidy once on each member, and checks that none rewrites its file while it leads.
 	tidyAll := func() (all error) {
 		for i, s := range servers {
-			led, before := s.Leads(), rewritten(log[i])
-			all = errors.Join(all, s.Tidy(within(t, limit)))
-			if led && s.Leads() && rewritten(log[i]) != before {
+			led, before := s.Leads(), countDefrags(log[i])
+			all = errors.Join(all, s.Tidy(within(t, testTimeout)))
+			if led && s.Leads() && countDefrags(log[i]) != before {
 				t.Errorf("the leader rewrote its database:\n%s", log[i])
 			}
 		}
 		return all
 	}
-	// roomAgain is whether they make room; if not, they say why, and say it again: how much is in
-	// use is known when old versions are gone.
+	// roomAgain reports whether the members free enough space. It gives up only after repeated
+	// errors, because the size in use is known only when old versions are gone.
 	roomAgain := func() bool {
-		said := 0
+		tooFullErrors := 0
 		for range 200 {
 			err := tidyAll()
 			switch {
@@ -96,7 +96,7 @@ func TestFullDatabase(t *testing.T) {
 			case !strings.Contains(err.Error(), "raise quota_backend_bytes"):
 				t.Logf("not yet: %v", err)
 			default:
-				if said++; said == 20 {
+				if tooFullErrors++; tooFullErrors == 20 {
 					return false
 				}
 			}
@@ -109,14 +109,14 @@ func TestFullDatabase(t *testing.T) {
 	}
 	// Not every file needs it: a member that wrote less in its last transactions may be below the
 	// quota with free pages inside.
-	all.Wait(within(t, limit), t, "has reached its quota")
-	all.Wait(within(t, limit), t, "defragmented the etcd database")
-	all.Wait(within(t, limit), t, "has free space again")
+	all.Wait(within(t, testTimeout), t, "has reached its quota")
+	all.Wait(within(t, testTimeout), t, "defragmented the etcd database")
+	all.Wait(within(t, testTimeout), t, "has free space again")
 
 	// write makes room if it has to, and reports whether there was some.
 	write := func(key string, value []byte) bool {
 		for range 20 {
-			_, err := b.Apply(within(t, limit), dcs.Txn{Do: []dcs.Write{{Key: key, Value: value}}})
+			_, err := b.Apply(within(t, testTimeout), dcs.Txn{Do: []dcs.Write{{Key: key, Value: value}}})
 			switch {
 			case err == nil:
 				return true
@@ -129,7 +129,7 @@ func TestFullDatabase(t *testing.T) {
 		t.Fatal("what is called room is none")
 		return false
 	}
-	// Live data that fills 84 in 100, and more; the rest are old versions.
+	// Live data fills 84 % and then more. The rest is old versions.
 	for live := range quota * 84 / 100 / len(value) {
 		if !write(fmt.Sprint("/live", live), value) {
 			t.Fatalf("%d values of %d bytes are too much", live, len(value))
@@ -144,8 +144,7 @@ func TestFullDatabase(t *testing.T) {
 	}
 }
 
-// TestFreeSpaceIsGivenBack: files that are mostly free space are rewritten, each of them; whoever
-// leads hands the leadership over before.
+// Every file that is mostly free space is defragmented. A leader transfers the leadership first.
 func TestFreeSpaceIsGivenBack(t *testing.T) {
 	if testing.Short() {
 		t.Skip("writes 48 MiB to three members")
@@ -160,13 +159,13 @@ func TestFreeSpaceIsGivenBack(t *testing.T) {
 		configs[i].Logger = slog.New(slog.NewTextHandler(log[i], nil))
 	}
 	servers := startAll(t, configs)
-	ctx := within(t, 4*limit)
+	ctx := within(t, 4*testTimeout)
 	client, err := clientv3.New(clientv3.Config{Endpoints: servers[0].Endpoints(), Context: ctx})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer client.Close()
-	// must does what an election may stop for a moment.
+	// must retries f, which may fail during an election.
 	must := func(what string, f func() error) {
 		t.Helper()
 		for err := f(); err != nil; err = f() {
@@ -204,17 +203,17 @@ func TestFreeSpaceIsGivenBack(t *testing.T) {
 		put(1) // members count what is in use when they write
 		done = true
 		for i, s := range servers {
-			was, before := led[i], rewritten(log[i])
-			if err := s.Tidy(within(t, limit)); err != nil {
+			was, before := led[i], countDefrags(log[i])
+			if err := s.Tidy(within(t, testTimeout)); err != nil {
 				t.Logf("not yet: %v", err)
 			}
 			now := leaders(servers)
-			if was && now[i] && rewritten(log[i]) != before {
+			if was && now[i] && countDefrags(log[i]) != before {
 				t.Fatalf("the leader rewrote its database:\n%s", log[i])
 			}
 			handed = handed || strings.Contains(log[i].String(), "transferring etcd leadership")
 			moved = moved || !slices.Equal(led, now)
-			led, done = now, done && rewritten(log[i]) > 0
+			led, done = now, done && countDefrags(log[i]) > 0
 		}
 		if done && !handed && !moved {
 			t.Error("who led rewrote its database, and nobody else has led")
@@ -222,7 +221,7 @@ func TestFreeSpaceIsGivenBack(t *testing.T) {
 	}
 }
 
-// leaders says of each member whether it leads.
+// leaders reports for each member whether it leads.
 func leaders(servers []*embedetcd.Server) (leads []bool) {
 	for _, s := range servers {
 		leads = append(leads, s.Leads())
@@ -230,16 +229,15 @@ func leaders(servers []*embedetcd.Server) (leads []bool) {
 	return leads
 }
 
-// rewritten counts how often a member rewrote its file.
-func rewritten(log *servertest.Log) int {
+// countDefrags counts how often a member rewrote its file.
+func countDefrags(log *servertest.Log) int {
 	return strings.Count(log.String(), "defragmented the etcd database")
 }
 
-// TestAlarmOfAMemberThatIsGone: etcd keeps the alarm of a member that was removed or is dead, which
-// nobody but the others can end.
+// etcd keeps the alarm of a removed or dead member, so the other members must clear it.
 func TestAlarmOfAMemberThatIsGone(t *testing.T) {
 	servertest.Slow(t)
-	servers, ctx := start(t, 3), within(t, 4*limit)
+	servers, ctx := start(t, 3), within(t, 4*testTimeout)
 	client, err := clientv3.New(clientv3.Config{Endpoints: servers[0].Endpoints(), Context: ctx})
 	if err != nil {
 		t.Fatal(err)
@@ -247,14 +245,14 @@ func TestAlarmOfAMemberThatIsGone(t *testing.T) {
 	defer client.Close()
 	b := open(t, etcd3.Config{Endpoints: append(servers[0].Endpoints(), servers[1].Endpoints()...)})
 	put := func() error {
-		_, err := b.Apply(within(t, limit), dcs.Txn{Do: []dcs.Write{{Key: "/k", Value: []byte("v")}}})
+		_, err := b.Apply(within(t, testTimeout), dcs.Txn{Do: []dcs.Write{{Key: "/k", Value: []byte("v")}}})
 		return err
 	}
-	dead, err := client.Status(within(t, limit), servers[2].Endpoints()[0])
+	dead, err := client.Status(within(t, testTimeout), servers[2].Endpoints()[0])
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := servers[2].Stop(within(t, limit)); err != nil {
+	if err := servers[2].Stop(within(t, testTimeout)); err != nil {
 		t.Fatal(err)
 	}
 	for what, id := range map[string]uint64{"removed": 4711, "dead": dead.Header.MemberId} {
@@ -275,7 +273,7 @@ func TestAlarmOfAMemberThatIsGone(t *testing.T) {
 				t.Fatalf("the alarm of a member that is %s stays", what)
 			}
 			for _, s := range servers[:2] {
-				if err := s.Tidy(within(t, limit)); err != nil {
+				if err := s.Tidy(within(t, testTimeout)); err != nil {
 					t.Logf("not yet: %v", err)
 				}
 			}
@@ -289,7 +287,7 @@ func TestDistantMembers(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes several elections' time")
 	}
-	configs := distant(t, 3, 50*time.Millisecond)
+	configs := distantConfigs(t, 3, 50*time.Millisecond)
 	servers := startAll(t, configs)
 	leader := func() string {
 		var leads []string
@@ -302,16 +300,17 @@ func TestDistantMembers(t *testing.T) {
 	}
 	before := leader()
 	b := open(t, etcd3.Config{Endpoints: servers[2].Endpoints(), InOrder: true})
-	ctx := within(t, limit)
+	ctx := within(t, testTimeout)
 	session, err := b.OpenSession(ctx, 5*time.Second)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := b.Apply(ctx, dcs.Txn{Do: []dcs.Write{{Key: "/leader", Value: []byte("x"), Session: session}}}); err != nil {
+	tx := dcs.Txn{Do: []dcs.Write{{Key: "/leader", Value: []byte("x"), Session: session}}}
+	if _, err := b.Apply(ctx, tx); err != nil {
 		t.Fatal(err)
 	}
 	var worst time.Duration
-	end := time.After(10 * time.Second) // five elections' time, two of the session's
+	end := time.After(10 * time.Second) // five election timeouts, two session TTLs
 	for again := time.NewTicker(time.Second); ; {
 		sent := time.Now()
 		if _, err := session.Confirm(ctx, dcs.Txn{}); err != nil {
@@ -335,11 +334,11 @@ func TestDistantMembers(t *testing.T) {
 	}
 }
 
-// TestOrderlyStop: a member that leads hands the leadership over before it stops, so a client of
-// another member goes on at once.
+// A leader transfers the leadership before it stops, so a client of another member continues at
+// once.
 func TestOrderlyStop(t *testing.T) {
 	servertest.Slow(t)
-	_, servers := found(t, 3)
+	_, servers := bootstrapCluster(t, 3)
 	var leader *embedetcd.Server
 	var rest []*embedetcd.Server
 	for _, s := range servers {
@@ -353,15 +352,15 @@ func TestOrderlyStop(t *testing.T) {
 		t.Fatal("nobody leads")
 	}
 	b := open(t, etcd3.Config{Endpoints: rest[0].Endpoints()})
-	ctx, cancel := context.WithCancel(within(t, limit))
+	ctx, cancel := context.WithCancel(within(t, testTimeout))
 	defer cancel()
 	stopped := make(chan error, 1)
 	go func() { stopped <- leader.Stop(ctx) }()
 	var worst time.Duration
 	for done, after := false, 0; after < 20; {
 		sent := time.Now()
-		_, err := b.Apply(within(t, limit), dcs.Txn{Do: []dcs.Write{{Key: "/k", Value: []byte("v")}}})
-		// the leader may have got it when it did not lead any more: etcd lets it time out
+		_, err := b.Apply(within(t, testTimeout), dcs.Txn{Do: []dcs.Write{{Key: "/k", Value: []byte("v")}}})
+		// a write that reaches the former leader after the transfer times out
 		if errors.Is(err, dcs.ErrUnknown) {
 			t.Logf("a write after %v: %v", time.Since(sent), err)
 			continue
