@@ -14,13 +14,13 @@ import (
 // "Connection Strings"). Its String hides secrets; Format does not.
 type Conninfo map[string]string
 
-// secrets are the keywords whose values must not reach logs.
-var secrets = []string{"password", "sslpassword", "oauth_client_secret"}
+// secretKeywords are the keywords whose values must not reach logs.
+var secretKeywords = []string{"password", "sslpassword", "oauth_client_secret"}
 
 // String is the connection string with its secrets replaced by stars: for people and logs.
 func (c Conninfo) String() string {
 	safe := maps.Clone(c)
-	for _, k := range secrets {
+	for _, k := range secretKeywords {
 		if safe[k] != "" {
 			safe[k] = "***"
 		}
@@ -66,13 +66,13 @@ func ParseConninfo(s string) (Conninfo, error) {
 		return parseConnURL(s)
 	}
 	c := Conninfo{}
-	for rest := strings.TrimLeft(s, connSpace); rest != ""; rest = strings.TrimLeft(rest, connSpace) {
+	for rest := strings.TrimLeft(s, conninfoWhitespace); rest != ""; rest = strings.TrimLeft(rest, conninfoWhitespace) {
 		key, after, ok := strings.Cut(rest, "=")
-		key = strings.TrimRight(key, connSpace)
-		if !ok || key == "" || strings.ContainsAny(key, connSpace+`'\`) {
+		key = strings.TrimRight(key, conninfoWhitespace)
+		if !ok || key == "" || strings.ContainsAny(key, conninfoWhitespace+`'\`) {
 			return nil, fmt.Errorf("parse connection string: no \"=\" after keyword number %d", len(c)+1)
 		}
-		value, left, err := cutConnValue(strings.TrimLeft(after, connSpace))
+		value, left, err := cutConnValue(strings.TrimLeft(after, conninfoWhitespace))
 		if err != nil {
 			return nil, fmt.Errorf("parse connection string: value of %s: %w", key, err)
 		}
@@ -81,8 +81,8 @@ func ParseConninfo(s string) (Conninfo, error) {
 	return c, nil
 }
 
-// connSpace is what libpq's isspace finds in the C locale.
-const connSpace = " \t\n\r\f\v"
+// conninfoWhitespace is what libpq's isspace matches in the C locale.
+const conninfoWhitespace = " \t\n\r\f\v"
 
 // cutConnValue reads one value, quoted or bare, and returns what follows it.
 func cutConnValue(s string) (value, rest string, err error) {
@@ -99,7 +99,7 @@ func cutConnValue(s string) (value, rest string, err error) {
 			}
 		case quoted && ch == '\'':
 			return b.String(), s[i+1:], nil
-		case !quoted && strings.IndexByte(connSpace, ch) >= 0:
+		case !quoted && strings.IndexByte(conninfoWhitespace, ch) >= 0:
 			return b.String(), s[i:], nil
 		default:
 			b.WriteByte(ch)

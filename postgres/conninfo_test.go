@@ -20,15 +20,34 @@ func TestParseConninfo(t *testing.T) {
 		{`password='it''s'`, nil}, // libpq escapes a quote with a backslash only
 		{`password='it\'s \\ a=b' dbname=x\ y`, postgres.Conninfo{"password": `it's \ a=b`, "dbname": "x y"}},
 		{`options='' dbname=`, postgres.Conninfo{"options": "", "dbname": ""}},
-		{"postgres://10.0.0.1:5432/postgres", postgres.Conninfo{"host": "10.0.0.1", "port": "5432", "dbname": "postgres"}},
+		{
+			"postgres://10.0.0.1:5432/postgres",
+			postgres.Conninfo{"host": "10.0.0.1", "port": "5432", "dbname": "postgres"},
+		},
 		{"postgresql://u:p%40ss@[::1]:6432/d%2Fb?sslmode=require&application_name=a%20b",
-			postgres.Conninfo{"user": "u", "password": "p@ss", "host": "::1", "port": "6432", "dbname": "d/b", "sslmode": "require", "application_name": "a b"}},
-		{"postgres://h1:1,h2:2,[fe80::1]:3/db", postgres.Conninfo{"host": "h1,h2,fe80::1", "port": "1,2,3", "dbname": "db"}},
+			postgres.Conninfo{
+				"user":             "u",
+				"password":         "p@ss",
+				"host":             "::1",
+				"port":             "6432",
+				"dbname":           "d/b",
+				"sslmode":          "require",
+				"application_name": "a b",
+			}},
+		{
+			"postgres://h1:1,h2:2,[fe80::1]:3/db",
+			postgres.Conninfo{"host": "h1,h2,fe80::1", "port": "1,2,3", "dbname": "db"},
+		},
 		{"postgres://h1,h2", postgres.Conninfo{"host": "h1,h2"}},
 		{"postgres:///db?host=/var/run/postgresql", postgres.Conninfo{"host": "/var/run/postgresql", "dbname": "db"}},
 		{"postgres://%2Ftmp:1/db", postgres.Conninfo{"host": "/tmp", "port": "1", "dbname": "db"}},
 		{"postgres://", postgres.Conninfo{}},
-		{"host", nil}, {"=x", nil}, {"host='a", nil}, {"a b=c", nil}, {"postgres://h/%zz", nil}, {"postgres://h/d?x", nil},
+		{"host", nil},
+		{"=x", nil},
+		{"host='a", nil},
+		{"a b=c", nil},
+		{"postgres://h/%zz", nil},
+		{"postgres://h/d?x", nil},
 	}
 	for _, tt := range tests {
 		got, err := postgres.ParseConninfo(tt.text)
@@ -49,7 +68,10 @@ func TestParseConninfo(t *testing.T) {
 
 func TestConninfoHidesSecrets(t *testing.T) {
 	c := postgres.Conninfo{"host": "a", "password": "hush", "sslpassword": "hush", "application_name": ""}
-	for _, text := range []string{c.String(), fmt.Sprint(c), fmt.Sprintf("%v %+v %#v %s", c, c, c, c), fmt.Sprintf("%+v", postgres.ConnectParams{Conninfo: c})} {
+	for _, text := range []string{
+		c.String(), fmt.Sprint(c), fmt.Sprintf("%v %+v %#v %s", c, c, c, c),
+		fmt.Sprintf("%+v", postgres.ConnectParams{Conninfo: c}),
+	} {
 		if strings.Contains(text, "hush") {
 			t.Errorf("a secret shows: %s", text)
 		}
@@ -101,7 +123,12 @@ func TestQuote(t *testing.T) {
 }
 
 func TestParseLSN(t *testing.T) {
-	for text, want := range map[string]postgres.LSN{"0/0": 0, "0/3000060": 0x3000060, "1A/2b": 0x1A_0000002B, "FFFFFFFF/FFFFFFFF": 1<<64 - 1} {
+	for text, want := range map[string]postgres.LSN{
+		"0/0":               0,
+		"0/3000060":         0x3000060,
+		"1A/2b":             0x1A_0000002B,
+		"FFFFFFFF/FFFFFFFF": 1<<64 - 1,
+	} {
 		got, err := postgres.ParseLSN(text)
 		if err != nil || got != want {
 			t.Errorf("ParseLSN(%q) = %d, %v, want %d", text, got, err, want)

@@ -2,26 +2,31 @@ package postgres
 
 // Control is what tanist uses of pg_control (PostgreSQL documentation, pg_controldata).
 type Control struct {
-	SystemID string // decimal
-	State    ControlState
-	// of the latest checkpoint
-	Timeline Timeline
-	// where the latest checkpoint record starts
-	Checkpoint LSN
-	// where that record ends, when it is a shutdown checkpoint; see func CheckpointEnd. Not in
-	// pg_control: added by code that can read the WAL
+	SystemID   string // decimal
+	State      ControlState
+	Timeline   Timeline // of the latest checkpoint
+	Checkpoint LSN      // start of the latest checkpoint record
+
+	// CheckpointEnd is the end of that record, if it is a shutdown checkpoint (see func
+	// CheckpointEnd). It is not in pg_control: code that can read the WAL adds it.
 	CheckpointEnd       LSN      `json:",omitempty"`
 	MinRecoveryEnd      LSN      `json:",omitempty"`
 	MinRecoveryTimeline Timeline `json:",omitempty"`
-	// of a backup whose recovery has not become consistent yet
-	BackupStart, BackupEnd                                                               LSN  `json:",omitempty"`
-	BackupEndRequired                                                                    bool `json:",omitempty"`
-	Checksums                                                                            bool
-	WALLogHints                                                                          bool
-	MaxConnections, MaxWorkerProcesses, MaxWALSenders, MaxPreparedXacts, MaxLocksPerXact int
-	CatalogVersion                                                                       uint32
-	// bytes in a WAL segment
-	WALSegmentSize int `json:",omitempty"`
+
+	// These three describe a backup whose recovery has not reached consistency yet.
+	BackupStart       LSN  `json:",omitempty"`
+	BackupEnd         LSN  `json:",omitempty"`
+	BackupEndRequired bool `json:",omitempty"`
+
+	Checksums          bool
+	WALLogHints        bool
+	MaxConnections     int
+	MaxWorkerProcesses int
+	MaxWALSenders      int
+	MaxPreparedXacts   int
+	MaxLocksPerXact    int
+	CatalogVersion     uint32
+	WALSegmentSize     int `json:",omitempty"` // in bytes
 }
 
 // ControlState is the cluster state that pg_control records.

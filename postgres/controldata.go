@@ -19,7 +19,8 @@ func ParseControlData(output string) (Control, error) {
 	p := controlParser{fields: map[string]string{}}
 	for line := range strings.Lines(output) {
 		if strings.Contains(strings.ToLower(line), "warning: ") {
-			return Control{}, fmt.Errorf("parse pg_controldata: %s (hint: pg_control is damaged, or the program is of another major version)", strings.TrimSpace(line))
+			return Control{}, fmt.Errorf("parse pg_controldata: %s "+
+				"(hint: pg_control is damaged, or the program is of another major version)", strings.TrimSpace(line))
 		}
 		// No name holds a colon. In some lines no space follows it.
 		if name, value, ok := strings.Cut(line, ":"); ok {
@@ -58,7 +59,7 @@ func ParseControlData(output string) (Control, error) {
 	return c, nil
 }
 
-// controlParser reads fields and collects what is wrong with them.
+// controlParser reads fields and collects their errors.
 type controlParser struct {
 	fields map[string]string
 	err    error

@@ -9,7 +9,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// controlText is what pg_controldata 15 prints, shortened by lines that nobody reads.
+// controlText is what pg_controldata 15 prints, without some lines that the parser ignores.
 const controlText = `pg_control version number:            1300
 Catalog version number:               202209061
 Database system identifier:           7710745670633522941
@@ -48,8 +48,14 @@ func TestParseControlData(t *testing.T) {
 	}
 	want := postgres.Control{
 		SystemID: "7710745670633522941", State: postgres.ControlShutDownInRecovery, Timeline: 3, Checkpoint: 0x1500718,
-		MinRecoveryEnd: 0x1A_2B3C4D58, MinRecoveryTimeline: 4, BackupStart: 0x15006E0, BackupEnd: 0x1500900, BackupEndRequired: true, Checksums: true, WALLogHints: true,
-		MaxConnections: 101, MaxWorkerProcesses: 9, MaxWALSenders: 11, MaxPreparedXacts: 2, MaxLocksPerXact: 65,
+		MinRecoveryEnd:      0x1A_2B3C4D58,
+		MinRecoveryTimeline: 4,
+		BackupStart:         0x15006E0,
+		BackupEnd:           0x1500900,
+		BackupEndRequired:   true,
+		Checksums:           true,
+		WALLogHints:         true,
+		MaxConnections:      101, MaxWorkerProcesses: 9, MaxWALSenders: 11, MaxPreparedXacts: 2, MaxLocksPerXact: 65,
 		CatalogVersion: 202209061, WALSegmentSize: 16 << 20,
 	}
 	if diff := cmp.Diff(want, got); diff != "" {
@@ -60,13 +66,30 @@ func TestParseControlData(t *testing.T) {
 func TestParseControlDataRefuses(t *testing.T) {
 	tests := []struct{ name, old, new, want string }{
 		{"nothing", controlText, "", "no such line (hint: run pg_controldata with LC_ALL=C)"},
-		{"another language", "Database cluster state:", "Datenbank-Cluster-Status:", `"Database cluster state": no such line`},
-		{"unknown state", "shut down in recovery", "unrecognized status code", `unknown state "unrecognized status code"`},
-		{"wrong checksum, on standard output", "pg_control version", "WARNING: Calculated CRC checksum does not match value stored in file.\npg_control version", "pg_control is damaged"},
-		{"wrong checksum, on standard error", "pg_control version", "pg_controldata: warning: calculated CRC checksum does not match value stored in control file\npg_control version", "pg_control is damaged"},
+		{
+			"another language", "Database cluster state:", "Datenbank-Cluster-Status:",
+			`"Database cluster state": no such line`,
+		},
+		{
+			"unknown state", "shut down in recovery", "unrecognized status code",
+			`unknown state "unrecognized status code"`,
+		},
+		{
+			"wrong checksum, on standard output", "pg_control version",
+			"WARNING: Calculated CRC checksum does not match value stored in file.\npg_control version",
+			"pg_control is damaged",
+		},
+		{
+			"wrong checksum, on standard error", "pg_control version",
+			"pg_controldata: warning: calculated CRC checksum does not match value stored in control file\npg_control version",
+			"pg_control is damaged",
+		},
 		{"not a number", "101", "many", `"max_connections setting"`},
 		{"not a position", "1A/2B3C4D58", "here", `"Minimum recovery ending location"`},
-		{"not a switch", "wal_log_hints setting:                on", "wal_log_hints setting: yes", "neither on nor off"},
+		{
+			"not a switch", "wal_log_hints setting:                on", "wal_log_hints setting: yes",
+			"neither on nor off",
+		},
 		{"page size", "WAL block size:                       8192", "WAL block size: 16384", "16384 is not supported"},
 		{"segment size", "16777216", "16777217", "not a power of two"},
 		{"several at once", "setting:", "setting;", `"max_locks_per_xact setting"`},

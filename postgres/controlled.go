@@ -16,14 +16,14 @@ import (
 type Controlled struct {
 	Name    string
 	Default string // empty where the agent itself supplies the value
-	// Never: the agent knows the value (addresses, cluster_name); the user's is ignored.
+	// Never means that the agent supplies the value (addresses, cluster_name) and ignores the
+	// user's.
 	Never bool
-	// InFile: written to postgresql.conf, not to the command line.
+	// InFile means that the setting is written to postgresql.conf, not to the command line.
 	InFile bool
 	// Kind is how a value is checked.
 	Kind GUCKind
-	// Min and Max are the smallest and the greatest value of an integer, in Unit; Max 0: there is
-	// none.
+	// Min and Max bound an integer, in Unit. A Max of 0 means no upper bound.
 	Min  int64
 	Max  int64
 	Unit string // base unit of an integer; empty: a bare number
@@ -41,13 +41,13 @@ const (
 	GUCEnum   GUCKind = "enum"      // wal_level
 )
 
-// mostBackends is the greatest number that any setting which counts processes may have (PostgreSQL
-// source, MAX_BACKENDS).
-const mostBackends = 1<<18 - 1
+// maxBackends is the upper bound of every setting that counts processes (PostgreSQL source,
+// MAX_BACKENDS).
+const maxBackends = 1<<18 - 1
 
-// walSegment is the size of a segment that the older unit of wal_keep_* counts in, in MB. It is 16
-// whatever the cluster's is, as in Patroni.
-const walSegment = 16
+// walKeepSegmentMB converts wal_keep_segments to wal_keep_size. As in Patroni, it is 16 regardless
+// of the cluster's segment size.
+const walKeepSegmentMB = 16
 
 // ControlledParameters lists the controlled settings of the supported majors, in the order of the
 // command line.
@@ -60,15 +60,23 @@ func ControlledParameters() []Controlled {
 		{Name: "config_file", Never: true, Kind: GUCString},
 		{Name: "wal_level", Default: "replica", Kind: GUCEnum},
 		{Name: "hot_standby", Default: "on", Kind: GUCOnly},
-		{Name: "max_connections", Default: "100", Kind: GUCInt, Min: 25, Max: mostBackends},
-		{Name: "max_wal_senders", Default: "10", Kind: GUCInt, Min: 3, Max: mostBackends},
-		{Name: "max_prepared_transactions", Default: "0", Kind: GUCInt, Min: 0, Max: mostBackends},
+		{Name: "max_connections", Default: "100", Kind: GUCInt, Min: 25, Max: maxBackends},
+		{Name: "max_wal_senders", Default: "10", Kind: GUCInt, Min: 3, Max: maxBackends},
+		{Name: "max_prepared_transactions", Default: "0", Kind: GUCInt, Min: 0, Max: maxBackends},
 		{Name: "max_locks_per_transaction", Default: "64", Kind: GUCInt, Min: 32, Max: math.MaxInt32},
 		{Name: "track_commit_timestamp", Default: "off", Kind: GUCBool},
-		{Name: "max_replication_slots", Default: "10", Kind: GUCInt, Min: 4, Max: mostBackends},
-		{Name: "max_worker_processes", Default: "8", Kind: GUCInt, Min: 2, Max: mostBackends},
+		{Name: "max_replication_slots", Default: "10", Kind: GUCInt, Min: 4, Max: maxBackends},
+		{Name: "max_worker_processes", Default: "8", Kind: GUCInt, Min: 2, Max: maxBackends},
 		{Name: "wal_log_hints", Default: "on", Kind: GUCBool},
-		{Name: "wal_keep_size", Default: "128MB", InFile: true, Kind: GUCInt, Min: walSegment, Max: math.MaxInt32, Unit: "MB"},
+		{
+			Name:    "wal_keep_size",
+			Default: "128MB",
+			InFile:  true,
+			Kind:    GUCInt,
+			Min:     walKeepSegmentMB,
+			Max:     math.MaxInt32,
+			Unit:    "MB",
+		},
 	}
 }
 
@@ -76,7 +84,8 @@ func ControlledParameters() []Controlled {
 // as one because its successor does.
 func IsControlled(name string) bool {
 	name = strings.ToLower(name)
-	return name == "wal_keep_segments" || slices.ContainsFunc(ControlledParameters(), func(c Controlled) bool { return c.Name == name })
+	hasName := func(c Controlled) bool { return c.Name == name }
+	return name == "wal_keep_segments" || slices.ContainsFunc(ControlledParameters(), hasName)
 }
 
 // Check normalises a user's value: integers to decimal ("0x20" to "32") with their unit, booleans
@@ -132,7 +141,7 @@ func ControlledValues(params map[string]string) (map[string]string, error) {
 		if !ok || n < 1 {
 			errs = append(errs, fmt.Errorf("wal_keep_segments: %q is not a number of segments", segments))
 		} else {
-			given["wal_keep_size"] = strconv.FormatInt(n*walSegment, 10) + "MB"
+			given["wal_keep_size"] = strconv.FormatInt(n*walKeepSegmentMB, 10) + "MB"
 		}
 	}
 	values := map[string]string{}

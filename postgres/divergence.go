@@ -6,10 +6,10 @@ import (
 	"strconv"
 )
 
-// Divergence is the answer to: may this server stream from that one?
+// Divergence says whether the local server may stream from an upstream.
 type Divergence string
 
-// The answers.
+// The kinds of divergence.
 const (
 	// DivergenceNone: the local WAL is a part of the upstream's: it may follow as it is.
 	DivergenceNone Divergence = "none"
@@ -59,7 +59,7 @@ func StandingOf(o Observation) (Standing, string, bool) {
 		}
 		s.Position = Position{o.SQL.Timeline, o.SQL.Replayed}
 	} else {
-		pos, wrote, ok := o.Control.stopped()
+		pos, wrote, ok := o.Control.stoppedPosition()
 		if !ok {
 			return Standing{}, fmt.Sprintf("the control file says %q: it has to recover first", o.Control.State), false
 		}
@@ -79,12 +79,12 @@ func StandingOf(o Observation) (Standing, string, bool) {
 	return s, "", true
 }
 
-// stopped is where the log of a server that is down ends, as far as its control file tells.
-func (c Control) stopped() (p Position, wrote, ok bool) {
+// stoppedPosition returns the end of a stopped server's WAL, according to its control file.
+func (c Control) stoppedPosition() (p Position, wrote, ok bool) {
 	switch c.State {
 	case ControlShutDownInRecovery, ControlArchiveRecovery:
-		// Without a minimum recovery point nothing was replayed yet: it stands where a primary was
-		// shut down.
+		// Without a minimum recovery point nothing was replayed yet, so the WAL ends at the
+		// shutdown checkpoint of a primary.
 		if c.MinRecoveryEnd != 0 && c.MinRecoveryTimeline != 0 {
 			return Position{c.MinRecoveryTimeline, c.MinRecoveryEnd}, false, true
 		}
@@ -102,63 +102,68 @@ func Diverged(local Standing, up Lineage) Verdict {
 	tl := local.Position.Timeline
 	switch {
 	case local.SystemID != up.SystemID:
-		return verdict(DivergenceUnrelated, "system identifier is %s here and %s on the upstream", local.SystemID, up.SystemID)
+		return verdictf(DivergenceUnrelated, "system identifier is %s here and %s on the upstream",
+			local.SystemID, up.SystemID)
 	case up.InRecovery:
-		return verdict(DivergenceUnknown, "the upstream is still in recovery on timeline %d", up.Timeline)
+		return verdictf(DivergenceUnknown, "the upstream is still in recovery on timeline %d", up.Timeline)
 	case tl == 0 || up.Timeline == 0:
-		return verdict(DivergenceUnknown, "timeline is %d here and %d on the upstream (0 means unknown)", tl, up.Timeline)
+		return verdictf(DivergenceUnknown, "timeline is %d here and %d on the upstream (0 means unknown)",
+			tl, up.Timeline)
 	case tl > up.Timeline:
-		return verdict(DivergenceRewind, "timeline %d here is newer than %d on the upstream", tl, up.Timeline)
+		return verdictf(DivergenceRewind, "timeline %d here is newer than %d on the upstream", tl, up.Timeline)
 	case up.Timeline > 1 && len(up.History) == 0:
-		return verdict(DivergenceUnknown, "the history of the upstream's timeline %d is missing", up.Timeline)
+		return verdictf(DivergenceUnknown, "the history of the upstream's timeline %d is missing", up.Timeline)
 	case tl == up.Timeline:
-		return sameNumber(local, up)
+		return compareSameTimeline(local, up)
 	}
-	return olderTimeline(local, up)
+	return compareOlderTimeline(local, up)
 }
 
-// sameNumber judges two servers on timelines of the same number.
-func sameNumber(local Standing, up Lineage) Verdict {
+// compareSameTimeline compares two servers whose timelines have the same number.
+func compareSameTimeline(local Standing, up Lineage) Verdict {
 	tl := local.Position.Timeline
-	if point, ok := contradiction(local, up.History); ok {
-		return verdict(DivergenceClone, "both timelines have the number %d, but they diverged at %s", tl, point)
+	if point, ok := historyFork(local, up.History); ok {
+		return verdictf(DivergenceClone, "both timelines have the number %d, but they diverged at %s", tl, point)
 	}
 	if end := max(local.Position.LSN, local.End); local.Wrote && up.LSN != 0 && end > up.LSN {
-		return verdict(DivergenceClone, "it wrote timeline %d up to %s, the upstream has it up to %s only", tl, end, up.LSN)
+		return verdictf(DivergenceClone, "it wrote timeline %d up to %s, the upstream has it up to %s only",
+			tl, end, up.LSN)
 	}
-	// asked at every event
+	// This runs at every event, so it avoids Sprintf.
 	return Verdict{Divergence: DivergenceNone, Reason: "both are on timeline " + strconv.Itoa(int(tl))}
 }
 
-// olderTimeline judges a server on a timeline that should be an ancestor of the upstream's.
-func olderTimeline(local Standing, up Lineage) Verdict {
+// compareOlderTimeline handles a server whose timeline should be an ancestor of the upstream's.
+func compareOlderTimeline(local Standing, up Lineage) Verdict {
 	tl, lsn := local.Position.Timeline, local.Position.LSN
 	point, passed := up.History.SwitchPoint(tl)
 	if !passed {
-		return verdict(DivergenceRewind, "timeline %d here is not an ancestor of the upstream's timeline %d", tl, up.Timeline)
+		return verdictf(DivergenceRewind, "timeline %d here is not an ancestor of the upstream's timeline %d",
+			tl, up.Timeline)
 	}
-	if fork, ok := contradiction(local, up.History); ok {
-		return verdict(DivergenceRewind, "timeline %d here and the upstream's timeline %d diverged at %s", tl, tl, fork)
+	if fork, ok := historyFork(local, up.History); ok {
+		return verdictf(DivergenceRewind, "timeline %d here and the upstream's timeline %d diverged at %s",
+			tl, tl, fork)
 	}
 	left := fmt.Sprintf("the upstream left timeline %d at %s", tl, point)
 	switch {
 	case !local.Wrote && lsn > point:
-		return verdict(DivergenceRewind, "%s, it replayed up to %s", left, lsn)
+		return verdictf(DivergenceRewind, "%s, it replayed up to %s", left, lsn)
 	case !local.Wrote:
-		return verdict(DivergenceNone, "%s, it replayed up to %s", left, lsn)
+		return verdictf(DivergenceNone, "%s, it replayed up to %s", left, lsn)
 	case lsn >= point:
-		return verdict(DivergenceRewind, "%s, its shutdown checkpoint is at %s", left, lsn)
+		return verdictf(DivergenceRewind, "%s, its shutdown checkpoint is at %s", left, lsn)
 	case local.End == 0:
-		return verdict(DivergenceRewind, "%s, and the end of its shutdown checkpoint at %s is unknown", left, lsn)
+		return verdictf(DivergenceRewind, "%s, and the end of its shutdown checkpoint at %s is unknown", left, lsn)
 	case local.End != point:
-		return verdict(DivergenceRewind, "%s, its shutdown checkpoint ends at %s", left, local.End)
+		return verdictf(DivergenceRewind, "%s, its shutdown checkpoint ends at %s", left, local.End)
 	}
-	return verdict(DivergenceNone, "%s, exactly where its shutdown checkpoint ends", left)
+	return verdictf(DivergenceNone, "%s, exactly where its shutdown checkpoint ends", left)
 }
 
-// contradiction finds the first switch before local's timeline in which the two histories differ,
-// and tells the earlier of its two positions. An unknown local history contradicts nothing.
-func contradiction(local Standing, up History) (LSN, bool) {
+// historyFork finds the first switch before local's timeline in which the two histories differ, and
+// returns the earlier of its two positions. It returns false if the local history is unknown.
+func historyFork(local Standing, up History) (LSN, bool) {
 	before := up // the upstream's history up to local's timeline; timelines ascend
 	if i := slices.IndexFunc(up, func(s Switch) bool { return s.Parent >= local.Position.Timeline }); i >= 0 {
 		before = up[:i]
@@ -179,6 +184,6 @@ func contradiction(local Standing, up History) (LSN, bool) {
 	return 0, false
 }
 
-func verdict(d Divergence, format string, args ...any) Verdict {
+func verdictf(d Divergence, format string, args ...any) Verdict {
 	return Verdict{d, fmt.Sprintf(format, args...)}
 }

@@ -11,28 +11,28 @@
 // History. So a Position is a pair, and two positions can only be compared through the history of
 // the newest timeline:
 //
-//	timeline 1  ──────────┬────x        x wrote on after the switch: only what lies before it counts
+//	timeline 1  ──────────┬────x        x wrote past the switch point: only WAL before it counts
 //	timeline 2            └───────y
 //
-// Effective answers how much of a position belongs to the newest timeline, and Compare orders two
+// Effective returns how much of a position belongs to the newest timeline, and Compare orders two
 // servers by it.
 //
 // # May this server follow that one?
 //
-// A server that was a primary may hold WAL that the new primary's branch does not. Diverged judges,
-// from where the local server stands (StandingOf) and what the upstream reports (Lineage): none,
-// rewind, clone, unrelated or unknown, with a reason. The delicate case is the primary that was
-// shut down cleanly: it may follow if its shutdown checkpoint ends exactly where the new branch
-// begins, and CheckpointEnd finds that end in the WAL itself.
+// A former primary may hold WAL that the new primary's branch does not. Diverged compares the local
+// position (StandingOf) with what the upstream reports (Lineage). The result is none, rewind,
+// clone, unrelated or unknown, with a reason. The delicate case is a primary that was shut down
+// cleanly. It may follow if its shutdown checkpoint ends exactly where the new branch begins.
+// CheckpointEnd finds that end in the WAL itself.
 //
-// # What is seen and what is wanted
+// # Observed and desired state
 //
-// Observation is one snapshot of the local server, in which a part that could not be seen is
-// absent, never zero. Task is one order to it, Phase a milestone on the way, Outcome its result.
-// Settings is what the operator wants; some settings have to be the same on all members
+// Observation is one snapshot of the local server. A part that could not be observed is absent,
+// never zero. Task is one operation on the server, Phase a milestone of it, and Outcome its result.
+// Settings is the desired configuration. Some settings must be the same on all members
 // (Controlled).
 //
-// # Texts
+// # Parsing and formatting
 //
 // Parsers take what PostgreSQL's programs and catalogs print (ParseLSN, ParseControlData,
 // ParseHistory, ParseVersion, ParseConninfo, ParseSyncNames, ParseInt, ParseBool), and each has its

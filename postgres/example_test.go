@@ -6,8 +6,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// A standby on timeline 1 received more of the old primary's log than the standby that was
-// promoted: what lies behind the switch point does not count.
+// A standby on timeline 1 received more of the old primary's WAL than the standby that was
+// promoted. WAL after the switch point does not count.
 func ExampleCompare() {
 	history, _ := postgres.ParseHistory("1\t0/5000000\tno recovery target specified\n")
 	lost := postgres.Position{Timeline: 1, LSN: 0x7000000}
@@ -30,12 +30,15 @@ func ExampleDiverged() {
 		Position: postgres.Position{Timeline: 1, LSN: 0x5000100}, Wrote: true, End: 0x5000178,
 	}
 	v := postgres.Diverged(local, upstream)
-	fmt.Printf("%s: %s\n", v.Divergence, v.Reason)
-	// Output: rewind: the upstream left timeline 1 at 0/5000060, its shutdown checkpoint is at 0/5000100
+	fmt.Println(v.Divergence)
+	fmt.Println(v.Reason)
+	// Output:
+	// rewind
+	// the upstream left timeline 1 at 0/5000060, its shutdown checkpoint is at 0/5000100
 }
 
 func ExampleConninfo() {
-	c, err := postgres.ParseConninfo("postgres://replicator:hush@10.0.0.1:5432/postgres?sslmode=require")
+	c, err := postgres.ParseConninfo("postgres://repl:hush@db1:5432?sslmode=require")
 	if err != nil {
 		fmt.Println(err)
 		return
@@ -44,8 +47,8 @@ func ExampleConninfo() {
 	fmt.Println(c)
 	fmt.Println(c.Format())
 	// Output:
-	// host=10.0.0.1 port=5432 user=replicator dbname=postgres application_name='node a' password=*** sslmode=require
-	// host=10.0.0.1 port=5432 user=replicator dbname=postgres application_name='node a' password=hush sslmode=require
+	// host=db1 port=5432 user=repl application_name='node a' password=*** sslmode=require
+	// host=db1 port=5432 user=repl application_name='node a' password=hush sslmode=require
 }
 
 func ExampleControlledValues() {

@@ -8,8 +8,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Parsers take texts from disks, stores and peers. They must not panic, and what they took must
-// survive being written.
+// Parsers get their input from disks, stores and peers. They must not panic, and what they accept
+// must survive a round trip.
 
 func FuzzParseConninfo(f *testing.F) {
 	f.Add(`host=a password='it\'s' dbname=`)

@@ -41,7 +41,7 @@ func ParseInt(s, baseUnit string) (value int64, ok bool) {
 		return 0, false
 	}
 	if unitName = strings.TrimSpace(unitName); unitName != "" {
-		if number, ok = toBase(number, unitName, baseUnit); !ok {
+		if number, ok = toBaseUnit(number, unitName, baseUnit); !ok {
 			return 0, false
 		}
 	}
@@ -52,9 +52,9 @@ func ParseInt(s, baseUnit string) (value int64, ok bool) {
 	return int64(number), true
 }
 
-// toBase converts value of the named unit to multiples of base.
-func toBase(value float64, name, base string) (float64, bool) {
-	digits, multiple := base[:span(base, "0123456789")], 1.0
+// toBaseUnit converts value of the named unit to multiples of base.
+func toBaseUnit(value float64, name, base string) (float64, bool) {
+	digits, multiple := base[:prefixLength(base, "0123456789")], 1.0
 	if digits != "" {
 		n, err := strconv.ParseFloat(digits, 64)
 		if err != nil || n <= 0 {
@@ -63,7 +63,7 @@ func toBase(value float64, name, base string) (float64, bool) {
 		multiple = n
 	}
 	for _, units := range [][]unit{memoryUnits, timeUnits} {
-		of, b := find(units, name), find(units, base[len(digits):])
+		of, b := unitIndex(units, name), unitIndex(units, base[len(digits):])
 		if of < 0 || b < 0 {
 			continue
 		}
@@ -78,7 +78,7 @@ func toBase(value float64, name, base string) (float64, bool) {
 	return 0, false
 }
 
-func find(units []unit, name string) int {
+func unitIndex(units []unit, name string) int {
 	for i, u := range units {
 		if u.name == name {
 			return i
@@ -97,18 +97,18 @@ func cutNumber(s string) (value float64, rest string, ok bool) {
 		body = body[1:]
 	}
 	if len(body) > 2 && (body[:2] == "0x" || body[:2] == "0X") {
-		if n := span(body[2:], "0123456789abcdefABCDEF"); n > 0 {
+		if n := prefixLength(body[2:], "0123456789abcdefABCDEF"); n > 0 {
 			v, err := strconv.ParseUint(body[2:2+n], 16, 63)
 			return sign * float64(v), body[2+n:], err == nil
 		}
 	}
-	whole := span(body, "0123456789")
+	whole := prefixLength(body, "0123456789")
 	end, fraction := fractionEnd(body, whole)
 	if end == 0 {
 		return 0, s, false
 	}
 	if !fraction && body[0] == '0' {
-		octal := span(body, "01234567")
+		octal := prefixLength(body, "01234567")
 		v, err := strconv.ParseUint(body[:octal], 8, 63)
 		return sign * float64(v), body[octal:], err == nil // "08" leaves "8", which is no unit
 	}
@@ -121,7 +121,7 @@ func cutNumber(s string) (value float64, rest string, ok bool) {
 func fractionEnd(s string, whole int) (end int, fraction bool) {
 	end = whole
 	if strings.HasPrefix(s[end:], ".") {
-		digits := span(s[end+1:], "0123456789")
+		digits := prefixLength(s[end+1:], "0123456789")
 		if whole+digits == 0 {
 			return 0, false
 		}
@@ -132,14 +132,14 @@ func fractionEnd(s string, whole int) (end int, fraction bool) {
 		if exp < len(s) && (s[exp] == '+' || s[exp] == '-') {
 			exp++
 		}
-		if digits := span(s[exp:], "0123456789"); digits > 0 {
+		if digits := prefixLength(s[exp:], "0123456789"); digits > 0 {
 			end, fraction = exp+digits, true
 		}
 	}
 	return end, fraction
 }
 
-func span(s, set string) int { return len(s) - len(strings.TrimLeft(s, set)) }
+func prefixLength(s, set string) int { return len(s) - len(strings.TrimLeft(s, set)) }
 
 // QuoteGUC quotes a value for postgresql.conf. A line break inside becomes an escape, as the file
 // cannot hold one. A zero byte is not allowed there at all; see FormatGUC.

@@ -31,19 +31,19 @@ func ShowGUC(kind, unit, value string) string {
 	return value
 }
 
-// showInt writes n, a number of the unit in which it is counted, with the largest unit that leaves
-// no fraction. Zero and what is below have special meanings, and no unit.
+// showInt formats n, given in the unit counted, with the largest unit that leaves no fraction. Zero
+// and negative values have special meanings and no unit.
 func showInt(n int64, counted string) string {
 	text := strconv.FormatInt(n, 10)
 	if counted == "" || n <= 0 {
 		return text
 	}
-	digits, total := counted[:span(counted, "0123456789")], float64(n)
+	digits, total := counted[:prefixLength(counted, "0123456789")], float64(n)
 	if multiple, err := strconv.Atoi(digits); err == nil { // as in 8kB
 		total *= float64(multiple)
 	}
 	for _, units := range [][]unit{memoryUnits, timeUnits} {
-		base := find(units, counted[len(digits):])
+		base := unitIndex(units, counted[len(digits):])
 		for i := 0; i <= base; i++ {
 			if v := total * units[base].size / units[i].size; v == math.Trunc(v) {
 				return strconv.FormatFloat(v, 'f', 0, 64) + units[i].name

@@ -61,7 +61,16 @@ func TestFormatGUC(t *testing.T) {
 	if want := `archive_command = 'cp ''%p'' "C:\\wal"\nnext'`; err != nil || got != want {
 		t.Errorf("FormatGUC = %s, %v, want %s", got, err, want)
 	}
-	for name, value := range map[string]string{"": "1", "a b": "1", "x\n": "1", "1a": "1", "a.": "1", ".a": "1", "a-b": "1", "ok": "a\x00b"} {
+	for name, value := range map[string]string{
+		"":    "1",
+		"a b": "1",
+		"x\n": "1",
+		"1a":  "1",
+		"a.":  "1",
+		".a":  "1",
+		"a-b": "1",
+		"ok":  "a\x00b",
+	} {
 		if line, err := postgres.FormatGUC(name, value); err == nil {
 			t.Errorf("FormatGUC(%q, %q) = %q, want an error", name, value, line)
 		}
@@ -85,18 +94,62 @@ func TestControlledValues(t *testing.T) {
 	}{
 		{"nothing", nil, nil, ""},
 		{"not controlled", map[string]string{"work_mem": "64MB"}, nil, ""},
-		{"good values", map[string]string{"max_connections": "0x100", "WAL_LEVEL": "Logical", "hot_standby": "yes", "wal_log_hints": "0", "wal_keep_size": "1GB"},
-			map[string]string{"max_connections": "256", "wal_level": "logical", "wal_log_hints": "off", "wal_keep_size": "1024MB"}, ""},
+		{"good values", map[string]string{
+			"max_connections": "0x100",
+			"WAL_LEVEL":       "Logical",
+			"hot_standby":     "yes",
+			"wal_log_hints":   "0",
+			"wal_keep_size":   "1GB",
+		},
+			map[string]string{
+				"max_connections": "256",
+				"wal_level":       "logical",
+				"wal_log_hints":   "off",
+				"wal_keep_size":   "1024MB",
+			}, ""},
 		{"old name of a level", map[string]string{"wal_level": "hot_standby"}, nil, ""},
-		{"below the minimum", map[string]string{"max_connections": "24", "max_wal_senders": "2", "max_replication_slots": "3", "max_worker_processes": "1", "max_locks_per_transaction": "31", "max_prepared_transactions": "-1", "wal_keep_size": "15MB"},
-			nil, "max_connections max_wal_senders max_prepared_transactions max_locks_per_transaction max_replication_slots max_worker_processes wal_keep_size"},
-		{"above the maximum", map[string]string{"max_connections": "262144", "wal_keep_size": "100000TB"}, nil, "max_connections wal_keep_size"},
-		{"at the least", map[string]string{"max_connections": "25", "wal_keep_size": "16"}, map[string]string{"max_connections": "25", "wal_keep_size": "16MB"}, ""},
-		{"unusable", map[string]string{"max_connections": "many", "hot_standby": "off", "wal_level": "minimal", "track_commit_timestamp": "maybe"},
+		{"below the minimum", map[string]string{
+			"max_connections":           "24",
+			"max_wal_senders":           "2",
+			"max_replication_slots":     "3",
+			"max_worker_processes":      "1",
+			"max_locks_per_transaction": "31",
+			"max_prepared_transactions": "-1",
+			"wal_keep_size":             "15MB",
+		},
+			nil, "max_connections max_wal_senders max_prepared_transactions max_locks_per_transaction " +
+				"max_replication_slots max_worker_processes wal_keep_size"},
+		{
+			"above the maximum", map[string]string{"max_connections": "262144", "wal_keep_size": "100000TB"},
+			nil, "max_connections wal_keep_size",
+		},
+		{
+			"at the least", map[string]string{"max_connections": "25", "wal_keep_size": "16"},
+			map[string]string{"max_connections": "25", "wal_keep_size": "16MB"}, "",
+		},
+		{"unusable", map[string]string{
+			"max_connections":        "many",
+			"hot_standby":            "off",
+			"wal_level":              "minimal",
+			"track_commit_timestamp": "maybe",
+		},
 			nil, "wal_level hot_standby max_connections track_commit_timestamp"},
-		{"the agent's own", map[string]string{"port": "1", "listen_addresses": "*", "cluster_name": "x", "data_directory": "/x", "config_file": "/x"}, nil, "listen_addresses port cluster_name data_directory config_file"},
+		{
+			"the agent's own",
+			map[string]string{
+				"port":             "1",
+				"listen_addresses": "*",
+				"cluster_name":     "x",
+				"data_directory":   "/x",
+				"config_file":      "/x",
+			},
+			nil, "listen_addresses port cluster_name data_directory config_file",
+		},
 		{"segments", map[string]string{"wal_keep_segments": "64"}, map[string]string{"wal_keep_size": "1024MB"}, ""},
-		{"segments beside size", map[string]string{"wal_keep_segments": "64", "wal_keep_size": "32MB"}, map[string]string{"wal_keep_size": "32MB"}, ""},
+		{
+			"segments beside size", map[string]string{"wal_keep_segments": "64", "wal_keep_size": "32MB"},
+			map[string]string{"wal_keep_size": "32MB"}, "",
+		},
 		{"no segments", map[string]string{"wal_keep_segments": "0"}, nil, "wal_keep_segments"},
 	}
 	for _, tt := range tests {
@@ -124,7 +177,8 @@ func TestControlledValues(t *testing.T) {
 			}
 		})
 	}
-	if !postgres.IsControlled("Max_Connections") || !postgres.IsControlled("wal_keep_segments") || postgres.IsControlled("work_mem") {
+	if !postgres.IsControlled("Max_Connections") || !postgres.IsControlled("wal_keep_segments") ||
+		postgres.IsControlled("work_mem") {
 		t.Error("IsControlled is wrong")
 	}
 }

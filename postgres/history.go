@@ -41,7 +41,8 @@ func ParseHistory(text string) (History, error) {
 			return nil, fmt.Errorf("parse history: line %d: %w", number, err)
 		}
 		if n := len(h); n > 0 && h[n-1].Parent >= Timeline(tl) {
-			return nil, fmt.Errorf("parse history: line %d: timeline %d after %d; they must ascend", number, tl, h[n-1].Parent)
+			return nil, fmt.Errorf("parse history: line %d: timeline %d after %d; they must ascend",
+				number, tl, h[n-1].Parent)
 		}
 		h = append(h, Switch{Parent: Timeline(tl), LSN: lsn, Reason: reason})
 	}

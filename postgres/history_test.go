@@ -10,7 +10,8 @@ import (
 )
 
 func TestParseHistory(t *testing.T) {
-	text := "1\t0/5000060\tno recovery target specified\n\n# a comment\n 2  1/A0  before 2026-11-21 21:51:18+00\n5\t1/FFFFFFF8\n"
+	text := "1\t0/5000060\tno recovery target specified\n\n# a comment\n" +
+		" 2  1/A0  before 2026-11-21 21:51:18+00\n5\t1/FFFFFFF8\n"
 	got, err := postgres.ParseHistory(text)
 	if err != nil {
 		t.Fatal(err)

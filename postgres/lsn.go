@@ -32,7 +32,7 @@ func (l LSN) String() string { return fmt.Sprintf("%X/%X", uint32(l>>32), uint32
 // Timeline numbers a branch of the WAL; a promotion starts a new one. Zero is "unknown".
 type Timeline uint32
 
-// Position is a place in the WAL of a cluster with branches.
+// Position is an LSN on a timeline.
 type Position struct {
 	Timeline Timeline
 	LSN      LSN

@@ -55,7 +55,12 @@ type SyncNames struct {
 
 var (
 	plainSyncName = regexp.MustCompile(`^[A-Za-z_][A-Za-z_0-9$]*$`)
-	syncToken     = regexp.MustCompile(`^(?:[ \t\n\r\f\v]*)(?:("(?:[^"]|"")*")|([A-Za-z_\x{80}-\x{10ffff}][A-Za-z_0-9$\x{80}-\x{10ffff}]*)|([0-9]+)|([*,()]))`)
+	// Its groups are a quoted name, a bare name, a number and punctuation.
+	syncTokenPattern = regexp.MustCompile(`^(?:[ \t\n\r\f\v]*)(?:` +
+		`("(?:[^"]|"")*")|` +
+		`([A-Za-z_\x{80}-\x{10ffff}][A-Za-z_0-9$\x{80}-\x{10ffff}]*)|` +
+		`([0-9]+)|` +
+		`([*,()]))`)
 )
 
 // String is the value for the server, in a canonical form: names sorted (so that equal sets are
@@ -93,7 +98,7 @@ func ParseSyncNames(value string) (SyncNames, error) {
 	if value == "" {
 		return SyncNames{}, nil
 	}
-	tokens, err := syncTokens(value)
+	tokens, err := tokenizeSyncNames(value)
 	if err != nil {
 		return SyncNames{}, err
 	}
@@ -111,11 +116,11 @@ func ParseSyncNames(value string) (SyncNames, error) {
 		default:
 			return bad("only FIRST and ANY come before a number")
 		}
-		if tokens = tokens[1:]; len(tokens) == 1 || tokens[1] != (syncWord{'p', "("}) {
+		if tokens = tokens[1:]; len(tokens) == 1 || tokens[1] != (syncNamesToken{'p', "("}) {
 			return bad("the opening parenthesis is missing")
 		}
 	}
-	if isNumber(0) && len(tokens) > 1 && tokens[1] == (syncWord{'p', "("}) {
+	if isNumber(0) && len(tokens) > 1 && tokens[1] == (syncNamesToken{'p', "("}) {
 		if s.Num, err = strconv.Atoi(tokens[0].text); err != nil || s.Num == 0 {
 			return bad("the number of standbys must be greater than zero")
 		}
@@ -124,20 +129,21 @@ func ParseSyncNames(value string) (SyncNames, error) {
 		}
 		tokens = tokens[2 : len(tokens)-1]
 	}
-	if problem := s.list(tokens); problem != "" {
+	if problem := s.parseNameList(tokens); problem != "" {
 		return bad(problem)
 	}
 	return s, nil
 }
 
-// list takes the names between the parentheses and says what is wrong with them.
-func (s *SyncNames) list(tokens []syncWord) string {
+// parseNameList appends the names between the parentheses to s. It returns the syntax error, if
+// any.
+func (s *SyncNames) parseNameList(tokens []syncNamesToken) string {
 	if len(tokens)%2 == 0 {
 		return "a name is missing"
 	}
 	for i, t := range tokens {
 		word := SyncMethod(strings.ToUpper(t.text))
-		switch comma := t == (syncWord{'p', ","}); {
+		switch comma := t == (syncNamesToken{'p', ","}); {
 		case i%2 == 1 && !comma:
 			return "a comma is missing"
 		case i%2 == 1:
@@ -152,28 +158,28 @@ func (s *SyncNames) list(tokens []syncWord) string {
 	return ""
 }
 
-// syncWord is one token: kind q is a quoted name, w a bare one, n a number, p punctuation.
-type syncWord struct {
+// syncNamesToken is one token. Kind q is a quoted name, w a bare name, n a number, p punctuation.
+type syncNamesToken struct {
 	kind byte
 	text string
 }
 
-func syncTokens(value string) (words []syncWord, err error) {
-	for rest := value; strings.TrimLeft(rest, connSpace) != ""; {
-		m := syncToken.FindStringSubmatch(rest)
+func tokenizeSyncNames(value string) (words []syncNamesToken, err error) {
+	for rest := value; strings.TrimLeft(rest, conninfoWhitespace) != ""; {
+		m := syncTokenPattern.FindStringSubmatch(rest)
 		if m == nil {
 			return nil, fmt.Errorf("parse synchronous_standby_names %q: cannot parse the text at %q", value, rest)
 		}
 		rest = rest[len(m[0]):]
 		switch {
 		case m[1] != "":
-			words = append(words, syncWord{'q', strings.ReplaceAll(m[1][1:len(m[1])-1], `""`, `"`)})
+			words = append(words, syncNamesToken{'q', strings.ReplaceAll(m[1][1:len(m[1])-1], `""`, `"`)})
 		case m[2] != "":
-			words = append(words, syncWord{'w', m[2]})
+			words = append(words, syncNamesToken{'w', m[2]})
 		case m[3] != "":
-			words = append(words, syncWord{'n', m[3]})
+			words = append(words, syncNamesToken{'n', m[3]})
 		default:
-			words = append(words, syncWord{'p', m[4]})
+			words = append(words, syncNamesToken{'p', m[4]})
 		}
 	}
 	return words, nil

@@ -12,7 +12,11 @@ import (
 func TestSlotName(t *testing.T) {
 	for member, want := range map[string]string{
 		"Node-1.example.com": "node_1_example_com", "päg": "pu0228g", "a b": "au0032b", "db:1": "dbu00581",
-		"PÄG": "pu0228g", "a_b9": "a_b9", "€": "u8364", "😀": "u128512", strings.Repeat("x", 70): strings.Repeat("x", 63),
+		"PÄG":                         "pu0228g",
+		"a_b9":                        "a_b9",
+		"€":                           "u8364",
+		"😀":                           "u128512",
+		strings.Repeat("x", 70):       strings.Repeat("x", 63),
 		strings.Repeat("x", 61) + "€": strings.Repeat("x", 61) + "u8",
 	} {
 		got := postgres.SlotName(member)
@@ -34,19 +38,23 @@ var syncVectors = []struct {
 	canonical string
 }{
 	{"", postgres.SyncNames{}, ""},
-	{"a", sync1("a"), "a"},
-	{`"node-1"`, sync1("node-1"), `"node-1"`},
-	{"*", sync1("*"), "*"},
-	{"b, a", sync1("b", "a"), "1 (a,b)"},
+	{"a", firstOneOf("a"), "a"},
+	{`"node-1"`, firstOneOf("node-1"), `"node-1"`},
+	{"*", firstOneOf("*"), "*"},
+	{"b, a", firstOneOf("b", "a"), "1 (a,b)"},
 	{"2 (b,a)", postgres.SyncNames{Method: "FIRST", Num: 2, Names: []string{"b", "a"}}, "2 (a,b)"},
-	{"first 1 (a)", sync1("a"), "a"},
-	{`ANY 1("first","any","A""b",_x$1)`, postgres.SyncNames{Method: "ANY", Num: 1, Names: []string{"first", "any", `A"b`, "_x$1"}}, `ANY 1 ("A""b",_x$1,"any","first")`},
+	{"first 1 (a)", firstOneOf("a"), "a"},
+	{
+		`ANY 1("first","any","A""b",_x$1)`,
+		postgres.SyncNames{Method: "ANY", Num: 1, Names: []string{"first", "any", `A"b`, "_x$1"}},
+		`ANY 1 ("A""b",_x$1,"any","first")`,
+	},
 	{"any 2 ( a , b , c )", postgres.SyncNames{Method: "ANY", Num: 2, Names: []string{"a", "b", "c"}}, "ANY 2 (a,b,c)"},
-	{`"", a`, sync1("", "a"), `1 ("",a)`},
+	{`"", a`, firstOneOf("", "a"), `1 ("",a)`},
 	{"2 (*)", postgres.SyncNames{Method: "FIRST", Num: 2, Names: []string{"*"}}, "2 (*)"},
 }
 
-func sync1(names ...string) postgres.SyncNames {
+func firstOneOf(names ...string) postgres.SyncNames {
 	return postgres.SyncNames{Method: postgres.SyncFirst, Num: 1, Names: names}
 }
 
@@ -64,7 +72,10 @@ func TestSyncNames(t *testing.T) {
 			t.Errorf("%q is written %q, want %q", tt.text, got, tt.canonical)
 		}
 	}
-	for _, bad := range []string{" ", ",", "a,", "a b", "2 (a", "2 ()", "0 (a)", "few 2 (a)", "ANY (a)", "(a)", "2 a", `"a`, "a-b", "ANY 99999999999999999999 (a)", ")", "any", "a, First", "any 1, a", "first 1"} {
+	for _, bad := range []string{
+		" ", ",", "a,", "a b", "2 (a", "2 ()", "0 (a)", "few 2 (a)", "ANY (a)", "(a)", "2 a", `"a`, "a-b",
+		"ANY 99999999999999999999 (a)", ")", "any", "a, First", "any 1, a", "first 1",
+	} {
 		if got, err := postgres.ParseSyncNames(bad); err == nil {
 			t.Errorf("ParseSyncNames(%q) = %+v, want an error", bad, got)
 		}
@@ -76,14 +87,20 @@ func TestParseVersion(t *testing.T) {
 		"15.18 (Debian 15.18-0+deb12u1)":                      150018,
 		"postgres (PostgreSQL) 17.6 (Debian 17.6-1.pgdg13+1)": 170006,
 		"pg_ctl (PostgreSQL) 18.0\n":                          180000,
-		"150018":                                              150018, "15\n": 150000, "19beta1": 190000, "19devel": 190000, "18rc1": 180000,
-		"9.6.24": 90624, "9.6": 90600, "90624": 90624,
+		"150018":                                              150018,
+		"15\n":                                                150000,
+		"19beta1":                                             190000,
+		"19devel":                                             190000,
+		"18rc1":                                               180000,
+		"9.6.24":                                              90624, "9.6": 90600, "90624": 90624,
 	} {
 		if got, err := postgres.ParseVersion(text); err != nil || got != want {
 			t.Errorf("ParseVersion(%q) = %d, %v, want %d", text, got, err, want)
 		}
 	}
-	for _, bad := range []string{"", "x", "15.x", "15.1.2", "9", "15foo", "postgres (PostgreSQL) ", "-15", "1000000", "15..1"} {
+	for _, bad := range []string{
+		"", "x", "15.x", "15.1.2", "9", "15foo", "postgres (PostgreSQL) ", "-15", "1000000", "15..1",
+	} {
 		if got, err := postgres.ParseVersion(bad); err == nil {
 			t.Errorf("ParseVersion(%q) = %d, want an error", bad, got)
 		}
@@ -92,7 +109,8 @@ func TestParseVersion(t *testing.T) {
 	if v.String() != "15.18" || v.Major() != 15 || v.Minor() != 18 || !v.Supported() {
 		t.Errorf("version %v, major %d, minor %d, supported %t", v, v.Major(), v.Minor(), v.Supported())
 	}
-	if old := postgres.Version(90624); old.String() != "9.6.24" || old.Supported() || postgres.Version(190000).Supported() {
+	old := postgres.Version(90624)
+	if old.String() != "9.6.24" || old.Supported() || postgres.Version(190000).Supported() {
 		t.Errorf("old version %v, supported %t", old, old.Supported())
 	}
 }

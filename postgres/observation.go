@@ -7,30 +7,32 @@ import "time"
 // value that looks like a fact.
 type Observation struct {
 	DataDir DataDir
-	// what left the directory unfinished: bootstrap, clone, rewind or wipe
+	// Unfinished is the task that left the directory unfinished: bootstrap, clone, rewind or wipe.
 	Unfinished TaskKind    `json:",omitempty"`
 	Problem    string      `json:",omitempty"` // why DataDir is foreign or unreadable, for people
 	Control    *Control    `json:",omitempty"` // pg_control; nil: no data directory, or unreadable
 	Standby    bool        // standby.signal exists: the next start will not accept writes by itself
 	Postmaster *Postmaster `json:",omitempty"` // nil: no postmaster runs on this data directory
-	// this postmaster was told to promote, by this run of the agent or by an earlier one
+	// PromotionAsked means that this run of the agent, or an earlier one, requested the promotion
+	// of this postmaster.
 	PromotionAsked bool      `json:",omitempty"`
 	SQL            *SQLFacts `json:",omitempty"` // nil: the server did not answer in time
 	SQLError       string    `json:",omitempty"` // why SQL is nil although a postmaster runs
-	// how much older SQL is than this observation: a slow server may answer the query of an earlier
-	// one
+	// Older is the age of SQL at the time of this observation. A slow server may be responding to
+	// the query of an earlier observation.
 	Older     time.Duration `json:",omitempty"`
 	Accepting Accepting
 	// Refused means that the server accepts clients, but not the agent: all connections are in use,
-	// or pg_hba.conf or the password keep it out. SQL is nil then, and Control tells the server's
+	// or pg_hba.conf or the password keep it out. SQL is then nil, and Control gives the server's
 	// role.
 	Refused bool `json:",omitempty"`
 	// LockedOut is why the agent's last new session was refused, for each route; "" if it was not
 	// refused. An existing session may still work.
 	LockedOut string `json:",omitempty"`
-	// no ordinary client can log in, or could if it ran: the cluster was made and never opened
+	// Closed means that the cluster was bootstrapped and never opened, so no ordinary client can
+	// log in. It also applies to a stopped server.
 	Closed bool `json:",omitempty"`
-	// ordinary clients are kept out until the synchronous standbys have caught up
+	// Held means that ordinary clients are kept out until the synchronous standbys have caught up.
 	Held           bool                 `json:",omitempty"`
 	PendingRestart map[string][2]string `json:",omitempty"` // setting: running value, wanted value
 	// Lacks are settings of a running standby that are smaller than those of the server whose WAL
@@ -42,9 +44,9 @@ type Observation struct {
 	// than Control's timeline: the control file follows a switch only at the next restartpoint.
 	Target *Lineage `json:",omitempty"`
 
-	// NeverConsistent says that the data are a copy, of a base backup or by pg_rewind, whose
-	// recovery has not reached consistency yet. Where the end of its WAL is missing it never does,
-	// unless an upstream sends that.
+	// NeverConsistent means that the data directory is a copy (base backup or pg_rewind) whose
+	// recovery has not reached consistency yet. If the end of its WAL is missing, it reaches
+	// consistency only when an upstream sends that WAL.
 	NeverConsistent bool `json:",omitempty"`
 
 	// StoppedOutside says that no postmaster runs, and that the last one shut down as Exit.Outside
@@ -58,22 +60,22 @@ type Observation struct {
 	// LeftOut are messages about settings that are not in force: rejected, or overridden.
 	LeftOut []string `json:",omitempty"`
 
-	// EarlyCommits says whose commits are acknowledged before a synchronous standby has them, as
-	// synchronous_commit is lowered for them, as far as that can be seen. A server without
-	// synchronous standbys is not asked.
+	// EarlyCommits lists the scopes in which synchronous_commit is lowered, as far as they can be
+	// observed. Their commits are acknowledged before a synchronous standby has them. It is not
+	// queried on a server without synchronous standbys.
 	EarlyCommits []string `json:",omitempty"`
 
 	// LogRoom is how many bytes are free on the disk of pg_wal; nil: unknown.
 	LogRoom *int64 `json:",omitempty"`
 
-	// Ails is what is wrong with the server and its disks, although it may run.
+	// Ails lists the health problems of the server and its disks. The server may still be running.
 	Ails []Ailment `json:",omitempty"`
 
 	// Unarchived is the number of WAL files that wait for the archive while the server is down or a
 	// standby. A primary archives them itself.
 	Unarchived int `json:",omitempty"`
-	// KeptAside describes the WAL files that wait for the archive outside of the data directory;
-	// "": there are none.
+	// KeptAside describes the WAL files that wait for the archive outside the data directory. It is
+	// empty if there are none.
 	KeptAside string `json:",omitempty"`
 }
 
@@ -110,25 +112,26 @@ type SQLFacts struct {
 	InRecovery bool
 	Timeline   Timeline // of the WAL being written (primary) or replayed or received (standby)
 	Flush      LSN      `json:",omitempty"` // primary: flushed WAL
-	// standby: flushed-received; after a restart it stands at a segment's start
+	// Received is the WAL that a standby has received and flushed. After a restart it is at the
+	// start of a segment.
 	Received     LSN        `json:",omitempty"`
 	Replayed     LSN        `json:",omitempty"` // standby
 	LatestEnd    LSN        `json:",omitempty"` // standby: the sender's position as last reported to the receiver
 	ReplayedAt   *time.Time `json:",omitempty"` // commit time of the last replayed transaction
 	ReplayPaused bool       `json:",omitempty"`
-	// standby: it has replayed all that it has, and waits for more
+	// AwaitsWAL means that a standby has replayed all its WAL and waits for more.
 	AwaitsWAL bool      `json:",omitempty"`
 	Receiver  *Receiver `json:",omitempty"` // nil: no WAL receiver
 	Senders   []Sender  `json:",omitempty"`
 	Slots     []Slot    `json:",omitempty"`
-	// restore_command is set: a standby without a stream reads the archive
+	// Restores means that restore_command is set: a standby without a stream reads the archive.
 	Restores                bool      `json:",omitempty"`
 	ServerVersion           int       // as in server_version_num: 150018
 	StartedAt               time.Time // pg_postmaster_start_time()
 	SynchronousStandbyNames string    `json:",omitempty"`
-	// SyncSettled says that the checkpointer and the WAL senders that count for synchronous commits
-	// were idle: each of them uses a value of synchronous_standby_names that the server was told
-	// before.
+	// SyncSettled means that the checkpointer and the WAL senders that count for synchronous
+	// commits were idle. So each of them uses a value of synchronous_standby_names that was
+	// reloaded earlier.
 	SyncSettled bool `json:",omitempty"`
 	CommitsWait bool `json:",omitempty"` // a commit waits for a synchronous standby
 	Health      Health
@@ -136,19 +139,20 @@ type SQLFacts struct {
 	// Stored is how far a standby's pg_wal reaches beyond Replayed, as long as it has no receive
 	// position: after a restart it has none until it has replayed its own WAL.
 	Stored LSN `json:",omitempty"`
-	// LowerBound says that the standby may have more WAL than Position tells, or a newer timeline.
+	// LowerBound means that the standby may have more WAL than Position reports, or a newer
+	// timeline.
 	LowerBound bool `json:",omitempty"`
-	// UpstreamChanged says that a standby has no WAL receiver, and that somebody has changed its
-	// primary_conninfo or primary_slot_name.
+	// UpstreamChanged means that a standby has no WAL receiver, and that its primary_conninfo or
+	// primary_slot_name was changed outside the agent.
 	UpstreamChanged bool `json:",omitempty"`
 }
 
 // Health holds a server's counters that indicate problems.
 type Health struct {
 	Clients, Room int // client sessions, and the limit for ordinary clients
-	// the file that archive_command has failed with, if none was archived since
+	// ArchiveFailed is the file on which archive_command failed, if none was archived since.
 	ArchiveFailed string `json:",omitempty"`
-	BadPages      int    `json:",omitempty"` // whose checksum was wrong when they were read
+	BadPages      int    `json:",omitempty"` // pages that were read with a wrong checksum
 }
 
 // Receiver is the standby's WAL receiver.
@@ -178,8 +182,8 @@ type Slot struct {
 	Physical   bool
 	Active     bool
 	RestartLSN LSN
-	// "reserved"; "extended": it keeps more than max_wal_size; "unreserved": that may go at any
-	// time; "lost"
+	// WALStatus is "reserved", "extended" (the slot keeps more than max_wal_size), "unreserved"
+	// (its WAL may be removed at any time) or "lost".
 	WALStatus string `json:",omitempty"`
 	Ours      bool   `json:",omitempty"` // it was made here for a member
 	Named     bool   `json:",omitempty"` // it was made here because the configuration names it
@@ -188,15 +192,16 @@ type Slot struct {
 	Synced    bool   `json:",omitempty"` // PostgreSQL itself has copied it from a primary
 	Failover  bool   `json:",omitempty"` // logical: standbys may copy it (PostgreSQL 17)
 	Confirmed LSN    `json:",omitempty"` // logical: the position that its consumer has confirmed
-	// how many bytes of WAL may follow before PostgreSQL invalidates it; nil: there is no limit
+	// Left is how many more bytes of WAL can be written before PostgreSQL invalidates the slot. It
+	// is nil if there is no limit.
 	Left      *int64 `json:",omitempty"`
 	HoldsRows bool   `json:",omitempty"` // it keeps old versions of rows from being removed (xmin)
 }
 
-// Lost reports whether PostgreSQL has invalidated the slot: nobody can stream from it any more.
+// Lost reports whether PostgreSQL has invalidated the slot: no client can stream from it any more.
 func (s Slot) Lost() bool { return s.WALStatus == "lost" }
 
-// Slot finds a slot by its name; nil: there is none.
+// Slot returns the slot with that name, or nil.
 func (f *SQLFacts) Slot(name string) *Slot {
 	for i := range f.Slots {
 		if f.Slots[i].Name == name {
@@ -235,5 +240,5 @@ type Exit struct {
 	Postmaster Postmaster
 	Status     string // how it ended, if we were its parent: "exit status 1", "signal: killed"
 	Problem    string // its last log lines, if it ended by itself with an error
-	Outside    bool   `json:",omitempty"` // it shut down in order at somebody else's request, such as pg_ctl's
+	Outside    bool   `json:",omitempty"` // it shut down at an outside request, such as pg_ctl stop
 }

@@ -1,11 +1,11 @@
 package postgres
 
-// Parameter is a setting of a running server beside what is configured.
+// Parameter compares a setting of a running server with its configured value.
 type Parameter struct {
 	Name     string
 	Runs     string // the value in force
 	RunsFrom ParameterSource
-	// Wanted is the value that is configured; what overrules it may be in force.
+	// Wanted is the configured value. Another source may override it.
 	Wanted     string
 	WantedFrom ParameterSource
 	Differs    bool // two spellings of one value do not differ
@@ -19,8 +19,8 @@ type ParameterSource string
 
 // Sources of values.
 const (
-	FromSettings    ParameterSource = "settings"     // what the agent was told
-	FromAgent       ParameterSource = "agent"        // what it adds itself
+	FromSettings    ParameterSource = "settings"     // the agent's configuration
+	FromAgent       ParameterSource = "agent"        // added by the agent itself
 	FromAlterSystem ParameterSource = "ALTER SYSTEM" // postgresql.auto.conf
 	FromDefault     ParameterSource = "default"
 	FromStart       ParameterSource = "last start" // the server was started with it

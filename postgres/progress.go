@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Progress is how far a copy has come.
+// Progress is the progress of a clone or a rewind.
 type Progress struct {
 	Done  int64 // bytes
 	Total int64 `json:",omitempty"` // an estimate; 0: not known
@@ -23,22 +23,22 @@ func (p Progress) Left() time.Duration {
 // String is for people: "1.2 of 3.4 GB, 85 MB/s, 27 s left". Units are those of PostgreSQL: a kB
 // has 1024 bytes.
 func (p Progress) String() string {
-	amount, unit := inUnit(max(p.Done, p.Total))
+	amount, unit := formatBytes(max(p.Done, p.Total))
 	text := amount + " " + unit.name
 	if p.Total > 0 {
 		text = unit.format(p.Done) + " of " + unit.format(max(p.Total, p.Done)) + " " + unit.name
 	}
 	if p.Rate > 0 {
-		rate, unit := inUnit(p.Rate)
+		rate, unit := formatBytes(p.Rate)
 		text += fmt.Sprintf(", %s %s/s", rate, unit.name)
 	}
 	if left := p.Left(); left > 0 {
-		text += ", " + roughly(left) + " left"
+		text += ", " + formatRoundedDuration(left) + " left"
 	}
 	return text
 }
 
-// byteUnit is what sizes are written in.
+// byteUnit is a unit in which sizes are printed.
 type byteUnit struct {
 	name string
 	size float64
@@ -46,8 +46,8 @@ type byteUnit struct {
 
 var byteUnits = []byteUnit{{"TB", 1 << 40}, {"GB", 1 << 30}, {"MB", 1 << 20}, {"kB", 1 << 10}}
 
-// inUnit writes bytes in the greatest unit of which there is one at least.
-func inUnit(bytes int64) (string, byteUnit) {
+// formatBytes formats bytes in the largest unit that gives a value of at least one.
+func formatBytes(bytes int64) (string, byteUnit) {
 	unit := byteUnits[len(byteUnits)-1]
 	for _, u := range byteUnits {
 		if float64(bytes) >= u.size {
@@ -58,7 +58,7 @@ func inUnit(bytes int64) (string, byteUnit) {
 	return unit.format(bytes), unit
 }
 
-// format has one digit behind the point where there is but one before it.
+// format prints one decimal place for values below 10, and none otherwise.
 func (u byteUnit) format(bytes int64) string {
 	n := float64(bytes) / u.size
 	if n < 9.95 && n > 0 {
@@ -67,8 +67,8 @@ func (u byteUnit) format(bytes int64) string {
 	return fmt.Sprintf("%.0f", n)
 }
 
-// roughly writes a duration with as much as people want to know of it.
-func roughly(d time.Duration) string {
+// formatRoundedDuration rounds a duration to seconds or minutes, for display.
+func formatRoundedDuration(d time.Duration) string {
 	switch {
 	case d < time.Minute:
 		return fmt.Sprintf("%d s", max(1, int(d.Round(time.Second).Seconds())))

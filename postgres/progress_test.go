@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestProgressForPeople(t *testing.T) {
+func TestProgressString(t *testing.T) {
 	const mb, gb = 1 << 20, 1 << 30
 	for want, p := range map[string]Progress{
 		"1.2 of 3.4 GB, 85 MB/s, 27 s left":        {Done: 12 * gb / 10, Total: 34 * gb / 10, Rate: 85 * mb},

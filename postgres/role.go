@@ -11,13 +11,13 @@ const (
 
 // RoleSettings override the other settings while a server has a role.
 type RoleSettings struct {
-	Parameters   map[string]string `json:",omitempty"` // each in the place of the one for all roles
+	Parameters   map[string]string `json:",omitempty"` // each overrides the common value
 	RecoveryConf map[string]string `json:",omitempty"`
-	HBA          []string          `json:",omitempty"` // in the place of all lines; empty: those stay
+	HBA          []string          `json:",omitempty"` // if not empty, replaces all common lines
 	Ident        []string          `json:",omitempty"`
 }
 
-// Given reports whether there are any.
+// Given reports whether r has any settings.
 func (r RoleSettings) Given() bool {
 	return len(r.Parameters)+len(r.RecoveryConf)+len(r.HBA)+len(r.Ident) > 0
 }
@@ -47,7 +47,7 @@ func (s Settings) As(role string) Settings {
 	return s
 }
 
-// Parameter is the value that a server of that role is given; "": none.
+// Parameter returns the value of a setting for a server of that role, or "" if it is not set.
 func (s *Settings) Parameter(role, name string) string {
 	if v, ok := s.Roles[role].Parameters[name]; ok {
 		return v

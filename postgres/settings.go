@@ -6,29 +6,30 @@ import "time"
 // already merged. Maps and slices are not changed after the value was handed over.
 type Settings struct {
 	Parameters map[string]string // GUCs to write; names in lower case
-	// KeepSyncNames leaves synchronous_standby_names as postgresql.conf has it: an agent that was
-	// restarted does not know yet what it is to be.
+	// KeepSyncNames leaves synchronous_standby_names unchanged in postgresql.conf. A restarted
+	// agent does not know the right value yet.
 	KeepSyncNames bool `json:",omitempty"`
-	// OwnSyncNames says that synchronous_standby_names among Parameters is the agent's, and not the
-	// user's: what an ALTER SYSTEM has left, here or on the server that this one was copied from,
-	// would win over it, and is taken out.
+	// OwnSyncNames means that the agent, not the user, set synchronous_standby_names in Parameters.
+	// A value from ALTER SYSTEM (run here or on the source of a copy) would override it, and is
+	// removed.
 	OwnSyncNames bool              `json:",omitempty"`
 	Controlled   map[string]string // the GUCs that are the same on all members; given on the command line
-	// names in Controlled whose configured value cannot be used: the server keeps the one before,
-	// if it has one
+	// Mistyped lists the names in Controlled whose configured value is invalid. The server keeps
+	// its previous value, if it has one.
 	Mistyped     []string `json:",omitempty"`
 	HBA          []string // pg_hba.conf; empty: the file is not ours
 	Ident        []string
 	RecoveryConf map[string]string
 	UsePgRewind  bool
 	UseSlots     bool
-	// as a standby, have copies of the logical slots of the primary
+	// SyncSlots makes a standby keep copies of the primary's logical slots.
 	SyncSlots             bool `json:",omitempty"`
 	RemoveOnRewindFailure bool // remove_data_directory_on_rewind_failure
 	RemoveOnDiverged      bool // remove_data_directory_on_diverged_timelines
-	// bytes of WAL to keep from what a rewind or a new clone discards; 0: none
+	// KeepDiverged is how many bytes to keep of the WAL that a rewind or a new clone discards.
 	KeepDiverged int64 `json:",omitempty"`
-	// on_start, on_stop, on_role_change, on_restart, on_reload: a shell-split command
+	// Callbacks maps on_start, on_stop, on_role_change, on_restart and on_reload to commands, which
+	// are split into words as by a shell.
 	Callbacks  map[string]string
 	PrePromote string
 	BeforeStop string
@@ -50,7 +51,8 @@ type Settings struct {
 	// Feedback turns hot_standby_feedback on for a standby, as SyncSlots does: for copies of
 	// logical slots on it or below it in a cascade.
 	Feedback bool `json:",omitempty"`
-	// KeepStandbySlots leaves it as postgresql.conf has it: what it should be is not known yet.
+	// KeepStandbySlots leaves synchronized_standby_slots unchanged in postgresql.conf, because the
+	// right value is not known yet.
 	KeepStandbySlots bool `json:",omitempty"`
 }
 
@@ -60,8 +62,8 @@ type ReplicaMethod struct {
 	Name    string   // MethodBaseBackup: only Name counts
 	Command string   `json:",omitempty"` // a shell-split command
 	Args    []string `json:",omitempty"` // follow the command, as --name=value
-	// Plain: the agent adds no arguments. Otherwise the command gets --scope, --role, --datadir and
-	// --connstring.
+	// Plain means that the agent adds no arguments. Otherwise the command gets --scope, --role,
+	// --datadir and --connstring.
 	Plain    bool `json:",omitempty"`
 	NoLeader bool `json:",omitempty"` // works without a server to copy from
 	KeepData bool `json:",omitempty"` // makes use of what is left in the data directory

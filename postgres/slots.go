@@ -10,13 +10,13 @@ type NamedSlot struct {
 // Physical reports whether the slot keeps raw WAL, for servers and archives.
 func (s NamedSlot) Physical() bool { return s.Plugin == "" }
 
-// SlotOrder is what has to be done to the replication slots of a server. Slots are dropped first.
+// SlotOrder lists the changes to make to a server's replication slots. Slots are dropped first.
 type SlotOrder struct {
-	Drop    []string       // slots to be dropped, unless somebody uses them
+	Drop    []string       // slots to drop, unless they are in use
 	Members []string       // physical slots of members, which have to exist
 	Named   []NamedSlot    // slots that the configuration names, which have to exist
 	Advance map[string]LSN // standbys: the positions that the consumers of locally unused slots have reached
-	// physical slots that keep WAL, but no old versions of rows any more, unless somebody uses them
+	// Free lists physical slots that must keep WAL but release their xmin, unless they are in use.
 	Free  []string
 	Adopt []string // slots of the configuration that exist, to be treated as if they were made here
 }

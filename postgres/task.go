@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// ErrRefused wraps the error of a promotion that the user's pre_promote has forbidden: the server
-// was not asked for it.
+// ErrRefused wraps the error of a promotion that the user's pre_promote rejected. The server
+// received no promotion request.
 var ErrRefused = errors.New("pre_promote refused")
 
 // TaskKind names a piece of work on the local server that takes time. At most one runs at once.
@@ -37,7 +37,7 @@ const (
 	// history. Changes nothing.
 	TaskLineage TaskKind = "lineage"
 	// TaskRecover runs crash recovery in single-user mode, so that pg_control shows where the WAL
-	// ends. Nobody can connect.
+	// ends. No client can connect.
 	TaskRecover TaskKind = "recover"
 	// TaskRewind runs pg_rewind against Upstream, after crash recovery if the control file asks for
 	// that.
@@ -57,33 +57,34 @@ const (
 	TaskEndSender TaskKind = "end sender"
 )
 
-// Task is one order to the server.
+// Task is one operation on the server.
 type Task struct {
 	Kind      TaskKind
 	Upstream  *Upstream `json:",omitempty"`
 	AsPrimary bool      `json:",omitempty"` // start: writable
-	// start: only standbys and the agent are let in until TaskOpen or TaskFollow, where pg_hba.conf
-	// is the agent's
+	// Closed (start) admits only standbys and the agent until TaskOpen or TaskFollow, if the agent
+	// manages pg_hba.conf.
 	Closed     bool     `json:",omitempty"`
 	Stop       StopMode `json:",omitempty"`
 	Checkpoint bool     `json:",omitempty"` // stop: checkpoint first, while clients still work
-	// stop: only what a dead postmaster left; it fails if somebody has started a server meanwhile
+	// Leftovers (stop) ends only the orphans of a dead postmaster. The task fails if a server was
+	// started in the meantime.
 	Leftovers bool `json:",omitempty"`
-	// By is when a stop must have ended the server, whatever it takes: its escalation (fast,
-	// immediate, SIGKILL) is spread over the time until then. Zero: the stop may take as long as
-	// the server needs.
+	// By is the deadline of a stop. The escalation (fast, immediate, SIGKILL) is spread over the
+	// time until then. If it is zero, the stop may take as long as the server needs.
 	By time.Time `json:",omitzero"`
 	// Asked is when the task was ordered, on the same clock as By. The time left until By can be
 	// computed from it without that clock.
 	Asked time.Time `json:",omitzero"`
-	// Receivers are the members whose WAL receivers an orderly stop waits for, at most for Patience
-	// while they alone hold it up. Other replication clients that do so are disconnected after half
-	// a second. Patience 0: the stop waits for all of them, with no timeout.
+	// Receivers are the members whose WAL receivers a clean stop waits for. Patience limits that
+	// wait once nothing else holds up the stop. Other replication clients that hold it up are
+	// disconnected after half a second. If Patience is 0, the stop waits for all of them without a
+	// timeout.
 	Receivers []string      `json:",omitempty"`
 	Patience  time.Duration `json:",omitempty"`
 	Slots     []string      `json:",omitempty"` // promote, start as primary: physical slots to have at once
-	// start as a standby: logical slots of Upstream to take over, where PostgreSQL does not copy
-	// them by itself
+	// Copy (start as a standby) lists the logical slots to copy from Upstream, where PostgreSQL
+	// does not copy them itself.
 	Copy []string `json:",omitempty"`
 	// Timeline is the number that a promotion must take, 0 for the next one. Numbers between are
 	// marked as used. For a lineage it is the one that End lies on, for a clone the leader's: a
@@ -103,8 +104,8 @@ type Task struct {
 	// Methods are the ways to make a clone, in place of Settings.ReplicaMethods. Without an
 	// Upstream only the methods that need none are tried.
 	Methods []ReplicaMethod `json:",omitempty"`
-	// SystemID is that of the cluster which a clone has to belong to, "": unknown. A method may
-	// restore the backup of another one.
+	// SystemID identifies the cluster that a clone must belong to, because a method may restore
+	// another cluster's backup. It is empty if unknown.
 	SystemID string `json:",omitempty"`
 	// ArchiveEnd makes the first start of a former primary as a standby archive the WAL file with
 	// its shutdown checkpoint. A cluster that takes over through the archive would otherwise fork
@@ -117,7 +118,7 @@ type Task struct {
 	// FromStandby lets a rewind use an Upstream that is in recovery, as all servers of a standby
 	// cluster are.
 	FromStandby bool `json:",omitempty"`
-	// Heirs are the Receivers that may lead after a stop. If one of them has all WAL so far, the
+	// Heirs are the possible successors among Receivers. If one of them has all WAL so far, the
 	// stop does not wait for another member that makes no progress.
 	Heirs []string `json:",omitempty"`
 	// Grace is how much longer than Patience a stop waits, after its last checkpoint, for Receivers
@@ -140,12 +141,12 @@ type Upstream struct {
 	Host string
 	Port int
 	Slot string // physical slot on it that is ours, "" for none
-	// Primary: stream from it only while it is a primary (target_session_attrs=primary). A former
-	// leader that came back as a standby may be on another branch of the same number, and the node
-	// that still points at it need not know.
+	// Primary restricts streaming to the time in which the upstream is a primary
+	// (target_session_attrs=primary). A former leader that came back as a standby may be on another
+	// branch with the same timeline number, and a node that still points at it may not know.
 	Primary bool `json:",omitempty"`
-	// NoStream: the standby belongs to this server, and gets its WAL from the archive alone (tag
-	// nostream). Clones, rewinds and lineages go on as with any other.
+	// NoStream means that the standby follows this server but gets its WAL only from the archive
+	// (tag nostream). Clones, rewinds and lineages work as usual.
 	NoStream bool `json:",omitempty"`
 }
 
@@ -170,12 +171,13 @@ type Phase struct {
 // PhaseName names a milestone.
 type PhaseName string
 
-// Milestones. From those marked (*) on, the task can no longer be cancelled. After PhaseShutDown a
-// cancel ends the server: what it still sends and archives is not waited for.
+// Milestones. After one that is marked (*), the task can no longer be cancelled. After
+// PhaseShutDown a cancellation ends the server without waiting for its WAL senders and archiver.
 const (
 	PhaseProgress  PhaseName = "progress"  // Text says how far
-	PhaseSignalled PhaseName = "signalled" // (*) stop, promote: the server has been told
-	// stop: pg_control says shut down; WAL senders may still drain, and the archiver work
+	PhaseSignalled PhaseName = "signalled" // (*) stop, promote: the signal was sent
+	// PhaseShutDown (stop) means that pg_control says shut down. WAL senders and the archiver may
+	// still be working.
 	PhaseShutDown PhaseName = "shut down"
 	PhaseStarting PhaseName = "starting" // the postmaster runs and does not accept yet
 	PhaseReady    PhaseName = "ready"    // promote, start: clients may write or read

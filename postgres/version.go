@@ -33,10 +33,10 @@ func (v Version) String() string {
 	return fmt.Sprintf("%d.%d", v.Major(), v.Minor())
 }
 
-// ParseVersion reads a version in any form in which PostgreSQL tells it: server_version ("15.18
-// (Debian 15.18-1)"), the --version of a program ("postgres (PostgreSQL) 15.18"),
-// server_version_num ("150018"), the file PG_VERSION ("15\n"), and development versions
-// ("19beta1"), which count as minor 0.
+// ParseVersion reads a version in any form that PostgreSQL prints: server_version ("15.18 (Debian
+// 15.18-1)"), the --version of a program ("postgres (PostgreSQL) 15.18"), server_version_num
+// ("150018"), the file PG_VERSION ("15\n"), and development versions ("19beta1"), which count as
+// minor 0.
 func ParseVersion(s string) (Version, error) {
 	text := strings.TrimSpace(s)
 	if _, after, ok := strings.Cut(text, "(PostgreSQL) "); ok {
@@ -60,7 +60,9 @@ func ParseVersion(s string) (Version, error) {
 		if suffix == "" {
 			continue
 		}
-		if !strings.HasPrefix(suffix, "devel") && !strings.HasPrefix(suffix, "alpha") && !strings.HasPrefix(suffix, "beta") && !strings.HasPrefix(suffix, "rc") {
+		isPrerelease := strings.HasPrefix(suffix, "devel") || strings.HasPrefix(suffix, "alpha") ||
+			strings.HasPrefix(suffix, "beta") || strings.HasPrefix(suffix, "rc")
+		if !isPrerelease {
 			return 0, fmt.Errorf("parse version %q: not a PostgreSQL version", s)
 		}
 		break

@@ -44,16 +44,18 @@ func readControl(t *testing.T, c *pgtest.Cluster) postgres.Control {
 	return control
 }
 
-// TestCheckpointEnd stops primaries whose shutdown checkpoint lies at chosen places of a page, and
-// holds the computed end against what a streaming standby received and what pg_waldump says of the
-// record.
+// TestCheckpointEnd stops primaries with the shutdown checkpoint at chosen offsets in a page. It
+// compares the computed end with what a streaming standby received and with pg_waldump's output.
 func TestCheckpointEnd(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts PostgreSQL servers")
 	}
 	pgtest.RunAll(t, func(t *testing.T, binDir string) {
 		primary := pgtest.Init(t, binDir, "--wal-segsize=1")
-		primary.Configure(t, "autovacuum = off", "wal_log_hints = off", "max_logical_replication_workers = 0", "max_wal_size = 64MB", "min_wal_size = 32MB", "wal_keep_size = 32MB")
+		primary.Configure(
+			t, "autovacuum = off", "wal_log_hints = off", "max_logical_replication_workers = 0",
+			"max_wal_size = 64MB", "min_wal_size = 32MB", "wal_keep_size = 32MB",
+		)
 		primary.Start(t)
 		standby := primary.Clone(t)
 		standby.Configure(t, "wal_retrieve_retry_interval = 50ms")
@@ -85,8 +87,10 @@ func TestCheckpointEnd(t *testing.T) {
 		for _, p := range places {
 			t.Run(p.name, func(t *testing.T) {
 				primary.Start(t)
-				control := stopWith(t, primary, p.target, p.modulo)
-				end, err := postgres.CheckpointEnd(control.Checkpoint, control.WALSegmentSize, walReader(primary.DataDir, control))
+				control := stopWithCheckpointAt(t, primary, p.target, p.modulo)
+				end, err := postgres.CheckpointEnd(
+					control.Checkpoint, control.WALSegmentSize, walReader(primary.DataDir, control),
+				)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -94,17 +98,17 @@ func TestCheckpointEnd(t *testing.T) {
 					t.Errorf("checkpoint at %s ends at %s, want offset %d", control.Checkpoint, end, p.end)
 				}
 				compareWithDump(t, primary, control, end)
-				hasReceived(t, standby, end)
+				checkReceived(t, standby, end)
 			})
 		}
 	})
 }
 
-// stopWith stops c with its shutdown checkpoint at target modulo modulo.
-func stopWith(t *testing.T, c *pgtest.Cluster, target, modulo postgres.LSN) postgres.Control {
+// stopWithCheckpointAt stops c with its shutdown checkpoint at target modulo modulo.
+func stopWithCheckpointAt(t *testing.T, c *pgtest.Cluster, target, modulo postgres.LSN) postgres.Control {
 	t.Helper()
 	for range 5 {
-		moveLog(t, c, target, modulo)
+		advanceWAL(t, c, target, modulo)
 		c.Stop(t)
 		control := readControl(t, c)
 		if control.State != postgres.ControlShutDown {
@@ -120,8 +124,8 @@ func stopWith(t *testing.T, c *pgtest.Cluster, target, modulo postgres.LSN) post
 	return postgres.Control{}
 }
 
-// moveLog writes messages into the log until the next record begins at target modulo modulo.
-func moveLog(t *testing.T, c *pgtest.Cluster, target, modulo postgres.LSN) {
+// advanceWAL writes messages to the WAL until the next record begins at target modulo modulo.
+func advanceWAL(t *testing.T, c *pgtest.Cluster, target, modulo postgres.LSN) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -145,13 +149,15 @@ func moveLog(t *testing.T, c *pgtest.Cluster, target, modulo postgres.LSN) {
 		if gap == 0 {
 			return
 		}
-		text := nextMessage(at, gap)
-		sql = fmt.Sprintf("SELECT pg_logical_emit_message(false, 'x', repeat('a', %d)); SELECT pg_current_wal_insert_lsn()", text)
+		text := nextMessageLength(at, gap)
+		sql = fmt.Sprintf(
+			"SELECT pg_logical_emit_message(false, 'x', repeat('a', %d)); SELECT pg_current_wal_insert_lsn()",
+			text)
 	}
 }
 
-// nextMessage chooses the length of a message so that, message by message, the log moves on by gap.
-func nextMessage(at, gap postgres.LSN) postgres.LSN {
+// nextMessageLength chooses a message length so that repeated messages advance the WAL by gap.
+func nextMessageLength(at, gap postgres.LSN) postgres.LSN {
 	const (
 		least    = 400 // shorter messages have a shorter header
 		overhead = 56  // of the record beyond its text
@@ -159,7 +165,7 @@ func nextMessage(at, gap postgres.LSN) postgres.LSN {
 	room := postgres.WALPageSize - at%postgres.WALPageSize
 	switch {
 	case gap < least || room < least:
-		return least // too near for one message, or for a page's rest: go on to the next page
+		return least // too close for one message: continue on the next page
 	case gap <= room:
 		return gap - overhead
 	case gap == room+24 || gap == room+40:
@@ -176,7 +182,8 @@ func nextMessage(at, gap postgres.LSN) postgres.LSN {
 // the distance.
 func compareWithDump(t *testing.T, c *pgtest.Cluster, control postgres.Control, end postgres.LSN) {
 	t.Helper()
-	out := c.Program(t, "pg_waldump", "-p", filepath.Join(c.DataDir, "pg_wal"), "-t", strconv.Itoa(int(control.Timeline)),
+	out := c.Program(t, "pg_waldump", "-p", filepath.Join(c.DataDir, "pg_wal"),
+		"-t", strconv.Itoa(int(control.Timeline)),
 		"-s", control.Checkpoint.String(), "-n", "1")
 	if !strings.Contains(out, "CHECKPOINT_SHUTDOWN") {
 		t.Fatalf("pg_waldump: %s", out)
@@ -195,9 +202,9 @@ func compareWithDump(t *testing.T, c *pgtest.Cluster, control postgres.Control, 
 	}
 }
 
-// hasReceived checks that the standby got the log up to end exactly: a streaming standby is waited
-// for in a fast shutdown.
-func hasReceived(t *testing.T, standby *pgtest.Cluster, end postgres.LSN) {
+// checkReceived checks that the standby received the WAL exactly up to end. A fast shutdown waits
+// for a streaming standby.
+func checkReceived(t *testing.T, standby *pgtest.Cluster, end postgres.LSN) {
 	t.Helper()
 	got := standby.Query(t, "SELECT pg_last_wal_receive_lsn()")
 	received, err := postgres.ParseLSN(got)

@@ -7,15 +7,15 @@ import (
 	"strconv"
 )
 
-// Sizes in the log, in bytes (PostgreSQL source, xlog_internal.h and xlogrecord.h: the same in
+// Sizes in the WAL, in bytes (PostgreSQL source, xlog_internal.h and xlogrecord.h: the same in
 // majors 14 to 18).
 const (
-	shortPageHeader = 24 // at each page of the log
+	shortPageHeader = 24 // on each WAL page
 	longPageHeader  = 40 // at the first page of a segment, instead
 	walAlignment    = 8  // records begin at multiples of it
 	recordHeader    = 24
-	// A checkpoint record is about 120 bytes long; a longer "length" is not a length.
-	longestCheckpoint = 1024
+	// A checkpoint record is about 120 bytes long, so a length above this is garbage.
+	maxCheckpointLength = 1024
 )
 
 // WALFileName is the name of the file in pg_wal that holds the byte at l on timeline t.
@@ -60,12 +60,12 @@ func errSegmentSize(n int) error {
 
 // CheckpointEnd returns where the checkpoint record that begins at start ends. For the shutdown
 // checkpoint of a primary that is the end of its WAL: a standby that has reached it has everything.
-// It is not where the next record would begin: at the end of a page that lies a page header
-// further, which no standby reaches.
+// It is not where the next record would begin. At the end of a page, the next record begins one
+// page header later, and no standby reaches that position.
 //
-// read returns n bytes of WAL from position l on; it is asked for the first four bytes of the
-// record, which never cross a page. All majors begin a record with its length; page headers that
-// the record crosses come on top.
+// read returns n bytes of WAL from position l. It is called for the first four bytes of the record,
+// which never cross a page. In all majors they hold the record's length, excluding the page headers
+// that the record crosses.
 func CheckpointEnd(start LSN, segmentSize int, read func(l LSN, n int) ([]byte, error)) (LSN, error) {
 	if !validSegmentSize(segmentSize) {
 		return 0, errSegmentSize(segmentSize)
@@ -81,7 +81,7 @@ func CheckpointEnd(start LSN, segmentSize int, read func(l LSN, n int) ([]byte, 
 		return 0, fmt.Errorf("read checkpoint record at %s: %w", start, errors.New("short read"))
 	}
 	length := binary.NativeEndian.Uint32(raw)
-	if length < recordHeader || length > longestCheckpoint {
+	if length < recordHeader || length > maxCheckpointLength {
 		return 0, fmt.Errorf("find end of checkpoint at %s: a record of %d bytes cannot be a checkpoint", start, length)
 	}
 	return recordEnd(start, length, segmentSize), nil

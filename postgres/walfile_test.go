@@ -33,7 +33,10 @@ func TestWALFileName(t *testing.T) {
 			t.Errorf("ParseWALFileName(%q) = %d, %s, %v, want %d, %s", tt.want, tl, start, err, tt.timeline, tt.start)
 		}
 	}
-	for _, name := range []string{"", "00000001.history", "000000010000000000000001.partial", "00000001000000000000000G", "000000010000000000000100"} {
+	for _, name := range []string{
+		"", "00000001.history", "000000010000000000000001.partial", "00000001000000000000000G",
+		"000000010000000000000100",
+	} {
 		if _, _, err := postgres.ParseWALFileName(name, 16<<20); err == nil {
 			t.Errorf("ParseWALFileName(%q) took it", name)
 		}
@@ -95,7 +98,9 @@ func TestCheckpointEndRefuses(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			_, err := postgres.CheckpointEnd(tt.start, tt.size, func(postgres.LSN, int) ([]byte, error) { return tt.answer, tt.failure })
+			_, err := postgres.CheckpointEnd(tt.start, tt.size, func(postgres.LSN, int) ([]byte, error) {
+				return tt.answer, tt.failure
+			})
 			if err == nil || !strings.Contains(err.Error(), tt.want) {
 				t.Errorf("error %v, want %q", err, tt.want)
 			}

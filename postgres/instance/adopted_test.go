@@ -10,15 +10,14 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
 
-// TestFilesOfADeadAgent: an agent writes files, and dies before it has told the server. The next
-// one does. A server that was about to be opened stays closed, though: only TaskOpen, which is
-// ordered by who may, lets clients in.
-func TestFilesOfADeadAgent(t *testing.T) {
+// TestReloadAfterAgentDeath: an agent writes files and dies before the reload, so the next agent
+// reloads. A server that was about to be opened stays closed: only TaskOpen admits clients.
+func TestReloadAfterAgentDeath(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	cfg.BootstrapUsers = []User{{Name: "client", Password: "client"}}
 	n := newNode(t, cfg)
-	n.must(postgres.Task{Kind: postgres.TaskBootstrap})
-	succeed := func() {
+	n.mustRun(postgres.Task{Kind: postgres.TaskBootstrap})
+	restartAgent := func() {
 		t.Helper()
 		n.detach()
 		i, err := New(cfg)
@@ -46,16 +45,16 @@ func TestFilesOfADeadAgent(t *testing.T) {
 	if err := n.conf.BeginOpening(); err != nil {
 		t.Fatal(err)
 	}
-	succeed()
+	restartAgent()
 	configure(false)
 	n.ReloadNext()
 	configure(true)
-	if !n.look().Closed || !closed() {
-		t.Errorf("a server that was not opened yet: %+v", n.look())
+	if !n.observe().Closed || !closed() {
+		t.Errorf("a server that was not opened yet: %+v", n.observe())
 	}
-	n.must(postgres.Task{Kind: postgres.TaskOpen})
-	if n.look().Closed || closed() {
-		t.Errorf("after it was opened: %+v", n.look())
+	n.mustRun(postgres.Task{Kind: postgres.TaskOpen})
+	if n.observe().Closed || closed() {
+		t.Errorf("after it was opened: %+v", n.observe())
 	}
 
 	cfg.Settings.Parameters["work_mem"] = "9MB"
@@ -63,12 +62,12 @@ func TestFilesOfADeadAgent(t *testing.T) {
 	if changed, err := n.conf.Adapt(t.Context()); err != nil || !changed {
 		t.Fatal(changed, err)
 	}
-	succeed()
+	restartAgent()
 	configure(true)
 	if got := n.sql("SHOW work_mem"); got != "9MB" {
 		t.Errorf("work_mem is %s", got)
 	}
-	succeed()
+	restartAgent()
 	configure(false)
 	if disk.Exists(n.conf.HBAPath()+".shut") || !strings.Contains(n.sql("SHOW hba_file"), cfg.DataDir) {
 		t.Error("something is left of the opening")

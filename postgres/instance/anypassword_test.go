@@ -12,16 +12,44 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
 
-// anyPassword are passwords that PostgreSQL takes, each odd in its way.
-var anyPassword = map[string]string{
-	"only spaces": "   ", "spaces around": " a b ", "equals sign first": "=a", "quote": "'a'b'", "double quote": `"a"`, "percent": "%41%", "dollar": "$HOME$$",
-	"backslash": `\a\\b\`, "colon": "a:b:", "hash": "#a #b", "tab": "a\tb", "escape character": "a\x1bb", "carriage return inside": "a\rb",
-	"1,000 characters": strings.Repeat("0123456789", 100), "1,000 letters of three bytes": strings.Repeat("가", 1000),
-	"umlauts": "Äpfel", "decomposed umlauts": "A\u0308pfel", "umlauts of another encoding": "\xc4pfel²", "Korean": "비밀번호", "emoji": "a😀b",
-	"superscript": "m²", "trade mark": "a™", "full width": "ａｂｃ", "ligature": "ﬁn", "soft hyphen": "a\u00adb", "only a soft hyphen": "\u00ad",
-	"no-break space": "a\u00a0b", "zero-width space": "a\u200bb", "byte-order mark": "\ufeffab", "private use": "a\ue000²",
-	"letter that Unicode 3.2 lacks": "a\u0221²", "Hebrew": "\u05d0\u05d1", "Hebrew and Latin": "\u05d0b\u00a0²", "Hebrew around a trade mark": "\u05d0™\u05d0",
-	"old accent": "a\u0340", "old accent in 64 bytes and more": strings.Repeat("a\u0340", 30),
+// unusualPasswords are unusual passwords that PostgreSQL accepts.
+var unusualPasswords = map[string]string{
+	"only spaces":                     "   ",
+	"spaces around":                   " a b ",
+	"equals sign first":               "=a",
+	"quote":                           "'a'b'",
+	"double quote":                    `"a"`,
+	"percent":                         "%41%",
+	"dollar":                          "$HOME$$",
+	"backslash":                       `\a\\b\`,
+	"colon":                           "a:b:",
+	"hash":                            "#a #b",
+	"tab":                             "a\tb",
+	"escape character":                "a\x1bb",
+	"carriage return inside":          "a\rb",
+	"1,000 characters":                strings.Repeat("0123456789", 100),
+	"1,000 letters of three bytes":    strings.Repeat("가", 1000),
+	"umlauts":                         "Äpfel",
+	"decomposed umlauts":              "A\u0308pfel",
+	"umlauts of another encoding":     "\xc4pfel²",
+	"Korean":                          "비밀번호",
+	"emoji":                           "a😀b",
+	"superscript":                     "m²",
+	"trade mark":                      "a™",
+	"full width":                      "ａｂｃ",
+	"ligature":                        "ﬁn",
+	"soft hyphen":                     "a\u00adb",
+	"only a soft hyphen":              "\u00ad",
+	"no-break space":                  "a\u00a0b",
+	"zero-width space":                "a\u200bb",
+	"byte-order mark":                 "\ufeffab",
+	"private use":                     "a\ue000²",
+	"letter that Unicode 3.2 lacks":   "a\u0221²",
+	"Hebrew":                          "\u05d0\u05d1",
+	"Hebrew and Latin":                "\u05d0b\u00a0²",
+	"Hebrew around a trade mark":      "\u05d0™\u05d0",
+	"old accent":                      "a\u0340",
+	"old accent in 64 bytes and more": strings.Repeat("a\u0340", 30),
 }
 
 // TestAnyPassword: what PostgreSQL takes for a password works wherever the agent uses one: for a
@@ -30,24 +58,33 @@ func TestAnyPassword(t *testing.T) {
 	odd := `²™ ｆ:\'"=%$` + "\u00a0"
 	cfg := testConfig(t, needServer(t), "a")
 	cfg.Superuser.Password, cfg.Replication.Password = odd, odd
-	cfg.Settings.HBA = []string{"local all all trust", "host replication plain 127.0.0.1/32 password", "host all,replication all 127.0.0.1/32 md5"}
-	a := founded(t, cfg)
+	cfg.Settings.HBA = []string{
+		"local all all trust", "host replication plain 127.0.0.1/32 password",
+		"host all,replication all 127.0.0.1/32 md5",
+	}
+	a := newPrimary(t, cfg)
 	for _, c := range []session.Role{a.roles.Superuser, a.roles.Replication} {
 		driverLogsIn(t, a, c)
 		libpqLogsIn(t, a, c)
 	}
-	// which has few of these letters
+	// This encoding has few of these characters.
 	a.sql("CREATE DATABASE korean TEMPLATE template0 ENCODING EUC_KR LC_COLLATE 'C' LC_CTYPE 'C'")
-	for name, p := range anyPassword {
+	for name, p := range unusualPasswords {
 		t.Run(name, func(t *testing.T) {
 			ctx, cancel := testContext()
 			defer cancel()
-			conn, err := a.roles.OpenSession(ctx, a.roles.Superuser.Conninfo(a.door.SocketDir(), a.cfg.Port, "korean"), session.Long)
+			conn, err := a.roles.OpenSession(
+				ctx, a.roles.Superuser.Conninfo(a.localConn.SocketDir(), a.cfg.Port, "korean"), session.Long,
+			)
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer answer.Close(conn)
-			for user, encryption := range map[string]string{"replicator": "scram-sha-256", "plain": "scram-sha-256", "old": "md5"} {
+			for user, encryption := range map[string]string{
+				"replicator": "scram-sha-256",
+				"plain":      "scram-sha-256",
+				"old":        "md5",
+			} {
 				if err := conn.Exec(ctx, "SET password_encryption = '"+encryption+"'"); err != nil {
 					t.Fatal(err)
 				}

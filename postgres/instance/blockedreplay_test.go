@@ -14,17 +14,17 @@ import (
 // ever.
 func TestPromotionEndsBlockingQueries(t *testing.T) {
 	binDir := needServer(t)
-	up := founded(t, testConfig(t, binDir, "up"))
+	up := newPrimary(t, testConfig(t, binDir, "up"))
 	up.sql("CREATE TABLE public.rows AS SELECT 1 AS n; CREATE TABLE public.locked ()")
 	cfg := testConfig(t, binDir, "down")
 	cfg.Settings.Parameters["max_standby_streaming_delay"] = "-1"
 	cfg.Settings.Parameters["max_standby_archive_delay"] = "-1"
 	down := newNode(t, cfg)
-	down.must(postgres.Task{Kind: postgres.TaskClone, Upstream: up.upstream()})
-	down.must(postgres.Task{Kind: postgres.TaskStart, Upstream: up.upstream()})
+	down.mustRun(postgres.Task{Kind: postgres.TaskClone, Upstream: up.upstream()})
+	down.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: up.upstream()})
 	down.awaitStreaming()
 	client := func(sql string) postgres.Conn {
-		conn, err := down.door.Connect(t.Context(), session.Long)
+		conn, err := down.localConn.Connect(t.Context(), session.Long)
 		if err == nil {
 			t.Cleanup(func() { answer.Close(conn) })
 			err = errors.Join(conn.Exec(t.Context(), "SET application_name = client"), conn.Exec(t.Context(), sql))
@@ -45,8 +45,8 @@ func TestPromotionEndsBlockingQueries(t *testing.T) {
 	down.eventually("the WAL to arrive", func(postgres.Observation) bool {
 		return down.sql("SELECT pg_last_wal_receive_lsn() >= '"+end+"'") == "t"
 	})
-	defer time.AfterFunc(patience, func() { _ = down.Kill("the test") }).Stop() // a promotion cannot be cancelled
-	down.must(postgres.Task{Kind: postgres.TaskPromote})
+	defer time.AfterFunc(testTimeout, func() { _ = down.Kill("the test") }).Stop() // a promotion cannot be cancelled
+	down.mustRun(postgres.Task{Kind: postgres.TaskPromote})
 	if err := idle.Exec(t.Context(), "SELECT 1"); err != nil {
 		t.Errorf("a session that blocked nothing was ended: %v", err)
 	}

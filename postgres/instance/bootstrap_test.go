@@ -24,11 +24,11 @@ func TestBootstrapStaysClosedUntilOpened(t *testing.T) {
 	cfg.PostBootstrap = script
 	n := newNode(t, cfg)
 
-	if got := n.look().DataDir; got != postgres.DataDirEmpty {
+	if got := n.observe().DataDir; got != postgres.DataDirEmpty {
 		t.Fatalf("data directory is %s", got)
 	}
-	out := n.must(postgres.Task{Kind: postgres.TaskBootstrap})
-	o := n.look()
+	out := n.mustRun(postgres.Task{Kind: postgres.TaskBootstrap})
+	o := n.observe()
 	if !o.Closed || o.SQL == nil || o.SQL.InRecovery || o.Accepting != postgres.AcceptingYes {
 		t.Fatalf("after bootstrap: %+v, SQL %+v", o, o.SQL)
 	}
@@ -49,14 +49,16 @@ func TestBootstrapStaysClosedUntilOpened(t *testing.T) {
 	if code := answer.Code(login()); code != postgres.CodeInvalidAuth {
 		t.Fatalf("a client at the closed server: %v", login())
 	}
-	n.must(postgres.Task{Kind: postgres.TaskOpen})
+	n.mustRun(postgres.Task{Kind: postgres.TaskOpen})
 	if err := login(); err != nil {
 		t.Fatalf("a client at the open server: %v", err)
 	}
-	if n.look().Closed {
+	if n.observe().Closed {
 		t.Error("still closed")
 	}
-	got := n.sql("SELECT rolname, rolcreatedb, rolreplication FROM pg_roles WHERE rolname IN ('admin', 'replicator', 'rewinder') ORDER BY 1")
+	got := n.sql(
+		"SELECT rolname, rolcreatedb, rolreplication FROM pg_roles WHERE rolname IN ('admin', 'replicator', 'rewinder') ORDER BY 1",
+	)
 	if diff := cmp.Diff("admin|t|f\nreplicator|f|t\nrewinder|f|f", got); diff != "" {
 		t.Error(diff)
 	}
@@ -69,7 +71,7 @@ func TestBootstrapStaysClosedUntilOpened(t *testing.T) {
 	if log, _ := os.ReadFile(n.cfg.LogFile); strings.Contains(string(log), "secret") {
 		t.Error("a password is in the server's log")
 	}
-	_, err := n.try(postgres.Task{Kind: postgres.TaskBootstrap})
+	_, err := n.tryRun(postgres.Task{Kind: postgres.TaskBootstrap})
 	wantError(t, err, "not empty")
 }
 
@@ -77,14 +79,15 @@ func TestBootstrapFailure(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	cfg.PostBootstrap = "sh -c 'echo no such luck; exit 3'"
 	n := newNode(t, cfg)
-	_, err := n.try(postgres.Task{Kind: postgres.TaskBootstrap})
+	_, err := n.tryRun(postgres.Task{Kind: postgres.TaskBootstrap})
 	wantError(t, err, "post_bootstrap", "exit status 3", "no such luck")
-	if o := n.look(); o.DataDir != postgres.DataDirUnfinished || o.Unfinished != postgres.TaskBootstrap || !o.Closed {
+	o := n.observe()
+	if o.DataDir != postgres.DataDirUnfinished || o.Unfinished != postgres.TaskBootstrap || !o.Closed {
 		t.Errorf("after a failed bootstrap: %+v", o)
 	}
-	n.must(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate})
-	n.must(postgres.Task{Kind: postgres.TaskWipe, Rename: true})
-	if o := n.look(); o.DataDir != postgres.DataDirEmpty {
+	n.mustRun(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate})
+	n.mustRun(postgres.Task{Kind: postgres.TaskWipe, Rename: true})
+	if o := n.observe(); o.DataDir != postgres.DataDirEmpty {
 		t.Errorf("after the wipe: %+v", o)
 	}
 	if !disk.Exists(n.cfg.DataDir + ".failed/PG_VERSION") {
@@ -96,12 +99,14 @@ func TestBootstrapWithInitdbsAccessRules(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	cfg.Settings.HBA = nil
 	cfg.BootstrapHBA = []string{"host replication replicator 127.0.0.1/32 scram-sha-256"}
-	n := founded(t, cfg)
+	n := newPrimary(t, cfg)
 	raw, err := os.ReadFile(n.conf.HBAPath())
 	if err != nil {
 		t.Fatal(err)
 	}
-	if s := string(raw); !strings.Contains(s, cfg.BootstrapHBA[0]) || !strings.Contains(s, "127.0.0.1/32            scram-sha-256") || strings.HasPrefix(s, conf.ClosedMark) {
+	s := string(raw)
+	hasRules := strings.Contains(s, cfg.BootstrapHBA[0]) && strings.Contains(s, "127.0.0.1/32            scram-sha-256")
+	if !hasRules || strings.HasPrefix(s, conf.ClosedMark) {
 		t.Errorf("pg_hba.conf:\n%s", s)
 	}
 }
@@ -110,18 +115,18 @@ func TestOpenRefusesBrokenAccessRules(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	cfg.Settings.HBA = []string{"host all all nonsense"}
 	n := newNode(t, cfg)
-	n.must(postgres.Task{Kind: postgres.TaskBootstrap})
-	_, err := n.try(postgres.Task{Kind: postgres.TaskOpen})
+	n.mustRun(postgres.Task{Kind: postgres.TaskBootstrap})
+	_, err := n.tryRun(postgres.Task{Kind: postgres.TaskOpen})
 	wantError(t, err, "pg_hba.conf has an error", "line 2")
-	if !n.look().Closed {
+	if !n.observe().Closed {
 		t.Error("the server counts as open")
 	}
 }
 
-// TestAccessFilesOfOurOwn: a bootstrap closes the access files in a folder of the user's. What was
-// in them comes back when the server is opened, and when the bootstrap has failed and the node
-// becomes a replica.
-func TestAccessFilesOfOurOwn(t *testing.T) {
+// TestUserAccessFilesAreRestored: a bootstrap replaces the access files in the user's folder. They
+// are restored when the server is opened, or when the bootstrap fails and the node becomes a
+// replica.
+func TestUserAccessFilesAreRestored(t *testing.T) {
 	const ident = "people joe postgres\n"
 	hba := strings.Join(testSettings("").HBA, "\n") + "\n"
 	with := func(name string) Config {
@@ -136,39 +141,39 @@ func TestAccessFilesOfOurOwn(t *testing.T) {
 		t.Helper()
 		h, _ := os.ReadFile(n.conf.HBAPath())
 		i, _ := os.ReadFile(n.cfg.ConfigDir + "/pg_ident.conf")
-		if n.look().Closed || !strings.HasPrefix(string(h), hba) || string(i) != ident {
-			t.Errorf("%s: closed %v, pg_hba.conf %q, pg_ident.conf %q", n.cfg.Name, n.look().Closed, h, i)
+		if n.observe().Closed || !strings.HasPrefix(string(h), hba) || string(i) != ident {
+			t.Errorf("%s: closed %v, pg_hba.conf %q, pg_ident.conf %q", n.cfg.Name, n.observe().Closed, h, i)
 		}
 	}
 	needServer(t)
 	a := newNode(t, with("a"))
-	a.must(postgres.Task{Kind: postgres.TaskBootstrap})
+	a.mustRun(postgres.Task{Kind: postgres.TaskBootstrap})
 	// The machine dies while the server is opened: one file is open, the other is closed.
 	if err := a.Kill("test"); err != nil {
 		t.Fatal(err)
 	}
 	mustWrite(t, a.cfg.ConfigDir+"/pg_ident.conf", ident)
 	for _, held := range []bool{false, true} {
-		a.must(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true, Closed: held})
-		if o := a.look(); !o.Closed || o.SQL == nil {
+		a.mustRun(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true, Closed: held})
+		if o := a.observe(); !o.Closed || o.SQL == nil {
 			t.Fatalf("the closed server after its start: %+v", o)
 		}
-		a.must(postgres.Task{Kind: postgres.TaskStop})
+		a.mustRun(postgres.Task{Kind: postgres.TaskStop})
 		mustWrite(t, a.cfg.ConfigDir+"/pg_ident.conf", ident)
 	}
-	a.must(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
-	a.must(postgres.Task{Kind: postgres.TaskOpen})
+	a.mustRun(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
+	a.mustRun(postgres.Task{Kind: postgres.TaskOpen})
 	check(a)
 
 	cfg := with("b")
 	cfg.PostBootstrap = "false"
 	b := newNode(t, cfg)
-	_, err := b.try(postgres.Task{Kind: postgres.TaskBootstrap})
+	_, err := b.tryRun(postgres.Task{Kind: postgres.TaskBootstrap})
 	wantError(t, err, "post_bootstrap")
-	b.must(postgres.Task{Kind: postgres.TaskStop})
-	b.must(postgres.Task{Kind: postgres.TaskWipe, Rename: true})
-	b.must(postgres.Task{Kind: postgres.TaskClone, Upstream: a.upstream()})
-	b.must(postgres.Task{Kind: postgres.TaskStart, Upstream: a.upstream()})
+	b.mustRun(postgres.Task{Kind: postgres.TaskStop})
+	b.mustRun(postgres.Task{Kind: postgres.TaskWipe, Rename: true})
+	b.mustRun(postgres.Task{Kind: postgres.TaskClone, Upstream: a.upstream()})
+	b.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: a.upstream()})
 	b.awaitStreaming()
 	check(b)
 }

@@ -20,19 +20,19 @@ import (
 type Callbacks struct {
 	scope            string
 	log              *slog.Logger
-	changes, reloads commandLine
+	changes, reloads commandRunner
 }
 
-// commandLine runs one command at a time.
-type commandLine struct {
+// commandRunner runs one command at a time.
+type commandRunner struct {
 	log *slog.Logger
 
 	mu      sync.Mutex
 	closed  bool
 	running *exec.Cmd     // nil: none
 	done    chan struct{} // closed when running was reaped
-	started chan struct{} // closed when the newest order has started, or never will
-	latest  uint64        // number of the newest order: older ones that have not begun are dropped
+	started chan struct{} // closed when the newest request has started, or never will
+	latest  uint64        // number of the newest request; older ones that have not started are dropped
 	wg      sync.WaitGroup
 }
 
@@ -41,7 +41,7 @@ func NewCallbacks(scope string, log *slog.Logger) *Callbacks {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
-	return &Callbacks{scope: scope, log: log, changes: commandLine{log: log}, reloads: commandLine{log: log}}
+	return &Callbacks{scope: scope, log: log, changes: commandRunner{log: log}, reloads: commandRunner{log: log}}
 }
 
 // Run starts command with the arguments action, role and scope, after ending the one that runs. It
@@ -63,7 +63,7 @@ func (c *Callbacks) Run(command, action, role string) {
 }
 
 // run starts argv after ending the command that runs.
-func (c *commandLine) run(argv []string) {
+func (c *commandRunner) run(argv []string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.closed {
@@ -77,9 +77,9 @@ func (c *commandLine) run(argv []string) {
 	go c.runNext(c.latest, previous, c.started, c.done, argv)
 }
 
-// runNext waits for the end of the command before it and then runs argv, unless a newer order has
-// come.
-func (c *commandLine) runNext(order uint64, previous <-chan struct{}, started, done chan<- struct{}, argv []string) {
+// runNext waits for the previous command to end and then runs argv, unless there is a newer
+// request.
+func (c *commandRunner) runNext(order uint64, previous <-chan struct{}, started, done chan<- struct{}, argv []string) {
 	defer c.wg.Done()
 	defer close(done)
 	if previous != nil {
@@ -124,7 +124,7 @@ func (c *commandLine) runNext(order uint64, previous <-chan struct{}, started, d
 }
 
 // killRunning ends the running command with its children. c.mu is held.
-func (c *commandLine) killRunning() {
+func (c *commandRunner) killRunning() {
 	if c.running != nil && c.running.Process != nil {
 		proc.KillTree(c.running.Process.Pid)
 	}
@@ -142,7 +142,7 @@ func (c *Callbacks) Wait(ctx context.Context) {
 func (c *Callbacks) WaitStarted(ctx context.Context) { c.changes.wait(ctx, &c.changes.started) }
 
 // wait waits for one of the channels of c.
-func (c *commandLine) wait(ctx context.Context, field *chan struct{}) {
+func (c *commandRunner) wait(ctx context.Context, field *chan struct{}) {
 	c.mu.Lock()
 	closed := *field
 	c.mu.Unlock()
@@ -161,7 +161,7 @@ func (c *Callbacks) Close() {
 	c.reloads.close()
 }
 
-func (c *commandLine) close() {
+func (c *commandRunner) close() {
 	c.mu.Lock()
 	c.closed = true
 	c.killRunning()

@@ -20,13 +20,13 @@ func awaitFile(t *testing.T, path, text string) string {
 	t.Helper()
 	ctx, cancel := testContext()
 	defer cancel()
-	look := proc.Pace{Next: time.Millisecond, Limit: 20 * time.Millisecond}
+	poll := proc.Pace{Next: time.Millisecond, Limit: 20 * time.Millisecond}
 	for {
 		raw, _ := os.ReadFile(path)
 		if strings.Contains(string(raw), text) {
 			return string(raw)
 		}
-		if !look.Wait(ctx, nil) {
+		if !poll.Wait(ctx, nil) {
 			t.Fatalf("%s holds %q, never %q", path, raw, text)
 		}
 	}
@@ -36,7 +36,10 @@ func TestCallbacks(t *testing.T) {
 	dir := t.TempDir()
 	out := filepath.Join(dir, "out")
 	mustWrite(t, filepath.Join(dir, "quick sh"), "#!/bin/sh\necho \"$@\" >> "+out+"\n")
-	mustWrite(t, filepath.Join(dir, "slow.sh"), "#!/bin/sh\necho \"slow $@\" >> "+out+"\nsleep 600 &\nwait\necho survived >> "+out+"\n")
+	mustWrite(
+		t, filepath.Join(dir, "slow.sh"),
+		"#!/bin/sh\necho \"slow $@\" >> "+out+"\nsleep 600 &\nwait\necho survived >> "+out+"\n",
+	)
 	var log strings.Builder
 	c := NewCallbacks("demo", slog.New(slog.NewTextHandler(&log, nil)))
 	defer c.Close()
@@ -51,7 +54,10 @@ func TestCallbacks(t *testing.T) {
 	}
 
 	// timeout(1) leaves the process group, and so do shells with job control.
-	mustWrite(t, filepath.Join(dir, "apart.sh"), "#!/bin/sh\ntimeout 600 sh -c 'echo apart $$ >> "+out+"; sleep 600' &\nwait\n")
+	mustWrite(
+		t, filepath.Join(dir, "apart.sh"),
+		"#!/bin/sh\ntimeout 600 sh -c 'echo apart $$ >> "+out+"; sleep 600' &\nwait\n",
+	)
 	c.Run(dir+"/apart.sh", "on_role_change", "primary")
 	fields := strings.Fields(awaitFile(t, out, "apart "))
 	pid, err := strconv.Atoi(fields[len(fields)-1])
@@ -84,8 +90,8 @@ func TestCallbacks(t *testing.T) {
 	c.Run("unclosed ' quote", "on_stop", "primary")
 	c.Run("/no/such/program", "on_stop", "primary")
 	c.Close()
-	if said := log.String(); strings.Contains(said, "callback failed") {
-		t.Errorf("it is no failure that a newer callback ends an older one:\n%s", said)
+	if logged := log.String(); strings.Contains(logged, "callback failed") {
+		t.Errorf("it is no failure that a newer callback ends an older one:\n%s", logged)
 	}
 	c.Run("'"+dir+"/quick sh' late", "on_stop", "primary")
 	if raw, _ := os.ReadFile(out); strings.Contains(string(raw), "late") {
@@ -123,8 +129,8 @@ func TestCallbackArgumentsAreNotLogged(t *testing.T) {
 		c.Run(command, "on_start", "primary")
 		c.Wait(t.Context())
 	}
-	if said := log.String(); strings.Contains(said, "S3") || strings.Count(said, "action=on_start") != 4 {
-		t.Errorf("the log:\n%s", said)
+	if logged := log.String(); strings.Contains(logged, "S3") || strings.Count(logged, "action=on_start") != 4 {
+		t.Errorf("the log:\n%s", logged)
 	}
 }
 

@@ -65,12 +65,12 @@ type Config struct {
 	Connector postgres.Connector // required; package agent sets it
 	Logger    *slog.Logger       // nil: no logging
 	Settings  postgres.Settings  // in force until the first Configure
-	// Now is the clock of postgres.Task.By. It need not be set for tasks that say when they were
-	// Asked, as those of a node do.
+	// Now is the clock of postgres.Task.By. It is not needed for tasks that set Asked, as a node's
+	// tasks do.
 	Now func() time.Time
-	// Launcher guards starts that make the server writable at once (postgres.Task.AsPrimary); nil:
-	// the node's fence, if it implements Launcher. Other servers become writable by a promotion, or
-	// by TaskOpen, before which the guard is told of them.
+	// Launcher guards starts that make the server writable at once (postgres.Task.AsPrimary). If it
+	// is nil, the node's fence is used if it implements Launcher. Other servers become writable by
+	// a promotion or by TaskOpen, and the guard is notified before that.
 	Launcher Launcher
 }
 
@@ -101,15 +101,15 @@ type BootstrapMethod struct {
 	Command string   // shell-split; it gets --scope and --datadir
 	Args    []string // follow, as --name=value
 	Plain   bool     // --scope and --datadir are left out
-	// KeepRecovery: the recovery target is what the command has left in postgresql.auto.conf and
-	// recovery.signal, as backup tools do. Otherwise Recovery sets it, with PostgreSQL's recovery
-	// settings; nil: the server starts as after a crash.
+	// KeepRecovery takes the recovery target from the postgresql.auto.conf and recovery.signal that
+	// the command left, as backup tools do. Otherwise Recovery holds PostgreSQL's recovery
+	// settings. If that is nil, the server starts as after a crash.
 	KeepRecovery bool
 	Recovery     map[string]string
 }
 
-// forbiddenInitDB would defeat what the agent does itself.
-var forbiddenInitDB = []string{"pgdata", "nosync", "no-sync", "pwfile", "sync-only", "version"}
+// forbiddenInitDBOptions conflict with what the agent does itself.
+var forbiddenInitDBOptions = []string{"pgdata", "nosync", "no-sync", "pwfile", "sync-only", "version"}
 
 func (c *Config) setDefaults() {
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
@@ -138,9 +138,9 @@ func (c *Config) setDefaults() {
 	}
 }
 
-// placeFiles decides where the agent's own files go. displaced reports that StateDir is a
+// resolveStatePaths decides where the agent's own files go. displaced reports that StateDir is a
 // substitute for the parent of the data directory.
-func (c *Config) placeFiles() (displaced bool, err error) {
+func (c *Config) resolveStatePaths() (displaced bool, err error) {
 	if c.StateDir == "" {
 		if c.StateDir, displaced, err = datadir.FindStateDir(c.DataDir, c.Name); err != nil {
 			return false, err
@@ -149,18 +149,17 @@ func (c *Config) placeFiles() (displaced bool, err error) {
 	if displaced {
 		c.Logger.Info("the agent's files are not in the parent of the data directory", "folder", c.StateDir)
 	}
-	c.LogFile = cmp.Or(c.LogFile, c.beside(".log"))
-	c.PgPass = cmp.Or(c.PgPass, c.beside(".pgpass"))
+	c.LogFile = cmp.Or(c.LogFile, c.stateFilePath(".log"))
+	c.PgPass = cmp.Or(c.PgPass, c.stateFilePath(".pgpass"))
 	return displaced, nil
 }
 
-// beside names one of the agent's own files.
-func (c *Config) beside(suffix string) string {
+// stateFilePath returns the path of one of the agent's own files.
+func (c *Config) stateFilePath(suffix string) string {
 	return datadir.Beside(c.StateDir, c.DataDir, suffix)
 }
 
-// includesItself reports whether CustomConf is the very file that is to include it, be it by a
-// link.
+// includesItself reports whether CustomConf is, or links to, the file that would include it.
 func (c *Config) includesItself() bool {
 	if c.CustomConf == "" {
 		return false
@@ -188,14 +187,16 @@ func (c *Config) validate() error {
 	need(c.Scope != "", "Scope is empty")
 	need(c.Replication.Username != "", "Replication.Username is empty")
 	need(c.Connector != nil, "Connector is nil")
-	need(!c.includesItself(), "custom_conf names %s, which the agent writes: the file would include itself (hint: rename your file)", c.CustomConf)
+	need(!c.includesItself(), "custom_conf names %s, which the agent writes: "+
+		"the file would include itself (hint: rename your file)", c.CustomConf)
 	need(c.Port > 0 && c.Port < 65536, "port %d is not between 1 and 65535", c.Port)
 	for _, r := range []Credentials{c.Superuser, c.Replication, c.Rewind} {
-		need(!strings.ContainsAny(r.Password, "\n\x00"), "the password of %s contains a line break or a zero byte, which a password file cannot store", r.Username)
+		need(!strings.ContainsAny(r.Password, "\n\x00"),
+			"the password of %s contains a line break or a zero byte, which a password file cannot store", r.Username)
 	}
 	for _, o := range c.InitDB {
 		name, _, _ := strings.Cut(strings.TrimLeft(o, "-"), "=")
-		for _, f := range forbiddenInitDB {
+		for _, f := range forbiddenInitDBOptions {
 			need(name != f, "initdb option %q is not allowed: the agent sets it itself", f)
 		}
 	}

@@ -31,16 +31,16 @@ func (i *Instance) Reconfigure(ctx context.Context, s postgres.Settings) (reload
 	if r == nil {
 		return false, nil
 	}
-	if err := i.catchUp(ctx); err != nil {
+	if err := i.checkAdoptedConfig(ctx); err != nil {
 		return false, fmt.Errorf("configure: %w", err)
 	}
 	changed, err := i.conf.Adapt(ctx)
 	if err != nil {
 		return false, fmt.Errorf("configure: %w", err)
 	}
-	if changed = i.reloadDue.Swap(false) || changed; changed {
+	if changed = i.needsReload.Swap(false) || changed; changed {
 		if err := i.reload(ctx, r); err != nil {
-			i.reloadDue.Store(true)
+			i.needsReload.Store(true)
 			return false, fmt.Errorf("configure: %w", err)
 		}
 		i.conf.BackUpConf()
@@ -48,31 +48,31 @@ func (i *Instance) Reconfigure(ctx context.Context, s postgres.Settings) (reload
 	return changed, nil
 }
 
-// catchUp finds out, once, whether a server that was adopted has read what an earlier agent had
-// written: that one may have died before it told the server.
-func (i *Instance) catchUp(ctx context.Context) error {
-	if !i.adopted.Load() {
+// checkAdoptedConfig checks, once, whether an adopted server has loaded the files that an earlier
+// agent wrote. That agent may have died before the reload.
+func (i *Instance) checkAdoptedConfig(ctx context.Context) error {
+	if !i.needsAdoptedConfigCheck.Load() {
 		return nil
 	}
-	answer, err := loadTime(ctx, i.door.Ask)
+	answer, err := configLoadTime(ctx, i.localConn.Ask)
 	if err != nil {
-		return nil // the next Configure asks again
+		return nil // the next Configure retries
 	}
 	seconds, err := strconv.ParseFloat(answer, 64)
 	if err != nil {
 		return fmt.Errorf("query the server's configuration load time: %w", err)
 	}
-	if !i.adopted.CompareAndSwap(true, false) { // it is being opened by us
+	if !i.needsAdoptedConfigCheck.CompareAndSwap(true, false) { // this agent is opening the server
 		return nil
 	}
-	due, err := i.conf.Unread(time.UnixMicro(int64(seconds * 1e6)))
+	needsReload, err := i.conf.Unread(time.UnixMicro(int64(seconds * 1e6)))
 	if err != nil {
-		i.adopted.Store(true)
+		i.needsAdoptedConfigCheck.Store(true)
 		return err
 	}
-	if due {
+	if needsReload {
 		i.log.Info("reloading the server: it has not read its latest configuration")
-		i.reloadDue.Store(true)
+		i.needsReload.Store(true)
 	}
 	return nil
 }
@@ -81,17 +81,17 @@ func (i *Instance) catchUp(ctx context.Context) error {
 // name, such as a renewed certificate, may have changed. The next start also retries settings that
 // made an earlier start fail.
 func (i *Instance) ReloadNext() {
-	i.reloadDue.Store(true)
+	i.needsReload.Store(true)
 	i.conf.TryAgain()
 }
 
-// reload sends SIGHUP and waits until the postmaster has read its files. Only a session that begins
-// afterwards can tell: it has the postmaster's load time. If nobody can be asked, the reload goes
-// on unwatched.
+// reload sends SIGHUP and waits until the postmaster has read its files. Only a new session shows
+// that, because it inherits the postmaster's load time. If the server cannot be queried, reload
+// does not wait.
 func (i *Instance) reload(ctx context.Context, r *process.Run) error {
-	before, err := loadTime(ctx, i.door.Ask)
+	before, err := configLoadTime(ctx, i.localConn.Ask)
 	if err != nil {
-		defer i.door.KnockSoon()
+		defer i.localConn.KnockSoon()
 		return r.Signal(unix.SIGHUP)
 	}
 	if err := r.Signal(unix.SIGHUP); err != nil {
@@ -100,13 +100,13 @@ func (i *Instance) reload(ctx context.Context, r *process.Run) error {
 	return i.awaitReload(ctx, r, before)
 }
 
-// awaitReload ends as well when nobody lets the agent in any more: then the server has read its
-// files, and the new pg_hba.conf keeps us out.
+// awaitReload waits until the load time differs from before. It also returns if the agent is locked
+// out, which proves that the server has loaded a new pg_hba.conf.
 func (i *Instance) awaitReload(ctx context.Context, r *process.Run, before string) error {
-	look := proc.Pace{Next: 2 * time.Millisecond, Limit: 50 * time.Millisecond}
+	poll := proc.Pace{Next: 2 * time.Millisecond, Limit: 50 * time.Millisecond}
 	var lastErr error
-	for look.Wait(ctx, r.Ended) {
-		now, err := loadTime(ctx, i.door.Ask)
+	for poll.Wait(ctx, r.Ended) {
+		now, err := configLoadTime(ctx, i.localConn.Ask)
 		if err == nil && now != before {
 			return nil
 		}
@@ -121,9 +121,9 @@ func (i *Instance) awaitReload(ctx context.Context, r *process.Run, before strin
 	return fmt.Errorf("reload: the server has not read its configuration: %w", context.Cause(ctx))
 }
 
-// loadTime asks when the postmaster read its configuration. Only a fresh connection can tell.
-func loadTime(ctx context.Context, ask conf.Asker) (string, error) {
-	rows, err := ask(ctx, "SELECT extract(epoch FROM pg_conf_load_time())")
+// configLoadTime queries when the postmaster read its configuration. It needs a new connection.
+func configLoadTime(ctx context.Context, query conf.Asker) (string, error) {
+	rows, err := query(ctx, "SELECT extract(epoch FROM pg_conf_load_time())")
 	if err != nil {
 		return "", err
 	}

@@ -21,17 +21,18 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
-// TestCrashWithOrphans kills only the postmaster: a backend in a loop goes on and commits, until
-// the next start sweeps it.
+// TestCrashWithOrphans kills only the postmaster. A backend in a loop keeps committing until the
+// next start kills it.
 func TestCrashWithOrphans(t *testing.T) {
-	n := founded(t, testConfig(t, needServer(t), "a"))
-	if _, err := n.try(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate, Leftovers: true}); err == nil {
+	n := newPrimary(t, testConfig(t, needServer(t), "a"))
+	_, err := n.tryRun(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate, Leftovers: true})
+	if err == nil {
 		t.Fatal("a sweep of leftovers has stopped a running server")
 	}
 	n.sql("CREATE TABLE public.work (n int)")
 	ctx, cancel := testContext()
 	defer cancel()
-	conn, err := n.door.Connect(ctx, session.Long)
+	conn, err := n.localConn.Connect(ctx, session.Long)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,7 +41,9 @@ func TestCrashWithOrphans(t *testing.T) {
 	go func() {
 		busy <- conn.Exec(ctx, "DO $$ BEGIN LOOP INSERT INTO public.work VALUES (1); COMMIT; END LOOP; END $$")
 	}()
-	n.eventually("rows", func(postgres.Observation) bool { return n.sql("SELECT count(*) > 10 FROM public.work") == "t" })
+	n.eventually("rows", func(postgres.Observation) bool {
+		return n.sql("SELECT count(*) > 10 FROM public.work") == "t"
+	})
 	r := n.server.Running()
 	if err := unix.Kill(r.ID.PID, unix.SIGKILL); err != nil {
 		t.Fatal(err)
@@ -52,14 +55,14 @@ func TestCrashWithOrphans(t *testing.T) {
 	if left, err := n.server.Orphans(); err != nil || len(left) == 0 {
 		t.Fatal("the crash left no orphans: this test proves nothing")
 	}
-	if o := n.look(); o.Postmaster != nil || o.SQL != nil || o.Control.State != postgres.ControlInProduction {
+	if o := n.observe(); o.Postmaster != nil || o.SQL != nil || o.Control.State != postgres.ControlInProduction {
 		t.Errorf("after the crash: %+v", o)
 	}
-	n.must(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true, Slots: []string{"b"}})
+	n.mustRun(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true, Slots: []string{"b"}})
 	if err := <-busy; err == nil {
 		t.Error("the orphan's client was told success")
 	}
-	o := n.look()
+	o := n.observe()
 	if o.SQL == nil || o.SQL.InRecovery || o.SQL.Timeline != 1 || len(o.SQL.Slots) != 1 {
 		t.Errorf("after the restart: %+v %+v", o, o.SQL)
 	}
@@ -68,11 +71,11 @@ func TestCrashWithOrphans(t *testing.T) {
 	}
 }
 
-// TestBackendIsKilled: the postmaster lives and starts anew, and nothing but the end of the agent's
-// own session tells of it at that moment.
+// TestBackendIsKilled: the postmaster survives and reinitializes. The only immediate sign of that
+// is the end of the agent's own session.
 func TestBackendIsKilled(t *testing.T) {
-	n := founded(t, testConfig(t, needServer(t), "a"))
-	n.look() // from now on there is a session
+	n := newPrimary(t, testConfig(t, needServer(t), "a"))
+	n.observe() // from now on there is a session
 	was := n.server.Running().ID
 	pid, err := strconv.Atoi(n.busyBackend())
 	if err != nil {
@@ -86,7 +89,7 @@ func TestBackendIsKilled(t *testing.T) {
 		if p != was {
 			t.Errorf("told of the server of postmaster %+v, want %+v", p, was)
 		}
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		t.Fatal("nothing was told")
 	}
 	o := n.eventually("to be answered again", func(o postgres.Observation) bool { return o.SQL != nil })
@@ -94,8 +97,11 @@ func TestBackendIsKilled(t *testing.T) {
 		t.Errorf("postmaster %+v, want %+v", *o.Postmaster, was)
 	}
 
-	// A session that we give up ourselves tells nothing.
-	own := n.sql("SELECT pid FROM pg_stat_activity WHERE application_name = '" + session.Heartbeat + "' AND pid <> pg_backend_pid()")
+	// A session that the agent closes itself is not reported.
+	own := n.sql(
+		"SELECT pid FROM pg_stat_activity WHERE application_name = '" + session.Heartbeat +
+			"' AND pid <> pg_backend_pid()",
+	)
 	n.observer.Close()
 	if pid, err = strconv.Atoi(own); err != nil {
 		t.Fatalf("our session: %q", own)
@@ -116,7 +122,7 @@ func (n *node) busyBackend() string {
 	n.t.Helper()
 	ctx, cancel := testContext()
 	defer cancel()
-	conn, err := n.door.Connect(ctx, session.Long)
+	conn, err := n.localConn.Connect(ctx, session.Long)
 	if err != nil {
 		n.t.Fatal(err)
 	}
@@ -129,7 +135,7 @@ func (n *node) busyBackend() string {
 }
 
 func TestKillEndsEverything(t *testing.T) {
-	n := founded(t, testConfig(t, needServer(t), "a"))
+	n := newPrimary(t, testConfig(t, needServer(t), "a"))
 	if err := n.Kill("test"); err != nil {
 		t.Fatal(err)
 	}
@@ -140,7 +146,7 @@ func TestKillEndsEverything(t *testing.T) {
 	if err := n.Kill("nothing runs"); err != nil {
 		t.Errorf("second Kill: %v", err)
 	}
-	out := n.must(postgres.Task{Kind: postgres.TaskStop})
+	out := n.mustRun(postgres.Task{Kind: postgres.TaskStop})
 	if out.Clean {
 		t.Error("a killed server counts as clean")
 	}
@@ -148,15 +154,15 @@ func TestKillEndsEverything(t *testing.T) {
 
 func TestAdoption(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
-	a := founded(t, cfg)
+	a := newPrimary(t, cfg)
 	b := standbyOf(t, a, "b")
 	_, err := New(cfg)
 	wantError(t, err, "two agents", "another agent manages")
-	was := *b.look().Postmaster
-	b.detach() // the agent dies, the server goes on
+	was := *b.observe().Postmaster
+	b.detach() // the agent dies, the server keeps running
 
 	again := newNode(t, b.cfg)
-	o := again.look()
+	o := again.observe()
 	if o.Postmaster == nil || *o.Postmaster != was || o.SQL == nil || !o.SQL.InRecovery {
 		t.Fatalf("not adopted: %+v", o)
 	}
@@ -171,15 +177,15 @@ func TestAdoption(t *testing.T) {
 	if string(before) != string(after) {
 		t.Errorf("a restarted agent changed the configuration from\n%s\nto\n%s", before, after)
 	}
-	again.must(postgres.Task{Kind: postgres.TaskStop})
+	again.mustRun(postgres.Task{Kind: postgres.TaskStop})
 	if exit := again.awaitExit(); exit.Postmaster != was {
 		t.Errorf("exit %+v of an adopted postmaster, want %+v", exit, was)
 	}
 }
 
-// TestStrangersPid: after a reboot another program may have the pid that postmaster.pid names.
-func TestStrangersPid(t *testing.T) {
-	n := founded(t, testConfig(t, needServer(t), "a"))
+// TestReusedPID: after a reboot another program may have the pid that postmaster.pid names.
+func TestReusedPID(t *testing.T) {
+	n := newPrimary(t, testConfig(t, needServer(t), "a"))
 	raw, err := os.ReadFile(n.server.PidFilePath())
 	if err != nil {
 		t.Fatal(err)
@@ -189,29 +195,29 @@ func TestStrangersPid(t *testing.T) {
 	}
 	n.awaitExit()
 	_, rest, _ := strings.Cut(string(raw), "\n")
-	mustWrite(t, n.server.PidFilePath(), itoa(os.Getpid())+"\n"+rest)
-	if o := n.look(); o.Postmaster != nil {
+	mustWrite(t, n.server.PidFilePath(), strconv.Itoa(os.Getpid())+"\n"+rest)
+	if o := n.observe(); o.Postmaster != nil {
 		t.Fatalf("took this test for a postmaster: %+v", o.Postmaster)
 	}
-	n.must(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
+	n.mustRun(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
 }
 
 func TestStartFailures(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
-	n := founded(t, cfg)
-	_, err := n.try(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
+	n := newPrimary(t, cfg)
+	_, err := n.tryRun(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
 	wantError(t, err, "is already running")
-	n.must(postgres.Task{Kind: postgres.TaskStop})
+	n.mustRun(postgres.Task{Kind: postgres.TaskStop})
 	n.awaitExit()
 
 	t.Run("port in use", func(t *testing.T) {
-		l, err := net.Listen("tcp4", "127.0.0.1:"+itoa(cfg.Port))
+		l, err := net.Listen("tcp4", "127.0.0.1:"+strconv.Itoa(cfg.Port))
 		if err != nil {
 			t.Fatal(err)
 		}
 		defer l.Close()
-		_, err = n.try(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
-		wantError(t, err, "port "+itoa(cfg.Port)+" is in use by another program", "exit status 1")
+		_, err = n.tryRun(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
+		wantError(t, err, "port "+strconv.Itoa(cfg.Port)+" is in use by another program", "exit status 1")
 		n.awaitExit()
 	})
 	t.Run("wrong setting", func(t *testing.T) {
@@ -220,11 +226,11 @@ func TestStartFailures(t *testing.T) {
 		changed := n.settings()
 		changed.Parameters = map[string]string{"ssl": "on", "ssl_cert_file": "missing.crt"}
 		n.conf.Set(changed)
-		_, err := n.try(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
+		_, err := n.tryRun(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
 		wantError(t, err, "missing.crt", "hint")
 		select {
 		case <-n.server.Exits():
-		case <-time.After(patience):
+		case <-time.After(testTimeout):
 			t.Error("no exit was told")
 		}
 	})
@@ -234,7 +240,7 @@ func TestStartFailures(t *testing.T) {
 		changed := n.settings()
 		changed.Parameters = map[string]string{"logging_collector": "on", "shared_preload_libraries": "no_such_library"}
 		n.conf.Set(changed)
-		_, err := n.try(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
+		_, err := n.tryRun(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
 		wantError(t, err, "no_such_library")
 		n.awaitExit()
 	})
@@ -248,16 +254,17 @@ func TestStartFailures(t *testing.T) {
 		})
 		if err != nil { // it may have been faster
 			wantError(t, err, errStopped.Error())
-			if o := n.look(); o.Postmaster != nil {
+			if o := n.observe(); o.Postmaster != nil {
 				t.Errorf("still there: %+v", o)
 			}
 		}
 	})
 }
 
-// TestStopLadder hangs the server: a fast shutdown cannot end it, the deadline does.
-func TestStopLadder(t *testing.T) {
-	n := founded(t, testConfig(t, needServer(t), "a"))
+// TestStopEscalatesAtDeadline freezes the server. A fast shutdown cannot end it, but the deadline
+// does.
+func TestStopEscalatesAtDeadline(t *testing.T) {
+	n := newPrimary(t, testConfig(t, needServer(t), "a"))
 	pid := n.server.Running().ID.PID
 	if err := unix.Kill(pid, unix.SIGSTOP); err != nil {
 		t.Fatal(err)
@@ -280,19 +287,19 @@ func TestStopLadder(t *testing.T) {
 }
 
 func TestBusy(t *testing.T) {
-	n := founded(t, testConfig(t, needServer(t), "a"))
+	n := newPrimary(t, testConfig(t, needServer(t), "a"))
 	err := error(nil)
 	changed := n.settings()
 	changed.BeforeStop = "sh -c true"
 	n.conf.Set(changed)
-	n.task.Lock()
-	_, err = n.try(postgres.Task{Kind: postgres.TaskCheckpoint})
-	n.task.Unlock()
+	n.taskMu.Lock()
+	_, err = n.tryRun(postgres.Task{Kind: postgres.TaskCheckpoint})
+	n.taskMu.Unlock()
 	wantError(t, err, ErrBusy.Error())
 }
 
 func TestConfigure(t *testing.T) {
-	n := founded(t, testConfig(t, needServer(t), "a"))
+	n := newPrimary(t, testConfig(t, needServer(t), "a"))
 	s := n.settings()
 	s.Parameters = map[string]string{
 		"unix_socket_directories": s.Parameters["unix_socket_directories"], "fsync": "off", "shared_buffers": "17MB",
@@ -309,13 +316,13 @@ func TestConfigure(t *testing.T) {
 	if got := n.sql("SELECT count(*) FROM pg_hba_file_rules WHERE 'nobody' = ANY (user_name)"); got != "1" {
 		t.Errorf("rules: %s", got)
 	}
-	o := n.look()
+	o := n.observe()
 	if o.PendingRestart["max_connections"] != [2]string{"30", "33"} || o.PendingRestart["shared_buffers"][1] != "17MB" {
 		t.Errorf("pending: %v", o.PendingRestart)
 	}
-	n.must(postgres.Task{Kind: postgres.TaskStop})
-	n.must(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
-	if o := n.look(); len(o.PendingRestart) != 0 {
+	n.mustRun(postgres.Task{Kind: postgres.TaskStop})
+	n.mustRun(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
+	if o := n.observe(); len(o.PendingRestart) != 0 {
 		t.Errorf("pending after a restart: %v", o.PendingRestart)
 	}
 	if got := n.sql("SELECT current_setting('max_connections')"); got != "33" {
@@ -334,26 +341,28 @@ func TestMajors(t *testing.T) {
 	pgtest.RunAll(t, func(t *testing.T, binDir string) {
 		cfg := testConfig(t, binDir, "a")
 		cfg.Settings.KeepDiverged = 1 << 30
-		a := founded(t, cfg)
+		a := newPrimary(t, cfg)
 		b := standbyOf(t, a, "b")
 		end := stopUnderLoad(t, a)
-		b.eventually("the end of the log", func(o postgres.Observation) bool { return o.SQL != nil && o.SQL.Position().LSN >= end })
-		b.must(postgres.Task{Kind: postgres.TaskPromote})
-		b.must(postgres.Task{Kind: postgres.TaskCheckpoint})
-		leader := a.must(postgres.Task{Kind: postgres.TaskLineage, Upstream: b.upstream()}).Lineage
-		a.must(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true}) // diverges
+		b.eventually("the end of the WAL", func(o postgres.Observation) bool {
+			return o.SQL != nil && o.SQL.Position().LSN >= end
+		})
+		b.mustRun(postgres.Task{Kind: postgres.TaskPromote})
+		b.mustRun(postgres.Task{Kind: postgres.TaskCheckpoint})
+		leader := a.mustRun(postgres.Task{Kind: postgres.TaskLineage, Upstream: b.upstream()}).Lineage
+		a.mustRun(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true}) // diverges
 		a.sql("CREATE TABLE public.lost (n int)")
-		a.must(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate})
-		a.must(postgres.Task{Kind: postgres.TaskRewind, Upstream: b.upstream(), Lineage: leader})
-		keepsDiscarded(t, a)
-		a.must(postgres.Task{Kind: postgres.TaskStart, Upstream: b.upstream()})
+		a.mustRun(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate})
+		a.mustRun(postgres.Task{Kind: postgres.TaskRewind, Upstream: b.upstream(), Lineage: leader})
+		checkDiscardedWALReport(t, a)
+		a.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: b.upstream()})
 		a.eventually("streaming on timeline 2", streamsOn(2))
 	})
 }
 
-// keepsDiscarded follows the report beside the log that a rewind has thrown away: it names the
-// transaction, and a command that shows it.
-func keepsDiscarded(t *testing.T, n *node) {
+// checkDiscardedWALReport checks the report on the WAL that a rewind discarded. It must name the
+// transaction and a command that shows it.
+func checkDiscardedWALReport(t *testing.T, n *node) {
 	t.Helper()
 	reports, err := filepath.Glob(n.cfg.DataDir + ".diverged/timeline-1-from-*/report.txt")
 	if err != nil || len(reports) != 1 {
@@ -365,18 +374,19 @@ func keepsDiscarded(t *testing.T, n *node) {
 	}
 	_, command, _ := strings.Cut(string(text), "pg_waldump ")
 	command, _, _ = strings.Cut(command, "\n")
-	// it fails where the log ends
+	// pg_waldump fails at the end of the WAL.
 	out, _ := exec.Command(filepath.Join(n.cfg.BinDir, "pg_waldump"), strings.Fields(command)...).CombinedOutput()
-	if !strings.Contains(string(text), "transactions: 1 committed, from 20") || strings.Count(string(out), "desc: COMMIT") != 1 {
+	if !strings.Contains(string(text), "transactions: 1 committed, from 20") ||
+		strings.Count(string(out), "desc: COMMIT") != 1 {
 		t.Errorf("%s\n%s", text, out)
 	}
 }
 
-// An agent without a file descriptor left sees nothing; that is no proof that the server is gone,
-// nor that nothing of it is left.
-func TestBlindLook(t *testing.T) {
-	n := founded(t, testConfig(t, needServerAlone(t), "a"))
-	n.look() // so that the connection is there
+// An agent that is out of file descriptors can observe nothing. That does not prove that the server
+// or its orphans are gone.
+func TestObserveWithoutFileDescriptors(t *testing.T) {
+	n := newPrimary(t, testConfig(t, needServerAlone(t), "a"))
+	n.observe() // so that the connection is there
 	want := n.server.Running().ID
 	var before unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &before); err != nil {
@@ -401,12 +411,12 @@ func TestBlindLook(t *testing.T) {
 	n.eventually("to see again", func(o postgres.Observation) bool { return o.Postmaster != nil })
 }
 
-// TestEndsByItself: the folder of a new tablespace is missing on the standby. It ends over that
-// each time that it has let clients in, and says why.
-func TestEndsByItself(t *testing.T) {
-	a := founded(t, testConfig(t, needServer(t), "a"))
+// TestExitReportsCause: the folder of a new tablespace is missing on the standby. The server exits
+// each time after it has admitted clients, and the exit reports why.
+func TestExitReportsCause(t *testing.T) {
+	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	b := standbyOf(t, a, "b")
-	b.must(postgres.Task{Kind: postgres.TaskFollow})
+	b.mustRun(postgres.Task{Kind: postgres.TaskFollow})
 	b.eventually("no receiver", func(o postgres.Observation) bool { return o.SQL != nil && o.SQL.Receiver == nil })
 	place := filepath.Join(t.TempDir(), "space")
 	mustWrite(t, place+"/x", "")
@@ -417,43 +427,45 @@ func TestEndsByItself(t *testing.T) {
 	if err := os.Rename(place, place+".a"); err != nil {
 		t.Fatal(err)
 	}
-	_, _ = b.try(postgres.Task{Kind: postgres.TaskFollow, Upstream: a.upstream()}) // it may end before it answers
-	if e := b.awaitExit(); !strings.Contains(e.Problem, `"`+place+`" does not exist`) || !strings.Contains(e.Problem, "create that folder") {
+	_, _ = b.tryRun(postgres.Task{Kind: postgres.TaskFollow, Upstream: a.upstream()}) // it may end before it answers
+	e := b.awaitExit()
+	if !strings.Contains(e.Problem, `"`+place+`" does not exist`) ||
+		!strings.Contains(e.Problem, "create that folder") {
 		t.Errorf("exit: %+v", e)
 	}
 	mustWrite(t, place+"/x", "")
 	if err := os.Remove(place + "/x"); err != nil {
 		t.Fatal(err)
 	}
-	b.must(postgres.Task{Kind: postgres.TaskStart, Upstream: a.upstream()})
+	b.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: a.upstream()})
 	b.awaitStreaming()
-	b.must(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate})
+	b.mustRun(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate})
 	if e := b.awaitExit(); e.Problem != "" {
 		t.Errorf("told to end: %+v", e)
 	}
 }
 
-// TestOtherLanguage: hints are found by English words. A server that did not start is started with
-// those, and has its own again once it runs.
+// TestOtherLanguage: hints match English messages. After a failed start the server is started with
+// English messages, and gets its configured language back once it runs.
 func TestOtherLanguage(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	cfg.Settings.Parameters["lc_messages"] = "C.UTF-8" // stands for any language: not every machine has another
-	n := founded(t, cfg)
-	n.must(postgres.Task{Kind: postgres.TaskStop})
+	n := newPrimary(t, cfg)
+	n.mustRun(postgres.Task{Kind: postgres.TaskStop})
 	n.awaitExit()
-	l, err := net.Listen("tcp4", "127.0.0.1:"+itoa(cfg.Port))
+	l, err := net.Listen("tcp4", "127.0.0.1:"+strconv.Itoa(cfg.Port))
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = n.try(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
+	_, err = n.tryRun(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
 	wantError(t, err, "port")
-	_, err = n.try(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
+	_, err = n.tryRun(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
 	wantError(t, err, "port")
 	if conf, _ := os.ReadFile(n.conf.Path(".conf")); !strings.Contains(string(conf), "\nlc_messages = 'C'\n") {
 		t.Errorf("the second start has no English messages:\n%s", conf)
 	}
 	_ = l.Close()
-	n.must(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
+	n.mustRun(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
 	n.eventually("its own language", func(postgres.Observation) bool {
 		return n.sql("SELECT reset_val FROM pg_settings WHERE name = 'lc_messages'") == "C.UTF-8" ||
 			n.sql("SELECT setting FROM pg_file_settings WHERE name = 'lc_messages' AND applied") == "C.UTF-8"

@@ -10,9 +10,12 @@
 //
 // # Observations, tasks and exits
 //
-//	o := inst.Observe(ctx)                         // one time-limited snapshot; what could not be seen is absent
-//	out, err := inst.Run(ctx, task, func(p postgres.Phase) { … }) // one task at a time, with milestones
-//	exit := <-inst.Exits()                         // the end of a postmaster, whoever started it
+//	// One time-limited snapshot. What could not be observed is absent.
+//	o := inst.Observe(ctx)
+//	// One task at a time, with milestones.
+//	out, err := inst.Run(ctx, task, func(p postgres.Phase) { … })
+//	// The exit of a postmaster, even one that the agent did not start.
+//	exit := <-inst.Exits()
 //
 // An observation reads the files of the data directory and makes one SQL round trip over a
 // persistent connection. While nothing changes, it starts no program. The end of that connection's
@@ -24,23 +27,22 @@
 //
 // # What a crash leaves
 //
-// A postmaster that is killed leaves children that go on answering clients, and a shared memory
-// segment. So each start, and each stop, first sweeps: it kills every server process whose working
-// directory is the data directory, and waits until nobody uses the segment. Lock files of sockets
-// that name a zombie, or no process, are removed as well.
+// A killed postmaster leaves a shared memory segment, and children that keep serving clients. So
+// every start and stop first sweeps: it kills every server process whose working directory is the
+// data directory, and waits until the segment is unused. It also removes socket lock files that
+// name a zombie or no process.
 //
-// A clone, rewind, bootstrap or wipe that was interrupted leaves a marker beside the data
-// directory, and such a directory is never started (DataDirUnfinished). The marker is removed after
-// the first successful start, or with the last file. It names the folder and the PG_VERSION that it
-// is about: what somebody has put in their place is left alone (DataDirForeign) until the marker is
-// deleted, or the directory emptied.
+// An interrupted clone, rewind, bootstrap or wipe leaves a marker beside the data directory, and
+// such a directory is never started (DataDirUnfinished). The marker is removed after the first
+// successful start, or with the last file. It identifies the folder and the PG_VERSION that it
+// refers to. Data that has replaced them is left alone (DataDirForeign) until the marker is deleted
+// or the directory is emptied.
 //
 // # Closed servers
 //
-// A new cluster is made by initdb and populated before anybody has the right to lead it. Its server
-// therefore runs closed: pg_hba.conf accepts the superuser, over the Unix socket, from the
-// operating system account that owns the server, and nobody else. TaskOpen puts the real file in
-// place.
+// A new cluster is created by initdb and populated before any node has the right to lead it. Its
+// server therefore runs closed: pg_hba.conf accepts only the superuser, over the Unix socket, from
+// the operating system account that owns the server. TaskOpen puts the real file in place.
 //
 // A primary that has crashed may be started closed, too (Task.Closed): standbys stream from it, and
 // no client reads data that no standby has.

@@ -12,7 +12,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgxdriver"
 )
 
-// A clone refuses a data directory that holds somebody's files. Nothing is started here: the
+// A clone refuses a data directory that holds unrelated files. Nothing is started here: the
 // programs are stand-ins.
 func Example() {
 	dir, err := os.MkdirTemp("", "example")
@@ -44,8 +44,12 @@ func Example() {
 	_, err = inst.Run(ctx, postgres.Task{
 		Kind: postgres.TaskClone, Upstream: &postgres.Upstream{Name: "node2", Host: "10.0.0.2", Port: 5432},
 	}, nil)
-	fmt.Println(strings.ReplaceAll(err.Error(), dir, "…"))
+	message, hint, _ := strings.Cut(strings.ReplaceAll(err.Error(), dir, "…"), " (hint: ")
+	fmt.Println(strings.Replace(message, "overwritten: ", "overwritten:\n", 1))
+	fmt.Println("hint:", strings.TrimSuffix(hint, ")"))
 	// Output:
 	// data directory: foreign - runs: false
-	// clone: the data directory is foreign and is not overwritten: …/data is not empty and holds no PostgreSQL cluster (hint: is postgresql.data_dir right? Nothing was changed in it)
+	// clone: the data directory is foreign and is not overwritten:
+	// …/data is not empty and holds no PostgreSQL cluster
+	// hint: is postgresql.data_dir right? Nothing was changed in it
 }

@@ -26,7 +26,7 @@ func (i *Instance) follow(ctx context.Context, t postgres.Task) error {
 	if r == nil {
 		return errors.New("the server is not running")
 	}
-	conn, err := i.door.Connect(ctx, session.Long)
+	conn, err := i.localConn.Connect(ctx, session.Long)
 	if err != nil {
 		return fmt.Errorf("connect: %w", err)
 	}
@@ -61,26 +61,29 @@ func (i *Instance) follow(ctx context.Context, t postgres.Task) error {
 	if err := r.Signal(unix.SIGHUP); err != nil {
 		return fmt.Errorf("reload: %w", err)
 	}
-	return i.awaitStream(ctx, r, conn, st)
+	return i.awaitUpstreamSettings(ctx, r, conn, st)
 }
 
-// awaitStream returns when the server has taken the new upstream over.
-func (i *Instance) awaitStream(ctx context.Context, r *process.Run, conn postgres.Conn, want conf.Stream) error {
-	look := proc.Pace{Next: 2 * time.Millisecond, Limit: 50 * time.Millisecond}
-	for look.Wait(ctx, r.Ended) {
+// awaitUpstreamSettings returns when the server has loaded the settings for the new upstream.
+func (i *Instance) awaitUpstreamSettings(
+	ctx context.Context, r *process.Run, conn postgres.Conn, want conf.Stream,
+) error {
+	poll := proc.Pace{Next: 2 * time.Millisecond, Limit: 50 * time.Millisecond}
+	for poll.Wait(ctx, r.Ended) {
 		rows, err := conn.Query(ctx, "SELECT current_setting('primary_conninfo'), current_setting('primary_slot_name')")
 		if err != nil {
 			return err
 		}
 		got := &answer.Row{Cols: rows[0]}
 		if got.Text() == want.Conninfo && got.Text() == want.Slot {
-			return nil // also with its replay paused: it asks the new upstream when that goes on
+			return nil // even if replay is paused: it connects to the new upstream when replay resumes
 		}
 	}
 	if !r.Alive() {
 		return errors.New("the server exited")
 	}
-	return fmt.Errorf("the server has not switched to the new upstream: %w (hint: check the server log for errors in postgresql.conf)", context.Cause(ctx))
+	return fmt.Errorf("the server has not switched to the new upstream: %w "+
+		"(hint: check the server log for errors in postgresql.conf)", context.Cause(ctx))
 }
 
 // lineage carries out TaskLineage.
@@ -98,19 +101,20 @@ func (i *Instance) lineage(ctx context.Context, t postgres.Task) (postgres.Outco
 	if err != nil {
 		return postgres.Outcome{}, err
 	}
-	if err := i.ownSlot(ctx, conn, u); err != nil {
-		i.log.Warn("the replication slot of this member could not be created on its upstream", "upstream", u.Name, "slot", u.Slot, "error", err)
+	if err := i.ensureUpstreamSlot(ctx, conn, u); err != nil {
+		i.log.Warn("the replication slot of this member could not be created on its upstream",
+			"upstream", u.Name, "slot", u.Slot, "error", err)
 	}
 	if !l.InRecovery {
 		i.conf.NoteLeader(l.Timeline)
 	}
-	l.Gone = t.End != 0 && (i.historyGone(ctx, conn, t.Timeline, l.Timeline) || logGone(ctx, conn, t))
+	l.Gone = t.End != 0 && (i.isHistoryMissing(ctx, conn, t.Timeline, l.Timeline) || isWALRemoved(ctx, conn, t))
 	return postgres.Outcome{Lineage: l}, nil
 }
 
-// readLineage asks a server for its timeline and history. Its role is asked first: one that is
-// promoted in between would otherwise pass for a primary of its old timeline, and its standbys for
-// diverged.
+// readLineage queries a server's timeline and history. It queries the role first. Otherwise a
+// server that is promoted in between would look like a primary on its old timeline, and its
+// standbys would look diverged.
 func readLineage(ctx context.Context, conn postgres.Conn) (*postgres.Lineage, error) {
 	inRecovery, err := inHotStandby(ctx, conn)
 	if err != nil {
@@ -127,9 +131,9 @@ func readLineage(ctx context.Context, conn postgres.Conn) (*postgres.Lineage, er
 	return l, err
 }
 
-// openUpstream opens a replication connection to the server that a standby of u streams from: of
-// several hosts, the primary. The driver's target_session_attrs needs SQL, which such a connection
-// does not take.
+// openUpstream opens a replication connection to the server that a standby of u streams from. If u
+// has several hosts, that is the primary. The driver's target_session_attrs cannot be used: it
+// needs SQL, which a replication connection does not accept.
 func (i *Instance) openUpstream(ctx context.Context, u *postgres.Upstream) (postgres.Conn, error) {
 	role := i.roles.Today(i.roles.Replication)
 	if !u.Primary || !strings.Contains(u.Host, ",") {
@@ -152,9 +156,9 @@ func (i *Instance) openUpstream(ctx context.Context, u *postgres.Upstream) (post
 	return nil, errors.Join(errs...)
 }
 
-// historyGone reports whether the upstream on timeline to lacks a history file that a standby on
-// timeline from lacks, too. Its WAL receiver asks for all of them before it streams.
-func (i *Instance) historyGone(ctx context.Context, conn postgres.Conn, from, to postgres.Timeline) bool {
+// isHistoryMissing reports whether the upstream (on timeline to) lacks a history file that the
+// standby (on timeline from) also lacks. The WAL receiver requests all of them before it streams.
+func (i *Instance) isHistoryMissing(ctx context.Context, conn postgres.Conn, from, to postgres.Timeline) bool {
 	for t := max(from, 2); t < to; t++ {
 		if disk.Exists(i.data.HistoryPath(t)) {
 			continue
@@ -166,23 +170,22 @@ func (i *Instance) historyGone(ctx context.Context, conn postgres.Conn, from, to
 	return false
 }
 
-// logPatience is how long a server may take to say that it has no more of the log. One that has it
-// begins to send, and is left.
-const logPatience = 500 * time.Millisecond
+// walProbeTimeout is how long an upstream may take to report that it has removed the requested WAL.
+// If it has the WAL, it starts sending, and the request is abandoned.
+const walProbeTimeout = 500 * time.Millisecond
 
-// logGone asks for the log from t.End on, as a WAL receiver does. It is the last question over
-// conn.
-func logGone(ctx context.Context, conn postgres.Conn, t postgres.Task) bool {
-	ctx, cancel := context.WithTimeout(ctx, logPatience)
+// isWALRemoved requests the WAL from t.End, as a WAL receiver does. conn cannot be used afterwards.
+func isWALRemoved(ctx context.Context, conn postgres.Conn, t postgres.Task) bool {
+	ctx, cancel := context.WithTimeout(ctx, walProbeTimeout)
 	defer cancel()
 	_, err := conn.Query(ctx, fmt.Sprintf("START_REPLICATION PHYSICAL %s TIMELINE %d", t.End, t.Timeline))
 	return answer.Code(err) == postgres.CodeUndefinedFile
 }
 
-// ownSlot makes the slot that we shall stream through, if it is not there. The agent beside the
-// upstream does so, too; but it may have died with its promotion, and what its server acknowledges
-// from then on must not stay without a standby.
-func (i *Instance) ownSlot(ctx context.Context, conn postgres.Conn, u *postgres.Upstream) error {
+// ensureUpstreamSlot creates the slot that this standby will stream through, if it is missing. The
+// upstream's agent does that too, but it may have died during the promotion. The commits that its
+// server acknowledges from then on must still reach a standby.
+func (i *Instance) ensureUpstreamSlot(ctx context.Context, conn postgres.Conn, u *postgres.Upstream) error {
 	if u.Slot == "" {
 		return nil
 	}
@@ -194,8 +197,8 @@ func (i *Instance) ownSlot(ctx context.Context, conn postgres.Conn, u *postgres.
 	return err
 }
 
-// inHotStandby asks over a replication connection whether the server is a standby. The role that
-// may stream is enough for that: no other one need be let in from another machine.
+// inHotStandby checks over a replication connection whether the server is a standby. The
+// replication role is enough for that, so no other role needs remote access.
 func inHotStandby(ctx context.Context, conn postgres.Conn) (bool, error) {
 	rows, err := conn.Query(ctx, "SHOW in_hot_standby")
 	if err != nil {

@@ -12,13 +12,13 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// TestServersOfOthers: a stop by pg_ctl is told from a crash, the server of pg_upgrade is left
-// alone, and a source of another major version is named.
-func TestServersOfOthers(t *testing.T) {
-	a := founded(t, testConfig(t, needServer(t), "a"))
+// TestServersManagedByOtherTools: a stop by pg_ctl is distinguished from a crash, the server of
+// pg_upgrade is left alone, and a source of another major version is reported.
+func TestServersManagedByOtherTools(t *testing.T) {
+	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	b := newNode(t, testConfig(t, a.cfg.BinDir, "b"))
 	b.roles.Connector = oldServer{}
-	_, err := b.try(postgres.Task{Kind: postgres.TaskClone, Upstream: a.upstream()})
+	_, err := b.tryRun(postgres.Task{Kind: postgres.TaskClone, Upstream: a.upstream()})
 	wantError(t, err, "it runs PostgreSQL 13, and the programs here are of version")
 
 	byHand := func(args ...string) {
@@ -35,10 +35,10 @@ func TestServersOfOthers(t *testing.T) {
 
 	byHand("start", "-o", "-b -c listen_addresses=")
 	defer byHand("stop") // fails if the agent has ended it
-	if o := a.look(); o.Postmaster != nil || o.Control != nil || !strings.Contains(o.Problem, "pg_upgrade") {
+	if o := a.observe(); o.Postmaster != nil || o.Control != nil || !strings.Contains(o.Problem, "pg_upgrade") {
 		t.Errorf("beside pg_upgrade: %+v", o)
 	}
-	_, err = a.try(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate})
+	_, err = a.tryRun(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate})
 	wantError(t, err, "pg_upgrade uses the data directory")
 }
 
@@ -53,31 +53,31 @@ func (oldServer) Query(context.Context, string) ([][]*string, error) {
 	return [][]*string{{new("130020")}}, nil
 }
 
-// TestEndOfAnAdoptedServer: its exit status is unknown, and after an immediate shutdown pg_control
-// looks as after a crash. The two are told apart all the same, by the exit and by an observation.
+// TestEndOfAnAdoptedServer: its exit status is unknown, and pg_control looks the same after an
+// immediate shutdown and after a crash. Both the exit and an observation still distinguish them.
 func TestEndOfAnAdoptedServer(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	cfg.Settings.Parameters["restart_after_crash"] = "off"
-	a := founded(t, cfg)
+	a := newPrimary(t, cfg)
 	for _, tc := range []struct {
 		signal           syscall.Signal
 		backend, outside bool
 	}{{syscall.SIGQUIT, false, true}, {syscall.SIGKILL, true, false}, {syscall.SIGKILL, false, false}} {
-		if a.look().Postmaster == nil {
-			a.must(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
+		if a.observe().Postmaster == nil {
+			a.mustRun(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
 		}
 		a.detach()
 		a = newNode(t, cfg)
-		pid := a.look().Postmaster.PID
+		pid := a.observe().Postmaster.PID
 		if tc.backend { // the postmaster exits by itself then, and removes postmaster.pid
 			pid, _ = strconv.Atoi(a.sql("SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'"))
 		}
 		if pid == 0 || syscall.Kill(pid, tc.signal) != nil {
 			t.Fatalf("%+v: no process %d", tc, pid)
 		}
-		if exit, o := a.awaitExit(), a.look(); exit.Outside != tc.outside || o.StoppedOutside != tc.outside {
+		if exit, o := a.awaitExit(), a.observe(); exit.Outside != tc.outside || o.StoppedOutside != tc.outside {
 			t.Errorf("%+v: exit %+v, observed as stopped outside: %v", tc, exit, o.StoppedOutside)
 		}
 	}
-	a.must(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate})
+	a.mustRun(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate})
 }

@@ -5,10 +5,10 @@ import (
 	"testing"
 )
 
-// TestBadIdentMapsAreLeftOut: PostgreSQL 14 cannot be asked about pg_ident.conf, and is held to the
-// same.
+// TestBadIdentMapsAreLeftOut: PostgreSQL 14 cannot validate pg_ident.conf by SQL, but the result
+// must be the same.
 func TestBadIdentMapsAreLeftOut(t *testing.T) {
-	n := founded(t, testConfig(t, needServer(t), "a"))
+	n := newPrimary(t, testConfig(t, needServer(t), "a"))
 	for line, problem := range map[string]string{
 		`m /^(.*)@example$ \1 # a comment`: "",
 		`m "a,b" postgres`:                 "",
@@ -19,9 +19,9 @@ func TestBadIdentMapsAreLeftOut(t *testing.T) {
 		s := n.settings()
 		s.Ident = []string{line}
 		n.configure(s)
-		said := strings.Join(n.look().LeftOut, "\n")
-		if (said == "") != (problem == "") || !strings.Contains(said, problem) {
-			t.Errorf("%s: left out: %q, want %q", line, said, problem)
+		reported := strings.Join(n.observe().LeftOut, "\n")
+		if (reported == "") != (problem == "") || !strings.Contains(reported, problem) {
+			t.Errorf("%s: left out: %q, want %q", line, reported, problem)
 		}
 	}
 }

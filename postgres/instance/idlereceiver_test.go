@@ -12,14 +12,14 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// A WAL receiver that has reached the end of a timeline idles, and still shows that timeline while
-// the replay goes on with the next one from the archive.
+// A WAL receiver that has reached the end of a timeline idles. It still shows that timeline while
+// replay continues with the next one from the archive.
 func TestTimelineBesideAnIdleReceiver(t *testing.T) {
-	a := founded(t, testConfig(t, needServer(t), "a"))
+	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	b, c := standbyOf(t, a, "b"), standbyOf(t, a, "c")
-	c.must(postgres.Task{Kind: postgres.TaskStop})
-	a.must(postgres.Task{Kind: postgres.TaskStop})
-	b.must(postgres.Task{Kind: postgres.TaskPromote})
+	c.mustRun(postgres.Task{Kind: postgres.TaskStop})
+	a.mustRun(postgres.Task{Kind: postgres.TaskStop})
+	b.mustRun(postgres.Task{Kind: postgres.TaskPromote})
 	b.sql("create table public.t ()")
 	segment := b.sql("select pg_walfile_name(pg_switch_wal())")
 	next := b.sql("select pg_walfile_name(pg_current_wal_insert_lsn())")
@@ -34,8 +34,8 @@ func TestTimelineBesideAnIdleReceiver(t *testing.T) {
 	s := c.settings()
 	s.RecoveryConf = map[string]string{"restore_command": fmt.Sprintf("cp %s/%%f %%p", archive)}
 	c.configure(s)
-	c.must(postgres.Task{Kind: postgres.TaskLineage, Upstream: b.upstream()})
-	c.must(postgres.Task{Kind: postgres.TaskStart, Upstream: b.upstream()})
+	c.mustRun(postgres.Task{Kind: postgres.TaskLineage, Upstream: b.upstream()})
+	c.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: b.upstream()})
 	o := c.eventually("the replay of the archived segment", func(o postgres.Observation) bool {
 		return o.SQL != nil && o.SQL.Received != 0 && o.SQL.Replayed > o.SQL.Received
 	})

@@ -16,14 +16,14 @@ import (
 // Instance is one local PostgreSQL server. Its methods may be called from several goroutines; at
 // most one task runs at a time.
 type Instance struct {
-	parts
+	components
 	cfg Config
 	log *slog.Logger
 
-	life      *life.Life  // ends with Close
-	task      sync.Mutex  // held while a task runs
-	reloadDue atomic.Bool // the next Configure reloads the server, whatever its files say
-	adopted   atomic.Bool // it is not known yet whether the server has read what an earlier agent has written
+	life                    *life.Life  // ends with Close
+	taskMu                  sync.Mutex  // held while a task runs
+	needsReload             atomic.Bool // the next Configure reloads the server even if no file changes
+	needsAdoptedConfigCheck atomic.Bool // an adopted server may not have loaded the files that an earlier agent wrote
 }
 
 // New makes an Instance and adopts the server if it runs. It fails as root, without the PostgreSQL
@@ -37,7 +37,7 @@ func New(cfg Config) (*Instance, error) {
 	if err != nil {
 		return nil, err
 	}
-	displaced, err := cfg.placeFiles()
+	displaced, err := cfg.resolveStatePaths()
 	if err != nil {
 		return nil, err
 	}
@@ -47,7 +47,7 @@ func New(cfg Config) (*Instance, error) {
 		return nil, err
 	}
 	i.server.SweepTools()
-	i.learn()
+	i.loadStateFromDisk()
 	i.server.Running()
 	i.archiver.Resume()
 	return i, nil
@@ -67,20 +67,20 @@ var ErrLocked = datadir.ErrLocked
 // Lock keeps a second agent off the data directory until Close.
 func (i *Instance) Lock() error { return i.data.Lock() }
 
-// Kill ends the server now, without SQL, locks or waiting for a running task. A start that is under
-// way ends, too. A server that was told to stop and only writes its last checkpoint serves no
-// clients and is allowed to finish.
+// Kill ends the server now, without SQL, locks or waiting for a running task. It also ends a start
+// in progress. A server that is shutting down and only writes its last checkpoint serves no
+// clients, and is allowed to finish.
 func (i *Instance) Kill(cause string) error { return i.server.Kill(cause) }
 
 // Observe takes one observation, within the context's deadline. It never fails: what could not be
 // seen is absent.
 func (i *Instance) Observe(ctx context.Context) postgres.Observation {
-	backlog, ails := i.archiver.Backlog()
+	backlog, problems := i.archiver.Backlog()
 	o := i.observer.Observe(ctx)
 	if later, _ := i.archiver.Backlog(); later != "" { // files may have moved there from pg_wal meanwhile
 		backlog = later
 	}
-	o.KeptAside, o.Ails = backlog, append(o.Ails, ails...)
+	o.KeptAside, o.Ails = backlog, append(o.Ails, problems...)
 	return o
 }
 
@@ -89,7 +89,7 @@ func (i *Instance) Observe(ctx context.Context) postgres.Observation {
 // agent's session was terminated.
 func (i *Instance) Disturbed() <-chan postgres.Postmaster { return i.observer.Disturbed() }
 
-// Exits reports the exit of each postmaster, whoever started it, as it happens.
+// Exits reports each postmaster exit as it happens, even if the agent did not start the postmaster.
 func (i *Instance) Exits() <-chan postgres.Exit { return i.server.Exits() }
 
 // Identity is the node that the instance was made for.

@@ -37,7 +37,7 @@ func repairUnderANewAgent(t *testing.T, n *node, archive string) {
 	t.Helper()
 	n.detach()
 	n = newNode(t, n.cfg)
-	if o := n.look(); o.KeptAside == "" {
+	if o := n.observe(); o.KeptAside == "" {
 		t.Fatal("a new agent does not report what is kept aside")
 	}
 	if err := os.Remove(archive + "/fails"); err != nil {
@@ -53,18 +53,18 @@ func TestUnarchivedWALIsKeptAside(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	archive := flakyArchive(t, &cfg)
 	mustWrite(t, archive+"/hangs", "")
-	n := founded(t, cfg)
+	n := newPrimary(t, cfg)
 	for range 3 {
 		n.sql("SELECT pg_catalog.pg_logical_emit_message(false, 'x', 'y'); SELECT pg_catalog.pg_switch_wal()")
 	}
-	if out := n.must(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast, KeepAside: true}); !out.Clean {
+	if out := n.mustRun(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast, KeepAside: true}); !out.Clean {
 		t.Fatalf("stop: %+v", out)
 	}
 	if err := os.Rename(archive+"/hangs", archive+"/fails"); err != nil {
 		t.Fatal(err)
 	}
 	leader := &postgres.Lineage{Timeline: 2, History: postgres.History{{Parent: 1, LSN: 0x3000028}}}
-	n.must(postgres.Task{Kind: postgres.TaskArchive, Lineage: leader, KeepAside: true})
+	n.mustRun(postgres.Task{Kind: postgres.TaskArchive, Lineage: leader, KeepAside: true})
 	n.configure(n.settings()) // archiving begins when the settings are known
 	n.eventually("the failure is reported", func(o postgres.Observation) bool {
 		return strings.HasPrefix(o.KeptAside, "2 WAL files") &&
@@ -96,9 +96,9 @@ func TestUnarchivedWALIsKeptAside(t *testing.T) {
 func TestEndOfWALOutlivesTheAgent(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	archive := flakyArchive(t, &cfg)
-	n := founded(t, cfg)
-	n.must(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast, ArchiveEnd: true})
-	c := n.look().Control
+	n := newPrimary(t, cfg)
+	n.mustRun(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast, ArchiveEnd: true})
+	c := n.observe().Control
 	mustWrite(t, archive+"/fails", "")
 	n.detach()
 

@@ -50,23 +50,23 @@ func (l *testLauncher) Attach(ctx context.Context, pid int) error {
 	return l.attach(ctx, pid)
 }
 
-// guarded is a server that was founded and stopped; its next starts ask l.
-func guarded(t *testing.T, l *testLauncher) *node {
+// newGuardedNode returns a bootstrapped, stopped server whose next starts use l.
+func newGuardedNode(t *testing.T, l *testLauncher) *node {
 	t.Helper()
 	cfg := testConfig(t, needServer(t), "a")
 	cfg.Launcher = l
-	n := founded(t, cfg)
+	n := newPrimary(t, cfg)
 	if len(l.pids) > 0 {
 		t.Error("the closed server of a bootstrap asked the guard, of which nothing is known yet")
 	}
-	n.must(postgres.Task{Kind: postgres.TaskStop})
+	n.mustRun(postgres.Task{Kind: postgres.TaskStop})
 	n.awaitExit()
 	return n
 }
 
 func TestGuardedStart(t *testing.T) {
 	l := &testLauncher{}
-	n := guarded(t, l)
+	n := newGuardedNode(t, l)
 	l.attach = func(_ context.Context, pid int) error {
 		if base := filepath.Base(proc.Executable(pid)); base == "postgres" {
 			t.Error("the server runs before the guard holds it")
@@ -74,13 +74,13 @@ func TestGuardedStart(t *testing.T) {
 		if disk.Exists(n.server.PidFilePath()) {
 			t.Error("postmaster.pid exists before the guard holds the server")
 		}
-		if o := n.look(); o.Postmaster != nil && o.SQL != nil {
+		if o := n.observe(); o.Postmaster != nil && o.SQL != nil {
 			t.Errorf("a server answers before it was let go: %+v", o)
 		}
 		return nil
 	}
-	n.must(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
-	o := n.look()
+	n.mustRun(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
+	o := n.observe()
 	if len(l.pids) != 1 || o.Postmaster == nil || o.Postmaster.PID != l.pids[0] {
 		t.Fatalf("the guard was told of %v, and the server is %+v", l.pids, o.Postmaster)
 	}
@@ -95,10 +95,10 @@ func TestGuardedStart(t *testing.T) {
 	} else {
 		h.Close()
 	}
-	n.must(postgres.Task{Kind: postgres.TaskStop})
+	n.mustRun(postgres.Task{Kind: postgres.TaskStop})
 	n.awaitExit()
 
-	n.must(postgres.Task{Kind: postgres.TaskStart}) // a standby cannot write
+	n.mustRun(postgres.Task{Kind: postgres.TaskStart}) // a standby cannot write
 	if len(l.pids) != 1 {
 		t.Error("a standby's start asked the guard")
 	}
@@ -107,7 +107,7 @@ func TestGuardedStart(t *testing.T) {
 // TestReloadWhileItStarts: changed settings come while a server starts, from its first moment on,
 // in which SIGHUP would end it.
 func TestReloadWhileItStarts(t *testing.T) {
-	n := guarded(t, &testLauncher{attach: func(context.Context, int) error { return nil }})
+	n := newGuardedNode(t, &testLauncher{attach: func(context.Context, int) error { return nil }})
 	for _, start := range []postgres.Task{{Kind: postgres.TaskStart, AsPrimary: true}, {Kind: postgres.TaskStart}} {
 		last, started, reloaded := n.server.Last(), make(chan struct{}), make(chan struct{})
 		go func() {
@@ -126,20 +126,20 @@ func TestReloadWhileItStarts(t *testing.T) {
 				}
 			}
 		}()
-		_, err := n.try(start)
+		_, err := n.tryRun(start)
 		close(started)
 		<-reloaded
 		if err != nil {
 			t.Fatal(err)
 		}
-		n.must(postgres.Task{Kind: postgres.TaskStop})
+		n.mustRun(postgres.Task{Kind: postgres.TaskStop})
 		n.awaitExit()
 	}
 }
 
 func TestGuardedStartFails(t *testing.T) {
 	l := &testLauncher{}
-	n := guarded(t, l)
+	n := newGuardedNode(t, l)
 	ctx, cancel := context.WithCancelCause(t.Context())
 	for _, tc := range []struct {
 		name, says string
@@ -171,28 +171,30 @@ func TestGuardedStartFails(t *testing.T) {
 			if left, _ := n.server.Orphans(); len(left) > 0 {
 				t.Errorf("left: %s", proc.Describe(left))
 			}
-			if o := n.look(); o.Postmaster != nil {
+			if o := n.observe(); o.Postmaster != nil {
 				t.Errorf("a server is seen: %+v", o)
 			}
 			n.awaitExit()
 		})
 	}
 	l.attach = nil
-	n.must(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
+	n.mustRun(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
 }
 
-// TestServerToBeOfADeadAgent lets an agent die between its last word to the server-to-be and the
-// moment in which that one heard it.
-func TestServerToBeOfADeadAgent(t *testing.T) {
+// TestPendingLaunchOfADeadAgent lets an agent die after it releases the launcher's shim, but before
+// the shim reads that byte.
+func TestPendingLaunchOfADeadAgent(t *testing.T) {
 	l := &testLauncher{}
-	n := guarded(t, l)
+	n := newGuardedNode(t, l)
 	wait, hold, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer hold.Close()
 	defer wait.Close()
-	path, args := l.Command(append([]string{n.programs.Path(program.Postgres)}, n.conf.ServerArguments(n.settings(), nil, false)...))
+	path, args := l.Command(
+		append([]string{n.programs.Path(program.Postgres)}, n.conf.ServerArguments(n.settings(), nil, false)...),
+	)
 	late := exec.Command(path)
 	late.Args, late.Dir, late.ExtraFiles = args, n.cfg.DataDir, []*os.File{wait}
 	if err := late.Start(); err != nil {
@@ -202,8 +204,10 @@ func TestServerToBeOfADeadAgent(t *testing.T) {
 	go func() { ended <- late.Wait() }()
 	// Start returns in the middle of exec, before the kernel shows the arguments by which the sweep
 	// knows the process.
-	n.eventually("the late one has its arguments", func(postgres.Observation) bool { return len(proc.CommandLine(late.Process.Pid)) > 0 })
-	n.must(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
+	n.eventually("the late one has its arguments", func(postgres.Observation) bool {
+		return len(proc.CommandLine(late.Process.Pid)) > 0
+	})
+	n.mustRun(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
 	if _, err := hold.Write([]byte{1}); err != nil {
 		t.Fatal(err)
 	}

@@ -14,8 +14,8 @@ import (
 
 func (n *node) cloneAndStream(up *node) {
 	n.t.Helper()
-	n.must(postgres.Task{Kind: postgres.TaskClone, Upstream: up.upstream()})
-	n.must(postgres.Task{Kind: postgres.TaskStart, Upstream: up.upstream()})
+	n.mustRun(postgres.Task{Kind: postgres.TaskClone, Upstream: up.upstream()})
+	n.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: up.upstream()})
 	n.awaitStreaming()
 }
 
@@ -33,24 +33,24 @@ func TestCopiesGetTheConfiguration(t *testing.T) {
 		t.Helper()
 		got := n.sql("SELECT string_agg(address, ' '), current_setting('work_mem') " +
 			"FROM pg_hba_file_rules WHERE address LIKE '19%'")
-		if got != want || n.look().Held {
-			t.Errorf("%s has %s, want %s; closed: %t", n.cfg.Name, got, want, n.look().Held)
+		if got != want || n.observe().Held {
+			t.Errorf("%s has %s, want %s; closed: %t", n.cfg.Name, got, want, n.observe().Held)
 		}
 	}
 	cfg := member("a", t.TempDir())
 	cfg.BootstrapHBA = cfg.BootstrapHBA[:1]
 	mustWrite(t, cfg.ConfigDir+"/postgresql.conf", "work_mem = '7MB'\ninclude_dir = 'conf.d'\n")
 	mustWrite(t, cfg.ConfigDir+"/conf.d/empty.conf", "")
-	a := founded(t, cfg)
-	a.must(postgres.Task{Kind: postgres.TaskStop})
-	a.must(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true, Closed: true})
+	a := newPrimary(t, cfg)
+	a.mustRun(postgres.Task{Kind: postgres.TaskStop})
+	a.mustRun(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true, Closed: true})
 
 	readOnly := t.TempDir()
 	if err := os.Chmod(readOnly, 0o500); err != nil {
 		t.Fatal(err)
 	}
 	refused := newNode(t, member("refused", readOnly+"/main"))
-	_, err := refused.try(postgres.Task{Kind: postgres.TaskClone, Upstream: a.upstream()})
+	_, err := refused.tryRun(postgres.Task{Kind: postgres.TaskClone, Upstream: a.upstream()})
 	if wantError(t, err, "config_dir", "hint"); disk.Exists(refused.cfg.DataDir) {
 		t.Error("data were copied in vain")
 	}
@@ -68,12 +68,12 @@ func TestCopiesGetTheConfiguration(t *testing.T) {
 	packaged.cloneAndStream(inside)
 	check(packaged, "192.0.2.0|9MB")
 
-	inside.must(postgres.Task{Kind: postgres.TaskPromote})
-	inside.must(postgres.Task{Kind: postgres.TaskStop})
-	a.must(postgres.Task{Kind: postgres.TaskOpen})
-	a.sql("ALTER ROLE rewinder CONNECTION LIMIT 9") // a goes on where the other has branched off
-	inside.must(postgres.Task{Kind: postgres.TaskRewind, Upstream: a.upstream()})
-	inside.must(postgres.Task{Kind: postgres.TaskStart, Upstream: a.upstream()})
+	inside.mustRun(postgres.Task{Kind: postgres.TaskPromote})
+	inside.mustRun(postgres.Task{Kind: postgres.TaskStop})
+	a.mustRun(postgres.Task{Kind: postgres.TaskOpen})
+	a.sql("ALTER ROLE rewinder CONNECTION LIMIT 9") // a writes past the fork point
+	inside.mustRun(postgres.Task{Kind: postgres.TaskRewind, Upstream: a.upstream()})
+	inside.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: a.upstream()})
 	check(inside, "192.0.2.0|7MB")
 }
 
@@ -82,8 +82,8 @@ func TestCopiesGetTheConfiguration(t *testing.T) {
 func TestClosedStartReadsAllRules(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	cfg.Settings.HBA = nil
-	n := founded(t, cfg)
-	n.must(postgres.Task{Kind: postgres.TaskStop})
+	n := newPrimary(t, cfg)
+	n.mustRun(postgres.Task{Kind: postgres.TaskStop})
 	rules := "local all all trust\nhost all, \\\n replication all 192.0.2.1/32 md5\n" +
 		"host @databases all 192.0.2.2/32 md5\n" +
 		"host \"replication\" all 192.0.2.9/32 md5\n"
@@ -97,13 +97,13 @@ func TestClosedStartReadsAllRules(t *testing.T) {
 	if err := disk.Link("managed", n.conf.HBAPath()); err != nil {
 		t.Fatal(err)
 	}
-	n.must(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true, Closed: true})
+	n.mustRun(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true, Closed: true})
 	const query = "SELECT string_agg(address, ' '), bool_and(database = '{replication}') " +
 		"FROM pg_hba_file_rules WHERE type = 'host'"
-	if got := n.sql(query); got != want+"|t" || !n.look().Held {
+	if got := n.sql(query); got != want+"|t" || !n.observe().Held {
 		t.Errorf("the closed server lets in %s, want %s", got, want)
 	}
-	n.must(postgres.Task{Kind: postgres.TaskOpen})
+	n.mustRun(postgres.Task{Kind: postgres.TaskOpen})
 	if target, err := os.Readlink(n.conf.HBAPath()); target != "managed" {
 		t.Errorf("pg_hba.conf is no link any more: %v", err)
 	}
@@ -111,7 +111,7 @@ func TestClosedStartReadsAllRules(t *testing.T) {
 
 // TestWALDirectoryThatWasLeft empties a data directory by hand, and clones again.
 func TestWALDirectoryThatWasLeft(t *testing.T) {
-	a := founded(t, testConfig(t, needServer(t), "a"))
+	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	wal := filepath.Join(t.TempDir(), "wal")
 	member := func(name string) *node {
 		cfg := testConfig(t, a.cfg.BinDir, name)
@@ -128,10 +128,10 @@ func TestWALDirectoryThatWasLeft(t *testing.T) {
 	clone := postgres.Task{Kind: postgres.TaskClone, Upstream: a.upstream()}
 	b := member("b")
 	b.cloneAndStream(a)
-	_, err := member("c").try(clone)
+	_, err := member("c").tryRun(clone)
 	wantError(t, err, "in use by the server on "+b.data.Real())
 
-	b.must(postgres.Task{Kind: postgres.TaskStop})
+	b.mustRun(postgres.Task{Kind: postgres.TaskStop})
 	if err := os.RemoveAll(b.cfg.DataDir); err != nil {
 		t.Fatal(err)
 	}
@@ -141,7 +141,7 @@ func TestWALDirectoryThatWasLeft(t *testing.T) {
 		"0000000900000000000000FF": "system identifier",
 	} {
 		mustWrite(t, filepath.Join(wal, name), strings.Repeat("x", 40))
-		_, err = b.try(clone)
+		_, err = b.tryRun(clone)
 		wantError(t, errors.Join(err, os.Remove(filepath.Join(wal, name))), why, "left unchanged")
 	}
 	b.cloneAndStream(a)
@@ -153,12 +153,12 @@ func TestWALDirectoryThatWasLeft(t *testing.T) {
 
 // TestLinksOutliveCopies: pg_rewind refuses a link where its source has a file or a folder.
 func TestLinksOutliveCopies(t *testing.T) {
-	a := founded(t, testConfig(t, needServer(t), "a"))
+	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	b := standbyOf(t, a, "b")
-	b.must(postgres.Task{Kind: postgres.TaskPromote})
-	b.must(postgres.Task{Kind: postgres.TaskCheckpoint})
+	b.mustRun(postgres.Task{Kind: postgres.TaskPromote})
+	b.mustRun(postgres.Task{Kind: postgres.TaskCheckpoint})
 	a.sql("CREATE TABLE public.lost (n int)")
-	a.must(postgres.Task{Kind: postgres.TaskStop})
+	a.mustRun(postgres.Task{Kind: postgres.TaskStop})
 
 	links := map[string]string{"postgresql.auto.conf": os.DevNull, "log": t.TempDir()}
 	mustWrite(t, links["log"]+"/own.log", "")
@@ -170,7 +170,7 @@ func TestLinksOutliveCopies(t *testing.T) {
 	}
 	for _, steps := range [][]postgres.TaskKind{{postgres.TaskRewind}, {postgres.TaskWipe, postgres.TaskClone}} {
 		for _, kind := range append(steps, postgres.TaskStart, postgres.TaskStop) {
-			a.must(postgres.Task{Kind: kind, Upstream: b.upstream()})
+			a.mustRun(postgres.Task{Kind: kind, Upstream: b.upstream()})
 		}
 		for name, target := range links {
 			if got, err := os.Readlink(a.data.Under(name)); got != target || !disk.Exists(links["log"]+"/own.log") {
@@ -182,11 +182,11 @@ func TestLinksOutliveCopies(t *testing.T) {
 
 // TestLinkedRulesOutliveTheRewindOfAClosedServer: while it is closed, the link has another name.
 func TestLinkedRulesOutliveTheRewindOfAClosedServer(t *testing.T) {
-	a := founded(t, testConfig(t, needServer(t), "a"))
+	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	b := standbyOf(t, a, "b")
-	b.must(postgres.Task{Kind: postgres.TaskPromote})
-	b.must(postgres.Task{Kind: postgres.TaskCheckpoint})
-	a.must(postgres.Task{Kind: postgres.TaskStop})
+	b.mustRun(postgres.Task{Kind: postgres.TaskPromote})
+	b.mustRun(postgres.Task{Kind: postgres.TaskCheckpoint})
+	a.mustRun(postgres.Task{Kind: postgres.TaskStop})
 	s, rules := a.settings(), filepath.Join(t.TempDir(), "pg_hba.conf")
 	mustWrite(t, rules, strings.Join(s.HBA, "\n")+"\n")
 	s.HBA = nil
@@ -198,8 +198,8 @@ func TestLinkedRulesOutliveTheRewindOfAClosedServer(t *testing.T) {
 		t.Fatal(err)
 	}
 	a.conf.LearnAccess()
-	a.must(postgres.Task{Kind: postgres.TaskRewind, Upstream: b.upstream()})
-	a.must(postgres.Task{Kind: postgres.TaskStart, Upstream: b.upstream()})
+	a.mustRun(postgres.Task{Kind: postgres.TaskRewind, Upstream: b.upstream()})
+	a.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: b.upstream()})
 	if got, err := os.Readlink(a.conf.HBAPath()); got != rules || a.awaitStreaming().Held {
 		t.Errorf("pg_hba.conf leads to %q (%v), or the server is closed", got, err)
 	}
@@ -214,7 +214,7 @@ func TestConfigDirInsideTheDataDirectory(t *testing.T) {
 		cfg.ConfigDir = filepath.Join(cfg.DataDir, folder)
 		return cfg
 	}
-	a := founded(t, member("a", "conf"))
+	a := newPrimary(t, member("a", "conf"))
 	b := newNode(t, member("b", "etc"))
 	b.cloneAndStream(a)
 	if got := b.sql("SHOW hba_file"); got != filepath.Join(b.cfg.ConfigDir, "pg_hba.conf") {

@@ -3,6 +3,7 @@ package instance
 import (
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -11,12 +12,12 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/conf"
 )
 
-// TestLeftovers starts a server on a data directory as volumes, copies and losses of power leave
-// it.
+// TestLeftovers starts a server on a data directory in the states that volumes, copies and power
+// losses leave.
 func TestLeftovers(t *testing.T) {
-	a := founded(t, testConfig(t, needServer(t), "a"))
+	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	a.sql("CREATE TABLE public.kept AS SELECT 42 AS n")
-	a.must(postgres.Task{Kind: postgres.TaskStop})
+	a.mustRun(postgres.Task{Kind: postgres.TaskStop})
 	a.awaitExit()
 	at := func(name string) string { return filepath.Join(a.cfg.DataDir, name) }
 	must := func(err error) {
@@ -28,7 +29,7 @@ func TestLeftovers(t *testing.T) {
 
 	// a loss of power leaves files with their length or without, but without their content
 	old := time.Now().Add(-time.Minute)
-	lock := filepath.Join(a.settings().Parameters[conf.SocketDirectories], ".s.PGSQL."+itoa(a.cfg.Port)+".lock")
+	lock := filepath.Join(a.settings().Parameters[conf.SocketDirectories], ".s.PGSQL."+strconv.Itoa(a.cfg.Port)+".lock")
 	mustWrite(t, lock, "")
 	must(os.Chtimes(lock, old, old))
 	mustWrite(t, at("postmaster.pid"), "")
@@ -53,12 +54,12 @@ func TestLeftovers(t *testing.T) {
 	if emptied < 5 {
 		t.Fatalf("only %d folders were empty: this test proves little", emptied)
 	}
-	a.must(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
+	a.mustRun(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
 	if got := a.sql("SELECT n FROM public.kept"); got != "42" {
 		t.Errorf("after the start: %s", got)
 	}
-	a.must(postgres.Task{Kind: postgres.TaskCheckpoint})
-	a.must(postgres.Task{Kind: postgres.TaskStop})
+	a.mustRun(postgres.Task{Kind: postgres.TaskCheckpoint})
+	a.mustRun(postgres.Task{Kind: postgres.TaskStop})
 	a.awaitExit()
 
 	t.Run("TLS key for all to read", func(t *testing.T) {
@@ -68,9 +69,12 @@ func TestLeftovers(t *testing.T) {
 		s := a.settings()
 		defer a.conf.Set(s)
 		changed := a.settings()
-		changed.Parameters = map[string]string{"ssl": "on", conf.SocketDirectories: s.Parameters[conf.SocketDirectories]}
+		changed.Parameters = map[string]string{
+			"ssl":                  "on",
+			conf.SocketDirectories: s.Parameters[conf.SocketDirectories],
+		}
 		a.conf.Set(changed)
-		_, err := a.try(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
+		_, err := a.tryRun(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
 		if err == nil || strings.Contains(err.Error(), "0700") {
 			t.Errorf("the hint is for something else: %v", err)
 		}
@@ -79,14 +83,14 @@ func TestLeftovers(t *testing.T) {
 	t.Run("log on a volume that is not mounted", func(t *testing.T) {
 		must(os.Rename(at("pg_wal"), a.cfg.DataDir+".wal"))
 		must(os.Symlink("/nonexistent/wal", at("pg_wal")))
-		_, err := a.try(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
+		_, err := a.tryRun(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
 		wantError(t, err, "pg_wal", "is its volume mounted?")
 		must(os.Remove(at("pg_wal")))
 		must(os.Rename(a.cfg.DataDir+".wal", at("pg_wal")))
 	})
 	t.Run("a folder alone is missing", func(t *testing.T) {
 		must(os.Remove(at("pg_twophase")))
-		_, err := a.try(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
+		_, err := a.tryRun(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
 		wantError(t, err, "mkdir -m 0700 "+at("pg_twophase"))
 	})
 }

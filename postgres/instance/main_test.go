@@ -37,8 +37,8 @@ func TestMain(m *testing.M) {
 	pgtest.Guard(m, func(m *testing.M) { goleak.VerifyTestMain(m) })
 }
 
-// patience is a safety net on a loaded machine, not a measure.
-const patience = 3 * time.Minute
+// testTimeout is a safety net for a loaded machine, not an expected duration.
+const testTimeout = 3 * time.Minute
 
 // node is an Instance with its own data directory and port; its server is killed when the test
 // ends.
@@ -98,7 +98,11 @@ func testSettings(socketDir string) postgres.Settings {
 			"wal_keep_size": "64MB",
 		},
 		Controlled: map[string]string{
-			"max_connections": "30", "wal_level": "replica", "hot_standby": "on", "wal_log_hints": "on", "max_wal_senders": "5",
+			"max_connections":       "30",
+			"wal_level":             "replica",
+			"hot_standby":           "on",
+			"wal_log_hints":         "on",
+			"max_wal_senders":       "5",
 			"max_replication_slots": "5",
 		},
 		HBA: []string{
@@ -125,11 +129,11 @@ func newNode(t testing.TB, cfg Config) *node {
 		t.Fatalf("New: %v", err)
 	}
 	n := &node{Instance: i, t: t, cfg: i.cfg}
-	t.Cleanup(n.end)
+	t.Cleanup(n.cleanUp)
 	return n
 }
 
-func (n *node) end() {
+func (n *node) cleanUp() {
 	if n.Instance == nil {
 		return
 	}
@@ -152,17 +156,17 @@ func (n *node) detach() {
 	n.Instance = nil
 }
 
-func (n *node) try(task postgres.Task) (postgres.Outcome, error) {
+func (n *node) tryRun(task postgres.Task) (postgres.Outcome, error) {
 	n.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	n.phases = nil
 	return n.Run(ctx, task, func(p postgres.Phase) { n.phases = append(n.phases, p) })
 }
 
-func (n *node) must(task postgres.Task) postgres.Outcome {
+func (n *node) mustRun(task postgres.Task) postgres.Outcome {
 	n.t.Helper()
-	out, err := n.try(task)
+	out, err := n.tryRun(task)
 	if err != nil {
 		n.t.Fatalf("%s: %v", n.cfg.Name, err)
 	}
@@ -178,20 +182,20 @@ func (n *node) phase(name postgres.PhaseName) *postgres.Phase {
 	return nil
 }
 
-func (n *node) look() postgres.Observation {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+func (n *node) observe() postgres.Observation {
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	return n.Observe(ctx)
 }
 
-// eventually looks until ok is content.
+// eventually observes the server until ok returns true.
 func (n *node) eventually(what string, ok func(postgres.Observation) bool) postgres.Observation {
 	n.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
 	p := proc.Pace{Next: 2 * time.Millisecond, Limit: 50 * time.Millisecond}
 	for {
-		o := n.look()
+		o := n.observe()
 		if ok(o) {
 			return o
 		}
@@ -213,9 +217,9 @@ func (n *node) sql(query string) string {
 }
 
 func (n *node) trySQL(query string) (string, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	defer cancel()
-	conn, err := n.door.Connect(ctx, session.Long)
+	conn, err := n.localConn.Connect(ctx, session.Long)
 	if err != nil {
 		return "", err
 	}
@@ -246,12 +250,12 @@ func (n *node) upstream() *postgres.Upstream {
 	return &postgres.Upstream{Name: n.cfg.Name, Host: "127.0.0.1", Port: n.cfg.Port}
 }
 
-// founded is a node that was bootstrapped and opened.
-func founded(t testing.TB, cfg Config) *node {
+// newPrimary returns a node that was bootstrapped and opened.
+func newPrimary(t testing.TB, cfg Config) *node {
 	t.Helper()
 	n := newNode(t, cfg)
-	n.must(postgres.Task{Kind: postgres.TaskBootstrap})
-	n.must(postgres.Task{Kind: postgres.TaskOpen})
+	n.mustRun(postgres.Task{Kind: postgres.TaskBootstrap})
+	n.mustRun(postgres.Task{Kind: postgres.TaskOpen})
 	return n
 }
 
@@ -259,8 +263,8 @@ func founded(t testing.TB, cfg Config) *node {
 func standbyOf(t testing.TB, up *node, name string) *node {
 	t.Helper()
 	n := newNode(t, testConfig(t, up.cfg.BinDir, name))
-	n.must(postgres.Task{Kind: postgres.TaskClone, Upstream: up.upstream()})
-	n.must(postgres.Task{Kind: postgres.TaskStart, Upstream: up.upstream()})
+	n.mustRun(postgres.Task{Kind: postgres.TaskClone, Upstream: up.upstream()})
+	n.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: up.upstream()})
 	n.awaitStreaming()
 	return n
 }
@@ -305,7 +309,7 @@ func mustWrite(t testing.TB, path, content string) {
 }
 
 func testContext() (context.Context, context.CancelFunc) {
-	return context.WithTimeout(context.Background(), patience)
+	return context.WithTimeout(context.Background(), testTimeout)
 }
 
 var errStopped = errors.New("stopped by the test")
@@ -315,7 +319,7 @@ func (n *node) awaitExit() postgres.Exit {
 	select {
 	case e := <-n.server.Exits():
 		return e
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		n.t.Fatal("the end of the postmaster was not told")
 		return postgres.Exit{}
 	}

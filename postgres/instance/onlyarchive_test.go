@@ -14,36 +14,36 @@ func TestPromotionNeedsTheWholeArchive(t *testing.T) {
 	archive := t.TempDir()
 	cfg := testConfig(t, needServer(t), "a")
 	cfg.Settings.Parameters["archive_mode"], cfg.Settings.Parameters["archive_command"] = "on", "cp %p "+archive+"/%f"
-	a := founded(t, cfg)
+	a := newPrimary(t, cfg)
 	cfg = testConfig(t, cfg.BinDir, "b")
 	plain := cfg.Settings
 	command := "cd " + archive + "; [ ! -e away-%f ] || exit 255; cp %f " + cfg.DataDir + "/%p"
 	cfg.Settings.StandbyCluster, cfg.Settings.OnlyArchive = true, command
 	cfg.Settings.RecoveryConf = map[string]string{"restore_command": command}
 	b := newNode(t, cfg)
-	b.must(postgres.Task{Kind: postgres.TaskClone, Upstream: a.upstream()})
+	b.mustRun(postgres.Task{Kind: postgres.TaskClone, Upstream: a.upstream()})
 	a.sql("CREATE TABLE public.late AS SELECT 1 AS x")
 	away := archive + "/away-" + a.sql("SELECT pg_walfile_name(pg_current_wal_lsn())")
 	mustWrite(t, away, "")
-	a.must(postgres.Task{Kind: postgres.TaskStop})
+	a.mustRun(postgres.Task{Kind: postgres.TaskStop})
 
 	fails := func(o postgres.Observation) bool {
 		return slices.ContainsFunc(o.Ails, func(a postgres.Ailment) bool { return a.Kind == postgres.RestoreFails })
 	}
-	b.must(postgres.Task{Kind: postgres.TaskStart})
+	b.mustRun(postgres.Task{Kind: postgres.TaskStart})
 	b.eventually("the error is reported", fails)
 	b.configure(plain)
-	_, err := b.try(postgres.Task{Kind: postgres.TaskPromote})
+	_, err := b.tryRun(postgres.Task{Kind: postgres.TaskPromote})
 	wantError(t, err, "while it was being promoted")
 
 	b.awaitExit()
-	b.must(postgres.Task{Kind: postgres.TaskStart})
+	b.mustRun(postgres.Task{Kind: postgres.TaskStart})
 	b.eventually("the error is reported after a restart", fails)
 	if err := os.Remove(away); err != nil {
 		t.Fatal(err)
 	}
 	b.eventually("the error is over", func(o postgres.Observation) bool { return o.SQL != nil && !fails(o) })
-	b.must(postgres.Task{Kind: postgres.TaskPromote})
+	b.mustRun(postgres.Task{Kind: postgres.TaskPromote})
 	if got := b.sql("SELECT x FROM public.late"); got != "1" {
 		t.Errorf("rows: %s", got)
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
 
-// open carries out TaskOpen: the real pg_hba.conf is put in place, and the server is seen to have
-// taken it.
+// open carries out TaskOpen. It puts the real pg_hba.conf in place and waits until the server has
+// loaded it.
 func (i *Instance) open(ctx context.Context) error {
 	r := i.server.Running()
 	if r == nil {
@@ -23,31 +23,31 @@ func (i *Instance) open(ctx context.Context) error {
 	if !i.conf.Closed() {
 		return nil
 	}
-	conn, err := i.door.Connect(ctx, session.Short) // one for both questions: clients are waiting
+	conn, err := i.localConn.Connect(ctx, session.Short) // one connection for both queries: clients are waiting
 	if err != nil {
 		return err
 	}
 	defer answer.Close(conn)
-	before, err := loadTime(ctx, conn.Query)
+	before, err := configLoadTime(ctx, conn.Query)
 	if err != nil {
 		return err
 	}
-	shut := i.conf.CloseAccess
+	closeAgain := i.conf.CloseAccess
 	if i.conf.Held() {
-		shut = i.conf.Hold
+		closeAgain = i.conf.Hold
 	}
-	i.adopted.Store(false)
+	i.needsAdoptedConfigCheck.Store(false)
 	if err := i.conf.BeginOpening(); err != nil {
 		return err
 	}
 	if problem, err := conf.HBAProblem(ctx, conn.Query); err == nil && problem != "" {
 		// the server would keep the rules that it has
-		return errors.Join(fmt.Errorf("pg_hba.conf has an error: %s", problem), shut())
+		return errors.Join(fmt.Errorf("pg_hba.conf has an error: %s", problem), closeAgain())
 	}
 	if err := i.conf.Archive(); err != nil {
-		return errors.Join(err, shut())
+		return errors.Join(err, closeAgain())
 	}
-	i.conf.SetOpen() // from here on somebody may be let in, whatever else fails
+	i.conf.SetOpen() // from here on clients may be admitted, even if a later step fails
 	if err := r.Signal(unix.SIGHUP); err != nil {
 		return err
 	}

@@ -37,7 +37,7 @@ func (n *node) wantDifferences(when string, want map[string]postgres.Parameter) 
 // TestParameters: what a server runs with is compared with what is configured, and each value has
 // its source.
 func TestParameters(t *testing.T) {
-	a := founded(t, testConfig(t, needServer(t), "a"))
+	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	b := standbyOf(t, a, "b")
 	a.wantDifferences("as it was made", map[string]postgres.Parameter{})
 	b.wantDifferences("a new standby", map[string]postgres.Parameter{})
@@ -46,7 +46,7 @@ func TestParameters(t *testing.T) {
 	b.configure(restores)
 	b.wantDifferences("a standby with an archive", map[string]postgres.Parameter{})
 
-	s := with(a.settings(), "25", "17MB")
+	s := withLimits(a.settings(), "25", "17MB")
 	s.Parameters["work_mem"], s.Parameters["datestyle"], s.Parameters["nonsense"] = "4096kB", "iso", "1"
 	a.configure(s)
 	a.sql("ALTER SYSTEM SET work_mem = '5MB'")
@@ -55,25 +55,54 @@ func TestParameters(t *testing.T) {
 	a.ReloadNext()
 	a.configure(s)
 	a.wantDifferences("after changes", map[string]postgres.Parameter{
-		"max_connections": {Runs: "30", RunsFrom: postgres.FromStart, Wanted: "25", WantedFrom: postgres.FromSettings, Restart: true},
-		"shared_buffers":  {Runs: "16MB", RunsFrom: postgres.FromStart, Wanted: "17MB", WantedFrom: postgres.FromSettings, Restart: true},
-		"work_mem":        {Runs: "5MB", RunsFrom: postgres.FromAlterSystem, Wanted: "4MB", WantedFrom: postgres.FromSettings},
-		"temp_buffers":    {Runs: "9MB", RunsFrom: postgres.FromAlterSystem, Wanted: "8MB", WantedFrom: postgres.FromDefault},
+		"max_connections": {
+			Runs:       "30",
+			RunsFrom:   postgres.FromStart,
+			Wanted:     "25",
+			WantedFrom: postgres.FromSettings,
+			Restart:    true,
+		},
+		"shared_buffers": {
+			Runs:       "16MB",
+			RunsFrom:   postgres.FromStart,
+			Wanted:     "17MB",
+			WantedFrom: postgres.FromSettings,
+			Restart:    true,
+		},
+		"work_mem": {
+			Runs:       "5MB",
+			RunsFrom:   postgres.FromAlterSystem,
+			Wanted:     "4MB",
+			WantedFrom: postgres.FromSettings,
+		},
+		"temp_buffers": {
+			Runs:       "9MB",
+			RunsFrom:   postgres.FromAlterSystem,
+			Wanted:     "8MB",
+			WantedFrom: postgres.FromDefault,
+		},
 	})
 	all, err := a.Parameters(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, p := range all {
-		if base := filepath.Base(string(p.WantedFrom)); p.Name == "maintenance_work_mem" && (base != "postgresql.base.conf" || p.Runs != "70MB") {
+		base := filepath.Base(string(p.WantedFrom))
+		if p.Name == "maintenance_work_mem" && (base != "postgresql.base.conf" || p.Runs != "70MB") {
 			t.Errorf("of the base file: %+v", p)
 		}
 	}
 
 	b.configure(s)
-	b.must(postgres.Task{Kind: postgres.TaskStop})
-	b.must(postgres.Task{Kind: postgres.TaskStart, Upstream: a.upstream()})
+	b.mustRun(postgres.Task{Kind: postgres.TaskStop})
+	b.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: a.upstream()})
 	b.wantDifferences("a standby that needs what its primary has", map[string]postgres.Parameter{
-		"max_connections": {Runs: "30", RunsFrom: postgres.FromPrimary, Wanted: "25", WantedFrom: postgres.FromSettings, Restart: true},
+		"max_connections": {
+			Runs:       "30",
+			RunsFrom:   postgres.FromPrimary,
+			Wanted:     "25",
+			WantedFrom: postgres.FromSettings,
+			Restart:    true,
+		},
 	})
 }

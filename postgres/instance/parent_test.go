@@ -28,31 +28,31 @@ func TestParentIsNotWritable(t *testing.T) {
 	cfg := testConfig(t, needServerAlone(t), "a")
 	t.Setenv("XDG_STATE_HOME", t.TempDir())
 	protectParent(t, cfg)
-	a := founded(t, cfg)
+	a := newPrimary(t, cfg)
 	if _, err := New(cfg); !errors.Is(err, ErrLocked) {
 		t.Fatalf("a second agent: %v", err)
 	}
 	b := standbyOf(t, a, "b")
-	b.must(postgres.Task{Kind: postgres.TaskPromote})
-	b.must(postgres.Task{Kind: postgres.TaskCheckpoint})
+	b.mustRun(postgres.Task{Kind: postgres.TaskPromote})
+	b.mustRun(postgres.Task{Kind: postgres.TaskCheckpoint})
 	a.sql("CREATE TABLE public.lost (n int)")
-	a.must(postgres.Task{Kind: postgres.TaskStop})
-	a.must(postgres.Task{Kind: postgres.TaskRewind, Upstream: b.upstream()})
+	a.mustRun(postgres.Task{Kind: postgres.TaskStop})
+	a.mustRun(postgres.Task{Kind: postgres.TaskRewind, Upstream: b.upstream()})
 
 	if unix.Setxattr(cfg.DataDir, "user.probe", nil, 0) == nil {
 		a.detach()
 		t.Setenv("XDG_STATE_HOME", t.TempDir())
 		a = newNode(t, cfg)
 	}
-	_, err := a.try(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
+	_, err := a.tryRun(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
 	wantError(t, err, "comes from a rewind")
-	a.must(postgres.Task{Kind: postgres.TaskStart, Upstream: b.upstream()})
+	a.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: b.upstream()})
 	a.awaitStreaming()
 
-	a.must(postgres.Task{Kind: postgres.TaskStop})
-	a.must(postgres.Task{Kind: postgres.TaskWipe})
-	a.must(postgres.Task{Kind: postgres.TaskClone, Upstream: b.upstream()})
-	a.must(postgres.Task{Kind: postgres.TaskStart, Upstream: b.upstream()})
+	a.mustRun(postgres.Task{Kind: postgres.TaskStop})
+	a.mustRun(postgres.Task{Kind: postgres.TaskWipe})
+	a.mustRun(postgres.Task{Kind: postgres.TaskClone, Upstream: b.upstream()})
+	a.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: b.upstream()})
 	a.awaitStreaming()
 	if m, err := a.data.ReadMarker(); m != nil || err != nil {
 		t.Errorf("the marker stays: %+v, %v", m, err)

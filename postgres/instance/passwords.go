@@ -7,8 +7,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// ChangePasswords gives new passwords, by role, to connections that are made from now on, a
-// standby's stream among them.
+// ChangePasswords sets new passwords, by role, for all future connections, including a standby's
+// replication connection.
 func (i *Instance) ChangePasswords(passwords map[string]string) error {
 	i.roles.ChangePasswords(passwords)
 	_, st := i.conf.Current()

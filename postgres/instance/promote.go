@@ -17,9 +17,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
 )
 
-// promote carries out TaskPromote, as pg_ctl does: a file and a signal, and pg_control tells when
-// the server has left recovery. No connection has to be had for that, so nothing but PostgreSQL's
-// own work lies between.
+// promote carries out TaskPromote as pg_ctl does: it writes a file, sends a signal, and polls
+// pg_control until the server has left recovery. That needs no connection, so only PostgreSQL's own
+// work takes time.
 func (i *Instance) promote(ctx context.Context, t postgres.Task, phase func(postgres.Phase)) error {
 	r := i.server.Running()
 	if r == nil {
@@ -30,16 +30,18 @@ func (i *Instance) promote(ctx context.Context, t postgres.Task, phase func(post
 			return fmt.Errorf("%w: %w", postgres.ErrRefused, err)
 		}
 	}
-	control, err := i.openStandby()
+	control, err := i.openStandbyControlFile()
 	if err != nil {
 		return err
 	}
 	defer control.Close()
-	if err := i.clearWay(ctx, r, t); err != nil {
+	if err := i.prepareTimeline(ctx, r, t); err != nil {
 		return err
 	}
 	if err = context.Cause(ctx); err == nil {
-		err = i.data.RemoveMarker() // a start whose agent has died leaves it there, and it says: no row of its own
+		// An agent that died during a start leaves the marker, which claims that the directory has
+		// no writes of its own.
+		err = i.data.RemoveMarker()
 	}
 	if err != nil {
 		return errors.Join(err, i.data.DropSkipped())
@@ -49,7 +51,7 @@ func (i *Instance) promote(ctx context.Context, t postgres.Task, phase func(post
 	if err := i.data.ExcludeSuperseded(); err != nil {
 		i.log.Warn("the last segment of an earlier timeline may hold up the archive", "error", err)
 	}
-	if err := i.askToPromote(r); err != nil {
+	if err := i.requestPromotion(r); err != nil {
 		return err
 	}
 	phase(postgres.Phase{Name: postgres.PhaseSignalled})
@@ -61,8 +63,8 @@ func (i *Instance) promote(ctx context.Context, t postgres.Task, phase func(post
 	return i.confirmTimeline(t.Timeline)
 }
 
-// openStandby opens pg_control of a running standby.
-func (i *Instance) openStandby() (*os.File, error) {
+// openStandbyControlFile opens pg_control of a running standby.
+func (i *Instance) openStandbyControlFile() (*os.File, error) {
 	control, err := os.Open(i.data.ControlPath())
 	if err != nil {
 		return nil, err
@@ -78,9 +80,9 @@ func (i *Instance) openStandby() (*os.File, error) {
 	return control, nil
 }
 
-// clearWay refuses to promote a server that goes for another timeline than its own, and keeps the
-// numbers free that t wants skipped.
-func (i *Instance) clearWay(ctx context.Context, r *process.Run, t postgres.Task) (err error) {
+// prepareTimeline refuses to promote a server that targets a timeline other than its own, and
+// reserves the timeline numbers that t must skip.
+func (i *Instance) prepareTimeline(ctx context.Context, r *process.Run, t postgres.Task) (err error) {
 	if t.End != 0 && r.Astray == nil {
 		if r.Astray, err = i.data.CheckReached(t.End); err != nil {
 			return err
@@ -96,7 +98,7 @@ func (i *Instance) clearWay(ctx context.Context, r *process.Run, t postgres.Task
 	return i.data.ReserveTimeline(max(c.Timeline, c.MinRecoveryTimeline), t.Timeline)
 }
 
-// confirmTimeline checks that the promotion has taken the number that it was told to take, if any.
+// confirmTimeline checks that the promotion used the requested timeline number, if there is one.
 func (i *Instance) confirmTimeline(want postgres.Timeline) error {
 	if want == 0 {
 		return nil
@@ -106,11 +108,11 @@ func (i *Instance) confirmTimeline(want postgres.Timeline) error {
 	return i.data.ConfirmTimeline(want, on || s.Parameters["archive_mode"] == "always")
 }
 
-// askToPromote leaves a note, and tells the postmaster. Both files concern the server that is about
-// to be signalled, so they need not reach the disk. The note comes first: from the other file on
-// any SIGUSR1, also one from the server's own processes, promotes it; a busy startup process obeys
-// minutes later; and we may die at any time.
-func (i *Instance) askToPromote(r *process.Run) error {
+// requestPromotion writes a note and the promote file, then signals the postmaster. Both files
+// concern only this postmaster, so they need no fsync. The note comes first because the agent may
+// die at any time. Once the promote file exists, any SIGUSR1 promotes the server, even one from its
+// own processes, and a busy startup process may react minutes later.
+func (i *Instance) requestPromotion(r *process.Run) error {
 	if err := i.data.NotePromotion(r.ID); err != nil {
 		return err
 	}
@@ -123,12 +125,13 @@ func (i *Instance) askToPromote(r *process.Run) error {
 	return nil
 }
 
-// firstNudge is how long after the request a startup process that sleeps is woken again.
-const firstNudge = 5 * time.Millisecond
+// firstWakeDelay is how long after the request a sleeping startup process is woken again.
+const firstWakeDelay = 5 * time.Millisecond
 
-// wake makes a sleeping startup process reload its configuration. A reload of all processes would
-// slow the promotion down. If a signal fails, its process has ended, which the caller sees.
-func wake(r *process.Run, scope string) {
+// wakeStartupProcess makes a sleeping startup process reload its configuration. A reload of all
+// processes would slow the promotion down. If a signal fails, its process has ended, which the
+// caller sees.
+func wakeStartupProcess(r *process.Run, scope string) {
 	pid := startupProcess(r, scope)
 	if pid == 0 {
 		_ = r.Signal(unix.SIGHUP)
@@ -150,36 +153,40 @@ func wake(r *process.Run, scope string) {
 // A startup process that loses its stream at the very moment of the request can take note of it and
 // then sleep for the rest of wal_retrieve_retry_interval, 5 s by default: the wake-up was spent on
 // the lost stream (seen with PostgreSQL 15). A reload wakes it again and changes nothing else.
-func (i *Instance) awaitProduction(ctx context.Context, r *process.Run, control *os.File, phase func(postgres.Phase)) error {
-	look := proc.Pace{Next: time.Millisecond, Limit: 4 * time.Millisecond} // load balancers wait for what follows
-	nudge, pause := time.Now().Add(firstNudge), firstNudge
-	archive := hungArchive{scope: i.conf.ClusterName(), log: i.log}
-	for look.Wait(ctx, r.Ended) {
+func (i *Instance) awaitProduction(
+	ctx context.Context, r *process.Run, control *os.File, phase func(postgres.Phase),
+) error {
+	poll := proc.Pace{Next: time.Millisecond, Limit: 4 * time.Millisecond} // load balancers wait for what follows
+	nextWake, pause := time.Now().Add(firstWakeDelay), firstWakeDelay
+	archive := restoreWatcher{scope: i.conf.ClusterName(), log: i.log}
+	for poll.Wait(ctx, r.Ended) {
 		if state, err := datadir.PeekState(control); err == nil && state == postgres.ControlInProduction {
 			return nil
 		}
-		if now := time.Now(); now.After(nudge) {
-			wake(r, i.conf.ClusterName())
+		if now := time.Now(); now.After(nextWake) {
+			wakeStartupProcess(r, i.conf.ClusterName())
 			pause = min(2*pause, time.Second)
-			nudge = now.Add(pause)
-			archive.look(r, now, phase)
+			nextWake = now.Add(pause)
+			archive.check(r, now, phase)
 			if pause == time.Second && i.observer.NeedsRestart(ctx, r) {
-				return errors.New("PostgreSQL cannot be promoted before a restart: settings are smaller than those of its last primary")
+				return errors.New("PostgreSQL cannot be promoted before a restart: " +
+					"settings are smaller than those of its last primary")
 			}
 			if pause == time.Second {
 				i.unblockReplay(ctx)
 			}
 		}
 	}
-	return fmt.Errorf("the server exited (%s) while it was being promoted (hint: its log is %s)", r.ExitStatus(), i.cfg.LogFile)
+	return fmt.Errorf("the server exited (%s) while it was being promoted (hint: its log is %s)",
+		r.ExitStatus(), i.cfg.LogFile)
 }
 
-// afterPromotion makes the slots that others need soon, and takes the settings of a standby out of
-// the files; on a primary they do nothing, so nobody waits for the reload. What fails here does not
-// undo the promotion: EnsureSlots and Configure make up for it.
+// afterPromotion creates the slots that other members will need soon, and removes the standby
+// settings from the files. They have no effect on a primary, so it does not wait for the reload. A
+// failure here does not undo the promotion: EnsureSlots and Configure repeat the work.
 func (i *Instance) afterPromotion(ctx context.Context, r *process.Run, t postgres.Task) {
 	if len(t.Slots) > 0 {
-		ctx, cancel := context.WithTimeout(ctx, slotPatience)
+		ctx, cancel := context.WithTimeout(ctx, slotCreationTimeout)
 		defer cancel()
 		if err := i.slots.Create(ctx, t.Slots); err != nil {
 			i.log.Warn("replication slots could not be created after the promotion", "error", err)

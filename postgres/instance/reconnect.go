@@ -16,10 +16,11 @@ import (
 )
 
 const (
-	// resignal is the time between two signals to a process that is to end or to wake up.
-	resignal = 200 * time.Millisecond
-	// wakeFor is how long a standby is woken to connect, while the old sender may hold its slot.
-	wakeFor = 2 * time.Second
+	// signalInterval is the time between two signals to a process that must exit or wake up.
+	signalInterval = 200 * time.Millisecond
+	// wakeDuration is how long a standby is woken to connect, while the old sender may hold its
+	// slot.
+	wakeDuration = 2 * time.Second
 )
 
 // reconnect carries out TaskReconnect.
@@ -36,18 +37,18 @@ func (i *Instance) reconnect(ctx context.Context, t postgres.Task) error {
 	if err != nil {
 		return err
 	}
-	conn, err := i.door.Connect(ctx, session.Short)
+	conn, err := i.localConn.Connect(ctx, session.Short)
 	if err != nil {
 		return fmt.Errorf("connect: %w", err)
 	}
 	defer answer.Close(conn)
-	receiver, err := askPID(ctx, conn, fmt.Sprintf(
+	receiver, err := queryPID(ctx, conn, fmt.Sprintf(
 		"SELECT pid FROM pg_stat_wal_receiver r WHERE flushed_lsn < '%s' AND %s AND %s",
 		id.LSN, look.ReceiverIsSilent, look.AwaitsWAL))
 	if err != nil || receiver == 0 {
 		return err
 	}
-	if err := i.endChild(ctx, receiver); err != nil {
+	if err := i.terminateChild(ctx, receiver); err != nil {
 		return fmt.Errorf("end the WAL receiver: %w", err)
 	}
 	return i.wakeUntilStreaming(ctx, conn)
@@ -58,9 +59,9 @@ func (i *Instance) reconnect(ctx context.Context, t postgres.Task) error {
 func (i *Instance) wakeUntilStreaming(ctx context.Context, conn postgres.Conn) error {
 	const waiting = `SELECT pid FROM pg_stat_activity WHERE backend_type = 'startup'
  AND NOT EXISTS (SELECT FROM pg_stat_wal_receiver)`
-	pause, end := proc.Pace{Next: resignal, Limit: resignal}, time.Now().Add(wakeFor)
+	pause, end := proc.Pace{Next: signalInterval, Limit: signalInterval}, time.Now().Add(wakeDuration)
 	for pause.Wait(ctx, nil) && time.Now().Before(end) {
-		pid, err := askPID(ctx, conn, waiting)
+		pid, err := queryPID(ctx, conn, waiting)
 		if err != nil || pid == 0 {
 			return err
 		}
@@ -78,21 +79,21 @@ func (i *Instance) wakeUntilStreaming(ctx context.Context, conn postgres.Conn) e
 
 // endSender carries out TaskEndSender.
 func (i *Instance) endSender(ctx context.Context, t postgres.Task) error {
-	conn, err := i.door.Connect(ctx, session.Short)
+	conn, err := i.localConn.Connect(ctx, session.Short)
 	if err != nil {
 		return fmt.Errorf("connect: %w", err)
 	}
 	defer answer.Close(conn)
-	sender, err := askPID(ctx, conn,
+	sender, err := queryPID(ctx, conn,
 		fmt.Sprintf("SELECT pid FROM pg_stat_replication WHERE pid = %d AND flush_lsn = '%s'", t.Sender, t.End))
 	if err != nil || sender == 0 {
 		return err
 	}
-	return i.endChild(ctx, sender)
+	return i.terminateChild(ctx, sender)
 }
 
-// askPID runs a query for one process; 0: there is none.
-func askPID(ctx context.Context, conn postgres.Conn, query string) (int, error) {
+// queryPID runs a query that selects one pid. It returns 0 if there is no row.
+func queryPID(ctx context.Context, conn postgres.Conn, query string) (int, error) {
 	rows, err := conn.Query(ctx, query)
 	if err != nil {
 		return 0, fmt.Errorf("query the replication processes: %w", err)
@@ -119,9 +120,9 @@ func (i *Instance) openChild(pid int) (*proc.Handle, error) {
 	return h, nil
 }
 
-// endChild ends a process of the server in order, and waits for that. One signal is not enough for
-// a WAL sender with a full socket: it would wait to send its last message.
-func (i *Instance) endChild(ctx context.Context, pid int) error {
+// terminateChild ends a server process with SIGTERM and waits for its exit. One signal is not
+// enough for a WAL sender with a full socket: it would wait to send its last message.
+func (i *Instance) terminateChild(ctx context.Context, pid int) error {
 	h, err := i.openChild(pid)
 	if errors.Is(err, unix.ESRCH) {
 		return nil
@@ -130,7 +131,7 @@ func (i *Instance) endChild(ctx context.Context, pid int) error {
 		return err
 	}
 	defer h.Close()
-	for pause := (proc.Pace{Next: 5 * time.Millisecond, Limit: resignal}); h.Alive(); {
+	for pause := (proc.Pace{Next: 5 * time.Millisecond, Limit: signalInterval}); h.Alive(); {
 		if err := h.Signal(unix.SIGTERM); err != nil && !errors.Is(err, unix.ESRCH) {
 			return fmt.Errorf("signal process %d: %w", pid, err)
 		}

@@ -10,21 +10,21 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// backedOff forwards connections to a server. stall silences those that are open, and hides their
-// end from the other side, as TCP does until its next retransmission. New connections work.
-type backedOff struct {
+// stallingProxy forwards connections to a server. stallOpen silences the open connections and hides
+// their end from the other side, as TCP does until its next retransmission. New connections work.
+type stallingProxy struct {
 	port  int
 	mu    sync.Mutex
 	stall []func()
 }
 
-// gate passes bytes on until it is shut.
-type gate struct {
+// stallableWriter passes bytes on until it is shut.
+type stallableWriter struct {
 	io.Writer
 	shut chan struct{}
 }
 
-func (g gate) Write(p []byte) (int, error) {
+func (g stallableWriter) Write(p []byte) (int, error) {
 	select {
 	case <-g.shut:
 		return len(p), nil
@@ -33,16 +33,16 @@ func (g gate) Write(p []byte) (int, error) {
 	}
 }
 
-func newBackedOff(t *testing.T, port int) *backedOff {
+func newStallingProxy(t *testing.T, port int) *stallingProxy {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	var all sync.WaitGroup
 	t.Cleanup(func() { _ = l.Close(); all.Wait() })
-	b := &backedOff{port: l.Addr().(*net.TCPAddr).Port}
+	b := &stallingProxy{port: l.Addr().(*net.TCPAddr).Port}
 	pump := func(from, to net.Conn, shut chan struct{}) {
-		_, _ = io.Copy(gate{to, shut}, from) // it ends with the connection, however that does
+		_, _ = io.Copy(stallableWriter{to, shut}, from) // it ends with the connection, however that does
 		select {
 		case <-shut:
 			<-t.Context().Done()
@@ -68,7 +68,7 @@ func newBackedOff(t *testing.T, port int) *backedOff {
 	return b
 }
 
-func (b *backedOff) stallOpen() {
+func (b *stallingProxy) stallOpen() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, stall := range b.stall {
@@ -80,31 +80,31 @@ func (b *backedOff) stallOpen() {
 // TestStalledConnectionIsReplaced: the old sender holds the slot until it is ended, and the standby
 // does not wait out wal_retrieve_retry_interval.
 func TestStalledConnectionIsReplaced(t *testing.T) {
-	a := founded(t, testConfig(t, needServer(t), "a"))
-	link := newBackedOff(t, a.cfg.Port)
+	a := newPrimary(t, testConfig(t, needServer(t), "a"))
+	link := newStallingProxy(t, a.cfg.Port)
 	up := &postgres.Upstream{Name: "a", Host: "127.0.0.1", Port: link.port, Slot: "b"}
 	a.sql("SELECT pg_catalog.pg_create_physical_replication_slot('b', true)")
 	cfg := testConfig(t, a.cfg.BinDir, "b")
 	cfg.Settings.Parameters["wal_retrieve_retry_interval"] = "1h"
 	b := newNode(t, cfg)
-	b.must(postgres.Task{Kind: postgres.TaskClone, Upstream: a.upstream()})
-	b.must(postgres.Task{Kind: postgres.TaskStart, Upstream: up})
+	b.mustRun(postgres.Task{Kind: postgres.TaskClone, Upstream: a.upstream()})
+	b.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: up})
 	old := a.eventually("b has all", func(o postgres.Observation) bool {
 		return len(o.SQL.Senders) == 1 && o.SQL.Senders[0].Flush == o.SQL.Flush
 	}).SQL.Senders[0]
 
 	reconnect := postgres.Task{Kind: postgres.TaskReconnect, Upstream: up}
-	b.must(reconnect)
-	a.must(postgres.Task{Kind: postgres.TaskEndSender, Sender: old.PID, End: old.Flush - 1})
-	if now := a.look().SQL.Senders; len(now) != 1 || now[0].PID != old.PID {
+	b.mustRun(reconnect)
+	a.mustRun(postgres.Task{Kind: postgres.TaskEndSender, Sender: old.PID, End: old.Flush - 1})
+	if now := a.observe().SQL.Senders; len(now) != 1 || now[0].PID != old.PID {
 		t.Fatalf("a connection that works was replaced: %+v, before %+v", now, old)
 	}
 
 	link.stallOpen()
 	a.sql("CREATE TABLE public.t ()")
 	b.eventually("its receiver is silent", func(o postgres.Observation) bool { return o.SQL.Receiver.Silent })
-	stalled := a.look().SQL
-	a.must(postgres.Task{Kind: postgres.TaskEndSender, Sender: old.PID, End: stalled.Senders[0].Flush})
-	b.must(reconnect)
+	stalled := a.observe().SQL
+	a.mustRun(postgres.Task{Kind: postgres.TaskEndSender, Sender: old.PID, End: stalled.Senders[0].Flush})
+	b.mustRun(reconnect)
 	b.eventually("it has the WAL", func(o postgres.Observation) bool { return o.SQL.Received >= stalled.Flush })
 }

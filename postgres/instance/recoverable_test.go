@@ -7,19 +7,21 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// TestStrayHistory starts a standby on which the history of a branch was left that is not its own:
-// PostgreSQL would not find its checkpoint, and ask its upstream for it for ever.
+// TestStrayHistory starts a standby that has the history file of another branch. PostgreSQL would
+// not find its checkpoint, and would request it from the upstream forever.
 func TestStrayHistory(t *testing.T) {
-	a := founded(t, testConfig(t, needServer(t), "a"))
+	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	b := standbyOf(t, a, "b")
 	if err := a.Kill("the host is lost"); err != nil {
 		t.Fatal(err)
 	}
-	b.must(postgres.Task{Kind: postgres.TaskPromote, Timeline: 2})
-	b.must(postgres.Task{Kind: postgres.TaskStop})
-	for _, history := range []string{"1\t0/1000000\tbranched before\n", "1\t0/1000000\tbranched before\n2\t0/1000060\tand again\n"} {
+	b.mustRun(postgres.Task{Kind: postgres.TaskPromote, Timeline: 2})
+	b.mustRun(postgres.Task{Kind: postgres.TaskStop})
+	for _, history := range []string{
+		"1\t0/1000000\tbranched before\n", "1\t0/1000000\tbranched before\n2\t0/1000060\tand again\n",
+	} {
 		mustWrite(t, b.data.HistoryPath(3), history)
-		_, err := b.try(postgres.Task{Kind: postgres.TaskStart, Upstream: a.upstream()})
+		_, err := b.tryRun(postgres.Task{Kind: postgres.TaskStart, Upstream: a.upstream()})
 		wantError(t, err, "timeline 3 is not a child of this server's history", "must be reinitialized")
 	}
 	control, err := b.data.ReadControl(t.Context())
@@ -37,43 +39,43 @@ func TestStrayHistory(t *testing.T) {
 	}
 	mustWrite(t, base, string(own))
 	mustWrite(t, b.data.HistoryPath(3), "1\t0/1000000\tbranched before\n2\tF/0\tlater\n")
-	b.must(postgres.Task{Kind: postgres.TaskStart, Upstream: a.upstream()})
+	b.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: a.upstream()})
 }
 
-// TestRewoundWithoutItsLog rewinds a server from a primary that was cloned after the two had
-// parted, and does not have the log from there on.
-func TestRewoundWithoutItsLog(t *testing.T) {
-	a := founded(t, testConfig(t, needServer(t), "a"))
+// TestRewindWithMissingWAL rewinds a server from a primary that was cloned after the two diverged,
+// and so lacks the WAL from that point.
+func TestRewindWithMissingWAL(t *testing.T) {
+	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	c := standbyOf(t, a, "c")
-	c.must(postgres.Task{Kind: postgres.TaskStop})
+	c.mustRun(postgres.Task{Kind: postgres.TaskStop})
 	a.sql("CREATE TABLE public.later (n int)")
-	b := standbyOf(t, a, "b") // its log begins behind that of c
-	c.must(postgres.Task{Kind: postgres.TaskStart})
-	c.must(postgres.Task{Kind: postgres.TaskPromote, Timeline: 2})
-	c.must(postgres.Task{Kind: postgres.TaskStop})
-	a.must(postgres.Task{Kind: postgres.TaskStop})
-	b.must(postgres.Task{Kind: postgres.TaskPromote, Timeline: 3})
-	b.must(postgres.Task{Kind: postgres.TaskCheckpoint})
-	_, err := c.try(postgres.Task{Kind: postgres.TaskRewind, Upstream: b.upstream()})
+	b := standbyOf(t, a, "b") // its WAL begins after that of c
+	c.mustRun(postgres.Task{Kind: postgres.TaskStart})
+	c.mustRun(postgres.Task{Kind: postgres.TaskPromote, Timeline: 2})
+	c.mustRun(postgres.Task{Kind: postgres.TaskStop})
+	a.mustRun(postgres.Task{Kind: postgres.TaskStop})
+	b.mustRun(postgres.Task{Kind: postgres.TaskPromote, Timeline: 3})
+	b.mustRun(postgres.Task{Kind: postgres.TaskCheckpoint})
+	_, err := c.tryRun(postgres.Task{Kind: postgres.TaskRewind, Upstream: b.upstream()})
 	wantError(t, err, "no longer here or on the source", "must be reinitialized")
-	if o := c.look(); o.DataDir != postgres.DataDirUnfinished || o.Unfinished != postgres.TaskRewind {
+	if o := c.observe(); o.DataDir != postgres.DataDirUnfinished || o.Unfinished != postgres.TaskRewind {
 		t.Errorf("after the rewind: %+v", o)
 	}
 }
 
 // TestNeverConsistent recovers and rewinds a rewound server before it has ever run.
 func TestNeverConsistent(t *testing.T) {
-	a := founded(t, testConfig(t, needServer(t), "a"))
+	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	b := standbyOf(t, a, "b")
 	if err := a.Kill("the host is lost"); err != nil {
 		t.Fatal(err)
 	}
-	b.must(postgres.Task{Kind: postgres.TaskPromote, Timeline: 2})
-	b.must(postgres.Task{Kind: postgres.TaskCheckpoint})
-	a.must(postgres.Task{Kind: postgres.TaskRewind, Upstream: b.upstream()})
-	_, err := a.try(postgres.Task{Kind: postgres.TaskRecover})
+	b.mustRun(postgres.Task{Kind: postgres.TaskPromote, Timeline: 2})
+	b.mustRun(postgres.Task{Kind: postgres.TaskCheckpoint})
+	a.mustRun(postgres.Task{Kind: postgres.TaskRewind, Upstream: b.upstream()})
+	_, err := a.tryRun(postgres.Task{Kind: postgres.TaskRecover})
 	wantError(t, err, "never consistent")
-	if o := a.look(); o.DataDir != postgres.DataDirReady || !o.NeverConsistent {
+	if o := a.observe(); o.DataDir != postgres.DataDirReady || !o.NeverConsistent {
 		t.Errorf("after the refused recovery: %+v", o)
 	}
 	made, err := os.ReadFile(a.data.MarkerPath())
@@ -81,20 +83,20 @@ func TestNeverConsistent(t *testing.T) {
 		t.Fatal(err)
 	}
 	mustRemove(t, a.data.MarkerPath()) // as if an operator had made the copy
-	_, err = a.try(postgres.Task{Kind: postgres.TaskRewind, Upstream: b.upstream()})
+	_, err = a.tryRun(postgres.Task{Kind: postgres.TaskRewind, Upstream: b.upstream()})
 	wantError(t, err, "never consistent", "left unchanged")
-	if o := a.look(); o.DataDir != postgres.DataDirReady {
+	if o := a.observe(); o.DataDir != postgres.DataDirReady {
 		t.Errorf("after the refused rewind of what was not made here: %+v", o)
 	}
 	mustWrite(t, a.data.MarkerPath(), string(made))
-	_, err = a.try(postgres.Task{Kind: postgres.TaskRewind, Upstream: b.upstream()})
+	_, err = a.tryRun(postgres.Task{Kind: postgres.TaskRewind, Upstream: b.upstream()})
 	wantError(t, err, "never consistent", "must be reinitialized")
-	if o := a.look(); o.DataDir != postgres.DataDirUnfinished {
+	if o := a.observe(); o.DataDir != postgres.DataDirUnfinished {
 		t.Errorf("after the refused rewind: %+v", o)
 	}
 	mustWrite(t, a.data.MarkerPath(), string(made))
-	a.must(postgres.Task{Kind: postgres.TaskStart, Upstream: b.upstream()})
-	if o := a.look(); o.NeverConsistent {
+	a.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: b.upstream()})
+	if o := a.observe(); o.NeverConsistent {
 		t.Errorf("after it has become consistent: %+v", o)
 	}
 }

@@ -14,10 +14,10 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 )
 
-// TestRefusedClients: a server that only makes its last checkpoint is let finish, whatever time its
-// deadline leaves. Clients that it refuses are none that it serves, however long they stay.
+// TestRefusedClients: a server that only writes its last checkpoint may finish, regardless of its
+// deadline. Refused clients do not count as served, however long they stay connected.
 func TestRefusedClients(t *testing.T) {
-	n := founded(t, testConfig(t, needServer(t), "a"))
+	n := newPrimary(t, testConfig(t, needServer(t), "a"))
 	checkpointer := 0
 	for _, pid := range proc.Children(n.server.Running().ID.PID) {
 		if strings.Contains(strings.Join(proc.Arguments(pid), " "), "checkpointer") {
@@ -27,8 +27,8 @@ func TestRefusedClients(t *testing.T) {
 	if err := unix.Kill(checkpointer, unix.SIGSTOP); checkpointer == 0 || err != nil {
 		t.Fatalf("checkpointer %d is not frozen: %v", checkpointer, err)
 	}
-	const patience = 3 * time.Second
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	const stopTimeout = 3 * time.Second
+	ctx, cancel := context.WithTimeout(t.Context(), stopTimeout)
 	defer cancel()
 	gone := make(chan struct{})
 	out, err := n.Run(ctx, postgres.Task{Kind: postgres.TaskStop}, func(p postgres.Phase) {
@@ -37,7 +37,11 @@ func TestRefusedClients(t *testing.T) {
 		}
 		go func() {
 			defer close(gone)
-			knock(t, fmt.Sprintf("%s/.s.PGSQL.%d", n.settings().Parameters["unix_socket_directories"], n.cfg.Port), patience+time.Second)
+			openIdleConnections(
+				t,
+				fmt.Sprintf("%s/.s.PGSQL.%d", n.settings().Parameters["unix_socket_directories"], n.cfg.Port),
+				stopTimeout+time.Second,
+			)
 			if err := unix.Kill(checkpointer, unix.SIGCONT); err != nil {
 				t.Error(err)
 			}
@@ -50,9 +54,9 @@ func TestRefusedClients(t *testing.T) {
 	n.awaitExit()
 }
 
-// knock connects again and again for a while, and never says a word. A server that shuts down keeps
-// a process for each of these clients.
-func knock(t *testing.T, socket string, long time.Duration) {
+// openIdleConnections connects repeatedly for a while and sends nothing. A server that is shutting
+// down keeps a process for each of these clients.
+func openIdleConnections(t *testing.T, socket string, long time.Duration) {
 	again := time.NewTicker(200 * time.Millisecond)
 	defer again.Stop()
 	for end := time.Now().Add(long); time.Now().Before(end); <-again.C {

@@ -28,11 +28,14 @@ func TestDirectoryOfAnEarlierRelease(t *testing.T) {
 // takeOverReleased starts a server with the files of a folder. Those that are called beside.SUFFIX
 // lay beside the data directory.
 func takeOverReleased(t *testing.T, folder string) *node {
-	n := founded(t, testConfig(t, needServer(t), "a"))
+	n := newPrimary(t, testConfig(t, needServer(t), "a"))
 	n.sql("CREATE TABLE public.kept AS SELECT 42 AS answer")
-	n.must(postgres.Task{Kind: postgres.TaskStop})
+	n.mustRun(postgres.Task{Kind: postgres.TaskStop})
 	n.detach()
-	in := strings.NewReplacer("DATADIR", n.cfg.DataDir, "SOCKETS", n.cfg.Settings.Parameters["unix_socket_directories"], "PORT", strconv.Itoa(n.cfg.Port))
+	in := strings.NewReplacer(
+		"DATADIR", n.cfg.DataDir, "SOCKETS", n.cfg.Settings.Parameters["unix_socket_directories"], "PORT",
+		strconv.Itoa(n.cfg.Port),
+	)
 	files, err := os.ReadDir(folder)
 	if err != nil {
 		t.Fatal(err)
@@ -56,11 +59,12 @@ func takeOverReleased(t *testing.T, folder string) *node {
 	mustWrite(t, base, string(own)+"random_page_cost = 1.25\n") // a setting of the users' own
 
 	now := newNode(t, n.cfg)
-	if o := now.look(); o.DataDir != postgres.DataDirReady || o.PromotionAsked {
+	if o := now.observe(); o.DataDir != postgres.DataDirReady || o.PromotionAsked {
 		t.Errorf("the directory is seen as %+v", o)
 	}
-	now.must(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
-	if got := now.sql("SELECT answer, current_setting('random_page_cost'), pg_is_in_recovery() FROM public.kept"); got != "42|1.25|f" {
+	now.mustRun(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
+	got := now.sql("SELECT answer, current_setting('random_page_cost'), pg_is_in_recovery() FROM public.kept")
+	if got != "42|1.25|f" {
 		t.Errorf("the server says %s", got)
 	}
 	return now

@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -21,32 +22,35 @@ import (
 // TestHandOver is a switchover by hand: clone, stream, stop under busy clients, promote, follow,
 // rewind-free return.
 func TestHandOver(t *testing.T) {
-	a := founded(t, testConfig(t, needServer(t), "node-a"))
+	a := newPrimary(t, testConfig(t, needServer(t), "node-a"))
 	if err := a.EnsureSlots(t.Context(), []string{"node_b", "node_c"}); err != nil {
 		t.Fatal(err)
 	}
 	b := newNode(t, testConfig(t, a.cfg.BinDir, "node-b"))
 	up := a.upstream()
-	b.must(postgres.Task{Kind: postgres.TaskClone, Upstream: up})
+	b.mustRun(postgres.Task{Kind: postgres.TaskClone, Upstream: up})
 	if b.phase(postgres.PhaseProgress) == nil {
 		t.Error("the clone told no progress")
 	}
-	if o := b.look(); o.DataDir != postgres.DataDirReady || !o.Standby {
+	if o := b.observe(); o.DataDir != postgres.DataDirReady || !o.Standby {
 		t.Fatalf("after the clone: %+v", o)
 	}
-	_, err := b.try(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
+	_, err := b.tryRun(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
 	wantError(t, err, "has never run")
 	up.Slot = "node_b"
-	b.must(postgres.Task{Kind: postgres.TaskStart, Upstream: up})
-	if diff := cmp.Diff([]postgres.PhaseName{postgres.PhaseStarting, postgres.PhaseReady}, phaseNames(b.phases)); diff != "" {
+	b.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: up})
+	diff := cmp.Diff([]postgres.PhaseName{postgres.PhaseStarting, postgres.PhaseReady}, phaseNames(b.phases))
+	if diff != "" {
 		t.Error(diff)
 	}
 	o := b.awaitStreaming()
-	if r := o.SQL.Receiver; r.Slot != "node_b" || r.Timeline != 1 || r.Port != a.cfg.Port || r.Host != "127.0.0.1" || o.SQL.Timeline != 1 {
+	r := o.SQL.Receiver
+	if r.Slot != "node_b" || r.Timeline != 1 || r.Port != a.cfg.Port || r.Host != "127.0.0.1" || o.SQL.Timeline != 1 {
 		t.Errorf("receiver %+v, timeline %d", r, o.SQL.Timeline)
 	}
 	o = a.eventually("a sender", func(o postgres.Observation) bool {
-		return o.SQL != nil && len(o.SQL.Senders) == 1 && o.SQL.Senders[0].State == "streaming" && o.SQL.Senders[0].Flush != 0
+		return o.SQL != nil && len(o.SQL.Senders) == 1 && o.SQL.Senders[0].State == "streaming" &&
+			o.SQL.Senders[0].Flush != 0
 	})
 	if s := o.SQL.Senders[0]; s.Application != "node-b" || s.User != "replicator" || s.SyncState != "async" {
 		t.Errorf("sender %+v", s)
@@ -62,35 +66,43 @@ func TestHandOver(t *testing.T) {
 	}
 
 	end := stopUnderLoad(t, a)
-	b.eventually("the end of the log", func(o postgres.Observation) bool { return o.SQL != nil && o.SQL.Position().LSN >= end })
-	if got := b.look().SQL.Position(); got != (postgres.Position{Timeline: 1, LSN: end}) {
+	b.eventually("the end of the WAL", func(o postgres.Observation) bool {
+		return o.SQL != nil && o.SQL.Position().LSN >= end
+	})
+	if got := b.observe().SQL.Position(); got != (postgres.Position{Timeline: 1, LSN: end}) {
 		t.Errorf("standby at %s, the primary ended at %s", got, end)
 	}
 
-	b.must(postgres.Task{Kind: postgres.TaskPromote, Slots: []string{"node_a"}})
-	if diff := cmp.Diff([]postgres.PhaseName{postgres.PhaseSignalled, postgres.PhaseReady}, phaseNames(b.phases)); diff != "" {
+	b.mustRun(postgres.Task{Kind: postgres.TaskPromote, Slots: []string{"node_a"}})
+	diff = cmp.Diff([]postgres.PhaseName{postgres.PhaseSignalled, postgres.PhaseReady}, phaseNames(b.phases))
+	if diff != "" {
 		t.Error(diff)
 	}
-	o = b.look()
+	o = b.observe()
 	if o.SQL == nil || o.SQL.InRecovery || o.SQL.Timeline != 2 || o.Standby || len(o.SQL.Slots) != 1 {
 		t.Errorf("after the promotion: %+v %+v", o, o.SQL)
 	}
-	b.must(postgres.Task{Kind: postgres.TaskCheckpoint})
-	if o := b.look(); o.Control.Timeline != 2 || len(o.History) != 1 || o.History[0].Parent != 1 {
+	b.mustRun(postgres.Task{Kind: postgres.TaskCheckpoint})
+	if o := b.observe(); o.Control.Timeline != 2 || len(o.History) != 1 || o.History[0].Parent != 1 {
 		t.Errorf("control %+v, history %v", o.Control, o.History)
 	}
-	out := a.must(postgres.Task{Kind: postgres.TaskLineage, Upstream: b.upstream()})
-	if l := out.Lineage; l.Timeline != 2 || l.InRecovery || l.SystemID != a.look().Control.SystemID || len(l.History) != 1 || l.History[0].LSN != end {
+	out := a.mustRun(postgres.Task{Kind: postgres.TaskLineage, Upstream: b.upstream()})
+	l := out.Lineage
+	if l.Timeline != 2 || l.InRecovery || l.SystemID != a.observe().Control.SystemID ||
+		len(l.History) != 1 || l.History[0].LSN != end {
 		t.Errorf("lineage %+v", out.Lineage)
 	}
-	a.must(postgres.Task{Kind: postgres.TaskStart, Upstream: &postgres.Upstream{Name: "b", Host: "127.0.0.1", Port: b.cfg.Port, Slot: "node_a"}})
+	a.mustRun(postgres.Task{
+		Kind:     postgres.TaskStart,
+		Upstream: &postgres.Upstream{Name: "b", Host: "127.0.0.1", Port: b.cfg.Port, Slot: "node_a"},
+	})
 	o = a.eventually("streaming on timeline 2", streamsOn(2))
 	if o.SQL.Receiver.Slot != "node_a" {
 		t.Errorf("the old primary follows: %+v", o.SQL.Receiver)
 	}
 }
 
-// stopUnderLoad stops a node while clients write, and returns the end of its log.
+// stopUnderLoad stops a node while clients write, and returns the end of its WAL.
 func stopUnderLoad(t *testing.T, n *node) postgres.LSN {
 	t.Helper()
 	n.sql("CREATE TABLE IF NOT EXISTS public.load (n int)")
@@ -101,7 +113,7 @@ func stopUnderLoad(t *testing.T, n *node) postgres.LSN {
 			defer clients.Done()
 			ctx, cancel := testContext()
 			defer cancel()
-			conn, err := n.door.Connect(ctx, session.Long)
+			conn, err := n.localConn.Connect(ctx, session.Long)
 			if err != nil {
 				return
 			}
@@ -110,10 +122,13 @@ func stopUnderLoad(t *testing.T, n *node) postgres.LSN {
 			}
 		}()
 	}
-	n.eventually("rows", func(postgres.Observation) bool { return n.sql("SELECT count(*) > 100 FROM public.load") == "t" })
-	out := n.must(postgres.Task{Kind: postgres.TaskStop, Checkpoint: true})
+	n.eventually("rows", func(postgres.Observation) bool {
+		return n.sql("SELECT count(*) > 100 FROM public.load") == "t"
+	})
+	out := n.mustRun(postgres.Task{Kind: postgres.TaskStop, Checkpoint: true})
 	clients.Wait()
-	if diff := cmp.Diff([]postgres.PhaseName{postgres.PhaseSignalled, postgres.PhaseShutDown}, phaseNames(n.phases)); diff != "" {
+	diff := cmp.Diff([]postgres.PhaseName{postgres.PhaseSignalled, postgres.PhaseShutDown}, phaseNames(n.phases))
+	if diff != "" {
 		t.Error(diff)
 	}
 	p := n.phase(postgres.PhaseShutDown)
@@ -130,19 +145,19 @@ func streamsOn(tl postgres.Timeline) func(postgres.Observation) bool {
 }
 
 func TestFollowAnotherUpstream(t *testing.T) {
-	a := founded(t, testConfig(t, needServer(t), "a"))
+	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	b := standbyOf(t, a, "b")
 	c := standbyOf(t, a, "c")
-	a.must(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate})
-	b.must(postgres.Task{Kind: postgres.TaskPromote, Slots: []string{"c"}})
+	a.mustRun(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate})
+	b.mustRun(postgres.Task{Kind: postgres.TaskPromote, Slots: []string{"c"}})
 	up := b.upstream()
 	up.Slot = "c"
-	c.must(postgres.Task{Kind: postgres.TaskFollow, Upstream: up})
+	c.mustRun(postgres.Task{Kind: postgres.TaskFollow, Upstream: up})
 	o := c.eventually("streaming on timeline 2", streamsOn(2))
 	if o.SQL.Receiver.Port != b.cfg.Port || o.SQL.Receiver.Slot != "c" {
 		t.Errorf("receiver %+v", o.SQL.Receiver)
 	}
-	c.must(postgres.Task{Kind: postgres.TaskFollow})
+	c.mustRun(postgres.Task{Kind: postgres.TaskFollow})
 	o = c.eventually("no receiver", func(o postgres.Observation) bool { return o.SQL != nil && o.SQL.Receiver == nil })
 	if o.SQL.Timeline != 2 {
 		t.Errorf("timeline without a receiver: %d, want 2", o.SQL.Timeline)
@@ -151,9 +166,9 @@ func TestFollowAnotherUpstream(t *testing.T) {
 		t.Errorf("primary_conninfo: %s", got)
 	}
 	// A restart forgets the receiver; the timeline must come from somewhere.
-	c.must(postgres.Task{Kind: postgres.TaskStop})
-	c.must(postgres.Task{Kind: postgres.TaskStart})
-	if o := c.look(); o.SQL == nil || o.SQL.Timeline != 2 || o.SQL.Position().LSN == 0 {
+	c.mustRun(postgres.Task{Kind: postgres.TaskStop})
+	c.mustRun(postgres.Task{Kind: postgres.TaskStart})
+	if o := c.observe(); o.SQL == nil || o.SQL.Timeline != 2 || o.SQL.Position().LSN == 0 {
 		t.Errorf("after a restart without upstream: %+v", o.SQL)
 	}
 }
@@ -161,26 +176,30 @@ func TestFollowAnotherUpstream(t *testing.T) {
 func TestRewind(t *testing.T) {
 	cfg, archive := testConfig(t, needServer(t), "a"), t.TempDir()
 	cfg.Settings.Parameters["restore_command"] = "cp " + archive + "/%f %p"
-	a := founded(t, cfg)
+	a := newPrimary(t, cfg)
 	b := standbyOf(t, a, "b")
 	a.sql("CREATE TABLE public.kept (n int)")
-	b.must(postgres.Task{Kind: postgres.TaskFollow}) // lags from here on
+	b.mustRun(postgres.Task{Kind: postgres.TaskFollow}) // lags from here on
 	b.eventually("no receiver", func(o postgres.Observation) bool { return o.SQL != nil && o.SQL.Receiver == nil })
 	a.sql("CREATE TABLE public.lost (n int)")
 	if err := a.Kill("the host is lost"); err != nil {
 		t.Fatal(err)
 	}
 	a.awaitExit()
-	b.must(postgres.Task{Kind: postgres.TaskPromote})
-	b.must(postgres.Task{Kind: postgres.TaskCheckpoint})
+	b.mustRun(postgres.Task{Kind: postgres.TaskPromote})
+	b.mustRun(postgres.Task{Kind: postgres.TaskCheckpoint})
 	b.sql("CREATE TABLE public.newer (n int)")
 
-	if s := a.look().Control.State; s != postgres.ControlInProduction {
+	if s := a.observe().Control.State; s != postgres.ControlInProduction {
 		t.Fatalf("state %s", s)
 	}
-	_, err := a.try(postgres.Task{Kind: postgres.TaskRewind, Upstream: &postgres.Upstream{Name: "nobody", Host: "127.0.0.1", Port: 1}})
+	_, err := a.tryRun(postgres.Task{
+		Kind:     postgres.TaskRewind,
+		Upstream: &postgres.Upstream{Name: "nobody", Host: "127.0.0.1", Port: 1},
+	})
 	wantError(t, err, "rewind to nobody", "onnection")
-	if o := a.look(); o.DataDir != postgres.DataDirReady || o.Control.State != postgres.ControlShutDown || !o.Standby {
+	o := a.observe()
+	if o.DataDir != postgres.DataDirReady || o.Control.State != postgres.ControlShutDown || !o.Standby {
 		t.Fatalf("after a rewind that could not begin: %+v %+v", o, o.Control)
 	}
 	logs, err := filepath.Glob(a.cfg.DataDir + "/pg_wal/00000001*")
@@ -192,8 +211,8 @@ func TestRewind(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	a.must(postgres.Task{Kind: postgres.TaskRewind, Upstream: b.upstream()})
-	a.must(postgres.Task{Kind: postgres.TaskStart, Upstream: b.upstream()})
+	a.mustRun(postgres.Task{Kind: postgres.TaskRewind, Upstream: b.upstream()})
+	a.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: b.upstream()})
 	a.eventually("streaming on timeline 2", streamsOn(2))
 	a.eventually("the new primary's table", func(postgres.Observation) bool {
 		return a.sql("SELECT to_regclass('public.newer') IS NOT NULL") == "t"
@@ -205,29 +224,29 @@ func TestRewind(t *testing.T) {
 
 func TestRewindInterrupted(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
-	a := founded(t, cfg)
-	a.must(postgres.Task{Kind: postgres.TaskStop})
+	a := newPrimary(t, cfg)
+	a.mustRun(postgres.Task{Kind: postgres.TaskStop})
 	// A pg_rewind that dies after its first change.
 	bin := t.TempDir()
 	mustWrite(t, bin+"/pg_rewind", "#!/bin/sh\necho 'pg_rewind: Need to copy 12 MB'\nexit 1\n")
-	a.programs.Names = map[string]string{"pg_rewind": outside(bin + "/pg_rewind")}
-	_, err := a.try(postgres.Task{Kind: postgres.TaskRewind, Upstream: a.upstream()})
+	a.programs.Names = map[string]string{"pg_rewind": outsideBinDir(bin + "/pg_rewind")}
+	_, err := a.tryRun(postgres.Task{Kind: postgres.TaskRewind, Upstream: a.upstream()})
 	wantError(t, err, "must be reinitialized")
-	if o := a.look(); o.DataDir != postgres.DataDirUnfinished {
+	if o := a.observe(); o.DataDir != postgres.DataDirUnfinished {
 		t.Fatalf("after an interrupted rewind: %+v", o)
 	}
-	_, err = a.try(postgres.Task{Kind: postgres.TaskStart})
+	_, err = a.tryRun(postgres.Task{Kind: postgres.TaskStart})
 	wantError(t, err, "unfinished", "rewind")
 
 	a.detach()
 	again := newNode(t, cfg)
-	if o := again.look(); o.DataDir != postgres.DataDirUnfinished {
+	if o := again.observe(); o.DataDir != postgres.DataDirUnfinished {
 		t.Errorf("a new agent takes it for whole: %+v", o)
 	}
 }
 
 func TestClone(t *testing.T) {
-	a := founded(t, testConfig(t, needServer(t), "a"))
+	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	a.sql("CREATE TABLE public.bulk AS SELECT g, repeat('x', 500) AS filler FROM generate_series(1, 20000) g")
 	b := newNode(t, testConfig(t, a.cfg.BinDir, "b"))
 
@@ -247,10 +266,10 @@ func TestClone(t *testing.T) {
 			}
 		})
 		wantError(t, err, "copy from a")
-		if o := b.look(); o.DataDir != postgres.DataDirEmpty {
+		if o := b.observe(); o.DataDir != postgres.DataDirEmpty {
 			t.Errorf("after the source died: %+v", o)
 		}
-		a.must(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
+		a.mustRun(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
 	})
 	t.Run("cancelled", func(t *testing.T) {
 		ctx, cancel := context.WithCancelCause(t.Context())
@@ -261,16 +280,18 @@ func TestClone(t *testing.T) {
 			}
 		})
 		wantError(t, err, errStopped.Error())
-		if o := b.look(); o.DataDir != postgres.DataDirEmpty {
+		if o := b.observe(); o.DataDir != postgres.DataDirEmpty {
 			t.Errorf("after a cancelled clone: %+v", o)
 		}
 	})
 	t.Run("agent dies", func(t *testing.T) {
-		mustWrite(t, b.cfg.DataDir+"/PG_VERSION", itoa(b.data.Major))
+		mustWrite(t, b.cfg.DataDir+"/PG_VERSION", strconv.Itoa(b.data.Major))
 		if err := b.data.WriteMarker(datadir.Marker{Work: postgres.TaskClone}); err != nil {
 			t.Fatal(err)
 		}
-		if o := b.look(); o.DataDir != postgres.DataDirUnfinished || o.Unfinished != postgres.TaskClone || !strings.Contains(o.Problem, "clone") {
+		o := b.observe()
+		if o.DataDir != postgres.DataDirUnfinished || o.Unfinished != postgres.TaskClone ||
+			!strings.Contains(o.Problem, "clone") {
 			t.Errorf("half a clone: %+v", o)
 		}
 	})
@@ -278,34 +299,35 @@ func TestClone(t *testing.T) {
 		cfg := testConfig(t, a.cfg.BinDir, "c")
 		mustWrite(t, cfg.DataDir+"/holiday.jpg", "x")
 		c := newNode(t, cfg)
-		if o := c.look(); o.DataDir != postgres.DataDirForeign || !strings.Contains(o.Problem, "holds no PostgreSQL cluster") {
+		o := c.observe()
+		if o.DataDir != postgres.DataDirForeign || !strings.Contains(o.Problem, "holds no PostgreSQL cluster") {
 			t.Errorf("foreign directory: %+v", o)
 		}
-		_, err := c.try(postgres.Task{Kind: postgres.TaskClone, Upstream: a.upstream()})
+		_, err := c.tryRun(postgres.Task{Kind: postgres.TaskClone, Upstream: a.upstream()})
 		wantError(t, err, "foreign", "not overwritten")
 		if !disk.Exists(cfg.DataDir + "/holiday.jpg") {
 			t.Error("somebody's file was deleted")
 		}
 		mustWrite(t, cfg.DataDir+"/PG_VERSION", "9.6\n")
-		if o := c.look(); o.DataDir != postgres.DataDirForeign || !strings.Contains(o.Problem, "PostgreSQL 9.6") {
+		if o := c.observe(); o.DataDir != postgres.DataDirForeign || !strings.Contains(o.Problem, "PostgreSQL 9.6") {
 			t.Errorf("another major: %+v", o)
 		}
 	})
-	b.must(postgres.Task{Kind: postgres.TaskClone, Upstream: a.upstream()})
+	b.mustRun(postgres.Task{Kind: postgres.TaskClone, Upstream: a.upstream()})
 	if p := b.phases[len(b.phases)-1].Progress; p == nil || p.Total < 10<<20 || p.Done != p.Total {
 		t.Errorf("the last of a clone of some 40 MB: %+v", b.phases)
 	}
-	b.must(postgres.Task{Kind: postgres.TaskStart, Upstream: a.upstream()})
+	b.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: a.upstream()})
 	b.awaitStreaming()
 	if disk.Exists(b.data.MarkerPath()) {
 		t.Error("the marker is still there")
 	}
-	t.Run("archive alone", func(t *testing.T) { archiveAlone(t, a, b) })
+	t.Run("archive alone", func(t *testing.T) { checkArchiveOnlyStandby(t, a, b) })
 }
 
-// archiveAlone ends the stream from a to b, and starts b anew without one: it gets its log from
-// what serves as an archive here.
-func archiveAlone(t *testing.T, a, b *node) {
+// checkArchiveOnlyStandby ends the stream from a to b, and restarts b without one. b must get its
+// WAL through restore_command.
+func checkArchiveOnlyStandby(t *testing.T, a, b *node) {
 	s := b.settings()
 	s.RecoveryConf = map[string]string{"restore_command": "cp " + a.cfg.DataDir + "/pg_wal/%f %p"}
 	b.configure(s)
@@ -323,31 +345,32 @@ func archiveAlone(t *testing.T, a, b *node) {
 			t.Errorf("it streams: %+v", o.SQL)
 		}
 	}
-	b.must(postgres.Task{Kind: postgres.TaskFollow, Upstream: up})
+	b.mustRun(postgres.Task{Kind: postgres.TaskFollow, Upstream: up})
 	b.eventually("no stream", func(o postgres.Observation) bool { return o.SQL != nil && o.SQL.Receiver == nil })
 	arrives("1")
-	b.must(postgres.Task{Kind: postgres.TaskStop})
-	b.must(postgres.Task{Kind: postgres.TaskStart, Upstream: up})
+	b.mustRun(postgres.Task{Kind: postgres.TaskStop})
+	b.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: up})
 	arrives("2")
-	b.must(postgres.Task{Kind: postgres.TaskFollow, Upstream: a.upstream()})
+	b.mustRun(postgres.Task{Kind: postgres.TaskFollow, Upstream: a.upstream()})
 	b.awaitStreaming()
 }
 
-// TestLineageMakesOurSlot: whoever promoted the upstream may have died before it made the slots of
-// the others.
+// TestLineageMakesOurSlot: the agent that promoted the upstream may have died before it created the
+// other members' slots.
 func TestLineageMakesOurSlot(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts PostgreSQL servers")
 	}
 	pgtest.RunAll(t, func(t *testing.T, binDir string) {
-		a := founded(t, testConfig(t, binDir, "a"))
+		a := newPrimary(t, testConfig(t, binDir, "a"))
 		b := newNode(t, testConfig(t, binDir, "b"))
 		up := a.upstream()
 		up.Slot = "b"
 		for range 2 { // the second time it is there
-			b.must(postgres.Task{Kind: postgres.TaskLineage, Upstream: up})
+			b.mustRun(postgres.Task{Kind: postgres.TaskLineage, Upstream: up})
 		}
-		if got := a.sql("SELECT slot_name, slot_type, restart_lsn IS NOT NULL FROM pg_replication_slots"); got != "b|physical|t" {
+		got := a.sql("SELECT slot_name, slot_type, restart_lsn IS NOT NULL FROM pg_replication_slots")
+		if got != "b|physical|t" {
 			t.Errorf("slots: %s", got)
 		}
 	})

@@ -12,7 +12,7 @@ import (
 // TestSettingsOfARole: a server has the settings of its role, also after a promotion, and after it
 // has become a standby again.
 func TestSettingsOfARole(t *testing.T) {
-	a := founded(t, testConfig(t, needServer(t), "a"))
+	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	b := standbyOf(t, a, "b")
 	rules := a.settings().HBA
 	of := func(n *node) {
@@ -22,8 +22,9 @@ func TestSettingsOfARole(t *testing.T) {
 		s.Roles = map[string]postgres.RoleSettings{
 			postgres.RolePrimary: {Parameters: map[string]string{"work_mem": "4MB"}},
 			postgres.RoleReplica: {
-				Parameters: map[string]string{"work_mem": "5MB"}, RecoveryConf: map[string]string{"recovery_min_apply_delay": "1ms"},
-				HBA: append([]string{"# of standbys"}, rules...),
+				Parameters:   map[string]string{"work_mem": "5MB"},
+				RecoveryConf: map[string]string{"recovery_min_apply_delay": "1ms"},
+				HBA:          append([]string{"# of standbys"}, rules...),
 			},
 		}
 		n.configure(s)
@@ -37,18 +38,21 @@ func TestSettingsOfARole(t *testing.T) {
 		if want := memory + " 1MB " + delay; got != want {
 			t.Errorf("%s: %s has %s, want %s", when, n.cfg.Name, got, want)
 		}
-		if hba, err := os.ReadFile(n.conf.HBAPath()); err != nil || strings.Contains(string(hba), "# of standbys") != standby {
+		hba, err := os.ReadFile(n.conf.HBAPath())
+		if err != nil || strings.Contains(string(hba), "# of standbys") != standby {
 			t.Errorf("%s: pg_hba.conf of %s: %v\n%s", when, n.cfg.Name, err, hba)
 		}
 		n.wantDifferences(when, map[string]postgres.Parameter{})
 	}
 	check("at first", a, "4MB", "0", false)
 	check("at first", b, "5MB", "1ms", true)
-	a.must(postgres.Task{Kind: postgres.TaskStop})
-	b.must(postgres.Task{Kind: postgres.TaskPromote})
-	b.eventually("the settings of a primary", func(postgres.Observation) bool { return b.sql("SHOW work_mem") == "4MB" })
+	a.mustRun(postgres.Task{Kind: postgres.TaskStop})
+	b.mustRun(postgres.Task{Kind: postgres.TaskPromote})
+	b.eventually("the settings of a primary", func(postgres.Observation) bool {
+		return b.sql("SHOW work_mem") == "4MB"
+	})
 	check("after the promotion", b, "4MB", "0", false)
-	a.must(postgres.Task{Kind: postgres.TaskStart, Upstream: b.upstream()})
+	a.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: b.upstream()})
 	a.awaitStreaming()
 	check("after the switchover", a, "5MB", "1ms", true)
 }

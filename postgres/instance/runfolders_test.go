@@ -21,7 +21,7 @@ func TestFoldersOnATmpfs(t *testing.T) {
 	if pgtest.Major(t, binDir) < 15 {
 		cfg.Settings.Parameters["stats_temp_directory"] = filepath.Join(run, "stats")
 	}
-	a := founded(t, cfg)
+	a := newPrimary(t, cfg)
 	for _, task := range []postgres.Task{{Kind: postgres.TaskStart, AsPrimary: true}, {Kind: postgres.TaskRecover}} {
 		if err := a.Kill("the test"); err != nil {
 			t.Fatal(err)
@@ -30,7 +30,7 @@ func TestFoldersOnATmpfs(t *testing.T) {
 		if err := os.RemoveAll(run); err != nil {
 			t.Fatal(err)
 		}
-		a.must(task)
+		a.mustRun(task)
 	}
-	a.must(postgres.Task{Kind: postgres.TaskStart, Upstream: a.upstream()})
+	a.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: a.upstream()})
 }

@@ -29,26 +29,30 @@ func TestPassphraseOfKey(t *testing.T) {
 	p := cfg.Settings.Parameters
 	p["ssl"], p["ssl_cert_file"], p["ssl_key_file"], p["ssl_ca_file"] = "on", server.Cert, server.Key, ca.File
 	cfg.Settings.HBA = []string{"local all all trust", "hostssl all,replication replicator,rewinder 127.0.0.1/32 cert"}
-	a := founded(t, cfg)
+	a := newPrimary(t, cfg)
 
 	cfg = testConfig(t, a.cfg.BinDir, "b")
 	cfg.Replication, cfg.Rewind = withKey(t, ca, "replicator", phrase), withKey(t, ca, "rewinder", phrase+"2")
 	cfg.BinNames = map[string]string{}
-	said := filepath.Join(t.TempDir(), "said")
+	argsFile := filepath.Join(t.TempDir(), "said")
 	for _, program := range []string{"pg_basebackup", "pg_rewind"} {
 		script := filepath.Join(t.TempDir(), program)
-		mustWrite(t, script, "#!/bin/sh\necho "+program+" \"$@\" >>"+said+"\nexec "+a.cfg.BinDir+"/"+program+" \"$@\"\n")
-		cfg.BinNames[program] = outside(script)
+		mustWrite(
+			t, script,
+			"#!/bin/sh\necho "+program+" \"$@\" >>"+argsFile+"\nexec "+a.cfg.BinDir+"/"+program+" \"$@\"\n",
+		)
+		cfg.BinNames[program] = outsideBinDir(script)
 	}
 	b := newNode(t, cfg)
-	b.must(postgres.Task{Kind: postgres.TaskClone, Upstream: a.upstream()})
-	b.must(postgres.Task{Kind: postgres.TaskStart, Upstream: a.upstream()})
+	b.mustRun(postgres.Task{Kind: postgres.TaskClone, Upstream: a.upstream()})
+	b.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: a.upstream()})
 	b.awaitStreaming()
-	b.must(postgres.Task{Kind: postgres.TaskStop})
-	b.must(postgres.Task{Kind: postgres.TaskRewind, Upstream: a.upstream()})
-	raw, err := os.ReadFile(said)
+	b.mustRun(postgres.Task{Kind: postgres.TaskStop})
+	b.mustRun(postgres.Task{Kind: postgres.TaskRewind, Upstream: a.upstream()})
+	raw, err := os.ReadFile(argsFile)
 	s := string(raw)
-	if err != nil || !strings.Contains(s, "pg_basebackup --") || !strings.Contains(s, "pg_rewind --") || strings.Contains(s, "same") {
+	if err != nil || !strings.Contains(s, "pg_basebackup --") || !strings.Contains(s, "pg_rewind --") ||
+		strings.Contains(s, "same") {
 		t.Errorf("arguments: %s, %v", s, err)
 	}
 }
@@ -74,6 +78,10 @@ func withKey(t *testing.T, ca *testcert.CA, name, phrase string) Credentials {
 		t.Fatal(err)
 	}
 	return Credentials{Username: name, Options: postgres.Conninfo{
-		"sslmode": "verify-full", "sslrootcert": ca.File, "sslcert": files.Cert, "sslkey": files.Key, "sslpassword": phrase,
+		"sslmode":     "verify-full",
+		"sslrootcert": ca.File,
+		"sslcert":     files.Cert,
+		"sslkey":      files.Key,
+		"sslpassword": phrase,
 	}}
 }

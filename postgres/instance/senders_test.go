@@ -15,8 +15,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// TestStopWithClientsThatHang stops a server in order while replication clients do not read: a
-// logical one that is nobody's member, and a member's receiver. wal_sender_timeout never ends them.
+// TestStopWithClientsThatHang stops a server cleanly while two replication clients do not read: a
+// logical consumer that is not a member, and a member's receiver. wal_sender_timeout is disabled.
 func TestStopWithClientsThatHang(t *testing.T) {
 	t.Parallel()
 	for _, titles := range []string{"on", "off"} {
@@ -30,15 +30,26 @@ func stopWithClientsThatHang(t *testing.T, titles string) {
 	cfg.Settings.Parameters["wal_sender_timeout"] = "0"
 	cfg.Settings.Parameters["update_process_title"] = titles
 	cfg.Settings.HBA = append(cfg.Settings.HBA, "local replication all trust")
-	n := founded(t, cfg)
+	n := newPrimary(t, cfg)
 	n.sql("CREATE TABLE public.t (x int)")
-	common := []string{"-h", cfg.Settings.Parameters["unix_socket_directories"], "-p", strconv.Itoa(n.cfg.Port), "-U", "postgres", "-w"}
-	create := exec.Command(filepath.Join(cfg.BinDir, "pg_recvlogical"), append(common, "-d", "postgres", "-S", "cdc", "--create-slot", "-P", "test_decoding")...)
+	common := []string{
+		"-h", cfg.Settings.Parameters["unix_socket_directories"],
+		"-p", strconv.Itoa(n.cfg.Port),
+		"-U", "postgres",
+		"-w",
+	}
+	create := exec.Command(
+		filepath.Join(cfg.BinDir, "pg_recvlogical"),
+		append(common, "-d", "postgres", "-S", "cdc", "--create-slot", "-P", "test_decoding")...,
+	)
 	if out, err := create.CombinedOutput(); err != nil {
 		t.Fatalf("create the slot: %v: %s", err, out)
 	}
-	logical := hang(t, n, "pg_recvlogical", append(common, "-d", "postgres", "-S", "cdc", "--start", "-f", os.DevNull), "cdc")
-	member := hang(t, n, "pg_receivewal", append(common, "-D", t.TempDir()), "b")
+	logical := startReplicationClient(
+		t, n, "pg_recvlogical", append(common, "-d", "postgres", "-S", "cdc", "--start", "-f", os.DevNull),
+		"cdc",
+	)
+	member := startReplicationClient(t, n, "pg_receivewal", append(common, "-D", t.TempDir()), "b")
 	for _, c := range []*exec.Cmd{logical, member} {
 		if err := c.Process.Signal(unix.SIGSTOP); err != nil {
 			t.Fatal(err)
@@ -47,7 +58,12 @@ func stopWithClientsThatHang(t *testing.T, titles string) {
 	n.sql("INSERT INTO public.t SELECT generate_series(1, 300000)")
 
 	began := time.Now()
-	out := n.must(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast, Receivers: []string{"b"}, Patience: 2 * time.Second})
+	out := n.mustRun(postgres.Task{
+		Kind:      postgres.TaskStop,
+		Stop:      postgres.StopFast,
+		Receivers: []string{"b"},
+		Patience:  2 * time.Second,
+	})
 	took := time.Since(began)
 	if !out.Clean || out.End == 0 {
 		t.Errorf("outcome %+v, want an orderly end", out)
@@ -55,19 +71,19 @@ func stopWithClientsThatHang(t *testing.T, titles string) {
 	if took < 2*time.Second {
 		t.Errorf("the member's receiver was waited for for %s only", took)
 	}
-	var said []string
+	var reported []string
 	for _, p := range n.phases {
-		said = append(said, p.Text)
+		reported = append(reported, p.Text)
 	}
 	for _, name := range []string{"cdc (user postgres", "b (user postgres"} {
-		if !strings.Contains(strings.Join(said, "\n"), name) {
-			t.Errorf("the task does not name the client %q: %q", name, said)
+		if !strings.Contains(strings.Join(reported, "\n"), name) {
+			t.Errorf("the task does not name the client %q: %q", name, reported)
 		}
 	}
 }
 
-// hang starts a replication client that calls itself name, and waits until it streams.
-func hang(t *testing.T, n *node, program string, args []string, name string) *exec.Cmd {
+// startReplicationClient starts a replication client with that name, and waits until it streams.
+func startReplicationClient(t *testing.T, n *node, program string, args []string, name string) *exec.Cmd {
 	t.Helper()
 	c := exec.Command(filepath.Join(n.cfg.BinDir, program), args...)
 	c.Env = append(os.Environ(), "PGAPPNAME="+name)
@@ -92,12 +108,14 @@ func TestSyncSettlesBesideLogicalSender(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	cfg.Settings.Controlled["wal_level"] = "logical"
 	cfg.Settings.Parameters["synchronous_standby_names"] = "listed"
-	n := founded(t, cfg)
+	n := newPrimary(t, cfg)
 	for _, name := range []string{"listed", "other"} {
 		n.sql("SELECT pg_create_logical_replication_slot('" + name + "', 'test_decoding')")
-		hang(t, n, "pg_recvlogical", []string{"-h", cfg.Settings.Parameters["unix_socket_directories"],
+		startReplicationClient(t, n, "pg_recvlogical", []string{
+			"-h", cfg.Settings.Parameters["unix_socket_directories"],
 			"-p", strconv.Itoa(n.cfg.Port), "-U", "postgres", "-w", "-d", "postgres", "-S", name,
-			"--start", "-F", "1", "-s", "1", "-f", filepath.Join(t.TempDir(), name)}, name)
+			"--start", "-F", "1", "-s", "1", "-f", filepath.Join(t.TempDir(), name),
+		}, name)
 	}
 	n.eventually("settled with a listed consumer", func(o postgres.Observation) bool {
 		counts := func(s postgres.Sender) bool { return s.SyncPriority > 0 }

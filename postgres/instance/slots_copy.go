@@ -18,8 +18,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/slots"
 )
 
-// copyTimeout bounds how long a start waits for the files of the primary's logical slots.
-const copyTimeout = 3 * time.Second
+// slotCopyTimeout bounds how long a start waits for the files of the primary's logical slots.
+const slotCopyTimeout = 3 * time.Second
 
 // copySlots copies the logical slots that t names before a start as a standby. A slot that cannot
 // be copied does not keep the server from starting.
@@ -47,7 +47,7 @@ func (i *Instance) fetchSlots(
 	if source == nil {
 		return nil, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, copyTimeout)
+	ctx, cancel := context.WithTimeout(ctx, slotCopyTimeout)
 	defer cancel()
 	conn, err := i.roles.OpenRewind(ctx, source)
 	if err != nil {
@@ -56,8 +56,8 @@ func (i *Instance) fetchSlots(
 	defer answer.Close(conn)
 	states, err := readSlotStates(ctx, conn, t.Copy, filter)
 	for name, state := range states {
-		restart := postgres.LSN(binary.NativeEndian.Uint64(state[restartOffset:]))
-		if !i.holdsLog(control, restart) {
+		restart := postgres.LSN(binary.NativeEndian.Uint64(state[restartLSNOffset:]))
+		if !i.hasWALFrom(control, restart) {
 			i.log.Info("a logical slot is not copied yet: its consumer needs WAL that is not here", "slot", name)
 			delete(states, name)
 		} else if errSnapshot := i.copySnapshot(ctx, conn, name, restart); errSnapshot != nil {
@@ -68,11 +68,13 @@ func (i *Instance) fetchSlots(
 	return states, err
 }
 
-// restartOffset is where the state file of a slot has its restart_lsn, in PostgreSQL 14 to 18.
-const restartOffset = 96
+// restartLSNOffset is the offset of restart_lsn in a slot's state file, in PostgreSQL 14 to 18.
+const restartLSNOffset = 96
 
 // readSlotStates reads the state files of logical slots as the primary has them on its disk.
-func readSlotStates(ctx context.Context, conn postgres.Conn, wanted []string, filter string) (map[string][]byte, error) {
+func readSlotStates(
+	ctx context.Context, conn postgres.Conn, wanted []string, filter string,
+) (map[string][]byte, error) {
 	var names []string
 	for _, n := range wanted {
 		names = append(names, postgres.QuoteLiteral(n))
@@ -95,7 +97,7 @@ func readSlotStates(ctx context.Context, conn postgres.Conn, wanted []string, fi
 		if synced := r.Bool(); err == nil && synced {
 			state, err = slots.Unsynced(state)
 		}
-		if err == nil && len(state) < restartOffset+8 {
+		if err == nil && len(state) < restartLSNOffset+8 {
 			err = fmt.Errorf("its state file has only %d bytes", len(state))
 		}
 		if err != nil {
@@ -107,9 +109,9 @@ func readSlotStates(ctx context.Context, conn postgres.Conn, wanted []string, fi
 	return states, errors.Join(errs...)
 }
 
-// holdsLog reports whether our WAL reaches back to a position: a copy of the data begins with its
-// backup. WAL that the start will replay counts, also if it has yet to arrive.
-func (i *Instance) holdsLog(control *postgres.Control, from postgres.LSN) bool {
+// hasWALFrom reports whether the local WAL reaches back to a position. The WAL of a clone begins
+// with its backup. WAL that the start will replay counts, even if it has not arrived yet.
+func (i *Instance) hasWALFrom(control *postgres.Control, from postgres.LSN) bool {
 	if start, err := i.data.ReplaysFrom(control); err == nil && from >= start {
 		return true
 	}
@@ -121,8 +123,9 @@ func (i *Instance) holdsLog(control *postgres.Control, from postgres.LSN) bool {
 	return err == nil && len(there) > 0
 }
 
-// maxSnapshot bounds a snapshot file, which has four bytes for each recent change of the catalog.
-const maxSnapshot = 16 << 20
+// maxSnapshotBytes bounds a snapshot file, which has four bytes for each recent change of the
+// catalog.
+const maxSnapshotBytes = 16 << 20
 
 // copySnapshot copies the snapshot that PostgreSQL has saved at a slot's restart_lsn. Without it,
 // decoding waits for the transactions that ran there, and silently skips all commits until then
@@ -133,7 +136,7 @@ func (i *Instance) copySnapshot(ctx context.Context, conn postgres.Conn, slot st
 	rows, err := conn.Query(ctx, fmt.Sprintf(`SELECT restart_lsn = '%s',
 			pg_catalog.encode(pg_catalog.pg_read_binary_file('%s', 0, %d, true), 'hex')
 		FROM pg_catalog.pg_replication_slots WHERE slot_name = %s`,
-		restart, path, maxSnapshot, postgres.QuoteLiteral(slot)))
+		restart, path, maxSnapshotBytes, postgres.QuoteLiteral(slot)))
 	if err != nil {
 		return err
 	}
@@ -146,8 +149,8 @@ func (i *Instance) copySnapshot(ctx context.Context, conn postgres.Conn, slot st
 	switch {
 	case err != nil:
 		return err
-	case len(snapshot) == maxSnapshot:
-		return fmt.Errorf("%s has more than %d bytes", path, maxSnapshot)
+	case len(snapshot) == maxSnapshotBytes:
+		return fmt.Errorf("%s has more than %d bytes", path, maxSnapshotBytes)
 	case len(snapshot) == 0 && unmoved:
 		return nil
 	case len(snapshot) == 0:

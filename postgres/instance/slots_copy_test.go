@@ -19,16 +19,16 @@ func TestCopyOfASlotAmongRunningTransactions(t *testing.T) {
 		cfg.Settings.Controlled["wal_level"] = "logical"
 		return cfg
 	}
-	a, b := founded(t, logical("a")), newNode(t, logical("b"))
+	a, b := newPrimary(t, logical("a")), newNode(t, logical("b"))
 	a.sql("CREATE TABLE public.orders (id int)")
 	a.sql("SELECT pg_create_logical_replication_slot('cdc', 'test_decoding')::text")
-	b.must(postgres.Task{Kind: postgres.TaskClone, Upstream: a.upstream()})
+	b.mustRun(postgres.Task{Kind: postgres.TaskClone, Upstream: a.upstream()})
 
 	first, second := clientOf(t, a), clientOf(t, a)
 	consume := "SELECT data FROM pg_logical_slot_get_changes('cdc', NULL, NULL) WHERE data LIKE 'table%'"
 	first("BEGIN")
 	first("INSERT INTO public.orders VALUES (1)")
-	began := a.look().SQL.Position().LSN
+	began := a.observe().SQL.Position().LSN
 	a.sql("CHECKPOINT") // it logs which transactions run
 	second("BEGIN")
 	second("INSERT INTO public.orders VALUES (2)")
@@ -39,14 +39,14 @@ func TestCopyOfASlotAmongRunningTransactions(t *testing.T) {
 		return o.SQL.Slot("cdc").RestartLSN >= began
 	})
 
-	b.must(postgres.Task{Kind: postgres.TaskStart, Upstream: a.upstream(), Copy: []string{"cdc"}})
+	b.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: a.upstream(), Copy: []string{"cdc"}})
 	b.awaitStreaming()
 	second("COMMIT")
-	end := a.must(postgres.Task{Kind: postgres.TaskStop, Checkpoint: true}).End
+	end := a.mustRun(postgres.Task{Kind: postgres.TaskStop, Checkpoint: true}).End
 	b.eventually("the end of the WAL", func(o postgres.Observation) bool {
 		return o.SQL != nil && o.SQL.Position().LSN >= end
 	})
-	b.must(postgres.Task{Kind: postgres.TaskPromote})
+	b.mustRun(postgres.Task{Kind: postgres.TaskPromote})
 	if got, want := clientOf(t, b)(consume), "table public.orders: INSERT: id[integer]:2"; got != want {
 		t.Errorf("the consumer got %q, want %q", got, want)
 	}
@@ -54,7 +54,7 @@ func TestCopyOfASlotAmongRunningTransactions(t *testing.T) {
 
 // clientOf opens a session, and returns a function that runs a statement in it.
 func clientOf(t *testing.T, n *node) func(statement string) string {
-	conn, err := n.door.ConnectTo(t.Context(), "postgres", session.Short)
+	conn, err := n.localConn.ConnectTo(t.Context(), "postgres", session.Short)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,10 +12,10 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
 
-// TestKeepSlots: only what is named goes, what others have made stays, and who made a slot is known
-// after a restart of the agent. A slot that PostgreSQL has invalidated is made anew.
+// TestKeepSlots: only the listed slots are dropped, users' slots stay, and slot ownership survives
+// a restart of the agent. A slot that PostgreSQL has invalidated is recreated.
 func TestKeepSlots(t *testing.T) {
-	n := founded(t, testConfig(t, needServer(t), "a"))
+	n := newPrimary(t, testConfig(t, needServer(t), "a"))
 	keep := func(want, drop []string) {
 		t.Helper()
 		if err := n.KeepSlots(t.Context(), postgres.SlotOrder{Members: want, Drop: drop}); err != nil {
@@ -27,7 +27,7 @@ func TestKeepSlots(t *testing.T) {
 	keep([]string{"b"}, []string{"c", "never_there"})
 	slots := func() map[string]postgres.Slot {
 		m := map[string]postgres.Slot{}
-		for _, s := range n.look().SQL.Slots {
+		for _, s := range n.observe().SQL.Slots {
 			m[s.Name] = s
 		}
 		return m
@@ -57,15 +57,15 @@ func TestKeepSlots(t *testing.T) {
 	}
 }
 
-// TestNamedSlots: whoever archives the log through a slot of the configuration goes on at the next
-// primary where it stood. Until then the slot of the standby lets go of the log as that of the
-// primary does.
+// TestNamedSlots: a client that archives WAL through a configured slot continues at the same
+// position on the next primary. Until then the standby's slot releases WAL in step with the
+// primary's.
 func TestNamedSlots(t *testing.T) {
-	a := founded(t, testConfig(t, needServer(t), "a"))
+	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	b := newNode(t, testConfig(t, a.cfg.BinDir, "b"))
 	up := a.upstream()
-	b.must(postgres.Task{Kind: postgres.TaskClone, Upstream: up})
-	b.must(postgres.Task{Kind: postgres.TaskStart, Upstream: up})
+	b.mustRun(postgres.Task{Kind: postgres.TaskClone, Upstream: up})
+	b.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: up})
 	b.awaitStreaming()
 	a.sql("SELECT pg_create_physical_replication_slot('theirs')")
 	order := postgres.SlotOrder{Named: []postgres.NamedSlot{{Name: "archive"}, {Name: "theirs"}}}
@@ -76,7 +76,7 @@ func TestNamedSlots(t *testing.T) {
 		}
 	}
 	slot := func(n *node, name string) (found postgres.Slot) {
-		for _, s := range n.look().SQL.Slots {
+		for _, s := range n.observe().SQL.Slots {
 			if s.Name == name {
 				found = s
 			}
@@ -86,14 +86,15 @@ func TestNamedSlots(t *testing.T) {
 	keep(a, order)
 	keep(b, order)
 	if !slot(a, "archive").Named || slot(a, "theirs").Named || !slot(b, "theirs").Named {
-		t.Errorf("who made the slots: on a %+v, on b %+v", a.look().SQL.Slots, b.look().SQL.Slots)
+		t.Errorf("who made the slots: on a %+v, on b %+v", a.observe().SQL.Slots, b.observe().SQL.Slots)
 	}
 
 	archive := t.TempDir()
 	receive := func(from *node) {
 		t.Helper()
 		end := from.sql("SELECT pg_switch_wal()")
-		cmd := exec.CommandContext(t.Context(), filepath.Join(from.cfg.BinDir, "pg_receivewal"), "-D", archive, "--slot=archive", "--no-loop", "--endpos="+end,
+		cmd := exec.CommandContext(t.Context(), filepath.Join(from.cfg.BinDir, "pg_receivewal"),
+			"-D", archive, "--slot=archive", "--no-loop", "--endpos="+end,
 			"-h", "127.0.0.1", "-p", strconv.Itoa(from.cfg.Port), "-U", "replicator", "-w")
 		cmd.Env = append(cmd.Environ(), "PGPASSWORD="+from.cfg.Replication.Password)
 		if out, err := cmd.CombinedOutput(); err != nil {
@@ -101,14 +102,14 @@ func TestNamedSlots(t *testing.T) {
 		}
 	}
 	before := slot(b, "archive").RestartLSN
-	// pg_receivewal 14 does not ask where the slot is: it goes on from the files that it has.
+	// pg_receivewal 14 does not query the slot's position. It continues from the files that it has.
 	mustWrite(t, filepath.Join(archive, a.sql("SELECT pg_walfile_name(pg_current_wal_lsn())")+".partial"), "")
 	for range 3 {
 		a.sql("SELECT pg_logical_emit_message(false, 'x', 'x')")
 		receive(a)
 	}
 	reached := slot(a, "archive").RestartLSN
-	b.eventually("the log", func(o postgres.Observation) bool { return o.SQL != nil && o.SQL.Replayed >= reached })
+	b.eventually("the WAL", func(o postgres.Observation) bool { return o.SQL != nil && o.SQL.Replayed >= reached })
 	order.Advance = map[string]postgres.LSN{"archive": reached}
 	order.Free = []string{"archive"}
 	keep(b, order)
@@ -119,9 +120,11 @@ func TestNamedSlots(t *testing.T) {
 	keep(b, order) // a slot never goes back
 
 	a.sql("SELECT pg_logical_emit_message(false, 'x', 'x'), pg_switch_wal()")
-	end := a.must(postgres.Task{Kind: postgres.TaskStop, Checkpoint: true}).End
-	b.eventually("the end of the log", func(o postgres.Observation) bool { return o.SQL != nil && o.SQL.Position().LSN >= end })
-	b.must(postgres.Task{Kind: postgres.TaskPromote})
+	end := a.mustRun(postgres.Task{Kind: postgres.TaskStop, Checkpoint: true}).End
+	b.eventually("the end of the WAL", func(o postgres.Observation) bool {
+		return o.SQL != nil && o.SQL.Position().LSN >= end
+	})
+	b.mustRun(postgres.Task{Kind: postgres.TaskPromote})
 	receive(b)
 
 	keep(b, postgres.SlotOrder{Drop: []string{"archive"}})
@@ -132,13 +135,13 @@ func TestNamedSlots(t *testing.T) {
 	}
 }
 
-// TestLogicalSlots: a slot of the configuration is made in its database. A standby takes it over at
-// its start and follows the consumer, which goes on there after a promotion: it gets each change,
-// and none twice. The old primary keeps its own while the new one has none.
+// TestLogicalSlots: a configured slot is created in its database. A standby copies it at its start
+// and advances it with the consumer. After a promotion the consumer continues there and gets each
+// change exactly once. The old primary keeps its slot while the new one has none.
 func TestLogicalSlots(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	cfg.Settings.Controlled["wal_level"], cfg.Settings.SyncSlots = "logical", true
-	a := founded(t, cfg)
+	a := newPrimary(t, cfg)
 	a.sql("CREATE DATABASE app")
 	cdc := postgres.NamedSlot{Name: "cdc", Database: "app", Plugin: "test_decoding"}
 	keep := func(n *node, o postgres.SlotOrder) {
@@ -149,7 +152,7 @@ func TestLogicalSlots(t *testing.T) {
 	}
 	app := func(n *node, query string) (answers []string) {
 		t.Helper()
-		conn, err := n.door.ConnectTo(t.Context(), "app", session.Short)
+		conn, err := n.localConn.ConnectTo(t.Context(), "app", session.Short)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -165,14 +168,18 @@ func TestLogicalSlots(t *testing.T) {
 	}
 	consumed := func(n *node, want string) {
 		t.Helper()
-		got := strings.Join(app(n, "SELECT data FROM pg_logical_slot_get_changes('cdc', NULL, NULL) WHERE data LIKE 'table%'"), "; ")
+		got := strings.Join(
+			app(n, "SELECT data FROM pg_logical_slot_get_changes('cdc', NULL, NULL) WHERE data LIKE 'table%'"),
+			"; ",
+		)
 		if got != want {
 			t.Errorf("the consumer got %q on %s, want %q", got, n.cfg.Name, want)
 		}
 	}
 	keep(a, postgres.SlotOrder{Named: []postgres.NamedSlot{cdc}})
-	made := a.look().SQL.Slot("cdc")
-	if made == nil || !made.Named || made.Physical || made.Database != "app" || made.Plugin != "test_decoding" || made.Confirmed == 0 {
+	made := a.observe().SQL.Slot("cdc")
+	if made == nil || !made.Named || made.Physical || made.Database != "app" ||
+		made.Plugin != "test_decoding" || made.Confirmed == 0 {
 		t.Fatalf("slot %+v", made)
 	}
 	app(a, "CREATE TABLE public.orders AS SELECT 1 AS id")
@@ -189,42 +196,44 @@ func TestLogicalSlots(t *testing.T) {
 	cfg.Settings.Controlled["wal_level"], cfg.Settings.SyncSlots = "logical", true
 	b := newNode(t, cfg)
 	up := a.upstream()
-	b.must(postgres.Task{Kind: postgres.TaskClone, Upstream: up})
+	b.mustRun(postgres.Task{Kind: postgres.TaskClone, Upstream: up})
 	start := postgres.Task{Kind: postgres.TaskStart, Upstream: up, Copy: []string{"cdc", "never_there"}}
-	b.must(start)
+	b.mustRun(start)
 	if s := b.awaitStreaming().SQL.Slot("cdc"); s != nil {
 		t.Errorf("the log of a new copy does not reach back to what the consumer needs, and there is %+v", s)
 	}
-	b.must(postgres.Task{Kind: postgres.TaskStop})
+	b.mustRun(postgres.Task{Kind: postgres.TaskStop})
 	a.sql("SELECT pg_switch_wal()")
 	app(a, "CREATE TABLE public.later ()")
-	begin := a.look().SQL.Position().LSN
+	begin := a.observe().SQL.Position().LSN
 	a.eventually("the consumer to reach a segment that the standby has yet to get", func(o postgres.Observation) bool {
-		a.sql("CHECKPOINT") // it tells the slot which transactions run
+		a.sql("CHECKPOINT") // it logs which transactions are running
 		consumed(a, "")
 		return o.SQL.Slot("cdc").RestartLSN > begin
 	})
-	b.must(start)
+	b.mustRun(start)
 	if b.awaitStreaming().SQL.Slot("cdc") == nil {
 		t.Fatal("the slot was not copied")
 	}
 	app(a, "INSERT INTO public.orders VALUES (2)")
 	consumed(a, "table public.orders: INSERT: id[integer]:2")
-	reached := a.look().SQL.Slot("cdc").Confirmed
-	b.eventually("the log", func(o postgres.Observation) bool { return o.SQL != nil && o.SQL.Replayed >= reached })
+	reached := a.observe().SQL.Slot("cdc").Confirmed
+	b.eventually("the WAL", func(o postgres.Observation) bool { return o.SQL != nil && o.SQL.Replayed >= reached })
 	keep(b, postgres.SlotOrder{Advance: map[string]postgres.LSN{"cdc": reached}})
-	if s := b.look().SQL.Slot("cdc"); s == nil || !s.Named || s.Confirmed < reached {
+	if s := b.observe().SQL.Slot("cdc"); s == nil || !s.Named || s.Confirmed < reached {
 		t.Fatalf("the copy is %+v, and the consumer has come to %s", s, reached)
 	}
 
 	app(a, "INSERT INTO public.orders VALUES (3)")
-	end := a.must(postgres.Task{Kind: postgres.TaskStop, Checkpoint: true}).End
-	b.eventually("the end of the log", func(o postgres.Observation) bool { return o.SQL != nil && o.SQL.Position().LSN >= end })
-	b.must(postgres.Task{Kind: postgres.TaskPromote})
+	end := a.mustRun(postgres.Task{Kind: postgres.TaskStop, Checkpoint: true}).End
+	b.eventually("the end of the WAL", func(o postgres.Observation) bool {
+		return o.SQL != nil && o.SQL.Position().LSN >= end
+	})
+	b.mustRun(postgres.Task{Kind: postgres.TaskPromote})
 	consumed(b, "table public.orders: INSERT: id[integer]:3")
 	keep(b, postgres.SlotOrder{Drop: []string{"cdc"}})
-	a.must(postgres.Task{Kind: postgres.TaskStart, Upstream: b.upstream(), Copy: []string{"cdc"}})
-	if s := a.look().SQL.Slot("cdc"); s == nil {
+	a.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: b.upstream(), Copy: []string{"cdc"}})
+	if s := a.observe().SQL.Slot("cdc"); s == nil {
 		t.Error("the old primary has dropped the only slot")
 	}
 }

@@ -19,8 +19,8 @@ import (
 func TestSlowSlotWork(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	cfg.Settings.Controlled["wal_level"], cfg.Settings.Parameters["statement_timeout"] = "logical", "1s"
-	n := founded(t, cfg)
-	open, err := n.door.Connect(t.Context(), session.Long)
+	n := newPrimary(t, cfg)
+	open, err := n.localConn.Connect(t.Context(), session.Long)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -87,7 +87,7 @@ func TestStandbySlots(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	cfg.Settings.Controlled["wal_level"], cfg.Settings.Parameters["wal_sender_timeout"] = "logical", "0"
 	cfg.Settings.HBA = append(cfg.Settings.HBA, "local replication all trust")
-	n := founded(t, cfg)
+	n := newPrimary(t, cfg)
 	n.sql("SELECT pg_create_physical_replication_slot(name, true) FROM unnest('{b,own}'::name[]) name")
 	check := func(when, value string, keep bool, want string) {
 		t.Helper()
@@ -124,8 +124,13 @@ func TestStandbySlots(t *testing.T) {
 		"-p", strconv.Itoa(cfg.Port),
 		"-U", "postgres",
 	}
-	standby := hang(t, n, "pg_receivewal", append(login, "-D", t.TempDir(), "-S", "b", "--synchronous"), "b")
-	hang(t, n, "pg_recvlogical", append(login, "-d", "postgres", "-S", "cdc", "--start", "-n", "-f", os.DevNull), "cdc")
+	standby := startReplicationClient(
+		t, n, "pg_receivewal", append(login, "-D", t.TempDir(), "-S", "b", "--synchronous"), "b",
+	)
+	startReplicationClient(
+		t, n, "pg_recvlogical", append(login, "-d", "postgres", "-S", "cdc", "--start", "-n", "-f", os.DevNull),
+		"cdc",
+	)
 	if err := standby.Process.Signal(unix.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
@@ -139,7 +144,7 @@ func TestStandbySlots(t *testing.T) {
 		Receivers: []string{"b"},
 		Patience:  session.Short,
 	}
-	if out := n.must(stop); !out.Clean {
+	if out := n.mustRun(stop); !out.Clean {
 		t.Errorf("outcome %+v, want an orderly end", out)
 	}
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/proc"
 )
 
-// idleParentMark makes the test binary a first process that reaps nobody: it runs a program, says
-// how that ended, and keeps as zombies all that are left to it, until its input ends.
+// idleParentMark makes the test binary act like an init process that reaps no children. It runs a
+// program, reports how that ended, and keeps its orphans as zombies until its input ends.
 const idleParentMark = "idle-parent"
 
 func idleParent(argv []string) (code int) {
@@ -52,24 +52,24 @@ func underIdleParent(t *testing.T, argv ...string) {
 	}
 }
 
-// TestServerThatNobodyReaps: an agent that was restarted is not the parent of its server. Killed,
-// that stays a zombie for as long as its parent likes, and PostgreSQL takes the pid in its locks
-// for a living server's.
-func TestServerThatNobodyReaps(t *testing.T) {
+// TestZombiePostmaster: a restarted agent is not the parent of its server. A killed postmaster
+// stays a zombie until its parent reaps it, and PostgreSQL takes the pid in its lock files for a
+// live server.
+func TestZombiePostmaster(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	second := filepath.Join(cfg.Settings.Parameters[conf.SocketDirectories], "second")
 	if err := os.Mkdir(second, 0o700); err != nil {
 		t.Fatal(err)
 	}
 	cfg.Settings.Parameters[conf.SocketDirectories] += `, "` + second + `"`
-	a := founded(t, cfg)
+	a := newPrimary(t, cfg)
 	a.sql("CREATE TABLE public.kept (n int)")
-	a.must(postgres.Task{Kind: postgres.TaskStop})
+	a.mustRun(postgres.Task{Kind: postgres.TaskStop})
 	a.detach()
 	underIdleParent(t, filepath.Join(cfg.BinDir, "pg_ctl"), "-D", cfg.DataDir, "-l", cfg.DataDir+".log", "-w", "start")
 
 	a = newNode(t, cfg)
-	pid := a.look().Postmaster.PID
+	pid := a.observe().Postmaster.PID
 	if err := unix.Kill(pid, unix.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
@@ -77,7 +77,7 @@ func TestServerThatNobodyReaps(t *testing.T) {
 	if p, err := proc.Read(pid); err != nil || !p.Zombie() {
 		t.Fatalf("it is no zombie: this test proves nothing (%+v, %v)", p, err)
 	}
-	a.must(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
+	a.mustRun(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true})
 	if got := a.sql("SELECT count(*) FROM public.kept"); got != "0" {
 		t.Errorf("after the restart: %s", got)
 	}

@@ -16,7 +16,7 @@ import (
 // start carries out TaskStart.
 func (i *Instance) start(ctx context.Context, t postgres.Task, phase func(postgres.Phase)) error {
 	kills := i.server.Kills()
-	control, err := i.readyToStart(ctx, t)
+	control, err := i.prepareStart(ctx, t)
 	if err != nil {
 		return err
 	}
@@ -26,10 +26,14 @@ func (i *Instance) start(ctx context.Context, t postgres.Task, phase func(postgr
 	}
 	defer end.Close()
 	s, _ := i.conf.Current()
-	from, back := i.conf.Startable(s)
-	i.admit(t)
+	from, isFallback := i.conf.Startable(s)
+	i.prepareAccessRules(t)
 	i.conf.MakeStatsFolder(ctx)
-	l := process.Launch{Args: i.conf.ServerArguments(from, control, !t.AsPrimary), Kills: kills, Locks: i.conf.SocketLocks(ctx)}
+	l := process.Launch{
+		Args:  i.conf.ServerArguments(from, control, !t.AsPrimary),
+		Kills: kills,
+		Locks: i.conf.SocketLocks(ctx),
+	}
 	if t.AsPrimary {
 		l.Launcher = i.cfg.Launcher
 	}
@@ -40,20 +44,20 @@ func (i *Instance) start(ctx context.Context, t postgres.Task, phase func(postgr
 	if err != nil {
 		i.conf.SpeakPlainly(true)
 		if ended := (*process.EarlyEnd)(nil); errors.As(err, &ended) && ended.ByItself() {
-			i.conf.StartFailed(s, back, ended.Words)
+			i.conf.StartFailed(s, isFallback, ended.Words)
 		}
 		return err
 	}
 	if w, ok := i.cfg.Launcher.(Witness); ok && !t.AsPrimary {
 		w.Started(r.ID)
 	}
-	i.conf.StartWorked(s, back)
-	if i.conf.SpeakPlainly(false) || back {
-		i.ownWords(ctx, r)
+	i.conf.StartWorked(s, isFallback)
+	if i.conf.SpeakPlainly(false) || isFallback {
+		i.applyConfiguredSettings(ctx, r)
 	}
 	end.Archive(ctx)
 	phase(postgres.Phase{Name: postgres.PhaseReady})
-	i.startedWell()
+	i.afterSuccessfulStart()
 	if len(t.Slots) > 0 {
 		if err := i.slots.Create(ctx, t.Slots); err != nil {
 			i.log.Warn("replication slots could not be created after the start", "pid", r.ID.PID, "error", err)
@@ -62,9 +66,9 @@ func (i *Instance) start(ctx context.Context, t postgres.Task, phase func(postgr
 	return nil
 }
 
-// admit decides who is let in to the server that is started next. One that cannot be kept closed is
-// started all the same.
-func (i *Instance) admit(t postgres.Task) {
+// prepareAccessRules prepares pg_hba.conf for the next start. A server that cannot be kept closed
+// is started anyway.
+func (i *Instance) prepareAccessRules(t postgres.Task) {
 	var err error
 	i.conf.EndOpening()
 	switch i.conf.LearnAccess(); {
@@ -81,9 +85,9 @@ func (i *Instance) admit(t postgres.Task) {
 	i.conf.LearnAccess()
 }
 
-// readyToStart checks that a server may be started as t wants it, and writes the files that tell it
-// its role.
-func (i *Instance) readyToStart(ctx context.Context, t postgres.Task) (*postgres.Control, error) {
+// prepareStart checks that the server may be started as t requests, and writes the files that
+// determine its role.
+func (i *Instance) prepareStart(ctx context.Context, t postgres.Task) (*postgres.Control, error) {
 	control, err := i.server.AtRest(ctx)
 	if err != nil {
 		return nil, err
@@ -92,21 +96,23 @@ func (i *Instance) readyToStart(ctx context.Context, t postgres.Task) (*postgres
 		return nil, err
 	}
 	if t.AsPrimary {
-		return control, i.asPrimary()
+		return control, i.prepareAsPrimary()
 	}
-	if err := i.asStandby(ctx, t.Upstream, control); err != nil {
+	if err := i.prepareAsStandby(ctx, t.Upstream, control); err != nil {
 		return nil, err
 	}
 	i.copySlots(ctx, control, t)
 	return control, nil
 }
 
-func (i *Instance) asPrimary() error {
+func (i *Instance) prepareAsPrimary() error {
 	switch m, err := i.data.ReadMarker(); {
 	case err != nil:
 		return err
 	case m != nil:
-		return fmt.Errorf("the data directory comes from a %s and has never run: it can only be started as a standby", m.Work)
+		return fmt.Errorf(
+			"the data directory comes from a %s and has never run: it can only be started as a standby",
+			m.Work)
 	}
 	if err := i.conf.WriteRole(nil); err != nil {
 		return err
@@ -114,9 +120,9 @@ func (i *Instance) asPrimary() error {
 	return i.data.Remove("standby.signal", "recovery.signal")
 }
 
-// asStandby makes the files those of a standby of u, or of nobody. The signal file comes first:
-// killed after the next line, the server must not come up writable by itself.
-func (i *Instance) asStandby(ctx context.Context, u *postgres.Upstream, control *postgres.Control) error {
+// prepareAsStandby writes the files of a standby of u, which may be nil. The signal file comes
+// first: if the agent is killed after that, the server must not come up writable by itself.
+func (i *Instance) prepareAsStandby(ctx context.Context, u *postgres.Upstream, control *postgres.Control) error {
 	if u == nil {
 		if err := i.conf.CheckRestored(ctx); err != nil {
 			return err
@@ -143,9 +149,9 @@ func (i *Instance) asStandby(ctx context.Context, u *postgres.Upstream, control 
 	return i.data.DropUnreached(control)
 }
 
-// ownWords lets a server that was started with English messages, or with settings that are not its
-// own any more, have those of its configuration.
-func (i *Instance) ownWords(ctx context.Context, r *process.Run) {
+// applyConfiguredSettings gives the configured settings to a server that was started with English
+// messages or with fallback settings.
+func (i *Instance) applyConfiguredSettings(ctx context.Context, r *process.Run) {
 	changed, err := i.conf.Adapt(ctx)
 	if err == nil && changed {
 		err = r.Signal(unix.SIGHUP)
@@ -155,8 +161,8 @@ func (i *Instance) ownWords(ctx context.Context, r *process.Run) {
 	}
 }
 
-// startedWell is done after each start that let clients in.
-func (i *Instance) startedWell() {
+// afterSuccessfulStart runs after each start that admitted clients.
+func (i *Instance) afterSuccessfulStart() {
 	if err := errors.Join(i.data.RemoveMarker(), i.data.ForgetLocal()); err != nil {
 		i.log.Warn("leftovers could not be removed after the start", "error", err)
 	}

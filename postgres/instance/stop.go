@@ -10,34 +10,36 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
 )
 
-// stop carries out TaskStop. Its time, from Task.By or the deadline of ctx, is the ladder: SIGQUIT
-// when two thirds of it have passed, SIGKILL at its end. Without one, an orderly shutdown takes the
-// time that it takes.
+// stop carries out TaskStop. It escalates within the time that Task.By or the deadline of ctx
+// allows: SIGQUIT after two thirds of it, SIGKILL at the end. Without a deadline, a clean shutdown
+// takes as long as it needs.
 func (i *Instance) stop(ctx context.Context, t postgres.Task, phase func(postgres.Phase)) (postgres.Outcome, error) {
 	r := i.server.Running()
 	if r == nil {
 		return i.afterStop(ctx, nil)
 	}
 	if t.Leftovers {
-		return postgres.Outcome{}, fmt.Errorf("a server was started meanwhile, as process %d: it is left running", r.ID.PID)
+		return postgres.Outcome{}, fmt.Errorf("a server was started meanwhile, as process %d: it is left running",
+			r.ID.PID)
 	}
 	if t.Stop != postgres.StopImmediate {
 		if err := i.beforeStop(ctx, t); err != nil {
 			return postgres.Outcome{}, err
 		}
 	}
-	clients := i.knowClients(ctx, t)
-	if err := i.server.Stop(ctx, r, process.Order{Task: t, Clients: clients, Left: i.timeLeft(ctx, t)}, phase); err != nil {
+	clients := i.queryReplicationClients(ctx, t)
+	order := process.Order{Task: t, Clients: clients, Left: i.timeLeft(ctx, t)}
+	if err := i.server.Stop(ctx, r, order, phase); err != nil {
 		return postgres.Outcome{}, err
 	}
 	return i.afterStop(ctx, r.Remembered())
 }
 
-// beforeStop is what may still be cancelled: a checkpoint while clients work, so that the
-// shutdown's own is short, the filling of the last WAL segment, and the user's script.
+// beforeStop runs the steps that can still be cancelled: a checkpoint while clients work (to
+// shorten the shutdown checkpoint), the filling of the last WAL segment, and the user's script.
 func (i *Instance) beforeStop(ctx context.Context, t postgres.Task) error {
 	if t.Checkpoint {
-		if err := i.lastCheckpoint(ctx); err != nil && ctx.Err() == nil {
+		if err := i.checkpointBeforeStop(ctx); err != nil && ctx.Err() == nil {
 			i.log.Warn("the checkpoint before the stop failed", "error", err)
 		}
 	}
@@ -64,10 +66,10 @@ func (i *Instance) timeLeft(ctx context.Context, t postgres.Task) time.Duration 
 	return left
 }
 
-// byOurClock is when t has to have ended by the clock of this process, which steps of the wall
-// clock do not move. The clock that By is told in counts from another moment: to compare the two
-// would give a stop no time at all, or far too much.
-func (i *Instance) byOurClock(t postgres.Task) time.Time {
+// monotonicDeadline converts t.By to this process's clock, which steps of the wall clock do not
+// affect. The clock of By has another origin, so a direct comparison would give a stop no time at
+// all, or far too much.
+func (i *Instance) monotonicDeadline(t postgres.Task) time.Time {
 	switch now := time.Now(); {
 	case t.By.IsZero():
 		return t.By
@@ -79,7 +81,7 @@ func (i *Instance) byOurClock(t postgres.Task) time.Time {
 	return t.By
 }
 
-// afterStop sweeps and tells how the server ended.
+// afterStop removes leftover processes and reports how the server ended.
 func (i *Instance) afterStop(ctx context.Context, last *process.PidFile) (postgres.Outcome, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
 	defer cancel()

@@ -15,17 +15,18 @@ import (
 // ErrBusy means that a task is already running.
 var ErrBusy = errors.New("another task runs on the server")
 
-// Run carries out one task; phase is called as it goes, from the calling goroutine. A task that
-// ends by its context says why in its error. ErrBusy: another one runs.
+// Run carries out one task and calls phase for each milestone, on the calling goroutine. If the
+// context ends the task, the error includes the cause. Run returns ErrBusy if another task is
+// running.
 func (i *Instance) Run(ctx context.Context, t postgres.Task, phase func(postgres.Phase)) (postgres.Outcome, error) {
-	if !i.task.TryLock() {
+	if !i.taskMu.TryLock() {
 		return postgres.Outcome{}, ErrBusy
 	}
-	defer i.task.Unlock()
+	defer i.taskMu.Unlock()
 	if phase == nil {
 		phase = func(postgres.Phase) {}
 	}
-	t.By = i.byOurClock(t)
+	t.By = i.monotonicDeadline(t)
 	var out postgres.Outcome
 	var err error
 	switch t.Kind {
@@ -34,7 +35,7 @@ func (i *Instance) Run(ctx context.Context, t postgres.Task, phase func(postgres
 	case postgres.TaskOpen:
 		err = i.open(ctx)
 	case postgres.TaskClone:
-		err = i.copies.Clone(ctx, t, phase)
+		err = i.copier.Clone(ctx, t, phase)
 	case postgres.TaskStart:
 		err = i.start(ctx, t, phase)
 	case postgres.TaskStop:
@@ -46,9 +47,9 @@ func (i *Instance) Run(ctx context.Context, t postgres.Task, phase func(postgres
 	case postgres.TaskLineage:
 		out, err = i.lineage(ctx, t)
 	case postgres.TaskRecover:
-		err = i.copies.Recover(ctx)
+		err = i.copier.Recover(ctx)
 	case postgres.TaskRewind:
-		err = i.copies.Rewind(ctx, t, phase)
+		err = i.copier.Rewind(ctx, t, phase)
 	case postgres.TaskWipe:
 		err = i.wipe(ctx, t)
 	case postgres.TaskArchive:
@@ -70,18 +71,18 @@ func (i *Instance) Run(ctx context.Context, t postgres.Task, phase func(postgres
 
 // bootstrap carries out TaskBootstrap. The server that it leaves running is closed until TaskOpen.
 func (i *Instance) bootstrap(ctx context.Context, phase func(postgres.Phase)) (postgres.Outcome, error) {
-	out, err := i.founder.Bootstrap(ctx, phase)
+	out, err := i.bootstrapper.Bootstrap(ctx, phase)
 	if err != nil {
 		return out, err
 	}
-	i.startedWell()
+	i.afterSuccessfulStart()
 	phase(postgres.Phase{Name: postgres.PhaseReady})
 	return out, nil
 }
 
 // checkpoint runs CHECKPOINT.
 func (i *Instance) checkpoint(ctx context.Context) error {
-	conn, err := i.door.Connect(ctx, session.Long)
+	conn, err := i.localConn.Connect(ctx, session.Long)
 	if err != nil {
 		return err
 	}
@@ -89,8 +90,8 @@ func (i *Instance) checkpoint(ctx context.Context) error {
 	return conn.Exec(ctx, "CHECKPOINT")
 }
 
-// wipe carries out TaskWipe. Once the first file may be gone, nobody starts the rest: the marker
-// says so, and stays until all of it is gone, whatever interrupts us.
+// wipe carries out TaskWipe. A partly deleted directory must never be started. The marker prevents
+// that, and stays until every file is gone, even if the wipe is interrupted.
 func (i *Instance) wipe(ctx context.Context, t postgres.Task) error {
 	if err := i.server.Down(); err != nil {
 		return err
@@ -105,7 +106,7 @@ func (i *Instance) wipe(ctx context.Context, t postgres.Task) error {
 	if err != nil {
 		return err
 	}
-	i.copies.Discarded.Keep(ctx, t.Lineage)
+	i.copier.Discarded.Keep(ctx, t.Lineage)
 	if t.Rename { // one step, so it needs no marker
 		err := i.data.PutAside()
 		if err == nil {
@@ -113,8 +114,8 @@ func (i *Instance) wipe(ctx context.Context, t postgres.Task) error {
 		}
 		i.log.Warn("the old data directory could not be kept; it is emptied instead", "error", err)
 	}
-	if m == nil || m.Whole { // else it tells already what the directory was meant to become
-		i.copies.KeepLocal(ctx)
+	if m == nil || m.Whole { // otherwise the marker already names the interrupted task
+		i.copier.KeepLocal(ctx)
 		if err := ctx.Err(); err != nil { // it may have kept nothing
 			return err
 		}
@@ -122,7 +123,7 @@ func (i *Instance) wipe(ctx context.Context, t postgres.Task) error {
 			return err
 		}
 	}
-	if !t.Rename && i.copies.KeepsData() { // what the marker says keeps everybody else off
+	if !t.Rename && i.copier.KeepsData() { // the marker prevents any other use of the data
 		return nil
 	}
 	if err := i.data.Empty(); err != nil {

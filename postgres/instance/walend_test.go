@@ -13,7 +13,7 @@ import (
 // PostgreSQL then reports no receive position, and the replay position must not be taken for the
 // end of its WAL.
 func TestPositionAfterRestart(t *testing.T) {
-	a := founded(t, testConfig(t, needServer(t), "a"))
+	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	b := standbyOf(t, a, "b")
 	s := b.settings()
 	s.RecoveryConf = map[string]string{"recovery_min_apply_delay": "1h"}
@@ -26,13 +26,13 @@ func TestPositionAfterRestart(t *testing.T) {
 	a.sql("SELECT pg_switch_wal()")
 	a.sql("SELECT pg_logical_emit_message(false, 'long', repeat('x', 17 << 20))") // it spans two segments
 	a.sql("INSERT INTO public.t SELECT generate_series(1, 2000)")
-	a.must(postgres.Task{Kind: postgres.TaskStop})
-	want := a.look().Control.CheckpointEnd
+	a.mustRun(postgres.Task{Kind: postgres.TaskStop})
+	want := a.observe().Control.CheckpointEnd
 	b.eventually("all WAL", func(o postgres.Observation) bool { return o.SQL != nil && o.SQL.Received >= want })
 
 	restart := func() {
-		b.must(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate})
-		b.must(postgres.Task{Kind: postgres.TaskStart})
+		b.mustRun(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate})
+		b.mustRun(postgres.Task{Kind: postgres.TaskStart})
 	}
 	exact := func(o postgres.Observation) bool { return o.SQL != nil && !o.SQL.LowerBound }
 	restart()
@@ -44,7 +44,7 @@ func TestPositionAfterRestart(t *testing.T) {
 	checkDamagedEnd(t, a, postgres.Position{Timeline: 1, LSN: f.Replayed})
 
 	// With WAL of another timeline, only PostgreSQL knows what it will replay.
-	size := b.look().Control.WALSegmentSize
+	size := b.observe().Control.WALSegmentSize
 	stray, err := postgres.WALFileName(9, want, size)
 	if err != nil {
 		t.Fatal(err)
@@ -53,7 +53,7 @@ func TestPositionAfterRestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	restart()
-	if f := b.look().SQL; f == nil || !f.LowerBound {
+	if f := b.observe().SQL; f == nil || !f.LowerBound {
 		t.Fatalf("the position is not marked as a lower bound: %+v", f)
 	}
 	s.RecoveryConf = nil
@@ -66,7 +66,7 @@ func TestPositionAfterRestart(t *testing.T) {
 // checkDamagedEnd changes the last record of a stopped primary as recycling and a crash do.
 func checkDamagedEnd(t *testing.T, n *node, from postgres.Position) {
 	t.Helper()
-	c := n.look().Control
+	c := n.observe().Control
 	name, _ := postgres.WALFileName(from.Timeline, c.Checkpoint, c.WALSegmentSize)
 	path := filepath.Join(n.cfg.DataDir, "pg_wal", name)
 	wal, err := os.ReadFile(path)

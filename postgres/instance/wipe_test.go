@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -22,30 +23,32 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgxdriver"
 )
 
-// TestWipeInterrupted kills an agent in the middle of a wipe (safety 13): what it leaves is never
-// started, whatever still stands of it, and is cloned anew (safety 15).
+// TestWipeInterrupted kills an agent in the middle of a wipe (safety 13). The remains are never
+// started, and are replaced by a new clone (safety 15).
 func TestWipeInterrupted(t *testing.T) {
 	binDir := needServer(t)
 	t.Run("in a tablespace", func(t *testing.T) {
 		from, to := t.TempDir(), t.TempDir()
-		a := founded(t, testConfig(t, binDir, "a"))
+		a := newPrimary(t, testConfig(t, binDir, "a"))
 		a.sql("CREATE TABLESPACE elsewhere LOCATION '" + from + "'")
 		a.sql("CREATE TABLE public.far TABLESPACE elsewhere AS SELECT 42 AS n")
 		cfg := testConfig(t, binDir, "b")
 		cfg.Settings.BaseBackup = []string{"--tablespace-mapping=" + from + "=" + to}
 		b := newNode(t, cfg)
-		b.must(postgres.Task{Kind: postgres.TaskClone, Upstream: a.upstream()})
-		b.must(postgres.Task{Kind: postgres.TaskStart, Upstream: a.upstream()})
-		b.must(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate})
+		b.mustRun(postgres.Task{Kind: postgres.TaskClone, Upstream: a.upstream()})
+		b.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: a.upstream()})
+		b.mustRun(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate})
 		had := countFiles(t, to)
-		b.killedInWipe()
+		b.killAgentDuringWipe()
 		if has := countFiles(t, to); had == 0 || has != 0 || !disk.Exists(b.data.ControlPath()) {
 			t.Fatalf("it did not end while it emptied the tablespace of %d files: %d are left", had, has)
 		}
-		b.isUnfinished(postgres.TaskWipe)
-		b.must(postgres.Task{Kind: postgres.TaskClone, Upstream: a.upstream()})
-		b.must(postgres.Task{Kind: postgres.TaskStart, Upstream: a.upstream()})
-		b.eventually("the table in the tablespace", func(postgres.Observation) bool { return b.sql("SELECT n FROM public.far") == "42" })
+		b.wantUnfinished(postgres.TaskWipe)
+		b.mustRun(postgres.Task{Kind: postgres.TaskClone, Upstream: a.upstream()})
+		b.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: a.upstream()})
+		b.eventually("the table in the tablespace", func(postgres.Observation) bool {
+			return b.sql("SELECT n FROM public.far") == "42"
+		})
 		if disk.Exists(b.data.MarkerPath()) {
 			t.Error("the marker is still there")
 		}
@@ -57,40 +60,43 @@ func TestWipeInterrupted(t *testing.T) {
 	}{
 		{"in the data directory", nil, postgres.TaskWipe},
 		{"of a clone that has never run", &datadir.Marker{Work: postgres.TaskClone, Whole: true}, postgres.TaskWipe},
-		// else nobody may found a cluster in its place
-		{"of what an interrupted bootstrap left", &datadir.Marker{Work: postgres.TaskBootstrap}, postgres.TaskBootstrap},
+		// Otherwise no node could bootstrap a cluster in its place.
+		{
+			"of what an interrupted bootstrap left", &datadir.Marker{Work: postgres.TaskBootstrap},
+			postgres.TaskBootstrap,
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			n := newNode(t, testConfig(t, binDir, "b"))
 			for _, name := range []string{"PG_VERSION", "base/1/PG_VERSION", "global/pg_control"} {
-				mustWrite(t, filepath.Join(n.cfg.DataDir, name), itoa(n.data.Major)+"\n")
+				mustWrite(t, filepath.Join(n.cfg.DataDir, name), strconv.Itoa(n.data.Major)+"\n")
 			}
 			if c.before != nil {
 				if err := n.data.WriteMarker(*c.before); err != nil {
 					t.Fatal(err)
 				}
 			}
-			n.killedInWipe()
+			n.killAgentDuringWipe()
 			if disk.Exists(n.cfg.DataDir+"/PG_VERSION") || !disk.Exists(n.data.ControlPath()) {
 				t.Fatal("it did not end in the middle")
 			}
-			n.isUnfinished(c.want)
-			n.must(postgres.Task{Kind: postgres.TaskWipe})
-			if o := n.look(); o.DataDir != postgres.DataDirEmpty || disk.Exists(n.data.MarkerPath()) {
+			n.wantUnfinished(c.want)
+			n.mustRun(postgres.Task{Kind: postgres.TaskWipe})
+			if o := n.observe(); o.DataDir != postgres.DataDirEmpty || disk.Exists(n.data.MarkerPath()) {
 				t.Errorf("after the next wipe: %+v", o)
 			}
 		})
 	}
 }
 
-// isUnfinished says that the data directory is not whole, and cannot be started.
-func (n *node) isUnfinished(what postgres.TaskKind) {
+// wantUnfinished checks that the data directory is unfinished and cannot be started.
+func (n *node) wantUnfinished(what postgres.TaskKind) {
 	n.t.Helper()
-	if o := n.look(); o.DataDir != postgres.DataDirUnfinished || o.Unfinished != what {
+	if o := n.observe(); o.DataDir != postgres.DataDirUnfinished || o.Unfinished != what {
 		n.t.Errorf("after the wipe was interrupted: %+v", o)
 	}
 	for _, start := range []postgres.Task{{Kind: postgres.TaskStart}, {Kind: postgres.TaskStart, AsPrimary: true}} {
-		if _, err := n.try(start); err == nil {
+		if _, err := n.tryRun(start); err == nil {
 			n.t.Fatalf("it was started: %+v", start)
 		}
 	}
@@ -112,9 +118,9 @@ func countFiles(t *testing.T, dir string) (n int) {
 
 const wipeMark = "wipe-until-killed"
 
-// killedInWipe hands the data directory to another process, which dies while it wipes it, and takes
-// it over from that.
-func (n *node) killedInWipe() {
+// killAgentDuringWipe hands the data directory to another process, which dies while it wipes it,
+// and takes it over from that.
+func (n *node) killAgentDuringWipe() {
 	n.t.Helper()
 	cfg := n.cfg
 	n.detach()
@@ -147,8 +153,10 @@ func wipeUntilKilled(order string) error {
 	}
 	i, err := New(Config{
 		Name: "b", Scope: "demo", DataDir: o.DataDir, BinDir: o.BinDir, ListenAddresses: "127.0.0.1", Port: o.Port,
-		Superuser: Credentials{Username: "postgres"}, Replication: Credentials{Username: "replicator"}, Connector: pgxdriver.Connector{},
-		Logger: slog.New(slog.DiscardHandler),
+		Superuser:   Credentials{Username: "postgres"},
+		Replication: Credentials{Username: "replicator"},
+		Connector:   pgxdriver.Connector{},
+		Logger:      slog.New(slog.DiscardHandler),
 	})
 	if err != nil {
 		return err
@@ -167,36 +175,40 @@ func wipeUntilKilled(order string) error {
 	return errors.New("not killed")
 }
 
-// TestBlindToItsMarker: an agent that cannot open its marker, as it is short of files or memory,
-// knows nothing of its data, and leaves them alone.
-func TestBlindToItsMarker(t *testing.T) {
-	a := founded(t, testConfig(t, needServer(t), "a"))
+// TestUnreadableMarker: an agent that cannot read its marker, for lack of file descriptors or
+// memory, does not know the state of its data and leaves it alone.
+func TestUnreadableMarker(t *testing.T) {
+	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	b := standbyOf(t, a, "b")
 	note := filepath.Join(b.cfg.DataDir, datadir.PromotionNote)
 	for _, blind := range []string{b.data.MarkerPath(), note} { // folders open, and cannot be read
 		if err := os.Mkdir(blind, 0o700); err != nil {
 			t.Fatal(err)
 		}
-		if o := b.look(); o.DataDir != postgres.DataDirUnreadable || o.Postmaster == nil || !strings.Contains(o.Problem, "is a directory") {
+		o := b.observe()
+		if o.DataDir != postgres.DataDirUnreadable || o.Postmaster == nil ||
+			!strings.Contains(o.Problem, "is a directory") {
 			t.Errorf("%s cannot be read: %+v", filepath.Base(blind), o)
 		}
 		mustRemove(t, blind)
 	}
-	if o := b.look(); o.DataDir != postgres.DataDirReady {
+	if o := b.observe(); o.DataDir != postgres.DataDirReady {
 		t.Errorf("after that: %+v", o)
 	}
-	b.must(postgres.Task{Kind: postgres.TaskStop})
+	b.mustRun(postgres.Task{Kind: postgres.TaskStop})
 	b.awaitExit()
 	clone := postgres.Task{Kind: postgres.TaskClone, Upstream: a.upstream()}
-	_, err := b.try(clone)
+	_, err := b.tryRun(clone)
 	wantError(t, err, "complete cluster", "not overwritten")
 	if err := os.Mkdir(b.data.MarkerPath(), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	for _, task := range []postgres.Task{clone, {Kind: postgres.TaskWipe}, {Kind: postgres.TaskStart, AsPrimary: true}} {
-		_, err := b.try(task)
+	for _, task := range []postgres.Task{
+		clone, {Kind: postgres.TaskWipe}, {Kind: postgres.TaskStart, AsPrimary: true},
+	} {
+		_, err := b.tryRun(task)
 		wantError(t, err, "marker")
 	}
 	mustRemove(t, b.data.MarkerPath())
-	b.must(postgres.Task{Kind: postgres.TaskStart, Upstream: a.upstream()})
+	b.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: a.upstream()})
 }

@@ -18,9 +18,9 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testmemory"
 )
 
-// patience bounds every wait for a program of PostgreSQL. It is a safety net on a loaded machine,
-// not a measure.
-const patience = 3 * time.Minute
+// waitTimeout bounds every wait for a PostgreSQL program. It is a safety net for a loaded machine,
+// not an expected duration.
+const waitTimeout = 3 * time.Minute
 
 // Cluster is one data directory with its server, up or down. Its superuser is "postgres", and
 // everyone on this machine is trusted. Its methods end the test when a step fails. It is for one
@@ -105,19 +105,19 @@ func (c *Cluster) Start(t testing.TB, options ...string) {
 	c.server = s
 	t.Cleanup(func() {
 		if c.server == s {
-			s.end(syscall.SIGQUIT)
+			s.terminate(syscall.SIGQUIT)
 			c.server = nil
 		}
 		if t.Failed() {
-			t.Logf("log of the server in %s:\n%s", c.DataDir, s.text())
+			t.Logf("log of the server in %s:\n%s", c.DataDir, s.logText())
 		}
 	})
 	select {
 	case <-s.ready:
 	case <-s.exited:
-		t.Fatalf("start server: it ended: %v\n%s", s.cmd.ProcessState, s.text())
-	case <-time.After(patience):
-		t.Fatalf("start server: not ready after %v\n%s", patience, s.text())
+		t.Fatalf("start server: it ended: %v\n%s", s.cmd.ProcessState, s.logText())
+	case <-time.After(waitTimeout):
+		t.Fatalf("start server: not ready after %v\n%s", waitTimeout, s.logText())
 	}
 }
 
@@ -134,8 +134,8 @@ func (c *Cluster) stop(t testing.TB, sig syscall.Signal) {
 	}
 	s := c.server
 	c.server = nil
-	if !s.end(sig) {
-		t.Fatalf("stop: killed after %v\n%s", patience, s.text())
+	if !s.terminate(sig) {
+		t.Fatalf("stop: killed after %v\n%s", waitTimeout, s.logText())
 	}
 }
 
@@ -155,8 +155,8 @@ func (c *Cluster) Ended(t testing.TB) {
 	t.Helper()
 	select {
 	case <-c.server.exited:
-	case <-time.After(patience):
-		t.Fatalf("the server did not end within %v\n%s", patience, c.server.text())
+	case <-time.After(waitTimeout):
+		t.Fatalf("the server did not end within %v\n%s", waitTimeout, c.server.logText())
 	}
 	c.server = nil
 }
@@ -166,7 +166,7 @@ func (c *Cluster) Log() string {
 	if c.server == nil {
 		return ""
 	}
-	return c.server.text()
+	return c.server.logText()
 }
 
 // ConnString is a libpq connection string for the superuser, over TCP.
@@ -178,7 +178,9 @@ func (c *Cluster) ConnString(database string) string {
 // without the last newline.
 func (c *Cluster) Query(t testing.TB, sql string) string {
 	t.Helper()
-	out := c.Program(t, "psql", "-X", "-A", "-t", "-q", "-v", "ON_ERROR_STOP=1", "-d", c.ConnString("postgres"), "-c", sql)
+	out := c.Program(
+		t, "psql", "-X", "-A", "-t", "-q", "-v", "ON_ERROR_STOP=1", "-d", c.ConnString("postgres"), "-c", sql,
+	)
 	return strings.TrimSuffix(out, "\n")
 }
 
@@ -223,13 +225,12 @@ func startServer(binDir, dataDir string, options []string) (*server, error) {
 		_ = r.Close()
 		return nil, err
 	}
-	go s.follow(r)
+	go s.collectLog(r)
 	return s, nil
 }
 
-// follow reads the log until the last process of the server has closed it, then reaps the
-// postmaster.
-func (s *server) follow(r io.ReadCloser) {
+// collectLog reads the log until the server's last process closes it, then reaps the postmaster.
+func (s *server) collectLog(r io.ReadCloser) {
 	defer close(s.exited)
 	defer r.Close()
 	ready := false
@@ -250,20 +251,20 @@ func (s *server) follow(r io.ReadCloser) {
 	_ = s.cmd.Wait() // the state is in cmd.ProcessState
 }
 
-func (s *server) text() string {
+func (s *server) logText() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.log.String()
 }
 
-// end signals the postmaster, waits for its end, and kills it when that takes too long, which it
-// reports.
-func (s *server) end(sig syscall.Signal) (inTime bool) {
+// terminate signals the postmaster and waits for its exit. If that takes too long, it kills the
+// postmaster and returns false.
+func (s *server) terminate(sig syscall.Signal) (inTime bool) {
 	_ = s.cmd.Process.Signal(sig)
 	select {
 	case <-s.exited:
 		return true
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 	}
 	_ = s.cmd.Process.Kill()
 	<-s.exited

@@ -40,7 +40,7 @@ func TestServer(t *testing.T) {
 	})
 }
 
-func TestMainLeavesRoot(t *testing.T) {
+func TestMainDropsRoot(t *testing.T) {
 	if os.Getuid() == 0 {
 		t.Error("the tests run as root")
 	}

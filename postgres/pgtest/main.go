@@ -16,8 +16,8 @@ import (
 	"testing"
 )
 
-// childMark is set in the environment of the test binary that Main started again.
-const childMark = "PGTEST_CHILD"
+// childEnvVar is set in the environment of the test binary that Main runs again.
+const childEnvVar = "PGTEST_CHILD"
 
 // Main runs the tests of m and exits the process. As root it runs this very binary again as the
 // user postgres, with TMPDIR and HOME set to a fresh folder of that user that is removed at the
@@ -31,8 +31,8 @@ func Main(m *testing.M) {
 // goleak.VerifyTestMain, and is called only in the process that runs them. Whether or not it exits,
 // the process ends; a nil run is m.Run.
 func Guard(m *testing.M, run func(m *testing.M)) {
-	if os.Getuid() == 0 && os.Getenv(childMark) == "" {
-		code, err := asPostgres()
+	if os.Getuid() == 0 && os.Getenv(childEnvVar) == "" {
+		code, err := rerunAsPostgres()
 		if err != nil {
 			fmt.Fprintln(os.Stderr, "pgtest:", err)
 		}
@@ -45,10 +45,11 @@ func Guard(m *testing.M, run func(m *testing.M)) {
 	os.Exit(0)
 }
 
-func asPostgres() (int, error) {
+func rerunAsPostgres() (int, error) {
 	u, err := user.Lookup("postgres")
 	if err != nil {
-		return 1, fmt.Errorf("find a user to run PostgreSQL as: %w (hint: install PostgreSQL, or run the tests as an ordinary user)", err)
+		return 1, fmt.Errorf("find a user to run PostgreSQL as: %w "+
+			"(hint: install PostgreSQL, or run the tests as an ordinary user)", err)
 	}
 	uid, _ := strconv.Atoi(u.Uid)
 	gid, _ := strconv.Atoi(u.Gid)
@@ -60,7 +61,7 @@ func asPostgres() (int, error) {
 	if err := errors.Join(os.Chown(dir, uid, gid), os.Chmod(dir, 0o777)); err != nil {
 		return 1, fmt.Errorf("hand temporary folder over: %w", err)
 	}
-	args, results := redirect(os.Args[1:], dir)
+	args, results := redirectOutputFlags(os.Args[1:], dir)
 	for _, r := range results {
 		if r.folder {
 			if err := errors.Join(os.Mkdir(r.from, 0o777), os.Chown(r.from, uid, gid)); err != nil {
@@ -70,7 +71,9 @@ func asPostgres() (int, error) {
 	}
 	cmd := exec.Command("/proc/self/exe", args...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
-	cmd.Env = append(os.Environ(), childMark+"=1", "TMPDIR="+dir, "HOME="+dir, "USER="+u.Username, "LOGNAME="+u.Username)
+	cmd.Env = append(
+		os.Environ(), childEnvVar+"=1", "TMPDIR="+dir, "HOME="+dir, "USER="+u.Username, "LOGNAME="+u.Username,
+	)
 	cmd.SysProcAttr = &syscall.SysProcAttr{
 		Credential: &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)},
 		Pdeathsig:  syscall.SIGKILL,
@@ -120,30 +123,31 @@ func runAndForward(cmd *exec.Cmd) (int, error) {
 	return cmd.ProcessState.ExitCode(), nil
 }
 
-// result is a file or folder that the child writes at from and the caller of the test binary
-// expects at to.
-type result struct {
+// outputFile is a file or folder that the child writes at the path from, and that the caller of the
+// test binary expects at the path to.
+type outputFile struct {
 	from, to string
 	folder   bool
 }
 
-// redirect rewrites the flags by which "go test" asks for files in folders that only root may
-// enter. The test log is left out: without it the run is not cached, which is right, as it depends
-// on the servers that are installed.
-func redirect(args []string, dir string) (out []string, results []result) {
+// redirectOutputFlags rewrites the "go test" flags that name files in folders that only root may
+// enter. The test log is left out, so the run is not cached. That is right, because it depends on
+// the installed servers.
+func redirectOutputFlags(args []string, dir string) (out []string, results []outputFile) {
 	for _, arg := range args {
 		name, value, _ := strings.Cut(strings.TrimLeft(arg, "-"), "=")
 		switch name {
 		case "test.testlogfile":
 			continue
-		case "test.coverprofile", "test.cpuprofile", "test.memprofile", "test.mutexprofile", "test.blockprofile", "test.trace":
-			r := result{from: filepath.Join(dir, name), to: value}
+		case "test.coverprofile", "test.cpuprofile", "test.memprofile",
+			"test.mutexprofile", "test.blockprofile", "test.trace":
+			r := outputFile{from: filepath.Join(dir, name), to: value}
 			results = append(results, r)
 			arg = "-" + name + "=" + r.from
 		case "test.outputdir":
 			continue // the profiles are absolute paths now
 		case "test.gocoverdir":
-			r := result{from: filepath.Join(dir, name), folder: true}
+			r := outputFile{from: filepath.Join(dir, name), folder: true}
 			results = append(results, r)
 			arg = "-" + name + "=" + r.from
 		}

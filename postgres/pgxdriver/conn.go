@@ -10,8 +10,8 @@ import (
 
 // conn is one connection: postgres.Conn over pgconn.
 type conn struct {
-	pg  *pgconn.PgConn
-	end context.CancelFunc // closes every socket that belongs to it
+	pg           *pgconn.PgConn
+	closeSockets context.CancelFunc // closes every socket that belongs to it
 }
 
 var errZeroByte = errors.New("the SQL text contains a zero byte, where the server would truncate it")
@@ -57,7 +57,7 @@ func (c *conn) Close(ctx context.Context) error {
 		case <-ctx.Done():
 		}
 	}
-	c.end()
+	c.closeSockets()
 	<-c.pg.CleanupDone() // at once, now that its sockets are closed
 	return err
 }

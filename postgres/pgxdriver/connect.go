@@ -25,7 +25,7 @@ var _ postgres.Connector = Connector{}
 
 // Connect implements postgres.Connector.
 func (c Connector) Connect(ctx context.Context, p postgres.ConnectParams) (postgres.Conn, error) {
-	config, err := parse(p)
+	config, err := buildConfig(p)
 	if err != nil {
 		return nil, err
 	}
@@ -39,11 +39,11 @@ func (c Connector) Connect(ctx context.Context, p postgres.ConnectParams) (postg
 		end()
 		return nil, fmt.Errorf("connect to %s: %w", address(p.Conninfo), serverError(err))
 	}
-	return &conn{pg: pg, end: end}, nil
+	return &conn{pg: pg, closeSockets: end}, nil
 }
 
-// dialer opens sockets that are closed when life ends. pgx goes on by itself for up to 15 s to
-// cancel a request that was given up, over a second socket; with this, Close ends that too.
+// dialer opens sockets that are closed when life ends. pgx spends up to 15 s in the background
+// cancelling an abandoned request over a second socket. This lets Close end that too.
 func (c Connector) dialer(life context.Context) pgconn.DialFunc {
 	dial := c.Dial
 	if dial == nil {
@@ -62,15 +62,16 @@ func (c Connector) dialer(life context.Context) pgconn.DialFunc {
 	}
 }
 
-func parse(p postgres.ConnectParams) (*pgconn.Config, error) {
+func buildConfig(p postgres.ConnectParams) (*pgconn.Config, error) {
 	info := maps.Clone(p.Conninfo)
 	for _, key := range slices.Sorted(maps.Keys(info)) {
-		switch handling[key] {
+		switch unsupportedSettings[key] {
 		case ignored:
 			delete(info, key)
 		case refused:
 			if info[key] != "" {
-				return nil, fmt.Errorf("connect to %s: connection setting %s is not supported by this driver, and cannot be ignored because it protects the connection", address(p.Conninfo), key)
+				return nil, fmt.Errorf("connect to %s: connection setting %s is not supported by this driver, "+
+					"and cannot be ignored because it protects the connection", address(p.Conninfo), key)
 			}
 			delete(info, key)
 		}
@@ -82,14 +83,14 @@ func parse(p postgres.ConnectParams) (*pgconn.Config, error) {
 	if err != nil {
 		// The library's text quotes the connection string, with its password hidden as well as it
 		// could.
-		return nil, fmt.Errorf("connect to %s: %w", address(p.Conninfo), cause(err))
+		return nil, fmt.Errorf("connect to %s: %w", address(p.Conninfo), withoutConnString(err))
 	}
 	verifyNames(config)
-	if err := revoke(config, p.Conninfo); err != nil {
+	if err := addRevocationCheck(config, p.Conninfo); err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", address(p.Conninfo), err)
 	}
-	nameFailures(config)
-	normalize(config)
+	wrapVerificationErrors(config)
+	normalizeSCRAMPassword(config)
 	maps.Copy(config.RuntimeParams, p.Session)
 	if p.Replication {
 		config.RuntimeParams["replication"] = "true"
@@ -97,22 +98,22 @@ func parse(p postgres.ConnectParams) (*pgconn.Config, error) {
 	return config, nil
 }
 
-// cause leaves out the connection string that the library's error quotes.
-func cause(err error) error {
+// withoutConnString unwraps the library's error, whose text quotes the connection string.
+func withoutConnString(err error) error {
 	if inner := errors.Unwrap(err); inner != nil {
 		return inner
 	}
 	return err
 }
 
-// How settings of libpq are handled that pgx does not know; it would send them to the server as
-// settings of the session.
+// Ways to handle libpq settings that pgx does not know. It would send them to the server as session
+// settings.
 const (
 	ignored = 1 + iota
 	refused
 )
 
-var handling = map[string]int{
+var unsupportedSettings = map[string]int{
 	"fallback_application_name": ignored,
 	"keepalives":                ignored,
 	"keepalives_idle":           ignored,
@@ -126,7 +127,7 @@ var handling = map[string]int{
 	"load_balance_hosts":        ignored,
 	"hostaddr":                  refused,
 	"requirepeer":               refused,
-	"sslcrl":                    ignored, // see revoke
+	"sslcrl":                    ignored, // see addRevocationCheck
 	"sslcrldir":                 ignored,
 	"ssl_min_protocol_version":  refused,
 	"ssl_max_protocol_version":  refused,
@@ -139,11 +140,17 @@ func address(c postgres.Conninfo) string {
 	return postgres.Conninfo{"host": c["host"], "port": c["port"], "user": c["user"], "dbname": c["dbname"]}.String()
 }
 
-// serverError replaces err by what the server said, if it is the server who said it.
+// serverError converts an error that the server reported to a *postgres.ServerError.
 func serverError(err error) error {
 	var pg *pgconn.PgError
 	if !errors.As(err, &pg) {
 		return err
 	}
-	return &postgres.ServerError{Severity: pg.Severity, Code: pg.Code, Message: pg.Message, Detail: pg.Detail, Hint: pg.Hint}
+	return &postgres.ServerError{
+		Severity: pg.Severity,
+		Code:     pg.Code,
+		Message:  pg.Message,
+		Detail:   pg.Detail,
+		Hint:     pg.Hint,
+	}
 }

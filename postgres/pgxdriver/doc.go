@@ -2,7 +2,12 @@
 //
 //	var c postgres.Connector = pgxdriver.Connector{}
 //	conn, err := c.Connect(ctx, postgres.ConnectParams{
-//		Conninfo: postgres.Conninfo{"host": "127.0.0.1", "user": "postgres", "dbname": "postgres", "connect_timeout": "3"},
+//		Conninfo: postgres.Conninfo{
+//			"host":            "127.0.0.1",
+//			"user":            "postgres",
+//			"dbname":          "postgres",
+//			"connect_timeout": "3",
+//		},
 //		Session:  map[string]string{"statement_timeout": "2000"},
 //	})
 //

@@ -24,10 +24,18 @@ func TestMain(m *testing.M) {
 func params(c *pgtest.Cluster) postgres.ConnectParams {
 	return postgres.ConnectParams{
 		Conninfo: postgres.Conninfo{
-			"host": "127.0.0.1", "port": strconv.Itoa(c.Port), "user": "postgres", "dbname": "postgres", "connect_timeout": "3",
-			"gssencmode": "prefer", // libpq's, unknown to pgx
+			"host":            "127.0.0.1",
+			"port":            strconv.Itoa(c.Port),
+			"user":            "postgres",
+			"dbname":          "postgres",
+			"connect_timeout": "3",
+			"gssencmode":      "prefer", // libpq's, unknown to pgx
 		},
-		Session: map[string]string{"application_name": "driver test", "search_path": "pg_catalog", "statement_timeout": "2000"},
+		Session: map[string]string{
+			"application_name":  "driver test",
+			"search_path":       "pg_catalog",
+			"statement_timeout": "2000",
+		},
 	}
 }
 
@@ -97,17 +105,22 @@ func TestDriver(t *testing.T) {
 		})
 		t.Run("replication", func(t *testing.T) { testReplication(t, c) })
 		t.Run("refusals", func(t *testing.T) { testRefusals(t, c) })
-		t.Run("lost", func(t *testing.T) { testLost(t, c) })
+		t.Run("lost", func(t *testing.T) { testLostConnection(t, c) })
 		t.Run("frozen", func(t *testing.T) { testFrozen(t, c) })
 	})
 }
 
 func testSQL(t *testing.T, c *pgtest.Cluster) {
 	conn := connect(t, params(c))
-	if diff := cmp.Diff("1|NULL||a\n2|NULL||b", query(t, conn, "SELECT 0; SELECT i, NULL, '', x FROM (VALUES (1, 'a'), (2, 'b')) v(i, x)")); diff != "" {
+	diff := cmp.Diff(
+		"1|NULL||a\n2|NULL||b",
+		query(t, conn, "SELECT 0; SELECT i, NULL, '', x FROM (VALUES (1, 'a'), (2, 'b')) v(i, x)"),
+	)
+	if diff != "" {
 		t.Errorf("rows (-want +got):\n%s", diff)
 	}
-	session := "SELECT current_setting('application_name'), current_setting('search_path'), current_setting('statement_timeout')"
+	session := "SELECT current_setting('application_name'), current_setting('search_path'), " +
+		"current_setting('statement_timeout')"
 	if got := query(t, conn, session); got != "driver test|pg_catalog|2s" {
 		t.Errorf("session settings = %q", got)
 	}
@@ -129,7 +142,8 @@ func testSQL(t *testing.T, c *pgtest.Cluster) {
 	}
 	for _, text := range []string{``, `a'b`, `a\'b\\`, "line\nbreak", `$$"%`} {
 		for _, mode := range []string{"on", "off"} {
-			sql := "SET standard_conforming_strings = " + mode + "; SELECT " + postgres.QuoteLiteral(text) + " AS " + postgres.QuoteIdent(text+`"x`)
+			sql := "SET standard_conforming_strings = " + mode + "; SELECT " +
+				postgres.QuoteLiteral(text) + " AS " + postgres.QuoteIdent(text+`"x`)
 			if got := query(t, conn, sql); got != text {
 				t.Errorf("literal of %q is read as %q", text, got)
 			}
@@ -164,13 +178,29 @@ func testRefusals(t *testing.T, c *pgtest.Cluster) {
 		code   string
 		text   string
 	}{
-		{"no such database", func(p postgres.ConnectParams) { p.Conninfo["dbname"] = "nowhere" }, "3D000", `database "nowhere" does not exist`},
-		{"no such role", func(p postgres.ConnectParams) { p.Conninfo["user"] = "nobody" }, postgres.CodeInvalidAuth, `dbname=postgres`},
+		{
+			"no such database", func(p postgres.ConnectParams) { p.Conninfo["dbname"] = "nowhere" }, "3D000",
+			`database "nowhere" does not exist`,
+		},
+		{
+			"no such role", func(p postgres.ConnectParams) { p.Conninfo["user"] = "nobody" },
+			postgres.CodeInvalidAuth, `dbname=postgres`,
+		},
 		{"server without TLS", func(p postgres.ConnectParams) { p.Conninfo["sslmode"] = "require" }, "", "TLS"},
-		{"unknown session setting", func(p postgres.ConnectParams) { p.Session["no_such_thing"] = "1" }, postgres.CodeUndefinedObject, "no_such_thing"},
-		{"setting that protects", func(p postgres.ConnectParams) { p.Conninfo["requirepeer"] = "x" }, "", "requirepeer is not supported"},
+		{
+			"unknown session setting", func(p postgres.ConnectParams) { p.Session["no_such_thing"] = "1" },
+			postgres.CodeUndefinedObject, "no_such_thing",
+		},
+		{
+			"setting that protects", func(p postgres.ConnectParams) { p.Conninfo["requirepeer"] = "x" }, "",
+			"requirepeer is not supported",
+		},
 		{"bad sslmode", func(p postgres.ConnectParams) { p.Conninfo["sslmode"] = "maybe" }, "", "sslmode"},
-		{"nobody there", func(p postgres.ConnectParams) { p.Conninfo["port"] = strconv.Itoa(pgtest.FreePort(t)) }, "", "refused"},
+		{
+			"nobody there",
+			func(p postgres.ConnectParams) { p.Conninfo["port"] = strconv.Itoa(pgtest.FreePort(t)) }, "",
+			"refused",
+		},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -192,9 +222,9 @@ func testRefusals(t *testing.T, c *pgtest.Cluster) {
 	}
 }
 
-// testLost kills one backend: the other connections learn of it, too, as the postmaster starts
-// anew.
-func testLost(t *testing.T, c *pgtest.Cluster) {
+// testLostConnection kills one backend. The other connections are lost too, because the postmaster
+// reinitializes.
+func testLostConnection(t *testing.T, c *pgtest.Cluster) {
 	conn, victim := connect(t, params(c)), connect(t, params(c))
 	pid, err := strconv.Atoi(query(t, victim, "SELECT pg_backend_pid()"))
 	if err != nil {

@@ -11,26 +11,30 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgxdriver"
 )
 
-// What a server says, be it at the first contact, is an error with a code. This server is starting
-// up.
+// An error from the server has a code, even during login. This server is starting up.
 func Example() {
 	connector := pgxdriver.Connector{Dial: startingServer}
 	_, err := connector.Connect(context.Background(), postgres.ConnectParams{
-		Conninfo: postgres.Conninfo{"host": "db1", "user": "postgres", "password": "secret", "dbname": "postgres", "sslmode": "disable"},
-		Session:  map[string]string{"application_name": "example"},
+		Conninfo: postgres.Conninfo{
+			"host":     "db1",
+			"user":     "app",
+			"password": "secret",
+			"sslmode":  "disable",
+		},
+		Session: map[string]string{"application_name": "example"},
 	})
 	fmt.Println(err)
 
-	var said *postgres.ServerError
-	if errors.As(err, &said) && said.Code == postgres.CodeCannotConnectNow {
+	var serverErr *postgres.ServerError
+	if errors.As(err, &serverErr) && serverErr.Code == postgres.CodeCannotConnectNow {
 		fmt.Println("it lives, but does not let us in yet")
 	}
 	// Output:
-	// connect to host=db1 user=postgres dbname=postgres: FATAL: the database system is starting up (SQLSTATE 57P03)
+	// connect to host=db1 user=app: FATAL: the database system is starting up (SQLSTATE 57P03)
 	// it lives, but does not let us in yet
 }
 
-// startingServer is a server in memory that answers any client as one does that starts up.
+// startingServer is an in-memory server that responds like one that is starting up.
 func startingServer(context.Context, string, string) (net.Conn, error) {
 	client, server := net.Pipe()
 	go func() {

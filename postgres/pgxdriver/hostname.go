@@ -40,12 +40,12 @@ func verifyFull(raw [][]byte, roots *x509.CertPool, host string) error {
 	if leaf.VerifyHostname(host) == nil {
 		return nil
 	}
-	names := namesFor(leaf, host)
-	if !slices.ContainsFunc(names, func(name string) bool { return matches(name, host) }) {
+	names := certificateNames(leaf, host)
+	if !slices.ContainsFunc(names, func(name string) bool { return matchesHost(name, host) }) {
 		return fmt.Errorf("the server's certificate is for the names %q and the addresses %v, not for %s",
 			names, leaf.IPAddresses, host)
 	}
-	if !slices.ContainsFunc(chains, func(chain []*x509.Certificate) bool { return mayName(chain, host) }) {
+	if !slices.ContainsFunc(chains, func(chain []*x509.Certificate) bool { return constraintsAllowHost(chain, host) }) {
 		return x509.CertificateInvalidError{Cert: leaf, Reason: x509.CANotAuthorizedForThisName, Detail: host}
 	}
 	return nil
@@ -65,10 +65,10 @@ func verifyChains(certs []*x509.Certificate, roots *x509.CertPool) ([][]*x509.Ce
 
 var oidCommonName = asn1.ObjectIdentifier{2, 5, 4, 3}
 
-// namesFor lists the texts that libpq compares with host: the DNS names, and the first Common Name
-// if the certificate has no alternative name of the host's type (PostgreSQL documentation, "Client
-// Verification of Server Certificates").
-func namesFor(cert *x509.Certificate, host string) []string {
+// certificateNames lists the texts that libpq compares with host: the DNS names, and the first
+// Common Name if the certificate has no alternative name of the host's type (PostgreSQL
+// documentation, "Client Verification of Server Certificates").
+func certificateNames(cert *x509.Certificate, host string) []string {
 	alternatives := len(cert.DNSNames)
 	if net.ParseIP(host) != nil {
 		alternatives = len(cert.IPAddresses)
@@ -81,8 +81,8 @@ func namesFor(cert *x509.Certificate, host string) []string {
 	return cert.DNSNames
 }
 
-// matches compares a name with host. A leading * stands for one label.
-func matches(name, host string) bool {
+// matchesHost compares a name with host. A leading * stands for one label.
+func matchesHost(name, host string) bool {
 	if domain, wild := strings.CutPrefix(name, "*."); wild {
 		label, rest, _ := strings.Cut(host, ".")
 		return label != "" && rest != "" && strings.EqualFold(rest, domain)
@@ -90,9 +90,9 @@ func matches(name, host string) bool {
 	return strings.EqualFold(name, host)
 }
 
-// mayName reports whether the name constraints of a chain allow host. Go applies them to
-// alternative names only.
-func mayName(chain []*x509.Certificate, host string) bool {
+// constraintsAllowHost reports whether the name constraints of a chain allow host. Go applies them
+// to alternative names only.
+func constraintsAllowHost(chain []*x509.Certificate, host string) bool {
 	ip, dotted := net.ParseIP(host), "."+strings.ToLower(host)
 	inRange := func(r *net.IPNet) bool { return r.Contains(ip) }
 	inDomain := func(domain string) bool {
@@ -100,12 +100,12 @@ func mayName(chain []*x509.Certificate, host string) bool {
 	}
 	return !slices.ContainsFunc(chain, func(ca *x509.Certificate) bool {
 		if ip != nil {
-			return forbids(ca.PermittedIPRanges, ca.ExcludedIPRanges, inRange)
+			return violatesConstraints(ca.PermittedIPRanges, ca.ExcludedIPRanges, inRange)
 		}
-		return forbids(ca.PermittedDNSDomains, ca.ExcludedDNSDomains, inDomain)
+		return violatesConstraints(ca.PermittedDNSDomains, ca.ExcludedDNSDomains, inDomain)
 	})
 }
 
-func forbids[T any](permitted, excluded []T, covers func(T) bool) bool {
+func violatesConstraints[T any](permitted, excluded []T, covers func(T) bool) bool {
 	return slices.ContainsFunc(excluded, covers) || len(permitted) > 0 && !slices.ContainsFunc(permitted, covers)
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// parseWithFiles is pgconn.ParseConfig for the TLS files that libpq accepts. pgx reads fewer forms
-// of keys, and fails over files that libpq does without.
+// parseWithFiles is pgconn.ParseConfig for the TLS files that libpq accepts. pgx reads fewer key
+// formats, and fails on files that libpq does not need.
 func parseWithFiles(info postgres.Conninfo) (*pgconn.Config, error) {
 	text := info.Format()
 	// What info leaves out may be in a service file, which pgx reads.
@@ -26,28 +26,28 @@ func parseWithFiles(info postgres.Conninfo) (*pgconn.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	ways := tlsConfigs(config)
+	attempts := tlsConfigs(config)
 	pair, ok := libpq.ClientPair(info)
-	if !ok || len(ways) == 0 || config.SSLCertMode == "disable" {
+	if !ok || len(attempts) == 0 || config.SSLCertMode == "disable" {
 		return config, nil
 	}
 	cert, err := pair.Load()
-	for _, t := range ways {
+	for _, t := range attempts {
 		if err == nil {
 			t.Certificates = []tls.Certificate{cert}
 			continue
 		}
-		// Only the handshake fails: sslmode=prefer goes on without TLS, as in libpq.
+		// Only the handshake fails: sslmode=prefer continues without TLS, as in libpq.
 		t.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return nil, err }
 	}
 	return config, nil
 }
 
-// tlsConfigs are those of all attempts that use TLS.
+// tlsConfigs returns the configurations of all connection attempts that use TLS.
 func tlsConfigs(config *pgconn.Config) (all []*tls.Config) {
-	for _, way := range append([]*pgconn.FallbackConfig{{TLSConfig: config.TLSConfig}}, config.Fallbacks...) {
-		if way.TLSConfig != nil {
-			all = append(all, way.TLSConfig)
+	for _, attempt := range append([]*pgconn.FallbackConfig{{TLSConfig: config.TLSConfig}}, config.Fallbacks...) {
+		if attempt.TLSConfig != nil {
+			all = append(all, attempt.TLSConfig)
 		}
 	}
 	return all

@@ -11,24 +11,25 @@ import (
 	"github.com/tanist-ha/tanist/postgres/internal/rolepassword"
 )
 
-// normalize makes SCRAM work with each password that PostgreSQL takes: pgx normalizes passwords in
-// its own way. All other methods need the password as it is, and which one the server wants is
-// known only when it asks.
-func normalize(config *pgconn.Config) {
+// normalizeSCRAMPassword makes SCRAM work with every password that PostgreSQL accepts, although pgx
+// normalizes passwords differently. All other methods need the unchanged password, and the method
+// is known only when the server requests it.
+func normalizeSCRAMPassword(config *pgconn.Config) {
 	password := config.Password
 	if rolepassword.IsASCII(password) {
 		return
 	}
 	config.BuildFrontend = func(r io.Reader, w io.Writer) *pgproto3.Frontend {
 		config.Password = password
-		return pgproto3.NewFrontend(&firstMessage{Reader: r, scram: func() { config.Password = scramPassword(password) }}, w)
+		useSCRAM := func() { config.Password = scramPassword(password) }
+		return pgproto3.NewFrontend(&scramDetector{Reader: r, onSCRAM: useSCRAM}, w)
 	}
 }
 
-// scramPassword is a text that pgx leaves alone, and that gives the same keys as the password. They
-// are made with HMAC, for which a key of less than 64 bytes goes on with zeros, and a longer one is
-// its hash. Text with a zero is none that pgx normalizes. To exactly 64 bytes none can be added,
-// and none is needed where PostgreSQL has normalized them.
+// scramPassword returns a string that pgx does not change and that yields the same keys as
+// password. The keys are derived with HMAC, which pads a key shorter than 64 bytes with zeros and
+// hashes a longer one. pgx does not normalize a string with a zero byte. A key of exactly 64 bytes
+// has no room for a zero, and needs none if PostgreSQL has normalized it.
 func scramPassword(password string) string {
 	key := rolepassword.Prepare(password)
 	if len(key) > sha256.BlockSize {
@@ -41,21 +42,21 @@ func scramPassword(password string) string {
 	return key
 }
 
-// firstMessage looks for the server's request to log in with SCRAM, which is its first message.
-type firstMessage struct {
+// scramDetector checks whether the server's first message requests SCRAM authentication.
+type scramDetector struct {
 	io.Reader
-	head  []byte
-	scram func()
+	head    []byte
+	onSCRAM func()
 }
 
 // Read implements io.Reader.
-func (m *firstMessage) Read(p []byte) (int, error) {
+func (m *scramDetector) Read(p []byte) (int, error) {
 	const size = 9 // type, length, method
 	n, err := m.Reader.Read(p)
 	if missing := size - len(m.head); missing > 0 && n > 0 {
 		m.head = append(m.head, p[:min(n, missing)]...)
 		if len(m.head) == size && m.head[0] == 'R' && binary.BigEndian.Uint32(m.head[5:]) == pgproto3.AuthTypeSASL {
-			m.scram()
+			m.onSCRAM()
 		}
 	}
 	return n, err

@@ -1,5 +1,5 @@
-// Package rolepassword does with the passwords of roles what PostgreSQL does, so that each one that
-// it takes works.
+// Package rolepassword normalizes and hashes role passwords exactly as PostgreSQL does, so that
+// every password that PostgreSQL accepts works.
 package rolepassword
 
 import (
@@ -17,23 +17,22 @@ import (
 	"golang.org/x/text/unicode/norm"
 )
 
-// prepared is PostgreSQL's reading of RFC 4013 (src/common/saslprep.c): spaces are mapped first,
-// the zero-width one among them, and what is prohibited is looked for before the text is
-// normalized, not after.
-var prepared = stringprep.Profile{
+// saslPrepProfile is PostgreSQL's variant of RFC 4013 (src/common/saslprep.c). It maps spaces
+// first, including the zero-width space, and checks for prohibited characters before normalization.
+var saslPrepProfile = stringprep.Profile{
 	// a hyphen that the library's table lacks
 	Mappings:  []stringprep.Mapping{stringprep.SASLprep.Mappings[1], stringprep.TableB1, {0x1806: nil}},
 	Prohibits: stringprep.SASLprep.Prohibits,
 	CheckBiDi: true,
 }
 
-// Prepare is the text of which PostgreSQL makes the keys of SCRAM: the normalized password, or the
-// password as it is where that is not allowed.
+// Prepare returns the text from which PostgreSQL derives the SCRAM keys: the normalized password,
+// or the unchanged password if it cannot be normalized.
 func Prepare(password string) string {
 	if IsASCII(password) || !utf8.ValidString(password) {
 		return password
 	}
-	text, err := prepared.Prepare(password)
+	text, err := saslPrepProfile.Prepare(password)
 	if err != nil || text == "" {
 		return password
 	}
@@ -50,8 +49,8 @@ func IsASCII(password string) bool {
 	return true
 }
 
-// Verifier is what PostgreSQL stores of a password, by its setting password_encryption. CREATE ROLE
-// takes it in place of the password.
+// Verifier returns the hash that PostgreSQL stores for a password, given its password_encryption
+// setting. CREATE ROLE accepts it in place of the password.
 func Verifier(encryption, role, password string) (string, error) {
 	if encryption != "scram-sha-256" {
 		sum := md5.Sum([]byte(password + role))
@@ -65,11 +64,12 @@ func Verifier(encryption, role, password string) (string, error) {
 		return "", err
 	}
 	text := base64.StdEncoding.EncodeToString
-	stored := sha256.Sum256(sign(key, "Client Key"))
-	return fmt.Sprintf("SCRAM-SHA-256$%d:%s$%s:%s", rounds, text(salt), text(stored[:]), text(sign(key, "Server Key"))), nil
+	stored := sha256.Sum256(hmacSHA256(key, "Client Key"))
+	server := hmacSHA256(key, "Server Key")
+	return fmt.Sprintf("SCRAM-SHA-256$%d:%s$%s:%s", rounds, text(salt), text(stored[:]), text(server)), nil
 }
 
-func sign(key []byte, message string) []byte {
+func hmacSHA256(key []byte, message string) []byte {
 	mac := hmac.New(sha256.New, key)
 	mac.Write([]byte(message))
 	return mac.Sum(nil)

@@ -9,18 +9,18 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// stuck is a driver whose queries do not end, whatever their context says, while held is set.
-type stuck struct {
+// stuckConnector is a driver whose queries block while held is set, regardless of their context.
+type stuckConnector struct {
 	postgres.Connector
 	held atomic.Pointer[chan struct{}]
 }
 
 type stuckConn struct {
 	postgres.Conn
-	of *stuck
+	of *stuckConnector
 }
 
-func (s *stuck) Connect(ctx context.Context, p postgres.ConnectParams) (postgres.Conn, error) {
+func (s *stuckConnector) Connect(ctx context.Context, p postgres.ConnectParams) (postgres.Conn, error) {
 	c, err := s.Connector.Connect(ctx, p)
 	if err != nil {
 		return nil, err
@@ -35,18 +35,18 @@ func (c stuckConn) Query(ctx context.Context, sql string) ([][]*string, error) {
 	return c.Conn.Query(ctx, sql)
 }
 
-// TestStuckLook: a question that does not end holds up no later look, also when its server is gone.
-func TestStuckLook(t *testing.T) {
+// TestStuckQueryDoesNotBlockObservations also covers the case that the query's server is gone.
+func TestStuckQueryDoesNotBlockObservations(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
-	driver := &stuck{Connector: cfg.Connector}
+	driver := &stuckConnector{Connector: cfg.Connector}
 	cfg.Connector = driver
-	n := founded(t, cfg)
-	n.look() // it has a session now
+	n := newPrimary(t, cfg)
+	n.observe() // it has a session now
 	free := make(chan struct{})
 	driver.held.Store(&free)
 	defer driver.held.Store(nil)
 	defer close(free)
-	if o := briefly(t, n); o.SQL != nil {
+	if o := observeWithDeadline(t, n); o.SQL != nil {
 		t.Fatal("the server was asked: this test proves nothing")
 	}
 	if err := n.Kill("the test wants it"); err != nil {
@@ -56,7 +56,7 @@ func TestStuckLook(t *testing.T) {
 	var o postgres.Observation
 	for range 20 { // on a busy machine the time may be over before the control file is read
 		began := time.Now()
-		if o = briefly(t, n); o.Control != nil || time.Since(began) < brief {
+		if o = observeWithDeadline(t, n); o.Control != nil || time.Since(began) < shortDeadline {
 			break
 		}
 	}
@@ -65,13 +65,13 @@ func TestStuckLook(t *testing.T) {
 	}
 }
 
-// brief is the deadline of a look that may run into it.
-const brief = 300 * time.Millisecond
+// shortDeadline is the deadline of an observation that may time out.
+const shortDeadline = 300 * time.Millisecond
 
-// briefly looks with a deadline, and fails if the look does not keep it by far.
-func briefly(t *testing.T, n *node) postgres.Observation {
+// observeWithDeadline observes with shortDeadline, and fails if the observation far exceeds it.
+func observeWithDeadline(t *testing.T, n *node) postgres.Observation {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), brief)
+	ctx, cancel := context.WithTimeout(t.Context(), shortDeadline)
 	defer cancel()
 	seen := make(chan postgres.Observation, 1)
 	go func() { seen <- n.Observe(ctx) }()

@@ -22,11 +22,17 @@ func bareInstance(t *testing.T) *Instance {
 	t.Helper()
 	cfg := Config{
 		Name: "a", Scope: "demo", DataDir: filepath.Join(t.TempDir(), "data"), ListenAddresses: "10.0.0.1,127.0.0.1",
-		Replication: Credentials{Username: "repl", Password: `p:a\s s`, Options: postgres.Conninfo{"sslmode": "verify-full", "sslrootcert": "/ca"}},
-		Superuser:   Credentials{Username: "postgres", Password: "s"}, BinDir: "/nowhere", Logger: slog.New(slog.DiscardHandler),
+		Replication: Credentials{
+			Username: "repl",
+			Password: `p:a\s s`,
+			Options:  postgres.Conninfo{"sslmode": "verify-full", "sslrootcert": "/ca"},
+		},
+		Superuser: Credentials{Username: "postgres", Password: "s"},
+		BinDir:    "/nowhere",
+		Logger:    slog.New(slog.DiscardHandler),
 	}
 	cfg.setDefaults()
-	if _, err := cfg.placeFiles(); err != nil {
+	if _, err := cfg.resolveStatePaths(); err != nil {
 		t.Fatal(err)
 	}
 	mustWrite(t, cfg.DataDir+"/PG_VERSION", "17\n")
@@ -37,8 +43,12 @@ func TestPrimaryConninfo(t *testing.T) {
 	i := bareInstance(t)
 	up := &postgres.Upstream{Name: "b", Host: "10.0.0.2", Port: 5433, Slot: "a"}
 	got := conf.Following(up, i.roles.PrimaryConninfo(up))
-	want := conf.Stream{Slot: "a", Conninfo: "host=10.0.0.2 port=5433 user=repl dbname=postgres application_name=a channel_binding=prefer gssencmode=prefer passfile=" +
-		i.cfg.PgPass + " sslmode=verify-full sslrootcert=/ca"}
+	want := conf.Stream{
+		Slot: "a",
+		Conninfo: "host=10.0.0.2 port=5433 user=repl dbname=postgres application_name=a " +
+			"channel_binding=prefer gssencmode=prefer passfile=" + i.cfg.PgPass +
+			" sslmode=verify-full sslrootcert=/ca",
+	}
 	if got != want {
 		t.Errorf("%+v", got)
 	}
@@ -71,10 +81,12 @@ func TestEnvironment(t *testing.T) {
 	t.Setenv("PG_MALLOC_ARENA_MAX", "3")
 	t.Setenv("PGHOST", "elsewhere")
 	env := strings.Join(program.Environment(), "\n")
-	if strings.Contains(env, "PATRONI_") || strings.Contains(env, "NOTIFY") || !strings.Contains(env, "\nMALLOC_ARENA_MAX=3") {
+	if strings.Contains(env, "PATRONI_") || strings.Contains(env, "NOTIFY") ||
+		!strings.Contains(env, "\nMALLOC_ARENA_MAX=3") {
 		t.Error(env)
 	}
-	if tools := strings.Join(bareInstance(t).roles.ToolEnvironment(), "\n"); strings.Contains(tools, "PGHOST") || !strings.Contains(tools, "LC_ALL=C") {
+	tools := strings.Join(bareInstance(t).roles.ToolEnvironment(), "\n")
+	if strings.Contains(tools, "PGHOST") || !strings.Contains(tools, "LC_ALL=C") {
 		t.Error(tools)
 	}
 }
@@ -86,7 +98,8 @@ func TestPasswordInTheEnvironment(t *testing.T) {
 	i := bareInstance(t)
 	for configured, masked := range map[string]bool{"another": true, "": false} {
 		i.roles.Replication.Password = configured
-		if got := i.roles.PrimaryConninfo(&postgres.Upstream{Host: "a", Port: 1}); strings.Contains(got, "password=''") != masked {
+		got := i.roles.PrimaryConninfo(&postgres.Upstream{Host: "a", Port: 1})
+		if strings.Contains(got, "password=''") != masked {
 			t.Errorf("with the replication password %q: %s", configured, got)
 		}
 	}
@@ -111,11 +124,16 @@ func TestLinkIsNotPutAside(t *testing.T) {
 	}
 }
 
-// TestStrangerBesideTheVolume: a folder that only has the name of a failed attempt is not deleted.
-func TestStrangerBesideTheVolume(t *testing.T) {
+// TestUnrelatedFailedFolderIsKept: a folder that only has the name of a failed attempt is not
+// deleted.
+func TestUnrelatedFailedFolderIsKept(t *testing.T) {
 	i, volume := bareInstance(t), filepath.Join(t.TempDir(), "data")
 	theirs := volume + ".failed/theirs"
-	if err := errors.Join(os.RemoveAll(i.data.Path), os.Symlink(volume, i.data.Path), os.Mkdir(volume, 0o700), os.MkdirAll(theirs, 0o700), i.data.PutAside()); err != nil {
+	err := errors.Join(
+		os.RemoveAll(i.data.Path), os.Symlink(volume, i.data.Path), os.Mkdir(volume, 0o700),
+		os.MkdirAll(theirs, 0o700), i.data.PutAside(),
+	)
+	if err != nil {
 		t.Fatal(err)
 	}
 	if _, err := os.Stat(theirs); err != nil {
@@ -124,8 +142,16 @@ func TestStrangerBesideTheVolume(t *testing.T) {
 }
 
 func TestConfigErrors(t *testing.T) {
-	_, err := New(Config{DataDir: "relative", InitDB: []string{"--pwfile=x"}, Port: 70000, Superuser: Credentials{Username: "pg", Password: "a\n"}})
-	wantError(t, err, "the password of pg contains a line break", "not an absolute path", "Connector is nil", "Replication.Username is empty", `"pwfile" is not allowed`, "port 70000")
+	_, err := New(Config{
+		DataDir:   "relative",
+		InitDB:    []string{"--pwfile=x"},
+		Port:      70000,
+		Superuser: Credentials{Username: "pg", Password: "a\n"},
+	})
+	wantError(
+		t, err, "the password of pg contains a line break", "not an absolute path", "Connector is nil",
+		"Replication.Username is empty", `"pwfile" is not allowed`, "port 70000",
+	)
 	cfg := bareInstance(t).cfg
 	cfg.Connector = nopConnector{}
 	link := filepath.Join(t.TempDir(), "custom.conf")
@@ -148,21 +174,23 @@ func (nopConnector) Connect(context.Context, postgres.ConnectParams) (postgres.C
 	return nil, errStopped
 }
 
-func TestTimeOfAStop(t *testing.T) {
+func TestStopDeadlineUsesTaskClock(t *testing.T) {
 	now := time.Unix(1000, 0)
-	// A node counts by a clock of its own, which the wall clock may have left since: a stop has the
-	// time that it was given.
+	// A node has its own clock, from which the wall clock may have drifted. A stop must still get
+	// the time that it was given.
 	ahead := time.Now().Add(time.Hour)
 	for name, of := range map[string]struct {
 		i *Instance
 		t postgres.Task
 	}{
-		"behind":    {assemble(Config{}, 15), postgres.Task{Asked: now, By: now.Add(time.Minute)}},
-		"ahead":     {assemble(Config{}, 15), postgres.Task{Asked: ahead, By: ahead.Add(time.Minute)}},
-		"same":      {assemble(Config{}, 15), postgres.Task{By: time.Now().Add(time.Minute)}},
-		"its clock": {assemble(Config{Now: func() time.Time { return now }}, 15), postgres.Task{By: now.Add(time.Minute)}},
+		"behind": {assemble(Config{}, 15), postgres.Task{Asked: now, By: now.Add(time.Minute)}},
+		"ahead":  {assemble(Config{}, 15), postgres.Task{Asked: ahead, By: ahead.Add(time.Minute)}},
+		"same":   {assemble(Config{}, 15), postgres.Task{By: time.Now().Add(time.Minute)}},
+		"its clock": {
+			assemble(Config{Now: func() time.Time { return now }}, 15), postgres.Task{By: now.Add(time.Minute)},
+		},
 	} {
-		of.t.By = of.i.byOurClock(of.t)
+		of.t.By = of.i.monotonicDeadline(of.t)
 		if left := of.i.timeLeft(context.Background(), of.t); left < 30*time.Second || left > time.Minute {
 			t.Errorf("%s: a stop of one minute has %v", name, left)
 		}

@@ -8,10 +8,13 @@ import (
 
 func TestLineageHolds(t *testing.T) {
 	const segment = 16 << 20
-	l := postgres.Lineage{Timeline: 4, History: postgres.History{{Parent: 1, LSN: 5*segment + 100}, {Parent: 3, LSN: 7 * segment}}}
+	l := postgres.Lineage{
+		Timeline: 4,
+		History:  postgres.History{{Parent: 1, LSN: 5*segment + 100}, {Parent: 3, LSN: 7 * segment}},
+	}
 	for name, want := range map[string]bool{
 		"000000010000000000000004":                 true,
-		"000000010000000000000005":                 false, // it goes on beyond the switch
+		"000000010000000000000005":                 false, // it extends past the switch
 		"000000010000000000000005.partial":         true,
 		"000000010000000000000006.partial":         false,
 		"000000010000000000000005.00000028.backup": true,

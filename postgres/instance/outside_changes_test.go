@@ -9,9 +9,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
-// TestChangesBehindTheAgent changes what the agent has written or looked up once.
-func TestChangesBehindTheAgent(t *testing.T) {
-	a := founded(t, testConfig(t, needServer(t), "a"))
+// TestOutsideChangesAreDetected changes what the agent has written or looked up once.
+func TestOutsideChangesAreDetected(t *testing.T) {
+	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	b := standbyOf(t, a, "b")
 	if err := a.EnsureSlots(t.Context(), []string{"c"}); err != nil {
 		t.Fatal(err)
@@ -20,7 +20,7 @@ func TestChangesBehindTheAgent(t *testing.T) {
 		if err := os.Remove(path); err != nil {
 			t.Fatal(err)
 		}
-		if n.look(); !disk.Exists(path) {
+		if n.observe(); !disk.Exists(path) {
 			t.Errorf("%s is not restored", path)
 		}
 	}
@@ -33,16 +33,18 @@ func TestChangesBehindTheAgent(t *testing.T) {
 
 	b.sql("ALTER SYSTEM SET primary_conninfo = ''")
 	b.sql("SELECT pg_catalog.pg_reload_conf()")
-	b.eventually("the upstream is seen to be changed", func(o postgres.Observation) bool { return o.SQL.UpstreamChanged })
-	b.must(postgres.Task{Kind: postgres.TaskFollow, Upstream: a.upstream()})
+	b.eventually("the upstream is seen to be changed", func(o postgres.Observation) bool {
+		return o.SQL.UpstreamChanged
+	})
+	b.mustRun(postgres.Task{Kind: postgres.TaskFollow, Upstream: a.upstream()})
 	b.awaitStreaming()
 
-	b.must(postgres.Task{Kind: postgres.TaskStop})
+	b.mustRun(postgres.Task{Kind: postgres.TaskStop})
 	moved := b.data.Real() + ".moved"
 	if err := errors.Join(os.Rename(b.cfg.DataDir, moved), os.Symlink(moved, b.cfg.DataDir)); err != nil {
 		t.Fatal(err)
 	}
-	if b.look(); b.data.Real() != moved {
+	if b.observe(); b.data.Real() != moved {
 		t.Errorf("the agent would look for the server's processes in %s", b.data.Real())
 	}
 }

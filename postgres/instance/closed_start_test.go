@@ -11,11 +11,11 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
 )
 
-// TestCrashedPrimaryComesBackClosed: standbys get what it has, before anybody can read that.
+// TestCrashedPrimaryComesBackClosed: standbys get its WAL before any client can read the data.
 func TestCrashedPrimaryComesBackClosed(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	cfg.BootstrapUsers = []User{{Name: "client", Password: "client"}}
-	n := founded(t, cfg)
+	n := newPrimary(t, cfg)
 	standby := standbyOf(t, n, "b")
 	files := func() [2]string {
 		hba, _ := os.ReadFile(n.conf.HBAPath())
@@ -43,16 +43,16 @@ func TestCrashedPrimaryComesBackClosed(t *testing.T) {
 	}
 
 	crash()
-	n.must(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true, Closed: true})
-	if o := n.look(); !o.Held || o.Closed || o.SQL == nil || o.SQL.InRecovery {
+	n.mustRun(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true, Closed: true})
+	if o := n.observe(); !o.Held || o.Closed || o.SQL == nil || o.SQL.InRecovery {
 		t.Fatalf("after the start: %+v %+v", o, o.SQL)
 	}
 	if code := login(); code != postgres.CodeInvalidAuth {
 		t.Errorf("a client at the closed server: %q", code)
 	}
 	standby.awaitStreaming()
-	n.must(postgres.Task{Kind: postgres.TaskOpen})
-	if code := login(); code != "" || n.look().Held {
+	n.mustRun(postgres.Task{Kind: postgres.TaskOpen})
+	if code := login(); code != "" || n.observe().Held {
 		t.Errorf("a client at the open server: %q", code)
 	}
 	if files() != before {
@@ -60,22 +60,22 @@ func TestCrashedPrimaryComesBackClosed(t *testing.T) {
 	}
 
 	crash()
-	n.must(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true, Closed: true})
-	n.must(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast})
-	n.must(postgres.Task{Kind: postgres.TaskStart})
-	if code := login(); code != "" || n.look().Held {
+	n.mustRun(postgres.Task{Kind: postgres.TaskStart, AsPrimary: true, Closed: true})
+	n.mustRun(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast})
+	n.mustRun(postgres.Task{Kind: postgres.TaskStart})
+	if code := login(); code != "" || n.observe().Held {
 		t.Errorf("a client at a server that was closed and is a standby now: %q", code)
 	}
 
 	for _, next := range []postgres.TaskKind{postgres.TaskFollow, postgres.TaskPromote} {
-		n.must(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast})
-		n.must(postgres.Task{Kind: postgres.TaskStart, Closed: true})
+		n.mustRun(postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast})
+		n.mustRun(postgres.Task{Kind: postgres.TaskStart, Closed: true})
 		if code := login(); code != postgres.CodeInvalidAuth {
 			t.Errorf("a client at the closed standby: %q", code)
 		}
-		n.must(postgres.Task{Kind: next})
-		if stays := next == postgres.TaskPromote; n.look().Held != stays || (login() != "") != stays {
-			t.Errorf("after %s: closed %v, a client gets %q", next, n.look().Held, login())
+		n.mustRun(postgres.Task{Kind: next})
+		if stays := next == postgres.TaskPromote; n.observe().Held != stays || (login() != "") != stays {
+			t.Errorf("after %s: closed %v, a client gets %q", next, n.observe().Held, login())
 		}
 	}
 }

@@ -16,11 +16,11 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// revoke makes connections check the server's certificate against the revocation lists of sslcrl (a
-// file) and sslcrldir (a folder of files), which pgx does not know. Like libpq, it does so wherever
-// the certificate is checked at all, and wants a list of each issuer in the chain. Unlike libpq, it
-// fails where a list that was asked for cannot be read.
-func revoke(config *pgconn.Config, info postgres.Conninfo) error {
+// addRevocationCheck makes connections check the server's certificate against the revocation lists
+// in sslcrl (a file) and sslcrldir (a folder), which pgx does not support. Like libpq, it does so
+// whenever the certificate is verified, and requires a list from each issuer in the chain. Unlike
+// libpq, it fails if a configured list cannot be read.
+func addRevocationCheck(config *pgconn.Config, info postgres.Conninfo) error {
 	var checked []*tls.Config
 	for _, t := range tlsConfigs(config) {
 		if t.VerifyPeerCertificate != nil {
@@ -30,29 +30,33 @@ func revoke(config *pgconn.Config, info postgres.Conninfo) error {
 	if info["sslcrl"] == "" && info["sslcrldir"] == "" || len(checked) == 0 {
 		return nil
 	}
-	lists, err := readLists(info["sslcrl"], info["sslcrldir"])
+	lists, err := readRevocationLists(info["sslcrl"], info["sslcrldir"])
 	if err != nil {
 		return err
 	}
 	for _, t := range checked {
 		roots := t.RootCAs
-		t.VerifyConnection = func(s tls.ConnectionState) error { return unverified(lists.check(s.PeerCertificates, roots)) }
+		t.VerifyConnection = func(s tls.ConnectionState) error {
+			return asVerificationError(lists.check(s.PeerCertificates, roots))
+		}
 	}
 	return nil
 }
 
-// nameFailures gives each failed check one type of error, by which callers know that it is about
-// the certificate.
-func nameFailures(config *pgconn.Config) {
+// wrapVerificationErrors gives every failed check the same error type, so that callers can
+// recognize a certificate problem.
+func wrapVerificationErrors(config *pgconn.Config) {
 	for _, t := range tlsConfigs(config) {
 		if t.VerifyPeerCertificate != nil {
 			verify := t.VerifyPeerCertificate
-			t.VerifyPeerCertificate = func(raw [][]byte, chains [][]*x509.Certificate) error { return unverified(verify(raw, chains)) }
+			t.VerifyPeerCertificate = func(raw [][]byte, chains [][]*x509.Certificate) error {
+				return asVerificationError(verify(raw, chains))
+			}
 		}
 	}
 }
 
-func unverified(err error) error {
+func asVerificationError(err error) error {
 	if err == nil {
 		return nil
 	}
@@ -61,7 +65,7 @@ func unverified(err error) error {
 
 type revocationLists []*x509.RevocationList
 
-func readLists(file, folder string) (revocationLists, error) {
+func readRevocationLists(file, folder string) (revocationLists, error) {
 	var files []string
 	if file != "" {
 		files = append(files, file)
@@ -129,12 +133,13 @@ func (l revocationLists) checkChain(chain []*x509.Certificate) error {
 	return nil
 }
 
-// removed is the reason code of a certificate that is listed as not revoked any more (RFC 5280,
+// reasonRemoveFromCRL is the reason code of a certificate that is no longer revoked (RFC 5280,
 // 5.3.1).
-const removed = 8
+const reasonRemoveFromCRL = 8
 
 func (l revocationLists) checkOne(cert, issuer *x509.Certificate) error {
-	err := fmt.Errorf("there is no revocation list of %s, the issuer of the certificate of %s", issuer.Subject, cert.Subject)
+	err := fmt.Errorf("there is no revocation list of %s, the issuer of the certificate of %s",
+		issuer.Subject, cert.Subject)
 	valid := false
 	for _, list := range l {
 		if !bytes.Equal(list.RawIssuer, issuer.RawSubject) {
@@ -145,12 +150,13 @@ func (l revocationLists) checkOne(cert, issuer *x509.Certificate) error {
 			continue
 		}
 		for _, r := range list.RevokedCertificateEntries {
-			if r.SerialNumber.Cmp(cert.SerialNumber) == 0 && r.ReasonCode != removed {
+			if r.SerialNumber.Cmp(cert.SerialNumber) == 0 && r.ReasonCode != reasonRemoveFromCRL {
 				return fmt.Errorf("the certificate of %s was revoked by %s", cert.Subject, issuer.Subject)
 			}
 		}
 		if now := time.Now(); now.Before(list.ThisUpdate) || !list.NextUpdate.IsZero() && now.After(list.NextUpdate) {
-			err = fmt.Errorf("the revocation list of %s has expired, or is not valid yet: %s to %s", issuer.Subject, list.ThisUpdate, list.NextUpdate)
+			err = fmt.Errorf("the revocation list of %s has expired, or is not valid yet: %s to %s",
+				issuer.Subject, list.ThisUpdate, list.NextUpdate)
 			continue
 		}
 		valid = true

@@ -65,7 +65,8 @@ func TestRevocationLists(t *testing.T) {
 	}
 	p := params(c)
 	p.Conninfo["sslmode"], p.Conninfo["sslrootcert"], p.Conninfo["sslcrl"] = "verify-full", ca.File, "/nowhere"
-	if _, err := (pgxdriver.Connector{}).Connect(deadline(t), p); err == nil || !strings.Contains(err.Error(), "/nowhere") {
+	_, err = (pgxdriver.Connector{}).Connect(deadline(t), p)
+	if err == nil || !strings.Contains(err.Error(), "/nowhere") {
 		t.Errorf("a list that cannot be read: %v", err)
 	}
 

@@ -1,6 +1,6 @@
 package postgres
 
-// Ailment is a problem with a server or its disks. The server may still be running.
+// Ailment is a health problem of a server or its disks. The server may still be running.
 type Ailment struct {
 	Kind  AilmentKind `json:"kind"`
 	Cause string      `json:"cause"` // human-readable; it stays the same while nothing changes
@@ -9,7 +9,7 @@ type Ailment struct {
 // AilmentKind is a stable name, for metrics.
 type AilmentKind string
 
-// The kinds of ailment.
+// The kinds of health problem.
 const (
 	DiskFull        AilmentKind = "disk-full"         // there is no room for another WAL file
 	DiskReadOnly    AilmentKind = "disk-read-only"    // the file system is read-only
@@ -24,13 +24,12 @@ const (
 	LogGone         AilmentKind = "log-gone"          // a standby needs WAL that its upstream no longer has
 	SlotLost        AilmentKind = "slot-lost"         // the consumer of a replication slot must be reinitialized
 	CommitsBlocked  AilmentKind = "commits-blocked"   // too few synchronous standbys confirm commits
-	// a standby leader cannot follow the newest timeline of its archive
-	ArchiveForked  AilmentKind = "archive-forked"
-	ArchiveBacklog AilmentKind = "archive-backlog" // WAL that a former primary has kept aside is not archived
-	RestoreFails   AilmentKind = "restore-fails"   // restore_command has an error, and no other source has the WAL
+	ArchiveForked   AilmentKind = "archive-forked"    // a standby leader cannot follow its archive's newest timeline
+	ArchiveBacklog  AilmentKind = "archive-backlog"   // WAL that a former primary has kept aside is not archived
+	RestoreFails    AilmentKind = "restore-fails"     // restore_command has an error, and no other source has the WAL
 )
 
-// Disk reports whether it is about a disk: such a server cannot be promoted, and should not lead.
+// Disk reports whether k is a disk problem. Such a server cannot be promoted and should not lead.
 func (k AilmentKind) Disk() bool {
 	return k == DiskFull || k == DiskReadOnly || k == DiskFails || k == DiskHangs
 }

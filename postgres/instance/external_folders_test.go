@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -13,10 +14,10 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/disk"
 )
 
-// TestCloneWithTablespace: what a clone that breaks off leaves in a tablespace's folder does not
-// stand in the way of the next one, and nothing that others have there is touched.
+// TestCloneWithTablespace: what an interrupted clone leaves in a tablespace's folder does not block
+// the next clone, and other servers' files there are not touched.
 func TestCloneWithTablespace(t *testing.T) {
-	a := founded(t, testConfig(t, needServer(t), "a"))
+	a := newPrimary(t, testConfig(t, needServer(t), "a"))
 	space, copied := t.TempDir(), filepath.Join(t.TempDir(), "copy")
 	a.sql("CREATE TABLESPACE s LOCATION '" + space + "'")
 	a.sql("CREATE TABLE public.t TABLESPACE s AS SELECT 42 AS n")
@@ -24,7 +25,7 @@ func TestCloneWithTablespace(t *testing.T) {
 	clone := postgres.Task{Kind: postgres.TaskClone, Upstream: a.upstream()}
 
 	b := newNode(t, cfg)
-	_, err := b.try(clone)
+	_, err := b.tryRun(clone)
 	wantError(t, err, "exists but is not empty", "tablespace-mapping") // a uses it
 	if got := a.sql("SELECT n FROM public.t"); got != "42" {
 		t.Fatalf("the clone took the leader's tablespace: %s", got)
@@ -37,8 +38,8 @@ func TestCloneWithTablespace(t *testing.T) {
 	half := filepath.Join(copied, b.data.TablespacePrefix()+"1")
 	broken := filepath.Join(t.TempDir(), "pg_basebackup")
 	mustWrite(t, broken, "#!/bin/sh\nmkdir -p "+half+"/5\necho half >"+half+"/5/1234\nexit 1\n")
-	b.programs.Names = map[string]string{"pg_basebackup": outside(broken)}
-	_, err = b.try(clone)
+	b.programs.Names = map[string]string{"pg_basebackup": outsideBinDir(broken)}
+	_, err = b.tryRun(clone)
 	wantError(t, err, "copy from a")
 	if disk.Exists(half) {
 		t.Error("a broken clone leaves its half in the tablespace")
@@ -50,45 +51,45 @@ func TestCloneWithTablespace(t *testing.T) {
 	mustWrite(t, half+"/5/1234", "half")
 	b.data.NoteNew(&datadir.Marker{Work: postgres.TaskClone}, []string{copied})
 	b.programs.Names = nil
-	b.must(clone)
-	b.must(postgres.Task{Kind: postgres.TaskStart, Upstream: a.upstream()})
+	b.mustRun(clone)
+	b.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: a.upstream()})
 	if got := b.sql("SELECT n FROM public.t"); got != "42" {
 		t.Errorf("the copy has %s", got)
 	}
 
 	// A copy of b by hand has links into b's tablespace.
 	hand := newNode(t, testConfig(t, a.cfg.BinDir, "hand"))
-	mustWrite(t, hand.cfg.DataDir+"/PG_VERSION", itoa(b.data.Major))
+	mustWrite(t, hand.cfg.DataDir+"/PG_VERSION", strconv.Itoa(b.data.Major))
 	if err := os.CopyFS(hand.cfg.DataDir+"/pg_tblspc", os.DirFS(t.TempDir())); err != nil {
 		t.Fatal(err)
 	}
 	if err := os.Symlink(copied, hand.cfg.DataDir+"/pg_tblspc/16999"); err != nil {
 		t.Fatal(err)
 	}
-	hand.must(postgres.Task{Kind: postgres.TaskWipe})
+	hand.mustRun(postgres.Task{Kind: postgres.TaskWipe})
 	if entries, err := os.ReadDir(copied); err != nil || len(entries) != 1 {
 		t.Errorf("the tablespace of another server was emptied: %v, %v", entries, err)
 	}
 }
 
-// TestBootstrapWithLogElsewhere: a bootstrap that failed leaves nothing in the folder of the log
-// that keeps the next one from working.
-func TestBootstrapWithLogElsewhere(t *testing.T) {
+// TestBootstrapWithSeparateWALDir: a failed bootstrap leaves nothing in the WAL directory that
+// blocks the next one.
+func TestBootstrapWithSeparateWALDir(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	cfg.InitDB = append(cfg.InitDB, "--waldir="+filepath.Join(t.TempDir(), "log"))
 	cfg.PostBootstrap = "false"
 	a := newNode(t, cfg)
-	_, err := a.try(postgres.Task{Kind: postgres.TaskBootstrap})
+	_, err := a.tryRun(postgres.Task{Kind: postgres.TaskBootstrap})
 	wantError(t, err, "post_bootstrap")
-	a.must(postgres.Task{Kind: postgres.TaskStop})
-	a.must(postgres.Task{Kind: postgres.TaskWipe, Rename: true})
-	a.founder.PostBootstrap = ""
-	a.must(postgres.Task{Kind: postgres.TaskBootstrap})
+	a.mustRun(postgres.Task{Kind: postgres.TaskStop})
+	a.mustRun(postgres.Task{Kind: postgres.TaskWipe, Rename: true})
+	a.bootstrapper.PostBootstrap = ""
+	a.mustRun(postgres.Task{Kind: postgres.TaskBootstrap})
 }
 
-// TestVolumeMountedDuringClone: the agent was started before the volume of its data was mounted,
-// and copies into the empty folder below it. When the real data appear there, the copy fails over
-// them, and nobody deletes them: neither pg_basebackup nor a wipe.
+// TestVolumeMountedDuringClone: the agent starts before its data volume is mounted, and copies into
+// the empty mount point. When the real data appears there, the copy fails. Neither pg_basebackup
+// nor a wipe deletes that data.
 func TestVolumeMountedDuringClone(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "b")
 	volume := cfg.DataDir + ".volume"
@@ -101,16 +102,16 @@ mkdir -p `+cfg.DataDir+` && mv `+cfg.DataDir+` `+cfg.DataDir+`.below && mv `+vol
 case " $* " in *" --no-clean "*) ;; *) rm -r `+cfg.DataDir+`/* ;; esac
 echo "directory is not empty"; exit 1
 `)
-	cfg.BinNames = map[string]string{"pg_basebackup": outside(script), "initdb": outside(script)}
+	cfg.BinNames = map[string]string{"pg_basebackup": outsideBinDir(script), "initdb": outsideBinDir(script)}
 	b := newNode(t, cfg)
 	nobody := &postgres.Upstream{Name: "a", Host: "127.0.0.1", Port: cfg.Port}
 	for _, task := range []postgres.Task{{Kind: postgres.TaskClone, Upstream: nobody}, {Kind: postgres.TaskBootstrap}} {
-		_, err := b.try(task)
+		_, err := b.tryRun(task)
 		wantError(t, err, "directory is not empty")
-		if o := b.look(); o.DataDir != postgres.DataDirForeign || !strings.Contains(o.Problem, b.data.MarkerPath()) {
+		if o := b.observe(); o.DataDir != postgres.DataDirForeign || !strings.Contains(o.Problem, b.data.MarkerPath()) {
 			t.Errorf("after the %s: %+v", task.Kind, o)
 		}
-		_, err = b.try(postgres.Task{Kind: postgres.TaskWipe, Rename: true})
+		_, err = b.tryRun(postgres.Task{Kind: postgres.TaskWipe, Rename: true})
 		wantError(t, err, b.data.MarkerPath())
 		if !disk.Exists(b.data.ControlPath()) || disk.Exists(cfg.DataDir+"/bootstrap-failed.txt") {
 			t.Fatalf("the %s has changed the data of the volume", task.Kind)

@@ -16,8 +16,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgxdriver"
 )
 
-// TestTexts holds the parsers and formatters against the server whose texts they are.
-func TestTexts(t *testing.T) {
+// TestParsersAgainstRealServer checks the parsers and formatters against a real server.
+func TestParsersAgainstRealServer(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts PostgreSQL servers")
 	}
@@ -34,7 +34,7 @@ func TestTexts(t *testing.T) {
 		c.Start(t)
 		conn := connectTo(t, c, nil)
 		for i, value := range nasty {
-			if got := one(t, conn, fmt.Sprintf("SHOW tanist.nasty%d", i)); got != value {
+			if got := queryValue(t, conn, fmt.Sprintf("SHOW tanist.nasty%d", i)); got != value {
 				t.Errorf("setting %q is read as %q", value, got)
 			}
 		}
@@ -43,18 +43,25 @@ func TestTexts(t *testing.T) {
 		t.Run("versions", func(t *testing.T) { testVersions(t, c, conn) })
 		t.Run("control data", func(t *testing.T) {
 			got := readControl(t, c)
-			if id := one(t, conn, "SELECT system_identifier FROM pg_control_system()"); got.SystemID != id || got.State != postgres.ControlInProduction {
+			id := queryValue(t, conn, "SELECT system_identifier FROM pg_control_system()")
+			if got.SystemID != id || got.State != postgres.ControlInProduction {
 				t.Errorf("control data %+v, want system identifier %s", got, id)
 			}
 		})
 		t.Run("connection strings", func(t *testing.T) {
 			name := `it's \ a = "b"`
-			info := postgres.Conninfo{"host": "127.0.0.1", "port": strconv.Itoa(c.Port), "user": "postgres", "dbname": "postgres", "application_name": name}
+			info := postgres.Conninfo{
+				"host":             "127.0.0.1",
+				"port":             strconv.Itoa(c.Port),
+				"user":             "postgres",
+				"dbname":           "postgres",
+				"application_name": name,
+			}
 			sql := "SELECT current_setting('application_name')"
 			if got := strings.TrimSpace(c.Program(t, "psql", "-XAtq", "-d", info.Format(), "-c", sql)); got != name {
 				t.Errorf("psql read %q from %s", got, info)
 			}
-			if got := one(t, connectTo(t, c, info), sql); got != name {
+			if got := queryValue(t, connectTo(t, c, info), sql); got != name {
 				t.Errorf("the driver read %q from %s", got, info)
 			}
 		})
@@ -62,13 +69,24 @@ func TestTexts(t *testing.T) {
 }
 
 func testNumbers(t *testing.T, conn postgres.Conn) {
-	for setting, unit := range map[string]string{"work_mem": "kB", "temp_buffers": "8kB", "lock_timeout": "ms", "wal_writer_flush_after": "8kB", "tcp_keepalives_idle": "s"} {
-		for _, v := range []string{"1MB", "0.3GB", "1.5MB", "10000kB", "0x1000", "010000", "1e3", "2500.5", "1GB", "1kb", "5MBx", "08", "3.5s", "2500us", "1min", "0.1h", " 7000 ", "7000 kB"} {
-			sql := fmt.Sprintf("SET %s = %s; SELECT setting FROM pg_settings WHERE name = '%s'", setting, postgres.QuoteLiteral(v), setting)
+	for setting, unit := range map[string]string{
+		"work_mem":               "kB",
+		"temp_buffers":           "8kB",
+		"lock_timeout":           "ms",
+		"wal_writer_flush_after": "8kB",
+		"tcp_keepalives_idle":    "s",
+	} {
+		for _, v := range []string{
+			"1MB", "0.3GB", "1.5MB", "10000kB", "0x1000", "010000", "1e3", "2500.5", "1GB", "1kb", "5MBx", "08",
+			"3.5s", "2500us", "1min", "0.1h", " 7000 ", "7000 kB",
+		} {
+			sql := fmt.Sprintf("SET %s = %s; SELECT setting FROM pg_settings WHERE name = '%s'",
+				setting, postgres.QuoteLiteral(v), setting)
 			want, ok := postgres.ParseInt(v, unit)
 			rows, err := conn.Query(t.Context(), sql)
 			switch {
-			case err != nil && strings.Contains(err.Error(), "outside the valid range"), err != nil && strings.Contains(err.Error(), "cannot be changed now"):
+			case err != nil && strings.Contains(err.Error(), "outside the valid range"),
+				err != nil && strings.Contains(err.Error(), "cannot be changed now"):
 			case (err == nil) != ok:
 				t.Errorf("%s = %q: the server says %v, ParseInt(%q) %d, %t", setting, v, err, unit, want, ok)
 			case want == 0: // in some settings it stands for a default, which is shown instead
@@ -87,7 +105,10 @@ func testStandbyNames(t *testing.T, conn postgres.Conn) {
 	for _, v := range syncVectors {
 		texts = append(texts, v.text, v.canonical)
 	}
-	parts := []string{"a", "B", "first", "ANY", "any ", "1", "2 ", "07", "(", ")", ",", " ", "*", `""`, `"`, `"x y"`, `"a""b"`, "$", "_", "ä", "-", "\t", "\v", "a$1", "9b"}
+	parts := []string{
+		"a", "B", "first", "ANY", "any ", "1", "2 ", "07", "(", ")", ",", " ", "*", `""`, `"`, `"x y"`,
+		`"a""b"`, "$", "_", "ä", "-", "\t", "\v", "a$1", "9b",
+	}
 	for rng := rand.New(rand.NewPCG(1, 0)); len(texts) < 1500; {
 		text := ""
 		for range 1 + rng.IntN(9) {
@@ -100,20 +121,24 @@ func testStandbyNames(t *testing.T, conn postgres.Conn) {
 	}
 	for _, text := range texts {
 		_, err := postgres.ParseSyncNames(text)
-		said := conn.Exec(t.Context(), "ALTER SYSTEM SET synchronous_standby_names TO "+postgres.QuoteLiteral(text))
-		if (err == nil) != (said == nil) {
-			t.Errorf("%q: the server says %v, ParseSyncNames %v", text, said, err)
+		serverErr := conn.Exec(
+			t.Context(), "ALTER SYSTEM SET synchronous_standby_names TO "+postgres.QuoteLiteral(text),
+		)
+		if (err == nil) != (serverErr == nil) {
+			t.Errorf("%q: the server says %v, ParseSyncNames %v", text, serverErr, err)
 		}
 	}
 }
 
 func testVersions(t *testing.T, c *pgtest.Cluster, conn postgres.Conn) {
-	number := one(t, conn, "SHOW server_version_num")
+	number := queryValue(t, conn, "SHOW server_version_num")
 	file, err := os.ReadFile(filepath.Join(c.DataDir, "PG_VERSION"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, text := range []string{number, one(t, conn, "SHOW server_version"), c.Program(t, "postgres", "--version")} {
+	for _, text := range []string{
+		number, queryValue(t, conn, "SHOW server_version"), c.Program(t, "postgres", "--version"),
+	} {
 		v, err := postgres.ParseVersion(text)
 		if err != nil || strconv.Itoa(int(v)) != number {
 			t.Errorf("ParseVersion(%q) = %d, %v, want %s", text, v, err, number)
@@ -124,7 +149,7 @@ func testVersions(t *testing.T, c *pgtest.Cluster, conn postgres.Conn) {
 	}
 }
 
-// TestDivergedReal asks Diverged about real servers, and PostgreSQL's own tool about the same.
+// TestDivergedReal checks Diverged on real servers, before and after pg_rewind.
 func TestDivergedReal(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts PostgreSQL servers")
@@ -134,32 +159,32 @@ func TestDivergedReal(t *testing.T) {
 		old.Start(t)
 		next := old.Clone(t)
 		next.Start(t)
-		moveLog(t, old, 1024, postgres.WALPageSize) // waits for the standby
+		advanceWAL(t, old, 1024, postgres.WALPageSize) // waits for the standby
 		old.Stop(t)
 		next.Query(t, "SELECT pg_promote(); CHECKPOINT")
-		if v := judge(t, old, next); v.Divergence != postgres.DivergenceNone {
+		if v := divergenceOf(t, old, next); v.Divergence != postgres.DivergenceNone {
 			t.Errorf("after an orderly hand-over: %+v", v)
 		}
 
-		old.Start(t) // nobody should, but somebody did
+		old.Start(t) // an operator's mistake
 		old.Query(t, "CREATE TABLE lost (a int)")
 		old.Stop(t)
-		if v := judge(t, old, next); v.Divergence != postgres.DivergenceRewind {
+		if v := divergenceOf(t, old, next); v.Divergence != postgres.DivergenceRewind {
 			t.Errorf("after it wrote on: %+v", v)
 		}
 		next.Query(t, "CHECKPOINT")
 		old.Program(t, "pg_rewind", "-D", old.DataDir, "--source-server", next.ConnString("postgres"), "--no-sync")
-		if v := judge(t, old, next); v.Divergence != postgres.DivergenceNone {
+		if v := divergenceOf(t, old, next); v.Divergence != postgres.DivergenceNone {
 			t.Errorf("after the rewind: %+v", v)
 		}
-		if v := judge(t, pgtest.Init(t, binDir), next); v.Divergence != postgres.DivergenceUnrelated {
+		if v := divergenceOf(t, pgtest.Init(t, binDir), next); v.Divergence != postgres.DivergenceUnrelated {
 			t.Errorf("another cluster: %+v", v)
 		}
 	})
 }
 
-// judge asks whether down may follow up.
-func judge(t *testing.T, down, up *pgtest.Cluster) postgres.Verdict {
+// divergenceOf reports whether the stopped server down may follow up.
+func divergenceOf(t *testing.T, down, up *pgtest.Cluster) postgres.Verdict {
 	t.Helper()
 	control := readControl(t, down)
 	if control.State == postgres.ControlShutDown {
@@ -170,7 +195,8 @@ func judge(t *testing.T, down, up *pgtest.Cluster) postgres.Verdict {
 		control.CheckpointEnd = end
 	}
 	o := postgres.Observation{Control: &control}
-	if text, err := os.ReadFile(filepath.Join(down.DataDir, "pg_wal", postgres.HistoryFileName(control.Timeline))); err == nil {
+	text, err := os.ReadFile(filepath.Join(down.DataDir, "pg_wal", postgres.HistoryFileName(control.Timeline)))
+	if err == nil {
 		if o.History, err = postgres.ParseHistory(string(text)); err != nil {
 			t.Fatal(err)
 		}
@@ -217,7 +243,12 @@ func lineageOf(t *testing.T, c *pgtest.Cluster) postgres.Lineage {
 func connectTo(t *testing.T, c *pgtest.Cluster, info postgres.Conninfo) postgres.Conn {
 	t.Helper()
 	if info == nil {
-		info = postgres.Conninfo{"host": "127.0.0.1", "port": strconv.Itoa(c.Port), "user": "postgres", "dbname": "postgres"}
+		info = postgres.Conninfo{
+			"host":   "127.0.0.1",
+			"port":   strconv.Itoa(c.Port),
+			"user":   "postgres",
+			"dbname": "postgres",
+		}
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -229,8 +260,8 @@ func connectTo(t *testing.T, c *pgtest.Cluster, info postgres.Conninfo) postgres
 	return conn
 }
 
-// one is the only value that sql returns.
-func one(t *testing.T, conn postgres.Conn, sql string) string {
+// queryValue returns the single value that sql selects.
+func queryValue(t *testing.T, conn postgres.Conn, sql string) string {
 	t.Helper()
 	rows, err := conn.Query(t.Context(), sql)
 	if err != nil {

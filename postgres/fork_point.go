@@ -4,7 +4,7 @@ package postgres
 // WAL after it is lost when the server becomes a standby of up. The result is false if the position
 // cannot be determined.
 func Leaves(local Standing, up Lineage) (LSN, bool) {
-	if point, ok := contradiction(local, up.History); ok {
+	if point, ok := historyFork(local, up.History); ok {
 		return point, true
 	}
 	switch tl := local.Position.Timeline; {

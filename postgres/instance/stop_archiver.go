@@ -13,16 +13,16 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
 )
 
-// archiverTime is how long the archiver works undisturbed after the shutdown checkpoint. One that
-// is not behind needs less.
-const archiverTime = time.Second
+// archiverGracePeriod is how long the archiver may work after the shutdown checkpoint. An archiver
+// without a backlog needs less.
+const archiverGracePeriod = time.Second
 
-// stopWithArchiver is stop, with what the task asks for concerning the archive.
+// stopWithArchiver is stop plus the task's archive options, ArchiveEnd and KeepAside.
 func (i *Instance) stopWithArchiver(
 	ctx context.Context, t postgres.Task, phase func(postgres.Phase),
 ) (postgres.Outcome, error) {
 	if t.ArchiveEnd {
-		if err := i.archiver.RequestEnd(); err != nil { // the start is asked for it, too
+		if err := i.archiver.RequestEnd(); err != nil { // the start task requests it too
 			i.log.Warn("a restart of the agent now would leave the end of the WAL unarchived", "error", err)
 		}
 	}
@@ -47,13 +47,13 @@ func (i *Instance) stopWithArchiver(
 // A command that does not end is terminated next. WAL senders are not disturbed. A signal fails
 // only if its process has ended.
 func (i *Instance) endArchiver(ctx context.Context, r *process.Run) {
-	if !(&proc.Pace{Next: archiverTime}).Wait(ctx, r.Ended) {
+	if !(&proc.Pace{Next: archiverGracePeriod}).Wait(ctx, r.Ended) {
 		return
 	}
 	if len(i.data.Unarchived()) == 0 || !i.archiver.CanKeepAside(ctx) {
 		return
 	}
-	archiver := func() int { return childTitled(r, i.conf.ClusterName(), "archiver") }
+	archiver := func() int { return findChildByTitle(r, i.conf.ClusterName(), "archiver") }
 	pid := archiver()
 	if pid == 0 {
 		return

@@ -13,16 +13,17 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgxdriver"
 )
 
-// proxied reaches the server under a name that no resolver knows, as through a load balancer.
-func proxied(name string) pgxdriver.Connector {
+// proxiedConnector reaches the server under a name that no resolver knows, as through a load
+// balancer.
+func proxiedConnector(name string) pgxdriver.Connector {
 	return pgxdriver.Connector{Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
 		return (&net.Dialer{}).DialContext(ctx, network, strings.Replace(address, name, "127.0.0.1", 1))
 	}}
 }
 
-// TestLockout: the server's certificate has the name alone that others connect to, and pg_hba.conf
-// wants encryption: the agent finds that way in. Once no way is left, its session goes on, and it
-// says what stands in the way until that is gone.
+// TestLockout: the server's certificate has only the name that other members connect to, and
+// pg_hba.conf requires encryption. The agent finds that route. When no route is left, its session
+// continues, and it reports the cause until that is fixed.
 func TestLockout(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	ca, err := testcert.New(t.TempDir(), "ca")
@@ -42,13 +43,13 @@ func TestLockout(t *testing.T) {
 	s.Parameters["ssl"], s.Parameters["ssl_cert_file"], s.Parameters["ssl_key_file"] = "on", cert.Cert, cert.Key
 	encrypted := []string{"hostssl all all 127.0.0.1/32 scram-sha-256"}
 	s.HBA = encrypted
-	cfg.Connector, cfg.ConnectHost, cfg.ConnectPort = proxied("db1.example"), "db1.example", cfg.Port
+	cfg.Connector, cfg.ConnectHost, cfg.ConnectPort = proxiedConnector("db1.example"), "db1.example", cfg.Port
 	cfg.Superuser.Options = map[string]string{"sslmode": "verify-full", "sslrootcert": ca.File}
-	a := founded(t, cfg)
+	a := newPrimary(t, cfg)
 	if got := a.sql("SELECT ssl FROM pg_stat_ssl WHERE pid = pg_backend_pid()"); got != "t" {
 		t.Errorf("encrypted: %s", got)
 	}
-	if o := a.look(); o.LockedOut != "" || o.SQL == nil {
+	if o := a.observe(); o.LockedOut != "" || o.SQL == nil {
 		t.Fatalf("let in: %+v", o)
 	}
 
@@ -59,10 +60,17 @@ func TestLockout(t *testing.T) {
 		want []string // in the reason; none: it is let in
 	}{
 		{"certificate of another server", "db2.example", encrypted, []string{
-			`names ["db2.example"`, "not for localhost", "not for db1.example", `no pg_hba.conf entry for host "[local]"`,
+			`names ["db2.example"`,
+			"not for localhost",
+			"not for db1.example",
+			`no pg_hba.conf entry for host "[local]"`,
 		}},
 		{"let in over the socket", "db2.example", append([]string{"local all all trust"}, encrypted...), nil},
-		{"a line that rejects", "db1.example", []string{"# ours", "local all all reject", "hostssl all all all reject"}, []string{"line 3: local all all reject", "line 4: hostssl all all all reject"}},
+		{
+			"a line that rejects", "db1.example",
+			[]string{"# ours", "local all all reject", "hostssl all all all reject"},
+			[]string{"line 3: local all all reject", "line 4: hostssl all all all reject"},
+		},
 		{"as it was", "db1.example", encrypted, nil},
 	} {
 		issue(step.host)
@@ -87,12 +95,12 @@ func TestBootstrapWithoutSocket(t *testing.T) {
 	cfg := testConfig(t, needServer(t), "a")
 	cfg.Settings.Parameters["unix_socket_directories"] = ""
 	n := newNode(t, cfg)
-	_, err := n.try(postgres.Task{Kind: postgres.TaskBootstrap})
+	_, err := n.tryRun(postgres.Task{Kind: postgres.TaskBootstrap})
 	wantError(t, err, "unix_socket_directories is empty")
 	s := testSettings(t.TempDir())
 	s.Parameters["ident_file"] = "/etc/pg_ident.conf"
 	n.conf.Set(s)
-	_, err = n.try(postgres.Task{Kind: postgres.TaskBootstrap})
+	_, err = n.tryRun(postgres.Task{Kind: postgres.TaskBootstrap})
 	wantError(t, err, "ident_file names a file that the agent does not manage", "pg_ident")
 	if disk.Exists(cfg.DataDir) {
 		t.Error("something was made")

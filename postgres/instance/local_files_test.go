@@ -14,18 +14,20 @@ import (
 func TestLocalFilesOutliveCopies(t *testing.T) {
 	cfg, elsewhere := testConfig(t, needServer(t), "a"), t.TempDir()
 	cfg.Settings.Parameters["wal_keep_size"] = "128MB"
-	a := founded(t, cfg)
+	a := newPrimary(t, cfg)
 	b := standbyOf(t, a, "b")
-	b.must(postgres.Task{Kind: postgres.TaskPromote})
-	b.must(postgres.Task{Kind: postgres.TaskCheckpoint})
+	b.mustRun(postgres.Task{Kind: postgres.TaskPromote})
+	b.mustRun(postgres.Task{Kind: postgres.TaskCheckpoint})
 	a.sql("CREATE TABLE public.lost (n int)")
-	a.must(postgres.Task{Kind: postgres.TaskStop})
+	a.mustRun(postgres.Task{Kind: postgres.TaskStop})
 
 	at := a.data.Under
 	mustWrite(t, b.data.Under("server.key"), "of b")
 	mustWrite(t, b.data.Under("server.crt"), "of b")
 	mustWrite(t, elsewhere+"/cert", "of a")
-	if err := errors.Join(os.WriteFile(at("server.key"), []byte("of a"), 0o400), os.Symlink(elsewhere+"/cert", at("server.crt")),
+	if err := errors.Join(os.WriteFile(
+		at("server.key"), []byte("of a"), 0o400,
+	), os.Symlink(elsewhere+"/cert", at("server.crt")),
 		os.Rename(at("pg_wal"), cfg.DataDir+"-wal"), os.Symlink(cfg.DataDir+"-wal", at("pg_wal"))); err != nil {
 		t.Fatal(err)
 	}
@@ -34,7 +36,8 @@ func TestLocalFilesOutliveCopies(t *testing.T) {
 		key, _ := os.ReadFile(at("server.key"))
 		cert, _ := os.ReadFile(at("server.crt"))
 		link, _ := os.Readlink(at("server.crt"))
-		if wal := a.data.LinkedWAL(); string(key) != "of a" || string(cert) != "of a" || link == "" || wal != cfg.DataDir+"-wal" {
+		wal := a.data.LinkedWAL()
+		if string(key) != "of a" || string(cert) != "of a" || link == "" || wal != cfg.DataDir+"-wal" {
 			t.Fatalf("after the %s: key %q, certificate %q in %q, WAL in %q", after, key, cert, link, wal)
 		}
 	}
@@ -42,18 +45,18 @@ func TestLocalFilesOutliveCopies(t *testing.T) {
 	useTLS := func() { mustWrite(t, at("postgresql.auto.conf"), "ssl = on\n") }
 
 	useTLS()
-	a.must(postgres.Task{Kind: postgres.TaskRewind, Upstream: b.upstream()})
+	a.mustRun(postgres.Task{Kind: postgres.TaskRewind, Upstream: b.upstream()})
 	check("rewind")
 
 	useTLS()
-	a.must(postgres.Task{Kind: postgres.TaskWipe})
+	a.mustRun(postgres.Task{Kind: postgres.TaskWipe})
 	a.detach()
 	a = newNode(t, cfg)
-	a.must(postgres.Task{Kind: postgres.TaskWipe})
-	a.must(postgres.Task{Kind: postgres.TaskClone, Upstream: b.upstream()})
+	a.mustRun(postgres.Task{Kind: postgres.TaskWipe})
+	a.mustRun(postgres.Task{Kind: postgres.TaskClone, Upstream: b.upstream()})
 	check("clone")
 
-	a.must(postgres.Task{Kind: postgres.TaskStart, Upstream: b.upstream()})
+	a.mustRun(postgres.Task{Kind: postgres.TaskStart, Upstream: b.upstream()})
 	if disk.Exists(a.data.Beside(".local-files")) {
 		t.Error("a copy of the key stays beside the data directory")
 	}

@@ -1,0 +1,152 @@
+package instance
+
+import (
+	"context"
+
+	"github.com/tanist-ha/tanist/postgres/instance/internal/archive"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/conf"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/copying"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/datadir"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/discarded"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/founding"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/hints"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/life"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/look"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/process"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/program"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/session"
+	"github.com/tanist-ha/tanist/postgres/instance/internal/slots"
+)
+
+// components each have one job. A component may use only those listed above it. The exception is
+// conf, which may query the running server to validate a file.
+type components struct {
+	programs     *program.Set      // PostgreSQL's programs
+	hints        *hints.About      // hints for their error messages
+	data         *datadir.Dir      // the files of the data directory
+	server       *process.Keeper   // the postmaster and its children
+	conf         *conf.Files       // settings and configuration files
+	roles        *session.Roles    // the agent's database roles
+	localConn    *session.Door     // connections to the local server
+	slots        *slots.Keeper     // replication slots
+	observer     *look.Observer    // observations
+	bootstrapper *founding.Founder // new clusters
+	copier       *copying.Copier   // clones and rewinds
+	archiver     *archive.Archiver // what a stopped server has left to archive
+}
+
+// assemble connects the components. It has no side effects.
+func assemble(cfg Config, major int) *Instance {
+	i := &Instance{cfg: cfg, log: cfg.Logger, life: life.Begin()}
+	i.programs = &program.Set{Dir: cfg.BinDir, Names: cfg.BinNames, Log: cfg.Logger}
+	i.hints = &hints.About{DataDir: cfg.DataDir, ConfigDir: cfg.ConfigDir, Port: cfg.Port}
+	i.data = &datadir.Dir{
+		Path:     cfg.DataDir,
+		StateDir: cfg.StateDir,
+		Major:    major,
+		Programs: i.programs,
+		Log:      cfg.Logger,
+	}
+	i.conf = conf.New(conf.Config{
+		Data:         i.data,
+		Dir:          cfg.ConfigDir,
+		BaseName:     cfg.ConfigBaseName,
+		Custom:       cfg.CustomConf,
+		Scope:        cfg.Scope,
+		Listen:       cfg.ListenAddresses,
+		Port:         cfg.Port,
+		Superuser:    cfg.Superuser.Username,
+		BootstrapHBA: cfg.BootstrapHBA,
+		Log:          cfg.Logger,
+		Running:      func() bool { return i.server.Running() != nil },
+		Ask: func(ctx context.Context, query string) ([][]*string, error) {
+			return i.localConn.Ask(ctx, query)
+		},
+	}, cfg.Settings)
+	i.server = process.New(process.Config{
+		Data:       i.data,
+		ConfigFile: i.conf.Path(".conf"),
+		LogFile:    cfg.LogFile,
+		Hints:      i.hints,
+		Life:       i.life,
+		Log:        cfg.Logger,
+		Adopted: func() {
+			i.loadStateFromDisk()
+			i.needsAdoptedConfigCheck.Store(true)
+		},
+	})
+	i.assembleSQLClients(cfg)
+	i.copier = &copying.Copier{
+		Data:      i.data,
+		Server:    i.server,
+		Conf:      i.conf,
+		Roles:     i.roles,
+		Hints:     i.hints,
+		Log:       cfg.Logger,
+		Discarded: &discarded.Keeper{Data: i.data, Conf: i.conf, Log: cfg.Logger},
+	}
+	i.archiver = &archive.Archiver{Data: i.data, Server: i.server, Conf: i.conf, Life: i.life, Log: cfg.Logger}
+	i.bootstrapper = &founding.Founder{
+		Data: i.data, Server: i.server, Conf: i.conf, Roles: i.roles, Door: i.localConn, Log: cfg.Logger,
+		InitDB: cfg.InitDB, PostBootstrap: cfg.PostBootstrap,
+	}
+	if m := cfg.Bootstrap; m != nil {
+		own := founding.Method(*m)
+		i.bootstrapper.Method = &own
+	}
+	for _, u := range cfg.BootstrapUsers {
+		i.bootstrapper.Users = append(i.bootstrapper.Users, founding.User(u))
+	}
+	return i
+}
+
+// assembleSQLClients creates the components that connect to the running server.
+func (i *Instance) assembleSQLClients(cfg Config) {
+	i.roles = &session.Roles{
+		Superuser:   session.Role(cfg.Superuser),
+		Replication: session.Role(cfg.Replication),
+		Rewind:      session.Role(cfg.Rewind),
+		Name:        cfg.Name,
+		Database:    cfg.Database,
+		PgPass:      cfg.PgPass,
+		KrbSrvName:  cfg.KrbSrvName,
+		Major:       i.data.Major,
+		Connector:   cfg.Connector,
+		Log:         cfg.Logger,
+	}
+	i.localConn = &session.Door{
+		Roles:       i.roles,
+		Server:      i.server,
+		Rules:       i.conf,
+		Listen:      cfg.ListenAddresses,
+		Port:        cfg.Port,
+		ConnectHost: cfg.ConnectHost,
+		ConnectPort: cfg.ConnectPort,
+		Socket:      cfg.UseUnixSocket,
+		SocketRepl:  cfg.UseUnixSocketRepl,
+		Life:        i.life,
+		Log:         cfg.Logger,
+	}
+	i.slots = &slots.Keeper{
+		File:   cfg.stateFilePath(".slots"),
+		Door:   i.localConn,
+		Server: i.server,
+		Life:   i.life,
+		Log:    cfg.Logger,
+	}
+	i.observer = look.New(look.Parts{
+		Data:   i.data,
+		Server: i.server,
+		Conf:   i.conf,
+		Door:   i.localConn,
+		Slots:  i.slots,
+		Life:   i.life,
+		Log:    cfg.Logger,
+	})
+}
+
+// loadStateFromDisk reads the state that an earlier agent left in files.
+func (i *Instance) loadStateFromDisk() {
+	i.conf.Learn()
+	i.slots.Load()
+}
