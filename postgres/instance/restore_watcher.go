@@ -32,7 +32,7 @@ type restoreWatcher struct {
 }
 
 // check reports which process the promotion of r waits for, once for each process. If that process
-// is killed, PostgreSQL treats the file as missing.
+// is killed, PostgreSQL treats the file as missing (see how package conf wraps restore_command).
 func (h *restoreWatcher) check(r *process.Run, now time.Time, phase func(postgres.Phase)) {
 	pid := restoreCommandPID(r, h.scope)
 	if pid != h.pid {
