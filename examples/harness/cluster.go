@@ -1,172 +1,130 @@
-package main
+// Package harness runs a cluster of real nodes inside a test, with all ports in memory. Copy it to
+// test what you build on package ha.
+//
+// [Cluster.Start] assembles a node from its ports, in the steps that package ha lists under "Duties
+// of an embedder". The test of this package uses it for a switchover, a failover and a rejoin.
+package harness
 
 import (
+	"context"
+	"errors"
 	"fmt"
-	"strings"
-	"sync"
-	"time"
+	"maps"
+	"slices"
 
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/dcs/memory"
 	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/ha/nodetest"
 )
 
-// cluster is a store and the hosts around it, in a time of its own.
-type cluster struct {
-	store *memory.Store
-	admin *dcs.Client // an operator's hand in the store
-	lab   *lab
-	hosts []*host
+const scope = "demo"
 
-	mu      sync.Mutex // guards what follows, and the fields of hosts that say so
-	changed *sync.Cond // something that settle looks at
-	now     time.Time
+// Cluster is a store, a network of hosts, and the nodes that run on them. It is not safe for
+// concurrent use.
+type Cluster struct {
+	Network *nodetest.Network
+	Admin   *dcs.Client // an operator's access to the store
+
+	store   *memory.Store
+	members map[string]*member
 }
 
-var epoch = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+// member is a running node.
+type member struct {
+	backend *memory.Backend
+	client  *dcs.Client
+	cancel  context.CancelFunc
+	done    chan error // receives the result of Run
+}
 
-func newCluster(names ...string) *cluster {
-	c := &cluster{lab: &lab{servers: map[string]*server{}}, now: epoch}
-	c.changed = sync.NewCond(&c.mu)
-	c.store = memory.New(memory.Options{Now: c.time, OnChange: c.tell})
-	c.admin = dcs.NewClient(c.store.Backend(), dcs.Options{Scope: "demo"})
-	for i, name := range names {
-		h := &host{c: c, name: name, priority: i + 1, server: &server{lab: c.lab, name: name, works: true}}
-		c.lab.servers[name] = h.server
-		c.hosts = append(c.hosts, h)
+// New returns a cluster without nodes. Call it inside synctest.Test to run on fake time.
+func New() *Cluster {
+	store := memory.New(memory.Options{})
+	return &Cluster{
+		Network: nodetest.NewNetwork(nodetest.Clock{}),
+		Admin:   dcs.NewClient(store.Backend(), dcs.Options{Scope: scope}),
+		store:   store,
+		members: map[string]*member{},
 	}
-	return c
 }
 
-func (c *cluster) time() time.Time {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.now
+// Start powers on the named host, and runs a new node on it. The settings apply where the cluster's
+// dynamic configuration has no value.
+func (c *Cluster) Start(name string, settings ha.Settings) (*ha.Node, error) {
+	host := c.Network.Host(name)
+	host.PowerOn()
+	backend := c.store.Backend()
+	client := dcs.NewClient(backend, dcs.Options{Scope: scope, Name: name})
+
+	node, err := ha.NewNode(ha.Config{
+		// The ports. The comments name the package that provides each one in production.
+		Fence:    ha.Unfenced{},    // ha/guard
+		Clock:    nodetest.Clock{}, // ha/bootclock
+		Store:    client,           // dcs, with a backend such as dcs/etcd3
+		Postgres: host.Postgres(),  // postgres/instance
+		Peers:    host.Peers(),     // rest/restclient
+
+		// The settings. A node with a BootstrapConfig may create the cluster.
+		Parse:           func(raw []byte) (ha.Settings, error) { return ha.Merge(settings, raw) },
+		BootstrapConfig: []byte(`{"ttl": 30}`),
+
+		// The node's identity, and the addresses at which the others reach it.
+		Name:    name,
+		Scope:   scope,
+		ConnURL: "postgres://" + name + ":5432/postgres",
+		APIURL:  "http://" + name + ":8008/patroni",
+	})
+	if err != nil {
+		return nil, fmt.Errorf("create node %s: %w", name, err)
+	}
+
+	// The peers must be able to reach the node before it runs. In production this is rest.Start.
+	host.Serve(node)
+
+	ctx, cancel := context.WithCancel(context.Background())
+	m := &member{
+		backend: backend,
+		client:  client,
+		cancel:  cancel,
+		done:    make(chan error, 1),
+	}
+	c.members[name] = m
+	go func() { m.done <- node.Run(ctx) }()
+	return node, nil
 }
 
-// elapsed is how long the harness has been running, by its own clock.
-func (c *cluster) elapsed() time.Duration { return c.time().Sub(epoch) }
-
-func (c *cluster) host(name string) *host {
-	for _, h := range c.hosts {
-		if h.name == name {
-			return h
-		}
+// Stop shuts a running node down cleanly. A leader hands over first.
+func (c *Cluster) Stop(name string) error {
+	m := c.members[name]
+	delete(c.members, name)
+	m.cancel()
+	runErr := <-m.done
+	// Close the store only after Run has returned: the shutdown needs it.
+	closeErr := m.client.Close(context.Background())
+	if err := errors.Join(runErr, closeErr, m.backend.Close()); err != nil {
+		return fmt.Errorf("stop node %s: %w", name, err)
 	}
 	return nil
 }
 
-// tell passes a change of the store on to every node. The store calls it before the request that
-// made the change is answered, so that a hint is counted before its cause is over.
-func (c *cluster) tell(hint dcs.Hint) {
-	hint.Key = strings.TrimPrefix(hint.Key, c.admin.Prefix())
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, h := range c.hosts {
-		if h.alive {
-			h.hintsSent++
-			h.hints <- hint
-		}
-	}
-}
-
-// settle waits until no node has anything left to do but to wait for the clock.
-func (c *cluster) settle() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for !c.atRest() {
-		c.changed.Wait()
-	}
-}
-
-// atRest reports whether every node waits for a timer, has no request under way and has taken every
-// hint. The lock is held.
-func (c *cluster) atRest() bool {
-	for _, h := range c.hosts {
-		if h.alive && (h.timer == nil || h.hintsSent != h.hintsTaken || len(h.node.Status().Busy) > 0) {
-			return false
-		}
-	}
-	return true
-}
-
-// advance moves the clock to the next moment at which anything is due.
-func (c *cluster) advance() {
-	expiry, due := c.store.NextExpiry()
-	c.mu.Lock()
-	next := c.now.Add(time.Hour)
-	if due {
-		next = expiry
-	}
-	for _, h := range c.hosts {
-		if h.alive && h.timer != nil && h.timer.at.Before(next) {
-			next = h.timer.at
-		}
-	}
-	if next.After(c.now) {
-		c.now = next
-	}
-	for _, h := range c.hosts {
-		h.fire()
-	}
-	c.mu.Unlock()
-	c.store.Tick()
-}
-
-// patience bounds a wait, by the harness's clock.
-const patience = 10 * time.Minute
-
-// until lets time pass until a condition holds.
-func (c *cluster) until(what string, holds func() bool) error {
-	end := c.time().Add(patience)
-	for c.settle(); !holds(); c.settle() {
-		if c.time().After(end) {
-			return fmt.Errorf("timed out after %s waiting for: %s%s", patience, what, c.situation())
-		}
-		c.advance()
+// PowerOff simulates the loss of a running node's machine. Its keys stay in the store until they
+// expire.
+func (c *Cluster) PowerOff(name string) error {
+	c.members[name].backend.Inject(func(memory.Op) memory.Fate { return memory.Refused })
+	c.Network.Host(name).PowerOff()
+	// The node cannot close its session, which is the purpose of cutting it off from the store.
+	if err := c.Stop(name); !errors.Is(err, dcs.ErrUnavailable) {
+		return err
 	}
 	return nil
 }
 
-// situation is what every node says of itself.
-func (c *cluster) situation() string {
-	var b strings.Builder
-	for _, h := range c.hosts {
-		if h.alive {
-			r := h.node.Status().Reason
-			fmt.Fprintf(&b, "\n%s: %s: %s", h.name, r.Rule, r.Text)
-		}
+// Close stops all nodes.
+func (c *Cluster) Close() error {
+	var errs []error
+	for _, name := range slices.Sorted(maps.Keys(c.members)) {
+		errs = append(errs, c.Stop(name))
 	}
-	return b.String()
-}
-
-// leads reports whether the named node leads and takes writes, and all other living nodes stream
-// from it.
-func (c *cluster) leads(name string) func() bool {
-	return func() bool {
-		for _, h := range c.hosts {
-			if !h.alive {
-				continue
-			}
-			st := h.node.Status()
-			if h.name == name && !(st.Writable(c.time()) && st.Reason.Rule == "leader.idle") {
-				return false
-			}
-			if h.name != name && !(st.Reason.Rule == "follow.idle" && c.lab.follows(h.name, name)) {
-				return false
-			}
-		}
-		return true
-	}
-}
-
-// decided finds the latest decision of a host by its rule.
-func (h *host) decided(rule ha.RuleID) string {
-	events := h.node.Explain().Events
-	for i := len(events) - 1; i >= 0; i-- {
-		if events[i].Rule == rule {
-			return events[i].Sentence
-		}
-	}
-	return "(never decided by " + string(rule) + ")"
+	return errors.Join(errs...)
 }
