@@ -1,18 +1,25 @@
-// Package agent puts a whole node together from one struct: the store's client, the PostgreSQL
-// server of this machine, the guard that ends it in time, the clock, the other nodes, and the REST
-// API. Each part is made with the defaults of the command tanist, which is built on this package,
-// and each can be yours instead.
+// Package agent assembles a complete node from one struct: the store client, the local PostgreSQL
+// server, the guard that stops it in time, the clock, the client for the other nodes, and the REST
+// API. Each part has the defaults of the command tanist, which is built on this package. You can
+// replace each with your own.
 //
 //	func main() {
 //		guard.Main() // the first line: this program is its own guard
 //		store, err := etcd3.New(etcd3.Config{Endpoints: []string{"10.0.0.7:2379"}})
 //		// ...
 //		a, err := agent.New(ctx, agent.Config{
-//			Name: "a", Scope: "main", Host: "10.0.0.1", Store: store,
-//			Postgres: instance.Config{DataDir: "/var/lib/postgresql/main", Superuser: su, Replication: repl},
+//			Name:  "a",
+//			Scope: "main",
+//			Host:  "10.0.0.1",
+//			Store: store,
+//			Postgres: instance.Config{
+//				DataDir:     "/var/lib/postgresql/main",
+//				Superuser:   superuser,
+//				Replication: replicator,
+//			},
 //		})
 //		// ...
-//		err = a.Run(ctx) // until ctx ends; then the server is stopped, and the cluster handed over
+//		err = a.Run(ctx) // when ctx ends, it stops the server and hands over
 //	}
 package agent
 
@@ -33,41 +40,46 @@ import (
 
 // Agent is a node with all of its dependencies.
 type Agent struct {
-	log      *slog.Logger
-	clock    *bootclock.Clock
-	store    *dcs.Client
-	fence    fence
-	postgres *instance.Instance
-	hooks    *instance.Callbacks // nil: the caller has hooks of his own
-	node     *ha.Node
-	handler  *rest.Handler
-	server   *rest.Server // nil: the caller serves the handler
-	once     sync.Once
+	log       *slog.Logger
+	clock     *bootclock.Clock
+	store     *dcs.Client
+	fence     fence
+	postgres  *instance.Instance
+	hooks     *instance.Callbacks // nil if the caller provides the hooks
+	node      *ha.Node
+	handler   *rest.Handler
+	server    *rest.Server // nil if the caller serves the handler
+	closeOnce sync.Once
 }
 
-// New makes the parts, adopts the PostgreSQL server if it runs, and opens the address of the REST
-// API. It waits for no other machine. After it, call Run or Close.
+// New creates the parts, adopts the PostgreSQL server if it is running, and listens on the address
+// of the REST API. It does not wait for any other machine. Call Run or Close afterwards.
 func New(ctx context.Context, cfg Config) (*Agent, error) {
-	cfg, err := cfg.complete()
+	cfg, err := cfg.withDefaults()
 	if err != nil {
 		return nil, err
 	}
 	a := &Agent{log: cfg.Node.Logger}
 	if err := a.assemble(ctx, cfg); err != nil {
-		if failed := a.Close(); failed != nil {
-			a.log.Warn("the agent could not release all of its resources", "error", failed)
+		if closeErr := a.Close(); closeErr != nil {
+			a.log.Warn("the agent could not release all of its resources", "error", closeErr)
 		}
-		return nil, err // alone, as joined errors lose a hint that the caller adds
+		return nil, err // not joined with closeErr: that would lose a hint that the caller adds
 	}
 	return a, nil
 }
 
-// assemble makes the parts in the order in which they need each other.
+// assemble creates the parts in dependency order.
 func (a *Agent) assemble(ctx context.Context, cfg Config) (err error) {
 	if a.clock, err = bootclock.New(); err != nil {
 		return err
 	}
-	a.store = dcs.NewClient(cfg.Store, dcs.Options{Namespace: cfg.Namespace, Scope: cfg.Scope, Name: cfg.Name, Logger: a.log})
+	a.store = dcs.NewClient(cfg.Store, dcs.Options{
+		Namespace: cfg.Namespace,
+		Scope:     cfg.Scope,
+		Name:      cfg.Name,
+		Logger:    a.log,
+	})
 	if a.fence, err = newFence(cfg, a.clock); err != nil {
 		return err
 	}
@@ -88,12 +100,18 @@ func (a *Agent) assemble(ctx context.Context, cfg Config) (err error) {
 			return err
 		}
 	}
-	n.Clock, n.Store, n.Postgres, n.Fence = a.clock, a.store, a.postgres, a.fence.Fence
+	n.Clock = a.clock
+	n.Store = a.store
+	n.Postgres = a.postgres
+	n.Fence = a.fence.Fence
 	if a.node, err = ha.NewNode(n); err != nil {
 		return err
 	}
 	api := cfg.REST
-	api.Node, api.Store, api.Peers, api.Parameters = a.node, a.store, n.Peers, a.postgres.Parameters
+	api.Node = a.node
+	api.Store = a.store
+	api.Peers = n.Peers
+	api.Parameters = a.postgres.Parameters
 	if a.handler, err = rest.NewHandler(api); err != nil {
 		return err
 	}
@@ -109,16 +127,16 @@ func (a *Agent) assemble(ctx context.Context, cfg Config) (err error) {
 // Node returns the node, which makes the decisions and reports the state: Status, Wait, Explain.
 func (a *Agent) Node() *ha.Node { return a.node }
 
-// Handler is the REST API, for a server of the caller's own. Others must reach it at
-// Config.Node.APIURL.
+// Handler returns the REST API, for the caller's own HTTP server. The other nodes must be able to
+// reach it at Config.Node.APIURL.
 func (a *Agent) Handler() http.Handler { return a.handler }
 
 // Store returns the node's store client.
 func (a *Agent) Store() *dcs.Client { return a.store }
 
-// ReloadREST makes the API take access and headers from api, and its server certificates and
-// verification from files: see rest.Handler.Renew and rest.Server.ChangeTLS. An error in files
-// leaves access as it is, too.
+// ReloadREST applies the access rules and headers of api, and the certificates and client
+// verification of files. See rest.Handler.Renew and rest.Server.ChangeTLS. If files has an error,
+// the access rules do not change either.
 func (a *Agent) ReloadREST(api rest.Config, files rest.TLS) error {
 	if a.server != nil {
 		if err := a.server.ChangeTLS(files); err != nil {
@@ -129,9 +147,9 @@ func (a *Agent) ReloadREST(api rest.Config, files rest.TLS) error {
 }
 
 // Reload sets the settings that apply where the dynamic configuration has no value, and rereads the
-// files that they name. passwords are the new ones of the agent's roles, nil for none. If one part
-// fails, the others are still reloaded. Where Config.REST.Reload calls it, POST /reload does so,
-// too.
+// files that they name. passwords holds the new passwords of the agent's roles, and may be nil. If
+// one part fails, the others are still reloaded. To make POST /reload do the same, call Reload from
+// Config.REST.Reload.
 func (a *Agent) Reload(settings ha.Settings, passwords map[string]string) error {
 	err := a.postgres.ChangePasswords(passwords)
 	a.postgres.ReloadNext()

@@ -28,17 +28,17 @@ import (
 
 func TestMain(m *testing.M) { pgtest.Guard(m, func(m *testing.M) { goleak.VerifyTestMain(m) }) }
 
-// limit ends a test that hangs.
-const limit = 2 * time.Minute
+// waitTimeout ends a test that hangs.
+const waitTimeout = 2 * time.Minute
 
-// becomes asks a health endpoint until its answer has the wanted code.
-func becomes(t *testing.T, o agent.Config, path string, want int, ended <-chan error) {
+// waitForStatus polls a health endpoint until it responds with the wanted status code.
+func waitForStatus(t *testing.T, o agent.Config, path string, want int, ended <-chan error) {
 	t.Helper()
 	client := &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
 	at := strings.TrimSuffix(o.Node.APIURL, "/patroni") + path
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
-	timeout := time.After(limit)
+	timeout := time.After(waitTimeout)
 	for {
 		resp, err := client.Get(at)
 		if err == nil {
@@ -57,9 +57,9 @@ func becomes(t *testing.T, o agent.Config, path string, want int, ended <-chan e
 	}
 }
 
-// run keeps an agent until ctx ends. With OwnServer, its API is a part of another server, below
-// /db.
-func run(ctx context.Context, etcd string, o agent.Config) (err error) {
+// runAgent runs an agent until ctx ends. With OwnServer, it serves the API below /db of a separate
+// HTTP server.
+func runAgent(ctx context.Context, etcd string, o agent.Config) (err error) {
 	if o.Store, err = etcd3.New(etcd3.Config{Endpoints: []string{etcd}}); err != nil {
 		return err
 	}
@@ -84,13 +84,13 @@ func run(ctx context.Context, etcd string, o agent.Config) (err error) {
 	return a.Run(ctx)
 }
 
-// start runs an agent until stop is called, which waits for its end.
-func start(t *testing.T, etcd string, o agent.Config) (ended <-chan error, stop func()) {
+// startAgent runs an agent in the background. stop cancels it and waits for it to end.
+func startAgent(t *testing.T, etcd string, o agent.Config) (ended <-chan error, stop func()) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	done, result := make(chan struct{}), make(chan error, 1)
 	go func() {
-		result <- run(ctx, etcd, o)
+		result <- runAgent(ctx, etcd, o)
 		close(done)
 	}()
 	stop = func() { cancel(); <-done }
@@ -98,7 +98,7 @@ func start(t *testing.T, etcd string, o agent.Config) (ended <-chan error, stop 
 	return result, stop
 }
 
-// killServer ends a server that its agent has left running.
+// killServer kills a server that its agent has left running.
 func killServer(t *testing.T, o agent.Config) {
 	raw, err := os.ReadFile(filepath.Join(o.Postgres.DataDir, "postmaster.pid"))
 	if err != nil {
@@ -111,76 +111,93 @@ func killServer(t *testing.T, o agent.Config) {
 	}
 }
 
-// Two agents share a cluster: one with a server of its own, and one whose API is below a path of
-// another server.
+// localConfig returns the configuration of an agent on free ports of this machine. Its REST API is
+// published below apiPath.
+func localConfig(t *testing.T, name, apiPath string) agent.Config {
+	t.Helper()
+	settings := ha.DefaultSettings()
+	settings.Postgres.Parameters = map[string]string{"unix_socket_directories": os.TempDir()}
+	settings.Postgres.HBA = agent.DefaultHBA()
+	listen := net.JoinHostPort("127.0.0.1", strconv.Itoa(pgtest.FreePort(t)))
+	return agent.Config{
+		Name:     name,
+		Scope:    "example",
+		Host:     "127.0.0.1",
+		Settings: &settings,
+		Server:   rest.ServerConfig{Listen: listen},
+		Node:     ha.Config{APIURL: "http://" + listen + apiPath + "/patroni"},
+		Postgres: instance.Config{
+			DataDir:     filepath.Join(t.TempDir(), "data"),
+			BinDir:      pgtest.BinDir(t),
+			Port:        pgtest.FreePort(t),
+			Superuser:   instance.Credentials{Password: "secret"},
+			Replication: instance.Credentials{Username: "replicator", Password: "secret"},
+		},
+	}
+}
+
+// Two agents form a cluster. One runs its own HTTP server, and the API of the other is mounted
+// below a path of the caller's server.
 func TestAgent(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts etcd and PostgreSQL servers")
 	}
-	bin, endpoint := pgtest.BinDir(t), servertest.StartEtcd(t, servertest.EtcdOptions{})[0].Endpoint
-	settings := ha.DefaultSettings()
-	settings.Postgres.Parameters = map[string]string{"unix_socket_directories": os.TempDir()}
-	settings.Postgres.HBA = agent.DefaultHBA()
-	configure := func(name, path string) agent.Config {
-		listen := net.JoinHostPort("127.0.0.1", strconv.Itoa(pgtest.FreePort(t)))
-		return agent.Config{Name: name, Scope: "example", Host: "127.0.0.1", Settings: &settings, Server: rest.ServerConfig{Listen: listen},
-			Node: ha.Config{APIURL: "http://" + listen + path + "/patroni"},
-			Postgres: instance.Config{DataDir: filepath.Join(t.TempDir(), "data"), BinDir: bin, Port: pgtest.FreePort(t),
-				Superuser: instance.Credentials{Password: "secret"}, Replication: instance.Credentials{Username: "replicator", Password: "secret"}}}
-	}
-	a, b := configure("a", ""), configure("b", "/db")
+	endpoint := servertest.StartEtcd(t, servertest.EtcdOptions{})[0].Endpoint
+	a, b := localConfig(t, "a", ""), localConfig(t, "b", "/db")
 	b.OwnServer, b.Server.Listen = true, ""
 	var roles []string // of a
 	a.Node.OnRole = func(_, now dcs.Role, _ *ha.Status) { roles = append(roles, string(now)) }
-	endedA, stopA := start(t, endpoint, a)
-	becomes(t, a, "/primary", http.StatusOK, endedA)
-	becomes(t, a, "/replica", http.StatusServiceUnavailable, endedA)
-	endedB, stopB := start(t, endpoint, b)
-	becomes(t, b, "/replica", http.StatusOK, endedB)
+	endedA, stopA := startAgent(t, endpoint, a)
+	waitForStatus(t, a, "/primary", http.StatusOK, endedA)
+	waitForStatus(t, a, "/replica", http.StatusServiceUnavailable, endedA)
+	endedB, stopB := startAgent(t, endpoint, b)
+	waitForStatus(t, b, "/replica", http.StatusOK, endedB)
 
 	members, err := restclient.New(restclient.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := load(t, endpoint)
-	if said, err := members.Operator(c.APIURLs()...).Switchover(t.Context(), restclient.HandoverRequest{Leader: c.LeaderName()}); err != nil {
-		t.Fatalf("switchover: %s, %v", said, err)
+	c := loadCluster(t, endpoint)
+	request := restclient.HandoverRequest{Leader: c.LeaderName()}
+	if result, err := members.Operator(c.APIURLs()...).Switchover(t.Context(), request); err != nil {
+		t.Fatalf("switchover: %s, %v", result, err)
 	}
-	becomes(t, b, "/primary", http.StatusOK, endedB)
-	becomes(t, a, "/replica", http.StatusOK, endedA)
+	waitForStatus(t, b, "/primary", http.StatusOK, endedB)
+	waitForStatus(t, a, "/replica", http.StatusOK, endedA)
 
 	stopB() // hands over
 	if err := <-endedB; err != nil {
-		t.Errorf("the end of b: %v", err)
+		t.Errorf("stop b: %v", err)
 	}
-	becomes(t, a, "/primary", http.StatusOK, endedA)
+	waitForStatus(t, a, "/primary", http.StatusOK, endedA)
 	if _, err := os.Stat(filepath.Join(b.Postgres.DataDir, "postmaster.pid")); err == nil {
-		t.Error("PostgreSQL runs on after the orderly end of its agent")
+		t.Error("PostgreSQL is still running after a clean shutdown of its agent")
 	}
-	if c := load(t, endpoint); len(c.Members) != 1 || c.LeaderName() != "a" {
+	if c := loadCluster(t, endpoint); len(c.Members) != 1 || c.LeaderName() != "a" {
 		t.Errorf("leader %s, members: %v", c.LeaderName(), c.Members)
 	}
 	stopA()
 	if err := <-endedA; err != nil {
-		t.Errorf("the end of a: %v", err)
+		t.Errorf("stop a: %v", err)
 	}
-	if c := load(t, endpoint); len(c.Members) != 0 {
+	if c := loadCluster(t, endpoint); len(c.Members) != 0 {
 		t.Errorf("members: %v", c.Members)
 	}
-	if got := strings.Join(roles, " "); got != "uninitialized replica primary demoted replica promoted primary demoted" {
-		t.Errorf("a was %s", got)
+	const wantRoles = "uninitialized replica primary demoted replica promoted primary demoted"
+	if got := strings.Join(roles, " "); got != wantRoles {
+		t.Errorf("the roles of a were %q, want %q", got, wantRoles)
 	}
 }
 
-// load reads the cluster.
-func load(t *testing.T, endpoint string) dcs.Cluster {
+// loadCluster reads the cluster from etcd.
+func loadCluster(t *testing.T, endpoint string) dcs.Cluster {
 	t.Helper()
 	backend, err := etcd3.New(etcd3.Config{Endpoints: []string{endpoint}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer backend.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), limit)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	c, err := dcs.NewClient(backend, dcs.Options{Scope: "example"}).Load(ctx)
 	if err != nil {
@@ -190,9 +207,17 @@ func load(t *testing.T, endpoint string) dcs.Cluster {
 }
 
 func TestWithoutPostgreSQL(t *testing.T) {
-	err := run(t.Context(), "127.0.0.1:1", agent.Config{Name: "a", Scope: "example", Host: "127.0.0.1",
-		Postgres: instance.Config{DataDir: filepath.Join(t.TempDir(), "data"), BinDir: t.TempDir(), Replication: instance.Credentials{Username: "replicator"}}})
+	err := runAgent(t.Context(), "127.0.0.1:1", agent.Config{
+		Name:  "a",
+		Scope: "example",
+		Host:  "127.0.0.1",
+		Postgres: instance.Config{
+			DataDir:     filepath.Join(t.TempDir(), "data"),
+			BinDir:      t.TempDir(),
+			Replication: instance.Credentials{Username: "replicator"},
+		},
+	})
 	if err == nil || !strings.Contains(err.Error(), "bin_dir") {
-		t.Errorf("no PostgreSQL there: %v", err)
+		t.Errorf("got %v, want an error about bin_dir", err)
 	}
 }

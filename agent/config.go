@@ -18,29 +18,30 @@ import (
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
 
-// Config configures an agent. The first four fields are required, and of Postgres the data
-// directory and the credentials. Unset fields of the nested structs get defaults; set fields are
-// kept.
+// Config configures an agent. The first four fields are required, and so are the data directory and
+// the credentials in Postgres. Unset fields of the nested structs get defaults.
 type Config struct {
 	Name  string // of the node, unique in its cluster
 	Scope string // name of the cluster
 	Host  string // address of this machine, as the other nodes and clients reach it
 	// Store is the store backend: etcd3.New, consul.New, zookeeper.New. The caller owns it and
 	// closes it after Run.
-	Store     dcs.Backend
-	Namespace string // folder of all clusters in the store; "": dcs.DefaultNamespace, "/": none (dcs.RootNamespace)
+	Store dcs.Backend
+	// Namespace is the folder of all clusters in the store. Empty means dcs.DefaultNamespace, and
+	// "/" means no folder (dcs.RootNamespace).
+	Namespace string
 
-	// Settings apply where the cluster's dynamic configuration has no value; nil:
-	// ha.DefaultSettings with DefaultHBA. Node.Parse, where it is set, decides instead.
+	// Settings apply where the cluster's dynamic configuration has no value. The default is
+	// ha.DefaultSettings with DefaultHBA. They are ignored if Node.Parse is set.
 	Settings *ha.Settings
-	// Postgres is the local server: DataDir, Superuser and Replication at least. It listens at Host
-	// and port 5432 unless it says otherwise.
+	// Postgres is the local server. It needs at least DataDir, Superuser and Replication. By
+	// default it listens on port 5432 of Host.
 	Postgres instance.Config
 	// Node holds further node options: rules, hooks, a flight record. Without BootstrapConfig it
 	// bootstraps the cluster with the defaults.
 	Node ha.Config
-	// REST is the API, and Server how it is served: at port 8008 of Host unless Listen says
-	// otherwise.
+	// REST configures the API, and Server its HTTP server. By default that listens on port 8008 of
+	// Host.
 	REST   rest.Config
 	Server rest.ServerConfig
 	// Watchdog is the device that resets the machine as a last resort. It is opened when the
@@ -51,7 +52,7 @@ type Config struct {
 	// Unfenced runs without a guard: if the agent is killed or hangs, its server stays writable
 	// after another one is promoted.
 	Unfenced bool
-	// Logger is for all parts that have none of their own; nil: slog.Default.
+	// Logger is used by all parts that do not have their own. The default is slog.Default.
 	Logger *slog.Logger
 }
 
@@ -63,9 +64,9 @@ func DefaultHBA() []string {
 	return []string{"local all all scram-sha-256", "host all,replication all all scram-sha-256"}
 }
 
-// complete fills in what was left out, and joins all that is missing.
-func (c Config) complete() (Config, error) {
-	if err := c.lacks(); err != nil {
+// withDefaults fills in the unset fields. Its error lists all required fields that are missing.
+func (c Config) withDefaults() (Config, error) {
+	if err := c.validate(); err != nil {
 		return c, fmt.Errorf("agent: %w", err)
 	}
 	log := cmp.Or(c.Logger, c.Node.Logger, slog.Default())
@@ -77,14 +78,18 @@ func (c Config) complete() (Config, error) {
 	if c.Node.Parse == nil {
 		c.Node.Parse = func(raw []byte) (ha.Settings, error) { return ha.Merge(settings, raw) }
 	}
-	first, err := c.Node.Parse(nil)
+	initial, err := c.Node.Parse(nil)
 	if err != nil {
 		return c, fmt.Errorf("agent: the settings: %w", err)
 	}
 
 	p := &c.Postgres
-	p.Name, p.Scope, p.Settings = c.Name, c.Scope, first.Postgres
-	p.ListenAddresses, p.Port, p.Logger = cmp.Or(p.ListenAddresses, c.Host), cmp.Or(p.Port, 5432), cmp.Or(p.Logger, log)
+	p.Name = c.Name
+	p.Scope = c.Scope
+	p.Settings = initial.Postgres
+	p.ListenAddresses = cmp.Or(p.ListenAddresses, c.Host)
+	p.Port = cmp.Or(p.Port, 5432)
+	p.Logger = cmp.Or(p.Logger, log)
 	if p.Connector == nil {
 		p.Connector = pgxdriver.Connector{}
 	}
@@ -92,11 +97,13 @@ func (c Config) complete() (Config, error) {
 	if !c.OwnServer {
 		c.Server.Listen = cmp.Or(c.Server.Listen, net.JoinHostPort(c.Host, strconv.Itoa(DefaultPort)))
 	}
-	c.Server.Logger, c.REST.Logger = cmp.Or(c.Server.Logger, log), cmp.Or(c.REST.Logger, log)
+	c.Server.Logger = cmp.Or(c.Server.Logger, log)
+	c.REST.Logger = cmp.Or(c.REST.Logger, log)
 
 	n := &c.Node
 	n.Name, n.Scope, n.Logger = c.Name, c.Scope, log
-	n.ConnURL = cmp.Or(n.ConnURL, "postgres://"+net.JoinHostPort(c.Host, strconv.Itoa(p.Port))+"/"+cmp.Or(p.Database, "postgres"))
+	address := net.JoinHostPort(c.Host, strconv.Itoa(p.Port))
+	n.ConnURL = cmp.Or(n.ConnURL, "postgres://"+address+"/"+cmp.Or(p.Database, "postgres"))
 	n.APIURL = cmp.Or(n.APIURL, c.apiURL())
 	if n.BootstrapConfig == nil {
 		n.BootstrapConfig = []byte("{}")
@@ -109,8 +116,8 @@ func (c Config) complete() (Config, error) {
 	return c, nil
 }
 
-// lacks says what has to be given.
-func (c *Config) lacks() error {
+// validate reports all missing and conflicting fields.
+func (c *Config) validate() error {
 	var errs []error
 	need := func(ok bool, what string) {
 		if !ok {
@@ -121,13 +128,16 @@ func (c *Config) lacks() error {
 	need(c.Scope != "", "Scope is empty: it is the cluster's name")
 	need(c.Host != "", "Host is empty: it is the address at which the other nodes reach this machine")
 	store := reflect.ValueOf(c.Store)
-	need(store.IsValid() && (store.Kind() != reflect.Pointer || !store.IsNil()), "Store is nil: etcd3.New creates one, for example; check its error")
-	need(!c.OwnServer || c.Node.APIURL != "", "Node.APIURL is empty, and OwnServer is set: the other nodes must know where you serve Handler")
-	need(!c.OwnServer || c.Server.Listen == "", "Server.Listen is set, and OwnServer says that you serve Handler yourself: leave one of them out")
+	hasStore := store.IsValid() && (store.Kind() != reflect.Pointer || !store.IsNil())
+	need(hasStore, "Store is nil: etcd3.New creates one, for example; check its error")
+	need(!c.OwnServer || c.Node.APIURL != "",
+		"Node.APIURL is empty, and OwnServer is set: the other nodes must know where you serve Handler")
+	need(!c.OwnServer || c.Server.Listen == "",
+		"Server.Listen is set, and OwnServer says that you serve Handler yourself: leave one of them out")
 	return errors.Join(errs...)
 }
 
-// apiURL is where the others reach our own server.
+// apiURL returns the URL at which the other nodes reach the agent's HTTP server.
 func (c *Config) apiURL() string {
 	scheme, port := "http", strconv.Itoa(DefaultPort)
 	if c.Server.TLS.CertFile != "" {

@@ -14,7 +14,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance"
 )
 
-// An agent in a program that has an HTTP server already.
+// An agent in a program that already has an HTTP server.
 func Example() {
 	guard.Main() // the first line of main: this program is its own guard
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
@@ -25,9 +25,13 @@ func Example() {
 	}
 	defer store.Close()
 	a, err := agent.New(ctx, agent.Config{
-		Name: "a", Scope: "main", Host: "10.0.0.1", Store: store,
+		Name:  "a",
+		Scope: "main",
+		Host:  "10.0.0.1",
+		Store: store,
 		Postgres: instance.Config{
-			DataDir: "/var/lib/postgresql/main", Superuser: instance.Credentials{Password: "…"},
+			DataDir:     "/var/lib/postgresql/main",
+			Superuser:   instance.Credentials{Password: "…"},
 			Replication: instance.Credentials{Username: "replicator", Password: "…"},
 		},
 		Node:      ha.Config{APIURL: "http://10.0.0.1:80/db/patroni"},

@@ -9,14 +9,14 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance"
 )
 
-// fence is what ends the server when the agent cannot.
+// fence stops the server when the agent cannot.
 type fence struct {
 	ha.Fence
-	launcher instance.Launcher // nil: servers are started without a guard
-	close    func() error      // nil: the fence is the caller's
+	launcher instance.Launcher // nil if servers are started without a guard
+	close    func() error      // nil if the caller owns the fence
 }
 
-// newFence starts the guard, idle. An agent without one has to be asked for.
+// newFence starts an idle guard, unless cfg has its own fence or explicitly asks for none.
 func newFence(cfg Config, clock *bootclock.Clock) (fence, error) {
 	log := cfg.Node.Logger
 	if given := cfg.Node.Fence; given != nil {
@@ -31,13 +31,13 @@ func newFence(cfg Config, clock *bootclock.Clock) (fence, error) {
 	if err != nil {
 		return fence{}, &GuardError{fmt.Errorf("start the guard: %w", err)}
 	}
-	return fence{g, g, g.Close}, nil
+	return fence{Fence: g, launcher: g, close: g.Close}, nil
 }
 
-// GuardError says that no guard could be started. Config.Unfenced runs without one.
+// GuardError reports that the guard could not be started. Set Config.Unfenced to run without one.
 type GuardError struct{ Err error }
 
 func (e *GuardError) Error() string { return e.Err.Error() }
 
-// Unwrap is the cause.
+// Unwrap returns the cause.
 func (e *GuardError) Unwrap() error { return e.Err }

@@ -12,16 +12,16 @@ import (
 	"github.com/tanist-ha/tanist/postgres/instance"
 )
 
-// What is done after the node has ended, and how long it may take.
+// Timeouts of the cleanup after the node has stopped.
 const (
-	goodbye      = 2 * time.Second  // the session and the REST API end
-	lastCallback = 10 * time.Second // the user's on_stop
+	shutdownTimeout     = 2 * time.Second  // for closing the session and the REST API
+	stopCallbackTimeout = 10 * time.Second // for the user's on_stop callback
 )
 
-// firstLook bounds the question to the store that comes before the node.
-const firstLook = 5 * time.Second
+// namespaceCheckTimeout limits the read of the store that precedes the start of the node.
+const namespaceCheckTimeout = 5 * time.Second
 
-// Run makes an agent and runs it: New and Agent.Run in one call.
+// Run creates an agent and runs it: New and Agent.Run in one call.
 func Run(ctx context.Context, cfg Config) error {
 	a, err := New(ctx, cfg)
 	if err != nil {
@@ -38,31 +38,31 @@ func (a *Agent) Run(ctx context.Context) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	var services sync.WaitGroup
-	var unserved error
+	var serveErr error
 	if server := a.server; server != nil {
 		services.Go(func() {
-			defer stop() // a node that nobody can ask leaves the cluster in order
-			unserved = server.Serve()
+			defer stop() // a node that its peers cannot reach shuts down cleanly
+			serveErr = server.Serve()
 		})
 	}
-	err := a.refuseFormer(ctx)
+	err := a.checkFormerNamespace(ctx)
 	if err == nil {
 		err = a.node.Run(ctx)
 	}
-	a.sayGoodbye(context.WithoutCancel(ctx), err)
+	a.leaveCluster(context.WithoutCancel(ctx), err)
 	services.Wait()
-	return errors.Join(err, unserved)
+	return errors.Join(err, serveErr)
 }
 
-// refuseFormer ends an agent whose cluster may be elsewhere in the store, before it touches the
-// server. Where the store does not answer in time, the node begins all the same: it reads nothing
-// and leads nothing until this is certain.
-func (a *Agent) refuseFormer(ctx context.Context) error {
+// checkFormerNamespace fails if the cluster may be in the namespace that an earlier release used.
+// It runs before the agent touches the server. If the store does not respond in time, the node
+// starts anyway: it cannot read the cluster or lead until the store client has ruled that out.
+func (a *Agent) checkFormerNamespace(ctx context.Context) error {
 	scope, _ := a.store.Identity()
 	if a.store.Prefix() != dcs.Prefix(dcs.RootNamespace, scope) {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, firstLook)
+	ctx, cancel := context.WithTimeout(ctx, namespaceCheckTimeout)
 	defer cancel()
 	_, err := a.store.Load(ctx)
 	if former := (*dcs.FormerError)(nil); errors.As(err, &former) {
@@ -71,11 +71,12 @@ func (a *Agent) refuseFormer(ctx context.Context) error {
 	return nil
 }
 
-// sayGoodbye ends the session, so that nobody counts on a node that is gone, and then the REST API.
-func (a *Agent) sayGoodbye(ctx context.Context, ended error) {
-	short, cancel := context.WithTimeout(ctx, goodbye)
+// leaveCluster closes the session, so that no member relies on this node any more, and then the
+// REST API. runErr is the error that stopped the node, if any.
+func (a *Agent) leaveCluster(ctx context.Context, runErr error) {
+	short, cancel := context.WithTimeout(ctx, shutdownTimeout)
 	defer cancel()
-	a.depart(short, ended)
+	a.recordDeparture(short, runErr)
 	if err := a.store.Close(short); err != nil {
 		a.log.Warn("the member key is left to expire", "error", err)
 	}
@@ -85,56 +86,61 @@ func (a *Agent) sayGoodbye(ctx context.Context, ended error) {
 		}
 	}
 	if a.hooks != nil {
-		last, done := context.WithTimeout(ctx, lastCallback)
-		defer done()
-		a.hooks.Wait(last)
+		callbackCtx, cancel := context.WithTimeout(ctx, stopCallbackTimeout)
+		defer cancel()
+		a.hooks.Wait(callbackCtx)
 	}
 }
 
-// departuresKept is how long the store tells why a member has ended that never came back.
-const departuresKept = 7 * 24 * time.Hour
+// departureRetention is how long the store keeps the departure of a member that has not returned.
+const departureRetention = 7 * 24 * time.Hour
 
-// depart tells those who look for this node later that it has ended, and why.
-func (a *Agent) depart(ctx context.Context, ended error) {
+// recordDeparture writes to the store that this node has stopped, and why.
+func (a *Agent) recordDeparture(ctx context.Context, runErr error) {
 	s := a.node.Status()
-	if !s.Named { // a member of this name lives
+	if !s.Named { // another agent may be running under this name
 		return
 	}
-	d := dcs.Departure{At: time.Now().UTC().Truncate(time.Millisecond), Why: s.Reason.Text, State: s.State, Role: s.Role}
-	if ended != nil {
-		d.Why = ended.Error()
+	d := dcs.Departure{
+		At:    time.Now().UTC().Truncate(time.Millisecond),
+		Why:   s.Reason.Text,
+		State: s.State,
+		Role:  s.Role,
 	}
-	var old []string
+	if runErr != nil {
+		d.Why = runErr.Error()
+	}
+	var expired []string
 	for _, left := range s.Cluster.Left {
-		if d.At.Sub(left.At) > departuresKept {
-			old = append(old, left.Name)
+		if d.At.Sub(left.At) > departureRetention {
+			expired = append(expired, left.Name)
 		}
 	}
-	if err := a.store.Depart(ctx, d, old...); err != nil {
+	if err := a.store.Depart(ctx, d, expired...); err != nil {
 		a.log.Debug("could not record in the store why the agent stopped", "error", err)
 	}
 }
 
-// Close releases what New has made, and leaves PostgreSQL and an armed guard as they are. Run does
-// it, too.
+// Close releases what New has created. It leaves PostgreSQL and an armed guard running. Run calls
+// it when it returns.
 func (a *Agent) Close() (err error) {
-	a.once.Do(func() {
+	a.closeOnce.Do(func() {
 		if a.server != nil {
-			ended, cancel := context.WithCancel(context.Background())
+			cancelled, cancel := context.WithCancel(context.Background())
 			cancel()
-			_ = a.server.Shutdown(ended)
+			_ = a.server.Shutdown(cancelled) // cuts open connections at once
 		}
 		if a.hooks != nil {
 			a.hooks.Close()
 		}
 		if a.postgres != nil {
-			if failed := a.postgres.Close(); failed != nil {
-				err = fmt.Errorf("release the data directory: %w", failed)
+			if closeErr := a.postgres.Close(); closeErr != nil {
+				err = fmt.Errorf("release the data directory: %w", closeErr)
 			}
 		}
 		if a.fence.close != nil {
-			if failed := a.fence.close(); failed != nil {
-				err = errors.Join(err, fmt.Errorf("release the guard: %w", failed))
+			if closeErr := a.fence.close(); closeErr != nil {
+				err = errors.Join(err, fmt.Errorf("release the guard: %w", closeErr))
 			}
 		}
 	})

@@ -1,12 +1,14 @@
-// Package patroni runs an agent as Patroni's configuration file says, with the store that the file
-// names. The command tanist is flags and signals around it.
+// Package patroni runs an agent from a Patroni configuration file, with the store that the file
+// names. The command tanist only adds flags and signal handling.
 //
-//	a, err := patroni.New(ctx, patroni.Config{From: config.Options{Path: "/etc/patroni/patroni.yml", Environ: os.Environ()}})
+//	a, err := patroni.New(ctx, patroni.Config{
+//		From: config.Options{Path: "/etc/patroni/patroni.yml", Environ: os.Environ()},
+//	})
 //	// ...
 //	err = a.Run(ctx)
 //
-// It links the reader of YAML and the clients of all stores, and an etcd server. A program that
-// knows its store needs package agent alone.
+// It links the YAML parser, the clients of all stores, and an etcd server. A program that knows its
+// store needs only package agent.
 package patroni
 
 import (
@@ -30,34 +32,34 @@ import (
 // Config names the file, and holds the options that a file cannot set.
 type Config struct {
 	From config.Options // read by New, and again by Reload
-	File *config.Config // what config.LoadAgent has made of From, if the caller has read it already
-	// Change is given the agent's configuration as the file has it, before the agent is made: for
-	// rules, hooks and the like. nil: nothing to change. Where a reload finds another section
-	// restapi, that section counts.
+	File *config.Config // the result of config.LoadAgent for From, if the caller already has it
+	// Change can modify the configuration from the file before the agent is created, for example to
+	// add rules or hooks. It may be nil. If a reload finds a changed section restapi, that section
+	// replaces the modified one.
 	Change   func(*agent.Config)
 	Unfenced bool         // run without a guard
-	Logger   *slog.Logger // nil: slog.Default
+	Logger   *slog.Logger // the default is slog.Default
 }
 
-// Agent is an agent with its file.
+// Agent is an agent that is configured by a file.
 type Agent struct {
 	cfg  *config.Config // as it was at the start
 	live *liveConfig    // as it is now
 	log  *slog.Logger
 
-	store   dcs.Backend
-	member  *etcdmember.Member // of an etcd in this process; nil: the store is elsewhere
-	catalog *catalog           // nil: the node is not shown in Consul's
-	node    *agent.Agent
-	peers   *restclient.Client // the way to the other members
+	store        dcs.Backend
+	embeddedEtcd *etcdmember.Member // nil unless etcd is embedded in this process
+	catalog      *catalog           // nil unless the store is Consul
+	node         *agent.Agent
+	peers        *restclient.Client // sends requests to the other members
 
-	reloading sync.Mutex     // held while the file is read again
-	served    config.RestAPI // what the REST API goes by
+	reloadMu    sync.Mutex     // held during a reload
+	restSection config.RestAPI // the section that the REST API currently uses
 }
 
-// New reads the file, if the caller has not, and makes the agent. It waits for no other machine,
-// except when Patroni may keep the same cluster in the etcd v2 keyspace: then it waits until that
-// is ruled out, or ctx ends. After it, call Run or Close.
+// New reads the file, unless the caller has done so, and creates the agent. It does not wait for
+// any other machine, with one exception: if Patroni may keep the same cluster in the etcd v2
+// keyspace, it waits until that is ruled out or ctx ends. Call Run or Close afterwards.
 func New(ctx context.Context, c Config) (*Agent, error) {
 	a := &Agent{cfg: c.File, log: cmp.Or(c.Logger, slog.Default())}
 	if a.cfg == nil {
@@ -78,49 +80,63 @@ func New(ctx context.Context, c Config) (*Agent, error) {
 	return a, nil
 }
 
-// assemble makes the parts.
+// assemble creates the store and the agent.
 func (a *Agent) assemble(ctx context.Context, c Config) (err error) {
 	if a.cfg.EmbedEtcd != nil {
-		if a.member, err = etcdmember.New(a.cfg.EmbedEtcd, a.log); err != nil {
+		if a.embeddedEtcd, err = etcdmember.New(a.cfg.EmbedEtcd, a.log); err != nil {
 			return err
 		}
 	}
 	if a.store, err = wire.Backend(a.cfg, a.log); err != nil {
 		return err
 	}
-	if err := a.awaitOneHome(ctx); err != nil {
+	if err := a.waitForV2Check(ctx); err != nil {
 		return err
 	}
-	how, err := a.describe()
+	cfg, err := a.agentConfig()
 	if err != nil {
 		return err
 	}
-	how.Unfenced = c.Unfenced
+	cfg.Unfenced = c.Unfenced
 	if c.Change != nil {
-		c.Change(&how)
+		c.Change(&cfg)
 	}
-	if a.node, err = agent.New(ctx, how); err != nil {
+	if a.node, err = agent.New(ctx, cfg); err != nil {
 		return err
 	}
 	a.catalog = newCatalog(a)
 	return nil
 }
 
-// describe is the agent as the file has it.
-func (a *Agent) describe() (agent.Config, error) {
+// agentConfig translates the file into an agent.Config.
+func (a *Agent) agentConfig() (agent.Config, error) {
 	var err error
 	if a.peers, err = restclient.New(wire.RESTClient(a.cfg, true)); err != nil {
 		return agent.Config{}, err
 	}
-	a.served = a.cfg.RestAPI
-	rests, server := apiConfig(a.cfg, a.live.check)
-	rests.Reload = a.Reload
+	a.restSection = a.cfg.RestAPI
+	api, server := apiConfig(a.cfg, a.live.check)
+	api.Reload = a.Reload
 	return agent.Config{
-		Name: a.cfg.Name, Scope: a.cfg.Scope, Host: a.cfg.PostgreSQL.ConnectAddress.Host, Store: a.store, Namespace: a.cfg.Namespace, Logger: a.log,
-		Postgres: instanceConfig(a.cfg), REST: rests, Server: server,
+		Name:      a.cfg.Name,
+		Scope:     a.cfg.Scope,
+		Host:      a.cfg.PostgreSQL.ConnectAddress.Host,
+		Store:     a.store,
+		Namespace: a.cfg.Namespace,
+		Logger:    a.log,
+		Postgres:  instanceConfig(a.cfg),
+		REST:      api,
+		Server:    server,
 		Node: ha.Config{
-			Version: version.Patroni, Release: version.Release, ConnURL: a.cfg.ConnURL(), APIURL: a.cfg.APIURL(), ProxyURL: a.cfg.ProxyURL(),
-			BootstrapConfig: a.cfg.Bootstrap.DCS, Peers: a.peers, Parse: a.live.Parse, Cache: usableCache{a.cfg.Cache(), a.cfg},
+			Version:         version.Patroni,
+			Release:         version.Release,
+			ConnURL:         a.cfg.ConnURL(),
+			APIURL:          a.cfg.APIURL(),
+			ProxyURL:        a.cfg.ProxyURL(),
+			BootstrapConfig: a.cfg.Bootstrap.DCS,
+			Peers:           a.peers,
+			Parse:           a.live.Parse,
+			Cache:           usableCache{a.cfg.Cache(), a.cfg},
 		},
 		Watchdog: watchdog.Config{Device: a.cfg.Watchdog.Device, Driver: a.cfg.Watchdog.Driver},
 	}, nil
@@ -129,18 +145,19 @@ func (a *Agent) describe() (agent.Config, error) {
 // Node returns the node, which makes the decisions and reports the state.
 func (a *Agent) Node() *ha.Node { return a.node.Node() }
 
-// File is the configuration as it was read last.
-func (a *Agent) File() *config.Config { return a.live.now() }
+// File returns the configuration as it was last read.
+func (a *Agent) File() *config.Config { return a.live.current() }
 
 // Run runs the node until ctx ends, and then shuts it down cleanly. It closes the agent.
 func (a *Agent) Run(ctx context.Context) error {
 	defer func() { _ = a.Close() }()
-	services, end := context.WithCancel(context.WithoutCancel(ctx)) // they serve the node until it has ended
+	// The services outlive ctx, because the node needs them for its shutdown.
+	services, stopServices := context.WithCancel(context.WithoutCancel(ctx))
 	var work sync.WaitGroup
 	defer work.Wait()
-	defer end()
-	if a.member != nil {
-		work.Go(func() { a.member.Run(services) })
+	defer stopServices()
+	if a.embeddedEtcd != nil {
+		work.Go(func() { a.embeddedEtcd.Run(services) })
 	}
 	if a.catalog != nil {
 		work.Go(func() { a.catalog.run(services) })
@@ -148,8 +165,8 @@ func (a *Agent) Run(ctx context.Context) error {
 	return a.node.Run(ctx)
 }
 
-// Close releases what New has made, and leaves PostgreSQL and an armed guard as they are. Run does
-// it, too.
+// Close releases what New has created. It leaves PostgreSQL and an armed guard running. Run calls
+// it when it returns.
 func (a *Agent) Close() error {
 	err := a.node.Close()
 	a.closeStore()
@@ -168,8 +185,8 @@ func (a *Agent) closeStore() {
 
 // Reload reads the file again. Errors are logged and returned.
 func (a *Agent) Reload() error {
-	a.reloading.Lock()
-	defer a.reloading.Unlock()
+	a.reloadMu.Lock()
+	defer a.reloadMu.Unlock()
 	next, settings, restart, warnings, err := a.live.reload()
 	for _, w := range warnings {
 		a.log.Warn(w.String(), "event", "config-warning")

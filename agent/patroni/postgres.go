@@ -11,28 +11,47 @@ import (
 func instanceConfig(cfg *config.Config) instance.Config {
 	p := cfg.PostgreSQL
 	c := instance.Config{
-		DataDir: p.DataDir, ConfigDir: p.ConfigDir, ConfigBaseName: p.ConfigBaseName, CustomConf: p.CustomConf,
-		BinDir: p.ProgramFolder(), BinNames: p.BinName,
-		LogFile:         os.Getenv("TANIST_POSTGRES_LOG"),
-		ListenAddresses: p.ListenAddresses(), Port: p.ListenPort, Database: p.Database,
-		ConnectHost: p.ConnectAddress.Host, ConnectPort: p.ConnectAddress.Port,
-		Superuser:   credentials(p.Authentication.Superuser),
-		Replication: credentials(p.Authentication.Replication),
-		Rewind:      credentials(p.Authentication.Rewind),
-		PgPass:      p.PgPass, KrbSrvName: p.KrbSrvName,
-		UseUnixSocket: p.UseUnixSocket, UseUnixSocketRepl: p.UseUnixSocketRepl,
-		InitDB: cfg.Bootstrap.InitDB, BootstrapHBA: cfg.Bootstrap.HBA, PostBootstrap: cfg.Bootstrap.PostBootstrap,
+		DataDir:           p.DataDir,
+		ConfigDir:         p.ConfigDir,
+		ConfigBaseName:    p.ConfigBaseName,
+		CustomConf:        p.CustomConf,
+		BinDir:            p.ProgramFolder(),
+		BinNames:          p.BinName,
+		LogFile:           os.Getenv("TANIST_POSTGRES_LOG"),
+		ListenAddresses:   p.ListenAddresses(),
+		Port:              p.ListenPort,
+		Database:          p.Database,
+		ConnectHost:       p.ConnectAddress.Host,
+		ConnectPort:       p.ConnectAddress.Port,
+		Superuser:         credentials(p.Authentication.Superuser),
+		Replication:       credentials(p.Authentication.Replication),
+		Rewind:            credentials(p.Authentication.Rewind),
+		PgPass:            p.PgPass,
+		KrbSrvName:        p.KrbSrvName,
+		UseUnixSocket:     p.UseUnixSocket,
+		UseUnixSocketRepl: p.UseUnixSocketRepl,
+		InitDB:            cfg.Bootstrap.InitDB,
+		BootstrapHBA:      cfg.Bootstrap.HBA,
+		PostBootstrap:     cfg.Bootstrap.PostBootstrap,
 	}
 	if m := cfg.Bootstrap.Method; m != nil {
-		c.Bootstrap = &instance.BootstrapMethod{Name: m.Name, Command: m.Command, Args: m.Args, Plain: m.Plain, KeepRecovery: m.KeepRecovery, Recovery: m.Recovery}
+		c.Bootstrap = &instance.BootstrapMethod{
+			Name:         m.Name,
+			Command:      m.Command,
+			Args:         m.Args,
+			Plain:        m.Plain,
+			KeepRecovery: m.KeepRecovery,
+			Recovery:     m.Recovery,
+		}
 	}
 	for _, u := range cfg.Bootstrap.Users {
-		c.BootstrapUsers = append(c.BootstrapUsers, instance.User{Name: u.Name, Password: string(u.Password), Options: u.Options})
+		user := instance.User{Name: u.Name, Password: string(u.Password), Options: u.Options}
+		c.BootstrapUsers = append(c.BootstrapUsers, user)
 	}
 	return c
 }
 
-// passwords are those of the agent's roles.
+// passwords maps the agent's roles to their passwords.
 func passwords(a config.Authentication) map[string]string {
 	all := map[string]string{}
 	for _, c := range []config.Credentials{a.Rewind, a.Replication, a.Superuser} {

@@ -10,36 +10,49 @@ import (
 	"github.com/tanist-ha/tanist/rest"
 )
 
-// reloadREST makes the API, and the way to the members, follow the file.
+// reloadREST applies the new file to the REST API and to the client for the other members.
 func (a *Agent) reloadREST(next *config.Config) error {
 	err := a.peers.Change(wire.RESTClient(next, true))
-	if reflect.DeepEqual(a.served, next.RestAPI) {
-		return err // an embedder may have changed what the file says
+	if reflect.DeepEqual(a.restSection, next.RestAPI) {
+		return err // keep what an embedder has set through Config.Change
 	}
 	api, server := apiConfig(next, nil)
-	if failed := a.node.ReloadREST(api, server.TLS); failed != nil {
-		return errors.Join(err, failed) // the next reload tries again
+	if reloadErr := a.node.ReloadREST(api, server.TLS); reloadErr != nil {
+		return errors.Join(err, reloadErr) // the next reload tries again
 	}
-	a.served = next.RestAPI
+	a.restSection = next.RestAPI
 	return err
 }
 
-// apiConfig describes the REST API, and how it is served.
+// apiConfig returns the configuration of the REST API and of its HTTP server.
 func apiConfig(cfg *config.Config, check func(raw []byte) error) (rest.Config, rest.ServerConfig) {
 	r := cfg.RestAPI
 	verify := rest.Verify(r.VerifyClient)
-	return rest.Config{
-			Check: check, Version: version.Patroni, Release: version.Release,
-			Access: rest.Access{
-				Username: r.Username, Password: string(r.Password), Verify: verify,
-				Allowlist: r.Allowlist, AllowlistIncludeMembers: r.AllowlistIncludeMembers,
-			},
-			ServerTokens: r.ServerTokens, HTTPHeaders: r.HTTPExtraHeaders, HTTPSHeaders: r.HTTPSExtraHeaders,
-		}, rest.ServerConfig{
-			Listen: r.Listen.String(),
-			TLS: rest.TLS{
-				CertFile: r.CertFile, KeyFile: r.KeyFile, KeyFilePassword: string(r.KeyFilePassword), CAFile: r.CAFile,
-				Verify: verify, Ciphers: r.Ciphers,
-			},
-		}
+	api := rest.Config{
+		Check:   check,
+		Version: version.Patroni,
+		Release: version.Release,
+		Access: rest.Access{
+			Username:                r.Username,
+			Password:                string(r.Password),
+			Verify:                  verify,
+			Allowlist:               r.Allowlist,
+			AllowlistIncludeMembers: r.AllowlistIncludeMembers,
+		},
+		ServerTokens: r.ServerTokens,
+		HTTPHeaders:  r.HTTPExtraHeaders,
+		HTTPSHeaders: r.HTTPSExtraHeaders,
+	}
+	server := rest.ServerConfig{
+		Listen: r.Listen.String(),
+		TLS: rest.TLS{
+			CertFile:        r.CertFile,
+			KeyFile:         r.KeyFile,
+			KeyFilePassword: string(r.KeyFilePassword),
+			CAFile:          r.CAFile,
+			Verify:          verify,
+			Ciphers:         r.Ciphers,
+		},
+	}
+	return api, server
 }

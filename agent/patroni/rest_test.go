@@ -18,8 +18,7 @@ import (
 
 func TestMain(m *testing.M) { pgtest.Guard(m, func(m *testing.M) { goleak.VerifyTestMain(m) }) }
 
-// TestReloadChangesTheAPI: after a reload, the running API asks for the new password, and members
-// are asked with it.
+// After a reload, the running API requires the new password, and requests to other members use it.
 func TestReloadChangesTheAPI(t *testing.T) {
 	bin, dir := pgtest.BinDir(t), t.TempDir()
 	name, port, server := filepath.Join(dir, "p.yml"), pgtest.FreePort(t), pgtest.FreePort(t)
@@ -39,7 +38,11 @@ postgresql:
 		}
 	}
 	write("old")
-	a, err := New(t.Context(), Config{From: config.Options{Path: name}, Unfenced: true, Logger: slog.New(slog.DiscardHandler)})
+	a, err := New(t.Context(), Config{
+		From:     config.Options{Path: name},
+		Unfenced: true,
+		Logger:   slog.New(slog.DiscardHandler),
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,16 +60,16 @@ postgresql:
 			t.Errorf("the %s password: %d %s", password, w.Code, w.Body)
 		}
 	}
-	asked := make(chan string, 1)
+	received := make(chan string, 1)
 	member := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		_, password, _ := r.BasicAuth()
-		asked <- password
+		received <- password
 	}))
 	defer member.Close()
 	if _, err := a.peers.Do(t.Context(), http.MethodGet, member.URL+"/patroni", "/patroni", nil); err != nil {
 		t.Fatal(err)
 	}
-	if password := <-asked; password != "new" {
-		t.Errorf("members are asked with the password %q", password)
+	if password := <-received; password != "new" {
+		t.Errorf("requests to members use the password %q", password)
 	}
 }

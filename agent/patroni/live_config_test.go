@@ -9,12 +9,13 @@ import (
 	"github.com/tanist-ha/tanist/config"
 )
 
-// Each reload names all that is pending, also what an earlier one has named, and no longer what was
-// changed back.
-func TestReloadNamesWhatIsPending(t *testing.T) {
+// Each reload lists all keys that need a restart, including those of earlier reloads. A key that
+// was changed back is no longer listed.
+func TestReloadListsKeysThatNeedRestart(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "p.yml")
 	write := func(database, allowed string) {
-		text := "scope: s\nname: n\netcd3: {host: 10.0.0.9}\nrestapi: {listen: 10.0.0.1:8008, allowlist: [" + allowed + "]}\n" +
+		text := "scope: s\nname: n\netcd3: {host: 10.0.0.9}\n" +
+			"restapi: {listen: 10.0.0.1:8008, allowlist: [" + allowed + "]}\n" +
 			"postgresql: {listen: 10.0.0.1:5432, data_dir: /data, database: " + database + ",\n" +
 			"  authentication: {superuser: {username: a}, replication: {username: b}}}\n"
 		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
@@ -29,7 +30,9 @@ func TestReloadNamesWhatIsPending(t *testing.T) {
 	}
 	live := newLiveConfig(from, cfg)
 	for _, step := range []struct{ database, allowed, pending string }{
-		{"two", "10.0.0.1", "postgresql.database"}, {"two", "10.0.0.2", "postgresql.database"}, {"one", "10.0.0.2", ""},
+		{"two", "10.0.0.1", "postgresql.database"},
+		{"two", "10.0.0.2", "postgresql.database"},
+		{"one", "10.0.0.2", ""},
 	} {
 		write(step.database, step.allowed)
 		if _, _, pending, _, err := live.reload(); err != nil || strings.Join(pending, " ") != step.pending {
@@ -38,12 +41,13 @@ func TestReloadNamesWhatIsPending(t *testing.T) {
 	}
 }
 
-// What protects the REST API stays in force when a reload finds credentials that protect nothing.
+// The REST API keeps its credentials when a reload finds invalid ones.
 func TestReloadKeepsCredentials(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "p.yml")
 	write := func(auth string) {
 		text := "scope: s\nname: n\netcd3: {host: 10.0.0.9}\nrestapi: {listen: 10.0.0.1:8008, " + auth + "}\n" +
-			"postgresql: {listen: 10.0.0.1:5432, data_dir: /data, authentication: {superuser: {username: a}, replication: {username: b}}}\n"
+			"postgresql: {listen: 10.0.0.1:5432, data_dir: /data, " +
+			"authentication: {superuser: {username: a}, replication: {username: b}}}\n"
 		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
@@ -55,9 +59,14 @@ func TestReloadKeepsCredentials(t *testing.T) {
 		t.Fatal(err)
 	}
 	live := newLiveConfig(from, cfg)
-	for _, auth := range []string{"authentication: {username: admin}", "authentication: {username: admin, password: [secret]}", "auth: admin"} {
+	for _, auth := range []string{
+		"authentication: {username: admin}",
+		"authentication: {username: admin, password: [secret]}",
+		"auth: admin",
+	} {
 		write(auth)
-		if _, _, _, _, err := live.reload(); err == nil || !strings.Contains(err.Error(), "restapi.auth") || live.cfg != cfg {
+		_, _, _, _, err := live.reload()
+		if err == nil || !strings.Contains(err.Error(), "restapi.auth") || live.cfg != cfg {
 			t.Errorf("%s: %v", auth, err)
 		}
 	}

@@ -11,18 +11,34 @@ import (
 	"github.com/tanist-ha/tanist/rest"
 )
 
-func given(t *testing.T) Config {
+func minimalConfig(t *testing.T) Config {
 	t.Helper()
 	return Config{Name: "a", Scope: "main", Host: "fd00::1", Store: memory.New(memory.Options{}).Backend()}
 }
 
-func TestWhatIsLeftOutIsFilledIn(t *testing.T) {
-	c, err := given(t).complete()
+func TestUnsetFieldsGetDefaults(t *testing.T) {
+	c, err := minimalConfig(t).withDefaults()
 	if err != nil {
 		t.Fatal(err)
 	}
-	got := []string{c.Server.Listen, c.Node.ConnURL, c.Node.APIURL, c.Postgres.Name, c.Postgres.Scope, c.Postgres.ListenAddresses, string(c.Node.BootstrapConfig)}
-	want := []string{"[fd00::1]:8008", "postgres://[fd00::1]:5432/postgres", "http://[fd00::1]:8008/patroni", "a", "main", "fd00::1", "{}"}
+	got := []string{
+		c.Server.Listen,
+		c.Node.ConnURL,
+		c.Node.APIURL,
+		c.Postgres.Name,
+		c.Postgres.Scope,
+		c.Postgres.ListenAddresses,
+		string(c.Node.BootstrapConfig),
+	}
+	want := []string{
+		"[fd00::1]:8008",
+		"postgres://[fd00::1]:5432/postgres",
+		"http://[fd00::1]:8008/patroni",
+		"a",
+		"main",
+		"fd00::1",
+		"{}",
+	}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("want -, got +:\n%s", diff)
 	}
@@ -30,31 +46,39 @@ func TestWhatIsLeftOutIsFilledIn(t *testing.T) {
 		t.Errorf("access rules, want -, got +:\n%s", diff)
 	}
 	if s, err := c.Node.Parse([]byte(`{"ttl":40}`)); err != nil || s.TTL.Seconds() != 40 {
-		t.Errorf("the dynamic configuration does not count: %v, %v", s.TTL, err)
+		t.Errorf("the dynamic configuration was not applied: %v, %v", s.TTL, err)
 	}
 }
 
-func TestWhatIsSetStays(t *testing.T) {
-	in := given(t)
+func TestSetFieldsAreKept(t *testing.T) {
+	in := minimalConfig(t)
 	in.Server = rest.ServerConfig{Listen: "*:443", TLS: rest.TLS{CertFile: "c.pem"}}
 	in.Postgres = instance.Config{Port: 5433, ListenAddresses: "*", Database: "app"}
 	in.Node.ConnURL = "postgres://db.example:6432/app"
-	c, err := in.complete()
+	c, err := in.withDefaults()
 	if err != nil {
 		t.Fatal(err)
 	}
 	got := []string{c.Server.Listen, c.Node.APIURL, c.Node.ConnURL, c.Postgres.ListenAddresses}
-	if diff := cmp.Diff([]string{"*:443", "https://[fd00::1]:443/patroni", "postgres://db.example:6432/app", "*"}, got); diff != "" {
+	want := []string{"*:443", "https://[fd00::1]:443/patroni", "postgres://db.example:6432/app", "*"}
+	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("want -, got +:\n%s", diff)
 	}
 }
 
-func TestAllThatIsMissingIsNamedAtOnce(t *testing.T) {
+func TestAllMissingFieldsAreReported(t *testing.T) {
 	_, err := New(t.Context(), Config{OwnServer: true, Server: rest.ServerConfig{Listen: "*:1"}})
 	if err == nil {
 		t.Fatal("no error")
 	}
-	for _, want := range []string{"Name is empty", "Scope is empty", "Host is empty", "Store is nil", "Node.APIURL is empty", "Server.Listen is set"} {
+	for _, want := range []string{
+		"Name is empty",
+		"Scope is empty",
+		"Host is empty",
+		"Store is nil",
+		"Node.APIURL is empty",
+		"Server.Listen is set",
+	} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("%q lacks %q", err, want)
 		}

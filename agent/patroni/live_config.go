@@ -10,19 +10,19 @@ import (
 // liveConfig is the local configuration as it was last read, merged on demand with the cluster's.
 // It is safe for concurrent use.
 type liveConfig struct {
-	from  config.Options
-	start *config.Config // what the agent was made of
+	from    config.Options
+	initial *config.Config // as it was at the start
 
-	mu   sync.Mutex
-	cfg  *config.Config
-	last []byte // the dynamic configuration that was merged last
+	mu          sync.Mutex
+	cfg         *config.Config
+	lastDynamic []byte // the dynamic configuration that was merged last
 }
 
 func newLiveConfig(from config.Options, cfg *config.Config) *liveConfig {
-	return &liveConfig{from: from, start: cfg, cfg: cfg}
+	return &liveConfig{from: from, initial: cfg, cfg: cfg}
 }
 
-func (l *liveConfig) now() *config.Config {
+func (l *liveConfig) current() *config.Config {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.cfg
@@ -34,12 +34,12 @@ func (l *liveConfig) Parse(raw []byte) (ha.Settings, error) {
 	defer l.mu.Unlock()
 	s, err := l.cfg.Dynamic(raw)
 	if err == nil {
-		l.last = raw
+		l.lastDynamic = raw
 	}
 	return s, err
 }
 
-// check says why a dynamic configuration cannot be used.
+// check validates a dynamic configuration.
 func (l *liveConfig) check(raw []byte) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -47,26 +47,28 @@ func (l *liveConfig) check(raw []byte) error {
 	return err
 }
 
-// reload reads the local configuration again and merges it with the dynamic one that is in force.
-// What is wrong with it leaves everything as it was. restart names all that is pending since the
-// start, also what an earlier reload has named.
-func (l *liveConfig) reload() (next *config.Config, s ha.Settings, restart []string, warnings []config.Warning, err error) {
+// reload rereads the local configuration and merges it with the current dynamic one. After an error
+// nothing has changed. restart lists all keys that need a restart of the agent, including those of
+// earlier reloads.
+func (l *liveConfig) reload() (
+	next *config.Config, s ha.Settings, restart []string, warnings []config.Warning, err error,
+) {
 	next, warnings, err = config.LoadAgent(l.from, config.Checks{Files: true})
 	if err != nil {
 		return nil, s, nil, warnings, err
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if s, err = next.Dynamic(l.last); err != nil {
+	if s, err = next.Dynamic(l.lastDynamic); err != nil {
 		return nil, s, nil, warnings, err
 	}
-	restart = l.start.RestartNeeded(next)
+	restart = l.initial.RestartNeeded(next)
 	l.cfg = next
 	return next, s, restart, warnings, nil
 }
 
-// usableCache is the cache of the dynamic configuration, without values that can no longer be used:
-// those must not keep an agent from starting.
+// usableCache is the cache of the dynamic configuration. It ignores content that is no longer
+// valid, which must not keep an agent from starting.
 type usableCache struct {
 	*config.Cache
 	cfg *config.Config
