@@ -1,5 +1,5 @@
-// Package examples has programs to begin from, each in a folder of its own. They are run by tests,
-// and the pages in docs show their text.
+// Package examples has programs to start from, each in its own folder. Tests run them, and
+// docs/embedding.md quotes their source.
 package examples
 
 import (
@@ -10,10 +10,10 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "write the text of the examples into the pages")
+var update = flag.Bool("update", false, "copy the source of the examples into the page")
 
-// shown is a block of code that a comment before it says the file of.
-var shown = regexp.MustCompile("(?s)(<!-- (examples/[^ ]+\\.go) -->\n```go\n)(.*?)(```\n)")
+// quotedFile matches a code block that follows an HTML comment with the name of its source file.
+var quotedFile = regexp.MustCompile("(?s)(<!-- (examples/[^ ]+\\.go) -->\n```go\n)(.*?)(```\n)")
 
 func TestPagesShowTheExamples(t *testing.T) {
 	const page = "../docs/embedding.md"
@@ -22,9 +22,9 @@ func TestPagesShowTheExamples(t *testing.T) {
 		t.Fatal(err)
 	}
 	blocks := 0
-	want := shown.ReplaceAllStringFunc(string(raw), func(block string) string {
+	want := quotedFile.ReplaceAllStringFunc(string(raw), func(block string) string {
 		blocks++
-		m := shown.FindStringSubmatch(block)
+		m := quotedFile.FindStringSubmatch(block)
 		code, err := os.ReadFile("../" + m[2])
 		if err != nil {
 			t.Fatal(err)
@@ -38,7 +38,7 @@ func TestPagesShowTheExamples(t *testing.T) {
 		return
 	}
 	if !*update {
-		t.Fatalf("%s shows other code than the examples have: go test ./examples -update", page)
+		t.Fatalf("the code in %s is out of date: run go test ./examples -update", page)
 	}
 	if err := os.WriteFile(page, []byte(want), 0o644); err != nil {
 		t.Fatal(err)

@@ -21,14 +21,14 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	if os.Getenv("ETCD") != "" { // started by the test: this is the example
+	if os.Getenv("ETCD") != "" { // the test has started this process as the example
 		main()
 		return
 	}
 	pgtest.Guard(m, func(m *testing.M) { os.Exit(m.Run()) })
 }
 
-// freeHost is an address of this machine at which nobody uses the ports of the defaults.
+// freeHost returns a loopback address on which the default ports are free.
 func freeHost(t *testing.T) string {
 	t.Helper()
 	for range 100 {
@@ -54,7 +54,7 @@ func TestExample(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	cluster := dcs.NewClient(store, dcs.Options{Scope: "main"})
-	// the default belongs to the user postgres
+	// The default socket directory belongs to the user postgres.
 	sockets := fmt.Sprintf(`{"postgresql":{"parameters":{"unix_socket_directories":%q}}}`, os.TempDir())
 	if err := cluster.PutConfig(ctx, 0, []byte(sockets)); err != nil {
 		t.Fatal(err)
@@ -62,30 +62,37 @@ func TestExample(t *testing.T) {
 
 	host, data := freeHost(t), filepath.Join(t.TempDir(), "data")
 	agent := exec.CommandContext(ctx, os.Args[0])
-	agent.Env = append(os.Environ(), "NAME=a", "HOST="+host, "PGDATA="+data, "PGPASSWORD=secret", "ETCD="+endpoint, "PATH="+bin+":"+os.Getenv("PATH"))
-	said := &strings.Builder{}
-	agent.Stderr = said
+	agent.Env = append(os.Environ(),
+		"NAME=a",
+		"HOST="+host,
+		"PGDATA="+data,
+		"PGPASSWORD=secret",
+		"ETCD="+endpoint,
+		"PATH="+bin+":"+os.Getenv("PATH"),
+	)
+	stderr := &strings.Builder{}
+	agent.Stderr = stderr
 	if err := agent.Start(); err != nil {
 		t.Fatal(err)
 	}
-	leads := false
-	for now := range cluster.Watch(ctx) {
-		for _, m := range now.Members {
-			leads = leads || m.Data.State == dcs.StateRunning && m.Data.Role == dcs.RolePrimary
+	isPrimary := false
+	for update := range cluster.Watch(ctx) {
+		for _, m := range update.Members {
+			isPrimary = isPrimary || m.Data.State == dcs.StateRunning && m.Data.Role == dcs.RolePrimary
 		}
-		if leads {
+		if isPrimary {
 			break
 		}
 	}
 	resp, err := http.Get("http://" + host + ":8008/primary")
 	if err != nil || resp.StatusCode != http.StatusOK {
-		t.Errorf("%+v, %v", resp, err)
+		t.Errorf("GET /primary: %+v, %v", resp, err)
 	}
 	_ = agent.Process.Signal(syscall.SIGTERM)
-	if err := agent.Wait(); err != nil || !leads {
-		t.Errorf("leads %t, %v\n%s", leads, err, said)
+	if err := agent.Wait(); err != nil || !isPrimary {
+		t.Errorf("became primary: %t, exit: %v\n%s", isPrimary, err, stderr)
 	}
 	if _, err := os.Stat(filepath.Join(data, "postmaster.pid")); err == nil {
-		t.Error("PostgreSQL runs on after the orderly end of its agent")
+		t.Error("PostgreSQL is still running after a clean shutdown of its agent")
 	}
 }

@@ -19,24 +19,53 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	if os.Getenv("ETCD") != "" { // started by the test: this is the example
+	if os.Getenv("ETCD") != "" { // the test has started this process as the example
 		main()
 		return
 	}
 	pgtest.Main(m)
 }
 
-// lead makes member the leader of a cluster whose members do what they are asked at api.
-func lead(t *testing.T, store dcs.Backend, scope, member, api string) {
+// setLeader writes a cluster of the members a and b, which both have their REST API at api.
+func setLeader(t *testing.T, store dcs.Backend, scope, member, api string) {
 	t.Helper()
 	prefix := dcs.Prefix("", scope)
 	tx := dcs.Txn{Do: []dcs.Write{{Key: prefix + "leader", Value: []byte(member)}}}
 	for _, name := range []string{"a", "b"} {
-		tx.Do = append(tx.Do, dcs.Write{Key: prefix + "members/" + name, Value: fmt.Appendf(nil, `{"api_url":%q}`, api)})
+		tx.Do = append(tx.Do, dcs.Write{
+			Key:   prefix + "members/" + name,
+			Value: fmt.Appendf(nil, `{"api_url":%q}`, api),
+		})
 	}
 	if _, err := store.Apply(t.Context(), tx); err != nil {
 		t.Fatal(err)
 	}
+}
+
+// startCluster fakes a cluster that a leads. Its switchover waits until all of the channels are
+// closed. Then it succeeds, unless refuse is set.
+func startCluster(t *testing.T, store dcs.Backend, scope string, refuse bool, waitFor ...chan struct{}) {
+	t.Helper()
+	var api *httptest.Server
+	api = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method != http.MethodPost || r.URL.Path != "/switchover" {
+			t.Errorf("unexpected request: %s %s", r.Method, r.URL)
+		}
+		for _, c := range waitFor {
+			select {
+			case <-c:
+			case <-r.Context().Done():
+			}
+		}
+		if refuse {
+			http.Error(w, "no standby is ready", http.StatusPreconditionFailed)
+			return
+		}
+		setLeader(t, store, scope, "b", api.URL+"/patroni")
+		fmt.Fprint(w, `Successfully switched over to "b"`)
+	}))
+	t.Cleanup(api.Close)
+	setLeader(t, store, scope, "a", api.URL+"/patroni")
 }
 
 func TestExample(t *testing.T) {
@@ -46,34 +75,13 @@ func TestExample(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer store.Close()
-	told := map[string]chan struct{}{} // closed when the program has said it
+	logged := map[string]chan struct{}{} // each is closed when the program has logged that line
 	for _, line := range []string{"one is led by a", "one is led by b", "two is led by b"} {
-		told[line] = make(chan struct{})
+		logged[line] = make(chan struct{})
 	}
-	// what a cluster's answer waits for
-	before := map[string][]string{"one": {"one is led by a"}, "three": {"one is led by b", "two is led by b"}}
-	for _, scope := range []string{"one", "two", "three"} {
-		var api *httptest.Server
-		api = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if r.Method+r.URL.Path != "POST/switchover" {
-				t.Errorf("%s %s", r.Method, r.URL)
-			}
-			for _, line := range before[scope] {
-				select {
-				case <-told[line]:
-				case <-r.Context().Done():
-				}
-			}
-			if scope == "three" {
-				http.Error(w, "no standby is ready", http.StatusPreconditionFailed)
-				return
-			}
-			lead(t, store, scope, "b", api.URL+"/patroni")
-			fmt.Fprint(w, "Successfully switched over to \"b\"")
-		}))
-		defer api.Close()
-		lead(t, store, scope, "a", api.URL+"/patroni")
-	}
+	startCluster(t, store, "one", false, logged["one is led by a"])
+	startCluster(t, store, "two", false)
+	startCluster(t, store, "three", true, logged["one is led by b"], logged["two is led by b"])
 
 	program := exec.CommandContext(t.Context(), os.Args[0], "one", "two", "three")
 	program.Env = append(os.Environ(), "ETCD="+endpoint)
@@ -84,18 +92,22 @@ func TestExample(t *testing.T) {
 	if err := program.Start(); err != nil {
 		t.Fatal(err)
 	}
-	var said []string
+	timestamp := regexp.MustCompile(`^\S+ \S+ `)
+	var lines []string
 	for s := bufio.NewScanner(out); s.Scan(); {
-		line := regexp.MustCompile(`^\S+ \S+ `).ReplaceAllString(s.Text(), "")
-		if seen := told[line]; seen != nil && !slices.Contains(said, line) {
-			close(seen)
+		line := timestamp.ReplaceAllString(s.Text(), "")
+		if c := logged[line]; c != nil && !slices.Contains(lines, line) {
+			close(c)
 		}
-		said = append(said, line)
+		lines = append(lines, line)
 	}
 	if err := program.Wait(); err == nil {
-		t.Error("a refusal does not end the program")
+		t.Error("the program did not fail after a refusal")
 	}
-	if !slices.Contains(said, `one Successfully switched over to "b"`) || !strings.Contains(said[len(said)-1], "412: no standby is ready") {
-		t.Errorf("%q", said)
+	if !slices.Contains(lines, `one Successfully switched over to "b"`) {
+		t.Fatalf("the switchover was not logged: %q", lines)
+	}
+	if !strings.Contains(lines[len(lines)-1], "412: no standby is ready") {
+		t.Errorf("the last line is not the refusal: %q", lines)
 	}
 }

@@ -1,10 +1,10 @@
-// Custombackend shows two nodes that agree through a third-party store: package pgstore, which
-// keeps a cluster's keys in a PostgreSQL server. How to write a store of your own is described in
-// the documentation of that package.
+// Custombackend runs a leader election on a third-party store: package pgstore, which keeps a
+// cluster's keys in a PostgreSQL server. That package's documentation explains how to write a store
+// of your own.
 //
 //	go run ./examples/custombackend 'postgres://user@host/database'
 //
-// Node a leads, dies without notice, and node b takes over when a's session has ended.
+// Node a leads and then crashes. Node b takes over when a's session has expired.
 package main
 
 import (
@@ -19,7 +19,7 @@ import (
 	"github.com/tanist-ha/tanist/examples/custombackend/pgstore"
 )
 
-// ttl is short, so that nobody has to wait for long: a cluster's is 20 to 30 s.
+// ttl is short to keep the example quick. A real cluster uses 20 to 30 s.
 const ttl = 2 * time.Second
 
 func main() {
@@ -33,80 +33,103 @@ func main() {
 	}
 }
 
+// election is a request for the leader key. It skips the check that the cluster was bootstrapped.
+var election = dcs.Acquire{Expect: dcs.Expect{IgnoreInitialize: true}}
+
 func run(ctx context.Context, dsn, scope string, out io.Writer) error {
-	a, closeA, err := node(ctx, dsn, scope, "a")
+	b, storeB, err := connect(ctx, dsn, scope, "b")
 	if err != nil {
 		return err
 	}
-	b, closeB, err := node(ctx, dsn, scope, "b")
+	defer storeB.Close()
+	defer b.Close(ctx)
+
+	requested, err := leadAndCrash(ctx, dsn, scope, b, out)
 	if err != nil {
-		closeA()
 		return err
 	}
-	defer closeB()
-	race := dcs.Acquire{Expect: dcs.Expect{IgnoreInitialize: true}}
-	sent := time.Now() // authority is counted from before the request
-	if _, err := a.Acquire(ctx, race); err != nil {
-		closeA()
-		return err
-	}
-	fmt.Fprintln(out, "a leads")
-	if _, err := b.Acquire(ctx, race); !errors.Is(err, dcs.ErrConflict) {
-		closeA()
-		return fmt.Errorf("two leaders: %v", err)
-	}
-	fmt.Fprintln(out, "b is refused")
-	closeA() // and its session is left to end
-	return takeOver(ctx, b, race, sent, out)
+	return takeOver(ctx, b, requested, out)
 }
 
-// node is one node's client, and what ends it as a crash would: without a word to the store.
-func node(ctx context.Context, dsn, scope, name string) (*dcs.Client, func(), error) {
+// connect opens a node's connection to the store, and starts its session.
+func connect(ctx context.Context, dsn, scope, name string) (*dcs.Client, *pgstore.Backend, error) {
 	store, err := pgstore.Open(ctx, dsn)
 	if err != nil {
-		return nil, nil, err
+		return nil, nil, fmt.Errorf("connect %s: %w", name, err)
 	}
-	c := dcs.NewClient(store, dcs.Options{Scope: scope, Name: name})
-	if _, err := c.KeepAlive(ctx, dcs.KeepAlive{TTL: ttl}); err != nil {
-		_ = store.Close()
-		return nil, nil, err
+	client := dcs.NewClient(store, dcs.Options{Scope: scope, Name: name})
+	if _, err := client.KeepAlive(ctx, dcs.KeepAlive{TTL: ttl}); err != nil {
+		return nil, nil, errors.Join(fmt.Errorf("start the session of %s: %w", name, err), store.Close())
 	}
-	return c, func() { _ = store.Close() }, nil
+	return client, store, nil
 }
 
-// takeOver waits for hints, and keeps its own session alive meanwhile; what it decides on is always
-// read.
-func takeOver(ctx context.Context, c *dcs.Client, race dcs.Acquire, sent time.Time, out io.Writer) error {
-	hints, beat := c.Hints(), time.NewTicker(ttl/4)
-	defer beat.Stop()
-	defer c.Close(ctx)
+// leadAndCrash lets a take the leader key, and checks that b cannot. It returns the time of a's
+// request: authority is counted from before the request, not from the response.
+func leadAndCrash(ctx context.Context, dsn, scope string, b *dcs.Client, out io.Writer) (time.Time, error) {
+	a, store, err := connect(ctx, dsn, scope, "a")
+	if err != nil {
+		return time.Time{}, err
+	}
+	defer store.Close() // without a.Close, the session is left to expire, as after a crash
+
+	requested := time.Now()
+	if _, err := a.Acquire(ctx, election); err != nil {
+		return time.Time{}, fmt.Errorf("acquire the leader key for a: %w", err)
+	}
+	fmt.Fprintln(out, "a leads")
+	if _, err := b.Acquire(ctx, election); !errors.Is(err, dcs.ErrConflict) {
+		return time.Time{}, fmt.Errorf("b should get a conflict, but got: %v", err)
+	}
+	fmt.Fprintln(out, "b is refused")
+	return requested, nil
+}
+
+// takeOver lets b take the leader key when it is free. requested is when a asked for the key.
+func takeOver(ctx context.Context, b *dcs.Client, requested time.Time, out io.Writer) error {
+	for {
+		if err := waitForNoLeader(ctx, b); err != nil {
+			return err
+		}
+		if elapsed := time.Since(requested); elapsed < ttl {
+			return fmt.Errorf("a's session expired after only %s", elapsed)
+		}
+		fmt.Fprintln(out, "a's session has expired after its full ttl")
+
+		held, err := b.Acquire(ctx, election)
+		if errors.Is(err, dcs.ErrConflict) || errors.Is(err, dcs.ErrUnknown) {
+			continue // read the store again before the next attempt
+		}
+		if err != nil {
+			return fmt.Errorf("acquire the leader key for b: %w", err)
+		}
+		fmt.Fprintln(out, "b leads for", held.TTL)
+		return nil
+	}
+}
+
+// waitForNoLeader keeps the client's session alive until the leader key is gone. A hint only says
+// that something may have changed, so each one is followed by a read.
+func waitForNoLeader(ctx context.Context, client *dcs.Client) error {
+	heartbeat := time.NewTicker(ttl / 4)
+	defer heartbeat.Stop()
+	hints := client.Hints()
 	for {
 		select {
 		case <-hints:
-		case <-beat.C:
-			if _, err := c.KeepAlive(ctx, dcs.KeepAlive{TTL: ttl}); err != nil {
-				return err
+		case <-heartbeat.C:
+			if _, err := client.KeepAlive(ctx, dcs.KeepAlive{TTL: ttl}); err != nil {
+				return fmt.Errorf("keep the session alive: %w", err)
 			}
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
-		cluster, err := c.Load(ctx)
+		cluster, err := client.Load(ctx)
 		if err != nil {
-			return err
+			return fmt.Errorf("read the cluster: %w", err)
 		}
-		if cluster.Leader != nil {
-			continue
-		}
-		if time.Since(sent) < ttl {
-			return fmt.Errorf("a's session ended after %s", time.Since(sent))
-		}
-		fmt.Fprintln(out, "a's session has ended, not before its time")
-		switch held, err := c.Acquire(ctx, race); {
-		case err == nil:
-			fmt.Fprintln(out, "b leads, for", held.TTL, "from before it asked")
+		if cluster.Leader == nil {
 			return nil
-		case !errors.Is(err, dcs.ErrConflict) && !errors.Is(err, dcs.ErrUnknown):
-			return err
 		}
 	}
 }

@@ -26,11 +26,16 @@ func TestStory(t *testing.T) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	var out bytes.Buffer
-	if err := run(ctx, fmt.Sprintf("postgres://postgres@127.0.0.1:%d/postgres?sslmode=disable", c.Port), "main", &out); err != nil {
+	dsn := fmt.Sprintf("postgres://postgres@127.0.0.1:%d/postgres?sslmode=disable", c.Port)
+	if err := run(ctx, dsn, "main", &out); err != nil {
 		t.Fatalf("%v\n%s", err, &out)
 	}
-	const want = "a leads\nb is refused\na's session has ended, not before its time\nb leads, for 2s from before it asked\n"
+	const want = `a leads
+b is refused
+a's session has expired after its full ttl
+b leads for 2s
+`
 	if out.String() != want {
-		t.Fatalf("told\n%s\nwant\n%s", &out, want)
+		t.Fatalf("got\n%s\nwant\n%s", &out, want)
 	}
 }

@@ -1,5 +1,5 @@
-// Package ownrule has a rule that the standard ones lack: members of one region lead where they
-// can. Tags say where a member is.
+// Package ownrule adds a custom rule to the standard ones: in a failover, the members of one region
+// are preferred. The tag "region" says where a member is.
 package ownrule
 
 import (
@@ -8,20 +8,28 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 )
 
-// patience is how much longer a failover may take so that the right region leads.
-const patience = 5 * time.Second
+// headStart is how long the other members wait for one in the preferred region to take over.
+const headStart = 5 * time.Second
 
-// PreferRegion returns the standard rules and one more, for agent.Config.Node.Rules.
+// PreferRegion returns the standard rules plus the custom one, for agent.Config.Node.Rules.
 func PreferRegion(region string) (*ha.Rulebook, error) {
-	return ha.StandardRules().Insert(ha.Before("vacant.acquire"), ha.Rule{ID: "own.region", Check: func(_ time.Time, v *ha.View) ha.Verdict {
-		if v.Settings.Tags.All["region"] == region {
-			return ha.Pass("this member is in " + region)
+	rule := ha.Rule{
+		ID:    "own.region",
+		Check: func(_ time.Time, v *ha.View) ha.Verdict { return waitForRegion(v, region) },
+	}
+	return ha.StandardRules().Insert(ha.Before("vacant.acquire"), rule)
+}
+
+// waitForRegion delays this member's attempt to take the leader key if another one should go first.
+func waitForRegion(v *ha.View, region string) ha.Verdict {
+	if v.Settings.Tags.All["region"] == region {
+		return ha.Pass("this member is in " + region)
+	}
+	for _, m := range v.Store.Cluster.Members {
+		isFormerLeader := m.Name == v.Vacancy.LastName
+		if m.Data.Tags["region"] == region && !isFormerLeader {
+			return ha.Wait(m.Name+" is in "+region+" and goes first", v.Vacancy.Since.Add(headStart))
 		}
-		for _, m := range v.Store.Cluster.Members {
-			if m.Data.Tags["region"] == region && m.Name != v.Vacancy.LastName {
-				return ha.Wait(m.Name+" is in "+region+" and goes first", v.Vacancy.Since.Add(patience))
-			}
-		}
-		return ha.Pass("no other member is in " + region)
-	}})
+	}
+	return ha.Pass("no other member is in " + region)
 }

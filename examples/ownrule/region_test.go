@@ -1,6 +1,7 @@
 package ownrule
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -8,7 +9,7 @@ import (
 	"github.com/tanist-ha/tanist/ha/hatest"
 )
 
-// play tells a simulated cluster what happens, and returns what followed the last line.
+// play runs commands on a simulated cluster, and returns the output of the last one.
 func play(t *testing.T, rules *ha.Rulebook, lines ...string) (out string) {
 	t.Helper()
 	story := hatest.NewStory(hatest.Options{Nodes: 3, Rules: rules})
@@ -27,11 +28,19 @@ func TestPreferRegion(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	begin := []string{"tag b region busan", "tag c region seoul", "start a", "advance 10s", "start b", "start c", "advance 30s"}
+	setup := []string{
+		"tag b region busan",
+		"tag c region seoul",
+		"start a",
+		"advance 10s",
+		"start b",
+		"start c",
+		"advance 30s",
+	}
 	for _, c := range []struct {
 		name   string
 		rules  *ha.Rulebook
-		then   []string
+		faults []string
 		leader string
 	}{
 		{"without the rule", nil, []string{"kill host a"}, "b"},
@@ -39,7 +48,7 @@ func TestPreferRegion(t *testing.T) {
 		{"the region is down, too", seoul, []string{"kill host c", "kill host a"}, "b"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			lines := append(append(begin[:len(begin):len(begin)], c.then...), "advance 60s", "status")
+			lines := slices.Concat(setup, c.faults, []string{"advance 60s", "status"})
 			if out := play(t, c.rules, lines...); !strings.HasPrefix(out, "leader key: "+c.leader+"\n") {
 				t.Errorf("%s should lead:\n%s", c.leader, out)
 			}

@@ -18,7 +18,7 @@ func TestMain(m *testing.M) {
 	pgtest.Guard(m, func(m *testing.M) { goleak.VerifyTestMain(m) })
 }
 
-// TestConformance holds this store to the contract: this is all that a new backend's test needs.
+// TestConformance checks the contract of dcs.Backend. A new backend needs no other test.
 func TestConformance(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts PostgreSQL and waits for sessions to end")
@@ -35,7 +35,7 @@ func TestConformance(t *testing.T) {
 	})
 }
 
-// TestLayout holds the keys of a cluster to Patroni's: names and values pass through this store
+// TestLayout checks that a cluster's keys match Patroni's: names and values pass through this store
 // unchanged.
 func TestLayout(t *testing.T) {
 	if testing.Short() {

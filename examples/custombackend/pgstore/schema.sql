@@ -1,15 +1,16 @@
--- What the store is, in the order in which a request meets it. It may be run again and again, by any number of agents at once.
+-- The schema of the store. It is idempotent, and several agents may run it at once.
 select pg_advisory_xact_lock(hashtext('tanist.dcs'));
 
--- One row, which every change locks first: changes happen one after the other, and are numbered.
+-- One row, which every change locks first: changes are serialized and numbered.
 create table if not exists dcs_store (
 	one     bool   primary key default true check (one),
-	id      text   not null default gen_random_uuid()::text, -- another value: another store
+	id      text   not null default gen_random_uuid()::text, -- the identity of this store
 	version bigint not null default 0
 );
 insert into dcs_store default values on conflict do nothing;
 
--- A session lives until its row is deleted, and nobody deletes it before "ends" (by this server's clock, and no agent's).
+-- A session is alive until its row is deleted. It does not expire before "ends", which is a time
+-- on this server's clock.
 create table if not exists dcs_session (
 	id   uuid        primary key default gen_random_uuid(),
 	ttl  interval    not null,
@@ -19,11 +20,11 @@ create table if not exists dcs_key (
 	key     text   collate "C" primary key,
 	value   bytea  not null,
 	version bigint not null, -- of the last write
-	created bigint not null, -- of the first one since the key was absent: no two lives of a key have the same
+	created bigint not null, -- of the write that created the key; new after each deletion
 	session uuid   references dcs_session
 );
 
--- Ends the sessions that are overdue, or one, with their keys.
+-- Deletes the expired sessions and the given one, with their keys.
 create or replace function dcs_end(which uuid default null) returns void language plpgsql as $$
 declare
 	gone text;
@@ -40,7 +41,7 @@ begin
 	end loop;
 end $$;
 
--- Ends the request, and with it its transaction, unless ok.
+-- Aborts the request and its transaction unless ok is true.
 create or replace function dcs_require(ok bool, code text) returns void language plpgsql as $$
 begin
 	if ok is not true then

@@ -16,7 +16,7 @@ type Session struct {
 	backend *Backend
 	id      string
 	ttl     time.Duration
-	store   string // identity of the store that granted it
+	storeID string // identity of the store that granted it
 }
 
 var _ dcs.Session = (*Session)(nil)
@@ -25,8 +25,10 @@ var _ dcs.Session = (*Session)(nil)
 func (b *Backend) OpenSession(ctx context.Context, ttl time.Duration) (dcs.Session, error) {
 	x := &Session{backend: b, ttl: ttl}
 	err := b.request(ctx, "open a session", func(ctx context.Context, c *pgx.Conn) error {
-		return c.QueryRow(ctx, `insert into dcs_session (ttl, ends) values ($1::interval, clock_timestamp() + $1::interval)
-			returning id::text, (select id from dcs_store)`, ttl).Scan(&x.id, &x.store)
+		const insert = `
+			insert into dcs_session (ttl, ends) values ($1::interval, clock_timestamp() + $1::interval)
+			returning id::text, (select id from dcs_store)`
+		return c.QueryRow(ctx, insert, ttl).Scan(&x.id, &x.storeID)
 	})
 	if err != nil {
 		return nil, err
@@ -34,17 +36,19 @@ func (b *Backend) OpenSession(ctx context.Context, ttl time.Duration) (dcs.Sessi
 	return x, nil
 }
 
-// ID is a random number: no session of another store has it.
+// ID is random, so no session of another store has the same one.
 func (x *Session) ID() string { return x.id }
 
-// TTL is what was asked for.
+// TTL is the duration that was requested.
 func (x *Session) TTL() time.Duration { return x.ttl }
 
-// KeepAlive restarts the TTL, on the server's clock, which is after the moment of the call.
+// KeepAlive restarts the TTL. The server counts it from a moment after the start of the call.
 func (x *Session) KeepAlive(ctx context.Context) (v dcs.Version, err error) {
 	err = x.backend.request(ctx, "keep the session alive", func(ctx context.Context, c *pgx.Conn) error {
-		err := c.QueryRow(ctx, `update dcs_session set ends = clock_timestamp() + ttl where id = $1::uuid
-			returning (select version from dcs_store)`, x.id).Scan(&v)
+		const renew = `
+			update dcs_session set ends = clock_timestamp() + ttl where id = $1::uuid
+			returning (select version from dcs_store)`
+		err := c.QueryRow(ctx, renew, x.id).Scan(&v)
 		if errors.Is(err, pgx.ErrNoRows) {
 			return fmt.Errorf("no row: %w", dcs.ErrSessionLost)
 		}
@@ -53,7 +57,7 @@ func (x *Session) KeepAlive(ctx context.Context) (v dcs.Version, err error) {
 	return v, err
 }
 
-// Confirm does both in one transaction.
+// Confirm renews the session and applies tx, in one transaction.
 func (x *Session) Confirm(ctx context.Context, tx dcs.Txn) (dcs.Applied, error) {
 	return x.backend.apply(ctx, x, tx)
 }
@@ -66,8 +70,8 @@ func (x *Session) Close(ctx context.Context) error {
 	})
 }
 
-// require queues the condition that the session lives, in the store that granted it.
-func (x *Session) require(batch *pgx.Batch) {
-	batch.Queue("select dcs_require(id = $1, $2) from dcs_store", x.store, anotherStore)
-	batch.Queue("select dcs_require(exists (select from dcs_session where id = $1::uuid), $2)", x.id, sessionLost)
+// queueAliveCheck adds the condition that the session is alive, in the store that granted it.
+func (x *Session) queueAliveCheck(batch *pgx.Batch) {
+	batch.Queue("select dcs_require(id = $1, $2) from dcs_store", x.storeID, codeOtherStore)
+	batch.Queue("select dcs_require(exists (select from dcs_session where id = $1::uuid), $2)", x.id, codeSessionLost)
 }
