@@ -1,6 +1,8 @@
 package ha
 
 import (
+	"time"
+
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/internal/rules"
 )
@@ -8,8 +10,12 @@ import (
 // LeftOut is for tests.
 var LeftOut = rules.LeftOut
 
-// Trouble reports whether a decision is logged as a warning.
-func Trouble(v *View, r Reason) bool { return rules.Trouble(v.state(), r) }
+// DecidesFailure reports whether the standard rules' decision is logged as a warning.
+func DecidesFailure(now time.Time, v *View) bool {
+	scratch := *v.state()
+	_, isFailure := StandardRules().decide(now, &scratch, nil)
+	return isFailure
+}
 
 // Member is the member key of a node whose server runs.
 func Member(v *View) dcs.MemberData { return rules.MemberAs(v.state(), dcs.StateRunning) }

@@ -82,17 +82,18 @@ func (m *Machine) Step(now time.Time, e Event) (requests []Request, next time.Ti
 			return requests, time.Time{}
 		}
 		m.asked = m.view
-		m.last = m.rules.decide(now, &m.asked, m.last.Trace)
+		var isFailure bool
+		m.last, isFailure = m.rules.decide(now, &m.asked, m.last.Trace)
 		m.counts[m.last.Reason.Rule]++
 		m.chain = append(m.chain, m.last.Reason.Rule)
 		if len(m.last.Do) == 0 {
 			if !askedJustNow(&m.view) {
-				m.remember(now)
+				m.remember(now, isFailure)
 			}
 			return requests, m.last.Next
 		}
 		if weighty(m.last.Do) || rules.ChangesSync(&m.view, m.last.Do) {
-			m.remember(now)
+			m.remember(now, isFailure)
 		}
 		for _, a := range m.last.Do {
 			if r, ok := m.begin(now, a); ok {
@@ -164,7 +165,7 @@ func weighty(do []Action) bool {
 }
 
 // remember keeps a decision in the history if it is another than the last one there.
-func (m *Machine) remember(now time.Time) {
+func (m *Machine) remember(now time.Time, isFailure bool) {
 	r := m.last.Reason
 	if n := len(m.history); n > 0 && m.history[n-1].Rule == r.Rule && m.history[n-1].Sentence == r.Text {
 		return
@@ -175,7 +176,7 @@ func (m *Machine) remember(now time.Time) {
 	}
 	clears := slices.ContainsFunc(m.last.Do, func(a Action) bool { _, ok := a.(ClearFailover); return ok })
 	m.history = append(m.history,
-		HistoryItem{At: now, Rule: r.Rule, Sentence: r.Text, Trouble: rules.Trouble(&m.view, r), ClearsRequest: clears})
+		HistoryItem{At: now, Rule: r.Rule, Sentence: r.Text, Trouble: isFailure, ClearsRequest: clears})
 }
 
 // maxHistory bounds the list of changed decisions.

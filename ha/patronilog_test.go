@@ -17,7 +17,7 @@ import (
 func TestRulesSayPatroniLines(t *testing.T) {
 	var sentences []string
 	eachSituation(t, func(_ *testing.T, d *datadriven.TestData, s *hatest.Situation) string {
-		if reason := ha.Decide(s.Now, &s.View).Reason; !ha.Trouble(&s.View, reason) {
+		if reason := ha.Decide(s.Now, &s.View).Reason; !ha.DecidesFailure(s.Now, &s.View) {
 			sentences = append(sentences, reason.Text)
 		}
 		return d.Expected
@@ -60,7 +60,7 @@ func TestPatroniLinesOfAChange(t *testing.T) {
 	for name, tt := range map[string]struct {
 		before, after string
 		rule          ha.RuleID // that has decided before
-		gaveUp, want  string
+		want          string
 	}{
 		"nothing changes": {before: underB, after: underB},
 		"the key is gone": {before: underB, after: "local standby\nleader none", want: "INFO Lock owner: None; I am a\n"},
@@ -75,9 +75,9 @@ func TestPatroniLinesOfAChange(t *testing.T) {
 		"a primary gets the key": {before: "local primary\nleader none", after: "local primary\nlease held",
 			want: "INFO Lock owner: a; I am a\nINFO acquired session lock as a leader\n"},
 		"a primary without the key": {before: underB, after: underB + "task stop why demote",
-			gaveUp: "demoting self because I do not have the lock and my server is writable",
-			want:   "INFO demoting self because I do not have the lock and I was a leader\n"},
-		"a lost key": {before: underB, after: underB + "last stop why demote at -1s", gaveUp: "lost the leader key: why",
+			rule: "authority.none",
+			want: "INFO demoting self because I do not have the lock and I was a leader\n"},
+		"a lost key": {before: underB, after: underB + "last stop why demote at -1s", rule: "authority.lost",
 			want: "INFO demoted self because failed to update leader lock in DCS\n"},
 		"one failed request": {before: underB, after: underB + "store failed -1s problem timeout"},
 		"an outage": {before: underB, after: underB + "store failed -20s problem timeout",
@@ -90,7 +90,7 @@ func TestPatroniLinesOfAChange(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				s.View.GaveUp, s.View.Store.Refused = tt.gaveUp, s.Now
+				s.View.Store.Refused = s.Now
 				return &s.View
 			}
 			step(view(tt.before))

@@ -83,12 +83,13 @@ func Decide(now time.Time, v *View) Decision { return StandardRules().Decide(now
 // answer otherwise, only because time has passed.
 func (b *Rulebook) Decide(now time.Time, v *View) Decision {
 	asked := *v.state()
-	return b.decide(now, &asked, nil)
+	d, _ := b.decide(now, &asked, nil)
+	return d
 }
 
 // decide is Decide over a view of its own, in which it notes when to look again. It overwrites
-// trace, if one is given.
-func (b *Rulebook) decide(now time.Time, v *state.View, trace []Skipped) Decision {
+// trace, if one is given. isFailure is true if the decision reports a failure.
+func (b *Rulebook) decide(now time.Time, v *state.View, trace []Skipped) (_ Decision, isFailure bool) {
 	v.Now, v.Due = now, now.Add(v.Settings.LoopWait)
 	trace = slices.Grow(trace[:0], 72)
 	clusterPaused, memberPaused := v.IsPaused(), rules.MemberPaused(v)
@@ -118,10 +119,11 @@ func (b *Rulebook) decide(now time.Time, v *state.View, trace []Skipped) Decisio
 				trace = append(trace, Skipped{r.ID, d.Text})
 				continue
 			}
-			return Decision{Reason: Reason{Rule: r.ID, Text: prefix + d.Text}, Do: d.Do, Next: v.Due, Until: d.Until, Trace: trace}
+			reason := Reason{Rule: r.ID, Text: prefix + d.Text}
+			return Decision{Reason: reason, Do: d.Do, Next: v.Due, Until: d.Until, Trace: trace}, rules.IsFailure(d)
 		}
 	}
-	return Decision{Reason: Reason{Rule: "none", Text: "no rule applies"}, Next: v.Due, Trace: trace}
+	return Decision{Reason: Reason{Rule: "none", Text: "no rule applies"}, Next: v.Due, Trace: trace}, false
 }
 
 // IDs lists the rules in order.

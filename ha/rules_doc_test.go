@@ -145,8 +145,9 @@ func (s *source) ruleList(d *ast.GenDecl, file string) {
 			}
 			id, _ := strconv.Unquote(row.Elts[0].(*ast.BasicLit).Value)
 			check := row.Elts[1]
-			if call, ok := check.(*ast.CallExpr); ok { // beside(lane, check)
-				check = call.Args[1]
+			// Unwrap beside(lane, check) and reportsFailure(check).
+			for call, ok := check.(*ast.CallExpr); ok; call, ok = check.(*ast.CallExpr) {
+				check = call.Args[len(call.Args)-1]
 			}
 			s.check[id], s.file[id] = check.(*ast.Ident).Name, file
 			if i == 0 {

@@ -80,7 +80,7 @@ func TestFailuresAreWarnings(t *testing.T) {
 	eachSituation(t, func(t *testing.T, d *datadriven.TestData, s *hatest.Situation) string {
 		reason := ha.Decide(s.Now, &s.View).Reason
 		if want := failure.MatchString(reason.Text); want || normal.MatchString(reason.Text) {
-			if seen[want]++; ha.Trouble(&s.View, reason) != want {
+			if seen[want]++; ha.DecidesFailure(s.Now, &s.View) != want {
 				t.Errorf("%s: %q is a warning: %t, want %t", d.Pos, reason.Text, !want, want)
 			}
 		}

@@ -7,10 +7,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/tanist-ha/tanist/ha/internal/rules"
-	"github.com/tanist-ha/tanist/ha/internal/state"
-	"github.com/tanist-ha/tanist/postgres"
 )
 
 // What fails over and over is told once, as a warning, and again after a while; the way out of it,
@@ -56,18 +52,4 @@ func TestTeller(t *testing.T) {
 	told("another failure, and the way out", "WARN follow.start, INFO follow.idle")
 	attempt(1)
 	told("anew", "INFO follow.start, INFO task.running, WARN follow.start")
-}
-
-// A leader that is stopped for a switchover refuses the comparison. That is a warning only if it
-// lasts.
-func TestFailedComparisonIsNoTroubleAtFirst(t *testing.T) {
-	const refusal = "the database system is shutting down"
-	var v state.View
-	v.LastTask = &TaskResult{Task: postgres.Task{Kind: postgres.TaskLineage}, Fault: &Fault{Text: refusal}}
-	for since, want := range map[time.Duration]bool{2 * time.Second: false, rules.LineagePatience: true} {
-		v.Rejoin = Rejoin{Tries: 4, First: v.Now.Add(-since), Problem: refusal}
-		if got := rules.Trouble(&v, Reason{Rule: "follow.lineage", Text: "not compared: " + refusal}); got != want {
-			t.Errorf("after %v: %t", since, got)
-		}
-	}
 }

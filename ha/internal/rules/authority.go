@@ -10,11 +10,11 @@ import (
 // authorityRules stop a server that may write without authority (safety sections 1 and 4). They
 // come before all other rules.
 var authorityRules = []Rule{
-	{"authority.overdue", authorityOverdue},
-	{"authority.lost", authorityLost},
-	{"authority.ending", authorityEnding},
-	{"authority.none", authorityNone},
-	{"authority.unguarded", authorityUnguarded},
+	{"authority.overdue", reportsFailure(authorityOverdue)},
+	{"authority.lost", reportsFailure(authorityLost)},
+	{"authority.ending", reportsFailure(authorityEnding)},
+	{"authority.none", reportsFailure(authorityNone)},
+	{"authority.unguarded", reportsFailure(authorityUnguarded)},
 }
 
 // authorityOverdue kills the server if its stop, or a task that was cancelled for the stop, does
@@ -36,11 +36,8 @@ func authorityOverdue(now time.Time, v *state.View) Verdict {
 	return act("the server did not stop in time: killing it", state.KillServer{Cause: "stop overdue"})
 }
 
-// The beginnings of two reasons for a demotion.
-const (
-	LostKey     = "lost the leader key: "
-	WithoutLock = "demoting self because I do not have the lock"
-)
+// withoutLockLine begins Patroni's log line for a demotion without the leader key.
+const withoutLockLine = "demoting self because I do not have the lock"
 
 // overdue is how long a stop may miss its time before the server is killed from outside of the
 // task.
@@ -55,7 +52,7 @@ func authorityLost(now time.Time, v *state.View) Verdict {
 	if v.Lease.State != state.LeaseLost {
 		return pass("the store has not said that we lost the leader key")
 	}
-	return demote(v, now, stopBy(now, v), LostKey+v.Lease.Cause)
+	return demote(v, now, stopBy(now, v), "lost the leader key: "+v.Lease.Cause)
 }
 
 // authorityEnding demotes cleanly when the leader key could not be renewed and the authority is
@@ -91,7 +88,7 @@ func authorityNone(now time.Time, v *state.View) Verdict {
 	case v.Adopted && v.Before(now, grace(v)) && v.OtherLeader().Name == v.Self.Name && !v.NameChecked():
 		return pass("the server was found running; checking whether the leader key with our name is ours")
 	}
-	return demote(v, now, stopBy(now, v), WithoutLock+" and my server is writable")
+	return demote(v, now, stopBy(now, v), withoutLockLine+" and my server is writable")
 }
 
 // authorityUnguarded demotes a writable server that nothing would stop if this agent froze. Either

@@ -107,10 +107,12 @@ func emptyClone(now time.Time, v *state.View) Verdict {
 	for _, m := range tooOldToCopy(v) {
 		why += "; " + m + " is tagged clonefrom, and is too far behind"
 	}
-	if l := v.LastResult(postgres.TaskClone); l != nil && l.Fault != nil && v.Peers[src.Name].CloneFailed.Before(l.At) {
+	l := v.LastResult(postgres.TaskClone)
+	failedElsewhere := l != nil && l.Fault != nil && v.Peers[src.Name].CloneFailed.Before(l.At)
+	if failedElsewhere {
 		why += "; the last copy failed: " + l.Fault.Text // from another source, so no pause tells it
 	}
-	return act("trying to bootstrap from "+src.Name+why, state.RunTask{Task: clone(v, src), Why: state.WhyRejoin})
+	return act("trying to bootstrap from "+src.Name+why, state.RunTask{Task: clone(v, src), Why: state.WhyRejoin}).asFailureIf(failedElsewhere)
 }
 
 // clone is the task that copies the cluster from u, or with nil from a backup.

@@ -17,19 +17,19 @@ var followRules = []Rule{
 	{"follow.leader-unready", followLeaderUnready},
 	{"follow.recover", followRecover},
 	{"follow.lineage", followLineage},
-	{"follow.unrelated", followUnrelated},
-	{"follow.stop-to-rewind", followStopToRewind},
+	{"follow.unrelated", reportsFailure(followUnrelated)},
+	{"follow.stop-to-rewind", reportsFailure(followStopToRewind)},
 	{"follow.archive", followArchive},
 	{"follow.rewind", followRewind},
-	{"follow.wipe", followWipe},
-	{"follow.incomplete", followIncomplete},
+	{"follow.wipe", reportsFailure(followWipe)},
+	{"follow.incomplete", reportsFailure(followIncomplete)},
 	{"follow.start", followStart},
 	{"follow.found-starting", followFoundStarting},
 	{"follow.not-ready", followNotReady},
 	{"follow.starved", followStarved},
 	{"follow.upstream", followUpstream},
 	{"follow.reconnect", followReconnect},
-	{"follow.stuck", followStuck},
+	{"follow.stuck", reportsFailure(followStuck)},
 	{"follow.slots", followSlots},
 	{"follow.sync-names", followSyncNames},
 	{"follow.idle", followIdle},
@@ -109,7 +109,10 @@ func followLineage(now time.Time, v *state.View) Verdict {
 	case !lineageWanted(now, v):
 		return pass("our WAL was compared with the leader's, or the server streams")
 	case !r.At.IsZero() && v.Before(now, r.At.Add(lineagePause(v))):
-		return wait("our WAL could not be compared with the leader's: %s", cmp.Or(r.Problem, v.LineageVerdict().Reason))
+		// A leader that starts or stops does not reply at once, so only a lasting failure counts.
+		lasts := r.Tries == 0 || now.Sub(r.First) > LineagePatience/2
+		why := cmp.Or(r.Problem, v.LineageVerdict().Reason)
+		return wait("our WAL could not be compared with the leader's: %s", why).asFailureIf(r.Problem != "" && lasts)
 	case comparedInVain(now, v):
 		return pass("the comparison with the leader has been failing for a while: " + r.Problem)
 	case v.LeaderUpstream() == nil:
@@ -283,10 +286,10 @@ func followStart(now time.Time, v *state.View) Verdict {
 		return pass("the server runs")
 	}
 	if strayHistory(v) && v.Local.StartFailed.After(v.Rejoin.Since) {
-		return wait("PostgreSQL cannot start on this data directory while %s leads: %s%s; run: %s", v.Store.Cluster.Leader.Name, v.Local.StartProblem, rewindProblem(v), reinit(v))
+		return wait("PostgreSQL cannot start on this data directory while %s leads: %s%s; run: %s", v.Store.Cluster.Leader.Name, v.Local.StartProblem, rewindProblem(v), reinit(v)).asFailure()
 	}
 	if d := Duty(v); d.Upstream == nil {
-		return act("starting as a secondary without an upstream: "+d.Why+rewindProblem(v), standbyStart(v, state.WhyRejoin))
+		return act("starting as a secondary without an upstream: "+d.Why+rewindProblem(v), standbyStart(v, state.WhyRejoin)).asFailureIf(v.Rejoin.Rewinds > 0)
 	}
 	return act("starting as a secondary", standbyStart(v, state.WhyRejoin))
 }
@@ -481,12 +484,14 @@ func followSyncNames(_ time.Time, v *state.View) Verdict {
 
 // followIdle is the normal state of a standby.
 func followIdle(now time.Time, v *state.View) Verdict {
-	idle := "no action. I am (" + v.Self.Name + "), a secondary, and following a leader (" + v.Store.Cluster.Leader.Name + ")"
+	idle, leader := "no action. I am ("+v.Self.Name+"), ", v.Store.Cluster.Leader.Name
 	switch {
 	case v.IsStandbyLeader():
-		idle = "no action. I am (" + v.Self.Name + "), the standby leader with the lock"
+		idle += "the standby leader with the lock"
 	case v.Settings.StandbyCluster:
-		idle = strings.Replace(idle, "a leader", "a standby leader", 1)
+		idle += "a secondary, and following a standby leader (" + leader + ")"
+	default:
+		idle += "a secondary, and following a leader (" + leader + ")"
 	}
 	if !v.Local.NotStreaming.IsZero() && !v.Settings.Tags.NoStream && !v.FollowsArchiveOnly() {
 		return watch(now, v, time.Second, idle)

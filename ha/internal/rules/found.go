@@ -14,7 +14,7 @@ import (
 var foundRules = []Rule{
 	{"found.claim-lost", foundClaimLost},
 	{"found.bootstrap", foundBootstrap},
-	{"found.failed", foundFailed},
+	{"found.failed", reportsFailure(foundFailed)},
 	{"found.acquire", foundAcquire},
 	{"found.write-system-id", foundWriteSystemID},
 	{"found.watchdog", foundWatchdog},
@@ -137,7 +137,7 @@ func foundWatchdog(now time.Time, v *state.View) Verdict {
 		return pass("the server is open or down")
 	}
 	if why := watchdogRefuses(now, v); why != "" {
-		return wait("the cluster is created, but stays closed: a watchdog is required, and %s", why)
+		return wait("the cluster is created, but stays closed: a watchdog is required, and %s", why).asFailureIf(armingWatchdogFailed(v))
 	}
 	return watchdogFirst(now, v)
 }

@@ -12,13 +12,13 @@ import (
 // handoverRules complete a planned stop: the key is released as soon as the server has finished
 // writing WAL and a standby has all of it, with no pause in between (safety section 7).
 var handoverRules = []Rule{
-	{"handover.stop-failed", handoverStopFailed},
+	{"handover.stop-failed", reportsFailure(handoverStopFailed)},
 	{"handover.released", handoverReleased},
-	{"handover.expired", handoverExpired},
+	{"handover.expired", reportsFailure(handoverExpired)},
 	{"handover.stopping", handoverStopping},
 	{"handover.release", handoverRelease},
 	{"handover.await", handoverAwait},
-	{"handover.give-up", handoverGiveUp},
+	{"handover.give-up", reportsFailure(handoverGiveUp)},
 	{"handover.release-short", handoverReleaseShort},
 	{"handover.waiting", handoverWaiting},
 }
@@ -159,12 +159,12 @@ func handoverReleaseShort(now time.Time, v *state.View) Verdict {
 	case candidatesLeft(v, "") && v.Before(now, handoverEnd(v)):
 		return pass("there is time left")
 	case v.Task != nil && !v.IsFinishingShutdown():
-		return wait("no standby has all WAL; waiting for the server to stop")
+		return wait("no standby has all WAL; waiting for the server to stop").asFailureIf(h.Best != 0)
 	}
 	if h.Best == 0 {
 		return act("no standby to hand over to: releasing the leader key, because the agent is shutting down", Release(v, dcs.StateStopped))
 	}
-	return act("no standby has all WAL, "+missing(h)+" are missing: releasing the leader key anyway, because the agent is shutting down", Release(v, dcs.StateStopped))
+	return act("no standby has all WAL, "+missing(h)+" are missing: releasing the leader key anyway, because the agent is shutting down", Release(v, dcs.StateStopped)).asFailure()
 }
 
 // handoverWaiting waits for a standby to have all of our WAL.

@@ -22,10 +22,10 @@ func watch(now time.Time, v *state.View, pause time.Duration, why string) Verdic
 	return act(why, state.Observe{})
 }
 
-// hindrance says why one of these actions cannot begin now; "": all of them can.
-func hindrance(now time.Time, v *state.View, do []state.Action) string {
+// hindrance says why one of these actions cannot begin now; "": all of them can. failed is true
+// if the reason is a failure that deserves a warning.
+func hindrance(now time.Time, v *state.View, do []state.Action) (why string, failed bool) {
 	for _, a := range do {
-		why := ""
 		switch lane := state.LaneOf(a); {
 		case lane == state.LaneNow:
 			why = done(now, v, a)
@@ -34,13 +34,13 @@ func hindrance(now time.Time, v *state.View, do []state.Action) string {
 		case !v.IsLaneFree(lane):
 			why = underWay(v, lane)
 		default:
-			why = resting(now, v, a)
+			why, failed = resting(now, v, a)
 		}
 		if why != "" {
-			return why
+			return why, failed
 		}
 	}
-	return ""
+	return "", false
 }
 
 // underWay says what a lane is taken by, and since when. Of a store that is away it says that: one
@@ -120,6 +120,7 @@ type pause struct {
 	until time.Time // zero: nothing
 	times int       // how often it has failed in a row, where that is counted
 	why   string    // and how
+	warn  bool      // a decision that quotes why is logged as a warning
 }
 
 // atOnce is between two attempts at what cannot wait. Nothing is tried again sooner that has
@@ -127,7 +128,7 @@ type pause struct {
 const atOnce = 20 * time.Millisecond
 
 // resting says why an action is not tried again yet; "": it may be.
-func resting(now time.Time, v *state.View, a state.Action) string {
+func resting(now time.Time, v *state.View, a state.Action) (why string, warn bool) {
 	store := state.LaneOf(a) == state.LaneStore
 	p := localPause(v, a)
 	if store {
@@ -139,15 +140,15 @@ func resting(now time.Time, v *state.View, a state.Action) string {
 	}
 	switch {
 	case !v.Before(now, p.until):
-		return ""
+		return "", false
 	case store && v.Store.Problem != "":
-		return storeAway(v)
+		return storeAway(v), false
 	case p.times > 1:
-		return fmt.Sprintf("the action failed %d times: %s", p.times, p.why)
+		return fmt.Sprintf("the action failed %d times: %s", p.times, p.why), p.warn
 	case p.why != "":
-		return "the action failed a moment ago: " + p.why
+		return "the action failed a moment ago: " + p.why, p.warn
 	}
-	return "the action failed a moment ago"
+	return "the action failed a moment ago", false
 }
 
 // storePause is that of a request to the store: short at first, longer while it is away. One that
@@ -188,9 +189,9 @@ func storePause(now time.Time, v *state.View, a state.Action) pause {
 func localPause(v *state.View, action state.Action) pause {
 	switch a := action.(type) {
 	case state.ArmFence, state.DisarmFence:
-		return pause{until: v.Fence.Failed.Add(fencePause(v)), why: v.Fence.Problem}
+		return pause{until: v.Fence.Failed.Add(fencePause(v)), why: v.Fence.Problem, warn: true}
 	case state.ArmWatchdog:
-		return pause{until: v.Watchdog.Failed.Add(watchdogPause), why: v.Watchdog.Problem}
+		return pause{until: v.Watchdog.Failed.Add(watchdogPause), why: v.Watchdog.Problem, warn: true}
 	case state.DisarmWatchdog:
 		return pause{until: v.Watchdog.StopFailed.Add(watchdogPause)}
 	case state.Configure:
@@ -200,7 +201,9 @@ func localPause(v *state.View, action state.Action) pause {
 			return pause{until: v.Configured.SlotsAt.Add(time.Second)}
 		}
 	case state.RunTask:
-		return taskPause(v, a)
+		p := taskPause(v, a)
+		p.warn = true
+		return p
 	}
 	return pause{}
 }

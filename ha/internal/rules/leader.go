@@ -13,19 +13,19 @@ var leaderRules = []Rule{
 	{"leader.doubt", leaderDoubt},
 	{"leader.giving-up", leaderGivingUp},
 	{"leader.late", leaderLate},
-	{"leader.crash-hand-over", leaderCrashHandOver},
-	{"leader.catch-up-failed", leaderCatchUpFailed},
-	{"leader.sick", leaderSick},
-	{"leader.start-failed", leaderStartFailed},
+	{"leader.crash-hand-over", reportsFailure(leaderCrashHandOver)},
+	{"leader.catch-up-failed", reportsFailure(leaderCatchUpFailed)},
+	{"leader.sick", reportsFailure(leaderSick)},
+	{"leader.start-failed", reportsFailure(leaderStartFailed)},
 	{"leader.system-id", leaderSystemID},
-	{"leader.restore-fails", leaderRestoreFails},
-	{"leader.fence-refused", leaderFenceRefused},
+	{"leader.restore-fails", reportsFailure(leaderRestoreFails)},
+	{"leader.fence-refused", reportsFailure(leaderFenceRefused)},
 	{"leader.watchdog", leaderWatchdog},
 	{"leader.start", leaderStart},
-	{"leader.incomplete", leaderIncomplete},
+	{"leader.incomplete", reportsFailure(leaderIncomplete)},
 	{"leader.not-ready", leaderNotReady},
 	{"leader.starved", leaderStarved},
-	{"leader.promote-failed", leaderPromoteFailed},
+	{"leader.promote-failed", reportsFailure(leaderPromoteFailed)},
 	{"leader.arm", leaderArm},
 	{"leader.promote", leaderPromote},
 	{"leader.open", leaderOpen},
@@ -252,19 +252,19 @@ func leaderFenceRefused(now time.Time, v *state.View) Verdict {
 // leaderWatchdog arms the watchdog before a promotion, or before a start that makes the server
 // writable. Where it is required and cannot be armed the key is released: another node should lead.
 func leaderWatchdog(now time.Time, v *state.View) Verdict {
-	why := watchdogRefuses(now, v)
+	why, failed := watchdogRefuses(now, v), armingWatchdogFailed(v)
 	switch {
 	case v.IsPrimary() && !v.IsClosedToClients():
 		return pass("the server is a primary already")
 	case why != "" && v.IsPrimary():
-		return wait("the server stays closed: a watchdog is required, and %s", why)
+		return wait("the server stays closed: a watchdog is required, and %s", why).asFailureIf(failed)
 	case why != "" && !v.IsRunning() && !v.Local.Crashed.IsZero():
 		return act("a watchdog is required, and "+why+": killing leftover server processes",
-			state.RunTask{Task: postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate}, Why: state.WhyCrash})
+			state.RunTask{Task: postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate}, Why: state.WhyCrash}).asFailureIf(failed)
 	case why != "" && v.MayWrite():
-		return wait("a watchdog is required, and %s; the server may write", why)
+		return wait("a watchdog is required, and %s; the server may write", why).asFailureIf(failed)
 	case why != "":
-		return act("a watchdog is required, and "+why+": releasing the leader key", Release(v, State(v)))
+		return act("a watchdog is required, and "+why+": releasing the leader key", Release(v, State(v))).asFailureIf(failed)
 	case v.IsRunning() && v.Local.Obs.SQL == nil, !v.IsRunning() && (!v.HasData() || v.Local.Obs.Standby || v.Lease.Late):
 		return pass("nothing becomes writable yet")
 	}
@@ -293,8 +293,11 @@ func leaderStart(now time.Time, v *state.View) Verdict {
 		return wait("we hold the leader key, and there is no data to start: %s", v.Local.Obs.Problem)
 	}
 	start := act("had the session lock, starting as a secondary first", standbyStart(v, state.WhyCrash))
-	if v.Local.Obs.Standby || v.Lease.Late || hindrance(now, v, start.Do) != "" {
-		return start // it needs no authority, or nothing is prepared for it yet
+	if v.Local.Obs.Standby || v.Lease.Late {
+		return start // it needs no authority
+	}
+	if why, _ := hindrance(now, v, start.Do); why != "" {
+		return start // the start has to wait, so nothing is prepared for it yet
 	}
 	if d := renewFirst(now, v); d.matched {
 		return d

@@ -13,7 +13,7 @@ import (
 
 // leadingRules apply to a leader whose server accepts writes.
 var leadingRules = []Rule{
-	{"leader.request-failed", leaderRequestFailed},
+	{"leader.request-failed", reportsFailure(leaderRequestFailed)},
 	{"leader.request-odd", leaderRequestOdd},
 	{"leader.request-poll", leaderRequestPoll},
 	{"leader.request-sync", leaderRequestSync},

@@ -13,7 +13,7 @@ import (
 // orderRules carry out what operators ask of this server: a restart, now or later, or a
 // reinitialization.
 var orderRules = []Rule{
-	{"order.failed", orderFailed},
+	{"order.failed", reportsFailure(orderFailed)},
 	{"order.slow", orderSlow},
 	{"order.begun", orderBegun},
 	{"order.done", orderDone},
@@ -76,7 +76,7 @@ func orderBegun(now time.Time, v *state.View) Verdict {
 	switch {
 	case l != nil && l.At.After(v.Order.Since) && l.Fault != nil:
 		why := "the copy failed, and will be tried again: " + l.Fault.Text
-		return act(why, replies(v, why)...)
+		return act(why, replies(v, why)...).asFailure()
 	case began.IsZero() || v.Before(now, began.Add(beginMoment)):
 		return pass("the reinitialization may still fail to begin")
 	}

@@ -24,6 +24,8 @@ type PatroniLog struct {
 	held   bool      // the leader key was ours at the last step
 	owner  string    // of the leader key, as logged last
 	leader string    // the last owner that was somebody
+	// demotedBy is authority.lost or authority.none, if one of them decided since we last led.
+	demotedBy state.RuleID
 
 	// What has happened since that one was seen first.
 	rules []state.RuleID // that have decided in an election
@@ -32,7 +34,13 @@ type PatroniLog struct {
 
 // Next returns the lines for one step, in which the given rules have decided.
 func (p *PatroniLog) Next(v *state.View, chain []state.RuleID) []LogLine {
+	if v.Leads() {
+		p.demotedBy = ""
+	}
 	for _, id := range chain {
+		if id == "authority.lost" || id == "authority.none" {
+			p.demotedBy = id
+		}
 		if strings.HasPrefix(string(id), "vacant.") && !slices.Contains(p.rules, id) {
 			p.rules = append(p.rules, id)
 		}
@@ -44,7 +52,7 @@ func (p *PatroniLog) Next(v *state.View, chain []state.RuleID) []LogLine {
 	if v.HoldsKey() && !p.held && v.IsPrimary() && !v.IsClosedToClients() {
 		lines = append(lines, resultLine(v, "acquired session lock as a leader"))
 	}
-	states := stateLines(v)
+	states := p.stateLines(v)
 	for _, line := range states {
 		if !slices.Contains(p.states, line) {
 			lines = append(lines, line)
@@ -97,7 +105,7 @@ func (p *PatroniLog) whyFollowing(v *state.View) (lines []LogLine) {
 }
 
 // stateLines are those that are true now.
-func stateLines(v *state.View) (lines []LogLine) {
+func (p *PatroniLog) stateLines(v *state.View) (lines []LogLine) {
 	if v.Initialize.Founded && v.SystemID() != "" && v.SystemID() == v.LocalSystemID() {
 		lines = append(lines, LogLine{slog.LevelInfo, "initialized a new cluster"})
 	}
@@ -105,10 +113,10 @@ func stateLines(v *state.View) (lines []LogLine) {
 		lines = append(lines, LogLine{slog.LevelError, "Error communicating with DCS"},
 			resultLine(v, "DCS is not accessible"))
 	}
-	if t := v.Task; t != nil && t.Why == state.WhyDemote && strings.HasPrefix(v.GaveUp, WithoutLock) {
-		lines = append(lines, resultLine(v, WithoutLock+" and I was a leader"))
+	if t := v.Task; t != nil && t.Why == state.WhyDemote && p.demotedBy == "authority.none" {
+		lines = append(lines, resultLine(v, withoutLockLine+" and I was a leader"))
 	}
-	if l := v.LastTask; l != nil && l.Why == state.WhyDemote && l.Fault == nil && strings.HasPrefix(v.GaveUp, LostKey) {
+	if l := v.LastTask; l != nil && l.Why == state.WhyDemote && l.Fault == nil && p.demotedBy == "authority.lost" {
 		lines = append(lines, LogLine{slog.LevelInfo, "demoted self because failed to update leader lock in DCS"})
 	}
 	if s := v.Settings.Sync; s.On() && s.Strict && CommitsBlocked(v) != "" && len(v.SyncTarget().Active) == 0 {

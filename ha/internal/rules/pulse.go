@@ -13,7 +13,7 @@ import (
 var pulseRules = []Rule{
 	{"pulse.configure", beside(state.LaneConfigure, pulseConfigure)},
 	{"pulse.observe", beside(state.LaneObserve, pulseObserve)},
-	{"pulse.sweep", beside(state.LanePostgres, pulseSweep)},
+	{"pulse.sweep", beside(state.LanePostgres, reportsFailure(pulseSweep))},
 	{"pulse.hung", pulseHung},
 	{"pulse.renew", beside(state.LaneStore, pulseRenew)},
 	{"pulse.failsafe", beside(state.LaneFailsafe, pulseFailsafe)},

@@ -14,9 +14,12 @@ type Rule struct {
 	Check func(now time.Time, v *state.View) Verdict
 }
 
+// checkFunc is the function of a rule.
+type checkFunc = func(now time.Time, v *state.View) Verdict
+
 // beside is the check of a rule whose actions, all of them on one lane, go on beside everything
 // else: while they cannot begin, the next rules speak.
-func beside(lane state.Lane, check func(now time.Time, v *state.View) Verdict) func(now time.Time, v *state.View) Verdict {
+func beside(lane state.Lane, check checkFunc) checkFunc {
 	return func(now time.Time, v *state.View) Verdict {
 		if !v.IsLaneFree(lane) {
 			return pass(v.Lanes[lane].Name + " is in progress")
@@ -25,6 +28,12 @@ func beside(lane state.Lane, check func(now time.Time, v *state.View) Verdict) f
 		d.beside = true
 		return d
 	}
+}
+
+// reportsFailure wraps the check of a rule that decides only when something has failed. Its
+// decisions are logged as warnings.
+func reportsFailure(check checkFunc) checkFunc {
+	return func(now time.Time, v *state.View) Verdict { return check(now, v).asFailure() }
 }
 
 // Section is a run of rules for one situation. Applies reports whether the section is looked at;
@@ -48,6 +57,7 @@ type Verdict struct {
 	matched bool
 	beside  bool           // if the actions cannot begin now, the next rules speak
 	lapses  bool           // it counts until Until
+	failure bool           // it reports a failure, and is logged as a warning
 	Text    string         // why it matched, or why it passed
 	Do      []state.Action // what to begin; empty: wait
 	// when to decide again at the latest, if nothing happens; zero: the next heartbeat (see
@@ -83,6 +93,19 @@ func (d Verdict) hindered(why string, beside bool) Verdict {
 
 // until marks the wait as ending at t at the latest.
 func (d Verdict) until(t time.Time) Verdict { d.Until = t; return d }
+
+// asFailure marks the verdict as the report of a failure.
+func (d Verdict) asFailure() Verdict { return d.asFailureIf(true) }
+
+// asFailureIf marks the verdict as the report of a failure if failed is true.
+func (d Verdict) asFailureIf(failed bool) Verdict {
+	d.failure = d.failure || failed
+	return d
+}
+
+// IsFailure reports whether a verdict reports a failure, so that it is logged as a warning. It is
+// not a method, because package ha exports the methods of Verdict.
+func IsFailure(d Verdict) bool { return d.failure }
 
 func sentence(format string, args []any) string {
 	if len(args) == 0 {

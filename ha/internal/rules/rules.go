@@ -74,8 +74,8 @@ func isVacant(_ time.Time, v *state.View) (bool, string) {
 // Decides reports whether a verdict is the decision, or the next rule is asked. It rewrites a
 // verdict whose actions cannot begin now, or whose wait is over, and notes in v when to look again.
 func Decides(now time.Time, v *state.View, d *Verdict, parallel bool) bool {
-	if why := hindrance(now, v, d.Do); why != "" {
-		*d = d.hindered(why, parallel)
+	if why, failed := hindrance(now, v, d.Do); why != "" {
+		*d = d.hindered(why, parallel).asFailureIf(failed)
 	}
 	if d.lapses && !v.Before(now, d.Until) {
 		*d = pass(d.Text + ": waited long enough")

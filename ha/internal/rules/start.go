@@ -13,10 +13,10 @@ import (
 var startRules = []Rule{
 	{"start.unobserved", startUnobserved},
 	{"start.store-unknown", startStoreUnknown},
-	{"start.name-taken", startNameTaken},
-	{"start.slot-taken", startSlotTaken},
-	{"start.other-cluster", startOtherCluster},
-	{"start.data-unusable", startDataUnusable},
+	{"start.name-taken", reportsFailure(startNameTaken)},
+	{"start.slot-taken", reportsFailure(startSlotTaken)},
+	{"start.other-cluster", reportsFailure(startOtherCluster)},
+	{"start.data-unusable", reportsFailure(startDataUnusable)},
 	{"start.take-over", startTakeOver},
 	{"start.dismiss", startDismiss},
 	{"start.stopped-outside", startStoppedOutside},
@@ -178,7 +178,7 @@ func startDismiss(now time.Time, v *state.View) Verdict {
 	case f.Armed && f.Order.Postmaster == nil && v.HoldsKey() && !f.Dismissed:
 		return pass("the fence is armed for the server that is about to be started")
 	case f.Problem != "":
-		return wait("the server is down, and the fence cannot be disarmed: %s", f.Problem)
+		return wait("the server is down, and the fence cannot be disarmed: %s", f.Problem).asFailure()
 	}
 	return wait("the server is down: killing its leftover processes and disarming the fence")
 }

@@ -241,10 +241,15 @@ func syncStep(v *state.View, s synchronous.Step) Verdict {
 		if !v.Settings.Sync.On() {
 			return act(s.Why, state.SetSyncNames{Value: s.Names.String()})
 		}
-		if len(s.Names.Names) == 0 && v.IsPrimary() {
-			s.Why += fallBack(v)
+		set := state.SetSyncNames{Managed: true, Value: serverNames(v, s.Names)}
+		if len(s.Names.Names) > 0 || !v.IsPrimary() {
+			return act(s.Why, set)
 		}
-		return act(s.Why, state.SetSyncNames{Managed: true, Value: serverNames(v, s.Names)})
+		why := s.Why + ": commits are asynchronous until one streams"
+		if isAsyncFallbackExpected(v) {
+			return act(why, set)
+		}
+		return act(why+" (hint: check the standbys and their links)", set).asFailure()
 	}
 	return pass(s.Why)
 }

@@ -72,14 +72,9 @@ func ChangesSync(v *state.View, do []state.Action) bool {
 	})
 }
 
-// standbyLost marks a fall back to asynchronous commits that nobody has asked for. It is a warning.
-const standbyLost = " (hint: check the standbys and their links)"
-
-// fallBack ends the sentence of the step by which commits stop waiting in synchronous mode. The
-// step is expected after a promotion, when strict mode ends, and when a standby has asked to be
-// released.
-func fallBack(v *state.View) string {
-	const effect = ": commits are asynchronous until one streams"
+// isAsyncFallbackExpected reports whether it is normal that commits stop waiting in synchronous
+// mode: after a promotion, when strict mode ends, and when a standby has asked to be released.
+func isAsyncFallbackExpected(v *state.View) bool {
 	promotion := v.LastResult(postgres.TaskPromote)
 	expected := promotion != nil && v.Local.Sent.Sub(promotion.At) < blockedPatience
 	names, _ := postgres.ParseSyncNames(v.Sync.Value) // the server has taken it
@@ -87,8 +82,5 @@ func fallBack(v *state.View) string {
 		m := state.FindMember(&v.Store.Cluster, name)
 		expected = expected || name == synchronous.Nobody || m != nil && state.SyncMember(&v.Settings.Sync, m).Never
 	}
-	if expected {
-		return effect
-	}
-	return effect + standbyLost
+	return expected
 }

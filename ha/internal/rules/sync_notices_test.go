@@ -57,15 +57,15 @@ func TestFallBackIsLogged(t *testing.T) {
 	for _, asked := range []bool{false, true} {
 		p := newSyncPrimary(settings.SyncSettings{Mode: synchronous.Priority}, "b")
 		p.run(time.Second)
-		if !slices.ContainsFunc(p.steps, func(r Reason) bool { return strings.HasSuffix(r.Text, "wait for 1 of b") }) {
+		if !slices.ContainsFunc(p.steps, func(r Verdict) bool { return strings.HasSuffix(r.Text, "wait for 1 of b") }) {
 			t.Errorf("the new synchronous standby is not logged: %v", p.steps)
 		}
 		p.v.Store.Cluster.Members[0].Data.Tags = map[string]any{"nosync": asked}
 		p.disconnect("b")
 		p.run(time.Second)
 		last := p.steps[len(p.steps)-1]
-		if !strings.Contains(last.Text, "commits are asynchronous") || Trouble(&p.v, last) == asked {
-			t.Errorf("asked %t: logged %q, as a warning: %t", asked, last.Text, Trouble(&p.v, last))
+		if !strings.Contains(last.Text, "commits are asynchronous") || IsFailure(last) == asked {
+			t.Errorf("asked %t: logged %q, as a warning: %t", asked, last.Text, IsFailure(last))
 		}
 	}
 }

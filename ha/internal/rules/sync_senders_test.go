@@ -23,7 +23,7 @@ type syncPrimary struct {
 	busy    []string // these senders are never idle
 	version int
 	writes  bool // clients commit, so that some commit waits in each observation
-	steps   []Reason
+	steps   []Verdict
 }
 
 // newSyncPrimary has a streaming standby for each of the members.
@@ -77,7 +77,7 @@ func (p *syncPrimary) run(d time.Duration) {
 		p.v = state.Fold(p.now, p.v, state.Observed{Sent: p.now, Observation: seen})
 		d := syncStep(&p.v, synchronous.Next(syncState(&p.v), p.v.SyncTarget()))
 		if ChangesSync(&p.v, d.Do) {
-			p.steps = append(p.steps, Reason{Rule: "sync.keep", Text: d.Text})
+			p.steps = append(p.steps, d)
 		}
 		for _, a := range d.Do {
 			switch a := a.(type) {

@@ -12,7 +12,7 @@ import (
 var taskRules = []Rule{
 	{"task.pointless", taskPointless},
 	{"task.old-leader", taskOldLeader},
-	{"task.incomplete", taskIncomplete},
+	{"task.incomplete", reportsFailure(taskIncomplete)},
 	{"task.running", taskRunning},
 }
 
@@ -27,7 +27,7 @@ func taskPointless(now time.Time, v *state.View) Verdict {
 	case t.Task.Kind == postgres.TaskArchive && v.IsVacant():
 		return act("there is no leader, and this node may be needed: archiving waits", state.CancelTask{Task: t.ID, Cause: "nobody leads"})
 	case t.Task.Kind == postgres.TaskArchive && !v.Before(now, t.Since.Add(archivePatience)):
-		return act(state.ArchiveTooSlow+": this member rejoins without archiving it", state.CancelTask{Task: t.ID, Cause: state.ArchiveTooSlow})
+		return act(state.ArchiveTooSlow+": this member rejoins without archiving it", state.CancelTask{Task: t.ID, Cause: state.ArchiveTooSlow}).asFailure()
 	case t.Task.Kind == postgres.TaskClone || t.Task.Kind == postgres.TaskRewind:
 		if up, l := t.Task.Upstream, v.OtherLeader(); up != nil && l != nil && l.Name != up.Name && up.Name != state.RemoteName && state.FindMember(&v.Store.Cluster, up.Name) == nil {
 			return act("the source of the copy has gone: "+up.Name, state.CancelTask{Task: t.ID, Cause: "its source, " + up.Name + ", has gone"})
@@ -105,7 +105,7 @@ func taskRunning(now time.Time, v *state.View) Verdict {
 	case v.IsFinishingShutdown():
 		return finish(now, v)
 	case t.Cancelled != "":
-		return wait("%s is ending: %s", t.Task.Kind, t.Cancelled)
+		return wait("%s is ending: %s", t.Task.Kind, t.Cancelled).asFailureIf(t.Cancelled == state.ArchiveTooSlow)
 	case t.Task.Kind == postgres.TaskArchive:
 		end := t.Since.Add(archivePatience)
 		return wait("archiving the server's remaining WAL: %s", cmp.Or(t.Text, "looking for files")).until(end)

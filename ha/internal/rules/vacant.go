@@ -20,9 +20,9 @@ var vacantRules = []Rule{
 	{"vacant.not-ready", vacantNotReady},
 	{"vacant.starved", vacantStarved},
 	{"vacant.not-allowed", vacantNotAllowed},
-	{"vacant.unfit", vacantUnfit},
-	{"vacant.forbidden", vacantForbidden},
-	{"vacant.fence-refused", vacantFenceRefused},
+	{"vacant.unfit", reportsFailure(vacantUnfit)},
+	{"vacant.forbidden", reportsFailure(vacantForbidden)},
+	{"vacant.fence-refused", reportsFailure(vacantFenceRefused)},
 	{"vacant.watchdog", vacantWatchdog},
 	{"vacant.promised", vacantPromised},
 	{"vacant.not-in-failsafe", vacantNotInFailsafe},
@@ -155,7 +155,7 @@ func vacantFenceRefused(now time.Time, v *state.View) Verdict {
 // says so in GET /patroni, so that the others do not wait for it.
 func vacantWatchdog(now time.Time, v *state.View) Verdict {
 	if NoWatchdog(now, v) {
-		return wait("this node stays out of the election: it %s", SelfBarred(now, v))
+		return wait("this node stays out of the election: it %s", SelfBarred(now, v)).asFailureIf(armingWatchdogFailed(v))
 	}
 	return pass("the watchdog can be armed, or is not required")
 }

@@ -15,7 +15,7 @@ import (
 // confirmed renewals alone, and stopped when nothing can write any more.
 var watchdogRules = []Rule{
 	{"watchdog.check", beside(state.LaneWatchdog, watchdogCheck)},
-	{"watchdog.refused", watchdogRefused},
+	{"watchdog.refused", reportsFailure(watchdogRefused)},
 	{"watchdog.keep", beside(state.LaneWatchdog, watchdogKeep)},
 	{"watchdog.dismiss", beside(state.LaneWatchdog, watchdogDismiss)},
 	{"watchdog.hold", beside(state.LaneWatchdog, watchdogHold)},
@@ -249,6 +249,9 @@ func watchdogRefuses(now time.Time, v *state.View) string {
 	}
 	return watchdogTrouble(now, v)
 }
+
+// armingWatchdogFailed reports whether the last attempt to arm the watchdog failed.
+func armingWatchdogFailed(v *state.View) bool { return v.Watchdog.Problem != "" }
 
 // NoWatchdog reports whether this node must have a watchdog and cannot arm it, so that it does not
 // lead.

@@ -16,7 +16,7 @@ import (
 // a leader.
 var wipedRules = []Rule{
 	{"wiped.over", wipedOver},
-	{"wiped.foreign", wipedForeign},
+	{"wiped.foreign", reportsFailure(wipedForeign)},
 	{"wiped.members", wipedMembers},
 	{"wiped.session", wipedSession},
 	{"wiped.acquire", wipedAcquire},
