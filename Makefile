@@ -20,7 +20,7 @@ RECORD := out/tests.json
 SIM := ./ha/hatest/...
 CLUSTERS := ./e2e ./bench/... ./internal/testing/testcluster/...
 SERVERS = ./postgres/instance ./ha/guard ./dcs/embedetcd ./dcs/zookeeper ./dcs/etcd3 ./dcs/consul \
-	$$($(GO) list ./... | grep -v -e /ha/hatest -e /e2e -e /bench/ -e /internal/testing/testcluster)
+	$$($(GO) list ./... | grep -v -e /ha/hatest -e /e2e -e /bench -e /internal/testing/testcluster)
 SEEDS ?= 20000
 
 # Servers of other projects that tests run, each built from a module of its own: bin/tools/NAME from internal/tools/NAME.
@@ -77,13 +77,13 @@ demo: packages-demo
 
 # Memory, CPU and requests of an idle cluster; start-up times; size of the binaries.
 bench: packages-test build
-	$(GORUN) ./bench/footprint $(BENCH)
+	$(GORUN) ./bench footprint $(BENCH)
 
 # Write outages, also as multiples of PostgreSQL's own, and lost rows under every kind of failure, as JSON lines and a table. PATRONI=DIR runs the same with Patroni,
 # whose package is in DIR. BENCH='-sabotage no-guard' must fail: it shows that the benchmark would see two servers that acknowledge. On another store:
 # BENCH='-store zookeeper' (for consul: make tools first).
 bench-failover: packages-test build
-	$(GORUN) ./bench/failover $(if $(PATRONI),-patroni "$(PATRONI)") $(BENCH)
+	$(GORUN) ./bench failover $(if $(PATRONI),-patroni "$(PATRONI)") $(BENCH)
 
 # Random faults, one or two at a time, on real processes: nothing may be lost but what docs/guarantees.md allows, and no two servers may acknowledge. It takes
 # about an hour on an idle machine of 2 cores, and goes on where it was interrupted. make faults FAULTS=100 SEED=7 BENCH='-kind host-cut'
@@ -91,18 +91,18 @@ FAULTS ?= 500
 SEED ?= 1
 faults: packages-test build
 	@mkdir -p out/faults
-	$(GORUN) ./bench/faults -faults $(FAULTS) -seed $(SEED) -json out/faults/seed-$(SEED).jsonl $(BENCH)
+	$(GORUN) ./bench faults -faults $(FAULTS) -seed $(SEED) -json out/faults/seed-$(SEED).jsonl $(BENCH)
 
 # The same with synchronous replication, in all its modes: nothing may be lost at all. Another program checks what the clients wrote down.
 faults-synchronous: packages-test build
 	@mkdir -p out/faults
-	$(GORUN) ./bench/faults -mode synchronous -faults $(FAULTS) -seed $(SEED) -json out/faults/synchronous-$(SEED).jsonl -acks out/faults/acks-$(SEED) $(BENCH); \
-	code=$$?; $(GORUN) ./bench/faults/check out/faults/acks-$(SEED)/*.log && exit $$code
+	$(GORUN) ./bench faults -mode synchronous -faults $(FAULTS) -seed $(SEED) -json out/faults/synchronous-$(SEED).jsonl -acks out/faults/acks-$(SEED) $(BENCH); \
+	code=$$?; $(GORUN) ./bench check out/faults/acks-$(SEED)/*.log && exit $$code
 
 # Servers that run but are unhealthy: full, read-only and hanging disks, a postmaster that hangs, an archive that fails ... It prints what is seen of each, after
 # how long, and what is done. It needs root. BENCH='-only disk-full,server-hangs' plays some of them.
 sick: packages-test
-	$(GORUN) ./bench/sick $(BENCH)
+	$(GORUN) ./bench sick $(BENCH)
 
 # Agents and hosts killed at random points of bootstrap, clone, rewind, promotion, switchover and stop: a fresh agent has to get on with what it finds.
 # make points POINTS=200 SEED=7
@@ -115,20 +115,20 @@ points: packages-test
 DIVERGENCES ?= 100
 divergences: packages-test
 	@mkdir -p out/divergences
-	$(GORUN) ./bench/divergences -n $(DIVERGENCES) -seed $(SEED) -json out/divergences/seed-$(SEED).jsonl $(BENCH)
+	$(GORUN) ./bench divergences -n $(DIVERGENCES) -seed $(SEED) -json out/divergences/seed-$(SEED).jsonl $(BENCH)
 
 # 30 faults on real processes, and whether `tanistctl events` and `explain` name their causes; it goes on where it was interrupted, and needs root.
 explain: packages-test build
 	@mkdir -p out
-	$(GORUN) ./bench/explain -json out/explain.jsonl $(BENCH)
+	$(GORUN) ./bench explain -json out/explain.jsonl $(BENCH)
 
 # A healthy cluster under pgbench and busy loops, in which nothing may happen: make bench-calm BENCH='-for 1h'
 bench-calm: packages-test build
-	$(GORUN) ./bench/calm $(BENCH)
+	$(GORUN) ./bench calm $(BENCH)
 
 # What a cluster in steady state asks of its store, on each store: BENCH='-store etcd -members 3' is one of them.
 bench-dcs: packages-test tools build
-	$(GORUN) ./bench/dcs $(BENCH)
+	$(GORUN) ./bench dcs $(BENCH)
 
 # The scenarios of the guard, those that measure what no promise is made about, and the whole story on each store.
 chaos: packages-test tools
@@ -172,7 +172,7 @@ test-setups: packages-test tools
 # where it was interrupted, and prints each failure as a command: make setups TRAITS=tls,quorum OPERATIONS=join,crash
 # More traits by PG_BINS=DIR:DIR, PATRONI=DIR and PGBACKREST=PROGRAM. BENCH=-list shows them and the plan.
 setups: packages-test tools $(RELEASE:%=bin/release/%/tanist)
-	$(GORUN) ./internal/testing/quickinitdb $(GORUN) ./bench/setups -seed $(SEED) -traits '$(TRAITS)' -operations '$(OPERATIONS)' \
+	$(GORUN) ./internal/testing/quickinitdb $(GORUN) ./bench setups -seed $(SEED) -traits '$(TRAITS)' -operations '$(OPERATIONS)' \
 		-patroni '$(PATRONI)' -releases '$(subst $() ,:,$(RELEASE:%=bin/release/%))' $(BENCH)
 
 # The programs of an earlier release, from the history: make bin/release/c1d8c39/tanist bench-failover BENCH='-against bin/release/c1d8c39'

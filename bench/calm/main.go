@@ -1,40 +1,29 @@
 //go:build linux
 
-// Command calm runs a healthy cluster under load and expects that nothing happens: no fence, no
-// demotion, no restart, no change of leader, no failed transaction.
+// Package calm runs a healthy cluster under load and expects that nothing happens: no fence, no demotion, no restart, no change of leader, no failed transaction.
 //
-//	go run ./bench/calm [-for 1h] [-clients 16] [-rate N] [-busy 2]
+//	go run ./bench calm [-for 1h] [-clients 16] [-rate N] [-busy 2]
 //
 // Three nodes with real PostgreSQL and etcd, default settings; pgbench writes on the primary, and
 // busy loops take the machine's cores. It prints the load and the members' counters once a minute,
 // and ends with exit code 1 at the first event that no fault explains, as there is no fault.
-package main
+package calm
 
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"net/http"
 	"os"
-	"os/signal"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
+	"github.com/tanist-ha/tanist/bench/internal/cli"
+	"github.com/tanist-ha/tanist/bench/internal/harness"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
-
-func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
-	defer stop()
-	if err := run(ctx, os.Args[1:], os.Stdout); err != nil {
-		fmt.Fprintln(os.Stderr, "calm:", err)
-		os.Exit(1)
-	}
-}
 
 // load is what the cluster has to bear.
 type load struct {
@@ -44,30 +33,25 @@ type load struct {
 	pgBin         string
 }
 
-func run(ctx context.Context, args []string, out io.Writer) error {
+// Run runs the benchmark with the given command-line arguments.
+func Run(ctx context.Context, args []string, out, errOut io.Writer) error {
 	var l load
-	flags := flag.NewFlagSet("calm", flag.ContinueOnError)
+	flags := cli.NewFlagSet("calm", errOut)
 	flags.DurationVar(&l.long, "for", time.Hour, "how long")
 	flags.IntVar(&l.clients, "clients", 16, "clients of pgbench")
 	flags.IntVar(&l.rate, "rate", 0, "transactions a second (0: as many as it can)")
 	flags.IntVar(&l.busy, "busy", 2, "busy loops beside it")
 	flags.IntVar(&l.nice, "nice", 0, "niceness of the busy loops")
-	flags.StringVar(&l.pgBin, "pg-bin", "", "folder of PostgreSQL's programs (default: version 15, else the newest)")
-	if err := flags.Parse(args); err != nil {
+	harness.PGBinVar(flags, &l.pgBin)
+	if err := cli.Parse(flags, args); err != nil {
 		return err
 	}
-	if l.pgBin == "" {
-		var err error
-		if l.pgBin, err = testcluster.FindPostgres(); err != nil {
-			return err
-		}
-	}
-	programs, err := testcluster.Build(ctx)
+	env, err := harness.Prepare(ctx, l.pgBin)
 	if err != nil {
 		return err
 	}
-	defer programs.Remove()
-	c, err := testcluster.New(ctx, testcluster.Options{Programs: programs, PGBin: l.pgBin, Scope: "calm"})
+	defer env.Close()
+	c, err := env.NewCluster(ctx, testcluster.Options{Scope: "calm"})
 	if err != nil {
 		return err
 	}

@@ -1,9 +1,8 @@
 //go:build linux
 
-// Command dcs measures what a cluster in steady state asks of its store, on each kind of store and
-// at several sizes.
+// Package dcs measures the load that a cluster in steady state puts on its store, for each kind of store and at several sizes.
 //
-//	go run ./bench/dcs [-store etcd,embedetcd] [-members 3,7,15] [-window 3m] [-json rows.jsonl]
+//	go run ./bench dcs [-store etcd,embedetcd] [-members 3,7,15] [-window 3m] [-json rows.jsonl]
 //
 // Every member is a real agent with a real PostgreSQL server (of 1 MB shared buffers), at the
 // default ttl 30, loop_wait 10. Per size two windows are taken: idle, which begins when the log has
@@ -24,33 +23,22 @@
 //
 // A goal that was missed is printed as MISSED; the exit code tells only whether everything could be
 // measured.
-package main
+package dcs
 
 import (
 	"context"
-	"encoding/json"
-	"flag"
 	"fmt"
 	"io"
-	"os"
-	"os/signal"
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
+	"github.com/tanist-ha/tanist/bench/internal/cli"
+	"github.com/tanist-ha/tanist/bench/internal/harness"
+	"github.com/tanist-ha/tanist/bench/internal/jsonl"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
-
-func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
-	defer stop()
-	if err := run(ctx, os.Args[1:], os.Stdout, os.Stderr); err != nil {
-		fmt.Fprintln(os.Stderr, "dcs:", err)
-		os.Exit(1)
-	}
-}
 
 // options of the command line.
 type options struct {
@@ -61,25 +49,26 @@ type options struct {
 	pgBin  string
 }
 
-func parse(args []string) (o options, rows string, err error) {
-	flags := flag.NewFlagSet("dcs", flag.ContinueOnError)
+func parse(args []string, errOut io.Writer) (o options, rows string, err error) {
+	flags := cli.NewFlagSet("dcs", errOut)
 	stores := flags.String("store", "", "comma separated kinds of stores (default: all)")
 	sizes := flags.String("members", "3,7,15", "comma separated sizes of the cluster")
 	flags.DurationVar(&o.window, "window", 3*time.Minute, "how long each steady state is watched")
 	flags.IntVar(&o.wakes, "wakeups", 300, "how many changes are timed")
 	flags.StringVar(&rows, "json", "", "file for the raw results, one JSON object per line (default: standard error)")
-	flags.StringVar(&o.pgBin, "pg-bin", "", "folder of PostgreSQL's programs (default: version 15, else the newest)")
-	if err := flags.Parse(args); err != nil {
+	harness.PGBinVar(flags, &o.pgBin)
+	if err := cli.Parse(flags, args); err != nil {
 		return o, "", err
 	}
 	o.stores = testcluster.Kinds
 	if *stores != "" {
 		o.stores = nil
 		for name := range strings.SplitSeq(*stores, ",") {
-			if !slices.Contains(testcluster.Kinds, testcluster.Kind(name)) {
-				return o, "", fmt.Errorf("there is no store %q (hint: %v)", name, testcluster.Kinds)
+			kind, err := harness.ParseStore(name)
+			if err != nil {
+				return o, "", err
 			}
-			o.stores = append(o.stores, testcluster.Kind(name))
+			o.stores = append(o.stores, kind)
 		}
 	}
 	for text := range strings.SplitSeq(*sizes, ",") {
@@ -90,42 +79,36 @@ func parse(args []string) (o options, rows string, err error) {
 		o.sizes = append(o.sizes, n)
 	}
 	slices.Sort(o.sizes)
-	if o.pgBin == "" {
-		o.pgBin, err = testcluster.FindPostgres()
-	}
-	return o, rows, err
+	return o, rows, nil
 }
 
-func run(ctx context.Context, args []string, out, errOut io.Writer) error {
-	o, file, err := parse(args)
+// Run runs the benchmark with the given command-line arguments.
+func Run(ctx context.Context, args []string, out, errOut io.Writer) error {
+	o, file, err := parse(args, errOut)
 	if err != nil {
 		return err
 	}
-	rows := errOut
-	if file != "" {
-		f, err := os.Create(file)
-		if err != nil {
-			return err
-		}
-		defer f.Close()
-		rows = f
-	}
-	programs, err := testcluster.Build(ctx)
+	rows, err := jsonl.Create(file, errOut)
 	if err != nil {
 		return err
 	}
-	defer programs.Remove()
+	defer rows.Close()
+	env, err := harness.Prepare(ctx, o.pgBin)
+	if err != nil {
+		return err
+	}
+	defer env.Close()
 	var results []result
 	var wakeups []wakeup
 	for _, kind := range o.stores {
-		b := &bench{options: o, kind: kind, programs: programs, errOut: errOut, report: func(r result) error {
+		b := &bench{options: o, kind: kind, env: env, errOut: errOut, report: func(r result) error {
 			results = append(results, r)
-			return json.NewEncoder(rows).Encode(r)
+			return rows.Encode(r)
 		}}
 		var w wakeup
 		if w, err = b.run(ctx); err == nil {
 			wakeups = append(wakeups, w)
-			err = json.NewEncoder(rows).Encode(w)
+			err = rows.Encode(w)
 		}
 		if err != nil {
 			err = fmt.Errorf("%s: %w", kind, err)

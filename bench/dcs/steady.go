@@ -1,6 +1,6 @@
 //go:build linux
 
-package main
+package dcs
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/tanist-ha/tanist/bench/internal/harness"
 	"github.com/tanist-ha/tanist/internal/testing/faultproxy"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
@@ -34,11 +35,11 @@ type result struct {
 // bench measures one kind of store, on one cluster that grows.
 type bench struct {
 	options
-	kind     testcluster.Kind
-	programs testcluster.Programs
-	errOut   io.Writer
-	report   func(result) error
-	proxies  []*faultproxy.Proxy // in front of servers that count no bytes
+	kind    testcluster.Kind
+	env     *harness.Env
+	errOut  io.Writer
+	report  func(result) error
+	proxies []*faultproxy.Proxy // in front of servers that count no bytes
 }
 
 // embedded is the size of an embedded etcd, whatever the sizes that are asked for.
@@ -60,10 +61,18 @@ func (b *bench) run(ctx context.Context) (w wakeup, err error) {
 	if b.kind == testcluster.EmbedEtcdStore {
 		sizes = []int{embedded}
 	}
-	c, err := testcluster.New(ctx, testcluster.Options{Programs: b.programs, PGBin: b.pgBin, Scope: "bench", Nodes: sizes[len(sizes)-1],
-		Kind: b.kind, Servers: servers, ServersOf: apart, Config: b.config,
-		Dynamic: map[string]any{"postgresql": map[string]any{"use_pg_rewind": true, "parameters": map[string]any{
-			"max_connections": 20, "max_wal_senders": 24, "max_replication_slots": 24, "max_worker_processes": 2, "wal_log_hints": "on"}}}})
+	parameters := map[string]any{
+		"max_connections":       20,
+		"max_wal_senders":       24,
+		"max_replication_slots": 24,
+		"max_worker_processes":  2,
+		"wal_log_hints":         "on",
+	}
+	c, err := b.env.NewCluster(ctx, testcluster.Options{
+		Scope: "bench", Nodes: sizes[len(sizes)-1], Config: b.config,
+		Kind: b.kind, Servers: servers, ServersOf: apart,
+		Dynamic: map[string]any{"postgresql": map[string]any{"use_pg_rewind": true, "parameters": parameters}},
+	})
 	if err != nil {
 		return w, err
 	}
@@ -157,7 +166,7 @@ func (b *bench) watch(ctx context.Context, c *testcluster.Cluster, size int, wri
 		return err
 	}
 	fmt.Fprintf(b.errOut, "%s, %d members, writer %v: %v\n", b.kind, size, writer, calm+b.window)
-	if err := pause(ctx, calm); err != nil {
+	if err := harness.Sleep(ctx, calm); err != nil {
 		return err
 	}
 	before, err := b.look(ctx, c)
@@ -165,7 +174,7 @@ func (b *bench) watch(ctx context.Context, c *testcluster.Cluster, size int, wri
 		return err
 	}
 	began := time.Now()
-	if err := pause(ctx, b.window); err != nil {
+	if err := harness.Sleep(ctx, b.window); err != nil {
 		return err
 	}
 	after, err := b.look(ctx, c)
@@ -286,7 +295,7 @@ func rest(ctx context.Context, c *testcluster.Cluster, leader *testcluster.Node)
 		if now != last {
 			last, since = now, time.Now()
 		}
-		if err := pause(ctx, time.Second); err != nil {
+		if err := harness.Sleep(ctx, time.Second); err != nil {
 			return err
 		}
 	}
@@ -299,15 +308,4 @@ func connect(ctx context.Context, c *testcluster.Cluster, n *testcluster.Node, d
 		return nil, err
 	}
 	return pgx.ConnectConfig(ctx, cfg)
-}
-
-func pause(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
 }

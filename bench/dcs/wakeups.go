@@ -1,15 +1,16 @@
 //go:build linux
 
-package main
+package dcs
 
 import (
 	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"time"
 
+	"github.com/tanist-ha/tanist/bench/internal/harness"
+	"github.com/tanist-ha/tanist/bench/internal/stats"
 	"github.com/tanist-ha/tanist/config"
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/internal/assembly/wire"
@@ -53,8 +54,6 @@ func (b *bench) wakeups(ctx context.Context, c *testcluster.Cluster) (wakeup, er
 			wakes, writes = append(wakes, wake), append(writes, write)
 		}
 	}
-	slices.Sort(wakes)
-	slices.Sort(writes)
 	w.P50, w.P99, w.Max, w.Write = at(wakes, 0.5), at(wakes, 0.99), at(wakes, 1), at(writes, 0.5)
 	return w, nil
 }
@@ -83,7 +82,7 @@ func once(ctx context.Context, writer dcs.Backend, reader *dcs.Client, i int) (w
 			return 0, 0, fmt.Errorf("wait for the watch: %w", context.Cause(ctx))
 		}
 	}
-	if err := pause(ctx, 5*time.Millisecond+rand.N(20*time.Millisecond)); err != nil {
+	if err := harness.Sleep(ctx, 5*time.Millisecond+rand.N(20*time.Millisecond)); err != nil {
 		return 0, 0, err
 	}
 	for len(reader.Hints()) > 0 { // more than one hint for the last change
@@ -110,11 +109,7 @@ func once(ctx context.Context, writer dcs.Backend, reader *dcs.Client, i int) (w
 	}
 }
 
-// at is the quantile q of sorted durations, in milliseconds.
-func at(sorted []time.Duration, q float64) float64 {
-	if len(sorted) == 0 {
-		return 0
-	}
-	i := min(int(q*float64(len(sorted))), len(sorted)-1)
-	return float64(sorted[i]) / float64(time.Millisecond)
+// at returns the quantile q of durations, in milliseconds.
+func at(durations []time.Duration, q float64) float64 {
+	return float64(stats.Quantile(durations, q)) / float64(time.Millisecond)
 }

@@ -1,6 +1,6 @@
 //go:build linux
 
-package main
+package divergences
 
 import (
 	"context"
@@ -15,13 +15,14 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/tanist-ha/tanist/bench/internal/harness"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
 // diverge leaves a new leader, and an old one that is dead or cut off and has commits that the new
 // one lacks.
 func (r *round) diverge(ctx context.Context) (err error) {
-	ctx, cancel := patiently(ctx)
+	ctx, cancel := harness.WithTimeout(ctx, patience)
 	defer cancel()
 	if r.old, err = r.WaitHealthy(ctx); err != nil {
 		return err

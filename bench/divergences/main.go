@@ -1,54 +1,42 @@
 //go:build linux
 
-// Command divergences makes a leader write WAL that its successor never gets, and checks that it
-// streams again without a person. It compares the bytes and the time of each rejoin with those of
-// pg_rewind and pg_basebackup alone.
+// Package divergences makes a leader write WAL that its successor never gets, and checks that the old leader streams again without an operator's help. It compares the bytes and the time of each rejoin with those of pg_rewind and pg_basebackup alone.
 //
 //	make divergences
-//	go run ./bench/divergences [-n 100] [-first 0] [-seed 1] [-json FILE] [-pg-bin DIR] [-logs DIR]
+//	go run ./bench divergences [-n 100] [-first 0] [-seed 1] [-json FILE] [-pg-bin DIR] [-logs DIR]
 //
 // Hosts are network namespaces, so it needs root. Rounds that FILE already has are not played
 // again. The exit code is 1 if a round did not end with a streaming standby that has the rows of
 // its leader.
-package main
+package divergences
 
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
-	"os"
-	"os/signal"
 	"path/filepath"
 	"slices"
-	"syscall"
 
-	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/bench/internal/cli"
+	"github.com/tanist-ha/tanist/bench/internal/harness"
+	"github.com/tanist-ha/tanist/bench/internal/jsonl"
 )
 
-func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
-	defer stop()
-	if err := run(ctx, os.Args[1:], os.Stdout); err != nil {
-		fmt.Fprintln(os.Stderr, "divergences:", err)
-		os.Exit(1)
-	}
-}
-
-func run(ctx context.Context, args []string, out io.Writer) error {
+// Run runs the benchmark with the given command-line arguments.
+func Run(ctx context.Context, args []string, out, errOut io.Writer) error {
 	r := runner{out: out}
-	flags := flag.NewFlagSet("divergences", flag.ContinueOnError)
+	flags := cli.NewFlagSet("divergences", errOut)
 	n := flags.Int("n", 100, "number of rounds")
 	first := flags.Int("first", 0, "number of the first round")
 	seed := flags.Uint64("seed", 1, "chooses what happens in each round")
 	file := flags.String("json", "", "file that gets a line for each round; rounds that it has are skipped")
-	flags.StringVar(&r.pgBin, "pg-bin", "", "folder of PostgreSQL's programs (default: version 15, else the newest)")
+	harness.PGBinVar(flags, &r.pgBin)
 	flags.StringVar(&r.logs, "logs", filepath.Join("out", "divergences"), "folder for the logs of rounds that failed")
-	if err := flags.Parse(args); err != nil {
+	if err := cli.Parse(flags, args); err != nil {
 		return err
 	}
-	earlier, err := readResults(*file)
+	earlier, err := jsonl.Read[result](*file)
 	if err != nil {
 		return err
 	}
@@ -65,7 +53,7 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 			return err
 		}
 		fmt.Fprintln(out, res)
-		if err := appendResult(*file, res); err != nil {
+		if err := jsonl.Append(*file, res); err != nil {
 			return err
 		}
 		results = append(results, res)
@@ -77,7 +65,7 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 type runner struct {
 	out         io.Writer
 	pgBin, logs string
-	programs    testcluster.Programs
+	env         *harness.Env // nil until the first round needs it
 	pair        *pair
 }
 
@@ -96,7 +84,8 @@ func (r *runner) play(ctx context.Context, p plan) (result, error) {
 		if ctx.Err() != nil || err == nil && res.Problem == "" {
 			return res, ctx.Err()
 		}
-		saved := r.pair.saveLogs(filepath.Join(r.logs, fmt.Sprintf("seed-%d-round-%d-%d", p.Seed, p.Round, attempt)))
+		dir := filepath.Join(r.logs, fmt.Sprintf("seed-%d-round-%d-%d", p.Seed, p.Round, attempt))
+		saved := harness.SaveLogs(r.pair.Cluster, dir)
 		r.dropPair()
 		if err == nil || saved != nil || attempt == attempts {
 			return res, errors.Join(err, saved)
@@ -111,17 +100,12 @@ func (r *runner) prepare(ctx context.Context, archive bool) (err error) {
 		return nil
 	}
 	r.dropPair()
-	if r.pgBin == "" {
-		if r.pgBin, err = testcluster.FindPostgres(); err != nil {
+	if r.env == nil {
+		if r.env, err = harness.Prepare(ctx, r.pgBin); err != nil {
 			return err
 		}
 	}
-	if r.programs.Dir == "" {
-		if r.programs, err = testcluster.Build(ctx); err != nil {
-			return err
-		}
-	}
-	r.pair, err = startPair(ctx, r.programs, r.pgBin, archive)
+	r.pair, err = startPair(ctx, r.env, archive)
 	return err
 }
 
@@ -137,5 +121,7 @@ func (r *runner) dropPair() {
 
 func (r *runner) close() {
 	r.dropPair()
-	r.programs.Remove()
+	if r.env != nil {
+		r.env.Close()
+	}
 }

@@ -1,11 +1,13 @@
 //go:build linux
 
-package main
+package divergences
 
 import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/tanist-ha/tanist/bench/internal/jsonl"
 )
 
 // A run that finds all its rounds in the file starts no server, and still fails for a round that
@@ -17,12 +19,12 @@ func TestResume(t *testing.T) {
 		{plan: newPlan(1, 0), Agent: cost{Bytes: 8 << 20, Seconds: 3}, Rewind: cost{Failure: "no WAL"}, Backup: cost{Bytes: 16 << 20, Seconds: 2}},
 		{plan: newPlan(1, 1), Problem: "n1 does not stream"},
 	} {
-		if err := appendResult(file, r); err != nil {
+		if err := jsonl.Append(file, r); err != nil {
 			t.Fatal(err)
 		}
 	}
 	var out strings.Builder
-	err := run(t.Context(), []string{"-n", "2", "-json", file}, &out)
+	err := Run(t.Context(), []string{"-n", "2", "-json", file}, &out, t.Output())
 	if err == nil || !strings.Contains(err.Error(), "n1 does not stream") || strings.Contains(err.Error(), "another seed") {
 		t.Errorf("error: %v", err)
 	}

@@ -1,6 +1,6 @@
 //go:build linux
 
-package main
+package divergences
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tanist-ha/tanist/bench/internal/harness"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
@@ -30,15 +31,13 @@ type pair struct {
 	archives bool
 }
 
-func patiently(ctx context.Context) (context.Context, context.CancelFunc) {
-	return context.WithTimeoutCause(ctx, patience, fmt.Errorf("waited %v", patience))
-}
-
-func startPair(ctx context.Context, programs testcluster.Programs, pgBin string, archives bool) (*pair, error) {
+func startPair(ctx context.Context, env *harness.Env, archives bool) (*pair, error) {
 	p := &pair{archives: archives}
-	c, err := testcluster.New(ctx, testcluster.Options{Programs: programs, PGBin: pgBin, Nodes: 2, Layout: testcluster.Namespaces,
-		Config: p.config, Dynamic: map[string]any{"ttl": 5, "loop_wait": 1, "retry_timeout": 2, "tanist": map[string]any{"minimum_ttl": 5},
-			"maximum_lag_on_failover": 1 << 30}}) // the standby is to lead whatever it has missed
+	dynamic := harness.ShortTimeouts(5)
+	dynamic["maximum_lag_on_failover"] = 1 << 30 // the standby must take over however much it lacks
+	c, err := env.NewCluster(ctx, testcluster.Options{
+		Nodes: 2, Layout: testcluster.Namespaces, Config: p.config, Dynamic: dynamic,
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -79,7 +78,7 @@ func restoreCommand(c *testcluster.Cluster) string {
 }
 
 func (p *pair) fill(ctx context.Context) error {
-	ctx, cancel := patiently(ctx)
+	ctx, cancel := harness.WithTimeout(ctx, patience)
 	defer cancel()
 	if _, err := p.WriteFile("restored", ""); err != nil {
 		return err
@@ -149,29 +148,11 @@ func (p *pair) measure(source *testcluster.Node, work func() error) (cost, error
 	return cost{Bytes: after - before, Seconds: time.Since(began).Seconds()}, err
 }
 
-func (p *pair) saveLogs(dir string) error {
-	errs := []error{os.MkdirAll(dir, 0o755)}
-	for _, n := range p.Nodes {
-		server, _ := os.ReadFile(n.DataDir + ".log") // it may have none
-		errs = append(errs, os.WriteFile(filepath.Join(dir, n.Name+".log"), []byte(n.Log()), 0o644),
-			os.WriteFile(filepath.Join(dir, n.Name+"-postgres.log"), server, 0o644))
-	}
-	return errors.Join(errs...)
-}
-
 // until repeats check until it succeeds.
-func until(ctx context.Context, every time.Duration, check func() error) error {
-	tick := time.NewTicker(every)
-	defer tick.Stop()
-	for {
-		err := check()
-		if err == nil {
-			return nil
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return fmt.Errorf("%w: %w", context.Cause(ctx), err)
-		}
+func until(ctx context.Context, interval time.Duration, check func() error) error {
+	var last error
+	if err := harness.Poll(ctx, interval, func() bool { last = check(); return last == nil }); err != nil {
+		return fmt.Errorf("%w: %w", err, last)
 	}
+	return nil
 }

@@ -1,16 +1,15 @@
 //go:build linux
 
-package main
+package divergences
 
 import (
-	"bytes"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"text/tabwriter"
+
+	"github.com/tanist-ha/tanist/bench/internal/stats"
 )
 
 // cost is what one way to a standby took. Without bytes it has failed, or was not tried.
@@ -45,34 +44,6 @@ func (r result) String() string {
 		return fmt.Sprintf("%v: FAILED: %s", r.plan, r.Problem)
 	}
 	return fmt.Sprintf("%v: %v (cloned: %v); pg_rewind %v; pg_basebackup %v", r.plan, r.Agent, r.Cloned, r.Rewind, r.Backup)
-}
-
-// readResults reads the lines of earlier runs. The file need not exist.
-func readResults(file string) ([]result, error) {
-	raw, err := os.ReadFile(file)
-	if errors.Is(err, os.ErrNotExist) {
-		return nil, nil
-	}
-	var results []result
-	for line := range bytes.Lines(raw) {
-		var r result
-		if err := json.Unmarshal(line, &r); err != nil {
-			return nil, fmt.Errorf("%s:%d: %w", file, len(results)+1, err)
-		}
-		results = append(results, r)
-	}
-	return results, err
-}
-
-func appendResult(file string, r result) error {
-	if file == "" {
-		return nil
-	}
-	f, err := os.OpenFile(file, os.O_WRONLY|os.O_APPEND|os.O_CREATE, 0o644)
-	if err != nil {
-		return err
-	}
-	return errors.Join(json.NewEncoder(f).Encode(r), f.Close())
 }
 
 // groups are the rows of the table.
@@ -132,6 +103,5 @@ func median(values []float64) string {
 	if len(values) == 0 {
 		return "-"
 	}
-	slices.Sort(values)
-	return fmt.Sprintf("%.2f", (values[(len(values)-1)/2]+values[len(values)/2])/2)
+	return fmt.Sprintf("%.2f", stats.Median(values))
 }

@@ -1,6 +1,6 @@
 //go:build linux
 
-package main
+package divergences
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tanist-ha/tanist/bench/internal/harness"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
@@ -27,7 +28,7 @@ func (p *pair) play(ctx context.Context, what plan) (result, error) {
 	if err != nil {
 		return r.result, err
 	}
-	ctx, cancel := patiently(ctx)
+	ctx, cancel := harness.WithTimeout(ctx, patience)
 	defer cancel()
 	logged := len(r.old.Log())
 	if r.Agent, err = r.measure(r.next, func() error { return r.rejoin(ctx) }); err == nil {

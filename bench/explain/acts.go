@@ -1,6 +1,6 @@
 //go:build linux
 
-package main
+package explain
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tanist-ha/tanist/bench/internal/harness"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
@@ -124,7 +125,7 @@ func (s *scene) startTimeout(ctx context.Context, seconds int) error {
 	if err := s.PatchConfig(ctx, map[string]any{"primary_start_timeout": seconds}); err != nil {
 		return err
 	}
-	return pass(ctx, 2*time.Second) // two loops
+	return harness.Sleep(ctx, 2*time.Second) // two loops
 }
 
 // crashForGood leaves a setting that no server starts with, and kills the server.
@@ -180,7 +181,7 @@ func loseAll(ctx context.Context, s *scene) error {
 			return err
 		}
 		if held = kv != nil; held {
-			if err := pass(ctx, 200*time.Millisecond); err != nil {
+			if err := harness.Sleep(ctx, 200*time.Millisecond); err != nil {
 				return err
 			}
 		}
@@ -193,7 +194,7 @@ func storeAway(ctx context.Context, s *scene) error {
 	if err := s.Store.Freeze(); err != nil {
 		return err
 	}
-	return errors.Join(pass(ctx, 10*time.Second), s.Store.Thaw())
+	return errors.Join(harness.Sleep(ctx, 10*time.Second), s.Store.Thaw())
 }
 
 func (s *scene) switchOver(ctx context.Context, candidate, at string) error {
@@ -226,14 +227,4 @@ func (s *scene) command(ctx context.Context, path string, body map[string]any) e
 		err = fmt.Errorf("POST %s: %d: %s", path, code, reply)
 	}
 	return err
-}
-
-// pass lets time pass: a fault is nothing else.
-func pass(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
 }

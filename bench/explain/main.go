@@ -1,42 +1,31 @@
 //go:build linux
 
-// Command explain plays faults on a cluster of real processes, and asks the members that are left,
-// and the store, for the cause.
+// Package explain injects faults into a cluster of real processes, and queries the remaining members and the store for the cause.
 //
 //	make explain
-//	go run ./bench/explain [-faults leader-host-lost,switchover] [-json results.jsonl] [-keep]
+//	go run ./bench explain [-faults leader-host-lost,switchover] [-json results.jsonl] [-keep]
 //
 // The faults, and the causes that `tanistctl events` and `tanistctl explain` have to name, are the
 // table internal/testing/causes/faults.md. The exit code is 0 if all of them were named. With
 // -json, faults whose cause was named before are not played again: so a run that was interrupted is
 // resumed.
-package main
+package explain
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"os"
-	"os/signal"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
+	"github.com/tanist-ha/tanist/bench/internal/cli"
+	"github.com/tanist-ha/tanist/bench/internal/harness"
+	"github.com/tanist-ha/tanist/bench/internal/jsonl"
 	"github.com/tanist-ha/tanist/internal/testing/causes"
 )
-
-func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
-	defer stop()
-	if err := run(ctx, os.Args[1:], os.Stdout); err != nil {
-		fmt.Fprintln(os.Stderr, "explain:", err)
-		os.Exit(1)
-	}
-}
 
 // result is what came of one fault.
 type result struct {
@@ -47,13 +36,17 @@ type result struct {
 	Wrong   string  `json:",omitempty"` // "": the cause was named
 }
 
-func run(ctx context.Context, args []string, out io.Writer) error {
-	flags := flag.NewFlagSet("explain", flag.ExitOnError)
+// Run runs the benchmark with the given command-line arguments.
+func Run(ctx context.Context, args []string, out, errOut io.Writer) error {
+	flags := cli.NewFlagSet("explain", errOut)
 	names := flags.String("faults", "", "comma separated names of the faults to play (default: all)")
 	file := flags.String("json", "", "file of the results, one JSON object per line; faults that succeeded there are not played again")
 	keep := flags.Bool("keep", false, "leave the cluster's folder behind")
-	pgBin := flags.String("pg-bin", "", "folder of PostgreSQL's programs (default: version 15, else the newest)")
-	_ = flags.Parse(args) // it exits on errors
+	var pgBin string
+	harness.PGBinVar(flags, &pgBin)
+	if err := cli.Parse(flags, args); err != nil {
+		return err
+	}
 	faults, err := choose(*names)
 	if err != nil {
 		return err
@@ -61,14 +54,16 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 	if os.Getuid() != 0 {
 		return errors.New("hosts are cut off and frozen here, which needs root")
 	}
-	named, err := earlier(*file)
+	earlier, err := jsonl.Read[result](*file)
 	if err != nil {
 		return err
 	}
-	played := slices.DeleteFunc(slices.Clone(faults), func(f causes.Fault) bool { return slices.Contains(named, f.Name) })
+	pending := slices.DeleteFunc(slices.Clone(faults), func(f causes.Fault) bool {
+		return slices.ContainsFunc(earlier, func(r result) bool { return r.Fault == f.Name && r.Wrong == "" })
+	})
 	wrong := 0
-	if len(played) > 0 {
-		if wrong, err = playAll(ctx, played, *pgBin, *keep, *file, out); err != nil {
+	if len(pending) > 0 {
+		if wrong, err = playAll(ctx, pending, pgBin, *keep, *file, out); err != nil {
 			return err
 		}
 	}
@@ -93,35 +88,20 @@ func choose(names string) (chosen []causes.Fault, err error) {
 	return chosen, nil
 }
 
-// earlier lists the faults whose cause a file of results has.
-func earlier(file string) (named []string, err error) {
-	f, err := os.Open(file)
-	if errors.Is(err, os.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	for lines := json.NewDecoder(f); ; {
-		var r result
-		if err := lines.Decode(&r); errors.Is(err, io.EOF) {
-			return named, nil
-		} else if err != nil {
-			return nil, fmt.Errorf("read %s: %w", file, err)
-		}
-		if r.Wrong == "" {
-			named = append(named, r.Fault)
-		}
-	}
-}
-
-func playAll(ctx context.Context, faults []causes.Fault, pgBin string, keep bool, file string, out io.Writer) (wrong int, err error) {
-	s, err := build(ctx, pgBin, keep)
+// playAll injects the faults one by one, and counts those whose cause was not named.
+func playAll(
+	ctx context.Context, faults []causes.Fault, pgBin string, keep bool, file string, out io.Writer,
+) (wrong int, err error) {
+	env, err := harness.Prepare(ctx, pgBin)
 	if err != nil {
 		return 0, err
 	}
-	defer func() { err = errors.Join(err, s.close()) }()
+	defer env.Close()
+	s, err := build(ctx, env, keep)
+	if err != nil {
+		return 0, err
+	}
+	defer func() { err = errors.Join(err, s.Close()) }()
 	for _, f := range faults {
 		began := time.Now()
 		told, why, err := s.play(ctx, f)
@@ -138,21 +118,9 @@ func playAll(ctx context.Context, faults []causes.Fault, pgBin string, keep bool
 		if why != nil {
 			fmt.Fprintf(out, "    %v\n", why)
 		}
-		if err := note(file, r); err != nil {
+		if err := jsonl.Append(file, r); err != nil {
 			return wrong, err
 		}
 	}
 	return wrong, nil
-}
-
-// note appends a result to the file, if there is one.
-func note(file string, r result) error {
-	if file == "" {
-		return nil
-	}
-	f, err := os.OpenFile(file, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
-	if err != nil {
-		return err
-	}
-	return errors.Join(json.NewEncoder(f).Encode(r), f.Close())
 }

@@ -1,6 +1,6 @@
 //go:build linux
 
-package main
+package explain
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tanist-ha/tanist/bench/internal/harness"
 	"github.com/tanist-ha/tanist/internal/testing/causes"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
@@ -17,10 +18,9 @@ import (
 // scene is the cluster that the faults are played on.
 type scene struct {
 	*testcluster.Cluster
-	programs testcluster.Programs
-	leader   *testcluster.Node // when the fault began
-	hit      *testcluster.Node
-	away     []*testcluster.Node // who cannot lead, and is not asked
+	leader *testcluster.Node // when the fault began
+	hit    *testcluster.Node
+	away   []*testcluster.Node // who cannot lead, and is not asked
 }
 
 // How long things may take. These are safety nets for a loaded machine.
@@ -31,36 +31,19 @@ const (
 
 // build starts a cluster in which each member has a server of the store for itself, so that one
 // alone can lose the store.
-func build(ctx context.Context, pgBin string, keep bool) (*scene, error) {
-	programs, err := testcluster.Build(ctx)
+func build(ctx context.Context, env *harness.Env, keep bool) (*scene, error) {
+	c, err := env.NewCluster(ctx, testcluster.Options{
+		Scope: "explain", Layout: testcluster.Namespaces, Keep: keep,
+		Servers: 3, ServersOf: testcluster.OneEach,
+		Dynamic: harness.ShortTimeouts(5),
+	})
 	if err != nil {
 		return nil, err
 	}
-	s := &scene{programs: programs}
-	if pgBin == "" {
-		if pgBin, err = testcluster.FindPostgres(); err != nil {
-			return nil, errors.Join(err, s.close())
-		}
+	if err := c.StartAll(); err != nil {
+		return nil, errors.Join(err, c.Close())
 	}
-	s.Cluster, err = testcluster.New(ctx, testcluster.Options{
-		Programs: programs, PGBin: pgBin, Layout: testcluster.Namespaces, Scope: "explain", Servers: 3, ServersOf: testcluster.OneEach, Keep: keep,
-		Dynamic: map[string]any{"ttl": 5, "loop_wait": 1, "retry_timeout": 2, "tanist": map[string]any{"minimum_ttl": 5}}})
-	if err == nil {
-		err = s.StartAll()
-	}
-	if err != nil {
-		return nil, errors.Join(err, s.close())
-	}
-	return s, nil
-}
-
-func (s *scene) close() error {
-	var err error
-	if s.Cluster != nil {
-		err = s.Cluster.Close()
-	}
-	s.programs.Remove()
-	return err
+	return &scene{Cluster: c}, nil
 }
 
 // play plays one fault on a healthy cluster, asks for the cause, and brings the cluster back. wrong
@@ -70,7 +53,7 @@ func (s *scene) play(ctx context.Context, f causes.Fault) (told causes.Told, wro
 	if !ok {
 		return told, nil, errors.New("nobody knows how to play it")
 	}
-	healing, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("waited %v", patience))
+	healing, cancel := harness.WithTimeout(ctx, patience)
 	defer cancel()
 	if s.leader, err = s.WaitHealthy(healing); err != nil {
 		return told, nil, err

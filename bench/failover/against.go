@@ -1,6 +1,6 @@
 //go:build linux
 
-package main
+package failover
 
 import (
 	"fmt"
@@ -10,6 +10,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/tanist-ha/tanist/bench/internal/stats"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
 )
 
@@ -58,7 +59,7 @@ func contrastOf(t trial, results []result) contrast {
 			c.left++
 			continue
 		}
-		c.rounds = append(c.rounds, pair{duration(h[0].Outage), duration(h[1].Outage)})
+		c.rounds = append(c.rounds, pair{stats.Duration(h[0].Outage), stats.Duration(h[1].Outage)})
 	}
 	if len(c.rounds) == 0 {
 		return c

@@ -1,6 +1,6 @@
 //go:build linux
 
-package main
+package failover
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tanist-ha/tanist/bench/internal/harness"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
@@ -118,14 +119,7 @@ func restarting(ctx context.Context, s *scene) error {
 // aLittle waits for a random part of the time that a promotion or a start takes, so that
 // repetitions hit different steps of it.
 func aLittle(ctx context.Context) error {
-	timer := time.NewTimer(rand.N(80 * time.Millisecond))
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
+	return harness.Sleep(ctx, rand.N(80*time.Millisecond))
 }
 
 // takenOver kills the agent and starts it again: the next one adopts the server, and takes its
@@ -169,14 +163,8 @@ func watchLog(n *testcluster.Node, text string) func(context.Context) error {
 
 // soon looks every half millisecond, as the moment that is looked for lasts some dozen of them.
 func soon(ctx context.Context, otherwise string, ok func() bool) error {
-	tick := time.NewTicker(500 * time.Microsecond)
-	defer tick.Stop()
-	for !ok() {
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("%s: %w", otherwise, context.Cause(ctx))
-		case <-tick.C:
-		}
+	if err := harness.Poll(ctx, 500*time.Microsecond, ok); err != nil {
+		return fmt.Errorf("%s: %w", otherwise, err)
 	}
 	return nil
 }

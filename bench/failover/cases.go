@@ -1,6 +1,6 @@
 //go:build linux
 
-package main
+package failover
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tanist-ha/tanist/bench/internal/harness"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
 )
@@ -220,12 +221,5 @@ func healthy(ctx context.Context, s *scene) error {
 
 // until waits for a moment of the run.
 func until(ctx context.Context, w *writers.Workload, at time.Duration) error {
-	timer := time.NewTimer(at - w.Since())
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
+	return harness.Sleep(ctx, at-w.Since())
 }

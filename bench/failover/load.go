@@ -1,6 +1,6 @@
 //go:build linux
 
-package main
+package failover
 
 import (
 	"fmt"
@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/tanist-ha/tanist/bench/internal/stats"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/procs"
 )
 
@@ -57,7 +58,7 @@ func printLoad(w io.Writer, results map[string][]result) {
 	if len(loads) == 0 {
 		return
 	}
-	load, goal := median(loads), ""
+	load, goal := stats.Median(loads), ""
 	if load > share {
 		goal = fmt.Sprintf(" (MISSED: less than %.0f %%)", 100*share)
 	}

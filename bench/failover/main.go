@@ -1,10 +1,9 @@
 //go:build linux
 
-// Command failover measures what clients see on bad days: a cluster of three nodes with real
-// PostgreSQL and a real store, clients that write numbered rows all the time, and one fault after
-// the other.
+// Package failover measures what clients see during failures. It runs a cluster of three nodes with real PostgreSQL and a real store, and injects one fault after the other while clients write numbered rows.
 //
-//	go run ./bench/failover [-store consul] [-case switchover,stop] [-n 3] [-json rows.jsonl] [-list] [-against DIR] [-patroni DIR] [-sabotage no-guard]
+//	go run ./bench failover [-store consul] [-case switchover,stop] [-n 3] [-json rows.jsonl]
+//		[-list] [-against DIR] [-patroni DIR] [-sabotage no-guard]
 //
 // Per server, a held connection commits a row every 10 ms, and a fresh one every 2 s; one more
 // client knows all hosts, and GET /primary of each node is asked. What they take of the machine is
@@ -46,33 +45,27 @@
 //
 // As root each node has a network namespace of its own, and everything runs as user postgres.
 // Without root the cases that cut a host off are left out.
-package main
+package failover
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"os"
-	"os/signal"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
+	"github.com/tanist-ha/tanist/bench/internal/cli"
+	"github.com/tanist-ha/tanist/bench/internal/harness"
+	"github.com/tanist-ha/tanist/bench/internal/jsonl"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
-	defer stop()
-	code, err := run(ctx, os.Args[1:], os.Stdout, os.Stderr)
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "failover:", err)
-	}
-	os.Exit(code)
+// Run runs the benchmark with the given command-line arguments.
+func Run(ctx context.Context, args []string, out, errOut io.Writer) error {
+	return cli.WithCode(run(ctx, args, out, errOut))
 }
 
 // options of the command line.
@@ -84,26 +77,27 @@ type options struct {
 	keep    bool
 	pgBin   string
 	verbose bool
-	// sabotage takes a part of what protects the cluster away: the benchmark must see it.
-	sabotage string
-	against  string // folder of the programs to compare with; "": none
-	patroni  string // folder of Patroni's package, to compare with; "": none
-	together bool   // both versions of a repetition run at the same time
-	slower   int    // clients wait so many times as long between two rows
-	sync     bool   // synchronous_mode is on
-	pgbench  int    // rounds of pgbench after the cases
-	kind     testcluster.Kind
+	// sabotage disables a protection of the cluster. The benchmark must detect the damage.
+	sabotage  string
+	agentArgs []string // the arguments that implement sabotage
+	against   string   // folder of the programs to compare with; empty if none
+	patroni   string   // folder of Patroni's package to compare with; empty if none
+	together  bool     // both versions of a repetition run at the same time
+	slower    int      // clients wait so many times as long between two rows
+	sync      bool     // synchronous_mode is on
+	pgbench   int      // rounds of pgbench after the cases
+	kind      testcluster.Kind
 }
 
-// readOptions reads the command line. flag.ErrHelp: what is wrong was told.
-func readOptions(args []string) (o options, err error) {
-	flags := flag.NewFlagSet("failover", flag.ContinueOnError)
+// readOptions parses and validates the command line.
+func readOptions(args []string, errOut io.Writer) (o options, err error) {
+	flags := cli.NewFlagSet("failover", errOut)
 	flags.IntVar(&o.n, "n", 0, "repetitions of each case (default: 10, and 5 where a TTL is waited for)")
 	flags.StringVar(&o.cases, "case", "", "comma separated names of the cases to run (default: all)")
 	flags.StringVar(&o.rows, "json", "", "file for the raw results, one JSON object per line (default: standard error)")
 	flags.BoolVar(&o.list, "list", false, "print the names of the cases and end")
 	flags.BoolVar(&o.keep, "keep", false, "leave the cluster's folder with its logs behind")
-	flags.StringVar(&o.pgBin, "pg-bin", "", "folder of PostgreSQL's programs (default: version 15, else the newest)")
+	harness.PGBinVar(flags, &o.pgBin)
 	flags.BoolVar(&o.verbose, "v", false, "print the agents' logs when a repetition fails")
 	store := flags.String("store", string(testcluster.EtcdStore), fmt.Sprintf("kind of the store, one of %v; three servers, or one etcd", testcluster.Kinds))
 	flags.StringVar(&o.sabotage, "sabotage", "", "no-guard: run the agents unfenced, to see that the benchmark sees it")
@@ -113,8 +107,8 @@ func readOptions(args []string) (o options, err error) {
 	flags.IntVar(&o.slower, "slower", 2, "clients wait `N` times 5 ms between two rows, to leave the processor to other runs")
 	flags.BoolVar(&o.sync, "sync", false, "run with synchronous_mode: no case may lose a row")
 	flags.IntVar(&o.pgbench, "pgbench", 0, "after the cases, compare `N` rounds of pgbench with the cluster that has no agents")
-	if err := flags.Parse(args); err != nil {
-		return o, flag.ErrHelp
+	if err := cli.Parse(flags, args); err != nil {
+		return o, err
 	}
 	if o.slower < 1 {
 		return o, fmt.Errorf("-slower %d: it is a factor, 1 or more", o.slower)
@@ -125,11 +119,11 @@ func readOptions(args []string) (o options, err error) {
 	if o.together && o.against == "" {
 		return o, errors.New("-together needs -against")
 	}
-	if o.kind = testcluster.Kind(*store); !slices.Contains(testcluster.Kinds, o.kind) {
-		return o, fmt.Errorf("there is no store %q (hint: %v)", o.kind, testcluster.Kinds)
+	if o.kind, err = harness.ParseStore(*store); err != nil {
+		return o, err
 	}
-	if o.sabotage != "" && o.sabotage != noGuard {
-		return o, fmt.Errorf("there is no sabotage %q (hint: no-guard)", o.sabotage)
+	if o.agentArgs, err = harness.SabotageArgs(o.sabotage); err != nil {
+		return o, err
 	}
 	if o.sabotage != "" && o.against+o.patroni != "" {
 		return o, errors.New("-sabotage compares nothing: leave -against and -patroni out")
@@ -138,10 +132,8 @@ func readOptions(args []string) (o options, err error) {
 }
 
 func run(ctx context.Context, args []string, out, errOut io.Writer) (code int, err error) {
-	o, err := readOptions(args)
-	if errors.Is(err, flag.ErrHelp) {
-		return 2, nil
-	} else if err != nil {
+	o, err := readOptions(args, errOut)
+	if err != nil {
 		return 2, err
 	}
 	chosen, err := choose(o.kind, o.cases, o.sabotage)
@@ -157,15 +149,11 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) (code int, e
 		}
 		return 0, nil
 	}
-	rows := errOut
-	if o.rows != "" {
-		f, err := os.Create(o.rows)
-		if err != nil {
-			return 2, err
-		}
-		defer f.Close()
-		rows = f
+	rows, err := jsonl.Create(o.rows, errOut)
+	if err != nil {
+		return 2, err
 	}
+	defer rows.Close()
 	results, err := measureAll(ctx, o, chosen, rows, out, errOut)
 	var verdicts []verdict
 	var contrasts []contrast
@@ -188,9 +176,6 @@ func run(ctx context.Context, args []string, out, errOut io.Writer) (code int, e
 	}
 	return 0, nil
 }
-
-// noGuard runs the agents without their guard.
-const noGuard = "no-guard"
 
 // sawSabotage reports whether the sabotage did what it has to do, and the benchmark saw it.
 func sawSabotage(out io.Writer, verdicts []verdict) bool {
@@ -229,18 +214,16 @@ func choose(kind testcluster.Kind, names, sabotage string) ([]trial, error) {
 }
 
 // measureAll runs the chosen cases on a cluster for each side, and returns the results by case.
-func measureAll(ctx context.Context, o options, chosen []trial, rows, out, errOut io.Writer) (map[string][]result, error) {
-	programs, err := testcluster.Build(ctx)
+func measureAll(
+	ctx context.Context, o options, chosen []trial, rows *jsonl.Writer, out, errOut io.Writer,
+) (map[string][]result, error) {
+	env, err := harness.Prepare(ctx, o.pgBin)
 	if err != nil {
 		return nil, err
 	}
-	defer programs.Remove()
-	if o.pgBin == "" {
-		if o.pgBin, err = testcluster.FindPostgres(); err != nil {
-			return nil, err
-		}
-	}
-	benches, err := o.startSides(ctx, programs, errOut)
+	defer env.Close()
+	o.pgBin = env.PGBin
+	benches, err := o.startSides(ctx, env, errOut)
 	defer func() {
 		for _, b := range benches {
 			_ = b.c.Close()
@@ -253,7 +236,7 @@ func measureAll(ctx context.Context, o options, chosen []trial, rows, out, errOu
 			if r.Failed != "" && o.verbose {
 				b.printLogs(errOut)
 			}
-			return json.NewEncoder(rows).Encode(r)
+			return rows.Encode(r)
 		})
 	}
 	if err == nil && o.pgbench > 0 {
@@ -269,19 +252,15 @@ func measureAll(ctx context.Context, o options, chosen []trial, rows, out, errOu
 
 // start makes a cluster that runs these programs.
 func (o options) start(ctx context.Context, programs testcluster.Programs, who side, errOut io.Writer) (*bench, error) {
-	layout := testcluster.Loopback
-	if os.Getuid() == 0 {
-		layout = testcluster.Namespaces
+	how := testcluster.Options{
+		Programs: programs, PGBin: o.pgBin, AgentArgs: o.agentArgs,
+		Layout: harness.Layout(), Scope: "bench", Keep: o.keep, Kind: o.kind,
 	}
-	how := testcluster.Options{Programs: programs, PGBin: o.pgBin, Layout: layout, Scope: "bench", Keep: o.keep, Kind: o.kind}
 	if o.kind != testcluster.EtcdStore {
 		how.Servers = 3
 	}
 	if o.kind == testcluster.ConsulStore { // each node has the agent of its host
 		how.ServersOf = testcluster.OneEach
-	}
-	if o.sabotage == noGuard {
-		how.AgentArgs = []string{"--unfenced"}
 	}
 	if o.sync && who != alone {
 		how.Dynamic = map[string]any{"synchronous_mode": true, "postgresql": map[string]any{"parameters": map[string]any{

@@ -1,14 +1,14 @@
 //go:build linux
 
-package main
+package failover
 
 import (
 	"fmt"
 	"io"
-	"slices"
 	"text/tabwriter"
 	"time"
 
+	"github.com/tanist-ha/tanist/bench/internal/stats"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
 )
 
@@ -28,7 +28,7 @@ func yardstickOf(results []result, who side) yardstick {
 	own := map[int]time.Duration{}
 	for _, r := range of(results, alone) {
 		if r.Failed == "" {
-			own[r.Repetition] = duration(r.Outage)
+			own[r.Repetition] = stats.Duration(r.Outage)
 		}
 	}
 	var y yardstick
@@ -39,24 +39,14 @@ func yardstickOf(results []result, who side) yardstick {
 			continue
 		}
 		y.lost += r.Lost
-		outages = append(outages, duration(r.Outage))
+		outages = append(outages, stats.Duration(r.Outage))
 		if o := own[r.Repetition]; o > 0 {
-			times = append(times, float64(duration(r.Outage))/float64(o))
+			times = append(times, float64(stats.Duration(r.Outage))/float64(o))
 		}
 	}
 	y.outage, y.rounds = writers.Summarize(outages).Median, len(outages)
-	y.times = median(times)
+	y.times = stats.Median(times)
 	return y
-}
-
-// median is 0 if there are no values.
-func median(values []float64) float64 {
-	n := len(values)
-	if n == 0 {
-		return 0
-	}
-	sorted := slices.Sorted(slices.Values(values))
-	return (sorted[(n-1)/2] + sorted[n/2]) / 2
 }
 
 // columns of the table: the outage, and how many times as long it is as that of PostgreSQL alone.

@@ -1,11 +1,13 @@
 //go:build linux
 
-package main
+package failover
 
 import (
 	"bytes"
 	"strings"
 	"testing"
+
+	"github.com/tanist-ha/tanist/bench/internal/stats"
 )
 
 // The load changes between rounds, so ratios are taken within each.
@@ -16,7 +18,7 @@ func TestYardstick(t *testing.T) {
 			result{Repetition: i + 1, Side: patroni, Outage: 20 * own, Lost: 1})
 	}
 	all = append(all, result{Repetition: 6, Side: alone, Outage: 0.1}, result{Repetition: 6, Outage: 9, Failed: "it did not heal"})
-	if y := yardstickOf(all, present); y.rounds != 5 || y.outage != duration(0.14) || y.times < 1.39 || y.times > 1.41 {
+	if y := yardstickOf(all, present); y.rounds != 5 || y.outage != stats.Duration(0.14) || y.times < 1.39 || y.times > 1.41 {
 		t.Errorf("%+v", y)
 	}
 	tr := trial{name: "switchover", title: "planned switchover", goals: goals{own: 1.5}}

@@ -1,6 +1,6 @@
 //go:build linux
 
-package main
+package failover
 
 import (
 	"fmt"
@@ -9,6 +9,7 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/tanist-ha/tanist/bench/internal/stats"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
 )
 
@@ -31,14 +32,14 @@ func judge(t trial, all []result) verdict {
 	v := verdict{trial: t, n: len(results)}
 	var outages, lying, returns, inside []time.Duration
 	for _, r := range results {
-		outages, lying = append(outages, duration(r.Outage)), append(lying, duration(r.FalseHealth))
+		outages, lying = append(outages, stats.Duration(r.Outage)), append(lying, stats.Duration(r.FalseHealth))
 		v.lost += r.Lost
-		v.two += duration(r.Two)
+		v.two += stats.Duration(r.Two)
 		if r.Return != nil {
-			returns = append(returns, duration(*r.Return))
+			returns = append(returns, stats.Duration(*r.Return))
 		}
 		if r.LastInside != nil {
-			inside = append(inside, duration(*r.LastInside))
+			inside = append(inside, stats.Duration(*r.LastInside))
 		}
 		if r.Failed != "" {
 			v.broken = append(v.broken, fmt.Sprintf("repetition %d: %s", r.Repetition, r.Failed))
@@ -67,9 +68,9 @@ func (v *verdict) speed(t trial, results []result, returns []time.Duration) {
 			v.missed = append(v.missed, fmt.Sprintf("an outage of %s, goal: at most %s", show(v.outage.Max), show(g)))
 		}
 		for _, r := range results {
-			if r.ProxyOutage != nil && duration(*r.ProxyOutage) > g {
+			if r.ProxyOutage != nil && stats.Duration(*r.ProxyOutage) > g {
 				v.missed = append(v.missed, fmt.Sprintf("an outage of %s through HAProxy, goal: at most %s",
-					show(duration(*r.ProxyOutage)), show(g)))
+					show(stats.Duration(*r.ProxyOutage)), show(g)))
 			}
 		}
 		v.proxyRemark(results)
@@ -91,7 +92,7 @@ func (v *verdict) proxyRemark(results []result) {
 	var all []time.Duration
 	for _, r := range results {
 		if r.ProxyOutage != nil {
-			all = append(all, duration(*r.ProxyOutage))
+			all = append(all, stats.Duration(*r.ProxyOutage))
 		}
 	}
 	if len(all) > 0 {
@@ -105,7 +106,7 @@ func (v *verdict) lastOld(results []result) {
 	var all []time.Duration
 	for _, r := range results {
 		if r.LastOld != nil {
-			all = append(all, duration(*r.LastOld))
+			all = append(all, stats.Duration(*r.LastOld))
 		}
 	}
 	if len(all) > 0 {
@@ -181,8 +182,6 @@ func prefixed(prefix string, lines []string) []string {
 	}
 	return out
 }
-
-func duration(seconds float64) time.Duration { return time.Duration(seconds * float64(time.Second)) }
 
 func show(d time.Duration) string {
 	if d < 10*time.Second {

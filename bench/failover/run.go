@@ -1,6 +1,6 @@
 //go:build linux
 
-package main
+package failover
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tanist-ha/tanist/bench/internal/harness"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
 )
@@ -195,8 +196,7 @@ func (b *bench) configure(ctx context.Context, low bool) error {
 	patch, ttl := map[string]any{"ttl": 30, "loop_wait": 10, "retry_timeout": 10, "tanist": nil}, 30*time.Second
 	if low {
 		ttl = lowTTL(b.c.Kind)
-		seconds := int(ttl.Seconds())
-		patch = map[string]any{"ttl": seconds, "loop_wait": 1, "retry_timeout": 2, "tanist": map[string]any{"minimum_ttl": seconds}}
+		patch = harness.ShortTimeouts(int(ttl.Seconds()))
 	}
 	if err := b.c.PatchConfig(ctx, patch); err != nil {
 		return err

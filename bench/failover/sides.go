@@ -1,6 +1,6 @@
 //go:build linux
 
-package main
+package failover
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tanist-ha/tanist/bench/internal/harness"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
@@ -34,7 +35,7 @@ func of(results []result, who side) []result {
 
 // startSides starts a cluster for each side that takes part. The caller closes them, also after an
 // error.
-func (o options) startSides(ctx context.Context, programs testcluster.Programs, errOut io.Writer) (benches []*bench, err error) {
+func (o options) startSides(ctx context.Context, env *harness.Env, errOut io.Writer) (benches []*bench, err error) {
 	add := func(who side, p testcluster.Programs) error {
 		b, err := o.start(ctx, p, who, errOut)
 		if err != nil {
@@ -49,31 +50,29 @@ func (o options) startSides(ctx context.Context, programs testcluster.Programs, 
 		return dismissAgents(patient, b.c)
 	}
 	if o.against != "" {
-		others, err := programs.Replace(o.against)
+		others, err := env.Release(o.against)
 		if err != nil {
 			return benches, err
 		}
-		defer others.Remove() // each host has a copy
 		if err := add(earlier, others); err != nil {
 			return benches, fmt.Errorf("with the programs of %s: %w", o.against, err)
 		}
 	}
 	if o.patroni != "" {
-		others, err := programs.Patroni(o.patroni)
+		others, err := env.Patroni(o.patroni)
 		if err != nil {
 			return benches, err
 		}
-		defer others.Remove()
 		if err := add(patroni, others); err != nil {
 			return benches, fmt.Errorf("with Patroni of %s: %w", o.patroni, err)
 		}
 	}
 	if o.against == "" && o.sabotage == "" {
-		if err := add(alone, programs); err != nil {
+		if err := add(alone, env.Programs); err != nil {
 			return benches, fmt.Errorf("PostgreSQL without agents: %w", err)
 		}
 	}
-	return benches, add(present, programs)
+	return benches, add(present, env.Programs)
 }
 
 // those lists the clusters that a trial is run on.

@@ -1,6 +1,6 @@
 //go:build linux
 
-package main
+package failover
 
 import (
 	"context"
@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+
+	"github.com/tanist-ha/tanist/bench/internal/stats"
 )
 
 var tpsLine = regexp.MustCompile(`(?m)^tps = ([0-9.]+)`)
@@ -40,7 +42,7 @@ func compareThroughput(ctx context.Context, benches []*bench, rounds int, out io
 		fmt.Fprintf(out, "pgbench, round %d: %.0f tps with agents, %.0f without\n", round, tps[present], tps[alone])
 		slices.Reverse(on)
 	}
-	fmt.Fprintf(out, "pgbench with agents against without: median %.2f (%.2f to %.2f)\n", median(ratios), slices.Min(ratios), slices.Max(ratios))
+	fmt.Fprintf(out, "pgbench with agents against without: median %.2f (%.2f to %.2f)\n", stats.Median(ratios), slices.Min(ratios), slices.Max(ratios))
 	return nil
 }
 

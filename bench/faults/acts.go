@@ -1,6 +1,6 @@
 //go:build linux
 
-package main
+package faults
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/tanist-ha/tanist/bench/internal/harness"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/procs"
 )
@@ -250,14 +251,8 @@ func (h *hit) command(ctx context.Context, n *testcluster.Node, method, path str
 func soon(ctx context.Context, what string, try func() bool) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, time.Minute, errors.New("a minute has passed"))
 	defer cancel()
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for !try() {
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("%w while there was not %s", context.Cause(ctx), what)
-		case <-tick.C:
-		}
+	if err := harness.Poll(ctx, 20*time.Millisecond, try); err != nil {
+		return fmt.Errorf("%w while there was not %s", err, what)
 	}
 	return nil
 }

@@ -1,77 +1,54 @@
 //go:build linux
 
-package main
+package faults
 
 import (
-	"bufio"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
 
+	"github.com/tanist-ha/tanist/bench/internal/jsonl"
+	"github.com/tanist-ha/tanist/bench/internal/stats"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
 )
 
-// book has the records of a run, also those of earlier starts.
+// book holds the records of a run, including those from before it was resumed.
 type book struct {
-	file    *os.File // nil: nobody wants one
+	path    string // empty if the records are not saved
 	records []record
 }
 
-// openBook reads what a file has. "" is a book without a file.
+// openBook reads the records in a file, which must all be of the given seed.
 func openBook(path string, seed uint64) (*book, error) {
-	if path == "" {
-		return &book{}, nil
+	// Create the file now, so that a bad path fails before the first round.
+	if err := jsonl.Append[record](path); err != nil {
+		return nil, err
 	}
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR|os.O_APPEND, 0o644)
+	records, err := jsonl.Read[record](path)
 	if err != nil {
 		return nil, err
 	}
-	b := &book{file: f}
-	for lines := json.NewDecoder(bufio.NewReader(f)); ; {
-		var r record
-		err := lines.Decode(&r)
-		if errors.Is(err, io.EOF) {
-			return b, nil
+	for i, r := range records {
+		if r.Seed != seed {
+			return nil, fmt.Errorf("read %s, record %d: it has rounds of seed %d (hint: -seed %d, or another file)",
+				path, i+1, r.Seed, r.Seed)
 		}
-		if err == nil && r.Seed != seed {
-			err = fmt.Errorf("it has rounds of seed %d (hint: -seed %d, or another file)", r.Seed, r.Seed)
-		}
-		if err != nil {
-			return nil, errors.Join(fmt.Errorf("read %s, record %d: %w", path, len(b.records)+1, err), f.Close())
-		}
-		b.records = append(b.records, r)
 	}
-}
-
-// Close closes the file.
-func (b *book) Close() error {
-	if b.file == nil {
-		return nil
-	}
-	return b.file.Close()
+	return &book{path: path, records: records}, nil
 }
 
 func (b *book) has(round int) bool {
-	for _, r := range b.records {
-		if r.Round == round {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(b.records, func(r record) bool { return r.Round == round })
 }
 
 func (b *book) add(r record) error {
 	b.records = append(b.records, r)
-	if b.file == nil {
-		return nil
-	}
-	return json.NewEncoder(b.file).Encode(r)
+	return jsonl.Append(b.path, r)
 }
 
 // line tells a round in a line.
@@ -147,8 +124,8 @@ func (t *tally) count(f played, r record) {
 	if len(r.Broken) > 0 {
 		t.broken++
 	}
-	t.healed = append(t.healed, seconds(r.Healed))
-	t.outage = append(t.outage, seconds(r.Outage))
+	t.healed = append(t.healed, stats.Duration(r.Healed))
+	t.outage = append(t.outage, stats.Duration(r.Outage))
 }
 
 // tell lists the rows that a round has cost, with the reason, and the promises that it broke.
@@ -176,8 +153,6 @@ func (l loss) follows(before loss) bool {
 	before.At = l.At
 	return l == before
 }
-
-func seconds(s float64) time.Duration { return time.Duration(s * float64(time.Second)) }
 
 func show(d time.Duration) string { return fmt.Sprintf("%.1f s", d.Seconds()) }
 

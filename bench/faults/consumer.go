@@ -1,6 +1,6 @@
 //go:build linux
 
-package main
+package faults
 
 import (
 	"context"
@@ -14,6 +14,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
 
+	"github.com/tanist-ha/tanist/bench/internal/harness"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
@@ -33,7 +34,7 @@ func startConsumer(ctx context.Context, c *testcluster.Cluster) *consumer {
 	ctx, cancel := context.WithCancel(ctx)
 	r := &consumer{cancel: cancel, changes: make(chan struct{})}
 	r.running.Go(func() {
-		for pass(ctx, 200*time.Millisecond) == nil {
+		for harness.Sleep(ctx, 200*time.Millisecond) == nil {
 			if leader, err := c.Leader(ctx); err == nil && leader != nil {
 				err := r.read(ctx, c, leader)
 				r.failure.Store(&err)

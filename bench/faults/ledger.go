@@ -1,6 +1,6 @@
 //go:build linux
 
-package main
+package faults
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/tanist-ha/tanist/bench/internal/harness"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
 )
@@ -121,7 +122,7 @@ func replayed(ctx context.Context, c *testcluster.Cluster, n *testcluster.Node, 
 		if ctx.Err() == nil {
 			last = fmt.Sprint(rows, err)
 		}
-		if err := pass(ctx, 20*time.Millisecond); err != nil {
+		if err := harness.Sleep(ctx, 20*time.Millisecond); err != nil {
 			return fmt.Errorf("%w: %s does not replay up to %s %w: %s", errOtherRows, n.Name, lsn, err, last)
 		}
 	}

@@ -1,11 +1,11 @@
 //go:build linux
 
-// Command faults plays random faults on a cluster of real processes, and looks whether it keeps its
-// word.
+// Package faults injects random faults into a cluster of real processes, and checks that the cluster keeps its guarantees.
 //
 //	make faults FAULTS=500
 //	make faults-synchronous FAULTS=300
-//	go run ./bench/faults [-faults 500] [-seed 7] [-mode synchronous] [-kind host-cut,switchover] [-rounds 31-60] [-json rounds.jsonl] [-acks FOLDER] [-list] [-sabotage no-guard]
+//	go run ./bench faults [-faults 500] [-seed 7] [-mode synchronous] [-kind host-cut,switchover]
+//		[-rounds 31-60] [-json rounds.jsonl] [-acks FOLDER] [-list] [-sabotage no-guard]
 //
 // A round is one fault, or two that overlap. It begins when all is well, and ends when all members
 // stream again and a row is written; then comes the next one, on the same cluster. Every 30 rounds
@@ -36,33 +36,26 @@
 //
 // With -sabotage no-guard the agents run unfenced. The program must see what comes of it, and then
 // fails with exit code 1; exit code 3 means that it saw nothing.
-package main
+package faults
 
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/bench/internal/cli"
+	"github.com/tanist-ha/tanist/bench/internal/harness"
 )
 
-func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
-	defer stop()
-	code, err := run(ctx, os.Args[1:], os.Stdout)
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "faults:", err)
-	}
-	os.Exit(code)
+// Run runs the benchmark with the given command-line arguments.
+func Run(ctx context.Context, args []string, out, errOut io.Writer) error {
+	return cli.WithCode(run(ctx, args, out, errOut))
 }
 
 // options of the command line.
@@ -78,21 +71,18 @@ type options struct {
 	acks        string
 	pgBin       string
 	sabotage    string
+	agentArgs   []string // the arguments that implement sabotage
 	keep        bool
-	programs    testcluster.Programs
+	env         *harness.Env
 }
 
 // slow is a time of healing, in seconds, that is worth a look: the logs are kept.
 const slow = 10
 
-// noGuard runs the agents without their guard.
-const noGuard = "no-guard"
-
-// run returns the exit code: 0 all is well, 1 a promise was broken, 2 the program could not do its
-// work, 3 sabotage was not seen.
-func run(ctx context.Context, args []string, out io.Writer) (code int, err error) {
-	o, list, err := parse(args)
-	if err != nil || o == nil {
+// run returns the exit code: 0 for success, 1 if a guarantee was violated, 2 if the benchmark itself failed, and 3 if a sabotage was not detected.
+func run(ctx context.Context, args []string, out, errOut io.Writer) (code int, err error) {
+	o, list, err := parse(args, errOut)
+	if err != nil {
 		return 2, err
 	}
 	if list {
@@ -106,7 +96,6 @@ func run(ctx context.Context, args []string, out io.Writer) (code int, err error
 	if err != nil {
 		return 2, err
 	}
-	defer book.Close()
 	err = o.playAll(ctx, book, out)
 	good := book.print(out, o.kinds)
 	switch {
@@ -120,9 +109,9 @@ func run(ctx context.Context, args []string, out io.Writer) (code int, err error
 	return 0, nil
 }
 
-func parse(args []string) (o *options, list bool, err error) {
+func parse(args []string, errOut io.Writer) (o *options, list bool, err error) {
 	o = &options{}
-	flags := flag.NewFlagSet("faults", flag.ContinueOnError)
+	flags := cli.NewFlagSet("faults", errOut)
 	flags.IntVar(&o.faults, "faults", 100, "number of faults")
 	flags.Uint64Var(&o.seed, "seed", 1, "what faults these are")
 	names := flags.String("kind", "", "comma separated names of the kinds to play (default: all)")
@@ -130,18 +119,18 @@ func parse(args []string) (o *options, list bool, err error) {
 	flags.DurationVar(&o.limit, "for", 0, "begin no round after so long (default: no limit)")
 	flags.StringVar(&o.file, "json", "", "file of the rounds' results, one JSON object per line; those that it has are not played again")
 	mode := flags.String("mode", asynchronous, "how the clusters replicate: asynchronous, on, strict, quorum, quorum-strict, or synchronous: the last four in turns")
-	flags.StringVar(&o.acks, "acks", "", "folder for logs of each acknowledgement, which bench/faults/check reads")
+	flags.StringVar(&o.acks, "acks", "", "folder for logs of each acknowledgement, which bench check reads")
 	flags.StringVar(&o.logs, "logs", filepath.Join("out", "faults"), "folder for the logs of rounds that failed")
 	flags.IntVar(&o.slower, "slower", 2, "clients wait `N` times 5 ms between two rows")
 	flags.BoolVar(&o.keep, "keep", false, "leave the clusters' folders behind")
-	flags.StringVar(&o.pgBin, "pg-bin", "", "folder of PostgreSQL's programs (default: version 15, else the newest)")
+	harness.PGBinVar(flags, &o.pgBin)
 	flags.StringVar(&o.sabotage, "sabotage", "", "no-guard: run the agents unfenced, to see that the program sees it")
 	flags.BoolVar(&list, "list", false, "print the kinds of faults and end")
-	if flags.Parse(args) != nil {
-		return nil, false, nil // the flag package has told why
+	if err := cli.Parse(flags, args); err != nil {
+		return nil, false, err
 	}
-	if o.sabotage != "" && o.sabotage != noGuard {
-		return nil, false, fmt.Errorf("there is no sabotage %q (hint: no-guard)", o.sabotage)
+	if o.agentArgs, err = harness.SabotageArgs(o.sabotage); err != nil {
+		return nil, false, err
 	}
 	if *rounds != "" {
 		if _, err := fmt.Sscanf(*rounds, "%d-%d", &o.first, &o.last); err != nil {
@@ -172,24 +161,12 @@ func choose(names string) ([]kind, error) {
 	return chosen, nil
 }
 
-func (o *options) layout() testcluster.Layout {
-	if os.Getuid() == 0 {
-		return testcluster.Namespaces
-	}
-	return testcluster.Loopback
-}
-
 // playAll plays what is planned and not in the book.
 func (o *options) playAll(ctx context.Context, book *book, out io.Writer) (err error) {
-	if o.programs, err = testcluster.Build(ctx); err != nil {
+	if o.env, err = harness.Prepare(ctx, o.pgBin); err != nil {
 		return err
 	}
-	defer o.programs.Remove()
-	if o.pgBin == "" {
-		if o.pgBin, err = testcluster.FindPostgres(); err != nil {
-			return err
-		}
-	}
+	defer o.env.Close()
 	began := time.Now()
 	var s *stage
 	defer func() { err = errors.Join(err, s.close()) }()

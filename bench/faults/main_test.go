@@ -1,13 +1,12 @@
 //go:build linux
 
-package main
+package faults
 
 import (
 	"bytes"
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/tanist-ha/tanist/bench/faults/check"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
 	"github.com/tanist-ha/tanist/postgres/pgtest"
@@ -43,12 +43,9 @@ func TestSynchronousShare(t *testing.T) {
 	if err != nil || len(logs) == 0 {
 		t.Fatalf("no log of acknowledgements: %v", err)
 	}
-	check := func() (string, error) {
-		out, err := exec.CommandContext(t.Context(), "go", append([]string{"run", "./check"}, logs...)...).CombinedOutput()
-		return string(out), err
-	}
-	if out, err := check(); err != nil {
-		t.Errorf("%v:\n%s", err, out)
+	var report bytes.Buffer
+	if code := check.Run(logs, &report, &report); code != 0 {
+		t.Errorf("check: exit code %d:\n%s", code, &report)
 	}
 	told, err := os.ReadFile(logs[0])
 	if err != nil {
@@ -57,8 +54,10 @@ func TestSynchronousShare(t *testing.T) {
 	if err := os.WriteFile(logs[0], append([]byte("ack 99 1 n1 1 1 2\n"), told...), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if out, err := check(); err == nil || !strings.Contains(out, "LOST: line 1: writer 99") {
-		t.Errorf("a doctored log passes: %v\n%s", err, out)
+	report.Reset()
+	code = check.Run(logs, &report, &report)
+	if code != 1 || !strings.Contains(report.String(), "LOST: line 1: writer 99") {
+		t.Errorf("check of a log with a lost row: exit code %d:\n%s", code, &report)
 	}
 }
 
@@ -84,7 +83,8 @@ func play(t *testing.T, args ...string) (out []byte, code int) {
 		t.Skip("starts agents, PostgreSQL and etcd: takes a while")
 	}
 	var text bytes.Buffer
-	code, err := run(t.Context(), append(args, "-logs", t.ArtifactDir(), "-pg-bin", pgtest.BinDir(t)), &text)
+	args = append(args, "-logs", t.ArtifactDir(), "-pg-bin", pgtest.BinDir(t))
+	code, err := run(t.Context(), args, &text, t.Output())
 	if missing := (*testcluster.MissingError)(nil); errors.As(err, &missing) {
 		pgtest.Missing(t, missing.Error())
 	}
@@ -157,13 +157,9 @@ func TestBook(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if err := b.Close(); err != nil {
-		t.Fatal(err)
-	}
 	if b, err = openBook(file, 7); err != nil {
 		t.Fatal(err)
 	}
-	defer b.Close()
 	if !b.has(1) || b.has(2) || !b.has(3) {
 		t.Errorf("rounds 1 and 3 are in the book: %+v", b.records)
 	}

@@ -1,6 +1,6 @@
 //go:build linux
 
-package main
+package faults
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tanist-ha/tanist/bench/internal/harness"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
@@ -66,7 +67,7 @@ func (s *stage) replicate(ctx context.Context, m mode) error {
 			return nil
 		}
 		last = fmt.Sprint(members, err)
-		if err := pass(ctx, 100*time.Millisecond); err != nil {
+		if err := harness.Sleep(ctx, 100*time.Millisecond); err != nil {
 			return errors.Join(err, fmt.Errorf("no member is a %s: %s", role, last))
 		}
 	}

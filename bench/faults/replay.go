@@ -1,6 +1,6 @@
 //go:build linux
 
-package main
+package faults
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/tanist-ha/tanist/bench/internal/harness"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
@@ -58,11 +59,11 @@ func loseLeaderDuringReplay(ctx context.Context, h *hit) error {
 		return err
 	}
 	steps := []func() error{
-		func() error { return pass(ctx, time.Second) }, // both standbys receive the ballast
+		func() error { return harness.Sleep(ctx, time.Second) }, // both standbys receive the ballast
 		func() error { return h.s.c.Drop(h.node, h.current()) },
-		func() error { return pass(ctx, 300*time.Millisecond) }, // one of them misses some commits
+		func() error { return harness.Sleep(ctx, 300*time.Millisecond) }, // one of them misses some commits
 		func() error { return h.node.KillHost(ctx) },
-		func() error { return pass(ctx, 3800*time.Millisecond) }, // the leader key is about to expire
+		func() error { return harness.Sleep(ctx, 3800*time.Millisecond) }, // the leader key is about to expire
 	}
 	for _, step := range steps {
 		if err := step(); err != nil {

@@ -1,6 +1,6 @@
 //go:build linux
 
-package main
+package faults
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/tanist-ha/tanist/bench/internal/harness"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
 )
@@ -30,8 +31,10 @@ const patience = 4 * time.Minute
 
 // build makes the cluster, and waits until all is well.
 func build(ctx context.Context, o options, r round) (*stage, error) {
-	how := testcluster.Options{Programs: o.programs, PGBin: o.pgBin, Layout: o.layout(), Scope: "faults", Keep: o.keep, Servers: 3, Dynamic: map[string]any{
-		"ttl": 5, "loop_wait": 1, "retry_timeout": 2, "tanist": map[string]any{"minimum_ttl": 5}}}
+	how := testcluster.Options{
+		Scope: "faults", Layout: harness.Layout(), Keep: o.keep, Servers: 3,
+		AgentArgs: o.agentArgs, Dynamic: harness.ShortTimeouts(5),
+	}
 	consumed := o.turn(r.N).name != asynchronous
 	if consumed {
 		how.Dynamic["postgresql"] = map[string]any{
@@ -39,13 +42,10 @@ func build(ctx context.Context, o options, r round) (*stage, error) {
 			"parameters":    map[string]any{"wal_level": "logical"},
 		}
 	}
-	if o.sabotage == noGuard {
-		how.AgentArgs = []string{"--unfenced"}
-	}
 	if r.Archive {
 		how.Config = withArchive
 	}
-	c, err := testcluster.New(ctx, how)
+	c, err := o.env.NewCluster(ctx, how)
 	if err != nil {
 		return nil, err
 	}
@@ -64,7 +64,7 @@ func build(ctx context.Context, o options, r round) (*stage, error) {
 }
 
 func (s *stage) open(ctx context.Context) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("waited %v", patience))
+	ctx, cancel := harness.WithTimeout(ctx, patience)
 	defer cancel()
 	if err := s.c.StartAll(); err != nil {
 		return err
@@ -156,7 +156,7 @@ func (s *stage) play(ctx context.Context, w *writers.Workload, faults []fault) (
 
 func (h *hit) play(ctx context.Context, w *writers.Workload) error {
 	k := kindOf(h.Kind)
-	if err := pass(ctx, h.After); err != nil {
+	if err := harness.Sleep(ctx, h.After); err != nil {
 		return err
 	}
 	h.at = w.Since()
@@ -165,23 +165,11 @@ func (h *hit) play(ctx context.Context, w *writers.Workload) error {
 		return err
 	}
 	if err == nil {
-		err = pass(ctx, h.For)
+		err = harness.Sleep(ctx, h.For)
 	}
 	undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 	defer cancel()
 	return errors.Join(err, k.end(undo, h)) // also what was begun in part, or is interrupted
-}
-
-// pass lets time pass: a fault is nothing else.
-func pass(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
 }
 
 // heal waits until every member streams and a row is written after that.
@@ -197,7 +185,7 @@ func (s *stage) heal(ctx context.Context, w *writers.Workload) error {
 	}
 	from := w.Since()
 	for w.Newest() <= from {
-		if err := pass(ctx, 10*time.Millisecond); err != nil {
+		if err := harness.Sleep(ctx, 10*time.Millisecond); err != nil {
 			return fmt.Errorf("all members stream from %s, and no row is written: %w", leader.Name, err)
 		}
 	}

@@ -1,9 +1,8 @@
 //go:build linux
 
-// Command footprint measures what an idle cluster of three nodes costs, and how long starting
-// takes.
+// Package footprint measures what an idle cluster of three nodes costs, and how long it takes to start.
 //
-//	go run ./bench/footprint [-idle 10m] [-json out.jsonl]
+//	go run ./bench footprint [-idle 10m] [-json out.jsonl]
 //
 // Leader and standby apart: resident and proportional memory of the agent (RSS and PSS,
 // /proc/PID/smaps_rollup), PSS together with the processes that it keeps beside it (the guard and
@@ -13,31 +12,20 @@
 // time from the start of an agent to its first answer over REST, from three empty nodes to three
 // members that stream, and the wall time of `tanistctl list`. Goals that were missed are marked
 // MISSED; the exit code tells only whether everything could be measured.
-package main
+package footprint
 
 import (
 	"context"
-	"encoding/json"
-	"flag"
+	"errors"
 	"fmt"
 	"io"
-	"os"
-	"os/signal"
-	"syscall"
 	"text/tabwriter"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/bench/internal/cli"
+	"github.com/tanist-ha/tanist/bench/internal/harness"
+	"github.com/tanist-ha/tanist/bench/internal/jsonl"
 )
-
-func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
-	defer stop()
-	if err := run(ctx, os.Args[1:], os.Stdout, os.Stderr); err != nil {
-		fmt.Fprintln(os.Stderr, "footprint:", err)
-		os.Exit(1)
-	}
-}
 
 // figure is one line of the result.
 type figure struct {
@@ -51,30 +39,27 @@ type figure struct {
 
 func (f figure) missed() bool { return f.Goal > 0 && f.Value > f.Goal }
 
-func run(ctx context.Context, args []string, out, errOut io.Writer) error {
-	flags := flag.NewFlagSet("footprint", flag.ContinueOnError)
-	idle := flags.Duration("idle", 10*time.Minute, "how long the cluster idles before memory, CPU and requests are taken")
+// Run runs the benchmark with the given command-line arguments.
+func Run(ctx context.Context, args []string, out, errOut io.Writer) error {
+	flags := cli.NewFlagSet("footprint", errOut)
+	idle := flags.Duration("idle", 10*time.Minute,
+		"how long the cluster idles before memory, CPU and requests are taken")
 	rows := flags.String("json", "", "file for the figures, one JSON object per line")
-	pgBin := flags.String("pg-bin", "", "folder of PostgreSQL's programs (default: version 15, else the newest)")
 	repeat := flags.Int("n", 5, "repetitions of what is timed")
-	if err := flags.Parse(args); err != nil {
+	var pgBin string
+	harness.PGBinVar(flags, &pgBin)
+	if err := cli.Parse(flags, args); err != nil {
 		return err
 	}
-	if *pgBin == "" {
-		var err error
-		if *pgBin, err = testcluster.FindPostgres(); err != nil {
-			return err
-		}
-	}
-	programs, err := testcluster.Build(ctx)
+	env, err := harness.Prepare(ctx, pgBin)
 	if err != nil {
 		return err
 	}
-	defer programs.Remove()
-	m := &meter{programs: programs, pgBin: *pgBin, idle: *idle, n: max(1, *repeat), errOut: errOut}
+	defer env.Close()
+	m := &meter{env: env, idle: *idle, n: max(1, *repeat), errOut: errOut}
 	err = m.all(ctx)
 	printFigures(out, m.figures)
-	if *rows != "" && err == nil {
+	if err == nil {
 		err = writeRows(*rows, m.figures)
 	}
 	return err
@@ -97,16 +82,14 @@ func printFigures(out io.Writer, figures []figure) {
 }
 
 func writeRows(file string, figures []figure) error {
-	f, err := os.Create(file)
+	rows, err := jsonl.Create(file, io.Discard)
 	if err != nil {
 		return err
 	}
-	defer f.Close()
-	enc := json.NewEncoder(f)
-	for _, line := range figures {
-		if err := enc.Encode(line); err != nil {
-			return err
+	for _, f := range figures {
+		if err := rows.Encode(f); err != nil {
+			return errors.Join(err, rows.Close())
 		}
 	}
-	return f.Close()
+	return rows.Close()
 }

@@ -1,6 +1,6 @@
 //go:build linux
 
-package main
+package footprint
 
 import (
 	"context"
@@ -13,17 +13,18 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tanist-ha/tanist/bench/internal/harness"
+	"github.com/tanist-ha/tanist/bench/internal/stats"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
 // meter measures, one thing after the other.
 type meter struct {
-	programs testcluster.Programs
-	pgBin    string
-	idle     time.Duration
-	n        int
-	errOut   io.Writer
-	figures  []figure
+	env     *harness.Env
+	idle    time.Duration
+	n       int
+	errOut  io.Writer
+	figures []figure
 }
 
 func (m *meter) add(f figure) { m.figures = append(m.figures, f) }
@@ -46,16 +47,13 @@ func (m *meter) all(ctx context.Context) error {
 }
 
 func (m *meter) cluster(ctx context.Context) (*testcluster.Cluster, error) {
-	layout := testcluster.Loopback
-	if os.Getuid() == 0 {
-		layout = testcluster.Namespaces
-	}
-	return testcluster.New(ctx, testcluster.Options{Programs: m.programs, PGBin: m.pgBin, Layout: layout, Scope: "bench",
-		Servers: 3, ServersOf: testcluster.OneEach})
+	return m.env.NewCluster(ctx, testcluster.Options{
+		Scope: "bench", Layout: harness.Layout(), Servers: 3, ServersOf: testcluster.OneEach,
+	})
 }
 
 func (m *meter) size() error {
-	info, err := os.Stat(m.programs.Tanist())
+	info, err := os.Stat(m.env.Programs.Tanist())
 	if err != nil {
 		return err
 	}
@@ -115,12 +113,8 @@ func (m *meter) idling(ctx context.Context, c *testcluster.Cluster) error {
 		return err
 	}
 	fmt.Fprintf(m.errOut, "idling for %v\n", m.idle)
-	timer := time.NewTimer(m.idle)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-		return context.Cause(ctx)
+	if err := harness.Sleep(ctx, m.idle); err != nil {
+		return err
 	}
 	after, err := m.sample(ctx, c)
 	if err != nil {
@@ -191,10 +185,9 @@ func (m *meter) firstAnswer(ctx context.Context, c *testcluster.Cluster) error {
 
 // timed is a figure of repeated measurements: the median, with the spread in the detail.
 func timed(name, unit string, scale, goal float64, patroni string, all []time.Duration) figure {
-	s := slices.Sorted(slices.Values(all))
-	value := func(d time.Duration) float64 { return d.Seconds() * scale }
-	return figure{Name: name, Value: value(s[len(s)/2]), Unit: unit, Goal: goal, Patroni: patroni,
-		Detail: fmt.Sprintf("median of %d, %.3g to %.3g", len(s), value(s[0]), value(s[len(s)-1]))}
+	quantile := func(q float64) float64 { return stats.Quantile(all, q).Seconds() * scale }
+	return figure{Name: name, Value: quantile(0.5), Unit: unit, Goal: goal, Patroni: patroni,
+		Detail: fmt.Sprintf("median of %d, %.3g to %.3g", len(all), quantile(0), quantile(1))}
 }
 
 // methods shows which requests they were, per minute.

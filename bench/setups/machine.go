@@ -1,62 +1,48 @@
 //go:build linux
 
-package main
+package setups
 
 import (
-	"context"
 	"crypto/sha256"
 	"fmt"
 	"os"
 	"path/filepath"
 
+	"github.com/tanist-ha/tanist/bench/internal/harness"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/setups"
 )
 
-// newMachine builds or finds the programs. remove deletes what was made, also after an error.
-func newMachine(ctx context.Context, o options) (m setups.Machine, remove func(), err error) {
-	var made []testcluster.Programs
-	remove = func() {
-		for _, p := range made {
-			p.Remove()
-		}
-	}
-	keep := func(p testcluster.Programs, err error) (testcluster.Programs, error) {
-		made = append(made, p)
-		return p, err
-	}
+// newMachine describes what is installed, and prepares the programs that the options name.
+func newMachine(env *harness.Env, pgBins []string, o options) (m setups.Machine, err error) {
 	m = setups.Machine{
 		Patience:     o.patience,
 		PgBackRest:   os.Getenv("PGBACKREST"),
 		Predecessors: map[string]testcluster.Programs{},
 	}
-	if m.Postgres, err = installedPostgres(); err != nil {
-		return m, remove, err
+	if len(pgBins) == 0 {
+		pgBins = []string{env.PGBin}
 	}
-	m.Programs, err = keep(testcluster.Build(ctx))
-	if err == nil && o.programs != "" {
-		m.Programs, err = keep(m.Programs.Replace(o.programs))
+	if m.Postgres, err = setups.PostgresIn(pgBins); err != nil {
+		return m, err
 	}
-	if err == nil && o.patroni != "" {
-		m.Predecessors["patroni"], err = keep(m.Programs.Patroni(o.patroni))
-	}
-	for _, dir := range filepath.SplitList(o.releases) {
-		if err == nil {
-			m.Predecessors[filepath.Base(dir)], err = keep(m.Programs.Replace(dir))
+	if o.programs != "" {
+		if env.Programs, err = env.Release(o.programs); err != nil {
+			return m, err
 		}
 	}
-	return m, remove, err
-}
-
-func installedPostgres() ([]setups.Postgres, error) {
-	if dirs := filepath.SplitList(os.Getenv("PG_BINS")); len(dirs) > 0 {
-		return setups.PostgresIn(dirs)
+	m.Programs = env.Programs
+	if o.patroni != "" {
+		if m.Predecessors["patroni"], err = env.Patroni(o.patroni); err != nil {
+			return m, err
+		}
 	}
-	dir, err := testcluster.FindPostgres()
-	if err != nil {
-		return nil, err
+	for _, dir := range filepath.SplitList(o.releases) {
+		if m.Predecessors[filepath.Base(dir)], err = env.Release(dir); err != nil {
+			return m, err
+		}
 	}
-	return setups.PostgresIn([]string{dir})
+	return m, nil
 }
 
 // checksum names the programs under test.

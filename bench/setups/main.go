@@ -1,46 +1,42 @@
 //go:build linux
 
-// Command setups plays operations on clusters with the traits of real set-ups, so that every pair
-// of traits meets every operation. Package internal/testing/testcluster/setups has the traits and
-// the judge.
+// Package setups runs operations on clusters with the traits of real set-ups, so that every pair of traits meets every operation. Package internal/testing/testcluster/setups defines the traits and the checks.
 //
 //	make setups PG_BINS=DIR:DIR PATRONI=DIR              the whole plan; it goes on where it stopped
 //	make setups TRAITS=tls,quorum OPERATIONS=join,crash  one set-up, as a failure prints it
 //	make setups BENCH=-list                              the traits, the operations and the plan
 //
 // The exit status is 1 if a set-up has failed, and 2 if nothing can be concluded.
-package main
+package setups
 
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"time"
 
+	"github.com/tanist-ha/tanist/bench/internal/cli"
+	"github.com/tanist-ha/tanist/bench/internal/harness"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/setups"
 )
 
 var errFailed = errors.New("a set-up has failed")
 
-func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
-	err := run(ctx, parseOptions(), os.Stdout)
-	stop()
-	if err == nil {
-		return
+// Run runs the benchmark with the given command-line arguments.
+func Run(ctx context.Context, args []string, out, errOut io.Writer) error {
+	o, err := parseOptions(args, errOut)
+	if err != nil {
+		return err
 	}
-	fmt.Fprintln(os.Stderr, "setups:", err)
-	if errors.Is(err, errFailed) {
-		os.Exit(1)
+	err = run(ctx, o, out)
+	if err == nil || errors.Is(err, errFailed) {
+		return err
 	}
-	os.Exit(2)
+	return cli.WithCode(2, err)
 }
 
 type options struct {
@@ -53,26 +49,35 @@ type options struct {
 	shrink, list              bool
 }
 
-func parseOptions() (o options) {
-	flag.Uint64Var(&o.seed, "seed", 1, "of the plan")
-	flag.IntVar(&o.jobs, "jobs", 3, "set-ups at a time")
-	flag.StringVar(&o.traits, "traits", "", "play one set-up with these traits, or with none")
-	flag.StringVar(&o.operations, "operations", "", "with -traits: play these operations, not all")
-	flag.StringVar(&o.among, "among", "", "plan only with these traits")
-	flag.StringVar(&o.programs, "programs", "", "test the tanist and tanistctl in this folder, not the checkout's")
-	flag.StringVar(&o.releases, "releases", "", "folders with earlier releases, named by their commits: DIR:DIR")
-	flag.StringVar(&o.patroni, "patroni", "", "folder with Patroni")
-	flag.StringVar(&o.dir, "dir", "out/setups", "folder for journals and the logs of failures")
-	flag.DurationVar(&o.patience, "patience", 90*time.Second, "how long each wait may take")
-	flag.BoolVar(&o.shrink, "shrink", true, "shrink each failure of the plan to the fewest traits")
-	flag.BoolVar(&o.list, "list", false, "print traits, operations and plan, and play nothing")
-	flag.Parse()
-	return o
+func parseOptions(args []string, errOut io.Writer) (o options, err error) {
+	flags := cli.NewFlagSet("setups", errOut)
+	flags.Uint64Var(&o.seed, "seed", 1, "of the plan")
+	flags.IntVar(&o.jobs, "jobs", 3, "set-ups at a time")
+	flags.StringVar(&o.traits, "traits", "", "play one set-up with these traits, or with none")
+	flags.StringVar(&o.operations, "operations", "", "with -traits: play these operations, not all")
+	flags.StringVar(&o.among, "among", "", "plan only with these traits")
+	flags.StringVar(&o.programs, "programs", "", "test the tanist and tanistctl in this folder, not the checkout's")
+	flags.StringVar(&o.releases, "releases", "", "folders with earlier releases, named by their commits: DIR:DIR")
+	flags.StringVar(&o.patroni, "patroni", "", "folder with Patroni")
+	flags.StringVar(&o.dir, "dir", "out/setups", "folder for journals and the logs of failures")
+	flags.DurationVar(&o.patience, "patience", 90*time.Second, "how long each wait may take")
+	flags.BoolVar(&o.shrink, "shrink", true, "shrink each failure of the plan to the fewest traits")
+	flags.BoolVar(&o.list, "list", false, "print traits, operations and plan, and play nothing")
+	err = cli.Parse(flags, args)
+	return o, err
 }
 
 func run(ctx context.Context, o options, out io.Writer) error {
-	machine, remove, err := newMachine(ctx, o)
-	defer remove()
+	pgBins, firstPGBin := filepath.SplitList(os.Getenv("PG_BINS")), ""
+	if len(pgBins) > 0 {
+		firstPGBin = pgBins[0]
+	}
+	env, err := harness.Prepare(ctx, firstPGBin)
+	if err != nil {
+		return err
+	}
+	defer env.Close()
+	machine, err := newMachine(env, pgBins, o)
 	if err != nil {
 		return err
 	}

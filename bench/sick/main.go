@@ -1,83 +1,63 @@
 //go:build linux
 
-// Command sick lets servers of a cluster fall ill without dying, and prints what is seen of it,
-// after how long, and what is done.
+// Package sick makes servers of a cluster unhealthy without stopping them. It prints how each problem is reported, after how long, and what the agents do about it.
 //
 //	make sick
-//	go run ./bench/sick [-only disk-full,server-hangs] [-pg-bin DIR] [-logs DIR]
+//	go run ./bench sick [-only disk-full,server-hangs] [-pg-bin DIR] [-logs DIR]
 //
 // Real processes on file systems of their own: it needs root. The exit code is 1 if a state was not
 // seen, if something else was done than expected, or if the cluster was not well a while after the
 // state was over.
-package main
+package sick
 
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
-	"os"
-	"os/signal"
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"text/tabwriter"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/testing/testcluster"
+	"github.com/tanist-ha/tanist/bench/internal/cli"
+	"github.com/tanist-ha/tanist/bench/internal/harness"
 )
 
-func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
-	defer stop()
-	good, err := run(ctx, os.Args[1:], os.Stdout)
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "sick:", err)
-	}
-	if !good || err != nil {
-		os.Exit(1)
-	}
-}
-
-// run plays the states, and reports whether each went as expected.
-func run(ctx context.Context, args []string, out io.Writer) (good bool, err error) {
-	flags := flag.NewFlagSet("sick", flag.ContinueOnError)
+// Run runs the benchmark with the given command-line arguments.
+func Run(ctx context.Context, args []string, out, errOut io.Writer) error {
+	flags := cli.NewFlagSet("sick", errOut)
 	only := flags.String("only", "", "comma separated names of the states to play (default: all)")
-	pgBin := flags.String("pg-bin", "", "folder of PostgreSQL's programs (default: version 15, else the newest)")
 	logs := flags.String("logs", filepath.Join("out", "sick"), "folder for the agents' logs if something went wrong")
-	if err := flags.Parse(args); err != nil {
-		return false, err
+	var pgBin string
+	harness.PGBinVar(flags, &pgBin)
+	if err := cli.Parse(flags, args); err != nil {
+		return err
 	}
 	chosen := states
 	if *only != "" {
 		names := strings.Split(*only, ",")
 		chosen = slices.DeleteFunc(slices.Clone(states), func(s state) bool { return !slices.Contains(names, s.name) })
 		if len(chosen) != len(names) {
-			return false, fmt.Errorf("-only %s names states that there are not", *only)
+			return fmt.Errorf("-only %s names states that there are not", *only)
 		}
 	}
-	programs, err := testcluster.Build(ctx)
+	env, err := harness.Prepare(ctx, pgBin)
 	if err != nil {
-		return false, err
+		return err
 	}
-	defer programs.Remove()
-	if *pgBin == "" {
-		if *pgBin, err = testcluster.FindPostgres(); err != nil {
-			return false, err
-		}
-	}
-	w, err := open(ctx, programs, *pgBin)
+	defer env.Close()
+	w, err := open(ctx, env)
 	if err != nil {
-		return false, err
+		return err
 	}
 	rows, good := w.play(ctx, chosen, out)
-	if !good {
-		err = w.save(*logs)
-	}
 	printTable(out, rows)
-	return good, errors.Join(err, w.c.Close())
+	if !good {
+		return cli.WithCode(1, errors.Join(harness.SaveLogs(w.c, *logs), w.c.Close()))
+	}
+	return w.c.Close()
 }
 
 // row is what came of one state.

@@ -1,6 +1,6 @@
 //go:build linux
 
-package main
+package sick
 
 import (
 	"bytes"
@@ -22,11 +22,12 @@ func TestShare(t *testing.T) {
 		t.Skip("disks that fall ill need root")
 	}
 	var out bytes.Buffer
-	good, err := run(t.Context(), []string{"-only", "disk-full,replay-paused", "-logs", t.ArtifactDir(), "-pg-bin", pgtest.BinDir(t)}, &out)
+	args := []string{"-only", "disk-full,replay-paused", "-logs", t.ArtifactDir(), "-pg-bin", pgtest.BinDir(t)}
+	err := Run(t.Context(), args, &out, t.Output())
 	if missing := (*testcluster.MissingError)(nil); errors.As(err, &missing) {
 		pgtest.Missing(t, missing.Error())
 	}
-	if !good || err != nil {
+	if err != nil {
 		t.Errorf("%v\n%s", err, &out)
 	}
 }

@@ -1,19 +1,19 @@
 //go:build linux
 
-package main
+package sick
 
 import (
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/tanist-ha/tanist/bench/internal/harness"
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
@@ -28,13 +28,22 @@ type ward struct {
 // patience is a safety net on a loaded machine, not a measure of speed.
 const patience = 6 * time.Minute
 
-func open(ctx context.Context, programs testcluster.Programs, pgBin string) (*ward, error) {
+func open(ctx context.Context, env *harness.Env) (*ward, error) {
 	w := &ward{disks: map[*testcluster.Node]*testcluster.Disk{}}
-	c, err := testcluster.New(ctx, testcluster.Options{Programs: programs, PGBin: pgBin, Nodes: 2, Scope: "sick", Config: w.config,
-		Dynamic: map[string]any{"ttl": 5, "loop_wait": 1, "retry_timeout": 2, "tanist": map[string]any{"minimum_ttl": 5},
-			"postgresql": map[string]any{"use_pg_rewind": true, "remove_data_directory_on_diverged_timelines": true, "parameters": map[string]any{
-				"max_connections": 25, "wal_log_hints": "on", "max_wal_size": "64MB", "min_wal_size": "32MB", "wal_keep_size": "16MB", "archive_mode": "on",
-			}}}})
+	dynamic := harness.ShortTimeouts(5)
+	dynamic["postgresql"] = map[string]any{
+		"use_pg_rewind": true,
+		"remove_data_directory_on_diverged_timelines": true,
+		"parameters": map[string]any{
+			"max_connections": 25,
+			"wal_log_hints":   "on",
+			"max_wal_size":    "64MB",
+			"min_wal_size":    "32MB",
+			"wal_keep_size":   "16MB",
+			"archive_mode":    "on",
+		},
+	}
+	c, err := env.NewCluster(ctx, testcluster.Options{Nodes: 2, Scope: "sick", Config: w.config, Dynamic: dynamic})
 	if err != nil {
 		return nil, err
 	}
@@ -70,7 +79,7 @@ func (w *ward) config(c *testcluster.Cluster, n *testcluster.Node) (map[string]a
 
 // admit starts the cluster: the first node leads.
 func (w *ward) admit(ctx context.Context) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("waited %v", patience))
+	ctx, cancel := harness.WithTimeout(ctx, patience)
 	defer cancel()
 	for _, n := range w.c.Nodes {
 		if err := n.Start(); err != nil {
@@ -87,7 +96,7 @@ func (w *ward) admit(ctx context.Context) error {
 // one plays one state on a healthy cluster, and heals it.
 func (w *ward) one(ctx context.Context, s state) (r row) {
 	r.state = s
-	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("waited %v", patience))
+	ctx, cancel := harness.WithTimeout(ctx, patience)
 	defer cancel()
 	leader, err := w.c.WaitHealthy(ctx)
 	if err != nil {
@@ -199,36 +208,15 @@ func (p *patient) listed(ctx context.Context, text string) error {
 	return err
 }
 
-// until asks again and again.
-func until(ctx context.Context, what string, ok func() (bool, string)) error {
-	tick := time.NewTicker(100 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		good, last := ok()
-		if good {
-			return nil
-		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return fmt.Errorf("%w for: %s; last: %s", context.Cause(ctx), what, last)
-		}
-	}
-}
-
-// save keeps the agents' logs.
-func (w *ward) save(dir string) error {
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return err
-	}
-	for _, n := range w.c.Nodes {
-		if err := os.WriteFile(filepath.Join(dir, n.Name+".log"), []byte(n.Log()), 0o644); err != nil {
-			return err
-		}
-		server, _ := os.ReadFile(n.DataDir + ".log") // it may not have one
-		if err := os.WriteFile(filepath.Join(dir, n.Name+"-postgres.log"), server, 0o644); err != nil {
-			return err
-		}
+// until polls check until it returns true. The string of check describes what it saw, for the error message.
+func until(ctx context.Context, what string, check func() (bool, string)) error {
+	var last string
+	err := harness.Poll(ctx, 100*time.Millisecond, func() (ok bool) {
+		ok, last = check()
+		return ok
+	})
+	if err != nil {
+		return fmt.Errorf("%w for: %s; last: %s", err, what, last)
 	}
 	return nil
 }

@@ -1,8 +1,6 @@
-// Command check reads what the clients of bench/faults were told, and says whether the cluster has
-// kept its word. It shares no code with the programs that wrote the log or held the cluster
-// together.
+// Package check reads the acknowledgement logs of package faults, and verifies the cluster's guarantees a second time. It is independent on purpose: it imports only the standard library, and shares no code with the cluster or with the benchmark that wrote the logs.
 //
-//	go run ./bench/faults/check out/faults/acks/*.log
+//	go run ./bench check out/faults/acks/*.log
 //
 // A log has what happened to one cluster, in order, a line each:
 //
@@ -19,17 +17,15 @@
 //
 // The exit code is 0 if that is so, 1 if it is not, and 2 if there is nothing to check, or it
 // cannot be read.
-package main
+package check
 
 import (
 	"fmt"
 	"io"
-	"os"
 )
 
-func main() { os.Exit(run(os.Args[1:], os.Stdout, os.Stderr)) }
-
-func run(files []string, out, problems io.Writer) (code int) {
+// Run checks the log files and returns the exit code.
+func Run(files []string, out, problems io.Writer) (code int) {
 	if len(files) == 0 {
 		fmt.Fprintln(problems, "check: name the logs (hint: check out/faults/acks/*.log)")
 		return 2

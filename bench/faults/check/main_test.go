@@ -1,4 +1,4 @@
-package main
+package check
 
 import (
 	"bytes"
@@ -58,7 +58,8 @@ func TestDoctored(t *testing.T) {
 				t.Fatal(err)
 			}
 			var out bytes.Buffer
-			if code := run([]string{file}, &out, &out); code != tc.code || !strings.Contains(out.String(), tc.says) {
+			code := Run([]string{file}, &out, &out)
+			if code != tc.code || !strings.Contains(out.String(), tc.says) {
 				t.Errorf("exit code %d, want %d and %q:\n%s", code, tc.code, tc.says, &out)
 			}
 		})
