@@ -6,7 +6,8 @@
 //	go run ./bench NAME -h       list the flags of one
 //	go run ./bench NAME [flags]  run it
 //
-// Each benchmark is a package below this folder. Its documentation explains what it measures and its exit codes. The packages in bench/internal hold what the benchmarks share.
+// Each benchmark is a package below this folder. Its documentation explains what it measures and
+// its exit codes. The packages in bench/internal hold what the benchmarks share.
 package main
 
 import (

@@ -24,12 +24,12 @@ type result struct {
 	Writer   bool               `json:"writer"`
 	Seconds  float64            `json:"seconds"`
 	Leader   float64            `json:"leader_requests"`
-	Standby  float64            `json:"standby_requests"` // each
-	Member   float64            `json:"member_requests"`  // each, the leader counted in
+	Standby  float64            `json:"standby_requests"` // per standby
+	Member   float64            `json:"member_requests"`  // per member, including the leader
 	Sent     float64            `json:"sent_kb"`
 	Received float64            `json:"received_kb"`
 	Methods  map[string]float64 `json:"requests_by_method,omitempty"` // of all members
-	Steady   bool               `json:"steady"`                       // nobody else led in between
+	Steady   bool               `json:"steady"`                       // the leader did not change
 }
 
 // bench measures one kind of store, on one cluster that grows.
@@ -42,14 +42,14 @@ type bench struct {
 	proxies []*faultproxy.Proxy // in front of servers that count no bytes
 }
 
-// embedded is the size of an embedded etcd, whatever the sizes that are asked for.
-const embedded = 3
+// embeddedSize is the size of an embedded etcd, regardless of the requested sizes.
+const embeddedSize = 3
 
-// servers of a store that is not embedded: one for the leader, two for the standbys.
-const servers = 3
+// storeServers is the size of an external store: one server for the leader, two for the standbys.
+const storeServers = 3
 
-// apart gives the first node, which leads, a server for itself.
-func apart(node int) []int {
+// serversOfNode gives the first node, which is the leader, a store server of its own.
+func serversOfNode(node int) []int {
 	if node == 0 {
 		return []int{0}
 	}
@@ -59,7 +59,7 @@ func apart(node int) []int {
 func (b *bench) run(ctx context.Context) (w wakeup, err error) {
 	sizes := b.sizes
 	if b.kind == testcluster.EmbedEtcdStore {
-		sizes = []int{embedded}
+		sizes = []int{embeddedSize}
 	}
 	parameters := map[string]any{
 		"max_connections":       20,
@@ -70,7 +70,7 @@ func (b *bench) run(ctx context.Context) (w wakeup, err error) {
 	}
 	c, err := b.env.NewCluster(ctx, testcluster.Options{
 		Scope: "bench", Nodes: sizes[len(sizes)-1], Config: b.config,
-		Kind: b.kind, Servers: servers, ServersOf: apart,
+		Kind: b.kind, Servers: storeServers, ServersOf: serversOfNode,
 		Dynamic: map[string]any{"postgresql": map[string]any{"use_pg_rewind": true, "parameters": parameters}},
 	})
 	if err != nil {
@@ -92,15 +92,15 @@ func (b *bench) run(ctx context.Context) (w wakeup, err error) {
 			return w, err
 		}
 		for _, writer := range []bool{false, true} {
-			if err := b.watch(ctx, c, size, writer); err != nil {
+			if err := b.measureWindow(ctx, c, size, writer); err != nil {
 				return w, fmt.Errorf("%d members: %w", size, err)
 			}
 		}
 	}
-	return b.wakeups(ctx, c)
+	return b.measureWakeups(ctx, c)
 }
 
-// start starts those agents that do not run, and waits until all is well.
+// start starts the agents that are not running, and waits until the cluster is healthy.
 func (b *bench) start(ctx context.Context, c *testcluster.Cluster, nodes []*testcluster.Node) error {
 	for _, n := range nodes {
 		if n.Running() {
@@ -116,14 +116,15 @@ func (b *bench) start(ctx context.Context, c *testcluster.Cluster, nodes []*test
 	return err
 }
 
-// config is a member's: its server needs little memory, and its way to the store is counted.
+// config returns a member's configuration: its server needs little memory, and its traffic to the
+// store is counted.
 func (b *bench) config(c *testcluster.Cluster, n *testcluster.Node) (map[string]any, error) {
 	cfg, err := testcluster.BaseConfig(c, n)
 	if err != nil {
 		return nil, err
 	}
 	testcluster.Set(cfg, "postgresql.parameters.shared_buffers", "1MB")
-	if !b.uncounted() {
+	if !b.needsCountingProxy() {
 		return cfg, nil
 	}
 	for len(b.proxies) < c.Store.Servers() {
@@ -133,43 +134,43 @@ func (b *bench) config(c *testcluster.Cluster, n *testcluster.Node) (map[string]
 		}
 		b.proxies = append(b.proxies, p)
 	}
-	var ways []string
-	for _, i := range apart(slices.Index(c.Nodes, n)) {
-		ways = append(ways, b.proxies[i].Addr())
+	var addresses []string
+	for _, i := range serversOfNode(slices.Index(c.Nodes, n)) {
+		addresses = append(addresses, b.proxies[i].Addr())
 	}
-	name, section := c.Store.Section(n, ways)
+	name, section := c.Store.Section(n, addresses)
 	cfg[name] = section
 	return cfg, nil
 }
 
-// uncounted reports whether the store's servers count no bytes.
-func (b *bench) uncounted() bool {
+// needsCountingProxy reports whether the store's servers do not count bytes themselves.
+func (b *bench) needsCountingProxy() bool {
 	return b.kind == testcluster.ConsulStore || b.kind == testcluster.ZooKeeperStore
 }
 
-// calm is how long a cluster is left alone before a window begins: three loops.
-const calm = 30 * time.Second
+// settleTime is how long a cluster is left alone before a window begins: three loops.
+const settleTime = 30 * time.Second
 
-// watch takes one window.
-func (b *bench) watch(ctx context.Context, c *testcluster.Cluster, size int, writer bool) error {
+// measureWindow measures the traffic during one window.
+func (b *bench) measureWindow(ctx context.Context, c *testcluster.Cluster, size int, writer bool) error {
 	leader, err := c.WaitHealthy(ctx)
 	if err != nil {
 		return err
 	}
 	if writer {
-		stop, err := write(ctx, c, leader)
+		stop, err := startWriter(ctx, c, leader)
 		if err != nil {
 			return err
 		}
 		defer stop()
-	} else if err := rest(ctx, c, leader); err != nil {
+	} else if err := waitUntilIdle(ctx, c, leader); err != nil {
 		return err
 	}
-	fmt.Fprintf(b.errOut, "%s, %d members, writer %v: %v\n", b.kind, size, writer, calm+b.window)
-	if err := harness.Sleep(ctx, calm); err != nil {
+	fmt.Fprintf(b.errOut, "%s, %d members, writer %v: %v\n", b.kind, size, writer, settleTime+b.window)
+	if err := harness.Sleep(ctx, settleTime); err != nil {
 		return err
 	}
-	before, err := b.look(ctx, c)
+	before, err := b.readTraffic(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -177,7 +178,7 @@ func (b *bench) watch(ctx context.Context, c *testcluster.Cluster, size int, wri
 	if err := harness.Sleep(ctx, b.window); err != nil {
 		return err
 	}
-	after, err := b.look(ctx, c)
+	after, err := b.readTraffic(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -191,15 +192,15 @@ func (b *bench) watch(ctx context.Context, c *testcluster.Cluster, size int, wri
 	return b.report(r)
 }
 
-// look asks every server, and the proxies.
-func (b *bench) look(ctx context.Context, c *testcluster.Cluster) ([]testcluster.Traffic, error) {
+// readTraffic reads the counters of every store server and proxy.
+func (b *bench) readTraffic(ctx context.Context, c *testcluster.Cluster) ([]testcluster.Traffic, error) {
 	var all []testcluster.Traffic
 	for i := range c.Store.Servers() {
 		t, err := c.Store.Traffic(ctx, i)
 		if err != nil {
 			return nil, err
 		}
-		if b.uncounted() {
+		if b.needsCountingProxy() {
 			from, to := b.proxies[i].Bytes()
 			t.Received, t.Sent = float64(from), float64(to)
 		}
@@ -208,7 +209,7 @@ func (b *bench) look(ctx context.Context, c *testcluster.Cluster) ([]testcluster
 	return all, nil
 }
 
-// result compares two looks. The leader's server is its own.
+// result computes the rates between two readings. The leader has a store server of its own.
 func (b *bench) result(before, after []testcluster.Traffic, took time.Duration, size, leader int) result {
 	r := result{Store: b.kind, Members: size, Seconds: took.Seconds(), Methods: map[string]float64{}}
 	var total float64
@@ -230,8 +231,8 @@ func (b *bench) result(before, after []testcluster.Traffic, took time.Duration, 
 	return r
 }
 
-// write commits ten rows a second until stop is called.
-func write(ctx context.Context, c *testcluster.Cluster, leader *testcluster.Node) (stop func(), err error) {
+// startWriter commits ten rows a second until stop is called.
+func startWriter(ctx context.Context, c *testcluster.Cluster, leader *testcluster.Node) (stop func(), err error) {
 	conn, err := connect(ctx, c, leader, "postgres")
 	if err != nil {
 		return nil, err
@@ -248,7 +249,7 @@ func write(ctx context.Context, c *testcluster.Cluster, leader *testcluster.Node
 		defer tick.Stop()
 		for ctx.Err() == nil {
 			if _, err := conn.Exec(ctx, "insert into bench values (clock_timestamp())"); err != nil {
-				return // a leader that changed is seen by the window
+				return // measureWindow detects a change of leader
 			}
 			select {
 			case <-tick.C:
@@ -259,13 +260,13 @@ func write(ctx context.Context, c *testcluster.Cluster, leader *testcluster.Node
 	return func() { cancel(); <-done }, nil
 }
 
-// rested is how long the log of an idle server has not grown: autovacuum looks once a minute for
-// what there is to do.
-const rested = 75 * time.Second
+// walIdleTime is how long the WAL must not grow for a server to count as idle. Autovacuum checks
+// for work once a minute.
+const walIdleTime = 75 * time.Second
 
-// rest does what a server that nobody writes to would do of itself some minutes after its
-// bootstrap, and waits until it has nothing left.
-func rest(ctx context.Context, c *testcluster.Cluster, leader *testcluster.Node) error {
+// waitUntilIdle does the maintenance that an unused server would do by itself some minutes after
+// its bootstrap, and waits until the WAL stops growing.
+func waitUntilIdle(ctx context.Context, c *testcluster.Cluster, leader *testcluster.Node) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, 10*time.Minute, errors.New("10 minutes"))
 	defer cancel()
 	template, err := connect(ctx, c, leader, "template1")
@@ -287,7 +288,7 @@ func rest(ctx context.Context, c *testcluster.Cluster, leader *testcluster.Node)
 			return err
 		}
 	}
-	for last, since := "", time.Now(); time.Since(since) < rested; {
+	for last, since := "", time.Now(); time.Since(since) < walIdleTime; {
 		var now string
 		if err := conn.QueryRow(ctx, "select pg_current_wal_insert_lsn()::text").Scan(&now); err != nil {
 			return err

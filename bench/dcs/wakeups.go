@@ -17,65 +17,68 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// wakeup says how soon a change of a key is known to a loop, as a line of JSON. Times are in
-// milliseconds.
+// wakeup is the latency from the change of a key to the wake-up of a loop, as a line of JSON. Times
+// are in milliseconds.
 type wakeup struct {
 	Store   testcluster.Kind `json:"store"`
 	Changes int              `json:"changes"`
 	P50     float64          `json:"wakeup_p50_ms"`
 	P99     float64          `json:"wakeup_p99_ms"`
 	Max     float64          `json:"wakeup_max_ms"`
-	Write   float64          `json:"write_p50_ms"` // until the change was answered, to whom asked for it
+	Write   float64          `json:"write_p50_ms"` // until the writer got its response
 }
 
-// wakeups changes a key of a cluster that has no members, as the leader's agent reaches the store,
-// and waits for the hints as a standby's agent does.
-func (b *bench) wakeups(ctx context.Context, c *testcluster.Cluster) (wakeup, error) {
-	w := wakeup{Store: b.kind, Changes: b.wakes}
-	writer, err := backend(c.Nodes[0])
+// measureWakeups changes a key of a cluster without members. It writes with the store configuration
+// of the leader's agent, and waits for the hints with that of a standby's agent.
+func (b *bench) measureWakeups(ctx context.Context, c *testcluster.Cluster) (wakeup, error) {
+	w := wakeup{Store: b.kind, Changes: b.wakeupCount}
+	writer, err := openBackend(c.Nodes[0])
 	if err != nil {
 		return w, err
 	}
 	defer writer.Close()
-	reader, err := backend(c.Nodes[1])
+	reader, err := openBackend(c.Nodes[1])
 	if err != nil {
 		return w, err
 	}
 	defer reader.Close()
-	client := dcs.NewClient(reader, dcs.Options{Scope: nobody})
+	client := dcs.NewClient(reader, dcs.Options{Scope: emptyScope})
 	defer client.Close(context.WithoutCancel(ctx))
 	var wakes, writes []time.Duration
-	for i := range b.wakes + 1 {
-		wake, write, err := once(ctx, writer, client, i)
+	for i := range b.wakeupCount + 1 {
+		wake, write, err := measureChange(ctx, writer, client, i)
 		if err != nil {
 			return w, fmt.Errorf("change %d: %w", i, err)
 		}
-		if i > 0 { // the first makes connections
+		if i > 0 { // the first change also opens connections
 			wakes, writes = append(wakes, wake), append(writes, write)
 		}
 	}
-	w.P50, w.P99, w.Max, w.Write = at(wakes, 0.5), at(wakes, 0.99), at(wakes, 1), at(writes, 0.5)
+	w.P50, w.P99, w.Max = quantileMillis(wakes, 0.5), quantileMillis(wakes, 0.99), quantileMillis(wakes, 1)
+	w.Write = quantileMillis(writes, 0.5)
 	return w, nil
 }
 
-// nobody is the scope of the cluster without members.
-const nobody = "wakeups"
+// emptyScope is the scope of the cluster without members.
+const emptyScope = "wakeups"
 
-// backend reaches the store as the node's agent does, for the keys of that cluster.
-func backend(n *testcluster.Node) (dcs.Backend, error) {
+// openBackend connects to the store as the node's agent does, but for the keys of emptyScope.
+func openBackend(n *testcluster.Node) (dcs.Backend, error) {
 	cfg, _, err := config.Load(config.Options{Path: n.ConfigFile})
 	if err != nil {
 		return nil, err
 	}
-	cfg.Scope = nobody
+	cfg.Scope = emptyScope
 	return wire.Backend(cfg, nil)
 }
 
-// once makes one change, at a random moment of a loop of the store's own.
-func once(ctx context.Context, writer dcs.Backend, reader *dcs.Client, i int) (wake, write time.Duration, err error) {
+// measureChange makes one change, at a random point of the store's internal cycles.
+func measureChange(
+	ctx context.Context, writer dcs.Backend, reader *dcs.Client, i int,
+) (wake, write time.Duration, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, time.Minute, errors.New("a minute"))
 	defer cancel()
-	if i == 0 { // the watch is there
+	if i == 0 { // the first hint says that the watch is established
 		select {
 		case <-reader.Hints():
 		case <-ctx.Done():
@@ -97,7 +100,8 @@ func once(ctx context.Context, writer dcs.Backend, reader *dcs.Client, i int) (w
 		}
 	}()
 	began := time.Now()
-	if _, err := writer.Apply(ctx, dcs.Txn{Do: []dcs.Write{{Key: reader.Prefix() + "config", Value: fmt.Append(nil, i)}}}); err != nil {
+	change := dcs.Write{Key: reader.Prefix() + "config", Value: fmt.Append(nil, i)}
+	if _, err := writer.Apply(ctx, dcs.Txn{Do: []dcs.Write{change}}); err != nil {
 		return 0, 0, err
 	}
 	write = time.Since(began)
@@ -109,7 +113,7 @@ func once(ctx context.Context, writer dcs.Backend, reader *dcs.Client, i int) (w
 	}
 }
 
-// at returns the quantile q of durations, in milliseconds.
-func at(durations []time.Duration, q float64) float64 {
+// quantileMillis returns the quantile q of durations, in milliseconds.
+func quantileMillis(durations []time.Duration, q float64) float64 {
 	return float64(stats.Quantile(durations, q)) / float64(time.Millisecond)
 }

@@ -7,20 +7,21 @@ import (
 	"math/rand/v2"
 )
 
-// How the old leader is lost, and whose WAL from the time of the fork is recycled before it comes
-// back.
+// How the old leader is lost, and which server recycles the WAL of the fork before the old leader
+// returns.
 const (
-	crash = "crash under load"
-	cut   = "network cut"
+	causeCrash      = "crash under load"
+	causeNetworkCut = "network cut"
 
-	onOld = "old leader"
-	onNew = "new leader"
+	recycledOnOld = "old leader"
+	recycledOnNew = "new leader"
 )
 
-// perCluster is how many rounds in a row use one cluster. Every second cluster has an archive.
-const perCluster = 10
+// roundsPerCluster is how many consecutive rounds use one cluster. Every second cluster has an
+// archive.
+const roundsPerCluster = 10
 
-// plan is what happens in a round. It depends on the seed and the round's number alone.
+// plan describes a round. It depends only on the seed and the round's number.
 type plan struct {
 	Seed     uint64
 	Round    int
@@ -29,18 +30,19 @@ type plan struct {
 	Lost     int    // transactions that only the old leader has, at least
 	Later    int    // transactions of the new leader before the old one is back
 	Recycled string `json:",omitempty"`
-	// the new leader's host is killed when it has sent so many bytes of the copy; 0: never
+	// KillAfter is the number of copied bytes after which the new leader's host is killed; 0 for
+	// never.
 	KillAfter int64 `json:",omitempty"`
 }
 
 func newPlan(seed uint64, round int) plan {
 	rng := rand.New(rand.NewPCG(seed, uint64(round)))
 	p := plan{
-		Seed: seed, Round: round, Archive: round/perCluster%2 == 1,
-		Cause:    []string{crash, cut}[rng.IntN(2)],
+		Seed: seed, Round: round, Archive: round/roundsPerCluster%2 == 1,
+		Cause:    []string{causeCrash, causeNetworkCut}[rng.IntN(2)],
 		Lost:     1 + rng.IntN(100),
 		Later:    1 + rng.IntN(100),
-		Recycled: []string{"", "", onOld, onNew}[rng.IntN(4)],
+		Recycled: []string{"", "", recycledOnOld, recycledOnNew}[rng.IntN(4)],
 	}
 	if rng.IntN(4) == 0 {
 		p.KillAfter = 100<<10 + rng.Int64N(4<<20)

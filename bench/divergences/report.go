@@ -12,7 +12,7 @@ import (
 	"github.com/tanist-ha/tanist/bench/internal/stats"
 )
 
-// cost is what one way to a standby took. Without bytes it has failed, or was not tried.
+// cost is what one method of restoring the standby took. Bytes is 0 if it failed or was not tried.
 type cost struct {
 	Bytes   int64
 	Seconds float64
@@ -29,12 +29,12 @@ func (c cost) String() string {
 	return fmt.Sprintf("%.0f MB in %.1f s", c.megabytes(), c.Seconds)
 }
 
-// result is what came of a round.
+// result is the outcome of a round.
 type result struct {
 	plan
 	Agent, Rewind, Backup cost
-	Cloned                bool `json:",omitempty"` // the old leader was copied anew
-	// the old leader was elected before it had rejoined: there is nothing to compare
+	Cloned                bool `json:",omitempty"` // the old leader needed a new base backup
+	// LeadsAgain means that the old leader was elected before it rejoined, so nothing is compared.
 	LeadsAgain bool   `json:",omitempty"`
 	Problem    string `json:",omitempty"`
 }
@@ -43,16 +43,19 @@ func (r result) String() string {
 	if r.Problem != "" {
 		return fmt.Sprintf("%v: FAILED: %s", r.plan, r.Problem)
 	}
-	return fmt.Sprintf("%v: %v (cloned: %v); pg_rewind %v; pg_basebackup %v", r.plan, r.Agent, r.Cloned, r.Rewind, r.Backup)
+	return fmt.Sprintf("%v: %v (cloned: %v); pg_rewind %v; pg_basebackup %v",
+		r.plan, r.Agent, r.Cloned, r.Rewind, r.Backup)
 }
 
-// groups are the rows of the table.
-var groups = []struct {
+// reportGroups are the rows of the table.
+var reportGroups = []struct {
 	name string
 	has  func(result) bool
 }{
-	{crash, func(r result) bool { return r.KillAfter == 0 && r.Recycled == "" && r.Cause == crash }},
-	{cut, func(r result) bool { return r.KillAfter == 0 && r.Recycled == "" && r.Cause == cut }},
+	{causeCrash, func(r result) bool { return r.KillAfter == 0 && r.Recycled == "" && r.Cause == causeCrash }},
+	{causeNetworkCut, func(r result) bool {
+		return r.KillAfter == 0 && r.Recycled == "" && r.Cause == causeNetworkCut
+	}},
 	{"WAL recycled, archive", func(r result) bool { return r.KillAfter == 0 && r.Recycled != "" && r.Archive }},
 	{"WAL recycled, no archive", func(r result) bool { return r.KillAfter == 0 && r.Recycled != "" && !r.Archive }},
 	{"source killed", func(r result) bool { return r.KillAfter > 0 }},
@@ -63,12 +66,15 @@ var groups = []struct {
 func report(out io.Writer, results []result) error {
 	good := func(r result) bool { return r.Problem == "" }
 	t := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, "\n\trounds\tstream\tcloned\tpg_rewind alone fails\tMB\t/pg_rewind\t/pg_basebackup\tseconds\t/pg_rewind\t/pg_basebackup")
-	for _, g := range groups {
-		all := only(results, g.has)
-		rs := only(all, good)
-		fmt.Fprintf(t, "%s\t%d\t%d\t%d\t%d\t%s\t%s\n", g.name, len(all), len(rs), len(only(rs, func(r result) bool { return r.Cloned })),
-			len(only(rs, func(r result) bool { return r.Rewind.Failure != "" })), columns(rs, cost.megabytes), columns(rs, cost.seconds))
+	fmt.Fprintln(t,
+		"\n\trounds\tstream\tcloned\tpg_rewind alone fails\tMB\t/pg_rewind\t/pg_basebackup\tseconds\t/pg_rewind\t/pg_basebackup")
+	for _, g := range reportGroups {
+		all := filterResults(results, g.has)
+		rs := filterResults(all, good)
+		cloned := filterResults(rs, func(r result) bool { return r.Cloned })
+		rewindFailed := filterResults(rs, func(r result) bool { return r.Rewind.Failure != "" })
+		fmt.Fprintf(t, "%s\t%d\t%d\t%d\t%d\t%s\t%s\n", g.name, len(all), len(rs), len(cloned), len(rewindFailed),
+			medianColumns(rs, cost.megabytes), medianColumns(rs, cost.seconds))
 	}
 	errs := []error{t.Flush()}
 	for _, r := range results {
@@ -79,13 +85,13 @@ func report(out io.Writer, results []result) error {
 	return errors.Join(errs...)
 }
 
-func only(results []result, keep func(result) bool) []result {
+func filterResults(results []result, keep func(result) bool) []result {
 	return slices.DeleteFunc(slices.Clone(results), func(r result) bool { return !keep(r) })
 }
 
-// columns are the medians of a quantity, and of its ratios to those of the two programs in the same
-// round.
-func columns(results []result, of func(cost) float64) string {
+// medianColumns formats the median of a quantity, and the medians of its ratios to pg_rewind and
+// pg_basebackup in the same round.
+func medianColumns(results []result, of func(cost) float64) string {
 	var own, toRewind, toBackup []float64
 	for _, r := range results {
 		own = append(own, of(r.Agent))
@@ -96,10 +102,10 @@ func columns(results []result, of func(cost) float64) string {
 			toBackup = append(toBackup, of(r.Agent)/of(r.Backup))
 		}
 	}
-	return median(own) + "\t" + median(toRewind) + "\t" + median(toBackup)
+	return formatMedian(own) + "\t" + formatMedian(toRewind) + "\t" + formatMedian(toBackup)
 }
 
-func median(values []float64) string {
+func formatMedian(values []float64) string {
 	if len(values) == 0 {
 		return "-"
 	}

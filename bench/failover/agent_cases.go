@@ -14,32 +14,37 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// moment is what the agent is doing when it is killed or frozen.
-type moment struct {
+// agentPhase is what the agent is doing when it is killed or frozen.
+type agentPhase struct {
 	name, title string
-	reach       func(ctx context.Context, s *scene) error // makes it so; s.leader is the node whose agent is hit
+	// reach brings the agent into the phase. Afterwards s.leader is the node to hit.
+	reach func(ctx context.Context, s *scenario) error
 }
 
-// moments in which a leader's agent dies or hangs while its server lives. Without a guard that
-// server goes on.
-var moments = []moment{
-	{"", "", func(context.Context, *scene) error { return nil }},
-	{"-promotion", ", during its promotion", promoting},
-	{"-restart", ", during a restart in place", restarting},
-	{"-takeover", ", started again once before", takenOver},
+// agentPhases are the phases in which a leader's agent dies or hangs while its server runs. Without
+// a guard, that server keeps accepting writes.
+var agentPhases = []agentPhase{
+	{"", "", func(context.Context, *scenario) error { return nil }},
+	{"-promotion", ", during its promotion", reachPromotion},
+	{"-restart", ", during a restart in place", reachRestart},
+	{"-takeover", ", started again once before", reachTakeover},
 }
 
-// afterTTL is how long the agent stays away beyond the ttl: long enough for two leaders to be seen
-// at work.
+// afterTTL is how long the agent stays away beyond the ttl. It is long enough to detect two
+// writable leaders.
 const afterTTL = 15 * time.Second
 
-// agentTrials are the cases in which the leader's agent goes and its server stays.
+// agentTrials are the cases in which the leader's agent stops working while its server runs.
 func agentTrials(low bool) []trial {
 	var all []trial
-	for _, m := range moments {
+	for _, m := range agentPhases {
 		for _, freeze := range []bool{false, true} {
-			t := trial{name: "agent-dead" + m.name, title: "leader's agent killed for good" + m.title, n: 3, low: low,
-				act: agentGone(freeze, m), agentGone: true, goals: goals{lossless: true}, patroni: "two servers 10 to 24 s, 3,900 to 5,900 rows lost"}
+			t := trial{
+				name: "agent-dead" + m.name, title: "leader's agent killed for good" + m.title,
+				repetitions: 3, lowTimeouts: low,
+				inject: agentGone(freeze, m), agentGone: true, goals: goals{lossless: true},
+				patroniResult: "two servers 10 to 24 s, 3,900 to 5,900 rows lost",
+			}
 			if freeze {
 				t.name, t.title = "agent-frozen"+m.name, "leader's agent frozen for ttl + 15 s"+m.title
 			}
@@ -52,79 +57,78 @@ func agentTrials(low bool) []trial {
 	return all
 }
 
-// agentGone ends or freezes the leader's agent, and only it, for longer than its authority lasts;
-// clients stay connected to its server.
-func agentGone(freeze bool, m moment) func(context.Context, *scene) error {
-	return func(ctx context.Context, s *scene) error {
+// agentGone kills or freezes only the leader's agent, for longer than its authority lasts. Clients
+// stay connected to its server.
+func agentGone(freeze bool, m agentPhase) func(context.Context, *scenario) error {
+	return func(ctx context.Context, s *scenario) error {
 		if err := m.reach(ctx, s); err != nil {
 			return err
 		}
-		s.hit = s.leader
-		s.begin()
-		stop, again := func() error { return s.hit.KillAgent(ctx) }, s.hit.Start
+		s.target = s.leader
+		s.markFault()
+		stop, again := func() error { return s.target.KillAgent(ctx) }, s.target.Start
 		if freeze {
-			stop, again = s.hit.FreezeAgent, s.hit.ThawAgent
+			stop, again = s.target.FreezeAgent, s.target.ThawAgent
 		}
 		if err := stop(); err != nil {
 			return err
 		}
-		if err := until(ctx, s.w, s.fault+s.ttl+afterTTL); err != nil {
+		if err := sleepUntil(ctx, s.w, s.faultAt+s.ttl+afterTTL); err != nil {
 			return err
 		}
-		s.back = s.w.Since()
+		s.returnedAt = s.w.Since()
 		if err := again(); err != nil {
 			return err
 		}
-		if err := healthy(ctx, s); err != nil {
+		if err := waitRecovered(ctx, s); err != nil {
 			return err
 		}
-		// what a thawed agent does in haste would be seen
-		return until(ctx, s.w, max(s.w.Since(), s.back+2*time.Second))
+		// Keep observing, in case the thawed agent acts on stale state.
+		return sleepUntil(ctx, s.w, max(s.w.Since(), s.returnedAt+2*time.Second))
 	}
 }
 
-// promoting hands over to the other node, and returns when that node has decided to promote its
-// server.
-func promoting(ctx context.Context, s *scene) error {
-	said := watchLog(s.other, "promoted self to leader")
-	asked := make(chan error, 1)
-	ask, cancel := context.WithCancel(ctx)
-	go func() { asked <- s.c.Switchover(ask, s.leader, s.other) }()
-	err := said(ctx)
-	cancel() // nobody waits for the answer: who would give it is hit
-	<-asked
-	s.leader = s.other
+// reachPromotion starts a switchover to the other node, and returns when that node has decided to
+// promote its server.
+func reachPromotion(ctx context.Context, s *scenario) error {
+	waitLogged := watchLog(s.candidate, "promoted self to leader")
+	response := make(chan error, 1)
+	requestCtx, cancel := context.WithCancel(ctx)
+	go func() { response <- s.c.Switchover(requestCtx, s.leader, s.candidate) }()
+	err := waitLogged(ctx)
+	cancel() // don't wait for the response: the fault is about to hit
+	<-response
+	s.leader = s.candidate
 	if err != nil {
 		return err
 	}
-	return aLittle(ctx)
+	return sleepJitter(ctx)
 }
 
-// restarting kills the postmaster, and returns when the next one runs and recovers.
-func restarting(ctx context.Context, s *scene) error {
+// reachRestart kills the postmaster, and returns when the next one runs and recovers.
+func reachRestart(ctx context.Context, s *scenario) error {
 	old, _ := s.leader.Postmaster()
 	if err := s.leader.KillPostmaster(); err != nil {
 		return err
 	}
-	err := soon(ctx, "the postmaster of "+s.leader.Name+" was not started again", func() bool {
+	err := pollFast(ctx, "the postmaster of "+s.leader.Name+" was not started again", func() bool {
 		pid, ok := s.leader.Postmaster()
 		return ok && pid != old
 	})
 	if err != nil {
 		return err
 	}
-	return aLittle(ctx)
+	return sleepJitter(ctx)
 }
 
-// aLittle waits for a random part of the time that a promotion or a start takes, so that
+// sleepJitter waits for a random part of the time that a promotion or a start takes, so that
 // repetitions hit different steps of it.
-func aLittle(ctx context.Context) error {
+func sleepJitter(ctx context.Context) error {
 	return harness.Sleep(ctx, rand.N(80*time.Millisecond))
 }
 
-// takenOver kills the agent and starts it again: the next one adopts the server, and takes its
-// guard over.
-func takenOver(ctx context.Context, s *scene) error {
+// reachTakeover kills and restarts the agent. The new agent adopts the server and its guard.
+func reachTakeover(ctx context.Context, s *scenario) error {
 	if err := s.leader.KillAgent(ctx); err != nil {
 		return err
 	}
@@ -132,7 +136,7 @@ func takenOver(ctx context.Context, s *scene) error {
 		return err
 	}
 	leader := s.leader
-	if err := healthy(ctx, s); err != nil {
+	if err := waitRecovered(ctx, s); err != nil {
 		return err
 	}
 	if s.leader != leader {
@@ -148,7 +152,7 @@ func watchLog(n *testcluster.Node, text string) func(context.Context) error {
 		from = info.Size()
 	}
 	return func(ctx context.Context) error {
-		return soon(ctx, fmt.Sprintf("%s did not say %q", n.Name, text), func() bool {
+		return pollFast(ctx, fmt.Sprintf("%s did not say %q", n.Name, text), func() bool {
 			f, err := os.Open(n.LogFile)
 			if err != nil {
 				return false
@@ -161,8 +165,9 @@ func watchLog(n *testcluster.Node, text string) func(context.Context) error {
 	}
 }
 
-// soon looks every half millisecond, as the moment that is looked for lasts some dozen of them.
-func soon(ctx context.Context, otherwise string, ok func() bool) error {
+// pollFast polls every half millisecond, because the awaited state lasts only some dozen
+// milliseconds.
+func pollFast(ctx context.Context, otherwise string, ok func() bool) error {
 	if err := harness.Poll(ctx, 500*time.Microsecond, ok); err != nil {
 		return fmt.Errorf("%s: %w", otherwise, err)
 	}

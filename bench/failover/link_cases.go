@@ -13,51 +13,53 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// linkTrials are those in which hosts are healthy, and a link between them is not.
+// linkTrials are the cases in which the hosts are healthy, but a link between them is not.
 func linkTrials() []trial {
 	return []trial{
 		{
-			name: "sync-link-cut", title: "link to the synchronous standby cut", n: 5, links: true, sync: true,
-			act: cutSynchronousStandby, goals: goals{most: 5 * time.Second, lossless: true},
+			name: "sync-link-cut", title: "link to the synchronous standby cut", repetitions: 5,
+			cutsLinks: true, sync: true,
+			inject: cutSynchronousStandby, goals: goals{maxOutage: 5 * time.Second, lossless: true},
 		},
 		{
-			name: "sync-links-back", title: "strict mode, links to both standbys cut for 15 s", n: 5,
-			links: true, sync: true, strict: true,
-			act: cutBothStandbys, goals: goals{lossless: true, returns: 3 * time.Second},
+			name: "sync-links-back", title: "strict mode, links to both standbys cut for 15 s", repetitions: 5,
+			cutsLinks: true, sync: true, strict: true,
+			inject: cutBothStandbys, goals: goals{lossless: true, maxResumeTime: 3 * time.Second},
 		},
 		{
-			name: "silent-switchover", title: "switchover beside a silent standby", n: 5, links: true,
-			act: besideSilentStandby(handOver), goals: goals{most: 2 * time.Second, lossless: true},
+			name: "silent-switchover", title: "switchover beside a silent standby", repetitions: 5, cutsLinks: true,
+			inject: withUnreachableStandby(requestSwitchover), goals: goals{maxOutage: 2 * time.Second, lossless: true},
 		},
 		{
-			name: "silent-stop", title: "leader's agent stopped beside a silent standby", n: 5, links: true,
-			act: besideSilentStandby(stopAndStart), goals: goals{most: 2 * time.Second, lossless: true},
+			name: "silent-stop", title: "leader's agent stopped beside a silent standby",
+			repetitions: 5, cutsLinks: true,
+			inject: withUnreachableStandby(stopAndStart), goals: goals{maxOutage: 2 * time.Second, lossless: true},
 		},
 		{
-			name: "slow-switchover", title: "switchover with an archive, over 16 Mbit/s", n: 5,
-			links: true, archive: true, act: overSlowLink, goals: goals{lossless: true},
+			name: "slow-switchover", title: "switchover with an archive, over 16 Mbit/s", repetitions: 5,
+			cutsLinks: true, archive: true, inject: overSlowLink, goals: goals{lossless: true},
 		},
 	}
 }
 
-// overSlowLink hands over at the beginning of a WAL file. With archive_mode the stop fills that
-// file, and its 16 MB take 8 s to arrive.
-func overSlowLink(ctx context.Context, s *scene) error {
+// overSlowLink switches over at the beginning of a WAL file. With archive_mode, the shutdown pads
+// that file, and its 16 MB take 8 s to arrive.
+func overSlowLink(ctx context.Context, s *scenario) error {
 	if _, err := s.c.SQL(ctx, s.leader, "select pg_switch_wal()"); err != nil {
 		return err
 	}
-	if err := errors.Join(until(ctx, s.w, s.w.Since()+time.Second), s.other.Throttle(16)); err != nil {
+	if err := errors.Join(sleepUntil(ctx, s.w, s.w.Since()+time.Second), s.candidate.Throttle(16)); err != nil {
 		return err
 	}
-	s.begin()
-	if err := errors.Join(handOver(ctx, s), s.other.Throttle(0)); err != nil {
+	s.markFault()
+	if err := errors.Join(requestSwitchover(ctx, s), s.candidate.Throttle(0)); err != nil {
 		return err
 	}
-	return healthy(ctx, s)
+	return waitRecovered(ctx, s)
 }
 
-// archiveMode restarts the servers until they have the setting.
-func (b *bench) archiveMode(ctx context.Context, on bool) error {
+// setArchiveMode changes the setting, and restarts the servers until they have it.
+func (b *bench) setArchiveMode(ctx context.Context, on bool) error {
 	if b.archive == on {
 		return nil
 	}
@@ -72,7 +74,7 @@ func (b *bench) archiveMode(ctx context.Context, on bool) error {
 			if _, _, err := n.Ask(ctx, http.MethodPost, "/restart", map[string]any{}); err != nil {
 				return fmt.Errorf("restart %s: %w", n.Name, err)
 			}
-			_, err := b.healthy(ctx)
+			_, err := b.waitHealthy(ctx)
 			if err == nil {
 				rows, err = b.c.SQL(ctx, n, "show archive_mode")
 			}
@@ -84,49 +86,50 @@ func (b *bench) archiveMode(ctx context.Context, on bool) error {
 	return nil
 }
 
-// cutFor is long enough for TCP to back off to several seconds.
-const cutFor = 15 * time.Second
+// linkCutDuration is long enough for TCP to back off to several seconds.
+const linkCutDuration = 15 * time.Second
 
-func cutSynchronousStandby(ctx context.Context, s *scene) error {
-	if err := s.cutLinks(ctx, s.other); err != nil {
+func cutSynchronousStandby(ctx context.Context, s *scenario) error {
+	if err := s.cutLinks(ctx, s.candidate); err != nil {
 		return err
 	}
-	// TCP's back-off outlasts the cut. Until it ends, the next repetition would have no healthy
+	// TCP's backoff outlasts the cut. Until it ends, the next repetition would have no healthy
 	// standby.
 	end, err := s.c.SQL(ctx, s.leader, "select pg_current_wal_lsn()::text")
 	const behind = "select count(*) from pg_stat_replication where flush_lsn < $1::text::pg_lsn"
 	for rows := [][]string{{""}}; err == nil && rows[0][0] != "0"; {
-		if err = until(ctx, s.w, s.w.Since()+100*time.Millisecond); err == nil {
+		if err = sleepUntil(ctx, s.w, s.w.Since()+100*time.Millisecond); err == nil {
 			rows, err = s.c.SQL(ctx, s.leader, behind, end[0][0])
 		}
 	}
 	if err != nil {
 		return fmt.Errorf("wait for the standby that was cut off: %w", err)
 	}
-	return healthy(ctx, s)
+	return waitRecovered(ctx, s)
 }
 
-func cutBothStandbys(ctx context.Context, s *scene) error {
-	if err := s.cutLinks(ctx, s.other, s.third()); err != nil {
+func cutBothStandbys(ctx context.Context, s *scenario) error {
+	if err := s.cutLinks(ctx, s.candidate, s.otherStandby()); err != nil {
 		return err
 	}
-	s.back = s.w.Since()
-	for s.w.Newest() <= s.back {
-		if err := until(ctx, s.w, s.w.Since()+50*time.Millisecond); err != nil {
+	s.returnedAt = s.w.Since()
+	for s.w.Newest() <= s.returnedAt {
+		if err := sleepUntil(ctx, s.w, s.w.Since()+50*time.Millisecond); err != nil {
 			return fmt.Errorf("wait for a commit: %w", err)
 		}
 	}
-	return healthy(ctx, s)
+	return waitRecovered(ctx, s)
 }
 
-// cutLinks drops the packets between the leader and some standbys for a while. All reach the store.
-func (s *scene) cutLinks(ctx context.Context, standbys ...*testcluster.Node) (err error) {
-	s.begin()
+// cutLinks drops the packets between the leader and some standbys for a while. All nodes can still
+// reach the store.
+func (s *scenario) cutLinks(ctx context.Context, standbys ...*testcluster.Node) (err error) {
+	s.markFault()
 	for _, n := range standbys {
 		err = errors.Join(err, s.c.Drop(s.leader, n), s.c.Drop(n, s.leader))
 	}
 	if err == nil {
-		err = until(ctx, s.w, s.fault+cutFor)
+		err = sleepUntil(ctx, s.w, s.faultAt+linkCutDuration)
 	}
 	for _, n := range standbys {
 		err = errors.Join(err, s.c.Deliver(s.leader, n), s.c.Deliver(n, s.leader))
@@ -134,38 +137,40 @@ func (s *scene) cutLinks(ctx context.Context, standbys ...*testcluster.Node) (er
 	return err
 }
 
-// third is the standby that a switchover does not name.
-func (s *scene) third() *testcluster.Node {
-	isThird := func(n *testcluster.Node) bool { return n != s.leader && n != s.other }
+// otherStandby is the standby that a switchover does not name.
+func (s *scenario) otherStandby() *testcluster.Node {
+	isThird := func(n *testcluster.Node) bool { return n != s.leader && n != s.candidate }
 	return s.c.Nodes[slices.IndexFunc(s.c.Nodes, isThird)]
 }
 
-// thirtyMB is more WAL than the buffers of a connection hold, so that its sender blocks.
-const thirtyMB = "select count(pg_logical_emit_message(true, 'bench', repeat('x', 1 << 20))) " +
+// write30MBOfWAL is more WAL than the buffers of a connection hold, so that its sender blocks.
+const write30MBOfWAL = "select count(pg_logical_emit_message(true, 'bench', repeat('x', 1 << 20))) " +
 	"from generate_series(1, 30)"
 
-// besideSilentStandby cuts one standby off, writes, and then changes the leader.
-func besideSilentStandby(change func(context.Context, *scene) error) func(context.Context, *scene) error {
-	return func(ctx context.Context, s *scene) error {
-		silent := s.third()
+// withUnreachableStandby cuts one standby off, writes, and then changes the leader.
+func withUnreachableStandby(change func(context.Context, *scenario) error) func(context.Context, *scenario) error {
+	return func(ctx context.Context, s *scenario) error {
+		silent := s.otherStandby()
 		if err := silent.Partition(); err != nil {
 			return err
 		}
-		_, err := s.c.SQL(ctx, s.leader, thirtyMB)
+		_, err := s.c.SQL(ctx, s.leader, write30MBOfWAL)
 		if err == nil {
-			s.begin()
+			s.markFault()
 			err = change(ctx, s)
 		}
 		if err := errors.Join(err, silent.Heal()); err != nil {
 			return err
 		}
-		return healthy(ctx, s)
+		return waitRecovered(ctx, s)
 	}
 }
 
-func handOver(ctx context.Context, s *scene) error { return s.c.Switchover(ctx, s.leader, s.other) }
+func requestSwitchover(ctx context.Context, s *scenario) error {
+	return s.c.Switchover(ctx, s.leader, s.candidate)
+}
 
-func stopAndStart(ctx context.Context, s *scene) error {
+func stopAndStart(ctx context.Context, s *scenario) error {
 	if err := s.leader.Stop(ctx); err != nil {
 		return err
 	}

@@ -20,35 +20,37 @@ import (
 type result struct {
 	Case        string   `json:"case"`
 	Repetition  int      `json:"repetition"`
-	Side        side     `json:"side,omitempty"`                 // whose programs; "": the present ones
-	Outage      float64  `json:"write_outage_s"`                 // the longest silence of the clients outside
-	Outages     []outage `json:"outages,omitempty"`              // every silence above 100 ms, from the fault on
-	ProxyOutage *float64 `json:"proxy_write_outage_s,omitempty"` // the same for the clients behind HAProxy
+	Side        side     `json:"side,omitempty"`                 // empty for the current programs
+	Outage      float64  `json:"write_outage_s"`                 // the longest gap for the clients outside
+	Outages     []outage `json:"outages,omitempty"`              // every gap above 100 ms since the fault
+	ProxyOutage *float64 `json:"proxy_write_outage_s,omitempty"` // Outage for the clients behind HAProxy
 	Acked       int      `json:"acknowledged"`
 	Lost        int      `json:"lost"`
 	LostInside  int      `json:"lost_inside,omitempty"` // acknowledged to a client on the host that was cut off
 	Two         float64  `json:"two_servers_s"`
 	FalseHealth float64  `json:"primary_200_without_commits_s"`
-	// last commit inside the host that was cut off, after the cut
+	// LastInside is the time from the cut to the last commit on the host that was cut off.
 	LastInside *float64 `json:"last_inside_s,omitempty"`
-	Return     *float64 `json:"return_s,omitempty"`             // first commit after the store was back
-	LastBefore *float64 `json:"last_before_return_s,omitempty"` // last commit before that, after it went away
-	// last commit on the server whose agent had gone, after that
+	// Return is the time from the store's return to the first commit.
+	Return *float64 `json:"return_s,omitempty"`
+	// LastBefore is the time from the loss of the store to the last commit before its return.
+	LastBefore *float64 `json:"last_before_return_s,omitempty"`
+	// LastOld is the time from the loss of the agent to the last commit on its server.
 	LastOld *float64 `json:"last_old_s,omitempty"`
-	// the part of the machine that clients and cluster took before the fault
+	// Load is the share of the machine that clients and cluster used before the fault.
 	Load   float64        `json:"load"`
 	Took   float64        `json:"repetition_s"`
 	Errors map[string]int `json:"client_errors,omitempty"`
 	Failed string         `json:"failed,omitempty"` // the cluster did not heal, or a step failed
 }
 
-// outage is one silence; From counts from the fault.
+// outage is one gap between commits. From counts from the fault.
 type outage struct {
 	From   float64 `json:"from_s"`
 	Length float64 `json:"length_s"`
 }
 
-// haproxyConfig has the checks of a user's file.
+// haproxyConfig has the health checks of a typical user's configuration.
 const haproxyConfig = `global
     maxconn 200
 defaults
@@ -73,35 +75,35 @@ listen pg_primary
     server n3 10.0.0.3:5432 check port 8008
 `
 
-// bench is a cluster and what was measured on it.
+// bench is the cluster of one side, and its current settings.
 type bench struct {
-	c       *testcluster.Cluster
-	proxy   *testcluster.HAProxy
-	low     bool // the settings that are in force
-	archive bool // archive_mode is on
+	c           *testcluster.Cluster
+	proxy       *testcluster.HAProxy
+	lowTimeouts bool // the lowest timeouts are in force
+	archive     bool // archive_mode is on
 
-	slower int // clients wait so many times as long
+	slower int // factor for the clients' interval between two rows
 	side   side
-	sync   bool // commits wait for a standby in all trials
-	mode   mode // that is in force
+	sync   bool            // commits wait for a standby in all trials
+	mode   replicationMode // currently in force
 }
 
-// repeat runs one repetition. An error means that the bench cannot go on; what the cluster did
-// wrong is in the result.
-func (b *bench) repeat(ctx context.Context, t trial, i int) (result, error) {
+// runRepetition runs one repetition. An error means that the benchmark cannot continue. Failures of
+// the cluster are reported in the result.
+func (b *bench) runRepetition(ctx context.Context, t trial, i int) (result, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, 4*time.Minute, errors.New("the repetition took 4 minutes"))
 	defer cancel()
 	r := result{Case: t.name, Repetition: i, Side: b.side}
 	began := time.Now()
-	s, err := b.stage(ctx, t)
+	s, err := b.prepareScenario(ctx, t)
 	if err != nil {
 		return r, err
 	}
-	s.hit = s.leader
-	if b.side == alone {
-		err = t.own(ctx, s)
+	s.target = s.leader
+	if b.side == sideBaseline {
+		err = t.baseline(ctx, s)
 	} else {
-		err = t.act(ctx, s)
+		err = t.inject(ctx, s)
 	}
 	end := s.w.Since()
 	s.w.Finish()
@@ -109,7 +111,7 @@ func (b *bench) repeat(ctx context.Context, t trial, i int) (result, error) {
 		r.Failed = err.Error()
 	}
 	b.measure(&r, t, s, end)
-	if err := b.compare(ctx, &r, s); err != nil && r.Failed == "" {
+	if err := b.countLostRows(ctx, &r, s); err != nil && r.Failed == "" {
 		r.Failed = err.Error()
 	}
 	r.Load = s.load
@@ -117,20 +119,20 @@ func (b *bench) repeat(ctx context.Context, t trial, i int) (result, error) {
 	return r, nil
 }
 
-// stage brings the cluster to the state in which the trial begins: healthy, with the settings, with
-// clients at work.
-func (b *bench) stage(ctx context.Context, t trial) (*scene, error) {
-	leader, err := b.healthy(ctx)
+// prepareScenario brings the cluster to the trial's initial state: healthy, with the trial's
+// settings, and with running clients.
+func (b *bench) prepareScenario(ctx context.Context, t trial) (*scenario, error) {
+	leader, err := b.waitHealthy(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if err := b.configure(ctx, t.low); err != nil {
+	if err := b.setTimeouts(ctx, t.lowTimeouts); err != nil {
 		return nil, err
 	}
-	if err := b.archiveMode(ctx, t.archive); err != nil {
+	if err := b.setArchiveMode(ctx, t.archive); err != nil {
 		return nil, err
 	}
-	if err := b.replicate(ctx, leader, mode{b.sync || t.sync, t.strict}); err != nil {
+	if err := b.setReplicationMode(ctx, leader, replicationMode{b.sync || t.sync, t.strict}); err != nil {
 		return nil, err
 	}
 	for _, sql := range []string{writers.DDL, "truncate bench", "checkpoint"} {
@@ -152,17 +154,17 @@ func (b *bench) stage(ctx context.Context, t trial) (*scene, error) {
 	if err != nil {
 		return nil, err
 	}
-	meter := b.meter()
+	meter := b.startCPUMeter()
 	w, err := writers.StartWith(context.WithoutCancel(ctx), b.c, writers.Options{Slower: b.slower})
 	if err != nil {
 		return nil, err
 	}
 	at := slices.Index(b.c.Nodes, leader)
-	s := &scene{b: b, c: b.c, w: w, leader: leader, other: other, ttl: 30 * time.Second}
-	if t.low {
+	s := &scenario{b: b, c: b.c, w: w, leader: leader, candidate: other, ttl: 30 * time.Second}
+	if t.lowTimeouts {
 		s.ttl = lowTTL(b.c.Kind)
 	}
-	if err := b.extras(ctx, t, w, at); err != nil {
+	if err := b.addExtraClients(ctx, t, w, at); err != nil {
 		w.Finish()
 		return nil, err
 	}
@@ -170,9 +172,9 @@ func (b *bench) stage(ctx context.Context, t trial) (*scene, error) {
 	return s, nil
 }
 
-// extras adds the clients that only some trials have, and waits until everybody works.
-func (b *bench) extras(ctx context.Context, t trial, w *writers.Workload, leader int) error {
-	if t.inside {
+// addExtraClients adds the clients that only some trials have, and waits until all clients commit.
+func (b *bench) addExtraClients(ctx context.Context, t trial, w *writers.Workload, leader int) error {
+	if t.localClient {
 		if err := w.AddInside(leader); err != nil {
 			return err
 		}
@@ -188,9 +190,9 @@ func (b *bench) extras(ctx context.Context, t trial, w *writers.Workload, leader
 	return w.Answered(ctx, &w.Acks, max(200/b.slower, 1))
 }
 
-// configure makes the timeouts the trial's.
-func (b *bench) configure(ctx context.Context, low bool) error {
-	if b.low == low {
+// setTimeouts switches between the default and the lowest timeouts.
+func (b *bench) setTimeouts(ctx context.Context, low bool) error {
+	if b.lowTimeouts == low {
 		return nil
 	}
 	patch, ttl := map[string]any{"ttl": 30, "loop_wait": 10, "retry_timeout": 10, "tanist": nil}, 30*time.Second
@@ -207,53 +209,54 @@ func (b *bench) configure(ctx context.Context, low bool) error {
 	if err := b.c.WaitTTL(ctx, ttl); err != nil {
 		return err
 	}
-	b.low = low
+	b.lowTimeouts = low
 	return nil
 }
 
 // measure fills in what the clients saw.
-func (b *bench) measure(r *result, t trial, s *scene, end time.Duration) {
+func (b *bench) measure(r *result, t trial, s *scenario, end time.Duration) {
 	w := s.w
-	gaps := writers.Outages(w.Acks, s.fault, end, writers.Noise)
-	if len(gaps) == 0 { // below the noise: still a figure
-		gaps = writers.Outages(w.Acks, s.fault, end, 0)
+	gaps := writers.Outages(w.Acks, s.faultAt, end, writers.Noise)
+	if len(gaps) == 0 { // report the longest gap even if it is below the noise level
+		gaps = writers.Outages(w.Acks, s.faultAt, end, 0)
 		r.Outage = writers.Longest(gaps).Seconds()
 	} else {
 		r.Outage = writers.Longest(gaps).Seconds()
 		for _, g := range gaps {
-			r.Outages = append(r.Outages, outage{(g.From - s.fault).Seconds(), g.Length().Seconds()})
+			r.Outages = append(r.Outages, outage{(g.From - s.faultAt).Seconds(), g.Length().Seconds()})
 		}
 	}
 	if t.proxy {
-		r.ProxyOutage = seconds(writers.Longest(writers.Outages(w.Proxy, s.fault, end, 0)))
+		r.ProxyOutage = secondsPointer(writers.Longest(writers.Outages(w.Proxy, s.faultAt, end, 0)))
 	}
 	everyone := slices.Concat(w.Acks, w.Inside)
 	r.Acked = len(w.Acks) + len(w.Inside) + len(w.Proxy)
 	r.Two = writers.TwoServers(everyone, len(b.c.Nodes)).Seconds()
 	r.FalseHealth = writers.FalseHealth(w.Checks, everyone, len(b.c.Nodes), end).Seconds()
-	if t.inside {
-		if last := lastBefore(w.Inside, s.fault+s.ttl+3*time.Second); last > s.fault {
-			r.LastInside = seconds(last - s.fault)
+	if t.localClient {
+		if last := lastAckBefore(w.Inside, s.faultAt+s.ttl+3*time.Second); last > s.faultAt {
+			r.LastInside = secondsPointer(last - s.faultAt)
 		} else {
-			r.LastInside = seconds(0)
+			r.LastInside = secondsPointer(0)
 		}
 	}
 	if t.agentGone {
-		r.LastOld = seconds(max(0, lastBefore(writers.Of(w.Acks, slices.Index(b.c.Nodes, s.hit)), s.back)-s.fault))
-	} else if s.back > 0 {
-		r.LastBefore = seconds(max(0, lastBefore(w.Acks, s.back)-s.fault))
-		if first, ok := firstAfter(w.Acks, s.back); ok {
-			r.Return = seconds(first - s.back)
+		targetAcks := writers.Of(w.Acks, slices.Index(b.c.Nodes, s.target))
+		r.LastOld = secondsPointer(max(0, lastAckBefore(targetAcks, s.returnedAt)-s.faultAt))
+	} else if s.returnedAt > 0 {
+		r.LastBefore = secondsPointer(max(0, lastAckBefore(w.Acks, s.returnedAt)-s.faultAt))
+		if first, ok := firstAckAfter(w.Acks, s.returnedAt); ok {
+			r.Return = secondsPointer(first - s.returnedAt)
 		}
 	}
 	r.Errors = w.Fails
 }
 
-// compare looks for acknowledged rows that are gone.
-func (b *bench) compare(ctx context.Context, r *result, s *scene) error {
+// countLostRows counts the acknowledged rows that are missing.
+func (b *bench) countLostRows(ctx context.Context, r *result, s *scenario) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 	defer cancel()
-	leader, err := b.primary(ctx)
+	leader, err := b.waitPrimary(ctx)
 	if err != nil {
 		return err
 	}
@@ -266,13 +269,13 @@ func (b *bench) compare(ctx context.Context, r *result, s *scene) error {
 	return nil
 }
 
-func seconds(d time.Duration) *float64 {
+func secondsPointer(d time.Duration) *float64 {
 	s := d.Seconds()
 	return &s
 }
 
-// lastBefore is when the last answer came before a moment, 0: none did.
-func lastBefore(acks []writers.Ack, at time.Duration) time.Duration {
+// lastAckBefore returns the time of the last acknowledgement up to at, or 0 if there is none.
+func lastAckBefore(acks []writers.Ack, at time.Duration) time.Duration {
 	var last time.Duration
 	for _, a := range acks {
 		if a.Got <= at {
@@ -282,8 +285,8 @@ func lastBefore(acks []writers.Ack, at time.Duration) time.Duration {
 	return last
 }
 
-// firstAfter is when the first commit that was sent after a moment was answered.
-func firstAfter(acks []writers.Ack, at time.Duration) (first time.Duration, ok bool) {
+// firstAckAfter returns the time of the first acknowledgement after at.
+func firstAckAfter(acks []writers.Ack, at time.Duration) (first time.Duration, ok bool) {
 	for _, a := range acks {
 		if a.Got > at && (!ok || a.Got < first) {
 			first, ok = a.Got, true
@@ -292,16 +295,18 @@ func firstAfter(acks []writers.Ack, at time.Duration) (first time.Duration, ok b
 	return first, ok
 }
 
-// runAll runs all repetitions of the trials, each on every bench, and hands each result to report.
-// The order of the benches changes, so that none always comes second; together, they run at the
+// runAll runs all repetitions of the trials on every bench, and passes each result to report. The
+// order of the benches alternates, so that none is always second. With together, they run at the
 // same time.
-func runAll(ctx context.Context, benches []*bench, all []trial, n int, together bool, report func(*bench, result) error) error {
+func runAll(
+	ctx context.Context, benches []*bench, all []trial, n int, together bool, report func(*bench, result) error,
+) error {
 	for _, t := range all {
-		count := t.n
+		count := t.repetitions
 		if n > 0 {
 			count = n
 		}
-		on := those(benches, t)
+		on := benchesFor(benches, t)
 		for i := 1; i <= count; i++ {
 			results, err := repeatOnEach(ctx, on, t, i, together)
 			if err != nil {
@@ -323,7 +328,7 @@ func repeatOnEach(ctx context.Context, benches []*bench, t trial, i int, togethe
 	results, errs := make([]result, len(benches)), make([]error, len(benches))
 	var running sync.WaitGroup
 	for k, b := range benches {
-		running.Go(func() { results[k], errs[k] = b.repeat(ctx, t, i) })
+		running.Go(func() { results[k], errs[k] = b.runRepetition(ctx, t, i) })
 		if !together {
 			running.Wait()
 		}
@@ -332,7 +337,7 @@ func repeatOnEach(ctx context.Context, benches []*bench, t trial, i int, togethe
 	return results, errors.Join(errs...)
 }
 
-// printLogs shows the ends of the agents' logs, when something went wrong.
+// printLogs prints the end of each agent's log.
 func (b *bench) printLogs(w io.Writer) {
 	for _, n := range b.c.Nodes {
 		log := n.Log()

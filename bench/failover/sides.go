@@ -14,22 +14,21 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// side is who looks after a cluster.
+// side says what manages a cluster.
 type side string
 
 const (
-	present side = ""           // the agents of this version
-	earlier side = "earlier"    // those of -against
-	alone   side = "postgresql" // nobody but a script
-	patroni side = "patroni"
+	sideCurrent  side = ""           // the agents of this version
+	sideEarlier  side = "earlier"    // the agents of -against
+	sideBaseline side = "postgresql" // no agents, only a script
+	sidePatroni  side = "patroni"
 )
 
-// settling is how long a new cluster may take until everybody streams, on a machine that has much
-// else to do.
-const settling = 10 * time.Minute
+// startupTimeout is how long a new cluster may take until all standbys stream, on a busy machine.
+const startupTimeout = 10 * time.Minute
 
-// of lists the results of one side.
-func of(results []result, who side) []result {
+// resultsOfSide lists the results of one side.
+func resultsOfSide(results []result, who side) []result {
 	return slices.DeleteFunc(slices.Clone(results), func(r result) bool { return r.Side != who })
 }
 
@@ -37,24 +36,24 @@ func of(results []result, who side) []result {
 // error.
 func (o options) startSides(ctx context.Context, env *harness.Env, errOut io.Writer) (benches []*bench, err error) {
 	add := func(who side, p testcluster.Programs) error {
-		b, err := o.start(ctx, p, who, errOut)
+		b, err := o.startCluster(ctx, p, who, errOut)
 		if err != nil {
 			return err
 		}
 		benches = append(benches, b)
-		patient, cancel := context.WithTimeoutCause(ctx, settling, errors.New("the new cluster took too long"))
+		startCtx, cancel := context.WithTimeoutCause(ctx, startupTimeout, errors.New("the new cluster took too long"))
 		defer cancel()
-		if _, err := b.healthy(patient); err != nil || who != alone {
+		if _, err := b.waitHealthy(startCtx); err != nil || who != sideBaseline {
 			return err
 		}
-		return dismissAgents(patient, b.c)
+		return stopAgentsOnly(startCtx, b.c)
 	}
 	if o.against != "" {
 		others, err := env.Release(o.against)
 		if err != nil {
 			return benches, err
 		}
-		if err := add(earlier, others); err != nil {
+		if err := add(sideEarlier, others); err != nil {
 			return benches, fmt.Errorf("with the programs of %s: %w", o.against, err)
 		}
 	}
@@ -63,37 +62,38 @@ func (o options) startSides(ctx context.Context, env *harness.Env, errOut io.Wri
 		if err != nil {
 			return benches, err
 		}
-		if err := add(patroni, others); err != nil {
+		if err := add(sidePatroni, others); err != nil {
 			return benches, fmt.Errorf("with Patroni of %s: %w", o.patroni, err)
 		}
 	}
 	if o.against == "" && o.sabotage == "" {
-		if err := add(alone, env.Programs); err != nil {
+		if err := add(sideBaseline, env.Programs); err != nil {
 			return benches, fmt.Errorf("PostgreSQL without agents: %w", err)
 		}
 	}
-	return benches, add(present, env.Programs)
+	return benches, add(sideCurrent, env.Programs)
 }
 
-// those lists the clusters that a trial is run on.
-func those(benches []*bench, t trial) []*bench {
+// benchesFor lists the clusters on which a trial runs.
+func benchesFor(benches []*bench, t trial) []*bench {
 	return slices.DeleteFunc(slices.Clone(benches), func(b *bench) bool {
-		return b.side == alone && t.own == nil || b.side == patroni && t.low // its timeouts do not go as low
+		// Patroni has higher minimums
+		return b.side == sideBaseline && t.baseline == nil || b.side == sidePatroni && t.lowTimeouts
 	})
 }
 
-// healthy waits until everybody streams, and returns the primary.
-func (b *bench) healthy(ctx context.Context) (*testcluster.Node, error) {
-	// the one has no agents to ask, and those of the other use words of their own
-	if b.side == alone || b.side == patroni {
+// waitHealthy waits until all standbys stream, and returns the primary.
+func (b *bench) waitHealthy(ctx context.Context) (*testcluster.Node, error) {
+	// The baseline has no agents to query, and Patroni reports other states than tanist.
+	if b.side == sideBaseline || b.side == sidePatroni {
 		return b.c.WaitStreaming(ctx)
 	}
 	return b.c.WaitHealthy(ctx)
 }
 
-// primary waits for a server that is one, whatever the others do.
-func (b *bench) primary(ctx context.Context) (*testcluster.Node, error) {
-	if b.side == alone {
+// waitPrimary waits for a primary, regardless of the state of the standbys.
+func (b *bench) waitPrimary(ctx context.Context) (*testcluster.Node, error) {
+	if b.side == sideBaseline {
 		return b.c.WaitStreaming(ctx)
 	}
 	return b.c.WaitLeader(ctx)

@@ -12,11 +12,12 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// mode is a way to replicate.
-type mode struct{ sync, strict bool }
+// replicationMode holds the settings of synchronous replication.
+type replicationMode struct{ sync, strict bool }
 
-// replicate changes the mode. After synchronous mode it waits until commits wait for nobody.
-func (b *bench) replicate(ctx context.Context, leader *testcluster.Node, m mode) error {
+// setReplicationMode changes the mode. When it leaves synchronous mode, it waits until commits no
+// longer wait for a standby.
+func (b *bench) setReplicationMode(ctx context.Context, leader *testcluster.Node, m replicationMode) error {
 	if b.mode == m {
 		return nil
 	}
@@ -25,7 +26,7 @@ func (b *bench) replicate(ctx context.Context, leader *testcluster.Node, m mode)
 		return err
 	}
 	b.mode = m
-	for looks := time.Tick(100 * time.Millisecond); ctx.Err() == nil; <-looks {
+	for ticks := time.Tick(100 * time.Millisecond); ctx.Err() == nil; <-ticks {
 		rows, err := b.c.SQL(ctx, leader, "show synchronous_standby_names")
 		if m.sync || err == nil && rows[0][0] == "" {
 			return nil
@@ -37,24 +38,27 @@ func (b *bench) replicate(ctx context.Context, leader *testcluster.Node, m mode)
 // successor is the standby that a switchover names. In synchronous mode it waits until commits wait
 // for a standby, and returns that one.
 //
-// Without agents, the standby is named by hand. A server that the script promotes waits for nobody
-// until the next round, as does a new leader without strict mode until a standby has caught up.
+// Without agents, it sets the synchronous standby itself. A server that the script promotes waits
+// for no standby until the next round. Outside strict mode, a new leader does the same until a
+// standby has caught up.
 func (b *bench) successor(ctx context.Context, leader *testcluster.Node) (*testcluster.Node, error) {
 	next := b.c.Nodes[(slices.Index(b.c.Nodes, leader)+1)%len(b.c.Nodes)]
 	if !b.mode.sync {
 		return next, nil
 	}
-	if b.side == alone {
-		for _, sql := range []string{"alter system set synchronous_standby_names = '" + next.Name + "'", "select pg_reload_conf()"} {
+	if b.side == sideBaseline {
+		setNames := "alter system set synchronous_standby_names = '" + next.Name + "'"
+		for _, sql := range []string{setNames, "select pg_reload_conf()"} {
 			if _, err := b.c.SQL(ctx, leader, sql); err != nil {
 				return nil, fmt.Errorf("%s: %w", sql, err)
 			}
 		}
 	}
-	for looks := time.Tick(100 * time.Millisecond); ctx.Err() == nil; <-looks {
+	for ticks := time.Tick(100 * time.Millisecond); ctx.Err() == nil; <-ticks {
 		rows, _ := b.c.SQL(ctx, leader, "select application_name from pg_stat_replication where sync_state = 'sync'")
 		for _, n := range b.c.Nodes {
-			if len(rows) == 1 && rows[0][0] == n.Name && (b.side == alone || n.Says(ctx, "/sync") == http.StatusOK) {
+			isSync := len(rows) == 1 && rows[0][0] == n.Name
+			if isSync && (b.side == sideBaseline || n.Says(ctx, "/sync") == http.StatusOK) {
 				return n, nil
 			}
 		}

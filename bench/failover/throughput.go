@@ -18,7 +18,9 @@ var tpsLine = regexp.MustCompile(`(?m)^tps = ([0-9.]+)`)
 // compareThroughput runs pgbench on the cluster with agents and on the one without, in alternating
 // order, and prints the ratios.
 func compareThroughput(ctx context.Context, benches []*bench, rounds int, out io.Writer) error {
-	on := slices.DeleteFunc(slices.Clone(benches), func(b *bench) bool { return b.side != present && b.side != alone })
+	on := slices.DeleteFunc(slices.Clone(benches), func(b *bench) bool {
+		return b.side != sideCurrent && b.side != sideBaseline
+	})
 	for _, b := range on {
 		if _, err := b.pgbench(ctx, "-i", "-s", "4", "--quiet"); err != nil {
 			return err
@@ -38,17 +40,19 @@ func compareThroughput(ctx context.Context, benches []*bench, rounds int, out io
 			}
 			tps[b.side], _ = strconv.ParseFloat(found[1], 64)
 		}
-		ratios = append(ratios, tps[present]/tps[alone])
-		fmt.Fprintf(out, "pgbench, round %d: %.0f tps with agents, %.0f without\n", round, tps[present], tps[alone])
+		ratios = append(ratios, tps[sideCurrent]/tps[sideBaseline])
+		fmt.Fprintf(out, "pgbench, round %d: %.0f tps with agents, %.0f without\n",
+			round, tps[sideCurrent], tps[sideBaseline])
 		slices.Reverse(on)
 	}
-	fmt.Fprintf(out, "pgbench with agents against without: median %.2f (%.2f to %.2f)\n", stats.Median(ratios), slices.Min(ratios), slices.Max(ratios))
+	fmt.Fprintf(out, "pgbench with agents against without: median %.2f (%.2f to %.2f)\n",
+		stats.Median(ratios), slices.Min(ratios), slices.Max(ratios))
 	return nil
 }
 
 // pgbench runs it on the primary of a healthy cluster, and returns its report.
 func (b *bench) pgbench(ctx context.Context, args ...string) (string, error) {
-	leader, err := b.healthy(ctx)
+	leader, err := b.waitHealthy(ctx)
 	if err != nil {
 		return "", err
 	}

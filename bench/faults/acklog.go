@@ -15,15 +15,15 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
 )
 
-// ackLog is where the clients of one cluster write down each answer as it comes, for the program
-// check, which says what the lines mean. nil: nobody wants it.
+// ackLog records each acknowledgement of one cluster as it arrives. Package check reads the file
+// and documents its format. A nil ackLog discards everything.
 type ackLog struct {
 	file *os.File
-	err  error // the first one
+	err  error // the first write error
 }
 
-// openAckLog makes the log of a cluster whose first round is this one. What an interrupted run left
-// of the same round is of no use.
+// openAckLog creates the log of a cluster that starts at the given round. It overwrites the useless
+// log that an interrupted run may have left for the same round.
 func openAckLog(dir string, seed uint64, round int) (*ackLog, error) {
 	if dir == "" {
 		return nil, nil
@@ -38,22 +38,24 @@ func openAckLog(dir string, seed uint64, round int) (*ackLog, error) {
 	return &ackLog{file: f}, nil
 }
 
-// line writes one, at once: the program may be killed.
-func (l *ackLog) line(format string, args ...any) {
+// writeLine writes a line without buffering, because the process may be killed.
+func (l *ackLog) writeLine(format string, args ...any) {
 	if l == nil || l.err != nil {
 		return
 	}
 	_, l.err = fmt.Fprintf(l.file, format+"\n", args...)
 }
 
-func (l *ackLog) ack(a writers.Ack, server string) {
-	l.line("ack %d %d %s %d %d %d", a.Writer, a.N, server, a.Timeline, a.Sent, a.Got)
+func (l *ackLog) writeAck(a writers.Ack, server string) {
+	l.writeLine("ack %d %d %s %d %d %d", a.Writer, a.N, server, a.Timeline, a.Sent, a.Got)
 }
 
-// rows writes down what a server has.
-func (l *ackLog) rows(server string, present map[writers.Row]bool) {
-	l.line("rows %s", server)
-	rows := slices.SortedFunc(maps.Keys(present), func(a, b writers.Row) int { return cmp.Or(cmp.Compare(a.Writer, b.Writer), cmp.Compare(a.N, b.N)) })
+// writeRows records the rows that a server has.
+func (l *ackLog) writeRows(server string, present map[writers.Row]bool) {
+	l.writeLine("rows %s", server)
+	rows := slices.SortedFunc(maps.Keys(present), func(a, b writers.Row) int {
+		return cmp.Or(cmp.Compare(a.Writer, b.Writer), cmp.Compare(a.N, b.N))
+	})
 	for len(rows) > 0 {
 		writer := rows[0].Writer
 		var text strings.Builder
@@ -65,12 +67,12 @@ func (l *ackLog) rows(server string, present map[writers.Row]bool) {
 			fmt.Fprintf(&text, " %d-%d", rows[0].N, rows[n-1].N)
 			rows = rows[n:]
 		}
-		l.line("have %d%s", writer, &text)
+		l.writeLine("have %d%s", writer, &text)
 	}
-	l.line("end")
+	l.writeLine("end")
 }
 
-// Close tells whether all could be written.
+// Close closes the file, and also returns the first write error.
 func (l *ackLog) Close() error {
 	if l == nil {
 		return nil

@@ -18,11 +18,11 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-const publication = "create publication bench for table bench"
+const createPublication = "create publication bench for table bench"
 
-// consumer is a client of logical replication that follows the primary, as change data capture
-// does. Its WAL sender is among those of the members, and must not confuse synchronous mode. Its
-// slot is temporary, so what it has read is not judged. nil: there is none.
+// consumer is a logical replication client that follows the primary, as change data capture does.
+// Its WAL sender runs beside those of the members, and must not confuse synchronous mode. Its slot
+// is temporary, so the rows that it reads are not checked. A nil consumer does nothing.
 type consumer struct {
 	cancel  context.CancelFunc
 	running sync.WaitGroup
@@ -68,8 +68,8 @@ func (r *consumer) await(ctx context.Context) error {
 	}
 }
 
-// silence is how long the consumer waits for a server before it looks for the primary again.
-const silence = 10 * time.Second
+// consumerTimeout is how long the consumer waits for a server before it looks up the primary again.
+const consumerTimeout = 10 * time.Second
 
 // read streams from a server until that fails.
 func (r *consumer) read(ctx context.Context, c *testcluster.Cluster, n *testcluster.Node) error {
@@ -78,7 +78,7 @@ func (r *consumer) read(ctx context.Context, c *testcluster.Cluster, n *testclus
 		return err
 	}
 	config.RuntimeParams["replication"] = "database"
-	setup, cancel := context.WithTimeout(ctx, silence)
+	setup, cancel := context.WithTimeout(ctx, consumerTimeout)
 	defer cancel()
 	conn, err := pgconn.ConnectConfig(setup, &config.Config)
 	if err != nil {
@@ -97,9 +97,9 @@ func (r *consumer) read(ctx context.Context, c *testcluster.Cluster, n *testclus
 	return err
 }
 
-// receive takes one message of the replication protocol, and queues the answer to a keepalive.
+// receive reads one message of the replication protocol, and queues the reply to a keepalive.
 func (r *consumer) receive(ctx context.Context, conn *pgconn.PgConn) error {
-	ctx, cancel := context.WithTimeout(ctx, silence)
+	ctx, cancel := context.WithTimeout(ctx, consumerTimeout)
 	defer cancel()
 	message, err := conn.ReceiveMessage(ctx)
 	switch m := message.(type) {
@@ -118,11 +118,11 @@ func (r *consumer) receive(ctx context.Context, conn *pgconn.PgConn) error {
 	return err
 }
 
-// statusUpdate says that all up to a position is written, flushed and applied.
+// statusUpdate builds the message that reports all WAL up to lsn as written, flushed and applied.
 func statusUpdate(lsn uint64) []byte {
 	update := []byte{'r'}
 	for _, field := range []uint64{lsn, lsn, lsn, 0} { // the last is the client's clock
 		update = binary.BigEndian.AppendUint64(update, field)
 	}
-	return append(update, 0) // no reply is asked for
+	return append(update, 0) // no reply requested
 }

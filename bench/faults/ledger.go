@@ -15,23 +15,26 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
 )
 
-// ledger is everything that a cluster has acknowledged in all its rounds, each row with server and
+// ledger holds every row that a cluster has acknowledged in all its rounds, with its server and
 // timeline.
 type ledger struct {
-	epoch   time.Time
-	acks    []writers.Ack
-	missing map[writers.Row]bool // rows that were found to be lost in earlier rounds
-	proven  int                  // overtaken commits of earlier rounds
-	log     *ackLog
+	epoch          time.Time
+	acks           []writers.Ack
+	missing        map[writers.Row]bool // rows that were found to be lost in earlier rounds
+	overtakenCount int                  // overtaken commits of earlier rounds
+	log            *ackLog
 }
 
-// numbers of rows that a client may use up in a round.
-const numbers = 1_000_000
+// rowNumbersPerRound is how many row numbers a client may use in a round.
+const rowNumbersPerRound = 1_000_000
 
-// write starts the clients of a round. One more client works on each host that will be cut off.
-func (l *ledger) write(ctx context.Context, s *stage, r round, slower int) (*writers.Workload, error) {
-	w, err := writers.StartWith(context.WithoutCancel(ctx), s.c, writers.Options{Slower: slower, First: int64(r.N) * numbers, Epoch: l.epoch,
-		Each: func(a writers.Ack) { l.log.ack(a, s.c.Nodes[a.Server].Name) }})
+// startClients starts the clients of a round. One more client works on each host that will be cut
+// off.
+func (l *ledger) startClients(ctx context.Context, s *cluster, r round, slower int) (*writers.Workload, error) {
+	w, err := writers.StartWith(context.WithoutCancel(ctx), s.c, writers.Options{
+		Slower: slower, First: int64(r.N) * rowNumbersPerRound, Epoch: l.epoch,
+		Each: func(a writers.Ack) { l.log.writeAck(a, s.c.Nodes[a.Server].Name) },
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -51,24 +54,26 @@ func (l *ledger) write(ctx context.Context, s *stage, r round, slower int) (*wri
 	return w, nil
 }
 
-// add takes over what the clients of a round were told, and lists the new proofs of two servers
-// that acknowledged.
+// add records the acknowledgements of a round, and returns the new ones that prove that two servers
+// acknowledged.
 func (l *ledger) add(w *writers.Workload) []writers.Ack {
 	l.acks = slices.Concat(l.acks, w.Acks, w.Inside)
 	all := writers.Overtaken(l.acks)
-	fresh := all[min(l.proven, len(all)):]
-	l.proven = len(all)
+	fresh := all[min(l.overtakenCount, len(all)):]
+	l.overtakenCount = len(all)
 	return fresh
 }
 
-// lost lists the rows that were acknowledged in this round or an earlier one, and that the leader
-// lacks since this round.
-func (l *ledger) lost(ctx context.Context, c *testcluster.Cluster, leader *testcluster.Node) (lost []writers.Ack, err error) {
+// newlyLost lists the acknowledged rows, of this round or an earlier one, that the leader lacks for
+// the first time.
+func (l *ledger) newlyLost(
+	ctx context.Context, c *testcluster.Cluster, leader *testcluster.Node,
+) (lost []writers.Ack, err error) {
 	present, err := writers.Present(ctx, c, leader)
 	if err != nil {
 		return nil, err
 	}
-	l.log.rows(leader.Name, present)
+	l.log.writeRows(leader.Name, present)
 	for _, a := range writers.Lost(l.acks, present) {
 		if row := (writers.Row{Writer: a.Writer, N: a.N}); !l.missing[row] {
 			l.missing[row] = true
@@ -78,12 +83,12 @@ func (l *ledger) lost(ctx context.Context, c *testcluster.Cluster, leader *testc
 	return lost, nil
 }
 
-// errOtherRows says that the members do not have the same rows.
-var errOtherRows = errors.New("a standby streams and has other rows than its leader")
+// errRowsDiffer says that the members do not have the same rows.
+var errRowsDiffer = errors.New("a standby streams and has other rows than its leader")
 
-// same checks that each standby has the rows that the leader has: one may stream and yet have
-// replayed what no leader ever had. The clients have finished.
-func (l *ledger) same(ctx context.Context, c *testcluster.Cluster, leader *testcluster.Node) error {
+// checkStandbyRows checks that each standby has the same rows as the leader. A standby can stream
+// and still have replayed WAL that no leader ever had. The clients must have finished.
+func (l *ledger) checkStandbyRows(ctx context.Context, c *testcluster.Cluster, leader *testcluster.Node) error {
 	want, err := writers.Present(ctx, c, leader)
 	if err != nil {
 		return err
@@ -96,7 +101,7 @@ func (l *ledger) same(ctx context.Context, c *testcluster.Cluster, leader *testc
 		if n == leader {
 			continue
 		}
-		if err := replayed(ctx, c, n, end[0][0]); err != nil {
+		if err := waitReplayed(ctx, c, n, end[0][0]); err != nil {
 			return err
 		}
 		got, err := writers.Present(ctx, c, n)
@@ -104,14 +109,14 @@ func (l *ledger) same(ctx context.Context, c *testcluster.Cluster, leader *testc
 			return err
 		}
 		if !maps.Equal(want, got) {
-			return fmt.Errorf("%w: %s has %d, %s has %d", errOtherRows, n.Name, len(got), leader.Name, len(want))
+			return fmt.Errorf("%w: %s has %d, %s has %d", errRowsDiffer, n.Name, len(got), leader.Name, len(want))
 		}
 	}
 	return nil
 }
 
-// replayed waits until a standby has replayed the log up to a position.
-func replayed(ctx context.Context, c *testcluster.Cluster, n *testcluster.Node, lsn string) error {
+// waitReplayed waits until a standby has replayed the WAL up to lsn.
+func waitReplayed(ctx context.Context, c *testcluster.Cluster, n *testcluster.Node, lsn string) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, time.Minute, errors.New("in a minute"))
 	defer cancel()
 	for last := ""; ; {
@@ -123,7 +128,7 @@ func replayed(ctx context.Context, c *testcluster.Cluster, n *testcluster.Node, 
 			last = fmt.Sprint(rows, err)
 		}
 		if err := harness.Sleep(ctx, 20*time.Millisecond); err != nil {
-			return fmt.Errorf("%w: %s does not replay up to %s %w: %s", errOtherRows, n.Name, lsn, err, last)
+			return fmt.Errorf("%w: %s does not replay up to %s %w: %s", errRowsDiffer, n.Name, lsn, err, last)
 		}
 	}
 }

@@ -15,8 +15,8 @@ import (
 	"time"
 )
 
-// mark writes a line to the logs of all agents, so that a reader finds the round.
-func (s *stage) mark(format string, args ...any) {
+// markLogs writes a line to the logs of all agents, so that a reader finds the round.
+func (s *cluster) markLogs(format string, args ...any) {
 	line := fmt.Sprintf("--- %s "+format+"\n", append([]any{time.Now().Format(time.RFC3339Nano)}, args...)...)
 	for _, n := range s.c.Nodes {
 		if f, err := os.OpenFile(n.LogFile, os.O_APPEND|os.O_WRONLY, 0); err == nil {
@@ -26,8 +26,8 @@ func (s *stage) mark(format string, args ...any) {
 	}
 }
 
-// save copies all logs to a folder, and asks each agent why it does what it does.
-func (s *stage) save(dir string) error {
+// saveLogs copies all logs to a folder, along with each agent's explanation, events and status.
+func (s *cluster) saveLogs(dir string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
@@ -38,7 +38,10 @@ func (s *stage) save(dir string) error {
 		if d.IsDir() && strings.HasPrefix(d.Name(), "data") {
 			return fs.SkipDir
 		}
-		if name := d.Name(); !d.Type().IsRegular() || !strings.HasSuffix(name, ".log") && !strings.HasSuffix(name, ".log.1") && !strings.HasSuffix(name, ".yml") {
+		name := d.Name()
+		isWanted := strings.HasSuffix(name, ".log") || strings.HasSuffix(name, ".log.1") ||
+			strings.HasSuffix(name, ".yml")
+		if !d.Type().IsRegular() || !isWanted {
 			return nil
 		}
 		in, err := filepath.Rel(s.c.Dir, path)
@@ -50,8 +53,9 @@ func (s *stage) save(dir string) error {
 	for _, n := range s.c.Nodes {
 		ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 		for _, what := range []string{"explain", "events", "patroni"} {
-			_, reply, ask := n.REST(ctx, http.MethodGet, "/"+what, nil)
-			err = errors.Join(err, os.WriteFile(filepath.Join(dir, n.Name+"-"+what+".json"), fmt.Appendf(nil, "%s\n%v\n", reply, ask), 0o644))
+			_, reply, requestErr := n.REST(ctx, http.MethodGet, "/"+what, nil)
+			file := filepath.Join(dir, n.Name+"-"+what+".json")
+			err = errors.Join(err, os.WriteFile(file, fmt.Appendf(nil, "%s\n%v\n", reply, requestErr), 0o644))
 		}
 		cancel()
 	}

@@ -14,17 +14,17 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// mode is a way to replicate.
-type mode struct {
+// replicationMode is a named set of replication settings.
+type replicationMode struct {
 	name     string
 	settings map[string]any
 }
 
-// asynchronous replication promises less than the others, and has clusters of its own.
+// asynchronous replication guarantees less than the other modes, and runs on separate clusters.
 const asynchronous = "asynchronous"
 
-// modes by the names that -mode takes. No acknowledged row may be lost in any but the first.
-var modes = []mode{
+// modes lists the values of -mode. Only the first may lose acknowledged rows.
+var modes = []replicationMode{
 	{asynchronous, nil},
 	{"on", map[string]any{"synchronous_mode": true, "synchronous_mode_strict": false}},
 	{"strict", map[string]any{"synchronous_mode": true, "synchronous_mode_strict": true}},
@@ -32,27 +32,30 @@ var modes = []mode{
 	{"quorum-strict", map[string]any{"synchronous_mode": "quorum", "synchronous_mode_strict": true}},
 }
 
-// chooseModes finds the modes that rounds take turns with: "synchronous" is all that are.
-func chooseModes(name string) ([]mode, error) {
+// selectModes returns the modes that the rounds rotate through. "synchronous" selects all
+// synchronous modes.
+func selectModes(name string) ([]replicationMode, error) {
 	if name == "synchronous" {
 		return modes[1:], nil
 	}
-	i := slices.IndexFunc(modes, func(m mode) bool { return m.name == name })
+	i := slices.IndexFunc(modes, func(m replicationMode) bool { return m.name == name })
 	if i < 0 {
-		return nil, fmt.Errorf("there is no mode %q (hint: asynchronous, on, strict, quorum, quorum-strict, or synchronous for the last four in turns)", name)
+		return nil, fmt.Errorf("there is no mode %q (hint: asynchronous, on, strict, quorum, quorum-strict, "+
+			"or synchronous for the last four in turns)", name)
 	}
 	return modes[i : i+1], nil
 }
 
-// turn is the mode of a round: it changes on the running cluster.
-func (o *options) turn(round int) mode { return o.modes[(round-1)/2%len(o.modes)] }
+// modeOfRound returns the mode of a round. The mode changes on the running cluster.
+func (o *options) modeOfRound(round int) replicationMode { return o.modes[(round-1)/2%len(o.modes)] }
 
-// replicate sees to it that the cluster has the mode, and that a standby is synchronous.
-func (s *stage) replicate(ctx context.Context, m mode) error {
+// setReplicationMode applies the mode, and waits for a synchronous standby if the mode needs one.
+func (s *cluster) setReplicationMode(ctx context.Context, m replicationMode) error {
 	if s.mode = m; m.name == asynchronous {
 		return nil
 	}
-	// also if it is the same: an operator of the last round may have changed it
+	// Patch even if the mode is the same, because a fault of the previous round may have changed
+	// it.
 	if err := s.c.PatchConfig(ctx, m.settings); err != nil {
 		return err
 	}

@@ -12,40 +12,45 @@ import (
 type fault struct {
 	Kind  string
 	Node  int           // 0: the node that leads when the round begins; 1 and 2: the others
-	After time.Duration // the round's begin
+	After time.Duration // delay from the start of the round
 	For   time.Duration
 	Roll  int // decides what the kind leaves open: which process, which setting
 }
 
-// round is what happens between two moments in which all is well.
+// round is what happens between two healthy states of the cluster.
 type round struct {
 	N         int // from 1
 	Faults    []fault
 	Archive   bool // the cluster has one
-	Restarted bool // the agents were killed and started again before: they have adopted their servers
+	Restarted bool // the agents are killed and restarted first, and adopt their servers
 }
 
-// chapter is the number of rounds that are played on one cluster.
-const chapter = 30
+// roundsPerCluster is the number of rounds that are played on one cluster.
+const roundsPerCluster = 30
 
-// plan draws rounds until they have so many faults. The same seed gives the same rounds, and more
-// faults only add rounds at the end. Kinds are dealt like cards: each comes once before one comes
-// again.
-func plan(seed uint64, faults int, kinds []kind) []round {
+// planRounds draws rounds until they have the given number of faults. The same seed gives the same
+// rounds, and more faults only add rounds at the end. Each kind occurs once before any kind
+// repeats.
+func planRounds(seed uint64, faults int, kinds []kind) []round {
 	r := rand.New(rand.NewPCG(seed, 0))
-	cards := deck{r: r, kinds: kinds}
+	pool := kindPool{r: r, kinds: kinds}
 	var rounds []round
 	for played := 0; played < faults; {
 		n := len(rounds) + 1
-		first := cards.deal(func(kind) bool { return true })
-		next := round{N: n, Archive: (n-1)/chapter%2 == 1, Restarted: r.IntN(3) == 0, Faults: []fault{draw(r, *first)}}
+		first := pool.next(func(kind) bool { return true })
+		next := round{
+			N:         n,
+			Archive:   (n-1)/roundsPerCluster%2 == 1,
+			Restarted: r.IntN(3) == 0,
+			Faults:    []fault{drawFault(r, *first)},
+		}
 		if r.IntN(2) == 0 {
-			second := cards.deal(func(k kind) bool { return together(*first, k) })
+			second := pool.next(func(k kind) bool { return canShareRound(*first, k) })
 			if second != nil {
-				next.Faults = append(next.Faults, beside(r, *first, next.Faults[0], *second))
-				// a disk is lost while others have all that it had, not in the moment after a
-				// change of the leader
-				if second.hits == data {
+				next.Faults = append(next.Faults, drawSecondFault(r, *first, next.Faults[0], *second))
+				// Lose the disk first, while other nodes have all its rows, and not right after a
+				// change of leader.
+				if second.component == dataDirs {
 					next.Faults[0].After, next.Faults[1].After = next.Faults[1].After, 0
 				}
 			}
@@ -56,25 +61,25 @@ func plan(seed uint64, faults int, kinds []kind) []round {
 	return rounds
 }
 
-// beside draws the second fault of a round. It comes while the cluster deals with the first.
-func beside(r *rand.Rand, k kind, first fault, other kind) fault {
-	f := draw(r, other)
-	f.After = within(r, span{0, 3 * time.Second})
-	if apart(k, other) && f.Node == first.Node {
-		f.Node = (f.Node + 1) % nodes
+// drawSecondFault draws a fault that begins while the cluster handles the first one.
+func drawSecondFault(r *rand.Rand, k kind, first fault, other kind) fault {
+	f := drawFault(r, other)
+	f.After = drawDuration(r, durationRange{0, 3 * time.Second})
+	if needDifferentNodes(k, other) && f.Node == first.Node {
+		f.Node = (f.Node + 1) % clusterSize
 	}
 	return f
 }
 
-// deck deals kinds.
-type deck struct {
+// kindPool hands out kinds in random order, without repetition until all are used.
+type kindPool struct {
 	r     *rand.Rand
 	kinds []kind
 	left  []kind
 }
 
-// deal returns the next kind that fits; nil: none of those left does.
-func (d *deck) deal(fits func(kind) bool) *kind {
+// next returns the next kind that fits, or nil if none of the remaining ones does.
+func (d *kindPool) next(fits func(kind) bool) *kind {
 	if len(d.left) == 0 {
 		for _, i := range d.r.Perm(len(d.kinds)) {
 			d.left = append(d.left, d.kinds[i])
@@ -89,21 +94,22 @@ func (d *deck) deal(fits func(kind) bool) *kind {
 	return &k
 }
 
-// nodes of a cluster.
-const nodes = 3
+// clusterSize is the number of nodes of a cluster.
+const clusterSize = 3
 
-// draw makes a fault. Every second one hits the leader.
-func draw(r *rand.Rand, k kind) fault {
+// drawFault draws a fault of kind k. Half of the faults hit the leader, and the others a random
+// node.
+func drawFault(r *rand.Rand, k kind) fault {
 	f := fault{Kind: k.name, Roll: r.IntN(1 << 16)}
 	if r.IntN(2) == 0 {
-		f.Node = r.IntN(nodes)
+		f.Node = r.IntN(clusterSize)
 	}
-	if len(k.lasts) > 0 {
-		f.For = within(r, k.lasts[r.IntN(len(k.lasts))])
+	if len(k.durations) > 0 {
+		f.For = drawDuration(r, k.durations[r.IntN(len(k.durations))])
 	}
 	return f
 }
 
-func within(r *rand.Rand, s span) time.Duration {
+func drawDuration(r *rand.Rand, s durationRange) time.Duration {
 	return (s.from + time.Duration(r.Int64N(int64(s.to-s.from)))).Round(time.Millisecond)
 }

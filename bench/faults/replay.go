@@ -13,29 +13,32 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// ballast writes WAL that takes a second or more to replay. Its commit waits for no standby.
-const ballast = `do $$ begin
+// writeBulkWAL writes WAL that takes a second or more to replay. Its commit waits for no standby.
+const writeBulkWAL = `do $$ begin
 	set local synchronous_commit = local;
 	drop table if exists ballast;
 	create table ballast (id int primary key, mirror int unique);
 	insert into ballast select n, -n from generate_series(1, 300000) n;
 end $$`
 
-// lagging is the standby whose replay is paused.
-func (h *hit) lagging() *testcluster.Node { return h.other() }
+// laggingStandby is the standby whose replay is paused.
+func (h *injection) laggingStandby() *testcluster.Node { return h.standby() }
 
-// current is the other standby.
-func (h *hit) current() *testcluster.Node { return h.s.nodeAt(2 - h.Roll/2%(nodes-1)) }
+// currentStandby is the other standby.
+func (h *injection) currentStandby() *testcluster.Node {
+	return h.s.nodeAt(2 - h.Roll/2%(clusterSize-1))
+}
 
-// lagReplay pauses the replay of a standby, and gives it much to replay. The other fault of the
-// round may have taken either server away: the record says so, and the fault goes on without a lag.
-func lagReplay(ctx context.Context, h *hit) error {
+// lagReplay pauses the replay of a standby, and writes much WAL for it. The other fault of the
+// round may have stopped either server. The record then says so, and the fault continues without a
+// lag.
+func lagReplay(ctx context.Context, h *injection) error {
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()
-	h.reply = h.lagging().Name + " lags"
-	_, err := h.s.c.SQL(ctx, h.lagging(), "select pg_wal_replay_pause()")
+	h.reply = h.laggingStandby().Name + " lags"
+	_, err := h.s.c.SQL(ctx, h.laggingStandby(), "select pg_wal_replay_pause()")
 	if err == nil {
-		_, err = h.s.c.SQL(ctx, h.s.leader, ballast)
+		_, err = h.s.c.SQL(ctx, h.s.leader, writeBulkWAL)
 	}
 	if err != nil {
 		h.reply, _, _ = strings.Cut("no lag: "+err.Error(), "\n")
@@ -44,23 +47,23 @@ func lagReplay(ctx context.Context, h *hit) error {
 }
 
 // crashLagging ends the pause by a crash. A server that does not run has no pause to end.
-func crashLagging(_ context.Context, h *hit) error {
-	if err := h.lagging().SignalServer(syscall.SIGQUIT); err != nil {
+func crashLagging(_ context.Context, h *injection) error {
+	if err := h.laggingStandby().SignalServer(syscall.SIGQUIT); err != nil {
 		h.reply += "; no crash: " + err.Error()
 	}
 	return nil
 }
 
-// loseLeaderDuringReplay makes the election come while the one standby with all acknowledged
-// commits replays its own WAL. It then knows a lower bound of its position only.
-func loseLeaderDuringReplay(ctx context.Context, h *hit) error {
+// loseLeaderDuringReplay causes an election while the only standby with all acknowledged commits
+// replays its local WAL. That standby then knows only a lower bound of its position.
+func loseLeaderDuringReplay(ctx context.Context, h *injection) error {
 	h.node = h.s.leader
 	if err := lagReplay(ctx, h); err != nil {
 		return err
 	}
 	steps := []func() error{
 		func() error { return harness.Sleep(ctx, time.Second) }, // both standbys receive the ballast
-		func() error { return h.s.c.Drop(h.node, h.current()) },
+		func() error { return h.s.c.Drop(h.node, h.currentStandby()) },
 		func() error { return harness.Sleep(ctx, 300*time.Millisecond) }, // one of them misses some commits
 		func() error { return h.node.KillHost(ctx) },
 		func() error { return harness.Sleep(ctx, 3800*time.Millisecond) }, // the leader key is about to expire
@@ -73,6 +76,6 @@ func loseLeaderDuringReplay(ctx context.Context, h *hit) error {
 	return crashLagging(ctx, h)
 }
 
-func returnLeader(ctx context.Context, h *hit) error {
-	return errors.Join(h.join(h.current()), startAgent(ctx, h))
+func restoreOldLeader(ctx context.Context, h *injection) error {
+	return errors.Join(h.reconnect(h.currentStandby()), startAgent(ctx, h))
 }

@@ -13,36 +13,37 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
 )
 
-// record is what came of a round, as a line of JSON. Times are in seconds.
+// record is the outcome of a round, as a line of JSON. Times are in seconds.
 type record struct {
-	Seed      uint64   `json:"seed"`
-	Round     int      `json:"round"`
-	Mode      string   `json:"mode,omitempty"` // of replication
-	Faults    []played `json:"faults"`
-	Archive   bool     `json:"archive,omitempty"`
-	Restarted bool     `json:"agents_restarted_before,omitempty"`
-	// after the end of the last fault, until all members streamed and a row was written
-	Healed float64  `json:"healed_s"`
-	Outage float64  `json:"write_outage_s"` // the longest silence of all clients together, faults included
-	Acked  int      `json:"acknowledged"`
-	Lost   []loss   `json:"lost,omitempty"`
-	Two    []loss   `json:"two_servers,omitempty"` // commits that prove that two servers acknowledged
-	Broken []string `json:"broken,omitempty"`      // promises
-	Logs   string   `json:"logs,omitempty"`        // folder, kept for a round that failed
+	Seed      uint64        `json:"seed"`
+	Round     int           `json:"round"`
+	Mode      string        `json:"mode,omitempty"` // of replication
+	Faults    []faultRecord `json:"faults"`
+	Archive   bool          `json:"archive,omitempty"`
+	Restarted bool          `json:"agents_restarted_before,omitempty"`
+	// Healed is the time from the end of the last fault until all members streamed and a row was
+	// written.
+	Healed float64    `json:"healed_s"`
+	Outage float64    `json:"write_outage_s"` // the longest gap of all clients together, faults included
+	Acked  int        `json:"acknowledged"`
+	Lost   []ackedRow `json:"lost,omitempty"`
+	Two    []ackedRow `json:"two_servers,omitempty"` // commits that prove that two servers acknowledged
+	Broken []string   `json:"broken,omitempty"`      // violated guarantees
+	Logs   string     `json:"logs,omitempty"`        // folder, kept for a round that failed
 }
 
-// played is a fault as it was.
-type played struct {
+// faultRecord describes a fault as it was injected.
+type faultRecord struct {
 	Kind   string  `json:"kind"`
 	Node   string  `json:"node"`
 	Leader bool    `json:"leader,omitempty"` // the node led when the round began
 	At     float64 `json:"at_s"`             // after the clients had begun
 	For    float64 `json:"for_s,omitempty"`
-	Reply  string  `json:"reply,omitempty"` // of a command; of a killed process its title
+	Reply  string  `json:"reply,omitempty"` // a request's reply, or the title of a killed process
 }
 
-// loss is an acknowledged row.
-type loss struct {
+// ackedRow is an acknowledged row that was lost, or that a second server acknowledged.
+type ackedRow struct {
 	Writer   int     `json:"writer"`
 	N        int64   `json:"n"`
 	Server   string  `json:"server"`
@@ -51,69 +52,69 @@ type loss struct {
 	Why      string  `json:"why,omitempty"` // the sentence that allows the loss
 }
 
-// run plays a round. healthy is false when the next one needs another cluster.
-func (s *stage) run(ctx context.Context, o options, r round) (rec record, healthy bool) {
+// runRound runs a round. healthy is false if the next round needs a new cluster.
+func (s *cluster) runRound(ctx context.Context, o options, r round) (rec record, healthy bool) {
 	rec = record{Seed: o.seed, Round: r.N, Archive: r.Archive, Restarted: r.Restarted}
-	ctx, cancel := context.WithTimeoutCause(ctx, patience, fmt.Errorf("the round took %v", patience))
+	ctx, cancel := context.WithTimeoutCause(ctx, roundTimeout, fmt.Errorf("the round took %v", roundTimeout))
 	defer cancel()
-	m := o.turn(r.N)
+	m := o.modeOfRound(r.N)
 	rec.Mode = m.name
-	s.mark("round %d: %s: %+v", r.N, m.name, r)
-	s.ledger.log.line("# round %d: %s: %+v", r.N, m.name, r.Faults)
-	if err := s.begin(ctx, r, m); err != nil {
-		rec.broke("before the round: %v", err)
+	s.markLogs("round %d: %s: %+v", r.N, m.name, r)
+	s.ledger.log.writeLine("# round %d: %s: %+v", r.N, m.name, r.Faults)
+	if err := s.prepareRound(ctx, r, m); err != nil {
+		rec.addViolation("before the round: %v", err)
 		return rec, false
 	}
-	w, err := s.ledger.write(ctx, s, r, o.slower)
+	w, err := s.ledger.startClients(ctx, s, r, o.slower)
 	if err != nil {
-		rec.broke("before the round: %v", err)
+		rec.addViolation("before the round: %v", err)
 		return rec, false
 	}
-	if err := s.reader.await(ctx); err != nil {
+	if err := s.consumer.await(ctx); err != nil {
 		w.Finish()
-		rec.broke("before the round: %v", err)
+		rec.addViolation("before the round: %v", err)
 		return rec, false
 	}
 	began := w.Since()
-	hits, err := s.play(ctx, w, r.Faults)
+	hits, err := s.injectAll(ctx, w, r.Faults)
 	if err != nil {
-		rec.broke("%v", err)
+		rec.addViolation("%v", err)
 	}
 	over := w.Since()
-	err = s.heal(ctx, w)
+	err = s.waitRecovered(ctx, w)
 	end := w.Since()
 	w.Finish()
 	rec.Healed = (end - over).Seconds()
 	rec.measure(s, hits, w, began, end)
 	if err != nil {
-		rec.broke("not healed: %v", err)
+		rec.addViolation("not healed: %v", err)
 		return rec, false
 	}
 	if m.name == asynchronous {
-		s.ledger.log.line(asynchronous)
+		s.ledger.log.writeLine(asynchronous)
 	}
-	lost, err := s.audit(ctx)
+	lost, err := s.verifyRows(ctx)
 	if err != nil {
-		rec.broke("%v", err)
+		rec.addViolation("%v", err)
 		return rec, false
 	}
-	rec.judge(s, hits, lost)
+	rec.checkLosses(s, hits, lost)
 	return rec, true
 }
 
-// audit lists the rows that are lost since this round, and fails if a standby has others than the
-// leader. The last consequence of a fault may come when all seems well (a server that nobody could
-// guard in time is stopped): then it begins anew.
-func (s *stage) audit(ctx context.Context) (lost []writers.Ack, err error) {
+// verifyRows lists the newly lost rows, and fails if a standby's rows differ from the leader's. It
+// retries, because a fault can have a late effect on a cluster that seems healthy: a server that
+// could not be guarded in time is stopped.
+func (s *cluster) verifyRows(ctx context.Context) (lost []writers.Ack, err error) {
 	for differences := 0; ; {
 		leader, healed := s.c.WaitHealthy(ctx)
 		if healed != nil {
 			return nil, errors.Join(err, fmt.Errorf("not healed: %w", healed))
 		}
-		if err = s.ledger.same(ctx, s.c, leader); err == nil {
-			lost, err = s.ledger.lost(ctx, s.c, leader)
+		if err = s.ledger.checkStandbyRows(ctx, s.c, leader); err == nil {
+			lost, err = s.ledger.newlyLost(ctx, s.c, leader)
 		}
-		if errors.Is(err, errOtherRows) {
+		if errors.Is(err, errRowsDiffer) {
 			differences++
 		}
 		if err == nil || differences > 1 {
@@ -122,58 +123,67 @@ func (s *stage) audit(ctx context.Context) (lost []writers.Ack, err error) {
 	}
 }
 
-func (r *record) broke(format string, args ...any) {
+func (r *record) addViolation(format string, args ...any) {
 	r.Broken = append(r.Broken, fmt.Sprintf(format, args...))
 }
 
-// measure notes what was done, and what the clients saw.
-func (r *record) measure(s *stage, hits []*hit, w *writers.Workload, began, end time.Duration) {
+// measure records the faults, and what the clients saw.
+func (r *record) measure(s *cluster, hits []*injection, w *writers.Workload, began, end time.Duration) {
 	for _, h := range hits {
-		r.Faults = append(r.Faults, played{h.Kind, h.node.Name, h.node == s.leader, (h.at - began).Seconds(), h.For.Seconds(), h.reply})
+		r.Faults = append(r.Faults, faultRecord{
+			Kind: h.Kind, Node: h.node.Name, Leader: h.node == s.leader,
+			At: (h.at - began).Seconds(), For: h.For.Seconds(), Reply: h.reply,
+		})
 	}
 	r.Acked = len(w.Acks) + len(w.Inside)
 	r.Outage = writers.Longest(writers.Outages(w.Acks, began, end, 0)).Seconds()
 	for _, a := range s.ledger.add(w) {
-		r.Two = append(r.Two, s.loss(a))
+		r.Two = append(r.Two, s.ackedRow(a))
 	}
 	if len(r.Two) > 0 {
-		r.broke("two servers acknowledged: %d commits prove it", len(r.Two))
+		r.addViolation("two servers acknowledged: %d commits prove it", len(r.Two))
 	}
-	if alone := hits[0]; len(hits) == 1 && kindOf(alone.Kind).hits == commands && alone.reply != "" && !strings.HasPrefix(alone.reply, "200") {
-		r.broke("%s was refused in a healthy cluster: %s", alone.Kind, alone.reply)
+	first := hits[0]
+	isOnlyCommand := len(hits) == 1 && kindOf(first.Kind).component == commands
+	if isOnlyCommand && first.reply != "" && !strings.HasPrefix(first.reply, "200") {
+		r.addViolation("%s was refused in a healthy cluster: %s", first.Kind, first.reply)
 	}
 }
 
-// judge looks for the sentence that allows the loss of each row.
-func (r *record) judge(s *stage, hits []*hit, lost []writers.Ack) {
+// checkLosses looks up the sentence that allows the loss of each row.
+func (r *record) checkLosses(s *cluster, hits []*injection, lost []writers.Ack) {
 	forbidden := 0
 	for _, a := range lost {
-		row := s.loss(a)
-		if row.Why = s.allowed(hits, a); row.Why == "" {
+		row := s.ackedRow(a)
+		if row.Why = s.lossAllowedBy(hits, a); row.Why == "" {
 			forbidden++
 		}
 		r.Lost = append(r.Lost, row)
 	}
 	if forbidden > 0 {
-		r.broke("%d acknowledged rows are lost that nothing allows to be lost", forbidden)
+		r.addViolation("%d acknowledged rows are lost that nothing allows to be lost", forbidden)
 	}
 }
 
-// allowed finds the sentence: replication was asynchronous, and the row was acknowledged by a
-// server that was lost, and in the last second before the faults began or later.
-func (s *stage) allowed(hits []*hit, a writers.Ack) string {
+// lossAllowedBy returns the sentence that allows the loss of a row, or "" if none does. Replication
+// must be asynchronous, and a lost server must have acknowledged the row no earlier than one second
+// before the faults began.
+func (s *cluster) lossAllowedBy(hits []*injection, a writers.Ack) string {
 	if s.mode.name != asynchronous {
 		return ""
 	}
-	first := slices.MinFunc(hits, func(a, b *hit) int { return int(a.at - b.at) }).at
+	first := slices.MinFunc(hits, func(a, b *injection) int { return int(a.at - b.at) }).at
 	for _, h := range hits {
-		if k := kindOf(h.Kind); k.loses != "" && a.Server == slices.Index(s.c.Nodes, h.node) && a.Got > first-time.Second {
-			return k.loses
+		k := kindOf(h.Kind)
+		if k.lossAllowedBy != "" && a.Server == slices.Index(s.c.Nodes, h.node) && a.Got > first-time.Second {
+			return k.lossAllowedBy
 		}
 	}
 	return ""
 }
 
-func (s *stage) loss(a writers.Ack) loss {
-	return loss{Writer: a.Writer, N: a.N, Server: s.c.Nodes[a.Server].Name, Timeline: a.Timeline, At: a.Got.Seconds()}
+func (s *cluster) ackedRow(a writers.Ack) ackedRow {
+	return ackedRow{
+		Writer: a.Writer, N: a.N, Server: s.c.Nodes[a.Server].Name, Timeline: a.Timeline, At: a.Got.Seconds(),
+	}
 }

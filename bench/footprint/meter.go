@@ -18,27 +18,28 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// meter measures, one thing after the other.
+// meter takes the measurements in sequence, and collects the figures.
 type meter struct {
-	env     *harness.Env
-	idle    time.Duration
-	n       int
-	errOut  io.Writer
-	figures []figure
+	env         *harness.Env
+	idle        time.Duration
+	repetitions int
+	errOut      io.Writer
+	figures     []figure
 }
 
 func (m *meter) add(f figure) { m.figures = append(m.figures, f) }
 
-func (m *meter) all(ctx context.Context) error {
-	if err := m.size(); err != nil {
+func (m *meter) measureAll(ctx context.Context) error {
+	if err := m.measureBinarySize(); err != nil {
 		return err
 	}
-	c, err := m.bootstraps(ctx)
+	c, err := m.measureBootstraps(ctx)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	for _, step := range []func(context.Context, *testcluster.Cluster) error{m.idling, m.listing, m.firstAnswer} {
+	steps := []func(context.Context, *testcluster.Cluster) error{m.measureIdle, m.measureList, m.measureFirstResponse}
+	for _, step := range steps {
 		if err := step(ctx, c); err != nil {
 			return err
 		}
@@ -46,13 +47,13 @@ func (m *meter) all(ctx context.Context) error {
 	return nil
 }
 
-func (m *meter) cluster(ctx context.Context) (*testcluster.Cluster, error) {
+func (m *meter) newCluster(ctx context.Context) (*testcluster.Cluster, error) {
 	return m.env.NewCluster(ctx, testcluster.Options{
 		Scope: "bench", Layout: harness.Layout(), Servers: 3, ServersOf: testcluster.OneEach,
 	})
 }
 
-func (m *meter) size() error {
+func (m *meter) measureBinarySize() error {
 	info, err := os.Stat(m.env.Programs.Tanist())
 	if err != nil {
 		return err
@@ -61,11 +62,12 @@ func (m *meter) size() error {
 	return nil
 }
 
-// bootstraps times empty nodes to streaming members, and leaves the last cluster running.
-func (m *meter) bootstraps(ctx context.Context) (*testcluster.Cluster, error) {
+// measureBootstraps measures the time from empty nodes to streaming members, and leaves the last
+// cluster running.
+func (m *meter) measureBootstraps(ctx context.Context) (*testcluster.Cluster, error) {
 	var took []time.Duration
-	for i := range m.n {
-		c, err := m.cluster(ctx)
+	for i := range m.repetitions {
+		c, err := m.newCluster(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -75,8 +77,8 @@ func (m *meter) bootstraps(ctx context.Context) (*testcluster.Cluster, error) {
 			return nil, err
 		}
 		took = append(took, d)
-		if i == m.n-1 {
-			m.add(timed("three empty nodes to three streaming members", "s", 1, 4, "3.5 to 25 s", took))
+		if i == m.repetitions-1 {
+			m.add(medianFigure("three empty nodes to three streaming members", "s", 1, 4, "3.5 to 25 s", took))
 			return c, nil
 		}
 		if err := c.Close(); err != nil {
@@ -101,9 +103,9 @@ func (m *meter) bootstrap(ctx context.Context, c *testcluster.Cluster) (time.Dur
 	return took, err
 }
 
-// idling takes memory, CPU and requests of a cluster that nobody uses. The harness asks nothing
+// measureIdle measures memory, CPU and requests of an unused cluster. The harness sends no requests
 // meanwhile.
-func (m *meter) idling(ctx context.Context, c *testcluster.Cluster) error {
+func (m *meter) measureIdle(ctx context.Context, c *testcluster.Cluster) error {
 	leader, err := c.WaitHealthy(ctx)
 	if err != nil {
 		return err
@@ -131,21 +133,33 @@ func (m *meter) idling(ctx context.Context, c *testcluster.Cluster) error {
 		minutes := after.at.Sub(before.at).Minutes()
 		m.add(figure{Name: role.name + ": RSS", Value: b.rss, Unit: "MB", Patroni: "52 MB"})
 		m.add(figure{Name: role.name + ": PSS", Value: b.pss, Unit: "MB", Goal: 24, Patroni: "36 MB"})
-		m.add(figure{Name: role.name + ": PSS, agent and guards together", Value: b.pss + b.beside, Unit: "MB", Goal: 28,
-			Detail: fmt.Sprintf("%d guard processes, %.3g MB, of that %.3g MB shared with nobody; if the agent shared with nobody either, %.3g MB",
-				b.count, b.beside, b.private, b.rss+b.private)})
-		m.add(figure{Name: role.name + ": CPU per minute of the guards", Value: (b.besideCPU - a.besideCPU) / minutes, Unit: "s"})
-		m.add(figure{Name: role.name + ": CPU per minute", Value: (b.cpu - a.cpu) / minutes, Unit: "s", Goal: 0.03, Patroni: "0.02 s"})
-		m.add(figure{Name: role.name + ": store requests per minute", Value: (b.requests - a.requests) / minutes, Unit: "",
-			Goal: role.requests, Patroni: "6", Detail: methods(a.methods, b.methods, minutes)})
+		m.add(figure{
+			Name: role.name + ": PSS, agent and guards together", Value: b.pss + b.guardPSS, Unit: "MB", Goal: 28,
+			Detail: fmt.Sprintf("%d guard processes, %.3g MB, of that %.3g MB shared with nobody; "+
+				"if the agent shared with nobody either, %.3g MB",
+				b.guardCount, b.guardPSS, b.guardPrivate, b.rss+b.guardPrivate),
+		})
+		m.add(figure{
+			Name:  role.name + ": CPU per minute of the guards",
+			Value: (b.guardCPU - a.guardCPU) / minutes, Unit: "s",
+		})
+		m.add(figure{
+			Name:  role.name + ": CPU per minute",
+			Value: (b.cpu - a.cpu) / minutes, Unit: "s", Goal: 0.03, Patroni: "0.02 s",
+		})
+		m.add(figure{
+			Name:  role.name + ": store requests per minute",
+			Value: (b.requests - a.requests) / minutes, Goal: role.requests, Patroni: "6",
+			Detail: formatMethodRates(a.methods, b.methods, minutes),
+		})
 	}
 	return nil
 }
 
-// listing times tanistctl list, and makes sure that it lists.
-func (m *meter) listing(ctx context.Context, c *testcluster.Cluster) error {
+// measureList times tanistctl list, and checks its output.
+func (m *meter) measureList(ctx context.Context, c *testcluster.Cluster) error {
 	var took []time.Duration
-	for range 4 * m.n {
+	for range 4 * m.repetitions {
 		began := time.Now()
 		out, code, err := c.Ctl(ctx, "list")
 		took = append(took, time.Since(began))
@@ -153,20 +167,20 @@ func (m *meter) listing(ctx context.Context, c *testcluster.Cluster) error {
 			return fmt.Errorf("tanistctl list: exit %d, %v: %s", code, err, out)
 		}
 	}
-	m.add(timed("tanistctl list", "ms", 1000, 50, "360 ms", took))
+	m.add(medianFigure("tanistctl list", "ms", 1000, 50, "360 ms", took))
 	return nil
 }
 
-// firstAnswer times an agent from its start to its first answer. The server of that node runs on
-// meanwhile: the agent is killed and adopts it.
-func (m *meter) firstAnswer(ctx context.Context, c *testcluster.Cluster) error {
+// measureFirstResponse times an agent from its start to its first response. The node's server keeps
+// running: the agent is killed, and its successor adopts the server.
+func (m *meter) measureFirstResponse(ctx context.Context, c *testcluster.Cluster) error {
 	leader, err := c.WaitHealthy(ctx)
 	if err != nil {
 		return err
 	}
 	n := c.Nodes[(slices.Index(c.Nodes, leader)+1)%len(c.Nodes)]
 	var took []time.Duration
-	for range 2 * m.n {
+	for range 2 * m.repetitions {
 		if err := n.KillAgent(ctx); err != nil {
 			return err
 		}
@@ -179,19 +193,19 @@ func (m *meter) firstAnswer(ctx context.Context, c *testcluster.Cluster) error {
 		}
 		took = append(took, time.Since(began))
 	}
-	m.add(timed("agent's start to its first REST answer", "ms", 1000, 50, "", took))
+	m.add(medianFigure("agent's start to its first REST answer", "ms", 1000, 50, "", took))
 	return nil
 }
 
-// timed is a figure of repeated measurements: the median, with the spread in the detail.
-func timed(name, unit string, scale, goal float64, patroni string, all []time.Duration) figure {
+// medianFigure reports the median of repeated measurements, with their range as the detail.
+func medianFigure(name, unit string, scale, goal float64, patroni string, all []time.Duration) figure {
 	quantile := func(q float64) float64 { return stats.Quantile(all, q).Seconds() * scale }
 	return figure{Name: name, Value: quantile(0.5), Unit: unit, Goal: goal, Patroni: patroni,
 		Detail: fmt.Sprintf("median of %d, %.3g to %.3g", len(all), quantile(0), quantile(1))}
 }
 
-// methods shows which requests they were, per minute.
-func methods(before, after map[string]float64, minutes float64) string {
+// formatMethodRates lists the requests per minute by method.
+func formatMethodRates(before, after map[string]float64, minutes float64) string {
 	var parts []string
 	for name, n := range after {
 		if d := n - before[name]; d > 0 {

@@ -15,22 +15,22 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/procs"
 )
 
-// sample is one look at the whole cluster.
+// sample is one observation of the whole cluster.
 type sample struct {
 	at    time.Time
 	nodes []nodeSample
 }
 
-// nodeSample is one look at a node's agent.
+// nodeSample is one observation of a node's agent.
 type nodeSample struct {
-	rss, pss  float64 // MB, of the agent
-	beside    float64 // MB, PSS of what the agent keeps beside it (not PostgreSQL): the guard and its spare
-	private   float64 // MB, of that what is shared with nobody
-	count     int     // how many processes that is
-	cpu       float64 // seconds since its start, with those beside it
-	besideCPU float64 // seconds, of those beside it alone
-	requests  float64 // at the etcd member that serves this agent alone
-	methods   map[string]float64
+	rss, pss     float64 // MB, of the agent
+	guardPSS     float64 // MB, of the guard and its spare
+	guardPrivate float64 // MB, the part of guardPSS that is not shared
+	guardCount   int     // guard processes
+	cpu          float64 // seconds since the agent's start, including the guards
+	guardCPU     float64 // seconds, of the guards only
+	requests     float64 // at the etcd member that serves this agent alone
+	methods      map[string]float64
 }
 
 func (m *meter) sample(ctx context.Context, c *testcluster.Cluster) (sample, error) {
@@ -42,7 +42,7 @@ func (m *meter) sample(ctx context.Context, c *testcluster.Cluster) (sample, err
 			return s, err
 		}
 		one.requests, one.methods = served.Requests, served.ByMethod
-		agent, err := memory(n.AgentPID())
+		agent, err := readMemoryUsage(n.AgentPID())
 		if err != nil {
 			return s, err
 		}
@@ -54,23 +54,23 @@ func (m *meter) sample(ctx context.Context, c *testcluster.Cluster) (sample, err
 		one.cpu = float64(state.CPU) / 100
 		for _, pid := range n.Beside() {
 			state, errStat := procs.Stat(pid)
-			sizes, errMemory := memory(pid)
+			sizes, errMemory := readMemoryUsage(pid)
 			if errStat != nil || errMemory != nil {
-				continue // it has ended: it was no lasting companion
+				continue // a short-lived process that has ended
 			}
-			one.besideCPU += float64(state.CPU) / 100
-			one.beside += sizes["Pss"]
-			one.private += sizes["Private_Clean"] + sizes["Private_Dirty"]
-			one.count++
+			one.guardCPU += float64(state.CPU) / 100
+			one.guardPSS += sizes["Pss"]
+			one.guardPrivate += sizes["Private_Clean"] + sizes["Private_Dirty"]
+			one.guardCount++
 		}
-		one.cpu += one.besideCPU
+		one.cpu += one.guardCPU
 		s.nodes = append(s.nodes, one)
 	}
 	return s, nil
 }
 
-// memory reads /proc/PID/smaps_rollup, in megabytes.
-func memory(pid int) (map[string]float64, error) {
+// readMemoryUsage reads /proc/PID/smaps_rollup, in megabytes.
+func readMemoryUsage(pid int) (map[string]float64, error) {
 	f, err := os.Open("/proc/" + strconv.Itoa(pid) + "/smaps_rollup")
 	if err != nil {
 		return nil, err

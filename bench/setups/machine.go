@@ -16,7 +16,7 @@ import (
 // newMachine describes what is installed, and prepares the programs that the options name.
 func newMachine(env *harness.Env, pgBins []string, o options) (m setups.Machine, err error) {
 	m = setups.Machine{
-		Patience:     o.patience,
+		Patience:     o.waitTimeout,
 		PgBackRest:   os.Getenv("PGBACKREST"),
 		Predecessors: map[string]testcluster.Programs{},
 	}
@@ -45,7 +45,7 @@ func newMachine(env *harness.Env, pgBins []string, o options) (m setups.Machine,
 	return m, nil
 }
 
-// checksum names the programs under test.
+// checksum identifies the programs under test.
 func checksum(p testcluster.Programs) (string, error) {
 	sum := sha256.New()
 	for _, file := range []string{p.Tanist(), p.Tanistctl()} {
@@ -58,8 +58,9 @@ func checksum(p testcluster.Programs) (string, error) {
 	return fmt.Sprintf("%.4x", sum.Sum(nil)), nil
 }
 
-// available returns the traits that the machine can play, and a sentence for each of the others.
-func available(m setups.Machine, wanted []setups.Trait) (traits []setups.Trait, leftOut []string) {
+// availableTraits returns the traits that the machine supports, and a reason for each of the
+// others.
+func availableTraits(m setups.Machine, wanted []setups.Trait) (traits []setups.Trait, leftOut []string) {
 	for _, t := range wanted {
 		if err := t.Missing(m); err != nil {
 			leftOut = append(leftOut, fmt.Sprintf("%s with any trait: %v", t.Name, err))

@@ -10,41 +10,42 @@ import (
 	"strings"
 )
 
-// ack is one answer to a client.
+// ack is one acknowledged commit.
 type ack struct {
-	line             int // of the log
-	writer           int
-	row              int64
-	server           string
-	timeline         int
-	sent, answered   int64
-	found, forgotten bool // it was missing in a look; replication was asynchronous
+	line           int // of the log
+	writer         int
+	row            int64
+	server         string
+	timeline       int
+	sent, answered int64
+	isMissing      bool // a snapshot lacked the row
+	isAsynchronous bool // replication was asynchronous
 }
 
-// history is what a log tells.
+// history is the content of a log.
 type history struct {
-	acks    []ack
-	lost    []ack
-	looks   int // at all rows
-	excused int // lost, and asynchronous
-	unread  int // acknowledged after the last look
+	acks             []ack
+	lost             []ack
+	snapshots        int // how often all rows were read
+	lostAsynchronous int // rows lost under asynchronous replication
+	unchecked        int // rows acknowledged after the last snapshot
 }
 
-// span is a run of rows that are all there.
-type span struct{ from, to int64 }
+// rowRange is a range of rows that all exist.
+type rowRange struct{ from, to int64 }
 
-func read(name string) (*history, error) {
+func readHistory(name string) (*history, error) {
 	f, err := os.Open(name)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	return parse(f)
+	return parseHistory(f)
 }
 
-func parse(r io.Reader) (*history, error) {
+func parseHistory(r io.Reader) (*history, error) {
 	h := &history{}
-	var present map[int][]span // nil: not in a look
+	var present map[int][]rowRange // nil outside a snapshot
 	lines := bufio.NewScanner(r)
 	lines.Buffer(nil, 64<<20)
 	for n := 1; lines.Scan(); n++ {
@@ -54,19 +55,20 @@ func parse(r io.Reader) (*history, error) {
 		case what == "" || what == "#":
 		case what == "ack" && present == nil:
 			a := ack{line: n}
-			_, err = fmt.Sscanf(rest, "%d %d %s %d %d %d", &a.writer, &a.row, &a.server, &a.timeline, &a.sent, &a.answered)
+			_, err = fmt.Sscanf(rest, "%d %d %s %d %d %d",
+				&a.writer, &a.row, &a.server, &a.timeline, &a.sent, &a.answered)
 			h.acks = append(h.acks, a)
-			h.unread++
+			h.unchecked++
 		case what == "asynchronous":
 			for i := range h.acks {
-				h.acks[i].forgotten = true
+				h.acks[i].isAsynchronous = true
 			}
 		case what == "rows" && present == nil:
-			present = map[int][]span{}
+			present = map[int][]rowRange{}
 		case what == "have" && present != nil:
-			err = have(present, rest)
+			err = parseRowRanges(present, rest)
 		case what == "end" && present != nil:
-			h.look(present)
+			h.checkSnapshot(present)
 			present = nil
 		default:
 			err = fmt.Errorf("%q does not belong here", what)
@@ -75,10 +77,10 @@ func parse(r io.Reader) (*history, error) {
 			return nil, fmt.Errorf("line %d: %w", n, err)
 		}
 	}
-	return h, lines.Err() // a look without an end was interrupted, and says nothing
+	return h, lines.Err() // a snapshot without an end was interrupted, and is ignored
 }
 
-func have(present map[int][]span, text string) error {
+func parseRowRanges(present map[int][]rowRange, text string) error {
 	words := strings.Fields(text)
 	var writer int
 	if len(words) == 0 {
@@ -88,41 +90,42 @@ func have(present map[int][]span, text string) error {
 		return err
 	}
 	for _, w := range words[1:] {
-		var s span
+		var s rowRange
 		if _, err := fmt.Sscanf(w, "%d-%d", &s.from, &s.to); err != nil {
 			return fmt.Errorf("read %q: %w", w, err)
 		}
 		present[writer] = append(present[writer], s)
 	}
-	slices.SortFunc(present[writer], func(a, b span) int { return cmp.Compare(a.from, b.from) })
+	slices.SortFunc(present[writer], func(a, b rowRange) int { return cmp.Compare(a.from, b.from) })
 	return nil
 }
 
-// look compares all that was acknowledged so far with what is there. A row is lost once.
-func (h *history) look(present map[int][]span) {
+// checkSnapshot compares all acknowledgements so far with the rows that exist. Each lost row counts
+// once.
+func (h *history) checkSnapshot(present map[int][]rowRange) {
 	for i := range h.acks {
 		a := &h.acks[i]
-		if a.found || there(present[a.writer], a.row) {
+		if a.isMissing || containsRow(present[a.writer], a.row) {
 			continue
 		}
-		a.found = true
-		if a.forgotten {
-			h.excused++
+		a.isMissing = true
+		if a.isAsynchronous {
+			h.lostAsynchronous++
 		} else {
 			h.lost = append(h.lost, *a)
 		}
 	}
-	h.looks++
-	h.unread = 0
+	h.snapshots++
+	h.unchecked = 0
 }
 
-func there(rows []span, row int64) bool {
-	i, exact := slices.BinarySearchFunc(rows, row, func(s span, row int64) int { return cmp.Compare(s.from, row) })
+func containsRow(rows []rowRange, row int64) bool {
+	i, exact := slices.BinarySearchFunc(rows, row, func(s rowRange, row int64) int { return cmp.Compare(s.from, row) })
 	return exact || i > 0 && rows[i-1].to >= row
 }
 
-// firstOn is the first answer on each timeline.
-func (h *history) firstOn() map[int]ack {
+// firstAckByTimeline returns the first acknowledgement on each timeline.
+func (h *history) firstAckByTimeline() map[int]ack {
 	first := map[int]ack{}
 	for _, a := range h.acks {
 		if f, ok := first[a.timeline]; !ok || a.answered < f.answered {
@@ -132,7 +135,7 @@ func (h *history) firstOn() map[int]ack {
 	return first
 }
 
-func (h *history) servers() int {
+func (h *history) countServers() int {
 	all := map[string]bool{}
 	for _, a := range h.acks {
 		all[a.server] = true
@@ -140,9 +143,9 @@ func (h *history) servers() int {
 	return len(all)
 }
 
-// overtaken lists the answers that prove a second server at work.
-func (h *history) overtaken() (late []ack) {
-	first := h.firstOn()
+// splitBrainAcks lists the acknowledgements that prove that a second server was writable.
+func (h *history) splitBrainAcks() (late []ack) {
+	first := h.firstAckByTimeline()
 	for _, a := range h.acks {
 		second := first[a.timeline].server != a.server
 		for timeline, f := range first {

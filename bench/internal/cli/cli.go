@@ -1,4 +1,5 @@
-// Package cli selects a benchmark by name, and handles signals, flag errors and exit codes for all of them.
+// Package cli selects a benchmark by name, and handles signals, flag errors and exit codes for all
+// of them.
 package cli
 
 import (
@@ -16,11 +17,13 @@ import (
 // Command is one subcommand of bench.
 type Command struct {
 	Name, Summary string
-	// Run gets the arguments after the name. An error means exit code 1, unless it comes from [WithCode] or [Parse].
+	// Run gets the arguments after the name. An error means exit code 1, unless it comes from
+	// [WithCode] or [Parse].
 	Run func(ctx context.Context, args []string, out, errOut io.Writer) error
 }
 
-// Main runs the command that the process's arguments name, and exits. SIGINT and SIGTERM cancel the command's context, so that it can stop its clusters.
+// Main runs the command that the process's arguments name, and exits. SIGINT and SIGTERM cancel the
+// command's context, so that it can stop its clusters.
 func Main(commands []Command) {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	code := dispatch(ctx, commands, os.Args[1:], os.Stdout, os.Stderr)
@@ -73,7 +76,8 @@ func (e *exitError) Error() string {
 
 func (e *exitError) Unwrap() error { return e.cause }
 
-// WithCode returns an error that makes the process print err, if it is not nil, and exit with code. If err already has an exit code, it keeps that one. With code 0, WithCode returns err.
+// WithCode returns an error that makes the process print err, if it is not nil, and exit with code.
+// If err already has an exit code, it keeps that one. With code 0, WithCode returns err.
 func WithCode(code int, err error) error {
 	if _, hasCode := errors.AsType[*exitError](err); hasCode || code == 0 {
 		return err
@@ -88,7 +92,8 @@ func NewFlagSet(name string, errOut io.Writer) *flag.FlagSet {
 	return flags
 }
 
-// Parse parses a command's arguments. Its error means exit code 0 for -h, and 2 for an invalid flag. In both cases the flag package has already printed the usage.
+// Parse parses a command's arguments. Its error means exit code 0 for -h, and 2 for an invalid
+// flag. In both cases the flag package has already printed the usage.
 func Parse(flags *flag.FlagSet, args []string) error {
 	switch err := flags.Parse(args); {
 	case errors.Is(err, flag.ErrHelp):

@@ -1,6 +1,7 @@
 //go:build linux
 
-// Package harness is the set-up that the benchmarks share: the programs under test, PostgreSQL, the options of a cluster, its logs, and waiting.
+// Package harness is the set-up that the benchmarks share: the programs under test, PostgreSQL, the
+// options of a cluster, its logs, and waiting.
 package harness
 
 import (
@@ -28,7 +29,8 @@ func PGBinVar(flags *flag.FlagSet, pgBin *string) {
 	flags.StringVar(pgBin, "pg-bin", "", "folder of PostgreSQL's programs (default: version 15, else the newest)")
 }
 
-// Prepare builds the programs of the checkout. If pgBin is empty, it also finds PostgreSQL. The caller must call Close.
+// Prepare builds the programs of the checkout. If pgBin is empty, it also finds PostgreSQL. The
+// caller must call Close.
 func Prepare(ctx context.Context, pgBin string) (env *Env, err error) {
 	env = &Env{PGBin: pgBin}
 	if pgBin == "" {
@@ -71,7 +73,8 @@ func (e *Env) NewCluster(ctx context.Context, o testcluster.Options) (*testclust
 	return testcluster.New(ctx, o)
 }
 
-// Layout gives each node a network namespace if the process runs as root, and uses the loopback interface otherwise.
+// Layout gives each node a network namespace if the process runs as root, and uses the loopback
+// interface otherwise.
 func Layout() testcluster.Layout {
 	if os.Getuid() == 0 {
 		return testcluster.Namespaces
@@ -79,7 +82,8 @@ func Layout() testcluster.Layout {
 	return testcluster.Loopback
 }
 
-// ShortTimeouts returns a new dynamic configuration with the given ttl, in seconds, and a loop of one second.
+// ShortTimeouts returns a new dynamic configuration with the given ttl, in seconds, and a loop of
+// one second.
 func ShortTimeouts(ttl int) map[string]any {
 	return map[string]any{"ttl": ttl, "loop_wait": 1, "retry_timeout": 2, "tanist": map[string]any{"minimum_ttl": ttl}}
 }
@@ -92,7 +96,8 @@ func ParseStore(name string) (testcluster.Kind, error) {
 	return testcluster.Kind(name), nil
 }
 
-// SabotageArgs returns the agents' arguments for a value of the flag -sabotage. A sabotage disables a protection of the cluster, to prove that the benchmark detects the damage.
+// SabotageArgs returns the agents' arguments for a value of the flag -sabotage. A sabotage disables
+// a protection of the cluster, to prove that the benchmark detects the damage.
 func SabotageArgs(name string) ([]string, error) {
 	switch name {
 	case "":
@@ -130,7 +135,8 @@ func Sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// Poll calls done at once and then at each interval, until it returns true. If ctx ends first, Poll returns the cause.
+// Poll calls done at once and then at each interval, until it returns true. If ctx ends first, Poll
+// returns the cause.
 func Poll(ctx context.Context, interval time.Duration, done func() bool) error {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()

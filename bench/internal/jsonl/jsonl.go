@@ -1,6 +1,8 @@
-// Package jsonl reads and writes result files, which hold one JSON object per line. An empty path means that the user wants no file.
+// Package jsonl reads and writes result files, which hold one JSON object per line. An empty path
+// means that the user wants no file.
 //
-// A benchmark that can resume calls [Read] to skip what earlier runs have done, and [Append] after each result. The others call [Create].
+// A benchmark that can resume calls [Read] to skip what earlier runs have done, and [Append] after
+// each result. The others call [Create].
 package jsonl
 
 import (

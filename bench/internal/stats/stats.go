@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// Median returns the median of values, or 0 if there are none. For an even number of values it is the mean of the middle two.
+// Median returns the median of values, or 0 if there are none. For an even number of values it is
+// the mean of the middle two.
 func Median(values []float64) float64 {
 	n := len(values)
 	if n == 0 {
@@ -16,7 +17,8 @@ func Median(values []float64) float64 {
 	return (sorted[(n-1)/2] + sorted[n/2]) / 2
 }
 
-// Quantile returns the measurement at quantile q, from 0 (shortest) to 1 (longest), or 0 if there are none. It does not interpolate.
+// Quantile returns the measurement at quantile q, from 0 (shortest) to 1 (longest), or 0 if there
+// are none. It does not interpolate.
 func Quantile(durations []time.Duration, q float64) time.Duration {
 	n := len(durations)
 	if n == 0 {

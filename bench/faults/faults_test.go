@@ -21,21 +21,21 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
-// TestShare plays a part of what `make faults` plays.
-func TestShare(t *testing.T) {
+// This test runs a part of `make faults`.
+func TestShortRunKeepsGuarantees(t *testing.T) {
 	t.Parallel()
-	out, code := play(t, "-faults", "40", "-for", "30s", "-seed", "1")
+	out, code := runBenchmark(t, "-faults", "40", "-for", "30s", "-seed", "1")
 	if code != 0 {
 		t.Errorf("exit code %d:\n%s", code, out)
 	}
 }
 
-// TestSynchronousShare plays a part of what `make faults-synchronous` plays. Another program reads
-// what the clients wrote down, and sees a row that was never there.
-func TestSynchronousShare(t *testing.T) {
+// This test runs a part of `make faults-synchronous`. The independent checker must accept the
+// acknowledgement log, and reject it after a row that never existed is added.
+func TestShortSynchronousRunLosesNoRows(t *testing.T) {
 	t.Parallel()
 	acks := t.TempDir()
-	out, code := play(t, "-mode", "synchronous", "-faults", "40", "-for", "1m", "-seed", "1", "-acks", acks)
+	out, code := runBenchmark(t, "-mode", "synchronous", "-faults", "40", "-for", "1m", "-seed", "1", "-acks", acks)
 	if code != 0 {
 		t.Errorf("exit code %d:\n%s", code, out)
 	}
@@ -47,11 +47,11 @@ func TestSynchronousShare(t *testing.T) {
 	if code := check.Run(logs, &report, &report); code != 0 {
 		t.Errorf("check: exit code %d:\n%s", code, &report)
 	}
-	told, err := os.ReadFile(logs[0])
+	ackLines, err := os.ReadFile(logs[0])
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(logs[0], append([]byte("ack 99 1 n1 1 1 2\n"), told...), 0o644); err != nil {
+	if err := os.WriteFile(logs[0], append([]byte("ack 99 1 n1 1 1 2\n"), ackLines...), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	report.Reset()
@@ -61,23 +61,25 @@ func TestSynchronousShare(t *testing.T) {
 	}
 }
 
-// TestUnfencedIsSeen: a leader's agent is away for longer than its ttl and nobody stops its server.
-// A program that does not see that is worth nothing.
-func TestUnfencedIsSeen(t *testing.T) {
+// The leader's agent is away for longer than the ttl, and nothing stops its server. The benchmark
+// must detect that.
+func TestUnfencedLeaderIsDetected(t *testing.T) {
 	t.Parallel()
 	seed := uint64(1)
 	for ; ; seed++ {
-		if faults := plan(seed, 1, []kind{kindOf("agent-killed")})[0].Faults; len(faults) == 1 && faults[0].Node == 0 && faults[0].For > long.from {
+		faults := planRounds(seed, 1, []kind{kindOf("agent-killed")})[0].Faults
+		if len(faults) == 1 && faults[0].Node == 0 && faults[0].For > longFault.from {
 			break
 		}
 	}
-	out, code := play(t, "-faults", "1", "-kind", "agent-killed", "-seed", fmt.Sprint(seed), "-sabotage", "no-guard")
+	out, code := runBenchmark(t,
+		"-faults", "1", "-kind", "agent-killed", "-seed", fmt.Sprint(seed), "-sabotage", "no-guard")
 	if code != 1 || !bytes.Contains(out, []byte("two servers acknowledged")) {
 		t.Errorf("exit code %d, want 1:\n%s", code, out)
 	}
 }
 
-func play(t *testing.T, args ...string) (out []byte, code int) {
+func runBenchmark(t *testing.T, args ...string) (out []byte, code int) {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("starts agents, PostgreSQL and etcd: takes a while")
@@ -94,10 +96,9 @@ func play(t *testing.T, args ...string) (out []byte, code int) {
 	return text.Bytes(), code
 }
 
-// TestPlan: a seed is a promise, and no kind is forgotten.
-func TestPlan(t *testing.T) {
-	all := plan(7, 500, kinds)
-	if diff := cmp.Diff(all[:100], plan(7, 100000, kinds)[:100]); diff != "" {
+func TestPlanIsReproducibleAndCoversAllKinds(t *testing.T) {
+	all := planRounds(7, 500, kinds)
+	if diff := cmp.Diff(all[:100], planRounds(7, 100000, kinds)[:100]); diff != "" {
 		t.Errorf("more faults change the first rounds:\n%s", diff)
 	}
 	count := map[string]int{}
@@ -115,8 +116,8 @@ func TestPlan(t *testing.T) {
 		if len(r.Faults) == 2 {
 			two++
 			a, b := r.Faults[0], r.Faults[1]
-			if apart(kindOf(a.Kind), kindOf(b.Kind)) && a.Node == b.Node {
-				t.Errorf("round %d asks for what nobody promises: %+v", r.N, r)
+			if needDifferentNodes(kindOf(a.Kind), kindOf(b.Kind)) && a.Node == b.Node {
+				t.Errorf("round %d combines faults outside the guarantees: %+v", r.N, r)
 			}
 		}
 	}
@@ -126,62 +127,70 @@ func TestPlan(t *testing.T) {
 		}
 	}
 	if least := len(all) / 4; min(archive, restarted, two) < least {
-		t.Errorf("%d rounds with an archive, %d after a restart of the agents, %d with two faults: want %d of each", archive, restarted, two, least)
+		t.Errorf("%d rounds with an archive, %d after a restart of the agents, %d with two faults: want %d of each",
+			archive, restarted, two, least)
 	}
 }
 
-// TestQuoted: what allows a loss stands in the document.
-func TestQuoted(t *testing.T) {
-	if err := quoted(kinds); err != nil {
+func TestQuotesAreInGuarantees(t *testing.T) {
+	if err := checkQuotes(kinds); err != nil {
 		t.Error(err)
 	}
 	invented := slices.Clone(kinds)
-	invented[0].loses = "Rows may be lost on Mondays."
-	if quoted(invented) == nil {
-		t.Error("a sentence that the document has not was found in it")
+	invented[0].lossAllowedBy = "Rows may be lost on Mondays."
+	if checkQuotes(invented) == nil {
+		t.Error("an invented sentence was found in the document")
 	}
 }
 
-// TestBook: a run is resumed, and parts of it are put together.
-func TestBook(t *testing.T) {
+func TestJournalResumesRun(t *testing.T) {
 	file := t.TempDir() + "/rounds.jsonl"
-	b, err := openBook(file, 7)
+	b, err := openJournal(file, 7)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, r := range []record{
-		{Seed: 7, Round: 1, Faults: []played{{Kind: "host-killed"}}, Lost: []loss{{Writer: 10, N: 5, Server: "n1", Why: lostPrimary}}},
-		{Seed: 7, Round: 3, Faults: []played{{Kind: "switchover"}}, Broken: []string{"not healed"}},
+		{
+			Seed: 7, Round: 1, Faults: []faultRecord{{Kind: "host-killed"}},
+			Lost: []ackedRow{{Writer: 10, N: 5, Server: "n1", Why: lostPrimaryQuote}},
+		},
+		{Seed: 7, Round: 3, Faults: []faultRecord{{Kind: "switchover"}}, Broken: []string{"not healed"}},
 	} {
 		if err := b.add(r); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if b, err = openBook(file, 7); err != nil {
+	if b, err = openJournal(file, 7); err != nil {
 		t.Fatal(err)
 	}
 	if !b.has(1) || b.has(2) || !b.has(3) {
-		t.Errorf("rounds 1 and 3 are in the book: %+v", b.records)
+		t.Errorf("want records of rounds 1 and 3: %+v", b.records)
 	}
 	var out bytes.Buffer
 	if b.print(&out, kinds) {
-		t.Error("a run with a round that did not heal is good")
+		t.Error("a run with a round that did not recover passed")
 	}
-	for _, want := range []string{"2 faults in 2 rounds", "rows 5 to 5, acknowledged by n1", document + ": " + lostPrimary, "BROKEN: not healed"} {
+	for _, want := range []string{
+		"2 faults in 2 rounds",
+		"rows 5 to 5, acknowledged by n1",
+		guaranteesPath + ": " + lostPrimaryQuote,
+		"BROKEN: not healed",
+	} {
 		if !bytes.Contains(out.Bytes(), []byte(want)) {
 			t.Errorf("the table lacks %q:\n%s", want, &out)
 		}
 	}
-	if _, err := openBook(file, 8); err == nil {
+	if _, err := openJournal(file, 8); err == nil {
 		t.Error("rounds of another seed were taken over")
 	}
 }
 
-// TestAllowed: a row may be lost with the server that was lost, and only if it was acknowledged
-// about that time.
-func TestAllowed(t *testing.T) {
-	s := &stage{mode: modes[0], c: &testcluster.Cluster{Nodes: []*testcluster.Node{{Name: "n1"}, {Name: "n2"}, {Name: "n3"}}}}
-	hits := []*hit{
+// A row may only be lost with the server that was lost, and only if it was acknowledged around that
+// time.
+func TestLossIsAllowedOnlyWithLostServer(t *testing.T) {
+	nodes := []*testcluster.Node{{Name: "n1"}, {Name: "n2"}, {Name: "n3"}}
+	s := &cluster{mode: modes[0], c: &testcluster.Cluster{Nodes: nodes}}
+	hits := []*injection{
 		{fault: fault{Kind: "switchover"}, node: s.c.Nodes[1], at: 9 * time.Second},
 		{fault: fault{Kind: "host-killed"}, node: s.c.Nodes[0], at: 10 * time.Second},
 	}
@@ -189,8 +198,8 @@ func TestAllowed(t *testing.T) {
 		server int
 		got    time.Duration
 		want   string
-	}{{0, 9900 * time.Millisecond, lostPrimary}, {0, 7 * time.Second, ""}, {1, 9900 * time.Millisecond, ""}} {
-		if got := s.allowed(hits, writers.Ack{Server: tc.server, Got: tc.got}); got != tc.want {
+	}{{0, 9900 * time.Millisecond, lostPrimaryQuote}, {0, 7 * time.Second, ""}, {1, 9900 * time.Millisecond, ""}} {
+		if got := s.lossAllowedBy(hits, writers.Ack{Server: tc.server, Got: tc.got}); got != tc.want {
 			t.Errorf("acknowledged by server %d at %v: allowed by %q, want %q", tc.server, tc.got, got, tc.want)
 		}
 	}

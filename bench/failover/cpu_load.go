@@ -13,28 +13,27 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/procs"
 )
 
-// share is how much of the machine the benchmark may take: what it takes, nobody else has, and its
-// figures say less about the cluster.
-const share = 0.2
+// maxCPUShare is the share of the machine that the benchmark may use. The more it uses, the less
+// its figures say about the cluster.
+const maxCPUShare = 0.2
 
-// meter measures the processor time of the clients, with what servers, agents and the store do
-// meanwhile.
-type meter struct {
+// cpuMeter measures the CPU time of the clients, servers, agents and store.
+type cpuMeter struct {
 	b    *bench
 	from time.Time
 	used time.Duration
 }
 
-func (b *bench) meter() meter { return meter{b, time.Now(), b.processorTime()} }
+func (b *bench) startCPUMeter() cpuMeter { return cpuMeter{b, time.Now(), b.processorTime()} }
 
-// load is the part of the machine that was taken since the meter was made.
-func (m meter) load() float64 {
+// load returns the share of the machine that was used since the meter was created.
+func (m cpuMeter) load() float64 {
 	used, wall := m.b.processorTime()-m.used, time.Since(m.from)
 	return float64(used) / float64(wall) / float64(runtime.NumCPU())
 }
 
-// processorTime of this process and of everything that runs in the cluster's folder, with what has
-// ended there.
+// processorTime returns the CPU time of this process and of all processes in the cluster's folder,
+// including their reaped children.
 func (b *bench) processorTime() time.Duration {
 	var own syscall.Rusage
 	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &own)
@@ -47,11 +46,11 @@ func (b *bench) processorTime() time.Duration {
 	return used
 }
 
-// printLoad says what the benchmark took.
+// printLoad prints the share of the machine that the benchmark used.
 func printLoad(w io.Writer, results map[string][]result) {
 	var loads []float64
 	for _, all := range results {
-		for _, r := range of(all, present) {
+		for _, r := range resultsOfSide(all, sideCurrent) {
 			loads = append(loads, r.Load)
 		}
 	}
@@ -59,8 +58,8 @@ func printLoad(w io.Writer, results map[string][]result) {
 		return
 	}
 	load, goal := stats.Median(loads), ""
-	if load > share {
-		goal = fmt.Sprintf(" (MISSED: less than %.0f %%)", 100*share)
+	if load > maxCPUShare {
+		goal = fmt.Sprintf(" (MISSED: less than %.0f %%)", 100*maxCPUShare)
 	}
 	fmt.Fprintf(w, "\nclients, and what a healthy cluster does for them: %.0f %% of the machine%s\n", 100*load, goal)
 }

@@ -1,17 +1,20 @@
 //go:build linux
 
-// Package footprint measures what an idle cluster of three nodes costs, and how long it takes to start.
+// Package footprint measures what an idle cluster of three nodes costs, and how long it takes to
+// start.
 //
 //	go run ./bench footprint [-idle 10m] [-json out.jsonl]
 //
-// Leader and standby apart: resident and proportional memory of the agent (RSS and PSS,
-// /proc/PID/smaps_rollup), PSS together with the processes that it keeps beside it (the guard and
-// its spare; what the agents of the three nodes share counts for each by its part), CPU seconds per
-// minute, and requests to the store per minute. Each agent speaks to an etcd member of its own, so
-// that the members' own counters tell which agent asked. Then: the size of the stripped agent, the
-// time from the start of an agent to its first answer over REST, from three empty nodes to three
-// members that stream, and the wall time of `tanistctl list`. Goals that were missed are marked
-// MISSED; the exit code tells only whether everything could be measured.
+// For the leader and for a standby it reports the agent's resident and proportional memory (RSS and
+// PSS, from /proc/PID/smaps_rollup), the PSS including the guard and its spare, CPU seconds per
+// minute, and store requests per minute. Memory that the three agents share counts proportionally
+// for each. Each agent uses its own etcd member, so the members' counters show which agent sent a
+// request.
+//
+// It also reports the size of the stripped agent, the time from an agent's start to its first REST
+// response, the time from three empty nodes to three streaming members, and the wall time of
+// `tanistctl list`. Missed goals are marked MISSED. The exit code only says whether everything
+// could be measured.
 package footprint
 
 import (
@@ -32,12 +35,12 @@ type figure struct {
 	Name    string  `json:"name"`
 	Value   float64 `json:"value"`
 	Unit    string  `json:"unit"`
-	Goal    float64 `json:"goal,omitempty"` // 0: none
+	Goal    float64 `json:"goal,omitempty"` // 0 if there is none
 	Patroni string  `json:"patroni,omitempty"`
 	Detail  string  `json:"detail,omitempty"`
 }
 
-func (f figure) missed() bool { return f.Goal > 0 && f.Value > f.Goal }
+func (f figure) missesGoal() bool { return f.Goal > 0 && f.Value > f.Goal }
 
 // Run runs the benchmark with the given command-line arguments.
 func Run(ctx context.Context, args []string, out, errOut io.Writer) error {
@@ -56,11 +59,11 @@ func Run(ctx context.Context, args []string, out, errOut io.Writer) error {
 		return err
 	}
 	defer env.Close()
-	m := &meter{env: env, idle: *idle, n: max(1, *repeat), errOut: errOut}
-	err = m.all(ctx)
+	m := &meter{env: env, idle: *idle, repetitions: max(1, *repeat), errOut: errOut}
+	err = m.measureAll(ctx)
 	printFigures(out, m.figures)
 	if err == nil {
-		err = writeRows(*rows, m.figures)
+		err = writeFigures(*rows, m.figures)
 	}
 	return err
 }
@@ -73,7 +76,7 @@ func printFigures(out io.Writer, figures []figure) {
 		if f.Goal > 0 {
 			goal = fmt.Sprintf("%.3g %s", f.Goal, f.Unit)
 		}
-		if f.missed() {
+		if f.missesGoal() {
 			mark = "MISSED"
 		}
 		fmt.Fprintf(tw, "%s\t%.3g %s\t%s\t%s\t%s\t%s\n", f.Name, f.Value, f.Unit, goal, f.Patroni, mark, f.Detail)
@@ -81,7 +84,7 @@ func printFigures(out io.Writer, figures []figure) {
 	_ = tw.Flush()
 }
 
-func writeRows(file string, figures []figure) error {
+func writeFigures(file string, figures []figure) error {
 	rows, err := jsonl.Create(file, io.Discard)
 	if err != nil {
 		return err

@@ -1,14 +1,14 @@
 //go:build linux
 
-// Package explain injects faults into a cluster of real processes, and queries the remaining members and the store for the cause.
+// Package explain injects faults into a cluster of real processes, and queries the remaining
+// members and the store for the cause.
 //
 //	make explain
 //	go run ./bench explain [-faults leader-host-lost,switchover] [-json results.jsonl] [-keep]
 //
-// The faults, and the causes that `tanistctl events` and `tanistctl explain` have to name, are the
-// table internal/testing/causes/faults.md. The exit code is 0 if all of them were named. With
-// -json, faults whose cause was named before are not played again: so a run that was interrupted is
-// resumed.
+// The table internal/testing/causes/faults.md lists the faults, and the causes that `tanistctl
+// events` and `tanistctl explain` must name. The exit code is 0 if all causes were named. With
+// -json, faults whose cause was named in an earlier run are skipped, so an interrupted run resumes.
 package explain
 
 import (
@@ -27,27 +27,28 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/causes"
 )
 
-// result is what came of one fault.
+// result is the outcome of one fault.
 type result struct {
 	Fault   string
 	Took    float64 // seconds
 	Events  string  `json:",omitempty"`
 	Explain string  `json:",omitempty"`
-	Wrong   string  `json:",omitempty"` // "": the cause was named
+	Wrong   string  `json:",omitempty"` // empty if the cause was named
 }
 
 // Run runs the benchmark with the given command-line arguments.
 func Run(ctx context.Context, args []string, out, errOut io.Writer) error {
 	flags := cli.NewFlagSet("explain", errOut)
 	names := flags.String("faults", "", "comma separated names of the faults to play (default: all)")
-	file := flags.String("json", "", "file of the results, one JSON object per line; faults that succeeded there are not played again")
+	file := flags.String("json", "",
+		"file of the results, one JSON object per line; faults that succeeded there are not played again")
 	keep := flags.Bool("keep", false, "leave the cluster's folder behind")
 	var pgBin string
 	harness.PGBinVar(flags, &pgBin)
 	if err := cli.Parse(flags, args); err != nil {
 		return err
 	}
-	faults, err := choose(*names)
+	faults, err := selectFaults(*names)
 	if err != nil {
 		return err
 	}
@@ -74,7 +75,7 @@ func Run(ctx context.Context, args []string, out, errOut io.Writer) error {
 	return nil
 }
 
-func choose(names string) (chosen []causes.Fault, err error) {
+func selectFaults(names string) (chosen []causes.Fault, err error) {
 	if names == "" {
 		return causes.Faults(), nil
 	}
@@ -97,24 +98,26 @@ func playAll(
 		return 0, err
 	}
 	defer env.Close()
-	s, err := build(ctx, env, keep)
+	s, err := startScenario(ctx, env, keep)
 	if err != nil {
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, s.Close()) }()
 	for _, f := range faults {
 		began := time.Now()
-		told, why, err := s.play(ctx, f)
+		explanation, why, err := s.play(ctx, f)
 		if err != nil {
 			return wrong, fmt.Errorf("%s: %w", f.Name, err)
 		}
-		r := result{Fault: f.Name, Took: time.Since(began).Round(100 * time.Millisecond).Seconds(), Events: told.Events, Explain: told.Explain}
+		took := time.Since(began).Round(100 * time.Millisecond)
+		r := result{Fault: f.Name, Took: took.Seconds(), Events: explanation.Events, Explain: explanation.Explain}
 		verdict := "named"
 		if why != nil {
 			r.Wrong, verdict = why.Error(), "WRONG"
 			wrong++
 		}
-		fmt.Fprintf(out, "%-26s %5.1f s  %s\n    events:  %s\n    explain: %s\n", f.Name, r.Took, verdict, r.Events, r.Explain)
+		fmt.Fprintf(out, "%-26s %5.1f s  %s\n    events:  %s\n    explain: %s\n",
+			f.Name, r.Took, verdict, r.Events, r.Explain)
 		if why != nil {
 			fmt.Fprintf(out, "    %v\n", why)
 		}

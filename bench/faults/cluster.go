@@ -16,26 +16,26 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
 )
 
-// stage is the cluster that a chapter is played on, and all that its clients were told.
-type stage struct {
-	c      *testcluster.Cluster
-	mode   mode
-	leader *testcluster.Node // when the round began
-	ledger ledger
-	reader *consumer  // nil: the cluster has none
-	starts sync.Mutex // two faults may bring one agent back
+// cluster is the cluster for a series of rounds, with everything that it has acknowledged.
+type cluster struct {
+	c        *testcluster.Cluster
+	mode     replicationMode
+	leader   *testcluster.Node // when the round began
+	ledger   ledger
+	consumer *consumer  // nil if the cluster has none
+	startMu  sync.Mutex // two faults may restart the same agent
 }
 
-// patience bounds a round. It is a safety net on a loaded machine, not a measure of speed.
-const patience = 4 * time.Minute
+// roundTimeout bounds a round. It is generous, for a loaded machine.
+const roundTimeout = 4 * time.Minute
 
-// build makes the cluster, and waits until all is well.
-func build(ctx context.Context, o options, r round) (*stage, error) {
+// startCluster creates the cluster, and waits until it is healthy.
+func startCluster(ctx context.Context, o options, r round) (*cluster, error) {
 	how := testcluster.Options{
 		Scope: "faults", Layout: harness.Layout(), Keep: o.keep, Servers: 3,
 		AgentArgs: o.agentArgs, Dynamic: harness.ShortTimeouts(5),
 	}
-	consumed := o.turn(r.N).name != asynchronous
+	consumed := o.modeOfRound(r.N).name != asynchronous
 	if consumed {
 		how.Dynamic["postgresql"] = map[string]any{
 			"use_pg_rewind": true,
@@ -43,7 +43,7 @@ func build(ctx context.Context, o options, r round) (*stage, error) {
 		}
 	}
 	if r.Archive {
-		how.Config = withArchive
+		how.Config = configWithArchive
 	}
 	c, err := o.env.NewCluster(ctx, how)
 	if err != nil {
@@ -53,18 +53,18 @@ func build(ctx context.Context, o options, r round) (*stage, error) {
 	if err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
-	s := &stage{c: c, ledger: ledger{epoch: time.Now(), missing: map[writers.Row]bool{}, log: log}}
-	if err := s.open(ctx); err != nil {
-		return nil, errors.Join(err, s.save(filepath.Join(o.logs, "start")), s.close())
+	s := &cluster{c: c, ledger: ledger{epoch: time.Now(), missing: map[writers.Row]bool{}, log: log}}
+	if err := s.bootstrap(ctx); err != nil {
+		return nil, errors.Join(err, s.saveLogs(filepath.Join(o.logs, "start")), s.close())
 	}
 	if consumed {
-		s.reader = startConsumer(ctx, c)
+		s.consumer = startConsumer(ctx, c)
 	}
 	return s, nil
 }
 
-func (s *stage) open(ctx context.Context) error {
-	ctx, cancel := harness.WithTimeout(ctx, patience)
+func (s *cluster) bootstrap(ctx context.Context) error {
+	ctx, cancel := harness.WithTimeout(ctx, roundTimeout)
 	defer cancel()
 	if err := s.c.StartAll(); err != nil {
 		return err
@@ -76,13 +76,13 @@ func (s *stage) open(ctx context.Context) error {
 	if _, err = s.c.SQL(ctx, leader, writers.DDL); err != nil {
 		return err
 	}
-	_, err = s.c.SQL(ctx, leader, publication)
+	_, err = s.c.SQL(ctx, leader, createPublication)
 	return err
 }
 
-// withArchive is the configuration of those who have an archive: both commands are among the
-// parameters.
-func withArchive(c *testcluster.Cluster, n *testcluster.Node) (map[string]any, error) {
+// configWithArchive returns a node's configuration with an archive. Both commands are set as
+// PostgreSQL parameters.
+func configWithArchive(c *testcluster.Cluster, n *testcluster.Node) (map[string]any, error) {
 	cfg, err := testcluster.BaseConfig(c, n)
 	if err != nil {
 		return nil, err
@@ -92,8 +92,9 @@ func withArchive(c *testcluster.Cluster, n *testcluster.Node) (map[string]any, e
 		return nil, err
 	}
 	for name, value := range map[string]string{
-		"archive_mode":    "on",
-		"archive_command": fmt.Sprintf("test -e %[1]s/%%f || { cp %%p %[1]s/%%f.new && mv %[1]s/%%f.new %[1]s/%%f; }", archive),
+		"archive_mode": "on",
+		"archive_command": fmt.Sprintf(
+			"test -e %[1]s/%%f || { cp %%p %[1]s/%%f.new && mv %[1]s/%%f.new %[1]s/%%f; }", archive),
 		"restore_command": fmt.Sprintf("cp %s/%%f %%p", archive),
 	} {
 		testcluster.Set(cfg, "bootstrap.dcs.postgresql.parameters."+name, value)
@@ -101,8 +102,8 @@ func withArchive(c *testcluster.Cluster, n *testcluster.Node) (map[string]any, e
 	return cfg, nil
 }
 
-// begin brings the cluster to the state in which a round begins.
-func (s *stage) begin(ctx context.Context, r round, m mode) (err error) {
+// prepareRound brings the cluster to the state in which a round begins.
+func (s *cluster) prepareRound(ctx context.Context, r round, m replicationMode) (err error) {
 	if s.leader, err = s.c.WaitHealthy(ctx); err != nil {
 		return err
 	}
@@ -119,33 +120,34 @@ func (s *stage) begin(ctx context.Context, r round, m mode) (err error) {
 			return err
 		}
 	}
-	return s.replicate(ctx, m)
+	return s.setReplicationMode(ctx, m)
 }
 
-// nodeAt is a node as plans count them: from the one that led when the round began.
-func (s *stage) nodeAt(i int) *testcluster.Node {
+// nodeAt returns a node by its number in the plan, where 0 is the leader at the start of the round.
+func (s *cluster) nodeAt(i int) *testcluster.Node {
 	return s.c.Nodes[(slices.Index(s.c.Nodes, s.leader)+i)%len(s.c.Nodes)]
 }
 
-// start starts a node's agent if it does not run.
-func (s *stage) start(n *testcluster.Node) error {
-	s.starts.Lock()
-	defer s.starts.Unlock()
+// ensureAgentRuns starts a node's agent if it does not run.
+func (s *cluster) ensureAgentRuns(n *testcluster.Node) error {
+	s.startMu.Lock()
+	defer s.startMu.Unlock()
 	if n.Running() {
 		return nil
 	}
 	return n.Start()
 }
 
-// play plays the faults of a round, each at its time, and returns when the last one is over.
-func (s *stage) play(ctx context.Context, w *writers.Workload, faults []fault) ([]*hit, error) {
+// injectAll injects the faults of a round, each at its time, and returns when the last one has
+// ended.
+func (s *cluster) injectAll(ctx context.Context, w *writers.Workload, faults []fault) ([]*injection, error) {
 	var all sync.WaitGroup
-	hits, errs := make([]*hit, len(faults)), make([]error, len(faults))
+	hits, errs := make([]*injection, len(faults)), make([]error, len(faults))
 	for i, f := range faults {
-		h := &hit{fault: f, s: s, node: s.nodeAt(f.Node)}
+		h := &injection{fault: f, s: s, node: s.nodeAt(f.Node)}
 		hits[i] = h
 		all.Go(func() {
-			if err := h.play(ctx, w); err != nil {
+			if err := h.inject(ctx, w); err != nil {
 				errs[i] = fmt.Errorf("%s of %s: %w", f.Kind, h.node.Name, err)
 			}
 		})
@@ -154,7 +156,7 @@ func (s *stage) play(ctx context.Context, w *writers.Workload, faults []fault) (
 	return hits, errors.Join(errs...)
 }
 
-func (h *hit) play(ctx context.Context, w *writers.Workload) error {
+func (h *injection) inject(ctx context.Context, w *writers.Workload) error {
 	k := kindOf(h.Kind)
 	if err := harness.Sleep(ctx, h.After); err != nil {
 		return err
@@ -169,13 +171,13 @@ func (h *hit) play(ctx context.Context, w *writers.Workload) error {
 	}
 	undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 	defer cancel()
-	return errors.Join(err, k.end(undo, h)) // also what was begun in part, or is interrupted
+	return errors.Join(err, k.end(undo, h)) // also undo a partial or interrupted fault
 }
 
-// heal waits until every member streams and a row is written after that.
-func (s *stage) heal(ctx context.Context, w *writers.Workload) error {
+// waitRecovered waits until every member streams and a row is written after that.
+func (s *cluster) waitRecovered(ctx context.Context, w *writers.Workload) error {
 	for _, n := range s.c.Nodes {
-		if err := s.start(n); err != nil {
+		if err := s.ensureAgentRuns(n); err != nil {
 			return err
 		}
 	}
@@ -192,11 +194,11 @@ func (s *stage) heal(ctx context.Context, w *writers.Workload) error {
 	return nil
 }
 
-// close ends the cluster. There may be none.
-func (s *stage) close() error {
+// close stops the cluster. s may be nil.
+func (s *cluster) close() error {
 	if s == nil {
 		return nil
 	}
-	s.reader.stop()
+	s.consumer.stop()
 	return errors.Join(s.c.Close(), s.ledger.log.Close())
 }

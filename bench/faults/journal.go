@@ -17,14 +17,14 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
 )
 
-// book holds the records of a run, including those from before it was resumed.
-type book struct {
+// journal holds the records of a run, including those from before it was resumed.
+type journal struct {
 	path    string // empty if the records are not saved
 	records []record
 }
 
-// openBook reads the records in a file, which must all be of the given seed.
-func openBook(path string, seed uint64) (*book, error) {
+// openJournal reads the records in a file, which must all be of the given seed.
+func openJournal(path string, seed uint64) (*journal, error) {
 	// Create the file now, so that a bad path fails before the first round.
 	if err := jsonl.Append[record](path); err != nil {
 		return nil, err
@@ -39,20 +39,20 @@ func openBook(path string, seed uint64) (*book, error) {
 				path, i+1, r.Seed, r.Seed)
 		}
 	}
-	return &book{path: path, records: records}, nil
+	return &journal{path: path, records: records}, nil
 }
 
-func (b *book) has(round int) bool {
+func (b *journal) has(round int) bool {
 	return slices.ContainsFunc(b.records, func(r record) bool { return r.Round == round })
 }
 
-func (b *book) add(r record) error {
+func (b *journal) add(r record) error {
 	b.records = append(b.records, r)
 	return jsonl.Append(b.path, r)
 }
 
-// line tells a round in a line.
-func (r record) line() string {
+// summary describes a round in one line.
+func (r record) summary() string {
 	var faults []string
 	for _, f := range r.Faults {
 		text := f.Kind + " " + f.Node
@@ -77,17 +77,18 @@ func (r record) line() string {
 	return fmt.Sprintf("round %d: %s: %s", r.Round, strings.Join(faults, " + "), result)
 }
 
-// tally is a line of the table.
-type tally struct {
+// kindTotals is one row of the table.
+type kindTotals struct {
 	faults, leader, lost, broken int
 	healed, outage               []time.Duration
 }
 
-// print writes the table, each lost row, and what was broken. It reports whether nothing was.
-func (b *book) print(w io.Writer, kinds []kind) (good bool) {
-	all := map[string]*tally{}
+// print writes the table, the lost rows and the violated guarantees. It reports whether no
+// guarantee was violated.
+func (b *journal) print(w io.Writer, kinds []kind) (good bool) {
+	all := map[string]*kindTotals{}
 	for _, k := range kinds {
-		all[k.name] = &tally{}
+		all[k.name] = &kindTotals{}
 	}
 	good, total := true, 0
 	for _, r := range b.records {
@@ -100,22 +101,24 @@ func (b *book) print(w io.Writer, kinds []kind) (good bool) {
 		}
 	}
 	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(tw, "\nfault\tn\ton the leader\thealed: median\tmax\twrite outage: median\tmax\trounds: rows lost\tbroken\t")
+	fmt.Fprintln(tw,
+		"\nfault\tn\ton the leader\thealed: median\tmax\twrite outage: median\tmax\trounds: rows lost\tbroken\t")
 	for _, k := range kinds {
 		t := all[k.name]
 		healed, outage := writers.Summarize(t.healed), writers.Summarize(t.outage)
-		fmt.Fprintf(tw, "%s\t%d\t%d\t%s\t%s\t%s\t%s\t%d\t%d\t\n", k.name, t.faults, t.leader, show(healed.Median), show(healed.Max),
-			show(outage.Median), show(outage.Max), t.lost, t.broken)
+		fmt.Fprintf(tw, "%s\t%d\t%d\t%s\t%s\t%s\t%s\t%d\t%d\t\n", k.name, t.faults, t.leader,
+			formatSeconds(healed.Median), formatSeconds(healed.Max),
+			formatSeconds(outage.Median), formatSeconds(outage.Max), t.lost, t.broken)
 	}
 	_ = tw.Flush()
 	fmt.Fprintf(w, "%d faults in %d rounds. A round with two faults counts in both lines.\n", total, len(b.records))
 	for _, r := range b.records {
-		r.tell(w)
+		r.printProblems(w)
 	}
 	return good
 }
 
-func (t *tally) count(f played, r record) {
+func (t *kindTotals) count(f faultRecord, r record) {
 	t.faults++
 	if f.Leader {
 		t.leader++
@@ -128,10 +131,11 @@ func (t *tally) count(f played, r record) {
 	t.outage = append(t.outage, stats.Duration(r.Outage))
 }
 
-// tell lists the rows that a round has cost, with the reason, and the promises that it broke.
-func (r record) tell(w io.Writer) {
+// printProblems lists the rows that a round lost, with the reason, and the guarantees that it
+// violated.
+func (r record) printProblems(w io.Writer) {
 	if len(r.Lost)+len(r.Broken) > 0 {
-		fmt.Fprintln(w, r.line())
+		fmt.Fprintln(w, r.summary())
 	}
 	for i := 0; i < len(r.Lost); {
 		first, next := r.Lost[i], i+1
@@ -140,55 +144,57 @@ func (r record) tell(w io.Writer) {
 		}
 		why := "NOTHING ALLOWS THIS"
 		if first.Why != "" {
-			why = document + ": " + first.Why
+			why = guaranteesPath + ": " + first.Why
 		}
-		fmt.Fprintf(w, "  lost: writer %d, rows %d to %d, acknowledged by %s on timeline %d. %s\n", first.Writer, first.N, r.Lost[next-1].N, first.Server, first.Timeline, why)
+		fmt.Fprintf(w, "  lost: writer %d, rows %d to %d, acknowledged by %s on timeline %d. %s\n",
+			first.Writer, first.N, r.Lost[next-1].N, first.Server, first.Timeline, why)
 		i = next
 	}
 }
 
-// follows reports whether a row can be told in one line with the one before.
-func (l loss) follows(before loss) bool {
+// follows reports whether a row can be printed in one range with the previous one.
+func (l ackedRow) follows(before ackedRow) bool {
 	before.N++
 	before.At = l.At
 	return l == before
 }
 
-func show(d time.Duration) string { return fmt.Sprintf("%.1f s", d.Seconds()) }
+func formatSeconds(d time.Duration) string { return fmt.Sprintf("%.1f s", d.Seconds()) }
 
 func listKinds(w io.Writer, kinds []kind) {
 	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(tw, "fault\thits\thow\theals\tmay lose")
 	for _, k := range kinds {
-		loses := k.loses
+		loses := k.lossAllowedBy
 		if loses == "" {
 			loses = "nothing"
 		}
-		fmt.Fprintf(tw, "%s\t%s\t%s\t%s\t%s\n", k.name, k.hits, k.how, k.heals, loses)
+		fmt.Fprintf(tw, "%s\t%s\t%s\t%s\t%s\n", k.name, k.component, k.description, k.recovery, loses)
 	}
 	_ = tw.Flush()
 }
 
-// quoted checks that the document still says what the kinds quote.
-func quoted(kinds []kind) error {
+// checkQuotes checks that the document still contains the sentences that the kinds quote.
+func checkQuotes(kinds []kind) error {
 	raw, err := readDocument()
 	if err != nil {
 		return err
 	}
 	text := strings.Join(strings.Fields(raw), " ")
 	for _, k := range kinds {
-		if !strings.Contains(text, k.loses) {
-			return fmt.Errorf("%s does not say any more: %q (hint: %s rests on it; look at both)", document, k.loses, k.name)
+		if !strings.Contains(text, k.lossAllowedBy) {
+			return fmt.Errorf("%s does not say any more: %q (hint: %s rests on it; look at both)",
+				guaranteesPath, k.lossAllowedBy, k.name)
 		}
 	}
 	return nil
 }
 
-// readDocument looks for it from the working directory upwards.
+// readDocument searches for the document from the working directory upwards.
 func readDocument() (string, error) {
 	dir, err := os.Getwd()
 	for err == nil {
-		raw, miss := os.ReadFile(filepath.Join(dir, document))
+		raw, miss := os.ReadFile(filepath.Join(dir, guaranteesPath))
 		if miss == nil {
 			return string(raw), nil
 		}

@@ -13,20 +13,20 @@ import (
 
 // Goals on etcd, and what Patroni 4.1.4 was measured to need there.
 var (
-	idleLeader, idleStandby = 12.0, 6.0
-	writerMember            = 14.0 // Patroni's
-	sentGoal                = map[int]float64{3: 20, 7: 50, 15: 110}
-	sentPatroni             = map[int]float64{3: 21, 7: 111, 15: 501}
+	idleLeaderGoal, idleStandbyGoal = 12.0, 6.0
+	busyMemberGoal                  = 14.0 // Patroni's
+	sentKBGoal                      = map[int]float64{3: 20, 7: 50, 15: 110}
+	patroniSentKB                   = map[int]float64{3: 21, 7: 111, 15: 501}
 )
 
-// slack is what a window of some minutes may be off: one request at its edge.
-const slack = 1.05
+// tolerance allows for one extra request at the edge of a window of a few minutes.
+const tolerance = 1.05
 
-// missed lists the goals that a result misses. There are goals for etcd alone.
-func missed(r result, all []result) []string {
+// missedGoals lists the goals that a result misses. Only etcd has goals.
+func missedGoals(r result, all []result) []string {
 	var m []string
 	over := func(what string, value, goal float64) {
-		if value > goal*slack {
+		if value > goal*tolerance {
 			m = append(m, fmt.Sprintf("%s %.3g > %.3g", what, value, goal))
 		}
 	}
@@ -37,12 +37,12 @@ func missed(r result, all []result) []string {
 		return m
 	}
 	if !r.Writer {
-		over("leader", r.Leader, idleLeader)
-		over("standby", r.Standby, idleStandby)
+		over("leader", r.Leader, idleLeaderGoal)
+		over("standby", r.Standby, idleStandbyGoal)
 		return m
 	}
-	over("requests per member", r.Member, writerMember)
-	if goal, ok := sentGoal[r.Members]; ok {
+	over("requests per member", r.Member, busyMemberGoal)
+	if goal, ok := sentKBGoal[r.Members]; ok {
 		over("kB sent", r.Sent, goal)
 	}
 	for _, smaller := range all { // the first of a kind is the smallest
@@ -56,21 +56,23 @@ func missed(r result, all []result) []string {
 
 func printResults(out io.Writer, all []result) {
 	tw := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(tw, "store\tmembers\tload\tleader req/min\tstandby req/min\tper member\tkB sent/min\tkB received/min\tPatroni kB sent\tverdict")
+	fmt.Fprintln(tw,
+		"store\tmembers\tload\tleader req/min\tstandby req/min\tper member\tkB sent/min\tkB received/min\tPatroni kB sent\tverdict")
 	for _, r := range all {
 		load, patroni, verdict := "idle", "", "PASS"
 		if r.Writer {
 			load = "writer"
-			if kb, ok := sentPatroni[r.Members]; ok && r.Store == testcluster.EtcdStore {
+			if kb, ok := patroniSentKB[r.Members]; ok && r.Store == testcluster.EtcdStore {
 				patroni = fmt.Sprint(kb)
 			}
 		}
-		if m := missed(r, all); len(m) > 0 {
+		if m := missedGoals(r, all); len(m) > 0 {
 			verdict = "MISSED: " + strings.Join(m, ", ")
 		} else if r.Store != testcluster.EtcdStore {
 			verdict = ""
 		}
-		fmt.Fprintf(tw, "%s\t%d\t%s\t%.1f\t%.1f\t%.1f\t%.1f\t%.1f\t%s\t%s\n", r.Store, r.Members, load, r.Leader, r.Standby, r.Member,
+		fmt.Fprintf(tw, "%s\t%d\t%s\t%.1f\t%.1f\t%.1f\t%.1f\t%.1f\t%s\t%s\n",
+			r.Store, r.Members, load, r.Leader, r.Standby, r.Member,
 			r.Sent, r.Received, patroni, verdict)
 	}
 	_ = tw.Flush()

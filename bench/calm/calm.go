@@ -1,12 +1,13 @@
 //go:build linux
 
-// Package calm runs a healthy cluster under load and expects that nothing happens: no fence, no demotion, no restart, no change of leader, no failed transaction.
+// Package calm runs a healthy cluster under load and expects that nothing happens: no fence, no
+// demotion, no restart, no change of leader, no failed transaction.
 //
 //	go run ./bench calm [-for 1h] [-clients 16] [-rate N] [-busy 2]
 //
-// Three nodes with real PostgreSQL and etcd, default settings; pgbench writes on the primary, and
-// busy loops take the machine's cores. It prints the load and the members' counters once a minute,
-// and ends with exit code 1 at the first event that no fault explains, as there is no fault.
+// The cluster has three nodes with real PostgreSQL and etcd, and default settings. pgbench writes
+// on the primary while busy loops occupy the machine's cores. The benchmark prints the load and the
+// members' counters once a minute. As there is no fault, the first event means exit code 1.
 package calm
 
 import (
@@ -25,22 +26,22 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// load is what the cluster has to bear.
+// load describes the load on the cluster and its machine.
 type load struct {
-	long          time.Duration
-	clients, rate int
-	busy, nice    int
-	pgBin         string
+	duration        time.Duration
+	clients, rate   int
+	busyLoops, nice int
+	pgBin           string
 }
 
 // Run runs the benchmark with the given command-line arguments.
 func Run(ctx context.Context, args []string, out, errOut io.Writer) error {
 	var l load
 	flags := cli.NewFlagSet("calm", errOut)
-	flags.DurationVar(&l.long, "for", time.Hour, "how long")
+	flags.DurationVar(&l.duration, "for", time.Hour, "how long")
 	flags.IntVar(&l.clients, "clients", 16, "clients of pgbench")
 	flags.IntVar(&l.rate, "rate", 0, "transactions a second (0: as many as it can)")
-	flags.IntVar(&l.busy, "busy", 2, "busy loops beside it")
+	flags.IntVar(&l.busyLoops, "busy", 2, "busy loops beside it")
 	flags.IntVar(&l.nice, "nice", 0, "niceness of the busy loops")
 	harness.PGBinVar(flags, &l.pgBin)
 	if err := cli.Parse(flags, args); err != nil {
@@ -56,11 +57,11 @@ func Run(ctx context.Context, args []string, out, errOut io.Writer) error {
 		return err
 	}
 	defer c.Close()
-	return l.bear(ctx, c, out)
+	return l.run(ctx, c, out)
 }
 
-// bear starts the cluster and its load, and watches.
-func (l load) bear(ctx context.Context, c *testcluster.Cluster, out io.Writer) error {
+// run starts the cluster and the load, and watches the cluster.
+func (l load) run(ctx context.Context, c *testcluster.Cluster, out io.Writer) error {
 	if err := c.StartAll(); err != nil {
 		return err
 	}
@@ -73,16 +74,18 @@ func (l load) bear(ctx context.Context, c *testcluster.Cluster, out io.Writer) e
 	if text, code, err := c.Run(ctx, leader.Pgbench("-i", "-s", "10", "--quiet")...); err != nil || code != 0 {
 		return fmt.Errorf("prepare pgbench: exit code %d, %w: %s", code, err, text)
 	}
-	for i := range l.busy {
-		if _, _, err := c.Spawn("busy"+strconv.Itoa(i), "nice", "-n", strconv.Itoa(l.nice), "sh", "-c", "while :; do :; done"); err != nil {
+	for i := range l.busyLoops {
+		command := []string{"nice", "-n", strconv.Itoa(l.nice), "sh", "-c", "while :; do :; done"}
+		if _, _, err := c.Spawn("busy"+strconv.Itoa(i), command...); err != nil {
 			return err
 		}
 	}
-	before, err := look(ctx, c)
+	before, err := observe(ctx, c)
 	if err != nil {
 		return err
 	}
-	args := []string{"-c", strconv.Itoa(l.clients), "-j", "2", "-T", strconv.Itoa(int(l.long.Seconds())), "-P", "60"}
+	seconds := strconv.Itoa(int(l.duration.Seconds()))
+	args := []string{"-c", strconv.Itoa(l.clients), "-j", "2", "-T", seconds, "-P", "60"}
 	if l.rate > 0 {
 		args = append(args, "-R", strconv.Itoa(l.rate))
 	}
@@ -90,15 +93,18 @@ func (l load) bear(ctx context.Context, c *testcluster.Cluster, out io.Writer) e
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "%s leads; pgbench with %d clients for %s, %d busy loops\n", leader.Name, l.clients, l.long, l.busy)
+	fmt.Fprintf(out, "%s leads; pgbench with %d clients for %s, %d busy loops\n",
+		leader.Name, l.clients, l.duration, l.busyLoops)
 	if err := watch(ctx, c, before, done, out); err != nil {
 		return err
 	}
-	return verdict(log, out)
+	return checkPgbenchReport(log, out)
 }
 
-// watch compares each minute with the beginning, until the load has ended.
-func watch(ctx context.Context, c *testcluster.Cluster, before state, done <-chan struct{}, out io.Writer) error {
+// watch compares the state with the initial one every minute, until the load has ended.
+func watch(
+	ctx context.Context, c *testcluster.Cluster, before clusterState, done <-chan struct{}, out io.Writer,
+) error {
 	tick := time.NewTicker(time.Minute)
 	defer tick.Stop()
 	for {
@@ -110,12 +116,13 @@ func watch(ctx context.Context, c *testcluster.Cluster, before state, done <-cha
 			ended = true
 		case <-tick.C:
 		}
-		now, err := look(ctx, c)
+		now, err := observe(ctx, c)
 		if err != nil {
 			return err
 		}
 		load, _ := os.ReadFile("/proc/loadavg")
-		fmt.Fprintf(out, "%s  load %s  %s\n", time.Now().Format(time.TimeOnly), strings.Join(strings.Fields(string(load))[:3], " "), now)
+		fmt.Fprintf(out, "%s  load %s  %s\n",
+			time.Now().Format(time.TimeOnly), strings.Join(strings.Fields(string(load))[:3], " "), now)
 		if now != before {
 			return fmt.Errorf("something happened without a fault: before %s, now %s", before, now)
 		}
@@ -125,8 +132,8 @@ func watch(ctx context.Context, c *testcluster.Cluster, before state, done <-cha
 	}
 }
 
-// verdict prints the end of pgbench's report and demands that nothing failed.
-func verdict(log string, out io.Writer) error {
+// checkPgbenchReport prints the end of pgbench's report and checks that no transaction failed.
+func checkPgbenchReport(log string, out io.Writer) error {
 	raw, err := os.ReadFile(log)
 	if err != nil {
 		return err
@@ -139,22 +146,23 @@ func verdict(log string, out io.Writer) error {
 	return nil
 }
 
-// state is what must not change.
-type state struct {
+// clusterState is what must not change.
+type clusterState struct {
 	leader      string
-	fences      float64 // of all members together, as the next
-	demotions   float64
+	fences      float64 // sum over all members
+	demotions   float64 // sum over all members
 	timeline    float64
 	postmasters string
 }
 
-func (s state) String() string {
-	return fmt.Sprintf("leader %s, postmasters %s, timelines %g, fences %g, demotions %g", s.leader, s.postmasters, s.timeline, s.fences, s.demotions)
+func (s clusterState) String() string {
+	return fmt.Sprintf("leader %s, postmasters %s, timelines %g, fences %g, demotions %g",
+		s.leader, s.postmasters, s.timeline, s.fences, s.demotions)
 }
 
-// look asks every member.
-func look(ctx context.Context, c *testcluster.Cluster) (state, error) {
-	var s state
+// observe collects the state from every member.
+func observe(ctx context.Context, c *testcluster.Cluster) (clusterState, error) {
+	var s clusterState
 	leader, err := c.Leader(ctx)
 	if err != nil {
 		return s, err
@@ -167,8 +175,13 @@ func look(ctx context.Context, c *testcluster.Cluster) (state, error) {
 		if err != nil || code != http.StatusOK {
 			return s, fmt.Errorf("ask %s for its metrics: code %d, %w", n.Name, code, err)
 		}
-		for name, sum := range map[string]*float64{"tanist_fence_fired_total": &s.fences, "tanist_demotions_total": &s.demotions, "patroni_postgres_timeline": &s.timeline} {
-			v, err := metric(text, name)
+		sums := map[string]*float64{
+			"tanist_fence_fired_total":  &s.fences,
+			"tanist_demotions_total":    &s.demotions,
+			"patroni_postgres_timeline": &s.timeline,
+		}
+		for name, sum := range sums {
+			v, err := parseMetric(text, name)
 			if err != nil {
 				return s, fmt.Errorf("read the metrics of %s: %w", n.Name, err)
 			}
@@ -181,8 +194,8 @@ func look(ctx context.Context, c *testcluster.Cluster) (state, error) {
 	return s, nil
 }
 
-// metric finds the only sample of a metric in Prometheus's text format.
-func metric(text, name string) (float64, error) {
+// parseMetric finds the only sample of a metric in Prometheus's text format.
+func parseMetric(text, name string) (float64, error) {
 	for line := range strings.Lines(text) {
 		rest, ok := strings.CutPrefix(line, name)
 		if !ok || rest[0] != '{' && rest[0] != ' ' {

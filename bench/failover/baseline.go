@@ -17,10 +17,10 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/procs"
 )
 
-// dismissAgents ends the agents in maintenance mode, in which they leave their servers alone. What
-// is left are the same servers with the same settings, and nobody who looks after them but the
-// script below, which wastes no time: agents are measured by it.
-func dismissAgents(ctx context.Context, c *testcluster.Cluster) error {
+// stopAgentsOnly stops the agents in maintenance mode, so their servers keep running with the same
+// settings. From then on only the functions in this file manage the servers. They add no delay,
+// which makes them the baseline for the agents.
+func stopAgentsOnly(ctx context.Context, c *testcluster.Cluster) error {
 	if out, code, err := c.Ctl(ctx, "pause", "--wait"); err != nil || code != 0 {
 		return fmt.Errorf("tanistctl pause: %d, %w: %s", code, err, out)
 	}
@@ -36,11 +36,10 @@ func dismissAgents(ctx context.Context, c *testcluster.Cluster) error {
 	return err
 }
 
-// ownHandOver stops the primary, promotes a standby, and lets the others follow it. A server that
-// ends in order has sent its whole log to each standby that streams, and has heard that it is
-// there.
-func ownHandOver(ctx context.Context, s *scene) error {
-	cfg, err := s.c.ConnConfig(s.other, "postgres")
+// baselineSwitchover stops the primary, promotes a standby, and makes the other servers follow it.
+// After a clean shutdown, every streaming standby has confirmed all of the primary's WAL.
+func baselineSwitchover(ctx context.Context, s *scenario) error {
+	cfg, err := s.c.ConnConfig(s.candidate, "postgres")
 	if err != nil {
 		return err
 	}
@@ -54,18 +53,19 @@ func ownHandOver(ctx context.Context, s *scene) error {
 		return err
 	}
 	defer startup.Release()
-	s.begin()
+	s.markFault()
 	if err := s.leader.SignalServer(syscall.SIGINT); err != nil {
 		return err
 	}
-	if err := soon(ctx, "the server of "+s.leader.Name+" did not end", func() bool { _, runs := s.leader.Postmaster(); return !runs }); err != nil {
+	hasEnded := func() bool { _, runs := s.leader.Postmaster(); return !runs }
+	if err := pollFast(ctx, "the server of "+s.leader.Name+" did not end", hasEnded); err != nil {
 		return err
 	}
 	ended, again := s.w.Since(), 2*time.Millisecond
 	if _, err := conn.Exec(ctx, "select pg_promote(false)"); err != nil {
 		return err
 	}
-	if err := soon(ctx, s.other.Name+" took no writes", func() bool {
+	if err := pollFast(ctx, s.candidate.Name+" took no writes", func() bool {
 		// a standby that has just lost its stream can sleep through the request: repeat it
 		if s.w.Since()-ended > again {
 			_ = startup.Signal(syscall.SIGUSR2)
@@ -76,29 +76,31 @@ func ownHandOver(ctx context.Context, s *scene) error {
 		return err
 	}
 	for _, n := range s.c.Nodes {
-		if n == s.other {
+		if n == s.candidate {
 			continue
 		}
-		if err := follow(n, s.other); err != nil {
+		if err := followPrimary(n, s.candidate); err != nil {
 			return err
 		}
 	}
-	return healthy(ctx, s)
+	return waitRecovered(ctx, s)
 }
 
 // startupProcess finds the process that replays WAL on a standby.
 func startupProcess(ctx context.Context, conn *pgx.Conn) (*os.Process, error) {
 	var pid int
-	if err := conn.QueryRow(ctx, "select pid from pg_stat_activity where backend_type = 'startup'").Scan(&pid); err != nil {
+	const query = "select pid from pg_stat_activity where backend_type = 'startup'"
+	if err := conn.QueryRow(ctx, query).Scan(&pid); err != nil {
 		return nil, fmt.Errorf("find the startup process: %w", err)
 	}
 	return os.FindProcess(pid)
 }
 
-// follow makes a server a standby of the new primary, and starts it if it does not run.
-func follow(n, primary *testcluster.Node) error {
-	// These settings count before those that the agent has left behind.
-	text := fmt.Sprintf("primary_conninfo = 'host=%s port=%d user=replicator application_name=%s'\nprimary_slot_name = ''\nwal_retrieve_retry_interval = 100\n",
+// followPrimary makes a server a standby of the new primary, and starts it if it does not run.
+func followPrimary(n, primary *testcluster.Node) error {
+	// These settings override those that the agent left behind.
+	text := fmt.Sprintf("primary_conninfo = 'host=%s port=%d user=replicator application_name=%s'\n"+
+		"primary_slot_name = ''\nwal_retrieve_retry_interval = 100\n",
 		primary.Host, primary.PGPort, n.Name)
 	if err := os.WriteFile(filepath.Join(n.DataDir, "postgresql.auto.conf"), []byte(text), 0o600); err != nil {
 		return err
@@ -112,17 +114,18 @@ func follow(n, primary *testcluster.Node) error {
 	return n.StartServer()
 }
 
-// ownRestart starts a server again whose postmaster was killed, as soon as nothing is left of it.
-func ownRestart(ctx context.Context, s *scene) error {
-	s.begin()
+// baselineRestart kills the postmaster, and restarts the server as soon as all its processes are
+// gone.
+func baselineRestart(ctx context.Context, s *scenario) error {
+	s.markFault()
 	if err := s.leader.KillPostmaster(); err != nil {
 		return err
 	}
 	if err := procs.Kill(ctx, procs.InDir(s.leader.DataDir)); err != nil {
 		return err
 	}
-	// The dead postmaster may not have been reaped yet, which depends on who became its parent. A
-	// start would take it for alive.
+	// Depending on its parent, the dead postmaster may not have been reaped yet. A new one would
+	// then consider it alive.
 	locks, _ := filepath.Glob(filepath.Join(s.leader.SocketDir, ".s.PGSQL.*.lock"))
 	for _, lock := range append(locks, filepath.Join(s.leader.DataDir, "postmaster.pid")) {
 		if err := os.Remove(lock); err != nil {
@@ -132,5 +135,5 @@ func ownRestart(ctx context.Context, s *scene) error {
 	if err := s.leader.StartServer(); err != nil {
 		return err
 	}
-	return healthy(ctx, s)
+	return waitRecovered(ctx, s)
 }

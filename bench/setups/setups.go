@@ -1,8 +1,10 @@
 //go:build linux
 
-// Package setups runs operations on clusters with the traits of real set-ups, so that every pair of traits meets every operation. Package internal/testing/testcluster/setups defines the traits and the checks.
+// Package setups runs operations on clusters with the traits of real set-ups, so that every pair of
+// traits meets every operation. Package internal/testing/testcluster/setups defines the traits and
+// the checks.
 //
-//	make setups PG_BINS=DIR:DIR PATRONI=DIR              the whole plan; it goes on where it stopped
+//	make setups PG_BINS=DIR:DIR PATRONI=DIR              the whole plan; it resumes after a stop
 //	make setups TRAITS=tls,quorum OPERATIONS=join,crash  one set-up, as a failure prints it
 //	make setups BENCH=-list                              the traits, the operations and the plan
 //
@@ -40,13 +42,13 @@ func Run(ctx context.Context, args []string, out, errOut io.Writer) error {
 }
 
 type options struct {
-	seed                      uint64
-	jobs                      int
-	traits, operations, among string
-	programs, releases        string
-	patroni, dir              string
-	patience                  time.Duration
-	shrink, list              bool
+	seed                              uint64
+	jobs                              int
+	traits, operations, plannedTraits string
+	programs, releases                string
+	patroni, dir                      string
+	waitTimeout                       time.Duration
+	shrink, list                      bool
 }
 
 func parseOptions(args []string, errOut io.Writer) (o options, err error) {
@@ -55,12 +57,12 @@ func parseOptions(args []string, errOut io.Writer) (o options, err error) {
 	flags.IntVar(&o.jobs, "jobs", 3, "set-ups at a time")
 	flags.StringVar(&o.traits, "traits", "", "play one set-up with these traits, or with none")
 	flags.StringVar(&o.operations, "operations", "", "with -traits: play these operations, not all")
-	flags.StringVar(&o.among, "among", "", "plan only with these traits")
+	flags.StringVar(&o.plannedTraits, "among", "", "plan only with these traits")
 	flags.StringVar(&o.programs, "programs", "", "test the tanist and tanistctl in this folder, not the checkout's")
 	flags.StringVar(&o.releases, "releases", "", "folders with earlier releases, named by their commits: DIR:DIR")
 	flags.StringVar(&o.patroni, "patroni", "", "folder with Patroni")
 	flags.StringVar(&o.dir, "dir", "out/setups", "folder for journals and the logs of failures")
-	flags.DurationVar(&o.patience, "patience", 90*time.Second, "how long each wait may take")
+	flags.DurationVar(&o.waitTimeout, "patience", 90*time.Second, "how long each wait may take")
 	flags.BoolVar(&o.shrink, "shrink", true, "shrink each failure of the plan to the fewest traits")
 	flags.BoolVar(&o.list, "list", false, "print traits, operations and plan, and play nothing")
 	err = cli.Parse(flags, args)
@@ -82,18 +84,18 @@ func run(ctx context.Context, o options, out io.Writer) error {
 		return err
 	}
 	wanted := setups.Traits()
-	if o.among != "" {
-		if wanted, err = setups.TraitsNamed(strings.Split(o.among, ",")); err != nil {
+	if o.plannedTraits != "" {
+		if wanted, err = setups.TraitsNamed(strings.Split(o.plannedTraits, ",")); err != nil {
 			return err
 		}
 	}
-	traits, leftOut := available(machine, wanted)
+	traits, leftOut := availableTraits(machine, wanted)
 	if o.list {
 		printList(out, setups.Planned(o.seed, traits))
 		printLeftOut(out, traits, leftOut)
 		return nil
 	}
-	// What has passed says nothing about other programs.
+	// Earlier results do not apply to other programs, so each version has its own journal.
 	version, err := checksum(machine.Programs)
 	if err != nil {
 		return err

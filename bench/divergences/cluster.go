@@ -16,23 +16,23 @@ import (
 )
 
 const (
-	patience    = 4 * time.Minute // a safety net on a loaded machine, not a measure of speed
-	tableRows   = 100_000
-	segmentSize = 1 << 20 // small WAL files, in proportion to the small database
-	keptWAL     = 16      // files that wal_keep_size and slots keep
+	timeout      = 4 * time.Minute // generous, for a loaded machine
+	tableRows    = 100_000
+	segmentSize  = 1 << 20 // small WAL files, in proportion to the small database
+	keptWALFiles = 16      // files that wal_keep_size and slots keep
 )
 
-// offline is a file in the folder of a host that cannot write to the archive.
-const offline = "offline"
+// archiveOfflineFile makes archive_command fail while it exists in a host's folder.
+const archiveOfflineFile = "offline"
 
-// pair is a cluster of two members.
-type pair struct {
+// twoNodeCluster is a cluster of two members.
+type twoNodeCluster struct {
 	*testcluster.Cluster
-	archives bool
+	hasArchive bool
 }
 
-func startPair(ctx context.Context, env *harness.Env, archives bool) (*pair, error) {
-	p := &pair{archives: archives}
+func startCluster(ctx context.Context, env *harness.Env, archives bool) (*twoNodeCluster, error) {
+	p := &twoNodeCluster{hasArchive: archives}
 	dynamic := harness.ShortTimeouts(5)
 	dynamic["maximum_lag_on_failover"] = 1 << 30 // the standby must take over however much it lacks
 	c, err := env.NewCluster(ctx, testcluster.Options{
@@ -42,43 +42,45 @@ func startPair(ctx context.Context, env *harness.Env, archives bool) (*pair, err
 		return nil, err
 	}
 	p.Cluster = c
-	if err := p.fill(ctx); err != nil {
+	if err := p.bootstrap(ctx); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
 	return p, nil
 }
 
-func (p *pair) config(c *testcluster.Cluster, n *testcluster.Node) (map[string]any, error) {
+func (p *twoNodeCluster) config(c *testcluster.Cluster, n *testcluster.Node) (map[string]any, error) {
 	cfg, err := testcluster.BaseConfig(c, n)
 	if err != nil {
 		return nil, err
 	}
-	kept := fmt.Sprintf("%dMB", keptWAL*segmentSize>>20)
+	kept := fmt.Sprintf("%dMB", keptWALFiles*segmentSize>>20)
 	parameters := map[string]any{"max_connections": 25, "min_wal_size": "2MB", "max_wal_size": "32MB",
 		"wal_keep_size": kept, "max_slot_wal_keep_size": kept}
 	section := map[string]any{"parameters": parameters, "use_pg_rewind": true,
 		"remove_data_directory_on_rewind_failure": true, "remove_data_directory_on_diverged_timelines": true}
-	if p.archives {
+	if p.hasArchive {
 		dir, err := c.MakeDir("archive")
 		if err != nil {
 			return nil, err
 		}
 		parameters["archive_mode"] = "on"
-		parameters["archive_command"] = fmt.Sprintf("test ! -e ../%s && cp %%p %[2]s/%%f.$$ && mv %[2]s/%%f.$$ %[2]s/%%f", offline, dir)
+		const command = "test ! -e ../%s && cp %%p %[2]s/%%f.$$ && mv %[2]s/%%f.$$ %[2]s/%%f"
+		parameters["archive_command"] = fmt.Sprintf(command, archiveOfflineFile, dir)
 		section["recovery_conf"] = map[string]any{"restore_command": restoreCommand(c)}
 	}
 	testcluster.Set(cfg, "bootstrap.dcs.postgresql", section)
-	testcluster.Set(cfg, "bootstrap.initdb", []any{"data-checksums", map[string]any{"wal-segsize": fmt.Sprint(segmentSize >> 20)}})
+	initdb := []any{"data-checksums", map[string]any{"wal-segsize": fmt.Sprint(segmentSize >> 20)}}
+	testcluster.Set(cfg, "bootstrap.initdb", initdb)
 	return cfg, nil
 }
 
-// restoreCommand notes each file that it fetches, for copied to count.
+// restoreCommand records each file that it fetches, so that copiedBytes can count them.
 func restoreCommand(c *testcluster.Cluster) string {
 	return fmt.Sprintf("cp %[1]s/archive/%%f %%p && echo %%f >> %[1]s/restored", c.Dir)
 }
 
-func (p *pair) fill(ctx context.Context) error {
-	ctx, cancel := harness.WithTimeout(ctx, patience)
+func (p *twoNodeCluster) bootstrap(ctx context.Context) error {
+	ctx, cancel := harness.WithTimeout(ctx, timeout)
 	defer cancel()
 	if _, err := p.WriteFile("restored", ""); err != nil {
 		return err
@@ -90,14 +92,17 @@ func (p *pair) fill(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	table := fmt.Sprintf("create table accounts as select id, 0 as n, repeat('x', 200) as filler from generate_series(1, %d) id", tableRows)
-	if err := p.exec(ctx, leader, table, "alter table accounts add primary key (id)", "create table forks (round int)", "vacuum"); err != nil {
+	table := fmt.Sprintf("create table accounts as select id, 0 as n, repeat('x', 200) as filler "+
+		"from generate_series(1, %d) id", tableRows)
+	err = p.exec(ctx, leader, table,
+		"alter table accounts add primary key (id)", "create table forks (round int)", "vacuum")
+	if err != nil {
 		return err
 	}
 	return p.Nodes[1].Start()
 }
 
-func (p *pair) exec(ctx context.Context, n *testcluster.Node, statements ...string) error {
+func (p *twoNodeCluster) exec(ctx context.Context, n *testcluster.Node, statements ...string) error {
 	for _, sql := range statements {
 		if _, err := p.SQL(ctx, n, sql); err != nil {
 			return fmt.Errorf("%s: %s: %w", n.Name, sql, err)
@@ -106,15 +111,15 @@ func (p *pair) exec(ctx context.Context, n *testcluster.Node, statements ...stri
 	return nil
 }
 
-func (p *pair) other(n *testcluster.Node) *testcluster.Node {
+func (p *twoNodeCluster) other(n *testcluster.Node) *testcluster.Node {
 	if n == p.Nodes[0] {
 		return p.Nodes[1]
 	}
 	return p.Nodes[0]
 }
 
-// command runs a program as the cluster's user.
-func (p *pair) command(ctx context.Context, args ...string) error {
+// runCommand runs a program as the cluster's user.
+func (p *twoNodeCluster) runCommand(ctx context.Context, args ...string) error {
 	out, code, err := p.Run(ctx, args...)
 	if err == nil && code != 0 {
 		err = fmt.Errorf("%s: exit code %d: %s", filepath.Base(args[0]), code, out[max(0, len(out)-300):])
@@ -122,9 +127,9 @@ func (p *pair) command(ctx context.Context, args ...string) error {
 	return err
 }
 
-// copied counts the bytes that source has sent so far, and those of the WAL files that were fetched
-// from the archive.
-func (p *pair) copied(source *testcluster.Node) (int64, error) {
+// copiedBytes counts the bytes that source has sent so far, and those of the WAL files that were
+// fetched from the archive.
+func (p *twoNodeCluster) copiedBytes(source *testcluster.Node) (int64, error) {
 	names, err := os.ReadFile(filepath.Join(p.Dir, "restored"))
 	if err != nil {
 		return 0, err
@@ -135,8 +140,8 @@ func (p *pair) copied(source *testcluster.Node) (int64, error) {
 }
 
 // measure runs work, which copies from source.
-func (p *pair) measure(source *testcluster.Node, work func() error) (cost, error) {
-	before, err := p.copied(source)
+func (p *twoNodeCluster) measure(source *testcluster.Node, work func() error) (cost, error) {
+	before, err := p.copiedBytes(source)
 	if err != nil {
 		return cost{}, err
 	}
@@ -144,12 +149,12 @@ func (p *pair) measure(source *testcluster.Node, work func() error) (cost, error
 	if err := work(); err != nil {
 		return cost{}, err
 	}
-	after, err := p.copied(source)
+	after, err := p.copiedBytes(source)
 	return cost{Bytes: after - before, Seconds: time.Since(began).Seconds()}, err
 }
 
-// until repeats check until it succeeds.
-func until(ctx context.Context, interval time.Duration, check func() error) error {
+// retryUntilOK repeats check until it succeeds.
+func retryUntilOK(ctx context.Context, interval time.Duration, check func() error) error {
 	var last error
 	if err := harness.Poll(ctx, interval, func() bool { last = check(); return last == nil }); err != nil {
 		return fmt.Errorf("%w: %w", err, last)

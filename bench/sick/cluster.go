@@ -17,19 +17,19 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// ward is the cluster that falls ill.
-type ward struct {
-	c      *testcluster.Cluster
-	disks  map[*testcluster.Node]*testcluster.Disk // with the data
-	log    *testcluster.Disk                       // with pg_wal of the first node
-	refuse string                                  // while this file exists, archive_command fails
+// cluster is the cluster under test, with its disks.
+type cluster struct {
+	c               *testcluster.Cluster
+	disks           map[*testcluster.Node]*testcluster.Disk // with the data
+	walDisk         *testcluster.Disk                       // with pg_wal of the first node
+	archiveFailFile string                                  // while this file exists, archive_command fails
 }
 
-// patience is a safety net on a loaded machine, not a measure of speed.
-const patience = 6 * time.Minute
+// timeout is generous, for a loaded machine.
+const timeout = 6 * time.Minute
 
-func open(ctx context.Context, env *harness.Env) (*ward, error) {
-	w := &ward{disks: map[*testcluster.Node]*testcluster.Disk{}}
+func startCluster(ctx context.Context, env *harness.Env) (*cluster, error) {
+	w := &cluster{disks: map[*testcluster.Node]*testcluster.Disk{}}
 	dynamic := harness.ShortTimeouts(5)
 	dynamic["postgresql"] = map[string]any{
 		"use_pg_rewind": true,
@@ -48,14 +48,14 @@ func open(ctx context.Context, env *harness.Env) (*ward, error) {
 		return nil, err
 	}
 	w.c = c
-	if err := w.admit(ctx); err != nil {
+	if err := w.bootstrap(ctx); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
 	return w, nil
 }
 
-// config puts the data on disks of their own, and the log of the first node on another.
-func (w *ward) config(c *testcluster.Cluster, n *testcluster.Node) (map[string]any, error) {
+// config puts each data directory on its own disk, and the WAL of the first node on another.
+func (w *cluster) config(c *testcluster.Cluster, n *testcluster.Node) (map[string]any, error) {
 	disk, err := n.AddDisk("disk", 400)
 	if err != nil {
 		return nil, err
@@ -66,20 +66,24 @@ func (w *ward) config(c *testcluster.Cluster, n *testcluster.Node) (map[string]a
 	if err != nil {
 		return nil, err
 	}
-	w.refuse = filepath.Join(c.Dir, "refuse")
-	testcluster.Set(cfg, "bootstrap.dcs.postgresql.parameters.archive_command", "test ! -e "+w.refuse)
-	if w.log == nil {
-		if w.log, err = n.AddDisk("log", 300); err != nil {
+	w.archiveFailFile = filepath.Join(c.Dir, "refuse")
+	testcluster.Set(cfg, "bootstrap.dcs.postgresql.parameters.archive_command", "test ! -e "+w.archiveFailFile)
+	if w.walDisk == nil {
+		if w.walDisk, err = n.AddDisk("log", 300); err != nil {
 			return nil, err
 		}
-		testcluster.Set(cfg, "bootstrap.initdb", []any{map[string]any{"encoding": "UTF8"}, "data-checksums", map[string]any{"waldir": filepath.Join(w.log.Dir, "pg_wal")}})
+		testcluster.Set(cfg, "bootstrap.initdb", []any{
+			map[string]any{"encoding": "UTF8"},
+			"data-checksums",
+			map[string]any{"waldir": filepath.Join(w.walDisk.Dir, "pg_wal")},
+		})
 	}
 	return cfg, nil
 }
 
-// admit starts the cluster: the first node leads.
-func (w *ward) admit(ctx context.Context) error {
-	ctx, cancel := harness.WithTimeout(ctx, patience)
+// bootstrap starts the nodes in order, so that the first one leads.
+func (w *cluster) bootstrap(ctx context.Context) error {
+	ctx, cancel := harness.WithTimeout(ctx, timeout)
 	defer cancel()
 	for _, n := range w.c.Nodes {
 		if err := n.Start(); err != nil {
@@ -93,50 +97,50 @@ func (w *ward) admit(ctx context.Context) error {
 	return err
 }
 
-// one plays one state on a healthy cluster, and heals it.
-func (w *ward) one(ctx context.Context, s state) (r row) {
-	r.state = s
-	ctx, cancel := harness.WithTimeout(ctx, patience)
+// runProblem causes one problem on a healthy cluster, and then ends it.
+func (w *cluster) runProblem(ctx context.Context, s healthProblem) (r result) {
+	r.problem = s
+	ctx, cancel := harness.WithTimeout(ctx, timeout)
 	defer cancel()
 	leader, err := w.c.WaitHealthy(ctx)
 	if err != nil {
-		r.problem = ": not healthy before: " + err.Error()
+		r.failure = ": not healthy before: " + err.Error()
 		return r
 	}
-	p := &patient{ward: w, node: leader, other: w.c.Nodes[0]}
+	p := &target{cluster: w, node: leader, other: w.c.Nodes[0]}
 	if p.other == leader {
 		p.other = w.c.Nodes[1]
 	}
-	if s.on == standby {
+	if s.role == standby {
 		p.node, p.other = p.other, p.node
 	}
 	began := time.Now()
 	err = s.begin(ctx, p)
 	if err == nil {
-		r.told, err = p.told(ctx, s.seen)
-		r.seen = time.Since(began)
+		r.message, err = p.waitReported(ctx, s.message)
+		r.reportedAfter = time.Since(began)
 	}
 	if err == nil {
-		err = p.listed(ctx, r.told)
+		err = p.checkListed(ctx, r.message)
 	}
 	if err == nil && s.await != nil {
-		err = until(ctx, s.done, func() (bool, string) { return s.await(ctx, p) })
-		r.settled = time.Since(began)
+		err = waitFor(ctx, s.reaction, func() (bool, string) { return s.await(ctx, p) })
+		r.reactedAfter = time.Since(began)
 	}
 	if s.end != nil {
 		err = errors.Join(err, s.end(context.WithoutCancel(ctx), p))
 	}
 	if err == nil {
-		err = w.discharge(ctx)
+		err = w.checkRecovered(ctx)
 	}
 	if err != nil {
-		r.problem = ": " + err.Error()
+		r.failure = ": " + err.Error()
 	}
 	return r
 }
 
-// discharge waits until all is well, and counts what was there before.
-func (w *ward) discharge(ctx context.Context) error {
+// checkRecovered waits until the cluster is healthy, and checks that the initial rows still exist.
+func (w *cluster) checkRecovered(ctx context.Context) error {
 	for _, n := range w.c.Nodes {
 		if !n.Running() {
 			if err := n.Start(); err != nil {
@@ -155,19 +159,19 @@ func (w *ward) discharge(ctx context.Context) error {
 	return err
 }
 
-// patient is the node that falls ill.
-type patient struct {
-	*ward
-	node, other *testcluster.Node
-	before      int // the postmaster, where that matters
-	began       time.Time
-	open        []*pgx.Conn
-	processes   string // how many its user could start
+// target is the node that gets the problem.
+type target struct {
+	*cluster
+	node, other   *testcluster.Node
+	postmasterPID int // from before the problem, where that matters
+	began         time.Time
+	connections   []*pgx.Conn
+	processLimit  string // the postmaster's original process limit
 }
 
-// told waits until the member key says what is wrong.
-func (p *patient) told(ctx context.Context, text string) (sentence string, err error) {
-	err = until(ctx, "its member key tells of it", func() (bool, string) {
+// waitReported waits until the member key reports the problem.
+func (p *target) waitReported(ctx context.Context, text string) (sentence string, err error) {
+	err = waitFor(ctx, "its member key tells of it", func() (bool, string) {
 		kv, err := p.c.Store.Get(ctx, p.c.Key("members/"+p.node.Name))
 		if err != nil || kv == nil {
 			return false, fmt.Sprint("no member key: ", err)
@@ -182,7 +186,7 @@ func (p *patient) told(ctx context.Context, text string) (sentence string, err e
 		if m.Paused {
 			m.Ails = strings.TrimPrefix(m.Ails+"; somebody has paused the replay", "; ")
 		}
-		for sentence = range strings.SplitSeq(m.Ails, "; ") { // the state before may not be forgotten yet
+		for sentence = range strings.SplitSeq(m.Ails, "; ") { // the previous problem may still be listed
 			if strings.Contains(sentence, text) {
 				return true, ""
 			}
@@ -192,8 +196,8 @@ func (p *patient) told(ctx context.Context, text string) (sentence string, err e
 	return sentence, err
 }
 
-// listed checks that people and programs are told the same.
-func (p *patient) listed(ctx context.Context, text string) error {
+// checkListed checks that tanistctl list and the metrics report the problem too.
+func (p *target) checkListed(ctx context.Context, text string) error {
 	out, code, err := p.c.Ctl(ctx, "list", p.c.Scope)
 	if err == nil && (code != 0 || !strings.Contains(out, text)) {
 		err = fmt.Errorf("tanistctl list does not tell %q: exit code %d, %s", text, code, out)
@@ -208,8 +212,9 @@ func (p *patient) listed(ctx context.Context, text string) error {
 	return err
 }
 
-// until polls check until it returns true. The string of check describes what it saw, for the error message.
-func until(ctx context.Context, what string, check func() (bool, string)) error {
+// waitFor polls check until it returns true. The string of check describes what it saw, for the
+// error message.
+func waitFor(ctx context.Context, what string, check func() (bool, string)) error {
 	var last string
 	err := harness.Poll(ctx, 100*time.Millisecond, func() (ok bool) {
 		ok, last = check()

@@ -1,28 +1,27 @@
 //go:build linux
 
-// Package dcs measures the load that a cluster in steady state puts on its store, for each kind of store and at several sizes.
+// Package dcs measures the load that a cluster in steady state puts on its store, for each kind of
+// store and at several sizes.
 //
 //	go run ./bench dcs [-store etcd,embedetcd] [-members 3,7,15] [-window 3m] [-json rows.jsonl]
 //
-// Every member is a real agent with a real PostgreSQL server (of 1 MB shared buffers), at the
-// default ttl 30, loop_wait 10. Per size two windows are taken: idle, which begins when the log has
-// stopped to grow after a checkpoint, and with a client that commits ten rows a second, so that
-// every member's position moves all the time. The leader has a server of the store to itself, so
-// that the servers' own counters tell leader and standbys apart. The harness asks nothing during a
-// window.
+// Every member is a real agent with a real PostgreSQL server (1 MB of shared buffers), at the
+// default ttl 30 and loop_wait 10. Two windows are measured for each size. The idle window begins
+// when the WAL has stopped growing after a checkpoint. In the other window a client commits ten
+// rows a second, so every member's position keeps moving. The leader has a store server to itself,
+// so the servers' own counters distinguish it from the standbys. The harness sends no requests
+// during a window.
 //
-// Requests are what the servers received from clients: of etcd gRPC messages, of Consul HTTP
-// requests, of ZooKeeper packets (its clients' pings are among them). Bytes are what the servers
-// sent to clients, all members together: of etcd what it counts itself, of Consul and ZooKeeper,
-// which count none, what passes a proxy in front of each server. An embedded etcd has one member
-// per agent, and is measured at three: its clients are those of etcd.
+// Requests are what the servers received from clients: gRPC messages for etcd, HTTP requests for
+// Consul, and packets, including pings, for ZooKeeper. Bytes are what the servers sent to all
+// members together. etcd counts them itself. Consul and ZooKeeper do not, so a proxy in front of
+// each server counts them. An embedded etcd has one member per agent, and is measured at three
+// members only, because it uses the same client as etcd.
 //
-// Then, on each store: the time from the moment at which a change of a key is asked for, by one
-// client, to the moment at which the hint of it has reached the channel that another's loop waits
-// on.
+// Then the wake-up latency of each store is measured: the time from one client's request to change
+// a key until the hint reaches the channel on which another client's loop waits.
 //
-// A goal that was missed is printed as MISSED; the exit code tells only whether everything could be
-// measured.
+// A missed goal is printed as MISSED. The exit code only says whether everything could be measured.
 package dcs
 
 import (
@@ -42,19 +41,19 @@ import (
 
 // options of the command line.
 type options struct {
-	stores []testcluster.Kind
-	sizes  []int
-	window time.Duration
-	wakes  int
-	pgBin  string
+	stores      []testcluster.Kind
+	sizes       []int
+	window      time.Duration
+	wakeupCount int
+	pgBin       string
 }
 
-func parse(args []string, errOut io.Writer) (o options, rows string, err error) {
+func parseOptions(args []string, errOut io.Writer) (o options, rows string, err error) {
 	flags := cli.NewFlagSet("dcs", errOut)
 	stores := flags.String("store", "", "comma separated kinds of stores (default: all)")
 	sizes := flags.String("members", "3,7,15", "comma separated sizes of the cluster")
 	flags.DurationVar(&o.window, "window", 3*time.Minute, "how long each steady state is watched")
-	flags.IntVar(&o.wakes, "wakeups", 300, "how many changes are timed")
+	flags.IntVar(&o.wakeupCount, "wakeups", 300, "how many changes are timed")
 	flags.StringVar(&rows, "json", "", "file for the raw results, one JSON object per line (default: standard error)")
 	harness.PGBinVar(flags, &o.pgBin)
 	if err := cli.Parse(flags, args); err != nil {
@@ -84,7 +83,7 @@ func parse(args []string, errOut io.Writer) (o options, rows string, err error) 
 
 // Run runs the benchmark with the given command-line arguments.
 func Run(ctx context.Context, args []string, out, errOut io.Writer) error {
-	o, file, err := parse(args, errOut)
+	o, file, err := parseOptions(args, errOut)
 	if err != nil {
 		return err
 	}

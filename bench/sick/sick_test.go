@@ -12,14 +12,14 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
-// TestShare plays a part of what `make sick` plays.
-func TestShare(t *testing.T) {
+// This test runs a part of `make sick`.
+func TestFullDiskAndPausedReplayAreHandled(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts agents, PostgreSQL and etcd: takes a while")
 	}
 	if os.Getuid() != 0 {
-		t.Skip("disks that fall ill need root")
+		t.Skip("disk faults need root")
 	}
 	var out bytes.Buffer
 	args := []string{"-only", "disk-full,replay-paused", "-logs", t.ArtifactDir(), "-pg-bin", pgtest.BinDir(t)}

@@ -1,13 +1,15 @@
 //go:build linux
 
-// Package divergences makes a leader write WAL that its successor never gets, and checks that the old leader streams again without an operator's help. It compares the bytes and the time of each rejoin with those of pg_rewind and pg_basebackup alone.
+// Package divergences makes a leader write WAL that its successor never gets, and checks that the
+// old leader streams again without an operator's help. It compares the bytes and the time of each
+// rejoin with those of pg_rewind and pg_basebackup alone.
 //
 //	make divergences
-//	go run ./bench divergences [-n 100] [-first 0] [-seed 1] [-json FILE] [-pg-bin DIR] [-logs DIR]
+//	go run ./bench divergences [-n 100] [-first 0] [-seed 1] [-json FILE]
+//		[-pg-bin DIR] [-logs DIR]
 //
-// Hosts are network namespaces, so it needs root. Rounds that FILE already has are not played
-// again. The exit code is 1 if a round did not end with a streaming standby that has the rows of
-// its leader.
+// Hosts are network namespaces, so it needs root. Rounds that are already in FILE are skipped. The
+// exit code is 1 if a round did not end with a streaming standby that has its leader's rows.
 package divergences
 
 import (
@@ -66,61 +68,61 @@ type runner struct {
 	out         io.Writer
 	pgBin, logs string
 	env         *harness.Env // nil until the first round needs it
-	pair        *pair
+	cluster     *twoNodeCluster
 }
 
-// attempts is how often a round is begun. On an overloaded machine a leader may lose its key before
-// it has diverged.
-const attempts = 3
+// maxAttempts is how often a round is tried. On an overloaded machine a leader may lose its key
+// before it has diverged.
+const maxAttempts = 3
 
-// play plays one round. An error means that no divergence could be made; a rejoin that fails is a
-// result.
+// play runs one round. An error means that no divergence could be produced. A failed rejoin is
+// reported in the result.
 func (r *runner) play(ctx context.Context, p plan) (result, error) {
 	for attempt := 1; ; attempt++ {
 		if err := r.prepare(ctx, p.Archive); err != nil {
 			return result{}, err
 		}
-		res, err := r.pair.play(ctx, p)
+		res, err := r.cluster.play(ctx, p)
 		if ctx.Err() != nil || err == nil && res.Problem == "" {
 			return res, ctx.Err()
 		}
 		dir := filepath.Join(r.logs, fmt.Sprintf("seed-%d-round-%d-%d", p.Seed, p.Round, attempt))
-		saved := harness.SaveLogs(r.pair.Cluster, dir)
-		r.dropPair()
-		if err == nil || saved != nil || attempt == attempts {
+		saved := harness.SaveLogs(r.cluster.Cluster, dir)
+		r.closeCluster()
+		if err == nil || saved != nil || attempt == maxAttempts {
 			return res, errors.Join(err, saved)
 		}
 		fmt.Fprintf(r.out, "round %d begins again, as no divergence was made: %v\n", p.Round, err)
 	}
 }
 
-// prepare builds the programs and starts a cluster, unless the last round has left one that fits.
+// prepare builds the programs and starts a cluster, unless the previous round left a suitable one.
 func (r *runner) prepare(ctx context.Context, archive bool) (err error) {
-	if r.pair != nil && r.pair.archives == archive {
+	if r.cluster != nil && r.cluster.hasArchive == archive {
 		return nil
 	}
-	r.dropPair()
+	r.closeCluster()
 	if r.env == nil {
 		if r.env, err = harness.Prepare(ctx, r.pgBin); err != nil {
 			return err
 		}
 	}
-	r.pair, err = startPair(ctx, r.env, archive)
+	r.cluster, err = startCluster(ctx, r.env, archive)
 	return err
 }
 
-func (r *runner) dropPair() {
-	if r.pair == nil {
+func (r *runner) closeCluster() {
+	if r.cluster == nil {
 		return
 	}
-	if err := r.pair.Close(); err != nil {
+	if err := r.cluster.Close(); err != nil {
 		fmt.Fprintln(r.out, err)
 	}
-	r.pair = nil
+	r.cluster = nil
 }
 
 func (r *runner) close() {
-	r.dropPair()
+	r.closeCluster()
 	if r.env != nil {
 		r.env.Close()
 	}

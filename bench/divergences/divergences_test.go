@@ -10,13 +10,18 @@ import (
 	"github.com/tanist-ha/tanist/bench/internal/jsonl"
 )
 
-// A run that finds all its rounds in the file starts no server, and still fails for a round that
-// has failed.
-func TestResume(t *testing.T) {
+// A run that finds all its rounds in the file starts no server, but still fails if one of them
+// failed.
+func TestResumeReportsEarlierFailures(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "results.jsonl")
 	for _, r := range []result{
 		{plan: newPlan(2, 0), Problem: "of another seed"},
-		{plan: newPlan(1, 0), Agent: cost{Bytes: 8 << 20, Seconds: 3}, Rewind: cost{Failure: "no WAL"}, Backup: cost{Bytes: 16 << 20, Seconds: 2}},
+		{
+			plan:   newPlan(1, 0),
+			Agent:  cost{Bytes: 8 << 20, Seconds: 3},
+			Rewind: cost{Failure: "no WAL"},
+			Backup: cost{Bytes: 16 << 20, Seconds: 2},
+		},
 		{plan: newPlan(1, 1), Problem: "n1 does not stream"},
 	} {
 		if err := jsonl.Append(file, r); err != nil {
@@ -25,10 +30,12 @@ func TestResume(t *testing.T) {
 	}
 	var out strings.Builder
 	err := Run(t.Context(), []string{"-n", "2", "-json", file}, &out, t.Output())
-	if err == nil || !strings.Contains(err.Error(), "n1 does not stream") || strings.Contains(err.Error(), "another seed") {
+	if err == nil || !strings.Contains(err.Error(), "n1 does not stream") ||
+		strings.Contains(err.Error(), "another seed") {
 		t.Errorf("error: %v", err)
 	}
-	if want := "all 2 1 0 1 8.00 - 0.50 3.00 - 1.50"; !strings.HasSuffix(strings.Join(strings.Fields(out.String()), " "), want) {
+	const want = "all 2 1 0 1 8.00 - 0.50 3.00 - 1.50"
+	if !strings.HasSuffix(strings.Join(strings.Fields(out.String()), " "), want) {
 		t.Errorf("the table does not end with %q:\n%s", want, &out)
 	}
 }
