@@ -4,27 +4,22 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"os"
 	"testing"
 
-	"github.com/tanist-ha/tanist/internal/testing/testtools"
-	"github.com/tanist-ha/tanist/postgres/pgtest"
+	"github.com/tanist-ha/tanist/internal/testing/launcher"
 )
 
-// ConsulOptions change how servers are started. The zero value is one server without TLS and
-// without access control.
+// ConsulOptions change how servers are started. The zero value is one server without TLS or ACLs.
 type ConsulOptions struct {
-	Servers int // 0 means 1
-	// agents that are no servers, started after these; they come last in what StartConsul returns
-	Agents int
-	Config map[string]any // added to each configuration, e.g. {"session_ttl_min": "1s"}
-	TLS    *TLS           // nil: plain HTTP for clients
-	// a UUID: access control is on, everything that is not allowed is denied, and this token may do
-	// everything
+	Servers int            // 0 means 1
+	Agents  int            // agents that are not servers; they follow the servers in the result
+	Config  map[string]any // added to each configuration, e.g. {"session_ttl_min": "1s"}
+	TLS     *TLS           // nil for plain HTTP
+	// Token is a UUID. If set, ACLs deny by default, and this is the management token.
 	Token string
 }
 
@@ -34,28 +29,22 @@ type Consul struct {
 	Name    string // of its node
 	Address string // 127.0.0.1:PORT of the HTTP API
 	URL     string // http://127.0.0.1:PORT or https://...
-	raft    string // address of a server's RPC and raft
-	dataDir string
+	config  *launcher.Consul
 	token   string
 	http    *http.Client
 }
 
-// StartConsul runs a cluster for t and returns when it serves. Without the program the test is
-// skipped, or failed if CI is set.
+// StartConsul runs a cluster for t and returns when it is ready. If Consul is missing, the test is skipped, or fails if CI is set.
 func StartConsul(t testing.TB, o ConsulOptions) []*Consul {
 	t.Helper()
 	servers, err := prepareConsul(t.TempDir(), o)
-	EndIfMissing(t, err)
-	if err != nil {
-		t.Fatal(err)
-	}
+	endUnlessPrepared(t, err)
 	t.Cleanup(servers[0].http.CloseIdleConnections) // all have the same client
 	Start(t, servers)
 	return servers
 }
 
-// RunConsul is Start for a package's TestMain, whose tests share the servers. Their data is in dir;
-// the caller stops each.
+// RunConsul is StartConsul for a TestMain whose tests share the servers. Their data is in dir. The caller stops each server.
 func RunConsul(dir string, o ConsulOptions) ([]*Consul, error) {
 	servers, err := prepareConsul(dir, o)
 	if err != nil {
@@ -70,17 +59,40 @@ func RunConsul(dir string, o ConsulOptions) ([]*Consul, error) {
 	return servers, nil
 }
 
-// EndIfMissing ends a test that lacks the program, by what Run says: it is skipped, or failed if CI
-// is set.
-func EndIfMissing(t testing.TB, err error) {
-	t.Helper()
-	var missing *testtools.MissingError
-	if errors.As(err, &missing) {
-		pgtest.Missing(t, err.Error())
+func prepareConsul(dir string, o ConsulOptions) ([]*Consul, error) {
+	client, err := o.TLS.HTTPClient()
+	if err != nil {
+		return nil, err
 	}
+	agents, err := launcher.PrepareConsul(launcher.Localhost(dir), launcher.ConsulOptions{
+		Servers: o.Servers,
+		Agents:  o.Agents,
+		Config:  o.Config,
+		TLS:     o.TLS.serverFiles(),
+		Token:   o.Token,
+		Client:  client,
+	})
+	if err != nil {
+		return nil, err
+	}
+	var servers []*Consul
+	for _, a := range agents {
+		s := &Consul{
+			Process: newProcess("consul", a.Server),
+			Name:    a.Name,
+			Address: a.Address,
+			URL:     a.URL,
+			config:  a,
+			token:   o.Token,
+			http:    client,
+		}
+		s.Env = []string{"GOMAXPROCS=2"}
+		servers = append(servers, s)
+	}
+	return servers, nil
 }
 
-// Stop ends the process for good.
+// Stop kills the process and closes the idle connections to it.
 func (s *Consul) Stop() {
 	s.Kill()
 	s.http.CloseIdleConnections()
@@ -95,18 +107,10 @@ func ConsulURLs(servers []*Consul) []string {
 	return all
 }
 
-// Wipe removes the data of a killed server: a Restart of all of them makes a new, empty store.
-func (s *Consul) Wipe() error { return os.RemoveAll(s.dataDir) }
+// Wipe removes the data of a killed server. Wiping and restarting all servers gives an empty store.
+func (s *Consul) Wipe() error { return os.RemoveAll(s.config.DataDir) }
 
-// serves reports whether the servers have a leader and know the node of s: without it, it can have
-// no sessions.
-func (s *Consul) serves(ctx context.Context) bool {
-	var node *struct{ Node struct{ Node string } }
-	err := s.ask(ctx, http.MethodGet, "/v1/catalog/node/"+s.Name+"?consistent", nil, &node)
-	return err == nil && node != nil
-}
-
-// ask makes a request with the token that may do everything.
+// requestJSON sends a request with the management token. in and out are JSON and may be nil.
 func (s *Consul) ask(ctx context.Context, method, path string, in, out any) error {
 	var body bytes.Buffer
 	if in != nil {
@@ -129,8 +133,7 @@ func (s *Consul) ask(ctx context.Context, method, path string, in, out any) erro
 	return json.Unmarshal(raw.Bytes(), out)
 }
 
-// raw makes a request with the token that may do everything, and returns an answer that is a
-// success.
+// request sends a request with the management token. Any status but 200 is an error.
 func (s *Consul) raw(ctx context.Context, method, path string, body io.Reader) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, method, s.URL+path, body)
 	if err != nil {

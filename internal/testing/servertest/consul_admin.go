@@ -9,31 +9,33 @@ import (
 	"time"
 )
 
-// Leader returns the one of servers that leads, by the word of s, or nil.
+// Leader returns the server that s reports as the leader, or nil if that is none of servers.
 func (s *Consul) Leader(ctx context.Context, servers []*Consul) (*Consul, error) {
 	var address string
 	if err := s.ask(ctx, http.MethodGet, "/v1/status/leader", nil, &address); err != nil {
 		return nil, err
 	}
 	for _, other := range servers {
-		if other.raft == address {
+		if other.config.RaftAddress == address {
 			return other, nil
 		}
 	}
 	return nil, nil
 }
 
-// Token makes a token with the given rules, in Consul's language of policies.
+// Token creates a token with the given ACL policy rules.
 func (s *Consul) Token(ctx context.Context, name, rules string) (string, error) {
-	if err := s.ask(ctx, http.MethodPut, "/v1/acl/policy", map[string]string{"Name": name, "Rules": rules}, nil); err != nil {
+	policy := map[string]string{"Name": name, "Rules": rules}
+	if err := s.ask(ctx, http.MethodPut, "/v1/acl/policy", policy, nil); err != nil {
 		return "", err
 	}
-	var made struct{ SecretID string }
-	err := s.ask(ctx, http.MethodPut, "/v1/acl/token", map[string]any{"Policies": []map[string]string{{"Name": name}}}, &made)
-	return made.SecretID, err
+	token := map[string]any{"Policies": []map[string]string{{"Name": name}}}
+	var created struct{ SecretID string }
+	err := s.ask(ctx, http.MethodPut, "/v1/acl/token", token, &created)
+	return created.SecretID, err
 }
 
-// Leave makes the agent leave the cluster in order; its process ends.
+// Leave makes the agent leave the cluster gracefully, which ends its process.
 func (s *Consul) Leave(ctx context.Context) error {
 	return s.ask(ctx, http.MethodPut, "/v1/agent/leave", nil, nil)
 }
@@ -45,10 +47,11 @@ type ConsulSession struct {
 	NodeChecks                    []string
 }
 
-// ConsulSession looks a session up, consistently; nil: there is none.
+// Session reads a session with a consistent read. It returns nil if there is none.
 func (s *Consul) Session(ctx context.Context, id string) (*ConsulSession, error) {
 	var found []ConsulSession
-	if err := s.ask(ctx, http.MethodGet, "/v1/session/info/"+id+"?consistent", nil, &found); err != nil || len(found) == 0 {
+	err := s.ask(ctx, http.MethodGet, "/v1/session/info/"+id+"?consistent", nil, &found)
+	if err != nil || len(found) == 0 {
 		return nil, err
 	}
 	return &found[0], nil
@@ -69,7 +72,7 @@ type ConsulKV struct {
 	LockIndex    uint64
 }
 
-// Get reads one key consistently; nil: there is none.
+// Get reads one key with a consistent read. It returns nil if there is none.
 func (s *Consul) Get(ctx context.Context, key string) (*ConsulKV, error) {
 	var found []ConsulKV
 	if err := s.ask(ctx, http.MethodGet, "/v1/kv/"+key+"?consistent", nil, &found); err != nil {
@@ -81,14 +84,12 @@ func (s *Consul) Get(ctx context.Context, key string) (*ConsulKV, error) {
 	return &found[0], nil
 }
 
-// Do makes any request of Consul's API with every permission; in and out are JSON and may be nil.
+// Do sends any API request with the management token. in and out are JSON and may be nil.
 func (s *Consul) Do(ctx context.Context, method, path string, in, out any) error {
 	return s.ask(ctx, method, path, in, out)
 }
 
-// Requests counts the HTTP requests that the process has answered since its start, by method and
-// path as Consul names it ("GET v1_kv_", "PUT v1_txn"), from its own metrics. Consul does not count
-// bytes.
+// Requests counts the HTTP requests that the process has served since its start, from its own metrics. The keys are method and path as Consul names them ("GET v1_kv_", "PUT v1_txn"). Consul does not count bytes.
 func (s *Consul) Requests(ctx context.Context) (map[string]int, error) {
 	resp, err := s.raw(ctx, http.MethodGet, "/v1/agent/metrics?format=prometheus", nil)
 	if err != nil {
@@ -107,7 +108,7 @@ func (s *Consul) Clear(ctx context.Context) error {
 	return s.ask(ctx, http.MethodDelete, "/v1/kv/?recurse", nil, nil)
 }
 
-// Snapshot is a backup of the servers' state.
+// Snapshot returns a backup of the servers' state.
 func (s *Consul) Snapshot(ctx context.Context) ([]byte, error) {
 	resp, err := s.raw(ctx, http.MethodGet, "/v1/snapshot", nil)
 	if err != nil {
@@ -117,7 +118,7 @@ func (s *Consul) Snapshot(ctx context.Context) ([]byte, error) {
 	return io.ReadAll(resp.Body)
 }
 
-// RestoreSnapshot puts the servers back into the state of a backup.
+// RestoreSnapshot restores the servers' state from a backup.
 func (s *Consul) RestoreSnapshot(ctx context.Context, snapshot []byte) error {
 	resp, err := s.raw(ctx, http.MethodPut, "/v1/snapshot", bytes.NewReader(snapshot))
 	if err != nil {
@@ -126,7 +127,7 @@ func (s *Consul) RestoreSnapshot(ctx context.Context, snapshot []byte) error {
 	return resp.Body.Close()
 }
 
-// Put writes a key as any other program does.
+// Put writes a key without a session.
 func (s *Consul) Put(ctx context.Context, key, value string) error {
 	resp, err := s.raw(ctx, http.MethodPut, "/v1/kv/"+key, strings.NewReader(value))
 	if err != nil {

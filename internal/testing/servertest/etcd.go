@@ -1,120 +1,88 @@
 package servertest
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"os"
-	"os/exec"
-	"path/filepath"
-	"strconv"
-	"strings"
 	"testing"
 
-	"github.com/tanist-ha/tanist/internal/testing/freeport"
-	"github.com/tanist-ha/tanist/internal/testing/testtools"
-	"github.com/tanist-ha/tanist/postgres/pgtest"
+	"github.com/tanist-ha/tanist/internal/testing/launcher"
 )
 
 // EtcdOptions change how servers are started. The zero value is one server without TLS.
 type EtcdOptions struct {
 	Members int      // 0 means 1
 	Args    []string // added to the command line, e.g. "--auth-token-ttl=1"
-	TLS     *TLS     // nil: plain HTTP for clients
-	Host    string   // where clients are served; "" means 127.0.0.1
-	Tool    string   // the server is one of internal/testing/testtools, e.g. "etcd36"; "" means the installed one
+	TLS     *TLS     // nil for plain HTTP
+	Host    string   // where clients are served; empty means 127.0.0.1
+	Tool    string   // a program of package testtools, e.g. "etcd36"; empty for Debian's etcd
 
-	Isolable bool // members talk to each other through proxies, for Isolate
+	Isolable bool // members reach each other through proxies, which Isolate needs
 }
 
 // Etcd is one etcd process. It can be killed and started again on its ports and data.
 type Etcd struct {
 	Process
 	Endpoint string // http://127.0.0.1:PORT or https://...
-	dataDir  string
+	config   *launcher.Etcd
 	http     *http.Client
-	peers    *peers // nil: not Isolable
-	peerPort int
+	peers    *peers // nil unless Isolable
 }
 
-// StartEtcd runs a cluster for t and returns when it serves. Without the etcd program the test is
-// skipped, or failed if CI is set.
+// StartEtcd runs a cluster for t and returns when it is ready. If etcd is missing, the test is skipped, or fails if CI is set.
 func StartEtcd(t testing.TB, o EtcdOptions) []*Etcd {
 	t.Helper()
-	program, err := findEtcd(o.Tool)
-	if err != nil {
-		pgtest.Missing(t, err.Error())
-	}
-	servers, err := prepareEtcd(t.TempDir(), program, o)
+	client, err := o.TLS.HTTPClient()
 	if err != nil {
 		t.Fatal(err)
 	}
-	if p := servers[0].peers; p != nil {
-		t.Cleanup(p.close)
+	options := launcher.EtcdOptions{
+		Members:  o.Members,
+		Tool:     o.Tool,
+		ClientIP: o.Host,
+		Args:     o.Args,
+		TLS:      o.TLS.serverFiles(),
+		Client:   client,
 	}
-	t.Cleanup(servers[0].http.CloseIdleConnections) // all have the same client
+	var proxies *peers
+	if o.Isolable {
+		proxies = &peers{links: map[*peerLink]struct{}{}}
+		t.Cleanup(proxies.close)
+		options.ProxyPeers = proxies.listen
+	}
+	members, err := launcher.PrepareEtcd(launcher.Localhost(t.TempDir()), options)
+	endUnlessPrepared(t, err)
+	var servers []*Etcd
+	for _, m := range members {
+		servers = append(servers, newEtcd(m, client, proxies))
+	}
+	t.Cleanup(client.CloseIdleConnections)
 	Start(t, servers)
 	return servers
 }
 
-// findEtcd names the program of the server.
-func findEtcd(tool string) (string, error) {
-	if tool != "" {
-		return testtools.Path(tool)
+// JoinEtcd starts one more server for t, with empty data, in the cluster that consists of others. It first calls announce with the new peer URL. announce must add the member, as `etcdctl member add` does.
+func JoinEtcd(t testing.TB, others []*Etcd, announce func(peer string) error) *Etcd {
+	t.Helper()
+	var members []*launcher.Etcd
+	for _, other := range others {
+		members = append(members, other.config)
 	}
-	program, err := exec.LookPath("etcd")
-	if err != nil {
-		return "", errors.New("etcd is not installed (Debian: etcd-server)")
+	client := &http.Client{Transport: &http.Transport{}}
+	m, err := launcher.PrepareEtcdJoin(launcher.Localhost(t.TempDir()), members, client)
+	endUnlessPrepared(t, err)
+	if err := announce(m.PeerURL); err != nil {
+		t.Fatal(err)
 	}
-	return program, nil
+	s := newEtcd(m, client, nil)
+	t.Cleanup(client.CloseIdleConnections)
+	Start(t, []*Etcd{s})
+	return s
 }
 
-func prepareEtcd(dir, program string, o EtcdOptions) ([]*Etcd, error) {
-	n := max(o.Members, 1)
-	ports, err := freeport.Get(2 * n)
-	if err != nil {
-		return nil, err
-	}
-	clientPorts, peerPorts := ports[:n], ports[n:]
-	fronts, links := peerPorts, (*peers)(nil)
-	if o.Isolable {
-		if links, fronts, err = newPeers(peerPorts); err != nil {
-			return nil, err
-		}
-	}
-	client, err := o.TLS.HTTPClient()
-	if err != nil {
-		return nil, err
-	}
-	scheme := "http"
-	if o.TLS != nil {
-		scheme = "https"
-	}
-	peer := func(port int) string { return fmt.Sprintf("http://127.0.0.1:%d", port) }
-	var cluster []string
-	for i := range n {
-		cluster = append(cluster, fmt.Sprintf("m%d=%s", i, peer(fronts[i])))
-	}
-	var servers []*Etcd
-	for i := range n {
-		name := fmt.Sprintf("m%d", i)
-		s := &Etcd{Endpoint: scheme + "://" + net.JoinHostPort(cmp.Or(o.Host, "127.0.0.1"), strconv.Itoa(clientPorts[i])), http: client, dataDir: filepath.Join(dir, name),
-			peers: links, peerPort: peerPorts[i]}
-		s.Program, s.LogFile, s.Serves = "etcd", filepath.Join(dir, name+".log"), s.healthy
-		s.Args = []string{program, "--name", name, "--data-dir", s.dataDir, "--logger", "zap", "--log-level", "warn",
-			"--listen-client-urls", s.Endpoint, "--advertise-client-urls", s.Endpoint,
-			"--listen-peer-urls", peer(peerPorts[i]), "--initial-advertise-peer-urls", peer(fronts[i]),
-			"--initial-cluster", strings.Join(cluster, ","), "--initial-cluster-token", filepath.Base(dir)}
-		if t := o.TLS; t != nil {
-			s.Args = append(s.Args, "--cert-file", t.Server.Cert, "--key-file", t.Server.Key, "--trusted-ca-file", t.CA, "--client-cert-auth")
-		}
-		s.Args = append(s.Args, o.Args...)
-		servers = append(servers, s)
-	}
-	return servers, nil
+func newEtcd(m *launcher.Etcd, client *http.Client, proxies *peers) *Etcd {
+	return &Etcd{Process: newProcess("etcd", m.Server), Endpoint: m.URL, config: m, http: client, peers: proxies}
 }
 
 // EtcdEndpoints lists where servers listen.
@@ -126,22 +94,11 @@ func EtcdEndpoints(servers []*Etcd) []string {
 	return all
 }
 
-// Wipe removes the data of a killed server: a Restart makes a new, empty store. With one member,
-// etcd gives it the old identity.
-func (s *Etcd) Wipe() error { return os.RemoveAll(s.dataDir) }
+// Wipe removes the data of a killed server, so that Restart gives an empty store. A cluster of one member keeps its old identity.
+func (s *Etcd) Wipe() error { return os.RemoveAll(s.config.DataDir) }
 
-// PeerURL is where the other members talk to the server.
-func (s *Etcd) PeerURL() string { return fmt.Sprintf("http://127.0.0.1:%d", s.peerPort) }
-
-// healthy reports whether the server reports health, which needs a leader.
-func (s *Etcd) healthy(ctx context.Context) bool {
-	resp, err := s.get(ctx, "/health")
-	if err != nil {
-		return false
-	}
-	defer resp.Body.Close()
-	return resp.StatusCode == http.StatusOK
-}
+// PeerURL is where the server listens for the other members.
+func (s *Etcd) PeerURL() string { return fmt.Sprintf("http://127.0.0.1:%d", s.config.PeerPort) }
 
 // Handled counts the gRPC requests that the server has finished since its start, by method ("Txn",
 // "LeaseKeepAlive") and by result code ("Txn OK"), from its own metrics.

@@ -15,9 +15,7 @@ import (
 	"sync"
 )
 
-// peers are proxies before the ports by which members talk to each other, one per member, that can
-// cut off one member from the others. Who has made a connection is known by what etcd says in the
-// first request on it.
+// peerProxies has one proxy in front of each member's peer port, and can isolate one member from the others. A header of the first request tells which member opened a connection.
 type peers struct {
 	listeners []net.Listener
 	wg        sync.WaitGroup
@@ -27,15 +25,15 @@ type peers struct {
 	links map[*peerLink]struct{}
 }
 
-// apart is a member that hears of no other, and of whom no other hears.
+// isolatedMember is a member that is cut off from the others in both directions.
 type apart struct {
-	id   string // as members name themselves to each other
-	port int    // where it listens to the others
+	id   string // its member ID, as it appears in the header X-Server-From
+	port int    // its peer port
 }
 
-// peerLink is a connection of one member to another one.
+// peerLink is a connection from one member to another.
 type peerLink struct {
-	from           string // "": not told
+	from           string // member ID; empty if unknown
 	to             int    // port
 	client, server net.Conn
 }
@@ -45,29 +43,27 @@ func (l *peerLink) close() {
 	_ = l.server.Close()
 }
 
-// cuts reports whether l is a connection of a, or may be.
+// blocks reports whether l is, or may be, a connection from or to a.
 func (a *apart) cuts(l *peerLink) bool {
 	return a != nil && (l.to == a.port || l.from == a.id || l.from == "")
 }
 
-// newPeers starts a proxy before each port, and returns where they listen.
-func newPeers(ports []int) (*peers, []int, error) {
-	p := &peers{links: map[*peerLink]struct{}{}}
-	var fronts []int
+// listen starts a proxy in front of each port, and returns the proxies' ports.
+func (p *peers) listen(ports []int) ([]int, error) {
+	var proxyPorts []int
 	for _, port := range ports {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
-			p.close()
-			return nil, nil, err
+			return nil, err
 		}
 		p.listeners = append(p.listeners, l)
-		fronts = append(fronts, l.Addr().(*net.TCPAddr).Port)
+		proxyPorts = append(proxyPorts, l.Addr().(*net.TCPAddr).Port)
 		p.wg.Go(func() { p.accept(l, port) })
 	}
-	return p, fronts, nil
+	return proxyPorts, nil
 }
 
-// close ends the proxies once the members have ended.
+// close stops the proxies. Call it after the members have exited.
 func (p *peers) close() {
 	for _, l := range p.listeners {
 		_ = l.Close()
@@ -87,7 +83,7 @@ func (p *peers) accept(l net.Listener, to int) {
 	}
 }
 
-// serve carries one connection until either side or set ends it.
+// serve forwards one connection until either side or setIsolated closes it.
 func (p *peers) serve(client net.Conn, to int) {
 	defer client.Close()
 	in := bufio.NewReader(client)
@@ -114,7 +110,7 @@ func (p *peers) serve(client net.Conn, to int) {
 	}
 }
 
-// readHead reads the first request up to its body, and who has sent it.
+// readRequestHead reads the first request up to its body, and returns the sender's member ID too.
 func readHead(in *bufio.Reader) (head []byte, from string, err error) {
 	for !bytes.HasSuffix(head, []byte("\r\n\r\n")) {
 		line, err := in.ReadBytes('\n')
@@ -145,8 +141,7 @@ func (p *peers) remove(l *peerLink) {
 	delete(p.links, l)
 }
 
-// set cuts what connects a with other members, and refuses it from now on; nil: nothing is cut any
-// more.
+// setIsolated closes the connections between a and the other members, and refuses new ones. nil ends the isolation.
 func (p *peers) set(a *apart) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -158,10 +153,10 @@ func (p *peers) set(a *apart) {
 	}
 }
 
-// Isolate cuts the server off from the other members, though not from its clients. It needs
-// Options.Isolable.
+// Isolate cuts the server off from the other members, but not from its clients. It needs EtcdOptions.Isolable.
 func (s *Etcd) Isolate(ctx context.Context) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, s.Endpoint+"/v3/maintenance/status", strings.NewReader("{}"))
+	url := s.Endpoint + "/v3/maintenance/status"
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, url, strings.NewReader("{}"))
 	if err != nil {
 		return err
 	}
@@ -178,7 +173,7 @@ func (s *Etcd) Isolate(ctx context.Context) error {
 	if err := json.NewDecoder(resp.Body).Decode(&status); err != nil {
 		return fmt.Errorf("read etcd's status: %w", err)
 	}
-	s.peers.set(&apart{id: strconv.FormatUint(status.Header.MemberID, 16), port: s.peerPort})
+	s.peers.set(&apart{id: strconv.FormatUint(status.Header.MemberID, 16), port: s.config.PeerPort})
 	return nil
 }
 

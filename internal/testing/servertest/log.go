@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// Log collects what is logged, for tests to read. The zero value is an empty one.
+// Log collects log output for tests to read. The zero value is an empty log.
 type Log struct {
 	mu   sync.Mutex
 	text strings.Builder
@@ -21,14 +21,14 @@ func (l *Log) Write(b []byte) (int, error) {
 	return l.text.Write(b)
 }
 
-// String is all of it so far.
+// String returns everything written so far.
 func (l *Log) String() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.text.String()
 }
 
-// Wait waits until the log holds text, as long as ctx allows.
+// Wait waits until the log contains text. It fails the test if ctx ends first.
 func (l *Log) Wait(ctx context.Context, t testing.TB, text string) {
 	t.Helper()
 	again := time.NewTicker(10 * time.Millisecond)

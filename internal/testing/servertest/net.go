@@ -15,10 +15,11 @@ import (
 
 	"github.com/tanist-ha/tanist/internal/testing/faultproxy"
 	"github.com/tanist-ha/tanist/internal/testing/freeport"
+	"github.com/tanist-ha/tanist/internal/testing/launcher"
 	"github.com/tanist-ha/tanist/internal/testing/testcert"
 )
 
-// FreeAddress is 127.0.0.1:PORT, where nothing listens.
+// FreeAddress returns an address 127.0.0.1:PORT on which nothing listens.
 func FreeAddress(t testing.TB) string {
 	t.Helper()
 	ports, err := freeport.Get(1)
@@ -28,7 +29,7 @@ func FreeAddress(t testing.TB) string {
 	return net.JoinHostPort("127.0.0.1", strconv.Itoa(ports[0]))
 }
 
-// Proxy puts a proxy before the server at address.
+// Proxy puts a fault proxy in front of the server at address.
 func Proxy(t testing.TB, address string) *faultproxy.Proxy {
 	t.Helper()
 	p, err := faultproxy.Listen(address)
@@ -39,13 +40,21 @@ func Proxy(t testing.TB, address string) *faultproxy.Proxy {
 	return p
 }
 
-// TLS makes a server speak TLS to clients and demand client certificates.
+// TLS makes a server use TLS with clients and require client certificates.
 type TLS struct {
-	CA             string         // file of the authority that client certificates must come from
-	Server, Client testcert.Files // Client is what the test itself shows
+	CA             string         // file of the authority that must have signed client certificates
+	Server, Client testcert.Files // Client is the certificate that the test itself presents
 }
 
-// HTTPClient speaks to a server. A nil TLS is none.
+// serverFiles returns nil if t is nil.
+func (t *TLS) serverFiles() *launcher.TLSFiles {
+	if t == nil {
+		return nil
+	}
+	return &launcher.TLSFiles{CA: t.CA, Cert: t.Server.Cert, Key: t.Server.Key}
+}
+
+// HTTPClient returns a client for a server with these settings. If t is nil, it uses plain HTTP.
 func (t *TLS) HTTPClient() (*http.Client, error) {
 	if t == nil {
 		return &http.Client{Transport: &http.Transport{}}, nil
@@ -60,11 +69,11 @@ func (t *TLS) HTTPClient() (*http.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{pair}}}}, nil
+	config := &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{pair}}
+	return &http.Client{Transport: &http.Transport{TLSClientConfig: config}}, nil
 }
 
-// Count reads metrics in Prometheus's text format, and shows each sample of one of them to add: the
-// values of its labels, by name, and its own.
+// Count parses metrics in Prometheus's text format and calls add for each sample of the named metric. add gets a function that looks up a label, and the sample's value.
 func Count(metrics io.Reader, name string, add func(label func(string) string, n int)) error {
 	lines := bufio.NewScanner(metrics)
 	for lines.Scan() {

@@ -2,5 +2,5 @@
 
 package servertest
 
-// awaitStop: elsewhere nobody tells whether a process stands still.
+// awaitStop returns at once: only Linux reports whether a process has stopped.
 func awaitStop(int) error { return nil }

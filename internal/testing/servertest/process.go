@@ -2,6 +2,7 @@ package servertest
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -10,18 +11,51 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/tanist-ha/tanist/internal/testing/launcher"
+	"github.com/tanist-ha/tanist/internal/testing/testtools"
+	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
-// Process is a server. It can be killed and started again with the same command line.
+// Process is a server process. It can be killed and started again with the same command line.
 type Process struct {
-	Program string                         // what errors call it, e.g. "etcd"
-	Args    []string                       // its command line; it works in the folder of LogFile
-	Env     []string                       // added to the environment
-	LogFile string                         // both its outputs are appended here
-	Serves  func(ctx context.Context) bool // asks once; it need not look at whether the process runs
+	Program string   // its name in errors, e.g. "etcd"
+	Args    []string // its command line; it runs in the folder of LogFile
+	Env     []string // added to the environment
+	LogFile string   // stdout and stderr are appended here
+
+	// Serves checks once whether the server is ready. It need not check that the process runs.
+	Serves func(ctx context.Context) bool
 
 	cmd   *exec.Cmd
 	ended chan struct{}
+}
+
+func newProcess(program string, s launcher.Server) Process {
+	return Process{
+		Program: program,
+		Args:    s.Args,
+		LogFile: s.LogFile,
+		Serves:  func(ctx context.Context) bool { return s.CheckReady(ctx) == nil },
+	}
+}
+
+// EndIfMissing ends the test if err says that a server's program is missing. The test is skipped, or fails if CI is set.
+func EndIfMissing(t testing.TB, err error) {
+	t.Helper()
+	var missing *testtools.MissingError
+	if errors.As(err, &missing) {
+		pgtest.Missing(t, err.Error())
+	}
+}
+
+// endUnlessPrepared is EndIfMissing, and fails the test on any other error.
+func endUnlessPrepared(t testing.TB, err error) {
+	t.Helper()
+	EndIfMissing(t, err)
+	if err != nil {
+		t.Fatal(err)
+	}
 }
 
 // Server is a pointer to a struct that embeds a Process.
@@ -29,11 +63,10 @@ type Server interface{ process() *Process }
 
 func (p *Process) process() *Process { return p }
 
-// patience is generous: it only ends tests that would hang.
+// startTimeout is generous: it only ends tests that would hang.
 const patience = 3 * time.Minute
 
-// Start runs servers for t and returns when all serve. The end of the test ends them, and shows the
-// ends of their logs if it has failed.
+// Start runs servers for t and returns when all are ready. They are killed when the test ends. If the test failed, the end of each log is shown.
 func Start[S Server](t testing.TB, servers []S) {
 	t.Helper()
 	for _, s := range servers {
@@ -58,7 +91,7 @@ func Slow(t testing.TB) {
 	}
 }
 
-// Run starts servers and returns when all serve. The caller kills each, also after an error.
+// Run starts servers and returns when all are ready. The caller kills each, even after an error.
 func Run[S Server](servers []S) error {
 	for _, s := range servers {
 		if err := s.process().Start(); err != nil {
@@ -75,9 +108,7 @@ func Run[S Server](servers []S) error {
 	return nil
 }
 
-// Start starts the process, for the first time or after a Kill, without waiting until it serves. It
-// dies with the thread that started it, so that thread is kept: nothing outlives the test's
-// process.
+// Start starts the process, for the first time or after Kill, and does not wait until it is ready. Pdeathsig ensures that it does not outlive the test binary. That signal is sent when the starting thread exits, so the thread is kept locked.
 func (p *Process) Start() error {
 	log, err := os.OpenFile(p.LogFile, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
@@ -105,7 +136,7 @@ func (p *Process) Start() error {
 	return nil
 }
 
-// WaitReady asks until the process serves. It fails when the process ends.
+// WaitReady polls until the server is ready. It fails if the process exits.
 func (p *Process) WaitReady(ctx context.Context) error {
 	again := time.NewTicker(30 * time.Millisecond)
 	defer again.Stop()
@@ -142,8 +173,7 @@ func (p *Process) Kill() {
 // Ended is closed when the process has ended.
 func (p *Process) Ended() <-chan struct{} { return p.ended }
 
-// Pause freezes the process, and returns when it stands still: its connections stay open and nobody
-// answers.
+// Pause freezes the process and returns when it has stopped. Its connections stay open, but it does not reply.
 func (p *Process) Pause() error {
 	if err := p.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
 		return err
@@ -151,7 +181,7 @@ func (p *Process) Pause() error {
 	return awaitStop(p.cmd.Process.Pid)
 }
 
-// Resume lets a frozen process go on.
+// Resume continues a frozen process.
 func (p *Process) Resume() error { return p.cmd.Process.Signal(syscall.SIGCONT) }
 
 func (p *Process) showLog(t testing.TB) {

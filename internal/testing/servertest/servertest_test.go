@@ -9,11 +9,15 @@ import (
 	"time"
 )
 
-// sleeper is a server of a kind: a shell that says that it serves, and sleeps.
+// sleeper is a fake server: a shell that prints that it is serving, and sleeps.
 type sleeper struct{ Process }
 
 func newSleeper(t *testing.T, script string) *sleeper {
-	s := &sleeper{Process{Program: "sleeper", Args: []string{"/bin/sh", "-c", script}, LogFile: filepath.Join(t.TempDir(), "log")}}
+	s := &sleeper{Process{
+		Program: "sleeper",
+		Args:    []string{"/bin/sh", "-c", script},
+		LogFile: filepath.Join(t.TempDir(), "log"),
+	}}
 	s.Serves = func(context.Context) bool {
 		raw, _ := os.ReadFile(s.LogFile)
 		return strings.Contains(string(raw), "serving")
@@ -70,13 +74,14 @@ asked_more{method="GET",path="/"} 5
 asked{method="PUT",path="/"} 1e+01
 `
 	counts := map[string]int{}
-	if err := Count(strings.NewReader(text), "asked", func(label func(string) string, n int) { counts[label("method")+" "+label("path")] += n }); err != nil {
+	add := func(label func(string) string, n int) { counts[label("method")+" "+label("path")] += n }
+	if err := Count(strings.NewReader(text), "asked", add); err != nil {
 		t.Fatal(err)
 	}
 	if len(counts) != 2 || counts["GET /"] != 3 || counts["PUT /"] != 10 {
 		t.Error(counts)
 	}
 	if err := Count(strings.NewReader("asked{} many\n"), "asked", func(func(string) string, int) {}); err == nil {
-		t.Error("many is no number")
+		t.Error("a value that is not a number was accepted")
 	}
 }

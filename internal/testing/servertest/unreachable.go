@@ -8,9 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Unreachable is 127.0.0.1:PORT, where connections neither come about nor are refused, as behind a
-// firewall that drops packets: the kernel drops what arrives for a socket whose queue of
-// connections is full.
+// Unreachable returns an address 127.0.0.1:PORT at which connections are neither accepted nor refused, as behind a firewall that drops packets. It relies on the kernel dropping packets for a socket whose accept queue is full.
 func Unreachable(t testing.TB) string {
 	t.Helper()
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM, 0)
@@ -30,7 +28,7 @@ func Unreachable(t testing.TB) string {
 		t.Fatal(err)
 	}
 	address := net.JoinHostPort("127.0.0.1", strconv.Itoa(bound.(*unix.SockaddrInet4).Port))
-	first, err := net.Dial("tcp", address) // a queue of 0 takes one
+	first, err := net.Dial("tcp", address) // a backlog of 0 holds one connection
 	if err != nil {
 		t.Fatal(err)
 	}

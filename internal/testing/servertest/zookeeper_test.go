@@ -25,12 +25,12 @@ func TestEnsemble(t *testing.T) {
 	}
 	old := leader()
 	if old == nil {
-		t.Fatal("nobody leads")
+		t.Fatal("no leader")
 	}
 	old.Kill()
 	for leader() == nil {
 		if ctx.Err() != nil {
-			t.Fatal("nobody leads after the leader's death")
+			t.Fatal("no leader after the old one was killed")
 		}
 	}
 	if err := old.Restart(ctx); err != nil {

@@ -10,14 +10,12 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+
+	"github.com/tanist-ha/tanist/internal/testing/testtools"
 )
 
-// MissingError says that a program of somebody else is not installed.
-type MissingError struct{ Program, Hint string }
-
-func (e *MissingError) Error() string {
-	return fmt.Sprintf("%s is not installed (hint: %s)", e.Program, e.Hint)
-}
+// MissingError reports that a third-party program is not installed.
+type MissingError = testtools.MissingError
 
 // Programs is a folder with the programs under test, readable by everyone.
 type Programs struct {
@@ -125,7 +123,7 @@ func FindPostgres() (string, error) {
 		}
 	}
 	if newest == "" {
-		return "", &MissingError{"PostgreSQL", "install postgresql"}
+		return "", &MissingError{Program: "PostgreSQL", Hint: "install postgresql"}
 	}
 	return newest, nil
 }

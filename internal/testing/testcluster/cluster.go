@@ -286,26 +286,6 @@ func (c *Cluster) Run(ctx context.Context, args ...string) (output string, code 
 	return run(ctx, o)
 }
 
-func run(ctx context.Context, o order) (output string, code int, err error) {
-	cmd := exec.CommandContext(ctx, o.args[0], o.args[1:]...)
-	cmd.Env, cmd.Dir = o.env, o.dir
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Credential: o.cred}
-	cmd.WaitDelay = 5 * time.Second
-	var out lockedBuffer
-	cmd.Stdout, cmd.Stderr = &out, &out
-	if err := o.launch(cmd); err != nil {
-		return "", -1, err
-	}
-	err = cmd.Wait()
-	if cmd.ProcessState == nil {
-		return out.String(), -1, err
-	}
-	if _, exited := err.(*exec.ExitError); exited {
-		err = nil
-	}
-	return out.String(), cmd.ProcessState.ExitCode(), err
-}
-
 // Ctl runs tanistctl with the first node's configuration.
 func (c *Cluster) Ctl(ctx context.Context, args ...string) (output string, code int, err error) {
 	return c.Run(ctx, append([]string{c.Programs.Tanistctl(), "-c", c.Nodes[0].ConfigFile}, args...)...)

@@ -8,104 +8,54 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
-	"github.com/tanist-ha/tanist/internal/testing/testtools"
+	"github.com/tanist-ha/tanist/internal/testing/launcher"
 )
 
-// Consul is a real Consul datacenter of server agents. A configuration names one agent, so that
-// each node speaks to one server, as it would to the agent of its own host.
+// Consul is a real Consul datacenter of server agents. A configuration names one agent, so each node uses one server, as it would use the agent on its own host.
 type Consul struct {
 	ensemble
 	http *http.Client
-	rpc  []string // what a server is to the others, host:port
+	raftAddresses  []string // host:port by which the servers know each other
 }
 
-// newConsul prepares the servers; nothing runs yet.
+// newConsul configures the servers and does not start them.
 func (c *Cluster) newConsul() (*Consul, error) {
-	program, err := testtools.Install("consul", c.Programs.Dir)
-	if err != nil {
-		return nil, asMissing(err)
-	}
-	n := c.Servers
-	ports, err := freePorts(c.base.ns, c.Address, 3*n)
+	s := &Consul{http: &http.Client{Transport: &http.Transport{DialContext: c.Dial, DisableCompression: true}}}
+	agents, err := launcher.PrepareConsul(c.storeHost(), launcher.ConsulOptions{
+		Servers: c.Servers,
+		Config: map[string]any{"connect": map[string]any{"enabled": false}},
+		Client: s.http,
+	})
 	if err != nil {
 		return nil, err
 	}
-	s := &Consul{http: &http.Client{Transport: &http.Transport{DialContext: c.Dial, DisableCompression: true}}}
-	var join []string
-	for i := range n {
-		s.rpc = append(s.rpc, address(c.Address, ports[3*i+1]))
-		join = append(join, address(c.Address, ports[3*i+2]))
-	}
-	for i := range n {
-		name := "consul-" + strconv.Itoa(i)
-		one := &server{address: address(c.Address, ports[3*i]), start: c.base, dataDir: filepath.Join(c.Dir, name)}
-		off := -1
-		config, err := c.WriteFile(name+".json", toJSON(map[string]any{
-			"server": true, "bootstrap_expect": n, "node_name": name, "datacenter": "dc1", "data_dir": one.dataDir,
-			"bind_addr": c.Address, "client_addr": c.Address, "retry_join": join, "retry_interval": "1s", "log_level": "warn",
-			"ports": map[string]any{"http": ports[3*i], "server": ports[3*i+1], "serf_lan": ports[3*i+2],
-				"serf_wan": off, "dns": off, "grpc": off, "grpc_tls": off},
-			"performance": map[string]any{"raft_multiplier": 1}, "connect": map[string]any{"enabled": false},
-			"disable_update_check": true, "leave_on_terminate": false, "skip_leave_on_interrupt": true,
-			"telemetry": map[string]any{"prometheus_retention_time": "24h", "disable_hostname": true},
-		}))
-		if err != nil {
-			return nil, err
-		}
-		one.start.logFile = filepath.Join(c.Dir, name+".log")
-		one.start.args = []string{program, "agent", "-config-file", config}
-		s.servers = append(s.servers, one)
+	for _, a := range agents {
+		s.add(a.Server, c.base)
+		s.raftAddresses = append(s.raftAddresses, a.RaftAddress)
 	}
 	return s, nil
 }
 
-// asMissing says in this package's words that a program was not built.
-func asMissing(err error) error {
-	var missing *testtools.MissingError
-	if errors.As(err, &missing) {
-		return &MissingError{missing.Program, missing.Hint}
-	}
-	return err
-}
-
-// Section implements Store. A configuration takes one address: the first.
+// Section implements Store. A configuration takes only one address, so it gets the first.
 func (s *Consul) Section(_ *Node, addresses []string) (string, map[string]any) {
 	return "consul", map[string]any{"host": addresses[0]}
 }
 
-// Start implements Store.
-func (s *Consul) Start(ctx context.Context) error {
-	if err := s.launch(); err != nil {
-		return err
-	}
-	return poll(ctx, 50*time.Millisecond, "Consul", func() (bool, string) {
-		if why := s.ended(); why != "" {
-			return false, why
-		}
-		for _, one := range s.servers { // each of them, not any
-			if _, err := s.get(ctx, one.address, "/v1/kv/health?consistent"); err != nil && !absent(err) {
-				return false, err.Error()
-			}
-		}
-		return true, ""
-	})
-}
-
 // Leader implements Store.
 func (s *Consul) Leader(ctx context.Context) (int, error) {
-	raw, err := first(ctx, s.Addresses(), func(ctx context.Context, a string) ([]byte, error) { return s.get(ctx, a, "/v1/status/leader") })
+	raw, err := first(ctx, s.Addresses(), func(ctx context.Context, address string) ([]byte, error) {
+		return s.get(ctx, address, "/v1/status/leader")
+	})
 	if err != nil {
 		return 0, err
 	}
-	i := slices.Index(s.rpc, strings.Trim(string(raw), "\"\n"))
+	i := slices.Index(s.raftAddresses, strings.Trim(string(raw), "\"\n"))
 	if i < 0 {
-		return 0, fmt.Errorf("the leader of Consul is %s, none of %v", raw, s.rpc)
+		return 0, fmt.Errorf("the leader of Consul is %s, none of %v", raw, s.raftAddresses)
 	}
 	return i, nil
 }
@@ -157,16 +107,16 @@ func (s *Consul) EndSession(ctx context.Context, session string) error {
 	return err
 }
 
-// Traffic implements Store. Consul counts requests of its HTTP API by path and method, and no
-// bytes.
+// Traffic implements Store. Consul counts HTTP requests by path and method, but not bytes.
 func (s *Consul) Traffic(ctx context.Context, i int) (Traffic, error) {
 	t := Traffic{ByMethod: map[string]float64{}, NoBytes: true}
-	raw, err := s.get(ctx, s.servers[i].address, "/v1/agent/metrics?format=prometheus")
+	raw, err := s.get(ctx, s.servers[i].Address, "/v1/agent/metrics?format=prometheus")
 	if err != nil {
 		return t, err
 	}
 	err = metrics(raw, func(name string, value float64) {
-		if !strings.HasPrefix(name, "consul_api_http_count{") || strings.HasPrefix(label(name, "path"), "v1_agent_metrics") {
+		isMetricsRequest := strings.HasPrefix(label(name, "path"), "v1_agent_metrics")
+		if !strings.HasPrefix(name, "consul_api_http_count{") || isMetricsRequest {
 			return
 		}
 		t.Requests += value
@@ -175,8 +125,7 @@ func (s *Consul) Traffic(ctx context.Context, i int) (Traffic, error) {
 	return t, err
 }
 
-// ask sends one request to the first server that answers. A key that is not there is an answer:
-// nil.
+// request sends one request to the first server that responds. For a missing key it returns nil and no error.
 func (s *Consul) ask(ctx context.Context, method, path, body string) ([]byte, error) {
 	return first(ctx, s.Addresses(), func(ctx context.Context, a string) ([]byte, error) {
 		req, err := http.NewRequestWithContext(ctx, method, "http://"+a+path, strings.NewReader(body))

@@ -14,15 +14,27 @@ import (
 	"time"
 )
 
-// gateway speaks the JSON gateway of etcd members, so that the harness needs no etcd client of its
-// own.
+// etcdGateway uses the JSON gateway of etcd members, so that the harness needs no etcd client.
 type gateway struct {
 	scheme    string
 	http      *http.Client
 	addresses []string
 }
 
-// at is the gateway of one member.
+// newEtcdGateway returns a gateway without addresses. files is nil for plain HTTP.
+func newGateway(files *TLSFiles, dial dialer) (gateway, error) {
+	transport := &http.Transport{DialContext: dial, DisableCompression: true}
+	g := gateway{scheme: "http", http: &http.Client{Transport: transport}}
+	if files == nil {
+		return g, nil
+	}
+	var err error
+	g.scheme = "https"
+	transport.TLSClientConfig, err = files.Client()
+	return g, err
+}
+
+// forMember returns a gateway that uses only the member at address.
 func (g gateway) at(address string) gateway {
 	g.addresses = []string{address}
 	return g

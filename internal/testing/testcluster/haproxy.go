@@ -36,7 +36,7 @@ var (
 // each listener becomes node i. keep selects the listeners to keep; nil keeps all.
 func (c *Cluster) StartHAProxy(ctx context.Context, config string, keep func(listener string) bool) (*HAProxy, error) {
 	if _, err := exec.LookPath("haproxy"); err != nil {
-		return nil, &MissingError{"haproxy", "install haproxy"}
+		return nil, &MissingError{Program: "haproxy", Hint: "install haproxy"}
 	}
 	h := &HAProxy{Ports: map[string]int{}, c: c}
 	text, err := h.adapt(config, keep)

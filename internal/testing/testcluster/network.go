@@ -39,7 +39,9 @@ const (
 	hubMAC         = "02:00:00:00:00:fe"
 )
 
-// namespace is a network namespace that lives while its file is open or a process is in it.
+type dialer func(ctx context.Context, network, address string) (net.Conn, error)
+
+// namespace is a network namespace. It exists while its file is open or a process is in it.
 type namespace struct{ file *os.File }
 
 // newNamespace makes a namespace whose loopback interface is up.
@@ -63,6 +65,12 @@ func newNamespace() (*namespace, error) {
 		return nil, r.err
 	}
 	return r.ns, r.ns.ip("link set lo up")
+}
+
+func (n *namespace) close() {
+	if n != nil {
+		_ = n.file.Close()
+	}
 }
 
 // do runs f on a thread that is in the namespace: what f starts and the sockets it makes stay

@@ -13,7 +13,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -352,30 +351,6 @@ func (n *Node) WaitLog(ctx context.Context, text string) error {
 		log := n.Log()
 		return bytes.Contains([]byte(log), []byte(text)), tail(log, 500)
 	})
-}
-
-func (n *namespace) close() {
-	if n != nil {
-		_ = n.file.Close()
-	}
-}
-
-// lockedBuffer collects two outputs.
-type lockedBuffer struct {
-	mu  sync.Mutex
-	buf bytes.Buffer
-}
-
-func (b *lockedBuffer) Write(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.buf.Write(p)
-}
-
-func (b *lockedBuffer) String() string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.buf.String()
 }
 
 // Beside lists what the agent keeps beside it: processes of this host that are neither the agent

@@ -3,12 +3,14 @@
 package testcluster
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"os"
 	"os/exec"
 	"os/user"
 	"strconv"
+	"sync"
 	"syscall"
 	"time"
 
@@ -155,10 +157,58 @@ func Await(ctx context.Context, what string, check func(context.Context) error) 
 	})
 }
 
-// tail keeps the end of a text.
+// readTail returns the end of a file, or the error's text if it cannot be read.
+func readTail(file string) string {
+	raw, err := os.ReadFile(file)
+	if err != nil {
+		return err.Error()
+	}
+	return tail(string(raw), 2000)
+}
+
+// tail returns the last max bytes of text.
 func tail(text string, max int) string {
 	if len(text) <= max {
 		return text
 	}
 	return "…" + text[len(text)-max:]
+}
+
+// runToExit runs a program to its end. See Cluster.Run for the results.
+func run(ctx context.Context, o order) (output string, code int, err error) {
+	cmd := exec.CommandContext(ctx, o.args[0], o.args[1:]...)
+	cmd.Env, cmd.Dir = o.env, o.dir
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Credential: o.cred}
+	cmd.WaitDelay = 5 * time.Second
+	var out lockedBuffer
+	cmd.Stdout, cmd.Stderr = &out, &out
+	if err := o.launch(cmd); err != nil {
+		return "", -1, err
+	}
+	err = cmd.Wait()
+	if cmd.ProcessState == nil {
+		return out.String(), -1, err
+	}
+	if _, exited := err.(*exec.ExitError); exited {
+		err = nil
+	}
+	return out.String(), cmd.ProcessState.ExitCode(), err
+}
+
+// lockedBuffer collects stdout and stderr of a process.
+type lockedBuffer struct {
+	mu  sync.Mutex
+	buf bytes.Buffer
+}
+
+func (b *lockedBuffer) Write(p []byte) (int, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.buf.Write(p)
+}
+
+func (b *lockedBuffer) String() string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.buf.String()
 }

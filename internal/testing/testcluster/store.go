@@ -5,10 +5,11 @@ package testcluster
 import (
 	"context"
 	"fmt"
-	"os"
 	"strings"
-	"syscall"
 	"time"
+
+	"github.com/tanist-ha/tanist/internal/testing/launcher"
+	"github.com/tanist-ha/tanist/internal/testing/testtools"
 )
 
 // Kind is a kind of store, by the name that operators give it.
@@ -119,117 +120,37 @@ func (c *Cluster) StoreHosts(n *Node) []string {
 	return mine
 }
 
-// OneEach is a ServersOf that gives each node a server of its own: the servers' counters then tell
-// what each agent asks for.
+// OneEach is a ServersOf that gives each node its own server. Each server's counters then show the requests of one agent.
 func OneEach(node int) []int { return []int{node} }
 
-// ensemble is the servers of a store that the harness runs.
-type ensemble struct{ servers []*server }
-
-type server struct {
-	address string // host:port for clients
-	dataDir string
-	start   order
-	proc    *process
+// storeHost describes where the store's servers run: next to the harness, as the cluster's user.
+func (c *Cluster) storeHost() launcher.Host {
+	return launcher.Host{
+		Dir: c.Dir,
+		IP: c.Address,
+		FreePorts: func(n int) ([]int, error) { return freePorts(c.hub, c.Address, n) },
+		Dial: c.Dial,
+		Chown: c.own,
+		FindTool: func(name string) (string, error) { return testtools.Install(name, c.Programs.Dir) },
+	}
 }
 
-func (e *ensemble) Servers() int { return len(e.servers) }
+// storeRequestTimeout limits a request to one server, which may be dead or frozen.
+const storeRequestTimeout = 2 * time.Second
 
-func (e *ensemble) Addresses() []string {
-	var all []string
-	for _, s := range e.servers {
-		all = append(all, s.address)
-	}
-	return all
-}
-
-// chosen are the servers that are meant: those named, or all.
-func (e *ensemble) chosen(which []int) []*server {
-	if len(which) == 0 {
-		return e.servers
-	}
-	var some []*server
-	for _, i := range which {
-		some = append(some, e.servers[i])
-	}
-	return some
-}
-
-// launch starts what does not run.
-func (e *ensemble) launch() error {
-	for _, s := range e.servers {
-		if s.proc.running() {
-			continue
-		}
-		var err error
-		if s.proc, err = start(s.start); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// ended tells of a server that should run and does not; "": all run.
-func (e *ensemble) ended() string {
-	for _, s := range e.servers {
-		if !s.proc.running() {
-			return "a server has ended: " + readTail(s.start.logFile)
-		}
-	}
-	return ""
-}
-
-func (e *ensemble) Kill(ctx context.Context, which ...int) error {
-	for _, s := range e.chosen(which) {
-		if err := s.proc.end(ctx, syscall.SIGKILL); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (e *ensemble) Freeze(which ...int) error {
-	for _, s := range e.chosen(which) {
-		if err := s.proc.freeze(); err != nil {
-			return fmt.Errorf("freeze the store at %s: %w", s.address, err)
-		}
-	}
-	return nil
-}
-
-func (e *ensemble) Thaw(which ...int) error {
-	for _, s := range e.chosen(which) {
-		if err := s.proc.signal(syscall.SIGCONT); err != nil {
-			return fmt.Errorf("thaw the store at %s: %w", s.address, err)
-		}
-	}
-	return nil
-}
-
-func (e *ensemble) Wipe(which ...int) error {
-	for _, s := range e.chosen(which) {
-		if s.proc.running() {
-			return fmt.Errorf("wipe the store at %s: it runs", s.address)
-		}
-		if err := os.RemoveAll(s.dataDir); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// first asks the servers one after the other until one answers: some may be dead, or frozen. Each
-// has 2 s, less if ctx ends before.
-func first[T any](ctx context.Context, addresses []string, ask func(ctx context.Context, address string) (T, error)) (answer T, err error) {
+// tryEachServer sends a request to one server after the other, until one responds.
+func first[T any](
+	ctx context.Context, addresses []string, request func(ctx context.Context, address string) (T, error),
+) (response T, err error) {
 	var errs []string
 	for _, a := range addresses {
-		one, cancel := context.WithTimeout(ctx, 2*time.Second)
-		answer, err = ask(one, a)
+		attempt, cancel := context.WithTimeout(ctx, storeRequestTimeout)
+		response, err = request(attempt, a)
 		cancel()
 		if err == nil {
-			return answer, nil
+			return response, nil
 		}
 		errs = append(errs, a+": "+err.Error())
 	}
-	return answer, fmt.Errorf("no server of the store answers: %s", strings.Join(errs, "; "))
+	return response, fmt.Errorf("no server of the store answers: %s", strings.Join(errs, "; "))
 }

@@ -18,7 +18,23 @@ import (
 	"time"
 )
 
-// Authority is a certificate authority of one test.
+// TLSFiles are the files of one party: its certificate and key, and the authority it trusts.
+type TLSFiles struct{ CA, Cert, Key string }
+
+// Client returns the configuration of a client that presents this certificate.
+func (f *TLSFiles) Client() (*tls.Config, error) {
+	pool, err := readPool(f.CA)
+	if err != nil {
+		return nil, err
+	}
+	pair, err := tls.LoadX509KeyPair(f.Cert, f.Key)
+	if err != nil {
+		return nil, err
+	}
+	return &tls.Config{RootCAs: pool, Certificates: []tls.Certificate{pair}, MinVersion: tls.VersionTLS12}, nil
+}
+
+// Authority is the certificate authority of one test.
 type Authority struct {
 	dir  string
 	cert *x509.Certificate

@@ -1,13 +1,9 @@
-// Package testtools finds the servers of other projects that tests run, and that no distribution
-// packages in the version that is wanted. Each has a Go module of its own in internal/tools, named
-// as the program is called here, with one tool line:
+// Package testtools finds third-party servers that tests run and that no distribution packages in the required version. Each has its own Go module in internal/tools, with one tool line. The module's folder gives the program its name:
 //
 //	internal/tools/consul   a Consul server
 //	internal/tools/etcd36   an etcd server of version 3.6; Debian has 3.4, and dcs/embedetcd is 3.7
 //
-// "make tools" builds them into bin/tools of the checkout, which takes minutes the first time;
-// tests never build them. "make test" does both at the same time, and says so in the environment
-// variable TESTTOOLS: then a test waits for its program.
+// "make tools" builds them into bin/tools of the checkout, which takes minutes the first time. Tests never build them. "make test" builds and tests at the same time, and sets the environment variable TESTTOOLS so that a test waits for its program.
 package testtools
 
 import (
@@ -21,11 +17,11 @@ import (
 	"time"
 )
 
-// MissingError says that a program was not built.
+// MissingError reports that a third-party program is not built or not installed.
 type MissingError struct{ Program, Hint string }
 
 func (e *MissingError) Error() string {
-	return fmt.Sprintf("%s is not built (hint: %s)", e.Program, e.Hint)
+	return fmt.Sprintf("%s is not installed (hint: %s)", e.Program, e.Hint)
 }
 
 // Path returns the program that "make tools" built from internal/tools/name, or a MissingError. It
@@ -45,7 +41,7 @@ func Path(name string) (string, error) {
 	return path, nil
 }
 
-// await waits until path exists, if "make test" is about to make it, or has failed to.
+// awaitBuild checks that path exists. While "make test" is building the programs, it waits until path appears or its build fails.
 func await(path string) error {
 	for {
 		_, err := os.Stat(path)
@@ -59,8 +55,7 @@ func await(path string) error {
 	}
 }
 
-// Install puts the program into dir, for users who may not look into the checkout, and returns its
-// path there. It costs no space where a link is possible.
+// Install puts the program into dir, for users who cannot read the checkout, and returns its path there. It makes a hard link if possible, and otherwise a copy.
 func Install(name, dir string) (string, error) {
 	source, err := Path(name)
 	if err != nil {

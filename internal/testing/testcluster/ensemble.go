@@ -1,0 +1,114 @@
+//go:build linux
+
+package testcluster
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"syscall"
+	"time"
+
+	"github.com/tanist-ha/tanist/internal/testing/launcher"
+)
+
+// ensemble runs the server processes of a store. It implements the methods of Store that are the same for etcd, Consul and ZooKeeper.
+type ensemble struct{ servers []*storeServer }
+
+type storeServer struct {
+	launcher.Server
+	spec order
+	proc *process // nil until the first start
+}
+
+// add adds a server that runs with the user, network and environment of base.
+func (e *ensemble) add(s launcher.Server, base order) {
+	base.args, base.logFile = s.Args, s.LogFile
+	e.servers = append(e.servers, &storeServer{Server: s, spec: base})
+}
+
+func (e *ensemble) Servers() int { return len(e.servers) }
+
+func (e *ensemble) Addresses() []string {
+	var all []string
+	for _, s := range e.servers {
+		all = append(all, s.Address)
+	}
+	return all
+}
+
+// selected returns the servers with these indexes, or all if none is given.
+func (e *ensemble) selected(which []int) []*storeServer {
+	if len(which) == 0 {
+		return e.servers
+	}
+	var some []*storeServer
+	for _, i := range which {
+		some = append(some, e.servers[i])
+	}
+	return some
+}
+
+func (e *ensemble) Start(ctx context.Context) error {
+	for _, s := range e.servers {
+		if s.proc.running() {
+			continue
+		}
+		var err error
+		if s.proc, err = start(s.spec); err != nil {
+			return err
+		}
+	}
+	return poll(ctx, 20*time.Millisecond, "the store", func() (bool, string) {
+		for _, s := range e.servers {
+			if !s.proc.running() {
+				return false, "a server has ended: " + readTail(s.LogFile)
+			}
+		}
+		for _, s := range e.servers {
+			if err := s.CheckReady(ctx); err != nil {
+				return false, s.Address + ": " + err.Error()
+			}
+		}
+		return true, ""
+	})
+}
+
+func (e *ensemble) Kill(ctx context.Context, which ...int) error {
+	for _, s := range e.selected(which) {
+		if err := s.proc.end(ctx, syscall.SIGKILL); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (e *ensemble) Freeze(which ...int) error {
+	for _, s := range e.selected(which) {
+		if err := s.proc.freeze(); err != nil {
+			return fmt.Errorf("freeze the store at %s: %w", s.Address, err)
+		}
+	}
+	return nil
+}
+
+func (e *ensemble) Thaw(which ...int) error {
+	for _, s := range e.selected(which) {
+		if err := s.proc.signal(syscall.SIGCONT); err != nil {
+			return fmt.Errorf("thaw the store at %s: %w", s.Address, err)
+		}
+	}
+	return nil
+}
+
+func (e *ensemble) Wipe(which ...int) error {
+	for _, s := range e.selected(which) {
+		if s.proc.running() {
+			return fmt.Errorf("wipe the store at %s: it runs", s.Address)
+		}
+		if err := os.RemoveAll(s.DataDir); err != nil {
+			return err
+		}
+	}
+	return nil
+}
