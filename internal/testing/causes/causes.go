@@ -1,5 +1,5 @@
-// Package causes has the table of faults with the causes that tanistctl must name for them, and
-// compares.
+// Package causes holds the table of faults and the cause that tanistctl must report for each, and
+// checks tanistctl's output against it.
 package causes
 
 import (
@@ -18,8 +18,8 @@ var table string
 type Fault struct {
 	Name    string
 	Happens string
-	Events  string // a part of the last cause that events tells; "": not asked
-	Explain string // a part of what explain says of the member that is hit; "": not asked
+	Events  string // expected in the last line of "events"; empty if not checked
+	Explain string // expected in "explain" for the affected member; empty if not checked
 }
 
 // Faults reads the table.
@@ -47,50 +47,50 @@ func Find(name string) (Fault, error) {
 	return Fault{}, fmt.Errorf("the table has no fault %q", name)
 }
 
-// Ask runs tanistctl where a survivor is, and returns what it prints.
-type Ask func(ctx context.Context, args ...string) (string, error)
+// Runner runs tanistctl on a surviving member, and returns its output.
+type Runner func(ctx context.Context, args ...string) (string, error)
 
-// Told is what was answered.
+// Told holds the lines of tanistctl's output that Check compared.
 type Told struct{ Events, Explain string }
 
-// Check asks until the answers have what the table says, or ctx ends. hit is the member that the
-// fault has hit, leader who leads now.
-func (f Fault) Check(ctx context.Context, ask Ask, hit, leader string) (Told, error) {
+// Check polls until the output contains what the table expects, or ctx ends. hit is the member that
+// the fault affected, and leader is the current leader.
+func (f Fault) Check(ctx context.Context, run Runner, hit, leader string) (Told, error) {
 	names := strings.NewReplacer("HIT", hit, "LEADER", leader)
-	var told Told
+	var output Told
 	for {
-		var wrong []error
+		var errs []error
 		if f.Events != "" {
-			out, err := ask(ctx, "events", "-f", "tsv")
+			out, err := run(ctx, "events", "-f", "tsv")
 			if err == nil {
-				told.Events = lastLine(out)
+				output.Events = lastLine(out)
 			}
-			wrong = append(wrong, err, lacks("events", told.Events, names.Replace(f.Events)))
+			errs = append(errs, err, checkContains("events", output.Events, names.Replace(f.Events)))
 		}
 		if f.Explain != "" {
-			out, err := ask(ctx, "explain", hit)
+			out, err := run(ctx, "explain", hit)
 			if err == nil {
-				told.Explain, _, _ = strings.Cut(out, "\n")
+				output.Explain, _, _ = strings.Cut(out, "\n")
 			}
-			wrong = append(wrong, err, lacks("explain", told.Explain, names.Replace(f.Explain)))
+			errs = append(errs, err, checkContains("explain", output.Explain, names.Replace(f.Explain)))
 		}
-		err := errors.Join(wrong...)
+		err := errors.Join(errs...)
 		if err == nil {
-			return told, nil
+			return output, nil
 		}
 		select {
 		case <-ctx.Done():
-			return told, err
-		case <-time.After(250 * time.Millisecond): // the end of a session is no event here
+			return output, err
+		case <-time.After(250 * time.Millisecond): // there is no event for the end of a session here
 		}
 	}
 }
 
-func lacks(command, said, want string) error {
-	if strings.Contains(said, want) {
+func checkContains(command, got, want string) error {
+	if strings.Contains(got, want) {
 		return nil
 	}
-	return fmt.Errorf("%s says %q, which lacks %q", command, said, want)
+	return fmt.Errorf("%s says %q, which lacks %q", command, got, want)
 }
 
 func lastLine(out string) string {

@@ -22,7 +22,7 @@ func TestTable(t *testing.T) {
 
 func TestCheck(t *testing.T) {
 	f := Fault{Events: "HIT is gone", Explain: "LEADER knows"}
-	says := func(events, explain string) Ask {
+	fakeRunner := func(events, explain string) Runner {
 		return func(_ context.Context, args ...string) (string, error) {
 			if args[0] == "events" {
 				return "n9 is gone\n" + events + "\n", nil
@@ -30,12 +30,13 @@ func TestCheck(t *testing.T) {
 			return explain + "\nmore\n", nil
 		}
 	}
-	if told, err := f.Check(t.Context(), says("n1 is gone", "n2 knows"), "n1", "n2"); err != nil || told.Events != "n1 is gone" {
-		t.Errorf("%+v, %v", told, err)
+	output, err := f.Check(t.Context(), fakeRunner("n1 is gone", "n2 knows"), "n1", "n2")
+	if err != nil || output.Events != "n1 is gone" {
+		t.Errorf("%+v, %v", output, err)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 	defer cancel()
-	if _, err := f.Check(ctx, says("n2 is gone", "n2 knows"), "n1", "n2"); err == nil {
+	if _, err := f.Check(ctx, fakeRunner("n2 is gone", "n2 knows"), "n1", "n2"); err == nil {
 		t.Error("a wrong cause was taken for the right one")
 	}
 }

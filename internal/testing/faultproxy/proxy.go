@@ -1,11 +1,11 @@
 // Package faultproxy is a TCP proxy for tests that need a bad network between a client and a
-// server: connections that are refused or cut, answers that are lost after the request went
-// through, hosts that fall silent, and delay.
+// server: refused or cut connections, replies that are lost after the request arrived, hosts that
+// stop responding, and delay.
 //
 //	p, err := faultproxy.Listen("127.0.0.1:2379")
 //	defer p.Close()
 //	client := dial(p.Addr())
-//	p.Set(faultproxy.DropReplies) // requests arrive, answers do not
+//	p.Set(faultproxy.DropReplies) // requests arrive, replies do not
 //	p.Set(faultproxy.Pass)        // healthy again; connections whose bytes were lost are closed
 //
 // It works on bytes and knows no protocol.
@@ -25,35 +25,34 @@ type Mode int
 // The modes of a Proxy.
 const (
 	Pass        Mode = iota // forwards both ways
-	Cut                     // closes what is open and what comes: a process that is gone
-	DropReplies             // forwards what the client sends, swallows what the server answers
-	// connections stay open and new ones are accepted, but no byte passes: a host that fell silent
-	HalfOpen
+	Cut                     // closes open and new connections, like a process that has exited
+	DropReplies             // forwards what the client sends and discards the server's replies
+	HalfOpen                // keeps and accepts connections but forwards nothing, like a hung host
 )
 
 // Proxy forwards connections to one target. Its methods may be called at any time from any
 // goroutine.
 type Proxy struct {
-	target   string
-	listener net.Listener
-	wg       sync.WaitGroup
-	accepted atomic.Int64
-	requests atomic.Int64 // bytes from clients
-	replies  atomic.Int64 // bytes from the server
+	target       string
+	listener     net.Listener
+	wg           sync.WaitGroup
+	accepted     atomic.Int64
+	requestBytes atomic.Int64 // bytes from clients
+	replyBytes   atomic.Int64 // bytes from the server
 
-	mu     sync.Mutex
-	mode   Mode
-	delay  time.Duration
-	watch  func([]byte)
-	links  map[*link]struct{}
-	closed bool
+	mu        sync.Mutex
+	mode      Mode
+	delay     time.Duration
+	onRequest func([]byte)
+	links     map[*link]struct{}
+	closed    bool
 }
 
 // link is one connection through the proxy.
 type link struct {
 	client, server net.Conn
-	deaf           bool // its answers are swallowed, whatever the mode
-	lossy          bool // bytes were swallowed: it cannot be healed, only closed
+	dropsReplies   bool // in every mode
+	hasLostBytes   bool // the connection cannot recover, and Pass closes it
 }
 
 // Listen starts a proxy on a free port of 127.0.0.1 that forwards to target (host:port).
@@ -75,7 +74,9 @@ func (p *Proxy) Addr() string { return p.listener.Addr().String() }
 func (p *Proxy) Accepted() int { return int(p.accepted.Load()) }
 
 // Bytes counts what clients and the server have sent so far, whether it was forwarded or not.
-func (p *Proxy) Bytes() (fromClients, fromServer int64) { return p.requests.Load(), p.replies.Load() }
+func (p *Proxy) Bytes() (fromClients, fromServer int64) {
+	return p.requestBytes.Load(), p.replyBytes.Load()
+}
 
 // Set changes the mode for open and future connections. Going back to Pass closes the connections
 // that lost bytes.
@@ -84,19 +85,19 @@ func (p *Proxy) Set(m Mode) {
 	defer p.mu.Unlock()
 	p.mode = m
 	for l := range p.links {
-		if m == Cut || m == Pass && (l.lossy || l.deaf) {
+		if m == Cut || m == Pass && (l.hasLostBytes || l.dropsReplies) {
 			l.close()
 		}
 	}
 }
 
-// DropRepliesOfOpen swallows the answers on the connections that are open now, until Set(Pass)
-// closes them. New ones are not touched.
+// DropRepliesOfOpen discards the replies on the connections that are open now, until Set(Pass)
+// closes them. New connections are not affected.
 func (p *Proxy) DropRepliesOfOpen() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for l := range p.links {
-		l.deaf = true
+		l.dropsReplies = true
 	}
 }
 
@@ -107,12 +108,12 @@ func (p *Proxy) SetDelay(d time.Duration) {
 	p.delay = d
 }
 
-// Watch calls f with each piece of data that a client has sent, before it is forwarded; the
-// connection waits for f. nil ends that.
+// Watch calls f with each piece of data from a client, before it is forwarded. The connection waits
+// for f. nil removes the callback.
 func (p *Proxy) Watch(f func(request []byte)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.watch = f
+	p.onRequest = f
 }
 
 // Close ends the proxy and all its connections, and waits for its goroutines.
@@ -149,11 +150,11 @@ func (p *Proxy) accept() {
 	}
 }
 
-// serve carries one connection until either side or the proxy ends it.
+// serve forwards one connection until either side or the proxy closes it.
 func (p *Proxy) serve(client net.Conn) {
 	defer p.wg.Done()
 	defer client.Close()
-	if p.current() == Cut {
+	if p.currentMode() == Cut {
 		return
 	}
 	server, err := net.Dial("tcp", p.target)
@@ -169,28 +170,28 @@ func (p *Proxy) serve(client net.Conn) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		p.pump(l, l.client, l.server, true)
+		p.relay(l, l.client, l.server, true)
 		l.close()
 	}()
-	p.pump(l, l.server, l.client, false)
+	p.relay(l, l.server, l.client, false)
 	l.close()
 	<-done
 }
 
-// pump copies from one side to the other as the mode of the moment says.
-func (p *Proxy) pump(l *link, from, to net.Conn, request bool) {
+// relay copies from one side to the other, as the current mode allows.
+func (p *Proxy) relay(l *link, from, to net.Conn, request bool) {
 	buf := make([]byte, 32<<10)
 	for {
 		n, err := from.Read(buf)
 		if request {
-			p.requests.Add(int64(n))
+			p.requestBytes.Add(int64(n))
 		} else {
-			p.replies.Add(int64(n))
+			p.replyBytes.Add(int64(n))
 		}
 		if n > 0 && request {
-			p.show(buf[:n])
+			p.notifyWatcher(buf[:n])
 		}
-		if n > 0 && p.forward(l, request) {
+		if n > 0 && p.admit(l, request) {
 			if _, werr := to.Write(buf[:n]); werr != nil {
 				return
 			}
@@ -201,17 +202,17 @@ func (p *Proxy) pump(l *link, from, to net.Conn, request bool) {
 	}
 }
 
-func (p *Proxy) show(request []byte) {
+func (p *Proxy) notifyWatcher(request []byte) {
 	p.mu.Lock()
-	watch := p.watch
+	watch := p.onRequest
 	p.mu.Unlock()
 	if watch != nil {
 		watch(request)
 	}
 }
 
-// forward reports whether bytes that were just read may pass, after the delay.
-func (p *Proxy) forward(l *link, request bool) bool {
+// admit applies the delay, and then reports whether the bytes just read may be forwarded.
+func (p *Proxy) admit(l *link, request bool) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if d := p.delay; d > 0 {
@@ -219,14 +220,14 @@ func (p *Proxy) forward(l *link, request bool) bool {
 		<-time.After(d)
 		p.mu.Lock()
 	}
-	if p.mode == HalfOpen || (p.mode == DropReplies || l.deaf) && !request {
-		l.lossy = true
+	if p.mode == HalfOpen || (p.mode == DropReplies || l.dropsReplies) && !request {
+		l.hasLostBytes = true
 		return false
 	}
 	return p.mode != Cut
 }
 
-func (p *Proxy) current() Mode {
+func (p *Proxy) currentMode() Mode {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.mode

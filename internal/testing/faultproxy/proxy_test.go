@@ -13,8 +13,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// echo is a server that answers each line with itself, and tells what it got.
-func echo(t *testing.T) (addr string, got <-chan string) {
+// startEchoServer starts a server that echoes each line, and also sends it to got.
+func startEchoServer(t *testing.T) (addr string, got <-chan string) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -58,16 +58,16 @@ func dial(t *testing.T, p *faultproxy.Proxy) *client {
 	return &client{t: t, Conn: c, in: bufio.NewReader(c)}
 }
 
-func (c *client) say(line string) {
+func (c *client) send(line string) {
 	c.t.Helper()
 	if _, err := c.Write([]byte(line + "\n")); err != nil {
 		c.t.Fatal(err)
 	}
 }
 
-// hear returns the next line, "closed", or "silence".
-func (c *client) hear(patience time.Duration) string {
-	_ = c.SetReadDeadline(time.Now().Add(patience))
+// receive returns the next line, "closed", or "silence".
+func (c *client) receive(timeout time.Duration) string {
+	_ = c.SetReadDeadline(time.Now().Add(timeout))
 	line, err := c.in.ReadString('\n')
 	if ne, ok := err.(net.Error); ok && ne.Timeout() {
 		return "silence"
@@ -79,12 +79,12 @@ func (c *client) hear(patience time.Duration) string {
 }
 
 const (
-	long  = 30 * time.Second
-	quick = 50 * time.Millisecond
+	longTimeout  = 30 * time.Second
+	shortTimeout = 50 * time.Millisecond
 )
 
 func TestModes(t *testing.T) {
-	target, got := echo(t)
+	target, got := startEchoServer(t)
 	p, err := faultproxy.Listen(target)
 	if err != nil {
 		t.Fatal(err)
@@ -98,49 +98,49 @@ func TestModes(t *testing.T) {
 	}
 
 	c := dial(t, p)
-	c.say("one")
+	c.send("one")
 	expect("request", <-got, "one")
-	expect("answer", c.hear(long), "one")
+	expect("answer", c.receive(longTimeout), "one")
 
 	p.Set(faultproxy.DropReplies)
-	c.say("two")
+	c.send("two")
 	expect("request", <-got, "two")
-	expect("dropped answer", c.hear(quick), "silence")
+	expect("dropped answer", c.receive(shortTimeout), "silence")
 	p.Set(faultproxy.Pass)
-	expect("healed", c.hear(long), "closed")
+	expect("healed", c.receive(longTimeout), "closed")
 
 	c = dial(t, p)
-	c.say("three")
+	c.send("three")
 	expect("request", <-got, "three")
-	expect("answer", c.hear(long), "three")
+	expect("answer", c.receive(longTimeout), "three")
 	p.Set(faultproxy.HalfOpen)
-	c.say("four")
-	expect("half open", c.hear(quick), "silence")
+	c.send("four")
+	expect("half open", c.receive(shortTimeout), "silence")
 	p.Set(faultproxy.Cut)
-	expect("cut", c.hear(long), "closed")
-	expect("refused", dial(t, p).hear(long), "closed")
+	expect("cut", c.receive(longTimeout), "closed")
+	expect("refused", dial(t, p).receive(longTimeout), "closed")
 	p.Set(faultproxy.Pass)
 
 	c = dial(t, p)
-	c.say("five")
+	c.send("five")
 	expect("request", <-got, "five")
-	expect("answer", c.hear(long), "five")
+	expect("answer", c.receive(longTimeout), "five")
 	p.DropRepliesOfOpen()
-	c.say("six")
+	c.send("six")
 	expect("request", <-got, "six")
-	expect("deaf", c.hear(quick), "silence")
+	expect("reply dropped on an open connection", c.receive(shortTimeout), "silence")
 	fresh := dial(t, p)
-	p.SetDelay(quick)
-	fresh.say("seven")
-	expect("answer on a new connection", fresh.hear(long), "seven")
+	p.SetDelay(shortTimeout)
+	fresh.send("seven")
+	expect("answer on a new connection", fresh.receive(longTimeout), "seven")
 	p.SetDelay(0)
 	seen, held := make(chan string), make(chan struct{})
 	p.Watch(func(b []byte) { seen <- string(b); <-held })
-	fresh.say("eight")
+	fresh.send("eight")
 	expect("watched", <-seen, "eight\n")
-	expect("held back", fresh.hear(quick), "silence")
+	expect("held back", fresh.receive(shortTimeout), "silence")
 	close(held)
-	expect("let go", fresh.hear(long), "eight")
+	expect("let go", fresh.receive(longTimeout), "eight")
 	p.Watch(nil)
 	if n := p.Accepted(); n != 5 {
 		t.Fatalf("accepted %d connections, want 5", n)

@@ -1,15 +1,14 @@
 // Package freeport finds ports for servers that are started a moment later, as tests and
 // demonstrations do.
 //
-// A port that the kernel names ("127.0.0.1:0") was free then, and is one of those that it gives to
-// outgoing connections as well: until the server binds it, any process may have it. The ports of
-// this package are below that range (ip_local_port_range begins at 32768 on Linux), and each
-// process takes them from blocks that no other process of this package has: it listens on the first
-// port of a block for as long as it lives.
+// A port that the kernel picks ("127.0.0.1:0") comes from the range that it also uses for outgoing
+// connections, so any process may take it before the server binds it. This package uses ports below
+// that range (ip_local_port_range begins at 32768 on Linux). Each process takes them from its own
+// blocks. It reserves a block by listening on the block's first port until it exits.
 package freeport
 
 import (
-	"errors"
+	"fmt"
 	"math/rand/v2"
 	"net"
 	"strconv"
@@ -18,35 +17,36 @@ import (
 
 // Blocks of ports. A test process needs a few hundred ports at most.
 const (
-	first = 10000
-	last  = 32000
-	size  = 100
+	firstPort = 10000
+	lastPort  = 32000
+	blockSize = 100
 )
 
-var errNone = errors.New("no free port is left between " + strconv.Itoa(first) + " and " + strconv.Itoa(last))
+var errNoFreePort = fmt.Errorf("no free port is left between %d and %d", firstPort, lastPort)
 
 // pool is what this process has claimed.
 type pool struct {
-	mu    sync.Mutex
-	held  []net.Listener // the first port of each claimed block: it is never closed
-	next  int            // the next port to give
-	until int            // the end of the present block
+	mu           sync.Mutex
+	reservations []net.Listener // the first port of each claimed block; never closed
+	next         int            // the next port to hand out
+	blockEnd     int            // the end of the current block
 }
 
-var process pool
+var processPool pool
 
 // Get returns n different ports that are free on 127.0.0.1, for TCP and for UDP.
 func Get(n int) ([]int, error) {
 	return GetWhere(n, func(port int) bool { return Free("127.0.0.1", port) })
 }
 
-// GetWhere returns n different ports that free says are free. No port is given twice to a process.
+// GetWhere returns n different ports for which free returns true. A process never gets a port
+// twice.
 func GetWhere(n int, free func(port int) bool) ([]int, error) {
-	process.mu.Lock()
-	defer process.mu.Unlock()
+	processPool.mu.Lock()
+	defer processPool.mu.Unlock()
 	var ports []int
 	for len(ports) < n {
-		port, err := process.take()
+		port, err := processPool.take()
 		if err != nil {
 			return nil, err
 		}
@@ -57,10 +57,10 @@ func GetWhere(n int, free func(port int) bool) ([]int, error) {
 	return ports, nil
 }
 
-// take gives the next port of the present block, or of another one.
+// take returns the next port of the current block, and claims a new block if needed.
 func (p *pool) take() (int, error) {
-	if p.next == p.until {
-		if err := p.claim(); err != nil {
+	if p.next == p.blockEnd {
+		if err := p.claimBlock(); err != nil {
 			return 0, err
 		}
 	}
@@ -68,19 +68,19 @@ func (p *pool) take() (int, error) {
 	return p.next - 1, nil
 }
 
-// claim takes a block that nobody has.
-func (p *pool) claim() error {
-	for _, i := range rand.Perm((last - first) / size) {
-		begin := first + i*size
+// claimBlock reserves a block that no process has.
+func (p *pool) claimBlock() error {
+	for _, i := range rand.Perm((lastPort - firstPort) / blockSize) {
+		begin := firstPort + i*blockSize
 		l, err := net.Listen("tcp4", "127.0.0.1:"+strconv.Itoa(begin))
 		if err != nil {
 			continue
 		}
-		p.held = append(p.held, l)
-		p.next, p.until = begin+1, begin+size
+		p.reservations = append(p.reservations, l)
+		p.next, p.blockEnd = begin+1, begin+blockSize
 		return nil
 	}
-	return errNone
+	return errNoFreePort
 }
 
 // Free reports whether a server could listen there now.

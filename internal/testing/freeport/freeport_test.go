@@ -19,8 +19,8 @@ func Example() {
 	// Output: 2 true <nil>
 }
 
-// Two processes that ask at the same time never get the same port, nor one that the kernel gives to
-// outgoing connections.
+// Two concurrent processes never get the same port, nor one that the kernel uses for outgoing
+// connections.
 func TestProcessesShareNothing(t *testing.T) {
 	if os.Getenv("PORTS_OF_ANOTHER") != "" {
 		fmt.Println("ports", get(t, 250))
@@ -46,17 +46,17 @@ func TestProcessesShareNothing(t *testing.T) {
 	}
 }
 
-func TestTakenPortIsPassedOver(t *testing.T) {
+func TestPortInUseIsSkipped(t *testing.T) {
 	var now int
 	var l net.Listener
-	for l == nil { // until the next port of the block, which has a hundred, is there and free
+	for l == nil { // until the next port is free and in the same block of 100
 		if now = get(t, 1)[0]; now%100 < 99 {
 			l, _ = net.Listen("tcp4", "127.0.0.1:"+strconv.Itoa(now+1))
 		}
 	}
 	defer l.Close()
 	if got := get(t, 1)[0]; got == now+1 {
-		t.Errorf("port %d was given, and somebody listens there", got)
+		t.Errorf("port %d was returned although it is in use", got)
 	}
 }
 

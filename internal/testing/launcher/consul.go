@@ -116,7 +116,8 @@ func (a *Consul) baseConfig(h Host, o ConsulOptions, p consulPorts, join []strin
 	return config
 }
 
-// checkRegistered checks that the servers have a leader and that the agent's node is in their catalog. Until then the agent cannot create sessions.
+// checkRegistered checks that the servers have a leader and that the agent's node is in their
+// catalog. Until then the agent cannot create sessions.
 func (a *Consul) checkRegistered(ctx context.Context, o ConsulOptions) error {
 	url := a.URL + "/v1/catalog/node/" + a.Name + "?consistent"
 	body, err := httpGet(ctx, o.Client, url, http.Header{"X-Consul-Token": {o.Token}})

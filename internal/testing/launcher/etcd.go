@@ -22,7 +22,8 @@ type EtcdOptions struct {
 	TLS      *TLSFiles    // nil for plain HTTP
 	Client   *http.Client // makes the readiness checks
 
-	// ProxyPeers, if set, starts a proxy in front of each peer port and returns the proxies' ports. The members then reach each other through these.
+	// ProxyPeers, if set, starts a proxy in front of each peer port and returns the proxies' ports.
+	// The members then reach each other through these.
 	ProxyPeers func(peerPorts []int) (proxyPorts []int, err error)
 }
 
@@ -65,7 +66,8 @@ func PrepareEtcd(h Host, o EtcdOptions) ([]*Etcd, error) {
 	return members, nil
 }
 
-// PrepareEtcdJoin configures one more member, without TLS, for the running cluster that consists of others. The caller adds its PeerURL to the cluster before starting it.
+// PrepareEtcdJoin configures one more member, without TLS, for the running cluster that consists of
+// others. The caller adds its PeerURL to the cluster before starting it.
 func PrepareEtcdJoin(h Host, others []*Etcd, client *http.Client) (*Etcd, error) {
 	ports, err := h.FreePorts(2)
 	if err != nil {

@@ -1,8 +1,13 @@
-// Package launcher knows how to run etcd, Consul and ZooKeeper for tests and benchmarks: where each program is installed, how to configure it, its command line, and how to tell that it is ready.
+// Package launcher knows how to run etcd, Consul and ZooKeeper for tests and benchmarks: where each
+// program is installed, how to configure it, its command line, and how to tell that it is ready.
 //
-// It starts no process itself, because its two users supervise processes differently. Package servertest ties a server to a test. Package testcluster runs it as another user, possibly in a network namespace.
+// It starts no process itself, because its two users supervise processes differently. Package
+// servertest ties a server to a test. Package testcluster runs it as another user, possibly in a
+// network namespace.
 //
-// etcd and ZooKeeper come from Debian's packages etcd-server, zookeeper and default-jre-headless. Consul is built by "make tools". A program that is not there is reported as a [testtools.MissingError].
+// etcd and ZooKeeper come from Debian's packages etcd-server, zookeeper and default-jre-headless.
+// Consul is built by "make tools". A program that is not there is reported as a
+// [testtools.MissingError].
 package launcher
 
 import (

@@ -19,7 +19,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testtools"
 )
 
-// zooKeeperJars are the files of Debian's packages. The manifest of zookeeper.jar names all its dependencies except a logger and the codec that TLS needs.
+// zooKeeperJars are the files of Debian's packages. The manifest of zookeeper.jar names all its
+// dependencies except a logger and the codec that TLS needs.
 var zooKeeperJars = []string{
 	"/usr/share/java/zookeeper.jar",
 	"/usr/share/java/slf4j-simple.jar",
@@ -175,7 +176,8 @@ func writeMyID(h Host, dir string, id int) error {
 	return h.writeFile(filepath.Join(dir, "myid"), []byte(strconv.Itoa(id)+"\n"))
 }
 
-// checkServing needs its timeout because a starting server may never reply to a command (a race in ZooKeeper 3.8).
+// checkServing needs its timeout because a starting server may never reply to a command (a race in
+// ZooKeeper 3.8).
 func (z *ZooKeeper) checkServing(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, readyCheckTimeout)
 	defer cancel()
@@ -193,7 +195,8 @@ func (z *ZooKeeper) IsLeader(ctx context.Context) bool {
 	return err == nil && (state == "leader" || state == "standalone")
 }
 
-// Monitor returns the output of the four-letter command mntr by name, e.g. "zk_server_state" and "zk_packets_received".
+// Monitor returns the output of the four-letter command mntr by name, e.g. "zk_server_state" and
+// "zk_packets_received".
 func (z *ZooKeeper) Monitor(ctx context.Context) (map[string]string, error) {
 	text, err := z.Command(ctx, "mntr")
 	if err != nil {

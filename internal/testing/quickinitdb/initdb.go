@@ -15,39 +15,39 @@ import (
 )
 
 const (
-	realName       = "initdb.real"
+	realInitdbName = "initdb.real"
 	templateFolder = "templates"
 )
 
-// initdb is the real one, or quicker.
+// initdb copies a template if there is one for these arguments, and otherwise runs the real initdb.
 func initdb(args []string) error {
 	self, err := os.Executable()
 	if err != nil {
 		return err
 	}
-	program, err := filepath.EvalSymlinks(filepath.Join(filepath.Dir(self), realName))
+	program, err := filepath.EvalSymlinks(filepath.Join(filepath.Dir(self), realInitdbName))
 	if err != nil {
 		return err
 	}
-	target, key, ok := understand(args)
-	if !ok || !empty(target) {
+	target, key, ok := parseArgs(args)
+	if !ok || !isEmptyOrMissing(target) {
 		return syscall.Exec(program, append([]string{program}, args...), os.Environ())
 	}
 	template := filepath.Join(filepath.Dir(filepath.Dir(self)), templateFolder, key)
 	if _, err := os.Stat(template); err == nil {
-		return errors.Join(clone(template, target), identify(target))
+		return errors.Join(copyDataDir(template, target), setNewSystemID(target))
 	}
 	cmd := exec.Command(program, args...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
 	if err := cmd.Run(); err != nil {
 		return err
 	}
-	return keep(target, template)
+	return saveTemplate(target, template)
 }
 
-// understand finds the data directory, and a key for everything else that the result depends on. It
-// does not understand options that lead to other folders, nor questions about initdb itself.
-func understand(args []string) (target, key string, ok bool) {
+// parseArgs returns the data directory, and a cache key for everything else that the result depends
+// on. ok is false for options that involve other folders or that only query initdb.
+func parseArgs(args []string) (target, key string, ok bool) {
 	sum := sha256.New()
 	fmt.Fprintln(sum, os.Getuid(), os.Getenv("LANG"), os.Getenv("LC_ALL"), os.Getenv("TZ"), os.Getenv("PGTZ"))
 	for i := 0; i < len(args); i++ {
@@ -70,7 +70,8 @@ func understand(args []string) (target, key string, ok bool) {
 				return "", "", false
 			}
 			fmt.Fprintf(sum, "password %q\n", secret)
-		case "-X", "--waldir", "-W", "--pwprompt", "-S", "--sync-only", "-V", "--version", "-?", "--help", "-s", "--show", "-d", "--debug":
+		case "-X", "--waldir", "-W", "--pwprompt", "-S", "--sync-only",
+			"-V", "--version", "-?", "--help", "-s", "--show", "-d", "--debug":
 			return "", "", false
 		default:
 			fmt.Fprintf(sum, "%q\n", args[i])
@@ -79,29 +80,29 @@ func understand(args []string) (target, key string, ok bool) {
 	return target, hex.EncodeToString(sum.Sum(nil))[:20], target != ""
 }
 
-// empty reports whether initdb would take the folder.
-func empty(dir string) bool {
+// isEmptyOrMissing reports whether initdb would accept the folder.
+func isEmptyOrMissing(dir string) bool {
 	entries, err := os.ReadDir(dir)
 	return errors.Is(err, fs.ErrNotExist) || err == nil && len(entries) == 0
 }
 
-// keep makes a template of a new cluster. Two that do so at the same time do no harm.
-func keep(cluster, template string) error {
+// saveTemplate saves a new cluster as a template. Concurrent calls are safe.
+func saveTemplate(cluster, template string) error {
 	part, err := os.MkdirTemp(filepath.Dir(template), "part")
 	if err != nil {
 		return err
 	}
-	if err := clone(cluster, part); err != nil {
+	if err := copyDataDir(cluster, part); err != nil {
 		return err
 	}
 	if err := os.Rename(part, template); err != nil {
-		return os.RemoveAll(part) // another was first
+		return os.RemoveAll(part) // another process saved it first
 	}
 	return nil
 }
 
-// clone copies a data directory, modes included.
-func clone(from, to string) error {
+// copyDataDir copies a data directory, including the file modes.
+func copyDataDir(from, to string) error {
 	return filepath.WalkDir(from, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err

@@ -17,19 +17,19 @@ func TestMain(m *testing.M) {
 	pgtest.Main(m)
 }
 
-// TestCopiesAreClustersOfTheirOwn: the second cluster is copied. It starts, has its options, and
-// another system identifier.
-func TestCopiesAreClustersOfTheirOwn(t *testing.T) {
+// The second cluster is a copy. It must start, have the requested options, and have another system
+// identifier.
+func TestCopiesAreIndependentClusters(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts PostgreSQL")
 	}
-	// this test may run under quickinitdb itself
+	// This test may itself run under quickinitdb.
 	server, err := filepath.EvalSymlinks(filepath.Join(pgtest.BinDir(t), "postgres"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
-	bins, err := prepare(dir, []string{filepath.Dir(server)})
+	bins, err := prepareBinDirs(dir, []string{filepath.Dir(server)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,7 +37,8 @@ func TestCopiesAreClustersOfTheirOwn(t *testing.T) {
 	for range 2 {
 		c := pgtest.Init(t, bins[0], "--data-checksums")
 		c.Start(t)
-		id, sums, _ := strings.Cut(c.Query(t, "SELECT system_identifier, current_setting('data_checksums') FROM pg_control_system()"), "|")
+		row := c.Query(t, "SELECT system_identifier, current_setting('data_checksums') FROM pg_control_system()")
+		id, sums, _ := strings.Cut(row, "|")
 		if sums != "on" || seen[id] {
 			t.Errorf("system identifier %s, data_checksums %s; seen before: %v", id, sums, seen)
 		}
@@ -48,14 +49,14 @@ func TestCopiesAreClustersOfTheirOwn(t *testing.T) {
 	}
 }
 
-func TestWhatIsUnderstood(t *testing.T) {
+func TestParseArgs(t *testing.T) {
 	secret := filepath.Join(t.TempDir(), "secret")
 	if err := os.WriteFile(secret, []byte("x"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	key := func(args ...string) string {
 		t.Helper()
-		target, key, ok := understand(args)
+		target, key, ok := parseArgs(args)
 		if !ok || target != "/data" {
 			t.Fatalf("%q: %q, %v", args, target, ok)
 		}
@@ -68,9 +69,14 @@ func TestWhatIsUnderstood(t *testing.T) {
 	if got := key("-D/data", "--encoding=LATIN1", "--pwfile="+secret); got == same {
 		t.Error("other options have the same template")
 	}
-	for _, args := range [][]string{{"--version"}, {"-D", "/data", "--waldir=/log"}, {"--pwfile=/missing", "-D", "/data"}, {"--encoding=UTF8"}} {
-		if _, _, ok := understand(args); ok {
-			t.Errorf("%q is not for a template", args)
+	for _, args := range [][]string{
+		{"--version"},
+		{"-D", "/data", "--waldir=/log"},
+		{"--pwfile=/missing", "-D", "/data"},
+		{"--encoding=UTF8"},
+	} {
+		if _, _, ok := parseArgs(args); ok {
+			t.Errorf("%q must not use a template", args)
 		}
 	}
 }

@@ -1,8 +1,9 @@
-// Quickinitdb runs a command whose tests make many PostgreSQL clusters, and spares them most of the
-// work: initdb takes seconds of a processor each time, and gives the same files for the same
-// options. The command finds PostgreSQL's programs by PG_BINS, with a copy of this program in the
-// place of initdb. That one calls the real initdb once for each set of options, and copies its
-// result afterwards, with a system identifier of its own.
+// Quickinitdb runs a command whose tests create many PostgreSQL clusters, and caches the work of
+// initdb. initdb takes seconds of CPU time, and produces the same files for the same options.
+//
+// The command finds PostgreSQL's programs through PG_BINS, where a copy of this program replaces
+// initdb. That copy runs the real initdb once for each set of options. After that it copies the
+// result and gives it a new system identifier.
 //
 //	go run ./internal/testing/quickinitdb make -j5 test-clusters test-servers
 package main
@@ -39,21 +40,21 @@ func main() {
 	os.Exit(code)
 }
 
-// run makes the folders, and removes them after the command.
+// run creates the program folders, runs the command, and removes the folders.
 func run(command []string) (code int, err error) {
 	dir, err := os.MkdirTemp("", "initdb")
 	if err != nil {
 		return 1, err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	bins, err := prepare(dir, installed())
+	bins, err := prepareBinDirs(dir, installedBinDirs())
 	if err != nil {
 		return 1, err
 	}
 	cmd := exec.Command(command[0], command[1:]...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
 	cmd.Env = append(os.Environ(), "PG_BINS="+strings.Join(bins, string(os.PathListSeparator)))
-	// the command hears it, too, and ends first; it would inherit an ignored signal
+	// The command gets Ctrl-C too, and must exit first. Ignoring the signal would be inherited.
 	signal.Notify(make(chan os.Signal, 1), syscall.SIGINT)
 	if err := cmd.Run(); err != nil {
 		exit := new(exec.ExitError)
@@ -65,9 +66,9 @@ func run(command []string) (code int, err error) {
 	return 0, nil
 }
 
-// installed lists the folders of PostgreSQL's programs: those of PG_BINS, else all of Debian's, the
-// newest first.
-func installed() []string {
+// installedBinDirs lists the folders of PostgreSQL's programs: those of PG_BINS, or else all of
+// Debian's, newest first.
+func installedBinDirs() []string {
 	if list := os.Getenv("PG_BINS"); list != "" {
 		return filepath.SplitList(list)
 	}
@@ -76,9 +77,9 @@ func installed() []string {
 	return found
 }
 
-// prepare makes a folder for each of bins: links to its programs, and this program as initdb.
-// Everybody may read them, and leave templates beside.
-func prepare(dir string, bins []string) (ours []string, err error) {
+// prepareBinDirs creates a folder for each of bins, with links to its programs and this program as
+// initdb. Any user may read these folders and save templates next to them.
+func prepareBinDirs(dir string, bins []string) (ours []string, err error) {
 	if len(bins) == 0 {
 		return nil, errors.New("there is no PostgreSQL (hint: scripts/install-packages test)")
 	}
@@ -89,7 +90,8 @@ func prepare(dir string, bins []string) (ours []string, err error) {
 	for i, bin := range bins {
 		own := filepath.Join(dir, fmt.Sprint(i), "bin")
 		templates := filepath.Join(dir, fmt.Sprint(i), templateFolder)
-		if err := errors.Join(os.MkdirAll(own, 0o755), os.MkdirAll(templates, 0o755), os.Chmod(templates, 0o1777)); err != nil {
+		err := errors.Join(os.MkdirAll(own, 0o755), os.MkdirAll(templates, 0o755), os.Chmod(templates, 0o1777))
+		if err != nil {
 			return nil, err
 		}
 		programs, err := os.ReadDir(bin)
@@ -99,7 +101,7 @@ func prepare(dir string, bins []string) (ours []string, err error) {
 		for _, p := range programs {
 			link := filepath.Join(own, p.Name())
 			if p.Name() == "initdb" {
-				link = filepath.Join(own, realName)
+				link = filepath.Join(own, realInitdbName)
 			}
 			if err := os.Symlink(filepath.Join(bin, p.Name()), link); err != nil {
 				return nil, err

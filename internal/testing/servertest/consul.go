@@ -34,7 +34,8 @@ type Consul struct {
 	http    *http.Client
 }
 
-// StartConsul runs a cluster for t and returns when it is ready. If Consul is missing, the test is skipped, or fails if CI is set.
+// StartConsul runs a cluster for t and returns when it is ready. If Consul is missing, the test is
+// skipped, or fails if CI is set.
 func StartConsul(t testing.TB, o ConsulOptions) []*Consul {
 	t.Helper()
 	servers, err := prepareConsul(t.TempDir(), o)
@@ -44,7 +45,8 @@ func StartConsul(t testing.TB, o ConsulOptions) []*Consul {
 	return servers
 }
 
-// RunConsul is StartConsul for a TestMain whose tests share the servers. Their data is in dir. The caller stops each server.
+// RunConsul is StartConsul for a TestMain whose tests share the servers. Their data is in dir. The
+// caller stops each server.
 func RunConsul(dir string, o ConsulOptions) ([]*Consul, error) {
 	servers, err := prepareConsul(dir, o)
 	if err != nil {
@@ -111,14 +113,14 @@ func ConsulURLs(servers []*Consul) []string {
 func (s *Consul) Wipe() error { return os.RemoveAll(s.config.DataDir) }
 
 // requestJSON sends a request with the management token. in and out are JSON and may be nil.
-func (s *Consul) ask(ctx context.Context, method, path string, in, out any) error {
+func (s *Consul) requestJSON(ctx context.Context, method, path string, in, out any) error {
 	var body bytes.Buffer
 	if in != nil {
 		if err := json.NewEncoder(&body).Encode(in); err != nil {
 			return err
 		}
 	}
-	resp, err := s.raw(ctx, method, path, &body)
+	resp, err := s.request(ctx, method, path, &body)
 	if err != nil {
 		return err
 	}
@@ -134,7 +136,7 @@ func (s *Consul) ask(ctx context.Context, method, path string, in, out any) erro
 }
 
 // request sends a request with the management token. Any status but 200 is an error.
-func (s *Consul) raw(ctx context.Context, method, path string, body io.Reader) (*http.Response, error) {
+func (s *Consul) request(ctx context.Context, method, path string, body io.Reader) (*http.Response, error) {
 	req, err := http.NewRequestWithContext(ctx, method, s.URL+path, body)
 	if err != nil {
 		return nil, err

@@ -27,10 +27,11 @@ type Etcd struct {
 	Endpoint string // http://127.0.0.1:PORT or https://...
 	config   *launcher.Etcd
 	http     *http.Client
-	peers    *peers // nil unless Isolable
+	proxies  *peerProxies // nil unless Isolable
 }
 
-// StartEtcd runs a cluster for t and returns when it is ready. If etcd is missing, the test is skipped, or fails if CI is set.
+// StartEtcd runs a cluster for t and returns when it is ready. If etcd is missing, the test is
+// skipped, or fails if CI is set.
 func StartEtcd(t testing.TB, o EtcdOptions) []*Etcd {
 	t.Helper()
 	client, err := o.TLS.HTTPClient()
@@ -45,9 +46,9 @@ func StartEtcd(t testing.TB, o EtcdOptions) []*Etcd {
 		TLS:      o.TLS.serverFiles(),
 		Client:   client,
 	}
-	var proxies *peers
+	var proxies *peerProxies
 	if o.Isolable {
-		proxies = &peers{links: map[*peerLink]struct{}{}}
+		proxies = &peerProxies{links: map[*peerLink]struct{}{}}
 		t.Cleanup(proxies.close)
 		options.ProxyPeers = proxies.listen
 	}
@@ -62,7 +63,9 @@ func StartEtcd(t testing.TB, o EtcdOptions) []*Etcd {
 	return servers
 }
 
-// JoinEtcd starts one more server for t, with empty data, in the cluster that consists of others. It first calls announce with the new peer URL. announce must add the member, as `etcdctl member add` does.
+// JoinEtcd starts one more server for t, with empty data, in the cluster that consists of others.
+// It first calls announce with the new peer URL. announce must add the member, as `etcdctl member
+// add` does.
 func JoinEtcd(t testing.TB, others []*Etcd, announce func(peer string) error) *Etcd {
 	t.Helper()
 	var members []*launcher.Etcd
@@ -81,8 +84,8 @@ func JoinEtcd(t testing.TB, others []*Etcd, announce func(peer string) error) *E
 	return s
 }
 
-func newEtcd(m *launcher.Etcd, client *http.Client, proxies *peers) *Etcd {
-	return &Etcd{Process: newProcess("etcd", m.Server), Endpoint: m.URL, config: m, http: client, peers: proxies}
+func newEtcd(m *launcher.Etcd, client *http.Client, proxies *peerProxies) *Etcd {
+	return &Etcd{Process: newProcess("etcd", m.Server), Endpoint: m.URL, config: m, http: client, proxies: proxies}
 }
 
 // EtcdEndpoints lists where servers listen.
@@ -94,7 +97,8 @@ func EtcdEndpoints(servers []*Etcd) []string {
 	return all
 }
 
-// Wipe removes the data of a killed server, so that Restart gives an empty store. A cluster of one member keeps its old identity.
+// Wipe removes the data of a killed server, so that Restart gives an empty store. A cluster of one
+// member keeps its old identity.
 func (s *Etcd) Wipe() error { return os.RemoveAll(s.config.DataDir) }
 
 // PeerURL is where the server listens for the other members.

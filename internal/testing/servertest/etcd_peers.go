@@ -15,18 +15,19 @@ import (
 	"sync"
 )
 
-// peerProxies has one proxy in front of each member's peer port, and can isolate one member from the others. A header of the first request tells which member opened a connection.
-type peers struct {
+// peerProxies has one proxy in front of each member's peer port, and can isolate one member from
+// the others. A header of the first request tells which member opened a connection.
+type peerProxies struct {
 	listeners []net.Listener
 	wg        sync.WaitGroup
 
-	mu    sync.Mutex
-	apart *apart
-	links map[*peerLink]struct{}
+	mu       sync.Mutex
+	isolated *isolatedMember
+	links    map[*peerLink]struct{}
 }
 
 // isolatedMember is a member that is cut off from the others in both directions.
-type apart struct {
+type isolatedMember struct {
 	id   string // its member ID, as it appears in the header X-Server-From
 	port int    // its peer port
 }
@@ -44,12 +45,12 @@ func (l *peerLink) close() {
 }
 
 // blocks reports whether l is, or may be, a connection from or to a.
-func (a *apart) cuts(l *peerLink) bool {
+func (a *isolatedMember) blocks(l *peerLink) bool {
 	return a != nil && (l.to == a.port || l.from == a.id || l.from == "")
 }
 
 // listen starts a proxy in front of each port, and returns the proxies' ports.
-func (p *peers) listen(ports []int) ([]int, error) {
+func (p *peerProxies) listen(ports []int) ([]int, error) {
 	var proxyPorts []int
 	for _, port := range ports {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -64,14 +65,14 @@ func (p *peers) listen(ports []int) ([]int, error) {
 }
 
 // close stops the proxies. Call it after the members have exited.
-func (p *peers) close() {
+func (p *peerProxies) close() {
 	for _, l := range p.listeners {
 		_ = l.Close()
 	}
 	p.wg.Wait()
 }
 
-func (p *peers) accept(l net.Listener, to int) {
+func (p *peerProxies) accept(l net.Listener, to int) {
 	for {
 		c, err := l.Accept()
 		switch {
@@ -84,10 +85,10 @@ func (p *peers) accept(l net.Listener, to int) {
 }
 
 // serve forwards one connection until either side or setIsolated closes it.
-func (p *peers) serve(client net.Conn, to int) {
+func (p *peerProxies) serve(client net.Conn, to int) {
 	defer client.Close()
 	in := bufio.NewReader(client)
-	head, from, err := readHead(in)
+	head, from, err := readRequestHead(in)
 	if err != nil {
 		return
 	}
@@ -111,7 +112,7 @@ func (p *peers) serve(client net.Conn, to int) {
 }
 
 // readRequestHead reads the first request up to its body, and returns the sender's member ID too.
-func readHead(in *bufio.Reader) (head []byte, from string, err error) {
+func readRequestHead(in *bufio.Reader) (head []byte, from string, err error) {
 	for !bytes.HasSuffix(head, []byte("\r\n\r\n")) {
 		line, err := in.ReadBytes('\n')
 		if err != nil {
@@ -125,35 +126,37 @@ func readHead(in *bufio.Reader) (head []byte, from string, err error) {
 	return head, from, nil
 }
 
-func (p *peers) add(l *peerLink) bool {
+func (p *peerProxies) add(l *peerLink) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.apart.cuts(l) {
+	if p.isolated.blocks(l) {
 		return false
 	}
 	p.links[l] = struct{}{}
 	return true
 }
 
-func (p *peers) remove(l *peerLink) {
+func (p *peerProxies) remove(l *peerLink) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.links, l)
 }
 
-// setIsolated closes the connections between a and the other members, and refuses new ones. nil ends the isolation.
-func (p *peers) set(a *apart) {
+// setIsolated closes the connections between a and the other members, and refuses new ones. nil
+// ends the isolation.
+func (p *peerProxies) setIsolated(a *isolatedMember) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.apart = a
+	p.isolated = a
 	for l := range p.links {
-		if a.cuts(l) {
+		if a.blocks(l) {
 			l.close()
 		}
 	}
 }
 
-// Isolate cuts the server off from the other members, but not from its clients. It needs EtcdOptions.Isolable.
+// Isolate cuts the server off from the other members, but not from its clients. It needs
+// EtcdOptions.Isolable.
 func (s *Etcd) Isolate(ctx context.Context) error {
 	url := s.Endpoint + "/v3/maintenance/status"
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, url, strings.NewReader("{}"))
@@ -173,9 +176,9 @@ func (s *Etcd) Isolate(ctx context.Context) error {
 	if err := json.NewDecoder(resp.Body).Decode(&status); err != nil {
 		return fmt.Errorf("read etcd's status: %w", err)
 	}
-	s.peers.set(&apart{id: strconv.FormatUint(status.Header.MemberID, 16), port: s.config.PeerPort})
+	s.proxies.setIsolated(&isolatedMember{id: strconv.FormatUint(status.Header.MemberID, 16), port: s.config.PeerPort})
 	return nil
 }
 
 // Rejoin ends an Isolate.
-func (s *Etcd) Rejoin() { s.peers.set(nil) }
+func (s *Etcd) Rejoin() { s.proxies.setIsolated(nil) }

@@ -31,11 +31,11 @@ func (l *Log) String() string {
 // Wait waits until the log contains text. It fails the test if ctx ends first.
 func (l *Log) Wait(ctx context.Context, t testing.TB, text string) {
 	t.Helper()
-	again := time.NewTicker(10 * time.Millisecond)
-	defer again.Stop()
+	ticker := time.NewTicker(10 * time.Millisecond)
+	defer ticker.Stop()
 	for !strings.Contains(l.String(), text) {
 		select {
-		case <-again.C:
+		case <-ticker.C:
 		case <-ctx.Done():
 			t.Fatalf("the log never says %q:\n%s", text, l)
 		}

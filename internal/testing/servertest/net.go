@@ -73,7 +73,8 @@ func (t *TLS) HTTPClient() (*http.Client, error) {
 	return &http.Client{Transport: &http.Transport{TLSClientConfig: config}}, nil
 }
 
-// Count parses metrics in Prometheus's text format and calls add for each sample of the named metric. add gets a function that looks up a label, and the sample's value.
+// Count parses metrics in Prometheus's text format and calls add for each sample of the named
+// metric. add gets a function that looks up a label, and the sample's value.
 func Count(metrics io.Reader, name string, add func(label func(string) string, n int)) error {
 	lines := bufio.NewScanner(metrics)
 	for lines.Scan() {

@@ -40,7 +40,8 @@ func newProcess(program string, s launcher.Server) Process {
 	}
 }
 
-// EndIfMissing ends the test if err says that a server's program is missing. The test is skipped, or fails if CI is set.
+// EndIfMissing ends the test if err says that a server's program is missing. The test is skipped,
+// or fails if CI is set.
 func EndIfMissing(t testing.TB, err error) {
 	t.Helper()
 	var missing *testtools.MissingError
@@ -64,9 +65,10 @@ type Server interface{ process() *Process }
 func (p *Process) process() *Process { return p }
 
 // startTimeout is generous: it only ends tests that would hang.
-const patience = 3 * time.Minute
+const startTimeout = 3 * time.Minute
 
-// Start runs servers for t and returns when all are ready. They are killed when the test ends. If the test failed, the end of each log is shown.
+// Start runs servers for t and returns when all are ready. They are killed when the test ends. If
+// the test failed, the end of each log is shown.
 func Start[S Server](t testing.TB, servers []S) {
 	t.Helper()
 	for _, s := range servers {
@@ -98,7 +100,7 @@ func Run[S Server](servers []S) error {
 			return err
 		}
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
 	defer cancel()
 	for _, s := range servers {
 		if err := s.process().WaitReady(ctx); err != nil {
@@ -108,7 +110,9 @@ func Run[S Server](servers []S) error {
 	return nil
 }
 
-// Start starts the process, for the first time or after Kill, and does not wait until it is ready. Pdeathsig ensures that it does not outlive the test binary. That signal is sent when the starting thread exits, so the thread is kept locked.
+// Start starts the process, for the first time or after Kill, and does not wait until it is ready.
+// Pdeathsig ensures that it does not outlive the test binary. That signal is sent when the starting
+// thread exits, so the thread is kept locked.
 func (p *Process) Start() error {
 	log, err := os.OpenFile(p.LogFile, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
@@ -138,11 +142,11 @@ func (p *Process) Start() error {
 
 // WaitReady polls until the server is ready. It fails if the process exits.
 func (p *Process) WaitReady(ctx context.Context) error {
-	again := time.NewTicker(30 * time.Millisecond)
-	defer again.Stop()
+	ticker := time.NewTicker(30 * time.Millisecond)
+	defer ticker.Stop()
 	for !p.Serves(ctx) {
 		select {
-		case <-again.C:
+		case <-ticker.C:
 		case <-p.ended:
 			return fmt.Errorf("%s ended while starting", p.Program)
 		case <-ctx.Done():
@@ -173,7 +177,8 @@ func (p *Process) Kill() {
 // Ended is closed when the process has ended.
 func (p *Process) Ended() <-chan struct{} { return p.ended }
 
-// Pause freezes the process and returns when it has stopped. Its connections stay open, but it does not reply.
+// Pause freezes the process and returns when it has stopped. Its connections stay open, but it does
+// not reply.
 func (p *Process) Pause() error {
 	if err := p.cmd.Process.Signal(syscall.SIGSTOP); err != nil {
 		return err

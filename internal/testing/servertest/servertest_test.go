@@ -49,7 +49,7 @@ func TestProcess(t *testing.T) {
 	}
 }
 
-func TestEndsWhileStarting(t *testing.T) {
+func TestRunFailsIfServerExits(t *testing.T) {
 	s := newSleeper(t, "exit 1")
 	defer s.Kill()
 	if err := Run([]*sleeper{s}); err == nil || err.Error() != "sleeper ended while starting" {

@@ -8,7 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Unreachable returns an address 127.0.0.1:PORT at which connections are neither accepted nor refused, as behind a firewall that drops packets. It relies on the kernel dropping packets for a socket whose accept queue is full.
+// Unreachable returns an address 127.0.0.1:PORT at which connections are neither accepted nor
+// refused, as behind a firewall that drops packets. It relies on the kernel dropping packets for a
+// socket whose accept queue is full.
 func Unreachable(t testing.TB) string {
 	t.Helper()
 	fd, err := unix.Socket(unix.AF_INET, unix.SOCK_STREAM, 0)

@@ -20,7 +20,8 @@ type ZooKeeperOptions struct {
 	TLS     *ZooKeeperTLS   // nil for no TLS
 }
 
-// ZooKeeperTLS makes the servers serve TLS on ZooKeeper.Secure, in addition to the plain port, and require client certificates there.
+// ZooKeeperTLS makes the servers serve TLS on ZooKeeper.Secure, in addition to the plain port, and
+// require client certificates there.
 type ZooKeeperTLS struct {
 	CA     string         // file of the authority that must have signed client certificates
 	Server testcert.Files // the servers' certificate
@@ -37,7 +38,8 @@ type ZooKeeper struct {
 // zooKeeperTick keeps tests of session expiry short.
 const zooKeeperTick = 200 * time.Millisecond
 
-// StartZooKeeper runs an ensemble for t and returns when it is ready. If ZooKeeper is missing, the test is skipped, or fails if CI is set.
+// StartZooKeeper runs an ensemble for t and returns when it is ready. If ZooKeeper is missing, the
+// test is skipped, or fails if CI is set.
 func StartZooKeeper(t testing.TB, o ZooKeeperOptions) []*ZooKeeper {
 	t.Helper()
 	options := launcher.ZooKeeperOptions{
@@ -73,7 +75,8 @@ func ZooKeeperAddrs(servers []*ZooKeeper) []string {
 	return all
 }
 
-// Wipe removes the data of a killed server, but keeps its member number. Wiping and restarting all members gives an empty store.
+// Wipe removes the data of a killed server, but keeps its member number. Wiping and restarting all
+// members gives an empty store.
 func (s *ZooKeeper) Wipe() error { return os.RemoveAll(s.config.DataDir) }
 
 // Save copies the data of a killed server to a folder, from which Load restores it.
@@ -90,7 +93,8 @@ func (s *ZooKeeper) Load(dir string) error {
 // Leads reports whether the server leads its ensemble or runs standalone.
 func (s *ZooKeeper) Leads(ctx context.Context) bool { return s.config.IsLeader(ctx) }
 
-// Monitor returns the output of the four-letter command mntr by name, e.g. "zk_server_state" and "zk_packets_received".
+// Monitor returns the output of the four-letter command mntr by name, e.g. "zk_server_state" and
+// "zk_packets_received".
 func (s *ZooKeeper) Monitor(ctx context.Context) (map[string]string, error) {
 	return s.config.Monitor(ctx)
 }

@@ -33,13 +33,13 @@ func Example() {
 
 func TestMain(m *testing.M) {
 	if len(os.Args) == 2 && os.Args[1] == "die" {
-		die()
+		callUntilKilled()
 	}
 	os.Exit(m.Run())
 }
 
-// die makes two calls, of which the second ends the process.
-func die() {
+// callUntilKilled makes three calls, of which only the last matches the rule and kills the process.
+func callUntilKilled() {
 	err := sysfault.Install(sysfault.Rule{
 		Call: unix.SYS_UMASK, Match: []sysfault.Argument{{Index: 0, Value: 0o077, Not: true}, {Index: 1, Value: 7}},
 	})
@@ -62,6 +62,6 @@ func TestCallEndsTheProcess(t *testing.T) {
 		t.Errorf("it ended by %v", err)
 	}
 	if got, want := string(out), "[63 7]\n[18 6]\n[18 7]\n"; got != want {
-		t.Errorf("it came to %q, want %q", got, want)
+		t.Errorf("it printed %q, want %q", got, want)
 	}
 }

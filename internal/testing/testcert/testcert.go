@@ -16,7 +16,7 @@ import (
 	"time"
 )
 
-// CA is an authority whose certificate lies in File.
+// CA is a certificate authority. File holds its certificate.
 type CA struct {
 	File string
 	dir  string
@@ -33,8 +33,9 @@ func New(dir, name string) (*CA, error) {
 	if err != nil {
 		return nil, err
 	}
-	template := plain(name)
-	template.IsCA, template.BasicConstraintsValid, template.KeyUsage = true, true, x509.KeyUsageCertSign|x509.KeyUsageCRLSign|x509.KeyUsageDigitalSignature
+	template := newTemplate(name)
+	template.IsCA, template.BasicConstraintsValid = true, true
+	template.KeyUsage = x509.KeyUsageCertSign | x509.KeyUsageCRLSign | x509.KeyUsageDigitalSignature
 	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
 	if err != nil {
 		return nil, err
@@ -43,25 +44,24 @@ func New(dir, name string) (*CA, error) {
 	if ca.cert, err = x509.ParseCertificate(der); err != nil {
 		return nil, err
 	}
-	return ca, write(ca.File, "CERTIFICATE", der)
+	return ca, writePEM(ca.File, "CERTIFICATE", der)
 }
 
-// Issue makes a certificate for name that serves as the client's and, for hosts (names or
-// addresses), as the server's. The files are called NAME.crt and NAME.key; issuing the same name
-// again replaces them.
+// Issue creates a certificate for name that is valid for a client, and for a server on hosts (names
+// or addresses). The files are NAME.crt and NAME.key. Issuing the same name again replaces them.
 func (ca *CA) Issue(name string, hosts ...string) (Files, error) {
-	return ca.issue(plain(name), hosts)
+	return ca.issue(newTemplate(name), hosts)
 }
 
 // Expired is Issue for a certificate that has expired.
 func (ca *CA) Expired(name string, hosts ...string) (Files, error) {
-	template := plain(name)
+	template := newTemplate(name)
 	template.NotBefore, template.NotAfter = time.Now().Add(-2*time.Hour), time.Now().Add(-time.Hour)
 	return ca.issue(template, hosts)
 }
 
-// Revoke writes a revocation list, valid until then, with the certificates of files, and returns
-// its path. A later list replaces it.
+// Revoke writes a revocation list with the certificates of files, valid until the given time, and
+// returns its path. A later list replaces it.
 func (ca *CA) Revoke(until time.Time, files ...Files) (string, error) {
 	list := &x509.RevocationList{Number: big.NewInt(1), ThisUpdate: time.Now().Add(-time.Hour), NextUpdate: until}
 	for _, f := range files {
@@ -82,7 +82,7 @@ func (ca *CA) Revoke(until time.Time, files ...Files) (string, error) {
 		return "", err
 	}
 	file := filepath.Join(ca.dir, ca.cert.Subject.CommonName+".crl")
-	return file, write(file, "X509 CRL", der)
+	return file, writePEM(file, "X509 CRL", der)
 }
 
 func (ca *CA) issue(template *x509.Certificate, hosts []string) (Files, error) {
@@ -109,13 +109,13 @@ func (ca *CA) issue(template *x509.Certificate, hosts []string) (Files, error) {
 		return Files{}, err
 	}
 	f := Files{Cert: filepath.Join(ca.dir, name+".crt"), Key: filepath.Join(ca.dir, name+".key")}
-	if err := write(f.Cert, "CERTIFICATE", der); err != nil {
+	if err := writePEM(f.Cert, "CERTIFICATE", der); err != nil {
 		return Files{}, err
 	}
-	return f, write(f.Key, "EC PRIVATE KEY", private)
+	return f, writePEM(f.Key, "EC PRIVATE KEY", private)
 }
 
-func plain(name string) *x509.Certificate {
+func newTemplate(name string) *x509.Certificate {
 	serial, err := rand.Int(rand.Reader, big.NewInt(1<<62))
 	if err != nil {
 		serial = big.NewInt(time.Now().UnixNano())
@@ -124,7 +124,7 @@ func plain(name string) *x509.Certificate {
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour)}
 }
 
-func write(file, kind string, der []byte) error {
+func writePEM(file, kind string, der []byte) error {
 	if err := os.WriteFile(file, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), 0o600); err != nil {
 		return fmt.Errorf("write certificate: %w", err)
 	}

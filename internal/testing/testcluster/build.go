@@ -19,19 +19,19 @@ type MissingError = testtools.MissingError
 
 // Programs is a folder with the programs under test, readable by everyone.
 type Programs struct {
-	Dir  string
-	ours bool // made by Build, for Remove to remove
+	Dir         string
+	isTemporary bool // created by this package, so Remove deletes it
 }
 
-// Remove removes what Build made.
+// Remove deletes the folder if this package created it.
 func (p Programs) Remove() {
-	if p.ours {
+	if p.isTemporary {
 		_ = os.RemoveAll(p.Dir)
 	}
 }
 
-// Replace returns a folder with the programs of a release, tanist and tanistctl of dir, and what
-// else tests need. The caller calls Remove.
+// Replace returns a new folder with tanist and tanistctl from dir, typically a release, and the
+// other programs that tests need. The caller calls Remove.
 func (p Programs) Replace(dir string) (Programs, error) {
 	to, err := os.MkdirTemp("", "tanist-bin-")
 	if err != nil {
@@ -39,7 +39,7 @@ func (p Programs) Replace(dir string) (Programs, error) {
 	}
 	other := Programs{to, true}
 	err = os.Chmod(to, 0o755)
-	for _, from := range []string{filepath.Join(dir, "tanist"), filepath.Join(dir, "tanistctl"), p.reaper()} {
+	for _, from := range []string{filepath.Join(dir, "tanist"), filepath.Join(dir, "tanistctl"), p.reaperPath()} {
 		var program []byte
 		if err == nil {
 			program, err = os.ReadFile(from)
@@ -55,8 +55,8 @@ func (p Programs) Replace(dir string) (Programs, error) {
 	return other, nil
 }
 
-// writeProgram writes an executable file. No process is forked meanwhile: it would inherit the open
-// file, and a start of the program would fail with "text file busy".
+// writeProgram writes an executable file. It blocks forks meanwhile: a child would inherit the open
+// file, and starting the program would fail with "text file busy".
 func writeProgram(path string, content []byte) error {
 	syscall.ForkLock.RLock()
 	defer syscall.ForkLock.RUnlock()
@@ -69,11 +69,11 @@ func (p Programs) Tanist() string { return filepath.Join(p.Dir, "tanist") }
 // Tanistctl is the operator's tool.
 func (p Programs) Tanistctl() string { return filepath.Join(p.Dir, "tanistctl") }
 
-func (p Programs) reaper() string { return filepath.Join(p.Dir, "reaper") }
+func (p Programs) reaperPath() string { return filepath.Join(p.Dir, "reaper") }
 
-// Build compiles the programs of this module into a new folder, as a release is built: static and
-// stripped. The caller calls Remove. The working directory must be inside the module.
-// TESTCLUSTER_PROGRAMS names a folder with programs that were built otherwise, for example with the
+// Build compiles the programs of this module into a new folder, static and stripped like a release.
+// The caller calls Remove. The working directory must be inside the module. If TESTCLUSTER_PROGRAMS
+// is set, it names a folder of prebuilt programs to use instead, for example ones built with the
 // race detector.
 func Build(ctx context.Context) (Programs, error) {
 	if dir := os.Getenv("TESTCLUSTER_PROGRAMS"); dir != "" {
@@ -94,8 +94,8 @@ func Build(ctx context.Context) (Programs, error) {
 	return p, nil
 }
 
-// build compiles packages of the module, named by their folders, with the flags of the Makefile:
-// what it has compiled is not compiled again.
+// build compiles packages of the module, named by their folders. It uses the flags of the Makefile,
+// so that both share the build cache.
 func (p Programs) build(ctx context.Context, packages ...string) error {
 	args := []string{"build", "-buildvcs=false", "-trimpath", "-ldflags", "-s -w", "-o", p.Dir + "/"}
 	for _, name := range packages {
@@ -109,8 +109,8 @@ func (p Programs) build(ctx context.Context, packages ...string) error {
 	return nil
 }
 
-// FindPostgres returns the program folder of PostgreSQL 15 where it is installed, else of the
-// newest server.
+// FindPostgres returns the program folder of PostgreSQL 15 if that is installed, and otherwise of
+// the newest version.
 func FindPostgres() (string, error) {
 	var newest string
 	for _, pattern := range []string{"/usr/lib/postgresql/*/bin/postgres", "/usr/pgsql-*/bin/postgres"} {

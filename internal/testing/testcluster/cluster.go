@@ -18,40 +18,40 @@ import (
 	"time"
 )
 
-// Options says what cluster to make. The zero value of a field is its default.
+// Options describe a cluster. The zero value of a field selects its default.
 type Options struct {
-	Programs Programs // of Build; required
+	Programs Programs // from Build; required
 	PGBin    string   // folder of PostgreSQL's programs; required
-	Nodes    int      // 3
-	Scope    string   // "demo"
+	Nodes    int      // default 3
+	Scope    string   // default "demo"
 	Layout   Layout
-	// Kind of the store: EtcdStore; and the number of its servers: 1. (Of an embedded etcd, each
-	// node has one.)
-	Kind    Kind
-	Servers int
-	Tick    time.Duration // ZooKeeper's tickTime: 500 ms
-	// ServersOf names the servers that a node, counted from 0, is to use. nil: all.
-	ServersOf func(node int) []int
-	EtcdTLS   func(a *Authority, address string) (server *TLSFiles, err error) // nil: plain
 
-	// Config makes the agent's configuration: BaseConfig, unless given. ConfigText makes the file
-	// itself, as text.
-	Config     func(c *Cluster, n *Node) (map[string]any, error)
+	Kind    Kind          // of the store; default EtcdStore
+	Servers int           // of the store; default 1. An embedded etcd has one per node.
+	Tick    time.Duration // ZooKeeper's tickTime; default 500 ms
+	// ServersOf returns the store servers that a node, counted from 0, uses. If nil, it uses all.
+	ServersOf func(node int) []int
+	// EtcdTLS issues etcd's certificate. If nil, etcd serves plain HTTP.
+	EtcdTLS func(a *Authority, address string) (server *TLSFiles, err error)
+
+	// Config returns an agent's configuration. The default is BaseConfig.
+	Config func(c *Cluster, n *Node) (map[string]any, error)
+	// ConfigText, if set, replaces Config and returns the text of the file.
 	ConfigText func(c *Cluster, n *Node) (string, error)
-	Password   string // of the superuser: SuperuserPassword
+	Password   string // of the superuser; default SuperuserPassword
 	// Dynamic is added to bootstrap.dcs of BaseConfig.
 	Dynamic map[string]any
 	Env     []string // added to the agents' environment
 	// AgentArgs are options of the agents' command line.
 	AgentArgs []string
-	// Capabilities that agents have and hand on to what they start, as AmbientCapabilities of a
-	// unit does: unix.CAP_NET_ADMIN. They need root.
+	// Capabilities, such as unix.CAP_NET_ADMIN, are given to the agents and inherited by their
+	// children, like AmbientCapabilities of a systemd unit. They need root.
 	Capabilities []uintptr
 	Logf         func(format string, args ...any)
-	Keep         bool // leave the folder behind, for a look
+	Keep         bool // keep the folder for inspection
 }
 
-// Cluster is a set of hosts, an etcd, and the network between them.
+// Cluster is a set of hosts, a store, and the network between them.
 type Cluster struct {
 	Options
 	Dir       string
@@ -61,19 +61,19 @@ type Cluster struct {
 	Authority *Authority // for tests with TLS
 	Address   string     // of the harness, the store and HAProxy
 
-	hub    *namespace // nil on loopback
-	base   order      // what every process has in common
-	reaper *exec.Cmd
-	leash  io.Closer // the reaper acts when it is closed
-	http   *http.Client
-	client *http.Transport
-	login  string // libpq's options for all connections of the harness, after the others
-	made   int    // hosts
-	spares int    // programs of Spawn
+	hub              *namespace  // nil on loopback
+	baseSpec         processSpec // the settings that all processes share
+	reaper           *exec.Cmd
+	reaperStdin      io.Closer // closing it makes the reaper clean up
+	http             *http.Client
+	transport        *http.Transport
+	extraConnOptions string // libpq options appended for all connections of the harness
+	hostsCreated     int    // by AddNode
+	spawnCount       int    // programs started by Spawn
 }
 
-// New makes the folder, the network and the configuration files, and starts the store. No agent
-// runs yet.
+// New creates the folder, the network and the configuration files, and starts the store. It starts
+// no agent.
 func New(ctx context.Context, o Options) (*Cluster, error) {
 	if o.Nodes == 0 {
 		o.Nodes = 3
@@ -102,7 +102,7 @@ func New(ctx context.Context, o Options) (*Cluster, error) {
 }
 
 func (c *Cluster) prepare(ctx context.Context) error {
-	cred, me, err := identity()
+	cred, me, err := clusterUser()
 	if err != nil {
 		return err
 	}
@@ -112,13 +112,13 @@ func (c *Cluster) prepare(ctx context.Context) error {
 	if err := os.Chmod(c.Dir, 0o755); err != nil {
 		return err
 	}
-	if err := c.leashReaper(); err != nil {
+	if err := c.startReaper(); err != nil {
 		return err
 	}
-	c.base = order{dir: c.Dir, cred: cred, env: append([]string{
+	c.baseSpec = processSpec{dir: c.Dir, cred: cred, env: append([]string{
 		"PATH=" + os.Getenv("PATH") + ":/usr/sbin:/sbin:/usr/bin:/bin",
-		"HOME=" + c.Dir, "USER=" + me.Username, "LANG=C.UTF-8", "TMPDIR=" + c.Dir, c.marker()}, c.Env...)}
-	if err := c.own(c.Dir); err != nil {
+		"HOME=" + c.Dir, "USER=" + me.Username, "LANG=C.UTF-8", "TMPDIR=" + c.Dir, c.envMarker()}, c.Env...)}
+	if err := c.chownToUser(c.Dir); err != nil {
 		return err
 	}
 	c.Address = "127.0.0.1"
@@ -126,11 +126,16 @@ func (c *Cluster) prepare(ctx context.Context) error {
 		if c.hub, err = newHub(); err != nil {
 			return err
 		}
-		c.base.ns, c.Address = c.hub, hubAddress
+		c.baseSpec.ns, c.Address = c.hub, hubAddress
 	}
-	c.client = &http.Transport{DialContext: c.Dial, DisableKeepAlives: true, DisableCompression: true,
-		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}} // the harness looks; verifying is what tests do
-	c.http = &http.Client{Transport: c.client}
+	c.transport = &http.Transport{
+		DialContext:        c.Dial,
+		DisableKeepAlives:  true,
+		DisableCompression: true,
+		// The harness only observes. Tests of verification use their own clients.
+		TLSClientConfig: &tls.Config{InsecureSkipVerify: true},
+	}
+	c.http = &http.Client{Transport: c.transport}
 	if c.Authority, err = NewAuthority(c.Dir); err != nil {
 		return err
 	}
@@ -150,33 +155,33 @@ func (c *Cluster) prepare(ctx context.Context) error {
 	return nil
 }
 
-// leashReaper starts the process that cleans up.
-func (c *Cluster) leashReaper() error {
-	args := []string{"-env", c.marker(), "-dir", c.Dir}
+// startReaper starts the process that cleans up.
+func (c *Cluster) startReaper() error {
+	args := []string{"-env", c.envMarker(), "-dir", c.Dir}
 	if c.Keep {
 		args = append(args, "-keep")
 	}
-	c.reaper = exec.Command(c.Programs.reaper(), args...)
+	c.reaper = exec.Command(c.Programs.reaperPath(), args...)
 	c.reaper.Stderr = os.Stderr
 	c.reaper.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	leash, err := c.reaper.StdinPipe()
+	stdin, err := c.reaper.StdinPipe()
 	if err != nil {
 		return err
 	}
 	if err := c.reaper.Start(); err != nil {
 		return fmt.Errorf("start the reaper: %w", err)
 	}
-	c.leash = leash
+	c.reaperStdin = stdin
 	return nil
 }
 
-// marker is in the environment of everything that belongs to the cluster.
-func (c *Cluster) marker() string { return "TESTCLUSTER=" + c.Dir }
+// envMarker is the environment variable that identifies all processes of the cluster.
+func (c *Cluster) envMarker() string { return "TESTCLUSTER=" + c.Dir }
 
-// AddNode adds a host, also one with the name of another. Its agent does not run yet.
+// AddNode adds a host and does not start its agent. Its name may duplicate another host's.
 func (c *Cluster) AddNode(name string) (*Node, error) {
-	c.made++
-	i := c.made // never used again, also when the caller drops the node
+	c.hostsCreated++
+	i := c.hostsCreated // never reused, even if the caller drops the node
 	n := &Node{Name: name, c: c, index: i, Scheme: "http"}
 	n.Dir = filepath.Join(c.Dir, "host"+strconv.Itoa(i))
 	n.DataDir, n.SocketDir = filepath.Join(n.Dir, "data"), filepath.Join(n.Dir, "s")
@@ -185,7 +190,7 @@ func (c *Cluster) AddNode(name string) (*Node, error) {
 		if err := os.Mkdir(dir, 0o755); err != nil {
 			return nil, err
 		}
-		if err := c.own(dir); err != nil {
+		if err := c.chownToUser(dir); err != nil {
 			return nil, err
 		}
 	}
@@ -218,20 +223,20 @@ func (c *Cluster) AddNode(name string) (*Node, error) {
 	return n, n.WriteConfig(cfg)
 }
 
-// hostAddress is the address of the host that was made as the i-th.
+// hostAddress is the IP address of the i-th host created, counted from 1.
 func (c *Cluster) hostAddress(i int) string {
 	if c.Layout == Namespaces {
-		return nodeAddress + strconv.Itoa(i)
+		return nodeAddressPrefix + strconv.Itoa(i)
 	}
 	return "127.0.0." + strconv.Itoa(10+i)
 }
 
-// Dial connects from the harness's place in the network. Its signature suits net/http and pgx.
+// Dial connects from the harness's network. Its signature suits net/http and pgx.
 func (c *Cluster) Dial(ctx context.Context, network, address string) (net.Conn, error) {
 	return c.hub.dial(ctx, network, address)
 }
 
-// FreePort returns a port that is free where HAProxy and the harness live.
+// FreePort returns a port that is free on the address of the harness and HAProxy.
 func (c *Cluster) FreePort() (int, error) {
 	ports, err := freePorts(c.hub, c.Address, 1)
 	if err != nil {
@@ -242,14 +247,14 @@ func (c *Cluster) FreePort() (int, error) {
 
 // Close ends everything and removes the folder. It may be called more than once.
 func (c *Cluster) Close() error {
-	if c.leash == nil {
+	if c.reaperStdin == nil {
 		return nil
 	}
-	_ = c.leash.Close()
-	c.leash = nil
+	_ = c.reaperStdin.Close()
+	c.reaperStdin = nil
 	err := c.reaper.Wait()
-	if c.client != nil {
-		c.client.CloseIdleConnections()
+	if c.transport != nil {
+		c.transport.CloseIdleConnections()
 	}
 	if c.Store != nil {
 		c.Store.close()
@@ -259,7 +264,7 @@ func (c *Cluster) Close() error {
 			<-n.agent.Load().done
 		}
 		n.ns.close()
-		err = errors.Join(err, n.scatter())
+		err = errors.Join(err, n.removeCgroup())
 	}
 	c.hub.close()
 	if err != nil {
@@ -278,12 +283,12 @@ func (c *Cluster) StartAll() error {
 	return nil
 }
 
-// Run runs a program to its end where the harness lives, as the cluster's user, and returns both
-// outputs together and the exit code; -1: it was ended by ctx or a signal.
+// Run runs a program to its end in the harness's network, as the cluster's user. It returns stdout
+// and stderr combined, and the exit code, which is -1 if ctx or a signal ended the program.
 func (c *Cluster) Run(ctx context.Context, args ...string) (output string, code int, err error) {
-	o := c.base
+	o := c.baseSpec
 	o.args = args
-	return run(ctx, o)
+	return runToExit(ctx, o)
 }
 
 // Ctl runs tanistctl with the first node's configuration.
@@ -291,13 +296,13 @@ func (c *Cluster) Ctl(ctx context.Context, args ...string) (output string, code 
 	return c.Run(ctx, append([]string{c.Programs.Tanistctl(), "-c", c.Nodes[0].ConfigFile}, args...)...)
 }
 
-// Spawn starts a program that runs until the cluster is closed. exited is closed when it ends
+// Spawn starts a program that runs until the cluster is closed. exited is closed if it ends
 // earlier.
 func (c *Cluster) Spawn(name string, args ...string) (log string, exited <-chan struct{}, err error) {
-	c.spares++
-	o := c.base
-	o.args, o.logFile = args, filepath.Join(c.Dir, fmt.Sprintf("%s-%d.log", name, c.spares))
-	p, err := start(o)
+	c.spawnCount++
+	o := c.baseSpec
+	o.args, o.logFile = args, filepath.Join(c.Dir, fmt.Sprintf("%s-%d.log", name, c.spawnCount))
+	p, err := startProcess(o)
 	if err != nil {
 		return "", nil, err
 	}
@@ -310,22 +315,22 @@ func (c *Cluster) WriteFile(name, text string) (string, error) {
 	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
 		return "", err
 	}
-	return path, c.own(path)
+	return path, c.chownToUser(path)
 }
 
-// MakeDir makes a folder that all hosts share, as a mounted volume is, and returns its path. It may
-// be there already.
+// MakeDir creates a folder that all hosts share, like a mounted volume, and returns its path. The
+// folder may already exist.
 func (c *Cluster) MakeDir(name string) (string, error) {
 	path := filepath.Join(c.Dir, name)
 	if err := os.MkdirAll(path, 0o755); err != nil {
 		return "", err
 	}
-	return path, c.own(path)
+	return path, c.chownToUser(path)
 }
 
-// own gives a file to the cluster's user.
-func (c *Cluster) own(path string) error {
-	cred, _, err := identity()
+// chownToUser gives a file to the cluster's user.
+func (c *Cluster) chownToUser(path string) error {
+	cred, _, err := clusterUser()
 	if err != nil || cred == nil {
 		return err
 	}

@@ -31,7 +31,7 @@ func BaseConfig(c *Cluster, n *Node) (map[string]any, error) {
 	}
 	network := "127.0.0.0/8"
 	if c.Layout == Namespaces {
-		network = nodeAddress + "0/24"
+		network = nodeAddressPrefix + "0/24"
 	}
 	store, section := c.Store.Section(n, c.StoreHosts(n))
 	return map[string]any{
@@ -65,7 +65,8 @@ func BaseConfig(c *Cluster, n *Node) (map[string]any, error) {
 	}, nil
 }
 
-// Set changes the value at a dotted path of a configuration, making maps as needed; nil removes it.
+// Set changes the value at a dotted path of a configuration, creating maps as needed. A nil value
+// removes the key.
 func Set(cfg map[string]any, path string, value any) {
 	keys := strings.Split(path, ".")
 	for _, k := range keys[:len(keys)-1] {
@@ -87,7 +88,7 @@ func Set(cfg map[string]any, path string, value any) {
 // Key is the store key of the cluster, for example Key("leader").
 func (c *Cluster) Key(name string) string { return "/service/" + c.Scope + "/" + name }
 
-func address(host string, port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) }
+func hostPort(host string, port int) string { return net.JoinHostPort(host, strconv.Itoa(port)) }
 
 func toJSON(v any) string {
 	raw, err := json.Marshal(v)

@@ -13,7 +13,10 @@ func TestSet(t *testing.T) {
 	Set(cfg, "a.b", 3)
 	Set(cfg, "a.c", nil)
 	Set(cfg, "text.now.a.map", true)
-	want := map[string]any{"a": map[string]any{"b": 3}, "text": map[string]any{"now": map[string]any{"a": map[string]any{"map": true}}}}
+	want := map[string]any{
+		"a":    map[string]any{"b": 3},
+		"text": map[string]any{"now": map[string]any{"a": map[string]any{"map": true}}},
+	}
 	if diff := cmp.Diff(want, cfg); diff != "" {
 		t.Errorf("want -, got +:\n%s", diff)
 	}

@@ -15,11 +15,12 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/launcher"
 )
 
-// Consul is a real Consul datacenter of server agents. A configuration names one agent, so each node uses one server, as it would use the agent on its own host.
+// Consul is a real Consul datacenter of server agents. A configuration names one agent, so each
+// node uses one server, as it would use the agent on its own host.
 type Consul struct {
 	ensemble
-	http *http.Client
-	raftAddresses  []string // host:port by which the servers know each other
+	http          *http.Client
+	raftAddresses []string // host:port by which the servers know each other
 }
 
 // newConsul configures the servers and does not start them.
@@ -27,14 +28,14 @@ func (c *Cluster) newConsul() (*Consul, error) {
 	s := &Consul{http: &http.Client{Transport: &http.Transport{DialContext: c.Dial, DisableCompression: true}}}
 	agents, err := launcher.PrepareConsul(c.storeHost(), launcher.ConsulOptions{
 		Servers: c.Servers,
-		Config: map[string]any{"connect": map[string]any{"enabled": false}},
-		Client: s.http,
+		Config:  map[string]any{"connect": map[string]any{"enabled": false}},
+		Client:  s.http,
 	})
 	if err != nil {
 		return nil, err
 	}
 	for _, a := range agents {
-		s.add(a.Server, c.base)
+		s.add(a.Server, c.baseSpec)
 		s.raftAddresses = append(s.raftAddresses, a.RaftAddress)
 	}
 	return s, nil
@@ -47,7 +48,7 @@ func (s *Consul) Section(_ *Node, addresses []string) (string, map[string]any) {
 
 // Leader implements Store.
 func (s *Consul) Leader(ctx context.Context) (int, error) {
-	raw, err := first(ctx, s.Addresses(), func(ctx context.Context, address string) ([]byte, error) {
+	raw, err := tryEachServer(ctx, s.Addresses(), func(ctx context.Context, address string) ([]byte, error) {
 		return s.get(ctx, address, "/v1/status/leader")
 	})
 	if err != nil {
@@ -66,7 +67,7 @@ func (s *Consul) Get(ctx context.Context, key string) (*KV, error) {
 		Value   []byte
 		Session string
 	}
-	raw, err := s.ask(ctx, http.MethodGet, "/v1/kv"+key+"?consistent", "")
+	raw, err := s.request(ctx, http.MethodGet, "/v1/kv"+key+"?consistent", "")
 	if err != nil || raw == nil {
 		return nil, err
 	}
@@ -78,19 +79,19 @@ func (s *Consul) Get(ctx context.Context, key string) (*KV, error) {
 
 // Put implements Store.
 func (s *Consul) Put(ctx context.Context, key, value string) error {
-	_, err := s.ask(ctx, http.MethodPut, "/v1/kv"+key, value)
+	_, err := s.request(ctx, http.MethodPut, "/v1/kv"+key, value)
 	return err
 }
 
 // Delete implements Store.
 func (s *Consul) Delete(ctx context.Context, key string) error {
-	_, err := s.ask(ctx, http.MethodDelete, "/v1/kv"+key, "")
+	_, err := s.request(ctx, http.MethodDelete, "/v1/kv"+key, "")
 	return err
 }
 
 // SessionTTL implements Store.
 func (s *Consul) SessionTTL(ctx context.Context, session string) (time.Duration, error) {
-	raw, err := s.ask(ctx, http.MethodGet, "/v1/session/info/"+session+"?consistent", "")
+	raw, err := s.request(ctx, http.MethodGet, "/v1/session/info/"+session+"?consistent", "")
 	if err != nil {
 		return 0, err
 	}
@@ -103,7 +104,7 @@ func (s *Consul) SessionTTL(ctx context.Context, session string) (time.Duration,
 
 // EndSession implements Store.
 func (s *Consul) EndSession(ctx context.Context, session string) error {
-	_, err := s.ask(ctx, http.MethodPut, "/v1/session/destroy/"+session, "")
+	_, err := s.request(ctx, http.MethodPut, "/v1/session/destroy/"+session, "")
 	return err
 }
 
@@ -114,26 +115,27 @@ func (s *Consul) Traffic(ctx context.Context, i int) (Traffic, error) {
 	if err != nil {
 		return t, err
 	}
-	err = metrics(raw, func(name string, value float64) {
-		isMetricsRequest := strings.HasPrefix(label(name, "path"), "v1_agent_metrics")
+	err = forEachSample(raw, func(name string, value float64) {
+		isMetricsRequest := strings.HasPrefix(labelValue(name, "path"), "v1_agent_metrics")
 		if !strings.HasPrefix(name, "consul_api_http_count{") || isMetricsRequest {
 			return
 		}
 		t.Requests += value
-		t.ByMethod[label(name, "method")+" "+label(name, "path")] += value
+		t.ByMethod[labelValue(name, "method")+" "+labelValue(name, "path")] += value
 	})
 	return t, err
 }
 
-// request sends one request to the first server that responds. For a missing key it returns nil and no error.
-func (s *Consul) ask(ctx context.Context, method, path, body string) ([]byte, error) {
-	return first(ctx, s.Addresses(), func(ctx context.Context, a string) ([]byte, error) {
+// request sends one request to the first server that responds. For a missing key it returns nil and
+// no error.
+func (s *Consul) request(ctx context.Context, method, path, body string) ([]byte, error) {
+	return tryEachServer(ctx, s.Addresses(), func(ctx context.Context, a string) ([]byte, error) {
 		req, err := http.NewRequestWithContext(ctx, method, "http://"+a+path, strings.NewReader(body))
 		if err != nil {
 			return nil, err
 		}
 		raw, err := fetch(s.http, req)
-		if absent(err) {
+		if isNotFound(err) {
 			return nil, nil
 		}
 		return raw, err
@@ -148,7 +150,7 @@ func (s *Consul) get(ctx context.Context, address, path string) ([]byte, error) 
 	return fetch(s.http, req)
 }
 
-func absent(err error) bool {
+func isNotFound(err error) bool {
 	var status *statusError
 	return errors.As(err, &status) && status.code == http.StatusNotFound
 }

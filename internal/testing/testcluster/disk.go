@@ -15,16 +15,15 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/procs"
 )
 
-// Disk is an ext4 file system of its own on a host, which can fall ill. It needs root; the reaper
-// takes it away.
+// Disk is a separate ext4 file system on a host, for injecting disk faults. It needs root. The
+// reaper unmounts it.
 type Disk struct {
 	Dir   string
 	image string
 	n     *Node
 }
 
-// AddDisk mounts a disk of so many megabytes in the host's folder. What is on it belongs to the
-// cluster's user.
+// AddDisk mounts a disk of the given size in the host's folder, owned by the cluster's user.
 func (n *Node) AddDisk(name string, megabytes int) (*Disk, error) {
 	d := &Disk{Dir: filepath.Join(n.Dir, name), image: filepath.Join(n.Dir, name+".img"), n: n}
 	if err := os.MkdirAll(d.Dir, 0o700); err != nil {
@@ -43,7 +42,7 @@ func (n *Node) AddDisk(name string, megabytes int) (*Disk, error) {
 	if err := d.mount(); err != nil {
 		return nil, err
 	}
-	return d, n.c.own(d.Dir)
+	return d, n.c.chownToUser(d.Dir)
 }
 
 func (d *Disk) mount() error {
@@ -53,7 +52,7 @@ func (d *Disk) mount() error {
 	return nil
 }
 
-// Fill takes all room that is left.
+// Fill allocates all remaining space.
 func (d *Disk) Fill() error {
 	f, err := os.Create(filepath.Join(d.Dir, "filler"))
 	if err != nil {
@@ -73,16 +72,16 @@ func (d *Disk) Fill() error {
 	return nil
 }
 
-// Free gives that room back.
+// Free releases the space that Fill allocated.
 func (d *Disk) Free() error { return os.Remove(filepath.Join(d.Dir, "filler")) }
 
-// Freeze lets every write to the disk hang, in a way that no signal ends. Thaw ends it.
-func (d *Disk) Freeze() error { return d.control(procs.FreezeDisk) }
+// Freeze blocks every write to the disk uninterruptibly, until Thaw.
+func (d *Disk) Freeze() error { return d.ioctl(procs.FreezeDisk) }
 
-// Thaw lets the writes go on.
-func (d *Disk) Thaw() error { return d.control(procs.ThawDisk) }
+// Thaw unblocks the writes.
+func (d *Disk) Thaw() error { return d.ioctl(procs.ThawDisk) }
 
-func (d *Disk) control(what uint) error {
+func (d *Disk) ioctl(what uint) error {
 	f, err := os.Open(d.Dir)
 	if err != nil {
 		return err
@@ -91,7 +90,7 @@ func (d *Disk) control(what uint) error {
 	return unix.IoctlSetInt(int(f.Fd()), what, 0)
 }
 
-// Fail makes the file system read-only, as the kernel does after an error. Renew ends it.
+// Fail makes the file system read-only, as the kernel does after an error, until Renew.
 func (d *Disk) Fail() error {
 	raw, err := os.ReadFile("/proc/self/mounts")
 	if err != nil {
@@ -99,13 +98,14 @@ func (d *Disk) Fail() error {
 	}
 	for line := range strings.Lines(string(raw)) {
 		if f := strings.Fields(line); len(f) > 1 && f[1] == d.Dir {
-			return os.WriteFile(filepath.Join("/sys/fs/ext4", filepath.Base(f[0]), "trigger_fs_error"), []byte("a test wants it"), 0)
+			trigger := filepath.Join("/sys/fs/ext4", filepath.Base(f[0]), "trigger_fs_error")
+			return os.WriteFile(trigger, []byte("a test wants it"), 0)
 		}
 	}
 	return fmt.Errorf("%s is not mounted", d.Dir)
 }
 
-// Renew mounts the disk anew. Nothing may run on the host.
+// Renew unmounts and mounts the disk. No process may be running on the host.
 func (d *Disk) Renew() error {
 	if err := unix.Unmount(d.Dir, 0); err != nil {
 		return fmt.Errorf("unmount %s: %w", d.Dir, err)

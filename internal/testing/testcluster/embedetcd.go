@@ -11,10 +11,10 @@ import (
 	"time"
 )
 
-// EmbedEtcd is the etcd that the agents run themselves: member i lives in the agent of node i, and
-// what happens to a server here happens to that agent.
+// EmbedEtcd is the etcd that the agents run themselves. Member i runs in the agent of node i, so an
+// operation on a server here acts on that agent.
 type EmbedEtcd struct {
-	gateway
+	etcdGateway
 	c     *Cluster
 	peers []string
 }
@@ -23,7 +23,7 @@ type EmbedEtcd struct {
 func (c *Cluster) newEmbedEtcd() (*EmbedEtcd, error) {
 	e := &EmbedEtcd{c: c}
 	var err error
-	if e.gateway, err = newGateway(nil, c.Dial); err != nil {
+	if e.etcdGateway, err = newEtcdGateway(nil, c.Dial); err != nil {
 		return nil, err
 	}
 	for i := 1; i <= c.Options.Nodes; i++ {
@@ -33,8 +33,8 @@ func (c *Cluster) newEmbedEtcd() (*EmbedEtcd, error) {
 				return nil, err
 			}
 		}
-		e.addresses = append(e.addresses, address(host, ports[0]))
-		e.peers = append(e.peers, address(host, ports[1]))
+		e.addresses = append(e.addresses, hostPort(host, ports[0]))
+		e.peers = append(e.peers, hostPort(host, ports[1]))
 	}
 	return e, nil
 }
@@ -52,14 +52,20 @@ func (e *EmbedEtcd) Section(n *Node, _ []string) (string, map[string]any) {
 	for at, peer := range e.peers {
 		members[fmt.Sprintf("n%d", at+1)] = peer
 	}
-	return "embedetcd", map[string]any{"name": fmt.Sprintf("n%d", i+1), "data_dir": e.dataDir(n), "client_listen": e.addresses[i], "hosts": e.addresses,
-		"peer_listen": e.peers[i], "initial_cluster": members}
+	return "embedetcd", map[string]any{
+		"name":            fmt.Sprintf("n%d", i+1),
+		"data_dir":        e.dataDir(n),
+		"client_listen":   e.addresses[i],
+		"hosts":           e.addresses,
+		"peer_listen":     e.peers[i],
+		"initial_cluster": members,
+	}
 }
 
 func (e *EmbedEtcd) dataDir(n *Node) string { return filepath.Join(n.Dir, "etcd") }
 
-// Start implements Store. It starts the agents that have run before; the first start of each is the
-// cluster's.
+// Start implements Store. It starts only agents that have run before, and leaves the first start of
+// each to the user of the cluster.
 func (e *EmbedEtcd) Start(ctx context.Context) error {
 	fresh := true
 	for _, n := range e.c.Nodes {
@@ -82,7 +88,7 @@ func (e *EmbedEtcd) Start(ctx context.Context) error {
 	})
 }
 
-func (e *EmbedEtcd) chosen(which []int) []*Node {
+func (e *EmbedEtcd) selected(which []int) []*Node {
 	if len(which) == 0 {
 		return e.c.Nodes
 	}
@@ -93,9 +99,9 @@ func (e *EmbedEtcd) chosen(which []int) []*Node {
 	return some
 }
 
-// Kill implements Store: it kills agents. Their servers stay.
+// Kill implements Store. It kills the agents, and not their PostgreSQL servers.
 func (e *EmbedEtcd) Kill(ctx context.Context, which ...int) error {
-	for _, n := range e.chosen(which) {
+	for _, n := range e.selected(which) {
 		if err := n.KillAgent(ctx); err != nil {
 			return err
 		}
@@ -106,7 +112,7 @@ func (e *EmbedEtcd) Kill(ctx context.Context, which ...int) error {
 // Freeze implements Store.
 func (e *EmbedEtcd) Freeze(which ...int) error {
 	var errs []error
-	for _, n := range e.chosen(which) {
+	for _, n := range e.selected(which) {
 		errs = append(errs, n.FreezeAgent())
 	}
 	return errors.Join(errs...)
@@ -115,7 +121,7 @@ func (e *EmbedEtcd) Freeze(which ...int) error {
 // Thaw implements Store.
 func (e *EmbedEtcd) Thaw(which ...int) error {
 	var errs []error
-	for _, n := range e.chosen(which) {
+	for _, n := range e.selected(which) {
 		errs = append(errs, n.ThawAgent())
 	}
 	return errors.Join(errs...)
@@ -123,7 +129,7 @@ func (e *EmbedEtcd) Thaw(which ...int) error {
 
 // Wipe implements Store.
 func (e *EmbedEtcd) Wipe(which ...int) error {
-	for _, n := range e.chosen(which) {
+	for _, n := range e.selected(which) {
 		if n.Running() {
 			return fmt.Errorf("wipe the etcd member of %s: its agent runs", n.Name)
 		}

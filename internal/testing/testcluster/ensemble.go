@@ -12,17 +12,18 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/launcher"
 )
 
-// ensemble runs the server processes of a store. It implements the methods of Store that are the same for etcd, Consul and ZooKeeper.
+// ensemble runs the server processes of a store. It implements the methods of Store that are the
+// same for etcd, Consul and ZooKeeper.
 type ensemble struct{ servers []*storeServer }
 
 type storeServer struct {
 	launcher.Server
-	spec order
+	spec processSpec
 	proc *process // nil until the first start
 }
 
 // add adds a server that runs with the user, network and environment of base.
-func (e *ensemble) add(s launcher.Server, base order) {
+func (e *ensemble) add(s launcher.Server, base processSpec) {
 	base.args, base.logFile = s.Args, s.LogFile
 	e.servers = append(e.servers, &storeServer{Server: s, spec: base})
 }
@@ -51,17 +52,17 @@ func (e *ensemble) selected(which []int) []*storeServer {
 
 func (e *ensemble) Start(ctx context.Context) error {
 	for _, s := range e.servers {
-		if s.proc.running() {
+		if s.proc.isRunning() {
 			continue
 		}
 		var err error
-		if s.proc, err = start(s.spec); err != nil {
+		if s.proc, err = startProcess(s.spec); err != nil {
 			return err
 		}
 	}
 	return poll(ctx, 20*time.Millisecond, "the store", func() (bool, string) {
 		for _, s := range e.servers {
-			if !s.proc.running() {
+			if !s.proc.isRunning() {
 				return false, "a server has ended: " + readTail(s.LogFile)
 			}
 		}
@@ -76,7 +77,7 @@ func (e *ensemble) Start(ctx context.Context) error {
 
 func (e *ensemble) Kill(ctx context.Context, which ...int) error {
 	for _, s := range e.selected(which) {
-		if err := s.proc.end(ctx, syscall.SIGKILL); err != nil {
+		if err := s.proc.signalAndWait(ctx, syscall.SIGKILL); err != nil {
 			return err
 		}
 	}
@@ -103,7 +104,7 @@ func (e *ensemble) Thaw(which ...int) error {
 
 func (e *ensemble) Wipe(which ...int) error {
 	for _, s := range e.selected(which) {
-		if s.proc.running() {
+		if s.proc.isRunning() {
 			return fmt.Errorf("wipe the store at %s: it runs", s.Address)
 		}
 		if err := os.RemoveAll(s.DataDir); err != nil {

@@ -12,7 +12,7 @@ import (
 // Etcd is a real etcd cluster of one or more members.
 type Etcd struct {
 	ensemble
-	gateway
+	etcdGateway
 }
 
 // newEtcd configures the members and does not start them.
@@ -25,25 +25,26 @@ func (c *Cluster) newEtcd() (*Etcd, error) {
 		}
 	}
 	e := &Etcd{}
-	if e.gateway, err = newGateway(files, c.Dial); err != nil {
+	if e.etcdGateway, err = newEtcdGateway(files, c.Dial); err != nil {
 		return nil, err
 	}
 	members, err := launcher.PrepareEtcd(c.storeHost(), launcher.EtcdOptions{
 		Members: c.Servers,
-		TLS: (*launcher.TLSFiles)(files),
-		Client: e.http,
+		TLS:     (*launcher.TLSFiles)(files),
+		Client:  e.http,
 	})
 	if err != nil {
 		return nil, err
 	}
 	for _, m := range members {
-		e.add(m.Server, c.base)
+		e.add(m.Server, c.baseSpec)
 		e.addresses = append(e.addresses, m.Address)
 	}
 	return e, nil
 }
 
-// Section implements Store. If addresses are only some of the members, the agent is told not to discover the others.
+// Section implements Store. If addresses are only some of the members, the agent is told not to
+// discover the others.
 func (e *Etcd) Section(_ *Node, addresses []string) (string, map[string]any) {
 	section := map[string]any{"hosts": strings.Join(addresses, ",")}
 	if !slices.Equal(addresses, e.addresses) {

@@ -15,16 +15,16 @@ import (
 )
 
 // etcdGateway uses the JSON gateway of etcd members, so that the harness needs no etcd client.
-type gateway struct {
+type etcdGateway struct {
 	scheme    string
 	http      *http.Client
 	addresses []string
 }
 
 // newEtcdGateway returns a gateway without addresses. files is nil for plain HTTP.
-func newGateway(files *TLSFiles, dial dialer) (gateway, error) {
+func newEtcdGateway(files *TLSFiles, dial dialer) (etcdGateway, error) {
 	transport := &http.Transport{DialContext: dial, DisableCompression: true}
-	g := gateway{scheme: "http", http: &http.Client{Transport: transport}}
+	g := etcdGateway{scheme: "http", http: &http.Client{Transport: transport}}
 	if files == nil {
 		return g, nil
 	}
@@ -35,38 +35,38 @@ func newGateway(files *TLSFiles, dial dialer) (gateway, error) {
 }
 
 // forMember returns a gateway that uses only the member at address.
-func (g gateway) at(address string) gateway {
+func (g etcdGateway) forMember(address string) etcdGateway {
 	g.addresses = []string{address}
 	return g
 }
 
-func (g gateway) close() { g.http.CloseIdleConnections() }
+func (g etcdGateway) close() { g.http.CloseIdleConnections() }
 
 // Get implements Store. It is linearizable.
-func (g gateway) Get(ctx context.Context, key string) (*KV, error) {
-	kvs, err := g.read(ctx, map[string]any{"key": b64(key)})
+func (g etcdGateway) Get(ctx context.Context, key string) (*KV, error) {
+	kvs, err := g.readRange(ctx, map[string]any{"key": b64(key)})
 	if err != nil || len(kvs) == 0 {
 		return nil, err
 	}
 	return &kvs[0], nil
 }
 
-// Below reads all keys in a folder, at one moment. Its name has no slash at the end.
-func (g gateway) Below(ctx context.Context, folder string) ([]KV, error) {
-	return g.read(ctx, map[string]any{"key": b64(folder + "/"), "range_end": b64(folder + "0")}) // 0 follows /
+// Below reads all keys below folder in one revision. folder has no trailing slash.
+func (g etcdGateway) Below(ctx context.Context, folder string) ([]KV, error) {
+	return g.readRange(ctx, map[string]any{"key": b64(folder + "/"), "range_end": b64(folder + "0")}) // 0 follows /
 }
 
 // Put implements Store.
-func (g gateway) Put(ctx context.Context, key, value string) error {
+func (g etcdGateway) Put(ctx context.Context, key, value string) error {
 	return g.call(ctx, "/v3/kv/put", map[string]any{"key": b64(key), "value": b64(value)}, nil)
 }
 
 // Delete implements Store.
-func (g gateway) Delete(ctx context.Context, key string) error {
+func (g etcdGateway) Delete(ctx context.Context, key string) error {
 	return g.call(ctx, "/v3/kv/deleterange", map[string]any{"key": b64(key)}, nil)
 }
 
-func (g gateway) read(ctx context.Context, query map[string]any) ([]KV, error) {
+func (g etcdGateway) readRange(ctx context.Context, query map[string]any) ([]KV, error) {
 	var reply struct {
 		KVs []struct {
 			Key, Value []byte
@@ -88,7 +88,7 @@ func (g gateway) read(ctx context.Context, query map[string]any) ([]KV, error) {
 }
 
 // SessionTTL implements Store.
-func (g gateway) SessionTTL(ctx context.Context, session string) (time.Duration, error) {
+func (g etcdGateway) SessionTTL(ctx context.Context, session string) (time.Duration, error) {
 	lease, err := strconv.ParseInt(session, 16, 64)
 	if err != nil {
 		return 0, err
@@ -101,7 +101,7 @@ func (g gateway) SessionTTL(ctx context.Context, session string) (time.Duration,
 }
 
 // EndSession implements Store: etcdctl lease revoke.
-func (g gateway) EndSession(ctx context.Context, session string) error {
+func (g etcdGateway) EndSession(ctx context.Context, session string) error {
 	lease, err := strconv.ParseInt(session, 16, 64)
 	if err != nil {
 		return err
@@ -110,9 +110,9 @@ func (g gateway) EndSession(ctx context.Context, session string) error {
 }
 
 // Leader implements Store.
-func (g gateway) Leader(ctx context.Context) (int, error) {
+func (g etcdGateway) Leader(ctx context.Context) (int, error) {
 	for i, a := range g.addresses {
-		id, leader, err := g.at(a).status(ctx)
+		id, leader, err := g.forMember(a).status(ctx)
 		if err == nil && id == leader {
 			return i, nil
 		}
@@ -120,8 +120,8 @@ func (g gateway) Leader(ctx context.Context) (int, error) {
 	return 0, errors.New("no etcd member says that it leads")
 }
 
-// status tells the identities of a member and of the leader that it knows.
-func (g gateway) status(ctx context.Context) (id, leader string, err error) {
+// status returns the ID of a member and the ID of the leader that it knows.
+func (g etcdGateway) status(ctx context.Context) (id, leader string, err error) {
 	var reply struct {
 		Header struct {
 			Member string `json:"member_id"`
@@ -132,10 +132,9 @@ func (g gateway) status(ctx context.Context) (id, leader string, err error) {
 	return reply.Header.Member, reply.Leader, err
 }
 
-// MoveLeader hands etcd's leadership to the member at an address, which need not be one of the
-// nodes'.
-func (g gateway) MoveLeader(ctx context.Context, address string) error {
-	id, leader, err := g.at(address).status(ctx)
+// MoveLeader transfers etcd's leadership to the member at address, which need not belong to a node.
+func (g etcdGateway) MoveLeader(ctx context.Context, address string) error {
+	id, leader, err := g.forMember(address).status(ctx)
 	if err != nil || id == leader {
 		return err
 	}
@@ -143,12 +142,13 @@ func (g gateway) MoveLeader(ctx context.Context, address string) error {
 	if err != nil {
 		return err
 	}
-	return g.at(g.addresses[from]).call(ctx, "/v3/maintenance/transfer-leadership", map[string]any{"targetID": id}, nil)
+	current := g.forMember(g.addresses[from])
+	return current.call(ctx, "/v3/maintenance/transfer-leadership", map[string]any{"targetID": id}, nil)
 }
 
-// EnableAuth makes etcd ask for a user and a password: root and the given one. The harness's own
-// calls are refused from then on.
-func (g gateway) EnableAuth(ctx context.Context, password string) error {
+// EnableAuth makes etcd require authentication, with the user root and the given password. The
+// harness's own requests are refused from then on.
+func (g etcdGateway) EnableAuth(ctx context.Context, password string) error {
 	for _, step := range []struct {
 		path string
 		body map[string]any
@@ -165,13 +165,13 @@ func (g gateway) EnableAuth(ctx context.Context, password string) error {
 	return nil
 }
 
-// call sends one request to the first member that answers.
-func (g gateway) call(ctx context.Context, path string, body, reply any) error {
+// call sends one request to the first member that responds.
+func (g etcdGateway) call(ctx context.Context, path string, body, reply any) error {
 	send, err := json.Marshal(body)
 	if err != nil {
 		return err
 	}
-	raw, err := first(ctx, g.addresses, func(ctx context.Context, address string) ([]byte, error) {
+	raw, err := tryEachServer(ctx, g.addresses, func(ctx context.Context, address string) ([]byte, error) {
 		req, err := http.NewRequestWithContext(ctx, http.MethodPost, g.scheme+"://"+address+path, bytes.NewReader(send))
 		if err != nil {
 			return nil, err
@@ -186,7 +186,7 @@ func (g gateway) call(ctx context.Context, path string, body, reply any) error {
 
 // Traffic implements Store. Requests are the messages that the member has received from its
 // clients: one for each plain request, one for each message on a stream (a keepalive, a new watch).
-func (g gateway) Traffic(ctx context.Context, member int) (Traffic, error) {
+func (g etcdGateway) Traffic(ctx context.Context, member int) (Traffic, error) {
 	t := Traffic{ByMethod: map[string]float64{}}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, g.scheme+"://"+g.addresses[member]+"/metrics", nil)
 	if err != nil {
@@ -196,11 +196,11 @@ func (g gateway) Traffic(ctx context.Context, member int) (Traffic, error) {
 	if err != nil {
 		return t, err
 	}
-	err = metrics(raw, func(name string, value float64) {
+	err = forEachSample(raw, func(name string, value float64) {
 		switch {
 		case strings.HasPrefix(name, "grpc_server_msg_received_total{"):
 			t.Requests += value
-			t.ByMethod[label(name, "grpc_method")] += value
+			t.ByMethod[labelValue(name, "grpc_method")] += value
 		case name == "etcd_network_client_grpc_sent_bytes_total":
 			t.Sent = value
 		case name == "etcd_network_client_grpc_received_bytes_total":

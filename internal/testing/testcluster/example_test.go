@@ -11,8 +11,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// A cluster of three hosts loses the one that leads. (Not run with the tests of this package: the
-// end-to-end tests do it.)
+// A cluster of three hosts loses its leader. This example is only compiled. The end-to-end tests
+// run the same steps.
 func Example() {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
 	defer cancel()

@@ -18,14 +18,14 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/procs"
 )
 
-// FreezeHost freezes everything that runs on the host together, as the pause of a virtual machine
-// does. The kernel does it (the freezer of cgroup version 2): no process sees a signal, and all
-// find themselves where they were when ThawHost lets them go on. It needs root.
+// FreezeHost freezes all processes of the host at once, like the pause of a virtual machine, until
+// ThawHost. It uses the cgroup v2 freezer, so no process sees a signal. It needs root.
 func (n *Node) FreezeHost(ctx context.Context) error {
-	if err := n.gather(ctx); err != nil {
-		return fmt.Errorf("freeze the host of %s: %w (hint: this needs root, Linux 5.2 and a hierarchy of cgroup v2 that can be written, which most containers have not)", n.Name, err)
+	if err := n.moveToCgroup(ctx); err != nil {
+		return fmt.Errorf("freeze the host of %s: %w (hint: this needs root, Linux 5.2 and "+
+			"a hierarchy of cgroup v2 that can be written, which most containers have not)", n.Name, err)
 	}
-	if err := n.control("cgroup.freeze", "1"); err != nil {
+	if err := n.writeCgroupFile("cgroup.freeze", "1"); err != nil {
 		return fmt.Errorf("freeze the host of %s: %w", n.Name, err)
 	}
 	return poll(ctx, time.Millisecond, n.Name+" to be frozen", func() (bool, string) {
@@ -34,12 +34,11 @@ func (n *Node) FreezeHost(ctx context.Context) error {
 	})
 }
 
-// ThawHost lets everything go on.
-func (n *Node) ThawHost() error { return n.control("cgroup.freeze", "0") }
+// ThawHost resumes all processes of the host.
+func (n *Node) ThawHost() error { return n.writeCgroupFile("cgroup.freeze", "0") }
 
-// gather puts all processes of the host into a cgroup. Those that they start from then on are born
-// in it.
-func (n *Node) gather(ctx context.Context) error {
+// moveToCgroup puts all processes of the host into a cgroup, which their later children inherit.
+func (n *Node) moveToCgroup(ctx context.Context) error {
 	if n.cgroup == "" {
 		own, err := ownCgroup()
 		if err != nil {
@@ -61,18 +60,19 @@ func (n *Node) gather(ctx context.Context) error {
 			inside[pid] = true
 		}
 		var outside []string
-		for _, p := range procs.Find(n.processes()) {
+		for _, p := range procs.Find(n.matchProcesses()) {
 			if pid := strconv.Itoa(p); !inside[pid] {
 				outside = append(outside, pid)
-				err = errors.Join(err, n.control("cgroup.procs", pid))
+				err = errors.Join(err, n.writeCgroupFile("cgroup.procs", pid))
 			}
 		}
 		return len(outside) == 0, fmt.Sprint("outside: ", outside, " ", err)
 	})
 }
 
-// control writes to a file of the host's cgroup. A process that has ended meanwhile is no error.
-func (n *Node) control(file, value string) error {
+// writeCgroupFile writes to a file of the host's cgroup. It ignores a process that has exited
+// meanwhile.
+func (n *Node) writeCgroupFile(file, value string) error {
 	err := os.WriteFile(filepath.Join(n.cgroup, file), []byte(value), 0)
 	if errors.Is(err, syscall.ESRCH) {
 		return nil
@@ -80,8 +80,8 @@ func (n *Node) control(file, value string) error {
 	return err
 }
 
-// scatter removes the cgroup of a host whose processes have ended.
-func (n *Node) scatter() error {
+// removeCgroup removes the cgroup of a host whose processes have exited.
+func (n *Node) removeCgroup() error {
 	if n.cgroup == "" {
 		return nil
 	}
@@ -91,7 +91,7 @@ func (n *Node) scatter() error {
 	return nil
 }
 
-// ownCgroup is the folder of this process in the hierarchy of version 2.
+// ownCgroup returns the folder of this process's cgroup in the v2 hierarchy.
 func ownCgroup() (dir string, err error) {
 	root, err := cgroupMount()
 	if err != nil {
@@ -109,8 +109,8 @@ func ownCgroup() (dir string, err error) {
 	return "", errors.New("/proc/self/cgroup names no cgroup of version 2")
 }
 
-// cgroupMount is where the hierarchy of version 2 is mounted; the fields are those of proc(5),
-// "mountinfo".
+// cgroupMount returns where the cgroup v2 hierarchy is mounted. For the fields, see "mountinfo" in
+// proc(5).
 func cgroupMount() (dir string, err error) {
 	f, err := os.Open("/proc/self/mountinfo")
 	if err != nil {

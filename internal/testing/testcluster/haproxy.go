@@ -25,21 +25,21 @@ type HAProxy struct {
 
 // Lines of a configuration that depend on the site.
 var (
-	listenLine = regexp.MustCompile(`^listen\s+(\S+)`)
-	bindLine   = regexp.MustCompile(`^(\s*bind\s+)\*:(\d+)(.*)$`)
-	serverLine = regexp.MustCompile(`^(\s*server\s+\S+\s+)(\S+):(\d+)(\s.*?\bport\s+)(\d+)(.*)$`)
-	caFile     = regexp.MustCompile(`\bca-file\s+\S+`)
+	listenLine   = regexp.MustCompile(`^listen\s+(\S+)`)
+	bindLine     = regexp.MustCompile(`^(\s*bind\s+)\*:(\d+)(.*)$`)
+	serverLine   = regexp.MustCompile(`^(\s*server\s+\S+\s+)(\S+):(\d+)(\s.*?\bport\s+)(\d+)(.*)$`)
+	caFileOption = regexp.MustCompile(`\bca-file\s+\S+`)
 )
 
-// StartHAProxy runs Debian's HAProxy with a user's configuration, in which the listening ports, the
-// servers' addresses and the authority's file are replaced and nothing else; the i-th server of
-// each listener becomes node i. keep selects the listeners to keep; nil keeps all.
+// StartHAProxy runs Debian's HAProxy with a user's configuration. Only the listening ports, the
+// servers' addresses and the CA file are replaced. The i-th server of each listener becomes node i.
+// keep selects the listeners to keep, and nil keeps all.
 func (c *Cluster) StartHAProxy(ctx context.Context, config string, keep func(listener string) bool) (*HAProxy, error) {
 	if _, err := exec.LookPath("haproxy"); err != nil {
 		return nil, &MissingError{Program: "haproxy", Hint: "install haproxy"}
 	}
 	h := &HAProxy{Ports: map[string]int{}, c: c}
-	text, err := h.adapt(config, keep)
+	text, err := h.adaptConfig(config, keep)
 	if err != nil {
 		return nil, err
 	}
@@ -62,7 +62,7 @@ func (c *Cluster) StartHAProxy(ctx context.Context, config string, keep func(lis
 		default:
 		}
 		for name, port := range h.Ports {
-			conn, err := c.Dial(ctx, "tcp", address(c.Address, port))
+			conn, err := c.Dial(ctx, "tcp", hostPort(c.Address, port))
 			if err != nil {
 				return false, name + ": " + err.Error()
 			}
@@ -72,8 +72,8 @@ func (c *Cluster) StartHAProxy(ctx context.Context, config string, keep func(lis
 	})
 }
 
-// adapt rewrites a user's configuration for this cluster.
-func (h *HAProxy) adapt(config string, keep func(string) bool) (string, error) {
+// adaptConfig rewrites a user's configuration for this cluster.
+func (h *HAProxy) adaptConfig(config string, keep func(string) bool) (string, error) {
 	var out []string
 	listener, server, skip := "", 0, false
 	for line := range strings.Lines(config) {
@@ -90,10 +90,10 @@ func (h *HAProxy) adapt(config string, keep func(string) bool) (string, error) {
 			n := h.c.Nodes[server]
 			server++
 			line = m[1] + net.JoinHostPort(n.Host, strconv.Itoa(n.PGPort)) + m[4] + strconv.Itoa(n.RESTPort) + m[6]
-			h.note("%s: server %s:%s check port %s", listener, m[2], m[3], m[5])
-			if caFile.MatchString(line) {
-				line = caFile.ReplaceAllString(line, "ca-file "+h.c.Authority.CA())
-				h.note("%s: ca-file", listener)
+			h.recordReplacement("%s: server %s:%s check port %s", listener, m[2], m[3], m[5])
+			if caFileOption.MatchString(line) {
+				line = caFileOption.ReplaceAllString(line, "ca-file "+h.c.Authority.CA())
+				h.recordReplacement("%s: ca-file", listener)
 			}
 		case bindLine.MatchString(line):
 			port, err := h.c.FreePort()
@@ -102,32 +102,33 @@ func (h *HAProxy) adapt(config string, keep func(string) bool) (string, error) {
 			}
 			h.Ports[listener] = port
 			m := bindLine.FindStringSubmatch(line)
-			line = m[1] + address(h.c.Address, port) + m[3]
-			h.note("%s: bind *:%s", listener, m[2])
+			line = m[1] + hostPort(h.c.Address, port) + m[3]
+			h.recordReplacement("%s: bind *:%s", listener, m[2])
 		}
 		out = append(out, line)
 	}
 	return strings.Join(out, "\n") + "\n", nil
 }
 
-func (h *HAProxy) note(format string, args ...any) {
+func (h *HAProxy) recordReplacement(format string, args ...any) {
 	h.Replaced = append(h.Replaced, fmt.Sprintf(format, args...))
 }
 
-// WaitServers waits until so many servers of a listener are up. Just started, HAProxy takes all for
-// up until their checks have failed. The configuration needs a listener with the name stats that
-// serves the statistics at /.
+// WaitServers waits until exactly up servers of a listener are up. Right after its start, HAProxy
+// considers all servers up until their checks fail. The configuration needs a listener named stats
+// that serves the statistics at /.
 func (h *HAProxy) WaitServers(ctx context.Context, listener string, up int) error {
 	return poll(ctx, 200*time.Millisecond, fmt.Sprintf("%d servers of %s", up, listener), func() (bool, string) {
-		count, err := h.servers(ctx, listener)
+		count, err := h.countServersUp(ctx, listener)
 		return err == nil && count == up, fmt.Sprintf("%d, %v", count, err)
 	})
 }
 
-// servers counts those that are up, from the statistics as CSV: proxy name, server name, and status
-// in column 18.
-func (h *HAProxy) servers(ctx context.Context, listener string) (int, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address(h.c.Address, h.Ports["stats"])+"/;csv", nil)
+// countServersUp reads the CSV statistics. Column 1 is the proxy name, column 2 the server name,
+// and column 18 the status.
+func (h *HAProxy) countServersUp(ctx context.Context, listener string) (int, error) {
+	url := "http://" + hostPort(h.c.Address, h.Ports["stats"]) + "/;csv"
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return 0, err
 	}
@@ -144,7 +145,8 @@ func (h *HAProxy) servers(ctx context.Context, listener string) (int, error) {
 	}
 	up := 0
 	for _, f := range lines {
-		if len(f) > 17 && f[0] == listener && f[1] != "FRONTEND" && f[1] != "BACKEND" && strings.HasPrefix(f[17], "UP") {
+		isServer := len(f) > 17 && f[0] == listener && f[1] != "FRONTEND" && f[1] != "BACKEND"
+		if isServer && strings.HasPrefix(f[17], "UP") {
 			up++
 		}
 	}

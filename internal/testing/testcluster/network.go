@@ -22,20 +22,20 @@ import (
 type Layout int
 
 const (
-	// Loopback: each node has an address of 127/8, and free ports.
+	// Loopback gives each node an address in 127/8, and free ports.
 	Loopback Layout = iota
-	// Namespaces: each node has a network namespace. The harness, etcd and HAProxy live in another
-	// one, the hub, whose bridge connects them all. Nothing of it is visible from outside, and it
-	// ends with its last process. Needs root.
+	// Namespaces gives each node a network namespace. The harness, the store and HAProxy share
+	// another one, the hub, whose bridge connects them all. None of this is visible from outside,
+	// and it disappears with its last process. It needs root.
 	Namespaces
 )
 
 // Addresses within the namespaces. They exist nowhere else.
 const (
-	hubAddress  = "10.99.7.254"
-	nodeAddress = "10.99.7." // and the number of the node
-	// ServiceAddress belongs to no host: tests let hosts take it.
-	ServiceAddress = nodeAddress + "200"
+	hubAddress        = "10.99.7.254"
+	nodeAddressPrefix = "10.99.7." // followed by the node's number
+	// ServiceAddress belongs to no host. Tests use it as a virtual IP address.
+	ServiceAddress = nodeAddressPrefix + "200"
 	hubMAC         = "02:00:00:00:00:fe"
 )
 
@@ -73,8 +73,7 @@ func (n *namespace) close() {
 	}
 }
 
-// do runs f on a thread that is in the namespace: what f starts and the sockets it makes stay
-// there.
+// do runs f on a thread in the namespace. Processes and sockets that f creates stay in it.
 func (n *namespace) do(f func() error) error {
 	if n == nil {
 		return f()
@@ -92,15 +91,15 @@ func (n *namespace) do(f func() error) error {
 	}
 	err = f()
 	if back := unix.Setns(int(home.Fd()), unix.CLONE_NEWNET); back != nil {
-		// The thread stays locked, so that nobody else runs in the wrong namespace; it ends with
-		// the goroutine.
+		// The thread stays locked, so that no other goroutine runs in the wrong namespace. It ends
+		// with this goroutine.
 		return errors.Join(err, fmt.Errorf("leave network namespace: %w", back))
 	}
 	runtime.UnlockOSThread()
 	return err
 }
 
-// dial connects from within the namespace; nil: from where the process is.
+// dial connects from within the namespace, or from the process's own if n is nil.
 func (n *namespace) dial(ctx context.Context, network, address string) (conn net.Conn, err error) {
 	d := net.Dialer{KeepAlive: -1}
 	err = n.do(func() error {
@@ -111,7 +110,7 @@ func (n *namespace) dial(ctx context.Context, network, address string) (conn net
 	return conn, err
 }
 
-// path names the namespace for other processes, while this one lives.
+// path names the namespace for other processes. It is valid while this process runs.
 func (n *namespace) path() string {
 	return "/proc/" + strconv.Itoa(os.Getpid()) + "/fd/" + strconv.Itoa(int(n.file.Fd()))
 }
@@ -146,41 +145,42 @@ func newHub() (*namespace, error) {
 	)
 }
 
-// newHost makes the namespace of node i of n and plugs it into the hub. Neighbours are fixed, so
-// that a host that is cut off is silent: no "host unreachable" comes back for it, just as behind a
+// newHost creates the namespace of node i of n and connects it to the hub. Neighbour entries are
+// static, so that a partitioned host causes no "host unreachable" errors, as if it were behind a
 // router.
 func newHost(hub *namespace, i, n int) (*namespace, error) {
 	host, err := newNamespace()
 	if err != nil {
 		return nil, err
 	}
-	port := portName(i)
+	port := bridgePortName(i)
 	if err := hub.ip(
 		"link add "+port+" type veth peer name eth0 netns "+host.path(),
 		"link set "+port+" up",
 		"link set "+port+" master br0",
-		"neighbour replace "+nodeAddress+strconv.Itoa(i)+" lladdr "+mac(i)+" dev br0 nud permanent",
+		"neighbour replace "+nodeAddressPrefix+strconv.Itoa(i)+" lladdr "+hostMAC(i)+" dev br0 nud permanent",
 	); err != nil {
 		return nil, err
 	}
 	lines := []string{
-		"link set eth0 address " + mac(i),
-		"address add " + nodeAddress + strconv.Itoa(i) + "/24 dev eth0",
+		"link set eth0 address " + hostMAC(i),
+		"address add " + nodeAddressPrefix + strconv.Itoa(i) + "/24 dev eth0",
 		"link set eth0 up",
 		"neighbour replace " + hubAddress + " lladdr " + hubMAC + " dev eth0 nud permanent",
 	}
 	for other := 1; other <= n; other++ {
 		if other != i {
-			lines = append(lines, "neighbour replace "+nodeAddress+strconv.Itoa(other)+" lladdr "+mac(other)+" dev eth0 nud permanent")
+			ip := nodeAddressPrefix + strconv.Itoa(other)
+			lines = append(lines, "neighbour replace "+ip+" lladdr "+hostMAC(other)+" dev eth0 nud permanent")
 		}
 	}
 	return host, host.ip(lines...)
 }
 
-func portName(i int) string { return "host" + strconv.Itoa(i) }
-func mac(i int) string      { return fmt.Sprintf("02:00:00:00:00:%02x", i) }
+func bridgePortName(i int) string { return "host" + strconv.Itoa(i) }
+func hostMAC(i int) string        { return fmt.Sprintf("02:00:00:00:00:%02x", i) }
 
-// freePorts returns ports that are free on address, all different, and that no other test gets.
+// freePorts returns n different ports that are free on address and that no other test gets.
 func freePorts(ns *namespace, address string, n int) ([]int, error) {
 	return freeport.GetWhere(n, func(port int) (free bool) {
 		err := ns.do(func() error {

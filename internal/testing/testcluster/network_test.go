@@ -34,8 +34,8 @@ func TestNamespacesDropPackets(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	reach := func(from *namespace, patience time.Duration) error {
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+	reach := func(from *namespace, timeout time.Duration) error {
+		ctx, cancel := context.WithTimeout(t.Context(), timeout)
 		defer cancel()
 		conn, err := from.dial(ctx, "tcp", l.Addr().String())
 		if err == nil {
@@ -53,9 +53,10 @@ func TestNamespacesDropPackets(t *testing.T) {
 	if err := n.Partition(); err != nil {
 		t.Fatal(err)
 	}
-	// Silence: no refusal, no "unreachable", only the caller's own patience ends it.
+	// There is no refusal and no "unreachable". Only the caller's timeout ends the attempt.
 	for name, from := range map[string]*namespace{"hub": hub, "other host": hosts[1]} {
-		if err := reach(from, time.Second); !errors.Is(err, os.ErrDeadlineExceeded) && !errors.Is(err, context.DeadlineExceeded) {
+		err := reach(from, time.Second)
+		if !errors.Is(err, os.ErrDeadlineExceeded) && !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("cut off, from %s: got %v, want a time-out", name, err)
 		}
 	}
@@ -68,14 +69,15 @@ func TestNamespacesDropPackets(t *testing.T) {
 	if err := reach(hosts[1], 10*time.Second); err != nil {
 		t.Errorf("healed: %v", err)
 	}
-	c.oneWay(t, n, &Node{c: c, ns: hosts[1], index: 2, Host: "10.99.7.2"}, l)
+	c.checkOneWayDrop(t, n, &Node{c: c, ns: hosts[1], index: 2, Host: "10.99.7.2"}, l)
 	if _, err := (&namespace{hub.file}).dial(t.Context(), "tcp", "127.0.0.1:1"); err == nil {
 		t.Error("something listens on port 1 of the hub")
 	}
 }
 
-// oneWay drops what the listener's host sends to another one: what that one sends still arrives.
-func (c *Cluster) oneWay(t *testing.T, listener, other *Node, l net.Listener) {
+// checkOneWayDrop drops the packets from the listener's host to other, and checks that the opposite
+// direction still works.
+func (c *Cluster) checkOneWayDrop(t *testing.T, listener, other *Node, l net.Listener) {
 	t.Helper()
 	conn, err := other.ns.dial(t.Context(), "tcp", l.Addr().String())
 	if err != nil {
@@ -83,7 +85,8 @@ func (c *Cluster) oneWay(t *testing.T, listener, other *Node, l net.Listener) {
 	}
 	defer conn.Close()
 	accepted, err := l.Accept()
-	for err == nil && accepted.RemoteAddr().String() != conn.LocalAddr().String() { // those that reach made
+	// Skip the connections that the caller made earlier.
+	for err == nil && accepted.RemoteAddr().String() != conn.LocalAddr().String() {
 		_ = accepted.Close()
 		accepted, err = l.Accept()
 	}
@@ -94,24 +97,24 @@ func (c *Cluster) oneWay(t *testing.T, listener, other *Node, l net.Listener) {
 	if err := c.Drop(listener, other); err != nil {
 		t.Fatal(err)
 	}
-	hears := func(to, from net.Conn, patience time.Duration) error {
+	transmit := func(to, from net.Conn, timeout time.Duration) error {
 		if _, err := from.Write([]byte("x")); err != nil {
 			t.Fatal(err)
 		}
-		_ = to.SetReadDeadline(time.Now().Add(patience))
+		_ = to.SetReadDeadline(time.Now().Add(timeout))
 		_, err := to.Read(make([]byte, 1))
 		return err
 	}
-	if err := hears(accepted, conn, 10*time.Second); err != nil {
+	if err := transmit(accepted, conn, 10*time.Second); err != nil {
 		t.Errorf("what the other host sends does not arrive: %v", err)
 	}
-	if err := hears(conn, accepted, time.Second); !errors.Is(err, os.ErrDeadlineExceeded) {
+	if err := transmit(conn, accepted, time.Second); !errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("what is sent to the other host: got %v, want a time-out", err)
 	}
 	if err := c.Deliver(listener, other); err != nil {
 		t.Fatal(err)
 	}
-	if err := hears(conn, accepted, 10*time.Second); err != nil {
+	if err := transmit(conn, accepted, 10*time.Second); err != nil {
 		t.Errorf("delivered again: %v", err)
 	}
 }

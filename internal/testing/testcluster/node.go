@@ -24,7 +24,7 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testmemory"
 )
 
-// Node is one host: an agent, its server, an address.
+// Node is one host, with an agent, a PostgreSQL server and an address.
 type Node struct {
 	Name             string
 	Host             string
@@ -44,10 +44,10 @@ type Node struct {
 }
 
 // PGAddress is the server's host:port.
-func (n *Node) PGAddress() string { return address(n.Host, n.PGPort) }
+func (n *Node) PGAddress() string { return hostPort(n.Host, n.PGPort) }
 
 // RESTAddress is the REST API's host:port.
-func (n *Node) RESTAddress() string { return address(n.Host, n.RESTPort) }
+func (n *Node) RESTAddress() string { return hostPort(n.Host, n.RESTPort) }
 
 // WriteConfig writes the agent's configuration file. A running agent does not see it before its
 // next start or reload.
@@ -64,16 +64,16 @@ func (n *Node) WriteConfigText(text string) error {
 	if err := os.WriteFile(n.ConfigFile, []byte(text), 0o644); err != nil {
 		return err
 	}
-	return n.c.own(n.ConfigFile)
+	return n.c.chownToUser(n.ConfigFile)
 }
 
-// FreezeBackends stops the server's processes whose title contains text as they are ("walsender").
-// It returns how many.
+// FreezeBackends freezes the server's processes whose title contains text, e.g. "walsender". It
+// returns their number.
 func (n *Node) FreezeBackends(text string) (int, error) {
 	return procs.Freeze(procs.Titled(n.DataDir, text))
 }
 
-// ThawBackends lets them go on.
+// ThawBackends resumes the processes that FreezeBackends froze, and returns their number.
 func (n *Node) ThawBackends(text string) int {
 	m := procs.Titled(n.DataDir, text)
 	return procs.Signal(procs.Find(m), m, syscall.SIGCONT)
@@ -85,7 +85,7 @@ func (n *Node) MakeDir(name string, mode os.FileMode) (string, error) {
 	if err := os.Mkdir(dir, mode); err != nil {
 		return "", err
 	}
-	return dir, n.c.own(dir)
+	return dir, n.c.chownToUser(dir)
 }
 
 // Start starts the agent. It does not wait for anything.
@@ -93,14 +93,14 @@ func (n *Node) Start() error {
 	if n.Running() {
 		return fmt.Errorf("start %s: its agent runs already", n.Name)
 	}
-	o := n.c.base
-	if err := n.install(); err != nil {
+	o := n.c.baseSpec
+	if err := n.installIfMissing(); err != nil {
 		return err
 	}
 	o.args = append([]string{n.Program(), n.ConfigFile}, n.c.AgentArgs...)
 	o.dir, o.logFile, o.ns, o.caps = n.Dir, n.LogFile, n.hostNetwork(), n.c.Capabilities
-	o.env, o.volumes = append(append([]string{}, o.env...), n.marker()), n.volumes
-	agent, err := start(o)
+	o.env, o.volumes = append(append([]string{}, o.env...), n.envMarker()), n.volumes
+	agent, err := startProcess(o)
 	if err != nil {
 		return err
 	}
@@ -110,27 +110,28 @@ func (n *Node) Start() error {
 
 // Run is Cluster.Run on this host.
 func (n *Node) Run(ctx context.Context, args ...string) (output string, code int, err error) {
-	o := n.c.base
+	o := n.c.baseSpec
 	o.args, o.dir, o.ns, o.volumes = args, n.Dir, n.hostNetwork(), n.volumes
-	return run(ctx, o)
+	return runToExit(ctx, o)
 }
 
-// Program is the agent's program on this host. Each host has one of its own, so that a guard, which
-// has neither the environment nor the folder of its agent, is known by the file that it runs.
+// Program is the agent's executable on this host. Each host has its own, because a guard inherits
+// neither the environment nor the folder of its agent, and can be recognized only by its
+// executable.
 func (n *Node) Program() string { return filepath.Join(n.Dir, "tanist") }
 
-func (n *Node) install() error {
+func (n *Node) installIfMissing() error {
 	if _, err := os.Stat(n.Program()); err == nil {
 		return nil
 	}
 	if os.Link(n.c.Programs.Tanist(), n.Program()) == nil {
 		return nil
 	}
-	return n.Install(n.c.Programs) // another file system
+	return n.Install(n.c.Programs) // no hard link across file systems
 }
 
-// Install puts a new file in the place of the agent's program, as a package manager does. What runs
-// goes on with the old one.
+// Install replaces the agent's executable with a new file, as a package manager does. Running
+// processes keep the old one.
 func (n *Node) Install(p Programs) error {
 	raw, err := os.ReadFile(p.Tanist())
 	if err != nil {
@@ -149,47 +150,50 @@ func (n *Node) hostNetwork() *namespace {
 	return n.c.hub
 }
 
-// marker is in the environment of the agent and of everything that it starts.
-func (n *Node) marker() string { return "TESTNODE=" + n.Dir }
+// envMarker is the environment variable that identifies the agent and everything it starts.
+func (n *Node) envMarker() string { return "TESTNODE=" + n.Dir }
 
-// processes matches everything that runs on this host: agent, guard, server, tools.
-func (n *Node) processes() procs.Match {
-	return procs.Any(procs.InDir(n.Dir), procs.WithEnv(n.marker()), procs.Runs(n.Program()))
+// matchProcesses matches everything that runs on this host: agent, guard, server, tools.
+func (n *Node) matchProcesses() procs.Match {
+	return procs.Any(procs.InDir(n.Dir), procs.WithEnv(n.envMarker()), procs.Runs(n.Program()))
 }
 
-// Guards lists the processes of this host that guard a server, whichever agent has started them.
-func (n *Node) Guards() []int { return procs.Find(n.armed()) }
+// Guards lists the processes of this host that guard a server, whichever agent started them.
+func (n *Node) Guards() []int { return procs.Find(n.matchArmedGuards()) }
 
 // SpareGuards lists the guard processes that guard nothing.
 func (n *Node) SpareGuards() []int {
-	all, armed := n.guards(), n.armed()
+	all, armed := n.matchGuards(), n.matchArmedGuards()
 	return procs.Find(func(pid int) bool { return all(pid) && !armed(pid) })
 }
 
-// guards matches processes that run the agent's program under a guard's title, today's or that of
-// earlier releases. One that the agent has just forked has the agent's; to stop that one would stop
-// the agent, which waits until it has become another program.
-func (n *Node) guards() procs.Match {
-	ours, guard := procs.Runs(n.Program()), procs.Any(procs.Titled("/", "server-guard"), procs.Titled("/", "tanist: guard"))
+// matchGuards matches processes that run the agent's executable under a guard's title, current or
+// from earlier releases. A freshly forked guard still has the agent's title and must not match: the
+// agent waits for its exec, so freezing it would block the agent.
+func (n *Node) matchGuards() procs.Match {
+	ours := procs.Runs(n.Program())
+	guard := procs.Any(procs.Titled("/", "server-guard"), procs.Titled("/", "tanist: guard"))
 	return func(pid int) bool { return pid != n.AgentPID() && ours(pid) && guard(pid) }
 }
 
-// armed matches guard processes whose title names a server.
-func (n *Node) armed() procs.Match {
-	all, busy := n.guards(), procs.Any(procs.Titled("/", "server-guard of "), procs.Titled("/", "tanist: guard of "))
+// matchArmedGuards matches guard processes whose title names a server.
+func (n *Node) matchArmedGuards() procs.Match {
+	all := n.matchGuards()
+	busy := procs.Any(procs.Titled("/", "server-guard of "), procs.Titled("/", "tanist: guard of "))
 	return func(pid int) bool { return all(pid) && busy(pid) }
 }
 
-// SignalGuards sends sig to the guard processes, spare ones too, and returns how many there are.
+// SignalGuards sends sig to all guard processes, including spare ones, and returns their number.
 func (n *Node) SignalGuards(sig os.Signal) int {
-	m := n.guards()
+	m := n.matchGuards()
 	return procs.Signal(procs.Find(m), m, sig)
 }
 
-// FreezeGuards stops the guard processes, spare ones too, as they are. It returns how many.
-func (n *Node) FreezeGuards() (int, error) { return procs.Freeze(n.guards()) }
+// FreezeGuards freezes all guard processes, including spare ones, and returns their number.
+func (n *Node) FreezeGuards() (int, error) { return procs.Freeze(n.matchGuards()) }
 
-// Held lists the processes of this host that are held back to become a server.
+// Held lists the processes of this host that were started to become a server and are still held
+// back.
 func (n *Node) Held() []int {
 	here, ours := procs.InDir(n.DataDir), procs.Runs(n.Program())
 	return procs.Find(func(pid int) bool { return here(pid) && ours(pid) })
@@ -198,16 +202,16 @@ func (n *Node) Held() []int {
 // Server lists the processes that work in the data directory.
 func (n *Node) Server() []int { return procs.Find(procs.InDir(n.DataDir)) }
 
-// SignalAll sends sig to every process of the host, as a service manager does that ends a group.
+// SignalAll sends sig to every process of the host, as a service manager does to end a unit.
 func (n *Node) SignalAll(sig os.Signal) int {
-	m := n.processes()
+	m := n.matchProcesses()
 	return procs.Signal(procs.Find(m), m, sig)
 }
 
 // Running reports whether the agent runs.
-func (n *Node) Running() bool { return n.agent.Load().running() }
+func (n *Node) Running() bool { return n.agent.Load().isRunning() }
 
-// AgentPID is the agent's process id; 0: it was never started.
+// AgentPID is the agent's process ID, or 0 if it was never started.
 func (n *Node) AgentPID() int {
 	if n.agent.Load() == nil {
 		return 0
@@ -216,9 +220,9 @@ func (n *Node) AgentPID() int {
 }
 
 // Processes lists the processes of this host.
-func (n *Node) Processes() []int { return procs.Find(n.processes()) }
+func (n *Node) Processes() []int { return procs.Find(n.matchProcesses()) }
 
-// Exit waits for the agent's end and returns its exit code; -1: a signal ended it.
+// Exit waits for the agent to exit and returns its exit code, or -1 if a signal ended it.
 func (n *Node) Exit(ctx context.Context) (code int, err error) {
 	select {
 	case <-n.agent.Load().done:
@@ -228,41 +232,45 @@ func (n *Node) Exit(ctx context.Context) (code int, err error) {
 	}
 }
 
-// Stop asks the agent to end in order (SIGTERM) and waits.
-func (n *Node) Stop(ctx context.Context) error { return n.agent.Load().end(ctx, syscall.SIGTERM) }
+// Stop shuts the agent down gracefully (SIGTERM) and waits for its exit.
+func (n *Node) Stop(ctx context.Context) error {
+	return n.agent.Load().signalAndWait(ctx, syscall.SIGTERM)
+}
 
-// Terminate asks the agent to end in order and does not wait.
+// Terminate is Stop without waiting.
 func (n *Node) Terminate() error { return n.agent.Load().signal(syscall.SIGTERM) }
 
 // Reload sends SIGHUP.
 func (n *Node) Reload() error { return n.agent.Load().signal(syscall.SIGHUP) }
 
-// KillAgent ends the agent alone with SIGKILL and waits until it is gone.
-func (n *Node) KillAgent(ctx context.Context) error { return n.agent.Load().end(ctx, syscall.SIGKILL) }
+// KillAgent kills only the agent, with SIGKILL, and waits for its exit.
+func (n *Node) KillAgent(ctx context.Context) error {
+	return n.agent.Load().signalAndWait(ctx, syscall.SIGKILL)
+}
 
-// FreezeAgent stops the agent alone as it is.
+// FreezeAgent freezes only the agent.
 func (n *Node) FreezeAgent() error { return n.agent.Load().freeze() }
 
-// ThawAgent lets a frozen agent go on.
+// ThawAgent resumes a frozen agent.
 func (n *Node) ThawAgent() error { return n.agent.Load().signal(syscall.SIGCONT) }
 
-// Postmaster is the process id of the server; ok is false while none runs.
+// Postmaster is the process ID of the server. ok is false while none runs.
 func (n *Node) Postmaster() (pid int, ok bool) { return procs.Postmaster(n.DataDir) }
 
 // KillPostmaster ends the postmaster, and only it, with SIGKILL.
 func (n *Node) KillPostmaster() error { return n.SignalServer(syscall.SIGKILL) }
 
-// KillHost ends every process of the host at one moment: all are stopped, then killed.
+// KillHost kills all processes of the host at once: it freezes them all first.
 func (n *Node) KillHost(ctx context.Context) error {
-	m := n.processes()
+	m := n.matchProcesses()
 	procs.Signal(procs.Find(m), m, syscall.SIGSTOP)
 	if err := procs.Kill(ctx, m); err != nil {
 		return err
 	}
-	return n.reaped(ctx)
+	return n.awaitAgentExit(ctx)
 }
 
-// Wipe is KillHost, and the data directory is gone: the host comes back with a new disk.
+// Wipe is KillHost, and also removes the data directory, as if the host got a new disk.
 func (n *Node) Wipe(ctx context.Context) error {
 	if err := n.KillHost(ctx); err != nil {
 		return err
@@ -271,7 +279,7 @@ func (n *Node) Wipe(ctx context.Context) error {
 	return os.RemoveAll(n.DataDir)
 }
 
-func (n *Node) reaped(ctx context.Context) error {
+func (n *Node) awaitAgentExit(ctx context.Context) error {
 	if n.agent.Load() == nil {
 		return nil
 	}
@@ -283,17 +291,17 @@ func (n *Node) reaped(ctx context.Context) error {
 	}
 }
 
-// Partition makes the host vanish from the network: every packet from it and to it is dropped, no
-// connection is reset, and within the host everything goes on. It needs the layout Namespaces.
+// Partition removes the host from the network. Every packet to and from it is dropped, no
+// connection is reset, and its processes keep running. It needs the layout Namespaces.
 func (n *Node) Partition() error {
 	if n.ns == nil {
 		return errors.New("partition a host: the cluster has no namespaces")
 	}
-	return n.c.hub.ip("link set " + portName(n.index) + " nomaster")
+	return n.c.hub.ip("link set " + bridgePortName(n.index) + " nomaster")
 }
 
 // Heal ends a Partition.
-func (n *Node) Heal() error { return n.c.hub.ip("link set " + portName(n.index) + " master br0") }
+func (n *Node) Heal() error { return n.c.hub.ip("link set " + bridgePortName(n.index) + " master br0") }
 
 // Has reports whether the host has an IP address. It needs the layout Namespaces.
 func (n *Node) Has(address string) (found bool, err error) {
@@ -305,7 +313,7 @@ func (n *Node) Has(address string) (found bool, err error) {
 	return found, err
 }
 
-// DialInside connects to address from within the host, also while it is cut off.
+// DialInside connects to address from within the host, even during a Partition.
 func (n *Node) DialInside(ctx context.Context, network, address string) (net.Conn, error) {
 	return n.hostNetwork().dial(ctx, network, address)
 }
@@ -317,11 +325,11 @@ func (n *Node) WriteFile(name, text string) (string, error) {
 	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
 		return "", err
 	}
-	return path, n.c.own(path)
+	return path, n.c.chownToUser(path)
 }
 
-// MountSmall mounts a file system of so many megabytes in the host's folder, owned by the cluster's
-// user; again with the same name, it changes the size. It needs root, and the reaper takes it away.
+// MountSmall mounts a tmpfs of the given size in the host's folder, owned by the cluster's user.
+// Calling it again with the same name changes the size. It needs root. The reaper unmounts it.
 func (n *Node) MountSmall(name string, megabytes int) (dir string, err error) {
 	dir = filepath.Join(n.Dir, name)
 	flags := uintptr(unix.MS_REMOUNT)
@@ -333,7 +341,7 @@ func (n *Node) MountSmall(name string, megabytes int) (dir string, err error) {
 	if err := unix.Mount("tmpfs", dir, "tmpfs", flags, fmt.Sprintf("size=%dm,mode=700", megabytes)); err != nil {
 		return "", fmt.Errorf("mount a file system of %d MB: %w", megabytes, err)
 	}
-	return dir, n.c.own(dir)
+	return dir, n.c.chownToUser(dir)
 }
 
 // Log is everything that the agent has written, over all its starts.
@@ -353,11 +361,11 @@ func (n *Node) WaitLog(ctx context.Context, text string) error {
 	})
 }
 
-// Beside lists what the agent keeps beside it: processes of this host that are neither the agent
-// nor work in its server's data directory.
+// Beside lists the agent's helper processes: those of this host that are not the agent and do not
+// run in the server's data directory.
 func (n *Node) Beside() []int {
 	var found []int
-	for _, pid := range procs.Find(procs.Any(procs.WithEnv(n.marker()), procs.Runs(n.Program()))) {
+	for _, pid := range procs.Find(procs.Any(procs.WithEnv(n.envMarker()), procs.Runs(n.Program()))) {
 		if pid != n.AgentPID() && !procs.InDir(n.DataDir)(pid) {
 			found = append(found, pid)
 		}
@@ -365,7 +373,7 @@ func (n *Node) Beside() []int {
 	return found
 }
 
-// WaitAnswer waits until the REST API answers anything at all. It asks every millisecond.
+// WaitAnswer waits until the REST API returns any response. It polls every millisecond.
 func (n *Node) WaitAnswer(ctx context.Context) error {
 	return poll(ctx, time.Millisecond, "an answer of "+n.Name, func() (bool, string) {
 		_, _, err := n.REST(ctx, http.MethodGet, "/liveness", nil)

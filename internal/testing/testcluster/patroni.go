@@ -15,8 +15,8 @@ import (
 // Options.Programs or Node.Install: Patroni reads the same file, and answers the same requests.
 // The caller calls Remove.
 //
-// dir has Patroni's Python package, as patroni or as usr/lib/python3/dist-packages/patroni, or its
-// programs, as bin/patroni and bin/patronictl.
+// dir holds either Patroni's Python package (patroni or usr/lib/python3/dist-packages/patroni) or
+// its programs (bin/patroni and bin/patronictl).
 func (p Programs) Patroni(dir string) (Programs, error) {
 	agent, ctl, err := patroniCommands(dir)
 	if err != nil {
@@ -37,7 +37,7 @@ func (p Programs) Patroni(dir string) (Programs, error) {
 	if err != nil {
 		return Programs{}, err
 	}
-	if err := patroni.tryPatroni(); err != nil {
+	if err := patroni.checkPatroniRuns(); err != nil {
 		patroni.Remove()
 		return Programs{}, fmt.Errorf("run Patroni of %s: %w", dir, err)
 	}
@@ -67,10 +67,10 @@ func patroniCommands(dir string) (agent, ctl string, err error) {
 	return "exec " + quote(program), "exec " + quote(program+"ctl"), nil
 }
 
-// tryPatroni runs Patroni as the cluster's user, who may not be allowed to read it. A node whose
-// agent cannot start would otherwise be noticed only at the end of a long wait.
-func (p Programs) tryPatroni() error {
-	cred, _, err := identity()
+// checkPatroniRuns runs Patroni as the cluster's user, who may not be allowed to read it. A node
+// whose agent cannot start would otherwise be noticed only at the end of a long wait.
+func (p Programs) checkPatroniRuns() error {
+	cred, _, err := clusterUser()
 	if err != nil {
 		return err
 	}

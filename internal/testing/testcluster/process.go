@@ -21,15 +21,15 @@ import (
 // terminal does not reach it.
 type process struct {
 	cmd  *exec.Cmd
-	done chan struct{} // closed when it was reaped
-	err  error         // how it ended; valid once done is closed
+	done chan struct{} // closed once it is reaped
+	err  error         // the result of Wait; valid once done is closed
 }
 
-// order says what to start.
-type order struct {
+// processSpec describes a process to start.
+type processSpec struct {
 	args    []string
 	dir     string
-	logFile string // both outputs are appended here
+	logFile string // stdout and stderr are appended here
 	ns      *namespace
 	cred    *syscall.Credential
 	env     []string
@@ -37,7 +37,7 @@ type order struct {
 	volumes []volume
 }
 
-func start(o order) (*process, error) {
+func startProcess(o processSpec) (*process, error) {
 	log, err := os.OpenFile(o.logFile, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	if err != nil {
 		return nil, err
@@ -56,13 +56,13 @@ func start(o order) (*process, error) {
 	return p, nil
 }
 
-// launch starts cmd in the network and with the volumes of the order.
-func (o order) launch(cmd *exec.Cmd) error {
+// launch starts cmd in the spec's network namespace and with its volumes.
+func (o processSpec) launch(cmd *exec.Cmd) error {
 	return withVolumes(o.volumes, func() error { return o.ns.do(cmd.Start) })
 }
 
-// running reports whether the process has not been reaped yet. A nil process never runs.
-func (p *process) running() bool {
+// isRunning reports whether the process has not been reaped yet. A nil process never runs.
+func (p *process) isRunning() bool {
 	if p == nil {
 		return false
 	}
@@ -75,13 +75,13 @@ func (p *process) running() bool {
 }
 
 func (p *process) signal(sig os.Signal) error {
-	if !p.running() {
+	if !p.isRunning() {
 		return os.ErrProcessDone
 	}
 	return p.cmd.Process.Signal(sig)
 }
 
-// freeze stops the process as it is, and waits until it stands still.
+// freeze sends SIGSTOP and waits until the process has stopped.
 func (p *process) freeze() error {
 	if err := p.signal(syscall.SIGSTOP); err != nil {
 		return err
@@ -89,12 +89,12 @@ func (p *process) freeze() error {
 	return procs.AwaitStop(p.cmd.Process.Pid)
 }
 
-// end signals the process and waits for its end.
-func (p *process) end(ctx context.Context, sig os.Signal) error {
-	if !p.running() {
+// signalAndWait signals the process and waits for its exit.
+func (p *process) signalAndWait(ctx context.Context, sig os.Signal) error {
+	if !p.isRunning() {
 		return nil
 	}
-	if err := p.signal(sig); err != nil && p.running() {
+	if err := p.signal(sig); err != nil && p.isRunning() {
 		return err
 	}
 	select {
@@ -105,15 +105,17 @@ func (p *process) end(ctx context.Context, sig os.Signal) error {
 	}
 }
 
-// identity is the user that everything runs as: nil where the harness itself is an ordinary user.
-func identity() (*syscall.Credential, *user.User, error) {
+// clusterUser returns the user that all processes run as. The credential is nil unless the harness
+// is root.
+func clusterUser() (*syscall.Credential, *user.User, error) {
 	if os.Getuid() != 0 {
 		me, err := user.Current()
 		return nil, me, err
 	}
 	pg, err := user.Lookup("postgres")
 	if err != nil {
-		return nil, nil, fmt.Errorf("%w (hint: PostgreSQL refuses root; its Debian package makes the user postgres)", err)
+		const hint = "PostgreSQL refuses root; its Debian package makes the user postgres"
+		return nil, nil, fmt.Errorf("%w (hint: %s)", err, hint)
 	}
 	uid, err := strconv.ParseUint(pg.Uid, 10, 32)
 	if err != nil {
@@ -126,9 +128,9 @@ func identity() (*syscall.Credential, *user.User, error) {
 	return &syscall.Credential{Uid: uint32(uid), Gid: uint32(gid)}, pg, nil
 }
 
-// poll calls ok at once and then every interval, until it is true or ctx ends; why it was not yet
-// is in the error. The outside world (a server that starts, a cluster that settles) offers no event
-// to wait for.
+// poll calls ok at once and then every interval, until it returns true or ctx ends. The error
+// includes the last reason that ok gave. Polling is needed because a starting server or a settling
+// cluster offers no event to wait for.
 func poll(ctx context.Context, interval time.Duration, what string, ok func() (bool, string)) error {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
@@ -139,7 +141,7 @@ func poll(ctx context.Context, interval time.Duration, what string, ok func() (b
 			return nil
 		}
 		if ctx.Err() == nil {
-			last = why // what is seen after the end only tells that it is the end
+			last = why // after ctx has ended, the reason would only be the cancellation
 		}
 		select {
 		case <-ctx.Done():
@@ -175,7 +177,7 @@ func tail(text string, max int) string {
 }
 
 // runToExit runs a program to its end. See Cluster.Run for the results.
-func run(ctx context.Context, o order) (output string, code int, err error) {
+func runToExit(ctx context.Context, o processSpec) (output string, code int, err error) {
 	cmd := exec.CommandContext(ctx, o.args[0], o.args[1:]...)
 	cmd.Env, cmd.Dir = o.env, o.dir
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Credential: o.cred}

@@ -11,7 +11,8 @@ import (
 	"time"
 )
 
-// TestReaper: the end of the leash ends everything, as it does when the harness dies.
+// TestReaper checks that closing the reaper's stdin, as the harness's death does, cleans up
+// everything.
 func TestReaper(t *testing.T) {
 	bin := t.TempDir()
 	programs := Programs{Dir: bin}
@@ -26,14 +27,19 @@ func TestReaper(t *testing.T) {
 	if err := os.Mkdir(c.Dir, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if err := c.leashReaper(); err != nil {
+	if err := c.startReaper(); err != nil {
 		t.Fatal(err)
 	}
-	byEnv, err := start(order{args: []string{"/bin/sleep", "600"}, dir: dir, logFile: os.DevNull, env: []string{c.marker()}})
+	byEnv, err := startProcess(processSpec{
+		args:    []string{"/bin/sleep", "600"},
+		dir:     dir,
+		logFile: os.DevNull,
+		env:     []string{c.envMarker()},
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	byDir, err := start(order{args: []string{"/bin/sleep", "600"}, dir: c.Dir, logFile: os.DevNull})
+	byDir, err := startProcess(processSpec{args: []string{"/bin/sleep", "600"}, dir: c.Dir, logFile: os.DevNull})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -44,7 +50,7 @@ func TestReaper(t *testing.T) {
 		select {
 		case <-p.done:
 		case <-time.After(20 * time.Second):
-			t.Errorf("the process %s lives", name)
+			t.Errorf("the process %s is still running", name)
 			_ = p.cmd.Process.Kill()
 		}
 	}

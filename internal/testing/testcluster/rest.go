@@ -13,22 +13,21 @@ import (
 	"time"
 )
 
-// Member is one line of GET /cluster.
+// Member is one entry of GET /cluster.
 type Member struct {
 	Name, Role, State, Host string
 	Port, Timeline          int
 	Lag                     any // a number, or "unknown"
 }
 
-// REST sends a request to the node and returns status code and body. It waits at most 2 s, unless
-// ctx allows less.
+// REST sends a request to the node and returns the status code and body. It waits at most 2 s.
 func (n *Node) REST(ctx context.Context, method, path string, body any) (code int, reply string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	return n.Ask(ctx, method, path, body)
 }
 
-// Ask is REST with ctx's patience: a switchover answers when it is done.
+// Ask is REST with no timeout but that of ctx, for slow requests such as a switchover.
 func (n *Node) Ask(ctx context.Context, method, path string, body any) (code int, reply string, err error) {
 	var send io.Reader
 	if body != nil {
@@ -47,7 +46,7 @@ func (n *Node) Ask(ctx context.Context, method, path string, body any) (code int
 	return res.StatusCode, string(raw), err
 }
 
-// Says tells the status code of a health check; 0: no answer.
+// Says returns the status code of a health check, or 0 if there is no response.
 func (n *Node) Says(ctx context.Context, path string) int {
 	code, _, err := n.REST(ctx, http.MethodGet, path, nil)
 	if err != nil {
@@ -56,7 +55,7 @@ func (n *Node) Says(ctx context.Context, path string) int {
 	return code
 }
 
-// Members asks GET /cluster of the first node that answers.
+// Members returns GET /cluster of the first node that responds.
 func (c *Cluster) Members(ctx context.Context) ([]Member, error) {
 	var errs []error
 	for _, n := range c.Nodes {
@@ -78,7 +77,8 @@ func (c *Cluster) Members(ctx context.Context) ([]Member, error) {
 	return nil, fmt.Errorf("no node answers: %w", errors.Join(errs...))
 }
 
-// Leader is the node that answers GET /primary with 200 now; nil: none does. Two are an error.
+// Leader returns the node that responds to GET /primary with 200, or nil if none does. Two such
+// nodes are an error.
 func (c *Cluster) Leader(ctx context.Context) (*Node, error) {
 	var leader *Node
 	for _, n := range c.Nodes {
@@ -106,7 +106,7 @@ func (c *Cluster) WaitLeader(ctx context.Context, not ...*Node) (*Node, error) {
 				leader = nil
 			}
 		}
-		return leader != nil, "no node, or the old one, answers /primary with 200; " + c.describe(ctx)
+		return leader != nil, "no node, or the old one, answers /primary with 200; " + c.describeMembers(ctx)
 	})
 	if err != nil {
 		return nil, err
@@ -114,8 +114,8 @@ func (c *Cluster) WaitLeader(ctx context.Context, not ...*Node) (*Node, error) {
 	return leader, nil
 }
 
-// describe is what the cluster says of itself, for error messages.
-func (c *Cluster) describe(ctx context.Context) string {
+// describeMembers formats the cluster's own member list for error messages.
+func (c *Cluster) describeMembers(ctx context.Context) string {
 	if ctx.Err() != nil {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(context.WithoutCancel(ctx), 2*time.Second)
@@ -144,7 +144,7 @@ func (c *Cluster) PatchConfig(ctx context.Context, patch map[string]any) error {
 	return nil
 }
 
-// Switchover asks leader to hand over to candidate and waits for the answer.
+// Switchover requests a switchover from leader to candidate and waits for the response.
 func (c *Cluster) Switchover(ctx context.Context, leader, candidate *Node) error {
 	body := map[string]any{"leader": leader.Name, "candidate": candidate.Name}
 	code, reply, err := leader.Ask(ctx, http.MethodPost, "/switchover", body)
@@ -157,7 +157,8 @@ func (c *Cluster) Switchover(ctx context.Context, leader, candidate *Node) error
 	return nil
 }
 
-// WaitTTL waits until the leader's session has this TTL: a changed setting has arrived.
+// WaitTTL waits until the leader's session has this TTL, which shows that a changed setting took
+// effect.
 func (c *Cluster) WaitTTL(ctx context.Context, ttl time.Duration) error {
 	return poll(ctx, 100*time.Millisecond, fmt.Sprintf("a session of %s", ttl), func() (bool, string) {
 		kv, err := c.Store.Get(ctx, c.Key("leader"))

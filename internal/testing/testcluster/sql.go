@@ -13,25 +13,26 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// ConnConfig describes a connection of the superuser to node n, from the harness's place in the
-// network.
+// ConnConfig describes a superuser connection to node n, from the harness's network.
 func (c *Cluster) ConnConfig(n *Node, database string) (*pgx.ConnConfig, error) {
 	return c.connConfig(fmt.Sprintf("host=%s port=%d dbname=%s sslmode=disable", n.Host, n.PGPort, database), c.Dial)
 }
 
-// ConnConfigAt is ConnConfig for an address that is not a node's: HAProxy's.
+// ConnConfigAt is ConnConfig for an address that is not a node's, such as HAProxy's.
 func (c *Cluster) ConnConfigAt(host string, port int, database string) (*pgx.ConnConfig, error) {
 	return c.connConfig(fmt.Sprintf("host=%s port=%d dbname=%s sslmode=disable", host, port, database), c.Dial)
 }
 
-// ConnConfigInside is ConnConfig for a client on the node's own host, which reaches the server when
-// the host is cut off.
+// ConnConfigInside is ConnConfig for a client on the node's own host, which reaches the server even
+// during a Partition.
 func (c *Cluster) ConnConfigInside(n *Node, database string) (*pgx.ConnConfig, error) {
-	return c.connConfig(fmt.Sprintf("host=%s port=%d dbname=%s sslmode=disable", n.Host, n.PGPort, database), n.DialInside)
+	dsn := fmt.Sprintf("host=%s port=%d dbname=%s sslmode=disable", n.Host, n.PGPort, database)
+	return c.connConfig(dsn, n.DialInside)
 }
 
 func (c *Cluster) connConfig(dsn string, dial dialer) (*pgx.ConnConfig, error) {
-	cfg, err := pgx.ParseConfig(dsn + " user=postgres password='" + c.Password + "' connect_timeout=2" + c.login)
+	dsn += " user=postgres password='" + c.Password + "' connect_timeout=2" + c.extraConnOptions
+	cfg, err := pgx.ParseConfig(dsn)
 	if err != nil {
 		return nil, err
 	}
@@ -73,19 +74,19 @@ func (c *Cluster) SQL(ctx context.Context, n *Node, sql string, args ...any) ([]
 	return out, rows.Err()
 }
 
-// WaitHealthy waits until there is a leader that accepts writes, and a standby streams from it and
-// has everything for each other node whose agent runs. It returns the leader.
+// WaitHealthy waits until a leader accepts writes, and every other node with a running agent
+// streams from it and has caught up. It returns the leader.
 func (c *Cluster) WaitHealthy(ctx context.Context) (*Node, error) {
 	var leader *Node
 	err := poll(ctx, 100*time.Millisecond, "a leader and streaming standbys", func() (bool, string) {
-		ask, cancel := context.WithTimeout(ctx, 3*time.Second)
+		attempt, cancel := context.WithTimeout(ctx, 3*time.Second)
 		defer cancel()
 		var err error
-		if leader, err = c.Leader(ask); err != nil {
+		if leader, err = c.Leader(attempt); err != nil {
 			return false, err.Error()
 		}
 		if leader == nil {
-			return false, "no node answers /primary with 200; " + c.describe(ask)
+			return false, "no node answers /primary with 200; " + c.describeMembers(attempt)
 		}
 		running := 0
 		for _, n := range c.Nodes {
@@ -93,16 +94,17 @@ func (c *Cluster) WaitHealthy(ctx context.Context) (*Node, error) {
 				running++
 			}
 		}
-		rows, err := c.SQL(ask, leader, `select count(*) from pg_stat_replication
+		rows, err := c.SQL(attempt, leader, `select count(*) from pg_stat_replication
 			where state = 'streaming' and replay_lsn >= pg_current_wal_lsn() - 1000000
 			and not exists (select from pg_replication_slots where slot_type = 'logical' and active_pid = pid)`)
 		if err != nil {
 			return false, "ask " + leader.Name + ": " + err.Error()
 		}
 		if rows[0][0] != fmt.Sprint(running-1) {
-			return false, fmt.Sprintf("%s of %d standbys stream from %s; %s", rows[0][0], running-1, leader.Name, c.describe(ask))
+			return false, fmt.Sprintf("%s of %d standbys stream from %s; %s",
+				rows[0][0], running-1, leader.Name, c.describeMembers(attempt))
 		}
-		return c.settled(ask, leader, running)
+		return c.membersReportHealthy(attempt, leader, running)
 	})
 	if err != nil {
 		return nil, err
@@ -110,8 +112,9 @@ func (c *Cluster) WaitHealthy(ctx context.Context) (*Node, error) {
 	return leader, nil
 }
 
-// settled reports whether the cluster's own account agrees.
-func (c *Cluster) settled(ctx context.Context, leader *Node, running int) (bool, string) {
+// membersReportHealthy reports whether GET /cluster also shows a running leader and streaming
+// standbys.
+func (c *Cluster) membersReportHealthy(ctx context.Context, leader *Node, running int) (bool, string) {
 	members, err := c.Members(ctx)
 	if err != nil {
 		return false, err.Error()
@@ -128,7 +131,7 @@ func (c *Cluster) settled(ctx context.Context, leader *Node, running int) (bool,
 	return good >= running, "members say " + toJSON(members)
 }
 
-// ConnConfigAll is a connection of a client that knows all hosts and looks for the one that writes.
+// ConnConfigAll describes a connection that lists all hosts and picks the one that accepts writes.
 func (c *Cluster) ConnConfigAll(database string) (*pgx.ConnConfig, error) {
 	var hosts, ports []string
 	for _, n := range c.Nodes {
@@ -139,7 +142,7 @@ func (c *Cluster) ConnConfigAll(database string) (*pgx.ConnConfig, error) {
 }
 
 // WaitStreaming waits until a server that accepts writes has a streaming standby for each other
-// node. It asks the servers, not the agents, and asks often: it is for timing.
+// node. It is meant for timing, so it queries the servers and not the agents, and polls often.
 func (c *Cluster) WaitStreaming(ctx context.Context) (*Node, error) {
 	var leader *Node
 	var conn *pgx.Conn
@@ -150,20 +153,22 @@ func (c *Cluster) WaitStreaming(ctx context.Context) (*Node, error) {
 	}()
 	err := poll(ctx, 10*time.Millisecond, "streaming standbys", func() (bool, string) {
 		if conn == nil {
-			if leader, conn = c.primary(ctx); conn == nil {
+			if leader, conn = c.connectToPrimary(ctx); conn == nil {
 				return false, "no server accepts writes"
 			}
 		}
 		var streaming int
-		err := conn.QueryRow(ctx, "select count(*) from pg_stat_replication where state = 'streaming' and sync_state is not null"+
-			" and application_name <> 'pg_basebackup' and replay_lsn is not null").Scan(&streaming)
+		const query = "select count(*) from pg_stat_replication" +
+			" where state = 'streaming' and sync_state is not null" +
+			" and application_name <> 'pg_basebackup' and replay_lsn is not null"
+		err := conn.QueryRow(ctx, query).Scan(&streaming)
 		return err == nil && streaming == len(c.Nodes)-1, fmt.Sprintf("%d standbys, %v", streaming, err)
 	})
 	return leader, err
 }
 
-// primary looks for a server that is not in recovery.
-func (c *Cluster) primary(ctx context.Context) (*Node, *pgx.Conn) {
+// connectToPrimary connects to a server that is not in recovery. It returns nil if there is none.
+func (c *Cluster) connectToPrimary(ctx context.Context) (*Node, *pgx.Conn) {
 	for _, n := range c.Nodes {
 		if _, ok := n.Postmaster(); !ok {
 			continue

@@ -23,68 +23,70 @@ const (
 	ZooKeeperStore Kind = "zookeeper"
 )
 
-// Kinds lists those that agents can use.
+// Kinds lists all kinds of stores.
 var Kinds = []Kind{EtcdStore, EmbedEtcdStore, ConsulStore, ZooKeeperStore}
 
-// Store is the store of a cluster, whatever its kind: real servers that can be killed, frozen,
-// wiped and asked. Servers are numbered from 0. Methods that take servers mean all of them where
-// none is named.
+// Store is the store of a cluster, of any kind: real servers that can be killed, frozen, wiped and
+// queried. Servers are numbered from 0. A method that takes servers acts on all of them if none is
+// given.
 type Store interface {
 	// Servers counts the servers.
 	Servers() int
-	// Addresses are where clients reach them, host:port.
+	// Addresses lists the host:port at which clients reach each server.
 	Addresses() []string
-	// Section is the part of an agent's configuration that names the store, for an agent that is to
-	// use these addresses.
+	// Section returns the store's section in the configuration of an agent that uses these
+	// addresses.
 	Section(n *Node, addresses []string) (name string, value map[string]any)
-	// Start starts the servers that do not run, and returns when the store serves.
+	// Start starts the servers that are not running, and returns when all are ready.
 	Start(ctx context.Context) error
 	// Leader finds the server that leads the others.
 	Leader(ctx context.Context) (int, error)
 	// Kill ends servers with SIGKILL. Their data stays.
 	Kill(ctx context.Context, servers ...int) error
-	// Freeze stops servers as they are: connections stay, nobody answers. Sessions run on.
+	// Freeze suspends servers. Their connections stay open but get no replies, and the TTLs of
+	// sessions keep running.
 	Freeze(servers ...int) error
-	// Thaw lets frozen servers go on.
+	// Thaw resumes frozen servers.
 	Thaw(servers ...int) error
-	// Wipe removes the data of servers that do not run.
+	// Wipe removes the data of stopped servers.
 	Wipe(servers ...int) error
 
-	// Get reads one key; nil: there is none. Like the other requests it goes to any server that
-	// answers, and is served by the store's present leader.
+	// Get reads one key, and returns nil if there is none. Like the other requests, it goes to any
+	// server that responds and is served by the store's current leader.
 	Get(ctx context.Context, key string) (*KV, error)
 	// Put writes a key without a session, as an operator does.
 	Put(ctx context.Context, key, value string) error
 	// Delete removes one key.
 	Delete(ctx context.Context, key string) error
-	// SessionTTL is what the store granted to a session; 0: there is no such session.
+	// SessionTTL returns the TTL that the store granted to a session, or 0 if there is no such
+	// session.
 	SessionTTL(ctx context.Context, session string) (time.Duration, error)
-	// EndSession ends a session that somebody else uses, and with it the keys that live with it, as
-	// an operator does.
+	// EndSession ends another client's session, as an operator does. This deletes the session's
+	// keys.
 	EndSession(ctx context.Context, session string) error
 
-	// Traffic is what one server has served since it started, by its own counters. Asking is not
-	// counted.
+	// Traffic returns what one server has served since its start, from its own counters. For etcd
+	// and Consul, this request itself is not counted.
 	Traffic(ctx context.Context, server int) (Traffic, error)
 
 	close()
 }
 
-// KV is one key as the store tells it.
+// KV is one key of the store.
 type KV struct {
 	Key, Value string
-	Session    string // as the store's own tool writes it; "": none
+	Session    string // in the format of the store's own tool; empty if none
 }
 
 // Traffic counts what a server has done for its clients.
 type Traffic struct {
 	Requests       float64
 	ByMethod       map[string]float64
-	Sent, Received float64 // bytes to clients and from clients; NoBytes says that the server does not count them
-	NoBytes        bool
+	Sent, Received float64 // bytes to and from clients
+	NoBytes        bool    // the server does not count bytes
 }
 
-// newStore makes the store that the options ask for. Its servers do not run yet.
+// newStore configures the store that the options select. It starts no server.
 func (c *Cluster) newStore() (Store, error) {
 	if c.Servers == 0 {
 		c.Servers = 1
@@ -104,10 +106,10 @@ func (c *Cluster) newStore() (Store, error) {
 	return nil, fmt.Errorf("there is no store %q", c.Kind)
 }
 
-// StoreHosts are the addresses of the store that node n is to use.
+// StoreHosts returns the store addresses that node n uses.
 func (c *Cluster) StoreHosts(n *Node) []string {
 	all := c.Store.Addresses()
-	if c.Kind == EmbedEtcdStore { // an agent speaks to the member within it
+	if c.Kind == EmbedEtcdStore { // an agent uses its own member
 		return all[n.index-1 : n.index]
 	}
 	if c.ServersOf == nil {
@@ -120,18 +122,19 @@ func (c *Cluster) StoreHosts(n *Node) []string {
 	return mine
 }
 
-// OneEach is a ServersOf that gives each node its own server. Each server's counters then show the requests of one agent.
+// OneEach is a ServersOf that gives each node its own server. Each server's counters then show the
+// requests of one agent.
 func OneEach(node int) []int { return []int{node} }
 
 // storeHost describes where the store's servers run: next to the harness, as the cluster's user.
 func (c *Cluster) storeHost() launcher.Host {
 	return launcher.Host{
-		Dir: c.Dir,
-		IP: c.Address,
+		Dir:       c.Dir,
+		IP:        c.Address,
 		FreePorts: func(n int) ([]int, error) { return freePorts(c.hub, c.Address, n) },
-		Dial: c.Dial,
-		Chown: c.own,
-		FindTool: func(name string) (string, error) { return testtools.Install(name, c.Programs.Dir) },
+		Dial:      c.Dial,
+		Chown:     c.chownToUser,
+		FindTool:  func(name string) (string, error) { return testtools.Install(name, c.Programs.Dir) },
 	}
 }
 
@@ -139,7 +142,7 @@ func (c *Cluster) storeHost() launcher.Host {
 const storeRequestTimeout = 2 * time.Second
 
 // tryEachServer sends a request to one server after the other, until one responds.
-func first[T any](
+func tryEachServer[T any](
 	ctx context.Context, addresses []string, request func(ctx context.Context, address string) (T, error),
 ) (response T, err error) {
 	var errs []string

@@ -12,7 +12,7 @@ import (
 	"strings"
 )
 
-// statusError is an answer that is not 200.
+// statusError is a response with a status other than 200.
 type statusError struct {
 	code int
 	text string
@@ -20,7 +20,7 @@ type statusError struct {
 
 func (e *statusError) Error() string { return e.text }
 
-// fetch returns the body of an answer 200; another one is a statusError.
+// fetch returns the body of a response. A status other than 200 is a statusError.
 func fetch(client *http.Client, req *http.Request) ([]byte, error) {
 	res, err := client.Do(req)
 	if err != nil {
@@ -34,9 +34,9 @@ func fetch(client *http.Client, req *http.Request) ([]byte, error) {
 	return raw, err
 }
 
-// metrics calls f with each sample of Prometheus' text format: its name with its labels, and its
-// value.
-func metrics(text []byte, f func(name string, value float64)) error {
+// forEachSample parses Prometheus's text format, and calls f with each sample's name, including its
+// labels, and its value.
+func forEachSample(text []byte, f func(name string, value float64)) error {
 	lines := bufio.NewScanner(bytes.NewReader(text))
 	lines.Buffer(nil, 1<<20)
 	for lines.Scan() {
@@ -51,8 +51,8 @@ func metrics(text []byte, f func(name string, value float64)) error {
 	return lines.Err()
 }
 
-// label is the value of one label in the name of a sample.
-func label(name, key string) string {
+// labelValue returns the value of one label in the name of a sample.
+func labelValue(name, key string) string {
 	_, rest, _ := strings.Cut(name, key+`="`)
 	value, _, _ := strings.Cut(rest, `"`)
 	return value

@@ -13,7 +13,7 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testtools"
 )
 
-// TestStores does to each kind of store what the end-to-end tests do to it.
+// TestStores runs the operations that the end-to-end tests need on each kind of store.
 func TestStores(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts three servers of each store")
@@ -31,7 +31,8 @@ func TestStores(t *testing.T) {
 		t.Run(string(kind), func(t *testing.T) {
 			t.Parallel()
 			if kind == ConsulStore {
-				_, _ = testtools.Path("consul") // it may be built at this moment, which takes longer than all of this
+				// Wait outside the timeout: make test may still be building Consul.
+				_, _ = testtools.Path("consul")
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 			defer cancel()
@@ -44,14 +45,14 @@ func TestStores(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer c.Close()
-			goesThrough(ctx, t, c.Store)
-			goesDown(ctx, t, c.Store)
+			checkReadsAndWrites(ctx, t, c.Store)
+			checkOutages(ctx, t, c.Store)
 		})
 	}
 }
 
-// goesThrough reads and writes, also after the leader was killed.
-func goesThrough(ctx context.Context, t *testing.T, s Store) {
+// checkReadsAndWrites reads and writes, before and after the store's leader is killed.
+func checkReadsAndWrites(ctx context.Context, t *testing.T, s Store) {
 	t.Helper()
 	key := "/service/demo/config"
 	check := func(want string) {
@@ -95,8 +96,8 @@ func goesThrough(ctx context.Context, t *testing.T, s Store) {
 	check("3")
 }
 
-// goesDown loses the majority, and then everything.
-func goesDown(ctx context.Context, t *testing.T, s Store) {
+// checkOutages takes away the majority, then all servers, and then their data.
+func checkOutages(ctx context.Context, t *testing.T, s Store) {
 	t.Helper()
 	key := "/service/demo/config"
 	steps := []struct {
@@ -105,9 +106,9 @@ func goesDown(ctx context.Context, t *testing.T, s Store) {
 	}{
 		{"freeze two", func() error { return s.Freeze(0, 1) }},
 		{"ask without a majority", func() error {
-			ask, cancel := context.WithTimeout(ctx, 3*time.Second)
+			attempt, cancel := context.WithTimeout(ctx, 3*time.Second)
 			defer cancel()
-			if kv, err := s.Get(ask, key); err == nil {
+			if kv, err := s.Get(attempt, key); err == nil {
 				return fmt.Errorf("it answers %v", kv)
 			}
 			return nil

@@ -23,7 +23,7 @@ type TLSFiles struct{ CA, Cert, Key string }
 
 // Client returns the configuration of a client that presents this certificate.
 func (f *TLSFiles) Client() (*tls.Config, error) {
-	pool, err := readPool(f.CA)
+	pool, err := readCertPool(f.CA)
 	if err != nil {
 		return nil, err
 	}
@@ -36,20 +36,20 @@ func (f *TLSFiles) Client() (*tls.Config, error) {
 
 // Authority is the certificate authority of one test.
 type Authority struct {
-	dir  string
-	cert *x509.Certificate
-	key  *ecdsa.PrivateKey
-	next int64
+	dir        string
+	cert       *x509.Certificate
+	key        *ecdsa.PrivateKey
+	nextSerial int64
 }
 
-// NewAuthority makes one; its files go to dir.
+// NewAuthority creates an authority that keeps its files in dir.
 func NewAuthority(dir string) (*Authority, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, err
 	}
-	a := &Authority{dir: dir, key: key, next: 2}
-	template := template(1, "tanist test authority")
+	a := &Authority{dir: dir, key: key, nextSerial: 2}
+	template := certTemplate(1, "tanist test authority")
 	template.IsCA, template.BasicConstraintsValid = true, true
 	template.KeyUsage = x509.KeyUsageCertSign | x509.KeyUsageDigitalSignature
 	der, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
@@ -65,24 +65,25 @@ func NewAuthority(dir string) (*Authority, error) {
 // CA is the file with the authority's certificate.
 func (a *Authority) CA() string { return filepath.Join(a.dir, "ca.pem") }
 
-// Issue makes a certificate for name that serves and connects, valid for the addresses. The key is
-// readable by everyone: these are tests, and several users read it.
+// Issue creates a server and client certificate for name, valid for the addresses. The key is
+// world-readable, because tests read it as several users.
 func (a *Authority) Issue(name string, addresses ...string) (*TLSFiles, error) {
 	return a.issue(name, []string{name, "localhost"}, addresses)
 }
 
-// IssueCommonName is Issue for a certificate without alternative names, as PostgreSQL's manual
-// makes.
+// IssueCommonName is Issue for a certificate without alternative names, like the one in
+// PostgreSQL's manual.
 func (a *Authority) IssueCommonName(name string) (*TLSFiles, error) { return a.issue(name, nil, nil) }
 
-// Identify makes the harness show this certificate to servers and agents, and use TLS with servers.
+// Identify makes the harness present this certificate to PostgreSQL and the agents, and use TLS
+// with PostgreSQL.
 func (c *Cluster) Identify(files *TLSFiles) error {
 	pair, err := tls.LoadX509KeyPair(files.Cert, files.Key)
 	if err != nil {
 		return err
 	}
-	c.client.TLSClientConfig.Certificates = []tls.Certificate{pair}
-	c.login = fmt.Sprintf(" sslmode=require sslcert=%s sslkey=%s", files.Cert, files.Key)
+	c.transport.TLSClientConfig.Certificates = []tls.Certificate{pair}
+	c.extraConnOptions = fmt.Sprintf(" sslmode=require sslcert=%s sslkey=%s", files.Cert, files.Key)
 	return nil
 }
 
@@ -91,8 +92,8 @@ func (a *Authority) issue(name string, hosts, addresses []string) (*TLSFiles, er
 	if err != nil {
 		return nil, err
 	}
-	t := template(a.next, name)
-	a.next++
+	t := certTemplate(a.nextSerial, name)
+	a.nextSerial++
 	t.KeyUsage = x509.KeyUsageDigitalSignature
 	t.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
 	t.DNSNames = hosts
@@ -114,7 +115,7 @@ func (a *Authority) issue(name string, hosts, addresses []string) (*TLSFiles, er
 	return f, writePEM(f.Key, "PRIVATE KEY", secret, 0o644)
 }
 
-func template(serial int64, name string) *x509.Certificate {
+func certTemplate(serial int64, name string) *x509.Certificate {
 	return &x509.Certificate{SerialNumber: big.NewInt(serial), Subject: pkix.Name{CommonName: name},
 		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour)}
 }
@@ -123,7 +124,7 @@ func writePEM(file, kind string, der []byte, mode os.FileMode) error {
 	return os.WriteFile(file, pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der}), mode)
 }
 
-func readPool(file string) (*x509.CertPool, error) {
+func readCertPool(file string) (*x509.CertPool, error) {
 	raw, err := os.ReadFile(file)
 	if err != nil {
 		return nil, err

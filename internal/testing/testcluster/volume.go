@@ -9,12 +9,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// volume is a folder of one host that its processes see under a path that all hosts have.
+// volume is a host's private folder, which its processes see under a path that is the same on all
+// hosts.
 type volume struct{ source, path string }
 
-// MountVolume gives the host a folder of its own under a path that is the same on all hosts, as
-// tablespaces need. It returns that path, and where the harness finds the folder. It needs root,
-// and holds for processes that are started later.
+// MountVolume gives the host a private folder under a path that is the same on all hosts, as
+// tablespaces need. It returns that path, and the path at which the harness finds the folder. It
+// needs root, and applies to processes that start later.
 func (n *Node) MountVolume(name string) (path, source string, err error) {
 	if path, err = n.c.MakeDir(name); err != nil {
 		return "", "", err
@@ -26,7 +27,8 @@ func (n *Node) MountVolume(name string) (path, source string, err error) {
 	return path, source, nil
 }
 
-// withVolumes runs f on a thread that sees the volumes. What f starts goes on seeing them.
+// withVolumes runs f on a thread that has the volumes mounted. Processes that f starts inherit the
+// mounts.
 func withVolumes(volumes []volume, f func() error) error {
 	if len(volumes) == 0 {
 		return f()

@@ -22,7 +22,7 @@ import (
 type ZooKeeper struct {
 	ensemble
 	members []*launcher.ZooKeeper
-	dial dialer
+	dial    dialer
 }
 
 // zooKeeperTick is the default of Options.Tick.
@@ -32,7 +32,7 @@ const zooKeeperTick = 500 * time.Millisecond
 func (c *Cluster) newZooKeeper() (*ZooKeeper, error) {
 	members, err := launcher.PrepareZooKeeper(c.storeHost(), launcher.ZooKeeperOptions{
 		Members: c.Servers,
-		Tick: cmp.Or(c.Tick, zooKeeperTick),
+		Tick:    cmp.Or(c.Tick, zooKeeperTick),
 		// The limits count ticks, and these ticks are longer than those of the adapter's tests.
 		Config: []string{"initLimit=20", "syncLimit=10", "maxSessionTimeout=60000"},
 	})
@@ -41,7 +41,7 @@ func (c *Cluster) newZooKeeper() (*ZooKeeper, error) {
 	}
 	z := &ZooKeeper{members: members, dial: c.Dial}
 	for _, m := range members {
-		z.add(m.Server, c.base)
+		z.add(m.Server, c.baseSpec)
 	}
 	return z, nil
 }
@@ -67,7 +67,7 @@ func (z *ZooKeeper) Leader(ctx context.Context) (int, error) {
 // Get implements Store.
 func (z *ZooKeeper) Get(ctx context.Context, key string) (*KV, error) {
 	var kv *KV
-	err := z.use(ctx, func(client *zk.Conn) error {
+	err := z.withClient(ctx, func(client *zk.Conn) error {
 		if _, err := client.Sync(key); err != nil && !errors.Is(err, zk.ErrNoNode) {
 			return err
 		}
@@ -89,7 +89,7 @@ func (z *ZooKeeper) Get(ctx context.Context, key string) (*KV, error) {
 
 // Put implements Store.
 func (z *ZooKeeper) Put(ctx context.Context, key, value string) error {
-	return z.use(ctx, func(client *zk.Conn) error {
+	return z.withClient(ctx, func(client *zk.Conn) error {
 		_, err := client.Set(key, []byte(value), -1)
 		if !errors.Is(err, zk.ErrNoNode) {
 			return err
@@ -110,7 +110,7 @@ func (z *ZooKeeper) Put(ctx context.Context, key, value string) error {
 
 // Delete implements Store.
 func (z *ZooKeeper) Delete(ctx context.Context, key string) error {
-	return z.use(ctx, func(client *zk.Conn) error {
+	return z.withClient(ctx, func(client *zk.Conn) error {
 		err := client.Delete(key, -1)
 		if errors.Is(err, zk.ErrNoNode) {
 			return nil
@@ -153,13 +153,15 @@ func (z *ZooKeeper) Traffic(ctx context.Context, i int) (Traffic, error) {
 	return Traffic{Requests: n, NoBytes: true}, err
 }
 
-// withClient runs one operation over a new connection to the first server that responds. The client library takes no context, so the connection is closed to end its waits.
-func (z *ZooKeeper) use(ctx context.Context, operation func(*zk.Conn) error) error {
-	_, err := first(ctx, z.Addresses(), func(ctx context.Context, address string) (struct{}, error) {
+// withClient runs one operation over a new connection to the first server that responds. The client
+// library takes no context, so the connection is closed to end its waits.
+func (z *ZooKeeper) withClient(ctx context.Context, operation func(*zk.Conn) error) error {
+	_, err := tryEachServer(ctx, z.Addresses(), func(ctx context.Context, address string) (struct{}, error) {
 		dial := func(network, address string, _ time.Duration) (net.Conn, error) {
 			return z.dial(ctx, network, address)
 		}
-		client, _, err := zk.Connect([]string{address}, 5*time.Second, zk.WithDialer(dial), zk.WithLogger(silent{}))
+		client, _, err := zk.Connect([]string{address}, 5*time.Second,
+			zk.WithDialer(dial), zk.WithLogger(discardLogger{}))
 		if err != nil {
 			return struct{}{}, err
 		}
@@ -176,8 +178,8 @@ func (z *ZooKeeper) use(ctx context.Context, operation func(*zk.Conn) error) err
 }
 
 // discardLogger silences the client library.
-type silent struct{}
+type discardLogger struct{}
 
-func (silent) Printf(string, ...any) {}
+func (discardLogger) Printf(string, ...any) {}
 
 func (z *ZooKeeper) close() {}

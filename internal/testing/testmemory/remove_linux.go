@@ -9,12 +9,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The layouts are those of PostgreSQL 15 to 18 on 64 bits (its source: pg_shmem.h, dsm.c). Memory
-// with another layout is left alone.
+// The layouts are those of PostgreSQL 15 to 18 on 64-bit machines (pg_shmem.h and dsm.c in its
+// source). Memory with another layout is left alone.
 const (
 	headerMagic  = 679834894
 	controlMagic = 0x9a503d32
-	keys         = 4 // a server takes the first free key, counting from the inode of its data directory
+	// A server takes the first free key, counting from the inode of its data directory.
+	keysToTry = 4
 )
 
 // header is the content of the System V segment.
@@ -26,21 +27,20 @@ type header struct {
 	Device, Inode uint64 // of the data directory
 }
 
-// Remove removes the shared memory of the server that ran in dataDir. Call it when the server has
-// been stopped or killed, and before the directory is deleted. It does what it can, and reports
-// nothing.
+// Remove removes the shared memory of the server that ran in dataDir. Call it after the server has
+// been stopped or killed, and before the directory is deleted. It ignores errors.
 func Remove(dataDir string) {
 	var dir unix.Stat_t
 	if unix.Stat(dataDir, &dir) != nil {
 		return
 	}
-	for n := range keys {
+	for n := range keysToTry {
 		id, err := unix.SysvShmGet(int(int32(dir.Ino))+n, 0, 0)
 		if err != nil {
 			continue
 		}
 		if h := readHeader(id); h.Magic == headerMagic && h.Device == uint64(dir.Dev) && h.Inode == dir.Ino {
-			removeDynamic(h.Control)
+			removeDynamicSegments(h.Control)
 			_, _ = unix.SysvShmCtl(id, unix.IPC_RMID, nil)
 			return
 		}
@@ -56,10 +56,10 @@ func readHeader(id int) (h header) {
 	return h
 }
 
-// removeDynamic removes a control segment, and the segments that it lists as in use.
-func removeDynamic(control uint32) {
+// removeDynamicSegments removes a control segment, and the segments that it lists as in use.
+func removeDynamicSegments(control uint32) {
 	var list struct{ Magic, Items, _, _ uint32 }
-	raw, _ := os.ReadFile(path(control))
+	raw, _ := os.ReadFile(dynamicSegmentPath(control))
 	r := bytes.NewReader(raw)
 	if binary.Read(r, binary.NativeEndian, &list) != nil || list.Magic != controlMagic {
 		return
@@ -70,10 +70,10 @@ func removeDynamic(control uint32) {
 			_             [32]byte
 		}
 		if binary.Read(r, binary.NativeEndian, &item) == nil && item.Users > 0 {
-			_ = os.Remove(path(item.Handle))
+			_ = os.Remove(dynamicSegmentPath(item.Handle))
 		}
 	}
-	_ = os.Remove(path(control))
+	_ = os.Remove(dynamicSegmentPath(control))
 }
 
-func path(handle uint32) string { return fmt.Sprint("/dev/shm/PostgreSQL.", handle) }
+func dynamicSegmentPath(handle uint32) string { return fmt.Sprint("/dev/shm/PostgreSQL.", handle) }

@@ -14,14 +14,15 @@ import (
 
 func TestMain(m *testing.M) { pgtest.Main(m) }
 
-// TestRemove: the memory of a killed server goes, and that of its neighbor stays.
+// TestRemove checks that the memory of a killed server is removed, and that of another server is
+// not.
 func TestRemove(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts PostgreSQL servers")
 	}
 	pgtest.RunAll(t, func(t *testing.T, binDir string) {
-		killed, left := start(t, binDir)
-		_, kept := start(t, binDir)
+		killed, left := startServer(t, binDir)
+		_, kept := startServer(t, binDir)
 		want := kept()
 		if err := unix.Kill(killed.PID(), unix.SIGKILL); err != nil {
 			t.Fatal(err)
@@ -37,9 +38,9 @@ func TestRemove(t *testing.T) {
 	})
 }
 
-// start starts a server. The function counts how many of the segments that a backend had mapped
-// still exist.
-func start(t *testing.T, binDir string) (*pgtest.Cluster, func() int) {
+// startServer starts a server. The returned function counts how many of the segments that a backend
+// had mapped still exist.
+func startServer(t *testing.T, binDir string) (*pgtest.Cluster, func() int) {
 	c := pgtest.Init(t, binDir)
 	c.Start(t)
 	maps := c.Query(t, "SELECT pg_read_file('/proc/self/maps')")

@@ -1,9 +1,13 @@
-// Package testtools finds third-party servers that tests run and that no distribution packages in the required version. Each has its own Go module in internal/tools, with one tool line. The module's folder gives the program its name:
+// Package testtools finds third-party servers that tests run and that no distribution packages in
+// the required version. Each has its own Go module in internal/tools, with one tool line. The
+// module's folder gives the program its name:
 //
 //	internal/tools/consul   a Consul server
-//	internal/tools/etcd36   an etcd server of version 3.6; Debian has 3.4, and dcs/embedetcd is 3.7
+//	internal/tools/etcd36   an etcd 3.6 server (Debian has 3.4, dcs/embedetcd is 3.7)
 //
-// "make tools" builds them into bin/tools of the checkout, which takes minutes the first time. Tests never build them. "make test" builds and tests at the same time, and sets the environment variable TESTTOOLS so that a test waits for its program.
+// "make tools" builds them into bin/tools of the checkout, which takes minutes the first time.
+// Tests never build them. "make test" builds and tests at the same time, and sets the environment
+// variable TESTTOOLS so that a test waits for its program.
 package testtools
 
 import (
@@ -32,7 +36,7 @@ func Path(name string) (string, error) {
 		return "", err
 	}
 	path := filepath.Join(root, "bin", "tools", name)
-	switch err := await(path); {
+	switch err := awaitBuild(path); {
 	case errors.Is(err, fs.ErrNotExist):
 		return "", &MissingError{Program: name, Hint: "run make tools in " + root}
 	case err != nil:
@@ -41,8 +45,9 @@ func Path(name string) (string, error) {
 	return path, nil
 }
 
-// awaitBuild checks that path exists. While "make test" is building the programs, it waits until path appears or its build fails.
-func await(path string) error {
+// awaitBuild checks that path exists. While "make test" is building the programs, it waits until
+// path appears or its build fails.
+func awaitBuild(path string) error {
 	for {
 		_, err := os.Stat(path)
 		if !errors.Is(err, fs.ErrNotExist) || os.Getenv("TESTTOOLS") != "building" {
@@ -55,7 +60,8 @@ func await(path string) error {
 	}
 }
 
-// Install puts the program into dir, for users who cannot read the checkout, and returns its path there. It makes a hard link if possible, and otherwise a copy.
+// Install puts the program into dir, for users who cannot read the checkout, and returns its path
+// there. It makes a hard link if possible, and otherwise a copy.
 func Install(name, dir string) (string, error) {
 	source, err := Path(name)
 	if err != nil {
@@ -65,13 +71,13 @@ func Install(name, dir string) (string, error) {
 	if err := os.Link(source, target); err == nil || errors.Is(err, fs.ErrExist) {
 		return target, nil
 	}
-	if err := clone(source, target); err != nil {
+	if err := copyExecutable(source, target); err != nil {
 		return "", fmt.Errorf("install %s: %w", name, err)
 	}
 	return target, nil
 }
 
-func clone(source, target string) error {
+func copyExecutable(source, target string) error {
 	in, err := os.Open(source)
 	if err != nil {
 		return err

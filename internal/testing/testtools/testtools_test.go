@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// fakeCheckout makes a folder that looks like this module with one program in it, and works in a
-// package of it.
+// fakeCheckout creates a folder that looks like this module with one program in it, and changes
+// into one of its packages.
 func fakeCheckout(t *testing.T) {
 	t.Helper()
 	t.Setenv("TESTTOOLS", "") // make test builds nothing here
@@ -46,8 +46,7 @@ func TestPath(t *testing.T) {
 	}
 }
 
-// While make test builds the programs, a test waits for its own, until it is there or could not be
-// built.
+// While make test builds the programs, Path waits until its program exists or the build has failed.
 func TestPathWaits(t *testing.T) {
 	fakeCheckout(t)
 	t.Setenv("TESTTOOLS", "building")
@@ -88,18 +87,18 @@ func TestInstall(t *testing.T) {
 }
 
 // A folder on another file system gets a copy.
-func TestClone(t *testing.T) {
+func TestCopyExecutable(t *testing.T) {
 	fakeCheckout(t)
 	source, err := Path("server")
 	if err != nil {
 		t.Fatal(err)
 	}
 	target := filepath.Join(t.TempDir(), "copy")
-	if err := clone(source, target); err != nil {
+	if err := copyExecutable(source, target); err != nil {
 		t.Fatal(err)
 	}
 	if info, err := os.Stat(target); err != nil || info.Mode().Perm()&0o111 == 0 {
-		t.Errorf("the copy is no program: %v, %v", info, err)
+		t.Errorf("the copy is not executable: %v, %v", info, err)
 	}
 }
 

@@ -1,8 +1,8 @@
 //go:build linux
 
-// Package procs finds and ends processes by what they are (working directory, environment, network
-// namespace) and not by whose children they are: a PostgreSQL backend is its own session and
-// outlives its parent, so no group kill reaches it.
+// Package procs finds and kills processes by their properties (working directory, environment,
+// executable, title) and not by their parent. A PostgreSQL backend has its own session and outlives
+// its parent, so killing a process group does not reach it.
 package procs
 
 import (
@@ -19,14 +19,14 @@ import (
 	"time"
 )
 
-// Match reports whether a process is meant. It must not be true for the process that asks.
+// Match selects processes. It must not be true for the calling process.
 type Match func(pid int) bool
 
-// InDir matches processes that work in dir or below it, also after dir was removed: every process
-// of a PostgreSQL server works in its data directory.
+// InDir matches processes whose working directory is dir or below it, even after dir was removed.
+// Every process of a PostgreSQL server runs in its data directory.
 func InDir(dir string) Match {
 	return func(pid int) bool {
-		cwd, err := os.Readlink(proc(pid, "cwd"))
+		cwd, err := os.Readlink(procPath(pid, "cwd"))
 		if err != nil {
 			return false
 		}
@@ -40,16 +40,17 @@ func InDir(dir string) Match {
 func WithEnv(variable string) Match {
 	want := []byte(variable)
 	return func(pid int) bool {
-		env, err := os.ReadFile(proc(pid, "environ"))
-		return err == nil && slices.ContainsFunc(bytes.Split(env, []byte{0}), func(v []byte) bool { return bytes.Equal(v, want) })
+		env, err := os.ReadFile(procPath(pid, "environ"))
+		isWanted := func(v []byte) bool { return bytes.Equal(v, want) }
+		return err == nil && slices.ContainsFunc(bytes.Split(env, []byte{0}), isWanted)
 	}
 }
 
-// Runs matches processes whose program is the file at path, or lies below that folder, also after
-// it was removed or replaced.
+// Runs matches processes whose executable is path or is below the folder path, even after it was
+// removed or replaced.
 func Runs(path string) Match {
 	return func(pid int) bool {
-		exe, err := os.Readlink(proc(pid, "exe"))
+		exe, err := os.Readlink(procPath(pid, "exe"))
 		exe = strings.TrimSuffix(exe, " (deleted)")
 		return err == nil && (exe == path || strings.HasPrefix(exe, path+"/"))
 	}
@@ -59,7 +60,7 @@ func Runs(path string) Match {
 func Titled(dir, text string) Match {
 	in := InDir(dir)
 	return func(pid int) bool {
-		title, err := os.ReadFile(proc(pid, "cmdline"))
+		title, err := os.ReadFile(procPath(pid, "cmdline"))
 		return err == nil && bytes.Contains(title, []byte(text)) && in(pid)
 	}
 }
@@ -69,7 +70,7 @@ func Any(ms ...Match) Match {
 	return func(pid int) bool { return slices.ContainsFunc(ms, func(m Match) bool { return m(pid) }) }
 }
 
-// Find lists the processes that live (no zombies) and match, but never the caller.
+// Find lists the matching processes, except zombies and the caller.
 func Find(m Match) []int {
 	entries, err := os.ReadDir("/proc")
 	if err != nil {
@@ -88,45 +89,45 @@ func Find(m Match) []int {
 	return found
 }
 
-// Signal sends sig to each process that still matches when its pidfd is held, so that a reused pid
-// is never hit. It returns how many it told.
+// Signal sends sig to each process that still matches while its pidfd is held, so that a reused pid
+// is never hit. It returns the number of processes signalled.
 func Signal(pids []int, m Match, sig os.Signal) int {
-	told := 0
+	signalled := 0
 	for _, pid := range pids {
 		p, err := os.FindProcess(pid)
 		if err != nil {
 			continue
 		}
 		if m(pid) && p.Signal(sig) == nil {
-			told++
+			signalled++
 		}
 		_ = p.Release()
 	}
-	return told
+	return signalled
 }
 
-// Freeze stops each process that matches as it is, and waits until it stands still. It returns how
-// many it told.
-func Freeze(m Match) (told int, err error) {
+// Freeze sends SIGSTOP to each matching process and waits until it has stopped. It returns the
+// number of processes signalled.
+func Freeze(m Match) (signalled int, err error) {
 	pids := Find(m)
-	told = Signal(pids, m, syscall.SIGSTOP)
+	signalled = Signal(pids, m, syscall.SIGSTOP)
 	for _, pid := range pids {
 		if m(pid) {
 			err = errors.Join(err, AwaitStop(pid))
 		}
 	}
-	return told, err
+	return signalled, err
 }
 
-// AwaitStop waits until a process that was sent SIGSTOP stands still: the kernel stops its threads
-// when one of them takes the signal, and on a busy machine the others go on until that one gets a
-// processor.
+// AwaitStop waits until a process that was sent SIGSTOP has stopped. The kernel stops its threads
+// only when one of them handles the signal. On a busy machine, the others keep running until that
+// thread is scheduled.
 func AwaitStop(pid int) error {
 	limit := time.NewTimer(time.Minute)
 	defer limit.Stop()
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
-	for !still(pid) {
+	for !isStopped(pid) {
 		select {
 		case <-tick.C:
 		case <-limit.C:
@@ -136,18 +137,20 @@ func AwaitStop(pid int) error {
 	return nil
 }
 
-// still reports whether no thread of a process runs; one that has ended does not.
-func still(pid int) bool {
-	threads, _ := os.ReadDir(proc(pid, "task"))
+// isStopped reports whether no thread of a process is running. That includes a process that has
+// exited.
+func isStopped(pid int) bool {
+	threads, _ := os.ReadDir(procPath(pid, "task"))
 	for _, thread := range threads {
-		if s, err := stat(pid, proc(pid, "task/"+thread.Name()+"/stat")); err == nil && s.Alive() && s.State != 'T' {
+		s, err := readStat(pid, procPath(pid, "task/"+thread.Name()+"/stat"))
+		if err == nil && s.Alive() && s.State != 'T' {
 			return false
 		}
 	}
 	return true
 }
 
-// Kill ends all processes that match with SIGKILL, again and again until none is found.
+// Kill sends SIGKILL to all matching processes, repeatedly until none is left.
 func Kill(ctx context.Context, m Match) error {
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
@@ -165,28 +168,28 @@ func Kill(ctx context.Context, m Match) error {
 	}
 }
 
-// State is what /proc/PID/stat tells.
+// State holds fields of /proc/PID/stat.
 type State struct {
 	PID, Parent int
 	State       byte   // R, S, D, T, Z, X
 	CPU         uint64 // user and system time, in clock ticks (1/100 s on Linux)
-	Reaped      uint64 // the same of the children that have ended
+	Reaped      uint64 // CPU time of the children that it has reaped
 	Start       uint64 // clock ticks since boot
 }
 
-// Alive says that the process can still do something.
+// Alive reports whether the process is neither a zombie nor dead.
 func (s State) Alive() bool { return s.State != 'Z' && s.State != 'X' }
 
 // Stat reads /proc/PID/stat.
-func Stat(pid int) (State, error) { return stat(pid, proc(pid, "stat")) }
+func Stat(pid int) (State, error) { return readStat(pid, procPath(pid, "stat")) }
 
-func stat(pid int, file string) (State, error) {
+func readStat(pid int, file string) (State, error) {
 	raw, err := os.ReadFile(file)
 	if err != nil {
 		return State{}, err
 	}
-	// The name is in brackets and may contain blanks and brackets; fields are numbered as in
-	// proc(5), from the state (3).
+	// The name is in parentheses and may contain spaces and parentheses. Fields are numbered as in
+	// proc(5), and f begins with the state (3).
 	end := bytes.LastIndexByte(raw, ')')
 	f := strings.Fields(string(raw[end+1:]))
 	if end < 0 || len(f) < 20 {
@@ -196,11 +199,18 @@ func stat(pid int, file string) (State, error) {
 		n, _ := strconv.ParseUint(f[field-3], 10, 64)
 		return n
 	}
-	return State{PID: pid, State: f[0][0], Parent: int(num(4)), CPU: num(14) + num(15), Reaped: num(16) + num(17), Start: num(22)}, nil
+	return State{
+		PID:    pid,
+		State:  f[0][0],
+		Parent: int(num(4)),
+		CPU:    num(14) + num(15),
+		Reaped: num(16) + num(17),
+		Start:  num(22),
+	}, nil
 }
 
-// Postmaster reads the process id in dir's postmaster.pid and reports whether that process works
-// there now.
+// Postmaster reads the process ID in dir's postmaster.pid and reports whether that process is
+// running in dir.
 func Postmaster(dir string) (pid int, alive bool) {
 	raw, err := os.ReadFile(filepath.Join(dir, "postmaster.pid"))
 	if err != nil {
@@ -215,10 +225,10 @@ func Postmaster(dir string) (pid int, alive bool) {
 	return pid, err == nil && s.Alive() && InDir(dir)(pid)
 }
 
-func proc(pid int, file string) string { return "/proc/" + strconv.Itoa(pid) + "/" + file }
+func procPath(pid int, file string) string { return "/proc/" + strconv.Itoa(pid) + "/" + file }
 
-// Requests of ioctl(2) on a folder of a file system: its writes hang, in a way that no signal ends,
-// until it is thawed.
+// The ioctl(2) requests FIFREEZE and FITHAW, for a folder of a file system. While the file system
+// is frozen, writes block uninterruptibly.
 const (
 	FreezeDisk = 0xC0045877
 	ThawDisk   = 0xC0045878

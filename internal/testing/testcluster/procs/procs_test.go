@@ -27,13 +27,14 @@ func TestFindAndKill(t *testing.T) {
 		defer func() { _ = c.Process.Kill(); _ = c.Wait() }()
 	}
 	// Until the child has called exec, it still has our directory and environment.
-	await(t, "found by directory", func() bool { return equal(Find(InDir(dir)), byDir.Process.Pid) })
-	await(t, "found by environment", func() bool { return equal(Find(WithEnv(marker)), byEnv.Process.Pid) })
+	await(t, "found by directory", func() bool { return isOnlyPID(Find(InDir(dir)), byDir.Process.Pid) })
+	await(t, "found by environment", func() bool { return isOnlyPID(Find(WithEnv(marker)), byEnv.Process.Pid) })
 
 	both := Any(InDir(dir), WithEnv(marker))
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
-	if err := Kill(ctx, both); err != nil { // zombies, as nobody has waited for them: they must not count
+	// The killed processes remain as zombies, which Kill must ignore.
+	if err := Kill(ctx, both); err != nil {
 		t.Fatal(err)
 	}
 	if left := Find(both); len(left) != 0 {
@@ -41,7 +42,7 @@ func TestFindAndKill(t *testing.T) {
 	}
 }
 
-func equal(pids []int, want int) bool { return len(pids) == 1 && pids[0] == want }
+func isOnlyPID(pids []int, want int) bool { return len(pids) == 1 && pids[0] == want }
 
 func await(t *testing.T, what string, ok func() bool) {
 	t.Helper()
@@ -57,7 +58,7 @@ func await(t *testing.T, what string, ok func() bool) {
 	}
 }
 
-// TestAwaitStop: when it returns, the process stands still.
+// TestAwaitStop checks that the process has stopped when AwaitStop returns.
 func TestAwaitStop(t *testing.T) {
 	c := exec.Command("sh", "-c", "while :; do :; done")
 	if err := c.Start(); err != nil {

@@ -1,8 +1,8 @@
 //go:build linux
 
-// Command reaper cleans up after a test cluster when its standard input ends: because the harness
-// closed it, or because the harness is gone (panic, timeout, SIGKILL, Ctrl-C). It is the only thing
-// that cleans up, so that the way that is taken after a crash is the way that every test takes.
+// Command reaper cleans up after a test cluster when its standard input ends, either because the
+// harness closed it or because the harness died (panic, timeout, SIGKILL, Ctrl-C). Nothing else
+// cleans up, so every test exercises the code that runs after a crash.
 //
 //	reaper -env TESTCLUSTER=ID -dir DIR [-keep]
 //
@@ -39,7 +39,7 @@ func main() {
 		fmt.Fprintln(os.Stderr, "reaper: -env and an absolute -dir are needed")
 		os.Exit(2)
 	}
-	// A terminal sends Ctrl-C to everyone; the reaper's time comes when its input ends.
+	// A terminal sends Ctrl-C to all processes. The reaper must act only when its input ends.
 	signal.Ignore(syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGPIPE)
 	_, _ = io.Copy(io.Discard, os.Stdin)
 	if err := reap(*env, *dir, *keep); err != nil {
@@ -51,7 +51,7 @@ func main() {
 func reap(env, dir string, keep bool) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
 	defer cancel()
-	eachMount(dir, thaw) // else nothing that writes there can be ended
+	eachMount(dir, thaw) // a process blocked on a frozen file system cannot be killed
 	ours, servers := procs.Any(procs.WithEnv(env), procs.Runs(dir)), procs.InDir(dir)
 	if err := procs.Kill(ctx, ours); err != nil {
 		return err
@@ -68,8 +68,8 @@ func reap(env, dir string, keep bool) error {
 	return os.RemoveAll(dir)
 }
 
-// stopServers tells every process below the folder to quit: PostgreSQL's SIGQUIT is an immediate
-// shutdown. A process that was frozen hears it first when it goes on.
+// stopServers sends SIGQUIT, PostgreSQL's immediate shutdown, to every process below the folder. A
+// frozen process handles it only after SIGCONT.
 func stopServers(ctx context.Context, servers procs.Match) {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
@@ -100,7 +100,7 @@ func eachMount(dir string, do func(at string)) {
 	}
 }
 
-// thaw lets the writes of a frozen file system go on.
+// thaw unblocks the writes to a frozen file system.
 func thaw(at string) {
 	if f, err := os.Open(at); err == nil {
 		_ = unix.IoctlSetInt(int(f.Fd()), procs.ThawDisk, 0)
@@ -112,7 +112,7 @@ func thaw(at string) {
 func removeSharedMemory(dir string) {
 	_ = filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		if err != nil {
-			return nil // it may be gone: then there is nothing to read there
+			return nil // the entry may have been removed meanwhile
 		}
 		if d.Name() == "pg_wal" {
 			testmemory.Remove(filepath.Dir(path))

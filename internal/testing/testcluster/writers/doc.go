@@ -1,13 +1,16 @@
 //go:build linux
 
-// Package writers has the clients that tell whether a cluster kept its word: they commit numbered
-// rows all the time, one held and one fresh connection per server and one with all hosts, and
-// remember what was acknowledged, by whom, and when. Measured afterwards: the longest silence
-// (Longest of Outages), the time in which two servers certainly acknowledged (TwoServers), and the
-// acknowledged rows that are not there (Lost of Present).
+// Package writers provides clients that check a cluster's guarantees. They commit numbered rows
+// continuously, and record which server acknowledged each row and when. Each server gets one client
+// with a persistent connection and one that reconnects for each row. Another client lists all
+// hosts.
+//
+// The records give the longest write outage (Longest of Outages), the time during which two servers
+// certainly acknowledged commits (TwoServers), and the acknowledged rows that are missing (Lost of
+// Present).
 //
 //	w, err := writers.Start(ctx, cluster)
-//	... // a bad day
+//	... // inject faults
 //	w.Finish()
 //	two := writers.TwoServers(w.Acks, len(cluster.Nodes))
 package writers

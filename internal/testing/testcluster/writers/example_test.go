@@ -9,8 +9,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster/writers"
 )
 
-// Two servers answer for a while: from the later one's first answer to the earlier one's last
-// commit.
+// Two servers acknowledge commits for a while: from the second server's first acknowledgement to
+// the first server's last commit.
 func Example() {
 	var acks []writers.Ack
 	for t := time.Duration(0); t < 3*time.Second; t += 100 * time.Millisecond {

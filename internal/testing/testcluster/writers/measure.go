@@ -8,17 +8,17 @@ import (
 	"time"
 )
 
-// Ack is one commit that a client was told of. Times count from the start of the run. The server
-// answered at some moment between Sent and Got.
+// Ack is one acknowledged commit. Times count from the start of the run. The server replied at some
+// moment between Sent and Got.
 type Ack struct {
 	Writer    int
 	N         int64
-	Server    int // index of the node, -1: unknown (through a proxy)
+	Server    int // index of the node, or -1 if unknown (through a proxy)
 	Timeline  int // that the server wrote the row to
 	Sent, Got time.Duration
 }
 
-// Health is one answer to GET /primary.
+// Health is one response to GET /primary.
 type Health struct {
 	Server    int
 	Up        bool // 200
@@ -30,11 +30,12 @@ type Span struct{ From, To time.Duration }
 
 func (s Span) Length() time.Duration { return max(0, s.To-s.From) }
 
-// Noise is the longest silence that is nothing: half a dozen ticks of the slower writers.
+// Noise is the longest gap that does not count as an outage: half a dozen ticks of the slower
+// writers.
 const Noise = 100 * time.Millisecond
 
-// Outages lists the silences between consecutive answers that are longer than atLeast, from the
-// fault to the end.
+// Outages lists the gaps between consecutive acknowledgements that are longer than atLeast, from
+// the fault to the end.
 func Outages(acks []Ack, fault, end, atLeast time.Duration) []Span {
 	got := make([]time.Duration, 0, len(acks))
 	for _, a := range acks {
@@ -45,7 +46,7 @@ func Outages(acks []Ack, fault, end, atLeast time.Duration) []Span {
 	last := fault
 	for _, t := range got {
 		if t <= fault {
-			last = t // the silence that the fault begins is counted from the last answer before it
+			last = t // the first gap counts from the last acknowledgement before the fault
 			continue
 		}
 		if t > end {
@@ -62,7 +63,7 @@ func Outages(acks []Ack, fault, end, atLeast time.Duration) []Span {
 	return found
 }
 
-// Longest is the write outage: the longest silence.
+// Longest returns the length of the longest span. For Outages, that is the write outage.
 func Longest(spans []Span) time.Duration {
 	var most time.Duration
 	for _, s := range spans {
@@ -71,10 +72,10 @@ func Longest(spans []Span) time.Duration {
 	return most
 }
 
-// activity lists when a server was certainly acknowledging: from an answer that was received to a
-// later commit that had not been sent yet, on one timeline and without a silence of a second
-// between. Two switchovers fit into a second.
-func activity(acks []Ack, server int) []Span {
+// activeSpans lists when a server was certainly acknowledging. A span runs from the receipt of an
+// acknowledgement to the sending of a later commit, on one timeline and with no gap of a second.
+// The timeline matters because two switchovers fit into a second.
+func activeSpans(acks []Ack, server int) []Span {
 	own := Of(acks, server)
 	slices.SortFunc(own, func(a, b Ack) int { return cmp.Compare(a.Got, b.Got) })
 	var spans []Span
@@ -93,8 +94,8 @@ func TwoServers(acks []Ack, servers int) time.Duration {
 	var total time.Duration
 	for i := range servers {
 		for j := i + 1; j < servers; j++ {
-			for _, a := range activity(acks, i) {
-				for _, b := range activity(acks, j) {
+			for _, a := range activeSpans(acks, i) {
+				for _, b := range activeSpans(acks, j) {
 					total += Span{max(a.From, b.From), min(a.To, b.To)}.Length()
 				}
 			}
@@ -103,12 +104,12 @@ func TwoServers(acks []Ack, servers int) time.Duration {
 	return total
 }
 
-// Overtaken lists the commits that a server acknowledged although another one had acknowledged on a
-// newer timeline before they were even sent, and those on a timeline that another server had begun:
-// each of them proves two servers at work, however short it was. Acks through a proxy, whose server
-// is unknown, count by their timeline.
+// Overtaken lists the commits that prove two active primaries, however briefly. Such a commit was
+// sent after another server had acknowledged on a newer timeline, or was written to a timeline that
+// another server had begun. Acks through a proxy, whose server is unknown, are judged by their
+// timeline only.
 func Overtaken(acks []Ack) []Ack {
-	first := map[int]Ack{} // the first answer on each timeline
+	first := map[int]Ack{} // the first acknowledgement on each timeline
 	for _, a := range acks {
 		if f, ok := first[a.Timeline]; !ok || a.Got < f.Got {
 			first[a.Timeline] = a
@@ -117,7 +118,9 @@ func Overtaken(acks []Ack) []Ack {
 	var late []Ack
 	for _, a := range acks {
 		for _, f := range first {
-			if newer := f.Timeline > a.Timeline && f.Got < a.Sent; newer || f.Timeline == a.Timeline && f.Server != a.Server && f.Server >= 0 && a.Server >= 0 {
+			afterNewerTimeline := f.Timeline > a.Timeline && f.Got < a.Sent
+			sharesTimeline := f.Timeline == a.Timeline && f.Server != a.Server && f.Server >= 0 && a.Server >= 0
+			if afterNewerTimeline || sharesTimeline {
 				late = append(late, a)
 				break
 			}
@@ -131,7 +134,7 @@ func Overtaken(acks []Ack) []Ack {
 func FalseHealth(checks []Health, acks []Ack, servers int, end time.Duration) time.Duration {
 	var total time.Duration
 	for s := range servers {
-		silent := silences(acks, s, end)
+		silent := serverOutages(acks, s, end)
 		for _, up := range upSpans(checks, s) {
 			for _, quiet := range silent {
 				total += Span{max(up.From, quiet.From), min(up.To, quiet.To)}.Length()
@@ -141,12 +144,12 @@ func FalseHealth(checks []Health, acks []Ack, servers int, end time.Duration) ti
 	return total
 }
 
-// silences of one server, from the start to the end.
-func silences(acks []Ack, server int, end time.Duration) []Span {
+// serverOutages lists the outages of one server during the whole run.
+func serverOutages(acks []Ack, server int, end time.Duration) []Span {
 	return Outages(Of(acks, server), 0, end, Noise)
 }
 
-// upSpans lists the stretches between consecutive answers that are both 200.
+// upSpans lists the spans between consecutive responses that are both 200.
 func upSpans(checks []Health, server int) []Span {
 	var spans []Span
 	up := false
@@ -182,9 +185,10 @@ type Row struct {
 	N      int64
 }
 
-// Summary of some durations.
+// Summary describes a set of durations.
 type Summary struct{ Median, Min, Max time.Duration }
 
+// Summarize returns the median, minimum and maximum, which are zero if all is empty.
 func Summarize(all []time.Duration) Summary {
 	if len(all) == 0 {
 		return Summary{}

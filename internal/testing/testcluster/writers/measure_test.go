@@ -12,8 +12,8 @@ import (
 
 const ms = time.Millisecond
 
-// steady makes acks of a server: one each 10 ms, answered 2 ms after it was sent.
-func steady(server int, from, to time.Duration) []Ack {
+// steadyAcks returns acks of a server: one every 10 ms, each received 2 ms after it was sent.
+func steadyAcks(server int, from, to time.Duration) []Ack {
 	var all []Ack
 	for t := from; t < to; t += 10 * ms {
 		all = append(all, Ack{Writer: server, N: int64(t), Server: server, Sent: t, Got: t + 2*ms})
@@ -21,8 +21,8 @@ func steady(server int, from, to time.Duration) []Ack {
 	return all
 }
 
-// on puts acks on a timeline.
-func on(timeline int, acks []Ack) []Ack {
+// onTimeline sets the timeline of acks.
+func onTimeline(timeline int, acks []Ack) []Ack {
 	for i := range acks {
 		acks[i].Timeline = timeline
 	}
@@ -30,7 +30,7 @@ func on(timeline int, acks []Ack) []Ack {
 }
 
 func TestOutages(t *testing.T) {
-	acks := append(steady(0, 0, 1000*ms), steady(1, 1500*ms, 2000*ms)...)
+	acks := append(steadyAcks(0, 0, 1000*ms), steadyAcks(1, 1500*ms, 2000*ms)...)
 	got := Outages(acks, 1000*ms, 2000*ms, Noise)
 	if diff := cmp.Diff([]Span{{992 * ms, 1502 * ms}}, got); diff != "" {
 		t.Errorf("want -, got +:\n%s", diff)
@@ -51,12 +51,31 @@ func TestOvertaken(t *testing.T) {
 		acks []Ack
 		want int
 	}{
-		"hand-over":         {append(on(1, steady(0, 0, 100*ms)), on(2, steady(1, 101*ms, 200*ms))...), 0},
-		"one row too late":  {append(on(2, steady(1, 101*ms, 200*ms)), append(on(1, steady(0, 0, 100*ms)), Ack{Server: 0, Timeline: 1, Sent: 104 * ms, Got: 105 * ms})...), 1},
-		"late answer":       {append(on(2, steady(1, 101*ms, 200*ms)), Ack{Server: 0, Timeline: 1, Sent: 99 * ms, Got: 150 * ms}), 0},
-		"the same timeline": {append(on(1, steady(0, 0, 100*ms)), on(1, steady(1, 200*ms, 210*ms))...), 1},
-		"crash in place":    {append(on(1, steady(0, 0, 100*ms)), on(1, steady(0, 200*ms, 300*ms))...), 0},
-		"through a proxy":   {append(on(1, steady(0, 0, 100*ms)), on(1, steady(-1, 0, 100*ms))...), 0},
+		"hand-over": {slices.Concat(
+			onTimeline(1, steadyAcks(0, 0, 100*ms)),
+			onTimeline(2, steadyAcks(1, 101*ms, 200*ms)),
+		), 0},
+		"one row too late": {slices.Concat(
+			onTimeline(2, steadyAcks(1, 101*ms, 200*ms)),
+			onTimeline(1, steadyAcks(0, 0, 100*ms)),
+			[]Ack{{Server: 0, Timeline: 1, Sent: 104 * ms, Got: 105 * ms}},
+		), 1},
+		"late answer": {append(
+			onTimeline(2, steadyAcks(1, 101*ms, 200*ms)),
+			Ack{Server: 0, Timeline: 1, Sent: 99 * ms, Got: 150 * ms},
+		), 0},
+		"the same timeline": {slices.Concat(
+			onTimeline(1, steadyAcks(0, 0, 100*ms)),
+			onTimeline(1, steadyAcks(1, 200*ms, 210*ms)),
+		), 1},
+		"crash in place": {slices.Concat(
+			onTimeline(1, steadyAcks(0, 0, 100*ms)),
+			onTimeline(1, steadyAcks(0, 200*ms, 300*ms)),
+		), 0},
+		"through a proxy": {slices.Concat(
+			onTimeline(1, steadyAcks(0, 0, 100*ms)),
+			onTimeline(1, steadyAcks(-1, 0, 100*ms)),
+		), 0},
 	} {
 		if got := Overtaken(tc.acks); len(got) != tc.want {
 			t.Errorf("%s: %d commits, want %d: %+v", name, len(got), tc.want, got)
@@ -69,13 +88,29 @@ func TestTwoServers(t *testing.T) {
 		acks []Ack
 		want time.Duration
 	}{
-		"hand-over":     {append(steady(0, 0, 1000*ms), steady(1, 1001*ms, 2000*ms)...), 0},
-		"back again":    {append(append(steady(0, 0, 1000*ms), steady(1, 1010*ms, 2500*ms)...), steady(0, 2600*ms, 3000*ms)...), 0},
-		"split":         {append(steady(0, 0, 2000*ms), steady(1, 1000*ms, 3000*ms)...), 988 * ms},
-		"late answer":   {append(append(steady(0, 0, 1000*ms), Ack{Server: 0, Sent: 995 * ms, Got: 1900 * ms}), steady(1, 1001*ms, 2000*ms)...), 0},
-		"back at once":  {slices.Concat(on(1, steady(0, 0, 100*ms)), on(2, steady(1, 200*ms, 600*ms)), on(3, steady(0, 700*ms, 900*ms))), 0},
-		"never demoted": {slices.Concat(on(1, steady(0, 0, 100*ms)), on(2, steady(1, 200*ms, 600*ms)), on(1, steady(0, 700*ms, 900*ms))), 388 * ms},
-		"one is alone":  {steady(0, 0, 2000*ms), 0},
+		"hand-over": {append(steadyAcks(0, 0, 1000*ms), steadyAcks(1, 1001*ms, 2000*ms)...), 0},
+		"back again": {slices.Concat(
+			steadyAcks(0, 0, 1000*ms),
+			steadyAcks(1, 1010*ms, 2500*ms),
+			steadyAcks(0, 2600*ms, 3000*ms),
+		), 0},
+		"split": {append(steadyAcks(0, 0, 2000*ms), steadyAcks(1, 1000*ms, 3000*ms)...), 988 * ms},
+		"late answer": {slices.Concat(
+			steadyAcks(0, 0, 1000*ms),
+			[]Ack{{Server: 0, Sent: 995 * ms, Got: 1900 * ms}},
+			steadyAcks(1, 1001*ms, 2000*ms),
+		), 0},
+		"back at once": {slices.Concat(
+			onTimeline(1, steadyAcks(0, 0, 100*ms)),
+			onTimeline(2, steadyAcks(1, 200*ms, 600*ms)),
+			onTimeline(3, steadyAcks(0, 700*ms, 900*ms)),
+		), 0},
+		"never demoted": {slices.Concat(
+			onTimeline(1, steadyAcks(0, 0, 100*ms)),
+			onTimeline(2, steadyAcks(1, 200*ms, 600*ms)),
+			onTimeline(1, steadyAcks(0, 700*ms, 900*ms)),
+		), 388 * ms},
+		"one is alone": {steadyAcks(0, 0, 2000*ms), 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if got := TwoServers(tc.acks, 3); got != tc.want {
@@ -86,7 +121,7 @@ func TestTwoServers(t *testing.T) {
 }
 
 func TestFalseHealth(t *testing.T) {
-	acks := append(steady(0, 0, 1000*ms), steady(1, 1500*ms, 2000*ms)...)
+	acks := append(steadyAcks(0, 0, 1000*ms), steadyAcks(1, 1500*ms, 2000*ms)...)
 	checks := func(server int, from, to time.Duration) []Health {
 		var all []Health
 		for at := time.Duration(0); at < 2000*ms; at += 20 * ms {

@@ -18,62 +18,65 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// The pace of the writers. The clients with a held connection are the clock: a standby refuses
-// their rows cheaply, and takes them from the moment of its promotion on. Who connects costs the
-// server a process each time, which takes more of the machine than hundreds of rows, and takes it
-// from a server that is about to start.
+// Intervals of the clients. Those with a persistent connection give the measurements their
+// resolution: a standby rejects their rows cheaply, and accepts them as soon as it is promoted. The
+// others write rarely. Each new connection costs a server process, which takes more CPU than
+// hundreds of rows, and takes it from a server that is trying to start.
 const (
-	perServer = 5 * time.Millisecond
-	newcomer  = time.Second // of a client that connects for each row
-	multiHost = 500 * time.Millisecond
-	reconnect = 20 * time.Millisecond // at least, of a client that has lost its connection
-	checkPace = 50 * time.Millisecond
-	patience  = time.Second // a commit that is not answered by then is given up, and so is a connection
+	writeInterval       = 5 * time.Millisecond
+	newConnInterval     = time.Second // of a client that connects for each row
+	multiHostInterval   = 500 * time.Millisecond
+	minReconnectDelay   = 20 * time.Millisecond // of a client that has lost its connection
+	healthCheckInterval = 50 * time.Millisecond
+	requestTimeout      = time.Second // of a commit, and of a connection attempt
 )
 
-// Workload is a set of clients at work. Its lists are complete, and may be read without a lock,
-// after Finish.
+// Workload is a set of running clients. After Finish, its lists are complete and may be read
+// without a lock.
 type Workload struct {
-	c     *testcluster.Cluster
-	how   Options
-	start time.Time
-	alive context.Context // of the clients; ends with stop
-	stop  context.CancelFunc
-	wg    sync.WaitGroup
+	c         *testcluster.Cluster
+	options   Options
+	start     time.Time
+	clientCtx context.Context // cancelled by stop
+	stop      context.CancelFunc
+	wg        sync.WaitGroup
 
 	mu     sync.Mutex
 	Acks   []Ack
 	Inside []Ack // of a client on the host that is cut off
 	Proxy  []Ack // of the clients behind HAProxy
 	Checks []Health
-	Fails  map[string]int // errors by text, for a look when something is odd
+	Fails  map[string]int // number of errors by text, for debugging
 }
 
-// series is one client: where it connects, and where its answers go.
-type series struct {
-	writer  int
-	pace    time.Duration
-	fresh   bool // a new connection for each row
-	stays   bool // waits for each answer for as long as its only connection lives
-	connect func(ctx context.Context) (*pgconn.PgConn, error)
-	server  func(*pgconn.PgConn) int
-	into    *[]Ack
+// client describes one writer: where it connects, and where its acks are recorded.
+type client struct {
+	writer       int
+	interval     time.Duration
+	connPerRow   bool // a new connection for each row
+	waitsForever bool // has no commit timeout, and ends with its first connection
+	connect      func(ctx context.Context) (*pgconn.PgConn, error)
+	server       func(*pgconn.PgConn) int
+	acks         *[]Ack
 }
 
-// DDL makes the table that they write to.
+// multiHostWriter is the writer number of the client that lists all hosts.
+const multiHostWriter = 30
+
+// DDL creates the table that the clients write to.
 const DDL = "create table if not exists bench (writer int, n bigint)"
 
-// Options make a workload part of a longer run: several of them, one after the other, write to one
-// table and are judged together.
+// Options make a workload part of a longer run, in which several consecutive workloads write to one
+// table and are checked together.
 type Options struct {
-	Slower int       // clients and health checks wait so many times as long as they do by default; 0: 1
-	First  int64     // the number of each client's first row; 0: 1
-	Epoch  time.Time // from which times count; zero: the start of the workload
-	Each   func(Ack) // is told of each answer as it comes, one at a time
+	Slower int       // multiplies the intervals of clients and health checks; 0 means 1
+	First  int64     // the number of each client's first row; 0 means 1
+	Epoch  time.Time // times count from here; zero means the start of the workload
+	Each   func(Ack) // called for each ack as it arrives, never concurrently
 }
 
-// Start starts the clients: per server one held and one fresh connection, one client with all
-// hosts, and one health check per node.
+// Start starts the clients: one persistent and one reconnecting client per server, one client that
+// lists all hosts, and one health check per node.
 func Start(ctx context.Context, c *testcluster.Cluster) (*Workload, error) {
 	return StartWith(ctx, c, Options{})
 }
@@ -85,7 +88,7 @@ func StartWith(ctx context.Context, c *testcluster.Cluster, o Options) (*Workloa
 		o.Epoch = time.Now()
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	w := &Workload{c: c, how: o, start: o.Epoch, alive: ctx, stop: cancel, Fails: map[string]int{}}
+	w := &Workload{c: c, options: o, start: o.Epoch, clientCtx: ctx, stop: cancel, Fails: map[string]int{}}
 	for i, n := range c.Nodes {
 		cfg, err := c.ConnConfig(n, "postgres")
 		if err != nil {
@@ -94,16 +97,29 @@ func StartWith(ctx context.Context, c *testcluster.Cluster, o Options) (*Workloa
 		}
 		at := func(*pgconn.PgConn) int { return i }
 		connect := connector(&cfg.Config)
-		w.run(ctx, series{writer: 10 + i, pace: perServer, connect: connect, server: at, into: &w.Acks})
-		w.run(ctx, series{writer: 20 + i, pace: newcomer, fresh: true, connect: connect, server: at, into: &w.Acks})
-		w.check(ctx, i, n)
+		w.startClient(ctx, client{writer: 10 + i, interval: writeInterval, connect: connect, server: at, acks: &w.Acks})
+		w.startClient(ctx, client{
+			writer:     20 + i,
+			interval:   newConnInterval,
+			connPerRow: true,
+			connect:    connect,
+			server:     at,
+			acks:       &w.Acks,
+		})
+		w.startHealthCheck(ctx, i, n)
 	}
 	many, err := c.ConnConfigAll("postgres")
 	if err != nil {
 		cancel()
 		return nil, err
 	}
-	w.run(ctx, series{writer: 30, pace: multiHost, connect: connector(&many.Config), server: w.remote, into: &w.Acks})
+	w.startClient(ctx, client{
+		writer:   multiHostWriter,
+		interval: multiHostInterval,
+		connect:  connector(&many.Config),
+		server:   w.nodeIndexOf,
+		acks:     &w.Acks,
+	})
 	return w, nil
 }
 
@@ -113,27 +129,37 @@ func (w *Workload) AddInside(i int) error {
 	if err != nil {
 		return err
 	}
-	w.run(w.alive, series{writer: 40 + i, pace: perServer, connect: connector(&cfg.Config),
-		server: func(*pgconn.PgConn) int { return i }, into: &w.Inside})
+	w.startClient(w.clientCtx, client{
+		writer:   40 + i,
+		interval: writeInterval,
+		connect:  connector(&cfg.Config),
+		server:   func(*pgconn.PgConn) int { return i },
+		acks:     &w.Inside,
+	})
 	return nil
 }
 
-// AddReplication adds a client that commits over a replication connection to node i: a WAL sender
-// takes SQL, too, and is ended later than other clients when a server stops.
+// AddReplication adds a client that commits over a replication connection to node i. A WAL sender
+// accepts SQL too, and a stopping server terminates it later than other clients.
 func (w *Workload) AddReplication(i int) error {
 	cfg, err := w.c.ConnConfig(w.c.Nodes[i], "postgres")
 	if err != nil {
 		return err
 	}
 	cfg.RuntimeParams["replication"] = "database"
-	w.run(w.alive, series{writer: 60 + i, pace: perServer, connect: connector(&cfg.Config),
-		server: func(*pgconn.PgConn) int { return i }, into: &w.Acks})
+	w.startClient(w.clientCtx, client{
+		writer:   60 + i,
+		interval: writeInterval,
+		connect:  connector(&cfg.Config),
+		server:   func(*pgconn.PgConn) int { return i },
+		acks:     &w.Acks,
+	})
 	return nil
 }
 
-// AddStaying adds clients of node i that write row after row, without a pause, each over one
-// connection, and wait for each answer for as long as that takes: they are there when a server that
-// was frozen goes on. They end with their connections.
+// AddStaying adds clients of node i that write without a pause, each over one connection and with
+// no timeout. They are still connected when a frozen server resumes. They end with their
+// connections.
 func (w *Workload) AddStaying(i, clients int) error {
 	cfg, err := w.c.ConnConfig(w.c.Nodes[i], "postgres")
 	if err != nil {
@@ -141,34 +167,48 @@ func (w *Workload) AddStaying(i, clients int) error {
 	}
 	connect := connector(&cfg.Config)
 	for k := range clients {
-		w.run(w.alive, series{writer: 100 + k, pace: time.Microsecond, stays: true, connect: connect,
-			server: func(*pgconn.PgConn) int { return i }, into: &w.Acks})
+		w.startClient(w.clientCtx, client{
+			writer:       100 + k,
+			interval:     time.Microsecond,
+			waitsForever: true,
+			connect:      connect,
+			server:       func(*pgconn.PgConn) int { return i },
+			acks:         &w.Acks,
+		})
 	}
 	return nil
 }
 
-// AddProxy adds a held and a fresh connection through HAProxy.
+// AddProxy adds a persistent and a reconnecting client that go through HAProxy.
 func (w *Workload) AddProxy(host string, port int) error {
 	cfg, err := w.c.ConnConfigAt(host, port, "postgres")
 	if err != nil {
 		return err
 	}
 	unknown := func(*pgconn.PgConn) int { return -1 }
-	for i, pace := range []time.Duration{perServer, newcomer} {
-		w.run(w.alive, series{writer: 50 + i, pace: pace, fresh: pace == newcomer, connect: connector(&cfg.Config), server: unknown, into: &w.Proxy})
+	for i, interval := range []time.Duration{writeInterval, newConnInterval} {
+		w.startClient(w.clientCtx, client{
+			writer:     50 + i,
+			interval:   interval,
+			connPerRow: interval == newConnInterval,
+			connect:    connector(&cfg.Config),
+			server:     unknown,
+			acks:       &w.Proxy,
+		})
 	}
 	return nil
 }
 
 func connector(cfg *pgconn.Config) func(context.Context) (*pgconn.PgConn, error) {
-	cfg.ConnectTimeout = patience
+	cfg.ConnectTimeout = requestTimeout
 	cfg.OnNotice = markWarning
-	cfg.RuntimeParams["log_min_messages"] = "panic" // a standby refuses a hundred rows a second: do not measure its log
+	// A standby rejects a hundred rows a second. Logging them would distort the measurement.
+	cfg.RuntimeParams["log_min_messages"] = "panic"
 	return func(ctx context.Context) (*pgconn.PgConn, error) { return pgconn.ConnectConfig(ctx, cfg) }
 }
 
-// remote finds the node that a connection leads to.
-func (w *Workload) remote(conn *pgconn.PgConn) int {
+// nodeIndexOf returns the index of the node at the other end of conn, or -1.
+func (w *Workload) nodeIndexOf(conn *pgconn.PgConn) int {
 	for i, n := range w.c.Nodes {
 		if conn.Conn().RemoteAddr().String() == n.PGAddress() {
 			return i
@@ -177,63 +217,64 @@ func (w *Workload) remote(conn *pgconn.PgConn) int {
 	return -1
 }
 
-// run starts a client that ends with ctx. Its goroutine is waited for by finish.
-func (w *Workload) run(ctx context.Context, s series) {
+// startClient starts a client that ends with ctx. Finish waits for it.
+func (w *Workload) startClient(ctx context.Context, s client) {
 	w.wg.Go(func() {
-		pace := s.pace * time.Duration(w.how.Slower)
-		tick := time.NewTicker(pace)
+		interval := s.interval * time.Duration(w.options.Slower)
+		tick := time.NewTicker(interval)
 		defer tick.Stop()
 		var conn *pgconn.PgConn
-		for n := w.how.First; ; n++ {
+		for n := w.options.First; ; n++ {
 			select {
 			case <-ctx.Done():
-				hangUp(conn)
+				closeConn(conn)
 				return
 			case <-tick.C:
 			}
 			had := conn != nil
 			conn = w.write(conn, s, n)
 			switch has := conn != nil; {
-			case s.stays && !has:
+			case s.waitsForever && !has:
 				return
 			case !has:
-				tick.Reset(max(pace, reconnect))
+				tick.Reset(max(interval, minReconnectDelay))
 			case !had:
-				tick.Reset(pace)
+				tick.Reset(interval)
 			}
-			if s.fresh && conn != nil {
-				hangUp(conn)
+			if s.connPerRow && conn != nil {
+				closeConn(conn)
 				conn = nil
 			}
 		}
 	})
 }
 
-// write commits one row, over conn if it is not nil, and returns the connection if it can be used
-// again. It takes no context of the run: a row that is under way at the end is waited for.
-func (w *Workload) write(conn *pgconn.PgConn, s series, n int64) *pgconn.PgConn {
-	ctx, cancel := context.WithTimeout(context.Background(), 3*patience)
+// write commits one row, over conn if it is not nil, and returns the connection if it can be
+// reused. It ignores the workload's context, so that a commit in progress at the end can finish.
+func (w *Workload) write(conn *pgconn.PgConn, s client, n int64) *pgconn.PgConn {
+	ctx, cancel := context.WithTimeout(context.Background(), 3*requestTimeout)
 	defer cancel()
 	if conn == nil || conn.IsClosed() {
 		var err error
 		if conn, err = s.connect(ctx); err != nil {
-			w.failed(err)
+			w.countError(err)
 			return nil
 		}
 	}
-	answered := context.Background()
-	if !s.stays {
-		answered, cancel = context.WithTimeout(answered, patience)
+	commitCtx := context.Background()
+	if !s.waitsForever {
+		commitCtx, cancel = context.WithTimeout(commitCtx, requestTimeout)
 		defer cancel()
 	}
 	server := s.server(conn)
 	sent := time.Since(w.start)
-	timeline, err := insert(answered, conn, s.writer, n)
+	timeline, err := insert(commitCtx, conn, s.writer, n)
 	got := time.Since(w.start)
 	if err != nil {
-		w.failed(err)
-		if conn.IsClosed() || s.writer == 30 { // with all hosts: look for the one that writes, as a pool does
-			hangUp(conn)
+		w.countError(err)
+		// Like a pool, the multi-host client reconnects to find the server that accepts writes.
+		if conn.IsClosed() || s.writer == multiHostWriter {
+			closeConn(conn)
 			return nil
 		}
 		return conn
@@ -241,33 +282,34 @@ func (w *Workload) write(conn *pgconn.PgConn, s series, n int64) *pgconn.PgConn 
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	ack := Ack{s.writer, n, server, timeline, sent, got}
-	*s.into = append(*s.into, ack)
-	if w.how.Each != nil {
-		w.how.Each(ack)
+	*s.acks = append(*s.acks, ack)
+	if w.options.Each != nil {
+		w.options.Each(ack)
 	}
 	return conn
 }
 
 // insert commits a row, and returns the timeline that the server wrote it to.
 func insert(ctx context.Context, conn *pgconn.PgConn, writer int, n int64) (timeline int, err error) {
-	results, err := conn.Exec(ctx, fmt.Sprintf("insert into bench values (%d, %d) returning left(pg_walfile_name(pg_current_wal_lsn()), 8)", writer, n)).ReadAll()
-	if err = errors.Join(err, promised(conn)); err != nil {
+	const query = "insert into bench values (%d, %d) returning left(pg_walfile_name(pg_current_wal_lsn()), 8)"
+	results, err := conn.Exec(ctx, fmt.Sprintf(query, writer, n)).ReadAll()
+	if err = errors.Join(err, takeWarning(conn)); err != nil {
 		return 0, err
 	}
 	tli, err := strconv.ParseUint(string(results[0].Rows[0][0]), 16, 32)
 	return int(tli), err
 }
 
-func hangUp(conn *pgconn.PgConn) {
+func closeConn(conn *pgconn.PgConn) {
 	if conn == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
 	_ = conn.Close(ctx)
 }
 
-func (w *Workload) failed(err error) {
+func (w *Workload) countError(err error) {
 	text := err.Error()
 	if i := strings.LastIndex(text, ": "); i >= 0 {
 		text = text[i+2:]
@@ -277,10 +319,10 @@ func (w *Workload) failed(err error) {
 	w.Fails[text]++
 }
 
-// check asks for /primary as HAProxy does, over a new connection each time.
-func (w *Workload) check(ctx context.Context, i int, n *testcluster.Node) {
+// startHealthCheck polls /primary as HAProxy does, over a new connection each time.
+func (w *Workload) startHealthCheck(ctx context.Context, i int, n *testcluster.Node) {
 	w.wg.Go(func() {
-		tick := time.NewTicker(checkPace * time.Duration(w.how.Slower))
+		tick := time.NewTicker(healthCheckInterval * time.Duration(w.options.Slower))
 		defer tick.Stop()
 		for {
 			select {
@@ -289,7 +331,7 @@ func (w *Workload) check(ctx context.Context, i int, n *testcluster.Node) {
 			case <-tick.C:
 			}
 			sent := time.Since(w.start)
-			up := w.primary(n.RESTAddress())
+			up := w.reportsPrimary(n.RESTAddress())
 			w.mu.Lock()
 			w.Checks = append(w.Checks, Health{i, up, sent, time.Since(w.start)})
 			w.mu.Unlock()
@@ -297,15 +339,15 @@ func (w *Workload) check(ctx context.Context, i int, n *testcluster.Node) {
 	})
 }
 
-func (w *Workload) primary(address string) bool {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+func (w *Workload) reportsPrimary(address string) bool {
+	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 	defer cancel()
 	conn, err := w.c.Dial(ctx, "tcp", address)
 	if err != nil {
 		return false
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(patience))
+	_ = conn.SetDeadline(time.Now().Add(requestTimeout))
 	if _, err := io.WriteString(conn, "OPTIONS /primary HTTP/1.0\r\n\r\n"); err != nil {
 		return false
 	}
@@ -313,11 +355,10 @@ func (w *Workload) primary(address string) bool {
 	return err == nil && strings.Contains(line, " 200 ")
 }
 
-// Since is the time of the run.
+// Since returns the time since the start of the run.
 func (w *Workload) Since() time.Duration { return time.Since(w.start) }
 
-// Answered waits until clients have been answered for a while, so that a fault meets a cluster at
-// work.
+// Answered waits until acks has n entries, so that a fault hits a cluster under load.
 func (w *Workload) Answered(ctx context.Context, acks *[]Ack, n int) error {
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
@@ -336,7 +377,7 @@ func (w *Workload) Answered(ctx context.Context, acks *[]Ack, n int) error {
 	}
 }
 
-// Newest is when the last answer so far came.
+// Newest returns when the latest ack arrived.
 func (w *Workload) Newest() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -362,7 +403,7 @@ func Present(ctx context.Context, c *testcluster.Cluster, n *testcluster.Node) (
 	if err != nil {
 		return nil, err
 	}
-	defer hangUp(conn)
+	defer closeConn(conn)
 	results, err := conn.Exec(ctx, "select writer, n from bench").ReadAll()
 	if err != nil {
 		return nil, err
