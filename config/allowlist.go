@@ -9,16 +9,15 @@ import (
 	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
-// hostName is a name that DNS may know; one whose last label is a number is an address that went
-// wrong.
-var hostName = regexp.MustCompile(`^[\pL\pN_](?:[\pL\pN_.-]*[.-])?(?:[\pL\pN_-]*\pL[\pL\pN_-]*)\.?$`)
+// hostNamePattern matches a DNS name. If the last label is a number, it is a mistyped IP address.
+var hostNamePattern = regexp.MustCompile(`^[\pL\pN_](?:[\pL\pN_.-]*[.-])?(?:[\pL\pN_-]*\pL[\pL\pN_-]*)\.?$`)
 
-// checkAllowlist warns of entries of restapi.allowlist that admit nobody.
+// checkAllowlist warns about entries of restapi.allowlist that match no client.
 func checkAllowlist(s *document.Section, entries []string) {
 	for _, entry := range entries {
 		_, notNetwork := netip.ParsePrefix(entry)
 		_, notAddress := netip.ParseAddr(entry)
-		if notNetwork == nil || notAddress == nil || hostName.MatchString(entry) {
+		if notNetwork == nil || notAddress == nil || hostNamePattern.MatchString(entry) {
 			continue
 		}
 		hint := "write an address, a network such as 10.0.0.0/24, or a name"

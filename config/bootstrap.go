@@ -9,11 +9,10 @@ import (
 	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
-// methodKeys are for the agent, or are said by it. All others are arguments of the command.
-var methodKeys = []string{"command", "no_params", "keep_existing_recovery_conf", "recovery_conf", "scope", "datadir"}
+// reservedMethodKeys configure the agent, or are set by it. Other keys become arguments of the command.
+var reservedMethodKeys = []string{"command", "no_params", "keep_existing_recovery_conf", "recovery_conf", "scope", "datadir"}
 
-// readBootstrapMethod reads the method that makes a new cluster from the section that it names;
-// nil: initdb.
+// readBootstrapMethod reads the section of the method that creates a new cluster. It returns nil for initdb.
 func readBootstrapMethod(s *document.Section) *BootstrapMethod {
 	name := s.Text("method", "initdb")
 	if name == "initdb" || name == "" {
@@ -33,7 +32,7 @@ func readBootstrapMethod(s *document.Section) *BootstrapMethod {
 		m.Recovery = readRecovery(own.Sub("recovery_conf"))
 	}
 	for _, key := range s.Reader.Tree.Ordered(own.Path, own.Values) {
-		if !slices.Contains(methodKeys, key) {
+		if !slices.Contains(reservedMethodKeys, key) {
 			m.Args = append(m.Args, "--"+key+"="+document.Text(own.Get(key)))
 		}
 	}

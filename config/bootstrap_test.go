@@ -32,10 +32,10 @@ bootstrap:
 		{Name: "basebackup"},
 		{Name: "barman", Command: "barman"},
 	}
-	if d := cmp.Diff(methods, dynamic(t, c, "{}").Postgres.ReplicaMethods); d != "" {
+	if d := cmp.Diff(methods, mustDynamic(t, c, "{}").Postgres.ReplicaMethods); d != "" {
 		t.Error(d)
 	}
-	if got := dynamic(t, mustLoad(t, minimal), `{"postgresql":{"create_replica_methods":["basebackup"]}}`).Postgres.ReplicaMethods; got != nil {
+	if got := mustDynamic(t, mustLoad(t, minimal), `{"postgresql":{"create_replica_methods":["basebackup"]}}`).Postgres.ReplicaMethods; got != nil {
 		t.Errorf("pg_basebackup alone: %+v", got)
 	}
 }

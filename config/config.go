@@ -10,8 +10,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Config is what one agent or tool reads from its file and environment. It stays as it is until the
-// file is read again; what the cluster's dynamic configuration says comes from Dynamic.
+// Config is what one agent or tool reads from its file and environment. It does not change until the file is read again. The cluster's dynamic configuration comes from Dynamic.
 type Config struct {
 	Path      string // as it was given to Load; "" for the environment alone
 	Scope     string // name of the cluster
@@ -33,7 +32,7 @@ type Config struct {
 	tree *document.Tree
 }
 
-// RestAPI is the section restapi: the server that HAProxy, tools and peers ask.
+// RestAPI is the section restapi: the HTTP server for HAProxy, tools and peers.
 type RestAPI struct {
 	Listen                  HostPort
 	ConnectAddress          HostPort // published to the others; Listen unless set
@@ -60,8 +59,7 @@ func (r RestAPI) Scheme() string {
 	return "http"
 }
 
-// Ctl is the section ctl: how this program speaks to REST APIs. What it leaves out is taken from
-// restapi.
+// Ctl is the section ctl: how this program connects to REST APIs. Missing values are taken from restapi.
 type Ctl struct {
 	Insecure          bool // do not verify the server's certificate
 	CACert            string
@@ -97,7 +95,7 @@ type Watchdog struct {
 	Driver       string // default or testing
 }
 
-// settings are what a node is told of it.
+// settings converts the section to the form that a node uses.
 func (w *Watchdog) settings() ha.WatchdogSettings {
 	s := ha.WatchdogSettings{SafetyMargin: time.Duration(w.SafetyMargin) * time.Second}
 	switch w.Mode {
@@ -137,8 +135,7 @@ type User struct {
 	Options  []string // as CREATE ROLE takes them: createdb, createrole
 }
 
-// PostgreSQL is what is fixed about the local server while the agent runs; the rest of the section
-// postgresql is part of what Dynamic returns.
+// PostgreSQL holds the settings of the local server that are fixed while the agent runs. Dynamic returns the rest of the section postgresql.
 type PostgreSQL struct {
 	ListenHosts    []string // "*" stands alone
 	ListenPort     int
@@ -153,8 +150,7 @@ type PostgreSQL struct {
 	Database       string            // for maintenance; "postgres" unless set
 	PgPass         string            // path of the password file; "" for the agent's choice
 	KrbSrvName     string
-	// UseUnixSocket: the agent's own connections go through a socket; UseUnixSocketRepl: those for
-	// replication, too.
+	// UseUnixSocket makes the agent's own connections use a Unix socket. UseUnixSocketRepl does the same for its replication connections.
 	UseUnixSocket, UseUnixSocketRepl bool
 	Authentication                   Authentication
 }

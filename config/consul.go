@@ -14,10 +14,10 @@ type Consul struct {
 	Host              HostPort // of the agent
 	Scheme            string   // http or https
 	Token             Secret
-	Verify            bool   // the agent's certificate, with https
+	Verify            bool   // verify the agent's certificate, with https
 	CACert, Cert, Key string // PEM files, used with https
 	DC                string // datacenter whose servers keep the keys; "": the agent's own
-	Consistency       string // default, consistent or stale: of watches
+	Consistency       string // of watches: default, consistent or stale
 	Checks            []string
 
 	RegisterService           bool
@@ -29,13 +29,15 @@ type Consul struct {
 // URL is where the agent's HTTP API is.
 func (c *Consul) URL() string { return c.Scheme + "://" + c.Host.String() }
 
-// place is c without what a running agent takes up.
-func (c *Consul) place() *Consul {
+// withoutReloadable returns a copy of c without the fields that a running agent can reload.
+func (c *Consul) withoutReloadable() *Consul {
 	if c == nil {
 		return nil
 	}
 	p := *c
-	p.Token, p.RegisterService, p.ServiceTags, p.ServiceCheckInterval, p.ServiceCheckTLSServerName = "", false, nil, 0, ""
+	p.Token = ""
+	p.RegisterService, p.ServiceTags = false, nil
+	p.ServiceCheckInterval, p.ServiceCheckTLSServerName = 0, ""
 	return &p
 }
 
@@ -45,7 +47,7 @@ func readConsul(s *document.Section, env environ) *Consul {
 	}
 	c := &Consul{
 		Scheme:                    s.OneOf("scheme", "http", "https"),
-		Token:                     secretOf(s, "token"),
+		Token:                     readSecret(s, "token"),
 		Verify:                    s.Boolean("verify", true),
 		CACert:                    s.Text("cacert", ""),
 		Cert:                      s.Text("cert", ""),
@@ -69,7 +71,7 @@ func readConsul(s *document.Section, env environ) *Consul {
 	default:
 		c.addressFromEnv(s, env, port)
 	}
-	c.withEnv(s, env)
+	c.applyEnv(s, env)
 	s.Known["url"], s.Known["host"] = true, true
 	c.readServiceCheck(s)
 	if c.Scheme == "http" && (c.CACert != "" || c.Cert != "") {
@@ -88,7 +90,7 @@ func readConsul(s *document.Section, env environ) *Consul {
 // readURL takes address and scheme out of the URL.
 func (c *Consul) readURL(s *document.Section, port int) {
 	u, err := url.Parse(s.Text("url", ""))
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" || u.User != nil || strings.Trim(u.Path, "/") != "" {
+	if err != nil || !isHTTPServer(u) || u.User != nil || strings.Trim(u.Path, "/") != "" {
 		s.Reader.Fail(s.At("url"), "not a Consul URL", "write http://HOST:PORT or https://HOST:PORT")
 		return
 	}
@@ -109,4 +111,60 @@ func (c *Consul) readServiceCheck(s *document.Section) {
 		return
 	}
 	c.ServiceCheckInterval = d
+}
+
+// Consul's own variables apply only to keys that the file does not set. Patroni prefers them to the file,
+// but earlier releases ignored them, and their clusters must stay with their Consul agent.
+
+// defaultConsulHost is where a Consul agent listens by default.
+const defaultConsulHost = "127.0.0.1"
+
+// addressFromEnv sets the address where the section has none.
+func (c *Consul) addressFromEnv(s *document.Section, env environ, port int) {
+	address := env.get("CONSUL_HTTP_ADDR")
+	if address == "" {
+		c.Host = HostPort{defaultConsulHost, port}
+		return
+	}
+	scheme, host, ok := consulAddress(address, port)
+	if !ok {
+		s.Reader.Problems = append(s.Reader.Problems, Error{
+			Where: Where{Source: "environment", Key: "CONSUL_HTTP_ADDR"}, What: "not the address of a Consul agent",
+			Hint: "write HOST:PORT, http://HOST:PORT or https://HOST:PORT",
+		})
+	}
+	c.Host = host
+	if ssl, _ := document.BoolOf(env.get("CONSUL_HTTP_SSL")); ssl || scheme == "https" {
+		c.Scheme = "https"
+	}
+	if verify, ok := document.BoolOf(env.get("CONSUL_HTTP_SSL_VERIFY")); ok && !s.Has("verify") {
+		c.Verify = verify
+	}
+}
+
+// consulAddress reads CONSUL_HTTP_ADDR. scheme is "" if it names none.
+func consulAddress(text string, port int) (scheme string, host HostPort, ok bool) {
+	if before, after, found := strings.Cut(text, "://"); found {
+		scheme, text = before, strings.TrimSuffix(after, "/")
+	}
+	host, err := ParseHostPort(text, port)
+	return scheme, host, err == nil && (scheme == "" || scheme == "http" || scheme == "https")
+}
+
+// applyEnv takes a missing token from the environment, and warns about variables that the section overrides.
+func (c *Consul) applyEnv(s *document.Section, env environ) {
+	overruled := func(key, variable string) {
+		s.Reader.Warn(s.At(key), "is used, although "+variable+" differs, which Patroni prefers",
+			"remove one of the two")
+	}
+	switch token := Secret(env.get("CONSUL_HTTP_TOKEN")); {
+	case c.Token == "":
+		c.Token = token
+	case token != "" && token != c.Token:
+		overruled("token", "CONSUL_HTTP_TOKEN")
+	}
+	address, key := env.get("CONSUL_HTTP_ADDR"), document.Alias(s, "url", "host")
+	if _, host, _ := consulAddress(address, c.Host.Port); address != "" && s.Has(key) && host != c.Host {
+		overruled(key, "CONSUL_HTTP_ADDR")
+	}
 }

@@ -36,8 +36,7 @@ func TestConsulSection(t *testing.T) {
 	}
 }
 
-// TestConsulReload: a running agent takes up a new token and what the catalog should show, and
-// nothing else.
+// A running agent reloads the token and the service registration, and nothing else.
 func TestConsulReload(t *testing.T) {
 	old := mustLoad(t, "consul: {host: a, token: t}\n")
 	for _, section := range []string{
@@ -48,7 +47,8 @@ func TestConsulReload(t *testing.T) {
 			t.Errorf("%s: %v", section, got)
 		}
 	}
-	if diff := cmp.Diff([]string{"consul"}, old.RestartNeeded(mustLoad(t, "consul: {host: b, token: t}\n"))); diff != "" {
+	got := old.RestartNeeded(mustLoad(t, "consul: {host: b, token: t}\n"))
+	if diff := cmp.Diff([]string{"consul"}, got); diff != "" {
 		t.Errorf("another agent: want -, got +:\n%s", diff)
 	}
 }

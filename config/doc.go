@@ -22,16 +22,9 @@
 //     postgresql. A local key replaces the dynamic one as a whole; only parameters are merged, name
 //     by name.
 //
-// Three things are not taken from where one might write them. ttl, loop_wait, retry_timeout and
-// their like are the cluster's: locally they do nothing. So do the parameters that all members must
-// agree on (max_connections, wal_level; postgres.ControlledParameters has them all). And listen,
-// data_dir, authentication and what else is a member's own is not taken from the dynamic
-// configuration. bootstrap.dcs is the dynamic configuration of a cluster that does not exist yet,
-// and only of that.
+// Three kinds of keys are ignored in the wrong place. ttl, loop_wait, retry_timeout and similar keys belong to the cluster, and have no effect in the local file. Neither have the parameters that all members must agree on, such as max_connections and wal_level (see postgres.ControlledParameters). listen, data_dir, authentication and a member's other own keys have no effect in the dynamic configuration. bootstrap.dcs is used only as the dynamic configuration of a cluster that does not exist yet.
 //
-// Merging is Patroni's: null removes a key, a mapping is merged into a mapping, anything else
-// replaces what is there. [Patch] does the same to the JSON document and keeps its order of keys,
-// as tools compare it by its text.
+// Merging follows Patroni: null removes a key, a mapping is merged into a mapping, and any other value replaces the old one. [Patch] does the same to the JSON document and keeps the order of its keys, because tools compare its text.
 //
 // # YAML as Patroni reads it
 //
@@ -40,18 +33,14 @@
 //
 // # Error reporting
 //
-// Everything that is wrong is reported at once, as FILE:LINE: key: what is wrong; what to do.
-// Unknown keys do no harm and are warned about with the nearest known key, or with the place where
-// the key would have an effect. Timeouts of the cluster that do not fit together are adjusted and
-// reported; a dynamic value never ends an agent. Settings that this release does not honour are
-// listed in Settings.Notices: "log.loggers is set and NOT honoured".
+// All problems are reported at once, as "FILE:LINE: key: what is wrong; what to do". An unknown key causes a warning, which names the nearest known key or the place where the key would have an effect. Timeouts of the cluster that do not fit together are adjusted and reported. A dynamic value never ends an agent. Settings that this release does not honour are listed in Settings.Notices: "log.loggers is set and NOT honoured".
 //
 // # Beyond Patroni
 //
 //   - embedetcd: an etcd member inside the agent; see [EmbedEtcd]. In the environment
 //     PATRONI_EMBEDETCD_*.
 //   - tanist: {minimum_ttl: N}, in the dynamic configuration: ttl may be as low as N (3 to 20 s),
-//     loop_wait and retry_timeout as low as 1 s, as long as no Patroni member lives.
+//     loop_wait and retry_timeout as low as 1 s, as long as the cluster has no Patroni member.
 //   - tanist: {handover_timeout: N}, in the dynamic configuration: how many seconds (1 to 3600, 5
 //     by default) a standby may take to receive the end of the WAL of a leader that is stopped
 //     cleanly.

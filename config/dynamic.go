@@ -1,18 +1,16 @@
 package config
 
 import (
+	"fmt"
 	"strings"
 
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
-// Dynamic merges the dynamic configuration, JSON as the store holds it under /config, with the
-// local file into what is in force. raw nil stands for a cluster that has none yet: bootstrap.dcs
-// is used. It is an ha.Parse.
+// Dynamic merges the dynamic configuration (the JSON under /config in the store) with the local file, and returns the effective settings. If raw is nil, the cluster has none yet and bootstrap.dcs is used. Dynamic is an ha.Parse.
 //
-// Timeouts that do not fit together are adjusted; a value that cannot be used is replaced by its
-// default; settings that this release does not honour are ignored. Each is reported in
+// Timeouts that do not fit together are adjusted, an invalid value is replaced by its default, and settings that this release does not honour are ignored. Each is reported in
 // Settings.Notices. An error means that nothing of raw may be used and the previous settings stay
 // in effect: raw is not a JSON object, or ttl, loop_wait or retry_timeout is not a whole number.
 func (c *Config) Dynamic(raw []byte) (s ha.Settings, err error) {
@@ -33,12 +31,12 @@ func (c *Config) Dynamic(raw []byte) (s ha.Settings, err error) {
 // bootstrapTree is bootstrap.dcs as a document of its own.
 func (c *Config) bootstrapTree() *document.Tree {
 	t := document.NewTree(document.SourceDynamic)
-	bootstrap, _ := c.source().Values["bootstrap"].(map[string]any)
+	bootstrap, _ := c.sourceTree().Values["bootstrap"].(map[string]any)
 	if values, ok := bootstrap["dcs"].(map[string]any); ok {
 		t.Values = values
 	}
 	prefix := document.JoinPath([]string{"bootstrap", "dcs"}) + document.Separator
-	for path, p := range c.source().Places {
+	for path, p := range c.sourceTree().Places {
 		if rest, ok := strings.CutPrefix(path, prefix); ok {
 			p.Key = "bootstrap.dcs." + document.ShowPath(strings.Split(rest, document.Separator))
 			t.Places[rest] = p
@@ -47,9 +45,7 @@ func (c *Config) bootstrapTree() *document.Tree {
 	return t
 }
 
-// checkSettings finds at load what is wrong with the settings of the local file and of
-// bootstrap.dcs. A wrong value there is an error where it is local and a warning where the cluster
-// would go on with a default.
+// checkSettings checks the settings of the local file and of bootstrap.dcs at load time. An invalid local value is an error. It is a warning if the cluster would continue with a default.
 func (c *Config) checkSettings(r *document.Reader) {
 	_, report := c.settings(c.bootstrapTree())
 	r.Problems = append(r.Problems, report.Fatal...)
@@ -63,11 +59,27 @@ func (c *Config) checkSettings(r *document.Reader) {
 	}
 }
 
-// settings reads the cluster's document t, with the file over it.
+// settings reads the dynamic configuration t, with the local file on top.
 func (c *Config) settings(t *document.Tree) (ha.Settings, *document.Report) {
-	s, report := ha.ReadSettings(t, c.source())
+	s, report := ha.ReadSettings(t, c.sourceTree())
 	s.Tags, s.Watchdog = c.Tags, c.Watchdog.settings()
-	c.withoutEffect(report)
-	c.socketBesideData(s.Postgres, report)
+	c.reportUnusedKeys(report)
+	c.warnSocketInDataDir(s.Postgres, report)
 	return s, report
+}
+
+// Over is ha.Merge as an ha.Parse.
+//
+// Deprecated: ha.Merge does the same, and links no YAML parser.
+func Over(base ha.Settings) ha.Parse {
+	return func(raw []byte) (ha.Settings, error) { return ha.Merge(base, raw) }
+}
+
+// JSON converts a YAML mapping to a dynamic configuration. The keys keep their order, and the values are read as in Patroni (on is true). text may also be JSON. source names the text in errors.
+func JSON(source string, text []byte) ([]byte, error) {
+	t, _, err := readYAML(source, text)
+	if err != nil {
+		return nil, fmt.Errorf("read the configuration: %w", err)
+	}
+	return t.OrderedJSON(nil, t.Values), nil
 }

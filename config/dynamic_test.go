@@ -16,7 +16,7 @@ import (
 
 var _ ha.Parse = (*Config)(nil).Dynamic
 
-func dynamic(t *testing.T, c *Config, raw string) ha.Settings {
+func mustDynamic(t *testing.T, c *Config, raw string) ha.Settings {
 	t.Helper()
 	s, err := c.Dynamic([]byte(raw))
 	if err != nil {
@@ -47,15 +47,16 @@ func TestTimeoutsAreMadeToFit(t *testing.T) {
 		{`{"tanist":{"minimum_ttl":1},"ttl":4}`, [3]int{20, 1, 9}, ""},
 	} {
 		t.Run(v.raw, func(t *testing.T) {
-			s := dynamic(t, c, v.raw)
+			s := mustDynamic(t, c, v.raw)
 			got := [3]int{int(s.TTL / time.Second), int(s.LoopWait / time.Second), int(s.RetryTimeout / time.Second)}
 			if got != v.want {
 				t.Errorf("got %v, want %v", got, v.want)
 			}
-			if s.WithPatroni.TTL < 20*time.Second || s.WithPatroni.RetryTimeout < 3*time.Second || s.WithPatroni.LoopWait < time.Second {
+			if p := s.WithPatroni; p.TTL < 20*time.Second || p.RetryTimeout < 3*time.Second || p.LoopWait < time.Second {
 				t.Errorf("with Patroni: %+v", s.WithPatroni)
 			}
-			if len(s.Notices) > 0 && v.note == "" && !strings.Contains(s.Notices[len(s.Notices)-1], "minimum_ttl") || v.note != "" && strings.Join(s.Notices, "\n") != v.note {
+			hasUnexpected := len(s.Notices) > 0 && !strings.Contains(s.Notices[len(s.Notices)-1], "minimum_ttl")
+			if v.note == "" && hasUnexpected || v.note != "" && strings.Join(s.Notices, "\n") != v.note {
 				t.Errorf("notices %q, want %q", s.Notices, v.note)
 			}
 		})
@@ -67,9 +68,11 @@ func TestHandoverTimeout(t *testing.T) {
 	for raw, want := range map[string]time.Duration{
 		`{}`:                                 5 * time.Second,
 		`{"tanist":{"handover_timeout":60}}`: time.Minute,
-		`{"tanist":{"handover_timeout":0}}`:  5 * time.Second, // refused, and said
+		`{"tanist":{"handover_timeout":0}}`:  5 * time.Second, // refused and reported
 	} {
-		if s := dynamic(t, c, raw); s.HandoverTimeout != want || strings.Contains(raw, ":0") != strings.Contains(strings.Join(s.Notices, ""), "tanist.handover_timeout") {
+		s := mustDynamic(t, c, raw)
+		isReported := strings.Contains(strings.Join(s.Notices, ""), "tanist.handover_timeout")
+		if s.HandoverTimeout != want || strings.Contains(raw, ":0") != isReported {
 			t.Errorf("%s: %v, %q", raw, s.HandoverTimeout, s.Notices)
 		}
 	}
@@ -77,27 +80,39 @@ func TestHandoverTimeout(t *testing.T) {
 
 func TestDocumentsThatCannotBeUsedAreRefused(t *testing.T) {
 	c := mustLoad(t, minimal)
-	for raw, want := range map[string]string{
-		`{"ttl":"often"}`:                 `dynamic configuration: ttl: must be a whole number of seconds, and is the text "often"; until it is corrected the current settings stay in effect`,
-		`{"ttl":"30s","loop_wait":null}`:  "dynamic configuration: ttl: must be a whole number of seconds, and is the text \"30s\"; until it is corrected the current settings stay in effect\ndynamic configuration: loop_wait: must be a whole number of seconds, and is empty; until it is corrected the current settings stay in effect",
-		`{"retry_timeout":[1]}`:           "dynamic configuration: retry_timeout: must be a whole number of seconds, and is a list; until it is corrected the current settings stay in effect",
-		`{"ttl":99999999999999999999999}`: `dynamic configuration: ttl: must be a whole number of seconds, and is the text "99999999999999999999999"; until it is corrected the current settings stay in effect`,
-		`[]`:                              "dynamic configuration: not a JSON object; the current settings stay in effect",
-		`{"a":1`:                          "dynamic configuration: not a JSON object: unexpected end of JSON input; the current settings stay in effect",
-		``:                                "dynamic configuration: not a JSON object: unexpected end of JSON input; the current settings stay in effect",
-		strings.Repeat("x", 2<<20):        "dynamic configuration: not a JSON object: invalid character 'x' looking for beginning of value; the current settings stay in effect",
+	const (
+		notSeconds = ": must be a whole number of seconds, and is "
+		untilFixed = "; until it is corrected the current settings stay in effect"
+		notObject  = "dynamic configuration: not a JSON object"
+		kept       = "; the current settings stay in effect"
+	)
+	invalid := func(key, value string) string {
+		return "dynamic configuration: " + key + notSeconds + value + untilFixed
+	}
+	for _, tc := range []struct{ raw, want string }{
+		{`{"ttl":"often"}`, invalid("ttl", `the text "often"`)},
+		{`{"ttl":"30s","loop_wait":null}`, invalid("ttl", `the text "30s"`) + "\n" + invalid("loop_wait", "empty")},
+		{`{"retry_timeout":[1]}`, invalid("retry_timeout", "a list")},
+		{`{"ttl":99999999999999999999999}`, invalid("ttl", `the text "99999999999999999999999"`)},
+		{`[]`, notObject + kept},
+		{`{"a":1`, notObject + ": unexpected end of JSON input" + kept},
+		{``, notObject + ": unexpected end of JSON input" + kept},
+		{strings.Repeat("x", 2<<20), notObject + ": invalid character 'x' looking for beginning of value" + kept},
 	} {
-		_, err := c.Dynamic([]byte(raw))
-		if err == nil || err.Error() != want {
-			t.Errorf("%.60s: got  %v\nwant %s", raw, err, want)
+		_, err := c.Dynamic([]byte(tc.raw))
+		if err == nil || err.Error() != tc.want {
+			t.Errorf("%.60s: got  %v\nwant %s", tc.raw, err, tc.want)
 		}
 	}
 }
 
-func TestValuesThatCannotBeUsedGiveWayToDefaults(t *testing.T) {
-	s := dynamic(t, mustLoad(t, minimal), `{"maximum_lag_on_failover":"1MB","check_timeline":7,"master_start_timeout":-1,"max_timelines_history":"x",
-		"postgresql":{"use_pg_rewind":"maybe","pg_hba":"local","parameters":{"max_connections":10,"wal_level":"minimal","hot_standby":"off","port":1,"work_mem":{},"x y":1},
-		"callbacks":{"on_start":[1]},"basebackup":["gzip",{"max-rate":"10M"},{"compress":"gzip"}],"recovery_conf":{"work_mem":"1MB"}}}`)
+func TestInvalidValuesFallBackToDefaults(t *testing.T) {
+	s := mustDynamic(t, mustLoad(t, minimal), `{
+		"maximum_lag_on_failover":"1MB","check_timeline":7,"master_start_timeout":-1,"max_timelines_history":"x",
+		"postgresql":{"use_pg_rewind":"maybe","pg_hba":"local",
+		"parameters":{"max_connections":10,"wal_level":"minimal","hot_standby":"off","port":1,"work_mem":{},"x y":1},
+		"callbacks":{"on_start":[1]},"basebackup":["gzip",{"max-rate":"10M"},{"compress":"gzip"}],
+		"recovery_conf":{"work_mem":"1MB"}}}`)
 	const kept = "; the value before stays, or the default if there was none"
 	want := []string{
 		"hot_standby: \"off\" cannot be used here" + kept,
@@ -140,30 +155,40 @@ func TestSlots(t *testing.T) {
 	for raw, want := range map[string]ha.SlotSettings{
 		`{}`:                     {TTL: half},
 		`{"member_slots_ttl":0}`: {},
-		`{"member_slots_ttl":"1h","ignore_slots":[{"name":"b"},{"type":"logical","database":"d"},{"plugin":"pgoutput"},{}]}`: {TTL: time.Hour,
-			Ignore: []ha.SlotMatcher{{Name: "b"}, {Type: "logical", Database: "d"}, {Plugin: "pgoutput"}}},
-		`{"slots":{"a":null,"b":{},"c":{"type":"physical","cluster_type":"standby"},"l":{"database":"d","plugin":"pgoutput"}}}`: {TTL: half,
-			Permanent: []ha.PermanentSlot{physical("a", ""), physical("b", ""), physical("c", "standby"), logical}},
-		`{"slots":{"a":null},"permanent_slots":{},"permanent_replication_slots":{"old":{"type":"physical","cluster_type":"primary"}}}`: {TTL: half,
-			Permanent: []ha.PermanentSlot{physical("old", "primary")}},
-		// What cannot be read is neither made nor dropped.
+		`{"member_slots_ttl":"1h",
+			"ignore_slots":[{"name":"b"},{"type":"logical","database":"d"},{"plugin":"pgoutput"},{}]}`: {
+			TTL:    time.Hour,
+			Ignore: []ha.SlotMatcher{{Name: "b"}, {Type: "logical", Database: "d"}, {Plugin: "pgoutput"}},
+		},
+		`{"slots":{"a":null,"b":{},"c":{"type":"physical","cluster_type":"standby"},
+			"l":{"database":"d","plugin":"pgoutput"}}}`: {
+			TTL:       half,
+			Permanent: []ha.PermanentSlot{physical("a", ""), physical("b", ""), physical("c", "standby"), logical},
+		},
+		`{"slots":{"a":null},"permanent_slots":{},
+			"permanent_replication_slots":{"old":{"type":"physical","cluster_type":"primary"}}}`: {
+			TTL:       half,
+			Permanent: []ha.PermanentSlot{physical("old", "primary")},
+		},
+		// A slot with an invalid entry is neither created nor dropped.
 		`{"slots":{"a":5,"b":{"type":"logical"},"c":{"cluster_type":"both"},"No Name":null}}`: {TTL: half, Ignore: []ha.SlotMatcher{{Name: "a"}, {Name: "b"}, {Name: "c"}}},
 		`{"slots":["a"]}`: {TTL: half, Ignore: []ha.SlotMatcher{{Type: "physical"}, {Type: "logical"}}},
 	} {
-		if d := cmp.Diff(want, dynamic(t, c, raw).Slots); d != "" {
+		if d := cmp.Diff(want, mustDynamic(t, c, raw).Slots); d != "" {
 			t.Errorf("%s: %s", raw, d)
 		}
 	}
 }
 
-// Settings of one role: parameters are merged, the member's over the cluster's; lists replace each
-// other.
+// The member's parameters for a role are merged over the cluster's. Its lists replace the cluster's.
 func TestSettingsOfRoles(t *testing.T) {
 	c := mustLoad(t, minimal+"  parameters_primary: {Work_Mem: 1MB, jit: null}\n  pg_hba_replica: [a, b]\n"+
 		"  rewind: [debug, {sync-method: fsync}]\n")
-	s := dynamic(t, c, `{"postgresql":{
-		"parameters_primary":{"work_mem":"2MB","jit":false,"geqo":false,"max_connections":50,"synchronous_standby_names":"x"},
-		"parameters_replica":{"recovery_min_apply_delay":"1h","primary_conninfo":"x"},"pg_hba_replica":["c"],"pg_ident_standby_leader":["d"],
+	s := mustDynamic(t, c, `{"postgresql":{
+		"parameters_primary":{"work_mem":"2MB","jit":false,"geqo":false,"max_connections":50,
+			"synchronous_standby_names":"x"},
+		"parameters_replica":{"recovery_min_apply_delay":"1h","primary_conninfo":"x"},
+		"pg_hba_replica":["c"],"pg_ident_standby_leader":["d"],
 		"rewind":["dry-run"]}}`)
 	want := map[string]postgres.RoleSettings{
 		"primary":        {Parameters: map[string]string{"work_mem": "1MB", "geqo": "off"}},
@@ -183,16 +208,16 @@ func TestSettingsOfRoles(t *testing.T) {
 			t.Errorf("no notice has %q: %q", part, s.Notices)
 		}
 	}
-	s = dynamic(t, mustLoad(t, minimal), `{"postgresql":{"rewind":["dry-run","debug"]}}`)
+	s = mustDynamic(t, mustLoad(t, minimal), `{"postgresql":{"rewind":["dry-run","debug"]}}`)
 	if len(s.Postgres.Rewind) != 1 || !strings.Contains(strings.Join(s.Notices, "\n"), "the option dry-run is not allowed") {
 		t.Errorf("%q, %q", s.Postgres.Rewind, s.Notices)
 	}
 }
 
-func TestWhatIsNotHonouredIsSaid(t *testing.T) {
+func TestUnhonouredSettingsAreReported(t *testing.T) {
 	c := mustLoad(t, minimal+"tags: {nostream: true}\n")
-	s := dynamic(t, c, `{"synchronous_mode":"quorum","synchronous_mode_strict":true,"failsafe_mode":"on","pause":true,"standby_cluster":{"host":"x"},
-		"master_stop_timeout":5,
+	s := mustDynamic(t, c, `{"synchronous_mode":"quorum","synchronous_mode_strict":true,"failsafe_mode":"on","pause":true,
+		"standby_cluster":{"host":"x"},"master_stop_timeout":5,
 		"postgresql":{"recovery_conf":{"trigger_file":"/x","restore_command":"y"}}}`)
 	if d := cmp.Diff([]string{
 		"trigger_file is set and NOT honoured",
@@ -200,25 +225,27 @@ func TestWhatIsNotHonouredIsSaid(t *testing.T) {
 	}, s.Notices); d != "" {
 		t.Error(d)
 	}
-	if want := (ha.SyncSettings{Mode: synchronous.Off, Strict: true, Count: 1, MaxLag: -1}); s.Sync != want || s.PrimaryStopTimeout != 5*time.Second {
+	want := ha.SyncSettings{Mode: synchronous.Off, Strict: true, Count: 1, MaxLag: -1}
+	if s.Sync != want || s.PrimaryStopTimeout != 5*time.Second {
 		t.Errorf("commits are replicated by %+v, and a stop takes %s", s.Sync, s.PrimaryStopTimeout)
 	}
 	if !s.Paused || !s.StandbyCluster || !s.Failsafe {
 		t.Error("pause, standby_cluster and failsafe_mode are not seen")
 	}
-	if until := dynamic(t, c, `{"pause":true,"tanist":{"pause_until":"2026-12-24T18:00:00Z"}}`).PausedUntil; until.Unix() != 1798135200 {
+	until := mustDynamic(t, c, `{"pause":true,"tanist":{"pause_until":"2026-12-24T18:00:00Z"}}`).PausedUntil
+	if until.Unix() != 1798135200 {
 		t.Errorf("maintenance mode ends at %s", until)
 	}
 	for _, quiet := range []string{`{"synchronous_mode":false}`, `{"synchronous_mode":"off","pause":"false","standby_cluster":{"host":"","port":0},"slots":{},"ignore_slots":[],"primary_stop_timeout":0}`} {
-		if s := dynamic(t, mustLoad(t, minimal), quiet); len(s.Notices) > 0 || s.Paused || s.StandbyCluster {
+		if s := mustDynamic(t, mustLoad(t, minimal), quiet); len(s.Notices) > 0 || s.Paused || s.StandbyCluster {
 			t.Errorf("%s: %v", quiet, s.Notices)
 		}
 	}
 }
 
-// A mistyped key is stored like any other. It is said, with the key that was meant.
-func TestMistypedKeysAreSaid(t *testing.T) {
-	s := dynamic(t, mustLoad(t, minimal), `{"ttl":30,"maximum_lag_on_failver":5,"Pause":true,"work_mem":"4MB","postgresql":{"parameters":{"shard_bufers":"1GB","zero_damaged_pages":"on"},"paramters":{"work_mem":"8MB"},"use_slots":true,"wal_method":{"command":"x"}}}`)
+// A mistyped key is stored like any other. A notice names it, and the key that was meant.
+func TestMistypedKeysAreReported(t *testing.T) {
+	s := mustDynamic(t, mustLoad(t, minimal), `{"ttl":30,"maximum_lag_on_failver":5,"Pause":true,"work_mem":"4MB","postgresql":{"parameters":{"shard_bufers":"1GB","zero_damaged_pages":"on"},"paramters":{"work_mem":"8MB"},"use_slots":true,"wal_method":{"command":"x"}}}`)
 	if d := cmp.Diff([]string{
 		"postgresql.parameters.shard_bufers: not one of the usual parameters of PostgreSQL; did you mean shared_buffers?",
 		"dynamic configuration: postgresql.paramters: unknown key, it does nothing; did you mean postgresql.parameters?",
@@ -245,10 +272,11 @@ func TestConfigWithoutSources(t *testing.T) {
 	}
 }
 
-// Settings from code are in force where the cluster's document says nothing; what it says counts.
+// Settings from code apply unless the dynamic configuration overrides them.
 func TestOver(t *testing.T) {
 	base := ha.DefaultSettings()
-	base.TTL, base.MinimumTTL, base.LoopWait, base.RetryTimeout = 5*time.Second, 5*time.Second, time.Second, 2*time.Second
+	base.TTL, base.MinimumTTL = 5*time.Second, 5*time.Second
+	base.LoopWait, base.RetryTimeout = time.Second, 2*time.Second
 	base.Tags.NoLoadBalance, base.Postgres.HBA = true, []string{"local all all trust"}
 	base.Postgres.Parameters = map[string]string{"work_mem": "4MB", "unix_socket_directories": "/tmp"}
 	base.Postgres.BaseBackup = []string{"--max-rate=10M", "--verbose"}
@@ -271,16 +299,21 @@ func TestOver(t *testing.T) {
 }
 
 func TestLocalOverDynamic(t *testing.T) {
-	c := mustLoad(t, minimal+`  parameters: {Work_Mem: 8MB, max_connections: 500, log_statement: null, archive_mode: on, shared_buffers: 0x10}
+	c := mustLoad(t, minimal+`  parameters:
+    {Work_Mem: 8MB, max_connections: 500, log_statement: null, archive_mode: on, shared_buffers: 0x10}
   pg_hba: [local all all trust]
   callbacks: {on_stop: "/bin/b"}
   use_slots: false
   pg_ctl_timeout: 5min
 `)
-	s := dynamic(t, c, `{"ttl":40,"primary_start_timeout":0,"master_start_timeout":7,"maximum_lag_on_failover":"0x10","check_timeline":"yes",
-		"postgresql":{"data_dir":"/evil","listen":"1:2","use_pg_rewind":true,"pg_hba":["x"],"pg_ident":["i"],"callbacks":{"on_start":"/bin/a"},"pre_promote":"/p",
-		"parameters":{"work_mem":"4MB","MAX_CONNECTIONS":"0x80","log_statement":"all","pg_stat_statements.max":1000,"random_page_cost":1.5,"synchronous_commit":true},
-		"recovery_conf":{"restore_command":"r","recovery_target_time":"now","primary_conninfo":"x"},"remove_data_directory_on_diverged_timelines":1}}`)
+	s := mustDynamic(t, c, `{"ttl":40,"primary_start_timeout":0,"master_start_timeout":7,
+		"maximum_lag_on_failover":"0x10","check_timeline":"yes",
+		"postgresql":{"data_dir":"/evil","listen":"1:2","use_pg_rewind":true,"pg_hba":["x"],"pg_ident":["i"],
+		"callbacks":{"on_start":"/bin/a"},"pre_promote":"/p",
+		"parameters":{"work_mem":"4MB","MAX_CONNECTIONS":"0x80","log_statement":"all","pg_stat_statements.max":1000,
+			"random_page_cost":1.5,"synchronous_commit":true},
+		"recovery_conf":{"restore_command":"r","recovery_target_time":"now","primary_conninfo":"x"},
+		"remove_data_directory_on_diverged_timelines":1}}`)
 	p := s.Postgres
 	got := map[string]any{
 		"times": fmt.Sprint(s.TTL, s.PrimaryStartTimeout, p.CtlTimeout), "lag": s.MaximumLagOnFailover, "timeline": s.CheckTimeline,
@@ -311,7 +344,9 @@ func TestLocalOverDynamic(t *testing.T) {
 }
 
 func TestRecoveryParametersReplaceRecoveryConf(t *testing.T) {
-	s := dynamic(t, mustLoad(t, minimal+"  parameters: {restore_command: a, recovery_target_time: x}\n  recovery_conf: {restore_command: b, recovery_min_apply_delay: 5}\n"), `{}`)
+	c := mustLoad(t, minimal+"  parameters: {restore_command: a, recovery_target_time: x}\n"+
+		"  recovery_conf: {restore_command: b, recovery_min_apply_delay: 5}\n")
+	s := mustDynamic(t, c, `{}`)
 	if d := cmp.Diff(map[string]string{"restore_command": "a"}, s.Postgres.RecoveryConf); d != "" {
 		t.Error(d)
 	}
@@ -320,15 +355,14 @@ func TestRecoveryParametersReplaceRecoveryConf(t *testing.T) {
 	}
 }
 
-func TestSegmentsBecomeASize(t *testing.T) {
-	s := dynamic(t, mustLoad(t, minimal), `{"postgresql":{"parameters":{"wal_keep_segments":100}}}`)
+func TestWALKeepSegmentsBecomeWALKeepSize(t *testing.T) {
+	s := mustDynamic(t, mustLoad(t, minimal), `{"postgresql":{"parameters":{"wal_keep_segments":100}}}`)
 	if got := s.Postgres.Controlled["wal_keep_size"]; got != "1600MB" {
 		t.Errorf("wal_keep_size is %s", got)
 	}
 }
 
-// Whatever the store holds, a member goes on: settings or an error, no panic, and times that can be
-// computed with.
+// Any content of the store gives usable timeouts or an error, and never a panic.
 func FuzzDynamic(f *testing.F) {
 	for _, raw := range []string{`{}`, `{"ttl":5,"tanist":{"minimum_ttl":"5"}}`, `{"postgresql":[]}`, `{"postgresql":{"parameters":1,"basebackup":{"a":null}}}`,
 		`{"slots":[],"standby_cluster":1,"postgresql":{"callbacks":[],"recovery_conf":{"a":{}}}}`, `{"a\u0000b":1}`} {
@@ -351,8 +385,9 @@ func FuzzDynamic(f *testing.F) {
 
 // A typing error must not switch synchronous replication off.
 func TestMistypedSynchronousMode(t *testing.T) {
-	s := dynamic(t, mustLoad(t, minimal), `{"synchronous_mode":"quorom"}`)
-	if !s.Sync.On() || len(s.Notices) != 1 || !strings.Contains(s.Notices[0], `must be on, off or quorum, and is the text "quorom"; on is used until it is corrected`) {
+	s := mustDynamic(t, mustLoad(t, minimal), `{"synchronous_mode":"quorom"}`)
+	const want = `must be on, off or quorum, and is the text "quorom"; on is used until it is corrected`
+	if !s.Sync.On() || len(s.Notices) != 1 || !strings.Contains(s.Notices[0], want) {
 		t.Errorf("%v, %q", s.Sync, s.Notices)
 	}
 }

@@ -19,7 +19,8 @@ import (
 //	embedetcd:
 //	  name: node1                      # in the etcd cluster; the member's own name unless set
 //	  data_dir: /var/lib/tanist/etcd   # required; beside the data directory, not in it
-//	  client_listen: 10.0.0.1:2379     # a list or one, HOST:PORT or URL; the hosts of peer_listen and port 2379 unless set
+//	  client_listen: 10.0.0.1:2379     # one or a list, HOST:PORT or URL;
+//	                                   # the hosts of peer_listen with port 2379 unless set
 //	  peer_listen: 10.0.0.1:2380       # required
 //	  client_advertise: 10.0.0.1:2379  # what others connect to; client_listen unless set
 //	  peer_advertise: 10.0.0.1:2380    # peer_listen unless set
@@ -27,13 +28,14 @@ import (
 //	    node1: 10.0.0.1:2380
 //	    node2: 10.0.0.2:2380
 //	    node3: 10.0.0.3:2380
-//	  hosts: [10.0.0.1:2379, ...]      # of clients, all members; the hosts of initial_cluster with this member's port unless set
-//	  initial_cluster_state: new       # or existing: never found a cluster, wait for a running one
+//	  hosts: [10.0.0.1:2379, ...]      # client addresses of all members; the hosts of
+//	                                   # initial_cluster with this member's port unless set
+//	  initial_cluster_state: new       # or existing: never bootstrap, wait for a running cluster
 //	  initial_cluster_token: batman    # the scope unless set
 //	  protocol: http                   # https with cert, key and cacert below, for clients and peers
 //	  cert: /etc/tanist/etcd.pem
 //	  key: /etc/tanist/etcd-key.pem
-//	  cacert: /etc/tanist/ca.pem       # certificates of clients and peers are demanded when it is set
+//	  cacert: /etc/tanist/ca.pem       # if set, clients and peers need certificates
 //	  heartbeat_interval: 100          # ms; not less than the longest round trip between members
 //	  election_timeout: 1000           # ms; at least ten heartbeats
 //	  auto_compaction_mode: periodic   # or revision
@@ -56,10 +58,10 @@ type EmbedEtcd struct {
 	QuotaBytes                      int64 // 0: 256 MiB
 }
 
-// EtcdMember is one member of the first cluster.
+// EtcdMember is one member of the initial cluster.
 type EtcdMember struct {
 	Name string
-	URL  string // of its peers
+	URL  string // the peer URL
 }
 
 // InitialClusterString is the form that etcd takes: NAME=URL,NAME=URL.
@@ -77,7 +79,7 @@ func readEmbedEtcd(s *document.Section, c *Config) *EmbedEtcd {
 	}
 	e := &EmbedEtcd{
 		Name:                s.Text("name", c.Name),
-		DataDir:             folder(s, "data_dir"),
+		DataDir:             readDirectory(s, "data_dir"),
 		Protocol:            s.OneOf("protocol", "http", "https"),
 		InitialClusterState: s.OneOf("initial_cluster_state", "new", "existing"),
 		InitialClusterToken: s.Text("initial_cluster_token", c.Scope),
@@ -90,24 +92,24 @@ func readEmbedEtcd(s *document.Section, c *Config) *EmbedEtcd {
 		CompactKeep:         s.Integer("auto_compaction_retention", 0, 0, 1_000_000, ""),
 		QuotaBytes:          s.Integer("quota_backend_bytes", 0, 16<<20, 8<<30, ""),
 	}
-	e.ClientListen = e.urls(s, "client_listen", 2379)
-	e.PeerListen = e.urls(s, "peer_listen", 2380)
-	e.ClientAdvertise = e.urls(s, "client_advertise", 2379)
-	e.PeerAdvertise = e.urls(s, "peer_advertise", 2380)
+	e.ClientListen = e.readURLs(s, "client_listen", 2379)
+	e.PeerListen = e.readURLs(s, "peer_listen", 2380)
+	e.ClientAdvertise = e.readURLs(s, "client_advertise", 2379)
+	e.PeerAdvertise = e.readURLs(s, "peer_advertise", 2380)
 	if len(e.ClientListen) == 0 {
-		e.ClientListen = e.samePort(e.PeerListen, "2379")
+		e.ClientListen = e.withPort(e.PeerListen, "2379")
 	}
-	e.ClientAdvertise = e.advertised(s, "client_advertise", e.ClientAdvertise, e.ClientListen)
-	e.PeerAdvertise = e.advertised(s, "peer_advertise", e.PeerAdvertise, e.PeerListen)
-	e.InitialCluster = e.members(s)
-	e.Hosts = e.hosts(s)
+	e.ClientAdvertise = e.advertisedURLs(s, "client_advertise", e.ClientAdvertise, e.ClientListen)
+	e.PeerAdvertise = e.advertisedURLs(s, "peer_advertise", e.PeerAdvertise, e.PeerListen)
+	e.InitialCluster = e.readInitialCluster(s)
+	e.Hosts = e.readClientURLs(s)
 	e.check(s)
 	s.Done()
 	return e
 }
 
-// samePort are the hosts of urls, with the section's protocol and another port.
-func (e *EmbedEtcd) samePort(urls []string, port string) []string {
+// withPort returns the hosts of urls with the section's protocol and the given port.
+func (e *EmbedEtcd) withPort(urls []string, port string) []string {
 	var out []string
 	for _, text := range urls {
 		if u, err := url.Parse(text); err == nil {
@@ -117,10 +119,9 @@ func (e *EmbedEtcd) samePort(urls []string, port string) []string {
 	return out
 }
 
-// hosts are the client addresses of all members: the store is there as long as a majority of them
-// is, whatever has become of our own.
-func (e *EmbedEtcd) hosts(s *document.Section) []string {
-	others := e.urls(s, "hosts", 2379)
+// readClientURLs returns the client addresses of all members. The store is available as long as a majority of them is, even if the local member is down.
+func (e *EmbedEtcd) readClientURLs(s *document.Section) []string {
+	others := e.readURLs(s, "hosts", 2379)
 	if !s.Has("hosts") && len(e.ClientAdvertise) > 0 {
 		port := "2379"
 		if u, err := url.Parse(e.ClientAdvertise[0]); err == nil {
@@ -128,7 +129,7 @@ func (e *EmbedEtcd) hosts(s *document.Section) []string {
 		}
 		for _, m := range e.InitialCluster {
 			if m.Name != e.Name {
-				others = append(others, e.samePort([]string{m.URL}, port)...)
+				others = append(others, e.withPort([]string{m.URL}, port)...)
 			}
 		}
 	}
@@ -141,18 +142,18 @@ func (e *EmbedEtcd) hosts(s *document.Section) []string {
 	return out
 }
 
-// urls reads a list of addresses, HOST:PORT or URL.
-func (e *EmbedEtcd) urls(s *document.Section, key string, port int) []string {
+// readURLs reads a list of addresses, HOST:PORT or URL.
+func (e *EmbedEtcd) readURLs(s *document.Section, key string, port int) []string {
 	var out []string
 	for _, w := range s.Words(key) {
-		if u, ok := e.url(s, s.At(key), w, port); ok {
+		if u, ok := e.parseURL(s, s.At(key), w, port); ok {
 			out = append(out, u)
 		}
 	}
 	return out
 }
 
-func (e *EmbedEtcd) url(s *document.Section, path []string, text string, port int) (string, bool) {
+func (e *EmbedEtcd) parseURL(s *document.Section, path []string, text string, port int) (string, bool) {
 	scheme, host := e.Protocol, text
 	if before, after, ok := strings.Cut(text, "://"); ok {
 		scheme, host = before, strings.TrimSuffix(after, "/")
@@ -165,7 +166,7 @@ func (e *EmbedEtcd) url(s *document.Section, path []string, text string, port in
 	return scheme + "://" + hp.String(), true
 }
 
-func (e *EmbedEtcd) advertised(s *document.Section, key string, own, listen []string) []string {
+func (e *EmbedEtcd) advertisedURLs(s *document.Section, key string, own, listen []string) []string {
 	if len(own) > 0 {
 		return own
 	}
@@ -177,10 +178,10 @@ func (e *EmbedEtcd) advertised(s *document.Section, key string, own, listen []st
 	return listen
 }
 
-func (e *EmbedEtcd) members(s *document.Section) []EtcdMember {
+func (e *EmbedEtcd) readInitialCluster(s *document.Section) []EtcdMember {
 	var out []EtcdMember
 	add := func(path []string, name, address string) {
-		if u, ok := e.url(s, path, address, 2380); ok {
+		if u, ok := e.parseURL(s, path, address, 2380); ok {
 			out = append(out, EtcdMember{strings.TrimSpace(name), u})
 		}
 	}

@@ -2,6 +2,7 @@ package config
 
 import (
 	"errors"
+	"os/user"
 	"slices"
 	"strings"
 
@@ -10,28 +11,27 @@ import (
 
 const envPrefix = "PATRONI_"
 
-// kind is how the text of an environment variable is read.
-type kind int
+// envFormat is how the text of an environment variable is parsed.
+type envFormat int
 
 const (
-	asText  kind = iota
-	asList       // YAML list; brackets are added if missing
-	asMap        // YAML mapping; braces are added if missing
-	asValue      // any YAML scalar: numbers, booleans
+	asText  envFormat = iota
+	asList            // YAML list; brackets are added if missing
+	asMap             // YAML mapping; braces are added if missing
+	asValue           // any YAML scalar: numbers, booleans
 )
 
 // envVar maps one variable to one key.
 type envVar struct {
-	name string // without PATRONI_
-	path []string
-	kind kind
+	name   string // without PATRONI_
+	path   []string
+	format envFormat
 }
 
-// known lists the variables of fixed name, in the order in which they are applied. Sections of
-// stores follow a pattern instead (storeVar).
+// knownEnv lists the variables with fixed names, in the order in which they are applied. The variables of stores follow a pattern instead (storeVar).
 func knownEnv() []envVar {
 	var vars []envVar
-	add := func(prefix string, section []string, k kind, names string) {
+	add := func(prefix string, section []string, k envFormat, names string) {
 		for _, n := range strings.Fields(names) {
 			vars = append(vars, envVar{prefix + n, append(slices.Clone(section), strings.ToLower(n)), k})
 		}
@@ -76,10 +76,10 @@ func knownEnv() []envVar {
 	return vars
 }
 
-// storeKinds are the suffixes of PATRONI_<SECTION>_<SUFFIX>, whose section is a store's.
-var storeKinds = func() map[string]kind {
-	m := map[string]kind{}
-	for k, names := range map[kind]string{
+// storeVarFormats maps the suffixes of a store's PATRONI_<SECTION>_<SUFFIX> to their formats.
+var storeVarFormats = func() map[string]envFormat {
+	m := map[string]envFormat{}
+	for k, names := range map[envFormat]string{
 		asText: "HOST PROTOCOL SRV SRV_SUFFIX URL PROXY CACERT CERT KEY KEY_PASSWORD TOKEN DC CONSISTENCY SERVICE_CHECK_INTERVAL " +
 			"SERVICE_CHECK_TLS_SERVER_NAME NAMESPACE CONTEXT SCOPE_LABEL ROLE_LABEL POD_IP DATABASE LEADER_LABEL_VALUE " +
 			"FOLLOWER_LABEL_VALUE STANDBY_LEADER_LABEL_VALUE TMP_ROLE_LABEL",
@@ -97,7 +97,7 @@ var storeKinds = func() map[string]kind {
 // storeVar reads PATRONI_<SECTION>_<SUFFIX>: the section is the part before the first underscore.
 func storeVar(name string) (envVar, bool) {
 	section, suffix, _ := strings.Cut(name, "_")
-	k, ok := storeKinds[suffix]
+	k, ok := storeVarFormats[suffix]
 	if !ok || section == "" {
 		return envVar{}, false
 	}
@@ -117,7 +117,7 @@ func readEnv(environ []string) (*document.Tree, []Warning, error) {
 	apply := func(v envVar) {
 		text, ok := set[v.name]
 		delete(set, v.name)
-		// which may be spaces
+		// A password may consist of spaces.
 		if !ok || text == "" || strings.TrimSpace(text) == "" && !strings.HasSuffix(v.name, "PASSWORD") {
 			return
 		}
@@ -152,12 +152,12 @@ func setEnv(t *document.Tree, v envVar, text string) error {
 	where := Where{Source: t.Source, Key: envPrefix + v.name}
 	at := document.Place{Source: t.Source, Key: where.Key, Raw: text, Seq: len(t.Places)}
 	var value any = text
-	switch v.kind {
+	switch v.format {
 	case asValue:
 		value = plainScalar(strings.TrimSpace(text))
 		at.Plain = true
 	case asList, asMap:
-		sub, err := envCollection(where, v.kind, text)
+		sub, err := envCollection(where, v.format, text)
 		if err != nil {
 			return err
 		}
@@ -177,7 +177,7 @@ func setEnv(t *document.Tree, v envVar, text string) error {
 	return nil
 }
 
-func envCollection(where Where, k kind, text string) (any, error) {
+func envCollection(where Where, k envFormat, text string) (any, error) {
 	text = strings.TrimSpace(text)
 	open, end, want := "[", "]", "a list, such as a,b or [a, b]"
 	if k == asMap {
@@ -186,7 +186,7 @@ func envCollection(where Where, k kind, text string) (any, error) {
 	if !strings.HasPrefix(text, open) && !(k == asList && strings.HasPrefix(text, "-")) {
 		text = open + text + end
 	}
-	doc, _, err := readYAML(where.Source, []byte("value: "+indented(text)))
+	doc, _, err := readYAML(where.Source, []byte("value: "+indentBlock(text)))
 	if err == nil {
 		value := doc.Values["value"]
 		if _, ok := value.([]any); ok && k == asList {
@@ -199,8 +199,8 @@ func envCollection(where Where, k kind, text string) (any, error) {
 	return nil, &Error{Where: where, What: "must be " + want, Hint: ""}
 }
 
-// indented moves a text of several lines below its key.
-func indented(text string) string {
+// indentBlock moves a multi-line text or a block list below its key.
+func indentBlock(text string) string {
 	if !strings.Contains(text, "\n") && !strings.HasPrefix(text, "-") {
 		return text
 	}
@@ -223,4 +223,28 @@ func Scrub(environ []string) []string {
 		}
 	}
 	return out
+}
+
+// environ holds variables as os.Environ gives them.
+type environ []string
+
+// get is the value of a variable without space around it; "" if it is not set.
+func (e environ) get(name string) (value string) {
+	for _, pair := range e {
+		if v, ok := strings.CutPrefix(pair, name+"="); ok {
+			value = strings.TrimSpace(v)
+		}
+	}
+	return value
+}
+
+// defaultRole is the role that libpq uses if none is given. It is empty if that is unknown.
+func (e environ) defaultRole() string {
+	if name := e.get("PGUSER"); name != "" {
+		return name
+	}
+	if me, err := user.Current(); err == nil {
+		return me.Username
+	}
+	return "" // Validate asks for a name
 }

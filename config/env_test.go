@@ -43,7 +43,7 @@ func TestEnvironmentIsTyped(t *testing.T) {
 		t.Error(d)
 	}
 	hint := "environment: PATRONI_POSTGRES_LISTEN: unknown variable, it does nothing; did you mean PATRONI_POSTGRESQL_LISTEN?"
-	if d := cmp.Diff([]string{hint}, texts(warnings)); d != "" {
+	if d := cmp.Diff([]string{hint}, warningTexts(warnings)); d != "" {
 		t.Error(d)
 	}
 }

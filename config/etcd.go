@@ -7,12 +7,11 @@ import (
 	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
-// Etcd3 is the section etcd3, or etcd, which is read alike and spoken to over version 3 of the
-// protocol.
+// Etcd3 is the section etcd3 or etcd. Both are read the same way, and use version 3 of the protocol.
 type Etcd3 struct {
 	Hosts             []HostPort // empty where SRV finds them
-	SRV, SRVSuffix    string     // domain whose DNS names the servers, and what their records' names end with
-	UseProxies        bool       // hosts are proxies: the members behind them are not asked directly
+	SRV, SRVSuffix    string     // the domain of the servers' SRV records, and the suffix of their names
+	UseProxies        bool       // Hosts are proxies: the members behind them are not contacted directly
 	Protocol          string     // http or https; with SRV, its records decide
 	Username          string
 	Password          Secret
@@ -29,8 +28,8 @@ func (e *Etcd3) Endpoints() []string {
 	return out
 }
 
-// place is e without what a running agent takes up.
-func (e *Etcd3) place() *Etcd3 {
+// withoutReloadable returns a copy of e without the fields that a running agent can reload.
+func (e *Etcd3) withoutReloadable() *Etcd3 {
 	if e == nil {
 		return nil
 	}
@@ -47,7 +46,7 @@ func readEtcd(s *document.Section, name string) *Etcd3 {
 		Section:  name,
 		Protocol: s.OneOf("protocol", "http", "https"),
 		Username: s.Text("username", ""),
-		Password: secretOf(s, "password"),
+		Password: readSecret(s, "password"),
 		CACert:   s.Text("cacert", ""),
 		Cert:     s.Text("cert", ""),
 		Key:      s.Text("key", ""),
@@ -75,7 +74,7 @@ func readEtcd(s *document.Section, name string) *Etcd3 {
 		s.Reader.Fail(s.Path, "no server is specified", "write hosts, a list of HOST:PORT, or srv, a domain whose DNS names them")
 	}
 	if len(e.Hosts) > 0 {
-		e.SRV, e.SRVSuffix = "", "" // a proxy goes first
+		e.SRV, e.SRVSuffix = "", "" // a proxy takes precedence
 	}
 	for _, k := range []string{"proxy", "url", "hosts", "host"} {
 		s.Known[k] = true
@@ -118,7 +117,7 @@ func (e *Etcd3) readURL(s *document.Section, key string, port int) {
 // hold a password.
 func (e *Etcd3) addURL(s *document.Section, key, text string, port int) {
 	u, err := url.Parse(text)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Hostname() == "" {
+	if err != nil || !isHTTPServer(u) {
 		s.Reader.Fail(s.At(key), "not an etcd URL", "write http://HOST:PORT or https://HOST:PORT")
 		return
 	}
@@ -133,4 +132,9 @@ func (e *Etcd3) addURL(s *document.Section, key, text string, port int) {
 		password, _ := u.User.Password()
 		e.Username, e.Password = u.User.Username(), Secret(password)
 	}
+}
+
+// isHTTPServer reports whether u names a host and has the scheme http or https.
+func isHTTPServer(u *url.URL) bool {
+	return (u.Scheme == "http" || u.Scheme == "https") && u.Hostname() != ""
 }

@@ -14,17 +14,21 @@ func TestEtcdServers(t *testing.T) {
 		"{host: a, port: 1}":    {Hosts: hosts(HostPort{"a", 1})},
 		"hosts: 'a:1, [::1]:2'": {Hosts: hosts(HostPort{"a", 1}, HostPort{"::1", 2})},
 		"hosts: [a, 'b:2']":     {Hosts: hosts(HostPort{"a", 2379}, HostPort{"b", 2})},
-		"{hosts: [a], use_proxies: true, protocol: https}": {Hosts: hosts(HostPort{"a", 2379}), UseProxies: true, Protocol: "https"},
-		"url: https://u:p@a:1":                             {Hosts: hosts(HostPort{"a", 1}), Protocol: "https", Username: "u", Password: "p"},
-		"proxy: http://a:1":                                {Hosts: hosts(HostPort{"a", 1}), UseProxies: true},
-		"{proxy: 'http://a:1', srv: example.org}":          {Hosts: hosts(HostPort{"a", 1}), UseProxies: true},
-		"srv: example.org":                                 {SRV: "example.org"},
-		"discovery_srv: example.org.":                      {SRV: "example.org"},
-		"{srv_domain: example.org, srv_suffix: blue}":      {SRV: "example.org", SRVSuffix: "blue"},
-		"{srv: example.org, host: a, cacert: /ca}":         {SRV: "example.org", CACert: "/ca"},
+
+		"{hosts: [a], use_proxies: true, protocol: https}": {
+			Hosts: hosts(HostPort{"a", 2379}), UseProxies: true, Protocol: "https",
+		},
+		"url: https://u:p@a:1": {Hosts: hosts(HostPort{"a", 1}), Protocol: "https", Username: "u", Password: "p"},
+
+		"proxy: http://a:1":                           {Hosts: hosts(HostPort{"a", 1}), UseProxies: true},
+		"{proxy: 'http://a:1', srv: example.org}":     {Hosts: hosts(HostPort{"a", 1}), UseProxies: true},
+		"srv: example.org":                            {SRV: "example.org"},
+		"discovery_srv: example.org.":                 {SRV: "example.org"},
+		"{srv_domain: example.org, srv_suffix: blue}": {SRV: "example.org", SRVSuffix: "blue"},
+		"{srv: example.org, host: a, cacert: /ca}":    {SRV: "example.org", CACert: "/ca"},
 	} {
 		t.Run(text, func(t *testing.T) {
-			c, _, err := Load(Options{Environ: []string{"PATRONI_CONFIGURATION=etcd3: " + flow(text)}})
+			c, _, err := Load(Options{Environ: []string{"PATRONI_CONFIGURATION=etcd3: " + flowMapping(text)}})
 			if c == nil || c.Etcd3 == nil {
 				t.Fatal(err)
 			}
@@ -39,14 +43,14 @@ func TestEtcdServers(t *testing.T) {
 	}
 }
 
-func flow(text string) string {
+func flowMapping(text string) string {
 	if text[0] == '{' {
 		return text
 	}
 	return "{" + text + "}"
 }
 
-// TestEtcdPasswordNeedsNoRestart: a running agent takes a changed password up.
+// A running agent reloads a changed password.
 func TestEtcdPasswordNeedsNoRestart(t *testing.T) {
 	load := func(text string) *Config {
 		c, _, _ := Load(Options{Environ: []string{"PATRONI_CONFIGURATION=etcd3: " + text}})

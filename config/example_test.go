@@ -6,7 +6,7 @@ import (
 	"github.com/tanist-ha/tanist/config"
 )
 
-// A member's file is read once; the cluster's document is merged with it each time it changes.
+// A member's file is read once. The dynamic configuration is merged with it after each change.
 func Example() {
 	c, warnings, err := config.Load(config.Options{Environ: []string{`PATRONI_CONFIGURATION=
 scope: batman
@@ -25,7 +25,11 @@ postgresql:
 	}
 	fmt.Println(c.Name, c.Etcd3.Endpoints())
 
-	s, err := c.Dynamic([]byte(`{"ttl": 20, "synchronous_mode": true, "postgresql": {"parameters": {"work_mem": "4MB", "max_connections": 200}}}`))
+	s, err := c.Dynamic([]byte(`{
+		"ttl": 20,
+		"synchronous_mode": true,
+		"postgresql": {"parameters": {"work_mem": "4MB", "max_connections": 200}}
+	}`))
 	if err != nil {
 		fmt.Println(err)
 		return

@@ -16,8 +16,7 @@ type HostPort struct {
 	Port int
 }
 
-// ParseHostPort splits HOST:PORT at the last colon. IPv6 addresses may stand in brackets, and must
-// where no port follows. port is used where none is written; 0 demands one.
+// ParseHostPort splits HOST:PORT at the last colon. An IPv6 address may be in brackets, and must be if no port follows. port is the default port. If it is 0, s must have a port.
 func ParseHostPort(s string, port int) (HostPort, error) {
 	s = strings.Trim(s, document.Blanks)
 	if what := document.Unseen(s); what != "" {
@@ -41,7 +40,7 @@ func ParseHostPort(s string, port int) (HostPort, error) {
 	if host == "" || strings.ContainsAny(host, " \t/") {
 		return HostPort{}, fmt.Errorf("%q has no host", redact.Address(s))
 	}
-	if !plainHosts(host) {
+	if !isHostList(host) {
 		return HostPort{}, fmt.Errorf("%q is not one address: separate addresses with commas, and put IPv6 addresses in brackets", redact.Address(s))
 	}
 	if port < 1 || port > 65535 {
@@ -50,9 +49,8 @@ func ParseHostPort(s string, port int) (HostPort, error) {
 	return HostPort{host, port}, nil
 }
 
-// plainHosts reports whether host is a name or an address, or several with commas between them, as
-// one may listen on several.
-func plainHosts(host string) bool {
+// isHostList reports whether host is a name or an address, or a comma-separated list of them, as listen allows.
+func isHostList(host string) bool {
 	for part := range strings.SplitSeq(host, ",") {
 		part, _, _ = strings.Cut(strings.Trim(part, "[]"), "%") // the zone of a link-local address
 		if strings.ContainsAny(part, ";'\"`“”‘’<>()=|@\\") || strings.Contains(part, ":") && net.ParseIP(part) == nil {
@@ -85,18 +83,18 @@ func (a HostPort) Wildcard() bool {
 	return a.Host == "*" || ip != nil && ip.IsUnspecified()
 }
 
-// listenAddress reads HOST:PORT, and :PORT, which stands for all addresses.
-func listenAddress(s *document.Section, key string) HostPort {
+// readListenAddress reads HOST:PORT, and :PORT, which stands for all addresses.
+func readListenAddress(s *document.Section, key string) HostPort {
 	if text, ok := s.Get(key).(string); ok && strings.HasPrefix(strings.Trim(text, document.Blanks), ":") {
 		if hp, err := ParseHostPort("*"+strings.Trim(text, document.Blanks), 0); err == nil {
 			return hp
 		}
 	}
-	return hostPort(s, key, 0)
+	return readHostPort(s, key, 0)
 }
 
-// hostPort reads HOST:PORT; port 0 as default demands one.
-func hostPort(s *document.Section, key string, port int) HostPort {
+// readHostPort reads HOST:PORT. If the default port is 0, the value must have a port.
+func readHostPort(s *document.Section, key string, port int) HostPort {
 	v := s.Get(key)
 	if v == nil {
 		return HostPort{}

@@ -13,10 +13,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Load reads, merges and types the configuration. The error joins everything that is wrong (each an
-// *Error). Config is not nil where the sources could be read at all, so that Validate can add what
-// it finds; otherwise use it only without an error. Load demands no key: a tool needs less than an
-// agent, whose demands are in Validate.
+// Load reads, merges and parses the configuration. The error joins all problems, each an *Error. Config is not nil if the sources could be read, so that Validate can add its findings. For anything else, use it only if there is no error. Load requires no key, because a tool needs less than an agent. Validate checks what an agent needs.
 func Load(o Options) (*Config, []Warning, error) {
 	t, warnings, err := readSources(o)
 	if err != nil {
@@ -25,7 +22,7 @@ func Load(o Options) (*Config, []Warning, error) {
 	c := &Config{Path: o.Path, tree: t}
 	r := &document.Reader{Tree: t}
 	root := r.Root()
-	c.readTop(root)
+	c.readTopLevel(root)
 	c.readRestAPI(root.Sub("restapi"))
 	c.readCtl(root.Sub("ctl"))
 	c.readStores(root, o.Environ)
@@ -40,10 +37,14 @@ func Load(o Options) (*Config, []Warning, error) {
 	root.Done()
 	c.checkSettings(r)
 	c.checkSizes(r)
-	return c, document.InOrder(append(warnings, r.Warnings...), func(w Warning) Where { return w.Where }), document.JoinProblems(r.Problems)
+	return c, sortWarnings(append(warnings, r.Warnings...)), document.JoinProblems(r.Problems)
 }
 
-func (c *Config) readTop(s *document.Section) {
+func sortWarnings(warnings []Warning) []Warning {
+	return document.InOrder(warnings, func(w Warning) Where { return w.Where })
+}
+
+func (c *Config) readTopLevel(s *document.Section) {
 	c.Name = s.Text("name", "")
 	if c.Name == "" {
 		c.Name = s.Sub("postgresql").Text("name", "") // as Patroni 1 had it
@@ -52,7 +53,7 @@ func (c *Config) readTop(s *document.Section) {
 	if c.Namespace = strings.Trim(s.Text("namespace", dcs.DefaultNamespace), "/"); c.Namespace == "" {
 		c.Namespace = dcs.RootNamespace
 	}
-	for _, k := range []string{"thread_pool_size", "thread_stack_size"} { // of Patroni's Python threads: nothing to do
+	for _, k := range []string{"thread_pool_size", "thread_stack_size"} { // for Patroni's Python threads
 		s.Known[k] = true
 	}
 	for _, k := range []string{"ttl", "loop_wait", "retry_timeout"} {
@@ -66,13 +67,13 @@ func (c *Config) readTop(s *document.Section) {
 func (c *Config) readRestAPI(s *document.Section) {
 	auth := s.Sub("authentication")
 	c.RestAPI = RestAPI{
-		Listen:                  listenAddress(s, "listen"),
-		ConnectAddress:          hostPort(s, "connect_address", 0),
+		Listen:                  readListenAddress(s, "listen"),
+		ConnectAddress:          readHostPort(s, "connect_address", 0),
 		Username:                auth.Text("username", ""),
-		Password:                secretOf(auth, "password"),
+		Password:                readSecret(auth, "password"),
 		CertFile:                s.Text("certfile", ""),
 		KeyFile:                 s.Text("keyfile", ""),
-		KeyFilePassword:         secretOf(s, "keyfile_password"),
+		KeyFilePassword:         readSecret(s, "keyfile_password"),
 		CAFile:                  s.Text("cafile", ""),
 		Ciphers:                 s.Text("ciphers", ""),
 		VerifyClient:            s.OneOf("verify_client", "none", "optional", "required"),
@@ -130,9 +131,9 @@ func (c *Config) readCtl(s *document.Section) {
 		CACert:          s.Text("cacert", c.RestAPI.CAFile),
 		CertFile:        s.Text("certfile", ""),
 		KeyFile:         s.Text("keyfile", ""),
-		KeyFilePassword: secretOf(s, "keyfile_password"),
+		KeyFilePassword: readSecret(s, "keyfile_password"),
 		Username:        auth.Text("username", ""),
-		Password:        secretOf(auth, "password"),
+		Password:        readSecret(auth, "password"),
 	}
 	if user, password, ok := strings.Cut(s.Line("auth"), ":"); ok && c.Ctl.Username == "" {
 		c.Ctl.Username, c.Ctl.Password = user, Secret(password)
@@ -147,8 +148,8 @@ func (c *Config) readCtl(s *document.Section) {
 func (c *Config) readLog(s *document.Section) {
 	l := Log{
 		Type:           s.OneOf("type", "plain", "json"),
-		Level:          level(s, "level", "INFO"),
-		TracebackLevel: level(s, "traceback_level", "ERROR"),
+		Level:          readLogLevel(s, "level", "INFO"),
+		TracebackLevel: readLogLevel(s, "traceback_level", "ERROR"),
 		DateFormat:     s.Text("dateformat", ""),
 		StaticFields:   s.TextMap("static_fields"),
 		MaxQueueSize:   int(s.Integer("max_queue_size", 1000, 0, math.MaxInt32, "")),
@@ -168,17 +169,18 @@ func (c *Config) readLog(s *document.Section) {
 		if l.Loggers == nil {
 			l.Loggers = map[string]string{}
 		}
-		l.Loggers[name] = level(loggers, name, "INFO")
+		l.Loggers[name] = readLogLevel(loggers, name, "INFO")
 	}
 	c.Log = l
 	s.Done()
 }
 
-// level reads one of Python's log levels; WARN and FATAL are the older spellings of WARNING and
+// readLogLevel reads one of Python's log levels; WARN and FATAL are the older spellings of WARNING and
 // CRITICAL.
-func level(s *document.Section, key, def string) string {
+func readLogLevel(s *document.Section, key, def string) string {
 	levels := []string{"debug", "info", "warning", "error", "critical", "warn", "fatal"}
-	levels = slices.Insert(slices.DeleteFunc(levels, func(l string) bool { return strings.EqualFold(l, def) }), 0, strings.ToLower(def))
+	levels = slices.DeleteFunc(levels, func(l string) bool { return strings.EqualFold(l, def) })
+	levels = slices.Insert(levels, 0, strings.ToLower(def)) // OneOf takes the first as the default
 	switch l := strings.ToUpper(s.OneOf(key, levels...)); l {
 	case "WARN":
 		return "WARNING"
@@ -199,7 +201,8 @@ func (c *Config) readWatchdog(s *document.Section) {
 			s.Wrong("mode", "off, automatic or required", "")
 		}
 	default:
-		switch mode = s.OneOf("mode", "automatic", "off", "required", "auto", "require", "disable", "disabled", "false"); mode {
+		mode = s.OneOf("mode", "automatic", "off", "required", "auto", "require", "disable", "disabled", "false")
+		switch mode {
 		case "auto":
 			mode = "automatic"
 		case "require":
@@ -221,8 +224,8 @@ func (c *Config) readWatchdog(s *document.Section) {
 var credentialKeys = []string{"username", "password", "sslmode", "sslcert", "sslkey", "sslpassword", "sslrootcert", "sslcrl",
 	"sslcrldir", "gssencmode", "channel_binding", "sslnegotiation"}
 
-// credentialWords are what libpq takes for some of them.
-var credentialWords = map[string][]string{
+// libpqOptionValues are the values that libpq accepts for some of credentialKeys.
+var libpqOptionValues = map[string][]string{
 	"sslmode":         {"prefer", "disable", "allow", "require", "verify-ca", "verify-full"},
 	"gssencmode":      {"prefer", "disable", "require"},
 	"channel_binding": {"prefer", "disable", "require"},
@@ -230,14 +233,14 @@ var credentialWords = map[string][]string{
 }
 
 func readCredentials(s *document.Section) Credentials {
-	cr := Credentials{Username: s.Line("username"), Password: secretOf(s, "password")}
+	cr := Credentials{Username: s.Line("username"), Password: readSecret(s, "password")}
 	for _, k := range credentialKeys[2:] {
 		if v := s.Line(k); v != "" {
 			if cr.Options == nil {
 				cr.Options = postgres.Conninfo{}
 			}
 			cr.Options[k] = v
-			if words := credentialWords[k]; words != nil && !slices.Contains(words, v) {
+			if words := libpqOptionValues[k]; words != nil && !slices.Contains(words, v) {
 				s.Wrong(k, "one of "+strings.Join(words, ", "), document.DidYouMean(v, words))
 			}
 		}
@@ -248,9 +251,9 @@ func readCredentials(s *document.Section) Credentials {
 
 func (c *Config) readPostgreSQL(s *document.Section) {
 	p := PostgreSQL{
-		ConnectAddress:    hostPort(s, "connect_address", 5432),
-		ProxyAddress:      hostPort(s, "proxy_address", 5432),
-		DataDir:           folder(s, "data_dir"),
+		ConnectAddress:    readHostPort(s, "connect_address", 5432),
+		ProxyAddress:      readHostPort(s, "proxy_address", 5432),
+		DataDir:           readDirectory(s, "data_dir"),
 		ConfigBaseName:    s.Text("config_base_name", "postgresql"),
 		CustomConf:        s.Text("custom_conf", ""),
 		BinDir:            s.Text("bin_dir", ""),
@@ -280,7 +283,7 @@ func (c *Config) readPostgreSQL(s *document.Section) {
 	c.PostgreSQL = p
 }
 
-// warnControlled names local settings that only the dynamic configuration can make.
+// warnControlled warns about local settings that only the dynamic configuration can set.
 func warnControlled(s *document.Section) {
 	params := s.Sub("parameters")
 	var shared []string
@@ -288,7 +291,8 @@ func warnControlled(s *document.Section) {
 		if !postgres.IsControlled(name) || params.Values[name] == nil {
 			continue
 		}
-		if slices.ContainsFunc(postgres.ControlledParameters(), func(c postgres.Controlled) bool { return c.Never && strings.EqualFold(c.Name, name) }) {
+		isSetByAgent := func(c postgres.Controlled) bool { return c.Never && strings.EqualFold(c.Name, name) }
+		if slices.ContainsFunc(postgres.ControlledParameters(), isSetByAgent) {
 			s.Reader.Warn(params.At(name), "does nothing here: the agent sets it", "it follows from postgresql.listen, data_dir and scope")
 			continue
 		}
@@ -325,8 +329,7 @@ func readAuthentication(s *document.Section) Authentication {
 	return a
 }
 
-// readListen reads HOST[,HOST…]:PORT. IPv6 addresses may stand in brackets; only the last one,
-// which the port follows, must.
+// readListen reads HOST[,HOST…]:PORT. IPv6 addresses may be in brackets. The last one must be, because the port follows it.
 func (p *PostgreSQL) readListen(s *document.Section) {
 	p.ListenPort = 5432
 	if !s.Has("listen") {
@@ -354,7 +357,7 @@ func (p *PostgreSQL) readListen(s *document.Section) {
 		if i == last {
 			host = hp.Host
 		}
-		if host == "" || !plainHosts(host) { // a port belongs to the last one only
+		if host == "" || !isHostList(host) { // a port belongs to the last one only
 			bad()
 			return
 		}
@@ -400,7 +403,7 @@ func readUsers(s *document.Section) []User {
 	var out []User
 	for _, name := range s.Reader.Tree.Ordered(users.Path, users.Values) {
 		u := users.Sub(name)
-		out = append(out, User{name, secretOf(u, "password"), u.Texts("options")})
+		out = append(out, User{name, readSecret(u, "password"), u.Texts("options")})
 		u.Done()
 	}
 	if len(out) > 0 {
@@ -409,8 +412,7 @@ func readUsers(s *document.Section) []User {
 	return out
 }
 
-// LoadAgent is Load, and Validate of what was read: the error joins everything that keeps an agent
-// from running.
+// LoadAgent calls Load and then Validate. The error joins everything that keeps an agent from running.
 func LoadAgent(o Options, checks Checks) (*Config, []Warning, error) {
 	return loadValid(o, func(c *Config) ([]Warning, error) { return c.Validate(checks) })
 }
@@ -423,8 +425,8 @@ func LoadWitness(o Options, checks Checks) (*Config, []Warning, error) {
 func loadValid(o Options, validate func(*Config) ([]Warning, error)) (*Config, []Warning, error) {
 	c, warnings, err := Load(o)
 	if c != nil {
-		more, lacks := validate(c)
-		warnings, err = append(warnings, more...), errors.Join(document.Errors(err, lacks)...)
+		more, invalid := validate(c)
+		warnings, err = append(warnings, more...), errors.Join(document.Errors(err, invalid)...)
 	}
 	return c, warnings, err
 }

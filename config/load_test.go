@@ -16,7 +16,7 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "write the golden files anew")
 
-// minimal is a file that loads without a word.
+// minimal is a file that loads without errors or warnings.
 const minimal = `scope: s
 name: n
 etcd3: {host: 10.0.0.9}
@@ -54,8 +54,7 @@ func mustLoad(t testing.TB, text string) *Config {
 	return c
 }
 
-// The files are users' own. What is said about them, and what becomes of them, is in
-// testdata/golden.
+// These are real users' files. Their messages and resulting settings are in testdata/golden.
 func TestFilesInUseLoad(t *testing.T) {
 	for _, name := range []string{"app-cluster-node1", "on-premises-node1", "three-regions-seoul"} {
 		t.Run(name, func(t *testing.T) {
@@ -283,7 +282,7 @@ tags: {datacenter: x}
 		"p.yml:27: bootstrap.dcs.postgresql.parametres: unknown key, it does nothing; did you mean bootstrap.dcs.postgresql.parameters?",
 		"p.yml:28: bootstrap.dcs.tanist.minimum_tll: unknown key, it does nothing; did you mean bootstrap.dcs.tanist.minimum_ttl?",
 	}
-	if d := cmp.Diff(want, texts(warnings)); d != "" {
+	if d := cmp.Diff(want, warningTexts(warnings)); d != "" {
 		t.Error(d)
 	}
 }
@@ -301,8 +300,10 @@ func TestFilesOfADirectoryAreMergedInOrder(t *testing.T) {
 		}
 	}
 	c, _, err := Load(Options{Path: dir, Environ: []string{"PATRONI_NAME=env"}})
-	if want := filepath.Join(dir, "20.yaml") + ":4: restapi.listen: must be HOST:PORT, and is the text \"bad\"; for example 10.0.0.1:8008"; err == nil || err.Error() != want {
-		t.Errorf("got  %v\nwant %s", err, want)
+	want20 := filepath.Join(dir, "20.yaml") +
+		":4: restapi.listen: must be HOST:PORT, and is the text \"bad\"; for example 10.0.0.1:8008"
+	if err == nil || err.Error() != want20 {
+		t.Errorf("got  %v\nwant %s", err, want20)
 	}
 	got := []any{c.Scope, c.Name, c.Tags.All, string(c.Bootstrap.DCS)}
 	want := []any{"b", "env", map[string]any{"y": int64(2), "z": int64(3)}, `{"ttl":50,"loop_wait":5,"retry_timeout":5}`}
@@ -341,15 +342,14 @@ func TestTags(t *testing.T) {
 			if d := cmp.Diff(c.want, cfg.Tags); d != "" {
 				t.Error(d)
 			}
-			if got := strings.Join(texts(warnings), "\n"); got != c.warn {
+			if got := strings.Join(warningTexts(warnings), "\n"); got != c.warn {
 				t.Errorf("got  %s\nwant %s", got, c.warn)
 			}
 		})
 	}
 }
 
-// Addresses stand in brackets or not, as in Patroni; the port is the last one's. PostgreSQL cannot
-// listen twice on one.
+// As in Patroni, brackets are optional and the port follows the last address. Duplicates are removed, because PostgreSQL cannot listen twice on one address.
 func TestListenAddresses(t *testing.T) {
 	for listen, want := range map[string]string{
 		"127.0.0.1, ::1, [::1]:5432": "127.0.0.1,::1 5432",
@@ -385,8 +385,7 @@ func TestOldLayouts(t *testing.T) {
 	}
 }
 
-// TestNamespace: only an absent namespace is the default; "/" and an empty one are the root of the
-// store, as for Patroni.
+// Only an absent namespace means the default. As in Patroni, "/" and an empty one mean the root of the store.
 func TestNamespace(t *testing.T) {
 	for text, want := range map[string]string{
 		"": "/service/demo/", "namespace:": "/service/demo/", "namespace: /db/": "/db/demo/", "namespace: a/b": "/a/b/demo/",
@@ -399,8 +398,7 @@ func TestNamespace(t *testing.T) {
 	}
 }
 
-// TestListenEverywhere: the REST API listens at all addresses where no host is named; no other key
-// takes that.
+// Without a host, the REST API listens on all addresses. No other key accepts that form.
 func TestListenEverywhere(t *testing.T) {
 	for text, want := range map[string]string{`":8008"`: "*:8008", `" :8008"`: "*:8008", `"[::]:8008"`: "[::]:8008"} {
 		if got := mustLoad(t, "restapi: {listen: "+text+"}\n").RestAPI.Listen.String(); got != want {

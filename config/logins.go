@@ -32,27 +32,27 @@ func (c *Config) checkLogins(r *document.Reader, refuse bool) {
 		{"rewind", auth.Rewind.Options},
 	} {
 		at := "postgresql.authentication." + role.name
-		if role.name == "rewind" && !c.written(path(at)) {
+		if role.name == "rewind" && !c.isSet(keyPath(at)) {
 			continue // it is the superuser
 		}
 		for _, p := range slices.Concat(optionProblems(role.options), fileProblems(role.options)) {
-			report(path(at+"."+p.key), p.what, p.hint)
+			report(keyPath(at+"."+p.key), p.what, p.hint)
 		}
 		for _, key := range []string{"sslcert", "sslrootcert"} {
-			if name := role.options[key]; name != "" && isSkipped(role.options, key) {
-				r.Warn(path(at+"."+key), name+" does not exist, and is not used", "check the path")
+			if name := role.options[key]; name != "" && isFileSkipped(role.options, key) {
+				r.Warn(keyPath(at+"."+key), name+" does not exist, and is not used", "check the path")
 			}
 		}
 	}
 	if c.PostgreSQL.KrbSrvName != "" {
-		r.Warn(path("postgresql.krbsrvname"),
+		r.Warn(keyPath("postgresql.krbsrvname"),
 			"is passed to PostgreSQL's programs, but the agent cannot log in with Kerberos",
 			"pg_hba.conf has to let the agent's roles in by another method than gss")
 	}
 }
 
-// isSkipped reports whether libpq connects without the file of key because it does not exist.
-func isSkipped(o postgres.Conninfo, key string) bool {
+// isFileSkipped reports whether libpq connects without the file of key because it does not exist.
+func isFileSkipped(o postgres.Conninfo, key string) bool {
 	needed := key == "sslrootcert" && libpq.RootFile(o) != ""
 	return !needed && libpq.Missing(o[key]) && libpq.Setting(o, "sslmode") != "disable"
 }
@@ -93,26 +93,27 @@ func fileProblems(o postgres.Conninfo) (all []loginProblem) {
 		}
 		for _, key := range []string{"sslcrl", "sslcrldir"} {
 			if _, err := os.Stat(o[key]); err != nil && o[key] != "" {
-				all = append(all, loginProblem{key, o[key] + " cannot be read: " + reason(err), check})
+				all = append(all, loginProblem{key, o[key] + " cannot be read: " + osErrorText(err), check})
 			}
 		}
 	}
 	pair, ok := libpq.ClientPair(o)
-	if !ok || o["sslcert"] == "" && o["sslkey"] == "" { // the default files may be those of whoever runs the check
+	// The default files are not checked: they may belong to the user who runs the check.
+	if !ok || o["sslcert"] == "" && o["sslkey"] == "" {
 		return all
 	}
 	if _, err := pair.Load(); err != nil {
 		return append(all, loginProblem{"sslkey", err.Error(), "check sslcert, sslkey and sslpassword"})
 	}
-	if tooOpen(pair.KeyFile) {
+	if hasUnsafePermissions(pair.KeyFile) {
 		all = append(all, loginProblem{"sslkey", "libpq refuses " + pair.KeyFile + ", as others have access to it",
 			"give it mode 0600, or 0640 if it belongs to root"})
 	}
 	return all
 }
 
-// tooOpen reports whether libpq refuses a key file for its permissions.
-func tooOpen(name string) bool {
+// hasUnsafePermissions reports whether libpq refuses a key file for its permissions.
+func hasUnsafePermissions(name string) bool {
 	info, err := os.Stat(name)
 	if err != nil {
 		return false

@@ -9,7 +9,7 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcert"
 )
 
-// The check refuses what no connection can work with. A start only warns of it.
+// Validation refuses options with which no connection can work. A start only warns about them.
 func TestLoginsThatCannotWork(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("HOME", dir)

@@ -14,8 +14,8 @@ import (
 // quotePairs are quotes that a shell, an env file or a word processor leaves around a value.
 var quotePairs = []string{`""`, "''", "“”", "„“", "‘’", "``"}
 
-// quoted reports whether text stands in quotes.
-func quoted(text string) bool {
+// isQuoted reports whether text is enclosed in quotes.
+func isQuoted(text string) bool {
 	runes := []rune(text)
 	if len(runes) < 2 {
 		return false
@@ -29,31 +29,29 @@ func quoted(text string) bool {
 	return false
 }
 
-// names refuses what makes a cluster or a member look like another one. A blank within a scope and
-// all letters are allowed: clusters are called so. A node that has data already goes on under the
-// name that it had.
-func (c *Config) names(r *document.Reader) {
+// checkNames refuses names that make a cluster or a member look like another one. Spaces within a scope and all letters are allowed, because existing clusters use them. A node that already has data only gets a warning, and keeps its name.
+func (c *Config) checkNames(r *document.Reader) {
 	refuse := r.Fail
 	if c.hasData() {
 		refuse = r.Warn
 	}
 	if err := dcs.CheckScope(c.Scope); err != nil && c.Scope != "" {
-		r.Fail(path("scope"), err.Error(), "choose another")
+		r.Fail(keyPath("scope"), err.Error(), "choose another")
 	}
 	for _, n := range []struct{ key, value, never string }{
 		{"scope", c.Scope, ""}, {"name", c.Name, "/ "}, {"namespace", c.Namespace, ""},
 	} {
-		p, what := path(n.key), document.Unseen(n.value)
+		p, what := keyPath(n.key), document.Unseen(n.value)
 		switch {
 		case what != "":
 			refuse(p, "holds "+what, "retype the value: the character makes it a different "+n.key+" that looks the same")
-		case quoted(n.value):
+		case isQuoted(n.value):
 			refuse(p, "has quotes around it that belong to the value: "+n.value, "remove them; docker's env files, for example, keep quotes")
 		case strings.TrimSpace(n.value) != n.value:
 			refuse(p, fmt.Sprintf("%q begins or ends with a space", n.value), "remove it")
 		case strings.ContainsAny(n.value, n.never):
 			r.Fail(p, fmt.Sprintf("%q contains a slash or a space", n.value), "it becomes part of keys in the store: use letters, digits, - and _")
-		case n.key == "name" && n.value != nobodysName && synchronous.NameProblem(n.value) != "":
+		case n.key == "name" && n.value != reservedMemberName && synchronous.NameProblem(n.value) != "":
 			refuse(p,
 				fmt.Sprintf("%q can never be a synchronous standby: %s", n.value, synchronous.NameProblem(n.value)),
 				"use letters, digits, - and _")

@@ -8,8 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// TestYAML: file and environment are shown together, and read again they say the same, but for what
-// is hidden.
+// The file and the environment are shown merged, with the same values except for secrets.
 func TestYAML(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "p.yml")
 	text := `scope: "010"

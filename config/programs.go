@@ -8,21 +8,18 @@ import (
 	"strings"
 )
 
-// programFolders is where distributions keep the programs of a major version, which are on no PATH:
-// Debian, then Red Hat.
+// programFolders are where Debian and Red Hat keep the programs of a major version, outside of PATH.
 var programFolders = []string{"/usr/lib/postgresql/%/bin", "/usr/pgsql-%/bin"}
 
 // supportedMajors are the versions of PostgreSQL that an agent runs, the newest first.
 var supportedMajors = []string{"18", "17", "16", "15", "14"}
 
-// ProgramFolder is where PostgreSQL's programs are: bin_dir, "" if they are on PATH, else the
-// distribution's folder of the version that the data directory has, or of the newest that is
-// installed.
+// ProgramFolder returns the directory of PostgreSQL's programs. That is bin_dir if it is set, and empty if the programs are on PATH. Otherwise it is the distribution's directory for the version of the data directory, or for the newest installed version.
 func (p PostgreSQL) ProgramFolder() string {
 	if p.BinDir != "" {
 		return p.BinDir
 	}
-	if onPath() {
+	if allProgramsOnPath() {
 		return ""
 	}
 	majors := supportedMajors
@@ -40,10 +37,9 @@ func (p PostgreSQL) ProgramFolder() string {
 	return ""
 }
 
-// onPath reports whether PATH has all programs that an agent runs. Debian has some of them there,
-// and not the server.
-func onPath() bool {
-	return !slices.ContainsFunc(programs, func(name string) bool {
+// allProgramsOnPath reports whether PATH has all programs that an agent runs. Debian puts some of them there, but not the server.
+func allProgramsOnPath() bool {
+	return !slices.ContainsFunc(requiredPrograms, func(name string) bool {
 		_, err := exec.LookPath(name)
 		return err != nil
 	})

@@ -5,8 +5,8 @@ import (
 	"strconv"
 )
 
-// roles is a without the passwords, which a running agent takes up.
-func (a Authentication) roles() Authentication {
+// withoutPasswords returns a without the passwords, which a running agent can reload.
+func (a Authentication) withoutPasswords() Authentication {
 	a.Superuser.Password, a.Replication.Password, a.Rewind.Password = "", "", ""
 	return a
 }
@@ -14,11 +14,12 @@ func (a Authentication) roles() Authentication {
 // listen is what postgresql.listen stands for.
 func (p PostgreSQL) listen() string { return p.ListenAddresses() + ":" + strconv.Itoa(p.ListenPort) }
 
-// RestartNeeded names the keys in which next, read again from the same place, differs from c and
-// that a running agent cannot change: it keeps the old values until it is restarted.
+// RestartNeeded lists the keys that differ between c and next and that a running agent cannot change. next is the same configuration, read again. The agent keeps the old values until it is restarted.
 func (c *Config) RestartNeeded(next *Config) []string {
 	var keys []string
-	log, pg, api := [2]Log{c.Log, next.Log}, [2]PostgreSQL{c.PostgreSQL, next.PostgreSQL}, [2]RestAPI{c.RestAPI, next.RestAPI}
+	log := [2]Log{c.Log, next.Log}
+	pg := [2]PostgreSQL{c.PostgreSQL, next.PostgreSQL}
+	api := [2]RestAPI{c.RestAPI, next.RestAPI}
 	for _, k := range []struct {
 		name     string
 		old, new any
@@ -26,8 +27,8 @@ func (c *Config) RestartNeeded(next *Config) []string {
 		{"name", c.Name, next.Name},
 		{"scope", c.Scope, next.Scope},
 		{"namespace", c.Namespace, next.Namespace},
-		{"etcd3", c.Etcd3.place(), next.Etcd3.place()},
-		{"consul", c.Consul.place(), next.Consul.place()},
+		{"etcd3", c.Etcd3.withoutReloadable(), next.Etcd3.withoutReloadable()},
+		{"consul", c.Consul.withoutReloadable(), next.Consul.withoutReloadable()},
 		{"zookeeper", c.ZooKeeper, next.ZooKeeper},
 		{"embedetcd", c.EmbedEtcd, next.EmbedEtcd},
 		{"watchdog.device", c.Watchdog.Device, next.Watchdog.Device},
@@ -42,7 +43,7 @@ func (c *Config) RestartNeeded(next *Config) []string {
 		{"log.mode", log[0].Mode, log[1].Mode},
 		{"restapi.listen", api[0].Listen, api[1].Listen},
 		{"restapi.connect_address", api[0].ConnectAddress, api[1].ConnectAddress},
-		{"restapi.certfile", api[0].Scheme(), api[1].Scheme()}, // the others know the address as it is
+		{"restapi.certfile", api[0].Scheme(), api[1].Scheme()}, // the scheme is part of the published URL
 		{"postgresql.listen", pg[0].listen(), pg[1].listen()},
 		{"postgresql.data_dir", pg[0].DataDir, pg[1].DataDir},
 		{"postgresql.bin_dir", pg[0].BinDir, pg[1].BinDir},
@@ -57,7 +58,7 @@ func (c *Config) RestartNeeded(next *Config) []string {
 		{"postgresql.krbsrvname", pg[0].KrbSrvName, pg[1].KrbSrvName},
 		{"postgresql.use_unix_socket", pg[0].UseUnixSocket, pg[1].UseUnixSocket},
 		{"postgresql.use_unix_socket_repl", pg[0].UseUnixSocketRepl, pg[1].UseUnixSocketRepl},
-		{"postgresql.authentication", pg[0].Authentication.roles(), pg[1].Authentication.roles()},
+		{"postgresql.authentication", pg[0].Authentication.withoutPasswords(), pg[1].Authentication.withoutPasswords()},
 	} {
 		if !reflect.DeepEqual(k.old, k.new) {
 			keys = append(keys, k.name)

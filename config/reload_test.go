@@ -5,14 +5,13 @@ import (
 	"testing"
 )
 
-// TestNoChangeIsSilent changes each field of the local sections alone: it is taken up by a reload,
-// which live lists, or it is named as pending.
+// A change of any field of the local sections is either applied by a reload (those in live), or reported as needing a restart.
 func TestNoChangeIsSilent(t *testing.T) {
 	live := map[string]bool{
 		"Log.Level":            true,
 		"RestAPI.Username":     true,
 		"RestAPI.Password":     true,
-		"RestAPI.CertFile":     true, // another file; none at all is another address
+		"RestAPI.CertFile":     true, // another file; removing it changes the URL
 		"RestAPI.KeyFile":      true,
 		"RestAPI.CAFile":       true,
 		"RestAPI.Ciphers":      true,
@@ -20,7 +19,7 @@ func TestNoChangeIsSilent(t *testing.T) {
 		"Watchdog.Mode":        true,
 		"RestAPI.VerifyClient": true, "RestAPI.KeyFilePassword": true, "RestAPI.AllowlistIncludeMembers": true, "RestAPI.ServerTokens": true,
 		"RestAPI.HTTPExtraHeaders": true, "RestAPI.HTTPSExtraHeaders": true, "Watchdog.SafetyMargin": true,
-		// Without effect, which is said when the file is read.
+		// These have no effect, which is reported when the file is read.
 		"Log.TracebackLevel": true, "Log.MaxQueueSize": true, "Log.Loggers": true, "Log.Deduplicate": true,
 		"RestAPI.RequestQueueSize": true,
 	}
@@ -29,7 +28,7 @@ func TestNoChangeIsSilent(t *testing.T) {
 		for i := range kind.NumField() {
 			old := &Config{RestAPI: RestAPI{CertFile: "a"}}
 			next := &Config{RestAPI: RestAPI{CertFile: "a"}}
-			change(reflect.ValueOf(next).Elem().FieldByName(section).Field(i))
+			changeValue(reflect.ValueOf(next).Elem().FieldByName(section).Field(i))
 			name := section + "." + kind.Field(i).Name
 			if named := len(old.RestartNeeded(next)) > 0; named == live[name] {
 				t.Errorf("%s: named as pending: %t, taken up: %t", name, named, live[name])
@@ -38,8 +37,8 @@ func TestNoChangeIsSilent(t *testing.T) {
 	}
 }
 
-// change gives v, or something in it, another value.
-func change(v reflect.Value) {
+// changeValue gives v, or something in it, another value.
+func changeValue(v reflect.Value) {
 	switch v.Kind() {
 	case reflect.String:
 		v.SetString("changed")
@@ -49,10 +48,10 @@ func change(v reflect.Value) {
 		v.SetInt(7)
 	case reflect.Slice:
 		v.Set(reflect.MakeSlice(v.Type(), 1, 1))
-		change(v.Index(0))
+		changeValue(v.Index(0))
 	case reflect.Map:
 		v.Set(reflect.MakeMap(v.Type()))
 	case reflect.Struct:
-		change(v.Field(0))
+		changeValue(v.Field(0))
 	}
 }

@@ -10,9 +10,7 @@ import (
 	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
-// The plain scalars of YAML 1.1 as PyYAML, Patroni's reader, tells them apart (yaml.org/type;
-// PyYAML's resolver.py). They differ from YAML 1.2 in ways that matter to a file that is in use: on
-// and off are booleans, 010 is 8, 1:30 is 90.
+// The plain scalars of YAML 1.1, as Patroni's parser PyYAML resolves them (yaml.org/type; PyYAML's resolver.py). They differ from YAML 1.2 in ways that matter to existing files: on and off are booleans, 010 is 8, and 1:30 is 90.
 var (
 	yamlBool  = regexp.MustCompile(`^(?:yes|Yes|YES|no|No|NO|true|True|TRUE|false|False|FALSE|on|On|ON|off|Off|OFF)$`)
 	yamlNull  = regexp.MustCompile(`^(?:~|null|Null|NULL|)$`)
@@ -42,9 +40,9 @@ func plainScalar(text string) any {
 }
 
 func yamlInteger(text string) (int64, bool) {
-	s, neg := unsigned(strings.ReplaceAll(text, "_", ""))
+	s, neg := cutSign(strings.ReplaceAll(text, "_", ""))
 	if strings.Contains(s, ":") {
-		f, ok := sexagesimal(s)
+		f, ok := parseSexagesimal(s)
 		if !ok || f > math.MaxInt64/64 {
 			return 0, false
 		}
@@ -73,7 +71,7 @@ func yamlInteger(text string) (int64, bool) {
 }
 
 func yamlReal(text string) (float64, bool) {
-	s, neg := unsigned(strings.ToLower(strings.ReplaceAll(text, "_", "")))
+	s, neg := cutSign(strings.ToLower(strings.ReplaceAll(text, "_", "")))
 	var f float64
 	switch {
 	case s == ".inf":
@@ -82,7 +80,7 @@ func yamlReal(text string) (float64, bool) {
 		f = math.NaN()
 	case strings.Contains(s, ":"):
 		var ok bool
-		if f, ok = sexagesimal(s); !ok {
+		if f, ok = parseSexagesimal(s); !ok {
 			return 0, false
 		}
 	default:
@@ -97,14 +95,14 @@ func yamlReal(text string) (float64, bool) {
 	return f, true
 }
 
-func unsigned(s string) (rest string, negative bool) {
+func cutSign(s string) (rest string, negative bool) {
 	if rest, ok := strings.CutPrefix(s, "-"); ok {
 		return rest, true
 	}
 	return strings.TrimPrefix(s, "+"), false
 }
 
-func sexagesimal(s string) (float64, bool) {
+func parseSexagesimal(s string) (float64, bool) {
 	var sum float64
 	for _, part := range strings.Split(s, ":") {
 		f, err := strconv.ParseFloat(part, 64)
@@ -116,8 +114,7 @@ func sexagesimal(s string) (float64, bool) {
 	return sum, true
 }
 
-// isSexagesimal reports whether a plain scalar such as 1:30 is a number to base 60, which surprises
-// everybody.
+// isSexagesimal reports whether a plain scalar is a base-60 number such as 1:30, which users rarely intend.
 func isSexagesimal(text string) bool {
 	return strings.Contains(text, ":") && (yamlInt.MatchString(text) || yamlFloat.MatchString(text))
 }

@@ -20,4 +20,4 @@ func (s Secret) GoString() string { return `"` + s.String() + `"` }
 // MarshalText hides the secret from encoders and from slog.
 func (s Secret) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
-func secretOf(s *document.Section, key string) Secret { return Secret(s.Line(key)) }
+func readSecret(s *document.Section, key string) Secret { return Secret(s.Line(key)) }

@@ -10,15 +10,14 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// TestPasswordsWithLineEnds: the one at the end, which editors and mounted files add, is left out
-// and said; one inside is refused. No message shows the password.
+// A trailing line end, which editors and mounted files add, is removed with a warning. A line end inside a password is refused. No message shows the password.
 func TestPasswordsWithLineEnds(t *testing.T) {
 	const (
 		dropped = "password: ends in a line break, which is removed"
 		refused = "password: must be one line, but contains a line break or a zero byte"
 		inEnv   = "environment: PATRONI_SUPERUSER_PASSWORD: "
 	)
-	for _, c := range []struct{ name, yaml, environ, password, said string }{
+	for _, c := range []struct{ name, yaml, environ, password, messages string }{
 		{"plain", "hush hush", "", "hush hush", ""},
 		{"spaces around", "'  hush '", "", "  hush ", ""},
 		{"block", "|\n        hush", "", "hush", dropped},
@@ -42,14 +41,15 @@ func TestPasswordsWithLineEnds(t *testing.T) {
 				t.Fatal(err)
 			}
 			got, warnings, err := Load(Options{Path: name, Environ: []string{"PATRONI_SUPERUSER_PASSWORD=" + c.environ}})
-			said := strings.Join(texts(warnings), "\n")
+			messages := strings.Join(warningTexts(warnings), "\n")
 			if err != nil {
-				said += err.Error()
+				messages += err.Error()
 			} else if p := string(got.PostgreSQL.Authentication.Superuser.Password); p != c.password {
 				t.Errorf("read as %q, want %q", p, c.password)
 			}
-			if (c.password == "") != (err != nil) || (c.said == "") != (said == "") || !strings.Contains(said, c.said) || strings.Contains(said, "hush") {
-				t.Errorf("said %q, want %q", said, c.said)
+			isAsExpected := (c.messages == "") == (messages == "") && strings.Contains(messages, c.messages)
+			if (c.password == "") != (err != nil) || !isAsExpected || strings.Contains(messages, "hush") {
+				t.Errorf("got %q, want %q", messages, c.messages)
 			}
 		})
 	}

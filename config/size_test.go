@@ -1,7 +1,6 @@
 //go:build !race
 
-// The race detector empties each sync.Pool at random: nine tenths of the memory measured under it
-// are chance. `make lint` runs this test.
+// The race detector empties each sync.Pool at random, which makes nine tenths of the measured memory noise. `make lint` runs this test.
 
 package config
 
@@ -21,14 +20,12 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// What people write, and what a cluster collects, may grow: ten times as much costs at most twelve
-// times the time and memory.
+// Configurations and cluster data may grow. Ten times the input may cost at most twelve times the time and memory.
 
-const dearest = 12
+const maxCostFactor = 12
 
-// grown is one input in growing sizes: how many entries are usual, and what reads a text of so
-// many.
-type grown struct {
+// scalingCase generates one kind of input in growing sizes, and parses it. usual is the typical number of entries.
+type scalingCase struct {
 	name  string
 	usual int
 	text  func(entries int) string
@@ -45,7 +42,7 @@ func repeated(head, entry, between, tail string) func(int) string {
 	}
 }
 
-var growing = []grown{
+var scalingCases = []scalingCase{
 	{"parameters", 30, repeated(`{"postgresql":{"parameters":{`, `"extension.parameter_N":"N"`, ",", `}}}`), readDynamic},
 	{"unknown_parameters", 30, repeated(`{"postgresql":{"parameters":{`, `"parameter_N":"N"`, ",", `}}}`), readDynamic},
 	{"access_rules", 20, repeated(`{"postgresql":{"pg_hba":[`, `"host all user_N 10.0.0.0/8 scram-sha-256"`, ",", `]}}`), readDynamic},
@@ -92,7 +89,8 @@ func readMembers(tb testing.TB) func(string) {
 
 func readHistory(tb testing.TB) func(string) {
 	return func(text string) {
-		if c := dcs.Decode("/", dcs.Snapshot{Entries: []dcs.Entry{{Key: "/history", Value: []byte(text)}}}); len(c.History) == 0 || len(c.Problems) > 0 {
+		c := dcs.Decode("/", dcs.Snapshot{Entries: []dcs.Entry{{Key: "/history", Value: []byte(text)}}})
+		if len(c.History) == 0 || len(c.Problems) > 0 {
 			tb.Fatalf("%d lines: %q", len(c.History), c.Problems)
 		}
 	}
@@ -108,14 +106,14 @@ func readHistoryFile(tb testing.TB) func(string) {
 
 // TestSize bounds the memory, which needs no clock.
 func TestSize(t *testing.T) {
-	for _, g := range growing {
+	for _, g := range scalingCases {
 		t.Run(g.name, func(t *testing.T) {
 			read := g.read(t)
 			before := uint64(0)
 			for _, times := range []int{1, 10, 100} {
 				text := g.text(g.usual * times)
 				now := allocated(func() { read(text) })
-				if before > 0 && now > dearest*before {
+				if before > 0 && now > maxCostFactor*before {
 					t.Errorf("%d entries take %d bytes, and a tenth of them %d", g.usual*times, now, before)
 				}
 				before = now
@@ -135,10 +133,9 @@ func allocated(f func()) uint64 {
 	return after.TotalAlloc - before.TotalAlloc
 }
 
-// BenchmarkSize prints what a byte of input costs, and how many times as much as a tenth of the
-// input each size takes. The time is that of the processors: others may use the machine.
+// BenchmarkSize prints the cost per byte of input, and the ratio to a tenth of the input. It measures CPU time, because other processes may share the machine.
 func BenchmarkSize(b *testing.B) {
-	for _, g := range growing {
+	for _, g := range scalingCases {
 		var before, memoryBefore float64 // of a tenth
 		for _, times := range []int{1, 10, 100} {
 			text := g.text(g.usual * times)
@@ -164,6 +161,6 @@ func BenchmarkSize(b *testing.B) {
 
 func processorTime() time.Duration {
 	var u unix.Rusage
-	_ = unix.Getrusage(unix.RUSAGE_SELF, &u) // fails for a wrong address alone
+	_ = unix.Getrusage(unix.RUSAGE_SELF, &u) // fails only for an invalid address
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }

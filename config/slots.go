@@ -6,10 +6,10 @@ import (
 )
 
 // checkSlots reports permanent slots of bootstrap.dcs that leave no room for a standby. strict
-// makes that an error. An agent must still start: its cluster may have had other settings for long.
+// makes that an error. An agent must still start, because its cluster's settings may differ by now.
 func (c *Config) checkSlots(r *document.Reader, strict bool) {
 	s, _ := c.settings(c.bootstrapTree()) // Load has reported what cannot be used
-	need, at := slotroom.Of(s, []string{c.Name}), path("bootstrap.dcs.slots")
+	need, at := slotroom.Of(s, []string{c.Name}), keyPath("bootstrap.dcs.slots")
 	switch {
 	case need.Permanent == 0 || need.Lack() < 0:
 	case need.Lack() > 0 && strict:

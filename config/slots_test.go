@@ -9,7 +9,7 @@ import (
 func TestEmptyValueIsAPhysicalSlot(t *testing.T) {
 	c := mustLoad(t, minimal)
 	for _, value := range []string{`0`, `0.0`, `false`, `""`, `[]`, `{}`, `null`} {
-		s := dynamic(t, c, `{"slots":{"a":`+value+`},"permanent_slots":`+value+`,"ignore_slots":`+value+`}`)
+		s := mustDynamic(t, c, `{"slots":{"a":`+value+`},"permanent_slots":`+value+`,"ignore_slots":`+value+`}`)
 		if p := s.Slots.Permanent; len(p) != 1 || !p[0].Physical() || len(s.Slots.Ignore) > 0 || len(s.Notices) > 0 {
 			t.Errorf("%s: %+v, notices %q", value, s.Slots, s.Notices)
 		}
@@ -24,7 +24,7 @@ func TestInvalidSlotIsLeftAlone(t *testing.T) {
 		`{"No Name":null}`:         "no slot is created",
 		`["a"]`:                    "no slot is dropped",
 	} {
-		if n := dynamic(t, c, `{"slots":`+slots+`}`).Notices; len(n) != 1 || !strings.Contains(n[0], want) {
+		if n := mustDynamic(t, c, `{"slots":`+slots+`}`).Notices; len(n) != 1 || !strings.Contains(n[0], want) {
 			t.Errorf("%s: %q", slots, n)
 		}
 	}

@@ -8,9 +8,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// socketBesideData warns of a Unix socket in the data directory. pg_rewind takes its source's
-// socket for a file, and fails to read it after it has begun to change the target.
-func (c *Config) socketBesideData(s postgres.Settings, report *document.Report) {
+// warnSocketInDataDir warns about a Unix socket in the data directory. pg_rewind treats its source's socket as a file, and fails to read it after it has begun to change the target.
+func (c *Config) warnSocketInDataDir(s postgres.Settings, report *document.Report) {
 	if !s.UsePgRewind || c.PostgreSQL.DataDir == "" {
 		return
 	}
@@ -20,7 +19,7 @@ func (c *Config) socketBesideData(s postgres.Settings, report *document.Report) 
 		if !filepath.IsAbs(folder) {
 			folder = filepath.Join(c.PostgreSQL.DataDir, folder)
 		}
-		if entry != "" && entry[0] != '@' && inside(c.PostgreSQL.DataDir, folder) {
+		if entry != "" && entry[0] != '@' && isInside(c.PostgreSQL.DataDir, folder) {
 			report.Notice("unix_socket_directories: %q is in the data directory, so pg_rewind of PostgreSQL 15 and "+
 				"later fails, and a former leader is copied anew (hint: on all members, name a folder outside "+
 				"of it, such as /var/run/postgresql)", entry)

@@ -19,45 +19,45 @@ import (
 // Options says where the configuration is.
 type Options struct {
 	// Path is a YAML file, or a directory whose *.yml and *.yaml are merged in byte order of their
-	// names. "" or a path that does not exist: the environment alone.
+	// names. If it is empty or does not exist, only the environment is used.
 	Path string
-	// Environ is the process's environment, as os.Environ gives it. nil: none.
+	// Environ is the process's environment, as os.Environ returns it. It may be nil.
 	Environ []string
 }
 
-// layers merges documents with koanf by Patroni's rules, later over earlier.
-type layers struct {
+// sourceMerger merges documents with koanf by Patroni's rules. Later ones take precedence.
+type sourceMerger struct {
 	k    *koanf.Koanf
 	tree *document.Tree
 }
 
-func newLayers(source string) *layers {
-	return &layers{koanf.New(document.Separator), document.NewTree(source)}
+func newSourceMerger(source string) *sourceMerger {
+	return &sourceMerger{koanf.New(document.Separator), document.NewTree(source)}
 }
 
-func (l *layers) add(t *document.Tree) error {
+func (l *sourceMerger) add(t *document.Tree) error {
 	merge := koanf.WithMergeFunc(func(src, dest map[string]any) error {
 		document.PatchMap(src, dest)
 		return nil
 	})
-	if err := l.k.Load(provided(t.Values), nil, merge); err != nil {
+	if err := l.k.Load(mapProvider(t.Values), nil, merge); err != nil {
 		return fmt.Errorf("merge %s: %w", t.Source, err)
 	}
 	l.tree.Adopt(t)
 	return nil
 }
 
-func (l *layers) merged() *document.Tree {
+func (l *sourceMerger) merged() *document.Tree {
 	l.tree.Values = l.k.Raw()
 	return l.tree
 }
 
-// provided is a koanf provider of what was read already.
-type provided map[string]any
+// mapProvider is a koanf provider for values that are already parsed.
+type mapProvider map[string]any
 
-func (d provided) Read() (map[string]any, error) { return d, nil }
+func (d mapProvider) Read() (map[string]any, error) { return d, nil }
 
-func (d provided) ReadBytes() ([]byte, error) { return nil, errors.New("only Read is supported") }
+func (d mapProvider) ReadBytes() ([]byte, error) { return nil, errors.New("only Read is supported") }
 
 // readSources reads and merges all sources of o.
 func readSources(o Options) (*document.Tree, []Warning, error) {
@@ -87,7 +87,7 @@ func readSources(o Options) (*document.Tree, []Warning, error) {
 	if len(files) == 0 || source == "" {
 		source = "environment"
 	}
-	l := newLayers(source)
+	l := newSourceMerger(source)
 	var errs []error
 	add := func(t *document.Tree, w []Warning, err error) {
 		warnings = append(warnings, w...)
@@ -107,12 +107,12 @@ func readSources(o Options) (*document.Tree, []Warning, error) {
 	}
 	t := l.merged()
 	if len(t.Values) == 0 {
-		return nil, nil, noConfiguration(o.Path)
+		return nil, nil, noConfigurationError(o.Path)
 	}
 	return t, warnings, nil
 }
 
-func noConfiguration(path string) error {
+func noConfigurationError(path string) error {
 	if path == "" {
 		return &Error{Where: Where{}, What: "there is no configuration", Hint: "name a YAML file, or set PATRONI_* variables"}
 	}
@@ -129,13 +129,13 @@ func listFiles(path string) ([]string, error) {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, nil
 	case err != nil:
-		return nil, unreadable(path, err)
+		return nil, unreadableError(path, err)
 	case !info.IsDir():
 		return []string{path}, nil
 	}
 	entries, err := os.ReadDir(path)
 	if err != nil {
-		return nil, unreadable(path, err)
+		return nil, unreadableError(path, err)
 	}
 	var files []string
 	for _, e := range entries {
@@ -157,21 +157,21 @@ func listFiles(path string) ([]string, error) {
 func readFile(path string) (*document.Tree, []Warning, error) {
 	data, err := bounded.ReadFile(path, bounded.Text)
 	if err != nil {
-		return nil, nil, unreadable(path, err)
+		return nil, nil, unreadableError(path, err)
 	}
 	return readYAML(path, data)
 }
 
-func unreadable(path string, err error) error {
+func unreadableError(path string, err error) error {
 	hint := ""
 	if errors.Is(err, fs.ErrPermission) {
 		hint = fmt.Sprintf("let user id %d read it", os.Geteuid())
 	}
-	return &Error{Where: Where{Source: path}, What: "cannot be read: " + reason(err), Hint: hint}
+	return &Error{Where: Where{Source: path}, What: "cannot be read: " + osErrorText(err), Hint: hint}
 }
 
-// reason is what the operating system said, without the path, which the message names already.
-func reason(err error) string {
+// osErrorText returns the operating system's error without the path, which the message already names.
+func osErrorText(err error) string {
 	var errno syscall.Errno
 	if errors.As(err, &errno) {
 		return errno.Error()

@@ -2,7 +2,7 @@ package config
 
 import "github.com/tanist-ha/tanist/internal/input/document"
 
-// refusedStores are sections of Patroni that this release does not serve, each with a sentence.
+// refusedStores maps the sections of Patroni that this release does not support to an error and a hint.
 var refusedStores = map[string][2]string{
 	"kubernetes": {"Kubernetes objects as a store are not supported", "use etcd3 or embedetcd"},
 	"raft":       {"Patroni's raft is deprecated there and not supported here", "use embedetcd, an etcd inside the agent, or etcd3"},
@@ -22,7 +22,7 @@ var storeReaders = []struct {
 	{"embedetcd", func(c *Config, s *document.Section, _ environ) { c.EmbedEtcd = readEmbedEtcd(s, c) }},
 }
 
-// readStores reads the sections of stores; one at most may be there.
+// readStores reads the section of the store. At most one may be present.
 func (c *Config) readStores(s *document.Section, env environ) {
 	for _, name := range document.SortedKeys(refusedStores) {
 		if s.Has(name) {

@@ -19,15 +19,14 @@ func (c *Config) readTags(root *document.Section) {
 		NoStream:      s.Boolean("nostream", false),
 		ReplicateFrom: s.Text("replicatefrom", ""),
 	}
-	t.NoFailover, t.FailoverPriority = boolOverPriority(s, "nofailover", "failover_priority")
-	t.NoSync, t.SyncPriority = boolOverPriority(s, "nosync", "sync_priority")
+	t.NoFailover, t.FailoverPriority = readFlagAndPriority(s, "nofailover", "failover_priority")
+	t.NoSync, t.SyncPriority = readFlagAndPriority(s, "nosync", "sync_priority")
 	t.All = publishedTags(s)
 	c.Tags = t
 }
 
-// boolOverPriority reads a pair of tags that say the same: a priority of 0 or less means the
-// boolean. Where they contradict each other the boolean counts.
-func boolOverPriority(s *document.Section, flag, priority string) (set bool, prio int) {
+// readFlagAndPriority reads a pair of related tags. A priority of 0 or less means that the flag is on. If they contradict each other, the flag wins.
+func readFlagAndPriority(s *document.Section, flag, priority string) (set bool, prio int) {
 	n := s.Integer(priority, 1, math.MinInt32, math.MaxInt32, "")
 	if !s.Has(flag) {
 		return n <= 0, int(max(n, 0))
@@ -43,8 +42,7 @@ func boolOverPriority(s *document.Section, flag, priority string) (set bool, pri
 	return false, int(max(n, 0))
 }
 
-// publishedTags leaves out the known boolean tags that are off, except where a priority tag stands
-// beside.
+// publishedTags leaves out the known boolean tags that are off, unless their priority tag is set.
 func publishedTags(s *document.Section) map[string]any {
 	beside := map[string]string{"nofailover": "failover_priority", "nosync": "sync_priority", "clonefrom": "", "noloadbalance": "", "nostream": ""}
 	out := map[string]any{}
@@ -57,7 +55,7 @@ func publishedTags(s *document.Section) map[string]any {
 			}
 			v = b
 		}
-		if meant := tagMeant(k); !known && meant != "" {
+		if meant := intendedTag(k); !known && meant != "" {
 			s.Reader.Warn(s.At(k), "is published as a tag of your own, and has no effect here", "did you mean "+document.ShowPath(s.At(meant))+"?")
 		}
 		if v != nil {
@@ -70,21 +68,20 @@ func publishedTags(s *document.Section) map[string]any {
 	return out
 }
 
-// tagNames are the tags that mean something here.
-var tagNames = []string{"nofailover", "failover_priority", "nosync", "sync_priority", "clonefrom", "noloadbalance", "nostream", "replicatefrom"}
+// knownTags are the tags that the agent interprets.
+var knownTags = []string{"nofailover", "failover_priority", "nosync", "sync_priority", "clonefrom", "noloadbalance", "nostream", "replicatefrom"}
 
-// tagMeant finds the tag that name is a spelling of, or nearly: who mistypes nofailover has a
-// member that may lead. "": it is one of the user's own, or right.
-func tagMeant(name string) string {
+// intendedTag returns the known tag that name is probably a misspelling of. That matters: a member with a mistyped nofailover may lead. It is empty for a correct or a user-defined tag.
+func intendedTag(name string) string {
 	plain := func(s string) []rune {
 		return []rune(strings.NewReplacer("_", "", "-", "").Replace(strings.ToLower(s)))
 	}
-	for _, tag := range tagNames {
+	for _, tag := range knownTags {
 		if name == tag {
 			return ""
 		}
 	}
-	for _, tag := range tagNames {
+	for _, tag := range knownTags {
 		if new(document.Matrix).Distance(plain(name), plain(tag), 2) < 2 {
 			return tag
 		}

@@ -12,7 +12,7 @@ import (
 	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
-// Checks chooses what Validate looks at beside the file itself.
+// Checks selects what Validate checks in addition to the file itself.
 type Checks struct {
 	Programs bool // the programs of bin_dir, or of PATH, exist
 	Files    bool // certificates and keys can be read
@@ -21,18 +21,18 @@ type Checks struct {
 	Slots    bool // permanent slots that use up max_replication_slots are an error, not a warning
 }
 
-// programs are those that an agent runs.
-var programs = []string{"postgres", "initdb", "pg_controldata", "pg_basebackup", "pg_rewind"}
+// requiredPrograms are the PostgreSQL programs that an agent runs.
+var requiredPrograms = []string{"postgres", "initdb", "pg_controldata", "pg_basebackup", "pg_rewind"}
 
-// nobodysName is taken by Patroni for its own use.
-const nobodysName = "__patroni_strict_sync_replica_placeholder__"
+// reservedMemberName is Patroni's placeholder for a missing synchronous standby.
+const reservedMemberName = "__patroni_strict_sync_replica_placeholder__"
 
 // Validate reports what an agent lacks. The error joins everything that keeps it from running.
 func (c *Config) Validate(checks Checks) ([]Warning, error) {
-	r := &document.Reader{Tree: c.source()}
-	c.required(r)
-	c.addresses(r)
-	c.directories(r)
+	r := &document.Reader{Tree: c.sourceTree()}
+	c.checkRequired(r)
+	c.checkAddresses(r)
+	c.checkDirectories(r)
 	c.checkSlots(r, checks.Slots)
 	if checks.Programs {
 		c.checkPrograms(r)
@@ -46,7 +46,7 @@ func (c *Config) Validate(checks Checks) ([]Warning, error) {
 	if checks.Ports {
 		c.checkPorts(r)
 	}
-	return document.InOrder(r.Warnings, func(w Warning) Where { return w.Where }), document.JoinProblems(r.Problems)
+	return sortWarnings(r.Warnings), document.JoinProblems(r.Problems)
 }
 
 // ValidateWitness reports what a witness lacks: it runs a member of the store and no PostgreSQL, so
@@ -54,36 +54,35 @@ func (c *Config) Validate(checks Checks) ([]Warning, error) {
 // shared with the agents.
 func (c *Config) ValidateWitness(checks Checks) ([]Warning, error) {
 	of := &Config{Scope: c.Scope, Name: c.Name, EmbedEtcd: c.EmbedEtcd, PostgreSQL: PostgreSQL{DataDir: c.PostgreSQL.DataDir}, tree: c.tree}
-	r := &document.Reader{Tree: c.source()}
+	r := &document.Reader{Tree: c.sourceTree()}
 	if c.Scope == "" {
-		r.Fail(path("scope"), "is missing", "name the cluster, the same on all members")
+		r.Fail(keyPath("scope"), "is missing", "name the cluster, the same on all members")
 	}
-	if c.EmbedEtcd == nil && !c.written(path("embedetcd")) {
+	if c.EmbedEtcd == nil && !c.isSet(keyPath("embedetcd")) {
 		r.Fail(nil, "embedetcd is missing: a witness is a member of an embedded etcd", "write the section as on the other machines")
 	}
 	if e := c.EmbedEtcd; e != nil && e.Name == "" {
-		r.Fail(path("name"), "is missing", "name this member, different on each")
+		r.Fail(keyPath("name"), "is missing", "name this member, different on each")
 	}
-	of.names(r)
-	of.etcdApart(r)
+	of.checkNames(r)
+	of.checkDataDirsSeparate(r)
 	if checks.Files {
 		of.checkFiles(r)
 	}
 	if checks.Ports {
 		of.checkPorts(r)
 	}
-	return document.InOrder(r.Warnings, func(w Warning) Where { return w.Where }), document.JoinProblems(r.Problems)
+	return sortWarnings(r.Warnings), document.JoinProblems(r.Problems)
 }
 
-func path(dotted string) []string { return strings.Split(dotted, ".") }
+func keyPath(dotted string) []string { return strings.Split(dotted, ".") }
 
-// written reports whether the sources have something at path, so that what Load has refused is not
-// reported as missing, too.
-func (c *Config) written(p []string) bool { return c.value(p) != nil }
+// isSet reports whether the sources have a value at p. It keeps a value that Load has refused from being reported as missing, too.
+func (c *Config) isSet(p []string) bool { return c.rawValue(p) != nil }
 
-// value is what the sources have at p, nil for nothing.
-func (c *Config) value(p []string) any {
-	var v any = c.source().Values
+// rawValue returns the value that the sources have at p, or nil.
+func (c *Config) rawValue(p []string) any {
+	var v any = c.sourceTree().Values
 	for _, k := range p {
 		m, _ := v.(map[string]any)
 		v = m[k]
@@ -91,15 +90,15 @@ func (c *Config) value(p []string) any {
 	return v
 }
 
-// source is what c was read from: nothing, if a program has made it.
-func (c *Config) source() *document.Tree {
+// sourceTree returns the merged sources of c. They are empty if a program has built c itself.
+func (c *Config) sourceTree() *document.Tree {
 	if c.tree == nil {
 		return document.NewTree("")
 	}
 	return c.tree
 }
 
-func (c *Config) required(r *document.Reader) {
+func (c *Config) checkRequired(r *document.Reader) {
 	for _, need := range []struct{ key, hint string }{
 		{"scope", "name the cluster, the same on all members"},
 		{"name", "name this member, different on each"},
@@ -109,54 +108,54 @@ func (c *Config) required(r *document.Reader) {
 		{"postgresql.authentication.superuser.username", "name the role that the agent administers with, usually postgres"},
 		{"postgresql.authentication.replication.username", "name the role that standbys stream with"},
 	} {
-		if c.written(path(need.key)) || need.key == "name" && c.Name != "" || c.PostgreSQL.oldLayout(need.key) {
+		if c.isSet(keyPath(need.key)) || need.key == "name" && c.Name != "" || c.PostgreSQL.hasLegacyRole(need.key) {
 			continue
 		}
-		r.Fail(path(need.key), "is missing", need.hint)
+		r.Fail(keyPath(need.key), "is missing", need.hint)
 	}
-	if c.Name == nobodysName {
-		r.Fail(path("name"), "this name is reserved", "choose another")
+	if c.Name == reservedMemberName {
+		r.Fail(keyPath("name"), "this name is reserved", "choose another")
 	}
-	c.names(r)
-	if !c.namesStore() {
+	c.checkNames(r)
+	if !c.hasStoreSection() {
 		r.Fail(nil, "no store is configured", "write an etcd3 section with hosts, or embedetcd for an etcd inside the agent")
 	}
 }
 
-// oldLayout reports whether the role that key asks for was given as Patroni 1 has it.
-func (p PostgreSQL) oldLayout(key string) bool {
+// hasLegacyRole reports whether the role that key refers to is given in the layout of Patroni 1.
+func (p PostgreSQL) hasLegacyRole(key string) bool {
 	return strings.HasSuffix(key, "superuser.username") && p.Authentication.Superuser.Username != "" ||
 		strings.HasSuffix(key, "replication.username") && p.Authentication.Replication.Username != ""
 }
 
-// namesStore reports whether there is a section of a store, usable or not.
-func (c *Config) namesStore() bool {
+// hasStoreSection reports whether there is a section of a store, usable or not.
+func (c *Config) hasStoreSection() bool {
 	for name := range refusedStores {
-		if c.written([]string{name}) {
+		if c.isSet([]string{name}) {
 			return true
 		}
 	}
 	for _, store := range storeReaders {
-		if c.written([]string{store.section}) {
+		if c.isSet([]string{store.section}) {
 			return true
 		}
 	}
 	return false
 }
 
-func (c *Config) addresses(r *document.Reader) {
+func (c *Config) checkAddresses(r *document.Reader) {
 	for _, a := range []struct {
 		key  string
 		addr HostPort
-		from bool // the address that it would be taken from was given
+		from bool // the listen address, which supplies the default, is set
 	}{
 		{"restapi.connect_address", c.RestAPI.ConnectAddress, c.RestAPI.Listen != (HostPort{})},
 		{"postgresql.connect_address", c.PostgreSQL.ConnectAddress, len(c.PostgreSQL.ListenHosts) > 0},
 	} {
-		p := path(a.key)
+		p := keyPath(a.key)
 		switch {
 		case a.addr == (HostPort{}):
-			if a.from && !c.written(p) {
+			if a.from && !c.isSet(p) {
 				r.Fail(p, "is missing, and listen stands for all addresses", "write the HOST:PORT that other machines connect to")
 			}
 		case a.addr.Wildcard():
@@ -165,56 +164,56 @@ func (c *Config) addresses(r *document.Reader) {
 			r.Warn(p, a.addr.String()+" reaches this machine only", "good for a trial; members on other machines need an address that they reach")
 		}
 	}
-	if (c.RestAPI.VerifyClient == "required" || c.RestAPI.VerifyClient == "optional") && (c.RestAPI.CertFile == "" || c.RestAPI.CAFile == "") {
-		r.Fail(path("restapi.verify_client"), "needs certfile and cafile", "without them no client can be verified")
+	verifiesClients := c.RestAPI.VerifyClient == "required" || c.RestAPI.VerifyClient == "optional"
+	if verifiesClients && (c.RestAPI.CertFile == "" || c.RestAPI.CAFile == "") {
+		r.Fail(keyPath("restapi.verify_client"), "needs certfile and cafile", "without them no client can be verified")
 	}
 }
 
-// inside reports whether p is dir or lies in it.
-func inside(dir, p string) bool {
+// isInside reports whether p is dir or lies in it.
+func isInside(dir, p string) bool {
 	rel, err := filepath.Rel(dir, p)
 	return err == nil && rel != ".." && !strings.HasPrefix(rel, ".."+string(filepath.Separator))
 }
 
-func (c *Config) directories(r *document.Reader) {
+func (c *Config) checkDirectories(r *document.Reader) {
 	pg := c.PostgreSQL
-	c.etcdApart(r)
+	c.checkDataDirsSeparate(r)
 	if info, err := os.Stat(pg.PgPass); pg.PgPass != "" && err == nil && info.IsDir() {
-		r.Fail(path("postgresql.pgpass"), pg.PgPass+" is a directory", "name a file")
+		r.Fail(keyPath("postgresql.pgpass"), pg.PgPass+" is a directory", "name a file")
 	}
 }
 
-// etcdApart refuses data directories of etcd and PostgreSQL in each other, by whatever path they
-// are named.
-func (c *Config) etcdApart(r *document.Reader) {
-	e, pg := c.EmbedEtcd, real(c.PostgreSQL.DataDir)
+// checkDataDirsSeparate refuses data directories of etcd and PostgreSQL that contain each other, even through symbolic links.
+func (c *Config) checkDataDirsSeparate(r *document.Reader) {
+	e, pg := c.EmbedEtcd, resolveSymlinks(c.PostgreSQL.DataDir)
 	if e == nil || e.DataDir == "" {
 		return
 	}
-	switch etcd := real(e.DataDir); {
+	switch etcd := resolveSymlinks(e.DataDir); {
 	case pg == "":
-	case inside(pg, etcd):
-		r.Fail(path("embedetcd.data_dir"), "is inside PostgreSQL's data directory", "a clone of PostgreSQL would delete it: choose a folder outside it")
-	case inside(etcd, pg):
-		r.Fail(path("postgresql.data_dir"), "is inside etcd's data directory", "emptying that directory to replace a member would delete "+
+	case isInside(pg, etcd):
+		r.Fail(keyPath("embedetcd.data_dir"), "is inside PostgreSQL's data directory", "a clone of PostgreSQL would delete it: choose a folder outside it")
+	case isInside(etcd, pg):
+		r.Fail(keyPath("postgresql.data_dir"), "is inside etcd's data directory", "emptying that directory to replace a member would delete "+
 			"the database: choose a folder outside it")
 	}
 }
 
-// real is p without symbolic links, as far as it exists.
-func real(p string) string {
+// resolveSymlinks resolves the symbolic links in the part of p that exists.
+func resolveSymlinks(p string) string {
 	if p == "" || p == "/" || p == "." {
 		return p
 	}
 	if r, err := filepath.EvalSymlinks(p); err == nil {
 		return r
 	}
-	return filepath.Join(real(filepath.Dir(filepath.Clean(p))), filepath.Base(p))
+	return filepath.Join(resolveSymlinks(filepath.Dir(filepath.Clean(p))), filepath.Base(p))
 }
 
 func (c *Config) checkPrograms(r *document.Reader) {
 	var missing []string
-	for _, name := range programs {
+	for _, name := range requiredPrograms {
 		if _, err := exec.LookPath(c.PostgreSQL.Program(name)); err != nil {
 			missing = append(missing, c.PostgreSQL.Program(name))
 		}
@@ -223,10 +222,10 @@ func (c *Config) checkPrograms(r *document.Reader) {
 		return
 	}
 	if c.PostgreSQL.BinDir == "" {
-		r.Fail(path("postgresql.bin_dir"), "is missing, and neither PATH nor the system's usual folders have "+strings.Join(missing, ", "), "name the folder of PostgreSQL's programs, for example /usr/lib/postgresql/17/bin")
+		r.Fail(keyPath("postgresql.bin_dir"), "is missing, and neither PATH nor the system's usual folders have "+strings.Join(missing, ", "), "name the folder of PostgreSQL's programs, for example /usr/lib/postgresql/17/bin")
 		return
 	}
-	r.Fail(path("postgresql.bin_dir"), "has no "+strings.Join(missing, ", "), "install PostgreSQL's server, or name the folder of its programs")
+	r.Fail(keyPath("postgresql.bin_dir"), "has no "+strings.Join(missing, ", "), "install PostgreSQL's server, or name the folder of its programs")
 }
 
 func (c *Config) checkFiles(r *document.Reader) {
@@ -253,7 +252,7 @@ func (c *Config) checkFiles(r *document.Reader) {
 		}
 		f, err := os.Open(name)
 		if err != nil {
-			r.Fail(path(key), fmt.Sprintf("%s cannot be read: %s", name, reason(err)), "check the path and its owner")
+			r.Fail(keyPath(key), fmt.Sprintf("%s cannot be read: %s", name, osErrorText(err)), "check the path and its owner")
 			continue
 		}
 		f.Close()
@@ -270,7 +269,7 @@ func (c *Config) checkPorts(r *document.Reader) {
 		}
 		l, err := net.Listen("tcp", net.JoinHostPort(host, strconv.Itoa(port)))
 		if err != nil {
-			r.Fail(path(key), fmt.Sprintf("port %d cannot be used: %s", port, reason(err)), "stop what listens there, or choose another port")
+			r.Fail(keyPath(key), fmt.Sprintf("port %d cannot be used: %s", port, osErrorText(err)), "stop what listens there, or choose another port")
 			return
 		}
 		l.Close()

@@ -28,7 +28,7 @@ func TestValidateListsAllThatIsMissing(t *testing.T) {
 			"p.yml:4: restapi.connect_address: is missing, and listen stands for all addresses; write the HOST:PORT that other machines connect to",
 			"p.yml:5: postgresql.connect_address: is missing, and listen stands for all addresses; write the HOST:PORT that other machines connect to",
 		}},
-		{"more", strings.NewReplacer("scope: s", "scope: a/sync", "name: n", "name: "+nobodysName, "data_dir: /data", "data_dir: data\n  connect_address: 0.0.0.0:1\n  pgpass: /tmp",
+		{"more", strings.NewReplacer("scope: s", "scope: a/sync", "name: n", "name: "+reservedMemberName, "data_dir: /data", "data_dir: data\n  connect_address: 0.0.0.0:1\n  pgpass: /tmp",
 			"listen: 10.0.0.1:8008", "listen: 10.0.0.1:8008, verify_client: required").Replace(minimal), []string{
 			`p.yml:1: scope: "a/sync" is the place of a key of the cluster a; choose another`,
 			"p.yml:2: name: this name is reserved; choose another",
@@ -56,12 +56,14 @@ func TestValidateListsAllThatIsMissing(t *testing.T) {
 func TestLoopbackIsAWarning(t *testing.T) {
 	c := mustLoad(t, strings.ReplaceAll(minimal, "10.0.0.1", "127.0.0.2"))
 	warnings, err := c.Validate(Checks{})
-	if err != nil || len(warnings) != 2 || !strings.HasSuffix(warnings[0].String(), "127.0.0.2:8008 reaches this machine only; good for a trial; members on other machines need an address that they reach") {
+	const want = "127.0.0.2:8008 reaches this machine only; good for a trial; " +
+		"members on other machines need an address that they reach"
+	if err != nil || len(warnings) != 2 || !strings.HasSuffix(warnings[0].String(), want) {
 		t.Error(err, warnings)
 	}
 }
 
-func TestValidateLooksAround(t *testing.T) {
+func TestValidateChecksProgramsFilesAndPorts(t *testing.T) {
 	dir := t.TempDir()
 	for _, p := range []string{"postgres", "initdb", "pg_controldata"} {
 		if err := os.WriteFile(filepath.Join(dir, p), nil, 0o755); err != nil {
@@ -91,8 +93,7 @@ func TestValidateLooksAround(t *testing.T) {
 	}
 }
 
-// Without bin_dir, the programs are found where distributions keep them: of the version of the
-// data, else of the newest.
+// Without bin_dir, the programs are found in the distribution's directory for the version of the data, or else for the newest version.
 func TestProgramFolder(t *testing.T) {
 	dir := t.TempDir()
 	t.Setenv("PATH", dir)
@@ -103,7 +104,7 @@ func TestProgramFolder(t *testing.T) {
 		if err := os.MkdirAll(dir+"/"+major+"/bin", 0o755); err != nil {
 			t.Fatal(err)
 		}
-		for _, program := range programs {
+		for _, program := range requiredPrograms {
 			if err := os.WriteFile(dir+"/"+major+"/bin/"+program, nil, 0o755); err != nil {
 				t.Fatal(err)
 			}
@@ -126,7 +127,8 @@ func TestProgramFolder(t *testing.T) {
 func TestRestartNeeded(t *testing.T) {
 	old := mustLoad(t, minimal)
 	next := mustLoad(t, strings.NewReplacer("10.0.0.9", "10.0.0.8", "/data", "/other", "repl", "streamer").Replace(minimal)+"tags: {x: y}\n")
-	if d := cmp.Diff([]string{"etcd3", "postgresql.data_dir", "postgresql.config_dir", "postgresql.authentication"}, old.RestartNeeded(next)); d != "" {
+	want := []string{"etcd3", "postgresql.data_dir", "postgresql.config_dir", "postgresql.authentication"}
+	if d := cmp.Diff(want, old.RestartNeeded(next)); d != "" {
 		t.Error(d)
 	}
 	if got := old.RestartNeeded(mustLoad(t, minimal)); got != nil {
@@ -146,8 +148,7 @@ func TestHostPort(t *testing.T) {
 	}
 }
 
-// TestEmbeddedEtcdDefaults: clients are served where members are, so that the members can be each
-// other's store.
+// By default etcd serves clients on the hosts of its peer addresses, so that each agent can use the other members as its store.
 func TestEmbeddedEtcdDefaults(t *testing.T) {
 	c := mustLoad(t, "scope: s\nname: n1\nembedetcd:\n  data_dir: /e\n  peer_listen: 10.0.0.1:2390\n  hosts: 'db1:2379, db2:2399'\n"+
 		"  initial_cluster: {n1: 10.0.0.1:2390, n2: 10.0.0.2:2390, n3: 10.0.0.3:2390}\n  auto_compaction_mode: revision\n  auto_compaction_retention: 1000\n  quota_backend_bytes: 33554432\n")
@@ -163,7 +164,7 @@ func TestEmbeddedEtcdDefaults(t *testing.T) {
 	}
 }
 
-// TestWitness: what a witness demands, and what it does not.
+// A witness requires only a scope, a name and the section embedetcd.
 func TestWitness(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.Symlink(dir, dir+"/link"); err != nil {
@@ -201,7 +202,8 @@ func TestEmbeddedEtcd(t *testing.T) {
 	if d := cmp.Diff(want, c.EmbedEtcd); d != "" {
 		t.Error(d)
 	}
-	if got := c.EmbedEtcd.InitialClusterString(); got != "n3=http://10.0.0.3:2380,n1=http://10.0.0.1:2380,n2=http://10.0.0.2:2380" {
+	const wantCluster = "n3=http://10.0.0.3:2380,n1=http://10.0.0.1:2380,n2=http://10.0.0.2:2380"
+	if got := c.EmbedEtcd.InitialClusterString(); got != wantCluster {
 		t.Error(got)
 	}
 }

@@ -30,7 +30,7 @@ func TestWatchdog(t *testing.T) {
 		"watchdog: {mode: false}":                       settings(ha.WatchdogOff, 5*time.Second),
 	} {
 		// the local file alone counts
-		s := dynamic(t, mustLoad(t, minimal+text+"\n"), `{"watchdog":{"mode":"required","safety_margin":1}}`)
+		s := mustDynamic(t, mustLoad(t, minimal+text+"\n"), `{"watchdog":{"mode":"required","safety_margin":1}}`)
 		if diff := cmp.Diff(want, s.Watchdog); diff != "" {
 			t.Errorf("%q: %s", text, diff)
 		}
@@ -39,10 +39,12 @@ func TestWatchdog(t *testing.T) {
 		}
 	}
 	c := mustLoad(t, minimal+"watchdog: {device: /dev/watchdog1, driver: testing}\n")
-	if diff := cmp.Diff(Watchdog{Mode: "automatic", Device: "/dev/watchdog1", SafetyMargin: 5, Driver: "testing"}, c.Watchdog); diff != "" {
+	want := Watchdog{Mode: "automatic", Device: "/dev/watchdog1", SafetyMargin: 5, Driver: "testing"}
+	if diff := cmp.Diff(want, c.Watchdog); diff != "" {
 		t.Error(diff)
 	}
-	if diff := cmp.Diff([]string{"watchdog.device", "watchdog.driver"}, c.RestartNeeded(mustLoad(t, minimal))); diff != "" {
+	keys := c.RestartNeeded(mustLoad(t, minimal))
+	if diff := cmp.Diff([]string{"watchdog.device", "watchdog.driver"}, keys); diff != "" {
 		t.Error(diff)
 	}
 }

@@ -16,23 +16,21 @@ import (
 	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
-// Bounds of a document. A configuration is far below them; they stop files that refer to
-// themselves.
+// Limits of a document. Real configurations are far below them. They stop files that refer to themselves.
 const (
 	maxDepth  = 64
 	maxValues = 50_000
 	maxBytes  = 2 * bounded.Text // of all keys and values, with aliases expanded
 )
 
-// yamlReader turns the nodes of one document into a tree. Nodes, not decoded values, because nodes
-// know their lines, and because the library decodes by YAML 1.2 what Patroni reads by 1.1.
+// yamlReader converts the nodes of one document to a tree. It uses nodes instead of decoded values, because nodes know their lines, and because the library decodes YAML 1.2 while Patroni reads 1.1.
 type yamlReader struct {
-	tree     *document.Tree
-	errs     []error
-	warnings []Warning
-	values   int
-	bytes    int
-	tooBig   bool
+	tree       *document.Tree
+	errs       []error
+	warnings   []Warning
+	valueCount int
+	byteCount  int
+	tooBig     bool
 }
 
 // readYAML reads one document whose top level is a mapping.
@@ -50,7 +48,7 @@ func readYAML(source string, data []byte) (*document.Tree, []Warning, error) {
 		}
 		return nil, nil, &Error{Where: Where{Source: source, Line: line}, What: what, Hint: "write `key: value` pairs, for example `scope: mycluster`"}
 	}
-	v, _ := r.value(root, nil, 0)
+	v, _ := r.readValue(root, nil, 0)
 	if m, ok := v.(map[string]any); ok {
 		r.tree.Values = m
 	}
@@ -70,7 +68,7 @@ func parseYAML(data []byte) (root *yaml.Node, err error) {
 	if utf8.Valid(data) { // else readable refuses it, or it is UTF-16
 		data = document.JSONAsYAML(data)
 	}
-	if data, err = readable(data); err != nil {
+	if data, err = checkEncoding(data); err != nil {
 		return nil, err
 	}
 	dec := yaml.NewDecoder(bytes.NewReader(markSlashes(data)))
@@ -116,7 +114,7 @@ func syntaxError(source string, data []byte, err error) error {
 	}
 	m := yamlLine.FindStringSubmatch(err.Error())
 	line, _ := strconv.Atoi(m[1])
-	if what := unseenNear(data, line); what != "" {
+	if what := invisibleCharNear(data, line); what != "" {
 		return &Error{Where: Where{Source: source, Line: line}, What: "not YAML: " + m[2], Hint: "that line or the one before holds " + what +
 			", as text from a web page does: retype it"}
 	}
@@ -124,9 +122,8 @@ func syntaxError(source string, data []byte, err error) error {
 		"colon, or an open quote at that line or the one before"}
 }
 
-// unseenNear names a character that nobody sees in a line of data or the one before, "" for none.
-// Tabs are left to the usual advice.
-func unseenNear(data []byte, line int) string {
+// invisibleCharNear names an invisible character in the given line or the one before, if there is one. It skips tabs, which the usual hint covers.
+func invisibleCharNear(data []byte, line int) string {
 	lines := strings.Split(strings.NewReplacer("\r", "", "\t", "").Replace(string(data)), "\n")
 	for _, n := range []int{line - 1, line - 2} {
 		if n >= 0 && n < len(lines) {
@@ -151,21 +148,25 @@ func describeNode(n *yaml.Node) string {
 }
 
 func (r *yamlReader) fail(n *yaml.Node, path []string, what, hint string) {
-	r.errs = append(r.errs, &Error{Where: Where{Source: r.tree.Source, Line: n.Line, Key: document.ShowPath(path)}, What: what, Hint: hint})
+	r.errs = append(r.errs, &Error{Where: r.where(n, path), What: what, Hint: hint})
+}
+
+func (r *yamlReader) where(n *yaml.Node, path []string) Where {
+	return Where{Source: r.tree.Source, Line: n.Line, Key: document.ShowPath(path)}
 }
 
 func (r *yamlReader) warn(n *yaml.Node, path []string, what, hint string) {
-	r.warnings = append(r.warnings, Warning{Where: Where{Source: r.tree.Source, Line: n.Line, Key: document.ShowPath(path)}, What: what, Hint: hint})
+	r.warnings = append(r.warnings, Warning{Where: r.where(n, path), What: what, Hint: hint})
 }
 
-// value reads a node; ok is false when an error was noted instead.
-func (r *yamlReader) value(n *yaml.Node, path []string, depth int) (v any, ok bool) {
-	r.values++
-	r.bytes += len(n.Value)
+// readValue reads a node; ok is false when an error was noted instead.
+func (r *yamlReader) readValue(n *yaml.Node, path []string, depth int) (v any, ok bool) {
+	r.valueCount++
+	r.byteCount += len(n.Value)
 	if len(path) > 0 {
-		r.bytes += len(path[len(path)-1])
+		r.byteCount += len(path[len(path)-1])
 	}
-	if depth > maxDepth || r.values > maxValues || r.bytes > maxBytes {
+	if depth > maxDepth || r.valueCount > maxValues || r.byteCount > maxBytes {
 		if !r.tooBig {
 			r.tooBig = true
 			r.fail(n, path, "too deep or too large, perhaps an alias that contains itself", "")
@@ -174,30 +175,29 @@ func (r *yamlReader) value(n *yaml.Node, path []string, depth int) (v any, ok bo
 	}
 	switch n.Kind {
 	case yaml.AliasNode:
-		return r.value(n.Alias, path, depth+1)
+		return r.readValue(n.Alias, path, depth+1)
 	case yaml.MappingNode:
-		return r.mapping(n, path, depth)
+		return r.readMapping(n, path, depth)
 	case yaml.SequenceNode:
-		if !r.tagged(n, path, "!!seq") {
+		if !r.checkTag(n, path, "!!seq") {
 			return nil, false
 		}
 		list := make([]any, 0, len(n.Content))
 		for i, c := range n.Content {
-			e, _ := r.value(c, append(path[:len(path):len(path)], document.Item(i)), depth+1)
+			e, _ := r.readValue(c, append(path[:len(path):len(path)], document.Item(i)), depth+1)
 			list = append(list, e)
 		}
-		r.note(n, path)
+		r.recordPlace(n, path)
 		return list, true
 	default:
-		v, ok := r.scalar(n, path)
-		r.note(n, path)
+		v, ok := r.readScalar(n, path)
+		r.recordPlace(n, path)
 		return v, ok
 	}
 }
 
-// note remembers where the value at path was written. A mapping's key line is noted by mapping
-// itself.
-func (r *yamlReader) note(n *yaml.Node, path []string) {
+// recordPlace records where the value at path was written. readMapping records the lines of keys.
+func (r *yamlReader) recordPlace(n *yaml.Node, path []string) {
 	key := document.JoinPath(path)
 	p := document.Place{Source: r.tree.Source, Line: n.Line, Seq: len(r.tree.Places)}
 	if old, seen := r.tree.Places[key]; seen {
@@ -209,8 +209,8 @@ func (r *yamlReader) note(n *yaml.Node, path []string) {
 	r.tree.Places[key] = p
 }
 
-// tagged accepts a node without a tag of the user's, or with the given one.
-func (r *yamlReader) tagged(n *yaml.Node, path []string, allowed string) bool {
+// checkTag accepts a node that has no explicit tag, or the allowed one.
+func (r *yamlReader) checkTag(n *yaml.Node, path []string, allowed string) bool {
 	if n.Style&yaml.TaggedStyle == 0 || n.ShortTag() == allowed {
 		return true
 	}
@@ -222,28 +222,30 @@ func (r *yamlReader) tagged(n *yaml.Node, path []string, allowed string) bool {
 	return false
 }
 
-func (r *yamlReader) mapping(n *yaml.Node, path []string, depth int) (any, bool) {
-	if !r.tagged(n, path, "!!map") {
+func (r *yamlReader) readMapping(n *yaml.Node, path []string, depth int) (any, bool) {
+	if !r.checkTag(n, path, "!!map") {
 		return nil, false
 	}
-	r.note(n, path)
+	r.recordPlace(n, path)
 	m := map[string]any{}
 	lines := map[string]int{}
 	for i := 0; i+1 < len(n.Content); i += 2 {
-		if isMerge(n.Content[i]) {
-			r.merge(n.Content[i+1], path, depth, m)
+		if isMergeKey(n.Content[i]) {
+			r.applyMergeKey(n.Content[i+1], path, depth, m)
 		}
 	}
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		k, child := n.Content[i], n.Content[i+1]
-		if isMerge(k) {
+		if isMergeKey(k) {
 			continue
 		}
-		name, ok := r.key(k, path)
+		name, ok := r.readKey(k, path)
 		if !ok {
 			continue
 		}
-		if word, _, ok := strings.Cut(name, ":"); ok && n.Style&yaml.FlowStyle != 0 && child.Kind == yaml.ScalarNode && child.Value == "" && k.Style&^yaml.FlowStyle == 0 {
+		isPlainFlowKey := n.Style&yaml.FlowStyle != 0 && k.Style&^yaml.FlowStyle == 0
+		hasNoValue := child.Kind == yaml.ScalarNode && child.Value == ""
+		if word, _, ok := strings.Cut(name, ":"); ok && isPlainFlowKey && hasNoValue {
 			r.warn(k, append(path[:len(path):len(path)], word), "has no value, because no space follows the colon", "write `key: value`")
 			continue
 		}
@@ -255,24 +257,23 @@ func (r *yamlReader) mapping(n *yaml.Node, path []string, depth int) (any, bool)
 		if _, known := r.tree.Places[document.JoinPath(sub)]; !known {
 			r.tree.Places[document.JoinPath(sub)] = document.Place{Source: r.tree.Source, Line: k.Line, Seq: len(r.tree.Places)}
 		}
-		m[name], _ = r.value(child, sub, depth+1)
+		m[name], _ = r.readValue(child, sub, depth+1)
 	}
 	return m, true
 }
 
-func isMerge(k *yaml.Node) bool {
+func isMergeKey(k *yaml.Node) bool {
 	return k.Kind == yaml.ScalarNode && k.Value == "<<" && (k.Style == 0 || k.Tag == "!!merge")
 }
 
-// merge puts the mappings that `<<` names into m; earlier ones win, and the mapping's own keys,
-// read later, win over all.
-func (r *yamlReader) merge(n *yaml.Node, path []string, depth int, m map[string]any) {
+// applyMergeKey copies the mappings that `<<` names into m. Earlier ones win. The mapping's own keys are read later, and win over all.
+func (r *yamlReader) applyMergeKey(n *yaml.Node, path []string, depth int, m map[string]any) {
 	sources := []*yaml.Node{n}
 	if n.Kind == yaml.SequenceNode {
 		sources = n.Content
 	}
 	for i := len(sources) - 1; i >= 0; i-- {
-		v, ok := r.value(sources[i], path, depth+1)
+		v, ok := r.readValue(sources[i], path, depth+1)
 		from, isMap := v.(map[string]any)
 		if ok && !isMap {
 			r.fail(n, path, "`<<` requires a mapping", "")
@@ -283,7 +284,7 @@ func (r *yamlReader) merge(n *yaml.Node, path []string, depth int, m map[string]
 	}
 }
 
-func (r *yamlReader) key(k *yaml.Node, path []string) (string, bool) {
+func (r *yamlReader) readKey(k *yaml.Node, path []string) (string, bool) {
 	if k.Kind == yaml.AliasNode && k.Alias != nil {
 		k = k.Alias
 	}
@@ -298,7 +299,7 @@ func (r *yamlReader) key(k *yaml.Node, path []string) (string, bool) {
 	return "", false
 }
 
-func (r *yamlReader) scalar(n *yaml.Node, path []string) (any, bool) {
+func (r *yamlReader) readScalar(n *yaml.Node, path []string) (any, bool) {
 	if n.Anchor != "" && document.Hidden(path) {
 		r.warn(n, path, "begins with &, which YAML reads as an anchor", "put the text in quotes if it is part of it")
 	}
@@ -337,7 +338,7 @@ func (r *yamlReader) taggedScalar(n *yaml.Node, path []string) (any, bool) {
 	case "!!null":
 		v, ok = nil, true
 	default:
-		r.tagged(n, path, "")
+		r.checkTag(n, path, "")
 		return nil, false
 	}
 	if !ok {

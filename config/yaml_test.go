@@ -88,12 +88,12 @@ func TestReadingWarnsOfTraps(t *testing.T) {
 		"f.yml:3: b.c: 1:30 is read as the number 90 (base 60, as in YAML 1.1); put it in quotes if it is text",
 		"f.yml:4: a: written a second time, first in line 1; this one counts; remove the other",
 	}
-	if d := cmp.Diff(want, texts(warnings)); d != "" {
+	if d := cmp.Diff(want, warningTexts(warnings)); d != "" {
 		t.Error(d)
 	}
 }
 
-func texts(ws []Warning) []string {
+func warningTexts(ws []Warning) []string {
 	out := make([]string, len(ws))
 	for i, w := range ws {
 		out[i] = w.String()
@@ -101,7 +101,7 @@ func texts(ws []Warning) []string {
 	return out
 }
 
-// Whatever a file holds, it is read or refused with a message, and what was read can be used.
+// Any file is either refused with a message, or gives a usable configuration.
 func FuzzLoad(f *testing.F) {
 	for _, doc := range []string{
 		"scope: a\nname: b\netcd3: {hosts: 'a:1,b:2'}\n", "a: &a [*a]\n", "postgresql: {listen: 1, parameters: {a: [1]}}\n",

@@ -12,15 +12,15 @@ import (
 // ZooKeeper is the section zookeeper, or exhibitor, which names Exhibitor's hosts instead of
 // ZooKeeper's.
 type ZooKeeper struct {
-	Hosts             []HostPort // empty where Exhibitor is asked
-	Exhibitor         *Exhibitor // nil: Hosts counts
+	Hosts             []HostPort // empty if Exhibitor lists the servers
+	Exhibitor         *Exhibitor // nil if Hosts is used
 	UseSSL            bool
-	Verify            bool   // the servers' certificates, with use_ssl
+	Verify            bool   // verify the servers' certificates, with use_ssl
 	CACert, Cert, Key string // PEM files, used with use_ssl
 	KeyPassword       Secret
 	ACLs              []ZooKeeperACL  // of each node that is created; empty: everybody may do everything
 	Auth              []ZooKeeperAuth // sent to each server
-	Tick              time.Duration   // ZooKeeper's tickTime, for servers that do not tell it; 0: not given
+	Tick              time.Duration   // ZooKeeper's tickTime, for servers that do not report it; 0 if unset
 }
 
 // Exhibitor is the service that lists the servers.
@@ -51,7 +51,7 @@ func readZooKeeper(s *document.Section) *ZooKeeper {
 	if !s.Present() {
 		return nil
 	}
-	if s.Has("exhibitor") { // where Patroni 1 had it; the rest is not looked at, as there
+	if s.Has("exhibitor") { // the layout of Patroni 1, which ignores the other keys
 		return readExhibitor(s.Sub("exhibitor"))
 	}
 	z := readZooKeeperAccess(s)
@@ -102,7 +102,7 @@ func readZooKeeperAccess(s *document.Section) *ZooKeeper {
 		CACert:      s.Text("cacert", ""),
 		Cert:        s.Text("cert", ""),
 		Key:         s.Text("key", ""),
-		KeyPassword: secretOf(s, "key_password"),
+		KeyPassword: readSecret(s, "key_password"),
 		Tick:        time.Duration(s.Integer("tick_time", 0, 1, 60000, "ms")) * time.Millisecond,
 	}
 	acls := s.Sub("set_acls")
@@ -111,7 +111,7 @@ func readZooKeeperAccess(s *document.Section) *ZooKeeper {
 	}
 	auth := s.Sub("auth_data")
 	for _, scheme := range document.SortedKeys(auth.Values) {
-		z.Auth = append(z.Auth, ZooKeeperAuth{Scheme: scheme, Credential: secretOf(auth, scheme)})
+		z.Auth = append(z.Auth, ZooKeeperAuth{Scheme: scheme, Credential: readSecret(auth, scheme)})
 	}
 	if !z.UseSSL && (z.CACert != "" || z.Cert != "") {
 		s.Reader.Warn(s.Path, "certificates are given, and use_ssl is off: they are not used", "write use_ssl: true")
@@ -122,8 +122,7 @@ func readZooKeeperAccess(s *document.Section) *ZooKeeper {
 	return z
 }
 
-// readACL reads the permissions of one principal. Patroni takes every principal for the name of a
-// client certificate (x509); a known scheme before a colon says otherwise.
+// readACL reads the permissions of one principal. As in Patroni, a principal is the name of a client certificate (x509), unless it begins with a known scheme and a colon.
 func (z *ZooKeeper) readACL(s *document.Section, principal string) {
 	a := ZooKeeperACL{Scheme: "x509", ID: principal}
 	if scheme, id, ok := strings.Cut(principal, ":"); ok && slices.Contains(aclSchemes, scheme) {

@@ -1,4 +1,4 @@
-// Package version says what the programs of this module are.
+// Package version holds the version numbers of this module's programs.
 package version
 
 const (

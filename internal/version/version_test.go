@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestChangelog keeps a build from calling itself like an earlier release.
+// A build must not carry the version of an earlier release.
 func TestChangelog(t *testing.T) {
 	text, err := os.ReadFile("../../CHANGELOG.md")
 	if err != nil {

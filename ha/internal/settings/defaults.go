@@ -8,14 +8,11 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// DefaultSettings are the starting point for embedders with their own [Parse]. They are Patroni's:
-// ttl 30 s, loop_wait 10 s, retry_timeout 10 s, maximum_lag_on_failover 1 MiB,
-// primary_start_timeout 300 s, 5 s for the end of a hand-over, a replication slot for each member,
-// kept for 30 minutes after it has gone, the controlled settings of PostgreSQL at their defaults;
-// but a server that diverged is rewound (use_pg_rewind). pg_hba.conf stays as initdb makes it,
-// which lets no standby of another machine in: see [postgres.Settings].HBA.
+// DefaultSettings are the starting point for embedders with their own [Parse]. They are Patroni's defaults: ttl 30 s, loop_wait 10 s, retry_timeout 10 s, maximum_lag_on_failover 1 MiB and primary_start_timeout 300 s. The end of a hand-over may take 5 s. Each member has a replication slot, which is kept for 30 minutes after the member leaves. The controlled settings of PostgreSQL have their defaults.
+//
+// Unlike in Patroni, a diverged server is rewound (use_pg_rewind). pg_hba.conf stays as initdb writes it, which admits no standby from another machine: see [postgres.Settings].HBA.
 func DefaultSettings() Settings {
-	controlled, _ := postgres.ControlledValues(nil) // nothing is given that could be wrong
+	controlled, _ := postgres.ControlledValues(nil) // cannot fail without input
 	return Settings{
 		TTL: 30 * time.Second, LoopWait: 10 * time.Second, RetryTimeout: 10 * time.Second,
 		MaximumLagOnFailover: 1 << 20,
@@ -31,16 +28,13 @@ func DefaultSettings() Settings {
 	}
 }
 
-// Always is the [Parse] of a node whose settings are s whatever the dynamic configuration says. Its
-// REST API refuses PATCH and PUT /config, as they would change nothing; with [Merge] in its place
-// they do.
+// Always returns a [Parse] that ignores the dynamic configuration and returns s. The node's REST API refuses PATCH and PUT /config, because they would have no effect. Use [Merge] to allow them.
 func Always(s Settings) Parse {
 	s.Fixed = true
 	return func([]byte) (Settings, error) { return s, nil }
 }
 
-// WithDefaults fills in the times that cannot be 0, so that a Parse which forgets them gives a node
-// that works.
+// WithDefaults fills in the timeouts that cannot be 0, so that a node works even if its Parse leaves them out.
 func WithDefaults(s Settings) Settings {
 	d := DefaultSettings()
 	s.TTL = cmp.Or(s.TTL, d.TTL)

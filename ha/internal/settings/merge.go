@@ -12,16 +12,11 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Merge lays the cluster's dynamic configuration, raw, over base: base is in effect where raw says
-// nothing, and what an operator changes there counts. It makes the [Parse] of a program that has
-// its settings from code:
+// Merge applies the cluster's dynamic configuration, raw, on top of base: base supplies the values that raw does not set. Use it as the [Parse] of a program that defines its settings in code:
 //
 //	Parse: func(raw []byte) (ha.Settings, error) { return ha.Merge(settings, raw) },
 //
-// Times of base are taken in whole seconds. base.Tags and base.Watchdog belong to the node and
-// always stay. Keys that do nothing, values that cannot be used and what this release does not
-// honour are named in Settings.Notices. An error means that nothing of raw may be used: it is not a
-// JSON object, or ttl, loop_wait or retry_timeout is not a whole number.
+// Durations of base are truncated to whole seconds. base.Tags and base.Watchdog belong to the node and never change. Settings.Notices reports keys without effect, invalid values and settings that this release does not honour. An error means that nothing of raw may be used: it is not a JSON object, or ttl, loop_wait or retry_timeout is not a whole number.
 func Merge(base Settings, raw []byte) (Settings, error) {
 	if raw == nil {
 		raw = []byte("{}")
@@ -30,8 +25,8 @@ func Merge(base Settings, raw []byte) (Settings, error) {
 	if err != nil {
 		return Settings{}, fmt.Errorf("read the dynamic configuration: %w", err)
 	}
-	lowerParameters(given)
-	defaults, err := json.Marshal(documentOf(base))
+	lowerCaseParameterNames(given)
+	defaults, err := json.Marshal(toDocument(base))
 	if err != nil {
 		return Settings{}, fmt.Errorf("merge the dynamic configuration: %w", err)
 	}
@@ -46,7 +41,8 @@ func Merge(base Settings, raw []byte) (Settings, error) {
 		return Settings{}, err
 	}
 	s.Postgres.CtlTimeout = base.Postgres.CtlTimeout
-	if pg, _ := given["postgresql"].(map[string]any); pg["create_replica_methods"] == nil && pg["create_replica_method"] == nil {
+	pg, _ := given["postgresql"].(map[string]any)
+	if pg["create_replica_methods"] == nil && pg["create_replica_method"] == nil {
 		s.Postgres.ReplicaMethods = base.Postgres.ReplicaMethods
 	}
 	if base.StandbyCluster && !s.StandbyCluster {
@@ -56,14 +52,14 @@ func Merge(base Settings, raw []byte) (Settings, error) {
 	return s, nil
 }
 
-// documentOf writes settings as a dynamic configuration would have them.
-func documentOf(s Settings) map[string]any {
+// toDocument converts settings to the form of a dynamic configuration.
+func toDocument(s Settings) map[string]any {
 	doc := map[string]any{
-		"member_slots_ttl": wholeSeconds(s.Slots.TTL), "ignore_slots": ignoredSlots(s.Slots), "slots": namedSlots(s.Slots), "pause": s.Paused,
+		"member_slots_ttl": wholeSeconds(s.Slots.TTL), "ignore_slots": ignoreSlotsList(s.Slots), "slots": slotsSection(s.Slots), "pause": s.Paused,
 		"maximum_lag_on_failover": s.MaximumLagOnFailover, "check_timeline": s.CheckTimeline, "max_timelines_history": s.MaxTimelinesHistory,
 		"primary_start_timeout": wholeSeconds(s.PrimaryStartTimeout), "primary_race_backoff": wholeSeconds(s.PrimaryRaceBackoff), "failsafe_mode": s.Failsafe,
 		"synchronous_mode": string(s.Sync.Mode), "synchronous_mode_strict": s.Sync.Strict, "primary_stop_timeout": wholeSeconds(s.PrimaryStopTimeout),
-		"postgresql": postgresqlOf(s.Postgres), "tanist": ownOf(s),
+		"postgresql": postgresqlSection(s.Postgres), "tanist": tanistSection(s),
 	}
 	if s.Sync.Mode == "" {
 		delete(doc, "synchronous_mode")
@@ -74,30 +70,32 @@ func documentOf(s Settings) map[string]any {
 	if s.Sync.MaxLag != 0 {
 		doc["maximum_lag_on_syncnode"] = s.Sync.MaxLag
 	}
-	setTimes(doc, map[string]time.Duration{"ttl": s.TTL, "loop_wait": s.LoopWait, "retry_timeout": s.RetryTimeout})
+	setTimeouts(doc, map[string]time.Duration{"ttl": s.TTL, "loop_wait": s.LoopWait, "retry_timeout": s.RetryTimeout})
 	return doc
 }
 
-// postgresqlOf is the section postgresql.
-func postgresqlOf(p postgres.Settings) map[string]any {
+// postgresqlSection converts p to the section postgresql.
+func postgresqlSection(p postgres.Settings) map[string]any {
 	callbacks := map[string]any{}
 	for name, command := range p.Callbacks {
 		callbacks[name] = command
 	}
 	section := map[string]any{
-		"parameters": inLowerCase(p.Controlled, p.Parameters, p.RecoveryConf), "callbacks": callbacks, "pg_hba": p.HBA, "pg_ident": p.Ident,
-		"basebackup": withoutDashes(p.BaseBackup), "rewind": withoutDashes(p.Rewind),
+		"parameters": combineLowerCase(p.Controlled, p.Parameters, p.RecoveryConf), "callbacks": callbacks, "pg_hba": p.HBA, "pg_ident": p.Ident,
+		"basebackup": toOptionList(p.BaseBackup), "rewind": toOptionList(p.Rewind),
 		"use_pg_rewind": p.UsePgRewind, "use_slots": p.UseSlots, "pre_promote": p.PrePromote, "before_stop": p.BeforeStop,
 		"remove_data_directory_on_rewind_failure": p.RemoveOnRewindFailure, "remove_data_directory_on_diverged_timelines": p.RemoveOnDiverged,
 	}
 	for role, r := range p.Roles {
-		section["parameters_"+role], section["pg_hba_"+role], section["pg_ident_"+role] = inLowerCase(r.Parameters, r.RecoveryConf), r.HBA, r.Ident
+		section["parameters_"+role] = combineLowerCase(r.Parameters, r.RecoveryConf)
+		section["pg_hba_"+role] = r.HBA
+		section["pg_ident_"+role] = r.Ident
 	}
 	return section
 }
 
-// inLowerCase puts settings of PostgreSQL together, by names in lower case.
-func inLowerCase(from ...map[string]string) map[string]any {
+// combineLowerCase combines maps of PostgreSQL parameters, with the names in lower case.
+func combineLowerCase(from ...map[string]string) map[string]any {
 	all := map[string]any{}
 	for _, some := range from {
 		for name, value := range some {
@@ -107,8 +105,8 @@ func inLowerCase(from ...map[string]string) map[string]any {
 	return all
 }
 
-// ownOf is the section tanist.
-func ownOf(s Settings) map[string]any {
+// tanistSection converts s to the section tanist.
+func tanistSection(s Settings) map[string]any {
 	own := map[string]any{"keep_diverged": s.Postgres.KeepDiverged >> 20}
 	if s.Slots.Budget > 0 {
 		own["slots_budget"] = s.Slots.Budget >> 20
@@ -129,14 +127,14 @@ func ownOf(s Settings) map[string]any {
 		}
 		own["paused_members"] = members
 	}
-	setTimes(own, map[string]time.Duration{"catch_up_timeout": s.Sync.CatchUp, "minimum_ttl": s.MinimumTTL, "handover_timeout": s.HandoverTimeout})
+	setTimeouts(own, map[string]time.Duration{"catch_up_timeout": s.Sync.CatchUp, "minimum_ttl": s.MinimumTTL, "handover_timeout": s.HandoverTimeout})
 	return own
 }
 
 func wholeSeconds(d time.Duration) int64 { return int64(d / time.Second) }
 
-// setTimes writes the times that are set; the others have their defaults.
-func setTimes(section map[string]any, times map[string]time.Duration) {
+// setTimeouts writes the timeouts that are set. The others keep their defaults.
+func setTimeouts(section map[string]any, times map[string]time.Duration) {
 	for name, d := range times {
 		if d >= time.Second {
 			section[name] = wholeSeconds(d)
@@ -144,9 +142,8 @@ func setTimes(section map[string]any, times map[string]time.Duration) {
 	}
 }
 
-// lowerParameters writes the names of parameters in lower case, so that one name stands for one
-// parameter.
-func lowerParameters(doc map[string]any) {
+// lowerCaseParameterNames gives each parameter in doc a single spelling, in lower case.
+func lowerCaseParameterNames(doc map[string]any) {
 	postgresql, _ := doc["postgresql"].(map[string]any)
 	for key := range postgresql {
 		if key != "parameters" && !strings.HasPrefix(key, "parameters_") {
@@ -162,8 +159,8 @@ func lowerParameters(doc map[string]any) {
 	}
 }
 
-// withoutDashes turns the options of a program back into what a list of them has.
-func withoutDashes(options []string) []any {
+// toOptionList converts command-line options back to the list form of the configuration.
+func toOptionList(options []string) []any {
 	list := make([]any, len(options))
 	for i, o := range options {
 		name, value, valued := strings.Cut(strings.TrimLeft(o, "-"), "=")

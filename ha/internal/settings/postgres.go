@@ -9,54 +9,52 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// postgres builds the settings of the server. dyn is the dynamic document. What is wrong with the
-// merged values is left in the reader that it returns.
-func (b *settingsReader) postgres(dyn *document.Section) *document.Reader {
+// readPostgres reads the settings of the server. dyn is the dynamic configuration. The returned reader holds the problems of the merged values.
+func (sr *settingsReader) readPostgres(dyn *document.Section) *document.Reader {
 	fromDynamic := dyn.Sub("postgresql")
 	params := map[string]string{} // of the dynamic configuration, names in lower case
 	readParameters(fromDynamic.Sub("parameters"), params, func(string) bool { return true })
-	mistyped := b.withoutMistyped(fromDynamic.Sub("parameters"), params)
+	mistyped := sr.removeMistyped(fromDynamic.Sub("parameters"), params)
 	controlled, err := postgres.ControlledValues(params)
 	for _, e := range document.Errors(err) {
-		b.Notice("%s", e)
+		sr.Notice("%s", e)
 	}
-	b.dynamicWithoutEffect(fromDynamic)
-	s := b.effective(fromDynamic)
+	sr.reportFileOnlyKeys(fromDynamic)
+	s := sr.mergedSection(fromDynamic)
 	pg := postgres.Settings{
 		Controlled:            controlled,
 		Mistyped:              mistyped,
-		HBA:                   b.accessRules(s, "pg_hba"),
+		HBA:                   sr.readAccessRules(s, "pg_hba"),
 		Ident:                 s.Texts("pg_ident"),
 		UsePgRewind:           s.Boolean("use_pg_rewind", s.Has("pg_rewind")),
 		RemoveOnRewindFailure: s.Boolean("remove_data_directory_on_rewind_failure", false),
 		RemoveOnDiverged:      s.Boolean("remove_data_directory_on_diverged_timelines", false),
 		UseSlots:              fromDynamic.Boolean("use_slots", true),
-		Callbacks:             b.callbacks(s),
+		Callbacks:             sr.readCallbacks(s),
 		PrePromote:            s.Text("pre_promote", ""),
 		BeforeStop:            s.Text("before_stop", ""),
 		CtlTimeout:            inSeconds(s.Integer("pg_ctl_timeout", 60, 0, document.Forever, "s")),
 	}
 	maps.DeleteFunc(params, func(name, _ string) bool { return postgres.IsControlled(name) })
-	b.unknownParameters(params)
+	sr.reportUnknownParameters(params)
 	shared := maps.Clone(params)
-	b.localParameters(s, params)
-	b.overridden(fromDynamic, shared, params)
-	pg.Parameters, pg.RecoveryConf = b.splitRecovery(s, params)
-	pg.BaseBackup = b.baseBackup(s)
-	pg.ReplicaMethods = b.replicaMethods(s, methodNames(s))
-	b.s.Standby.Methods = b.replicaMethods(s, b.remoteMethods)
-	pg.Rewind, pg.Roles = b.rewind(s), b.roles(fromDynamic, s)
-	b.quotesInCommands(pg)
-	b.s.Postgres = pg
+	sr.mergeLocalParameters(s, params)
+	sr.reportLocalOverrides(fromDynamic, shared, params)
+	pg.Parameters, pg.RecoveryConf = sr.splitRecovery(s, params)
+	pg.BaseBackup = sr.readBaseBackupOptions(s)
+	pg.ReplicaMethods = sr.readReplicaMethods(s, methodNames(s))
+	sr.result.Standby.Methods = sr.readReplicaMethods(s, sr.remoteMethods)
+	pg.Rewind, pg.Roles = sr.readRewindOptions(s), sr.readRoles(fromDynamic, s)
+	sr.checkCommandQuotes(pg)
+	sr.result.Postgres = pg
 	return s.Reader
 }
 
-// withoutMistyped takes the controlled settings whose values cannot be used out of params, and
-// returns their names.
-func (b *settingsReader) withoutMistyped(given *document.Section, params map[string]string) (names []string) {
+// removeMistyped removes the controlled settings with invalid values from params, and returns their names.
+func (sr *settingsReader) removeMistyped(given *document.Section, params map[string]string) (names []string) {
 	reasons := document.Mistyped(given.Values)
 	for _, name := range document.SortedKeys(reasons) {
-		b.Notice("%s; the value before stays, or the default if there was none", reasons[name])
+		sr.Notice("%s; the value before stays, or the default if there was none", reasons[name])
 		names = append(names, name)
 		delete(params, name)
 		if name == "wal_keep_size" {
@@ -66,9 +64,8 @@ func (b *settingsReader) withoutMistyped(given *document.Section, params map[str
 	return names
 }
 
-// effective is the section postgresql as the local file overlays the dynamic one. Parameters are
-// not merged here.
-func (b *settingsReader) effective(dyn *document.Section) *document.Section {
+// mergedSection returns the section postgresql of dyn, with the keys of the local file replacing its keys. Parameters are not merged here.
+func (sr *settingsReader) mergedSection(dyn *document.Section) *document.Section {
 	t := document.NewTree(document.SourceDynamic)
 	values := map[string]any{}
 	for k, v := range dyn.Values {
@@ -76,7 +73,7 @@ func (b *settingsReader) effective(dyn *document.Section) *document.Section {
 			values[k] = v
 		}
 	}
-	local, _ := b.member.Values["postgresql"].(map[string]any)
+	local, _ := sr.memberFile.Values["postgresql"].(map[string]any)
 	for k, v := range local {
 		if k != "use_slots" {
 			values[k] = v
@@ -92,18 +89,20 @@ func (b *settingsReader) effective(dyn *document.Section) *document.Section {
 	}
 	isLocal := func(k string) bool { _, ok := local[k]; return ok }
 	take(dyn.Reader.Tree, func(k string) bool { return !isLocal(k) })
-	take(b.member, isLocal)
+	take(sr.memberFile, isLocal)
 	return &document.Section{Reader: &document.Reader{Tree: t}, Path: []string{"postgresql"}, Values: values, Known: map[string]bool{}}
 }
 
-// overridden names what the cluster's document asks for in vain, as the member's own file says
-// something else. shared are the parameters of the document, and used those in force.
-func (b *settingsReader) overridden(dyn *document.Section, shared, used map[string]string) {
-	local, _ := b.member.Values["postgresql"].(map[string]any)
+// reportLocalOverrides reports the keys of the dynamic configuration that the member's file overrides. shared holds the cluster's parameters, and used holds those in effect.
+func (sr *settingsReader) reportLocalOverrides(dyn *document.Section, shared, used map[string]string) {
+	local, _ := sr.memberFile.Values["postgresql"].(map[string]any)
 	var keys []string
 	for _, k := range document.SharedKeys {
+		if k == "parameters" || k == "use_slots" || slices.Contains(fileOnlyKeys, k) {
+			continue
+		}
 		theirs, own := dyn.Values[k], local[k]
-		if k != "parameters" && k != "use_slots" && !slices.Contains(fileOnly, k) && theirs != nil && own != nil && !document.SameValue(theirs, own) {
+		if theirs != nil && own != nil && !document.SameValue(theirs, own) {
 			keys = append(keys, "postgresql."+k)
 		}
 	}
@@ -113,17 +112,16 @@ func (b *settingsReader) overridden(dyn *document.Section, shared, used map[stri
 		}
 	}
 	if len(keys) > 0 {
-		b.Notice("this member's file overrides the dynamic configuration for %s", strings.Join(keys, ", "))
+		sr.Notice("this member's file overrides the dynamic configuration for %s", strings.Join(keys, ", "))
 	}
 }
 
-// localParameters merges the local file's parameters over params. Controlled ones are passed over
-// there; Load warns of them.
-func (b *settingsReader) localParameters(s *document.Section, params map[string]string) {
+// mergeLocalParameters merges the local file's parameters into params. It skips the controlled ones, which config.Load warns about.
+func (sr *settingsReader) mergeLocalParameters(s *document.Section, params map[string]string) {
 	readParameters(s.Sub("parameters"), params, func(name string) bool { return !postgres.IsControlled(name) })
 }
 
-// readParameters puts the parameters of s into out. null takes one away.
+// readParameters copies the parameters of s that take accepts into out. null removes a parameter.
 func readParameters(s *document.Section, out map[string]string, take func(name string) bool) {
 	for _, k := range document.SortedKeys(s.Values) {
 		name := strings.ToLower(k)
@@ -148,7 +146,7 @@ func readParameters(s *document.Section, out map[string]string, take func(name s
 	}
 }
 
-// parameterText is a scalar as postgresql.conf has it.
+// parameterText formats a scalar for postgresql.conf. It reports false for other values.
 func parameterText(name string, v any) (string, bool) {
 	switch v := v.(type) {
 	case bool, int64, float64:
@@ -165,64 +163,64 @@ var RecoveryParameters = []string{
 	"primary_slot_name", "promote_trigger_file", "trigger_file", "standby_mode",
 }
 
-func isRecovery(name string) bool {
+func isRecoveryParameter(name string) bool {
 	return slices.Contains(RecoveryParameters, name) || strings.HasPrefix(name, "recovery_target")
 }
 
-// agentRecovery are those that the agent decides itself.
-func agentRecovery(name string) bool {
+// isAgentRecoveryParameter reports whether the agent sets this recovery parameter itself.
+func isAgentRecoveryParameter(name string) bool {
 	return strings.HasPrefix(name, "recovery_target") ||
 		slices.Contains([]string{"primary_conninfo", "primary_slot_name", "promote_trigger_file", "trigger_file", "standby_mode"}, name)
 }
 
-// splitRecovery parts params into those of the server and those of a standby. Standby settings
-// among the parameters replace recovery_conf as a whole.
-func (b *settingsReader) splitRecovery(s *document.Section, params map[string]string) (server, recovery map[string]string) {
+// splitRecovery separates the server parameters in params from the recovery parameters. Recovery parameters in params replace recovery_conf as a whole.
+func (sr *settingsReader) splitRecovery(
+	s *document.Section, params map[string]string,
+) (server, recovery map[string]string) {
 	server, recovery = map[string]string{}, map[string]string{}
 	for name, v := range params {
-		if isRecovery(name) {
+		if isRecoveryParameter(name) {
 			recovery[name] = v
 		} else {
 			server[name] = v
 		}
 	}
 	given := map[string]string{}
-	readParameters(s.Sub("recovery_conf"), given, isRecoveryOrUnknown(s))
-	b.withoutAgentRecovery(recovery)
-	b.withoutAgentRecovery(given)
+	readParameters(s.Sub("recovery_conf"), given, recoveryConfFilter(s))
+	sr.removeAgentRecovery(recovery)
+	sr.removeAgentRecovery(given)
 	if len(recovery) == 0 {
 		return server, given
 	}
 	for _, name := range document.SortedKeys(given) {
 		if recovery[name] != given[name] {
-			b.Notice("postgresql.recovery_conf.%s: does nothing, as %s is set below postgresql.parameters; write both there", name, strings.Join(document.SortedKeys(recovery), ", "))
+			sr.Notice("postgresql.recovery_conf.%s: does nothing, as %s is set below postgresql.parameters; write both there", name, strings.Join(document.SortedKeys(recovery), ", "))
 		}
 	}
 	return server, recovery
 }
 
-// withoutAgentRecovery takes out what the agent decides itself, and names what would have made a
-// difference.
-func (b *settingsReader) withoutAgentRecovery(recovery map[string]string) {
+// removeAgentRecovery removes the parameters that the agent sets itself, and reports those whose value would have made a difference.
+func (sr *settingsReader) removeAgentRecovery(recovery map[string]string) {
 	for _, name := range document.SortedKeys(recovery) {
-		if !agentRecovery(name) {
+		if !isAgentRecoveryParameter(name) {
 			continue
 		}
 		switch v := recovery[name]; {
 		case v == "", name == "standby_mode" && v == "on", name == "recovery_target_timeline" && v == "latest":
 		case strings.HasSuffix(name, "trigger_file"):
-			b.Unhonoured(name)
+			sr.Unhonoured(name)
 		default:
-			b.Notice("%s: ignored, as it is set by the agent", name)
+			sr.Notice("%s: ignored, as it is set by the agent", name)
 		}
 		delete(recovery, name)
 	}
 }
 
-// isRecoveryOrUnknown passes settings of standbys and notes everything else in recovery_conf.
-func isRecoveryOrUnknown(s *document.Section) func(string) bool {
+// recoveryConfFilter accepts recovery parameters and reports any other key in recovery_conf.
+func recoveryConfFilter(s *document.Section) func(string) bool {
 	return func(name string) bool {
-		if !isRecovery(name) {
+		if !isRecoveryParameter(name) {
 			s.Reader.Fail(append(s.At("recovery_conf"), name), "is not a setting of standbys", "write it below postgresql.parameters")
 			return false
 		}
@@ -230,19 +228,18 @@ func isRecoveryOrUnknown(s *document.Section) func(string) bool {
 	}
 }
 
-// accessRules are taken all or none: without one that cannot be used, the others would let in whom
-// it was to keep out.
-func (b *settingsReader) accessRules(s *document.Section, key string) []string {
+// readAccessRules returns all rules or none. If an invalid rule were skipped, the others could admit the clients that it was meant to reject.
+func (sr *settingsReader) readAccessRules(s *document.Section, key string) []string {
 	before := len(s.Reader.Problems)
 	rules := s.Texts(key)
 	if len(s.Reader.Problems) > before {
-		b.Notice("postgresql.%s: part of it is invalid, so all of it is ignored: the previous rules stay in effect", key)
+		sr.Notice("postgresql.%s: part of it is invalid, so all of it is ignored: the previous rules stay in effect", key)
 		return nil
 	}
 	return rules
 }
 
-func (b *settingsReader) callbacks(s *document.Section) map[string]string {
+func (sr *settingsReader) readCallbacks(s *document.Section) map[string]string {
 	calls := s.Sub("callbacks")
 	out := map[string]string{}
 	for _, name := range document.CallbackNames {
@@ -253,18 +250,18 @@ func (b *settingsReader) callbacks(s *document.Section) map[string]string {
 	return out
 }
 
-// forbiddenBaseBackup would break what the agent does with pg_basebackup itself.
-var forbiddenBaseBackup = []string{"pgdata", "format", "wal-method", "xlog-method", "gzip", "version", "dbname", "host", "port", "username", "password"}
+// forbiddenBaseBackupOptions would break the agent's own use of pg_basebackup.
+var forbiddenBaseBackupOptions = []string{"pgdata", "format", "wal-method", "xlog-method", "gzip", "version", "dbname", "host", "port", "username", "password"}
 
-func (b *settingsReader) baseBackup(s *document.Section) []string {
-	opts, problems := document.ReadOptions(s, "basebackup", forbiddenBaseBackup)
+func (sr *settingsReader) readBaseBackupOptions(s *document.Section) []string {
+	opts, problems := document.ReadOptions(s, "basebackup", forbiddenBaseBackupOptions)
 	for _, p := range problems {
 		s.Reader.Fail(p.Path, p.What, p.Hint)
 	}
 	return slices.DeleteFunc(opts, func(o string) bool {
 		bad := o == "--compress" || strings.HasPrefix(o, "--compress=") && !strings.HasPrefix(o, "--compress=server-")
 		if bad {
-			b.Notice("postgresql.basebackup: compress is used only with compression on the server (server-gzip and so on)")
+			sr.Notice("postgresql.basebackup: compress is used only with compression on the server (server-gzip and so on)")
 		}
 		return bad
 	})

@@ -12,57 +12,55 @@ import (
 	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
-// settingsReader turns the dynamic configuration of a cluster, with the file of a member over it,
-// into Settings.
+// settingsReader combines the dynamic configuration of a cluster and the file of a member into Settings.
 type settingsReader struct {
-	member *document.Tree
-	s      Settings
+	memberFile *document.Tree
+	result     Settings
 	// remoteMethods are the names of standby_cluster.create_replica_methods. Their sections are
 	// below postgresql.
 	remoteMethods []string
 	*document.Report
 }
 
-// ReadSettings is for package config, which reads members' files; programs call [Merge]. There is
-// no other reader of these keys. Notices are in the report.
+// ReadSettings is the only reader of the dynamic configuration's keys. Package config and the tools use it, and embedding programs call [Merge]. The report holds the notices.
 func ReadSettings(cluster, member *document.Tree) (Settings, *document.Report) {
 	r := &document.Reader{Tree: cluster}
-	b := &settingsReader{member: member, Report: &document.Report{Cluster: cluster}}
+	sr := &settingsReader{memberFile: member, Report: &document.Report{Cluster: cluster}}
 	root := r.Root()
-	b.timeouts(root)
-	b.failover(root)
-	b.modes(root)
-	merged := b.postgres(root)
-	b.s.Postgres.KeepDiverged = root.Sub("tanist").Integer("keep_diverged", 1024, 0, 1<<20, "MB") << 20
-	b.Problems = append(r.Problems, merged.Problems...)
-	return b.s, b.Report
+	sr.readTimeouts(root)
+	sr.readFailover(root)
+	sr.readModes(root)
+	merged := sr.readPostgres(root)
+	sr.result.Postgres.KeepDiverged = root.Sub("tanist").Integer("keep_diverged", 1024, 0, 1<<20, "MB") << 20
+	sr.Problems = append(r.Problems, merged.Problems...)
+	return sr.result, sr.Report
 }
 
-func (b *settingsReader) timeouts(s *document.Section) {
-	ttl := b.seconds(s, "ttl", 30)
-	loop := b.seconds(s, "loop_wait", 10)
-	retry := b.seconds(s, "retry_timeout", 10)
-	floor := patroniFloors
+func (sr *settingsReader) readTimeouts(s *document.Section) {
+	ttl := sr.readTimeout(s, "ttl", 30)
+	loop := sr.readTimeout(s, "loop_wait", 10)
+	retry := sr.readTimeout(s, "retry_timeout", 10)
+	floor := patroniMinimums
 	if own := s.Sub("tanist"); own.Has("minimum_ttl") {
 		n := own.Integer("minimum_ttl", 20, 3, 20, "s")
-		floor = times{n, 1, 1}
-		b.s.MinimumTTL = inSeconds(n)
+		floor = timeoutSeconds{n, 1, 1}
+		sr.result.MinimumTTL = inSeconds(n)
 	}
-	asked := times{ttl, loop, retry}
+	asked := timeoutSeconds{ttl, loop, retry}
 	used := asked.fit(floor)
-	if used != asked && len(b.Fatal) == 0 {
-		b.Notice("ttl %d, loop_wait %d and retry_timeout %d do not fit together (at least %d, %d and %d, and loop_wait + 2 * retry_timeout at most ttl): using ttl %d, loop_wait %d and retry_timeout %d",
+	if used != asked && len(sr.Fatal) == 0 {
+		sr.Notice("ttl %d, loop_wait %d and retry_timeout %d do not fit together (at least %d, %d and %d, and loop_wait + 2 * retry_timeout at most ttl): using ttl %d, loop_wait %d and retry_timeout %d",
 			asked.ttl, asked.loop, asked.retry, floor.ttl, floor.loop, floor.retry, used.ttl, used.loop, used.retry)
 	}
-	b.s.TTL, b.s.LoopWait, b.s.RetryTimeout = inSeconds(used.ttl), inSeconds(used.loop), inSeconds(used.retry)
-	p := asked.fit(patroniFloors)
-	b.s.WithPatroni = Timeouts{TTL: inSeconds(p.ttl), LoopWait: inSeconds(p.loop), RetryTimeout: inSeconds(p.retry)}
+	sr.result.TTL, sr.result.LoopWait, sr.result.RetryTimeout = inSeconds(used.ttl), inSeconds(used.loop), inSeconds(used.retry)
+	p := asked.fit(patroniMinimums)
+	sr.result.WithPatroni = Timeouts{TTL: inSeconds(p.ttl), LoopWait: inSeconds(p.loop), RetryTimeout: inSeconds(p.retry)}
 }
 
 func inSeconds(n int64) time.Duration { return time.Duration(n) * time.Second }
 
-// seconds reads one of the three times whose type decides whether the whole document is taken.
-func (b *settingsReader) seconds(s *document.Section, key string, def int64) int64 {
+// readTimeout reads ttl, loop_wait or retry_timeout. An invalid value rejects the whole document.
+func (sr *settingsReader) readTimeout(s *document.Section, key string, def int64) int64 {
 	v, exists := s.Values[key]
 	s.Known[key] = true
 	if !exists {
@@ -78,22 +76,25 @@ func (b *settingsReader) seconds(s *document.Section, key string, def int64) int
 	}
 	if !ok || n > document.Forever || n < -document.Forever {
 		path := s.At(key)
-		b.Fatal = append(b.Fatal, document.Error{Where: s.Reader.Tree.Where(path), What: "must be a whole number of seconds, and is " + s.Reader.Describe(path, v), Hint: "until it is corrected the current settings stay in effect"})
+		sr.Fatal = append(sr.Fatal, document.Error{
+			Where: s.Reader.Tree.Where(path),
+			What:  "must be a whole number of seconds, and is " + s.Reader.Describe(path, v),
+			Hint:  "until it is corrected the current settings stay in effect",
+		})
 		return def
 	}
 	return n
 }
 
-// times are ttl, loop_wait and retry_timeout in seconds.
-type times struct{ ttl, loop, retry int64 }
+// timeoutSeconds holds ttl, loop_wait and retry_timeout in seconds.
+type timeoutSeconds struct{ ttl, loop, retry int64 }
 
-// patroniFloors are the least that Patroni takes.
-var patroniFloors = times{20, 1, 3}
+// patroniMinimums are the smallest timeouts that Patroni accepts.
+var patroniMinimums = timeoutSeconds{20, 1, 3}
 
-// fit makes the three fit, none below least: two attempts of retry_timeout and one loop_wait must
-// end within ttl (Patroni does the same).
-func (t times) fit(least times) times {
-	t = times{max(t.ttl, least.ttl), max(t.loop, least.loop), max(t.retry, least.retry)}
+// fit adjusts the timeouts as Patroni does: none is below least, and two attempts of retry_timeout and one loop_wait end within ttl.
+func (t timeoutSeconds) fit(least timeoutSeconds) timeoutSeconds {
+	t = timeoutSeconds{max(t.ttl, least.ttl), max(t.loop, least.loop), max(t.retry, least.retry)}
 	switch {
 	case 1+2*t.retry > t.ttl:
 		t.loop, t.retry = 1, (t.ttl-1)/2
@@ -103,48 +104,49 @@ func (t times) fit(least times) times {
 	return t
 }
 
-func (b *settingsReader) failover(s *document.Section) {
-	b.s.MaximumLagOnFailover = s.Integer("maximum_lag_on_failover", 1<<20, 0, math.MaxInt64, "")
-	b.s.MaxTimelinesHistory = int(s.Integer("max_timelines_history", 0, 0, math.MaxInt32, ""))
-	b.s.CheckTimeline = s.Boolean("check_timeline", false)
-	b.s.PrimaryStartTimeout = inSeconds(s.Integer(document.Alias(s, "primary_start_timeout", "master_start_timeout"), 300, 0, document.Forever, "s"))
-	b.s.HandoverTimeout = inSeconds(s.Sub("tanist").Integer("handover_timeout", 5, 1, 3600, "s"))
-	b.s.PrimaryRaceBackoff = inSeconds(s.Integer("primary_race_backoff", 2, 0, document.Forever, "s"))
-	b.s.Slots = b.slots(s)
+func (sr *settingsReader) readFailover(s *document.Section) {
+	sr.result.MaximumLagOnFailover = s.Integer("maximum_lag_on_failover", 1<<20, 0, math.MaxInt64, "")
+	sr.result.MaxTimelinesHistory = int(s.Integer("max_timelines_history", 0, 0, math.MaxInt32, ""))
+	sr.result.CheckTimeline = s.Boolean("check_timeline", false)
+	startKey := document.Alias(s, "primary_start_timeout", "master_start_timeout")
+	sr.result.PrimaryStartTimeout = inSeconds(s.Integer(startKey, 300, 0, document.Forever, "s"))
+	sr.result.HandoverTimeout = inSeconds(s.Sub("tanist").Integer("handover_timeout", 5, 1, 3600, "s"))
+	sr.result.PrimaryRaceBackoff = inSeconds(s.Integer("primary_race_backoff", 2, 0, document.Forever, "s"))
+	sr.result.Slots = sr.readSlots(s)
 }
 
-// modes reads failsafe, maintenance and synchronous mode, and whether this is a standby cluster.
-func (b *settingsReader) modes(s *document.Section) {
-	b.s.Failsafe = s.Boolean("failsafe_mode", false)
-	b.pause(s)
-	b.sync(s)
-	b.standby(s.Optional("standby_cluster"))
+// readModes reads failsafe, maintenance and synchronous mode, and whether this is a standby cluster.
+func (sr *settingsReader) readModes(s *document.Section) {
+	sr.result.Failsafe = s.Boolean("failsafe_mode", false)
+	sr.readPause(s)
+	sr.readSync(s)
+	sr.readStandbyCluster(s.Optional("standby_cluster"))
 }
 
-// standby reads whom a standby cluster copies.
-func (b *settingsReader) standby(s *document.Section) {
-	if b.s.StandbyCluster = asksForOne(s.Values, "host", "port", "restore_command"); !b.s.StandbyCluster {
+// readStandbyCluster reads the remote primary or archive that a standby cluster follows.
+func (sr *settingsReader) readStandbyCluster(s *document.Section) {
+	if sr.result.StandbyCluster = anyIsSet(s.Values, "host", "port", "restore_command"); !sr.result.StandbyCluster {
 		return
 	}
-	b.s.Standby = StandbySettings{Host: s.Text("host", ""), Port: int(s.Integer("port", 5432, 1, 65535, "")), Slot: s.Text("primary_slot_name", ""),
+	sr.result.Standby = StandbySettings{Host: s.Text("host", ""), Port: int(s.Integer("port", 5432, 1, 65535, "")), Slot: s.Text("primary_slot_name", ""),
 		RestoreCommand: s.Text("restore_command", ""), ArchiveCleanup: s.Text("archive_cleanup_command", ""), ApplyDelay: s.Text("recovery_min_apply_delay", "")}
-	b.remoteMethods = methodNames(s)
-	b.s.Sync.Mode = synchronous.Off
+	sr.remoteMethods = methodNames(s)
+	sr.result.Sync.Mode = synchronous.Off
 }
 
-// sync reads how commits are replicated.
-func (b *settingsReader) sync(s *document.Section) {
-	b.s.Sync = SyncSettings{Mode: b.syncMode(s), Strict: s.Boolean("synchronous_mode_strict", false),
+// readSync reads how commits are replicated.
+func (sr *settingsReader) readSync(s *document.Section) {
+	sr.result.Sync = SyncSettings{Mode: sr.readSyncMode(s), Strict: s.Boolean("synchronous_mode_strict", false),
 		Count:  max(int(s.Integer("synchronous_node_count", 1, 0, math.MaxInt32, "")), 1),
 		MaxLag: s.Integer("maximum_lag_on_syncnode", -1, -1, math.MaxInt64, ""),
 		Per:    s.Sub("tanist").Text("synchronous_per", ""), Demand: s.Sub("tanist").Boolean("demand_synchronous_commit", false)}
-	b.s.Sync.CatchUp = inSeconds(s.Sub("tanist").Integer("catch_up_timeout", 0, 1, document.Forever, "s"))
-	b.s.PrimaryStopTimeout = inSeconds(s.Integer(document.Alias(s, "primary_stop_timeout", "master_stop_timeout"), 0, 0, document.Forever, "s"))
+	sr.result.Sync.CatchUp = inSeconds(s.Sub("tanist").Integer("catch_up_timeout", 0, 1, document.Forever, "s"))
+	stopKey := document.Alias(s, "primary_stop_timeout", "master_stop_timeout")
+	sr.result.PrimaryStopTimeout = inSeconds(s.Integer(stopKey, 0, 0, document.Forever, "s"))
 }
 
-// syncMode reads synchronous_mode. A word that is none of its own was meant to switch it on:
-// commits wait for a standby rather than be lost for a typing error.
-func (b *settingsReader) syncMode(s *document.Section) synchronous.Mode {
+// readSyncMode reads synchronous_mode. An unknown word counts as on, so that a typing error makes commits wait for a standby instead of losing them.
+func (sr *settingsReader) readSyncMode(s *document.Section) synchronous.Mode {
 	text, isText := s.Get("synchronous_mode").(string)
 	_, known := document.BoolOf(text)
 	switch {
@@ -152,7 +154,7 @@ func (b *settingsReader) syncMode(s *document.Section) synchronous.Mode {
 		return synchronous.Quorum
 	case isText && text != "" && !known:
 		at := s.At("synchronous_mode")
-		b.Replace(s.Reader.Tree.Where(at), "must be on, off or quorum, and is "+s.Reader.Describe(at, text),
+		sr.Replace(s.Reader.Tree.Where(at), "must be on, off or quorum, and is "+s.Reader.Describe(at, text),
 			"on is used until it is corrected")
 		return synchronous.Priority
 	case s.Boolean("synchronous_mode", false):
@@ -161,14 +163,14 @@ func (b *settingsReader) syncMode(s *document.Section) synchronous.Mode {
 	return synchronous.Off
 }
 
-// pause reads maintenance mode, and when it ends by itself.
-func (b *settingsReader) pause(s *document.Section) {
-	b.s.Paused = s.Boolean("pause", false)
+// readPause reads maintenance mode, and when it ends by itself.
+func (sr *settingsReader) readPause(s *document.Section) {
+	sr.result.Paused = s.Boolean("pause", false)
 	own := s.Sub("tanist")
 	members := own.Sub("paused_members")
 	for _, name := range slices.Sorted(maps.Keys(members.Values)) {
 		if members.Boolean(name, false) {
-			b.s.PausedMembers = append(b.s.PausedMembers, name)
+			sr.result.PausedMembers = append(sr.result.PausedMembers, name)
 		}
 	}
 	text := own.Text("pause_until", "")
@@ -180,11 +182,11 @@ func (b *settingsReader) pause(s *document.Section) {
 		own.Wrong("pause_until", "a time as in 2026-12-24T18:00:00Z", "")
 		return
 	}
-	b.s.PausedUntil = until
+	sr.result.PausedUntil = until
 }
 
-// asksForOne reports whether one of the keys, or any if none is named, has a value that is not off.
-func asksForOne(values map[string]any, keys ...string) bool {
+// anyIsSet reports whether one of the keys has a value other than null, "", 0 or false. Without keys it checks all values.
+func anyIsSet(values map[string]any, keys ...string) bool {
 	for k, v := range values {
 		if (len(keys) == 0 || slices.Contains(keys, k)) && v != nil && v != "" && v != int64(0) && v != false {
 			return true

@@ -2,11 +2,11 @@ package settings
 
 import "testing"
 
-// Whatever the three times are, what is used fits, and fits again unchanged.
+// The adjusted timeouts always fit together, and adjusting them again changes nothing.
 func FuzzTimeouts(f *testing.F) {
 	f.Add(int64(30), int64(10), int64(10), int64(20))
 	fit := func(ttl, loop, retry, least int64) (int64, int64, int64) {
-		t := times{ttl, loop, retry}.fit(times{least, 1, 1})
+		t := timeoutSeconds{ttl, loop, retry}.fit(timeoutSeconds{least, 1, 1})
 		return t.ttl, t.loop, t.retry
 	}
 	f.Fuzz(func(t *testing.T, ttl, loop, retry, least int64) {

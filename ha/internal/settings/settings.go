@@ -1,33 +1,36 @@
 package settings
 
 import (
+	"maps"
+	"slices"
 	"time"
 
+	"github.com/tanist-ha/tanist/ha/synchronous"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
 // Settings is everything that may change while a node runs: the cluster's dynamic configuration,
-// merged with the local file. It is a value; its maps and slices are not changed after it was
-// handed over.
+// merged with the local file. It is a value: its maps and slices must not change after it has been passed on.
 type Settings struct {
 	TTL          time.Duration // of the leader's session; at least 20 s unless MinimumTTL says less
 	LoopWait     time.Duration // heartbeat; at least 1 s
-	RetryTimeout time.Duration // bound of one operation on the store; at least 3 s
-	// MinimumTTL is what tanist.minimum_ttl of the dynamic configuration allows TTL to be; 0: 20 s.
-	// With it LoopWait and RetryTimeout may be 1 s.
+	RetryTimeout time.Duration // timeout of one operation on the store; at least 3 s
+	// MinimumTTL is the lower limit of TTL, from tanist.minimum_ttl. Zero means 20 s. If it is set, LoopWait and RetryTimeout may be as low as 1 s.
 	MinimumTTL time.Duration
-	// WithPatroni are the three times as a cluster that holds Patroni members must have them
-	// (safety 11.2): at least 20, 1 and 3 s, whatever MinimumTTL says.
+	// WithPatroni holds the timeouts for a cluster that has Patroni members (safety 11.2): at least 20, 1 and 3 s, regardless of MinimumTTL.
 	WithPatroni Timeouts
 
-	MaximumLagOnFailover int64         // bytes a candidate may be behind the last known position of the leader
-	CheckTimeline        bool          // a candidate must be on the newest known timeline
-	PrimaryStartTimeout  time.Duration // how long a crashed primary may take to start in place; 0: hand over
-	PrimaryRaceBackoff   time.Duration // longest wait for WAL that still moves under a leader without a guard
-	// in synchronous mode: how long a stop may take before the server is ended at once; 0: as long
-	// as it takes
+	// MaximumLagOnFailover is how many bytes a candidate may be behind the leader's last known position.
+	MaximumLagOnFailover int64
+	// CheckTimeline requires a candidate to be on the newest known timeline.
+	CheckTimeline        bool
+	// PrimaryStartTimeout is how long a crashed primary may take to restart in place. With zero it hands over at once.
+	PrimaryStartTimeout  time.Duration
+	// PrimaryRaceBackoff is the longest wait while WAL still arrives from a leader without a guard.
+	PrimaryRaceBackoff   time.Duration
+	// PrimaryStopTimeout is how long a stop may take in synchronous mode before the server is ended immediately. Zero means no limit.
 	PrimaryStopTimeout time.Duration
-	// how long a standby may take to receive the end of the WAL of a leader that was stopped
+	// HandoverTimeout is how long a standby may take to receive the last WAL of a stopped leader.
 	HandoverTimeout     time.Duration
 	MaxTimelinesHistory int // lines kept in /history; 0: all
 
@@ -36,21 +39,17 @@ type Settings struct {
 	Watchdog WatchdogSettings
 	Slots    SlotSettings
 
-	// Notices are sentences about settings that this release does not honour, or that were
-	// adjusted; they are shown at each start, in list and in explain.
+	// Notices describe settings that were adjusted or that this release does not honour. They are shown at each start, in list and in explain.
 	Notices        []string
 	StandbyCluster bool            // the cluster follows a remote primary, which Standby names
 	Standby        StandbySettings `json:",omitzero"`
 	Sync           SyncSettings    `json:",omitzero"`
-	// failsafe_mode: a leader that all members still accept continues while the store is
-	// unreachable
+	// Failsafe is failsafe_mode: a leader that all members still accept continues while the store is unreachable.
 	Failsafe bool
-	// Fixed: the dynamic configuration has no effect on this node, so that its REST API refuses to
-	// change it.
+	// Fixed means that the dynamic configuration has no effect on this node, so its REST API refuses to change it.
 	Fixed  bool `json:",omitempty"`
 	Paused bool // maintenance mode is requested
-	// PausedUntil is when maintenance mode ends by itself; zero: it does not. It is wall-clock
-	// time.
+	// PausedUntil is the wall-clock time at which maintenance mode ends, or zero if it has no end.
 	PausedUntil time.Time `json:",omitzero"`
 	// PausedMembers are the members whose servers are left to their operators, sorted by name. They
 	// do not become leader, synchronous standby or a target for reads. A leader that is named here
@@ -63,16 +62,15 @@ type WatchdogMode string
 
 // Modes of the watchdog.
 const (
-	WatchdogOff       WatchdogMode = ""          // it is left alone
-	WatchdogAutomatic WatchdogMode = "automatic" // it is armed where it can be
+	WatchdogOff       WatchdogMode = ""          // the watchdog is not used
+	WatchdogAutomatic WatchdogMode = "automatic" // the watchdog is armed if possible
 	WatchdogRequired  WatchdogMode = "required"  // a node that cannot arm it does not lead
 )
 
 // WatchdogSettings say how the watchdog is used.
 type WatchdogSettings struct {
 	Mode WatchdogMode
-	// SafetyMargin is how long before the end of the leader's session the machine is reset at the
-	// latest: the device's timeout is the ttl minus this. Below zero: half of the ttl.
+	// SafetyMargin is the minimum time between the reset of the machine and the end of the leader's session: the device's timeout is the ttl minus this. A negative value means half of the ttl.
 	SafetyMargin time.Duration
 }
 
@@ -90,4 +88,67 @@ type Tags struct {
 	NoStream         bool
 	ReplicateFrom    string
 	All              map[string]any // as published, after filtering
+}
+
+
+// SyncSettings say how commits are replicated.
+type SyncSettings struct {
+	Mode   synchronous.Mode `json:",omitempty"` // synchronous_mode; "" is Off
+	Strict bool             `json:",omitempty"` // synchronous_mode_strict: without a standby, commits wait
+	Count  int              `json:",omitempty"` // synchronous_node_count
+	MaxLag int64            `json:",omitempty"` // maximum_lag_on_syncnode in bytes; no limit unless positive
+	Per    string           `json:",omitempty"` // the tag by which synchronous standbys are spread, such as a region
+	Demand bool             `json:",omitempty"` // a lowered synchronous_commit fails the leader's /health
+	// CatchUp is how long a primary that restarted after a crash waits for its standbys before it hands over to one. Zero means 30 s.
+	CatchUp time.Duration `json:",omitempty"`
+}
+
+// On reports whether commits are replicated synchronously.
+func (s SyncSettings) On() bool { return s.Mode != "" && s.Mode != synchronous.Off }
+
+
+// StandbySettings name the primary of another cluster, and its archive.
+type StandbySettings struct {
+	Host           string `json:",omitempty"` // or several, with commas between them
+	Port           int    `json:",omitempty"`
+	Slot           string `json:",omitempty"` // our replication slot on that server
+	RestoreCommand string `json:",omitempty"`
+	ArchiveCleanup string `json:",omitempty"`
+	ApplyDelay     string `json:",omitempty"` // recovery_min_apply_delay of the standby leader
+	// Methods clone that server, or its backup, for the standby leader. The default is pg_basebackup.
+	Methods []postgres.ReplicaMethod `json:",omitempty"`
+}
+
+
+// Parse turns the dynamic configuration (raw JSON of /config, nil if absent) and the local file
+// into Settings. An invalid value is replaced by its default and reported in Settings.Notices. After an error, the previous settings stay in effect.
+//
+// TTL, LoopWait, RetryTimeout and HandoverTimeout of 0 stand for those of DefaultSettings.
+type Parse func(raw []byte) (Settings, error)
+
+
+// ForMember returns the settings as they apply to the named member. A member's pause is published as tags, which Patroni and release 0.1.0 respect as well.
+func ForMember(s Settings, name string) Settings {
+	if !slices.Contains(s.PausedMembers, name) {
+		return s
+	}
+	t := &s.Tags
+	t.NoFailover, t.NoLoadBalance, t.NoSync, t.CloneFrom = true, true, true, false
+	for _, tag := range []string{"nofailover", "noloadbalance", "nosync"} {
+		t.All = WithParameter(t.All, tag, any(true))
+	}
+	delete(t.All, "clonefrom")
+	return s
+}
+
+
+// WithParameter returns a copy of m in which key has the value. The maps of a view are never
+// changed in place.
+func WithParameter[K comparable, V any](m map[K]V, key K, value V) map[K]V {
+	if m == nil {
+		return map[K]V{key: value}
+	}
+	m = maps.Clone(m)
+	m[key] = value
+	return m
 }

@@ -9,33 +9,32 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// slotKeys are the names that the slots of the configuration have had; the first that names one
-// counts.
+// slotKeys are the old and new names of the key slots. The first one that names a slot is used.
 var slotKeys = []string{"permanent_replication_slots", "permanent_slots", "slots"}
 
-// slots reads which slots there shall be, and which are left alone.
-func (b *settingsReader) slots(s *document.Section) SlotSettings {
+// readSlots reads which slots must exist, and which are left alone.
+func (sr *settingsReader) readSlots(s *document.Section) SlotSettings {
 	set := SlotSettings{TTL: inSeconds(s.Integer("member_slots_ttl", 1800, 0, document.Forever, "s"))}
 	set.Budget = s.Sub("tanist").Integer("slots_budget", 0, 0, 1<<30, "MB") << 20
 	for _, key := range slotKeys {
 		before := len(s.Reader.Problems)
-		list := optional(s, key)
-		b.Instead("no slot is dropped until it is corrected", s.Reader.Problems[before:])
+		list := optionalSection(s, key)
+		sr.Instead("no slot is dropped until it is corrected", s.Reader.Problems[before:])
 		switch {
-		case set.Permanent != nil || set.Ignore != nil: // an older name has named some
+		case set.Permanent != nil || set.Ignore != nil: // an older key has already named slots
 		case len(list.Values) > 0:
-			b.permanent(&set, list)
-		case !empty(s.Get(key)):
-			// it cannot be read: nothing is dropped for that
+			sr.readPermanentSlots(&set, list)
+		case !isFalsy(s.Get(key)):
+			// The value is invalid, so no slot may be dropped.
 			set.Ignore = []SlotMatcher{{Type: PhysicalSlot}, {Type: LogicalSlot}}
 		}
 	}
-	set.Ignore = append(set.Ignore, b.ignoreSlots(s)...)
+	set.Ignore = append(set.Ignore, sr.readIgnoreSlots(s)...)
 	return set
 }
 
-// empty reports whether a value is false by Python's rules, as Patroni reads it.
-func empty(v any) bool {
+// isFalsy reports whether a value is false by Python's rules, as Patroni reads it.
+func isFalsy(v any) bool {
 	switch v := v.(type) {
 	case []any:
 		return len(v) == 0
@@ -45,39 +44,37 @@ func empty(v any) bool {
 	return v == nil || v == false || v == "" || v == int64(0) || v == 0.0
 }
 
-// optional is the section below a key. Any empty value stands for one without keys.
-func optional(s *document.Section, key string) *document.Section {
-	if empty(s.Get(key)) {
+// optionalSection returns the section below key. Any falsy value counts as an empty section.
+func optionalSection(s *document.Section, key string) *document.Section {
+	if isFalsy(s.Get(key)) {
 		return &document.Section{Reader: s.Reader, Path: s.At(key), Known: map[string]bool{}}
 	}
 	return s.Sub(key)
 }
 
-// permanent reads the slots that the configuration names. One that cannot be read is neither made
-// nor dropped.
-func (b *settingsReader) permanent(set *SlotSettings, list *document.Section) {
+// readPermanentSlots reads the slots that the configuration names. A slot with an invalid entry is neither created nor dropped.
+func (sr *settingsReader) readPermanentSlots(set *SlotSettings, list *document.Section) {
 	for _, name := range document.SortedKeys(list.Values) {
 		before := len(list.Reader.Problems)
 		if !postgres.ValidSlotName(name) {
 			list.Reader.Fail(list.At(name), "is not a valid replication slot name", "use lowercase letters, digits and _, at most 63")
-			b.Instead("no slot is created", list.Reader.Problems[before:])
+			sr.Instead("no slot is created", list.Reader.Problems[before:])
 			continue
 		}
-		one := optional(list, name)
-		p := permanentSlot(one, name)
-		b.others(one, "type", "cluster_type", "database", "plugin")
+		one := optionalSection(list, name)
+		p := readPermanentSlot(one, name)
+		sr.reportUnknownKeys(one, "type", "cluster_type", "database", "plugin")
 		if len(list.Reader.Problems) == before {
 			set.Permanent = append(set.Permanent, p)
 		} else {
 			set.Ignore = append(set.Ignore, SlotMatcher{Name: name})
-			b.Instead("the slot is left alone: it is not created, advanced or dropped", list.Reader.Problems[before:])
+			sr.Instead("the slot is left alone: it is not created, advanced or dropped", list.Reader.Problems[before:])
 		}
 	}
 }
 
-// permanentSlot reads one slot. Without a type it is a logical one if it has a database and a
-// plugin.
-func permanentSlot(s *document.Section, name string) PermanentSlot {
+// readPermanentSlot reads one slot. Without a type, it is logical if it has a database and a plugin.
+func readPermanentSlot(s *document.Section, name string) PermanentSlot {
 	p := PermanentSlot{NamedSlot: postgres.NamedSlot{Name: name, Database: s.Text("database", ""), Plugin: s.Text("plugin", "")}}
 	inferred := []string{PhysicalSlot, LogicalSlot}
 	if p.Database != "" && p.Plugin != "" {
@@ -87,7 +84,7 @@ func permanentSlot(s *document.Section, name string) PermanentSlot {
 	case kind == PhysicalSlot:
 		p.Database, p.Plugin = "", ""
 		if s.Has("cluster_type") {
-			p.ClusterType = s.OneOf("cluster_type", ofPrimary, OfStandby)
+			p.ClusterType = s.OneOf("cluster_type", clusterTypePrimary, OfStandby)
 		}
 	case p.Database == "" || p.Plugin == "":
 		s.Reader.Fail(s.Path, "must have a database and a plugin, as it is a logical slot", "")
@@ -95,19 +92,19 @@ func permanentSlot(s *document.Section, name string) PermanentSlot {
 	return p
 }
 
-// others tells of keys that say nothing of a slot.
-func (b *settingsReader) others(s *document.Section, known ...string) {
+// reportUnknownKeys reports the keys of s that are not among known.
+func (sr *settingsReader) reportUnknownKeys(s *document.Section, known ...string) {
 	for _, k := range document.SortedKeys(s.Values) {
 		if !slices.Contains(known, k) {
-			b.Notice("%s.%s does nothing: the known keys are %s", document.ShowPath(s.Path), k, strings.Join(known, ", "))
+			sr.Notice("%s.%s does nothing: the known keys are %s", document.ShowPath(s.Path), k, strings.Join(known, ", "))
 		}
 	}
 }
 
-// ignoreSlots reads the slots that are never dropped here.
-func (b *settingsReader) ignoreSlots(s *document.Section) (ignore []SlotMatcher) {
+// readIgnoreSlots reads the slots that the agent never drops.
+func (sr *settingsReader) readIgnoreSlots(s *document.Section) (ignore []SlotMatcher) {
 	list, ok := s.Get("ignore_slots").([]any)
-	if !ok && !empty(s.Get("ignore_slots")) {
+	if !ok && !isFalsy(s.Get("ignore_slots")) {
 		s.WrongKind("ignore_slots", "a list", "write one item per line, each after `- `")
 	}
 	for i, entry := range list {
@@ -119,7 +116,7 @@ func (b *settingsReader) ignoreSlots(s *document.Section) (ignore []SlotMatcher)
 		}
 		one := &document.Section{Reader: s.Reader, Path: path, Values: values, Known: map[string]bool{}}
 		m := SlotMatcher{Name: one.Text("name", ""), Type: one.Text("type", ""), Database: one.Text("database", ""), Plugin: one.Text("plugin", "")}
-		b.others(one, "name", "type", "database", "plugin")
+		sr.reportUnknownKeys(one, "name", "type", "database", "plugin")
 		if m != (SlotMatcher{}) {
 			ignore = append(ignore, m)
 		}
@@ -127,8 +124,8 @@ func (b *settingsReader) ignoreSlots(s *document.Section) (ignore []SlotMatcher)
 	return ignore
 }
 
-// ignoredSlots and namedSlots write settings as a dynamic configuration would have them.
-func ignoredSlots(s SlotSettings) []any {
+// ignoreSlotsList converts s.Ignore to the form of the dynamic configuration.
+func ignoreSlotsList(s SlotSettings) []any {
 	list := []any{}
 	for _, m := range s.Ignore {
 		list = append(list, withoutEmpty(map[string]any{"name": m.Name, "type": m.Type, "database": m.Database, "plugin": m.Plugin}))
@@ -136,7 +133,8 @@ func ignoredSlots(s SlotSettings) []any {
 	return list
 }
 
-func namedSlots(s SlotSettings) map[string]any {
+// slotsSection converts s.Permanent to the form of the dynamic configuration.
+func slotsSection(s SlotSettings) map[string]any {
 	slots := map[string]any{}
 	for _, p := range s.Permanent {
 		slots[p.Name] = withoutEmpty(map[string]any{"database": p.Database, "plugin": p.Plugin, "cluster_type": p.ClusterType})
@@ -155,9 +153,32 @@ func withoutEmpty(m map[string]any) map[string]any {
 
 // SlotSettings say which replication slots there are, and for how long.
 type SlotSettings struct {
-	TTL       time.Duration   // member_slots_ttl: how long the slot of a member that is absent is kept; 0: not at all
-	Permanent []PermanentSlot // slots, in the order of their names
-	Ignore    []SlotMatcher   // ignore_slots: these are never dropped here
-	// how many bytes of WAL slots may keep before list warns; 0: only the disk counts
+	// TTL is member_slots_ttl: how long the slot of an absent member is kept. Zero drops it at once.
+	TTL       time.Duration
+	Permanent []PermanentSlot // the key slots, sorted by name
+	Ignore    []SlotMatcher   // ignore_slots: the agent never drops these
+	// Budget is how many bytes of WAL the slots may retain before list warns. With zero, only the disk space counts.
 	Budget int64 `json:",omitempty"`
 }
+
+// PermanentSlot is a slot that the configuration names. It exists even while it has no consumer.
+type PermanentSlot struct {
+	postgres.NamedSlot
+	ClusterType string `json:",omitempty"` // "primary" or "standby": only in a cluster of that kind
+}
+
+// SlotMatcher selects slots that the agent leaves alone. A slot must match all fields, and an empty field matches anything.
+type SlotMatcher struct {
+	Name     string `json:",omitempty"`
+	Type     string `json:",omitempty"` // "physical" or "logical"
+	Database string `json:",omitempty"`
+	Plugin   string `json:",omitempty"`
+}
+
+// Values of a slot's type and cluster_type in the configuration.
+const (
+	PhysicalSlot       = "physical"
+	LogicalSlot        = "logical"
+	clusterTypePrimary = "primary"
+	OfStandby          = "standby"
+)

@@ -14,27 +14,27 @@ import (
 	"github.com/tanist-ha/tanist/dcs/embedetcd"
 )
 
-// Member is one that is kept running.
+// Member supervises one embedded etcd server.
 type Member struct {
 	config embedetcd.Config
 	log    *slog.Logger
 
 	mu      sync.Mutex
-	server  *embedetcd.Server // the one that runs, nil if none does
+	server  *embedetcd.Server // nil if none is running
 	once    sync.Once
-	started chan struct{} // closed when the first one takes part
+	started chan struct{} // closed when the server first joins its cluster
 }
 
 // New checks the section embedetcd.
 func New(e *config.EmbedEtcd, log *slog.Logger) (*Member, error) {
-	m := &Member{config: describe(e, log), log: log, started: make(chan struct{})}
+	m := &Member{config: toEtcdConfig(e, log), log: log, started: make(chan struct{})}
 	if err := m.config.Validate(); err != nil {
 		return nil, err
 	}
 	return m, nil
 }
 
-func describe(e *config.EmbedEtcd, log *slog.Logger) embedetcd.Config {
+func toEtcdConfig(e *config.EmbedEtcd, log *slog.Logger) embedetcd.Config {
 	c := embedetcd.Config{
 		Name: e.Name, DataDir: e.DataDir,
 		ClientURLs: e.ClientListen, PeerURLs: e.PeerListen,
@@ -60,23 +60,22 @@ func describe(e *config.EmbedEtcd, log *slog.Logger) embedetcd.Config {
 	return c
 }
 
-// memberRetry is the pause before an etcd member that ended, or did not start, is started again.
-const memberRetry = 5 * time.Second
+// restartInterval is the pause before an etcd server that ended or failed to start is restarted.
+const restartInterval = 5 * time.Second
 
-// Run keeps it running until ctx ends. One that cannot start does not end the agent: the
-// server beside it may be the primary, and the other members may be a majority.
+// Run keeps the member running until ctx ends. A failed start does not end the agent: the local PostgreSQL may be the primary, and the other etcd members may form a majority.
 func (m *Member) Run(ctx context.Context) {
-	said := ""
+	lastError := ""
 	for {
 		err := m.serve(ctx)
 		if ctx.Err() != nil {
 			return
 		}
-		if text := fmt.Sprint(err); text != said {
-			said = text
-			m.log.Error("the embedded etcd member is not running; retrying", "every", memberRetry, "error", err)
+		if text := fmt.Sprint(err); text != lastError {
+			lastError = text
+			m.log.Error("the embedded etcd member is not running; retrying", "every", restartInterval, "error", err)
 		}
-		timer := time.NewTimer(memberRetry)
+		timer := time.NewTimer(restartInterval)
 		select {
 		case <-ctx.Done():
 			timer.Stop()
@@ -93,24 +92,23 @@ func (m *Member) serve(ctx context.Context) error {
 		return err
 	}
 	m.log.Info("the embedded etcd member takes part in its cluster", "endpoints", member.Endpoints())
-	m.set(member)
-	defer m.set(nil)
+	m.setServer(member)
+	defer m.setServer(nil)
 	select {
 	case <-ctx.Done():
 		err = nil
 	case <-member.Done():
 		err = member.Err()
 	}
-	stopping, done := context.WithTimeout(context.WithoutCancel(ctx), memberStop)
+	stopping, done := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
 	defer done()
 	return errors.Join(err, member.Stop(stopping))
 }
 
-// memberStop bounds the end of a member: handing etcd's leadership over, and closing the database.
-// A disk that hangs is not waited for.
-const memberStop = 5 * time.Second
+// stopTimeout limits the shutdown, which transfers etcd's leadership and closes the database. A hung disk must not block it.
+const stopTimeout = 5 * time.Second
 
-func (m *Member) set(member *embedetcd.Server) {
+func (m *Member) setServer(member *embedetcd.Server) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.server = member
@@ -122,8 +120,7 @@ func (m *Member) set(member *embedetcd.Server) {
 // Started is closed when the member takes part in its cluster for the first time.
 func (m *Member) Started() <-chan struct{} { return m.started }
 
-// Well is false for a member that runs and does not answer. One that waits for the others does not
-// need a restart.
+// Well is false if the server runs but does not respond. A member that is waiting for the others needs no restart, and counts as well.
 func (m *Member) Well(ctx context.Context) bool {
 	m.mu.Lock()
 	s := m.server

@@ -14,30 +14,28 @@ import (
 // ErrNoStore says that the configuration names no store.
 var ErrNoStore = errors.New("can not find suitable configuration of distributed configuration store; available: etcd3, consul, zookeeper, exhibitor, embedetcd")
 
-// Backend opens the store that cfg names, or fails with ErrNoStore. Nothing is sent before the
-// first request: a store that cannot be reached is no reason not to start, and least of all beside
-// a server that runs already.
+// Backend opens the store that cfg names, or fails with ErrNoStore. Nothing is sent before the first request: an unreachable store must not keep the agent from starting, especially if PostgreSQL is already running.
 func Backend(cfg *config.Config, logger *slog.Logger) (dcs.Backend, error) {
 	switch {
 	case cfg.Etcd3 != nil, cfg.EmbedEtcd != nil:
-		how, err := Etcd3(cfg, logger)
+		storeConfig, err := Etcd3(cfg, logger)
 		if err != nil {
 			return nil, err
 		}
-		return etcd3.New(how)
+		return etcd3.New(storeConfig)
 	case cfg.Consul != nil:
 		return consul.New(Consul(cfg, logger))
 	case cfg.ZooKeeper != nil:
-		how, err := ZooKeeper(cfg, logger)
+		storeConfig, err := ZooKeeper(cfg, logger)
 		if err != nil {
 			return nil, err
 		}
-		return zookeeper.New(how)
+		return zookeeper.New(storeConfig)
 	}
 	return nil, ErrNoStore
 }
 
-// Reload makes b, opened by Backend, use what next says of user and password, or of the token.
+// Reload gives b, which Backend has opened, the credentials or the token of next.
 func Reload(b dcs.Backend, next *config.Config) {
 	switch store := b.(type) {
 	case *etcd3.Backend:

@@ -1,3 +1,2 @@
-// Package wire turns a configuration into the parts that it names. The agent and the operator's
-// tool share it, so that both reach the same store in the same way.
+// Package wire builds the store and REST clients from a configuration. The agent and tanistctl share it, so that both reach the same store in the same way.
 package wire

@@ -10,10 +10,8 @@ import (
 	"github.com/tanist-ha/tanist/dcs/etcd3"
 )
 
-// Legacy asks whether Patroni keeps a cluster of cfg's scope where b, opened by Backend, cannot see
-// it: under the section etcd, Patroni uses version 2 of etcd's protocol. said is what the endpoints
-// answered, in words. Every other section is absent without a question.
-func Legacy(ctx context.Context, cfg *config.Config, b dcs.Backend) (legacy etcd3.Legacy, said string) {
+// Legacy checks whether Patroni keeps a cluster of cfg's scope where b cannot see it: with the section etcd, Patroni uses version 2 of etcd's protocol. details describes the responses of the endpoints. For any other section the result is LegacyAbsent, without a request.
+func Legacy(ctx context.Context, cfg *config.Config, b dcs.Backend) (legacy etcd3.Legacy, details string) {
 	store, ok := b.(*etcd3.Backend)
 	if !ok || cfg.Etcd3 == nil || cfg.Etcd3.Section != "etcd" {
 		return etcd3.LegacyAbsent, ""

@@ -20,22 +20,22 @@ func TestRootNamespace(t *testing.T) {
 	for name, start := range map[string]func(t *testing.T) config.Config{
 		"etcd": func(t *testing.T) config.Config {
 			server := servertest.StartEtcd(t, servertest.EtcdOptions{})[0]
-			return config.Config{Etcd3: &config.Etcd3{Hosts: []config.HostPort{at(t, server.Endpoint)}, Protocol: "http"}}
+			return config.Config{Etcd3: &config.Etcd3{Hosts: []config.HostPort{mustHostPort(t, server.Endpoint)}, Protocol: "http"}}
 		},
 		"consul": func(t *testing.T) config.Config {
 			server := servertest.StartConsul(t, servertest.ConsulOptions{})[0]
-			return config.Config{Consul: &config.Consul{Host: at(t, server.URL), Scheme: "http"}}
+			return config.Config{Consul: &config.Consul{Host: mustHostPort(t, server.URL), Scheme: "http"}}
 		},
 		"zookeeper": func(t *testing.T) config.Config {
 			server := servertest.StartZooKeeper(t, servertest.ZooKeeperOptions{})[0]
-			return config.Config{ZooKeeper: &config.ZooKeeper{Hosts: []config.HostPort{at(t, server.Addr)}}}
+			return config.Config{ZooKeeper: &config.ZooKeeper{Hosts: []config.HostPort{mustHostPort(t, server.Addr)}}}
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
 			cfg := start(t)
-			t.Run("nested scopes", func(t *testing.T) { nestedScopes(ctx, t, cfg) })
+			t.Run("nested scopes", func(t *testing.T) { testNestedScopes(ctx, t, cfg) })
 			cfg.Scope = "demo"
 			client := func(namespace string) *dcs.Client {
 				of := cfg
@@ -68,7 +68,7 @@ func TestRootNamespace(t *testing.T) {
 	}
 }
 
-func at(t *testing.T, endpoint string) config.HostPort {
+func mustHostPort(t *testing.T, endpoint string) config.HostPort {
 	t.Helper()
 	_, address, ok := strings.Cut(endpoint, "://")
 	if !ok {

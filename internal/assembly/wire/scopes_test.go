@@ -10,10 +10,10 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 )
 
-// nestedScopes runs the clusters 15 and 15/main on one store, and removes the first.
-func nestedScopes(ctx context.Context, t *testing.T, cfg config.Config) {
+// testNestedScopes runs the clusters 15 and 15/main on one store, and removes the first.
+func testNestedScopes(ctx context.Context, t *testing.T, cfg config.Config) {
 	cfg.Namespace = "nested"
-	outer, inner := leaderOf(ctx, t, cfg, "15", "a"), leaderOf(ctx, t, cfg, "15/main", "b")
+	outer, inner := newLeaderClient(ctx, t, cfg, "15", "a"), newLeaderClient(ctx, t, cfg, "15/main", "b")
 	check := func(c *dcs.Client, leader string, members int, clusters ...string) {
 		t.Helper()
 		got, err := c.Load(ctx)
@@ -33,7 +33,7 @@ func nestedScopes(ctx context.Context, t *testing.T, cfg config.Config) {
 	check(inner, "b", 1)
 }
 
-func leaderOf(ctx context.Context, t *testing.T, cfg config.Config, scope, name string) *dcs.Client {
+func newLeaderClient(ctx context.Context, t *testing.T, cfg config.Config, scope, name string) *dcs.Client {
 	t.Helper()
 	cfg.Scope, cfg.Name = scope, name
 	store, err := Backend(&cfg, nil)

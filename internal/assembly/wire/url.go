@@ -10,9 +10,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/output/redact"
 )
 
-// storePorts are the schemes of a store's URL, each with the port that is meant when none is
-// written.
-var storePorts = map[string]int{"etcd": 2379, "etcd3": 2379, "consul": 8500, "zookeeper": 2181, "exhibitor": 8181}
+// defaultPorts maps the schemes of a store's URL to their default ports.
+var defaultPorts = map[string]int{"etcd": 2379, "etcd3": 2379, "consul": 8500, "zookeeper": 2181, "exhibitor": 8181}
 
 // Override replaces the store of cfg by the one that text names, in the form of patronictl's
 // --dcs-url: [scheme://][host][:port][/namespace]. Without a scheme the port decides, and without a
@@ -23,7 +22,7 @@ func Override(cfg *config.Config, text string) error {
 	}
 	u, err := url.Parse(text)
 	if err != nil {
-		// err repeats all of it
+		// err is not wrapped, because it quotes the URL with its password.
 		return fmt.Errorf("read the store's URL %q: it is not a URL; write SCHEME://HOST:PORT", redact.Address(text))
 	}
 	port := 0
@@ -36,11 +35,11 @@ func Override(cfg *config.Config, text string) error {
 	if scheme == "" {
 		scheme = schemeOf(port)
 	}
-	if _, known := storePorts[scheme]; !known {
+	if _, known := defaultPorts[scheme]; !known {
 		return fmt.Errorf("unknown dcs scheme: %s", scheme)
 	}
 	if port == 0 {
-		port = storePorts[scheme]
+		port = defaultPorts[scheme]
 	}
 	host := u.Hostname()
 	if host == "" {
@@ -67,7 +66,7 @@ func Override(cfg *config.Config, text string) error {
 // schemeOf guesses a store by its port.
 func schemeOf(port int) string {
 	for _, scheme := range []string{"etcd", "consul", "zookeeper", "exhibitor"} {
-		if storePorts[scheme] == port {
+		if defaultPorts[scheme] == port {
 			return scheme
 		}
 	}

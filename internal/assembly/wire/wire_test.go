@@ -46,7 +46,8 @@ func TestOverride(t *testing.T) {
 				t.Fatal(err)
 			}
 			if cfg.Consul != nil {
-				if got := Consul(cfg, nil).URL; got != want.endpoint || cfg.Etcd3 != nil || cfg.Namespace != want.namespace {
+				got := Consul(cfg, nil).URL
+				if got != want.endpoint || cfg.Etcd3 != nil || cfg.Namespace != want.namespace {
 					t.Errorf("namespace %s, url %s", cfg.Namespace, got)
 				}
 				return
@@ -119,7 +120,8 @@ func TestConsul(t *testing.T) {
 			consul.Config{URL: "https://a:1", SessionName: "s-n", TLS: &consul.TLS{Insecure: true}}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if diff := cmp.Diff(tc.want, Consul(&config.Config{Scope: "s", Name: "n", Consul: &tc.section}, nil)); diff != "" {
+			got := Consul(&config.Config{Scope: "s", Name: "n", Consul: &tc.section}, nil)
+			if diff := cmp.Diff(tc.want, got); diff != "" {
 				t.Errorf("want -, got +:\n%s", diff)
 			}
 		})

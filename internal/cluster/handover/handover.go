@@ -1,5 +1,4 @@
-// Package handover says who could take a leader's place, and why each other member could not. The
-// REST API refuses a switchover or failover by it, and tanistctl shows it before one is asked for.
+// Package handover determines which members could replace the leader, and why the others could not. The REST API uses it to refuse a switchover or failover, and tanistctl shows the result beforehand.
 package handover
 
 import (
@@ -9,25 +8,25 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha"
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
+	"github.com/tanist-ha/tanist/internal/cluster/slotloss"
 	"github.com/tanist-ha/tanist/internal/cluster/tags"
 )
 
-// The two ways to ask for another leader, as sentences spell them.
+// The two ways to request another leader, spelled as in messages.
 const (
-	Switchover = "switchover" // from a named leader, in order
-	Failover   = "failover"   // to a named candidate, whoever leads
+	Switchover = "switchover" // an orderly change from a named leader
+	Failover   = "failover"   // a change to a named candidate, from any leader
 )
 
-// Request is one for another leader.
+// Request is a request for another leader.
 type Request struct {
 	Action    string
-	Candidate string // "": whoever can
+	Candidate string // empty for any member that can take over
 }
 
 // Candidates lists the members that the request allows, or says why there are none.
 //
-// Synchronous mode restricts them only where /sync is kept: a cluster whose leader does not honour
-// the mode has no such list, and a planned switchover loses nothing there that it could keep.
+// Synchronous mode restricts them only if /sync is maintained. A cluster whose leader does not honour the mode has no such list, and a planned switchover there loses nothing that the list could protect.
 func Candidates(c dcs.Cluster, req Request) ([]dcs.Member, string) {
 	synchronous := overview.ModeOf(c.Config).Synchronous && c.Sync != nil && c.Sync.Leader != ""
 	inSync := func(name string) bool { return synchronous && InSync(c, name) }
@@ -35,7 +34,7 @@ func Candidates(c dcs.Cluster, req Request) ([]dcs.Member, string) {
 	for _, m := range c.Members {
 		switch {
 		case req.Candidate != "" && m.Name != req.Candidate:
-		case req.Candidate == "" && (m.Name == leader(c) || m.Data.APIURL == ""):
+		case req.Candidate == "" && (m.Name == leaderName(c) || m.Data.APIURL == ""):
 		case req.Candidate == "" && synchronous && !inSync(m.Name):
 		default:
 			out = append(out, m)
@@ -43,8 +42,8 @@ func Candidates(c dcs.Cluster, req Request) ([]dcs.Member, string) {
 	}
 	switch {
 	case req.Candidate != "" && synchronous && req.Action == Switchover && !inSync(req.Candidate) &&
-		cannotJoin(c, out) != "":
-		return nil, "candidate name does not match with sync_standby: " + req.Candidate + " " + cannotJoin(c, out) +
+		whyNotSynchronous(c, out) != "":
+		return nil, "candidate name does not match with sync_standby: " + req.Candidate + " " + whyNotSynchronous(c, out) +
 			"; name one of the synchronous standbys that tanistctl list shows"
 	case len(out) > 0:
 		return out, ""
@@ -56,10 +55,9 @@ func Candidates(c dcs.Cluster, req Request) ([]dcs.Member, string) {
 	return nil, req.Action + " is not possible: cluster does not have members except leader"
 }
 
-// cannotJoin says why the leader could not make the named candidate synchronous before it hands
-// over, as far as the store tells; "": it may. named holds that member, if there is one.
-func cannotJoin(c dcs.Cluster, named []dcs.Member) string {
-	patroni := func(m dcs.Member) bool { return m.Name == leader(c) && m.Data.Tanist == "" }
+// whyNotSynchronous says why the leader could not make the candidate synchronous before it hands over, as far as the store shows. It is empty if the leader can. named holds the candidate, if that is a member.
+func whyNotSynchronous(c dcs.Cluster, named []dcs.Member) string {
+	patroni := func(m dcs.Member) bool { return m.Name == leaderName(c) && m.Data.Tanist == "" }
 	switch {
 	case len(named) == 0:
 		return "is not a member"
@@ -78,7 +76,7 @@ func InSync(c dcs.Cluster, name string) bool {
 	})
 }
 
-func leader(c dcs.Cluster) string {
+func leaderName(c dcs.Cluster) string {
 	if c.Leader == nil {
 		return ""
 	}
@@ -88,7 +86,7 @@ func leader(c dcs.Cluster) string {
 // Prospect is what a member has reported about itself.
 type Prospect struct {
 	Name   string
-	Why    string // it cannot take over, as it reads after its name; "": it can
+	Why    string // why it cannot take over, worded to follow its name; empty if it can
 	Answer ha.PeerAnswer
 }
 
@@ -108,4 +106,9 @@ func Ask(ctx context.Context, peers ha.Peers, c dcs.Cluster, members []dcs.Membe
 		out[i] = Prospect{members[i].Name, why, answer}
 	}
 	return out
+}
+
+// LacksSlots says why the member that sent answer cannot be the target of a switchover that must keep all logical slots. It is empty if the member can.
+func LacksSlots(c dcs.Cluster, answer ha.PeerAnswer) string {
+	return slotloss.Refusal(ha.CandidateIn(&c, nil, &answer).MissingSlots())
 }

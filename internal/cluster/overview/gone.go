@@ -11,28 +11,25 @@ import (
 	"github.com/tanist-ha/tanist/internal/output/reach"
 )
 
-// Gone is a member that has no key in the store any more, as the store and the other members know
-// it.
+// Gone describes a member whose key has left the store, from what the store and the other members know.
 type Gone struct {
 	Name string `json:"name"`
-	// Sentence says what has become of it, as far as anybody knows.
+	// Sentence says what happened to the member, as far as that is known.
 	Sentence string       `json:"sentence"`
 	Since    *time.Time   `json:"gone_since,omitempty"`
 	Streams  []string     `json:"streams_from,omitempty"` // members that its server receives WAL from
-	Last     *ha.Absent   `json:"last,omitempty"`         // its key as it was read last
-	Accounts []Account    `json:"accounts,omitempty"`     // how its agent answers the others
-	Events   []*dcs.Event `json:"events,omitempty"`       // the changes of leader in which it had a part, oldest first
+	Last     *ha.Absent   `json:"last,omitempty"`         // its key as last read
+	Accounts []Account    `json:"accounts,omitempty"`     // how its agent responds to the others
+	Events   []*dcs.Event `json:"events,omitempty"`       // the leader changes it took part in, oldest first
 }
 
-// Account is what one member says of another.
+// Account is one member's report about another.
 type Account struct {
 	By   string `json:"by"`
 	Text string `json:"text"`
 }
 
-// GoneFrom lists the members that c does not have any more, sorted by name. others are the members
-// that have explained themselves. Those that only the list of leaders knows are left out unless
-// they are named: they may be gone for years.
+// GoneFrom lists the members that have left c, sorted by name. others are the explanations of the remaining members. A member that appears only as a former leader is left out unless it is named, because it may have left years ago.
 func GoneFrom(c dcs.Cluster, others []ha.Explanation, named ...string) []Gone {
 	var names []string
 	for _, l := range c.Left {
@@ -44,32 +41,32 @@ func GoneFrom(c dcs.Cluster, others []ha.Explanation, named ...string) []Gone {
 		}
 	}
 	for _, e := range c.Events {
-		names = append(names, keep([]string{e.Leader, e.Former}, named)...)
+		names = append(names, filterWanted([]string{e.Leader, e.Former}, named)...)
 	}
 	for _, h := range c.History {
-		names = append(names, keep([]string{h.Leader}, named)...)
+		names = append(names, filterWanted([]string{h.Leader}, named)...)
 	}
 	slices.Sort(names)
 	var out []Gone
 	for _, name := range slices.Compact(names) {
 		here := slices.ContainsFunc(c.Members, func(m dcs.Member) bool { return m.Name == name })
 		if !here && (len(named) == 0 || slices.Contains(named, name)) {
-			out = append(out, goneFrom(c, others, name))
+			out = append(out, describeGone(c, others, name))
 		}
 	}
 	return out
 }
 
-func keep(names, wanted []string) []string {
+func filterWanted(names, wanted []string) []string {
 	return slices.DeleteFunc(names, func(n string) bool { return n == "" || !slices.Contains(wanted, n) })
 }
 
-func goneFrom(c dcs.Cluster, others []ha.Explanation, name string) Gone {
+func describeGone(c dcs.Cluster, others []ha.Explanation, name string) Gone {
 	g := Gone{Name: name}
 	for _, o := range others {
 		for _, a := range o.Absent {
 			if a.Name == name {
-				g.hear(o.Name, a)
+				g.addReport(o.Name, a)
 			}
 		}
 	}
@@ -78,12 +75,12 @@ func goneFrom(c dcs.Cluster, others []ha.Explanation, name string) Gone {
 			g.Events = append(g.Events, &c.Events[i])
 		}
 	}
-	g.Sentence = g.sentence(c.Left)
+	g.Sentence = g.describe(c.Left)
 	return g
 }
 
-// hear adds what one member knows.
-func (g *Gone) hear(by string, a ha.Absent) {
+// addReport adds what the member by knows.
+func (g *Gone) addReport(by string, a ha.Absent) {
 	if g.Since == nil || a.Since.Before(*g.Since) {
 		g.Since = &a.Since
 	}
@@ -96,9 +93,8 @@ func (g *Gone) hear(by string, a ha.Absent) {
 	g.Last = &a
 }
 
-// sentence says what has become of the member. Its own word counts most: it is taken back when the
-// member returns.
-func (g *Gone) sentence(left []dcs.Departure) string {
+// describe says what happened to the member. Its own departure record takes precedence, because the record is removed when the member returns.
+func (g *Gone) describe(left []dcs.Departure) string {
 	for _, l := range left {
 		if l.Name == g.Name {
 			if g.Since = &l.At; l.At.IsZero() {
@@ -107,6 +103,7 @@ func (g *Gone) sentence(left []dcs.Departure) string {
 			if l.Why == "" {
 				return "its departure record cannot be read"
 			}
+			// The record may come from an earlier release, and holds only this text.
 			if how, ok := strings.CutPrefix(strings.TrimPrefix(l.Why, "PAUSE: "), "the agent"); ok {
 				return "its agent" + how
 			}
@@ -116,11 +113,11 @@ func (g *Gone) sentence(left []dcs.Departure) string {
 	if len(g.Accounts) == 0 {
 		return "no reachable member knew it, and it left no departure record"
 	}
-	// Who is cut off himself reaches nobody: an answer counts more than a silence.
-	best := slices.MaxFunc(g.Accounts, func(a, b Account) int { return cmp.Compare(weight(a.Text), weight(b.Text)) })
-	// only where the kernel answers, connections of a server that has ended would be closed
+	// A member that is cut off reaches no other, so a response counts more than a timeout.
+	best := slices.MaxFunc(g.Accounts, func(a, b Account) int { return cmp.Compare(accountRank(a.Text), accountRank(b.Text)) })
+	// The connections of an ended server are closed only if its machine still responds.
 	if best.Text != reach.NoAgent {
-		g.Streams = nil // a sender whose receiver has fallen silent goes on for a minute
+		g.Streams = nil // a WAL sender outlives a silent receiver by a minute
 	}
 	if len(g.Streams) > 0 {
 		return best.Text + "; its server is still running, and receives WAL from " + strings.Join(g.Streams, ", ")
@@ -128,8 +125,8 @@ func (g *Gone) sentence(left []dcs.Departure) string {
 	return best.Text
 }
 
-// weight orders accounts by how much they tell.
-func weight(account string) int {
+// accountRank ranks reports by how informative they are. Members, including those of earlier releases, send only the text.
+func accountRank(account string) int {
 	for i, begin := range []string{"it does not answer", reach.NoMachine, reach.NoWord, reach.NoAgent, "its agent answers"} {
 		if strings.HasPrefix(account, begin) {
 			return i

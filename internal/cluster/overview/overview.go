@@ -1,6 +1,4 @@
-// Package overview turns what the store holds about a cluster into what people are shown: the
-// answer of GET /cluster and the tables of tanistctl list and topology come from the same values,
-// named as Patroni 4.1 names them.
+// Package overview converts the store's data about a cluster into what operators see. The response of GET /cluster and the tables of tanistctl list and topology come from the same values, named as in Patroni 4.1.
 package overview
 
 import (
@@ -24,16 +22,16 @@ type Cluster struct {
 	Pause     bool        `json:"pause,omitempty"`
 	Scheduled *Switchover `json:"scheduled_switchover,omitempty"`
 	Scope     string      `json:"scope,omitempty"`
-	// PauseUntil is when the pause ends by itself; "": it does not.
+	// PauseUntil is when the pause ends by itself, or empty if it does not.
 	PauseUntil string `json:"tanist_pause_until,omitempty"`
 }
 
 // Member is one row. The positions are nil for the leader, which has no lag.
 type Member struct {
 	Name string `json:"name"`
-	// leader, standby_leader, sync_standby, quorum_standby, replica
+	// Role is leader, standby_leader, sync_standby, quorum_standby or replica.
 	Role string `json:"role"`
-	// of replication if there is one, else of the server
+	// State is the replication state if there is one, or else the server's state.
 	State                string                       `json:"state"`
 	APIURL               string                       `json:"api_url"`
 	Host                 string                       `json:"host,omitempty"`
@@ -54,7 +52,7 @@ type Member struct {
 // Leads reports whether the member holds the leader key.
 func (m Member) Leads() bool { return m.Role == "leader" || m.Role == "standby_leader" }
 
-// Switchover is a switchover that waits for its time.
+// Switchover is a scheduled switchover.
 type Switchover struct {
 	At   string `json:"at"`
 	From string `json:"from,omitempty"`
@@ -106,9 +104,8 @@ func Of(scope string, c dcs.Cluster) Cluster {
 	return out
 }
 
-// withOffset is the scheduled restart of a member key. Releases before 0.3.0 end a time in UTC with
-// Z.
-func withOffset(restart json.RawMessage) json.RawMessage {
+// withNumericOffset rewrites the time in a member's scheduled restart with a numeric UTC offset. Releases before 0.3.0 write Z.
+func withNumericOffset(restart json.RawMessage) json.RawMessage {
 	var doc struct{ Schedule string }
 	if json.Unmarshal(restart, &doc) != nil {
 		return restart
@@ -126,7 +123,7 @@ func memberOf(m dcs.Member, c dcs.Cluster, mode Mode) Member {
 	out := Member{
 		Name: m.Name, Role: roleOf(m.Name, leads, c, mode), State: string(d.State), APIURL: d.APIURL, Timeline: d.Timeline,
 		PendingRestart: d.PendingRestart, PendingRestartReason: d.PendingRestartReason,
-		ScheduledRestart: withOffset(d.ScheduledRestart), Tags: d.Tags,
+		ScheduledRestart: withNumericOffset(d.ScheduledRestart), Tags: d.Tags,
 	}
 	if out.Role != "leader" && d.ReplicationState != "" {
 		out.State = d.ReplicationState
@@ -136,16 +133,15 @@ func memberOf(m dcs.Member, c dcs.Cluster, mode Mode) Member {
 		out.Port, _ = strconv.Atoi(u.Port()) // absent: 0
 	}
 	if !leads {
-		out.ReceiveLSN, out.ReceiveLag = position(d.ReceiveLSN, c.Status.Optime)
-		out.ReplayLSN, out.ReplayLag = position(d.ReplayLSN, c.Status.Optime)
-		out.LSN, out.Lag = position(d.XLogLocation, c.Status.Optime)
+		out.ReceiveLSN, out.ReceiveLag = positionAndLag(d.ReceiveLSN, c.Status.Optime)
+		out.ReplayLSN, out.ReplayLag = positionAndLag(d.ReplayLSN, c.Status.Optime)
+		out.LSN, out.Lag = positionAndLag(d.XLogLocation, c.Status.Optime)
 		showOutdated(&out, d)
 	}
 	return out
 }
 
-// showOutdated says where a running standby does not follow. Its lag is unknown then: it may be on
-// another branch than the leader.
+// showOutdated marks a running standby that does not follow the leader. Its lag is then unknown, because it may be on another timeline.
 func showOutdated(out *Member, d dcs.MemberData) {
 	switch {
 	case d.State != dcs.StateRunning:
@@ -157,7 +153,7 @@ func showOutdated(out *Member, d dcs.MemberData) {
 	}
 }
 
-func position(lsn, leader uint64) (*LSN, *Lag) {
+func positionAndLag(lsn, leader uint64) (*LSN, *Lag) {
 	at := LSN(lsn)
 	switch {
 	case lsn == 0:

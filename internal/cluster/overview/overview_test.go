@@ -127,7 +127,7 @@ func TestPositionAheadOfTheLeaderHasNoLag(t *testing.T) {
 	}
 }
 
-// TestStandbyThatDoesNotFollow: "streaming" is no answer where readers get old rows.
+// A standby that serves stale rows is not shown as "streaming".
 func TestStandbyThatDoesNotFollow(t *testing.T) {
 	for want, d := range map[string]dcs.MemberData{
 		"streaming":     {State: dcs.StateRunning, ReplicationState: "streaming"},

@@ -9,24 +9,22 @@ import (
 )
 
 // StartHeader is the response header of GET /liveness and GET /patroni that carries the random id
-// of the agent's run, so that an agent that probes an address knows its own answer.
+// of the agent's run, so that an agent that probes an address recognizes its own response.
 const StartHeader = "X-Tanist-Start"
 
-// PromiseHeader is the response header of POST /failsafe that tells for how many seconds this
-// member will not race for the leader key, counted from its answer. Patroni's members send none.
+// PromiseHeader is the response header of POST /failsafe. It holds the number of seconds after the response during which this member will not race for the leader key. Patroni does not send it.
 const PromiseHeader = "X-Tanist-Promise"
 
-// ReasonsHeader is the response header of a refused switchover or failover that tells for each
-// member that was considered why it cannot take over, as a JSON object.
+// ReasonsHeader is the response header of a refused switchover or failover. It holds a JSON object with the reason why each considered member cannot take over.
 const ReasonsHeader = "X-Tanist-Reasons"
 
-// Status is the answer of GET /patroni, and the body of GET on a health endpoint.
+// Status is the response of GET /patroni, and the body of GET on a health endpoint.
 type Status struct {
 	State               dcs.State `json:"state"`
 	PostmasterStartTime string    `json:"postmaster_start_time,omitempty"`
 	Role                dcs.Role  `json:"role"`
 	ServerVersion       int       `json:"server_version,omitempty"`
-	// nil: the server did not answer; peers then count it as unreachable
+	// XLog is nil if the server did not respond. Peers then count the member as unreachable.
 	XLog                 *XLog                        `json:"xlog,omitempty"`
 	SyncStandby          bool                         `json:"sync_standby,omitempty"`
 	QuorumStandby        bool                         `json:"quorum_standby,omitempty"`
@@ -47,26 +45,25 @@ type Status struct {
 
 	Tanist      string `json:"tanist,omitempty"`       // release of the agent
 	TanistStart string `json:"tanist_start,omitempty"` // random id of its run
-	// what the watchdog does, where one is asked for
+	// TanistWatchdog is the state of the watchdog, if one is configured.
 	TanistWatchdog string `json:"tanist_watchdog,omitempty"`
-	// it has the right to let its server write, also while that is down
+	// TanistLeads means that the agent may let its server write, even while the server is down.
 	TanistLeads bool `json:"tanist_leads,omitempty"`
-	// seconds since the observation that the answer rests on
+	// TanistAge is the age in seconds of the observation behind this response.
 	TanistAge      float64            `json:"tanist_age,omitempty"`
 	TanistCause    string             `json:"tanist_cause,omitempty"`    // why it last stopped leading
-	TanistReason   string             `json:"tanist_reason,omitempty"`   // why it does what it does
+	TanistReason   string             `json:"tanist_reason,omitempty"`   // the reason for its current decision
 	TanistAils     []postgres.Ailment `json:"tanist_ails,omitempty"`     // problems of the server and its disks
-	TanistTask     string             `json:"tanist_task,omitempty"`     // what is being done with the server
-	TanistProgress string             `json:"tanist_progress,omitempty"` // how far that is
+	TanistTask     string             `json:"tanist_task,omitempty"`     // the running task on the server
+	TanistProgress string             `json:"tanist_progress,omitempty"` // the progress of that task
 	TanistWAL      WALState           `json:"tanist_wal,omitempty"`      // what XLog proves
-	TanistTimeline uint32             `json:"tanist_timeline,omitempty"` // Timeline, where that is left out
+	TanistTimeline uint32             `json:"tanist_timeline,omitempty"` // the timeline, if Timeline is omitted
 
-	TanistDelayed       bool   `json:"tanist_delayed,omitempty"`        // it holds its replay back on purpose
-	TanistCloneFailures int    `json:"tanist_clone_failures,omitempty"` // how many copies have failed in a row
-	TanistCloneProblem  string `json:"tanist_clone_problem,omitempty"`  // why the last of them did
+	TanistDelayed       bool   `json:"tanist_delayed,omitempty"`        // its replay is delayed on purpose
+	TanistCloneFailures int    `json:"tanist_clone_failures,omitempty"` // how many clones have failed in a row
+	TanistCloneProblem  string `json:"tanist_clone_problem,omitempty"`  // why the last clone failed
 
-	// TanistLogicalSlots are the usable logical slots of the server; nil: unknown, or wal_level
-	// allows none.
+	// TanistLogicalSlots are the usable logical slots of the server. It is nil if they are unknown or wal_level allows none.
 	TanistLogicalSlots []string `json:"tanist_logical_slots,omitzero"`
 }
 
@@ -80,8 +77,7 @@ const (
 	WALNone       WALState = "none"        // it has no position, and no data with which it could lead
 )
 
-// WALStateOf says what the position in an observation proves; "": there is none yet, or it is
-// that of a primary.
+// WALStateOf says what the position in an observation proves. It is empty if there is no position yet, or if the server is a primary.
 func WALStateOf(obs postgres.Observation) WALState {
 	switch {
 	case obs.Closed:
@@ -98,8 +94,7 @@ func WALStateOf(obs postgres.Observation) WALState {
 	return ""
 }
 
-// Agent names the agent that answers. Version is the Patroni version that it is compatible with:
-// three plain numbers.
+// Agent names the responding agent. Version is the Patroni version that it is compatible with, as three plain numbers.
 type Agent struct {
 	Version string `json:"version"`
 	Scope   string `json:"scope"`

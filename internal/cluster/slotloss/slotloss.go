@@ -1,10 +1,9 @@
-// Package slotloss has the words for a candidate that lacks logical replication slots. The leader,
-// the REST API and tanistctl all say the same.
+// Package slotloss formats the messages about a candidate that lacks logical replication slots, so that the leader, the REST API and tanistctl use the same wording.
 package slotloss
 
 import "strings"
 
-// Lack says what a member lacks, as it reads after its name; "" if it lacks nothing.
+// Lack describes the missing slots, worded to follow the member's name. It is empty for none.
 func Lack(slots []string) string {
 	switch len(slots) {
 	case 0:

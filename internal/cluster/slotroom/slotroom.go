@@ -11,7 +11,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-const parameter = "max_replication_slots"
+const limitParameter = "max_replication_slots"
 
 // Need is what the leader of a cluster needs.
 type Need struct {
@@ -22,7 +22,7 @@ type Need struct {
 
 // Of counts the slots of a cluster with these members.
 func Of(s ha.Settings, members []string) Need {
-	limit, err := strconv.Atoi(s.Postgres.Controlled[parameter])
+	limit, err := strconv.Atoi(s.Postgres.Controlled[limitParameter])
 	if err != nil || !s.Postgres.UseSlots {
 		return Need{}
 	}
@@ -40,28 +40,27 @@ func Of(s ha.Settings, members []string) Need {
 	return n
 }
 
-// Lack is how many slots find no room; it is negative if some are free.
+// Lack is the number of slots that do not fit. It is negative if some are free.
 func (n Need) Lack() int { return n.Permanent + n.Standbys - n.Limit }
 
 // String says what is needed.
 func (n Need) String() string {
 	return fmt.Sprintf("%d permanent slots and %d for standbys need %d replication slots, and %s is %d",
-		n.Permanent, n.Standbys, n.Permanent+n.Standbys, parameter, n.Limit)
+		n.Permanent, n.Standbys, n.Permanent+n.Standbys, limitParameter, n.Limit)
 }
 
-// Hint says what to do about a lack.
+// Hint says how to make the slots fit.
 func (n Need) Hint() string {
 	return fmt.Sprintf("raise %s to %d at least, which includes one for a base backup",
-		parameter, n.Permanent+n.Standbys+1)
+		limitParameter, n.Permanent+n.Standbys+1)
 }
 
-// CheckChange refuses a change of the dynamic configuration that makes slots lack room. A lack that
-// old has already does not block other changes. inForce are the settings that old results in.
+// CheckChange refuses a change of the dynamic configuration after which the slots do not fit. A shortage that is already in old does not block other changes. inForce are the settings that result from old.
 func CheckChange(old, next []byte, inForce ha.Settings, members []dcs.Member) error {
 	base := ha.DefaultSettings()
-	limit := inForce.Postgres.Controlled[parameter]
-	if s, err := ha.Merge(base, old); err == nil && limit != "" && limit != s.Postgres.Controlled[parameter] {
-		base = inForce // they come from a program, not from the store
+	limit := inForce.Postgres.Controlled[limitParameter]
+	if s, err := ha.Merge(base, old); err == nil && limit != "" && limit != s.Postgres.Controlled[limitParameter] {
+		base = inForce // the settings come from an embedding program, not from the store
 	}
 	var names []string
 	for _, m := range members {
@@ -71,5 +70,5 @@ func CheckChange(old, next []byte, inForce ha.Settings, members []dcs.Member) er
 	if after := Of(s, names); err == nil && after.Lack() > max(Of(inForce, names).Lack(), 0) {
 		return fmt.Errorf("slots: %s; %s", after, after.Hint())
 	}
-	return nil // what cannot be read is refused by the caller's other checks
+	return nil // the caller's other checks refuse an invalid document
 }

@@ -4,21 +4,21 @@ package tags
 
 import "github.com/tanist-ha/tanist/internal/input/document"
 
-// Rank is what a pair of tags says: a flag such as nofailover, and the priority that goes with it.
+// Rank combines a pair of tags: a flag such as nofailover, and its priority.
 type Rank struct {
 	Never    bool
 	Priority int // 1 unless set, 0 with Never, and not below 0
 }
 
 // Failover reads nofailover and failover_priority.
-func Failover(all map[string]any) Rank { return rank(all["nofailover"], all["failover_priority"]) }
+func Failover(all map[string]any) Rank { return rankOf(all["nofailover"], all["failover_priority"]) }
 
 // Sync reads nosync and sync_priority.
-func Sync(all map[string]any) Rank { return rank(all["nosync"], all["sync_priority"]) }
+func Sync(all map[string]any) Rank { return rankOf(all["nosync"], all["sync_priority"]) }
 
-// rank lets a priority of 0 or less stand for the flag, unless the flag is set as well.
-func rank(flag, priority any) Rank {
-	n, ok := integer(priority)
+// rankOf treats a priority of 0 or less as the flag being on, unless the flag is given as well.
+func rankOf(flag, priority any) Rank {
+	n, ok := parseInteger(priority)
 	if !ok {
 		n = 1
 	}
@@ -28,16 +28,16 @@ func rank(flag, priority any) Rank {
 	return Rank{Priority: int(max(n, 0))}
 }
 
-// True reads a tag that is on or off.
+// True reads a boolean tag. Unlike in the settings, any number other than 0 counts as on.
 func True(tag any) bool {
 	if on, ok := document.BoolOf(tag); ok {
 		return on
 	}
-	n, ok := integer(tag)
+	n, ok := parseInteger(tag)
 	return ok && n != 0
 }
 
-func integer(tag any) (int64, bool) {
+func parseInteger(tag any) (int64, bool) {
 	if n, ok := tag.(int); ok { // set by an embedding program
 		return int64(n), true
 	}

@@ -1,5 +1,4 @@
-// Package bounded reads files that users name. A wrong name may lead to a device or a dump, which
-// must not fill the memory.
+// Package bounded reads user-supplied files up to a size limit. A wrong path may lead to a device or a dump, which must not fill the memory.
 package bounded
 
 import (

@@ -1,8 +1,4 @@
-// Package document reads configurations: the file of a member, in package config, and the document
-// that the members of a cluster share, in package ha.
+// Package document reads configurations: the file of a member, for package config, and the dynamic configuration that the members of a cluster share, for package ha.
 //
-// A [Tree] is a document, or several merged ones, with the places that its values come from. A
-// [Section] reads one mapping of it, and a [Reader] collects what is wrong, all at once and with
-// its place. [Patch] changes a JSON document by the rules of Patroni. It links no reader of YAML:
-// that is in package config.
+// A [Tree] is a document, or several merged ones, with the source location of each value. A [Section] reads one mapping of it, and a [Reader] collects all problems with their locations. [Patch] changes a JSON document by Patroni's rules. The package links no YAML parser: that is in package config.
 package document

@@ -7,18 +7,16 @@ import (
 	"strconv"
 )
 
-// jsonText finds a string of a JSON document, with the colon that makes it a key.
-var jsonText = regexp.MustCompile(`"(?:[^"\\]|\\.)*"(?:\s*:)?`)
+// jsonString matches a string of a JSON document, including the colon if it is a key.
+var jsonString = regexp.MustCompile(`"(?:[^"\\]|\\.)*"(?:\s*:)?`)
 
-// JSONAsYAML rewrites a JSON document so that a reader of YAML gets the same values, on the same
-// lines. Such a reader refuses \/, surrogate pairs, some characters, tabs, and long keys. What is
-// not JSON stays as it is.
+// JSONAsYAML rewrites a JSON document so that a YAML parser gets the same values on the same lines. YAML parsers refuse \/, surrogate pairs, some characters, tabs and long keys. Data that is not JSON is returned unchanged.
 func JSONAsYAML(data []byte) []byte {
 	if !json.Valid(data) {
 		return data
 	}
-	data = bytes.ReplaceAll(data, []byte("\t"), []byte(" ")) // inside of strings they are escaped
-	return jsonText.ReplaceAllFunc(data, func(found []byte) []byte {
+	data = bytes.ReplaceAll(data, []byte("\t"), []byte(" ")) // tabs inside strings are escaped
+	return jsonString.ReplaceAllFunc(data, func(found []byte) []byte {
 		end := bytes.LastIndexByte(found, '"') + 1
 		var text string
 		if json.Unmarshal(found[:end], &text) != nil {
@@ -26,7 +24,7 @@ func JSONAsYAML(data []byte) []byte {
 		}
 		var out []byte
 		if end < len(found) {
-			out = []byte("? ") // an explicit key has no limit of length
+			out = []byte("? ") // an explicit key has no length limit
 		}
 		return append(strconv.AppendQuoteToASCII(out, text), found[end:]...)
 	})

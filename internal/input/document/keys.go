@@ -22,7 +22,7 @@ var DynamicKeys = []string{
 
 func isDynamicKey(k string) bool { return k != "postgresql" && slices.Contains(DynamicKeys, k) }
 
-// Forever bounds times, in seconds, so that they can be computed with.
+// Forever is the largest duration in seconds. It keeps arithmetic on durations from overflowing.
 const Forever = 10 * 365 * 86400
 
 // Alias returns the newer name of a key if it has a value, else the older.
@@ -33,7 +33,7 @@ func Alias(s *Section, newer, older string) string {
 	return older
 }
 
-// warnAlias names a key that is there under an old name, and says whether it counts.
+// warnAlias warns about a key under its old name, and says whether the key has an effect.
 func warnAlias(s *Section, newer, older string) {
 	switch {
 	case s.Values[older] == nil:
@@ -44,9 +44,8 @@ func warnAlias(s *Section, newer, older string) {
 	}
 }
 
-// ofCluster reports whether the section belongs to the cluster's document, or to what that begins
-// with.
-func (s *Section) ofCluster() bool {
+// isClusterWide reports whether the section belongs to the dynamic configuration, or to the section bootstrap, which holds its initial value.
+func (s *Section) isClusterWide() bool {
 	return s.Reader.Tree.Source == SourceDynamic || len(s.Path) > 0 && s.Path[0] == "bootstrap"
 }
 
@@ -85,9 +84,7 @@ func CheckDynamicKeys(dcs *Section) {
 // LocalOnly are keys below postgresql that the dynamic configuration cannot set.
 var LocalOnly = []string{"connect_address", "proxy_address", "listen", "config_dir", "data_dir", "pgpass", "authentication"}
 
-// SharedKeys are keys below postgresql that may stand in the local file and in the dynamic
-// configuration. The local value replaces the dynamic one as a whole, but for parameters, which are
-// merged.
+// SharedKeys are keys below postgresql that may appear in both the local file and the dynamic configuration. The local value replaces the dynamic one as a whole, except for parameters, which are merged.
 var SharedKeys = []string{
 	"parameters", "pg_hba", "pg_ident", "recovery_conf", "use_pg_rewind", "rewind", "remove_data_directory_on_rewind_failure",
 	"remove_data_directory_on_diverged_timelines", "use_slots", "create_replica_methods", "create_replica_method", "basebackup",
@@ -95,7 +92,7 @@ var SharedKeys = []string{
 	"custom_conf", "config_base_name",
 }
 
-// Roles are those for which a server may have settings of its own.
+// Roles are the server roles that may have their own settings.
 var Roles = []string{postgres.RolePrimary, postgres.RoleReplica, postgres.RoleStandbyLeader}
 
 // RoleKeys replace or extend their base keys on members of one role.
@@ -109,7 +106,7 @@ func RoleKeys() []string {
 	return keys
 }
 
-// MarkSettings makes known what settings are read from, the methods of replica creation included.
+// MarkSettings marks the keys that ha.ReadSettings reads as known, including the methods of replica creation.
 func MarkSettings(s *Section) {
 	for _, k := range slices.Concat(SharedKeys, RoleKeys(), LocalOnly) {
 		s.Known[k] = true
@@ -126,7 +123,7 @@ func MarkSettings(s *Section) {
 		(&Section{Reader: s.Reader, Path: s.At("callbacks"), Values: calls, Known: setOf(CallbackNames)}).Done()
 	}
 	if params, ok := s.Values["parameters"].(map[string]any); ok {
-		warnTwice(&Section{Reader: s.Reader, Path: s.At("parameters"), Values: params})
+		warnDuplicateParameters(&Section{Reader: s.Reader, Path: s.At("parameters"), Values: params})
 	}
 	for _, key := range []string{"create_replica_methods", "create_replica_method"} {
 		if list, ok := s.Values[key].([]any); ok {
@@ -137,13 +134,12 @@ func MarkSettings(s *Section) {
 	}
 }
 
-// warnTwice names parameters that are passed over because they stand there in another spelling as
-// well.
-func warnTwice(params *Section) {
-	if params.ofCluster() { // a member's own does nothing, under either name
+// warnDuplicateParameters warns about parameters that are ignored because they also appear in another spelling.
+func warnDuplicateParameters(params *Section) {
+	if params.isClusterWide() { // in a member's file, neither name has an effect
 		warnAlias(params, "wal_keep_size", "wal_keep_segments")
 	}
-	last := map[string]string{} // by the name in lower case: the spelling that counts (see readParameters)
+	last := map[string]string{} // maps the lower-case name to the spelling that takes effect
 	for _, k := range SortedKeys(params.Values) {
 		lower := strings.ToLower(k)
 		if other, twice := last[lower]; twice && !SameValue(params.Values[other], params.Values[k]) {
@@ -156,7 +152,7 @@ func warnTwice(params *Section) {
 // CallbackNames are the events that commands may be run for.
 var CallbackNames = []string{"on_start", "on_stop", "on_restart", "on_reload", "on_role_change"}
 
-// QuotesOf says what is wrong with the quotes of a command, "" for nothing.
+// QuotesOf describes what is wrong with the quotes of a command. It is empty if nothing is.
 func QuotesOf(command string) string {
 	if _, err := shellwords.Split(command); err != nil {
 		return "a quote or a backslash at the end is left open: the command cannot be run"

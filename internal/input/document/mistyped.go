@@ -7,8 +7,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Mistyped finds the controlled settings (postgres.Controlled) among the parameters of a dynamic
-// configuration whose values cannot be used. It maps their names to the reason.
+// Mistyped finds the controlled settings (postgres.Controlled) with invalid values among the parameters of a dynamic configuration. It maps their names to the reason.
 func Mistyped(parameters map[string]any) map[string]string {
 	given := parameterTexts(parameters)
 	reasons := map[string]string{}
@@ -28,7 +27,7 @@ func Mistyped(parameters map[string]any) map[string]string {
 }
 
 // CheckChange refuses a change of the dynamic configuration that mistypes a controlled setting. A
-// mistake that old has already does not block other changes, such as a pause.
+// mistake that is already in old does not block other changes, such as a pause.
 func CheckChange(old, next []byte) error {
 	known, reasons := Mistyped(parametersOf(old, "parameters")), Mistyped(parametersOf(next, "parameters"))
 	var errs []error

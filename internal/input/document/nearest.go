@@ -8,7 +8,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// DidYouMean names the candidate nearest to name, "" if none is near.
+// DidYouMean suggests the candidate nearest to name. It is empty if none is near.
 func DidYouMean(name string, candidates []string) string {
 	if n := nearest(name, candidates); n != "" {
 		return "did you mean " + n + "?"
@@ -16,14 +16,13 @@ func DidYouMean(name string, candidates []string) string {
 	return ""
 }
 
-// nearest returns the candidate with the smallest edit distance to name, if that is at most a third
-// of its length; the first of equals.
+// nearest returns the candidate with the smallest edit distance to name, if that is at most a third of the length of name. The first one wins a tie.
 func nearest(name string, candidates []string) string {
 	best, found := max(1, len(name)/3)+1, ""
 	of := []rune(strings.ToLower(name))
 	var m Matrix
 	for _, c := range candidates {
-		// as far apart as that they are at least
+		// The distance is at least the difference in length.
 		if to := []rune(strings.ToLower(c)); len(to)-len(of) < best && len(of)-len(to) < best {
 			if d := m.Distance(of, to, best); d < best {
 				best, found = d, c
@@ -33,12 +32,11 @@ func nearest(name string, candidates []string) string {
 	return found
 }
 
-// Matrix has the last three rows of the table that a distance is computed in. It is used again, as
-// a long document may have many unknown names.
+// Matrix holds the last three rows of the edit distance table. It is reused, because a long document may have many unknown names.
 type Matrix [3][]int
 
 // Distance counts the insertions, deletions, replacements and swaps of neighbours that turn a into
-// b. It stops when there are enough of them.
+// b. It stops early and returns enough when the distance reaches that limit.
 func (m *Matrix) Distance(a, b []rune, enough int) int {
 	for i := range m {
 		m[i] = slices.Grow(m[i][:0], len(b)+1)[:len(b)+1]
@@ -47,7 +45,7 @@ func (m *Matrix) Distance(a, b []rune, enough int) int {
 	for j := range row {
 		row[j] = j
 	}
-	least := 0 // of the row before
+	least := 0 // the minimum of the previous row
 	for i := range a {
 		before, last, row = last, row, before
 		row[0] = i + 1
@@ -71,7 +69,7 @@ func (m *Matrix) Distance(a, b []rune, enough int) int {
 	return row[len(b)]
 }
 
-// Unknown explains a key that nobody reads: where it belongs, or which known key it resembles.
+// Unknown explains an unknown key: where it belongs, or which known key it resembles.
 func (s *Section) Unknown(key string) (what, hint string) {
 	what = "unknown key, it does nothing"
 	in := ShowPath(s.Path)
@@ -80,19 +78,19 @@ func (s *Section) Unknown(key string) (what, hint string) {
 	case isDynamicKey(key) && in == "":
 		return "does nothing here: it is one setting for the whole cluster", "change it with `tanistctl edit-config`; a new cluster takes it from bootstrap.dcs"
 	case IsGUC(key) && (in == "postgresql" || in == "" || inDynamic):
-		return "does nothing here: it is a parameter of PostgreSQL", gucHome(key, inDynamic)
+		return "does nothing here: it is a parameter of PostgreSQL", misplacedParameterHint(key, inDynamic)
 	}
 	if close := nearest(key, SortedKeys(s.Known)); close != "" {
 		return what, fmt.Sprintf("did you mean %s?", ShowPath(s.At(close)))
 	}
 	if close := nearest(key, Parameters()); close != "" && (in == "postgresql" || inDynamic) {
-		return what, fmt.Sprintf("did you mean the parameter %s? %s", close, gucHome(close, inDynamic))
+		return what, fmt.Sprintf("did you mean the parameter %s? %s", close, misplacedParameterHint(close, inDynamic))
 	}
 	return what, ""
 }
 
-// gucHome says where a misplaced parameter of PostgreSQL belongs.
-func gucHome(name string, inDynamic bool) string {
+// misplacedParameterHint says where a parameter of PostgreSQL belongs.
+func misplacedParameterHint(name string, inDynamic bool) string {
 	switch {
 	case inDynamic:
 		return "write it below postgresql.parameters of this document"

@@ -67,7 +67,7 @@ func ReadOptions(s *Section, key string, forbidden []string) ([]string, []option
 	return out, problems
 }
 
-// optionValue is a value's text without the quotes of a shell.
+// optionValue returns the text of a value without shell quotes.
 func optionValue(v any) (string, bool) {
 	switch v := v.(type) {
 	case string:
@@ -78,8 +78,7 @@ func optionValue(v any) (string, bool) {
 	return "", false
 }
 
-// unquote removes one level of a POSIX shell's quotes from a text that is one word; any other text
-// stays as it is.
+// unquote removes one level of POSIX shell quoting. Text with an unclosed quote stays unchanged.
 func unquote(s string) string {
 	var b strings.Builder
 	var quote byte

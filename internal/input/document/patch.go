@@ -9,12 +9,9 @@ import (
 	"strings"
 )
 
-// Patch merges patch into old, two JSON objects, by the rules of Patroni's PATCH /config: null
-// removes a key, an object is merged into an object, anything else replaces what is there if its
-// text form differs (so "1" does not replace 1). The keys of old keep their order and unknown ones
-// stay, because tools compare hashes of this document; new keys come last. A parameter of
-// PostgreSQL is found in any case, and keeps its spelling.
-// The result is compact; if nothing changed it is old itself. An empty old counts as {}.
+// Patch merges patch into old, two JSON objects, by the rules of Patroni's PATCH /config. Null removes a key, and an object is merged into an object. Any other value replaces the old one if its text form differs, so "1" does not replace 1.
+//
+// Unknown keys stay, and the keys of old keep their order, because tools compare hashes of this document. New keys come last. A parameter of PostgreSQL matches in any case, and keeps its spelling. The result is compact, or old itself if nothing changed. An empty old counts as {}.
 func Patch(old, patch []byte) (result []byte, changed bool, err error) {
 	o := &jsonObject{}
 	if len(bytes.TrimSpace(old)) > 0 {
@@ -33,14 +30,14 @@ func Patch(old, patch []byte) (result []byte, changed bool, err error) {
 }
 
 // Same reports whether two JSON documents are equal as Patroni compares configurations: the same
-// keys in any order, and values equal by their text form. What is not a JSON object equals nothing.
+// keys in any order, and values with the same text form. Anything but a JSON object equals nothing.
 func Same(a, b []byte) bool {
 	am, aerr := DecodeObject(a)
 	bm, berr := DecodeObject(b)
 	return aerr == nil && berr == nil && SameValue(am, bm)
 }
 
-// ErrNotObject is what the readers of JSON below say of anything but one object.
+// ErrNotObject means that the input is not exactly one JSON object.
 var ErrNotObject = errors.New("not a JSON object")
 
 // DecodeObject reads a JSON object into the values of a tree. Numbers without fraction and exponent
@@ -62,10 +59,10 @@ func DecodeObject(raw []byte) (map[string]any, error) {
 	if err := refuseZeroBytes(m); err != nil {
 		return nil, err
 	}
-	return plainNumbers(m).(map[string]any), nil
+	return convertNumbers(m).(map[string]any), nil
 }
 
-// ClusterTree is the dynamic configuration, as the store holds it.
+// ClusterTree parses the dynamic configuration as the store holds it.
 func ClusterTree(raw []byte) (*Tree, error) {
 	values, err := DecodeObject(raw)
 	if err != nil {
@@ -96,15 +93,15 @@ func refuseZeroBytes(v any) error {
 	return nil
 }
 
-func plainNumbers(v any) any {
+func convertNumbers(v any) any {
 	switch v := v.(type) {
 	case map[string]any:
 		for k, e := range v {
-			v[k] = plainNumbers(e)
+			v[k] = convertNumbers(e)
 		}
 	case []any:
 		for i, e := range v {
-			v[i] = plainNumbers(e)
+			v[i] = convertNumbers(e)
 		}
 	case json.Number:
 		if i, err := strconv.ParseInt(v.String(), 10, 64); err == nil {
@@ -118,8 +115,7 @@ func plainNumbers(v any) any {
 	return v
 }
 
-// jsonObject is a JSON object that remembers the order of its keys and leaves the values that
-// nobody changes as they were written.
+// jsonObject is a JSON object that keeps the order of its keys and the spelling of unchanged values.
 type jsonObject struct {
 	keys   []string
 	values map[string]any // nil for null, *jsonObject, or else a compact json.RawMessage
@@ -132,14 +128,13 @@ func readObject(raw []byte) (*jsonObject, error) {
 	return parseObject(raw)
 }
 
-// DeepestJSON is the maximum nesting depth of objects and lists. Configurations have four or five;
-// each level costs another pass over all that is in it.
-const DeepestJSON = 64
+// MaxJSONDepth is the maximum nesting depth of objects and lists. Configurations have four or five levels, and each level costs another pass over its content.
+const MaxJSONDepth = 64
 
-// checkJSON refuses what is no JSON, or nested too deeply.
+// checkJSON refuses input that is not JSON or is nested too deeply.
 func checkJSON(raw []byte) error {
-	if depthOf(raw) > DeepestJSON {
-		return fmt.Errorf("nested deeper than %d levels", DeepestJSON)
+	if nestingDepth(raw) > MaxJSONDepth {
+		return fmt.Errorf("nested deeper than %d levels", MaxJSONDepth)
 	}
 	if !json.Valid(raw) {
 		return fmt.Errorf("%w: %w", ErrNotObject, json.Unmarshal(raw, new(any)))
@@ -147,8 +142,8 @@ func checkJSON(raw []byte) error {
 	return nil
 }
 
-// depthOf counts how deeply brackets outside of strings stand in each other.
-func depthOf(raw []byte) (deepest int) {
+// nestingDepth returns the deepest nesting of brackets outside of strings.
+func nestingDepth(raw []byte) (deepest int) {
 	depth, text := 0, false
 	for i := 0; i < len(raw); i++ {
 		switch c := raw[i]; {
@@ -167,7 +162,7 @@ func depthOf(raw []byte) (deepest int) {
 	return deepest
 }
 
-// parseObject reads an object that checkJSON has passed.
+// parseObject parses an object that has passed checkJSON.
 func parseObject(raw []byte) (*jsonObject, error) {
 	dec := json.NewDecoder(bytes.NewReader(raw))
 	if t, err := dec.Token(); err != nil || t != json.Delim('{') {
@@ -244,7 +239,7 @@ func textForm(v any) string {
 	if err := dec.Decode(&decoded); err != nil {
 		return string(raw)
 	}
-	return Text(plainNumbers(decoded))
+	return Text(convertNumbers(decoded))
 }
 
 func (o *jsonObject) append(b []byte) []byte {

@@ -50,10 +50,10 @@ func TestDeepDocumentsAreRefused(t *testing.T) {
 	nested := func(n int) []byte {
 		return []byte(strings.Repeat(`{"a\"{":`, n) + "1" + strings.Repeat("}", n))
 	}
-	if _, changed, err := Patch([]byte(`{}`), nested(DeepestJSON)); err != nil || !changed {
-		t.Errorf("%d levels: %v", DeepestJSON, err)
+	if _, changed, err := Patch([]byte(`{}`), nested(MaxJSONDepth)); err != nil || !changed {
+		t.Errorf("%d levels: %v", MaxJSONDepth, err)
 	}
-	for _, levels := range []int{DeepestJSON + 1, 100_000} {
+	for _, levels := range []int{MaxJSONDepth + 1, 100_000} {
 		if _, _, err := Patch([]byte(`{}`), nested(levels)); err == nil || !strings.Contains(err.Error(), "nested deeper than 64 levels") {
 			t.Errorf("%d levels: %v", levels, err)
 		}
@@ -63,7 +63,7 @@ func TestDeepDocumentsAreRefused(t *testing.T) {
 	}
 }
 
-func TestPatchRefusesWhatIsNoObject(t *testing.T) {
+func TestPatchRefusesNonObjects(t *testing.T) {
 	for _, c := range [][2]string{{`{}`, `[]`}, {`{}`, `{`}, {`1`, `{}`}, {`{}`, ``}, {`{}`, `{} {}`}, {`{}`, `null`}} {
 		if _, _, err := Patch([]byte(c[0]), []byte(c[1])); !errors.Is(err, ErrNotObject) {
 			t.Errorf("%s + %s: %v", c[0], c[1], err)

@@ -8,26 +8,24 @@ import (
 	"strings"
 )
 
-// Where is the place that a message speaks of.
+// Where is the location that a message refers to.
 type Where struct {
 	Source string // the file as it was named, "environment", or "dynamic configuration"
-	Line   int    // counted from 1; 0: the source has no lines
+	Line   int    // counted from 1; 0 if the source has no lines
 	Key    string // dotted path, list items as name[0]; the variable's name for the environment
 }
 
-// Error is one thing that is wrong. Load and Validate join all of them, so that one run shows the
-// whole list.
+// Error is one problem. Load and Validate join all of them, so that one run shows the whole list.
 type Error struct {
 	Where
 	What string
-	Hint string // what to do about it; "" if What says it
+	Hint string // how to fix it; empty if What is enough
 }
 
 // Error is "FILE:LINE: key: what is wrong; hint".
-func (e *Error) Error() string { return message(e.Where, e.What, e.Hint) }
+func (e *Error) Error() string { return formatMessage(e.Where, e.What, e.Hint) }
 
-// Warning is something that an operator should know and that stops nothing: an unknown key, a
-// setting without effect.
+// Warning is a problem that does not stop the agent, such as an unknown key or a setting without effect.
 type Warning struct {
 	Where
 	What string
@@ -35,9 +33,9 @@ type Warning struct {
 }
 
 // String is "FILE:LINE: key: what; hint".
-func (w Warning) String() string { return message(w.Where, w.What, w.Hint) }
+func (w Warning) String() string { return formatMessage(w.Where, w.What, w.Hint) }
 
-func message(w Where, what, hint string) string {
+func formatMessage(w Where, what, hint string) string {
 	var b strings.Builder
 	if w.Source != "" {
 		b.WriteString(w.Source)
@@ -68,7 +66,7 @@ func InOrder[M any](list []M, where func(M) Where) []M {
 	return list
 }
 
-// JoinProblems makes one error of all, in the order of the document.
+// JoinProblems joins the problems into one error, in the order of the document.
 func JoinProblems(problems []Error) error {
 	problems = InOrder(problems, func(p Error) Where { return p.Where })
 	errs := make([]error, len(problems))

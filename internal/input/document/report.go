@@ -6,28 +6,30 @@ import (
 	"strings"
 )
 
-// Report is what is to be said about the settings of a cluster.
+// Report collects the problems and notices found while reading the settings of a cluster.
 type Report struct {
-	Cluster  *Tree   // the cluster's document
-	Fatal    []Error // it must not be used
-	Problems []Error // a default is used instead
-	Replaced []Error // something else than the default is used instead, as a notice says
-	notices  []string
-	instead  map[Where]string
+	Cluster      *Tree   // the dynamic configuration
+	Fatal        []Error // these make the whole document unusable
+	Problems     []Error // a default replaces each of these values
+	Replaced     []Error // a value other than the default replaces these, as a notice says
+	notices      []string
+	consequences map[Where]string
 }
 
-// Instead says what happens because of problems, where no default takes the place of the value.
+// Instead records the consequence of problems for which no default replaces the value.
 func (r *Report) Instead(what string, problems []Error) {
-	if r.instead == nil {
-		r.instead = map[Where]string{}
+	if r.consequences == nil {
+		r.consequences = map[Where]string{}
 	}
 	for _, p := range problems {
-		r.instead[p.Where] = what
+		r.consequences[p.Where] = what
 	}
 }
 
-// Consequence is what Instead was told of a problem, or else usual.
-func (r *Report) Consequence(p Error, usual string) string { return cmp.Or(r.instead[p.Where], usual) }
+// Consequence returns what Instead has recorded for p, or else usual.
+func (r *Report) Consequence(p Error, usual string) string {
+	return cmp.Or(r.consequences[p.Where], usual)
+}
 
 // Notice adds a sentence for the operator.
 func (r *Report) Notice(format string, args ...any) {
@@ -37,15 +39,13 @@ func (r *Report) Notice(format string, args ...any) {
 // Replace notes a value that cannot be used, and what is used instead.
 func (r *Report) Replace(where Where, what, instead string) {
 	r.Replaced = append(r.Replaced, Error{Where: where, What: what})
-	r.Notice("%s", message(where, what, instead))
+	r.Notice("%s", formatMessage(where, what, instead))
 }
 
-// Unhonoured says that name was asked for and is not built.
+// Unhonoured reports that name is set, but not implemented.
 func (r *Report) Unhonoured(name string) { r.Notice("%s is set and NOT honoured", name) }
 
-// Finish returns all notices. An error means that nothing of the cluster's document may be used.
-// checked: the document is bootstrap.dcs of a member's file, whose wrong values and idle keys were
-// reported when that was loaded.
+// Finish returns all notices. An error means that nothing of the dynamic configuration may be used. checked means that the document is bootstrap.dcs of a member's file, whose invalid values and unused keys were already reported when the file was loaded.
 func (r *Report) Finish(checked bool) ([]string, error) {
 	if err := JoinProblems(r.Fatal); err != nil {
 		return nil, err
@@ -55,7 +55,7 @@ func (r *Report) Finish(checked bool) ([]string, error) {
 	}
 	for _, p := range r.Problems {
 		if !p.OfMember() { // else it was reported when the member's file was loaded
-			r.Notice("%s", message(p.Where, p.What, r.Consequence(p, "the default is used")))
+			r.Notice("%s", formatMessage(p.Where, p.What, r.Consequence(p, "the default is used")))
 		}
 	}
 	all := &Reader{Tree: r.Cluster}

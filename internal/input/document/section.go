@@ -9,20 +9,19 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Reader collects what is wrong while the typed structs are filled, so that all of it is reported
-// at once.
+// Reader collects problems while the typed structs are filled, so that all are reported at once.
 type Reader struct {
 	Tree     *Tree
 	Problems []Error
 	Warnings []Warning
 }
 
-// Fail notes what keeps the value at path from being used.
+// Fail records why the value at path cannot be used.
 func (r *Reader) Fail(path []string, what, hint string) {
 	r.Problems = append(r.Problems, Error{r.Tree.Where(path), what, hint})
 }
 
-// Warn notes what is odd about the value at path.
+// Warn records a warning about the value at path.
 func (r *Reader) Warn(path []string, what, hint string) {
 	r.Warnings = append(r.Warnings, Warning{r.Tree.Where(path), what, hint})
 }
@@ -32,8 +31,7 @@ func (r *Reader) Root() *Section {
 	return &Section{Reader: r, Values: r.Tree.Values, Known: map[string]bool{}}
 }
 
-// Section reads one mapping. Asking for a key makes it a known one: what nobody asked for is
-// unknown when done is called, so the list of known keys cannot differ from what is read.
+// Section reads one mapping. Reading a key marks it as known, and Done warns about the rest. So the list of known keys cannot differ from what is read.
 type Section struct {
 	Reader *Reader
 	Path   []string
@@ -53,14 +51,13 @@ func (s *Section) Get(key string) any {
 // Has reports whether key has a value.
 func (s *Section) Has(key string) bool { return s.Get(key) != nil }
 
-// Wrong says what the value of key must be, and what it is.
+// Wrong records what the value of key must be, and what it is.
 func (s *Section) Wrong(key, want, hint string) {
 	path := s.At(key)
 	s.Reader.Fail(path, "must be "+want+", and is "+s.Reader.Describe(path, s.Values[key]), hint)
 }
 
-// WrongKind is wrong for a value where a list or a mapping belongs. It may hold all that belongs
-// there, passwords included, and is not quoted.
+// WrongKind is like Wrong, for a scalar where a list or a mapping belongs. It does not quote the value, which may hold the whole content of the section, including passwords.
 func (s *Section) WrongKind(key, want, hint string) {
 	s.Reader.Fail(s.At(key), "must be "+want+", and is "+KindOf(s.Values[key]), hint)
 }
@@ -86,7 +83,7 @@ func (s *Section) Sub(key string) *Section {
 	return n
 }
 
-// Optional is sub for what people also switch off: by false, "" or an empty list.
+// Optional is like Sub, for a section that false, "" or an empty list switches off.
 func (s *Section) Optional(key string) *Section {
 	v := s.Get(key)
 	if list, ok := v.([]any); v == "" || v == false || ok && len(list) == 0 {
@@ -98,8 +95,7 @@ func (s *Section) Optional(key string) *Section {
 // Present reports whether there is such a section.
 func (s *Section) Present() bool { return s.Values != nil }
 
-// Text reads a string. Numbers are taken as Patroni takes them, by their text; where YAML changed
-// them, that is reported.
+// Text reads a string. As in Patroni, a number counts as its text. Text warns if YAML has changed the number's spelling.
 func (s *Section) Text(key, def string) string {
 	switch v := s.Get(key).(type) {
 	case nil:
@@ -108,7 +104,7 @@ func (s *Section) Text(key, def string) string {
 		return v
 	case int64, float64:
 		path := s.At(key)
-		if raw, plain := s.Reader.Tree.written(path); plain && raw != Text(v) {
+		if raw, plain := s.Reader.Tree.rawScalar(path); plain && raw != Text(v) {
 			what := fmt.Sprintf("%s is read as the number %s", raw, Text(v))
 			if Hidden(path) {
 				what = "is read as a number, which changes how it is written"
@@ -124,8 +120,7 @@ func (s *Section) Text(key, def string) string {
 	return def
 }
 
-// Line reads a text of one line, such as a password. Editors, blocks of YAML and mounted files put
-// a line end after it, which is not intended. The text never appears in a message.
+// Line reads a single line, such as a password. It removes the unintended line end that editors, YAML blocks and mounted files add. The text never appears in a message.
 func (s *Section) Line(key string) string {
 	text := s.Text(key, "")
 	line := strings.TrimSuffix(strings.TrimSuffix(text, "\n"), "\r")
@@ -137,7 +132,7 @@ func (s *Section) Line(key string) string {
 	return line
 }
 
-// OneOf reads a word out of a list, without regard to case; the first is the default.
+// OneOf reads one of words, ignoring case. The first word is the default.
 func (s *Section) OneOf(key string, words ...string) string {
 	got := strings.ToLower(s.Text(key, words[0]))
 	if slices.Contains(words, got) {
@@ -147,8 +142,7 @@ func (s *Section) OneOf(key string, words ...string) string {
 	return words[0]
 }
 
-// Integer reads a whole number within bounds, in any spelling that Patroni takes, with a unit where
-// unit is not "".
+// Integer reads a whole number within bounds, in any spelling that Patroni accepts. The value may have a unit if unit is not empty.
 func (s *Section) Integer(key string, def, least, most int64, unit string) int64 {
 	v := s.Get(key)
 	if v == nil {
@@ -164,20 +158,20 @@ func (s *Section) Integer(key string, def, least, most int64, unit string) int64
 		return def
 	}
 	if n < least || n > most {
-		s.Wrong(key, between(least, most), "")
+		s.Wrong(key, describeRange(least, most), "")
 		return def
 	}
 	return n
 }
 
-func between(least, most int64) string {
+func describeRange(least, most int64) string {
 	if most == math.MaxInt64 {
 		return fmt.Sprintf("at least %d", least)
 	}
 	return fmt.Sprintf("between %d and %d", least, most)
 }
 
-// IntegerOf is the whole number that v stands for, in unit.
+// IntegerOf converts v to a whole number of unit.
 func IntegerOf(v any, unit string) (int64, bool) {
 	switch v := v.(type) {
 	case int64:
@@ -205,7 +199,7 @@ func (s *Section) Boolean(key string, def bool) bool {
 	return def
 }
 
-// BoolOf is the boolean that v stands for.
+// BoolOf parses a boolean as Patroni does. All booleans of the configuration are read with it.
 func BoolOf(v any) (b, ok bool) {
 	switch v := v.(type) {
 	case bool:
@@ -280,7 +274,7 @@ func (s *Section) Unseen(key, text string) bool {
 	return what != ""
 }
 
-// Done warns of each key that nothing has asked for.
+// Done warns about each key that was not read.
 func (s *Section) Done() {
 	for _, k := range s.Reader.Tree.Ordered(s.Path, s.Values) {
 		if s.Known[k] || s.Values[k] == nil {

@@ -6,8 +6,7 @@ import (
 	"strings"
 )
 
-// Separator stands between the keys of a path. The YAML and JSON readers refuse it inside keys, so
-// it cannot occur in one, as a dot can: names of PostgreSQL's extension settings contain dots.
+// Separator joins the keys of a path. The YAML and JSON readers refuse it inside keys. A dot would not work, because the names of extension settings contain dots.
 const Separator = "\x00"
 
 // Place is where a value of the merged tree was written.
@@ -24,8 +23,8 @@ type Place struct {
 // bool, int64, float64, string, []any and map[string]any.
 type Tree struct {
 	Values map[string]any
-	Places map[string]Place // by path, joined with sep
-	Source string           // of what no place is known of
+	Places map[string]Place // by path, joined with Separator
+	Source string           // the source of values that have no place
 }
 
 // NewTree is an empty document.
@@ -51,14 +50,13 @@ func (t *Tree) Where(path []string) Where {
 	return Where{Source: t.Source, Key: ShowPath(path)}
 }
 
-// written returns the scalar at path as it was written, and whether it is known.
-func (t *Tree) written(path []string) (raw string, plain bool) {
+// rawScalar returns the scalar at path as it was written, and whether it was written without quotes.
+func (t *Tree) rawScalar(path []string) (raw string, plain bool) {
 	p, ok := t.Places[JoinPath(path)]
 	return p.Raw, ok && p.Plain
 }
 
-// Adopt takes over the places of a document that was merged on top of t. Order of appearance stays
-// with the first.
+// Adopt takes over the places of a document that was merged on top of t. A key keeps the position of its first appearance.
 func (t *Tree) Adopt(o *Tree) {
 	later := len(t.Places) // an upper bound of the numbers given so far
 	for path, p := range o.Places {
@@ -79,15 +77,14 @@ func (t *Tree) Ordered(path []string, m map[string]any) []string {
 	return keys
 }
 
-// ShowPath writes a path for people: postgresql.pg_hba[3]. List items are paths' elements of the
-// form "[3]".
+// ShowPath formats a path for messages: postgresql.pg_hba[3]. A list item is a path element of the form "[3]".
 func ShowPath(path []string) string {
 	var b strings.Builder
 	for i, p := range path {
 		if i > 0 && !strings.HasPrefix(p, "[") {
 			b.WriteByte('.')
 		}
-		b.WriteString(visible(p))
+		b.WriteString(escapeInvisible(p))
 	}
 	return b.String()
 }

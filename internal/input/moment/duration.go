@@ -9,14 +9,14 @@ import (
 )
 
 var (
-	leadingDays = regexp.MustCompile(`^([\d.]+)d(.*)$`)
-	spaces      = regexp.MustCompile(`\s*([a-z]+)\s*`)
+	leadingDays      = regexp.MustCompile(`^([\d.]+)d(.*)$`)
+	spacesAroundUnit = regexp.MustCompile(`\s*([a-z]+)\s*`)
 )
 
 // ParseDuration reads a duration in the units of PostgreSQL or of Go: 30min, 1d, 90m, 1h 30min.
 // A number needs a unit.
 func ParseDuration(text string) (time.Duration, error) {
-	rest := strings.ReplaceAll(spaces.ReplaceAllString(strings.TrimSpace(text), "$1"), "min", "m")
+	rest := strings.ReplaceAll(spacesAroundUnit.ReplaceAllString(strings.TrimSpace(text), "$1"), "min", "m")
 	days := "0"
 	if found := leadingDays.FindStringSubmatch(rest); found != nil {
 		days, rest = found[1], found[2]+"0s"

@@ -6,11 +6,11 @@ import (
 	"strings"
 )
 
-// suite is a cipher suite of TLS 1.2 that Go holds to be secure.
-type suite struct {
+// cipherSuite is a cipher suite of TLS 1.2 that Go considers secure.
+type cipherSuite struct {
 	id       uint16
-	name     string // OpenSSL's
-	keywords string // that select it in OpenSSL's notation, beside those of all suites
+	name     string // as OpenSSL names it
+	keywords string // the OpenSSL keywords that select it, in addition to allKeywords
 }
 
 const (
@@ -24,7 +24,7 @@ const (
 	aes256CBC   = "AES AES256 CBC SHA SHA1 TLSv1 TLSv1.0"
 )
 
-var suites = []suite{
+var suites = []cipherSuite{
 	{tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256, "ECDHE-ECDSA-AES128-GCM-SHA256", ecdsaKey + aes128GCM},
 	{tls.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256, "ECDHE-RSA-AES128-GCM-SHA256", rsaKey + aes128GCM},
 	{tls.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384, "ECDHE-ECDSA-AES256-GCM-SHA384", ecdsaKey + aes256GCM},
@@ -38,7 +38,7 @@ var suites = []suite{
 }
 
 // matches reports whether s has all the keywords of a selector such as ECDHE+AESGCM.
-func (s suite) matches(selector string) bool {
+func (s cipherSuite) matches(selector string) bool {
 	has := append(strings.Fields(allKeywords+s.keywords), s.name, tls.CipherSuiteName(s.id))
 	for keyword := range strings.SplitSeq(selector, "+") {
 		if !slices.Contains(has, keyword) {
@@ -49,7 +49,7 @@ func (s suite) matches(selector string) bool {
 }
 
 // Ciphers returns the suites of TLS 1.2 that a cipher list in OpenSSL's notation permits, as far as
-// Go offers them. Like OpenSSL it passes over names that it does not have. Go chooses the order.
+// Go offers them. Like OpenSSL, it skips unknown names. Go chooses the order.
 func Ciphers(list string) []uint16 {
 	rules := strings.FieldsFunc(list, func(r rune) bool { return strings.ContainsRune(":,; \t\r\n", r) })
 	var ids []uint16
@@ -61,7 +61,7 @@ func Ciphers(list string) []uint16 {
 	return ids
 }
 
-func (s suite) permittedBy(rules []string) (permitted bool) {
+func (s cipherSuite) permittedBy(rules []string) (permitted bool) {
 	for _, rule := range rules {
 		rule, _, _ = strings.Cut(rule, "@") // @STRENGTH, @SECLEVEL
 		if !s.matches(strings.TrimLeft(rule, "!-+")) {

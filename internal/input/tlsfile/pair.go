@@ -33,7 +33,7 @@ func (p Pair) Load() (tls.Certificate, error) {
 			return tls.Certificate{}, fmt.Errorf("read private key: %w", err)
 		}
 	}
-	if keyPEM, err = plainKey(keyPEM, p.Password); err != nil {
+	if keyPEM, err = decryptedKey(keyPEM, p.Password); err != nil {
 		return tls.Certificate{}, fmt.Errorf("read private key %s: %w", keyFile, err)
 	}
 	cert, err := tls.X509KeyPair(certPEM, keyPEM)
@@ -56,8 +56,7 @@ func Pool(file string) (*x509.CertPool, error) {
 	return pool, nil
 }
 
-// Client is the configuration of a client that trusts the authorities in caFile ("": the system's),
-// and shows pair if that has a certificate.
+// Client returns the configuration of a client that trusts the authorities in caFile, or the system's if that is empty. The client presents pair if that has a certificate.
 func Client(caFile string, pair Pair) (*tls.Config, error) {
 	cfg := &tls.Config{MinVersion: tls.VersionTLS12}
 	if caFile != "" {
@@ -77,8 +76,8 @@ func Client(caFile string, pair Pair) (*tls.Config, error) {
 	return cfg, nil
 }
 
-// plainKey returns the first private key of raw as plain PEM, decrypting it if need be.
-func plainKey(raw []byte, password string) ([]byte, error) {
+// decryptedKey returns the first private key of raw as unencrypted PEM.
+func decryptedKey(raw []byte, password string) ([]byte, error) {
 	var der asn1.RawValue
 	if rest, err := asn1.Unmarshal(raw, &der); err == nil && len(rest) == 0 { // libpq reads keys in DER form too
 		return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: raw}), nil
@@ -96,8 +95,7 @@ func plainKey(raw []byte, password string) ([]byte, error) {
 			}
 			return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), nil
 		case block.Headers["DEK-Info"] != "":
-			// The old OpenSSL form is weak, but it is what users have; they must be able to keep
-			// it.
+			// The old OpenSSL format is weak, but users have such keys and must be able to keep them.
 			der, err := x509.DecryptPEMBlock(block, []byte(password)) //lint:ignore SA1019 see above
 			if err != nil {
 				return nil, fmt.Errorf("decrypt with the given password: %w", err)
@@ -109,8 +107,7 @@ func plainKey(raw []byte, password string) ([]byte, error) {
 	}
 }
 
-// Stamp detects whether files have changed: sizes and times of all of them. A file that cannot be
-// seen adds its error.
+// Stamp returns a fingerprint of the files' sizes and modification times, to detect changes. A file that cannot be accessed contributes its error.
 func Stamp(files ...string) string {
 	var stamp []byte
 	for _, f := range files {

@@ -11,10 +11,7 @@ import (
 // ClientExpired is in the text of each error that Refusal has completed.
 const ClientExpired = "the client certificate expired"
 
-// Refusal completes an error of a connection made with cfg: where the other side has refused, and
-// the client certificate has expired, it says so. Servers name that cause seldom: Go's before 1.20
-// say "bad certificate", Java's "unknown certificate". A certificate that has expired is no error
-// by itself, as a server may not look at it.
+// Refusal adds a cause to an error of a connection made with cfg, if the server has refused the handshake and the client certificate has expired. Servers rarely name that cause: Go before 1.20 says "bad certificate", and Java says "unknown certificate". An expired certificate is not an error by itself, because a server may not verify it.
 func Refusal(err error, cfg *tls.Config) error {
 	var refused *net.OpError
 	if !errors.As(err, &refused) || refused.Op != "remote error" || len(cfg.Certificates) == 0 {
@@ -27,16 +24,15 @@ func Refusal(err error, cfg *tls.Config) error {
 	return fmt.Errorf("%w: %s on %s", err, ClientExpired, leaf.NotAfter.UTC().Format(time.DateTime+" UTC"))
 }
 
-// Telling is conn, made with cfg, whose reads fail with what Refusal says. In TLS 1.3 a client is
-// done before the server has looked at its certificate.
-func Telling(conn net.Conn, cfg *tls.Config) net.Conn { return telling{conn, cfg} }
+// Telling wraps conn, made with cfg, so that its read errors pass through Refusal. In TLS 1.3 the client finishes the handshake before the server has verified its certificate.
+func Telling(conn net.Conn, cfg *tls.Config) net.Conn { return refusalConn{conn, cfg} }
 
-type telling struct {
+type refusalConn struct {
 	net.Conn
 	cfg *tls.Config
 }
 
-func (t telling) Read(b []byte) (int, error) {
+func (t refusalConn) Read(b []byte) (int, error) {
 	n, err := t.Conn.Read(b)
 	if err != nil {
 		err = Refusal(err, t.cfg)

@@ -10,9 +10,7 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcert"
 )
 
-// TestRefusal: a server that refuses a client certificate says why as it likes; that ours has
-// expired is added, whichever version of TLS is spoken, and nothing is added for another reason, or
-// where nobody minds.
+// In each version of TLS, the error says that the client certificate has expired, whatever the server says. Nothing is added for another cause, or if the server does not verify it.
 func TestRefusal(t *testing.T) {
 	dir := t.TempDir()
 	ca, err := testcert.New(dir, "ca")

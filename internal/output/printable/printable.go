@@ -1,5 +1,4 @@
-// Package printable keeps text that comes from elsewhere, names and states of members for one, from
-// acting on a terminal or forging lines.
+// Package printable keeps untrusted text, such as the names and states of members, from controlling a terminal or forging lines.
 package printable
 
 import (
@@ -10,13 +9,13 @@ import (
 	"unicode/utf8"
 )
 
-// Line writes each character of text that is not to be seen as an escape (\u000a, \u001b), so that
-// text stays on its line. Joiners, which some scripts need, stay.
+// Line escapes each unprintable character of text (\u000a, \u001b), so that text stays on one line. It keeps joiners, which some scripts need.
 func Line(text string) string { return escape(text, "") }
 
 func escape(text, keep string) string {
 	harmless := func(c rune) bool {
-		return unicode.IsGraphic(c) || c == '\u200c' || c == '\u200d' || c == utf8.RuneError || strings.ContainsRune(keep, c)
+		isJoiner := c == '\u200c' || c == '\u200d'
+		return unicode.IsGraphic(c) || isJoiner || c == utf8.RuneError || strings.ContainsRune(keep, c)
 	}
 	if !strings.ContainsFunc(text, func(c rune) bool { return !harmless(c) }) {
 		return text
@@ -34,8 +33,7 @@ func escape(text, keep string) string {
 	return b.String()
 }
 
-// Writer passes text on to w, in which only line ends and tabs still act. Each call of Write gets
-// whole characters.
+// Writer escapes all unprintable characters except line ends and tabs, and writes the result to w. Each call of Write must get whole characters.
 func Writer(w io.Writer) io.Writer { return writer{w} }
 
 type writer struct{ w io.Writer }

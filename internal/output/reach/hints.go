@@ -6,11 +6,10 @@ import (
 	"github.com/tanist-ha/tanist/internal/input/tlsfile"
 )
 
-// Hints are what an operator can do about an error, found by what is in its text. The first that
-// fits counts.
+// Hints map parts of an error's text to advice for the operator. The first match is used.
 type Hints []struct{ Text, Hint string }
 
-// For is the hint for err, or else that of [Hint]; "": none.
+// For returns the matching hint for err, or else the result of [Hint].
 func (h Hints) For(err error) string {
 	if err == nil {
 		return ""
@@ -23,8 +22,7 @@ func (h Hints) For(err error) string {
 	return Hint(err)
 }
 
-// Certificates are the hints for errors of TLS whose cause is a certificate: that of server ("the
-// server"), or the own one, whose files the named section of the configuration has.
+// Certificates returns the hints for TLS errors caused by a certificate. server is what the hints call the peer, such as "the server". section is the part of the configuration that names the client certificate.
 func Certificates(server, section string) Hints {
 	name := server + "'s certificate does not name this address"
 	expired := "renew the client certificate (cert and key of the " + section + " section), or correct the clock"
@@ -35,7 +33,7 @@ func Certificates(server, section string) Hints {
 		{"is not valid for any names", name},
 		{"doesn't contain any IP SANs", name},
 		{"certificate has expired", "renew the certificate, or correct the clock"},
-		{tlsfile.ClientExpired, expired},
+		{tlsfile.ClientExpired, expired}, // matched by text, because gRPC does not wrap errors
 		{"tls: expired certificate", expired}, // by the other side's clock
 		{"tls: certificate required", refused},
 		{"tls: bad certificate", refused},

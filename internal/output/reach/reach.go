@@ -10,9 +10,9 @@ import (
 )
 
 var (
-	// ErrNoConnection says that there was nobody to send the request to.
+	// ErrNoConnection means that no connection was established before the deadline.
 	ErrNoConnection = errors.New("could not connect in time")
-	// ErrSilent says that it was sent and not answered.
+	// ErrSilent means that the request was sent, but no response came before the deadline.
 	ErrSilent = errors.New("no answer in time")
 )
 
@@ -20,14 +20,13 @@ var (
 // as well.
 const Unreachable = "is the host up and its address right, does a firewall drop what is sent to it, or does the server hang?"
 
-// NoConnection is the error for a caller that waited for a connection until cause. Only a deadline
-// says something of the other side.
-func NoConnection(cause error) error { return late(ErrNoConnection, cause) }
+// NoConnection is the error for a wait for a connection that cause has ended. Only a deadline says anything about the server, so other causes are returned unchanged.
+func NoConnection(cause error) error { return wrapDeadline(ErrNoConnection, cause) }
 
-// NoAnswer is the error for a caller that waited for an answer until cause.
-func NoAnswer(cause error) error { return late(ErrSilent, cause) }
+// NoAnswer is like NoConnection, for a wait for a response.
+func NoAnswer(cause error) error { return wrapDeadline(ErrSilent, cause) }
 
-func late(what, cause error) error {
+func wrapDeadline(what, cause error) error {
 	if !errors.Is(cause, context.DeadlineExceeded) {
 		return cause
 	}
@@ -60,3 +59,10 @@ func IsUnreachable(err error) bool {
 }
 
 func isLookupError(err error) bool { return strings.Contains(err.Error(), "lookup ") }
+
+// Explanations of why another agent does not respond, worded to follow the member's name.
+const (
+	NoAgent   = "its machine answers, and no agent runs there"
+	NoMachine = "its machine does not answer: it is lost, or cut off"
+	NoWord    = "its agent takes the question and does not answer: it hangs, or its machine does"
+)

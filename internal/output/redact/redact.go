@@ -1,11 +1,9 @@
-// Package redact takes out of text what an error or a log line must not show.
+// Package redact removes secrets from the text of errors and log lines.
 package redact
 
 import "strings"
 
-// Address returns text, an address of a server as somebody wrote it, without what may be a secret:
-// user and password, and everything from a question mark on. It need not be a URL that can be
-// parsed; what is before the last @ counts as user and password.
+// Address hides the possible secrets in a server address: the user, the password and the query. text need not be a valid URL. Everything before the last @ counts as user and password.
 func Address(text string) string {
 	scheme, rest, ok := strings.Cut(text, "://")
 	if !ok {

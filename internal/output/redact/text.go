@@ -12,8 +12,8 @@ const Stars = "***"
 const secretWord = `(?:[\w.-]*(?:passw|passphrase|secret|token|credential)[\w.-]*|` +
 	`(?:[\w.-]*[_.-]|ssh)?(?:pass|pwd)|[\w.-]*\w(?:[_.-]key)|[\w.-]*(?:api|access|account)key)`
 
-// word is a word of a shell, a connection string or a line of pg_hba.conf.
-const word = `(?:"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'|\\.|\S)+`
+// valueWord matches one word of a shell command, a connection string or a line of pg_hba.conf.
+const valueWord = `(?:"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*'|\\.|\S)+`
 
 var (
 	secretName = regexp.MustCompile(`(?i)^` + secretWord + `$`)
@@ -24,9 +24,9 @@ var (
 	secretForms = []*regexp.Regexp{
 		regexp.MustCompile(`(?i)("-*` + secretWord + `\s*=\s*)([^"]+)`),
 		regexp.MustCompile(`(?i)('-*` + secretWord + `\s*=\s*)([^']+)`),
-		regexp.MustCompile(`(?i)((?:^|[^\w.'"-])` + secretWord + `\s*=\s*)(` + word + `)`),
+		regexp.MustCompile(`(?i)((?:^|[^\w.'"-])` + secretWord + `\s*=\s*)(` + valueWord + `)`),
 		regexp.MustCompile(`(?i)((?:^|\s)-` + secretWord + `\s+)([^\s"'-]\S*|"[^"]*"|'[^']*')`),
-		regexp.MustCompile(`(?i)(\bsshpass\s+-p\s*|\bcurl\b.*\s(?:-u|--user)\s+)(` + word + `)`),
+		regexp.MustCompile(`(?i)(\bsshpass\s+-p\s*|\bcurl\b.*\s(?:-u|--user)\s+)(` + valueWord + `)`),
 		regexp.MustCompile(`(?i)(["'](?:authorization|` + secretWord + `):\s*)([^"']+)`),
 		regexp.MustCompile(`(://)([^/\s]+)@`),
 	}
@@ -37,11 +37,9 @@ func SecretName(name string) bool {
 	return secretName.MatchString(name) && !harmlessName.MatchString(name)
 }
 
-// Text returns a command, a connection string, a line of pg_hba.conf or a message with Stars in the
-// place of what is named as a secret: NAME=VALUE, --NAME VALUE, an HTTP header, the login in a URL.
-// A secret that nothing names is not found: see Command.
+// Text replaces named secrets by Stars in a command, a connection string, a line of pg_hba.conf or a message. It finds NAME=VALUE, --NAME VALUE, HTTP headers and the login in a URL. It does not find an unnamed secret: see Command.
 func Text(text string) string {
-	if !mayName(text) {
+	if !mayContainSecret(text) {
 		return text
 	}
 	for _, form := range secretForms {
@@ -58,8 +56,8 @@ func Text(text string) string {
 	return text
 }
 
-// mayName saves the regular expressions for most texts.
-func mayName(text string) bool {
+// mayContainSecret is a quick check that skips the regular expressions for most texts.
+func mayContainSecret(text string) bool {
 	return strings.ContainsAny(text, `=@"'`) || strings.Contains(text, " -") || strings.HasPrefix(text, "-")
 }
 

@@ -11,33 +11,33 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// sentence is an error in the words that Patroni's users know, with a capital letter.
-type sentence string
+// patroniError is an error in Patroni's wording, which begins with a capital letter.
+type patroniError string
 
-func (s sentence) Error() string { return string(s) }
+func (s patroniError) Error() string { return string(s) }
 
-// release is a version of PostgreSQL as people name one in a command: 17.6, or 9.5.2.
-var release = regexp.MustCompile(`^\d{1,2}\.\d{1,2}(\.\d{1,2})?$`)
+// versionPattern matches a version of PostgreSQL as typed in a command: 17.6, or 9.5.2.
+var versionPattern = regexp.MustCompile(`^\d{1,2}\.\d{1,2}(\.\d{1,2})?$`)
 
 // ParseRelease reads the version below which servers are to be restarted.
 func ParseRelease(text string) (postgres.Version, error) {
 	v, err := postgres.ParseVersion(text)
-	if err != nil || !release.MatchString(text) {
-		return 0, sentence("Invalid PostgreSQL version format: X.Y or X.Y.Z is accepted: " + text)
+	if err != nil || !versionPattern.MatchString(text) {
+		return 0, patroniError("Invalid PostgreSQL version format: X.Y or X.Y.Z is accepted: " + text)
 	}
 	return v, nil
 }
 
-// units of time in PostgreSQL's settings. A number without one is of seconds.
-var units = []struct {
+// timeUnits are those of PostgreSQL's settings. A number without a unit means seconds.
+var timeUnits = []struct {
 	name string
 	is   time.Duration
 }{{"ms", time.Millisecond}, {"min", time.Minute}, {"s", time.Second}, {"h", time.Hour}, {"d", 24 * time.Hour}, {"", time.Second}}
 
-// ParseTimeout reads how long something may take: 300, "300", "5min".
+// ParseTimeout parses a timeout such as 300, "300" or "5min".
 func ParseTimeout(value any) (time.Duration, error) {
 	text := strings.TrimSpace(fmt.Sprint(value))
-	for _, u := range units {
+	for _, u := range timeUnits {
 		digits, ok := strings.CutSuffix(text, u.name)
 		if !ok {
 			continue
@@ -48,5 +48,5 @@ func ParseTimeout(value any) (time.Duration, error) {
 		}
 		return time.Duration(n * float64(u.is)), nil
 	}
-	return 0, sentence("Timeout should be a positive number of seconds")
+	return 0, patroniError("Timeout should be a positive number of seconds")
 }

@@ -24,8 +24,7 @@ func (t *Tree) OrderedJSON(path []string, m map[string]any) []byte {
 	return o.append(nil)
 }
 
-// jsonSafe replaces what JSON cannot hold, infinite numbers, by their text. It keeps the point
-// of 1.0, which matters where a parameter is text.
+// jsonSafe replaces infinity and NaN, which JSON cannot hold, by their text. It keeps the decimal point of 1.0, which matters if a parameter is text.
 func jsonSafe(v any) any {
 	switch v := v.(type) {
 	case float64:

@@ -10,24 +10,22 @@ import (
 	"github.com/tanist-ha/tanist/internal/output/redact"
 )
 
-// hiddenKeys hold secrets, themselves or in what is below them.
-var hiddenKeys = []string{
+// secretKeys hold secrets, in their own value or in nested ones.
+var secretKeys = []string{
 	"authentication", "auth", "password", "keyfile_password", "key_password", "sslpassword", "token", "auth_data", "set_acls",
 	"http_extra_headers", "https_extra_headers", "users", "parameters", "recovery_conf", "pg_hba", "static_fields",
 }
 
-// hiddenParts are what people call secrets in sections of their own, such as those of a replica
-// method.
-var hiddenParts = []string{"passw", "secret", "token", "credential"}
+// secretKeyParts mark a key as a secret in user-defined sections, such as those of a replica method.
+var secretKeyParts = []string{"passw", "secret", "token", "credential"}
 
-// harmlessKeys are quoted although they stand below one of hiddenKeys.
+// harmlessKeys may be quoted in messages even below one of secretKeys.
 var harmlessKeys = []string{"sslmode", "sslnegotiation", "gssencmode", "channel_binding"}
 
-// storeSections are those of storeReaders.
+// storeSections are the sections of the stores that package config reads.
 var storeSections = []string{"etcd3", "etcd", "consul", "zookeeper", "exhibitor", "embedetcd"}
 
-// Hidden reports whether what stands at path may be a secret. No message quotes such a value,
-// whatever is wrong with it.
+// Hidden reports whether the value at path may be a secret. No message ever quotes such a value.
 func Hidden(path []string) bool {
 	if len(path) == 0 || slices.Contains(harmlessKeys, path[len(path)-1]) {
 		return false
@@ -37,7 +35,7 @@ func Hidden(path []string) bool {
 	}
 	return slices.ContainsFunc(path, func(key string) bool {
 		key = strings.ToLower(key)
-		return slices.Contains(hiddenKeys, key) || slices.ContainsFunc(hiddenParts, func(part string) bool { return strings.Contains(key, part) })
+		return slices.Contains(secretKeys, key) || slices.ContainsFunc(secretKeyParts, func(part string) bool { return strings.Contains(key, part) })
 	})
 }
 
@@ -46,7 +44,7 @@ func (r *Reader) Describe(path []string, v any) string {
 	if Hidden(path) {
 		return KindOf(v)
 	}
-	raw, plain := r.Tree.written(path)
+	raw, plain := r.Tree.rawScalar(path)
 	switch v := v.(type) {
 	case bool:
 		if !plain {
@@ -64,7 +62,7 @@ func (r *Reader) Describe(path []string, v any) string {
 	return KindOf(v)
 }
 
-// secretInText finds assignments of secrets, as connection strings and commands have them.
+// secretInText matches the assignment of a secret in a connection string or a command.
 var secretInText = regexp.MustCompile(`(?i)(passw|passphrase|secret|token|credential)[a-z_]*\s*[=:]`)
 
 // describeText quotes a text, without what looks like a secret.
@@ -98,9 +96,8 @@ func KindOf(v any) string {
 	return "a mapping"
 }
 
-// visible writes characters that nobody sees by their code points, so that a key in a message looks
-// different from the right one.
-func visible(text string) string {
+// escapeInvisible replaces invisible characters by their code points, so that a wrong key in a message looks different from the right one.
+func escapeInvisible(text string) string {
 	var b strings.Builder
 	for _, c := range text {
 		if c == ' ' || unicode.IsGraphic(c) && !unicode.IsSpace(c) {

@@ -11,24 +11,24 @@ import (
 	"testing"
 )
 
-// TestEachKeyHasAnEffectOrIsNamed: what is read into Config is either used by the programs, or
-// named as without effect where it is set.
-func TestEachKeyHasAnEffectOrIsNamed(t *testing.T) {
+// Each field of Config is either used by the programs, or reported as having no effect.
+func TestEachKeyHasAnEffectOrIsReported(t *testing.T) {
 	named := map[string]string{ // fields that nothing uses, and a file that sets them
 		"RestAPI.RequestQueueSize": "restapi: {request_queue_size: 5}",
 		"Log.TracebackLevel":       "log: {traceback_level: DEBUG}",
 		"Log.MaxQueueSize":         "log: {max_queue_size: 10}",
 		"Log.Deduplicate":          "log: {deduplicate_heartbeat_logs: true}",
 	}
-	used := selectors(t, "../agent/patroni", "../internal/assembly/etcdmember", "../cmd/tanist", "../cmd/tanistctl", "../internal/assembly/wire", ".")
-	for _, field := range fields(reflect.TypeFor[Config](), "") {
+	used := usedSelectors(t, "../agent/patroni", "../internal/assembly/etcdmember", "../cmd/tanist", "../cmd/tanistctl", "../internal/assembly/wire", ".")
+	for _, field := range fieldPaths(reflect.TypeFor[Config](), "") {
 		name := field[strings.LastIndexByte(field, '.')+1:]
 		if used[name] == (named[field] != "") {
-			t.Errorf("%s: used is %v; a key without effect belongs into noeffect.go, and here", field, used[name])
+			t.Errorf("%s: used is %v; list a key without effect in unused_keys.go and here", field, used[name])
 		}
 	}
 	for field, file := range named {
-		wantNotice(t, field, file, strings.TrimSpace(file[strings.IndexByte(file, '{')+1:strings.LastIndexByte(file, ':')]))
+		key := file[strings.IndexByte(file, '{')+1 : strings.LastIndexByte(file, ':')]
+		wantNotice(t, field, file, strings.TrimSpace(key))
 	}
 	for key, file := range map[string]string{
 		"log.loggers":                 "log: {loggers: {urllib3: DEBUG}}",
@@ -43,7 +43,7 @@ func TestEachKeyHasAnEffectOrIsNamed(t *testing.T) {
 	for _, quiet := range []string{
 		"log: {type: json, format: [message], static_fields: {app: x}}", "tags: {clonefrom: true}", "postgresql: {use_unix_socket: true}",
 	} {
-		if s := dynamic(t, mustLoad(t, quiet), `{}`); len(s.Notices) > 0 {
+		if s := mustDynamic(t, mustLoad(t, quiet), `{}`); len(s.Notices) > 0 {
 			t.Errorf("%s: %q", quiet, s.Notices)
 		}
 	}
@@ -61,8 +61,8 @@ func wantNotice(t *testing.T, what, file, text string) {
 	}
 }
 
-// fields lists the exported fields below a type of this package, by their paths.
-func fields(of reflect.Type, prefix string) (all []string) {
+// fieldPaths lists the exported fields below a type of this package, by their paths.
+func fieldPaths(of reflect.Type, prefix string) (all []string) {
 	for _, f := range reflect.VisibleFields(of) {
 		inner := f.Type
 		for inner.Kind() == reflect.Pointer || inner.Kind() == reflect.Slice {
@@ -71,7 +71,7 @@ func fields(of reflect.Type, prefix string) (all []string) {
 		switch {
 		case !f.IsExported():
 		case inner.Kind() == reflect.Struct && inner.PkgPath() == of.PkgPath():
-			all = append(all, fields(inner, prefix+f.Name+".")...)
+			all = append(all, fieldPaths(inner, prefix+f.Name+".")...)
 		default:
 			all = append(all, prefix+f.Name)
 		}
@@ -79,8 +79,8 @@ func fields(of reflect.Type, prefix string) (all []string) {
 	return all
 }
 
-// selectors are the names X that the programs in dirs read as something.X.
-func selectors(t *testing.T, dirs ...string) map[string]bool {
+// usedSelectors returns the names X that the programs in dirs read as something.X.
+func usedSelectors(t *testing.T, dirs ...string) map[string]bool {
 	t.Helper()
 	used := map[string]bool{}
 	for _, dir := range dirs {
@@ -101,7 +101,7 @@ func selectors(t *testing.T, dirs ...string) map[string]bool {
 						assigned[left] = true
 					}
 				case *ast.SelectorExpr:
-					// which compares all that it cannot change
+					// reload.go only compares the fields that it cannot change.
 					if !assigned[n] && !strings.Contains(name, "reload.go") {
 						used[n.Sel.Name] = true
 					}
@@ -113,10 +113,10 @@ func selectors(t *testing.T, dirs ...string) map[string]bool {
 	return used
 }
 
-// An old name counts, and whoever wrote it learns the new one.
+// An old key name still works, and a notice names the new one.
 func TestOldNames(t *testing.T) {
 	c := mustLoad(t, minimal+"  create_replica_methods: [x]\n  x: {command: /x, no_master: true}\n")
-	s := dynamic(t, c, `{"postgresql":{"parameters":{"wal_keep_segments":4},"y":{"command":"/y","no_master":true}}}`)
+	s := mustDynamic(t, c, `{"postgresql":{"parameters":{"wal_keep_segments":4},"y":{"command":"/y","no_master":true}}}`)
 	if m := s.Postgres.ReplicaMethods; len(m) != 1 || !m[0].NoLeader || s.Postgres.Controlled["wal_keep_size"] != "64MB" {
 		t.Errorf("%+v, %v", m, s.Postgres.Controlled)
 	}

@@ -6,8 +6,7 @@ import (
 	"testing"
 )
 
-// The same is written wherever a secret belongs, as people type it. Whatever is wrong with it,
-// nothing repeats it.
+// Each place for a secret gets the same mistyped values. No message may repeat them.
 func TestNoMessageQuotesASecret(t *testing.T) {
 	places := map[string]string{ // each in a section of its own, so that a file may have it twice
 		"superuser":        "postgresql: {listen: 10.0.0.1, authentication: {superuser: {username: a, password: %s}}}",
@@ -42,29 +41,29 @@ func TestNoMessageQuotesASecret(t *testing.T) {
 	for name, place := range places {
 		for _, value := range values {
 			text := "scope: s\nname: n\n" + fmt.Sprintf(place, value) + "\n"
-			if said := everythingSaid(t, text); slicesContainIn(secrets, said) {
-				t.Errorf("%s: %s\nis answered by\n%s", name, value, said)
+			if messages := allMessages(t, text); containsAny(secrets, messages) {
+				t.Errorf("%s: %s\nis answered by\n%s", name, value, messages)
 			}
 		}
 	}
 }
 
-// everythingSaid is what an agent, its check and its list of notices say about a file.
-func everythingSaid(t *testing.T, text string) string {
+// allMessages returns the errors, warnings and notices about a file.
+func allMessages(t *testing.T, text string) string {
 	t.Helper()
 	c, warnings, err := load(t, text)
-	said := fmt.Sprintln(warnings, err)
+	messages := fmt.Sprintln(warnings, err)
 	if c != nil {
 		more, err := c.Validate(Checks{})
 		s, dynamicErr := c.Dynamic(nil)
-		said += fmt.Sprintln(more, err, s.Notices, dynamicErr)
+		messages += fmt.Sprintln(more, err, s.Notices, dynamicErr)
 	}
 	return said
 }
 
-func slicesContainIn(secrets []string, said string) bool {
+func containsAny(secrets []string, messages string) bool {
 	for _, s := range secrets {
-		if strings.Contains(said, s) {
+		if strings.Contains(messages, s) {
 			return true
 		}
 	}

@@ -10,8 +10,8 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 )
 
-// loadBeside reads a document beside variables of the environment.
-func loadBeside(text string, variables ...string) (*Config, []Warning, error) {
+// loadWithEnv loads a document together with environment variables.
+func loadWithEnv(text string, variables ...string) (*Config, []Warning, error) {
 	return Load(Options{Environ: append(variables, "PATRONI_CONFIGURATION="+text)})
 }
 
@@ -39,7 +39,7 @@ func TestWithoutSuperuser(t *testing.T) {
 		{"", "PGUSER=admin", "admin"},
 		{named, "PGUSER=admin", "postgres"},
 	} {
-		cfg, _, err := loadBeside(strings.Replace(minimal, named, c.section, 1), c.variable)
+		cfg, _, err := loadWithEnv(strings.Replace(minimal, named, c.section, 1), c.variable)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -112,7 +112,7 @@ func TestConsulVariables(t *testing.T) {
 		{"{url: 'http://a'}", "ADDR=unix:///run/consul", "http://a:8500 ", 1},
 	} {
 		variables := strings.Fields(strings.ReplaceAll(" "+c.variables, " ", " CONSUL_HTTP_"))
-		cfg, warnings, err := loadBeside("consul: "+c.section, variables...)
+		cfg, warnings, err := loadWithEnv("consul: "+c.section, variables...)
 		if err != nil {
 			t.Errorf("%+v: %v", c, err)
 			continue
@@ -121,7 +121,7 @@ func TestConsulVariables(t *testing.T) {
 			t.Errorf("%+v: %s, %v", c, got, warnings)
 		}
 	}
-	_, _, err := loadBeside("consul: {}", "CONSUL_HTTP_ADDR=unix:///run/consul")
+	_, _, err := loadWithEnv("consul: {}", "CONSUL_HTTP_ADDR=unix:///run/consul")
 	if !strings.Contains(fmt.Sprint(err), "CONSUL_HTTP_ADDR") {
 		t.Errorf("a socket: %v", err)
 	}

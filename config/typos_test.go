@@ -8,17 +8,17 @@ import (
 	"testing"
 )
 
-// check loads a file in which one line of minimal is another one, and returns all that is said.
-func check(t *testing.T, old, with string) (c *Config, said string) {
+// loadModified loads minimal with one replacement, and returns all messages about it.
+func loadModified(t *testing.T, old, with string) (c *Config, messages string) {
 	t.Helper()
 	text := strings.Replace(minimal, old, with, 1)
 	if text == minimal && old != with {
 		t.Fatalf("%q is not in the file", old)
 	}
-	return checkText(t, text)
+	return loadWithMessages(t, text)
 }
 
-func checkText(t *testing.T, text string) (*Config, string) {
+func loadWithMessages(t *testing.T, text string) (*Config, string) {
 	t.Helper()
 	c, warnings, err := load(t, text)
 	var lines []string
@@ -42,7 +42,7 @@ func checkText(t *testing.T, text string) (*Config, string) {
 	return c, strings.Join(lines, "\n")
 }
 
-func TestCharactersThatNobodySees(t *testing.T) {
+func TestInvisibleCharactersAreReported(t *testing.T) {
 	for with, want := range map[string]string{
 		"scope: s\u00a0":                  `p.yml:1: scope: holds a no-break space (U+00A0); retype the value`,
 		"scope: \"s\\r\"":                 `:1: scope: holds a carriage return (U+000D)`,
@@ -61,19 +61,19 @@ func TestCharactersThatNobodySees(t *testing.T) {
 		"scope: Zürich-ÆØÅ_1.ß":           "",
 		"scope: s\nnamespace: /my tools/": "",
 	} {
-		if _, said := check(t, "scope: s", with); !strings.Contains(said, want) || want == "" && said != "" {
-			t.Errorf("%q:\n%s", with, said)
+		if _, messages := loadModified(t, "scope: s", with); !strings.Contains(messages, want) || want == "" && messages != "" {
+			t.Errorf("%q:\n%s", with, messages)
 		}
 	}
 }
 
-// Whoever runs under such a name already is not kept from starting.
+// A cluster that already runs under such a name can still start.
 func TestNamesOfClustersThatExist(t *testing.T) {
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "PG_VERSION"), []byte("15\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	text := strings.Replace(strings.Replace(minimal, "scope: s", "scope: s\u00a0", 1), "data_dir: /data", "data_dir: "+dir, 1)
+	text := strings.NewReplacer("scope: s", "scope: s\u00a0", "data_dir: /data", "data_dir: "+dir).Replace(minimal)
 	c, _, err := load(t, text)
 	if err != nil {
 		t.Fatal(err)
@@ -97,9 +97,9 @@ func TestNamesThatCannotBeSynchronous(t *testing.T) {
 				t.Fatal(err)
 			}
 			warnings, err := c.Validate(Checks{})
-			said := fmt.Sprint(warnings, err)
-			if (err != nil) != refused || !strings.Contains(said, "never be a synchronous standby") {
-				t.Errorf("%s in %s: %s", name, dataDir, said)
+			messages := fmt.Sprint(warnings, err)
+			if (err != nil) != refused || !strings.Contains(messages, "never be a synchronous standby") {
+				t.Errorf("%s in %s: %s", name, dataDir, messages)
 			}
 		}
 	}
@@ -119,43 +119,43 @@ func TestAddressesAsPeoplePasteThem(t *testing.T) {
 		{"host: 10.0.0.9", "hosts: [\"10.0.0.9:2379\\r\"]", ""},
 		{"host: 10.0.0.9", "hosts: [\"fe80::1%eth0:2379\"]", ``},
 	} {
-		if _, said := check(t, c.old, c.with); !strings.Contains(said, c.want) || c.want == "" && said != "" {
-			t.Errorf("%s:\n%s", c.with, said)
+		if _, messages := loadModified(t, c.old, c.with); !strings.Contains(messages, c.want) || c.want == "" && messages != "" {
+			t.Errorf("%s:\n%s", c.with, messages)
 		}
 	}
 }
 
-// Credentials that cannot be used are refused: they would leave the routes that change something
-// open.
-func TestCredentialsOfRESTThatProtectNothing(t *testing.T) {
+// Unusable credentials are refused, because they would leave the modifying routes unprotected.
+func TestIncompleteRESTCredentialsAreRefused(t *testing.T) {
 	for _, auth := range []string{
 		"authentication: {username: admin}", "authentication: {password: x}", `authentication: {username: "", password: ""}`, "authentication: {username: , password: }",
 		"authentication: {username: admin, password: [x]}", "authentication: admin", "auth: admin", `auth: ":"`, `auth: "admin:"`, "auth: [a]", "auth: 12",
 	} {
-		if _, said := check(t, "{listen: 10.0.0.1:8008}", "{listen: 10.0.0.1:8008, "+auth+"}"); !strings.Contains(said, "p.yml:4: restapi.auth") {
-			t.Errorf("%s:\n%s", auth, said)
+		_, messages := loadModified(t, "{listen: 10.0.0.1:8008}", "{listen: 10.0.0.1:8008, "+auth+"}")
+		if !strings.Contains(messages, "p.yml:4: restapi.auth") {
+			t.Errorf("%s:\n%s", auth, messages)
 		}
 	}
 	for _, auth := range []string{"authentication: {username: admin, password: x}", "auth: admin:x", "authentication: {}", "authentication: "} {
-		if _, said := check(t, "{listen: 10.0.0.1:8008}", "{listen: 10.0.0.1:8008, "+auth+"}"); said != "" {
-			t.Errorf("%s:\n%s", auth, said)
+		if _, messages := loadModified(t, "{listen: 10.0.0.1:8008}", "{listen: 10.0.0.1:8008, "+auth+"}"); messages != "" {
+			t.Errorf("%s:\n%s", auth, messages)
 		}
 	}
 }
 
-// Patroni's own samples have a folder below the current one.
+// Patroni's own samples use a relative data directory.
 func TestRelativeFolder(t *testing.T) {
 	here, err := os.Getwd()
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, said := check(t, "/data", "data/postgresql0")
-	if want := filepath.Join(here, "data/postgresql0"); c.PostgreSQL.DataDir != want || !strings.Contains(said, want+" is used") {
-		t.Errorf("%s\n%s", c.PostgreSQL.DataDir, said)
+	c, messages := loadModified(t, "/data", "data/postgresql0")
+	if want := filepath.Join(here, "data/postgresql0"); c.PostgreSQL.DataDir != want || !strings.Contains(messages, want+" is used") {
+		t.Errorf("%s\n%s", c.PostgreSQL.DataDir, messages)
 	}
 }
 
-func TestValuesThatAreFoundOnlyWhenTheyAreUsed(t *testing.T) {
+func TestLatentMistakesAreReportedAtLoad(t *testing.T) {
 	for _, c := range []struct{ old, with, want string }{
 		{"{username: postgres}", "{username: postgres, sslmode: verify_full}", `superuser.sslmode: must be one of prefer, disable, allow, require, verify-ca, verify-full, and is the text "verify_full"; did you mean verify-full?`},
 		{"{username: postgres}", "{username: postgres, sslmode: verify-full, channel_binding: require}", ""},
@@ -168,8 +168,8 @@ func TestValuesThatAreFoundOnlyWhenTheyAreUsed(t *testing.T) {
 		{"  data_dir: /data", "  data_dir: /data\n  parameters: {archive_command: \"test ! -f “/a/%f” && cp %p /a/%f\"}", "postgresql.parameters.archive_command: has the curly quotes"},
 		{"  data_dir: /data", "  data_dir: /data\n  parameters: {archive_command: \"test ! -f '/a/%f' && cp %p /a/%f\"}", ""},
 	} {
-		if _, said := check(t, c.old, c.with); !strings.Contains(said, c.want) || c.want == "" && said != "" {
-			t.Errorf("%s:\n%s", c.with, said)
+		if _, messages := loadModified(t, c.old, c.with); !strings.Contains(messages, c.want) || c.want == "" && messages != "" {
+			t.Errorf("%s:\n%s", c.with, messages)
 		}
 	}
 }

@@ -6,22 +6,22 @@ import (
 	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
-// unhonouredKeys are keys of the local file that ask for something which this release does not do.
+// unhonouredKeys are keys of the local file for features that this release does not have.
 var unhonouredKeys = []string{
 	"log.loggers", // names of Python's modules
 }
 
-// needlessKeys tune parts of Patroni that have no counterpart here, so that nobody misses anything.
-var needlessKeys = []string{
+// patroniTuningKeys tune parts of Patroni that do not exist here, so no feature is lost.
+var patroniTuningKeys = []string{
 	"thread_pool_size", "thread_stack_size", "restapi.thread_pool_size", "restapi.request_queue_size",
 	"log.traceback_level", "log.max_queue_size", "log.deduplicate_heartbeat_logs",
 	"postgresql.pg_ctl_timeout", "postgresql.bin_name.pg_ctl", "postgresql.bin_name.pg_isready",
 }
 
-// withoutEffect names what the local file sets in vain.
-func (c *Config) withoutEffect(report *document.Report) {
+// reportUnusedKeys reports the keys of the local file that have no effect.
+func (c *Config) reportUnusedKeys(report *document.Report) {
 	for _, key := range unhonouredKeys {
-		if c.asks(key) {
+		if c.isEnabled(key) {
 			report.Unhonoured(key)
 		}
 	}
@@ -32,8 +32,8 @@ func (c *Config) withoutEffect(report *document.Report) {
 		report.Unhonoured("log.static_fields without log.type json")
 	}
 	var needless []string
-	for _, key := range needlessKeys {
-		if c.asks(key) {
+	for _, key := range patroniTuningKeys {
+		if c.isEnabled(key) {
 			needless = append(needless, key)
 		}
 	}
@@ -42,9 +42,9 @@ func (c *Config) withoutEffect(report *document.Report) {
 	}
 }
 
-// asks reports whether the sources set key to something that is not off.
-func (c *Config) asks(key string) bool {
-	v := c.value(path(key))
+// isEnabled reports whether the sources set key to a value other than off.
+func (c *Config) isEnabled(key string) bool {
+	v := c.rawValue(keyPath(key))
 	on, isBool := document.BoolOf(v)
 	return v != nil && v != "" && !(isBool && !on)
 }
