@@ -9,10 +9,14 @@ import (
 	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
-// reservedMethodKeys configure the agent, or are set by it. Other keys become arguments of the command.
-var reservedMethodKeys = []string{"command", "no_params", "keep_existing_recovery_conf", "recovery_conf", "scope", "datadir"}
+// reservedMethodKeys configure the agent, or are set by it. Other keys become arguments of the
+// command.
+var reservedMethodKeys = []string{
+	"command", "no_params", "keep_existing_recovery_conf", "recovery_conf", "scope", "datadir",
+}
 
-// readBootstrapMethod reads the section of the method that creates a new cluster. It returns nil for initdb.
+// readBootstrapMethod reads the section of the method that creates a new cluster. It returns nil
+// for initdb.
 func readBootstrapMethod(s *document.Section) *BootstrapMethod {
 	name := s.Text("method", "initdb")
 	if name == "initdb" || name == "" {
@@ -20,11 +24,15 @@ func readBootstrapMethod(s *document.Section) *BootstrapMethod {
 	}
 	own := s.Sub(name)
 	m := &BootstrapMethod{
-		Name: name, Command: own.Text("command", ""), Plain: own.Boolean("no_params", false), KeepRecovery: own.Boolean("keep_existing_recovery_conf", false),
+		Name:         name,
+		Command:      own.Text("command", ""),
+		Plain:        own.Boolean("no_params", false),
+		KeepRecovery: own.Boolean("keep_existing_recovery_conf", false),
 	}
 	switch wrong := document.QuotesOf(m.Command); {
 	case m.Command == "":
-		s.Reader.Fail(s.At("method"), fmt.Sprintf("names %q, and bootstrap.%s has no command", name, name), "write the command there, or remove the method, so that initdb is used")
+		s.Reader.Fail(s.At("method"), fmt.Sprintf("names %q, and bootstrap.%s has no command", name, name),
+			"write the command there, or remove the method, so that initdb is used")
 	case wrong != "":
 		s.Reader.Fail(own.At("command"), wrong, "")
 	}
@@ -50,7 +58,8 @@ func readRecovery(s *document.Section) map[string]string {
 			value = s.Text(name, "")
 		}
 		if !slices.Contains(ha.RecoveryParameters, name) && !strings.HasPrefix(name, "recovery_target") {
-			s.Reader.Fail(s.At(name), "is not a recovery setting", "PostgreSQL's documentation lists them under \"Archive Recovery\" and \"Recovery Target\"")
+			s.Reader.Fail(s.At(name), "is not a recovery setting",
+				"PostgreSQL's documentation lists them under \"Archive Recovery\" and \"Recovery Target\"")
 			continue
 		}
 		out[name] = value

@@ -27,15 +27,28 @@ bootstrap:
 		t.Error(d)
 	}
 	methods := []postgres.ReplicaMethod{
-		{Name: "wal_e", Command: "/bin/wal_e --x", Args: []string{"--no_master=1", "--threshold=10.5", "--keep_data=False"}, NoLeader: true},
-		{Name: "pgbackrest", Command: "pgbackrest restore", Args: []string{"--delta=1"}, Plain: true, NoLeader: true, KeepData: true},
+		{
+			Name:     "wal_e",
+			Command:  "/bin/wal_e --x",
+			Args:     []string{"--no_master=1", "--threshold=10.5", "--keep_data=False"},
+			NoLeader: true,
+		},
+		{
+			Name:     "pgbackrest",
+			Command:  "pgbackrest restore",
+			Args:     []string{"--delta=1"},
+			Plain:    true,
+			NoLeader: true,
+			KeepData: true,
+		},
 		{Name: "basebackup"},
 		{Name: "barman", Command: "barman"},
 	}
 	if d := cmp.Diff(methods, mustDynamic(t, c, "{}").Postgres.ReplicaMethods); d != "" {
 		t.Error(d)
 	}
-	if got := mustDynamic(t, mustLoad(t, minimal), `{"postgresql":{"create_replica_methods":["basebackup"]}}`).Postgres.ReplicaMethods; got != nil {
+	if got := mustDynamic(t, mustLoad(t, minimal),
+		`{"postgresql":{"create_replica_methods":["basebackup"]}}`).Postgres.ReplicaMethods; got != nil {
 		t.Errorf("pg_basebackup alone: %+v", got)
 	}
 }

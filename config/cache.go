@@ -13,7 +13,8 @@ import (
 // CacheFile is the name of the cache in the data directory, the same as Patroni's.
 const CacheFile = "patroni.dynamic.json"
 
-// Cache keeps the last dynamic configuration in the data directory, so that an agent can start with it while the store is unreachable or was wiped. It implements ha.Cache.
+// Cache keeps the last dynamic configuration in the data directory, so that an agent can start with
+// it while the store is unreachable or was wiped. It implements ha.Cache.
 type Cache struct {
 	dir string
 }
@@ -33,7 +34,8 @@ func (c *Cache) Load() []byte {
 	return raw
 }
 
-// Save replaces the file atomically. It writes nothing if the directory holds no PostgreSQL cluster, because a file there would keep initdb and pg_basebackup from using it.
+// Save replaces the file atomically. It writes nothing if the directory holds no PostgreSQL
+// cluster, because a file there would keep initdb and pg_basebackup from using it.
 func (c *Cache) Save(raw []byte) error {
 	if _, err := os.Stat(filepath.Join(c.dir, "PG_VERSION")); err != nil {
 		if errors.Is(err, fs.ErrNotExist) {

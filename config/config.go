@@ -10,7 +10,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Config is what one agent or tool reads from its file and environment. It does not change until the file is read again. The cluster's dynamic configuration comes from Dynamic.
+// Config is what one agent or tool reads from its file and environment. It does not change until
+// the file is read again. The cluster's dynamic configuration comes from Dynamic.
 type Config struct {
 	Path      string // as it was given to Load; "" for the environment alone
 	Scope     string // name of the cluster
@@ -59,7 +60,8 @@ func (r RestAPI) Scheme() string {
 	return "http"
 }
 
-// Ctl is the section ctl: how this program connects to REST APIs. Missing values are taken from restapi.
+// Ctl is the section ctl: how this program connects to REST APIs. Missing values are taken from
+// restapi.
 type Ctl struct {
 	Insecure          bool // do not verify the server's certificate
 	CACert            string
@@ -135,7 +137,8 @@ type User struct {
 	Options  []string // as CREATE ROLE takes them: createdb, createrole
 }
 
-// PostgreSQL holds the settings of the local server that are fixed while the agent runs. Dynamic returns the rest of the section postgresql.
+// PostgreSQL holds the settings of the local server that are fixed while the agent runs. Dynamic
+// returns the rest of the section postgresql.
 type PostgreSQL struct {
 	ListenHosts    []string // "*" stands alone
 	ListenPort     int
@@ -150,7 +153,8 @@ type PostgreSQL struct {
 	Database       string            // for maintenance; "postgres" unless set
 	PgPass         string            // path of the password file; "" for the agent's choice
 	KrbSrvName     string
-	// UseUnixSocket makes the agent's own connections use a Unix socket. UseUnixSocketRepl does the same for its replication connections.
+	// UseUnixSocket makes the agent's own connections use a Unix socket. UseUnixSocketRepl does the
+	// same for its replication connections.
 	UseUnixSocket, UseUnixSocketRepl bool
 	Authentication                   Authentication
 }

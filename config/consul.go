@@ -81,7 +81,11 @@ func readConsul(s *document.Section, env environ) *Consul {
 		s.Reader.Fail(s.At("key"), "a key without cert", "name the client certificate, too")
 	}
 	if len(c.Checks) > 0 {
-		s.Reader.Warn(s.At("checks"), "the leader key is lost when one of these checks fails, long before ttl has passed", "leave checks out, unless you want that")
+		s.Reader.Warn(
+			s.At("checks"),
+			"the leader key is lost when one of these checks fails, long before ttl has passed",
+			"leave checks out, unless you want that",
+		)
 	}
 	s.Done()
 	return c
@@ -113,8 +117,8 @@ func (c *Consul) readServiceCheck(s *document.Section) {
 	c.ServiceCheckInterval = d
 }
 
-// Consul's own variables apply only to keys that the file does not set. Patroni prefers them to the file,
-// but earlier releases ignored them, and their clusters must stay with their Consul agent.
+// Consul's own variables apply only to keys that the file does not set. Patroni prefers them to the
+// file, but earlier releases ignored them, and their clusters must stay with their Consul agent.
 
 // defaultConsulHost is where a Consul agent listens by default.
 const defaultConsulHost = "127.0.0.1"
@@ -151,7 +155,8 @@ func consulAddress(text string, port int) (scheme string, host HostPort, ok bool
 	return scheme, host, err == nil && (scheme == "" || scheme == "http" || scheme == "https")
 }
 
-// applyEnv takes a missing token from the environment, and warns about variables that the section overrides.
+// applyEnv takes a missing token from the environment, and warns about variables that the section
+// overrides.
 func (c *Consul) applyEnv(s *document.Section, env environ) {
 	overruled := func(key, variable string) {
 		s.Reader.Warn(s.At(key), "is used, although "+variable+" differs, which Patroni prefers",

@@ -13,13 +13,43 @@ func TestConsulSection(t *testing.T) {
 		yaml, url string
 		want      Consul
 	}{
-		"host":          {"consul: {host: a}\n", "http://a:8500", Consul{Host: at("a", 8500), Scheme: "http", Verify: true}},
-		"host and port": {"consul: {host: '[::1]:1', scheme: https, verify: off}\n", "https://[::1]:1", Consul{Host: at("::1", 1), Scheme: "https"}},
-		"port beside":   {"consul: {host: a, port: 9}\n", "http://a:9", Consul{Host: at("a", 9), Scheme: "http", Verify: true}},
-		"url":           {"consul: {url: 'https://a', cacert: ca}\n", "https://a:8500", Consul{Host: at("a", 8500), Scheme: "https", Verify: true, CACert: "ca"}},
-		"all": {"consul: {host: a, token: t, dc: d, consistency: stale, checks: [c], register_service: true, service_tags: 'x, y', service_check_interval: 7s, service_check_tls_server_name: n}\n",
-			"http://a:8500", Consul{Host: at("a", 8500), Scheme: "http", Verify: true, Token: "t", DC: "d", Consistency: "stale", Checks: []string{"c"},
-				RegisterService: true, ServiceTags: []string{"x", "y"}, ServiceCheckInterval: 7 * time.Second, ServiceCheckTLSServerName: "n"}},
+		"host": {
+			"consul: {host: a}\n",
+			"http://a:8500",
+			Consul{Host: at("a", 8500), Scheme: "http", Verify: true},
+		},
+		"host and port": {
+			"consul: {host: '[::1]:1', scheme: https, verify: off}\n",
+			"https://[::1]:1",
+			Consul{Host: at("::1", 1), Scheme: "https"},
+		},
+		"port beside": {
+			"consul: {host: a, port: 9}\n",
+			"http://a:9",
+			Consul{Host: at("a", 9), Scheme: "http", Verify: true},
+		},
+		"url": {
+			"consul: {url: 'https://a', cacert: ca}\n",
+			"https://a:8500",
+			Consul{Host: at("a", 8500), Scheme: "https", Verify: true, CACert: "ca"},
+		},
+		"all": {
+			"consul: {host: a, token: t, dc: d, consistency: stale, checks: [c], register_service: true, service_tags: 'x, y', service_check_interval: 7s, service_check_tls_server_name: n}\n",
+			"http://a:8500",
+			Consul{
+				Host:                      at("a", 8500),
+				Scheme:                    "http",
+				Verify:                    true,
+				Token:                     "t",
+				DC:                        "d",
+				Consistency:               "stale",
+				Checks:                    []string{"c"},
+				RegisterService:           true,
+				ServiceTags:               []string{"x", "y"},
+				ServiceCheckInterval:      7 * time.Second,
+				ServiceCheckTLSServerName: "n",
+			},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if tc.want.Consistency == "" {

@@ -22,9 +22,16 @@
 //     postgresql. A local key replaces the dynamic one as a whole; only parameters are merged, name
 //     by name.
 //
-// Three kinds of keys are ignored in the wrong place. ttl, loop_wait, retry_timeout and similar keys belong to the cluster, and have no effect in the local file. Neither have the parameters that all members must agree on, such as max_connections and wal_level (see postgres.ControlledParameters). listen, data_dir, authentication and a member's other own keys have no effect in the dynamic configuration. bootstrap.dcs is used only as the dynamic configuration of a cluster that does not exist yet.
+// Three kinds of keys are ignored in the wrong place. ttl, loop_wait, retry_timeout and similar
+// keys belong to the cluster, and have no effect in the local file. Nor do the parameters
+// that all members must agree on, such as max_connections and wal_level (see
+// postgres.ControlledParameters). listen, data_dir, authentication and a member's other own keys
+// have no effect in the dynamic configuration. bootstrap.dcs is used only as the dynamic
+// configuration of a cluster that does not exist yet.
 //
-// Merging follows Patroni: null removes a key, a mapping is merged into a mapping, and any other value replaces the old one. [Patch] does the same to the JSON document and keeps the order of its keys, because tools compare its text.
+// Merging follows Patroni: null removes a key, a mapping is merged into a mapping, and any other
+// value replaces the old one. [Patch] does the same to the JSON document and keeps the order of its
+// keys, because tools compare its text.
 //
 // # YAML as Patroni reads it
 //
@@ -33,7 +40,11 @@
 //
 // # Error reporting
 //
-// All problems are reported at once, as "FILE:LINE: key: what is wrong; what to do". An unknown key causes a warning, which names the nearest known key or the place where the key would have an effect. Timeouts of the cluster that do not fit together are adjusted and reported. A dynamic value never ends an agent. Settings that this release does not honour are listed in Settings.Notices: "log.loggers is set and NOT honoured".
+// All problems are reported at once, as "FILE:LINE: key: what is wrong; what to do". An unknown key
+// causes a warning, which names the nearest known key or the place where the key would have an
+// effect. Timeouts of the cluster that do not fit together are adjusted and reported. A dynamic
+// value never ends an agent. Settings that this release does not honour are listed in
+// Settings.Notices: "log.loggers is set and NOT honoured".
 //
 // # Beyond Patroni
 //

@@ -8,16 +8,23 @@ import (
 	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
-// Dynamic merges the dynamic configuration (the JSON under /config in the store) with the local file, and returns the effective settings. If raw is nil, the cluster has none yet and bootstrap.dcs is used. Dynamic is an ha.Parse.
+// Dynamic merges the dynamic configuration (the JSON under /config in the store) with the local
+// file, and returns the effective settings. If raw is nil, the cluster has none yet and
+// bootstrap.dcs is used. Dynamic is an ha.Parse.
 //
-// Timeouts that do not fit together are adjusted, an invalid value is replaced by its default, and settings that this release does not honour are ignored. Each is reported in
-// Settings.Notices. An error means that nothing of raw may be used and the previous settings stay
-// in effect: raw is not a JSON object, or ttl, loop_wait or retry_timeout is not a whole number.
+// Timeouts that do not fit together are adjusted, an invalid value is replaced by its default, and
+// settings that this release does not honour are ignored. Each is reported in Settings.Notices. An
+// error means that nothing of raw may be used and the previous settings stay in effect: raw is not
+// a JSON object, or ttl, loop_wait or retry_timeout is not a whole number.
 func (c *Config) Dynamic(raw []byte) (s ha.Settings, err error) {
 	t := c.bootstrapTree()
 	if raw != nil {
 		if t, err = document.ClusterTree(raw); err != nil {
-			return s, &Error{Where: Where{Source: document.SourceDynamic}, What: err.Error(), Hint: "the current settings stay in effect"}
+			return s, &Error{
+				Where: Where{Source: document.SourceDynamic},
+				What:  err.Error(),
+				Hint:  "the current settings stay in effect",
+			}
 		}
 	}
 	s, report := c.settings(t)
@@ -45,7 +52,8 @@ func (c *Config) bootstrapTree() *document.Tree {
 	return t
 }
 
-// checkSettings checks the settings of the local file and of bootstrap.dcs at load time. An invalid local value is an error. It is a warning if the cluster would continue with a default.
+// checkSettings checks the settings of the local file and of bootstrap.dcs at load time. An invalid
+// local value is an error. It is a warning if the cluster would continue with a default.
 func (c *Config) checkSettings(r *document.Reader) {
 	_, report := c.settings(c.bootstrapTree())
 	r.Problems = append(r.Problems, report.Fatal...)
@@ -75,7 +83,9 @@ func Over(base ha.Settings) ha.Parse {
 	return func(raw []byte) (ha.Settings, error) { return ha.Merge(base, raw) }
 }
 
-// JSON converts a YAML mapping to a dynamic configuration. The keys keep their order, and the values are read as in Patroni (on is true). text may also be JSON. source names the text in errors.
+// JSON converts a YAML mapping to a dynamic configuration. The keys keep their order, and the
+// values are read as in Patroni (on is true). text may also be JSON. source names the text in
+// errors.
 func JSON(source string, text []byte) ([]byte, error) {
 	t, _, err := readYAML(source, text)
 	if err != nil {

@@ -34,16 +34,40 @@ func TestTimeoutsAreMadeToFit(t *testing.T) {
 	}{
 		{`{}`, [3]int{30, 10, 10}, ""},
 		{`{"ttl":30,"loop_wait":10,"retry_timeout":10}`, [3]int{30, 10, 10}, ""},
-		{`{"ttl":20}`, [3]int{20, 1, 9}, "ttl 20, loop_wait 10 and retry_timeout 10 do not fit together (at least 20, 1 and 3, and loop_wait + 2 * retry_timeout at most ttl): using ttl 20, loop_wait 1 and retry_timeout 9"},
+		{
+			`{"ttl":20}`,
+			[3]int{20, 1, 9},
+			"ttl 20, loop_wait 10 and retry_timeout 10 do not fit together (at least 20, 1 and 3, and loop_wait + 2 * retry_timeout at most ttl): using ttl 20, loop_wait 1 and retry_timeout 9",
+		},
 		{`{"ttl":20,"loop_wait":10,"retry_timeout":5}`, [3]int{20, 10, 5}, ""},
-		{`{"ttl":30,"retry_timeout":20}`, [3]int{30, 1, 14}, "ttl 30, loop_wait 10 and retry_timeout 20 do not fit together (at least 20, 1 and 3, and loop_wait + 2 * retry_timeout at most ttl): using ttl 30, loop_wait 1 and retry_timeout 14"},
-		{`{"ttl":5,"loop_wait":0,"retry_timeout":1}`, [3]int{20, 1, 3}, "ttl 5, loop_wait 0 and retry_timeout 1 do not fit together (at least 20, 1 and 3, and loop_wait + 2 * retry_timeout at most ttl): using ttl 20, loop_wait 1 and retry_timeout 3"},
-		{`{"ttl":30,"loop_wait":15,"retry_timeout":10}`, [3]int{30, 10, 10}, "ttl 30, loop_wait 15 and retry_timeout 10 do not fit together (at least 20, 1 and 3, and loop_wait + 2 * retry_timeout at most ttl): using ttl 30, loop_wait 10 and retry_timeout 10"},
+		{
+			`{"ttl":30,"retry_timeout":20}`,
+			[3]int{30, 1, 14},
+			"ttl 30, loop_wait 10 and retry_timeout 20 do not fit together (at least 20, 1 and 3, and loop_wait + 2 * retry_timeout at most ttl): using ttl 30, loop_wait 1 and retry_timeout 14",
+		},
+		{
+			`{"ttl":5,"loop_wait":0,"retry_timeout":1}`,
+			[3]int{20, 1, 3},
+			"ttl 5, loop_wait 0 and retry_timeout 1 do not fit together (at least 20, 1 and 3, and loop_wait + 2 * retry_timeout at most ttl): using ttl 20, loop_wait 1 and retry_timeout 3",
+		},
+		{
+			`{"ttl":30,"loop_wait":15,"retry_timeout":10}`,
+			[3]int{30, 10, 10},
+			"ttl 30, loop_wait 15 and retry_timeout 10 do not fit together (at least 20, 1 and 3, and loop_wait + 2 * retry_timeout at most ttl): using ttl 30, loop_wait 10 and retry_timeout 10",
+		},
 		{`{"ttl":20,"loop_wait":3,"retry_timeout":8}`, [3]int{20, 3, 8}, ""},
 		{`{"ttl":"40","loop_wait":10.9}`, [3]int{40, 10, 10}, ""},
-		{`{"ttl":-5,"loop_wait":1,"retry_timeout":3}`, [3]int{20, 1, 3}, "ttl -5, loop_wait 1 and retry_timeout 3 do not fit together (at least 20, 1 and 3, and loop_wait + 2 * retry_timeout at most ttl): using ttl 20, loop_wait 1 and retry_timeout 3"},
+		{
+			`{"ttl":-5,"loop_wait":1,"retry_timeout":3}`,
+			[3]int{20, 1, 3},
+			"ttl -5, loop_wait 1 and retry_timeout 3 do not fit together (at least 20, 1 and 3, and loop_wait + 2 * retry_timeout at most ttl): using ttl 20, loop_wait 1 and retry_timeout 3",
+		},
 		{`{"tanist":{"minimum_ttl":5},"ttl":5,"loop_wait":1,"retry_timeout":2}`, [3]int{5, 1, 2}, ""},
-		{`{"tanist":{"minimum_ttl":5},"ttl":4,"loop_wait":0,"retry_timeout":0}`, [3]int{5, 1, 1}, "ttl 4, loop_wait 0 and retry_timeout 0 do not fit together (at least 5, 1 and 1, and loop_wait + 2 * retry_timeout at most ttl): using ttl 5, loop_wait 1 and retry_timeout 1"},
+		{
+			`{"tanist":{"minimum_ttl":5},"ttl":4,"loop_wait":0,"retry_timeout":0}`,
+			[3]int{5, 1, 1},
+			"ttl 4, loop_wait 0 and retry_timeout 0 do not fit together (at least 5, 1 and 1, and loop_wait + 2 * retry_timeout at most ttl): using ttl 5, loop_wait 1 and retry_timeout 1",
+		},
 		{`{"tanist":{"minimum_ttl":1},"ttl":4}`, [3]int{20, 1, 9}, ""},
 	} {
 		t.Run(v.raw, func(t *testing.T) {
@@ -52,7 +76,8 @@ func TestTimeoutsAreMadeToFit(t *testing.T) {
 			if got != v.want {
 				t.Errorf("got %v, want %v", got, v.want)
 			}
-			if p := s.WithPatroni; p.TTL < 20*time.Second || p.RetryTimeout < 3*time.Second || p.LoopWait < time.Second {
+			if p := s.WithPatroni; p.TTL < 20*time.Second || p.RetryTimeout < 3*time.Second ||
+				p.LoopWait < time.Second {
 				t.Errorf("with Patroni: %+v", s.WithPatroni)
 			}
 			hasUnexpected := len(s.Notices) > 0 && !strings.Contains(s.Notices[len(s.Notices)-1], "minimum_ttl")
@@ -137,7 +162,8 @@ func TestInvalidValuesFallBackToDefaults(t *testing.T) {
 	if d := cmp.Diff(want, s.Notices); d != "" {
 		t.Error(d)
 	}
-	if s.MaximumLagOnFailover != 1<<20 || s.PrimaryStartTimeout != 5*time.Minute || s.Postgres.Controlled["max_connections"] != "100" {
+	if s.MaximumLagOnFailover != 1<<20 || s.PrimaryStartTimeout != 5*time.Minute ||
+		s.Postgres.Controlled["max_connections"] != "100" {
 		t.Errorf("%+v", s)
 	}
 	if d := cmp.Diff([]string{"--max-rate=10M"}, s.Postgres.BaseBackup); d != "" {
@@ -171,7 +197,10 @@ func TestSlots(t *testing.T) {
 			Permanent: []ha.PermanentSlot{physical("old", "primary")},
 		},
 		// A slot with an invalid entry is neither created nor dropped.
-		`{"slots":{"a":5,"b":{"type":"logical"},"c":{"cluster_type":"both"},"No Name":null}}`: {TTL: half, Ignore: []ha.SlotMatcher{{Name: "a"}, {Name: "b"}, {Name: "c"}}},
+		`{"slots":{"a":5,"b":{"type":"logical"},"c":{"cluster_type":"both"},"No Name":null}}`: {
+			TTL:    half,
+			Ignore: []ha.SlotMatcher{{Name: "a"}, {Name: "b"}, {Name: "c"}},
+		},
 		`{"slots":["a"]}`: {TTL: half, Ignore: []ha.SlotMatcher{{Type: "physical"}, {Type: "logical"}}},
 	} {
 		if d := cmp.Diff(want, mustDynamic(t, c, raw).Slots); d != "" {
@@ -180,7 +209,8 @@ func TestSlots(t *testing.T) {
 	}
 }
 
-// The member's parameters for a role are merged over the cluster's. Its lists replace the cluster's.
+// The member's parameters for a role are merged over the cluster's. Its lists replace the
+// cluster's.
 func TestSettingsOfRoles(t *testing.T) {
 	c := mustLoad(t, minimal+"  parameters_primary: {Work_Mem: 1MB, jit: null}\n  pg_hba_replica: [a, b]\n"+
 		"  rewind: [debug, {sync-method: fsync}]\n")
@@ -202,23 +232,30 @@ func TestSettingsOfRoles(t *testing.T) {
 		t.Error(d)
 	}
 	for _, part := range []string{
-		"parameters_primary.max_connections: ignored", "parameters_primary.synchronous_standby_names: ignored", "primary_conninfo: ignored",
+		"parameters_primary.max_connections: ignored",
+		"parameters_primary.synchronous_standby_names: ignored",
+		"primary_conninfo: ignored",
 	} {
 		if !strings.Contains(strings.Join(s.Notices, "\n"), part) {
 			t.Errorf("no notice has %q: %q", part, s.Notices)
 		}
 	}
 	s = mustDynamic(t, mustLoad(t, minimal), `{"postgresql":{"rewind":["dry-run","debug"]}}`)
-	if len(s.Postgres.Rewind) != 1 || !strings.Contains(strings.Join(s.Notices, "\n"), "the option dry-run is not allowed") {
+	if len(s.Postgres.Rewind) != 1 ||
+		!strings.Contains(strings.Join(s.Notices, "\n"), "the option dry-run is not allowed") {
 		t.Errorf("%q, %q", s.Postgres.Rewind, s.Notices)
 	}
 }
 
 func TestUnhonouredSettingsAreReported(t *testing.T) {
 	c := mustLoad(t, minimal+"tags: {nostream: true}\n")
-	s := mustDynamic(t, c, `{"synchronous_mode":"quorum","synchronous_mode_strict":true,"failsafe_mode":"on","pause":true,
+	s := mustDynamic(
+		t,
+		c,
+		`{"synchronous_mode":"quorum","synchronous_mode_strict":true,"failsafe_mode":"on","pause":true,
 		"standby_cluster":{"host":"x"},"master_stop_timeout":5,
-		"postgresql":{"recovery_conf":{"trigger_file":"/x","restore_command":"y"}}}`)
+		"postgresql":{"recovery_conf":{"trigger_file":"/x","restore_command":"y"}}}`,
+	)
 	if d := cmp.Diff([]string{
 		"trigger_file is set and NOT honoured",
 		"dynamic configuration: master_stop_timeout: is an old name, and counts as primary_stop_timeout; write the new one",
@@ -236,7 +273,10 @@ func TestUnhonouredSettingsAreReported(t *testing.T) {
 	if until.Unix() != 1798135200 {
 		t.Errorf("maintenance mode ends at %s", until)
 	}
-	for _, quiet := range []string{`{"synchronous_mode":false}`, `{"synchronous_mode":"off","pause":"false","standby_cluster":{"host":"","port":0},"slots":{},"ignore_slots":[],"primary_stop_timeout":0}`} {
+	for _, quiet := range []string{
+		`{"synchronous_mode":false}`,
+		`{"synchronous_mode":"off","pause":"false","standby_cluster":{"host":"","port":0},"slots":{},"ignore_slots":[],"primary_stop_timeout":0}`,
+	} {
 		if s := mustDynamic(t, mustLoad(t, minimal), quiet); len(s.Notices) > 0 || s.Paused || s.StandbyCluster {
 			t.Errorf("%s: %v", quiet, s.Notices)
 		}
@@ -245,7 +285,11 @@ func TestUnhonouredSettingsAreReported(t *testing.T) {
 
 // A mistyped key is stored like any other. A notice names it, and the key that was meant.
 func TestMistypedKeysAreReported(t *testing.T) {
-	s := mustDynamic(t, mustLoad(t, minimal), `{"ttl":30,"maximum_lag_on_failver":5,"Pause":true,"work_mem":"4MB","postgresql":{"parameters":{"shard_bufers":"1GB","zero_damaged_pages":"on"},"paramters":{"work_mem":"8MB"},"use_slots":true,"wal_method":{"command":"x"}}}`)
+	s := mustDynamic(
+		t,
+		mustLoad(t, minimal),
+		`{"ttl":30,"maximum_lag_on_failver":5,"Pause":true,"work_mem":"4MB","postgresql":{"parameters":{"shard_bufers":"1GB","zero_damaged_pages":"on"},"paramters":{"work_mem":"8MB"},"use_slots":true,"wal_method":{"command":"x"}}}`,
+	)
 	if d := cmp.Diff([]string{
 		"postgresql.parameters.shard_bufers: not one of the usual parameters of PostgreSQL; did you mean shared_buffers?",
 		"dynamic configuration: postgresql.paramters: unknown key, it does nothing; did you mean postgresql.parameters?",
@@ -288,9 +332,14 @@ func TestOver(t *testing.T) {
 	if d := cmp.Diff(base, same, cmpopts.EquateEmpty(), cmpopts.IgnoreFields(ha.Settings{}, "WithPatroni")); d != "" {
 		t.Errorf("without a document: -base +in force:\n%s", d)
 	}
-	s, err := parse([]byte(`{"ttl":30,"loop_wait":10,"retry_timeout":10,"postgresql":{"use_pg_rewind":false,"parameters":{"Work_Mem":"8MB","max_connections":50}}}`))
+	s, err := parse([]byte(
+		`{"ttl":30,"loop_wait":10,"retry_timeout":10,"postgresql":{"use_pg_rewind":false,"parameters":{"Work_Mem":"8MB","max_connections":50}}}`,
+	))
 	if err != nil || s.TTL != 30*time.Second || s.Postgres.UsePgRewind || s.Postgres.Parameters["work_mem"] != "8MB" ||
-		s.Postgres.Parameters["unix_socket_directories"] != "/tmp" || s.Postgres.Controlled["max_connections"] != "50" || !s.Tags.NoLoadBalance || len(s.Notices) > 0 {
+		s.Postgres.Parameters["unix_socket_directories"] != "/tmp" ||
+		s.Postgres.Controlled["max_connections"] != "50" ||
+		!s.Tags.NoLoadBalance ||
+		len(s.Notices) > 0 {
 		t.Errorf("%+v, %v", s, err)
 	}
 	if _, err := parse([]byte(`{"ttl":"soon"}`)); err == nil {
@@ -316,16 +365,43 @@ func TestLocalOverDynamic(t *testing.T) {
 		"remove_data_directory_on_diverged_timelines":1}}`)
 	p := s.Postgres
 	got := map[string]any{
-		"times": fmt.Sprint(s.TTL, s.PrimaryStartTimeout, p.CtlTimeout), "lag": s.MaximumLagOnFailover, "timeline": s.CheckTimeline,
-		"parameters": p.Parameters, "max_connections": p.Controlled["max_connections"], "hba": p.HBA, "ident": p.Ident, "callbacks": p.Callbacks,
-		"slots": p.UseSlots, "rewind": p.UsePgRewind, "recovery": p.RecoveryConf, "diverged": p.RemoveOnDiverged, "pre": p.PrePromote, "notices": s.Notices,
+		"times":           fmt.Sprint(s.TTL, s.PrimaryStartTimeout, p.CtlTimeout),
+		"lag":             s.MaximumLagOnFailover,
+		"timeline":        s.CheckTimeline,
+		"parameters":      p.Parameters,
+		"max_connections": p.Controlled["max_connections"],
+		"hba":             p.HBA,
+		"ident":           p.Ident,
+		"callbacks":       p.Callbacks,
+		"slots":           p.UseSlots,
+		"rewind":          p.UsePgRewind,
+		"recovery":        p.RecoveryConf,
+		"diverged":        p.RemoveOnDiverged,
+		"pre":             p.PrePromote,
+		"notices":         s.Notices,
 	}
 	want := map[string]any{
-		"times": "40s 0s 5m0s", "lag": int64(16), "timeline": true,
-		"parameters": map[string]string{"work_mem": "8MB", "archive_mode": "on", "shared_buffers": "16", "pg_stat_statements.max": "1000",
-			"random_page_cost": "1.5", "synchronous_commit": "on"},
-		"max_connections": "128", "hba": []string{"local all all trust"}, "ident": []string{"i"}, "callbacks": map[string]string{"on_stop": "/bin/b"},
-		"slots": true, "rewind": true, "recovery": map[string]string{"restore_command": "r"}, "diverged": true, "pre": "/p", "notices": []string{
+		"times":    "40s 0s 5m0s",
+		"lag":      int64(16),
+		"timeline": true,
+		"parameters": map[string]string{
+			"work_mem":               "8MB",
+			"archive_mode":           "on",
+			"shared_buffers":         "16",
+			"pg_stat_statements.max": "1000",
+			"random_page_cost":       "1.5",
+			"synchronous_commit":     "on",
+		},
+		"max_connections": "128",
+		"hba":             []string{"local all all trust"},
+		"ident":           []string{"i"},
+		"callbacks":       map[string]string{"on_stop": "/bin/b"},
+		"slots":           true,
+		"rewind":          true,
+		"recovery":        map[string]string{"restore_command": "r"},
+		"diverged":        true,
+		"pre":             "/p",
+		"notices": []string{
 			"this member's file overrides the dynamic configuration for postgresql.pg_hba, postgresql.callbacks, postgresql.parameters.log_statement, postgresql.parameters.work_mem",
 			"primary_conninfo: ignored, as it is set by the agent",
 			"recovery_target_time: ignored, as it is set by the agent",
@@ -364,8 +440,14 @@ func TestWALKeepSegmentsBecomeWALKeepSize(t *testing.T) {
 
 // Any content of the store gives usable timeouts or an error, and never a panic.
 func FuzzDynamic(f *testing.F) {
-	for _, raw := range []string{`{}`, `{"ttl":5,"tanist":{"minimum_ttl":"5"}}`, `{"postgresql":[]}`, `{"postgresql":{"parameters":1,"basebackup":{"a":null}}}`,
-		`{"slots":[],"standby_cluster":1,"postgresql":{"callbacks":[],"recovery_conf":{"a":{}}}}`, `{"a\u0000b":1}`} {
+	for _, raw := range []string{
+		`{}`,
+		`{"ttl":5,"tanist":{"minimum_ttl":"5"}}`,
+		`{"postgresql":[]}`,
+		`{"postgresql":{"parameters":1,"basebackup":{"a":null}}}`,
+		`{"slots":[],"standby_cluster":1,"postgresql":{"callbacks":[],"recovery_conf":{"a":{}}}}`,
+		`{"a\u0000b":1}`,
+	} {
 		f.Add(raw)
 	}
 	c, _, err := Load(Options{Path: "testdata/on-premises-node1.yml"})
@@ -377,7 +459,8 @@ func FuzzDynamic(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if s.TTL < 3*time.Second || s.LoopWait < time.Second || s.RetryTimeout < time.Second || s.LoopWait+2*s.RetryTimeout > s.TTL {
+		if s.TTL < 3*time.Second || s.LoopWait < time.Second || s.RetryTimeout < time.Second ||
+			s.LoopWait+2*s.RetryTimeout > s.TTL {
 			t.Errorf("%v %v %v", s.TTL, s.LoopWait, s.RetryTimeout)
 		}
 	})

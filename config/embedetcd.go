@@ -32,7 +32,7 @@ import (
 //	                                   # initial_cluster with this member's port unless set
 //	  initial_cluster_state: new       # or existing: never bootstrap, wait for a running cluster
 //	  initial_cluster_token: batman    # the scope unless set
-//	  protocol: http                   # https with cert, key and cacert below, for clients and peers
+//	  protocol: http                   # for clients and peers; https uses the files below
 //	  cert: /etc/tanist/etcd.pem
 //	  key: /etc/tanist/etcd-key.pem
 //	  cacert: /etc/tanist/ca.pem       # if set, clients and peers need certificates
@@ -119,7 +119,8 @@ func (e *EmbedEtcd) withPort(urls []string, port string) []string {
 	return out
 }
 
-// readClientURLs returns the client addresses of all members. The store is available as long as a majority of them is, even if the local member is down.
+// readClientURLs returns the client addresses of all members. The store is available as long as a
+// majority of them is, even if the local member is down.
 func (e *EmbedEtcd) readClientURLs(s *document.Section) []string {
 	others := e.readURLs(s, "hosts", 2379)
 	if !s.Has("hosts") && len(e.ClientAdvertise) > 0 {
@@ -160,7 +161,8 @@ func (e *EmbedEtcd) parseURL(s *document.Section, path []string, text string, po
 	}
 	hp, err := ParseHostPort(host, port)
 	if err != nil || scheme != "http" && scheme != "https" {
-		s.Reader.Fail(path, fmt.Sprintf("%q is not an address", redact.Address(text)), "write HOST:PORT, http://HOST:PORT or https://HOST:PORT")
+		s.Reader.Fail(path, fmt.Sprintf("%q is not an address", redact.Address(text)),
+			"write HOST:PORT, http://HOST:PORT or https://HOST:PORT")
 		return "", false
 	}
 	return scheme + "://" + hp.String(), true
@@ -172,7 +174,8 @@ func (e *EmbedEtcd) advertisedURLs(s *document.Section, key string, own, listen 
 	}
 	for _, u := range listen {
 		if hp, err := ParseHostPort(strings.SplitN(u, "://", 2)[1], 0); err == nil && hp.Wildcard() {
-			s.Reader.Fail(s.At(key), "is required, because the listen address is a wildcard", "write the address that the other members connect to")
+			s.Reader.Fail(s.At(key), "is required, because the listen address is a wildcard",
+				"write the address that the other members connect to")
 		}
 	}
 	return listen
@@ -195,7 +198,8 @@ func (e *EmbedEtcd) readInitialCluster(s *document.Section) []EtcdMember {
 	for _, w := range s.Words("initial_cluster") {
 		name, address, ok := strings.Cut(w, "=")
 		if !ok {
-			s.Reader.Fail(s.At("initial_cluster"), fmt.Sprintf("%q is not NAME=URL", redact.Address(w)), "write a mapping of names to addresses")
+			s.Reader.Fail(s.At("initial_cluster"), fmt.Sprintf("%q is not NAME=URL", redact.Address(w)),
+				"write a mapping of names to addresses")
 			continue
 		}
 		add(s.At("initial_cluster"), name, address)
@@ -208,27 +212,35 @@ func (e *EmbedEtcd) check(s *document.Section) {
 		s.Reader.Fail(s.At("data_dir"), "is missing", "name a folder for etcd's own files")
 	}
 	if len(e.PeerListen) == 0 && !s.Has("peer_listen") {
-		s.Reader.Fail(s.At("peer_listen"), "is missing", "write the HOST:PORT on which the other etcd members reach this one")
+		s.Reader.Fail(s.At("peer_listen"), "is missing",
+			"write the HOST:PORT on which the other etcd members reach this one")
 	}
 	named := slices.ContainsFunc(e.InitialCluster, func(m EtcdMember) bool { return m.Name == e.Name })
 	switch {
 	case len(e.InitialCluster) == 0 && len(e.PeerAdvertise) > 0 && !s.Has("initial_cluster"):
 		e.InitialCluster = []EtcdMember{{e.Name, e.PeerAdvertise[0]}}
-		s.Reader.Warn(s.Path, "initial_cluster is missing: this etcd is a cluster of one and dies with this machine", "list three members")
+		s.Reader.Warn(s.Path, "initial_cluster is missing: this etcd is a cluster of one and dies with this machine",
+			"list three members")
 	case len(e.InitialCluster) > 0 && !named:
-		s.Reader.Fail(s.At("initial_cluster"), fmt.Sprintf("does not contain this member, %q", e.Name), "add it, or set embedetcd.name")
+		s.Reader.Fail(s.At("initial_cluster"), fmt.Sprintf("does not contain this member, %q", e.Name),
+			"add it, or set embedetcd.name")
 	case len(e.InitialCluster) == 2:
-		s.Reader.Warn(s.At("initial_cluster"), "a cluster of two members stops when either one fails", "use three; the third may be a machine without PostgreSQL")
+		s.Reader.Warn(s.At("initial_cluster"), "a cluster of two members stops when either one fails",
+			"use three; the third may be a machine without PostgreSQL")
 	}
 	if e.Protocol == "https" && (e.Cert == "" || e.Key == "") {
 		s.Reader.Fail(s.Path, "https needs cert and key", "")
 	}
 	if e.Protocol == "https" && e.Cert != "" && e.CACert == "" {
-		s.Reader.Warn(s.Path, "cacert is missing: anyone who can reach the ports may read, write and join", "specify the CA of the members' certificates")
+		s.Reader.Warn(s.Path, "cacert is missing: anyone who can reach the ports may read, write and join",
+			"specify the CA of the members' certificates")
 	}
 	heartbeat, election := cmp.Or(e.HeartbeatInterval, 100), cmp.Or(e.ElectionTime, 1000)
 	if election < 10*heartbeat {
-		s.Reader.Fail(s.At("election_timeout"), fmt.Sprintf("%d ms is less than ten heartbeats of %d ms", election, heartbeat),
-			fmt.Sprintf("write %d or more", 10*heartbeat))
+		s.Reader.Fail(
+			s.At("election_timeout"),
+			fmt.Sprintf("%d ms is less than ten heartbeats of %d ms", election, heartbeat),
+			fmt.Sprintf("write %d or more", 10*heartbeat),
+		)
 	}
 }

@@ -10,10 +10,12 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// yamlVersionDirective matches the YAML version at the head of a document. Patroni reads 1.2 like 1.1, but the library refuses it.
+// yamlVersionDirective matches the YAML version at the head of a document. Patroni reads 1.2 like
+// 1.1, but the library refuses it.
 var yamlVersionDirective = regexp.MustCompile(`\A((?:\x{FEFF})?(?:[ \t]*(?:#[^\n]*)?\r?\n)*%YAML[ \t]+1\.)[0-9]+`)
 
-// checkEncoding prepares data for the YAML library. It accepts UTF-8, and UTF-16 with a byte-order mark.
+// checkEncoding prepares data for the YAML library. It accepts UTF-8, and UTF-16 with a byte-order
+// mark.
 func checkEncoding(data []byte) ([]byte, error) {
 	if bytes.HasPrefix(data, []byte("\xff\xfe")) || bytes.HasPrefix(data, []byte("\xfe\xff")) {
 		if isUTF32 := bytes.HasPrefix(data, []byte("\xff\xfe\x00\x00")); !isUTF32 {
@@ -37,7 +39,9 @@ func checkEncoding(data []byte) ([]byte, error) {
 	return data, nil
 }
 
-// Between double quotes, Patroni reads \/ as a slash, but the YAML library refuses it. Only the library knows where the quotes are. So each \/ is replaced by a marked escape that the library accepts. If the library did not read it as an escape, the original is restored afterwards.
+// Between double quotes, Patroni reads \/ as a slash, but the YAML library refuses it. Only the
+// library knows where the quotes are. So each \/ is replaced by a marked escape that the library
+// accepts. If the library did not read it as an escape, the original is restored afterwards.
 
 // slashMark is a character for private use.
 const slashMark = "\U0010FFF0"

@@ -30,7 +30,12 @@ func TestByteOrderMarkIsAccepted(t *testing.T) {
 }
 
 func TestLaterVersionOfYAML(t *testing.T) {
-	for _, head := range []string{"%YAML 1.2\n---\n", "# Patroni\n%YAML 1.2\r\n---\r\n", "%YAML 1.1\n---\n", "\ufeff%YAML 1.2\n---\n"} {
+	for _, head := range []string{
+		"%YAML 1.2\n---\n",
+		"# Patroni\n%YAML 1.2\r\n---\r\n",
+		"%YAML 1.1\n---\n",
+		"\ufeff%YAML 1.2\n---\n",
+	} {
 		if c, _, err := load(t, head+minimal); err != nil || c.Scope != "s" {
 			t.Errorf("%q: %v", head, err)
 		}

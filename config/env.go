@@ -28,7 +28,8 @@ type envVar struct {
 	format envFormat
 }
 
-// knownEnv lists the variables with fixed names, in the order in which they are applied. The variables of stores follow a pattern instead (storeVar).
+// knownEnv lists the variables with fixed names, in the order in which they are applied. The
+// variables of stores follow a pattern instead (storeVar).
 func knownEnv() []envVar {
 	var vars []envVar
 	add := func(prefix string, section []string, k envFormat, names string) {
@@ -48,7 +49,8 @@ func knownEnv() []envVar {
 	add("LOG_", []string{"log"}, asMap, "STATIC_FIELDS LOGGERS")
 
 	rest := []string{"restapi"}
-	add("RESTAPI_", rest, asText, "LISTEN CONNECT_ADDRESS CERTFILE KEYFILE KEYFILE_PASSWORD CAFILE CIPHERS VERIFY_CLIENT SERVER_TOKENS")
+	add("RESTAPI_", rest, asText,
+		"LISTEN CONNECT_ADDRESS CERTFILE KEYFILE KEYFILE_PASSWORD CAFILE CIPHERS VERIFY_CLIENT SERVER_TOKENS")
 	add("RESTAPI_", rest, asMap, "HTTP_EXTRA_HEADERS HTTPS_EXTRA_HEADERS")
 	add("RESTAPI_", rest, asList, "ALLOWLIST")
 	add("RESTAPI_", rest, asValue, "ALLOWLIST_INCLUDE_MEMBERS REQUEST_QUEUE_SIZE")
@@ -60,12 +62,15 @@ func knownEnv() []envVar {
 
 	pg := []string{"postgresql"}
 	add("POSTGRESQL_", pg, asText, "LISTEN CONNECT_ADDRESS PROXY_ADDRESS CONFIG_DIR DATA_DIR PGPASS BIN_DIR")
-	add("POSTGRESQL_BIN_", append(pg, "bin_name"), asText, "PG_CTL INITDB PG_CONTROLDATA PG_BASEBACKUP POSTGRES PG_ISREADY PG_REWIND")
+	add("POSTGRESQL_BIN_", append(pg, "bin_name"), asText,
+		"PG_CTL INITDB PG_CONTROLDATA PG_BASEBACKUP POSTGRES PG_ISREADY PG_REWIND")
 	for _, user := range []string{"SUPERUSER", "REPLICATION", "REWIND"} {
-		add(user+"_", []string{"postgresql", "authentication", strings.ToLower(user)}, asText, strings.ToUpper(strings.Join(credentialKeys, " ")))
+		section := []string{"postgresql", "authentication", strings.ToLower(user)}
+		add(user+"_", section, asText, strings.ToUpper(strings.Join(credentialKeys, " ")))
 	}
 	embed := []string{"embedetcd"}
-	add("EMBEDETCD_", embed, asText, "NAME DATA_DIR CLIENT_LISTEN PEER_LISTEN CLIENT_ADVERTISE PEER_ADVERTISE HOSTS INITIAL_CLUSTER_STATE INITIAL_CLUSTER_TOKEN")
+	add("EMBEDETCD_", embed, asText, "NAME DATA_DIR CLIENT_LISTEN PEER_LISTEN CLIENT_ADVERTISE PEER_ADVERTISE")
+	add("EMBEDETCD_", embed, asText, "HOSTS INITIAL_CLUSTER_STATE INITIAL_CLUSTER_TOKEN")
 	add("EMBEDETCD_", embed, asMap, "INITIAL_CLUSTER")
 	for _, store := range []string{"ETCD", "ETCD3"} {
 		add(store+"_", []string{strings.ToLower(store)}, asText, "USERNAME PASSWORD")
@@ -80,12 +85,14 @@ func knownEnv() []envVar {
 var storeVarFormats = func() map[string]envFormat {
 	m := map[string]envFormat{}
 	for k, names := range map[envFormat]string{
-		asText: "HOST PROTOCOL SRV SRV_SUFFIX URL PROXY CACERT CERT KEY KEY_PASSWORD TOKEN DC CONSISTENCY SERVICE_CHECK_INTERVAL " +
+		asText: "HOST PROTOCOL SRV SRV_SUFFIX URL PROXY CACERT CERT KEY KEY_PASSWORD TOKEN DC " +
+			"CONSISTENCY SERVICE_CHECK_INTERVAL " +
 			"SERVICE_CHECK_TLS_SERVER_NAME NAMESPACE CONTEXT SCOPE_LABEL ROLE_LABEL POD_IP DATABASE LEADER_LABEL_VALUE " +
 			"FOLLOWER_LABEL_VALUE STANDBY_LEADER_LABEL_VALUE TMP_ROLE_LABEL",
-		asValue: "PORT POLL_INTERVAL TICK_TIME USE_PROXIES VERIFY REGISTER_SERVICE USE_ENDPOINTS BYPASS_API_SERVICE USE_SSL GROUP",
-		asList:  "HOSTS PORTS CHECKS SERVICE_TAGS RETRIABLE_HTTP_CODES",
-		asMap:   "LABELS SET_ACLS AUTH_DATA BOOTSTRAP_LABELS",
+		asValue: "PORT POLL_INTERVAL TICK_TIME USE_PROXIES VERIFY REGISTER_SERVICE USE_ENDPOINTS " +
+			"BYPASS_API_SERVICE USE_SSL GROUP",
+		asList: "HOSTS PORTS CHECKS SERVICE_TAGS RETRIABLE_HTTP_CODES",
+		asMap:  "LABELS SET_ACLS AUTH_DATA BOOTSTRAP_LABELS",
 	} {
 		for _, n := range strings.Fields(names) {
 			m[n] = k
@@ -142,7 +149,11 @@ func readEnv(environ []string) (*document.Tree, []Warning, error) {
 		for i, v := range known {
 			names[i] = envPrefix + v.name
 		}
-		warnings = append(warnings, Warning{Where: Where{Source: t.Source, Key: envPrefix + name}, What: "unknown variable, it does nothing", Hint: document.DidYouMean(envPrefix+name, names)})
+		warnings = append(warnings, Warning{
+			Where: Where{Source: t.Source, Key: envPrefix + name},
+			What:  "unknown variable, it does nothing",
+			Hint:  document.DidYouMean(envPrefix+name, names),
+		})
 	}
 	return t, warnings, errors.Join(errs...)
 }

@@ -7,7 +7,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
-// Etcd3 is the section etcd3 or etcd. Both are read the same way, and use version 3 of the protocol.
+// Etcd3 is the section etcd3 or etcd. Both are read the same way, and use version 3 of the
+// protocol.
 type Etcd3 struct {
 	Hosts             []HostPort // empty where SRV finds them
 	SRV, SRVSuffix    string     // the domain of the servers' SRV records, and the suffix of their names
@@ -71,7 +72,8 @@ func readEtcd(s *document.Section, name string) *Etcd3 {
 	case s.Has("host"):
 		e.readHosts(s, "host", port)
 	default:
-		s.Reader.Fail(s.Path, "no server is specified", "write hosts, a list of HOST:PORT, or srv, a domain whose DNS names them")
+		s.Reader.Fail(s.Path, "no server is specified",
+			"write hosts, a list of HOST:PORT, or srv, a domain whose DNS names them")
 	}
 	if len(e.Hosts) > 0 {
 		e.SRV, e.SRVSuffix = "", "" // a proxy takes precedence
@@ -80,11 +82,15 @@ func readEtcd(s *document.Section, name string) *Etcd3 {
 		s.Known[k] = true
 	}
 	if e.Protocol == "http" && e.SRV == "" && (e.CACert != "" || e.Cert != "") {
-		s.Reader.Warn(s.Path, "certificates are given, and protocol is http: they are not used", "write protocol: https")
+		s.Reader.Warn(s.Path, "certificates are given, and protocol is http: they are not used",
+			"write protocol: https")
 	}
 	if name == "etcd" {
-		s.Reader.Warn(s.Path, "is read like etcd3: the etcd v3 API is used, after a check that Patroni does not keep the cluster in the v2 keyspace",
-			"rename the section to etcd3 once no Patroni uses it; then the check is skipped")
+		s.Reader.Warn(
+			s.Path,
+			"is read like etcd3: the etcd v3 API is used, after a check that Patroni does not keep the cluster in the v2 keyspace",
+			"rename the section to etcd3 once no Patroni uses it; then the check is skipped",
+		)
 	}
 	s.Done()
 	return e

@@ -16,7 +16,8 @@ type HostPort struct {
 	Port int
 }
 
-// ParseHostPort splits HOST:PORT at the last colon. An IPv6 address may be in brackets, and must be if no port follows. port is the default port. If it is 0, s must have a port.
+// ParseHostPort splits HOST:PORT at the last colon. An IPv6 address may be in brackets, and must be
+// if no port follows. port is the default port. If it is 0, s must have a port.
 func ParseHostPort(s string, port int) (HostPort, error) {
 	s = strings.Trim(s, document.Blanks)
 	if what := document.Unseen(s); what != "" {
@@ -41,7 +42,10 @@ func ParseHostPort(s string, port int) (HostPort, error) {
 		return HostPort{}, fmt.Errorf("%q has no host", redact.Address(s))
 	}
 	if !isHostList(host) {
-		return HostPort{}, fmt.Errorf("%q is not one address: separate addresses with commas, and put IPv6 addresses in brackets", redact.Address(s))
+		return HostPort{}, fmt.Errorf(
+			"%q is not one address: separate addresses with commas, and put IPv6 addresses in brackets",
+			redact.Address(s),
+		)
 	}
 	if port < 1 || port > 65535 {
 		return HostPort{}, fmt.Errorf("port of %q is not between 1 and 65535", redact.Address(s))
@@ -49,7 +53,8 @@ func ParseHostPort(s string, port int) (HostPort, error) {
 	return HostPort{host, port}, nil
 }
 
-// isHostList reports whether host is a name or an address, or a comma-separated list of them, as listen allows.
+// isHostList reports whether host is a name or an address, or a comma-separated list of them, as
+// listen allows.
 func isHostList(host string) bool {
 	for part := range strings.SplitSeq(host, ",") {
 		part, _, _ = strings.Cut(strings.Trim(part, "[]"), "%") // the zone of a link-local address

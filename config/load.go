@@ -13,7 +13,10 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Load reads, merges and parses the configuration. The error joins all problems, each an *Error. Config is not nil if the sources could be read, so that Validate can add its findings. For anything else, use it only if there is no error. Load requires no key, because a tool needs less than an agent. Validate checks what an agent needs.
+// Load reads, merges and parses the configuration. The error joins all problems, each an *Error.
+// Config is not nil if the sources could be read, so that Validate can add its findings. For
+// anything else, use it only if there is no error. Load requires no key, because a tool needs less
+// than an agent. Validate checks what an agent needs.
 func Load(o Options) (*Config, []Warning, error) {
 	t, warnings, err := readSources(o)
 	if err != nil {
@@ -88,8 +91,11 @@ func (c *Config) readRestAPI(s *document.Section) {
 	c.RestAPI.splitAuth(s)
 	c.RestAPI.checkAuth(s, auth)
 	if c.RestAPI.Ciphers != "" && len(tlsfile.Ciphers(c.RestAPI.Ciphers)) == 0 {
-		s.Reader.Warn(s.At("ciphers"), "permits none of the ciphers that Go offers for TLS 1.2, so clients need TLS 1.3",
-			"add ECDHE+AESGCM for those that lack it")
+		s.Reader.Warn(
+			s.At("ciphers"),
+			"permits none of the ciphers that Go offers for TLS 1.2, so clients need TLS 1.3",
+			"add ECDHE+AESGCM for those that lack it",
+		)
 	}
 	checkAllowlist(s, c.RestAPI.Allowlist)
 	if c.RestAPI.ConnectAddress == (HostPort{}) && !c.RestAPI.Listen.Wildcard() {
@@ -120,7 +126,8 @@ func (a *RestAPI) checkAuth(s, auth *document.Section) {
 	case (a.Username == "") != (a.Password == ""):
 		s.Reader.Fail(s.At("authentication"), "username and password belong together", "set both, or neither")
 	case a.Username == "" && auth.Present() && (user || password):
-		s.Reader.Fail(s.At("authentication"), "username and password are empty", "set both, or remove the section, which lets everybody change the cluster")
+		s.Reader.Fail(s.At("authentication"), "username and password are empty",
+			"set both, or remove the section, which lets everybody change the cluster")
 	}
 }
 
@@ -175,8 +182,8 @@ func (c *Config) readLog(s *document.Section) {
 	s.Done()
 }
 
-// readLogLevel reads one of Python's log levels; WARN and FATAL are the older spellings of WARNING and
-// CRITICAL.
+// readLogLevel reads one of Python's log levels; WARN and FATAL are the older spellings of WARNING
+// and CRITICAL.
 func readLogLevel(s *document.Section, key, def string) string {
 	levels := []string{"debug", "info", "warning", "error", "critical", "warn", "fatal"}
 	levels = slices.DeleteFunc(levels, func(l string) bool { return strings.EqualFold(l, def) })
@@ -221,8 +228,10 @@ func (c *Config) readWatchdog(s *document.Section) {
 }
 
 // credentialKeys are the keys of one role under authentication.
-var credentialKeys = []string{"username", "password", "sslmode", "sslcert", "sslkey", "sslpassword", "sslrootcert", "sslcrl",
-	"sslcrldir", "gssencmode", "channel_binding", "sslnegotiation"}
+var credentialKeys = []string{
+	"username", "password", "sslmode", "sslcert", "sslkey", "sslpassword", "sslrootcert", "sslcrl",
+	"sslcrldir", "gssencmode", "channel_binding", "sslnegotiation",
+}
 
 // libpqOptionValues are the values that libpq accepts for some of credentialKeys.
 var libpqOptionValues = map[string][]string{
@@ -266,7 +275,9 @@ func (c *Config) readPostgreSQL(s *document.Section) {
 	p.ConfigDir = s.Text("config_dir", p.DataDir)
 	p.readListen(s)
 	names := s.Sub("bin_name")
-	for _, n := range []string{"pg_ctl", "initdb", "pg_controldata", "pg_basebackup", "postgres", "pg_isready", "pg_rewind"} {
+	for _, n := range []string{
+		"pg_ctl", "initdb", "pg_controldata", "pg_basebackup", "postgres", "pg_isready", "pg_rewind",
+	} {
 		if v := names.Text(n, ""); v != "" {
 			if p.BinName == nil {
 				p.BinName = map[string]string{}
@@ -293,17 +304,22 @@ func warnControlled(s *document.Section) {
 		}
 		isSetByAgent := func(c postgres.Controlled) bool { return c.Never && strings.EqualFold(c.Name, name) }
 		if slices.ContainsFunc(postgres.ControlledParameters(), isSetByAgent) {
-			s.Reader.Warn(params.At(name), "does nothing here: the agent sets it", "it follows from postgresql.listen, data_dir and scope")
+			s.Reader.Warn(params.At(name), "does nothing here: the agent sets it",
+				"it follows from postgresql.listen, data_dir and scope")
 			continue
 		}
 		shared = append(shared, name)
 	}
 	if len(shared) > 0 {
-		s.Reader.Warn(params.Path, "all members must agree on "+strings.Join(shared, ", ")+", and the local file does not set them",
-			"change them with `tanistctl edit-config`; a new cluster takes them from bootstrap.dcs.postgresql.parameters")
+		s.Reader.Warn(
+			params.Path,
+			"all members must agree on "+strings.Join(shared, ", ")+", and the local file does not set them",
+			"change them with `tanistctl edit-config`; a new cluster takes them from bootstrap.dcs.postgresql.parameters",
+		)
 	}
 	if s.Has("use_slots") {
-		s.Reader.Warn(s.At("use_slots"), "does nothing here: it is one setting for the whole cluster", "change it with `tanistctl edit-config`")
+		s.Reader.Warn(s.At("use_slots"), "does nothing here: it is one setting for the whole cluster",
+			"change it with `tanistctl edit-config`")
 	}
 }
 
@@ -329,7 +345,8 @@ func readAuthentication(s *document.Section) Authentication {
 	return a
 }
 
-// readListen reads HOST[,HOST…]:PORT. IPv6 addresses may be in brackets. The last one must be, because the port follows it.
+// readListen reads HOST[,HOST…]:PORT. IPv6 addresses may be in brackets. The last one must be,
+// because the port follows it.
 func (p *PostgreSQL) readListen(s *document.Section) {
 	p.ListenPort = 5432
 	if !s.Has("listen") {
@@ -366,7 +383,8 @@ func (p *PostgreSQL) readListen(s *document.Section) {
 		}
 	}
 	if len(p.ListenHosts) > 1 && slices.Contains(p.ListenHosts, "*") {
-		s.Reader.Fail(s.At("listen"), "* stands for all addresses and must stand alone", "write *:"+strconv.Itoa(p.ListenPort))
+		s.Reader.Fail(s.At("listen"), "* stands for all addresses and must stand alone",
+			"write *:"+strconv.Itoa(p.ListenPort))
 	}
 	if first := (HostPort{p.ListenHosts[0], p.ListenPort}); p.ConnectAddress == (HostPort{}) && !first.Wildcard() {
 		p.ConnectAddress = first
@@ -385,7 +403,9 @@ func (c *Config) readBootstrap(s *document.Section) {
 		s.Reader.Warn(s.At("post_bootstrap"), wrong, "")
 	}
 	b.Method = readBootstrapMethod(s)
-	opts, problems := document.ReadOptions(s, "initdb", []string{"pgdata", "nosync", "no-sync", "pwfile", "sync-only", "version"})
+	opts, problems := document.ReadOptions(s, "initdb", []string{
+		"pgdata", "nosync", "no-sync", "pwfile", "sync-only", "version",
+	})
 	for _, p := range problems {
 		s.Reader.Fail(p.Path, p.What, p.Hint)
 	}
@@ -407,12 +427,14 @@ func readUsers(s *document.Section) []User {
 		u.Done()
 	}
 	if len(out) > 0 {
-		s.Reader.Warn(users.Path, "is honoured here, but Patroni dropped it in version 4 and ignores it", "create roles in a post_bootstrap script")
+		s.Reader.Warn(users.Path, "is honoured here, but Patroni dropped it in version 4 and ignores it",
+			"create roles in a post_bootstrap script")
 	}
 	return out
 }
 
-// LoadAgent calls Load and then Validate. The error joins everything that keeps an agent from running.
+// LoadAgent calls Load and then Validate. The error joins everything that keeps an agent from
+// running.
 func LoadAgent(o Options, checks Checks) (*Config, []Warning, error) {
 	return loadValid(o, func(c *Config) ([]Warning, error) { return c.Validate(checks) })
 }

@@ -142,17 +142,21 @@ func TestBadInput(t *testing.T) {
 		name, text string
 		want       []string // errors of Load
 	}{
-		{"wrong types, all of them", "scope: on\nrestapi:\n  listen: 8008\n  verify_client: maybe\n  request_queue_size: 9999\npostgresql:\n  listen: [a]\n  pg_hba: local all all trust\n  use_pg_rewind: sometimes\n  bin_name: 3\nlog:\n  level: LOUD\n", []string{
-			"p.yml:1: scope: must be text, and is the boolean on; put it in quotes",
-			"p.yml:3: restapi.listen: must be HOST:PORT, and is the number 8008; for example 10.0.0.1:8008",
-			`p.yml:4: restapi.verify_client: must be one of none, optional, required, and is the text "maybe"`,
-			"p.yml:5: restapi.request_queue_size: must be between 0 and 4096, and is the number 9999",
-			"p.yml:7: postgresql.listen: must be HOST:PORT or HOST,HOST:PORT, and is a list; for example 0.0.0.0:5432",
-			`p.yml:8: postgresql.pg_hba: must be a list, and is text; write one item per line, each after ` + "`- `",
-			`p.yml:9: postgresql.use_pg_rewind: must be on or off, and is the text "sometimes"`,
-			"p.yml:10: postgresql.bin_name: must be a mapping, and is a number; write `key: value` lines below it, indented",
-			`p.yml:12: log.level: must be one of info, debug, warning, error, critical, warn, fatal, and is the text "LOUD"`,
-		}},
+		{
+			"wrong types, all of them",
+			"scope: on\nrestapi:\n  listen: 8008\n  verify_client: maybe\n  request_queue_size: 9999\npostgresql:\n  listen: [a]\n  pg_hba: local all all trust\n  use_pg_rewind: sometimes\n  bin_name: 3\nlog:\n  level: LOUD\n",
+			[]string{
+				"p.yml:1: scope: must be text, and is the boolean on; put it in quotes",
+				"p.yml:3: restapi.listen: must be HOST:PORT, and is the number 8008; for example 10.0.0.1:8008",
+				`p.yml:4: restapi.verify_client: must be one of none, optional, required, and is the text "maybe"`,
+				"p.yml:5: restapi.request_queue_size: must be between 0 and 4096, and is the number 9999",
+				"p.yml:7: postgresql.listen: must be HOST:PORT or HOST,HOST:PORT, and is a list; for example 0.0.0.0:5432",
+				"p.yml:8: postgresql.pg_hba: must be a list, and is text; write one item per line, each after `- `",
+				`p.yml:9: postgresql.use_pg_rewind: must be on or off, and is the text "sometimes"`,
+				"p.yml:10: postgresql.bin_name: must be a mapping, and is a number; write `key: value` lines below it, indented",
+				`p.yml:12: log.level: must be one of info, debug, warning, error, critical, warn, fatal, and is the text "LOUD"`,
+			},
+		},
 		{"a word nearly right", "watchdog: {mode: requird}\n", []string{
 			`p.yml:1: watchdog.mode: must be one of automatic, off, required, auto, require, disable, disabled, false, and is the text "requird"; did you mean required?`}},
 		{"items", "postgresql:\n  pg_hba:\n    - local all all trust\n    - [a]\n    - on\n", []string{
@@ -165,44 +169,74 @@ func TestBadInput(t *testing.T) {
 			"p.yml:1: kubernetes: Kubernetes objects as a store are not supported; use etcd3 or embedetcd",
 			"p.yml:2: raft: Patroni's raft is deprecated there and not supported here; use embedetcd, an etcd inside the agent, or etcd3",
 			"p.yml:3: citus: Citus is not supported; remove the section, or stay with Patroni for Citus clusters"}},
-		{"zookeeper", "zookeeper:\n  hosts: a:b\n  key: /k\n  set_acls:\n    CN=x: [EVERYTHING]\n  tick_time: 0\n  verify: maybe\n", []string{
-			`p.yml:2: zookeeper.hosts: port of "a:b": not a number; write HOST:PORT`,
-			"p.yml:3: zookeeper.key: a key without cert; name the client certificate, too",
-			"p.yml:5: zookeeper.set_acls.CN=x: is not a ZooKeeper permission: EVERYTHING; use READ, WRITE, CREATE, DELETE, ADMIN, ALL",
-			"p.yml:6: zookeeper.tick_time: must be between 1 and 60000, and is the number 0",
-			`p.yml:7: zookeeper.verify: must be on or off, and is the text "maybe"`}},
-		{"zookeeper without servers", "zookeeper: {use_ssl: on}\n", []string{"p.yml:1: zookeeper: no server is specified; write hosts, a list of HOST:PORT"}},
+		{
+			"zookeeper",
+			"zookeeper:\n  hosts: a:b\n  key: /k\n  set_acls:\n    CN=x: [EVERYTHING]\n  tick_time: 0\n  verify: maybe\n",
+			[]string{
+				`p.yml:2: zookeeper.hosts: port of "a:b": not a number; write HOST:PORT`,
+				"p.yml:3: zookeeper.key: a key without cert; name the client certificate, too",
+				"p.yml:5: zookeeper.set_acls.CN=x: is not a ZooKeeper permission: EVERYTHING; use READ, WRITE, CREATE, DELETE, ADMIN, ALL",
+				"p.yml:6: zookeeper.tick_time: must be between 1 and 60000, and is the number 0",
+				`p.yml:7: zookeeper.verify: must be on or off, and is the text "maybe"`},
+		},
+		{
+			"zookeeper without servers",
+			"zookeeper: {use_ssl: on}\n",
+			[]string{"p.yml:1: zookeeper: no server is specified; write hosts, a list of HOST:PORT"},
+		},
 		{"exhibitor", "exhibitor: {hosts: 'a,b:1', port: 80}\n", []string{
 			"p.yml:1: exhibitor.hosts: must be names without a port, and one is b:1; write the port as port"}},
 		{"two stores", "etcd3: {host: a}\nembedetcd: {data_dir: /e, peer_listen: 10.0.0.1:2380}\n", []string{
 			"p.yml:2: embedetcd: a second store, beside etcd3; keep one of the two sections"}},
-		{"etcd without servers", "etcd3: {protocol: https}\n", []string{"p.yml:1: etcd3: no server is specified; write hosts, a list of HOST:PORT, or srv, a domain whose DNS names them"}},
+		{
+			"etcd without servers",
+			"etcd3: {protocol: https}\n",
+			[]string{
+				"p.yml:1: etcd3: no server is specified; write hosts, a list of HOST:PORT, or srv, a domain whose DNS names them",
+			},
+		},
 		{"etcd's addresses", "etcd3:\n  hosts:\n    - a:b\n    - ftp://x\n", []string{
 			`p.yml:2: etcd3.hosts: port of "a:b": not a number; write HOST:PORT`,
 			"p.yml:2: etcd3.hosts: not an etcd URL; write http://HOST:PORT or https://HOST:PORT"}},
-		{"consul", "consul:\n  url: ftp://x\n  key: /k\n  port: 0\n  consistency: strong\n  service_check_interval: soon\n", []string{
-			"p.yml:2: consul.url: not a Consul URL; write http://HOST:PORT or https://HOST:PORT",
-			"p.yml:3: consul.key: a key without cert; name the client certificate, too",
-			"p.yml:4: consul.port: must be between 1 and 65535, and is the number 0",
-			`p.yml:5: consul.consistency: must be one of default, consistent, stale, and is the text "strong"`,
-			`p.yml:6: consul.service_check_interval: must be a duration of at least a second, and is the text "soon"; write it as 5s`}},
-		{"bootstrap", "bootstrap:\n  method: wal_g\n  wal_g: {colour: x}\n  initdb:\n    - pwfile: /x\n    - {a: b, c: d}\n    - encoding: [x]\n  dcs:\n    ttl: often\n", []string{
-			`p.yml:2: bootstrap.method: names "wal_g", and bootstrap.wal_g has no command; write the command there, or remove the method, so that initdb is used`,
-			"p.yml:5: bootstrap.initdb[0].pwfile: the option pwfile is not allowed; the agent sets it itself",
-			"p.yml:6: bootstrap.initdb[1]: has more than one key; begin each option with its own `- `",
-			"p.yml:7: bootstrap.initdb[2].encoding: must be text, and is a list; put the value in quotes",
-			`p.yml:9: bootstrap.dcs.ttl: must be a whole number of seconds, and is the text "often"; until it is corrected the current settings stay in effect`}},
+		{
+			"consul",
+			"consul:\n  url: ftp://x\n  key: /k\n  port: 0\n  consistency: strong\n  service_check_interval: soon\n",
+			[]string{
+				"p.yml:2: consul.url: not a Consul URL; write http://HOST:PORT or https://HOST:PORT",
+				"p.yml:3: consul.key: a key without cert; name the client certificate, too",
+				"p.yml:4: consul.port: must be between 1 and 65535, and is the number 0",
+				`p.yml:5: consul.consistency: must be one of default, consistent, stale, and is the text "strong"`,
+				`p.yml:6: consul.service_check_interval: must be a duration of at least a second, and is the text "soon"; write it as 5s`},
+		},
+		{
+			"bootstrap",
+			"bootstrap:\n  method: wal_g\n  wal_g: {colour: x}\n  initdb:\n    - pwfile: /x\n    - {a: b, c: d}\n    - encoding: [x]\n  dcs:\n    ttl: often\n",
+			[]string{
+				`p.yml:2: bootstrap.method: names "wal_g", and bootstrap.wal_g has no command; write the command there, or remove the method, so that initdb is used`,
+				"p.yml:5: bootstrap.initdb[0].pwfile: the option pwfile is not allowed; the agent sets it itself",
+				"p.yml:6: bootstrap.initdb[1]: has more than one key; begin each option with its own `- `",
+				"p.yml:7: bootstrap.initdb[2].encoding: must be text, and is a list; put the value in quotes",
+				`p.yml:9: bootstrap.dcs.ttl: must be a whole number of seconds, and is the text "often"; until it is corrected the current settings stay in effect`},
+		},
 		{"half a login", "restapi: {authentication: {username: a}}\n", []string{
 			"p.yml:1: restapi.authentication: username and password belong together; set both, or neither"}},
-		{"elections of embedded etcd", "name: n1\nembedetcd: {data_dir: /e, peer_listen: 10.0.0.1, heartbeat_interval: 200}\n", []string{
-			"p.yml:2: embedetcd.election_timeout: 1000 ms is less than ten heartbeats of 200 ms; write 2000 or more"}},
-		{"embedded etcd", "name: n1\nembedetcd:\n  client_listen: 0.0.0.0:2379\n  peer_listen: nowhere:x\n  protocol: https\n  initial_cluster: [n2=10.0.0.2, n3]\n", []string{
-			"p.yml:2: embedetcd.client_advertise: is required, because the listen address is a wildcard; write the address that the other members connect to",
-			"p.yml:2: embedetcd.data_dir: is missing; name a folder for etcd's own files",
-			"p.yml:2: embedetcd: https needs cert and key",
-			`p.yml:4: embedetcd.peer_listen: "nowhere:x" is not an address; write HOST:PORT, http://HOST:PORT or https://HOST:PORT`,
-			`p.yml:6: embedetcd.initial_cluster: "n3" is not NAME=URL; write a mapping of names to addresses`,
-			`p.yml:6: embedetcd.initial_cluster: does not contain this member, "n1"; add it, or set embedetcd.name`}},
+		{
+			"elections of embedded etcd",
+			"name: n1\nembedetcd: {data_dir: /e, peer_listen: 10.0.0.1, heartbeat_interval: 200}\n",
+			[]string{
+				"p.yml:2: embedetcd.election_timeout: 1000 ms is less than ten heartbeats of 200 ms; write 2000 or more"},
+		},
+		{
+			"embedded etcd",
+			"name: n1\nembedetcd:\n  client_listen: 0.0.0.0:2379\n  peer_listen: nowhere:x\n  protocol: https\n  initial_cluster: [n2=10.0.0.2, n3]\n",
+			[]string{
+				"p.yml:2: embedetcd.client_advertise: is required, because the listen address is a wildcard; write the address that the other members connect to",
+				"p.yml:2: embedetcd.data_dir: is missing; name a folder for etcd's own files",
+				"p.yml:2: embedetcd: https needs cert and key",
+				`p.yml:4: embedetcd.peer_listen: "nowhere:x" is not an address; write HOST:PORT, http://HOST:PORT or https://HOST:PORT`,
+				`p.yml:6: embedetcd.initial_cluster: "n3" is not NAME=URL; write a mapping of names to addresses`,
+				`p.yml:6: embedetcd.initial_cluster: does not contain this member, "n1"; add it, or set embedetcd.name`},
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			_, _, err := load(t, c.text)
@@ -224,11 +258,27 @@ func TestMissingAndUnreadableSources(t *testing.T) {
 		want string
 	}{
 		{"nothing", Options{}, "there is no configuration; name a YAML file, or set PATRONI_* variables"},
-		{"no such file", Options{Path: "/no/such.yml"}, "/no/such.yml: no such file or directory, and no PATRONI_* variable is set; check the path"},
+		{
+			"no such file",
+			Options{Path: "/no/such.yml"},
+			"/no/such.yml: no such file or directory, and no PATRONI_* variable is set; check the path",
+		},
 		{"empty directory", Options{Path: dir}, dir + ": the directory holds no *.yml and no *.yaml file"},
-		{"whole document", Options{Environ: []string{"PATRONI_CONFIGURATION=- a"}}, "PATRONI_CONFIGURATION:1: the top level is not a mapping but a list; write `key: value` pairs, for example `scope: mycluster`"},
-		{"variable", Options{Environ: []string{"PATRONI_LOG_LOGGERS=]"}}, "environment: PATRONI_LOG_LOGGERS: must be a mapping, such as a: 1, b: 2"},
-		{"typed variable", Options{Environ: []string{"PATRONI_RESTAPI_REQUEST_QUEUE_SIZE=many"}}, `environment: PATRONI_RESTAPI_REQUEST_QUEUE_SIZE: must be a whole number, and is the text "many"`},
+		{
+			"whole document",
+			Options{Environ: []string{"PATRONI_CONFIGURATION=- a"}},
+			"PATRONI_CONFIGURATION:1: the top level is not a mapping but a list; write `key: value` pairs, for example `scope: mycluster`",
+		},
+		{
+			"variable",
+			Options{Environ: []string{"PATRONI_LOG_LOGGERS=]"}},
+			"environment: PATRONI_LOG_LOGGERS: must be a mapping, such as a: 1, b: 2",
+		},
+		{
+			"typed variable",
+			Options{Environ: []string{"PATRONI_RESTAPI_REQUEST_QUEUE_SIZE=many"}},
+			`environment: PATRONI_RESTAPI_REQUEST_QUEUE_SIZE: must be a whole number, and is the text "many"`,
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			_, _, err := Load(c.o)
@@ -290,8 +340,9 @@ tags: {datacenter: x}
 func TestFilesOfADirectoryAreMergedInOrder(t *testing.T) {
 	dir := t.TempDir()
 	for name, text := range map[string]string{
-		"10.yml":    "scope: a\nname: n\ntags: {x: 1, y: 2}\nbootstrap: {dcs: {ttl: 40, loop_wait: 5}}\n",
-		"20.yaml":   "scope: b\ntags: {x: null, z: 3}\nbootstrap: {dcs: {retry_timeout: 5, ttl: 50}}\nrestapi: {listen: bad}\n",
+		"10.yml": "scope: a\nname: n\ntags: {x: 1, y: 2}\nbootstrap: {dcs: {ttl: 40, loop_wait: 5}}\n",
+		"20.yaml": "scope: b\ntags: {x: null, z: 3}\nbootstrap: {dcs: {retry_timeout: 5, ttl: 50}}\n" +
+			"restapi: {listen: bad}\n",
 		"30.yml~":   "scope: c\n",
 		"Ignore.md": "scope: d\n",
 	} {
@@ -300,13 +351,18 @@ func TestFilesOfADirectoryAreMergedInOrder(t *testing.T) {
 		}
 	}
 	c, _, err := Load(Options{Path: dir, Environ: []string{"PATRONI_NAME=env"}})
-	want20 := filepath.Join(dir, "20.yaml") +
+	wantErr := filepath.Join(dir, "20.yaml") +
 		":4: restapi.listen: must be HOST:PORT, and is the text \"bad\"; for example 10.0.0.1:8008"
-	if err == nil || err.Error() != want20 {
-		t.Errorf("got  %v\nwant %s", err, want20)
+	if err == nil || err.Error() != wantErr {
+		t.Errorf("got  %v\nwant %s", err, wantErr)
 	}
 	got := []any{c.Scope, c.Name, c.Tags.All, string(c.Bootstrap.DCS)}
-	want := []any{"b", "env", map[string]any{"y": int64(2), "z": int64(3)}, `{"ttl":50,"loop_wait":5,"retry_timeout":5}`}
+	want := []any{
+		"b",
+		"env",
+		map[string]any{"y": int64(2), "z": int64(3)},
+		`{"ttl":50,"loop_wait":5,"retry_timeout":5}`,
+	}
 	if d := cmp.Diff(want, got); d != "" {
 		t.Error(d)
 	}
@@ -325,14 +381,44 @@ func TestTags(t *testing.T) {
 			"p.yml:1: tags.no_failover: is published as a tag of your own, and has no effect here; did you mean tags.nofailover?"},
 		{"{region: seoul}", ha.Tags{FailoverPriority: 1, SyncPriority: 1, All: map[string]any{"region": "seoul"}}, ""},
 		{"{nofailover: on}", ha.Tags{NoFailover: true, SyncPriority: 1, All: map[string]any{"nofailover": true}}, ""},
-		{"{failover_priority: 0, sync_priority: 3}", ha.Tags{NoFailover: true, SyncPriority: 3, All: map[string]any{"failover_priority": int64(0), "sync_priority": int64(3)}}, ""},
-		{"{nofailover: false, failover_priority: 5}", ha.Tags{FailoverPriority: 5, SyncPriority: 1, All: map[string]any{"nofailover": false, "failover_priority": int64(5)}}, ""},
-		{"{nofailover: true, failover_priority: 5}", ha.Tags{NoFailover: true, SyncPriority: 1, All: map[string]any{"nofailover": true, "failover_priority": int64(5)}},
-			"p.yml:1: tags.nofailover: Conflicting configuration between nofailover: True and failover_priority: 5. Defaulting to nofailover: True"},
-		{"{nosync: false, sync_priority: 0}", ha.Tags{FailoverPriority: 1, All: map[string]any{"nosync": false, "sync_priority": int64(0)}},
-			"p.yml:1: tags.nosync: Conflicting configuration between nosync: False and sync_priority: 0. Defaulting to nosync: False"},
-		{"{clonefrom: yes, noloadbalance: 'off', replicatefrom: n2, dc: seoul, rack: 7}", ha.Tags{FailoverPriority: 1, SyncPriority: 1, CloneFrom: true, ReplicateFrom: "n2",
-			All: map[string]any{"clonefrom": true, "replicatefrom": "n2", "dc": "seoul", "rack": int64(7)}}, ""},
+		{
+			"{failover_priority: 0, sync_priority: 3}",
+			ha.Tags{
+				NoFailover:   true,
+				SyncPriority: 3,
+				All:          map[string]any{"failover_priority": int64(0), "sync_priority": int64(3)},
+			},
+			"",
+		},
+		{
+			"{nofailover: false, failover_priority: 5}",
+			ha.Tags{
+				FailoverPriority: 5,
+				SyncPriority:     1,
+				All:              map[string]any{"nofailover": false, "failover_priority": int64(5)},
+			},
+			"",
+		},
+		{
+			"{nofailover: true, failover_priority: 5}",
+			ha.Tags{
+				NoFailover:   true,
+				SyncPriority: 1,
+				All:          map[string]any{"nofailover": true, "failover_priority": int64(5)},
+			},
+			"p.yml:1: tags.nofailover: Conflicting configuration between nofailover: True and failover_priority: 5. Defaulting to nofailover: True",
+		},
+		{
+			"{nosync: false, sync_priority: 0}",
+			ha.Tags{FailoverPriority: 1, All: map[string]any{"nosync": false, "sync_priority": int64(0)}},
+			"p.yml:1: tags.nosync: Conflicting configuration between nosync: False and sync_priority: 0. Defaulting to nosync: False",
+		},
+		{
+			"{clonefrom: yes, noloadbalance: 'off', replicatefrom: n2, dc: seoul, rack: 7}",
+			ha.Tags{FailoverPriority: 1, SyncPriority: 1, CloneFrom: true, ReplicateFrom: "n2",
+				All: map[string]any{"clonefrom": true, "replicatefrom": "n2", "dc": "seoul", "rack": int64(7)}},
+			"",
+		},
 	} {
 		t.Run(c.yaml, func(t *testing.T) {
 			cfg, warnings, err := load(t, "tags: "+c.yaml+"\nname: n\n")
@@ -349,7 +435,8 @@ func TestTags(t *testing.T) {
 	}
 }
 
-// As in Patroni, brackets are optional and the port follows the last address. Duplicates are removed, because PostgreSQL cannot listen twice on one address.
+// As in Patroni, brackets are optional and the port follows the last address. Duplicates are
+// removed, because PostgreSQL cannot listen twice on one address.
 func TestListenAddresses(t *testing.T) {
 	for listen, want := range map[string]string{
 		"127.0.0.1, ::1, [::1]:5432": "127.0.0.1,::1 5432",
@@ -370,7 +457,10 @@ func TestListenAddresses(t *testing.T) {
 }
 
 func TestOldLayouts(t *testing.T) {
-	c := mustLoad(t, "scope: s\netcd: {host: a}\nrestapi: {listen: 'a:1', auth: 'u:p'}\npostgresql: {name: n, listen: 'a:2', data_dir: /d, superuser: {username: p}, replication: {username: r, password: '1'}, pg_rewind: {username: w}}\n")
+	c := mustLoad(
+		t,
+		"scope: s\netcd: {host: a}\nrestapi: {listen: 'a:1', auth: 'u:p'}\npostgresql: {name: n, listen: 'a:2', data_dir: /d, superuser: {username: p}, replication: {username: r, password: '1'}, pg_rewind: {username: w}}\n",
+	)
 	if _, err := c.Validate(Checks{}); err != nil {
 		t.Error(err)
 	}
@@ -379,17 +469,26 @@ func TestOldLayouts(t *testing.T) {
 		t.Fatal(err)
 	}
 	a := c.PostgreSQL.Authentication
-	got := []any{c.Name, c.RestAPI.Username, a.Superuser.Username, a.Replication.Username, a.Rewind.Username, s.Postgres.UsePgRewind}
+	got := []any{
+		c.Name, c.RestAPI.Username, a.Superuser.Username, a.Replication.Username, a.Rewind.Username,
+		s.Postgres.UsePgRewind,
+	}
 	if d := cmp.Diff([]any{"n", "u", "p", "r", "w", true}, got); d != "" {
 		t.Error(d)
 	}
 }
 
-// Only an absent namespace means the default. As in Patroni, "/" and an empty one mean the root of the store.
+// Only an absent namespace means the default. As in Patroni, "/" and an empty one mean the root of
+// the store.
 func TestNamespace(t *testing.T) {
 	for text, want := range map[string]string{
-		"": "/service/demo/", "namespace:": "/service/demo/", "namespace: /db/": "/db/demo/", "namespace: a/b": "/a/b/demo/",
-		"namespace: /": "/demo/", "namespace: ''": "/demo/", "namespace: //": "/demo/",
+		"":                "/service/demo/",
+		"namespace:":      "/service/demo/",
+		"namespace: /db/": "/db/demo/",
+		"namespace: a/b":  "/a/b/demo/",
+		"namespace: /":    "/demo/",
+		"namespace: ''":   "/demo/",
+		"namespace: //":   "/demo/",
 	} {
 		c := mustLoad(t, "scope: demo\n"+text+"\n")
 		if got := dcs.Prefix(c.Namespace, c.Scope); got != want {
@@ -406,7 +505,10 @@ func TestListenEverywhere(t *testing.T) {
 		}
 	}
 	for _, text := range []string{
-		`restapi: {listen: ":"}`, `restapi: {listen: ":x"}`, `restapi: {connect_address: ":8008"}`, `postgresql: {listen: ":5432"}`,
+		`restapi: {listen: ":"}`,
+		`restapi: {listen: ":x"}`,
+		`restapi: {connect_address: ":8008"}`,
+		`postgresql: {listen: ":5432"}`,
 	} {
 		if c, _, err := load(t, text); err == nil {
 			t.Errorf("%s: %+v", text, c.RestAPI)

@@ -65,7 +65,11 @@ func optionProblems(o postgres.Conninfo) (all []loginProblem) {
 			"write prefer, and protect the connection with sslmode"})
 	}
 	if o["channel_binding"] == "require" && mode == "disable" {
-		all = append(all, loginProblem{"channel_binding", "needs TLS, and sslmode is disable", "set sslmode to require"})
+		all = append(all, loginProblem{
+			"channel_binding",
+			"needs TLS, and sslmode is disable",
+			"set sslmode to require",
+		})
 	}
 	weak := !system && slices.Contains([]string{"", "disable", "allow", "prefer"}, mode)
 	if o["sslnegotiation"] == "direct" && weak {

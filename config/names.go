@@ -29,7 +29,9 @@ func isQuoted(text string) bool {
 	return false
 }
 
-// checkNames refuses names that make a cluster or a member look like another one. Spaces within a scope and all letters are allowed, because existing clusters use them. A node that already has data only gets a warning, and keeps its name.
+// checkNames refuses names that make a cluster or a member look like another one. Spaces within a
+// scope and all letters are allowed, because existing clusters use them. A node that already has
+// data only gets a warning, and keeps its name.
 func (c *Config) checkNames(r *document.Reader) {
 	refuse := r.Fail
 	if c.hasData() {
@@ -44,13 +46,16 @@ func (c *Config) checkNames(r *document.Reader) {
 		p, what := keyPath(n.key), document.Unseen(n.value)
 		switch {
 		case what != "":
-			refuse(p, "holds "+what, "retype the value: the character makes it a different "+n.key+" that looks the same")
+			refuse(p, "holds "+what,
+				"retype the value: the character makes it a different "+n.key+" that looks the same")
 		case isQuoted(n.value):
-			refuse(p, "has quotes around it that belong to the value: "+n.value, "remove them; docker's env files, for example, keep quotes")
+			refuse(p, "has quotes around it that belong to the value: "+n.value,
+				"remove them; docker's env files, for example, keep quotes")
 		case strings.TrimSpace(n.value) != n.value:
 			refuse(p, fmt.Sprintf("%q begins or ends with a space", n.value), "remove it")
 		case strings.ContainsAny(n.value, n.never):
-			r.Fail(p, fmt.Sprintf("%q contains a slash or a space", n.value), "it becomes part of keys in the store: use letters, digits, - and _")
+			r.Fail(p, fmt.Sprintf("%q contains a slash or a space", n.value),
+				"it becomes part of keys in the store: use letters, digits, - and _")
 		case n.key == "name" && n.value != reservedMemberName && synchronous.NameProblem(n.value) != "":
 			refuse(p,
 				fmt.Sprintf("%q can never be a synchronous standby: %s", n.value, synchronous.NameProblem(n.value)),

@@ -54,7 +54,8 @@ func TestBooleansAsCommands(t *testing.T) {
 	s, err := mustLoad(t, minimal).Dynamic([]byte(`{"postgresql": {"recovery_conf": {"restore_command": false},
 		"parameters": {"archive_command": true, "archive_mode": true, "app.log_command": true}}}`))
 	want := map[string]string{"archive_command": "true", "archive_mode": "on", "app.log_command": "on"}
-	if pg := s.Postgres; err != nil || !cmp.Equal(pg.Parameters, want) || pg.RecoveryConf["restore_command"] != "false" {
+	if pg := s.Postgres; err != nil || !cmp.Equal(pg.Parameters, want) ||
+		pg.RecoveryConf["restore_command"] != "false" {
 		t.Errorf("%v, %v, %v", pg.Parameters, pg.RecoveryConf, err)
 	}
 }

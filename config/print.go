@@ -12,7 +12,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/output/redact"
 )
 
-// YAML returns the merged sources, without defaults. Stars replace secrets, including those named in a command, a connection string or a line of pg_hba.
+// YAML returns the merged sources, without defaults. Stars replace secrets, including those named
+// in a command, a connection string or a line of pg_hba.
 func (c *Config) YAML() ([]byte, error) {
 	var b bytes.Buffer
 	e := yaml.NewEncoder(&b)
@@ -57,7 +58,8 @@ func (c *Config) redactedNode(path []string, v any) *yaml.Node {
 // nonSecretLoginKeys appear next to passwords, but hold none.
 var nonSecretLoginKeys = []string{"username", "sslcert", "sslkey", "sslrootcert", "sslcrl", "sslcrldir"}
 
-// isSecretPath reports whether the whole value at path is a secret. It hides less than error messages do, because those must expect a secret in the wrong place.
+// isSecretPath reports whether the whole value at path is a secret. It hides less than error
+// messages do, because those must expect a secret in the wrong place.
 func isSecretPath(path []string) bool {
 	if len(path) < 2 {
 		return document.Hidden(path)

@@ -8,13 +8,16 @@ import (
 	"strings"
 )
 
-// programFolders are where Debian and Red Hat keep the programs of a major version, outside of PATH.
+// programFolders are where Debian and Red Hat keep the programs of a major version, outside of
+// PATH.
 var programFolders = []string{"/usr/lib/postgresql/%/bin", "/usr/pgsql-%/bin"}
 
 // supportedMajors are the versions of PostgreSQL that an agent runs, the newest first.
 var supportedMajors = []string{"18", "17", "16", "15", "14"}
 
-// ProgramFolder returns the directory of PostgreSQL's programs. That is bin_dir if it is set, and empty if the programs are on PATH. Otherwise it is the distribution's directory for the version of the data directory, or for the newest installed version.
+// ProgramFolder returns the directory of PostgreSQL's programs. That is bin_dir if it is set, and
+// empty if the programs are on PATH. Otherwise it is the distribution's directory for the version
+// of the data directory, or for the newest installed version.
 func (p PostgreSQL) ProgramFolder() string {
 	if p.BinDir != "" {
 		return p.BinDir
@@ -37,7 +40,8 @@ func (p PostgreSQL) ProgramFolder() string {
 	return ""
 }
 
-// allProgramsOnPath reports whether PATH has all programs that an agent runs. Debian puts some of them there, but not the server.
+// allProgramsOnPath reports whether PATH has all programs that an agent runs. Debian puts some of
+// them there, but not the server.
 func allProgramsOnPath() bool {
 	return !slices.ContainsFunc(requiredPrograms, func(name string) bool {
 		_, err := exec.LookPath(name)

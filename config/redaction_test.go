@@ -34,10 +34,15 @@ func TestNoMessageQuotesASecret(t *testing.T) {
 		"static fields":    "log: {static_fields: %s}",
 	}
 	values := []string{
-		`S3cret`, `"admin:S3cret"`, `"password=S3cret"`, `!S3cret`, `*S3cret`, `&S3cret`, `&S3cret x`, `!!int S3cret`, `!!map S3cret`, `[S3cret]`, `[[S3cret]]`, `{S3cret}`, `{x: {y: S3cret}}`,
-		`"http://u:S3cret@h:1x"`, `0123456`, `12:34:56`, `12345678.90`, `0x12345`, `1_234_567`, `1e+23456`, `>S3cret`, `%%S3cret`, `"S3cret`, "`S3cret", `"S3cret\x00"`,
+		`S3cret`, `"admin:S3cret"`, `"password=S3cret"`, `!S3cret`, `*S3cret`, `&S3cret`, `&S3cret x`,
+		`!!int S3cret`, `!!map S3cret`, `[S3cret]`, `[[S3cret]]`, `{S3cret}`, `{x: {y: S3cret}}`,
+		`"http://u:S3cret@h:1x"`, `0123456`, `12:34:56`, `12345678.90`, `0x12345`, `1_234_567`, `1e+23456`,
+		`>S3cret`, `%%S3cret`, `"S3cret`, "`S3cret", `"S3cret\x00"`,
 	}
-	secrets := []string{"S3cret", "123456", "42798", "12:34", "45296", "12345678", "74565", "0x12345", "1_234", "1234567", "23456"}
+	secrets := []string{
+		"S3cret", "123456", "42798", "12:34", "45296", "12345678", "74565", "0x12345", "1_234", "1234567",
+		"23456",
+	}
 	for name, place := range places {
 		for _, value := range values {
 			text := "scope: s\nname: n\n" + fmt.Sprintf(place, value) + "\n"

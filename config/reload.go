@@ -14,7 +14,9 @@ func (a Authentication) withoutPasswords() Authentication {
 // listen is what postgresql.listen stands for.
 func (p PostgreSQL) listen() string { return p.ListenAddresses() + ":" + strconv.Itoa(p.ListenPort) }
 
-// RestartNeeded lists the keys that differ between c and next and that a running agent cannot change. next is the same configuration, read again. The agent keeps the old values until it is restarted.
+// RestartNeeded lists the keys that differ between c and next and that a running agent cannot
+// change. next is the same configuration, read again. The agent keeps the old values until it is
+// restarted.
 func (c *Config) RestartNeeded(next *Config) []string {
 	var keys []string
 	log := [2]Log{c.Log, next.Log}

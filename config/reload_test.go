@@ -5,22 +5,31 @@ import (
 	"testing"
 )
 
-// A change of any field of the local sections is either applied by a reload (those in live), or reported as needing a restart.
+// A change of any field of the local sections is either applied by a reload (those in live), or
+// reported as needing a restart.
 func TestNoChangeIsSilent(t *testing.T) {
 	live := map[string]bool{
-		"Log.Level":            true,
-		"RestAPI.Username":     true,
-		"RestAPI.Password":     true,
-		"RestAPI.CertFile":     true, // another file; removing it changes the URL
-		"RestAPI.KeyFile":      true,
-		"RestAPI.CAFile":       true,
-		"RestAPI.Ciphers":      true,
-		"RestAPI.Allowlist":    true,
-		"Watchdog.Mode":        true,
-		"RestAPI.VerifyClient": true, "RestAPI.KeyFilePassword": true, "RestAPI.AllowlistIncludeMembers": true, "RestAPI.ServerTokens": true,
-		"RestAPI.HTTPExtraHeaders": true, "RestAPI.HTTPSExtraHeaders": true, "Watchdog.SafetyMargin": true,
+		"Log.Level":                       true,
+		"RestAPI.Username":                true,
+		"RestAPI.Password":                true,
+		"RestAPI.CertFile":                true, // another file; removing it changes the URL
+		"RestAPI.KeyFile":                 true,
+		"RestAPI.CAFile":                  true,
+		"RestAPI.Ciphers":                 true,
+		"RestAPI.Allowlist":               true,
+		"Watchdog.Mode":                   true,
+		"RestAPI.VerifyClient":            true,
+		"RestAPI.KeyFilePassword":         true,
+		"RestAPI.AllowlistIncludeMembers": true,
+		"RestAPI.ServerTokens":            true,
+		"RestAPI.HTTPExtraHeaders":        true,
+		"RestAPI.HTTPSExtraHeaders":       true,
+		"Watchdog.SafetyMargin":           true,
 		// These have no effect, which is reported when the file is read.
-		"Log.TracebackLevel": true, "Log.MaxQueueSize": true, "Log.Loggers": true, "Log.Deduplicate": true,
+		"Log.TracebackLevel":       true,
+		"Log.MaxQueueSize":         true,
+		"Log.Loggers":              true,
+		"Log.Deduplicate":          true,
 		"RestAPI.RequestQueueSize": true,
 	}
 	for _, section := range []string{"Log", "RestAPI", "Watchdog", "PostgreSQL"} {

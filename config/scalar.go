@@ -10,12 +10,18 @@ import (
 	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
-// The plain scalars of YAML 1.1, as Patroni's parser PyYAML resolves them (yaml.org/type; PyYAML's resolver.py). They differ from YAML 1.2 in ways that matter to existing files: on and off are booleans, 010 is 8, and 1:30 is 90.
+// The plain scalars of YAML 1.1, as Patroni's parser PyYAML resolves them (yaml.org/type; PyYAML's
+// resolver.py). They differ from YAML 1.2 in ways that matter to existing files: on and off are
+// booleans, 010 is 8, and 1:30 is 90.
 var (
-	yamlBool  = regexp.MustCompile(`^(?:yes|Yes|YES|no|No|NO|true|True|TRUE|false|False|FALSE|on|On|ON|off|Off|OFF)$`)
-	yamlNull  = regexp.MustCompile(`^(?:~|null|Null|NULL|)$`)
-	yamlInt   = regexp.MustCompile(`^(?:[-+]?0b[0-1_]+|[-+]?0[0-7_]+|[-+]?(?:0|[1-9][0-9_]*)|[-+]?0x[0-9a-fA-F_]+|[-+]?[1-9][0-9_]*(?::[0-5]?[0-9])+)$`)
-	yamlFloat = regexp.MustCompile(`^(?:[-+]?(?:[0-9][0-9_]*)\.[0-9_]*(?:[eE][-+][0-9]+)?|\.[0-9][0-9_]*(?:[eE][-+][0-9]+)?|[-+]?[0-9][0-9_]*(?::[0-5]?[0-9])+\.[0-9_]*|[-+]?\.(?:inf|Inf|INF)|\.(?:nan|NaN|NAN))$`)
+	yamlBool = regexp.MustCompile(`^(?:yes|Yes|YES|no|No|NO|true|True|TRUE|false|False|FALSE|on|On|ON|off|Off|OFF)$`)
+	yamlNull = regexp.MustCompile(`^(?:~|null|Null|NULL|)$`)
+	yamlInt  = regexp.MustCompile(
+		`^(?:[-+]?0b[0-1_]+|[-+]?0[0-7_]+|[-+]?(?:0|[1-9][0-9_]*)|[-+]?0x[0-9a-fA-F_]+|[-+]?[1-9][0-9_]*(?::[0-5]?[0-9])+)$`,
+	)
+	yamlFloat = regexp.MustCompile(
+		`^(?:[-+]?(?:[0-9][0-9_]*)\.[0-9_]*(?:[eE][-+][0-9]+)?|\.[0-9][0-9_]*(?:[eE][-+][0-9]+)?|[-+]?[0-9][0-9_]*(?::[0-5]?[0-9])+\.[0-9_]*|[-+]?\.(?:inf|Inf|INF)|\.(?:nan|NaN|NAN))$`,
+	)
 )
 
 // plainScalar gives an unquoted scalar its value: nil, bool, int64, float64 or string. Dates stay
@@ -114,7 +120,8 @@ func parseSexagesimal(s string) (float64, bool) {
 	return sum, true
 }
 
-// isSexagesimal reports whether a plain scalar is a base-60 number such as 1:30, which users rarely intend.
+// isSexagesimal reports whether a plain scalar is a base-60 number such as 1:30, which users rarely
+// intend.
 func isSexagesimal(text string) bool {
 	return strings.Contains(text, ":") && (yamlInt.MatchString(text) || yamlFloat.MatchString(text))
 }

@@ -10,7 +10,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// A trailing line end, which editors and mounted files add, is removed with a warning. A line end inside a password is refused. No message shows the password.
+// A trailing line end, which editors and mounted files add, is removed with a warning. A line end
+// inside a password is refused. No message shows the password.
 func TestPasswordsWithLineEnds(t *testing.T) {
 	const (
 		dropped = "password: ends in a line break, which is removed"
@@ -36,11 +37,15 @@ func TestPasswordsWithLineEnds(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			name := filepath.Join(t.TempDir(), "p.yml")
-			text := strings.Replace(minimal, "superuser: {username: postgres}", "superuser:\n      username: postgres\n      password: "+c.yaml, 1)
+			text := strings.Replace(minimal, "superuser: {username: postgres}",
+				"superuser:\n      username: postgres\n      password: "+c.yaml, 1)
 			if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			got, warnings, err := Load(Options{Path: name, Environ: []string{"PATRONI_SUPERUSER_PASSWORD=" + c.environ}})
+			got, warnings, err := Load(Options{
+				Path:    name,
+				Environ: []string{"PATRONI_SUPERUSER_PASSWORD=" + c.environ},
+			})
 			messages := strings.Join(warningTexts(warnings), "\n")
 			if err != nil {
 				messages += err.Error()

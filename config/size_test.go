@@ -1,6 +1,7 @@
 //go:build !race
 
-// The race detector empties each sync.Pool at random, which makes nine tenths of the measured memory noise. `make lint` runs this test.
+// The race detector empties each sync.Pool at random, which makes nine tenths of the measured
+// memory noise. `make lint` runs this test.
 
 package config
 
@@ -20,11 +21,13 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Configurations and cluster data may grow. Ten times the input may cost at most twelve times the time and memory.
+// Configurations and cluster data may grow. Ten times the input may cost at most twelve times the
+// time and memory.
 
 const maxCostFactor = 12
 
-// scalingCase generates one kind of input in growing sizes, and parses it. usual is the typical number of entries.
+// scalingCase generates one kind of input in growing sizes, and parses it. usual is the typical
+// number of entries.
 type scalingCase struct {
 	name  string
 	usual int
@@ -43,14 +46,49 @@ func repeated(head, entry, between, tail string) func(int) string {
 }
 
 var scalingCases = []scalingCase{
-	{"parameters", 30, repeated(`{"postgresql":{"parameters":{`, `"extension.parameter_N":"N"`, ",", `}}}`), readDynamic},
+	{
+		"parameters",
+		30,
+		repeated(`{"postgresql":{"parameters":{`, `"extension.parameter_N":"N"`, ",", `}}}`),
+		readDynamic,
+	},
 	{"unknown_parameters", 30, repeated(`{"postgresql":{"parameters":{`, `"parameter_N":"N"`, ",", `}}}`), readDynamic},
-	{"access_rules", 20, repeated(`{"postgresql":{"pg_hba":[`, `"host all user_N 10.0.0.0/8 scram-sha-256"`, ",", `]}}`), readDynamic},
-	{"access_rules_of_a_file", 20, repeated(minimal+"  pg_hba:\n", "  - host all user_N 10.0.0.0/8 scram-sha-256\n", "", ""), readLocal},
-	{"parameters_of_a_file", 30, repeated(minimal+"  parameters:\n", "    extension.parameter_N: N\n", "", ""), readLocal},
+	{
+		"access_rules",
+		20,
+		repeated(`{"postgresql":{"pg_hba":[`, `"host all user_N 10.0.0.0/8 scram-sha-256"`, ",", `]}}`),
+		readDynamic,
+	},
+	{
+		"access_rules_of_a_file",
+		20,
+		repeated(minimal+"  pg_hba:\n", "  - host all user_N 10.0.0.0/8 scram-sha-256\n", "", ""),
+		readLocal,
+	},
+	{
+		"parameters_of_a_file",
+		30,
+		repeated(minimal+"  parameters:\n", "    extension.parameter_N: N\n", "", ""),
+		readLocal,
+	},
 	{"slots", 10, repeated(`{"slots":{`, `"slot_N":{"type":"physical"}`, ",", `}}`), readDynamic},
-	{"members", 5, repeated("", `{"conn_url":"postgres://10.0.0.N:5432/postgres","api_url":"http://10.0.0.N:8008/patroni","state":"running","role":"replica","xlog_location":67109024,"timeline":N}`, "\n", ""), readMembers},
-	{"history", 20, repeated("[", `[N,67109024,"no recovery target specified","2026-03-01T10:11:12.131415+00:00","n2"]`, ",", "]"), readHistory},
+	{
+		"members",
+		5,
+		repeated(
+			"",
+			`{"conn_url":"postgres://10.0.0.N:5432/postgres","api_url":"http://10.0.0.N:8008/patroni","state":"running","role":"replica","xlog_location":67109024,"timeline":N}`,
+			"\n",
+			"",
+		),
+		readMembers,
+	},
+	{
+		"history",
+		20,
+		repeated("[", `[N,67109024,"no recovery target specified","2026-03-01T10:11:12.131415+00:00","n2"]`, ",", "]"),
+		readHistory,
+	},
 	{"history_file", 20, repeated("", "N\t0/4000060\tno recovery target specified\n", "", ""), readHistoryFile},
 }
 
@@ -79,7 +117,11 @@ func readMembers(tb testing.TB) func(string) {
 	return func(text string) {
 		var snap dcs.Snapshot
 		for member := range strings.SplitSeq(text, "\n") {
-			snap.Entries = append(snap.Entries, dcs.Entry{Key: fmt.Sprintf("/service/demo/members/n%d", len(snap.Entries)), Value: []byte(member), Session: "s"})
+			snap.Entries = append(snap.Entries, dcs.Entry{
+				Key:     fmt.Sprintf("/service/demo/members/n%d", len(snap.Entries)),
+				Value:   []byte(member),
+				Session: "s",
+			})
 		}
 		if c := dcs.Decode("/service/demo/", snap); len(c.Members) != len(snap.Entries) || len(c.Problems) > 0 {
 			tb.Fatalf("%d of %d members: %q", len(c.Members), len(snap.Entries), c.Problems)
@@ -133,7 +175,8 @@ func allocated(f func()) uint64 {
 	return after.TotalAlloc - before.TotalAlloc
 }
 
-// BenchmarkSize prints the cost per byte of input, and the ratio to a tenth of the input. It measures CPU time, because other processes may share the machine.
+// BenchmarkSize prints the cost per byte of input, and the ratio to a tenth of the input. It
+// measures CPU time, because other processes may share the machine.
 func BenchmarkSize(b *testing.B) {
 	for _, g := range scalingCases {
 		var before, memoryBefore float64 // of a tenth

@@ -8,7 +8,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// warnSocketInDataDir warns about a Unix socket in the data directory. pg_rewind treats its source's socket as a file, and fails to read it after it has begun to change the target.
+// warnSocketInDataDir warns about a Unix socket in the data directory. pg_rewind treats its
+// source's socket as a file, and fails to read it after it has begun to change the target.
 func (c *Config) warnSocketInDataDir(s postgres.Settings, report *document.Report) {
 	if !s.UsePgRewind || c.PostgreSQL.DataDir == "" {
 		return

@@ -74,14 +74,22 @@ func readSources(o Options) (*document.Tree, []Warning, error) {
 	var warnings []Warning
 	if len(files) == 0 {
 		if o.Path != "" {
-			warnings = append(warnings, Warning{Where: Where{Source: o.Path}, What: "does not exist", Hint: "the environment alone is the configuration"})
+			warnings = append(warnings, Warning{
+				Where: Where{Source: o.Path},
+				What:  "does not exist",
+				Hint:  "the environment alone is the configuration",
+			})
 		}
 		if whole != "" {
 			t, w, err := readYAML(envPrefix+"CONFIGURATION", []byte(whole))
 			return t, append(warnings, w...), err
 		}
 	} else if whole != "" {
-		warnings = append(warnings, Warning{Where: Where{Source: "environment", Key: envPrefix + "CONFIGURATION"}, What: "ignored", Hint: "it is read only if there is no file"})
+		warnings = append(warnings, Warning{
+			Where: Where{Source: "environment", Key: envPrefix + "CONFIGURATION"},
+			What:  "ignored",
+			Hint:  "it is read only if there is no file",
+		})
 	}
 	source := o.Path
 	if len(files) == 0 || source == "" {
@@ -114,9 +122,17 @@ func readSources(o Options) (*document.Tree, []Warning, error) {
 
 func noConfigurationError(path string) error {
 	if path == "" {
-		return &Error{Where: Where{}, What: "there is no configuration", Hint: "name a YAML file, or set PATRONI_* variables"}
+		return &Error{
+			Where: Where{},
+			What:  "there is no configuration",
+			Hint:  "name a YAML file, or set PATRONI_* variables",
+		}
 	}
-	return &Error{Where: Where{Source: path}, What: "no such file or directory, and no PATRONI_* variable is set", Hint: "check the path"}
+	return &Error{
+		Where: Where{Source: path},
+		What:  "no such file or directory, and no PATRONI_* variable is set",
+		Hint:  "check the path",
+	}
 }
 
 // listFiles returns the files that path stands for, none if it does not exist.
@@ -148,7 +164,11 @@ func listFiles(path string) ([]string, error) {
 		}
 	}
 	if len(files) == 0 {
-		return nil, &Error{Where: Where{Source: path}, What: "the directory holds no *.yml and no *.yaml file", Hint: ""}
+		return nil, &Error{
+			Where: Where{Source: path},
+			What:  "the directory holds no *.yml and no *.yaml file",
+			Hint:  "",
+		}
 	}
 	slices.Sort(files)
 	return files, nil
@@ -170,7 +190,8 @@ func unreadableError(path string, err error) error {
 	return &Error{Where: Where{Source: path}, What: "cannot be read: " + osErrorText(err), Hint: hint}
 }
 
-// osErrorText returns the operating system's error without the path, which the message already names.
+// osErrorText returns the operating system's error without the path, which the message already
+// names.
 func osErrorText(err error) string {
 	var errno syscall.Errno
 	if errors.As(err, &errno) {

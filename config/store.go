@@ -2,11 +2,15 @@ package config
 
 import "github.com/tanist-ha/tanist/internal/input/document"
 
-// refusedStores maps the sections of Patroni that this release does not support to an error and a hint.
+// refusedStores maps the sections of Patroni that this release does not support to an error and a
+// hint.
 var refusedStores = map[string][2]string{
 	"kubernetes": {"Kubernetes objects as a store are not supported", "use etcd3 or embedetcd"},
-	"raft":       {"Patroni's raft is deprecated there and not supported here", "use embedetcd, an etcd inside the agent, or etcd3"},
-	"citus":      {"Citus is not supported", "remove the section, or stay with Patroni for Citus clusters"},
+	"raft": {
+		"Patroni's raft is deprecated there and not supported here",
+		"use embedetcd, an etcd inside the agent, or etcd3",
+	},
+	"citus": {"Citus is not supported", "remove the section, or stay with Patroni for Citus clusters"},
 }
 
 // storeReaders reads each store's section into c, in the order in which sections are looked for.

@@ -25,7 +25,8 @@ func (c *Config) readTags(root *document.Section) {
 	c.Tags = t
 }
 
-// readFlagAndPriority reads a pair of related tags. A priority of 0 or less means that the flag is on. If they contradict each other, the flag wins.
+// readFlagAndPriority reads a pair of related tags. A priority of 0 or less means that the flag is
+// on. If they contradict each other, the flag wins.
 func readFlagAndPriority(s *document.Section, flag, priority string) (set bool, prio int) {
 	n := s.Integer(priority, 1, math.MinInt32, math.MaxInt32, "")
 	if !s.Has(flag) {
@@ -33,8 +34,12 @@ func readFlagAndPriority(s *document.Section, flag, priority string) (set bool, 
 	}
 	set = s.Boolean(flag, false)
 	if s.Has(priority) && set == (n > 0) {
-		s.Reader.Warn(s.At(flag), fmt.Sprintf("Conflicting configuration between %s: %s and %s: %d. Defaulting to %s: %s",
-			flag, document.Text(set), priority, n, flag, document.Text(set)), "")
+		s.Reader.Warn(
+			s.At(flag),
+			fmt.Sprintf("Conflicting configuration between %s: %s and %s: %d. Defaulting to %s: %s",
+				flag, document.Text(set), priority, n, flag, document.Text(set)),
+			"",
+		)
 	}
 	if set {
 		return true, 0
@@ -44,7 +49,13 @@ func readFlagAndPriority(s *document.Section, flag, priority string) (set bool, 
 
 // publishedTags leaves out the known boolean tags that are off, unless their priority tag is set.
 func publishedTags(s *document.Section) map[string]any {
-	beside := map[string]string{"nofailover": "failover_priority", "nosync": "sync_priority", "clonefrom": "", "noloadbalance": "", "nostream": ""}
+	beside := map[string]string{
+		"nofailover":    "failover_priority",
+		"nosync":        "sync_priority",
+		"clonefrom":     "",
+		"noloadbalance": "",
+		"nostream":      "",
+	}
 	out := map[string]any{}
 	for k, v := range s.Values {
 		priority, known := beside[k]
@@ -56,7 +67,8 @@ func publishedTags(s *document.Section) map[string]any {
 			v = b
 		}
 		if meant := intendedTag(k); !known && meant != "" {
-			s.Reader.Warn(s.At(k), "is published as a tag of your own, and has no effect here", "did you mean "+document.ShowPath(s.At(meant))+"?")
+			s.Reader.Warn(s.At(k), "is published as a tag of your own, and has no effect here",
+				"did you mean "+document.ShowPath(s.At(meant))+"?")
 		}
 		if v != nil {
 			out[k] = v
@@ -69,9 +81,13 @@ func publishedTags(s *document.Section) map[string]any {
 }
 
 // knownTags are the tags that the agent interprets.
-var knownTags = []string{"nofailover", "failover_priority", "nosync", "sync_priority", "clonefrom", "noloadbalance", "nostream", "replicatefrom"}
+var knownTags = []string{
+	"nofailover", "failover_priority", "nosync", "sync_priority", "clonefrom", "noloadbalance", "nostream",
+	"replicatefrom",
+}
 
-// intendedTag returns the known tag that name is probably a misspelling of. That matters: a member with a mistyped nofailover may lead. It is empty for a correct or a user-defined tag.
+// intendedTag returns the known tag that name is probably a misspelling of. That matters: a member
+// with a mistyped nofailover may lead. It is empty for a correct or a user-defined tag.
 func intendedTag(name string) string {
 	plain := func(s string) []rune {
 		return []rune(strings.NewReplacer("_", "", "-", "").Replace(strings.ToLower(s)))

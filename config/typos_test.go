@@ -61,7 +61,8 @@ func TestInvisibleCharactersAreReported(t *testing.T) {
 		"scope: Zürich-ÆØÅ_1.ß":           "",
 		"scope: s\nnamespace: /my tools/": "",
 	} {
-		if _, messages := loadModified(t, "scope: s", with); !strings.Contains(messages, want) || want == "" && messages != "" {
+		if _, messages := loadModified(t, "scope: s", with); !strings.Contains(messages, want) ||
+			want == "" && messages != "" {
 			t.Errorf("%q:\n%s", with, messages)
 		}
 	}
@@ -108,9 +109,21 @@ func TestNamesThatCannotBeSynchronous(t *testing.T) {
 func TestAddressesAsPeoplePasteThem(t *testing.T) {
 	for _, c := range []struct{ old, with, want string }{
 		{"listen: 10.0.0.1:8008", "listen: \"10.0.0.1\u00a0:8008\"", "restapi.listen: holds a no-break space (U+00A0)"},
-		{"listen: 10.0.0.1:5432", "listen: \"\u200e10.0.0.1:5432\"", "postgresql.listen: holds a left-to-right mark (U+200E)"},
-		{"listen: 10.0.0.1:5432", "listen: 10.0.0.1;10.0.0.2:5432", "postgresql.listen: must be HOST:PORT or HOST,HOST:PORT"},
-		{"host: 10.0.0.9", "hosts: \"10.0.0.9:2379;10.0.0.8:2379\"", `etcd3.hosts: "10.0.0.9:2379;10.0.0.8:2379" is not one address: separate`},
+		{
+			"listen: 10.0.0.1:5432",
+			"listen: \"\u200e10.0.0.1:5432\"",
+			"postgresql.listen: holds a left-to-right mark (U+200E)",
+		},
+		{
+			"listen: 10.0.0.1:5432",
+			"listen: 10.0.0.1;10.0.0.2:5432",
+			"postgresql.listen: must be HOST:PORT or HOST,HOST:PORT",
+		},
+		{
+			"host: 10.0.0.9",
+			"hosts: \"10.0.0.9:2379;10.0.0.8:2379\"",
+			`etcd3.hosts: "10.0.0.9:2379;10.0.0.8:2379" is not one address: separate`,
+		},
 		{"host: 10.0.0.9", "hosts: [\"10.0.0.9:2379\u200b\"]", `holds a zero-width space (U+200B)`},
 		{"host: 10.0.0.9", "hosts: [\"'10.0.0.9:2379'\"]", `not a number`},
 		{"data_dir: /data", "data_dir: \"/data\\r\"", "postgresql.data_dir: holds a carriage return (U+000D)"},
@@ -119,7 +132,8 @@ func TestAddressesAsPeoplePasteThem(t *testing.T) {
 		{"host: 10.0.0.9", "hosts: [\"10.0.0.9:2379\\r\"]", ""},
 		{"host: 10.0.0.9", "hosts: [\"fe80::1%eth0:2379\"]", ``},
 	} {
-		if _, messages := loadModified(t, c.old, c.with); !strings.Contains(messages, c.want) || c.want == "" && messages != "" {
+		if _, messages := loadModified(t, c.old, c.with); !strings.Contains(messages, c.want) ||
+			c.want == "" && messages != "" {
 			t.Errorf("%s:\n%s", c.with, messages)
 		}
 	}
@@ -128,16 +142,31 @@ func TestAddressesAsPeoplePasteThem(t *testing.T) {
 // Unusable credentials are refused, because they would leave the modifying routes unprotected.
 func TestIncompleteRESTCredentialsAreRefused(t *testing.T) {
 	for _, auth := range []string{
-		"authentication: {username: admin}", "authentication: {password: x}", `authentication: {username: "", password: ""}`, "authentication: {username: , password: }",
-		"authentication: {username: admin, password: [x]}", "authentication: admin", "auth: admin", `auth: ":"`, `auth: "admin:"`, "auth: [a]", "auth: 12",
+		"authentication: {username: admin}",
+		"authentication: {password: x}",
+		`authentication: {username: "", password: ""}`,
+		"authentication: {username: , password: }",
+		"authentication: {username: admin, password: [x]}",
+		"authentication: admin",
+		"auth: admin",
+		`auth: ":"`,
+		`auth: "admin:"`,
+		"auth: [a]",
+		"auth: 12",
 	} {
 		_, messages := loadModified(t, "{listen: 10.0.0.1:8008}", "{listen: 10.0.0.1:8008, "+auth+"}")
 		if !strings.Contains(messages, "p.yml:4: restapi.auth") {
 			t.Errorf("%s:\n%s", auth, messages)
 		}
 	}
-	for _, auth := range []string{"authentication: {username: admin, password: x}", "auth: admin:x", "authentication: {}", "authentication: "} {
-		if _, messages := loadModified(t, "{listen: 10.0.0.1:8008}", "{listen: 10.0.0.1:8008, "+auth+"}"); messages != "" {
+	for _, auth := range []string{
+		"authentication: {username: admin, password: x}",
+		"auth: admin:x",
+		"authentication: {}",
+		"authentication: ",
+	} {
+		if _, messages := loadModified(t, "{listen: 10.0.0.1:8008}",
+			"{listen: 10.0.0.1:8008, "+auth+"}"); messages != "" {
 			t.Errorf("%s:\n%s", auth, messages)
 		}
 	}
@@ -150,25 +179,55 @@ func TestRelativeFolder(t *testing.T) {
 		t.Fatal(err)
 	}
 	c, messages := loadModified(t, "/data", "data/postgresql0")
-	if want := filepath.Join(here, "data/postgresql0"); c.PostgreSQL.DataDir != want || !strings.Contains(messages, want+" is used") {
+	if want := filepath.Join(here, "data/postgresql0"); c.PostgreSQL.DataDir != want ||
+		!strings.Contains(messages, want+" is used") {
 		t.Errorf("%s\n%s", c.PostgreSQL.DataDir, messages)
 	}
 }
 
 func TestLatentMistakesAreReportedAtLoad(t *testing.T) {
 	for _, c := range []struct{ old, with, want string }{
-		{"{username: postgres}", "{username: postgres, sslmode: verify_full}", `superuser.sslmode: must be one of prefer, disable, allow, require, verify-ca, verify-full, and is the text "verify_full"; did you mean verify-full?`},
+		{
+			"{username: postgres}",
+			"{username: postgres, sslmode: verify_full}",
+			`superuser.sslmode: must be one of prefer, disable, allow, require, verify-ca, verify-full, and is the text "verify_full"; did you mean verify-full?`,
+		},
 		{"{username: postgres}", "{username: postgres, sslmode: verify-full, channel_binding: require}", ""},
-		{"{listen: 10.0.0.1:8008}", "{listen: 10.0.0.1:8008, allowlist: [10.0.0.0/33]}", `restapi.allowlist: "10.0.0.0/33" matches no client`},
-		{"{listen: 10.0.0.1:8008}", "{listen: 10.0.0.1:8008, allowlist: 10.0.0.1;10.0.0.2}", `matches no client; write one per line`},
+		{
+			"{listen: 10.0.0.1:8008}",
+			"{listen: 10.0.0.1:8008, allowlist: [10.0.0.0/33]}",
+			`restapi.allowlist: "10.0.0.0/33" matches no client`,
+		},
+		{
+			"{listen: 10.0.0.1:8008}",
+			"{listen: 10.0.0.1:8008, allowlist: 10.0.0.1;10.0.0.2}",
+			`matches no client; write one per line`,
+		},
 		{"{listen: 10.0.0.1:8008}", "{listen: 10.0.0.1:8008, allowlist: [10.0.0.*]}", `matches no client`},
 		{"{listen: 10.0.0.1:8008}", "{listen: 10.0.0.1:8008, allowlist: [10.0.0.300]}", `matches no client`},
-		{"{listen: 10.0.0.1:8008}", "{listen: 10.0.0.1:8008, allowlist: [10.0.0.7, 10.0.0.0/24, '::1', db1, ops-1.example.com, fd00::/8]}", ""},
-		{"  data_dir: /data", "  data_dir: /data\n  callbacks: {on_start: \"/bin/x \\\"a\"}", "postgresql.callbacks.on_start: a quote or a backslash at the end is left open"},
-		{"  data_dir: /data", "  data_dir: /data\n  parameters: {archive_command: \"test ! -f “/a/%f” && cp %p /a/%f\"}", "postgresql.parameters.archive_command: has the curly quotes"},
-		{"  data_dir: /data", "  data_dir: /data\n  parameters: {archive_command: \"test ! -f '/a/%f' && cp %p /a/%f\"}", ""},
+		{
+			"{listen: 10.0.0.1:8008}",
+			"{listen: 10.0.0.1:8008, allowlist: [10.0.0.7, 10.0.0.0/24, '::1', db1, ops-1.example.com, fd00::/8]}",
+			"",
+		},
+		{
+			"  data_dir: /data",
+			"  data_dir: /data\n  callbacks: {on_start: \"/bin/x \\\"a\"}",
+			"postgresql.callbacks.on_start: a quote or a backslash at the end is left open",
+		},
+		{
+			"  data_dir: /data",
+			"  data_dir: /data\n  parameters: {archive_command: \"test ! -f “/a/%f” && cp %p /a/%f\"}",
+			"postgresql.parameters.archive_command: has the curly quotes",
+		},
+		{
+			"  data_dir: /data",
+			"  data_dir: /data\n  parameters: {archive_command: \"test ! -f '/a/%f' && cp %p /a/%f\"}",
+			"",
+		},
 	} {
-		if _, messages := loadModified(t, c.old, c.with); !strings.Contains(messages, c.want) || c.want == "" && messages != "" {
+		if _, messages := loadModified(t, c.old, c.with); !strings.Contains(messages, c.want) ||
+			c.want == "" && messages != "" {
 			t.Errorf("%s:\n%s", c.with, messages)
 		}
 	}

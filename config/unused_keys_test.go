@@ -19,7 +19,8 @@ func TestEachKeyHasAnEffectOrIsReported(t *testing.T) {
 		"Log.MaxQueueSize":         "log: {max_queue_size: 10}",
 		"Log.Deduplicate":          "log: {deduplicate_heartbeat_logs: true}",
 	}
-	used := usedSelectors(t, "../agent/patroni", "../internal/assembly/etcdmember", "../cmd/tanist", "../cmd/tanistctl", "../internal/assembly/wire", ".")
+	used := usedSelectors(t, "../agent/patroni", "../internal/assembly/etcdmember", "../cmd/tanist",
+		"../cmd/tanistctl", "../internal/assembly/wire", ".")
 	for _, field := range fieldPaths(reflect.TypeFor[Config](), "") {
 		name := field[strings.LastIndexByte(field, '.')+1:]
 		if used[name] == (named[field] != "") {
@@ -41,7 +42,9 @@ func TestEachKeyHasAnEffectOrIsReported(t *testing.T) {
 		wantNotice(t, key, file, key)
 	}
 	for _, quiet := range []string{
-		"log: {type: json, format: [message], static_fields: {app: x}}", "tags: {clonefrom: true}", "postgresql: {use_unix_socket: true}",
+		"log: {type: json, format: [message], static_fields: {app: x}}",
+		"tags: {clonefrom: true}",
+		"postgresql: {use_unix_socket: true}",
 	} {
 		if s := mustDynamic(t, mustLoad(t, quiet), `{}`); len(s.Notices) > 0 {
 			t.Errorf("%s: %q", quiet, s.Notices)
@@ -116,8 +119,10 @@ func usedSelectors(t *testing.T, dirs ...string) map[string]bool {
 // An old key name still works, and a notice names the new one.
 func TestOldNames(t *testing.T) {
 	c := mustLoad(t, minimal+"  create_replica_methods: [x]\n  x: {command: /x, no_master: true}\n")
-	s := mustDynamic(t, c, `{"postgresql":{"parameters":{"wal_keep_segments":4},"y":{"command":"/y","no_master":true}}}`)
-	if m := s.Postgres.ReplicaMethods; len(m) != 1 || !m[0].NoLeader || s.Postgres.Controlled["wal_keep_size"] != "64MB" {
+	s := mustDynamic(t, c,
+		`{"postgresql":{"parameters":{"wal_keep_segments":4},"y":{"command":"/y","no_master":true}}}`)
+	if m := s.Postgres.ReplicaMethods; len(m) != 1 || !m[0].NoLeader ||
+		s.Postgres.Controlled["wal_keep_size"] != "64MB" {
 		t.Errorf("%+v, %v", m, s.Postgres.Controlled)
 	}
 	notices := strings.Join(s.Notices, "\n")

@@ -53,13 +53,20 @@ func (c *Config) Validate(checks Checks) ([]Warning, error) {
 // it needs no more than scope and embedetcd. Other sections are allowed and ignored: a file may be
 // shared with the agents.
 func (c *Config) ValidateWitness(checks Checks) ([]Warning, error) {
-	of := &Config{Scope: c.Scope, Name: c.Name, EmbedEtcd: c.EmbedEtcd, PostgreSQL: PostgreSQL{DataDir: c.PostgreSQL.DataDir}, tree: c.tree}
+	of := &Config{
+		Scope:      c.Scope,
+		Name:       c.Name,
+		EmbedEtcd:  c.EmbedEtcd,
+		PostgreSQL: PostgreSQL{DataDir: c.PostgreSQL.DataDir},
+		tree:       c.tree,
+	}
 	r := &document.Reader{Tree: c.sourceTree()}
 	if c.Scope == "" {
 		r.Fail(keyPath("scope"), "is missing", "name the cluster, the same on all members")
 	}
 	if c.EmbedEtcd == nil && !c.isSet(keyPath("embedetcd")) {
-		r.Fail(nil, "embedetcd is missing: a witness is a member of an embedded etcd", "write the section as on the other machines")
+		r.Fail(nil, "embedetcd is missing: a witness is a member of an embedded etcd",
+			"write the section as on the other machines")
 	}
 	if e := c.EmbedEtcd; e != nil && e.Name == "" {
 		r.Fail(keyPath("name"), "is missing", "name this member, different on each")
@@ -77,7 +84,8 @@ func (c *Config) ValidateWitness(checks Checks) ([]Warning, error) {
 
 func keyPath(dotted string) []string { return strings.Split(dotted, ".") }
 
-// isSet reports whether the sources have a value at p. It keeps a value that Load has refused from being reported as missing, too.
+// isSet reports whether the sources have a value at p. It keeps a value that Load has refused from
+// being reported as missing, too.
 func (c *Config) isSet(p []string) bool { return c.rawValue(p) != nil }
 
 // rawValue returns the value that the sources have at p, or nil.
@@ -105,7 +113,10 @@ func (c *Config) checkRequired(r *document.Reader) {
 		{"restapi.listen", "write HOST:PORT, for example 0.0.0.0:8008"},
 		{"postgresql.listen", "write HOST:PORT, for example 0.0.0.0:5432"},
 		{"postgresql.data_dir", "name the data directory of PostgreSQL"},
-		{"postgresql.authentication.superuser.username", "name the role that the agent administers with, usually postgres"},
+		{
+			"postgresql.authentication.superuser.username",
+			"name the role that the agent administers with, usually postgres",
+		},
 		{"postgresql.authentication.replication.username", "name the role that standbys stream with"},
 	} {
 		if c.isSet(keyPath(need.key)) || need.key == "name" && c.Name != "" || c.PostgreSQL.hasLegacyRole(need.key) {
@@ -118,7 +129,8 @@ func (c *Config) checkRequired(r *document.Reader) {
 	}
 	c.checkNames(r)
 	if !c.hasStoreSection() {
-		r.Fail(nil, "no store is configured", "write an etcd3 section with hosts, or embedetcd for an etcd inside the agent")
+		r.Fail(nil, "no store is configured",
+			"write an etcd3 section with hosts, or embedetcd for an etcd inside the agent")
 	}
 }
 
@@ -156,12 +168,14 @@ func (c *Config) checkAddresses(r *document.Reader) {
 		switch {
 		case a.addr == (HostPort{}):
 			if a.from && !c.isSet(p) {
-				r.Fail(p, "is missing, and listen stands for all addresses", "write the HOST:PORT that other machines connect to")
+				r.Fail(p, "is missing, and listen stands for all addresses",
+					"write the HOST:PORT that other machines connect to")
 			}
 		case a.addr.Wildcard():
 			r.Fail(p, a.addr.Host+" stands for all addresses", "write the HOST:PORT that other machines connect to")
 		case a.addr.Loopback():
-			r.Warn(p, a.addr.String()+" reaches this machine only", "good for a trial; members on other machines need an address that they reach")
+			r.Warn(p, a.addr.String()+" reaches this machine only",
+				"good for a trial; members on other machines need an address that they reach")
 		}
 	}
 	verifiesClients := c.RestAPI.VerifyClient == "required" || c.RestAPI.VerifyClient == "optional"
@@ -184,7 +198,8 @@ func (c *Config) checkDirectories(r *document.Reader) {
 	}
 }
 
-// checkDataDirsSeparate refuses data directories of etcd and PostgreSQL that contain each other, even through symbolic links.
+// checkDataDirsSeparate refuses data directories of etcd and PostgreSQL that contain each other,
+// even through symbolic links.
 func (c *Config) checkDataDirsSeparate(r *document.Reader) {
 	e, pg := c.EmbedEtcd, resolveSymlinks(c.PostgreSQL.DataDir)
 	if e == nil || e.DataDir == "" {
@@ -193,10 +208,15 @@ func (c *Config) checkDataDirsSeparate(r *document.Reader) {
 	switch etcd := resolveSymlinks(e.DataDir); {
 	case pg == "":
 	case isInside(pg, etcd):
-		r.Fail(keyPath("embedetcd.data_dir"), "is inside PostgreSQL's data directory", "a clone of PostgreSQL would delete it: choose a folder outside it")
+		r.Fail(keyPath("embedetcd.data_dir"), "is inside PostgreSQL's data directory",
+			"a clone of PostgreSQL would delete it: choose a folder outside it")
 	case isInside(etcd, pg):
-		r.Fail(keyPath("postgresql.data_dir"), "is inside etcd's data directory", "emptying that directory to replace a member would delete "+
-			"the database: choose a folder outside it")
+		r.Fail(
+			keyPath("postgresql.data_dir"),
+			"is inside etcd's data directory",
+			"emptying that directory to replace a member would delete "+
+				"the database: choose a folder outside it",
+		)
 	}
 }
 
@@ -222,16 +242,25 @@ func (c *Config) checkPrograms(r *document.Reader) {
 		return
 	}
 	if c.PostgreSQL.BinDir == "" {
-		r.Fail(keyPath("postgresql.bin_dir"), "is missing, and neither PATH nor the system's usual folders have "+strings.Join(missing, ", "), "name the folder of PostgreSQL's programs, for example /usr/lib/postgresql/17/bin")
+		r.Fail(
+			keyPath("postgresql.bin_dir"),
+			"is missing, and neither PATH nor the system's usual folders have "+strings.Join(missing, ", "),
+			"name the folder of PostgreSQL's programs, for example /usr/lib/postgresql/17/bin",
+		)
 		return
 	}
-	r.Fail(keyPath("postgresql.bin_dir"), "has no "+strings.Join(missing, ", "), "install PostgreSQL's server, or name the folder of its programs")
+	r.Fail(keyPath("postgresql.bin_dir"), "has no "+strings.Join(missing, ", "),
+		"install PostgreSQL's server, or name the folder of its programs")
 }
 
 func (c *Config) checkFiles(r *document.Reader) {
 	files := map[string]string{
-		"restapi.certfile": c.RestAPI.CertFile, "restapi.keyfile": c.RestAPI.KeyFile, "restapi.cafile": c.RestAPI.CAFile,
-		"ctl.certfile": c.Ctl.CertFile, "ctl.keyfile": c.Ctl.KeyFile, "ctl.cacert": c.Ctl.CACert,
+		"restapi.certfile": c.RestAPI.CertFile,
+		"restapi.keyfile":  c.RestAPI.KeyFile,
+		"restapi.cafile":   c.RestAPI.CAFile,
+		"ctl.certfile":     c.Ctl.CertFile,
+		"ctl.keyfile":      c.Ctl.KeyFile,
+		"ctl.cacert":       c.Ctl.CACert,
 	}
 	if c.Ctl.CACert == c.RestAPI.CAFile {
 		delete(files, "ctl.cacert")
@@ -252,7 +281,8 @@ func (c *Config) checkFiles(r *document.Reader) {
 		}
 		f, err := os.Open(name)
 		if err != nil {
-			r.Fail(keyPath(key), fmt.Sprintf("%s cannot be read: %s", name, osErrorText(err)), "check the path and its owner")
+			r.Fail(keyPath(key), fmt.Sprintf("%s cannot be read: %s", name, osErrorText(err)),
+				"check the path and its owner")
 			continue
 		}
 		f.Close()
@@ -269,13 +299,17 @@ func (c *Config) checkPorts(r *document.Reader) {
 		}
 		l, err := net.Listen("tcp", net.JoinHostPort(host, strconv.Itoa(port)))
 		if err != nil {
-			r.Fail(keyPath(key), fmt.Sprintf("port %d cannot be used: %s", port, osErrorText(err)), "stop what listens there, or choose another port")
+			r.Fail(keyPath(key), fmt.Sprintf("port %d cannot be used: %s", port, osErrorText(err)),
+				"stop what listens there, or choose another port")
 			return
 		}
 		l.Close()
 	}
 	if e := c.EmbedEtcd; e != nil {
-		for key, urls := range map[string][]string{"embedetcd.client_listen": e.ClientListen, "embedetcd.peer_listen": e.PeerListen} {
+		for key, urls := range map[string][]string{
+			"embedetcd.client_listen": e.ClientListen,
+			"embedetcd.peer_listen":   e.PeerListen,
+		} {
 			for _, u := range urls {
 				if hp, err := ParseHostPort(u[strings.Index(u, "://")+3:], 0); err == nil {
 					check(key, hp.Host, hp.Port)

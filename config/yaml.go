@@ -16,14 +16,16 @@ import (
 	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
-// Limits of a document. Real configurations are far below them. They stop files that refer to themselves.
+// Limits of a document. Real configurations are far below them. They stop files that refer to
+// themselves.
 const (
 	maxDepth  = 64
 	maxValues = 50_000
 	maxBytes  = 2 * bounded.Text // of all keys and values, with aliases expanded
 )
 
-// yamlReader converts the nodes of one document to a tree. It uses nodes instead of decoded values, because nodes know their lines, and because the library decodes YAML 1.2 while Patroni reads 1.1.
+// yamlReader converts the nodes of one document to a tree. It uses nodes instead of decoded values,
+// because nodes know their lines, and because the library decodes YAML 1.2 while Patroni reads 1.1.
 type yamlReader struct {
 	tree       *document.Tree
 	errs       []error
@@ -46,7 +48,11 @@ func readYAML(source string, data []byte) (*document.Tree, []Warning, error) {
 		if root != nil {
 			what, line = "the top level is not a mapping but "+describeNode(root), root.Line
 		}
-		return nil, nil, &Error{Where: Where{Source: source, Line: line}, What: what, Hint: "write `key: value` pairs, for example `scope: mycluster`"}
+		return nil, nil, &Error{
+			Where: Where{Source: source, Line: line},
+			What:  what,
+			Hint:  "write `key: value` pairs, for example `scope: mycluster`",
+		}
 	}
 	v, _ := r.readValue(root, nil, 0)
 	if m, ok := v.(map[string]any); ok {
@@ -83,7 +89,11 @@ func parseYAML(data []byte) (root *yaml.Node, err error) {
 		if err != nil {
 			return nil, err
 		}
-		return nil, &Error{Where: Where{Line: second.Line}, What: "a second document begins here, and only one is read", Hint: "remove the line `---`, or what follows it"}
+		return nil, &Error{
+			Where: Where{Line: second.Line},
+			What:  "a second document begins here, and only one is read",
+			Hint:  "remove the line `---`, or what follows it",
+		}
 	}
 	if doc.Kind != yaml.DocumentNode || len(doc.Content) == 0 {
 		return nil, nil
@@ -110,19 +120,32 @@ func syntaxError(source string, data []byte, err error) error {
 	}
 	if anchor := yamlAnchor.FindStringSubmatch(err.Error()); anchor != nil {
 		before, _, _ := bytes.Cut(data, []byte("*"+anchor[1]))
-		return &Error{Where: Where{Source: source, Line: 1 + bytes.Count(before, []byte("\n"))}, What: "a value begins with *, which YAML reads as an alias", Hint: "put the text in quotes"}
+		return &Error{
+			Where: Where{Source: source, Line: 1 + bytes.Count(before, []byte("\n"))},
+			What:  "a value begins with *, which YAML reads as an alias",
+			Hint:  "put the text in quotes",
+		}
 	}
 	m := yamlLine.FindStringSubmatch(err.Error())
 	line, _ := strconv.Atoi(m[1])
 	if what := invisibleCharNear(data, line); what != "" {
-		return &Error{Where: Where{Source: source, Line: line}, What: "not YAML: " + m[2], Hint: "that line or the one before holds " + what +
-			", as text from a web page does: retype it"}
+		return &Error{
+			Where: Where{Source: source, Line: line},
+			What:  "not YAML: " + m[2],
+			Hint: "that line or the one before holds " + what +
+				", as text from a web page does: retype it",
+		}
 	}
-	return &Error{Where: Where{Source: source, Line: line}, What: "not YAML: " + m[2], Hint: "look for a tab, a missing space after a " +
-		"colon, or an open quote at that line or the one before"}
+	return &Error{
+		Where: Where{Source: source, Line: line},
+		What:  "not YAML: " + m[2],
+		Hint: "look for a tab, a missing space after a " +
+			"colon, or an open quote at that line or the one before",
+	}
 }
 
-// invisibleCharNear names an invisible character in the given line or the one before, if there is one. It skips tabs, which the usual hint covers.
+// invisibleCharNear names an invisible character in the given line or the one before, if there is
+// one. It skips tabs, which the usual hint covers.
 func invisibleCharNear(data []byte, line int) string {
 	lines := strings.Split(strings.NewReplacer("\r", "", "\t", "").Replace(string(data)), "\n")
 	for _, n := range []int{line - 1, line - 2} {
@@ -246,16 +269,22 @@ func (r *yamlReader) readMapping(n *yaml.Node, path []string, depth int) (any, b
 		isPlainFlowKey := n.Style&yaml.FlowStyle != 0 && k.Style&^yaml.FlowStyle == 0
 		hasNoValue := child.Kind == yaml.ScalarNode && child.Value == ""
 		if word, _, ok := strings.Cut(name, ":"); ok && isPlainFlowKey && hasNoValue {
-			r.warn(k, append(path[:len(path):len(path)], word), "has no value, because no space follows the colon", "write `key: value`")
+			r.warn(k, append(path[:len(path):len(path)], word), "has no value, because no space follows the colon",
+				"write `key: value`")
 			continue
 		}
 		sub := append(path[:len(path):len(path)], name)
 		if first, twice := lines[name]; twice {
-			r.warn(k, sub, fmt.Sprintf("written a second time, first in line %d", first), "this one counts; remove the other")
+			r.warn(k, sub, fmt.Sprintf("written a second time, first in line %d", first),
+				"this one counts; remove the other")
 		}
 		lines[name] = k.Line
 		if _, known := r.tree.Places[document.JoinPath(sub)]; !known {
-			r.tree.Places[document.JoinPath(sub)] = document.Place{Source: r.tree.Source, Line: k.Line, Seq: len(r.tree.Places)}
+			r.tree.Places[document.JoinPath(sub)] = document.Place{
+				Source: r.tree.Source,
+				Line:   k.Line,
+				Seq:    len(r.tree.Places),
+			}
 		}
 		m[name], _ = r.readValue(child, sub, depth+1)
 	}
@@ -266,7 +295,8 @@ func isMergeKey(k *yaml.Node) bool {
 	return k.Kind == yaml.ScalarNode && k.Value == "<<" && (k.Style == 0 || k.Tag == "!!merge")
 }
 
-// applyMergeKey copies the mappings that `<<` names into m. Earlier ones win. The mapping's own keys are read later, and win over all.
+// applyMergeKey copies the mappings that `<<` names into m. Earlier ones win. The mapping's own
+// keys are read later, and win over all.
 func (r *yamlReader) applyMergeKey(n *yaml.Node, path []string, depth int, m map[string]any) {
 	sources := []*yaml.Node{n}
 	if n.Kind == yaml.SequenceNode {

@@ -40,7 +40,13 @@ block: |
 	if d := cmp.Diff(want, tree.Values); d != "" {
 		t.Error(d)
 	}
-	for path, line := range map[string]int{"base": 1, "base\x00b\x00[1]": 3, "merged\x00b": 6, "dot.ted": 16, "tagged": 12} {
+	for path, line := range map[string]int{
+		"base":             1,
+		"base\x00b\x00[1]": 3,
+		"merged\x00b":      6,
+		"dot.ted":          16,
+		"tagged":           12,
+	} {
 		if got := tree.Where(strings.Split(path, document.Separator)); got.Line != line || got.Source != "f.yml" {
 			t.Errorf("%q is at %s:%d, want line %d", path, got.Source, got.Line, line)
 		}
@@ -50,19 +56,55 @@ block: |
 func TestMalformedDocuments(t *testing.T) {
 	for _, c := range []struct{ name, doc, want string }{
 		{"empty", "", "f.yml: the file is empty; write `key: value` pairs, for example `scope: mycluster`"},
-		{"only a comment", "# nothing\n", "f.yml: the file is empty; write `key: value` pairs, for example `scope: mycluster`"},
-		{"list", "- a\n- b\n", "f.yml:1: the top level is not a mapping but a list; write `key: value` pairs, for example `scope: mycluster`"},
-		{"text", "hello", "f.yml:1: the top level is not a mapping but text; write `key: value` pairs, for example `scope: mycluster`"},
-		{"tab", "a:\n\tb: 1\n", "f.yml:2: not YAML: found character that cannot start any token; look for a tab, a missing space after a colon, or an open quote at that line or the one before"},
-		{"pasted blank", "a:\u00a0b: 1\nc:\u00a0d\ne: 1\n", "f.yml:2: not YAML: could not find expected ':'; that line or the one before holds a no-break space (U+00A0), as text from a web page does: retype it"},
-		{"two documents", "a: 1\n---\nb: 2\n", "f.yml:2: a second document begins here, and only one is read; remove the line `---`, or what follows it"},
-		{"unknown tag", "a:\n  b: !secret x\n", "f.yml:2: a.b: the tag !secret is not understood; remove it, or put the text in quotes"},
+		{
+			"only a comment",
+			"# nothing\n",
+			"f.yml: the file is empty; write `key: value` pairs, for example `scope: mycluster`",
+		},
+		{
+			"list",
+			"- a\n- b\n",
+			"f.yml:1: the top level is not a mapping but a list; write `key: value` pairs, for example `scope: mycluster`",
+		},
+		{
+			"text",
+			"hello",
+			"f.yml:1: the top level is not a mapping but text; write `key: value` pairs, for example `scope: mycluster`",
+		},
+		{
+			"tab",
+			"a:\n\tb: 1\n",
+			"f.yml:2: not YAML: found character that cannot start any token; look for a tab, a missing space after a colon, or an open quote at that line or the one before",
+		},
+		{
+			"pasted blank",
+			"a:\u00a0b: 1\nc:\u00a0d\ne: 1\n",
+			"f.yml:2: not YAML: could not find expected ':'; that line or the one before holds a no-break space (U+00A0), as text from a web page does: retype it",
+		},
+		{
+			"two documents",
+			"a: 1\n---\nb: 2\n",
+			"f.yml:2: a second document begins here, and only one is read; remove the line `---`, or what follows it",
+		},
+		{
+			"unknown tag",
+			"a:\n  b: !secret x\n",
+			"f.yml:2: a.b: the tag !secret is not understood; remove it, or put the text in quotes",
+		},
 		{"tag that does not fit", "a: !!int x\n", `f.yml:1: a: does not match its tag !!int; remove the tag`},
 		{"list as key", "[a, b]: 1\n", "f.yml:1: a key is a list; keys are words"},
 		{"zero byte in a key", "\"a\\0b\": 1\n", "f.yml:1: a key contains a zero byte"},
 		{"itself", "a: &a\n  b: *a\n", ""},
-		{"laughs", "a: &a [x,x,x,x,x,x,x,x,x,x]\nb: &b [*a,*a,*a,*a,*a,*a,*a,*a,*a,*a]\nc: &c [*b,*b,*b,*b,*b,*b,*b,*b,*b,*b]\nd: &d [*c,*c,*c,*c,*c,*c,*c,*c,*c,*c]\ne: &e [*d,*d,*d,*d,*d,*d,*d,*d,*d,*d]\nf: [*e,*e]\n", ""},
-		{"all of it", "a: !x 1\nb: !y 2\n", "f.yml:1: a: the tag !x is not understood; remove it, or put the text in quotes\nf.yml:2: b: the tag !y is not understood; remove it, or put the text in quotes"},
+		{
+			"laughs",
+			"a: &a [x,x,x,x,x,x,x,x,x,x]\nb: &b [*a,*a,*a,*a,*a,*a,*a,*a,*a,*a]\nc: &c [*b,*b,*b,*b,*b,*b,*b,*b,*b,*b]\nd: &d [*c,*c,*c,*c,*c,*c,*c,*c,*c,*c]\ne: &e [*d,*d,*d,*d,*d,*d,*d,*d,*d,*d]\nf: [*e,*e]\n",
+			"",
+		},
+		{
+			"all of it",
+			"a: !x 1\nb: !y 2\n",
+			"f.yml:1: a: the tag !x is not understood; remove it, or put the text in quotes\nf.yml:2: b: the tag !y is not understood; remove it, or put the text in quotes",
+		},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			_, _, err := readYAML("f.yml", []byte(c.doc))
@@ -104,10 +146,17 @@ func warningTexts(ws []Warning) []string {
 // Any file is either refused with a message, or gives a usable configuration.
 func FuzzLoad(f *testing.F) {
 	for _, doc := range []string{
-		"scope: a\nname: b\netcd3: {hosts: 'a:1,b:2'}\n", "a: &a [*a]\n", "postgresql: {listen: 1, parameters: {a: [1]}}\n",
-		"bootstrap:\n  dcs: {ttl: x, postgresql: 3}\n  initdb: [a, {b: c}, {d: e, f: g}]\n  users: {a: 1}\n", "? [a]\n: b\n", "<<: 1\n",
-		"tags: {nofailover: x, failover_priority: 0}\nlog: {level: 3, format: [a]}\n", "embedetcd: {initial_cluster: [a=b, c]}\n",
-		"watchdog: {mode: off}\nrestapi: {listen: '[::1]:8008', authentication: 3}\n", "a: !!float .nan\n", "bootstrap: {dcs: {a: .inf, b: [.nan]}}\n",
+		"scope: a\nname: b\netcd3: {hosts: 'a:1,b:2'}\n",
+		"a: &a [*a]\n",
+		"postgresql: {listen: 1, parameters: {a: [1]}}\n",
+		"bootstrap:\n  dcs: {ttl: x, postgresql: 3}\n  initdb: [a, {b: c}, {d: e, f: g}]\n  users: {a: 1}\n",
+		"? [a]\n: b\n",
+		"<<: 1\n",
+		"tags: {nofailover: x, failover_priority: 0}\nlog: {level: 3, format: [a]}\n",
+		"embedetcd: {initial_cluster: [a=b, c]}\n",
+		"watchdog: {mode: off}\nrestapi: {listen: '[::1]:8008', authentication: 3}\n",
+		"a: !!float .nan\n",
+		"bootstrap: {dcs: {a: .inf, b: [.nan]}}\n",
 	} {
 		f.Add(doc)
 	}

@@ -87,7 +87,8 @@ func readExhibitor(s *document.Section) *ZooKeeper {
 	}
 	for _, h := range z.Exhibitor.Hosts {
 		if hp, err := ParseHostPort(h, z.Exhibitor.Port); err != nil || hp.Port != z.Exhibitor.Port {
-			s.Reader.Fail(s.At("hosts"), "must be names without a port, and one is "+redact.Address(h), "write the port as port")
+			s.Reader.Fail(s.At("hosts"), "must be names without a port, and one is "+redact.Address(h),
+				"write the port as port")
 		}
 	}
 	s.Done()
@@ -122,7 +123,8 @@ func readZooKeeperAccess(s *document.Section) *ZooKeeper {
 	return z
 }
 
-// readACL reads the permissions of one principal. As in Patroni, a principal is the name of a client certificate (x509), unless it begins with a known scheme and a colon.
+// readACL reads the permissions of one principal. As in Patroni, a principal is the name of a
+// client certificate (x509), unless it begins with a known scheme and a colon.
 func (z *ZooKeeper) readACL(s *document.Section, principal string) {
 	a := ZooKeeperACL{Scheme: "x509", ID: principal}
 	if scheme, id, ok := strings.Cut(principal, ":"); ok && slices.Contains(aclSchemes, scheme) {

@@ -1,4 +1,7 @@
-// Package settings defines the settings of a node and reads them from the cluster's dynamic configuration. Package ha exports its types as aliases.
+// Package settings defines the settings of a node and reads them from the cluster's dynamic
+// configuration. Package ha exports its types as aliases.
 //
-// [ReadSettings] is the only reader of the dynamic configuration's keys. The agent reaches it through package config, embedding programs through [Merge], and the REST API and tanistctl through package overview, so that all agree on what a value means.
+// [ReadSettings] is the only reader of the dynamic configuration's keys. The agent reaches it
+// through package config, embedding programs through [Merge], and the REST API and tanistctl
+// through package overview, so that all agree on what a value means.
 package settings

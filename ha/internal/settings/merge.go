@@ -12,11 +12,15 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Merge applies the cluster's dynamic configuration, raw, on top of base: base supplies the values that raw does not set. Use it as the [Parse] of a program that defines its settings in code:
+// Merge applies the cluster's dynamic configuration, raw, on top of base: base supplies the values
+// that raw does not set. Use it as the [Parse] of a program that defines its settings in code:
 //
 //	Parse: func(raw []byte) (ha.Settings, error) { return ha.Merge(settings, raw) },
 //
-// Durations of base are truncated to whole seconds. base.Tags and base.Watchdog belong to the node and never change. Settings.Notices reports keys without effect, invalid values and settings that this release does not honour. An error means that nothing of raw may be used: it is not a JSON object, or ttl, loop_wait or retry_timeout is not a whole number.
+// Durations of base are truncated to whole seconds. base.Tags and base.Watchdog belong to the node
+// and never change. Settings.Notices reports keys without effect, invalid values and settings that
+// this release does not honour. An error means that nothing of raw may be used: it is not a JSON
+// object, or ttl, loop_wait or retry_timeout is not a whole number.
 func Merge(base Settings, raw []byte) (Settings, error) {
 	if raw == nil {
 		raw = []byte("{}")
@@ -55,11 +59,21 @@ func Merge(base Settings, raw []byte) (Settings, error) {
 // toDocument converts settings to the form of a dynamic configuration.
 func toDocument(s Settings) map[string]any {
 	doc := map[string]any{
-		"member_slots_ttl": wholeSeconds(s.Slots.TTL), "ignore_slots": ignoreSlotsList(s.Slots), "slots": slotsSection(s.Slots), "pause": s.Paused,
-		"maximum_lag_on_failover": s.MaximumLagOnFailover, "check_timeline": s.CheckTimeline, "max_timelines_history": s.MaxTimelinesHistory,
-		"primary_start_timeout": wholeSeconds(s.PrimaryStartTimeout), "primary_race_backoff": wholeSeconds(s.PrimaryRaceBackoff), "failsafe_mode": s.Failsafe,
-		"synchronous_mode": string(s.Sync.Mode), "synchronous_mode_strict": s.Sync.Strict, "primary_stop_timeout": wholeSeconds(s.PrimaryStopTimeout),
-		"postgresql": postgresqlSection(s.Postgres), "tanist": tanistSection(s),
+		"member_slots_ttl":        wholeSeconds(s.Slots.TTL),
+		"ignore_slots":            ignoreSlotsList(s.Slots),
+		"slots":                   slotsSection(s.Slots),
+		"pause":                   s.Paused,
+		"maximum_lag_on_failover": s.MaximumLagOnFailover,
+		"check_timeline":          s.CheckTimeline,
+		"max_timelines_history":   s.MaxTimelinesHistory,
+		"primary_start_timeout":   wholeSeconds(s.PrimaryStartTimeout),
+		"primary_race_backoff":    wholeSeconds(s.PrimaryRaceBackoff),
+		"failsafe_mode":           s.Failsafe,
+		"synchronous_mode":        string(s.Sync.Mode),
+		"synchronous_mode_strict": s.Sync.Strict,
+		"primary_stop_timeout":    wholeSeconds(s.PrimaryStopTimeout),
+		"postgresql":              postgresqlSection(s.Postgres),
+		"tanist":                  tanistSection(s),
 	}
 	if s.Sync.Mode == "" {
 		delete(doc, "synchronous_mode")
@@ -81,10 +95,18 @@ func postgresqlSection(p postgres.Settings) map[string]any {
 		callbacks[name] = command
 	}
 	section := map[string]any{
-		"parameters": combineLowerCase(p.Controlled, p.Parameters, p.RecoveryConf), "callbacks": callbacks, "pg_hba": p.HBA, "pg_ident": p.Ident,
-		"basebackup": toOptionList(p.BaseBackup), "rewind": toOptionList(p.Rewind),
-		"use_pg_rewind": p.UsePgRewind, "use_slots": p.UseSlots, "pre_promote": p.PrePromote, "before_stop": p.BeforeStop,
-		"remove_data_directory_on_rewind_failure": p.RemoveOnRewindFailure, "remove_data_directory_on_diverged_timelines": p.RemoveOnDiverged,
+		"parameters":    combineLowerCase(p.Controlled, p.Parameters, p.RecoveryConf),
+		"callbacks":     callbacks,
+		"pg_hba":        p.HBA,
+		"pg_ident":      p.Ident,
+		"basebackup":    toOptionList(p.BaseBackup),
+		"rewind":        toOptionList(p.Rewind),
+		"use_pg_rewind": p.UsePgRewind,
+		"use_slots":     p.UseSlots,
+		"pre_promote":   p.PrePromote,
+		"before_stop":   p.BeforeStop,
+		"remove_data_directory_on_rewind_failure":     p.RemoveOnRewindFailure,
+		"remove_data_directory_on_diverged_timelines": p.RemoveOnDiverged,
 	}
 	for role, r := range p.Roles {
 		section["parameters_"+role] = combineLowerCase(r.Parameters, r.RecoveryConf)
@@ -127,7 +149,11 @@ func tanistSection(s Settings) map[string]any {
 		}
 		own["paused_members"] = members
 	}
-	setTimeouts(own, map[string]time.Duration{"catch_up_timeout": s.Sync.CatchUp, "minimum_ttl": s.MinimumTTL, "handover_timeout": s.HandoverTimeout})
+	setTimeouts(own, map[string]time.Duration{
+		"catch_up_timeout": s.Sync.CatchUp,
+		"minimum_ttl":      s.MinimumTTL,
+		"handover_timeout": s.HandoverTimeout,
+	})
 	return own
 }
 

@@ -9,14 +9,18 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// fileOnlyKeys are keys below postgresql that this release reads only from the member's file. Patroni also reads them from the dynamic configuration.
+// fileOnlyKeys are keys below postgresql that this release reads only from the member's file.
+// Patroni also reads them from the dynamic configuration.
 var fileOnlyKeys = []string{"use_unix_socket", "use_unix_socket_repl", "krbsrvname", "custom_conf", "config_base_name"}
 
 // reportFileOnlyKeys reports keys of the dynamic configuration that only a member's file can set.
 func (sr *settingsReader) reportFileOnlyKeys(postgresql *document.Section) {
 	for _, key := range fileOnlyKeys {
 		if postgresql.Has(key) {
-			sr.Notice("postgresql.%s is set and NOT honoured in the dynamic configuration: write it into the file of each member", key)
+			sr.Notice(
+				"postgresql.%s is set and NOT honoured in the dynamic configuration: write it into the file of each member",
+				key,
+			)
 		}
 	}
 	if postgresql.Has("pg_ctl_timeout") {
@@ -24,7 +28,8 @@ func (sr *settingsReader) reportFileOnlyKeys(postgresql *document.Section) {
 	}
 }
 
-// reportUnknownParameters reports parameter names that are probably mistyped. Only the server can say for sure whether it knows a parameter.
+// reportUnknownParameters reports parameter names that are probably mistyped. Only the server can
+// say for sure whether it knows a parameter.
 func (sr *settingsReader) reportUnknownParameters(params map[string]string) {
 	for _, name := range slices.Sorted(maps.Keys(params)) {
 		if strings.Contains(name, ".") || document.IsGUC(name) || isRecoveryParameter(name) {
@@ -37,7 +42,12 @@ func (sr *settingsReader) reportUnknownParameters(params map[string]string) {
 }
 
 // commandParameters are run by PostgreSQL through a shell.
-var commandParameters = []string{"archive_command", "restore_command", "archive_cleanup_command", "recovery_end_command"}
+var commandParameters = []string{
+	"archive_command",
+	"restore_command",
+	"archive_cleanup_command",
+	"recovery_end_command",
+}
 
 // checkCommandQuotes reports commands whose quoting is broken.
 func (sr *settingsReader) checkCommandQuotes(pg postgres.Settings) {

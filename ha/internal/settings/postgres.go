@@ -9,7 +9,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// readPostgres reads the settings of the server. dyn is the dynamic configuration. The returned reader holds the problems of the merged values.
+// readPostgres reads the settings of the server. dyn is the dynamic configuration. The returned
+// reader holds the problems of the merged values.
 func (sr *settingsReader) readPostgres(dyn *document.Section) *document.Reader {
 	fromDynamic := dyn.Sub("postgresql")
 	params := map[string]string{} // of the dynamic configuration, names in lower case
@@ -50,7 +51,8 @@ func (sr *settingsReader) readPostgres(dyn *document.Section) *document.Reader {
 	return s.Reader
 }
 
-// removeMistyped removes the controlled settings with invalid values from params, and returns their names.
+// removeMistyped removes the controlled settings with invalid values from params, and returns their
+// names.
 func (sr *settingsReader) removeMistyped(given *document.Section, params map[string]string) (names []string) {
 	reasons := document.Mistyped(given.Values)
 	for _, name := range document.SortedKeys(reasons) {
@@ -64,7 +66,8 @@ func (sr *settingsReader) removeMistyped(given *document.Section, params map[str
 	return names
 }
 
-// mergedSection returns the section postgresql of dyn, with the keys of the local file replacing its keys. Parameters are not merged here.
+// mergedSection returns the section postgresql of dyn, with the keys of the local file replacing
+// its keys. Parameters are not merged here.
 func (sr *settingsReader) mergedSection(dyn *document.Section) *document.Section {
 	t := document.NewTree(document.SourceDynamic)
 	values := map[string]any{}
@@ -90,10 +93,16 @@ func (sr *settingsReader) mergedSection(dyn *document.Section) *document.Section
 	isLocal := func(k string) bool { _, ok := local[k]; return ok }
 	take(dyn.Reader.Tree, func(k string) bool { return !isLocal(k) })
 	take(sr.memberFile, isLocal)
-	return &document.Section{Reader: &document.Reader{Tree: t}, Path: []string{"postgresql"}, Values: values, Known: map[string]bool{}}
+	return &document.Section{
+		Reader: &document.Reader{Tree: t},
+		Path:   []string{"postgresql"},
+		Values: values,
+		Known:  map[string]bool{},
+	}
 }
 
-// reportLocalOverrides reports the keys of the dynamic configuration that the member's file overrides. shared holds the cluster's parameters, and used holds those in effect.
+// reportLocalOverrides reports the keys of the dynamic configuration that the member's file
+// overrides. shared holds the cluster's parameters, and used holds those in effect.
 func (sr *settingsReader) reportLocalOverrides(dyn *document.Section, shared, used map[string]string) {
 	local, _ := sr.memberFile.Values["postgresql"].(map[string]any)
 	var keys []string
@@ -116,7 +125,8 @@ func (sr *settingsReader) reportLocalOverrides(dyn *document.Section, shared, us
 	}
 }
 
-// mergeLocalParameters merges the local file's parameters into params. It skips the controlled ones, which config.Load warns about.
+// mergeLocalParameters merges the local file's parameters into params. It skips the controlled
+// ones, which config.Load warns about.
 func (sr *settingsReader) mergeLocalParameters(s *document.Section, params map[string]string) {
 	readParameters(s.Sub("parameters"), params, func(name string) bool { return !postgres.IsControlled(name) })
 }
@@ -159,8 +169,8 @@ func parameterText(name string, v any) (string, bool) {
 
 // RecoveryParameters are settings of standbys, which older files keep in recovery_conf.
 var RecoveryParameters = []string{
-	"archive_cleanup_command", "recovery_end_command", "recovery_min_apply_delay", "restore_command", "primary_conninfo",
-	"primary_slot_name", "promote_trigger_file", "trigger_file", "standby_mode",
+	"archive_cleanup_command", "recovery_end_command", "recovery_min_apply_delay", "restore_command",
+	"primary_conninfo", "primary_slot_name", "promote_trigger_file", "trigger_file", "standby_mode",
 }
 
 func isRecoveryParameter(name string) bool {
@@ -169,11 +179,12 @@ func isRecoveryParameter(name string) bool {
 
 // isAgentRecoveryParameter reports whether the agent sets this recovery parameter itself.
 func isAgentRecoveryParameter(name string) bool {
-	return strings.HasPrefix(name, "recovery_target") ||
-		slices.Contains([]string{"primary_conninfo", "primary_slot_name", "promote_trigger_file", "trigger_file", "standby_mode"}, name)
+	others := []string{"primary_conninfo", "primary_slot_name", "promote_trigger_file", "trigger_file", "standby_mode"}
+	return strings.HasPrefix(name, "recovery_target") || slices.Contains(others, name)
 }
 
-// splitRecovery separates the server parameters in params from the recovery parameters. Recovery parameters in params replace recovery_conf as a whole.
+// splitRecovery separates the server parameters in params from the recovery parameters. Recovery
+// parameters in params replace recovery_conf as a whole.
 func (sr *settingsReader) splitRecovery(
 	s *document.Section, params map[string]string,
 ) (server, recovery map[string]string) {
@@ -194,13 +205,18 @@ func (sr *settingsReader) splitRecovery(
 	}
 	for _, name := range document.SortedKeys(given) {
 		if recovery[name] != given[name] {
-			sr.Notice("postgresql.recovery_conf.%s: does nothing, as %s is set below postgresql.parameters; write both there", name, strings.Join(document.SortedKeys(recovery), ", "))
+			sr.Notice(
+				"postgresql.recovery_conf.%s: does nothing, as %s is set below postgresql.parameters; write both there",
+				name,
+				strings.Join(document.SortedKeys(recovery), ", "),
+			)
 		}
 	}
 	return server, recovery
 }
 
-// removeAgentRecovery removes the parameters that the agent sets itself, and reports those whose value would have made a difference.
+// removeAgentRecovery removes the parameters that the agent sets itself, and reports those whose
+// value would have made a difference.
 func (sr *settingsReader) removeAgentRecovery(recovery map[string]string) {
 	for _, name := range document.SortedKeys(recovery) {
 		if !isAgentRecoveryParameter(name) {
@@ -221,19 +237,22 @@ func (sr *settingsReader) removeAgentRecovery(recovery map[string]string) {
 func recoveryConfFilter(s *document.Section) func(string) bool {
 	return func(name string) bool {
 		if !isRecoveryParameter(name) {
-			s.Reader.Fail(append(s.At("recovery_conf"), name), "is not a setting of standbys", "write it below postgresql.parameters")
+			s.Reader.Fail(append(s.At("recovery_conf"), name), "is not a setting of standbys",
+				"write it below postgresql.parameters")
 			return false
 		}
 		return true
 	}
 }
 
-// readAccessRules returns all rules or none. If an invalid rule were skipped, the others could admit the clients that it was meant to reject.
+// readAccessRules returns all rules or none. If an invalid rule were skipped, the others could
+// admit the clients that it was meant to reject.
 func (sr *settingsReader) readAccessRules(s *document.Section, key string) []string {
 	before := len(s.Reader.Problems)
 	rules := s.Texts(key)
 	if len(s.Reader.Problems) > before {
-		sr.Notice("postgresql.%s: part of it is invalid, so all of it is ignored: the previous rules stay in effect", key)
+		sr.Notice("postgresql.%s: part of it is invalid, so all of it is ignored: the previous rules stay in effect",
+			key)
 		return nil
 	}
 	return rules
@@ -251,7 +270,10 @@ func (sr *settingsReader) readCallbacks(s *document.Section) map[string]string {
 }
 
 // forbiddenBaseBackupOptions would break the agent's own use of pg_basebackup.
-var forbiddenBaseBackupOptions = []string{"pgdata", "format", "wal-method", "xlog-method", "gzip", "version", "dbname", "host", "port", "username", "password"}
+var forbiddenBaseBackupOptions = []string{
+	"pgdata", "format", "wal-method", "xlog-method", "gzip", "version", "dbname", "host", "port", "username",
+	"password",
+}
 
 func (sr *settingsReader) readBaseBackupOptions(s *document.Section) []string {
 	opts, problems := document.ReadOptions(s, "basebackup", forbiddenBaseBackupOptions)
@@ -261,7 +283,9 @@ func (sr *settingsReader) readBaseBackupOptions(s *document.Section) []string {
 	return slices.DeleteFunc(opts, func(o string) bool {
 		bad := o == "--compress" || strings.HasPrefix(o, "--compress=") && !strings.HasPrefix(o, "--compress=server-")
 		if bad {
-			sr.Notice("postgresql.basebackup: compress is used only with compression on the server (server-gzip and so on)")
+			sr.Notice(
+				"postgresql.basebackup: compress is used only with compression on the server (server-gzip and so on)",
+			)
 		}
 		return bad
 	})

@@ -12,7 +12,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
-// settingsReader combines the dynamic configuration of a cluster and the file of a member into Settings.
+// settingsReader combines the dynamic configuration of a cluster and the file of a member into
+// Settings.
 type settingsReader struct {
 	memberFile *document.Tree
 	result     Settings
@@ -22,7 +23,8 @@ type settingsReader struct {
 	*document.Report
 }
 
-// ReadSettings is the only reader of the dynamic configuration's keys. Package config and the tools use it, and embedding programs call [Merge]. The report holds the notices.
+// ReadSettings is the only reader of the dynamic configuration's keys. Package config and the tools
+// use it, and embedding programs call [Merge]. The report holds the notices.
 func ReadSettings(cluster, member *document.Tree) (Settings, *document.Report) {
 	r := &document.Reader{Tree: cluster}
 	sr := &settingsReader{memberFile: member, Report: &document.Report{Cluster: cluster}}
@@ -46,15 +48,25 @@ func (sr *settingsReader) readTimeouts(s *document.Section) {
 		floor = timeoutSeconds{n, 1, 1}
 		sr.result.MinimumTTL = inSeconds(n)
 	}
-	asked := timeoutSeconds{ttl, loop, retry}
-	used := asked.fit(floor)
-	if used != asked && len(sr.Fatal) == 0 {
-		sr.Notice("ttl %d, loop_wait %d and retry_timeout %d do not fit together (at least %d, %d and %d, and loop_wait + 2 * retry_timeout at most ttl): using ttl %d, loop_wait %d and retry_timeout %d",
-			asked.ttl, asked.loop, asked.retry, floor.ttl, floor.loop, floor.retry, used.ttl, used.loop, used.retry)
+	requested := timeoutSeconds{ttl, loop, retry}
+	used := requested.fit(floor)
+	if used != requested && len(sr.Fatal) == 0 {
+		sr.Notice("ttl %d, loop_wait %d and retry_timeout %d do not fit together "+
+			"(at least %d, %d and %d, and loop_wait + 2 * retry_timeout at most ttl): "+
+			"using ttl %d, loop_wait %d and retry_timeout %d",
+			requested.ttl, requested.loop, requested.retry,
+			floor.ttl, floor.loop, floor.retry,
+			used.ttl, used.loop, used.retry)
 	}
-	sr.result.TTL, sr.result.LoopWait, sr.result.RetryTimeout = inSeconds(used.ttl), inSeconds(used.loop), inSeconds(used.retry)
-	p := asked.fit(patroniMinimums)
-	sr.result.WithPatroni = Timeouts{TTL: inSeconds(p.ttl), LoopWait: inSeconds(p.loop), RetryTimeout: inSeconds(p.retry)}
+	sr.result.TTL = inSeconds(used.ttl)
+	sr.result.LoopWait = inSeconds(used.loop)
+	sr.result.RetryTimeout = inSeconds(used.retry)
+	p := requested.fit(patroniMinimums)
+	sr.result.WithPatroni = Timeouts{
+		TTL:          inSeconds(p.ttl),
+		LoopWait:     inSeconds(p.loop),
+		RetryTimeout: inSeconds(p.retry),
+	}
 }
 
 func inSeconds(n int64) time.Duration { return time.Duration(n) * time.Second }
@@ -92,7 +104,8 @@ type timeoutSeconds struct{ ttl, loop, retry int64 }
 // patroniMinimums are the smallest timeouts that Patroni accepts.
 var patroniMinimums = timeoutSeconds{20, 1, 3}
 
-// fit adjusts the timeouts as Patroni does: none is below least, and two attempts of retry_timeout and one loop_wait end within ttl.
+// fit adjusts the timeouts as Patroni does: none is below least, and two attempts of retry_timeout
+// and one loop_wait end within ttl.
 func (t timeoutSeconds) fit(least timeoutSeconds) timeoutSeconds {
 	t = timeoutSeconds{max(t.ttl, least.ttl), max(t.loop, least.loop), max(t.retry, least.retry)}
 	switch {
@@ -115,7 +128,8 @@ func (sr *settingsReader) readFailover(s *document.Section) {
 	sr.result.Slots = sr.readSlots(s)
 }
 
-// readModes reads failsafe, maintenance and synchronous mode, and whether this is a standby cluster.
+// readModes reads failsafe, maintenance and synchronous mode, and whether this is a standby
+// cluster.
 func (sr *settingsReader) readModes(s *document.Section) {
 	sr.result.Failsafe = s.Boolean("failsafe_mode", false)
 	sr.readPause(s)
@@ -125,27 +139,39 @@ func (sr *settingsReader) readModes(s *document.Section) {
 
 // readStandbyCluster reads the remote primary or archive that a standby cluster follows.
 func (sr *settingsReader) readStandbyCluster(s *document.Section) {
-	if sr.result.StandbyCluster = anyIsSet(s.Values, "host", "port", "restore_command"); !sr.result.StandbyCluster {
+	sr.result.StandbyCluster = anyIsSet(s.Values, "host", "port", "restore_command")
+	if !sr.result.StandbyCluster {
 		return
 	}
-	sr.result.Standby = StandbySettings{Host: s.Text("host", ""), Port: int(s.Integer("port", 5432, 1, 65535, "")), Slot: s.Text("primary_slot_name", ""),
-		RestoreCommand: s.Text("restore_command", ""), ArchiveCleanup: s.Text("archive_cleanup_command", ""), ApplyDelay: s.Text("recovery_min_apply_delay", "")}
+	sr.result.Standby = StandbySettings{
+		Host:           s.Text("host", ""),
+		Port:           int(s.Integer("port", 5432, 1, 65535, "")),
+		Slot:           s.Text("primary_slot_name", ""),
+		RestoreCommand: s.Text("restore_command", ""),
+		ArchiveCleanup: s.Text("archive_cleanup_command", ""),
+		ApplyDelay:     s.Text("recovery_min_apply_delay", ""),
+	}
 	sr.remoteMethods = methodNames(s)
 	sr.result.Sync.Mode = synchronous.Off
 }
 
 // readSync reads how commits are replicated.
 func (sr *settingsReader) readSync(s *document.Section) {
-	sr.result.Sync = SyncSettings{Mode: sr.readSyncMode(s), Strict: s.Boolean("synchronous_mode_strict", false),
+	sr.result.Sync = SyncSettings{
+		Mode:   sr.readSyncMode(s),
+		Strict: s.Boolean("synchronous_mode_strict", false),
 		Count:  max(int(s.Integer("synchronous_node_count", 1, 0, math.MaxInt32, "")), 1),
 		MaxLag: s.Integer("maximum_lag_on_syncnode", -1, -1, math.MaxInt64, ""),
-		Per:    s.Sub("tanist").Text("synchronous_per", ""), Demand: s.Sub("tanist").Boolean("demand_synchronous_commit", false)}
+		Per:    s.Sub("tanist").Text("synchronous_per", ""),
+		Demand: s.Sub("tanist").Boolean("demand_synchronous_commit", false),
+	}
 	sr.result.Sync.CatchUp = inSeconds(s.Sub("tanist").Integer("catch_up_timeout", 0, 1, document.Forever, "s"))
 	stopKey := document.Alias(s, "primary_stop_timeout", "master_stop_timeout")
 	sr.result.PrimaryStopTimeout = inSeconds(s.Integer(stopKey, 0, 0, document.Forever, "s"))
 }
 
-// readSyncMode reads synchronous_mode. An unknown word counts as on, so that a typing error makes commits wait for a standby instead of losing them.
+// readSyncMode reads synchronous_mode. An unknown word counts as on, so that a typing error makes
+// commits wait for a standby instead of losing them.
 func (sr *settingsReader) readSyncMode(s *document.Section) synchronous.Mode {
 	text, isText := s.Get("synchronous_mode").(string)
 	_, known := document.BoolOf(text)
@@ -185,7 +211,8 @@ func (sr *settingsReader) readPause(s *document.Section) {
 	sr.result.PausedUntil = until
 }
 
-// anyIsSet reports whether one of the keys has a value other than null, "", 0 or false. Without keys it checks all values.
+// anyIsSet reports whether one of the keys has a value other than null, "", 0 or false. Without
+// keys it checks all values.
 func anyIsSet(values map[string]any, keys ...string) bool {
 	for k, v := range values {
 		if (len(keys) == 0 || slices.Contains(keys, k)) && v != nil && v != "" && v != int64(0) && v != false {

@@ -5,7 +5,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// readRoles reads the settings that apply only while a server has a role, such as parameters_primary and pg_hba_replica. s is the result of mergedSection, which leaves the parameters to be merged here.
+// readRoles reads the settings that apply only while a server has a role, such as
+// parameters_primary and pg_hba_replica. s is the result of mergedSection, which leaves the
+// parameters to be merged here.
 func (sr *settingsReader) readRoles(dyn, s *document.Section) map[string]postgres.RoleSettings {
 	all := map[string]postgres.RoleSettings{}
 	for _, role := range document.Roles {
@@ -42,10 +44,15 @@ func (sr *settingsReader) readRoles(dyn, s *document.Section) map[string]postgre
 func (sr *settingsReader) mayDifferByRole(key, name string) bool {
 	switch {
 	case postgres.IsControlled(name):
-		sr.Notice("postgresql.%s.%s: ignored, as it must be the same on all members; write it below postgresql.parameters", key, name)
+		sr.Notice(
+			"postgresql.%s.%s: ignored, as it must be the same on all members; write it below postgresql.parameters",
+			key,
+			name,
+		)
 		return false
 	case name == "synchronous_standby_names":
-		sr.Notice("postgresql.%s.%s: ignored; write it below postgresql.parameters, it counts only on a primary", key, name)
+		sr.Notice("postgresql.%s.%s: ignored; write it below postgresql.parameters, it counts only on a primary",
+			key, name)
 		return false
 	}
 	return true

@@ -10,25 +10,31 @@ import (
 )
 
 // Settings is everything that may change while a node runs: the cluster's dynamic configuration,
-// merged with the local file. It is a value: its maps and slices must not change after it has been passed on.
+// merged with the local file. It is a value: its maps and slices must not change after it has been
+// passed on.
 type Settings struct {
 	TTL          time.Duration // of the leader's session; at least 20 s unless MinimumTTL says less
 	LoopWait     time.Duration // heartbeat; at least 1 s
 	RetryTimeout time.Duration // timeout of one operation on the store; at least 3 s
-	// MinimumTTL is the lower limit of TTL, from tanist.minimum_ttl. Zero means 20 s. If it is set, LoopWait and RetryTimeout may be as low as 1 s.
+	// MinimumTTL is the lower limit of TTL, from tanist.minimum_ttl. Zero means 20 s. If it is set,
+	// LoopWait and RetryTimeout may be as low as 1 s.
 	MinimumTTL time.Duration
-	// WithPatroni holds the timeouts for a cluster that has Patroni members (safety 11.2): at least 20, 1 and 3 s, regardless of MinimumTTL.
+	// WithPatroni holds the timeouts for a cluster that has Patroni members (safety 11.2): at least
+	// 20, 1 and 3 s, regardless of MinimumTTL.
 	WithPatroni Timeouts
 
-	// MaximumLagOnFailover is how many bytes a candidate may be behind the leader's last known position.
+	// MaximumLagOnFailover is how many bytes a candidate may be behind the leader's last known
+	// position.
 	MaximumLagOnFailover int64
 	// CheckTimeline requires a candidate to be on the newest known timeline.
-	CheckTimeline        bool
-	// PrimaryStartTimeout is how long a crashed primary may take to restart in place. With zero it hands over at once.
-	PrimaryStartTimeout  time.Duration
+	CheckTimeline bool
+	// PrimaryStartTimeout is how long a crashed primary may take to restart in place. With zero it
+	// hands over at once.
+	PrimaryStartTimeout time.Duration
 	// PrimaryRaceBackoff is the longest wait while WAL still arrives from a leader without a guard.
-	PrimaryRaceBackoff   time.Duration
-	// PrimaryStopTimeout is how long a stop may take in synchronous mode before the server is ended immediately. Zero means no limit.
+	PrimaryRaceBackoff time.Duration
+	// PrimaryStopTimeout is how long a stop may take in synchronous mode before the server is ended
+	// immediately. Zero means no limit.
 	PrimaryStopTimeout time.Duration
 	// HandoverTimeout is how long a standby may take to receive the last WAL of a stopped leader.
 	HandoverTimeout     time.Duration
@@ -39,14 +45,17 @@ type Settings struct {
 	Watchdog WatchdogSettings
 	Slots    SlotSettings
 
-	// Notices describe settings that were adjusted or that this release does not honour. They are shown at each start, in list and in explain.
+	// Notices describe settings that were adjusted or that this release does not honour. They are
+	// shown at each start, in list and in explain.
 	Notices        []string
 	StandbyCluster bool            // the cluster follows a remote primary, which Standby names
 	Standby        StandbySettings `json:",omitzero"`
 	Sync           SyncSettings    `json:",omitzero"`
-	// Failsafe is failsafe_mode: a leader that all members still accept continues while the store is unreachable.
+	// Failsafe is failsafe_mode: a leader that all members still accept continues while the store
+	// is unreachable.
 	Failsafe bool
-	// Fixed means that the dynamic configuration has no effect on this node, so its REST API refuses to change it.
+	// Fixed means that the dynamic configuration has no effect on this node, so its REST API
+	// refuses to change it.
 	Fixed  bool `json:",omitempty"`
 	Paused bool // maintenance mode is requested
 	// PausedUntil is the wall-clock time at which maintenance mode ends, or zero if it has no end.
@@ -70,7 +79,8 @@ const (
 // WatchdogSettings say how the watchdog is used.
 type WatchdogSettings struct {
 	Mode WatchdogMode
-	// SafetyMargin is the minimum time between the reset of the machine and the end of the leader's session: the device's timeout is the ttl minus this. A negative value means half of the ttl.
+	// SafetyMargin is the minimum time between the reset of the machine and the end of the leader's
+	// session: the device's timeout is the ttl minus this. A negative value means half of the ttl.
 	SafetyMargin time.Duration
 }
 
@@ -90,7 +100,6 @@ type Tags struct {
 	All              map[string]any // as published, after filtering
 }
 
-
 // SyncSettings say how commits are replicated.
 type SyncSettings struct {
 	Mode   synchronous.Mode `json:",omitempty"` // synchronous_mode; "" is Off
@@ -99,13 +108,13 @@ type SyncSettings struct {
 	MaxLag int64            `json:",omitempty"` // maximum_lag_on_syncnode in bytes; no limit unless positive
 	Per    string           `json:",omitempty"` // the tag by which synchronous standbys are spread, such as a region
 	Demand bool             `json:",omitempty"` // a lowered synchronous_commit fails the leader's /health
-	// CatchUp is how long a primary that restarted after a crash waits for its standbys before it hands over to one. Zero means 30 s.
+	// CatchUp is how long a primary that restarted after a crash waits for its standbys before it
+	// hands over to one. Zero means 30 s.
 	CatchUp time.Duration `json:",omitempty"`
 }
 
 // On reports whether commits are replicated synchronously.
 func (s SyncSettings) On() bool { return s.Mode != "" && s.Mode != synchronous.Off }
-
 
 // StandbySettings name the primary of another cluster, and its archive.
 type StandbySettings struct {
@@ -115,19 +124,20 @@ type StandbySettings struct {
 	RestoreCommand string `json:",omitempty"`
 	ArchiveCleanup string `json:",omitempty"`
 	ApplyDelay     string `json:",omitempty"` // recovery_min_apply_delay of the standby leader
-	// Methods clone that server, or its backup, for the standby leader. The default is pg_basebackup.
+	// Methods clone that server, or its backup, for the standby leader. The default is
+	// pg_basebackup.
 	Methods []postgres.ReplicaMethod `json:",omitempty"`
 }
 
-
 // Parse turns the dynamic configuration (raw JSON of /config, nil if absent) and the local file
-// into Settings. An invalid value is replaced by its default and reported in Settings.Notices. After an error, the previous settings stay in effect.
+// into Settings. An invalid value is replaced by its default and reported in Settings.Notices.
+// After an error, the previous settings stay in effect.
 //
 // TTL, LoopWait, RetryTimeout and HandoverTimeout of 0 stand for those of DefaultSettings.
 type Parse func(raw []byte) (Settings, error)
 
-
-// ForMember returns the settings as they apply to the named member. A member's pause is published as tags, which Patroni and release 0.1.0 respect as well.
+// ForMember returns the settings as they apply to the named member. A member's pause is published
+// as tags, which Patroni and release 0.1.0 respect as well.
 func ForMember(s Settings, name string) Settings {
 	if !slices.Contains(s.PausedMembers, name) {
 		return s
@@ -140,7 +150,6 @@ func ForMember(s Settings, name string) Settings {
 	delete(t.All, "clonefrom")
 	return s
 }
-
 
 // WithParameter returns a copy of m in which key has the value. The maps of a view are never
 // changed in place.

@@ -52,12 +52,14 @@ func optionalSection(s *document.Section, key string) *document.Section {
 	return s.Sub(key)
 }
 
-// readPermanentSlots reads the slots that the configuration names. A slot with an invalid entry is neither created nor dropped.
+// readPermanentSlots reads the slots that the configuration names. A slot with an invalid entry is
+// neither created nor dropped.
 func (sr *settingsReader) readPermanentSlots(set *SlotSettings, list *document.Section) {
 	for _, name := range document.SortedKeys(list.Values) {
 		before := len(list.Reader.Problems)
 		if !postgres.ValidSlotName(name) {
-			list.Reader.Fail(list.At(name), "is not a valid replication slot name", "use lowercase letters, digits and _, at most 63")
+			list.Reader.Fail(list.At(name), "is not a valid replication slot name",
+				"use lowercase letters, digits and _, at most 63")
 			sr.Instead("no slot is created", list.Reader.Problems[before:])
 			continue
 		}
@@ -73,9 +75,12 @@ func (sr *settingsReader) readPermanentSlots(set *SlotSettings, list *document.S
 	}
 }
 
-// readPermanentSlot reads one slot. Without a type, it is logical if it has a database and a plugin.
+// readPermanentSlot reads one slot. Without a type, it is logical if it has a database and a
+// plugin.
 func readPermanentSlot(s *document.Section, name string) PermanentSlot {
-	p := PermanentSlot{NamedSlot: postgres.NamedSlot{Name: name, Database: s.Text("database", ""), Plugin: s.Text("plugin", "")}}
+	p := PermanentSlot{
+		NamedSlot: postgres.NamedSlot{Name: name, Database: s.Text("database", ""), Plugin: s.Text("plugin", "")},
+	}
 	inferred := []string{PhysicalSlot, LogicalSlot}
 	if p.Database != "" && p.Plugin != "" {
 		inferred = []string{LogicalSlot, PhysicalSlot}
@@ -96,7 +101,8 @@ func readPermanentSlot(s *document.Section, name string) PermanentSlot {
 func (sr *settingsReader) reportUnknownKeys(s *document.Section, known ...string) {
 	for _, k := range document.SortedKeys(s.Values) {
 		if !slices.Contains(known, k) {
-			sr.Notice("%s.%s does nothing: the known keys are %s", document.ShowPath(s.Path), k, strings.Join(known, ", "))
+			sr.Notice("%s.%s does nothing: the known keys are %s",
+				document.ShowPath(s.Path), k, strings.Join(known, ", "))
 		}
 	}
 }
@@ -115,7 +121,12 @@ func (sr *settingsReader) readIgnoreSlots(s *document.Section) (ignore []SlotMat
 			continue
 		}
 		one := &document.Section{Reader: s.Reader, Path: path, Values: values, Known: map[string]bool{}}
-		m := SlotMatcher{Name: one.Text("name", ""), Type: one.Text("type", ""), Database: one.Text("database", ""), Plugin: one.Text("plugin", "")}
+		m := SlotMatcher{
+			Name:     one.Text("name", ""),
+			Type:     one.Text("type", ""),
+			Database: one.Text("database", ""),
+			Plugin:   one.Text("plugin", ""),
+		}
 		sr.reportUnknownKeys(one, "name", "type", "database", "plugin")
 		if m != (SlotMatcher{}) {
 			ignore = append(ignore, m)
@@ -128,7 +139,8 @@ func (sr *settingsReader) readIgnoreSlots(s *document.Section) (ignore []SlotMat
 func ignoreSlotsList(s SlotSettings) []any {
 	list := []any{}
 	for _, m := range s.Ignore {
-		list = append(list, withoutEmpty(map[string]any{"name": m.Name, "type": m.Type, "database": m.Database, "plugin": m.Plugin}))
+		list = append(list,
+			withoutEmpty(map[string]any{"name": m.Name, "type": m.Type, "database": m.Database, "plugin": m.Plugin}))
 	}
 	return list
 }
@@ -137,7 +149,11 @@ func ignoreSlotsList(s SlotSettings) []any {
 func slotsSection(s SlotSettings) map[string]any {
 	slots := map[string]any{}
 	for _, p := range s.Permanent {
-		slots[p.Name] = withoutEmpty(map[string]any{"database": p.Database, "plugin": p.Plugin, "cluster_type": p.ClusterType})
+		slots[p.Name] = withoutEmpty(map[string]any{
+			"database":     p.Database,
+			"plugin":       p.Plugin,
+			"cluster_type": p.ClusterType,
+		})
 	}
 	return slots
 }
@@ -153,11 +169,13 @@ func withoutEmpty(m map[string]any) map[string]any {
 
 // SlotSettings say which replication slots there are, and for how long.
 type SlotSettings struct {
-	// TTL is member_slots_ttl: how long the slot of an absent member is kept. Zero drops it at once.
+	// TTL is member_slots_ttl: how long the slot of an absent member is kept. Zero drops it at
+	// once.
 	TTL       time.Duration
 	Permanent []PermanentSlot // the key slots, sorted by name
 	Ignore    []SlotMatcher   // ignore_slots: the agent never drops these
-	// Budget is how many bytes of WAL the slots may retain before list warns. With zero, only the disk space counts.
+	// Budget is how many bytes of WAL the slots may retain before list warns. With zero, only the
+	// disk space counts.
 	Budget int64 `json:",omitempty"`
 }
 
@@ -167,7 +185,8 @@ type PermanentSlot struct {
 	ClusterType string `json:",omitempty"` // "primary" or "standby": only in a cluster of that kind
 }
 
-// SlotMatcher selects slots that the agent leaves alone. A slot must match all fields, and an empty field matches anything.
+// SlotMatcher selects slots that the agent leaves alone. A slot must match all fields, and an empty
+// field matches anything.
 type SlotMatcher struct {
 	Name     string `json:",omitempty"`
 	Type     string `json:",omitempty"` // "physical" or "logical"

@@ -63,7 +63,8 @@ func toEtcdConfig(e *config.EmbedEtcd, log *slog.Logger) embedetcd.Config {
 // restartInterval is the pause before an etcd server that ended or failed to start is restarted.
 const restartInterval = 5 * time.Second
 
-// Run keeps the member running until ctx ends. A failed start does not end the agent: the local PostgreSQL may be the primary, and the other etcd members may form a majority.
+// Run keeps the member running until ctx ends. A failed start does not end the agent: the local
+// PostgreSQL may be the primary, and the other etcd members may form a majority.
 func (m *Member) Run(ctx context.Context) {
 	lastError := ""
 	for {
@@ -105,7 +106,8 @@ func (m *Member) serve(ctx context.Context) error {
 	return errors.Join(err, member.Stop(stopping))
 }
 
-// stopTimeout limits the shutdown, which transfers etcd's leadership and closes the database. A hung disk must not block it.
+// stopTimeout limits the shutdown, which transfers etcd's leadership and closes the database. A
+// hung disk must not block it.
 const stopTimeout = 5 * time.Second
 
 func (m *Member) setServer(member *embedetcd.Server) {
@@ -120,7 +122,8 @@ func (m *Member) setServer(member *embedetcd.Server) {
 // Started is closed when the member takes part in its cluster for the first time.
 func (m *Member) Started() <-chan struct{} { return m.started }
 
-// Well is false if the server runs but does not respond. A member that is waiting for the others needs no restart, and counts as well.
+// Well is false if the server runs but does not respond. A member that is waiting for the others
+// needs no restart, and counts as well.
 func (m *Member) Well(ctx context.Context) bool {
 	m.mu.Lock()
 	s := m.server

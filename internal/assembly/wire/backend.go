@@ -12,9 +12,13 @@ import (
 )
 
 // ErrNoStore says that the configuration names no store.
-var ErrNoStore = errors.New("can not find suitable configuration of distributed configuration store; available: etcd3, consul, zookeeper, exhibitor, embedetcd")
+var ErrNoStore = errors.New(
+	"can not find suitable configuration of distributed configuration store; available: etcd3, consul, zookeeper, exhibitor, embedetcd",
+)
 
-// Backend opens the store that cfg names, or fails with ErrNoStore. Nothing is sent before the first request: an unreachable store must not keep the agent from starting, especially if PostgreSQL is already running.
+// Backend opens the store that cfg names, or fails with ErrNoStore. Nothing is sent before the
+// first request: an unreachable store must not keep the agent from starting, especially if
+// PostgreSQL is already running.
 func Backend(cfg *config.Config, logger *slog.Logger) (dcs.Backend, error) {
 	switch {
 	case cfg.Etcd3 != nil, cfg.EmbedEtcd != nil:

@@ -10,7 +10,9 @@ import (
 	"github.com/tanist-ha/tanist/dcs/etcd3"
 )
 
-// Legacy checks whether Patroni keeps a cluster of cfg's scope where b cannot see it: with the section etcd, Patroni uses version 2 of etcd's protocol. details describes the responses of the endpoints. For any other section the result is LegacyAbsent, without a request.
+// Legacy checks whether Patroni keeps a cluster of cfg's scope where b cannot see it: with the
+// section etcd, Patroni uses version 2 of etcd's protocol. details describes the responses of the
+// endpoints. For any other section the result is LegacyAbsent, without a request.
 func Legacy(ctx context.Context, cfg *config.Config, b dcs.Backend) (legacy etcd3.Legacy, details string) {
 	store, ok := b.(*etcd3.Backend)
 	if !ok || cfg.Etcd3 == nil || cfg.Etcd3.Section != "etcd" {
@@ -36,10 +38,15 @@ func FoundLegacy(cfg *config.Config) *LegacyError {
 }
 
 func (e *LegacyError) Error() string {
-	return fmt.Sprintf("cluster %s is a Patroni cluster in the etcd v2 keyspace (%s), which is not visible from v3: there would be two primaries", e.Scope, e.Folder)
+	return fmt.Sprintf(
+		"cluster %s is a Patroni cluster in the etcd v2 keyspace (%s), which is not visible from v3: there would be two primaries",
+		e.Scope,
+		e.Folder,
+	)
 }
 
 // Hint returns the fix.
 func (e *LegacyError) Hint() string {
-	return "stop Patroni on all members; then rename the section etcd to etcd3, or remove the old keys: ETCDCTL_API=2 etcdctl rm -r " + e.Folder
+	return "stop Patroni on all members; then rename the section etcd to etcd3, " +
+		"or remove the old keys: ETCDCTL_API=2 etcdctl rm -r " + e.Folder
 }

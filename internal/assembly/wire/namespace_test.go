@@ -20,7 +20,9 @@ func TestRootNamespace(t *testing.T) {
 	for name, start := range map[string]func(t *testing.T) config.Config{
 		"etcd": func(t *testing.T) config.Config {
 			server := servertest.StartEtcd(t, servertest.EtcdOptions{})[0]
-			return config.Config{Etcd3: &config.Etcd3{Hosts: []config.HostPort{mustHostPort(t, server.Endpoint)}, Protocol: "http"}}
+			return config.Config{
+				Etcd3: &config.Etcd3{Hosts: []config.HostPort{mustHostPort(t, server.Endpoint)}, Protocol: "http"},
+			}
 		},
 		"consul": func(t *testing.T) config.Config {
 			server := servertest.StartConsul(t, servertest.ConsulOptions{})[0]

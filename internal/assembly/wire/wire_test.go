@@ -82,16 +82,72 @@ func TestEtcd3(t *testing.T) {
 		want etcd3.Config
 		err  error
 	}{
-		"plain": {config.Config{Etcd3: &config.Etcd3{Hosts: []config.HostPort{{Host: "a", Port: 1}, {Host: "b", Port: 2}}, Protocol: "http", Username: "u", Password: "p"}},
-			etcd3.Config{Endpoints: []string{"http://a:1", "http://b:2"}, FollowMembers: true, Username: "u", Password: "p"}, nil},
-		"certificates": {config.Config{Etcd3: &config.Etcd3{Hosts: []config.HostPort{{Host: "a", Port: 1}}, Protocol: "https", CACert: "ca", Cert: "cert", Key: "key"}},
-			etcd3.Config{Endpoints: []string{"https://a:1"}, FollowMembers: true, TLS: tls}, nil},
-		"proxies": {config.Config{Etcd3: &config.Etcd3{Hosts: []config.HostPort{{Host: "a", Port: 1}}, UseProxies: true, Protocol: "http"}},
-			etcd3.Config{Endpoints: []string{"http://a:1"}}, nil},
-		"by DNS, with certificates": {config.Config{Etcd3: &config.Etcd3{SRV: "x.org", SRVSuffix: "s", Protocol: "http", CACert: "ca", Cert: "cert", Key: "key"}},
-			etcd3.Config{Endpoints: []string{}, SRV: "x.org", SRVSuffix: "s", FollowMembers: true, TLS: tls}, nil},
-		"embedded": {config.Config{EmbedEtcd: &config.EmbedEtcd{Hosts: []string{"http://127.0.0.1:2379", "http://10.0.0.2:2379"}}},
-			etcd3.Config{Endpoints: []string{"http://127.0.0.1:2379", "http://10.0.0.2:2379"}, InOrder: true, FollowMembers: true}, nil},
+		"plain": {
+			config.Config{
+				Etcd3: &config.Etcd3{
+					Hosts:    []config.HostPort{{Host: "a", Port: 1}, {Host: "b", Port: 2}},
+					Protocol: "http",
+					Username: "u",
+					Password: "p",
+				},
+			},
+			etcd3.Config{
+				Endpoints:     []string{"http://a:1", "http://b:2"},
+				FollowMembers: true,
+				Username:      "u",
+				Password:      "p",
+			},
+			nil,
+		},
+		"certificates": {
+			config.Config{
+				Etcd3: &config.Etcd3{
+					Hosts:    []config.HostPort{{Host: "a", Port: 1}},
+					Protocol: "https",
+					CACert:   "ca",
+					Cert:     "cert",
+					Key:      "key",
+				},
+			},
+			etcd3.Config{Endpoints: []string{"https://a:1"}, FollowMembers: true, TLS: tls},
+			nil,
+		},
+		"proxies": {
+			config.Config{
+				Etcd3: &config.Etcd3{
+					Hosts:      []config.HostPort{{Host: "a", Port: 1}},
+					UseProxies: true,
+					Protocol:   "http",
+				},
+			},
+			etcd3.Config{Endpoints: []string{"http://a:1"}},
+			nil,
+		},
+		"by DNS, with certificates": {
+			config.Config{
+				Etcd3: &config.Etcd3{
+					SRV:       "x.org",
+					SRVSuffix: "s",
+					Protocol:  "http",
+					CACert:    "ca",
+					Cert:      "cert",
+					Key:       "key",
+				},
+			},
+			etcd3.Config{Endpoints: []string{}, SRV: "x.org", SRVSuffix: "s", FollowMembers: true, TLS: tls},
+			nil,
+		},
+		"embedded": {
+			config.Config{
+				EmbedEtcd: &config.EmbedEtcd{Hosts: []string{"http://127.0.0.1:2379", "http://10.0.0.2:2379"}},
+			},
+			etcd3.Config{
+				Endpoints:     []string{"http://127.0.0.1:2379", "http://10.0.0.2:2379"},
+				InOrder:       true,
+				FollowMembers: true,
+			},
+			nil,
+		},
 		"none": {config.Config{}, etcd3.Config{}, ErrNoStore},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -112,10 +168,23 @@ func TestConsul(t *testing.T) {
 		section config.Consul
 		want    consul.Config
 	}{
-		"plain": {config.Consul{Host: at, Scheme: "http", Token: "t", DC: "dc2", Consistency: "stale", Checks: []string{"c"}},
-			consul.Config{URL: "http://a:1", Token: "t", Datacenter: "dc2", Consistency: consul.Stale, Checks: []string{"c"}, SessionName: "s-n"}},
+		"plain": {
+			config.Consul{Host: at, Scheme: "http", Token: "t", DC: "dc2", Consistency: "stale", Checks: []string{"c"}},
+			consul.Config{
+				URL:         "http://a:1",
+				Token:       "t",
+				Datacenter:  "dc2",
+				Consistency: consul.Stale,
+				Checks:      []string{"c"},
+				SessionName: "s-n",
+			},
+		},
 		"certificates": {config.Consul{Host: at, Scheme: "https", Verify: true, CACert: "ca", Cert: "cert", Key: "key"},
-			consul.Config{URL: "https://a:1", SessionName: "s-n", TLS: &consul.TLS{CAFile: "ca", CertFile: "cert", KeyFile: "key"}}},
+			consul.Config{
+				URL:         "https://a:1",
+				SessionName: "s-n",
+				TLS:         &consul.TLS{CAFile: "ca", CertFile: "cert", KeyFile: "key"},
+			}},
 		"unverified": {config.Consul{Host: at, Scheme: "https"},
 			consul.Config{URL: "https://a:1", SessionName: "s-n", TLS: &consul.TLS{Insecure: true}}},
 	} {
@@ -135,12 +204,30 @@ func TestZooKeeper(t *testing.T) {
 	}{
 		"plain": {config.ZooKeeper{Hosts: []config.HostPort{{Host: "a", Port: 1}}, Tick: time.Second},
 			zookeeper.Config{Hosts: []string{"a:1"}, Tick: time.Second}},
-		"access": {config.ZooKeeper{Hosts: []config.HostPort{{Host: "::1", Port: 1}}, UseSSL: true, CACert: "ca", Cert: "cert", Key: "key", KeyPassword: "p",
-			ACLs: []config.ZooKeeperACL{{Scheme: "digest", ID: "u:h", Perms: []string{"READ", "ADMIN"}}},
-			Auth: []config.ZooKeeperAuth{{Scheme: "digest", Credential: "u:p"}}},
-			zookeeper.Config{Hosts: []string{"[::1]:1"}, TLS: &zookeeper.TLS{CAFile: "ca", CertFile: "cert", KeyFile: "key", KeyPassword: "p", SkipVerify: true},
+		"access": {
+			config.ZooKeeper{
+				Hosts:       []config.HostPort{{Host: "::1", Port: 1}},
+				UseSSL:      true,
+				CACert:      "ca",
+				Cert:        "cert",
+				Key:         "key",
+				KeyPassword: "p",
+				ACLs:        []config.ZooKeeperACL{{Scheme: "digest", ID: "u:h", Perms: []string{"READ", "ADMIN"}}},
+				Auth:        []config.ZooKeeperAuth{{Scheme: "digest", Credential: "u:p"}},
+			},
+			zookeeper.Config{
+				Hosts: []string{"[::1]:1"},
+				TLS: &zookeeper.TLS{
+					CAFile:      "ca",
+					CertFile:    "cert",
+					KeyFile:     "key",
+					KeyPassword: "p",
+					SkipVerify:  true,
+				},
 				ACL:  []zookeeper.ACL{{Scheme: "digest", ID: "u:h", Perms: zookeeper.PermRead | zookeeper.PermAdmin}},
-				Auth: []zookeeper.Auth{{Scheme: "digest", Credential: "u:p"}}}},
+				Auth: []zookeeper.Auth{{Scheme: "digest", Credential: "u:p"}},
+			},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got, err := ZooKeeper(&config.Config{Namespace: "n", Scope: "s", ZooKeeper: &tc.section}, nil)

@@ -10,8 +10,12 @@ import (
 )
 
 var zooKeeperPerms = map[string]zookeeper.Perms{
-	"READ": zookeeper.PermRead, "WRITE": zookeeper.PermWrite, "CREATE": zookeeper.PermCreate, "DELETE": zookeeper.PermDelete,
-	"ADMIN": zookeeper.PermAdmin, "ALL": zookeeper.PermAll,
+	"READ":   zookeeper.PermRead,
+	"WRITE":  zookeeper.PermWrite,
+	"CREATE": zookeeper.PermCreate,
+	"DELETE": zookeeper.PermDelete,
+	"ADMIN":  zookeeper.PermAdmin,
+	"ALL":    zookeeper.PermAll,
 }
 
 // ZooKeeper says how to reach the ensemble of the section zookeeper or exhibitor.
@@ -37,7 +41,11 @@ func ZooKeeper(cfg *config.Config, logger *slog.Logger) (zookeeper.Config, error
 	}
 	if z.UseSSL {
 		out.TLS = &zookeeper.TLS{
-			CAFile: z.CACert, CertFile: z.Cert, KeyFile: z.Key, KeyPassword: string(z.KeyPassword), SkipVerify: !z.Verify,
+			CAFile:      z.CACert,
+			CertFile:    z.Cert,
+			KeyFile:     z.Key,
+			KeyPassword: string(z.KeyPassword),
+			SkipVerify:  !z.Verify,
 		}
 	}
 	clock, err := bootclock.New()

@@ -11,7 +11,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/input/document"
 )
 
-// Check refuses a change that members would not read, or that adds a value they cannot use. A mistake that is already in old does not block other changes, such as a pause.
+// Check refuses a change that members would not read, or that adds a value they cannot use. A
+// mistake that is already in old does not block other changes, such as a pause.
 func Check(old, next []byte) error {
 	if err := dcs.CheckConfig(next); err != nil {
 		return err

@@ -1,4 +1,6 @@
-// Package handover determines which members could replace the leader, and why the others could not. The REST API uses it to refuse a switchover or failover, and tanistctl shows the result beforehand.
+// Package handover determines which members could replace the leader, and why the others could not.
+// The REST API uses it to refuse a switchover or failover, and tanistctl shows the result
+// beforehand.
 package handover
 
 import (
@@ -26,7 +28,9 @@ type Request struct {
 
 // Candidates lists the members that the request allows, or says why there are none.
 //
-// Synchronous mode restricts them only if /sync is maintained. A cluster whose leader does not honour the mode has no such list, and a planned switchover there loses nothing that the list could protect.
+// Synchronous mode restricts them only if /sync is maintained. A cluster whose leader does not
+// honour the mode has no such list, and a planned switchover there loses nothing that the list
+// could protect.
 func Candidates(c dcs.Cluster, req Request) ([]dcs.Member, string) {
 	synchronous := overview.ModeOf(c.Config).Synchronous && c.Sync != nil && c.Sync.Leader != ""
 	inSync := func(name string) bool { return synchronous && InSync(c, name) }
@@ -43,7 +47,8 @@ func Candidates(c dcs.Cluster, req Request) ([]dcs.Member, string) {
 	switch {
 	case req.Candidate != "" && synchronous && req.Action == Switchover && !inSync(req.Candidate) &&
 		whyNotSynchronous(c, out) != "":
-		return nil, "candidate name does not match with sync_standby: " + req.Candidate + " " + whyNotSynchronous(c, out) +
+		return nil, "candidate name does not match with sync_standby: " + req.Candidate + " " + whyNotSynchronous(c,
+			out) +
 			"; name one of the synchronous standbys that tanistctl list shows"
 	case len(out) > 0:
 		return out, ""
@@ -55,7 +60,9 @@ func Candidates(c dcs.Cluster, req Request) ([]dcs.Member, string) {
 	return nil, req.Action + " is not possible: cluster does not have members except leader"
 }
 
-// whyNotSynchronous says why the leader could not make the candidate synchronous before it hands over, as far as the store shows. It is empty if the leader can. named holds the candidate, if that is a member.
+// whyNotSynchronous says why the leader could not make the candidate synchronous before it hands
+// over, as far as the store shows. It is empty if the leader can. named holds the candidate, if
+// that is a member.
 func whyNotSynchronous(c dcs.Cluster, named []dcs.Member) string {
 	patroni := func(m dcs.Member) bool { return m.Name == leaderName(c) && m.Data.Tanist == "" }
 	switch {
@@ -108,7 +115,8 @@ func Ask(ctx context.Context, peers ha.Peers, c dcs.Cluster, members []dcs.Membe
 	return out
 }
 
-// LacksSlots says why the member that sent answer cannot be the target of a switchover that must keep all logical slots. It is empty if the member can.
+// LacksSlots says why the member that sent answer cannot be the target of a switchover that must
+// keep all logical slots. It is empty if the member can.
 func LacksSlots(c dcs.Cluster, answer ha.PeerAnswer) string {
 	return slotloss.Refusal(ha.CandidateIn(&c, nil, &answer).MissingSlots())
 }

@@ -19,7 +19,8 @@ const (
 	Failed           // the request is gone, and the leader is the same
 )
 
-// Outcome determines the result of a request from the cluster before and after it was written. Holding the leader key is not enough: the promotion may still fail, or pre_promote may forbid it.
+// Outcome determines the result of a request from the cluster before and after it was written.
+// Holding the leader key is not enough: the promotion may still fail, or pre_promote may forbid it.
 func Outcome(before, after dcs.Cluster, req Request) (result Result, sentence string) {
 	name, did, done := "Switchover", "Switched", "switched"
 	if req.Action == Failover {
@@ -39,7 +40,8 @@ func Outcome(before, after dcs.Cluster, req Request) (result Result, sentence st
 
 const insteadOf = `" instead of "`
 
-// WentElsewhere reports whether a member's response stands for the result Elsewhere. Only the text shows that: its status is 200, and it may come from Patroni.
+// WentElsewhere reports whether a member's response stands for the result Elsewhere. Only the text
+// shows that: its status is 200, and it may come from Patroni.
 func WentElsewhere(sentence string) bool { return strings.Contains(sentence, insteadOf) }
 
 func runsAsLeader(c dcs.Cluster) bool {

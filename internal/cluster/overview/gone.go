@@ -11,7 +11,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/output/reach"
 )
 
-// Gone describes a member whose key has left the store, from what the store and the other members know.
+// Gone describes a member whose key has left the store, from what the store and the other members
+// know.
 type Gone struct {
 	Name string `json:"name"`
 	// Sentence says what happened to the member, as far as that is known.
@@ -29,7 +30,9 @@ type Account struct {
 	Text string `json:"text"`
 }
 
-// GoneFrom lists the members that have left c, sorted by name. others are the explanations of the remaining members. A member that appears only as a former leader is left out unless it is named, because it may have left years ago.
+// GoneFrom lists the members that have left c, sorted by name. others are the explanations of the
+// remaining members. A member that appears only as a former leader is left out unless it is named,
+// because it may have left years ago.
 func GoneFrom(c dcs.Cluster, others []ha.Explanation, named ...string) []Gone {
 	var names []string
 	for _, l := range c.Left {
@@ -93,7 +96,8 @@ func (g *Gone) addReport(by string, a ha.Absent) {
 	g.Last = &a
 }
 
-// describe says what happened to the member. Its own departure record takes precedence, because the record is removed when the member returns.
+// describe says what happened to the member. Its own departure record takes precedence, because the
+// record is removed when the member returns.
 func (g *Gone) describe(left []dcs.Departure) string {
 	for _, l := range left {
 		if l.Name == g.Name {
@@ -114,7 +118,9 @@ func (g *Gone) describe(left []dcs.Departure) string {
 		return "no reachable member knew it, and it left no departure record"
 	}
 	// A member that is cut off reaches no other, so a response counts more than a timeout.
-	best := slices.MaxFunc(g.Accounts, func(a, b Account) int { return cmp.Compare(accountRank(a.Text), accountRank(b.Text)) })
+	best := slices.MaxFunc(g.Accounts, func(a, b Account) int {
+		return cmp.Compare(accountRank(a.Text), accountRank(b.Text))
+	})
 	// The connections of an ended server are closed only if its machine still responds.
 	if best.Text != reach.NoAgent {
 		g.Streams = nil // a WAL sender outlives a silent receiver by a minute
@@ -125,9 +131,16 @@ func (g *Gone) describe(left []dcs.Departure) string {
 	return best.Text
 }
 
-// accountRank ranks reports by how informative they are. Members, including those of earlier releases, send only the text.
+// accountRank ranks reports by how informative they are. Members, including those of earlier
+// releases, send only the text.
 func accountRank(account string) int {
-	for i, begin := range []string{"it does not answer", reach.NoMachine, reach.NoWord, reach.NoAgent, "its agent answers"} {
+	for i, begin := range []string{
+		"it does not answer",
+		reach.NoMachine,
+		reach.NoWord,
+		reach.NoAgent,
+		"its agent answers",
+	} {
 		if strings.HasPrefix(account, begin) {
 			return i
 		}

@@ -20,8 +20,20 @@ func TestGone(t *testing.T) {
 		return ha.Absent{Name: name, Since: at, Answer: answer, Streams: streams}
 	}
 	others := []ha.Explanation{
-		{Name: "n1", Absent: []ha.Absent{absent("lost", "its machine does not answer", false), absent("killed", "its machine answers, and no agent runs there", true)}},
-		{Name: "n2", Absent: []ha.Absent{absent("lost", "its machine answers, and no agent runs there", false), absent("killed", "it does not answer: what", false)}},
+		{
+			Name: "n1",
+			Absent: []ha.Absent{
+				absent("lost", "its machine does not answer", false),
+				absent("killed", "its machine answers, and no agent runs there", true),
+			},
+		},
+		{
+			Name: "n2",
+			Absent: []ha.Absent{
+				absent("lost", "its machine answers, and no agent runs there", false),
+				absent("killed", "it does not answer: what", false),
+			},
+		},
 	}
 	says := func(named ...string) string {
 		var b strings.Builder
@@ -30,13 +42,15 @@ func TestGone(t *testing.T) {
 		}
 		return b.String()
 	}
-	want := "killed: its machine answers, and no agent runs there; its server is still running, and receives WAL from n1\n" +
+	want := "killed: its machine answers, and no agent runs there; " +
+		"its server is still running, and receives WAL from n1\n" +
 		"left: its agent has shut down cleanly\n" +
 		"lost: its machine answers, and no agent runs there\n"
 	if got := says(); got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
-	if got, want := says("old", "back", "never"), "old: no reachable member knew it, and it left no departure record\n"; got != want {
+	if got, want := says("old",
+		"back", "never"), "old: no reachable member knew it, and it left no departure record\n"; got != want {
 		t.Errorf("got\n%swant\n%s", got, want)
 	}
 	if g := GoneFrom(c, others, "lost"); len(g) != 1 || len(g[0].Events) != 1 || !g[0].Since.Equal(at) {

@@ -1,4 +1,6 @@
-// Package overview converts the store's data about a cluster into what operators see. The response of GET /cluster and the tables of tanistctl list and topology come from the same values, named as in Patroni 4.1.
+// Package overview converts the store's data about a cluster into what operators see. The response
+// of GET /cluster and the tables of tanistctl list and topology come from the same values, named as
+// in Patroni 4.1.
 package overview
 
 import (
@@ -104,7 +106,8 @@ func Of(scope string, c dcs.Cluster) Cluster {
 	return out
 }
 
-// withNumericOffset rewrites the time in a member's scheduled restart with a numeric UTC offset. Releases before 0.3.0 write Z.
+// withNumericOffset rewrites the time in a member's scheduled restart with a numeric UTC offset.
+// Releases before 0.3.0 write Z.
 func withNumericOffset(restart json.RawMessage) json.RawMessage {
 	var doc struct{ Schedule string }
 	if json.Unmarshal(restart, &doc) != nil {
@@ -121,9 +124,15 @@ func memberOf(m dcs.Member, c dcs.Cluster, mode Mode) Member {
 	d := m.Data
 	leads := c.Leader != nil && c.Leader.Name == m.Name
 	out := Member{
-		Name: m.Name, Role: roleOf(m.Name, leads, c, mode), State: string(d.State), APIURL: d.APIURL, Timeline: d.Timeline,
-		PendingRestart: d.PendingRestart, PendingRestartReason: d.PendingRestartReason,
-		ScheduledRestart: withNumericOffset(d.ScheduledRestart), Tags: d.Tags,
+		Name:                 m.Name,
+		Role:                 roleOf(m.Name, leads, c, mode),
+		State:                string(d.State),
+		APIURL:               d.APIURL,
+		Timeline:             d.Timeline,
+		PendingRestart:       d.PendingRestart,
+		PendingRestartReason: d.PendingRestartReason,
+		ScheduledRestart:     withNumericOffset(d.ScheduledRestart),
+		Tags:                 d.Tags,
 	}
 	if out.Role != "leader" && d.ReplicationState != "" {
 		out.State = d.ReplicationState
@@ -141,7 +150,8 @@ func memberOf(m dcs.Member, c dcs.Cluster, mode Mode) Member {
 	return out
 }
 
-// showOutdated marks a running standby that does not follow the leader. Its lag is then unknown, because it may be on another timeline.
+// showOutdated marks a running standby that does not follow the leader. Its lag is then unknown,
+// because it may be on another timeline.
 func showOutdated(out *Member, d dcs.MemberData) {
 	switch {
 	case d.State != dcs.StateRunning:

@@ -121,7 +121,10 @@ func TestRolesFollowTheMode(t *testing.T) {
 }
 
 func TestPositionAheadOfTheLeaderHasNoLag(t *testing.T) {
-	got := Of("x", dcs.Cluster{Status: dcs.Status{Optime: 10}, Members: []dcs.Member{member("n1", dcs.MemberData{XLogLocation: 20})}})
+	got := Of("x", dcs.Cluster{
+		Status:  dcs.Status{Optime: 10},
+		Members: []dcs.Member{member("n1", dcs.MemberData{XLogLocation: 20})},
+	})
 	if lag := *got.Members[0].Lag; lag != (Lag{Known: true}) {
 		t.Errorf("got %+v", lag)
 	}

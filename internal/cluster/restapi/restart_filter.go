@@ -32,7 +32,10 @@ func ParseRelease(text string) (postgres.Version, error) {
 var timeUnits = []struct {
 	name string
 	is   time.Duration
-}{{"ms", time.Millisecond}, {"min", time.Minute}, {"s", time.Second}, {"h", time.Hour}, {"d", 24 * time.Hour}, {"", time.Second}}
+}{
+	{"ms", time.Millisecond}, {"min", time.Minute}, {"s", time.Second}, {"h", time.Hour},
+	{"d", 24 * time.Hour}, {"", time.Second},
+}
 
 // ParseTimeout parses a timeout such as 300, "300" or "5min".
 func ParseTimeout(value any) (time.Duration, error) {

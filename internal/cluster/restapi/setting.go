@@ -1,6 +1,7 @@
 package restapi
 
-// Setting is a parameter of PostgreSQL in the response of GET /settings, with its active and its configured value. A value that may hold a secret is not shown.
+// Setting is a parameter of PostgreSQL in the response of GET /settings, with its active and its
+// configured value. A value that may hold a secret is not shown.
 type Setting struct {
 	Name           string `json:"name"`
 	Runs           string `json:"runs"`

@@ -12,10 +12,12 @@ import (
 // of the agent's run, so that an agent that probes an address recognizes its own response.
 const StartHeader = "X-Tanist-Start"
 
-// PromiseHeader is the response header of POST /failsafe. It holds the number of seconds after the response during which this member will not race for the leader key. Patroni does not send it.
+// PromiseHeader is the response header of POST /failsafe. It holds the number of seconds after the
+// response during which this member will not race for the leader key. Patroni does not send it.
 const PromiseHeader = "X-Tanist-Promise"
 
-// ReasonsHeader is the response header of a refused switchover or failover. It holds a JSON object with the reason why each considered member cannot take over.
+// ReasonsHeader is the response header of a refused switchover or failover. It holds a JSON object
+// with the reason why each considered member cannot take over.
 const ReasonsHeader = "X-Tanist-Reasons"
 
 // Status is the response of GET /patroni, and the body of GET on a health endpoint.
@@ -63,7 +65,8 @@ type Status struct {
 	TanistCloneFailures int    `json:"tanist_clone_failures,omitempty"` // how many clones have failed in a row
 	TanistCloneProblem  string `json:"tanist_clone_problem,omitempty"`  // why the last clone failed
 
-	// TanistLogicalSlots are the usable logical slots of the server. It is nil if they are unknown or wal_level allows none.
+	// TanistLogicalSlots are the usable logical slots of the server. It is nil if they are unknown
+	// or wal_level allows none.
 	TanistLogicalSlots []string `json:"tanist_logical_slots,omitzero"`
 }
 
@@ -77,7 +80,8 @@ const (
 	WALNone       WALState = "none"        // it has no position, and no data with which it could lead
 )
 
-// WALStateOf says what the position in an observation proves. It is empty if there is no position yet, or if the server is a primary.
+// WALStateOf says what the position in an observation proves. It is empty if there is no position
+// yet, or if the server is a primary.
 func WALStateOf(obs postgres.Observation) WALState {
 	switch {
 	case obs.Closed:
@@ -94,7 +98,8 @@ func WALStateOf(obs postgres.Observation) WALState {
 	return ""
 }
 
-// Agent names the responding agent. Version is the Patroni version that it is compatible with, as three plain numbers.
+// Agent names the responding agent. Version is the Patroni version that it is compatible with, as
+// three plain numbers.
 type Agent struct {
 	Version string `json:"version"`
 	Scope   string `json:"scope"`

@@ -1,4 +1,5 @@
-// Package slotloss formats the messages about a candidate that lacks logical replication slots, so that the leader, the REST API and tanistctl use the same wording.
+// Package slotloss formats the messages about a candidate that lacks logical replication slots, so
+// that the leader, the REST API and tanistctl use the same wording.
 package slotloss
 
 import "strings"
@@ -11,7 +12,8 @@ func Lack(slots []string) string {
 	case 1:
 		return "has no copy of the logical slot " + slots[0] + ", whose consumer would have to start over"
 	}
-	return "has no copy of the logical slots " + strings.Join(slots, ", ") + ", whose consumers would have to start over"
+	return "has no copy of the logical slots " + strings.Join(slots, ", ") +
+		", whose consumers would have to start over"
 }
 
 // Refusal is Lack with a hint, as the reason against a switchover.

@@ -55,7 +55,9 @@ func (n Need) Hint() string {
 		limitParameter, n.Permanent+n.Standbys+1)
 }
 
-// CheckChange refuses a change of the dynamic configuration after which the slots do not fit. A shortage that is already in old does not block other changes. inForce are the settings that result from old.
+// CheckChange refuses a change of the dynamic configuration after which the slots do not fit. A
+// shortage that is already in old does not block other changes. inForce are the settings that
+// result from old.
 func CheckChange(old, next []byte, inForce ha.Settings, members []dcs.Member) error {
 	base := ha.DefaultSettings()
 	limit := inForce.Postgres.Controlled[limitParameter]

@@ -1,4 +1,5 @@
-// Package bounded reads user-supplied files up to a size limit. A wrong path may lead to a device or a dump, which must not fill the memory.
+// Package bounded reads user-supplied files up to a size limit. A wrong path may lead to a device
+// or a dump, which must not fill the memory.
 package bounded
 
 import (

@@ -12,11 +12,13 @@ import (
 
 // secretKeys hold secrets, in their own value or in nested ones.
 var secretKeys = []string{
-	"authentication", "auth", "password", "keyfile_password", "key_password", "sslpassword", "token", "auth_data", "set_acls",
-	"http_extra_headers", "https_extra_headers", "users", "parameters", "recovery_conf", "pg_hba", "static_fields",
+	"authentication", "auth", "password", "keyfile_password", "key_password", "sslpassword", "token",
+	"auth_data", "set_acls", "http_extra_headers", "https_extra_headers", "users", "parameters",
+	"recovery_conf", "pg_hba", "static_fields",
 }
 
-// secretKeyParts mark a key as a secret in user-defined sections, such as those of a replica method.
+// secretKeyParts mark a key as a secret in user-defined sections, such as those of a replica
+// method.
 var secretKeyParts = []string{"passw", "secret", "token", "credential"}
 
 // harmlessKeys may be quoted in messages even below one of secretKeys.
@@ -35,7 +37,8 @@ func Hidden(path []string) bool {
 	}
 	return slices.ContainsFunc(path, func(key string) bool {
 		key = strings.ToLower(key)
-		return slices.Contains(secretKeys, key) || slices.ContainsFunc(secretKeyParts, func(part string) bool { return strings.Contains(key, part) })
+		return slices.Contains(secretKeys, key) ||
+			slices.ContainsFunc(secretKeyParts, func(part string) bool { return strings.Contains(key, part) })
 	})
 }
 
@@ -96,7 +99,8 @@ func KindOf(v any) string {
 	return "a mapping"
 }
 
-// escapeInvisible replaces invisible characters by their code points, so that a wrong key in a message looks different from the right one.
+// escapeInvisible replaces invisible characters by their code points, so that a wrong key in a
+// message looks different from the right one.
 func escapeInvisible(text string) string {
 	var b strings.Builder
 	for _, c := range text {

@@ -6,7 +6,9 @@ import (
 	"sync"
 )
 
-// gucNames are the settings of PostgreSQL 14 to 18 (postgres --describe-config) and some that older files still hold. They are used only for hints about misplaced keys. Only a server can say for sure whether it knows a setting.
+// gucNames are the settings of PostgreSQL 14 to 18 (postgres --describe-config) and some that older
+// files still hold. They are used only for hints about misplaced keys. Only a server can say for
+// sure whether it knows a setting.
 const gucNames = `
 allow_alter_system archive_cleanup_command archive_command archive_library archive_mode archive_timeout array_nulls
 authentication_timeout autovacuum autovacuum_analyze_scale_factor autovacuum_analyze_threshold

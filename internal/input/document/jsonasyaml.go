@@ -10,7 +10,9 @@ import (
 // jsonString matches a string of a JSON document, including the colon if it is a key.
 var jsonString = regexp.MustCompile(`"(?:[^"\\]|\\.)*"(?:\s*:)?`)
 
-// JSONAsYAML rewrites a JSON document so that a YAML parser gets the same values on the same lines. YAML parsers refuse \/, surrogate pairs, some characters, tabs and long keys. Data that is not JSON is returned unchanged.
+// JSONAsYAML rewrites a JSON document so that a YAML parser gets the same values on the same lines.
+// YAML parsers refuse \/, surrogate pairs, some characters, tabs and long keys. Data that is not
+// JSON is returned unchanged.
 func JSONAsYAML(data []byte) []byte {
 	if !json.Valid(data) {
 		return data

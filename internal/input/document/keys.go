@@ -13,10 +13,11 @@ const SourceDynamic = "dynamic configuration"
 
 // DynamicKeys are the keys at the top level of the dynamic configuration.
 var DynamicKeys = []string{
-	"ttl", "loop_wait", "retry_timeout", "maximum_lag_on_failover", "maximum_lag_on_syncnode", "max_timelines_history",
-	"check_timeline", "primary_start_timeout", "master_start_timeout", "primary_stop_timeout", "master_stop_timeout",
-	"primary_race_backoff", "synchronous_mode", "synchronous_mode_strict", "synchronous_node_count", "failsafe_mode", "pause",
-	"standby_cluster", "member_slots_ttl", "slots", "permanent_slots", "permanent_replication_slots", "ignore_slots",
+	"ttl", "loop_wait", "retry_timeout", "maximum_lag_on_failover", "maximum_lag_on_syncnode",
+	"max_timelines_history", "check_timeline", "primary_start_timeout", "master_start_timeout",
+	"primary_stop_timeout", "master_stop_timeout", "primary_race_backoff", "synchronous_mode",
+	"synchronous_mode_strict", "synchronous_node_count", "failsafe_mode", "pause", "standby_cluster",
+	"member_slots_ttl", "slots", "permanent_slots", "permanent_replication_slots", "ignore_slots",
 	"postgresql", "tanist",
 }
 
@@ -44,13 +45,17 @@ func warnAlias(s *Section, newer, older string) {
 	}
 }
 
-// isClusterWide reports whether the section belongs to the dynamic configuration, or to the section bootstrap, which holds its initial value.
+// isClusterWide reports whether the section belongs to the dynamic configuration, or to the section
+// bootstrap, which holds its initial value.
 func (s *Section) isClusterWide() bool {
 	return s.Reader.Tree.Source == SourceDynamic || len(s.Path) > 0 && s.Path[0] == "bootstrap"
 }
 
 // standbyKeys are those below standby_cluster.
-var standbyKeys = []string{"host", "port", "primary_slot_name", "restore_command", "archive_cleanup_command", "recovery_min_apply_delay", "create_replica_methods"}
+var standbyKeys = []string{
+	"host", "port", "primary_slot_name", "restore_command", "archive_cleanup_command",
+	"recovery_min_apply_delay", "create_replica_methods",
+}
 
 // CheckDynamicKeys warns of keys of the dynamic configuration that do nothing.
 func CheckDynamicKeys(dcs *Section) {
@@ -60,8 +65,10 @@ func CheckDynamicKeys(dcs *Section) {
 	warnAlias(dcs, "primary_start_timeout", "master_start_timeout")
 	warnAlias(dcs, "primary_stop_timeout", "master_stop_timeout")
 	own := dcs.Sub("tanist")
-	for _, k := range []string{"minimum_ttl", "handover_timeout", "catch_up_timeout", "pause_until", "paused_members", "synchronous_per",
-		"demand_synchronous_commit", "keep_diverged", "slots_budget"} {
+	for _, k := range []string{
+		"minimum_ttl", "handover_timeout", "catch_up_timeout", "pause_until", "paused_members",
+		"synchronous_per", "demand_synchronous_commit", "keep_diverged", "slots_budget",
+	} {
 		own.Known[k] = true
 	}
 	own.Done()
@@ -74,7 +81,8 @@ func CheckDynamicKeys(dcs *Section) {
 	MarkSettings(pg)
 	for _, k := range LocalOnly {
 		if pg.Has(k) {
-			pg.Reader.Warn(pg.At(k), "does nothing here: it is taken from the local file only", "write it below postgresql")
+			pg.Reader.Warn(pg.At(k), "does nothing here: it is taken from the local file only",
+				"write it below postgresql")
 		}
 	}
 	pg.Done()
@@ -82,14 +90,19 @@ func CheckDynamicKeys(dcs *Section) {
 }
 
 // LocalOnly are keys below postgresql that the dynamic configuration cannot set.
-var LocalOnly = []string{"connect_address", "proxy_address", "listen", "config_dir", "data_dir", "pgpass", "authentication"}
+var LocalOnly = []string{
+	"connect_address", "proxy_address", "listen", "config_dir", "data_dir", "pgpass", "authentication",
+}
 
-// SharedKeys are keys below postgresql that may appear in both the local file and the dynamic configuration. The local value replaces the dynamic one as a whole, except for parameters, which are merged.
+// SharedKeys are keys below postgresql that may appear in both the local file and the dynamic
+// configuration. The local value replaces the dynamic one as a whole, except for parameters, which
+// are merged.
 var SharedKeys = []string{
-	"parameters", "pg_hba", "pg_ident", "recovery_conf", "use_pg_rewind", "rewind", "remove_data_directory_on_rewind_failure",
-	"remove_data_directory_on_diverged_timelines", "use_slots", "create_replica_methods", "create_replica_method", "basebackup",
-	"callbacks", "pre_promote", "before_stop", "pg_ctl_timeout", "use_unix_socket", "use_unix_socket_repl", "krbsrvname",
-	"custom_conf", "config_base_name",
+	"parameters", "pg_hba", "pg_ident", "recovery_conf", "use_pg_rewind", "rewind",
+	"remove_data_directory_on_rewind_failure", "remove_data_directory_on_diverged_timelines", "use_slots",
+	"create_replica_methods", "create_replica_method", "basebackup", "callbacks", "pre_promote", "before_stop",
+	"pg_ctl_timeout", "use_unix_socket", "use_unix_socket_repl", "krbsrvname", "custom_conf",
+	"config_base_name",
 }
 
 // Roles are the server roles that may have their own settings.
@@ -106,7 +119,8 @@ func RoleKeys() []string {
 	return keys
 }
 
-// MarkSettings marks the keys that ha.ReadSettings reads as known, including the methods of replica creation.
+// MarkSettings marks the keys that ha.ReadSettings reads as known, including the methods of replica
+// creation.
 func MarkSettings(s *Section) {
 	for _, k := range slices.Concat(SharedKeys, RoleKeys(), LocalOnly) {
 		s.Known[k] = true
@@ -134,7 +148,8 @@ func MarkSettings(s *Section) {
 	}
 }
 
-// warnDuplicateParameters warns about parameters that are ignored because they also appear in another spelling.
+// warnDuplicateParameters warns about parameters that are ignored because they also appear in
+// another spelling.
 func warnDuplicateParameters(params *Section) {
 	if params.isClusterWide() { // in a member's file, neither name has an effect
 		warnAlias(params, "wal_keep_size", "wal_keep_segments")
@@ -143,7 +158,8 @@ func warnDuplicateParameters(params *Section) {
 	for _, k := range SortedKeys(params.Values) {
 		lower := strings.ToLower(k)
 		if other, twice := last[lower]; twice && !SameValue(params.Values[other], params.Values[k]) {
-			params.Reader.Warn(params.At(other), "does nothing, as "+k+" is the same parameter", "remove one of the two")
+			params.Reader.Warn(params.At(other), "does nothing, as "+k+" is the same parameter",
+				"remove one of the two")
 		}
 		last[lower] = k
 	}

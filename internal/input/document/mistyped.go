@@ -7,7 +7,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Mistyped finds the controlled settings (postgres.Controlled) with invalid values among the parameters of a dynamic configuration. It maps their names to the reason.
+// Mistyped finds the controlled settings (postgres.Controlled) with invalid values among the
+// parameters of a dynamic configuration. It maps their names to the reason.
 func Mistyped(parameters map[string]any) map[string]string {
 	given := parameterTexts(parameters)
 	reasons := map[string]string{}

@@ -16,7 +16,8 @@ func DidYouMean(name string, candidates []string) string {
 	return ""
 }
 
-// nearest returns the candidate with the smallest edit distance to name, if that is at most a third of the length of name. The first one wins a tie.
+// nearest returns the candidate with the smallest edit distance to name, if that is at most a third
+// of the length of name. The first one wins a tie.
 func nearest(name string, candidates []string) string {
 	best, found := max(1, len(name)/3)+1, ""
 	of := []rune(strings.ToLower(name))
@@ -32,7 +33,8 @@ func nearest(name string, candidates []string) string {
 	return found
 }
 
-// Matrix holds the last three rows of the edit distance table. It is reused, because a long document may have many unknown names.
+// Matrix holds the last three rows of the edit distance table. It is reused, because a long
+// document may have many unknown names.
 type Matrix [3][]int
 
 // Distance counts the insertions, deletions, replacements and swaps of neighbours that turn a into
@@ -76,7 +78,8 @@ func (s *Section) Unknown(key string) (what, hint string) {
 	inDynamic := in == "bootstrap.dcs" || s.Reader.Tree.Source == SourceDynamic
 	switch {
 	case isDynamicKey(key) && in == "":
-		return "does nothing here: it is one setting for the whole cluster", "change it with `tanistctl edit-config`; a new cluster takes it from bootstrap.dcs"
+		return "does nothing here: it is one setting for the whole cluster",
+			"change it with `tanistctl edit-config`; a new cluster takes it from bootstrap.dcs"
 	case IsGUC(key) && (in == "postgresql" || in == "" || inDynamic):
 		return "does nothing here: it is a parameter of PostgreSQL", misplacedParameterHint(key, inDynamic)
 	}
@@ -95,7 +98,8 @@ func misplacedParameterHint(name string, inDynamic bool) string {
 	case inDynamic:
 		return "write it below postgresql.parameters of this document"
 	case postgres.IsControlled(name):
-		return "all members must agree on it: change it below postgresql.parameters with `tanistctl edit-config`; a new cluster takes it from bootstrap.dcs.postgresql.parameters"
+		return "all members must agree on it: change it below postgresql.parameters with " +
+			"`tanistctl edit-config`; a new cluster takes it from bootstrap.dcs.postgresql.parameters"
 	}
 	return "write it below postgresql.parameters"
 }

@@ -24,7 +24,8 @@ func (t *Tree) OrderedJSON(path []string, m map[string]any) []byte {
 	return o.append(nil)
 }
 
-// jsonSafe replaces infinity and NaN, which JSON cannot hold, by their text. It keeps the decimal point of 1.0, which matters if a parameter is text.
+// jsonSafe replaces infinity and NaN, which JSON cannot hold, by their text. It keeps the decimal
+// point of 1.0, which matters if a parameter is text.
 func jsonSafe(v any) any {
 	switch v := v.(type) {
 	case float64:

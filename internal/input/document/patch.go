@@ -9,9 +9,13 @@ import (
 	"strings"
 )
 
-// Patch merges patch into old, two JSON objects, by the rules of Patroni's PATCH /config. Null removes a key, and an object is merged into an object. Any other value replaces the old one if its text form differs, so "1" does not replace 1.
+// Patch merges patch into old, two JSON objects, by the rules of Patroni's PATCH /config. Null
+// removes a key, and an object is merged into an object. Any other value replaces the old one if
+// its text form differs, so "1" does not replace 1.
 //
-// Unknown keys stay, and the keys of old keep their order, because tools compare hashes of this document. New keys come last. A parameter of PostgreSQL matches in any case, and keeps its spelling. The result is compact, or old itself if nothing changed. An empty old counts as {}.
+// Unknown keys stay, and the keys of old keep their order, because tools compare hashes of this
+// document. New keys come last. A parameter of PostgreSQL matches in any case, and keeps its
+// spelling. The result is compact, or old itself if nothing changed. An empty old counts as {}.
 func Patch(old, patch []byte) (result []byte, changed bool, err error) {
 	o := &jsonObject{}
 	if len(bytes.TrimSpace(old)) > 0 {
@@ -115,7 +119,8 @@ func convertNumbers(v any) any {
 	return v
 }
 
-// jsonObject is a JSON object that keeps the order of its keys and the spelling of unchanged values.
+// jsonObject is a JSON object that keeps the order of its keys and the spelling of unchanged
+// values.
 type jsonObject struct {
 	keys   []string
 	values map[string]any // nil for null, *jsonObject, or else a compact json.RawMessage
@@ -128,7 +133,8 @@ func readObject(raw []byte) (*jsonObject, error) {
 	return parseObject(raw)
 }
 
-// MaxJSONDepth is the maximum nesting depth of objects and lists. Configurations have four or five levels, and each level costs another pass over its content.
+// MaxJSONDepth is the maximum nesting depth of objects and lists. Configurations have four or five
+// levels, and each level costs another pass over its content.
 const MaxJSONDepth = 64
 
 // checkJSON refuses input that is not JSON or is nested too deeply.

@@ -18,10 +18,22 @@ func TestPatch(t *testing.T) {
 		{"null of null", `{"a":null,"b":1}`, `{"a":null}`, `{"a":null,"b":1}`, false},
 		{"mapping over scalar", `{"a":1}`, `{"a":{"b":1}}`, `{"a":{"b":1}}`, true},
 		{"scalar over mapping", `{"a":{"b":1}}`, `{"a":1}`, `{"a":1}`, true},
-		{"same text", `{"a":"1","b":true,"c":[1, 2]}`, `{"a":1,"b":"True","c":[1,2]}`, `{"a":"1","b":true,"c":[1, 2]}`, false},
+		{
+			"same text",
+			`{"a":"1","b":true,"c":[1, 2]}`,
+			`{"a":1,"b":"True","c":[1,2]}`,
+			`{"a":"1","b":true,"c":[1, 2]}`,
+			false,
+		},
 		{"other text", `{"a":1}`, `{"a":1.0}`, `{"a":1.0}`, true},
 		{"lists are replaced", `{"a":["x"]}`, `{"a":["y","z"]}`, `{"a":["y","z"]}`, true},
-		{"what is untouched stays as it was written", `{"n":1e2,"s":"\u00e4<&>","a":1}`, `{"a":2}`, `{"n":1e2,"s":"\u00e4<&>","a":2}`, true},
+		{
+			"what is untouched stays as it was written",
+			`{"n":1e2,"s":"\u00e4<&>","a":1}`,
+			`{"a":2}`,
+			`{"n":1e2,"s":"\u00e4<&>","a":2}`,
+			true,
+		},
 		{"a key given twice", `{"a":1,"b":2,"a":3}`, `{"b":4}`, `{"a":3,"b":4}`, true},
 		{"no document yet", ``, `{"ttl":20}`, `{"ttl":20}`, true},
 		{"of a REST client", `{"ttl":30,"postgresql":{"parameters":{"work_mem":"4MB","max_connections":100}}}`,
@@ -54,7 +66,8 @@ func TestDeepDocumentsAreRefused(t *testing.T) {
 		t.Errorf("%d levels: %v", MaxJSONDepth, err)
 	}
 	for _, levels := range []int{MaxJSONDepth + 1, 100_000} {
-		if _, _, err := Patch([]byte(`{}`), nested(levels)); err == nil || !strings.Contains(err.Error(), "nested deeper than 64 levels") {
+		if _, _, err := Patch([]byte(`{}`), nested(levels)); err == nil ||
+			!strings.Contains(err.Error(), "nested deeper than 64 levels") {
 			t.Errorf("%d levels: %v", levels, err)
 		}
 		if _, err := ClusterTree(nested(levels)); err == nil {

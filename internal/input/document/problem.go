@@ -25,7 +25,8 @@ type Error struct {
 // Error is "FILE:LINE: key: what is wrong; hint".
 func (e *Error) Error() string { return formatMessage(e.Where, e.What, e.Hint) }
 
-// Warning is a problem that does not stop the agent, such as an unknown key or a setting without effect.
+// Warning is a problem that does not stop the agent, such as an unknown key or a setting without
+// effect.
 type Warning struct {
 	Where
 	What string

@@ -26,7 +26,7 @@ func (r *Report) Instead(what string, problems []Error) {
 	}
 }
 
-// Consequence returns what Instead has recorded for p, or else usual.
+// Consequence returns what SetConsequence has recorded for p, or else usual.
 func (r *Report) Consequence(p Error, usual string) string {
 	return cmp.Or(r.consequences[p.Where], usual)
 }
@@ -45,7 +45,9 @@ func (r *Report) Replace(where Where, what, instead string) {
 // Unhonoured reports that name is set, but not implemented.
 func (r *Report) Unhonoured(name string) { r.Notice("%s is set and NOT honoured", name) }
 
-// Finish returns all notices. An error means that nothing of the dynamic configuration may be used. checked means that the document is bootstrap.dcs of a member's file, whose invalid values and unused keys were already reported when the file was loaded.
+// Finish returns all notices. An error means that nothing of the dynamic configuration may be used.
+// checked means that the document is bootstrap.dcs of a member's file, whose invalid values and
+// unused keys were already reported when the file was loaded.
 func (r *Report) Finish(checked bool) ([]string, error) {
 	if err := JoinProblems(r.Fatal); err != nil {
 		return nil, err

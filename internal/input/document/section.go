@@ -31,7 +31,8 @@ func (r *Reader) Root() *Section {
 	return &Section{Reader: r, Values: r.Tree.Values, Known: map[string]bool{}}
 }
 
-// Section reads one mapping. Reading a key marks it as known, and Done warns about the rest. So the list of known keys cannot differ from what is read.
+// Section reads one mapping. Reading a key marks it as known, and Done warns about the rest. So the
+// list of known keys cannot differ from what is read.
 type Section struct {
 	Reader *Reader
 	Path   []string
@@ -57,7 +58,8 @@ func (s *Section) Wrong(key, want, hint string) {
 	s.Reader.Fail(path, "must be "+want+", and is "+s.Reader.Describe(path, s.Values[key]), hint)
 }
 
-// WrongKind is like Wrong, for a scalar where a list or a mapping belongs. It does not quote the value, which may hold the whole content of the section, including passwords.
+// WrongKind is like FailValue, for a scalar where a list or a mapping belongs. It does not quote
+// the value, which may hold the whole content of the section, including passwords.
 func (s *Section) WrongKind(key, want, hint string) {
 	s.Reader.Fail(s.At(key), "must be "+want+", and is "+KindOf(s.Values[key]), hint)
 }
@@ -95,7 +97,8 @@ func (s *Section) Optional(key string) *Section {
 // Present reports whether there is such a section.
 func (s *Section) Present() bool { return s.Values != nil }
 
-// Text reads a string. As in Patroni, a number counts as its text. Text warns if YAML has changed the number's spelling.
+// Text reads a string. As in Patroni, a number counts as its text. Text warns if YAML has changed
+// the number's spelling.
 func (s *Section) Text(key, def string) string {
 	switch v := s.Get(key).(type) {
 	case nil:
@@ -120,14 +123,17 @@ func (s *Section) Text(key, def string) string {
 	return def
 }
 
-// Line reads a single line, such as a password. It removes the unintended line end that editors, YAML blocks and mounted files add. The text never appears in a message.
+// Line reads a single line, such as a password. It removes the unintended line end that editors,
+// YAML blocks and mounted files add. The text never appears in a message.
 func (s *Section) Line(key string) string {
 	text := s.Text(key, "")
 	line := strings.TrimSuffix(strings.TrimSuffix(text, "\n"), "\r")
 	if strings.ContainsAny(line, "\n\x00") || strings.HasSuffix(line, "\r") {
-		s.Reader.Fail(s.At(key), "must be one line, but contains a line break or a zero byte", "see whether the file or variable that it comes from holds more than this")
+		s.Reader.Fail(s.At(key), "must be one line, but contains a line break or a zero byte",
+			"see whether the file or variable that it comes from holds more than this")
 	} else if line != text {
-		s.Reader.Warn(s.At(key), "ends in a line break, which is removed", "write it on the line of its key, or remove the line break from the file that it comes from")
+		s.Reader.Warn(s.At(key), "ends in a line break, which is removed",
+			"write it on the line of its key, or remove the line break from the file that it comes from")
 	}
 	return line
 }
@@ -142,7 +148,8 @@ func (s *Section) OneOf(key string, words ...string) string {
 	return words[0]
 }
 
-// Integer reads a whole number within bounds, in any spelling that Patroni accepts. The value may have a unit if unit is not empty.
+// Integer reads a whole number within bounds, in any spelling that Patroni accepts. The value may
+// have a unit if unit is not empty.
 func (s *Section) Integer(key string, def, least, most int64, unit string) int64 {
 	v := s.Get(key)
 	if v == nil {

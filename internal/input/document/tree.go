@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// Separator joins the keys of a path. The YAML and JSON readers refuse it inside keys. A dot would not work, because the names of extension settings contain dots.
+// Separator joins the keys of a path. The YAML and JSON readers refuse it inside keys. A dot would
+// not work, because the names of extension settings contain dots.
 const Separator = "\x00"
 
 // Place is where a value of the merged tree was written.
@@ -50,13 +51,15 @@ func (t *Tree) Where(path []string) Where {
 	return Where{Source: t.Source, Key: ShowPath(path)}
 }
 
-// rawScalar returns the scalar at path as it was written, and whether it was written without quotes.
+// rawScalar returns the scalar at path as it was written, and whether it was written without
+// quotes.
 func (t *Tree) rawScalar(path []string) (raw string, plain bool) {
 	p, ok := t.Places[JoinPath(path)]
 	return p.Raw, ok && p.Plain
 }
 
-// Adopt takes over the places of a document that was merged on top of t. A key keeps the position of its first appearance.
+// Adopt takes over the places of a document that was merged on top of t. A key keeps the position
+// of its first appearance.
 func (t *Tree) Adopt(o *Tree) {
 	later := len(t.Places) // an upper bound of the numbers given so far
 	for path, p := range o.Places {
@@ -77,7 +80,8 @@ func (t *Tree) Ordered(path []string, m map[string]any) []string {
 	return keys
 }
 
-// ShowPath formats a path for messages: postgresql.pg_hba[3]. A list item is a path element of the form "[3]".
+// ShowPath formats a path for messages: postgresql.pg_hba[3]. A list item is a path element of the
+// form "[3]".
 func ShowPath(path []string) string {
 	var b strings.Builder
 	for i, p := range path {

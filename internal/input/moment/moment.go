@@ -15,8 +15,8 @@ var ErrUnreadable = errors.New("not an unambiguous date and time, as in ISO 8601
 // The parts of the layouts. A date of numbers alone begins with its year: 03/05/2027 is ambiguous.
 var (
 	dateLayouts = []string{
-		"2006-1-2", "2006/1/2", "2006.1.2", "20060102",
-		"2 Jan 2006", "2 January 2006", "2-Jan-2006", "Jan 2 2006", "January 2 2006",
+		"2006-1-2", "2006/1/2", "2006.1.2", "20060102", "2 Jan 2006", "2 January 2006", "2-Jan-2006",
+		"Jan 2 2006", "January 2 2006",
 	}
 	// Fractions of seconds are read, too.
 	timeLayouts   = []string{" 15:04:05", " 15:04", " 15", " 150405", " 1504", " 3:04:05 PM", " 3:04 PM", " 3 PM", ""}
@@ -31,7 +31,9 @@ var (
 	zoneName         = regexp.MustCompile(`^[A-Z]+$`)
 )
 
-// Parse reads ISO 8601, its common spellings, and the output of date(1). If text names no time zone, local is used and zoned is false. Zone names are ambiguous, so only UTC, GMT and the name of local at that time are accepted. A weekday must match the date.
+// Parse reads ISO 8601, its common spellings, and the output of date(1). If text names no time
+// zone, local is used and zoned is false. Zone names are ambiguous, so only UTC, GMT and the name
+// of local at that time are accepted. A weekday must match the date.
 func Parse(text string, local *time.Location) (t time.Time, zoned bool, err error) {
 	plain, weekday, zone := splitWeekdayAndZone(text)
 	isUTC := slices.Contains(utcNames, zone)

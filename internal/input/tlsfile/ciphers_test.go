@@ -13,7 +13,8 @@ func TestCiphersAreThoseOfOpenSSL(t *testing.T) {
 	}
 	lists := []string{
 		"HIGH:!aNULL:!MD5:@STRENGTH", "DEFAULT@SECLEVEL=1", "ECDHE+AESGCM:ECDHE+CHACHA20",
-		"ALL:!SHA1:ECDHE-RSA-AES128-SHA", "ALL:-AES:AES256", "aRSA, +aECDSA", "RSA", "HIGH:!SSLv3:!TLSv1:!TLSv1.1", "SHA256", "SHA384",
+		"ALL:!SHA1:ECDHE-RSA-AES128-SHA", "ALL:-AES:AES256", "aRSA, +aECDSA", "RSA",
+		"HIGH:!SSLv3:!TLSv1:!TLSv1.1", "SHA256", "SHA384",
 	}
 	for _, s := range suites {
 		lists = slices.Concat(lists, []string{s.name}, strings.Fields(allKeywords+s.keywords))

@@ -56,7 +56,8 @@ func Pool(file string) (*x509.CertPool, error) {
 	return pool, nil
 }
 
-// Client returns the configuration of a client that trusts the authorities in caFile, or the system's if that is empty. The client presents pair if that has a certificate.
+// Client returns the configuration of a client that trusts the authorities in caFile, or the
+// system's if that is empty. The client presents pair if that has a certificate.
 func Client(caFile string, pair Pair) (*tls.Config, error) {
 	cfg := &tls.Config{MinVersion: tls.VersionTLS12}
 	if caFile != "" {
@@ -95,7 +96,8 @@ func decryptedKey(raw []byte, password string) ([]byte, error) {
 			}
 			return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), nil
 		case block.Headers["DEK-Info"] != "":
-			// The old OpenSSL format is weak, but users have such keys and must be able to keep them.
+			// The old OpenSSL format is weak, but users have such keys and must be able to keep
+			// them.
 			der, err := x509.DecryptPEMBlock(block, []byte(password)) //lint:ignore SA1019 see above
 			if err != nil {
 				return nil, fmt.Errorf("decrypt with the given password: %w", err)
@@ -107,7 +109,8 @@ func decryptedKey(raw []byte, password string) ([]byte, error) {
 	}
 }
 
-// Stamp returns a fingerprint of the files' sizes and modification times, to detect changes. A file that cannot be accessed contributes its error.
+// Stamp returns a fingerprint of the files' sizes and modification times, to detect changes. A file
+// that cannot be accessed contributes its error.
 func Stamp(files ...string) string {
 	var stamp []byte
 	for _, f := range files {

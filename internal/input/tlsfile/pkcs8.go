@@ -59,7 +59,8 @@ func decryptPKCS8(der []byte, password string) ([]byte, error) {
 		return nil, fmt.Errorf("parse encrypted key: %w", err)
 	}
 	if !key.Algorithm.Algorithm.Equal(oidPBES2) {
-		return nil, fmt.Errorf("encrypted by scheme %s, want PBES2; convert it with openssl pkcs8 -topk8 -v2 aes256", key.Algorithm.Algorithm)
+		return nil, fmt.Errorf("encrypted by scheme %s, want PBES2; convert it with openssl pkcs8 -topk8 -v2 aes256",
+			key.Algorithm.Algorithm)
 	}
 	if _, err := asn1.Unmarshal(key.Algorithm.Parameters.FullBytes, &scheme); err != nil {
 		return nil, fmt.Errorf("parse encryption scheme: %w", err)

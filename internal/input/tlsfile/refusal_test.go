@@ -10,7 +10,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcert"
 )
 
-// In each version of TLS, the error says that the client certificate has expired, whatever the server says. Nothing is added for another cause, or if the server does not verify it.
+// In each version of TLS, the error says that the client certificate has expired, whatever the
+// server says. Nothing is added for another cause, or if the server does not verify it.
 func TestRefusal(t *testing.T) {
 	dir := t.TempDir()
 	ca, err := testcert.New(dir, "ca")
@@ -42,7 +43,8 @@ func TestRefusal(t *testing.T) {
 	} {
 		for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
 			t.Run(name+"/"+tls.VersionName(version), func(t *testing.T) {
-				l, err := tls.Listen("tcp", "127.0.0.1:0", &tls.Config{Certificates: pair(server), ClientCAs: roots, ClientAuth: c.asks, MaxVersion: version})
+				l, err := tls.Listen("tcp", "127.0.0.1:0",
+					&tls.Config{Certificates: pair(server), ClientCAs: roots, ClientAuth: c.asks, MaxVersion: version})
 				must(t, err)
 				done := make(chan struct{})
 				go func() {

@@ -70,8 +70,11 @@ func TestEncryptedKeys(t *testing.T) {
 	}
 	p := writePair(t, t.TempDir(), 1)
 	for _, args := range []string{
-		"pkcs8 -topk8 -v2 aes256", "pkcs8 -topk8 -v2 aes-128-cbc -v2prf hmacWithSHA512", "pkcs8 -topk8 -v2 des3 -v2prf hmacWithSHA1",
-		"ec -aes256", "pkcs8 -topk8 -v2 aes256 -v2prf hmacWithSHA384",
+		"pkcs8 -topk8 -v2 aes256",
+		"pkcs8 -topk8 -v2 aes-128-cbc -v2prf hmacWithSHA512",
+		"pkcs8 -topk8 -v2 des3 -v2prf hmacWithSHA1",
+		"ec -aes256",
+		"pkcs8 -topk8 -v2 aes256 -v2prf hmacWithSHA384",
 	} {
 		t.Run(args, func(t *testing.T) {
 			encrypted := filepath.Join(t.TempDir(), "key.pem")

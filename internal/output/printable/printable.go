@@ -1,4 +1,5 @@
-// Package printable keeps untrusted text, such as the names and states of members, from controlling a terminal or forging lines.
+// Package printable keeps untrusted text, such as the names and states of members, from controlling
+// a terminal or forging lines.
 package printable
 
 import (
@@ -9,7 +10,8 @@ import (
 	"unicode/utf8"
 )
 
-// Line escapes each unprintable character of text (\u000a, \u001b), so that text stays on one line. It keeps joiners, which some scripts need.
+// Line escapes each unprintable character of text (\u000a, \u001b), so that text stays on one line.
+// It keeps joiners, which some scripts need.
 func Line(text string) string { return escape(text, "") }
 
 func escape(text, keep string) string {
@@ -33,7 +35,8 @@ func escape(text, keep string) string {
 	return b.String()
 }
 
-// Writer escapes all unprintable characters except line ends and tabs, and writes the result to w. Each call of Write must get whole characters.
+// Writer escapes all unprintable characters except line ends and tabs, and writes the result to w.
+// Each call of Write must get whole characters.
 func Writer(w io.Writer) io.Writer { return writer{w} }
 
 type writer struct{ w io.Writer }

@@ -15,11 +15,15 @@ func Example() {
 		reach.NoAnswer(context.DeadlineExceeded),
 		errors.New("dial tcp: lookup store.example on 10.0.0.53:53: read udp: i/o timeout"),
 	} {
-		fmt.Printf("%v: %q\n", err, reach.Hint(err))
+		fmt.Printf("%v\n  hint: %.48q\n", err, reach.Hint(err))
 	}
 	// Output:
-	// could not connect in time (context deadline exceeded): "is the host up and its address right, does a firewall drop what is sent to it, or does the server hang?"
-	// context canceled: ""
-	// no answer in time (context deadline exceeded): ""
-	// dial tcp: lookup store.example on 10.0.0.53:53: read udp: i/o timeout: "the name cannot be resolved: does the name server answer?"
+	// could not connect in time (context deadline exceeded)
+	//   hint: "is the host up and its address right, does a fir"
+	// context canceled
+	//   hint: ""
+	// no answer in time (context deadline exceeded)
+	//   hint: ""
+	// dial tcp: lookup store.example on 10.0.0.53:53: read udp: i/o timeout
+	//   hint: "the name cannot be resolved: does the name serve"
 }

@@ -22,18 +22,23 @@ func (h Hints) For(err error) string {
 	return Hint(err)
 }
 
-// Certificates returns the hints for TLS errors caused by a certificate. server is what the hints call the peer, such as "the server". section is the part of the configuration that names the client certificate.
+// Certificates returns the hints for TLS errors caused by a certificate. server is what the hints
+// call the peer, such as "the server". section is the part of the configuration that names the
+// client certificate.
 func Certificates(server, section string) Hints {
 	name := server + "'s certificate does not name this address"
 	expired := "renew the client certificate (cert and key of the " + section + " section), or correct the clock"
 	refused := server + " did not accept the client certificate: check cert and key of the " + section + " section"
 	return Hints{
-		{"certificate signed by unknown authority", server + "'s certificate does not come from the authority in cacert"},
+		{
+			"certificate signed by unknown authority",
+			server + "'s certificate does not come from the authority in cacert",
+		},
 		{"certificate is valid for", name},
 		{"is not valid for any names", name},
 		{"doesn't contain any IP SANs", name},
 		{"certificate has expired", "renew the certificate, or correct the clock"},
-		{tlsfile.ClientExpired, expired}, // matched by text, because gRPC does not wrap errors
+		{tlsfile.ClientExpired, expired},      // matched by text, because gRPC does not wrap errors
 		{"tls: expired certificate", expired}, // by the other side's clock
 		{"tls: certificate required", refused},
 		{"tls: bad certificate", refused},

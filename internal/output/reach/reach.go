@@ -18,9 +18,11 @@ var (
 
 // Unreachable is the hint for a failed connection attempt. A server that hangs may look like that
 // as well.
-const Unreachable = "is the host up and its address right, does a firewall drop what is sent to it, or does the server hang?"
+const Unreachable = "is the host up and its address right, does a firewall drop what is sent to it, " +
+	"or does the server hang?"
 
-// NoConnection is the error for a wait for a connection that cause has ended. Only a deadline says anything about the server, so other causes are returned unchanged.
+// NoConnection is the error for a wait for a connection that cause has ended. Only a deadline says
+// anything about the server, so other causes are returned unchanged.
 func NoConnection(cause error) error { return wrapDeadline(ErrNoConnection, cause) }
 
 // NoAnswer is like NoConnection, for a wait for a response.

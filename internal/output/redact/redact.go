@@ -3,7 +3,8 @@ package redact
 
 import "strings"
 
-// Address hides the possible secrets in a server address: the user, the password and the query. text need not be a valid URL. Everything before the last @ counts as user and password.
+// Address hides the possible secrets in a server address: the user, the password and the query.
+// text need not be a valid URL. Everything before the last @ counts as user and password.
 func Address(text string) string {
 	scheme, rest, ok := strings.Cut(text, "://")
 	if !ok {

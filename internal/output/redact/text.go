@@ -37,7 +37,9 @@ func SecretName(name string) bool {
 	return secretName.MatchString(name) && !harmlessName.MatchString(name)
 }
 
-// Text replaces named secrets by Stars in a command, a connection string, a line of pg_hba.conf or a message. It finds NAME=VALUE, --NAME VALUE, HTTP headers and the login in a URL. It does not find an unnamed secret: see Command.
+// Text replaces named secrets by Stars in a command, a connection string, a line of pg_hba.conf or
+// a message. It finds NAME=VALUE, --NAME VALUE, HTTP headers and the login in a URL. It does not
+// find an unnamed secret: see Command.
 func Text(text string) string {
 	if !mayContainSecret(text) {
 		return text

@@ -8,7 +8,7 @@ import (
 
 func TestText(t *testing.T) {
 	for text, want := range map[string]string{
-		`host all all ::1/128 ldap ldapbinddn="cn=x" ldapbindpasswd=B1 a=b`: `host all all ::1/128 ldap ldapbinddn="cn=x" ldapbindpasswd=*** a=b`,
+		`ldap ldapbinddn="cn=x" ldapbindpasswd=B1 a=b`: `ldap ldapbinddn="cn=x" ldapbindpasswd=*** a=b`,
 
 		`ldap ldapbindpasswd="a b" ldapport=1`:     `ldap ldapbindpasswd=*** ldapport=1`,
 		`ldap "ldapbindpasswd=a b" ldapport=1`:     `ldap "ldapbindpasswd=***" ldapport=1`,
