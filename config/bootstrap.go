@@ -29,7 +29,7 @@ func readBootstrapMethod(s *document.Section) *BootstrapMethod {
 		Plain:        own.Boolean("no_params", false),
 		KeepRecovery: own.Boolean("keep_existing_recovery_conf", false),
 	}
-	switch wrong := document.QuotesOf(m.Command); {
+	switch wrong := document.QuotingProblem(m.Command); {
 	case m.Command == "":
 		s.Reader.Fail(s.At("method"), fmt.Sprintf("names %q, and bootstrap.%s has no command", name, name),
 			"write the command there, or remove the method, so that initdb is used")

@@ -111,7 +111,7 @@ func (c *Consul) readServiceCheck(s *document.Section) {
 	text := s.Text(key, "5s")
 	d, err := moment.ParseDuration(text)
 	if err != nil || d < time.Second {
-		s.Wrong(key, "a duration of at least a second", "write it as 5s")
+		s.FailValue(key, "a duration of at least a second", "write it as 5s")
 		return
 	}
 	c.ServiceCheckInterval = d

@@ -10,7 +10,7 @@ import (
 // the working directory.
 func readDirectory(s *document.Section, key string) string {
 	text := s.Text(key, "")
-	if what := document.Unseen(text); what != "" {
+	if what := document.DescribeInvisible(text); what != "" {
 		s.Reader.Warn(s.At(key), "holds "+what+": this is not the folder that it looks like",
 			"retype the path, unless the folder really has this name")
 	}

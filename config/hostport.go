@@ -20,7 +20,7 @@ type HostPort struct {
 // if no port follows. port is the default port. If it is 0, s must have a port.
 func ParseHostPort(s string, port int) (HostPort, error) {
 	s = strings.Trim(s, document.Blanks)
-	if what := document.Unseen(s); what != "" {
+	if what := document.DescribeInvisible(s); what != "" {
 		return HostPort{}, fmt.Errorf("%q holds %s", redact.Address(s), what)
 	}
 	host, text := s, ""
@@ -106,13 +106,13 @@ func readHostPort(s *document.Section, key string, port int) HostPort {
 	}
 	text, ok := v.(string)
 	if ok {
-		if s.Unseen(key, text) {
+		if s.RefuseInvisible(key, text) {
 			return HostPort{}
 		}
 		if hp, err := ParseHostPort(text, port); err == nil {
 			return hp
 		}
 	}
-	s.Wrong(key, "HOST:PORT", "for example 10.0.0.1:"+strconv.Itoa(max(port, 8008)))
+	s.FailValue(key, "HOST:PORT", "for example 10.0.0.1:"+strconv.Itoa(max(port, 8008)))
 	return HostPort{}
 }

@@ -44,7 +44,7 @@ func Load(o Options) (*Config, []Warning, error) {
 }
 
 func sortWarnings(warnings []Warning) []Warning {
-	return document.InOrder(warnings, func(w Warning) Where { return w.Where })
+	return document.SortByLocation(warnings, func(w Warning) Where { return w.Where })
 }
 
 func (c *Config) readTopLevel(s *document.Section) {
@@ -61,7 +61,7 @@ func (c *Config) readTopLevel(s *document.Section) {
 	}
 	for _, k := range []string{"ttl", "loop_wait", "retry_timeout"} {
 		if s.Has(k) {
-			what, hint := s.Unknown(k)
+			what, hint := s.ExplainUnknown(k)
 			s.Reader.Warn(s.At(k), what, hint)
 		}
 	}
@@ -205,7 +205,7 @@ func (c *Config) readWatchdog(s *document.Section) {
 		if !v {
 			mode = "off"
 		} else {
-			s.Wrong("mode", "off, automatic or required", "")
+			s.FailValue("mode", "off, automatic or required", "")
 		}
 	default:
 		mode = s.OneOf("mode", "automatic", "off", "required", "auto", "require", "disable", "disabled", "false")
@@ -250,7 +250,7 @@ func readCredentials(s *document.Section) Credentials {
 			}
 			cr.Options[k] = v
 			if words := libpqOptionValues[k]; words != nil && !slices.Contains(words, v) {
-				s.Wrong(k, "one of "+strings.Join(words, ", "), document.DidYouMean(v, words))
+				s.FailValue(k, "one of "+strings.Join(words, ", "), document.DidYouMean(v, words))
 			}
 		}
 	}
@@ -352,13 +352,13 @@ func (p *PostgreSQL) readListen(s *document.Section) {
 	if !s.Has("listen") {
 		return
 	}
-	bad := func() { s.Wrong("listen", "HOST:PORT or HOST,HOST:PORT", "for example 0.0.0.0:5432") }
+	bad := func() { s.FailValue("listen", "HOST:PORT or HOST,HOST:PORT", "for example 0.0.0.0:5432") }
 	text, ok := s.Get("listen").(string)
 	if !ok {
 		bad()
 		return
 	}
-	if s.Unseen("listen", text) {
+	if s.RefuseInvisible("listen", text) {
 		return
 	}
 	hosts := strings.Split(text, ",")
@@ -399,7 +399,7 @@ func (c *Config) readBootstrap(s *document.Section) {
 		HBA:           s.Texts("pg_hba"),
 		PostBootstrap: s.Text("post_bootstrap", s.Text("post_init", "")),
 	}
-	if wrong := document.QuotesOf(b.PostBootstrap); wrong != "" {
+	if wrong := document.QuotingProblem(b.PostBootstrap); wrong != "" {
 		s.Reader.Warn(s.At("post_bootstrap"), wrong, "")
 	}
 	b.Method = readBootstrapMethod(s)

@@ -43,7 +43,7 @@ func (c *Config) checkNames(r *document.Reader) {
 	for _, n := range []struct{ key, value, never string }{
 		{"scope", c.Scope, ""}, {"name", c.Name, "/ "}, {"namespace", c.Namespace, ""},
 	} {
-		p, what := keyPath(n.key), document.Unseen(n.value)
+		p, what := keyPath(n.key), document.DescribeInvisible(n.value)
 		switch {
 		case what != "":
 			refuse(p, "holds "+what,

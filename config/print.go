@@ -62,7 +62,7 @@ var nonSecretLoginKeys = []string{"username", "sslcert", "sslkey", "sslrootcert"
 // messages do, because those must expect a secret in the wrong place.
 func isSecretPath(path []string) bool {
 	if len(path) < 2 {
-		return document.Hidden(path)
+		return document.MayBeSecret(path)
 	}
 	section, key := path[len(path)-2], path[len(path)-1]
 	switch {
@@ -71,7 +71,7 @@ func isSecretPath(path []string) bool {
 	case strings.HasPrefix(section, "pg_hba"), slices.Contains(nonSecretLoginKeys, key):
 		return false
 	}
-	return document.Hidden(path) || redact.SecretName(key)
+	return document.MayBeSecret(path) || redact.SecretName(key)
 }
 
 func scalarNode(v any) *yaml.Node {

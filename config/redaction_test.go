@@ -63,7 +63,7 @@ func allMessages(t *testing.T, text string) string {
 		s, dynamicErr := c.Dynamic(nil)
 		messages += fmt.Sprintln(more, err, s.Notices, dynamicErr)
 	}
-	return said
+	return messages
 }
 
 func containsAny(secrets []string, messages string) bool {

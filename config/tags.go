@@ -98,7 +98,7 @@ func intendedTag(name string) string {
 		}
 	}
 	for _, tag := range knownTags {
-		if new(document.Matrix).Distance(plain(name), plain(tag), 2) < 2 {
+		if new(document.EditDistance).Distance(plain(name), plain(tag), 2) < 2 {
 			return tag
 		}
 	}

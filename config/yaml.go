@@ -150,7 +150,7 @@ func invisibleCharNear(data []byte, line int) string {
 	lines := strings.Split(strings.NewReplacer("\r", "", "\t", "").Replace(string(data)), "\n")
 	for _, n := range []int{line - 1, line - 2} {
 		if n >= 0 && n < len(lines) {
-			if what := document.Unseen(lines[n]); what != "" {
+			if what := document.DescribeInvisible(lines[n]); what != "" {
 				return what
 			}
 		}
@@ -237,7 +237,7 @@ func (r *yamlReader) checkTag(n *yaml.Node, path []string, allowed string) bool 
 	if n.Style&yaml.TaggedStyle == 0 || n.ShortTag() == allowed {
 		return true
 	}
-	if document.Hidden(path) {
+	if document.MayBeSecret(path) {
 		r.fail(n, path, "begins with !, which YAML reads as a tag", "put the text in quotes")
 	} else {
 		r.fail(n, path, "the tag "+n.Tag+" is not understood", "remove it, or put the text in quotes")
@@ -330,7 +330,7 @@ func (r *yamlReader) readKey(k *yaml.Node, path []string) (string, bool) {
 }
 
 func (r *yamlReader) readScalar(n *yaml.Node, path []string) (any, bool) {
-	if n.Anchor != "" && document.Hidden(path) {
+	if n.Anchor != "" && document.MayBeSecret(path) {
 		r.warn(n, path, "begins with &, which YAML reads as an anchor", "put the text in quotes if it is part of it")
 	}
 	if n.Style&yaml.TaggedStyle != 0 {
@@ -342,7 +342,7 @@ func (r *yamlReader) readScalar(n *yaml.Node, path []string) (any, bool) {
 	v := plainScalar(n.Value)
 	if _, text := v.(string); !text && isSexagesimal(n.Value) {
 		what := fmt.Sprintf("%s is read as the number %s (base 60, as in YAML 1.1)", n.Value, document.Text(v))
-		if document.Hidden(path) {
+		if document.MayBeSecret(path) {
 			what = "is read as a base-60 number, as in YAML 1.1"
 		}
 		r.warn(n, path, what, "put it in quotes if it is text")

@@ -59,7 +59,7 @@ func (sr *settingsReader) checkCommandQuotes(pg postgres.Settings) {
 		commands["parameters."+name] = pg.Parameters[name] + pg.RecoveryConf[name] // it is in one of them
 	}
 	for _, name := range document.SortedKeys(commands) {
-		if problem := document.QuotesOf(commands[name]); problem != "" {
+		if problem := document.QuotingProblem(commands[name]); problem != "" {
 			sr.Notice("postgresql.%s: %s", name, problem)
 		}
 	}

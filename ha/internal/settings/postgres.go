@@ -34,7 +34,7 @@ func (sr *settingsReader) readPostgres(dyn *document.Section) *document.Reader {
 		Callbacks:             sr.readCallbacks(s),
 		PrePromote:            s.Text("pre_promote", ""),
 		BeforeStop:            s.Text("before_stop", ""),
-		CtlTimeout:            inSeconds(s.Integer("pg_ctl_timeout", 60, 0, document.Forever, "s")),
+		CtlTimeout:            inSeconds(s.Integer("pg_ctl_timeout", 60, 0, document.MaxSeconds, "s")),
 	}
 	maps.DeleteFunc(params, func(name, _ string) bool { return postgres.IsControlled(name) })
 	sr.reportUnknownParameters(params)
@@ -149,7 +149,7 @@ func readParameters(s *document.Section, out map[string]string, take func(name s
 		}
 		text, ok := parameterText(name, v)
 		if !ok {
-			s.Wrong(k, "one value", "write a list as one text: 'a, b'")
+			s.FailValue(k, "one value", "write a list as one text: 'a, b'")
 			continue
 		}
 		out[name] = text

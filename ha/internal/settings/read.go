@@ -81,12 +81,12 @@ func (sr *settingsReader) readTimeout(s *document.Section, key string, def int64
 	n, ok := v.(int64)
 	switch v := v.(type) {
 	case float64: // as Python's int()
-		n, ok = int64(v), math.Abs(v) < document.Forever
+		n, ok = int64(v), math.Abs(v) < document.MaxSeconds
 	case string:
 		decimal, err := strconv.ParseInt(strings.TrimSpace(v), 10, 64) // also with a leading zero
 		n, ok = decimal, err == nil
 	}
-	if !ok || n > document.Forever || n < -document.Forever {
+	if !ok || n > document.MaxSeconds || n < -document.MaxSeconds {
 		path := s.At(key)
 		sr.Fatal = append(sr.Fatal, document.Error{
 			Where: s.Reader.Tree.Where(path),
@@ -122,9 +122,9 @@ func (sr *settingsReader) readFailover(s *document.Section) {
 	sr.result.MaxTimelinesHistory = int(s.Integer("max_timelines_history", 0, 0, math.MaxInt32, ""))
 	sr.result.CheckTimeline = s.Boolean("check_timeline", false)
 	startKey := document.Alias(s, "primary_start_timeout", "master_start_timeout")
-	sr.result.PrimaryStartTimeout = inSeconds(s.Integer(startKey, 300, 0, document.Forever, "s"))
+	sr.result.PrimaryStartTimeout = inSeconds(s.Integer(startKey, 300, 0, document.MaxSeconds, "s"))
 	sr.result.HandoverTimeout = inSeconds(s.Sub("tanist").Integer("handover_timeout", 5, 1, 3600, "s"))
-	sr.result.PrimaryRaceBackoff = inSeconds(s.Integer("primary_race_backoff", 2, 0, document.Forever, "s"))
+	sr.result.PrimaryRaceBackoff = inSeconds(s.Integer("primary_race_backoff", 2, 0, document.MaxSeconds, "s"))
 	sr.result.Slots = sr.readSlots(s)
 }
 
@@ -165,9 +165,9 @@ func (sr *settingsReader) readSync(s *document.Section) {
 		Per:    s.Sub("tanist").Text("synchronous_per", ""),
 		Demand: s.Sub("tanist").Boolean("demand_synchronous_commit", false),
 	}
-	sr.result.Sync.CatchUp = inSeconds(s.Sub("tanist").Integer("catch_up_timeout", 0, 1, document.Forever, "s"))
+	sr.result.Sync.CatchUp = inSeconds(s.Sub("tanist").Integer("catch_up_timeout", 0, 1, document.MaxSeconds, "s"))
 	stopKey := document.Alias(s, "primary_stop_timeout", "master_stop_timeout")
-	sr.result.PrimaryStopTimeout = inSeconds(s.Integer(stopKey, 0, 0, document.Forever, "s"))
+	sr.result.PrimaryStopTimeout = inSeconds(s.Integer(stopKey, 0, 0, document.MaxSeconds, "s"))
 }
 
 // readSyncMode reads synchronous_mode. An unknown word counts as on, so that a typing error makes
@@ -205,7 +205,7 @@ func (sr *settingsReader) readPause(s *document.Section) {
 	}
 	until, err := time.Parse(time.RFC3339, text)
 	if err != nil {
-		own.Wrong("pause_until", "a time as in 2026-12-24T18:00:00Z", "")
+		own.FailValue("pause_until", "a time as in 2026-12-24T18:00:00Z", "")
 		return
 	}
 	sr.result.PausedUntil = until

@@ -15,7 +15,7 @@ func (sr *settingsReader) readReplicaMethods(s *document.Section, names []string
 		m := postgres.ReplicaMethod{Name: name}
 		if name != postgres.MethodBaseBackup {
 			m = readMethod(s.Sub(name), name)
-			if problem := document.QuotesOf(m.Command); problem != "" {
+			if problem := document.QuotingProblem(m.Command); problem != "" {
 				sr.Notice("postgresql.%s.command: %s", name, problem)
 			}
 		}

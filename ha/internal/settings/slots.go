@@ -14,12 +14,12 @@ var slotKeys = []string{"permanent_replication_slots", "permanent_slots", "slots
 
 // readSlots reads which slots must exist, and which are left alone.
 func (sr *settingsReader) readSlots(s *document.Section) SlotSettings {
-	set := SlotSettings{TTL: inSeconds(s.Integer("member_slots_ttl", 1800, 0, document.Forever, "s"))}
+	set := SlotSettings{TTL: inSeconds(s.Integer("member_slots_ttl", 1800, 0, document.MaxSeconds, "s"))}
 	set.Budget = s.Sub("tanist").Integer("slots_budget", 0, 0, 1<<30, "MB") << 20
 	for _, key := range slotKeys {
 		before := len(s.Reader.Problems)
 		list := optionalSection(s, key)
-		sr.Instead("no slot is dropped until it is corrected", s.Reader.Problems[before:])
+		sr.SetConsequence("no slot is dropped until it is corrected", s.Reader.Problems[before:])
 		switch {
 		case set.Permanent != nil || set.Ignore != nil: // an older key has already named slots
 		case len(list.Values) > 0:
@@ -60,7 +60,7 @@ func (sr *settingsReader) readPermanentSlots(set *SlotSettings, list *document.S
 		if !postgres.ValidSlotName(name) {
 			list.Reader.Fail(list.At(name), "is not a valid replication slot name",
 				"use lowercase letters, digits and _, at most 63")
-			sr.Instead("no slot is created", list.Reader.Problems[before:])
+			sr.SetConsequence("no slot is created", list.Reader.Problems[before:])
 			continue
 		}
 		one := optionalSection(list, name)
@@ -70,7 +70,8 @@ func (sr *settingsReader) readPermanentSlots(set *SlotSettings, list *document.S
 			set.Permanent = append(set.Permanent, p)
 		} else {
 			set.Ignore = append(set.Ignore, SlotMatcher{Name: name})
-			sr.Instead("the slot is left alone: it is not created, advanced or dropped", list.Reader.Problems[before:])
+			sr.SetConsequence("the slot is left alone: it is not created, advanced or dropped",
+				list.Reader.Problems[before:])
 		}
 	}
 }
@@ -111,7 +112,7 @@ func (sr *settingsReader) reportUnknownKeys(s *document.Section, known ...string
 func (sr *settingsReader) readIgnoreSlots(s *document.Section) (ignore []SlotMatcher) {
 	list, ok := s.Get("ignore_slots").([]any)
 	if !ok && !isFalsy(s.Get("ignore_slots")) {
-		s.WrongKind("ignore_slots", "a list", "write one item per line, each after `- `")
+		s.FailKind("ignore_slots", "a list", "write one item per line, each after `- `")
 	}
 	for i, entry := range list {
 		path := append(s.At("ignore_slots"), document.Item(i))

@@ -27,8 +27,9 @@ var harmlessKeys = []string{"sslmode", "sslnegotiation", "gssencmode", "channel_
 // storeSections are the sections of the stores that package config reads.
 var storeSections = []string{"etcd3", "etcd", "consul", "zookeeper", "exhibitor", "embedetcd"}
 
-// Hidden reports whether the value at path may be a secret. No message ever quotes such a value.
-func Hidden(path []string) bool {
+// MayBeSecret reports whether the value at path may be a secret. No message ever quotes such a
+// value.
+func MayBeSecret(path []string) bool {
 	if len(path) == 0 || slices.Contains(harmlessKeys, path[len(path)-1]) {
 		return false
 	}
@@ -44,7 +45,7 @@ func Hidden(path []string) bool {
 
 // Describe names a value for a message.
 func (r *Reader) Describe(path []string, v any) string {
-	if Hidden(path) {
+	if MayBeSecret(path) {
 		return KindOf(v)
 	}
 	raw, plain := r.Tree.rawScalar(path)

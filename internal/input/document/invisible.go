@@ -29,9 +29,9 @@ const Blanks = " \t\r\n"
 // invisibleLetters are letters and symbols that render as nothing.
 const invisibleLetters = "\u034f\u115f\u1160\u2800\u3164\uffa0"
 
-// Unseen names the first character of text that is invisible or looks like a plain space. It is
-// empty if there is none. Such a character makes two different names look the same.
-func Unseen(text string) string {
+// DescribeInvisible names the first character of text that is invisible or looks like a plain
+// space. It is empty if there is none. Such a character makes two different names look the same.
+func DescribeInvisible(text string) string {
 	previous := rune(0)
 	for _, c := range text {
 		isJoiner := c == '\u200c' || c == '\u200d' || unicode.Is(unicode.Variation_Selector, c)

@@ -23,8 +23,8 @@ var DynamicKeys = []string{
 
 func isDynamicKey(k string) bool { return k != "postgresql" && slices.Contains(DynamicKeys, k) }
 
-// Forever is the largest duration in seconds. It keeps arithmetic on durations from overflowing.
-const Forever = 10 * 365 * 86400
+// MaxSeconds is the largest duration in seconds. It keeps arithmetic on durations from overflowing.
+const MaxSeconds = 10 * 365 * 86400
 
 // Alias returns the newer name of a key if it has a value, else the older.
 func Alias(s *Section, newer, older string) string {
@@ -168,8 +168,8 @@ func warnDuplicateParameters(params *Section) {
 // CallbackNames are the events that commands may be run for.
 var CallbackNames = []string{"on_start", "on_stop", "on_restart", "on_reload", "on_role_change"}
 
-// QuotesOf describes what is wrong with the quotes of a command. It is empty if nothing is.
-func QuotesOf(command string) string {
+// QuotingProblem describes what is wrong with the quotes of a command. It is empty if nothing is.
+func QuotingProblem(command string) string {
 	if _, err := shellwords.Split(command); err != nil {
 		return "a quote or a backslash at the end is left open: the command cannot be run"
 	}

@@ -21,7 +21,7 @@ func DidYouMean(name string, candidates []string) string {
 func nearest(name string, candidates []string) string {
 	best, found := max(1, len(name)/3)+1, ""
 	of := []rune(strings.ToLower(name))
-	var m Matrix
+	var m EditDistance
 	for _, c := range candidates {
 		// The distance is at least the difference in length.
 		if to := []rune(strings.ToLower(c)); len(to)-len(of) < best && len(of)-len(to) < best {
@@ -33,13 +33,13 @@ func nearest(name string, candidates []string) string {
 	return found
 }
 
-// Matrix holds the last three rows of the edit distance table. It is reused, because a long
+// EditDistance holds the last three rows of the edit distance table. It is reused, because a long
 // document may have many unknown names.
-type Matrix [3][]int
+type EditDistance [3][]int
 
 // Distance counts the insertions, deletions, replacements and swaps of neighbours that turn a into
 // b. It stops early and returns enough when the distance reaches that limit.
-func (m *Matrix) Distance(a, b []rune, enough int) int {
+func (m *EditDistance) Distance(a, b []rune, enough int) int {
 	for i := range m {
 		m[i] = slices.Grow(m[i][:0], len(b)+1)[:len(b)+1]
 	}
@@ -71,8 +71,8 @@ func (m *Matrix) Distance(a, b []rune, enough int) int {
 	return row[len(b)]
 }
 
-// Unknown explains an unknown key: where it belongs, or which known key it resembles.
-func (s *Section) Unknown(key string) (what, hint string) {
+// ExplainUnknown explains an unknown key: where it belongs, or which known key it resembles.
+func (s *Section) ExplainUnknown(key string) (what, hint string) {
 	what = "unknown key, it does nothing"
 	in := ShowPath(s.Path)
 	inDynamic := in == "bootstrap.dcs" || s.Reader.Tree.Source == SourceDynamic

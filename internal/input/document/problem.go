@@ -58,8 +58,9 @@ func formatMessage(w Where, what, hint string) string {
 	return b.String()
 }
 
-// InOrder sorts messages by source and line, so that a file can be corrected from top to bottom.
-func InOrder[M any](list []M, where func(M) Where) []M {
+// SortByLocation sorts messages by source and line, so that a file can be corrected from top to
+// bottom.
+func SortByLocation[M any](list []M, where func(M) Where) []M {
 	slices.SortStableFunc(list, func(a, b M) int {
 		x, y := where(a), where(b)
 		return cmp.Or(cmp.Compare(x.Source, y.Source), cmp.Compare(x.Line, y.Line))
@@ -69,7 +70,7 @@ func InOrder[M any](list []M, where func(M) Where) []M {
 
 // JoinProblems joins the problems into one error, in the order of the document.
 func JoinProblems(problems []Error) error {
-	problems = InOrder(problems, func(p Error) Where { return p.Where })
+	problems = SortByLocation(problems, func(p Error) Where { return p.Where })
 	errs := make([]error, len(problems))
 	for i := range problems {
 		errs[i] = &problems[i]

@@ -16,8 +16,8 @@ type Report struct {
 	consequences map[Where]string
 }
 
-// Instead records the consequence of problems for which no default replaces the value.
-func (r *Report) Instead(what string, problems []Error) {
+// SetConsequence records the consequence of problems for which no default replaces the value.
+func (r *Report) SetConsequence(what string, problems []Error) {
 	if r.consequences == nil {
 		r.consequences = map[Where]string{}
 	}

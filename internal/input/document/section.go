@@ -52,15 +52,15 @@ func (s *Section) Get(key string) any {
 // Has reports whether key has a value.
 func (s *Section) Has(key string) bool { return s.Get(key) != nil }
 
-// Wrong records what the value of key must be, and what it is.
-func (s *Section) Wrong(key, want, hint string) {
+// FailValue records what the value of key must be, and what it is.
+func (s *Section) FailValue(key, want, hint string) {
 	path := s.At(key)
 	s.Reader.Fail(path, "must be "+want+", and is "+s.Reader.Describe(path, s.Values[key]), hint)
 }
 
-// WrongKind is like FailValue, for a scalar where a list or a mapping belongs. It does not quote
+// FailKind is like FailValue, for a scalar where a list or a mapping belongs. It does not quote
 // the value, which may hold the whole content of the section, including passwords.
-func (s *Section) WrongKind(key, want, hint string) {
+func (s *Section) FailKind(key, want, hint string) {
 	s.Reader.Fail(s.At(key), "must be "+want+", and is "+KindOf(s.Values[key]), hint)
 }
 
@@ -80,7 +80,7 @@ func (s *Section) Sub(key string) *Section {
 	case map[string]any:
 		n.Values = v
 	default:
-		s.WrongKind(key, "a mapping", "write `key: value` lines below it, indented")
+		s.FailKind(key, "a mapping", "write `key: value` lines below it, indented")
 	}
 	return n
 }
@@ -109,16 +109,16 @@ func (s *Section) Text(key, def string) string {
 		path := s.At(key)
 		if raw, plain := s.Reader.Tree.rawScalar(path); plain && raw != Text(v) {
 			what := fmt.Sprintf("%s is read as the number %s", raw, Text(v))
-			if Hidden(path) {
+			if MayBeSecret(path) {
 				what = "is read as a number, which changes how it is written"
 			}
 			s.Reader.Warn(path, what, "put it in quotes")
 		}
 		return Text(v)
 	case bool:
-		s.Wrong(key, "text", "put it in quotes")
+		s.FailValue(key, "text", "put it in quotes")
 	default:
-		s.Wrong(key, "text", "")
+		s.FailValue(key, "text", "")
 	}
 	return def
 }
@@ -144,7 +144,7 @@ func (s *Section) OneOf(key string, words ...string) string {
 	if slices.Contains(words, got) {
 		return got
 	}
-	s.Wrong(key, "one of "+strings.Join(words, ", "), DidYouMean(got, words))
+	s.FailValue(key, "one of "+strings.Join(words, ", "), DidYouMean(got, words))
 	return words[0]
 }
 
@@ -161,11 +161,11 @@ func (s *Section) Integer(key string, def, least, most int64, unit string) int64
 		if unit != "" {
 			want += " of " + unit
 		}
-		s.Wrong(key, want, "")
+		s.FailValue(key, want, "")
 		return def
 	}
 	if n < least || n > most {
-		s.Wrong(key, describeRange(least, most), "")
+		s.FailValue(key, describeRange(least, most), "")
 		return def
 	}
 	return n
@@ -202,7 +202,7 @@ func (s *Section) Boolean(key string, def bool) bool {
 	if b, ok := BoolOf(v); ok {
 		return b
 	}
-	s.Wrong(key, "on or off", "")
+	s.FailValue(key, "on or off", "")
 	return def
 }
 
@@ -227,7 +227,7 @@ func (s *Section) Texts(key string) []string {
 	}
 	list, ok := v.([]any)
 	if !ok {
-		s.WrongKind(key, "a list", "write one item per line, each after `- `")
+		s.FailKind(key, "a list", "write one item per line, each after `- `")
 		return nil
 	}
 	out := make([]string, 0, len(list))
@@ -272,9 +272,9 @@ func (s *Section) TextMap(key string) map[string]string {
 	return out
 }
 
-// Unseen refuses an address with an invisible character.
-func (s *Section) Unseen(key, text string) bool {
-	what := Unseen(strings.Trim(text, Blanks))
+// RefuseInvisible refuses an address with an invisible character.
+func (s *Section) RefuseInvisible(key, text string) bool {
+	what := DescribeInvisible(strings.Trim(text, Blanks))
 	if what != "" {
 		s.Reader.Fail(s.At(key), "holds "+what, "retype the address")
 	}
@@ -287,7 +287,7 @@ func (s *Section) Done() {
 		if s.Known[k] || s.Values[k] == nil {
 			continue
 		}
-		what, hint := s.Unknown(k)
+		what, hint := s.ExplainUnknown(k)
 		s.Reader.Warn(s.At(k), what, hint)
 	}
 }
