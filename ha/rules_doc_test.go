@@ -59,9 +59,8 @@ func TestRulesList(t *testing.T) {
 	}
 }
 
-// TestRulesStandWhereTheyAreListed holds each rule to the file that lists it,
-// internal/rules/SECTION.go where a section has one list, and what notes an event or the beginning
-// of an action to a file fold*.go.
+// TestRulesStandWhereTheyAreListed checks that each rule is in the file that lists it, and that the
+// functions that fold events into the view are in files named fold*.go.
 func TestRulesStandWhereTheyAreListed(t *testing.T) {
 	s := readSource(t)
 	for id, check := range s.check {
@@ -76,18 +75,24 @@ func TestRulesStandWhereTheyAreListed(t *testing.T) {
 	}
 }
 
-// source is what the files of package ha say about the rules.
+// source is what the source files below ha/internal say about the rules.
 type source struct {
 	funcs    map[string]*ast.FuncDecl // functions and methods by name
 	check    map[string]string        // rule id to the name of its function
 	sections map[string]string        // first rule id of a list to the comment of the list
 	actions  map[string]bool          // names of types that are actions
-	file     map[string]string        // where a function, or the row of a rule, stands
+	file     map[string]string        // function name or rule id to its file
 }
 
 func readSource(t *testing.T) *source {
 	t.Helper()
-	s := &source{funcs: map[string]*ast.FuncDecl{}, check: map[string]string{}, sections: map[string]string{}, actions: map[string]bool{}, file: map[string]string{}}
+	s := &source{
+		funcs:    map[string]*ast.FuncDecl{},
+		check:    map[string]string{},
+		sections: map[string]string{},
+		actions:  map[string]bool{},
+		file:     map[string]string{},
+	}
 	files, err := filepath.Glob("internal/*/*.go")
 	if err != nil {
 		t.Fatal(err)
@@ -145,7 +150,7 @@ func (s *source) ruleList(d *ast.GenDecl, file string) {
 			}
 			id, _ := strconv.Unquote(row.Elts[0].(*ast.BasicLit).Value)
 			check := row.Elts[1]
-			// Unwrap beside(lane, check) and reportsFailure(check).
+			// Unwrap inParallel(lane, check) and reportsFailure(check).
 			for call, ok := check.(*ast.CallExpr); ok; call, ok = check.(*ast.CallExpr) {
 				check = call.Args[len(call.Args)-1]
 			}
@@ -186,21 +191,21 @@ func (s *source) begins(name string) []string {
 				if sel, ok := n.Type.(*ast.SelectorExpr); ok && s.actions[sel.Sel.Name] {
 					found[actionName(sel.Sel.Name, n)] = true
 				}
-				// kept in a variable, or made by a helper
+				// A task that is kept in a variable, or built by a helper.
 				if sel, ok := n.Type.(*ast.SelectorExpr); ok && sel.Sel.Name == "Task" {
 					found[actionName("RunTask", n)] = true
 				}
 			case *ast.SelectorExpr:
-				if n.Sel.Name == "matched" { // it is only asked whether another rule would speak
+				if n.Sel.Name == "matched" { // only a test of whether another rule would decide
 					return false
 				}
-				if n.Sel.Name == "ask" { // what a race, or a comparison of peers, found missing
+				if n.Sel.Name == "polls" { // race.polls, which the rule begins
 					found["poll peer"] = true
 				}
 			case *ast.CallExpr:
 				switch f := n.Fun.(type) {
 				case *ast.Ident:
-					if f.Name != "assessRace" { // what it finds missing is begun by its caller
+					if f.Name != "assessRace" { // it only lists polls, and its caller may begin them
 						walk(f.Name)
 					}
 				case *ast.SelectorExpr:
@@ -222,7 +227,7 @@ func (s *source) begins(name string) []string {
 	return names
 }
 
-// actionName is an action for people; for a task it is the task, where the literal names it.
+// actionName formats an action for readers. For a task it is the kind that the literal names.
 func actionName(typ string, lit *ast.CompositeLit) string {
 	if typ != "RunTask" {
 		var b strings.Builder
@@ -251,10 +256,13 @@ const preface = `# The rules
 
 <!-- Written by go test ./ha -run RulesDocument -update, from the comments of the rules. Change them there. -->
 
-A node decides by asking these rules in order, with what it knows and the time; the first that matches says what to begin, or what to wait
-for. When something was begun or has happened, it asks again from the top. Nothing else decides. The id of the rule that fired stands in
-the log line, in the metric ` + "`tanist_rule_total`" + `, in ` + "`tanistctl explain`" + ` (which also lists why each earlier rule passed) and belongs into bug reports; ids
-do not change. A section that does not concern the node's situation is passed over as a whole.
+A node decides by evaluating these rules in order, with what it knows and the time. The first rule that matches says
+what to begin, or what to wait for. After each action or event, the node starts again from the top. Nothing else
+decides. A section that does not concern the node's situation is skipped as a whole.
+
+The id of the deciding rule is in the log line, in the metric ` + "`tanist_rule_total`" + `, and in
+` + "`tanistctl explain`" + `, which also lists why each earlier rule passed. Quote it in bug reports: ids do not
+change. W is the longest ttl that a leader may be relying on.
 
 `
 
@@ -276,7 +284,8 @@ func (s *source) document(t *testing.T) string {
 				t.Errorf("rule %s has no comment", r.ID)
 				continue
 			}
-			fmt.Fprintf(&b, "| `%s` | %s | %s |\n", r.ID, comment(f.Name.Name, f.Doc), strings.Join(s.begins(f.Name.Name), ", "))
+			doc, actions := comment(f.Name.Name, f.Doc), strings.Join(s.begins(f.Name.Name), ", ")
+			fmt.Fprintf(&b, "| `%s` | %s | %s |\n", r.ID, doc, actions)
 		}
 		b.WriteString("\n")
 	}

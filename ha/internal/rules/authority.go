@@ -17,6 +17,10 @@ var authorityRules = []Rule{
 	{"authority.unguarded", reportsFailure(authorityUnguarded)},
 }
 
+func authorityApplies(_ time.Time, v *state.View) (bool, string) {
+	return v.MayWrite(), "the server cannot be writable"
+}
+
 // authorityOverdue kills the server if its stop, or a task that was cancelled for the stop, does
 // not end in time.
 func authorityOverdue(now time.Time, v *state.View) Verdict {
@@ -25,8 +29,9 @@ func authorityOverdue(now time.Time, v *state.View) Verdict {
 		return pass("no task runs")
 	}
 	switch {
-	case t.Task.Kind == postgres.TaskStop && !t.Task.By.IsZero() && !v.Before(now, t.Task.By.Add(overdue)):
-	case t.Cancelled != "" && t.Task.Kind != postgres.TaskStop && !v.Before(now, cancelledBy(v).Add(overdue)):
+	case t.Task.Kind == postgres.TaskStop && !t.Task.By.IsZero() && !v.Before(now, t.Task.By.Add(stopOverdueGrace)):
+	case t.Cancelled != "" && t.Task.Kind != postgres.TaskStop &&
+		!v.Before(now, cancelDeadline(v).Add(stopOverdueGrace)):
 	default:
 		return pass("the running task is not overdue")
 	}
@@ -39,20 +44,20 @@ func authorityOverdue(now time.Time, v *state.View) Verdict {
 // withoutLockLine begins Patroni's log line for a demotion without the leader key.
 const withoutLockLine = "demoting self because I do not have the lock"
 
-// overdue is how long a stop may miss its time before the server is killed from outside of the
-// task.
-const overdue = 300 * time.Millisecond
+// stopOverdueGrace is how long a stop may miss its deadline before the server is killed from
+// outside the task.
+const stopOverdueGrace = 300 * time.Millisecond
 
-// cancelledBy is when a cancelled task must have ended.
-func cancelledBy(v *state.View) time.Time { return v.Task.CancelledAt }
+// cancelDeadline is when a cancelled task must have ended.
+func cancelDeadline(v *state.View) time.Time { return v.Task.CancelledAt }
 
-// authorityLost demotes at once when the store has said that the leader key is not ours any more:
-// another may lead already.
+// authorityLost demotes at once when the store has said that the leader key is no longer ours:
+// another member may already lead.
 func authorityLost(now time.Time, v *state.View) Verdict {
 	if v.Lease.State != state.LeaseLost {
 		return pass("the store has not said that we lost the leader key")
 	}
-	return demote(v, now, stopBy(now, v), "lost the leader key: "+v.Lease.Cause)
+	return demote(now, v, stopDeadline(now, v), "lost the leader key: "+v.Lease.Cause)
 }
 
 // authorityEnding demotes cleanly when the leader key could not be renewed and the authority is
@@ -66,29 +71,30 @@ func authorityEnding(now time.Time, v *state.View) Verdict {
 		return pass("our authority is still valid")
 	}
 	if w := &v.Watchdog; v.Lease.RenewFailed.IsZero() && b.End.Before(v.Lease.Auth.End()) {
-		return demote(v, now, b.Kill, "demoting self before the watchdog resets the machine: it was not kept alive: "+w.Problem)
+		return demote(now, v, b.Kill,
+			"demoting self before the watchdog resets the machine: it was not kept alive: "+w.Problem)
 	}
-	if lapses(now, v) {
-		return demote(v, now, b.Kill, "demoting self because "+unfitDisk(v))
+	if letsKeyExpire(now, v) {
+		return demote(now, v, b.Kill, "demoting self because "+diskProblem(v))
 	}
-	return demote(v, now, b.Kill, "demoting self because DCS is not accessible and I was a leader"+failsafeProblem(v))
+	return demote(now, v, b.Kill, "demoting self because DCS is not accessible and I was a leader"+failsafeProblem(v))
 }
 
-// authorityNone demotes a writable server that never had authority: one that somebody promoted by
+// authorityNone demotes a writable server that never had authority: one that was promoted by
 // hand, or that was found running when the agent started and whose leader key could not be
 // confirmed in time.
 func authorityNone(now time.Time, v *state.View) Verdict {
 	switch {
 	case v.Leads():
 		return pass("we hold the leader key")
-	case v.Adopted && v.Before(now, grace(v)) && v.OtherLeader() == nil:
+	case v.Adopted && v.Before(now, adoptionDeadline(v)) && v.OtherLeader() == nil:
 		return pass("the server was found running; confirming our authority")
-	case v.Adopted && v.Before(now, grace(v)) && v.IsKeyFromEarlierRun():
+	case v.Adopted && v.Before(now, adoptionDeadline(v)) && v.IsKeyFromEarlierRun():
 		return pass("the server was found running; taking over the leader key of our earlier run")
-	case v.Adopted && v.Before(now, grace(v)) && v.OtherLeader().Name == v.Self.Name && !v.NameChecked():
+	case v.Adopted && v.Before(now, adoptionDeadline(v)) && v.OtherLeader().Name == v.Self.Name && !v.NameChecked():
 		return pass("the server was found running; checking whether the leader key with our name is ours")
 	}
-	return demote(v, now, stopBy(now, v), withoutLockLine+" and my server is writable")
+	return demote(now, v, stopDeadline(now, v), withoutLockLine+" and my server is writable")
 }
 
 // authorityUnguarded demotes a writable server that nothing would stop if this agent froze. Either
@@ -101,7 +107,7 @@ func authorityUnguarded(now time.Time, v *state.View) Verdict {
 		return pass("the fence guards the server, or there is none")
 	case !v.Leads():
 		return pass("without the leader key, no fence is armed")
-	case v.Before(now, guardBy(v)):
+	case v.Before(now, unguardedDeadline(v)):
 		return pass("the fence is being armed")
 	}
 	why := f.Problem
@@ -111,36 +117,46 @@ func authorityUnguarded(now time.Time, v *state.View) Verdict {
 	if why == "" {
 		why = "it does not answer"
 	}
-	return demote(v, now, earliest(stopBy(now, v), v.Budget().Kill), "demoting self because my server has no guard: the fence cannot be armed: "+why)
+	by := earliest(stopDeadline(now, v), v.Budget().Kill)
+	return demote(now, v, by, "demoting self because my server has no guard: the fence cannot be armed: "+why)
 }
 
-// stopTime is what a stop may take at the given ttl.
-func stopTime(ttl time.Duration) time.Duration {
+// earliest returns the earlier of two times, where zero means never.
+func earliest(a, b time.Time) time.Time {
+	if a.IsZero() || (!b.IsZero() && b.Before(a)) {
+		return b
+	}
+	return a
+}
+
+// stopTimeout is how long a stop may take at the given ttl.
+func stopTimeout(ttl time.Duration) time.Duration {
 	return state.NewBudget(state.Authority{TTL: ttl}, ttl).Stop
 }
 
-// stopBy is by when a server that may not write has to be down: a stop that was already under way
-// is given no more time than one that begins now.
-func stopBy(now time.Time, v *state.View) time.Time {
+// stopDeadline is when a server without the right to write must be down. A stop that is already in
+// progress gets no more time than a new one.
+func stopDeadline(now time.Time, v *state.View) time.Time {
 	if t := v.Task; t != nil && t.Task.Kind == postgres.TaskStop && t.Cancelled != "" {
 		now = t.CancelledAt
 	}
-	return now.Add(stopTime(v.Settings.TTL))
+	return now.Add(stopTimeout(v.Settings.TTL))
 }
 
-// demote stops the server by the given time; a task that stands in the way is cancelled first. So
-// is a stop for a hand-over: its checkpoint, and the user's before_stop, run while clients still
-// work, and may take minutes.
-func demote(v *state.View, now, by time.Time, why string) Verdict {
+// demote stops the server by the given time. It first cancels any running task. That includes a
+// stop for a hand-over, whose checkpoint and before_stop script run while clients still work, and
+// may take minutes.
+func demote(now time.Time, v *state.View, by time.Time, why string) Verdict {
 	t := v.Task
 	switch {
 	case t == nil:
-		return act(why, state.RunTask{Task: orderly(now, v, postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast, By: by}), Why: state.WhyDemote})
+		stop := postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast, By: by}
+		return act(why, state.RunTask{Task: withStopLimits(now, v, stop), Why: state.WhyDemote})
 	case t.Task.Kind == postgres.TaskStop && (t.Why == state.WhyDemote || !v.Killed.Before(t.Since)):
 		return pass("the server is being stopped")
 	case t.Task.Kind == postgres.TaskStop && t.Cancelled != "":
-		// It had signalled the server before it could be cancelled: the clients are going. What may
-		// not outlive the authority is killed.
+		// The stop signalled the server before it could be cancelled, so clients are disconnecting.
+		// The server is killed if it would outlive our authority.
 		if v.Before(now, by) {
 			return pass("the server is being stopped")
 		}

@@ -9,8 +9,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// barred says why another member may not lead while nobody does.
-func barred(now time.Time, v *state.View, m *dcs.Member, a *state.PeerAnswer) string {
+// whyMemberBarred says why another member may not lead in an election.
+func whyMemberBarred(now time.Time, v *state.View, m *dcs.Member, a *state.PeerAnswer) string {
 	f := state.CandidateFactsOf(v.ElectionCandidate(m, a))
 	f.Unasked = leftOutOfFailsafe(now, v, m.Name)
 	return f.Objection()
@@ -18,15 +18,15 @@ func barred(now time.Time, v *state.View, m *dcs.Member, a *state.PeerAnswer) st
 
 // SelfBarred says why this node may not lead.
 func SelfBarred(now time.Time, v *state.View) string {
-	f := ownSettings(v)
-	f.Unfit = unfitDisk(v)
-	f.NoWatchdog = watchdogRefuses(now, v)
+	f := ownCandidateFacts(v)
+	f.Unfit = diskProblem(v)
+	f.NoWatchdog = requiredWatchdogProblem(now, v)
 	return f.Objection()
 }
 
-// forbidden is until when this node leaves the leader key to others, as the user's pre_promote has
-// refused its promotion; zero: it has not.
-func forbidden(now time.Time, v *state.View) time.Time {
+// prePromoteBackoffEnd is until when this node leaves the leader key to others because pre_promote
+// refused its promotion. It is zero if there was no recent refusal.
+func prePromoteBackoffEnd(now time.Time, v *state.View) time.Time {
 	l := v.LastResult(postgres.TaskPromote)
 	if l == nil || !l.Fault.Is(state.FaultRefused) || !v.Before(now, l.At.Add(v.LongestTTL(now))) {
 		return time.Time{}
@@ -34,34 +34,37 @@ func forbidden(now time.Time, v *state.View) time.Time {
 	return l.At.Add(v.LongestTTL(now))
 }
 
-// unfenced is until when this node leaves the leader key to others, as its fence could not be armed
-// a moment ago; zero: it could, as far as known.
-func unfenced(now time.Time, v *state.View) time.Time {
+// fenceBackoffEnd is until when this node leaves the leader key to others because its fence could
+// not be armed. It is zero if there was no recent failure.
+func fenceBackoffEnd(now time.Time, v *state.View) time.Time {
 	end := v.Fence.Failed.Add(v.Settings.LoopWait)
-	if !v.Self.Fenced || v.Fence.Failures < fenceTries || !v.Before(now, end) {
+	if !v.Self.Fenced || v.Fence.Failures < maxFenceAttempts || !v.Before(now, end) {
 		return time.Time{}
 	}
 	return end
 }
 
-// StandsAside reports whether this node leaves the leader key to others for now: its guard, or a
-// watchdog that it must have, cannot be armed, or the user's pre_promote has refused. Others do not
-// wait for it, regardless of its WAL position; so a guard has to fail under a second leader key as
-// well, as a lack of memory may be over by then.
+// StandsAside reports whether this node leaves the leader key to others for now: its guard or a
+// required watchdog cannot be armed, or pre_promote has refused. Others then do not wait for it,
+// whatever its WAL position. So a guard must also fail under a second leader key, because a
+// shortage of memory may be over by then.
 func StandsAside(now time.Time, v *state.View) bool {
-	return NoWatchdog(now, v) || !forbidden(now, v).IsZero() || !unfenced(now, v).IsZero() && v.Fence.Failures > fenceTries
+	return NoWatchdog(now, v) ||
+		!prePromoteBackoffEnd(now, v).IsZero() ||
+		!fenceBackoffEnd(now, v).IsZero() && v.Fence.Failures > maxFenceAttempts
 }
 
-// ownSettings are the facts that our settings decide.
-func ownSettings(v *state.View) state.CandidateFacts {
+// ownCandidateFacts returns the facts about this candidate that follow from its settings.
+func ownCandidateFacts(v *state.View) state.CandidateFacts {
 	return state.CandidateFacts{Never: v.Settings.Tags.NoFailover}
 }
 
-// candidates lists the members that a planned hand-over may go to, before they are asked.
-func candidates(v *state.View, named string) []dcs.Member {
+// handoverCandidates lists the members that a planned hand-over may go to, before they are polled.
+func handoverCandidates(v *state.View, named string) []dcs.Member {
 	var c []dcs.Member
 	for _, m := range v.Store.Cluster.Members {
-		if m.Name == v.Self.Name || m.Data.APIURL == "" || (named != "" && m.Name != named) || v.Candidate(&m, nil).Barred() != "" {
+		excluded := m.Name == v.Self.Name || m.Data.APIURL == "" || (named != "" && m.Name != named)
+		if excluded || v.Candidate(&m, nil).Barred() != "" {
 			continue
 		}
 		if m.Data.State == dcs.StateRunning || m.Data.State == "streaming" {
@@ -71,17 +74,18 @@ func candidates(v *state.View, named string) []dcs.Member {
 	return c
 }
 
-// candidatesLeft reports whether any candidate may still answer.
-func candidatesLeft(v *state.View, named string) bool { return len(candidates(v, named)) > 0 }
+// hasCandidates reports whether any candidate may still answer.
+func hasCandidates(v *state.View, named string) bool { return len(handoverCandidates(v, named)) > 0 }
 
-// couldLead finds a member that answered lately as a standby that may lead; nil: none is known. In
-// quorum mode enough of them have to answer to elect one without this node's vote.
-func couldLead(now time.Time, v *state.View) *dcs.Member {
+// electableStandby returns a member that recently replied as a standby that may lead, or nil. In
+// quorum mode, enough of them must reply to elect one without this node's vote.
+func electableStandby(now time.Time, v *state.View) *dcs.Member {
 	votes := 0
-	for _, m := range candidates(v, "") {
+	for _, m := range handoverCandidates(v, "") {
 		p := v.Peers[m.Name]
 		a := &p.Answer
-		if !a.Reachable || !a.InRecovery || !v.Before(now, p.AskedAt.Add(v.Settings.LoopWait)) || v.ElectionCandidate(&m, a).Barred() != "" {
+		isStandby := a.Reachable && a.InRecovery && v.Before(now, p.AskedAt.Add(v.Settings.LoopWait))
+		if !isStandby || v.ElectionCandidate(&m, a).Barred() != "" {
 			continue
 		}
 		if votes >= v.SyncKey().Quorum {

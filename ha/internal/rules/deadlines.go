@@ -7,8 +7,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Bounds of single requests (safety section 4: a renewal gets a third of what is left, so that
-// there is time for another).
+// Timeouts of single requests. A renewal gets a third of the remaining authority, so that there is
+// time for another one (safety section 4).
 const (
 	observeTimeout = 2 * time.Second
 	primaryTimeout = time.Second
@@ -18,15 +18,15 @@ const (
 	slotsTimeout   = 5 * time.Second
 )
 
-// Deadline bounds an action.
+// Deadline is when an action times out. It is zero for an action without a timeout.
 func Deadline(now time.Time, v *state.View, a state.Action) time.Time {
 	switch a := a.(type) {
 	case state.Observe:
 		if len(v.Commands) > 0 {
-			return now.Add(observeTimeout / 4) // somebody waits for it
+			return now.Add(observeTimeout / 4) // a client is waiting for it
 		}
 		if v.MayWrite() {
-			return now.Add(primaryTimeout) // a hung server has to be told from a working one (safety section 12)
+			return now.Add(primaryTimeout) // to detect a hung server (safety section 12)
 		}
 		return now.Add(observeTimeout)
 	case state.PollPeer, state.PromptPeer:
@@ -55,10 +55,10 @@ func Deadline(now time.Time, v *state.View, a state.Action) time.Time {
 	return time.Time{}
 }
 
-// storeTimeout bounds one request to the store. One that takes its time by nature, as a renewal
-// does on ZooKeeper (a tick, two seconds by default), is given that while there is so much left.
-// Once the authority is over, haste saves nothing: the longer it has been over, the longer a
-// request may take, up to 3 s.
+// storeTimeout limits one request to the store. Some requests are inherently slow: a renewal on
+// ZooKeeper takes a tick, two seconds by default. They get that time as long as enough authority
+// remains. After the authority has ended a short timeout gains nothing, so it grows with the time
+// since then, up to 3 s.
 func storeTimeout(now time.Time, v *state.View, a state.Action) time.Duration {
 	var need time.Duration
 	switch a.(type) {

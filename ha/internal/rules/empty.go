@@ -21,14 +21,17 @@ var emptyRules = []Rule{
 	{"empty.waiting", emptyWaiting},
 }
 
-// emptyRemains stops a server that runs on an unfinished data directory: its agent died while it
-// made or cloned it.
+func emptyApplies(_ time.Time, v *state.View) (bool, string) {
+	return v.NeedsData(), "the data directory holds a cluster"
+}
+
+// emptyRemains stops a server that runs on an unfinished data directory: its agent died during the
+// bootstrap or the clone.
 func emptyRemains(now time.Time, v *state.View) Verdict {
 	if !v.IsRunning() {
 		return pass("no server runs on the data directory")
 	}
-	return act("a server runs on an unfinished data directory: stopping it",
-		state.RunTask{Task: postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate}, Why: state.WhyFound})
+	return act("a server runs on an unfinished data directory: stopping it", immediateStop(state.WhyFound))
 }
 
 // emptyGiveUpKey releases a leader key that we hold while the data directory is empty.
@@ -59,10 +62,12 @@ func emptyClaim(now time.Time, v *state.View) Verdict {
 		return pass("this node does not bootstrap clusters: it " + SelfBarred(now, v))
 	case v.Local.Obs.DataDir == postgres.DataDirUnfinished && v.Local.Obs.Unfinished == postgres.TaskRewind:
 		return pass("the data directory is half rewound: it may be the only copy")
-	case v.Local.Obs.DataDir == postgres.DataDirUnfinished && (v.Local.Obs.Unfinished == postgres.TaskClone || v.Local.Obs.Unfinished == postgres.TaskWipe):
-		return pass("a " + string(v.Local.Obs.Unfinished) + " was started here: a cluster exists, but the store has forgotten it; to bootstrap a new one, remove the data directory")
-	case noFirstCopy(v) != "":
-		return wait("%s", noFirstCopy(v))
+	case v.Local.Obs.DataDir == postgres.DataDirUnfinished &&
+		(v.Local.Obs.Unfinished == postgres.TaskClone || v.Local.Obs.Unfinished == postgres.TaskWipe):
+		return pass("a " + string(v.Local.Obs.Unfinished) + " was started here: " +
+			"a cluster exists, but the store has forgotten it; to bootstrap a new one, remove the data directory")
+	case whyNoFirstCopy(v) != "":
+		return wait("%s", whyNoFirstCopy(v))
 	case v.Session.ID == "":
 		return wait("publishing our member key first")
 	case v.Store.Urgent:
@@ -86,7 +91,8 @@ func emptyInitializeStale(now time.Time, v *state.View) Verdict {
 			return wait("waiting for leader to bootstrap (%s may be doing it)", m.Name)
 		}
 	}
-	return wait("/initialize is empty and no bootstrap is in progress: the bootstrapping node died; if so, delete the key /initialize of this cluster")
+	return wait("/initialize is empty and no bootstrap is in progress: the bootstrapping node died; " +
+		"if so, delete the key /initialize of this cluster")
 }
 
 // emptyClone copies the data of a member: one tagged clonefrom, else the leader. A source that
@@ -104,19 +110,20 @@ func emptyClone(now time.Time, v *state.View) Verdict {
 		return wait("the leader %s publishes no address to clone from", lm.Name)
 	}
 	why := ""
-	for _, m := range tooOldToCopy(v) {
+	for _, m := range laggingCloneSources(v) {
 		why += "; " + m + " is tagged clonefrom, and is too far behind"
 	}
 	l := v.LastResult(postgres.TaskClone)
 	failedElsewhere := l != nil && l.Fault != nil && v.Peers[src.Name].CloneFailed.Before(l.At)
 	if failedElsewhere {
-		why += "; the last copy failed: " + l.Fault.Text // from another source, so no pause tells it
+		why += "; the last copy failed: " + l.Fault.Text // another source, so no backoff reports it
 	}
-	return act("trying to bootstrap from "+src.Name+why, state.RunTask{Task: clone(v, src), Why: state.WhyRejoin}).asFailureIf(failedElsewhere)
+	return act("trying to bootstrap from "+src.Name+why,
+		state.RunTask{Task: cloneTask(v, src), Why: state.WhyRejoin}).asFailureIf(failedElsewhere)
 }
 
-// clone is the task that copies the cluster from u, or with nil from a backup.
-func clone(v *state.View, u *postgres.Upstream) postgres.Task {
+// cloneTask copies the cluster from u, or from a backup if u is nil.
+func cloneTask(v *state.View, u *postgres.Upstream) postgres.Task {
 	t := postgres.Task{Kind: postgres.TaskClone, Upstream: u, SystemID: v.SystemID()}
 	if lm := v.LeaderMember(); u != nil && u.Name != state.RemoteName && lm != nil && u.Name != lm.Name {
 		t.Timeline = postgres.Timeline(lm.Data.Timeline)
@@ -124,7 +131,7 @@ func clone(v *state.View, u *postgres.Upstream) postgres.Task {
 	switch {
 	case u == nil && v.Settings.StandbyCluster, u != nil && u.Name == state.RemoteName:
 		t.Methods = v.Settings.Standby.Methods
-	case u != nil && copiesLeader(v): // a backup is not the leader's present state
+	case u != nil && mustCloneFromLeader(v): // a backup is not the leader's present state
 		t.Methods = []postgres.ReplicaMethod{{Name: postgres.MethodBaseBackup}}
 	}
 	return t
@@ -134,9 +141,9 @@ func needsNoLeader(m postgres.ReplicaMethod) bool {
 	return m.NoLeader && m.Name != postgres.MethodBaseBackup
 }
 
-// emptyRestore makes a copy from a backup when there is no leader and no member has the data, if
-// there is a method that needs no leader. A machine that only restarts gets a ttl to come back: it
-// has more than a backup.
+// emptyRestore restores a backup when there is no leader, no member has the data, and a replica
+// method needs no leader. A machine that is only restarting gets one ttl to come back, because its
+// data is newer than a backup.
 func emptyRestore(now time.Time, v *state.View) Verdict {
 	switch i := v.Store.Cluster.Initialize; {
 	case !slices.ContainsFunc(v.Settings.Postgres.ReplicaMethods, needsNoLeader):
@@ -151,7 +158,8 @@ func emptyRestore(now time.Time, v *state.View) Verdict {
 	if end := v.Vacancy.Since.Add(v.LongestTTL(now)); v.Before(now, end) {
 		return wait("there is no leader: waiting for a member that has the data before restoring a backup").until(end)
 	}
-	return act("there is no leader: trying to bootstrap from a backup", state.RunTask{Task: clone(v, nil), Why: state.WhyRejoin})
+	return act("there is no leader: trying to bootstrap from a backup",
+		state.RunTask{Task: cloneTask(v, nil), Why: state.WhyRejoin})
 }
 
 // emptyRemote copies the remote cluster again if a standby cluster has had no leader for twice W.
@@ -159,7 +167,7 @@ func emptyRestore(now time.Time, v *state.View) Verdict {
 // them follows the remote cluster without the leader key.
 func emptyRemote(now time.Time, v *state.View) Verdict {
 	switch end := v.Vacancy.Since.Add(2 * v.LongestTTL(now)); {
-	case !v.Settings.StandbyCluster || noFirstCopy(v) != "":
+	case !v.Settings.StandbyCluster || whyNoFirstCopy(v) != "":
 		return pass("there is no remote cluster to copy")
 	case !v.IsVacant() || v.SystemID() == "" && !v.Changed.Founded:
 		return pass("there is a leader, or the cluster was not bootstrapped yet")
@@ -167,7 +175,7 @@ func emptyRemote(now time.Time, v *state.View) Verdict {
 		return wait("the standby cluster has no leader: waiting for one before copying the remote cluster").until(end)
 	}
 	return act("the standby cluster has no leader: copying the remote cluster again",
-		state.RunTask{Task: clone(v, v.RemotePrimary()), Why: state.WhyRejoin})
+		state.RunTask{Task: cloneTask(v, v.RemotePrimary()), Why: state.WhyRejoin})
 }
 
 // cloneSource is the member to clone from that has not failed, or failed longest ago.
@@ -186,7 +194,7 @@ func cloneSource(v *state.View) *postgres.Upstream {
 	leader := v.LeaderMember()
 	for i := range v.Store.Cluster.Members {
 		m := &v.Store.Cluster.Members[i]
-		if offersCopies(v, m) && !lagsToCopy(v, m) {
+		if isCloneSource(v, m) && !lagsTooMuchToClone(v, m) {
 			consider(m)
 		}
 	}
@@ -194,26 +202,27 @@ func cloneSource(v *state.View) *postgres.Upstream {
 	return best
 }
 
-// offersCopies reports whether a member is tagged as a source of copies, and may be one now.
-func offersCopies(v *state.View, m *dcs.Member) bool {
-	return m.Name != v.LeaderMember().Name && !copiesLeader(v) && state.TagIsTrue(m.Data.Tags["clonefrom"]) && m.Data.State == dcs.StateRunning
+// isCloneSource reports whether a member is tagged clonefrom and can be cloned now.
+func isCloneSource(v *state.View, m *dcs.Member) bool {
+	return m.Name != v.LeaderMember().Name && !mustCloneFromLeader(v) &&
+		state.TagIsTrue(m.Data.Tags["clonefrom"]) && m.Data.State == dcs.StateRunning
 }
 
-// mostCopyLag is how far the source of a copy may be behind the leader: about as much log as that
-// keeps by default (max_wal_size). With less the copy would not find the log that it needs next.
-// Both positions may be a loop old.
-const mostCopyLag = 1 << 30
+// maxCloneSourceLag is how far a clone's source may be behind the leader: about as much WAL as the
+// leader keeps by default (max_wal_size). A clone that is further behind would not find the WAL
+// that it needs next. Both positions may be a loop old.
+const maxCloneSourceLag = 1 << 30
 
-// lagsToCopy reports whether a copy of m would be of little use.
-func lagsToCopy(v *state.View, m *dcs.Member) bool {
+// lagsTooMuchToClone reports whether a copy of m would be of little use.
+func lagsTooMuchToClone(v *state.View, m *dcs.Member) bool {
 	return m.Data.Timeline != 0 && m.Data.Timeline < v.LeaderMember().Data.Timeline ||
-		m.Data.XLogLocation+mostCopyLag < v.Store.Cluster.Status.Optime
+		m.Data.XLogLocation+maxCloneSourceLag < v.Store.Cluster.Status.Optime
 }
 
-// tooOldToCopy names the members that are tagged as a source of copies, and are none.
-func tooOldToCopy(v *state.View) (names []string) {
+// laggingCloneSources names the members that are tagged clonefrom but are too far behind.
+func laggingCloneSources(v *state.View) (names []string) {
 	for i := range v.Store.Cluster.Members {
-		if m := &v.Store.Cluster.Members[i]; offersCopies(v, m) && lagsToCopy(v, m) {
+		if m := &v.Store.Cluster.Members[i]; isCloneSource(v, m) && lagsTooMuchToClone(v, m) {
 			names = append(names, m.Name)
 		}
 	}
@@ -223,13 +232,14 @@ func tooOldToCopy(v *state.View) (names []string) {
 // emptyWaiting waits for a leader to clone from.
 func emptyWaiting(now time.Time, v *state.View) Verdict {
 	if v.Local.Obs.DataDir == postgres.DataDirUnfinished {
-		return wait("waiting for leader to bootstrap; the data directory is unfinished and is never started: %s", v.Local.Obs.Problem)
+		return wait("waiting for leader to bootstrap; the data directory is unfinished and is never started: %s",
+			v.Local.Obs.Problem)
 	}
 	return wait("waiting for leader to bootstrap")
 }
 
-// cloneFault is how the last clone failed, for a sentence.
-func cloneFault(v *state.View) string {
+// lastCloneFailure formats the failure of the last clone.
+func lastCloneFailure(v *state.View) string {
 	l := v.LastResult(postgres.TaskClone)
 	if l == nil {
 		return "unknown"
@@ -237,16 +247,17 @@ func cloneFault(v *state.View) string {
 	return l.Fault.String()
 }
 
-// memberWithData is another member that may lead and has something to lead with. Where there is
-// one, nobody founds a cluster: the store was wiped, and the cluster is that member's.
+// memberWithData returns another member that may lead and has data, or nil. While there is one, no
+// node bootstraps a cluster: the store was wiped, and that member has the cluster's data.
 func memberWithData(v *state.View) *dcs.Member {
 	for i := range v.Store.Cluster.Members {
 		m := &v.Store.Cluster.Members[i]
 		if m.Meta.Session == "" && v.Store.Sent.Sub(v.Vacancy.Since) >= v.LongestTTL(v.Store.Sent) {
-			continue // nobody ends a key without a session: it does not stand in the way for ever (safety 2.8)
+			continue // a key without a session never expires, and must not block forever (safety 2.8)
 		}
-		if m.Name != v.Self.Name && v.Candidate(m, nil).Barred() == "" && m.Data.Role != "" && m.Data.Role != dcs.RoleUninitialized &&
-			m.Data.State != dcs.StateCreating && m.Data.State != dcs.StateInitializing {
+		hasData := m.Data.Role != "" && m.Data.Role != dcs.RoleUninitialized &&
+			m.Data.State != dcs.StateCreating && m.Data.State != dcs.StateInitializing
+		if m.Name != v.Self.Name && v.Candidate(m, nil).Barred() == "" && hasData {
 			return m
 		}
 	}

@@ -9,9 +9,9 @@ import (
 	"github.com/tanist-ha/tanist/ha/internal/state"
 )
 
-// Failsafe mode (safety section 10): while the store is away, a leader whom every member of
-// /failsafe still accepts goes on. Its rules stand in several sections: pulse (asking and
-// answering), leader, failsafe (below) and vacant (keeping promises).
+// Failsafe mode (safety section 10): while the store is unreachable, a leader continues as long as
+// every member of /failsafe accepts it. Its rules are in several sections: pulse (requests and
+// replies), leader, failsafe (below) and vacant (keeping promises).
 
 // failsafeRules apply to a leader whose key expired while the store was unreachable, and whose
 // members have promised not to start an election.
@@ -21,7 +21,7 @@ var failsafeRules = []Rule{
 	{"failsafe.acquire", failsafeAcquire},
 }
 
-func isPromised(_ time.Time, v *state.View) (bool, string) {
+func failsafeApplies(_ time.Time, v *state.View) (bool, string) {
 	return v.Lease.State == state.LeasePromised, "we do not lead on failsafe promises"
 }
 
@@ -34,28 +34,31 @@ func failsafeOver(now time.Time, v *state.View) Verdict {
 	return act("the leader key has expired: who leads?", state.LoadCluster{})
 }
 
-// failsafeRead reads the store before the key is asked for again: another may hold it after all.
+// failsafeRead reads the store before the key is requested again: another member may hold it after
+// all.
 func failsafeRead(now time.Time, v *state.View) Verdict {
 	switch {
 	case !v.Store.Urgent && v.Session.ID != "":
 		return pass("the store was read, and there is a session")
 	case v.Store.Urgent:
-		return act("the leader key has expired, all members have accepted us since: is it still free?", state.LoadCluster{})
+		return act("the leader key has expired, all members have accepted us since: is it still free?",
+			state.LoadCluster{})
 	}
 	return wait("the leader key has expired, all members have accepted us since: opening a session for it")
 }
 
-// failsafeAcquire takes the leader key again when the store is back: nobody else races while the
-// promises last.
+// failsafeAcquire takes the leader key again when the store is back: no other member starts an
+// election while the promises last.
 func failsafeAcquire(now time.Time, v *state.View) Verdict {
-	return act("the store is back, and all members have kept their promise: asking for the leader key again", acquire(v))
+	return act("the store is back, and all members have kept their promise: asking for the leader key again",
+		acquireAction(v))
 }
 
-// failsafeNews is what the next renewal writes to /failsafe: all members, ourselves among them;
-// nothing, if the mode was turned off; nil: it is as it should be. It changes only under an
-// authority that rests on the leader key: while promises stand in for that, nobody may come into
-// /failsafe who has not promised anything.
-func failsafeNews(v *state.View) map[string]string {
+// failsafeKeyUpdate is what the next renewal writes to /failsafe: all members including us, an
+// empty map if the mode was turned off, or nil if the key is up to date. The key changes only while
+// our authority rests on the leader key. While promises replace that key, no member may enter
+// /failsafe that has promised nothing.
+func failsafeKeyUpdate(v *state.View) map[string]string {
 	if !v.Lease.RenewFailed.IsZero() || v.Lease.Auth.ByFailsafe {
 		return nil
 	}
@@ -74,7 +77,7 @@ func failsafeNews(v *state.View) map[string]string {
 	return want
 }
 
-// FailsafeUntil is when failsafe mode ends to be active, as far as this node has to do with it.
+// FailsafeUntil is when failsafe mode stops being active for this node.
 func FailsafeUntil(v *state.View) time.Time {
 	if v.Leads() && v.Lease.Auth.ByFailsafe {
 		return v.Lease.Auth.End()
@@ -82,7 +85,8 @@ func FailsafeUntil(v *state.View) time.Time {
 	return v.Failsafe.Promise.Until
 }
 
-// failsafeProblem is why the last round was in vain, for the reason of a demotion.
+// failsafeProblem says why the last failsafe round failed, as a suffix for the reason of a
+// demotion.
 func failsafeProblem(v *state.View) string {
 	if v.Failsafe.Problem == "" {
 		return ""
@@ -90,16 +94,21 @@ func failsafeProblem(v *state.View) string {
 	return "; failsafe mode: " + v.Failsafe.Problem
 }
 
-// ask is what we say of ourselves to the members.
-func failsafeAsk(now time.Time, v *state.View) state.FailsafeAsk {
-	a := state.FailsafeAsk{Name: v.Self.Name, ConnURL: v.Self.ConnURL, APIURL: v.Self.APIURL, Slots: map[string]uint64{}}
-	if s := status(now, v); s != nil {
+// failsafeRequest is the request by which we ask the members to accept us as leader.
+func failsafeRequest(now time.Time, v *state.View) state.FailsafeAsk {
+	a := state.FailsafeAsk{
+		Name:    v.Self.Name,
+		ConnURL: v.Self.ConnURL,
+		APIURL:  v.Self.APIURL,
+		Slots:   map[string]uint64{},
+	}
+	if s := leaderStatus(now, v); s != nil {
 		a.Slots = s.Slots
 	}
 	return a
 }
 
-// failsafePeer is a member of /failsafe, also if its member key has expired.
+// failsafePeer returns a member of /failsafe, even if its member key has expired.
 func failsafePeer(v *state.View, name, apiURL string) dcs.Member {
 	if m := state.FindMember(&v.Store.Cluster, name); m != nil {
 		return *m
@@ -107,8 +116,8 @@ func failsafePeer(v *state.View, name, apiURL string) dcs.Member {
 	return dcs.Member{Name: name, Data: dcs.MemberData{APIURL: apiURL}}
 }
 
-// failsafeAt is when the members are asked next.
-func failsafeAt(v *state.View) time.Time {
+// nextFailsafeRound is when the members are next asked to accept us.
+func nextFailsafeRound(v *state.View) time.Time {
 	b := v.Budget()
 	at := v.Lease.Auth.Sent.Add(b.Rule.Sub(v.Lease.Auth.Sent) / 2)
 	if again := v.Failsafe.Failed.Add(max(3*state.RetryInterval, b.Period/10)); again.After(at) {
@@ -117,8 +126,8 @@ func failsafeAt(v *state.View) time.Time {
 	return at
 }
 
-// refusal says why a leader is not accepted; "": it is.
-func refusal(now time.Time, v *state.View, name string) string {
+// failsafeRefusal says why we do not accept the named leader. It is empty if we accept it.
+func failsafeRefusal(now time.Time, v *state.View, name string) string {
 	l, p := v.Store.Cluster.Leader, &v.Failsafe.Promise
 	switch {
 	case name == "" || name == v.Self.Name:
@@ -135,8 +144,9 @@ func refusal(now time.Time, v *state.View, name string) string {
 	return ""
 }
 
-// failsafeVoters are the members that a leader without the store asks. If the store was wiped or
-// restored, that leader has not noticed: an old /failsafe that left this node out still counts.
+// failsafeVoters are the members that a leader asks when it cannot reach the store. That leader
+// would not notice a wiped or restored store, so an old /failsafe that left this node out still
+// counts.
 func failsafeVoters(v *state.View) map[string]string {
 	old := v.Changed.Failsafe
 	if _, listed := old[v.Self.Name]; len(old) > 0 && !listed {
@@ -145,23 +155,24 @@ func failsafeVoters(v *state.View) map[string]string {
 	return v.Store.Cluster.Failsafe
 }
 
-// askFailsafeMembers lists the polls that are due to know that no other member of /failsafe is a
-// primary, and names one of whom that is not known since then; "": it is known of all. One whose
-// server has crashed says that it is a primary all the same.
-func askFailsafeMembers(v *state.View, now, since time.Time) (ask []state.Action, missing string) {
+// failsafeMemberPolls lists the polls needed to confirm that no other member of /failsafe is a
+// primary. missing names a member that has not confirmed it after since, and is empty if all have.
+// A primary whose server has crashed still reports that role.
+func failsafeMemberPolls(now time.Time, v *state.View, since time.Time) (polls []state.Action, missing string) {
 	all := v.WithoutSelf(failsafeVoters(v))
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		p := v.Peers[name]
 		a := &p.Answer
-		if writesNoMore(a) && a.Role != dcs.RolePrimary && a.Role != dcs.RolePromoted && !p.AskedAt.Before(since) {
+		isPrimary := a.Role == dcs.RolePrimary || a.Role == dcs.RolePromoted
+		if confirmsNotWritable(a) && !isPrimary && !p.AskedAt.Before(since) {
 			continue
 		}
 		missing = name
 		if p.Asking == 0 && (p.At.IsZero() || p.AskedAt.Before(since) || !v.Before(now, p.At.Add(time.Second))) {
-			ask = append(ask, state.PollPeer{Member: failsafePeer(v, name, all[name])})
+			polls = append(polls, state.PollPeer{Member: failsafePeer(v, name, all[name])})
 		}
 	}
-	return ask, missing
+	return polls, missing
 }
 
 // awaitFailsafePositions waits until each member of /failsafe that has data reports its position.
@@ -183,12 +194,12 @@ func awaitFailsafePositions(now time.Time, v *state.View) Verdict {
 	return pass("every member of /failsafe answers, and none is a primary")
 }
 
-// leftOutOfFailsafe reports whether a member is kept out of the race because it is not in
-// /failsafe, for longer than anybody needs to wait for it. A node that is not in /failsafe either
-// may lead no sooner than that one, and compares itself with it as with any other.
+// leftOutOfFailsafe reports whether a member has been excluded from the election for not being in
+// /failsafe, and for so long that no node needs to wait for it. If this node is not in /failsafe
+// either, it may lead no sooner than that member, and compares itself with it as with any other.
 func leftOutOfFailsafe(now time.Time, v *state.View, name string) bool {
 	all := v.Store.Cluster.Failsafe
 	_, ok := all[name]
-	_, we := all[v.Self.Name]
-	return we && !ok && len(all) > 0 && !v.Before(now, v.Vacancy.Since.Add(v.LongestTTL(now)))
+	_, selfListed := all[v.Self.Name]
+	return selfListed && !ok && len(all) > 0 && !v.Before(now, v.Vacancy.Since.Add(v.LongestTTL(now)))
 }

@@ -11,9 +11,13 @@ import (
 
 // The backends of a crashed primary may still acknowledge commits, whether or not this agent has
 // seen that primary run.
-func TestUnseenPrimaryIsSwept(t *testing.T) {
+func TestLeftoversOfUnseenPrimaryAreKilled(t *testing.T) {
 	files := func(state postgres.ControlState, standby bool) postgres.Observation {
-		return postgres.Observation{DataDir: postgres.DataDirReady, Control: &postgres.Control{State: state}, Standby: standby}
+		return postgres.Observation{
+			DataDir: postgres.DataDirReady,
+			Control: &postgres.Control{State: state},
+			Standby: standby,
+		}
 	}
 	crashed, standby := files(postgres.ControlInProduction, false), files(postgres.ControlArchiveRecovery, true)
 	for name, tc := range map[string]struct {
@@ -64,7 +68,10 @@ func TestRestoredSyncNamesStay(t *testing.T) {
 	var v state.View
 	v.Settings.Sync.Mode = "on"
 	for i, names := range []string{"", "", "b", "b"} {
-		o := postgres.Observation{Postmaster: &postgres.Postmaster{PID: 1}, SQL: &postgres.SQLFacts{SynchronousStandbyNames: names}}
+		o := postgres.Observation{
+			Postmaster: &postgres.Postmaster{PID: 1},
+			SQL:        &postgres.SQLFacts{SynchronousStandbyNames: names},
+		}
 		v.Apply(time.Unix(int64(i), 0), state.Observed{Observation: o})
 		v.Configured.Done = v.Configured.Version
 	}
@@ -78,7 +85,10 @@ func TestRestoredSyncNamesStay(t *testing.T) {
 func TestNoStepBackAfterATask(t *testing.T) {
 	after := func(kind postgres.TaskKind, o postgres.Observation) dcs.MemberData {
 		o.DataDir = postgres.DataDirReady
-		v := state.View{Local: state.LocalView{Known: true, Obs: o}, Task: &state.TaskView{Task: postgres.Task{Kind: kind}}}
+		v := state.View{
+			Local: state.LocalView{Known: true, Obs: o},
+			Task:  &state.TaskView{Task: postgres.Task{Kind: kind}},
+		}
 		v.Apply(time.Unix(1, 0), state.TaskDone{})
 		return Member(&v)
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// followRules say what a node does while somebody else leads.
+// followRules say what a node does while another member leads.
 var followRules = []Rule{
 	{"follow.own-key", followOwnKey},
 	{"follow.leader-unready", followLeaderUnready},
@@ -35,11 +35,11 @@ var followRules = []Rule{
 	{"follow.idle", followIdle},
 }
 
-// notStreamingPatience is how long a running standby may be without a stream before its log is
+// notStreamingGrace is how long a running standby may be without a stream before its WAL is
 // compared with the leader's.
-const notStreamingPatience = 3 * time.Second
+const notStreamingGrace = 3 * time.Second
 
-// followOwnKey waits until a leader key expires that has our name but is not ours: a name is no
+// followOwnKey waits for the expiry of a leader key that has our name but is not ours: a name is no
 // proof.
 func followOwnKey(now time.Time, v *state.View) Verdict {
 	l := v.OtherLeader()
@@ -47,24 +47,27 @@ func followOwnKey(now time.Time, v *state.View) Verdict {
 		return pass("the leader key has another name")
 	}
 	if l.Meta.Session == "" {
-		return wait("the leader key names this node but has no session: it never expires; delete the key /leader of this cluster")
+		return wait("the leader key names this node but has no session: it never expires; " +
+			"delete the key /leader of this cluster")
 	}
-	// Whoever holds that session was an earlier run of this agent, which has ended before this one
-	// began, or is another agent.
-	end := v.Self.Started.Add(max(v.LongestTTL(now), keyTTL(v, v.Self.Name)))
+	// That session belongs to an earlier run of this agent, which ended before this run began, or
+	// to another agent.
+	end := v.Self.Started.Add(max(v.LongestTTL(now), publishedTTL(v, v.Self.Name)))
 	if !v.Before(now, end) {
-		return wait("the leader key names this node, but under a session that is not ours; another agent of this name keeps it, or a backup of the store brought it back: waiting for it to expire")
+		return wait("the leader key names this node, but under a session that is not ours; " +
+			"another agent of this name keeps it, or a backup of the store brought it back: waiting for it to expire")
 	}
-	return wait("the leader key names this node, but under a session that is not ours: waiting for it to expire").until(end)
+	return wait("the leader key names this node, but under a session that is not ours: " +
+		"waiting for it to expire").until(end)
 }
 
-// unreadyPatience is how long a running standby waits for a leader to say that it is a primary. Its
-// agent may have died with the promotion done: what its server acknowledges until the guard ends it
-// must not stay without a standby.
-const unreadyPatience = time.Second
+// unreadyLeaderGrace is how long a running standby waits for a leader to report that it is a
+// primary. The leader's agent may have died after the promotion. What its server acknowledges until
+// the guard stops it must still reach a standby.
+const unreadyLeaderGrace = time.Second
 
-// followLeaderUnready waits for a leader that is not a running primary yet, or publishes nothing. A
-// standby that runs asks the leader's server after a second.
+// followLeaderUnready waits for a leader that is not a running primary yet, or publishes nothing.
+// After a second, a running standby asks the leader's server directly.
 func followLeaderUnready(now time.Time, v *state.View) Verdict {
 	l, m := v.OtherLeader(), v.LeaderMember()
 	switch {
@@ -73,7 +76,8 @@ func followLeaderUnready(now time.Time, v *state.View) Verdict {
 	case l == nil:
 		return wait("no leader is known")
 	case m == nil && l.Meta.Session == "":
-		return wait("the leader key names %q, which has no member key, and has no session: it never expires; delete the key /leader of this cluster", l.Name)
+		return wait("the leader key names %q, which has no member key, and has no session: it never expires; "+
+			"delete the key /leader of this cluster", l.Name)
 	case m == nil:
 		return wait("the leader %s has no member key", l.Name)
 	case v.IsRunning() && !v.NeedsNewUpstream():
@@ -81,7 +85,7 @@ func followLeaderUnready(now time.Time, v *state.View) Verdict {
 	case state.IsRunningLeader(m) && m.Data.State == dcs.StateRunning && m.Data.Role != dcs.RolePromoted:
 		return pass("the leader runs")
 	}
-	asked := v.Rejoin.Since.Add(unreadyPatience)
+	asked := v.Rejoin.Since.Add(unreadyLeaderGrace)
 	if v.IsStandby() && !v.Rejoin.Since.IsZero() && !v.Before(now, asked) {
 		return pass("the leader does not report that it runs as primary: asking its server")
 	}
@@ -95,10 +99,13 @@ func followRecover(now time.Time, v *state.View) Verdict {
 	if v.IsRunning() || c == nil || v.Rejoin.Recovered {
 		return pass("no crash recovery is needed")
 	}
-	if v.Local.Obs.Standby || (c.State != postgres.ControlInProduction && c.State != postgres.ControlShuttingDown && c.State != postgres.ControlCrashRecovery) {
+	crashed := c.State == postgres.ControlInProduction || c.State == postgres.ControlShuttingDown ||
+		c.State == postgres.ControlCrashRecovery
+	if v.Local.Obs.Standby || !crashed {
 		return pass("the server shut down cleanly, or was a standby")
 	}
-	return act("doing crash recovery in a single user mode", state.RunTask{Task: postgres.Task{Kind: postgres.TaskRecover}, Why: state.WhyRejoin})
+	return act("doing crash recovery in a single user mode",
+		state.RunTask{Task: postgres.Task{Kind: postgres.TaskRecover}, Why: state.WhyRejoin})
 }
 
 // followLineage asks the leader for its timeline and history: before a server is started that may
@@ -106,14 +113,14 @@ func followRecover(now time.Time, v *state.View) Verdict {
 func followLineage(now time.Time, v *state.View) Verdict {
 	r := &v.Rejoin
 	switch {
-	case !lineageWanted(now, v):
+	case !needsLineageCheck(now, v):
 		return pass("our WAL was compared with the leader's, or the server streams")
-	case !r.At.IsZero() && v.Before(now, r.At.Add(lineagePause(v))):
+	case !r.At.IsZero() && v.Before(now, r.At.Add(lineageBackoff(v))):
 		// A leader that starts or stops does not reply at once, so only a lasting failure counts.
-		lasts := r.Tries == 0 || now.Sub(r.First) > LineagePatience/2
+		lasts := r.Tries == 0 || now.Sub(r.First) > lineageTimeout/2
 		why := cmp.Or(r.Problem, v.LineageVerdict().Reason)
 		return wait("our WAL could not be compared with the leader's: %s", why).asFailureIf(r.Problem != "" && lasts)
-	case comparedInVain(now, v):
+	case lineageCheckTimedOut(now, v):
 		return pass("the comparison with the leader has been failing for a while: " + r.Problem)
 	case v.LeaderUpstream() == nil:
 		return pass("the leader publishes no address")
@@ -138,50 +145,53 @@ func followUnrelated(now time.Time, v *state.View) Verdict {
 	return pass("the leader belongs to our cluster, or was not asked")
 }
 
-// diverged reports whether our log has to be rewound or replaced.
-func diverged(v *state.View) (postgres.Verdict, bool) {
+// hasDiverged reports whether our data directory has to be rewound or replaced.
+func hasDiverged(v *state.View) (postgres.Verdict, bool) {
 	d := v.LineageVerdict()
 	return d, d.Divergence == postgres.DivergenceRewind || d.Divergence == postgres.DivergenceClone
 }
 
-// maxRewinds is how often a data directory is rewound against one leader, with or without success:
-// one that was rewound and has diverged all the same is not helped by doing it again.
+// maxRewinds is how often a data directory is rewound against one leader, successfully or not. If
+// it has still diverged after a rewind, repeating the rewind does not help.
 const maxRewinds = 3
 
-// rewindAgain is when pg_rewind is tried again after it has failed maxRewinds times, without having
-// changed anything: what it lacked (a connection of the leader's, a right, a line of pg_hba.conf)
-// may be there by now. The pause doubles with each failure, up to an hour.
-func rewindAgain(r *state.Rejoin) time.Time {
+// nextRewindAttempt is when pg_rewind is retried after it has failed maxRewinds times without
+// changing anything. What it lacked (a connection to the leader, a privilege, a line of
+// pg_hba.conf) may be there by then. The backoff doubles with each failure, up to an hour.
+func nextRewindAttempt(r *state.Rejoin) time.Time {
 	return r.Failed.Add(min(time.Minute<<min(r.Rewinds-maxRewinds, 10), time.Hour))
 }
 
 // canRepair reports whether a diverged data directory may be rewound or replaced.
 func canRepair(now time.Time, v *state.View, d postgres.Verdict) (rewind, clone bool) {
 	c, s, r := v.Local.Obs.Control, &v.Settings.Postgres, &v.Rejoin
-	rewind = d.Divergence == postgres.DivergenceRewind && s.UsePgRewind && c != nil && (c.Checksums || c.WALLogHints) && r.Rewound < maxRewinds &&
-		(r.Rewinds < maxRewinds || !v.Before(now, rewindAgain(r)))
+	rewindable := s.UsePgRewind && c != nil && (c.Checksums || c.WALLogHints)
+	rewind = d.Divergence == postgres.DivergenceRewind && rewindable && r.Rewound < maxRewinds &&
+		(r.Rewinds < maxRewinds || !v.Before(now, nextRewindAttempt(r)))
 	clone = s.RemoveOnDiverged || (s.RemoveOnRewindFailure && (r.Rewinds > 0 || r.Rewound > 0))
 	return rewind, clone
 }
 
-// reinit is the command that makes this member a new copy.
-func reinit(v *state.View) string {
+// reinitCommand is the command line that reinitializes this member.
+func reinitCommand(v *state.View) string {
 	return fmt.Sprintf("tanistctl reinit %s %s", v.Self.Scope, v.Self.Name)
 }
 
 // followStopToRewind stops a running standby whose WAL diverged.
 func followStopToRewind(now time.Time, v *state.View) Verdict {
-	d, yes := diverged(v)
+	d, yes := hasDiverged(v)
 	if !yes || !v.IsRunning() {
 		return pass("nothing to stop")
 	}
 	if rewind, clone := canRepair(now, v, d); !rewind && !clone {
 		if failed := rewindProblem(v); failed != "" {
-			return wait("this standby diverged from the leader and cannot stream: %s%s; run: %s", d.Reason, failed, reinit(v))
+			return wait("this standby diverged from the leader and cannot stream: %s%s; run: %s",
+				d.Reason, failed, reinitCommand(v))
 		}
-		return wait("this standby diverged from the leader and cannot stream: %s; set use_pg_rewind, or run: %s", d.Reason, reinit(v))
+		return wait("this standby diverged from the leader and cannot stream: %s; set use_pg_rewind, or run: %s",
+			d.Reason, reinitCommand(v))
 	}
-	return act("diverged from the leader: "+d.Reason, state.RunTask{Task: orderly(now, v, postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast}), Why: state.WhyRejoin})
+	return act("diverged from the leader: "+d.Reason, fastStop(now, v, state.WhyRejoin))
 }
 
 // followArchive saves the unarchived WAL of a server that was stopped as a primary. No other member
@@ -191,7 +201,7 @@ func followStopToRewind(now time.Time, v *state.View) Verdict {
 // for it.
 func followArchive(now time.Time, v *state.View) Verdict {
 	o := &v.Local.Obs
-	_, diverged := diverged(v)
+	_, diverged := hasDiverged(v)
 	switch {
 	case o.Unarchived == 0:
 		return pass("nothing is left to archive, or the server archives it")
@@ -204,8 +214,8 @@ func followArchive(now time.Time, v *state.View) Verdict {
 	case !diverged && v.StandbysArchive():
 		return pass("a standby archives it, too")
 	case v.IsRunning():
-		return act(fmt.Sprintf("stopping the standby to archive %d remaining WAL files before it streams", o.Unarchived),
-			state.RunTask{Task: orderly(now, v, postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast}), Why: state.WhyRejoin})
+		why := fmt.Sprintf("stopping the standby to archive %d remaining WAL files before it streams", o.Unarchived)
+		return act(why, fastStop(now, v, state.WhyRejoin))
 	}
 	return act(fmt.Sprintf("saving %d remaining WAL files for the archive before this member rejoins", o.Unarchived),
 		state.RunTask{
@@ -216,7 +226,7 @@ func followArchive(now time.Time, v *state.View) Verdict {
 
 // followRewind rewinds, once the leader has made its checkpoint.
 func followRewind(now time.Time, v *state.View) Verdict {
-	d, yes := diverged(v)
+	d, yes := hasDiverged(v)
 	if rewind, _ := canRepair(now, v, d); !yes || !rewind {
 		return pass("nothing to rewind, or it cannot be rewound")
 	}
@@ -231,9 +241,9 @@ func followRewind(now time.Time, v *state.View) Verdict {
 // configuration allows that; a new clone follows. The proofs: its WAL has diverged, the leader has
 // removed the WAL that it needs next, or PostgreSQL refuses its timelines.
 func followWipe(now time.Time, v *state.View) Verdict {
-	d, yes := diverged(v)
-	gone := logGone(v) && d.Divergence == postgres.DivergenceNone && v.Settings.Postgres.RemoveOnDiverged
-	stray := strayHistory(v) && leaderIsSource(v)
+	d, yes := hasDiverged(v)
+	gone := leaderLacksNeededWAL(v) && d.Divergence == postgres.DivergenceNone && v.Settings.Postgres.RemoveOnDiverged
+	stray := refusesTimelineHistory(v) && canCloneFromLeader(v)
 	if !yes && (v.IsRunning() || !stray && !gone) {
 		return pass("our WAL is a part of the leader's")
 	}
@@ -252,19 +262,21 @@ func followWipe(now time.Time, v *state.View) Verdict {
 		state.RunTask{Task: postgres.Task{Kind: postgres.TaskWipe, Lineage: v.Rejoin.Lineage}, Why: state.WhyRejoin})
 }
 
-// strayHistory reports whether PostgreSQL itself says that the log does not fit, where it was not
-// seen to have diverged: it takes the newest timeline that it finds a history file of, in pg_wal or
-// in the archive, also one that was left. Such a server never starts again.
-func strayHistory(v *state.View) bool {
+// refusesTimelineHistory reports whether PostgreSQL itself refuses to start on this WAL, although
+// no divergence was detected. PostgreSQL follows the newest timeline that has a history file in
+// pg_wal or in the archive, even an abandoned one. Such a server never starts again.
+func refusesTimelineHistory(v *state.View) bool {
 	problem := v.Local.StartProblem
-	return v.LeaderReady() && v.LineageVerdict().Divergence != postgres.DivergenceUnrelated && v.Local.StartFailures >= 3 &&
-		(strings.Contains(problem, "is not a child of this server's history") || strings.Contains(problem, "does not contain minimum recovery point"))
+	refused := strings.Contains(problem, "is not a child of this server's history") ||
+		strings.Contains(problem, "does not contain minimum recovery point")
+	return v.LeaderReady() && v.LineageVerdict().Divergence != postgres.DivergenceUnrelated &&
+		v.Local.StartFailures >= 3 && refused
 }
 
 // followIncomplete keeps a copy down if it was never consistent and its WAL is not known to be part
 // of the leader's. It may lack the end of its own WAL, which only a server with that WAL can send:
-// without an upstream it would wait forever. (A base backup that was never started, and of which
-// pg_control says nothing, has that WAL.) Without a leader the copy is started anyway, see
+// without an upstream it would wait forever. (A base backup that was never started, and has no
+// position in pg_control, has that WAL.) Without a leader the copy is started anyway, see
 // vacant.down and task.old-leader.
 func followIncomplete(now time.Time, v *state.View) Verdict {
 	d := v.LineageVerdict()
@@ -275,9 +287,11 @@ func followIncomplete(now time.Time, v *state.View) Verdict {
 	case d.Divergence == postgres.DivergenceNone:
 		return pass("our WAL is part of the leader's")
 	case d.Divergence == postgres.DivergenceUnknown:
-		return wait("this copy was never consistent, and stays down until it is compared with the leader's WAL: %s", d.Reason)
+		return wait("this copy was never consistent, and stays down until it is compared with the leader's WAL: %s",
+			d.Reason)
 	}
-	return wait("this copy was never consistent, and has diverged from the leader: %s; run: %s", d.Reason, reinit(v))
+	return wait("this copy was never consistent, and has diverged from the leader: %s; run: %s",
+		d.Reason, reinitCommand(v))
 }
 
 // followStart starts the server as a standby of its upstream.
@@ -285,16 +299,18 @@ func followStart(now time.Time, v *state.View) Verdict {
 	if v.IsRunning() {
 		return pass("the server runs")
 	}
-	if strayHistory(v) && v.Local.StartFailed.After(v.Rejoin.Since) {
-		return wait("PostgreSQL cannot start on this data directory while %s leads: %s%s; run: %s", v.Store.Cluster.Leader.Name, v.Local.StartProblem, rewindProblem(v), reinit(v)).asFailure()
+	if refusesTimelineHistory(v) && v.Local.StartFailed.After(v.Rejoin.Since) {
+		return wait("PostgreSQL cannot start on this data directory while %s leads: %s%s; run: %s",
+			v.Store.Cluster.Leader.Name, v.Local.StartProblem, rewindProblem(v), reinitCommand(v)).asFailure()
 	}
 	if d := Duty(v); d.Upstream == nil {
-		return act("starting as a secondary without an upstream: "+d.Why+rewindProblem(v), standbyStart(v, state.WhyRejoin)).asFailureIf(v.Rejoin.Rewinds > 0)
+		return act("starting as a secondary without an upstream: "+d.Why+rewindProblem(v),
+			standbyStart(v, state.WhyRejoin)).asFailureIf(v.Rejoin.Rewinds > 0)
 	}
 	return act("starting as a secondary", standbyStart(v, state.WhyRejoin))
 }
 
-// rewindProblem adds to a reason why the last rewind failed.
+// rewindProblem says why the last rewind failed, as a suffix for a reason.
 func rewindProblem(v *state.View) string {
 	if v.Rejoin.Rewinds == 0 {
 		return ""
@@ -302,9 +318,9 @@ func rewindProblem(v *state.View) string {
 	return "; pg_rewind failed: " + v.Rejoin.Problem
 }
 
-// foundStarting reports whether a copy that was never consistent runs and lets nobody in, without a
-// start of ours being under way.
-func foundStarting(v *state.View) bool {
+// isIncompleteCopyStarting reports whether a copy that was never consistent runs and accepts no
+// connections, while no start of ours is in progress.
+func isIncompleteCopyStarting(v *state.View) bool {
 	o := &v.Local.Obs
 	return v.IsRunning() && o.SQL == nil && o.Accepting == postgres.AcceptingStarting && o.NeverConsistent
 }
@@ -315,7 +331,7 @@ func foundStarting(v *state.View) bool {
 func followFoundStarting(now time.Time, v *state.View) Verdict {
 	end := v.Self.Started.Add(v.Settings.LoopWait)
 	switch {
-	case !foundStarting(v):
+	case !isIncompleteCopyStarting(v):
 		return pass("no incomplete copy is starting")
 	case v.LineageVerdict().Divergence != postgres.DivergenceNone || !v.LeaderReady():
 		return pass("this copy was not compared with the leader's WAL")
@@ -325,18 +341,18 @@ func followFoundStarting(now time.Time, v *state.View) Verdict {
 		return act("checking whether this copy accepts connections now", state.Observe{})
 	}
 	return act("restarting the standby: its upstream is unknown, and it was never consistent",
-		state.RunTask{Task: orderly(now, v, postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast}), Why: state.WhyRejoin})
+		fastStop(now, v, state.WhyRejoin))
 }
 
-// lookPause is between two looks at a server that does not answer for long: half a second, and ever
-// more. Its recovery may take hours, or a person who lets the agent in, and each look is a line in
-// its log.
-func lookPause(v *state.View) time.Duration {
-	pause := 5 * state.RetryInterval
+// observeBackoff is the interval between observations of a server that does not respond. It begins
+// at half a second and grows. Recovery may take hours, or the agent may be locked out until an
+// operator acts, and each attempt adds a line to the server's log.
+func observeBackoff(v *state.View) time.Duration {
+	interval := 5 * state.RetryInterval
 	if !v.Local.Silent.IsZero() {
-		pause = min(max(pause, v.Local.Sent.Sub(v.Local.Silent)/4), v.Settings.LoopWait)
+		interval = min(max(interval, v.Local.Sent.Sub(v.Local.Silent)/4), v.Settings.LoopWait)
 	}
-	return pause
+	return interval
 }
 
 // followNotReady waits for a standby that does not answer yet.
@@ -344,7 +360,7 @@ func followNotReady(now time.Time, v *state.View) Verdict {
 	if v.Local.Obs.SQL != nil {
 		return pass("the server answers")
 	}
-	return watch(now, v, lookPause(v), unanswered(v))
+	return waitAndObserve(now, v, observeBackoff(v), whyNoSQL(v))
 }
 
 // followStarved restarts a standby whose replay PostgreSQL has paused, because settings of its
@@ -355,8 +371,8 @@ func followStarved(now time.Time, v *state.View) Verdict {
 	if why == "" {
 		return pass("no insufficient setting has paused the replay")
 	}
-	settled, end := since.Add(restartSettle), since.Add(restartPatience(v))
-	first := restartsFirst(v)
+	settled, end := since.Add(restartSettleTime), since.Add(restartTurnTimeout(v))
+	first := standbyRestartingFirst(v)
 	switch {
 	case v.Before(now, settled):
 		return wait("the replay is paused: %s; do other standbys need a restart, too?", why).until(settled)
@@ -368,30 +384,70 @@ func followStarved(now time.Time, v *state.View) Verdict {
 	if first != "" {
 		return wait("the replay is paused: %s; %s restarts first", why, first).until(end)
 	}
-	return feed(now, v, why)
+	return restartForSettings(now, v, why)
+}
+
+// restartTurnTimeout is how long a standby that needs a restart lets others go first. They may be
+// down, or their agents may be.
+func restartTurnTimeout(v *state.View) time.Duration {
+	return max(3*v.Settings.LoopWait, 10*time.Second)
+}
+
+// restartSettleTime is how long other standbys get to find out that they need a restart too. They
+// replay the same record at the same time.
+const restartSettleTime = time.Second
+
+// standbyRestartingFirst names a standby that is restarting, or is to restart before us. It is
+// empty if there is none.
+func standbyRestartingFirst(v *state.View) string {
+	for i := range v.Store.Cluster.Members {
+		m := &v.Store.Cluster.Members[i]
+		if m.Name == v.Self.Name || state.RunsAsPrimary(m) {
+			continue
+		}
+		switch m.Data.State {
+		case dcs.StateStopping, dcs.StateStopped, dcs.StateStarting, dcs.StateRestarting:
+			return m.Name
+		case dcs.StateRunning:
+			if m.Data.TanistPaused && m.Data.TanistOutdated != "" && m.Name < v.Self.Name {
+				return m.Name
+			}
+		}
+	}
+	return ""
 }
 
 // followUpstream points the standby at the leader, or at the member that replicatefrom names.
 func followUpstream(now time.Time, v *state.View) Verdict {
 	u := v.Upstream()
 	switch {
-	case v.FollowsArchiveOnly() && (!v.IsStandby() || v.Local.UpstreamSet && v.Local.Upstream == nil && !v.HasWrongUpstream() && !v.Local.Obs.Held):
+	case v.FollowsArchiveOnly() && (!v.IsStandby() ||
+		v.Local.UpstreamSet && v.Local.Upstream == nil && !v.HasWrongUpstream() && !v.Local.Obs.Held):
 		return pass("the standby reads only the archive")
-	case v.FollowsArchiveOnly(): // whom it has streamed from may stream from us now
+	case v.FollowsArchiveOnly(): // our former upstream may stream from us now
 		return act("following only the archive", state.RunTask{Task: postgres.Task{Kind: postgres.TaskFollow}})
 	case u == nil:
 		return wait("the leader publishes no address to stream from")
 	case !v.NeedsNewUpstream():
 		return pass("the standby streams from the right member")
 	case v.LineageVerdict().Divergence != postgres.DivergenceNone:
-		return wait("not following %s until our WAL is compared with the leader's: %s", u.Name, v.LineageVerdict().Reason)
+		return wait("not following %s until our WAL is compared with the leader's: %s",
+			u.Name, v.LineageVerdict().Reason)
 	case v.IsPrimary():
 		return wait("a primary is being demoted")
 	case v.HasWrongUpstream():
-		return act("following "+u.Name+" again: "+misledBy(v),
+		return act("following "+u.Name+" again: "+wrongUpstreamCause(v),
 			state.RunTask{Task: postgres.Task{Kind: postgres.TaskFollow, Upstream: u}})
 	}
 	return act("following "+u.Name, state.RunTask{Task: postgres.Task{Kind: postgres.TaskFollow, Upstream: u}})
+}
+
+// wrongUpstreamCause says which manual change gave the standby a wrong upstream.
+func wrongUpstreamCause(v *state.View) string {
+	if v.LacksStandbySignal() {
+		return "somebody has deleted standby.signal"
+	}
+	return "somebody has made this standby stream from " + v.Local.Elsewhere.From
 }
 
 // followReconnect replaces a silent replication connection when the leader reports that commits
@@ -403,7 +459,7 @@ func followReconnect(now time.Time, v *state.View) Verdict {
 		return pass("the leader does not report a stalled stream")
 	case !awaitsWAL(v) || l.Obs.SQL.Receiver == nil || !l.Obs.SQL.Receiver.Silent || l.Upstream == nil:
 		return pass("the standby gets WAL, is busy with it, or has no stream")
-	case last != nil && last.Fault == nil && last.Task.End == l.Obs.SQL.Received && now.Sub(last.At) < reconnectAgain:
+	case last != nil && last.Fault == nil && last.Task.End == l.Obs.SQL.Received && now.Sub(last.At) < reconnectBackoff:
 		return pass("reconnecting did not help")
 	case last != nil && last.Fault != nil && now.Sub(last.At) < time.Second:
 		return pass("reconnecting failed a moment ago: " + last.Fault.Text)
@@ -418,28 +474,32 @@ func followReconnect(now time.Time, v *state.View) Verdict {
 // longer has the WAL, and remove_data_directory_on_diverged_timelines allows it.
 func followStuck(now time.Time, v *state.View) Verdict {
 	switch {
-	case v.IsStandby() && logGone(v) && !v.Settings.Postgres.RemoveOnDiverged:
-		return watch(now, v, time.Second, "the leader no longer has the WAL that this standby needs; run: "+reinit(v))
-	case v.IsStandby() && logGone(v):
+	case v.IsStandby() && leaderLacksNeededWAL(v) && !v.Settings.Postgres.RemoveOnDiverged:
+		return waitAndObserve(now, v, time.Second,
+			"the leader no longer has the WAL that this standby needs; run: "+reinitCommand(v))
+	case v.IsStandby() && leaderLacksNeededWAL(v):
 		return act("the leader no longer has the WAL that this standby needs: stopping the server to reinitialize it",
-			state.RunTask{Task: orderly(now, v, postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast}), Why: state.WhyRejoin})
-	case !stalledForLong(now, v):
+			fastStop(now, v, state.WhyRejoin))
+	case !isStalledForLong(now, v):
 		return pass("the standby streams, has WAL to replay, or got some recently")
 	case v.Settings.Tags.NoStream || v.FollowsArchiveOnly():
 		return pass("the standby reads only the archive, because of its tag nostream or the standby cluster's settings")
-	case pausedByHand(v):
+	case isReplayPausedByHand(v):
 		return pass("replay was paused manually: the standby follows again when replay resumes")
-	case v.Rejoin.Lineage == nil || !v.Before(now, v.Rejoin.At.Add(2*v.Settings.LoopWait)) || v.LineageVerdict().Divergence != postgres.DivergenceNone:
+	case v.Rejoin.Lineage == nil || !v.Before(now, v.Rejoin.At.Add(2*v.Settings.LoopWait)),
+		v.LineageVerdict().Divergence != postgres.DivergenceNone:
 		return pass("the leader has not confirmed that our WAL matches")
 	case v.Local.Obs.SQL.Restores && onLeadersTimeline(v):
-		return watch(now, v, time.Second, "this standby does not stream, and waits for the archive"+stallAdvice(v))
+		return waitAndObserve(now, v, time.Second,
+			"this standby does not stream, and waits for the archive"+stallAdvice(v))
 	case v.Rejoin.Restarts >= 2:
-		return watch(now, v, time.Second, "this standby does not stream, and two restarts did not help"+stallAdvice(v))
+		return waitAndObserve(now, v, time.Second,
+			"this standby does not stream, and two restarts did not help"+stallAdvice(v))
 	case !awaitsWAL(v):
 		return pass("the standby is not waiting for WAL right now")
 	}
 	return act("this standby does not stream although its WAL matches: restarting it",
-		state.RunTask{Task: orderly(now, v, postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast}), Why: state.WhyRejoin})
+		fastStop(now, v, state.WhyRejoin))
 }
 
 // followSlots restarts a standby that has no copy of a logical slot of the leader: PostgreSQL loads
@@ -456,16 +516,19 @@ func followSlots(now time.Time, v *state.View) Verdict {
 		return pass("cannot copy logical slots now: without the store, no other standby can replace this one")
 	case len(missing) == 0:
 		return pass("cannot copy logical slots yet: their consumers need WAL that is not here")
-	case next.Tries > 1 && v.Before(now, v.Configured.Copied.At.Add(copyPause<<min(next.Tries-2, 8))):
+	case next.Tries > 1 && v.Before(now, v.Configured.Copied.At.Add(slotCopyRestartBackoff<<min(next.Tries-2, 8))):
 		return pass("a restart to copy logical slots did not help")
 	}
 	why := "restarting to copy the leader's logical slots: " + strings.Join(missing, ", ")
 	if v.Settings.Sync.On() { // with an order, the leader does not count on this standby
-		return restart(now, v, state.Order{}, why)
+		return beginRestart(now, v, state.Order{}, why)
 	}
-	return act(why,
-		state.RunTask{Task: orderly(now, v, postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast}), Why: state.WhySlots})
+	return act(why, fastStop(now, v, state.WhySlots))
 }
+
+// slotCopyRestartBackoff is the time between the first two restarts for the same copies of slots.
+// It doubles after that.
+const slotCopyRestartBackoff = 10 * time.Minute
 
 // followSyncNames clears synchronous_standby_names on a standby, where they have no effect. Without
 // strict or quorum mode a promotion then needs no reload. When synchronous mode ends, the setting
@@ -494,7 +557,7 @@ func followIdle(now time.Time, v *state.View) Verdict {
 		idle += "a secondary, and following a leader (" + leader + ")"
 	}
 	if !v.Local.NotStreaming.IsZero() && !v.Settings.Tags.NoStream && !v.FollowsArchiveOnly() {
-		return watch(now, v, time.Second, idle)
+		return waitAndObserve(now, v, time.Second, idle)
 	}
 	return Verdict{matched: true, Text: idle}
 }

@@ -11,13 +11,13 @@ import (
 
 // A leader that is stopped for a switchover refuses the comparison. That is a warning only if it
 // lasts.
-func TestFailedComparisonIsNoTroubleAtFirst(t *testing.T) {
+func TestFailedComparisonIsNoWarningAtFirst(t *testing.T) {
 	const refusal = "the database system is shutting down"
 	v := state.View{Settings: settings.DefaultSettings()}
 	v.Local.Obs.Control = &postgres.Control{State: postgres.ControlShutDown, Timeline: 1, Checkpoint: 100}
-	for since, want := range map[time.Duration]bool{2 * time.Second: false, LineagePatience: true} {
-		v.Rejoin = state.Rejoin{At: someTime, Tries: 4, First: someTime.Add(-since), Problem: refusal}
-		if d := followLineage(someTime, &v); !d.matched || IsFailure(d) != want {
+	for since, want := range map[time.Duration]bool{2 * time.Second: false, lineageTimeout: true} {
+		v.Rejoin = state.Rejoin{At: testTime, Tries: 4, First: testTime.Add(-since), Problem: refusal}
+		if d := followLineage(testTime, &v); !d.matched || IsFailure(d) != want {
 			t.Errorf("after %v: %+v", since, d)
 		}
 	}

@@ -23,19 +23,22 @@ var foundRules = []Rule{
 	{"found.done", foundDone},
 }
 
-// foundClaimLost gives up when somebody deleted or took over /initialize, when somebody else leads,
+func foundApplies(_ time.Time, v *state.View) (bool, string) {
+	return v.Initialize.Mine != nil || v.Initialize.Founded, "we hold no right to bootstrap the cluster"
+}
+
+// foundClaimLost gives up when /initialize was deleted or taken over, when another member leads,
 // or when a member with data has come back to a store that had forgotten it: the data created here
 // is not the cluster. It was never opened, so it holds no client data.
 func foundClaimLost(now time.Time, v *state.View) Verdict {
-	why := claimLost(v)
+	why := whyClaimLost(v)
 	switch {
 	case why == "":
 		return pass("the right to bootstrap the cluster is ours")
 	case v.Initialize.Opened || (v.SystemID() != "" && v.SystemID() == v.LocalSystemID()):
 		return act("the cluster was bootstrapped here", state.ForgetClaim{})
 	case v.IsRunning():
-		return act(why+": stopping the server",
-			state.RunTask{Task: postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate}, Why: state.WhyFound})
+		return act(why+": stopping the server", immediateStop(state.WhyFound))
 	case v.HasData():
 		return act(why+": moving the new data directory aside",
 			state.RunTask{Task: postgres.Task{Kind: postgres.TaskWipe, Rename: true}, Why: state.WhyFound})
@@ -45,8 +48,8 @@ func foundClaimLost(now time.Time, v *state.View) Verdict {
 	return act(why+": releasing /initialize", state.DropInitialize{Mine: *v.Initialize.Mine}, state.ForgetClaim{})
 }
 
-// claimLost says why we may not found the cluster any more; "": we may.
-func claimLost(v *state.View) string {
+// whyClaimLost says why we may no longer bootstrap the cluster. It is empty if we still may.
+func whyClaimLost(v *state.View) string {
 	switch {
 	case v.Lease.State == state.LeaseHeld || v.Lease.State == state.LeaseDoubt:
 		return ""
@@ -72,32 +75,36 @@ func foundBootstrap(now time.Time, v *state.View) Verdict {
 	}
 	remote := v.RemotePrimary()
 	switch {
-	case noFirstCopy(v) != "":
-		return wait("%s", noFirstCopy(v))
+	case whyNoFirstCopy(v) != "":
+		return wait("%s", whyNoFirstCopy(v))
 	case v.Settings.StandbyCluster && remote == nil:
-		return act("trying to bootstrap a new standby cluster from a backup", state.RunTask{Task: clone(v, nil), Why: state.WhyFound})
+		return act("trying to bootstrap a new standby cluster from a backup",
+			state.RunTask{Task: cloneTask(v, nil), Why: state.WhyFound})
 	case v.Settings.StandbyCluster:
-		return act("trying to bootstrap a new standby cluster from "+remote.Host, state.RunTask{Task: clone(v, remote), Why: state.WhyFound})
+		return act("trying to bootstrap a new standby cluster from "+remote.Host,
+			state.RunTask{Task: cloneTask(v, remote), Why: state.WhyFound})
 	}
-	return act("trying to bootstrap a new cluster", state.RunTask{Task: postgres.Task{Kind: postgres.TaskBootstrap}, Why: state.WhyFound})
+	return act("trying to bootstrap a new cluster",
+		state.RunTask{Task: postgres.Task{Kind: postgres.TaskBootstrap}, Why: state.WhyFound})
 }
 
 // foundFailed cleans up after a failed bootstrap: the data directory is kept under another name,
-// /initialize is freed, the agent ends with the reason.
+// /initialize is released, and the agent exits with the reason.
 func foundFailed(now time.Time, v *state.View) Verdict {
 	switch {
 	case v.Problem == "":
 		return pass("the bootstrap has not failed")
 	case v.IsRunning():
-		return act("the bootstrap failed: stopping the server",
-			state.RunTask{Task: postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate}, Why: state.WhyFound})
-	case (v.HasData() || v.Local.Obs.DataDir == postgres.DataDirUnfinished) && v.LastTask.Task.Kind != postgres.TaskWipe:
+		return act("the bootstrap failed: stopping the server", immediateStop(state.WhyFound))
+	case (v.HasData() || v.Local.Obs.DataDir == postgres.DataDirUnfinished) &&
+		v.LastTask.Task.Kind != postgres.TaskWipe:
 		return act("the bootstrap failed: moving its data directory aside",
 			state.RunTask{Task: postgres.Task{Kind: postgres.TaskWipe, Rename: true}, Why: state.WhyFound})
 	case !v.IsLaneFree(state.LaneStore):
-		return wait("the bootstrap failed; waiting, as %s", underWay(v, state.LaneStore))
+		return wait("the bootstrap failed; waiting, as %s", describeBusyLane(v, state.LaneStore))
 	case v.Initialize.Mine != nil && v.Store.Problem == "":
-		return act("the bootstrap failed: releasing /initialize", state.DropInitialize{Mine: *v.Initialize.Mine}, state.Quit{Problem: v.Problem})
+		return act("the bootstrap failed: releasing /initialize",
+			state.DropInitialize{Mine: *v.Initialize.Mine}, state.Quit{Problem: v.Problem})
 	}
 	return act("the bootstrap failed", state.Quit{Problem: v.Problem})
 }
@@ -113,7 +120,7 @@ func foundAcquire(now time.Time, v *state.View) Verdict {
 	case sessionTooOld(now, v):
 		return act("renewing the session before acquiring the leader key", keepSession(now, v))
 	}
-	r := dcs.Acquire{Member: Member(v), Expect: expect(v), Timeline: uint32(nextTimeline(v))}
+	r := dcs.Acquire{Member: Member(v), Expect: expectedVersions(v), Timeline: uint32(nextTimeline(v))}
 	r.Expect.IgnoreInitialize, r.Expect.InitializeCreated = false, v.Initialize.Mine.Entry.Created
 	return act("the cluster is created: acquiring the leader key", state.AcquireKey{Request: r})
 }
@@ -127,7 +134,8 @@ func foundWriteSystemID(now time.Time, v *state.View) Verdict {
 	case v.Store.Urgent:
 		return act("reading /initialize", state.LoadCluster{})
 	}
-	return act("initialized a new cluster", state.WriteInitialize{Prev: v.Store.Cluster.Initialize, SystemID: v.LocalSystemID()})
+	return act("initialized a new cluster",
+		state.WriteInitialize{Prev: v.Store.Cluster.Initialize, SystemID: v.LocalSystemID()})
 }
 
 // foundWatchdog arms the watchdog before a new cluster's server is opened. Where it is required and
@@ -136,18 +144,19 @@ func foundWatchdog(now time.Time, v *state.View) Verdict {
 	if !v.IsRunning() || !v.IsClosedToClients() {
 		return pass("the server is open or down")
 	}
-	if why := watchdogRefuses(now, v); why != "" {
-		return wait("the cluster is created, but stays closed: a watchdog is required, and %s", why).asFailureIf(armingWatchdogFailed(v))
+	if why := requiredWatchdogProblem(now, v); why != "" {
+		return wait("the cluster is created, but stays closed: a watchdog is required, and %s",
+			why).asFailureIf(armingWatchdogFailed(v))
 	}
-	return watchdogFirst(now, v)
+	return armWatchdogFirst(now, v)
 }
 
 // foundArm arms the fence before the server is opened.
 func foundArm(now time.Time, v *state.View) Verdict {
-	if !v.IsRunning() || !v.IsClosedToClients() || armed(now, v) {
+	if !v.IsRunning() || !v.IsClosedToClients() || isFenceArmed(now, v) {
 		return pass("the fence is armed, or the server is open or down")
 	}
-	return arm(now, v)
+	return armFence(now, v)
 }
 
 // foundOpen opens the server to clients. A server that has died meanwhile is started and opened
@@ -156,18 +165,19 @@ func foundOpen(now time.Time, v *state.View) Verdict {
 	if !v.IsRunning() || !v.IsClosedToClients() {
 		return pass("the server is open or down")
 	}
-	return open(now, v)
+	return openToClients(now, v)
 }
 
-// open lets clients into our closed server.
-func open(now time.Time, v *state.View) Verdict {
+// openToClients opens our closed server to clients.
+func openToClients(now time.Time, v *state.View) Verdict {
 	if d := renewFirst(now, v); d.matched {
 		return d
 	}
-	return act("the leader key is ours: opening the server to clients", state.RunTask{Task: postgres.Task{Kind: postgres.TaskOpen}, Why: state.WhyFound})
+	return act("the leader key is ours: opening the server to clients",
+		state.RunTask{Task: postgres.Task{Kind: postgres.TaskOpen}, Why: state.WhyFound})
 }
 
-// foundDone forgets the claim: from here on we are an ordinary leader.
+// foundDone drops the claim: from here on this node is an ordinary leader.
 func foundDone(now time.Time, v *state.View) Verdict {
 	return act("the cluster is bootstrapped", state.ForgetClaim{})
 }

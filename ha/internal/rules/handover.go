@@ -2,6 +2,7 @@ package rules
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
@@ -23,6 +24,10 @@ var handoverRules = []Rule{
 	{"handover.waiting", handoverWaiting},
 }
 
+func handoverApplies(_ time.Time, v *state.View) (bool, string) {
+	return v.Handover != nil, "no hand-over is in progress"
+}
+
 // handoverStopFailed cancels a hand-over whose server did not stop: the key is never released while
 // the server runs (safety 7.4).
 func handoverStopFailed(now time.Time, v *state.View) Verdict {
@@ -30,7 +35,8 @@ func handoverStopFailed(now time.Time, v *state.View) Verdict {
 	if v.Task != nil || v.Handover.Released || l == nil || l.Fault == nil || !v.IsRunning() {
 		return pass("the server stops, or has stopped")
 	}
-	return act("the server did not stop: cancelling the hand-over", state.EndHandover{Why: "the server did not stop: " + l.Fault.Text})
+	return act("the server did not stop: cancelling the hand-over",
+		state.EndHandover{Why: "the server did not stop: " + l.Fault.Text})
 }
 
 // handoverReleased ends the hand-over when the server is down and the key is released.
@@ -39,7 +45,7 @@ func handoverReleased(now time.Time, v *state.View) Verdict {
 	case !v.Handover.Released:
 		return pass("the leader key is not released yet")
 	case v.IsFinishingShutdown():
-		return finish(now, v)
+		return awaitFinalArchiving(now, v)
 	case v.Task != nil:
 		return wait("the leader key is released, the server still sends the end of its WAL")
 	}
@@ -70,9 +76,27 @@ func handoverStopping(now time.Time, v *state.View) Verdict {
 	return act("the server did not shut down cleanly", state.EndHandover{Why: "the server did not end in order"})
 }
 
-// heirMoment is how long the answer of a member with a higher failover_priority is waited for when
-// another one has everything already.
-const heirMoment = 2 * state.RetryInterval
+// preferredSuccessorGrace is how long to wait for the reply of a member with a higher
+// failover_priority when another one already has all WAL.
+const preferredSuccessorGrace = 2 * state.RetryInterval
+
+// betterSuccessorTimeout is how long to wait for a better standby when one already has all WAL. A
+// slot is worth more than a priority.
+func betterSuccessorTimeout(v *state.View) time.Duration {
+	if v.SlotsLostWith(v.Handover.Reached) > 0 {
+		return time.Second
+	}
+	return preferredSuccessorGrace
+}
+
+// successorAdvantage says why a member is preferred to the one that has all WAL. The text follows
+// "which has".
+func successorAdvantage(v *state.View, member string) string {
+	if v.SlotsLostWith(member) < v.SlotsLostWith(v.Handover.Reached) {
+		return "perhaps more of the logical slots"
+	}
+	return "a higher failover_priority"
+}
 
 // handoverRelease gives the key to a standby that has all of our WAL: the first one, unless one
 // with a higher failover_priority has it a moment later. A member outside /sync gets it only if
@@ -84,18 +108,18 @@ func handoverRelease(now time.Time, v *state.View) Verdict {
 		return pass("no standby has reported that it has all WAL")
 	case v.Lease.State != state.LeaseHeld:
 		return pass("we do not hold the leader key")
-	case awaitsSynchronousHeir(now, v):
+	case awaitsSyncSuccessor(now, v):
 		return pass(h.Reached + " has all WAL, but a synchronous standby goes first")
 	}
-	if end := h.ReachedAt.Add(patienceForHeir(v)); v.Before(now, end) {
-		for _, m := range candidates(v, h.Candidate) {
+	if end := h.ReachedAt.Add(betterSuccessorTimeout(v)); v.Before(now, end) {
+		for _, m := range handoverCandidates(v, h.Candidate) {
 			switch p := v.Peers[m.Name]; {
 			case !v.IsBetterSuccessor(m.Name, h.Reached):
 			case p.Asking != 0:
 				return wait("%s has all WAL; waiting briefly for %s, which has %s",
-					h.Reached, m.Name, advantage(v, m.Name)).until(end)
+					h.Reached, m.Name, successorAdvantage(v, m.Name)).until(end)
 			case p.Sent.Before(h.EndAt) && p.AskedAt.Before(h.EndAt): // the store has shown it only now
-				return act("asking whether "+m.Name+" has all our WAL, too", askHeir(v, m))
+				return act("asking whether "+m.Name+" has all our WAL, too", successorPoll(v, m))
 			}
 		}
 	}
@@ -105,23 +129,24 @@ func handoverRelease(now time.Time, v *state.View) Verdict {
 // handoverAwait asks the candidates to answer as soon as they have all of our WAL.
 func handoverAwait(now time.Time, v *state.View) Verdict {
 	h := v.Handover
-	if v.Lease.State != state.LeaseHeld || h.Reached != "" && !awaitsSynchronousHeir(now, v) {
+	if v.Lease.State != state.LeaseHeld || h.Reached != "" && !awaitsSyncSuccessor(now, v) {
 		return pass("nobody has to be asked")
 	}
-	var ask []state.Action
-	for _, m := range candidates(v, h.Candidate) {
+	var polls []state.Action
+	for _, m := range handoverCandidates(v, h.Candidate) {
 		p := v.Peers[m.Name]
 		if h.Reached != "" && !v.SyncKey().Lists(m.Name) {
 			continue
 		}
-		if p.Asking == 0 && (p.AskedAt.Before(h.EndAt) || !v.Before(now, p.At.Add(state.RetryInterval))) && v.Before(now, handoverEnd(v)) {
-			ask = append(ask, askHeir(v, m))
+		pollDue := p.Asking == 0 && (p.AskedAt.Before(h.EndAt) || !v.Before(now, p.At.Add(state.RetryInterval)))
+		if pollDue && v.Before(now, handoverDeadline(v)) {
+			polls = append(polls, successorPoll(v, m))
 		}
 	}
-	if len(ask) == 0 {
+	if len(polls) == 0 {
 		return pass("every candidate is being asked")
 	}
-	return act("asking which standby has all our WAL", ask...)
+	return act("asking which standby has all our WAL", polls...)
 }
 
 // handoverGiveUp starts the server again as primary when no standby received the end of the WAL in
@@ -131,40 +156,45 @@ func handoverGiveUp(now time.Time, v *state.View) Verdict {
 	switch {
 	case h.Why != state.WhySwitchover || v.Lease.State != state.LeaseHeld:
 		return pass("this is not a switchover")
-	case candidatesLeft(v, h.Candidate) && v.Before(now, handoverEnd(v)):
+	case hasCandidates(v, h.Candidate) && v.Before(now, handoverDeadline(v)):
 		return pass("there is time left")
 	case v.IsFinishingShutdown() && v.Task.Cancelled == "":
-		return act("no standby has all WAL: stopping the server to restart it", state.CancelTask{Task: v.Task.ID, Cause: "the switchover is given up"})
+		return act("no standby has all WAL: stopping the server to restart it",
+			state.CancelTask{Task: v.Task.ID, Cause: "the switchover is given up"})
 	case v.Task != nil:
 		return wait("no standby has all WAL; waiting for the server to stop before restarting it")
 	}
-	why := "the candidate lacks " + missing(h) + " of the log"
+	why := "the candidate lacks " + formatMissingWAL(h) + " of the log"
 	if h.Best >= h.End {
 		why = "no standby that may take over has reported the end of the log"
 	}
 	if h.Advanced.Sub(h.EndAt) >= handoverGrace {
 		why += ", and receives it too slowly: raise tanist.handover_timeout"
 	}
-	return act("no standby has all WAL: cancelling the switchover and restarting the server here", state.EndHandover{Why: why})
+	return act("no standby has all WAL: cancelling the switchover and restarting the server here",
+		state.EndHandover{Why: why})
 }
 
 // handoverReleaseShort releases the key when the agent shuts down, although no standby has all WAL:
-// the server is down, and a cluster without a leader helps nobody. What is missing is in the log
-// line; the others wait for this node for a while (vacant.left-behind).
+// the server is down, and a cluster without a leader helps nobody. The log line says how much is
+// missing. The other members wait a while for this node (vacant.left-behind).
 func handoverReleaseShort(now time.Time, v *state.View) Verdict {
 	h := v.Handover
 	switch {
 	case h.Why != state.WhyShutdown || v.Lease.State != state.LeaseHeld:
 		return pass("the agent is not shutting down")
-	case candidatesLeft(v, "") && v.Before(now, handoverEnd(v)):
+	case hasCandidates(v, "") && v.Before(now, handoverDeadline(v)):
 		return pass("there is time left")
 	case v.Task != nil && !v.IsFinishingShutdown():
 		return wait("no standby has all WAL; waiting for the server to stop").asFailureIf(h.Best != 0)
 	}
 	if h.Best == 0 {
-		return act("no standby to hand over to: releasing the leader key, because the agent is shutting down", Release(v, dcs.StateStopped))
+		return act("no standby to hand over to: releasing the leader key, because the agent is shutting down",
+			Release(v, dcs.StateStopped))
 	}
-	return act("no standby has all WAL, "+missing(h)+" are missing: releasing the leader key anyway, because the agent is shutting down", Release(v, dcs.StateStopped)).asFailure()
+	return act("no standby has all WAL, "+formatMissingWAL(h)+" are missing: "+
+		"releasing the leader key anyway, because the agent is shutting down",
+		Release(v, dcs.StateStopped)).asFailure()
 }
 
 // handoverWaiting waits for a standby to have all of our WAL.
@@ -173,9 +203,9 @@ func handoverWaiting(now time.Time, v *state.View) Verdict {
 	if v.Lease.State == state.LeaseNone || v.Lease.State == state.LeaseLost {
 		return act("the leader key is gone", state.EndHandover{})
 	}
-	end := handoverEnd(v)
+	end := handoverDeadline(v)
 	if v.Lease.State == state.LeaseDoubt {
-		return wasReleased(v, now, end)
+		return resolveUnknownRelease(now, v, end)
 	}
 	if h.Reached != "" {
 		return wait("waiting for a synchronous standby to receive the WAL up to %s", h.End).until(end)
@@ -183,23 +213,79 @@ func handoverWaiting(now time.Time, v *state.View) Verdict {
 	return wait("waiting for a standby to receive the WAL up to %s", h.End).until(end)
 }
 
-// wasReleased finds out whether a release of unknown fate took place, and gives up the hand-over if
-// the store does not say so by its end.
-func wasReleased(v *state.View, now, end time.Time) Verdict {
+// resolveUnknownRelease finds out whether a release with an unknown outcome took place. It cancels
+// the hand-over if the store has not replied by end.
+func resolveUnknownRelease(now time.Time, v *state.View, end time.Time) Verdict {
 	switch {
 	case v.Store.Problem == "":
 		return act("was the leader key released?", state.LoadCluster{})
 	case v.Before(now, end):
-		return wait("whether the leader key was released is unknown, and DCS is not accessible: %s", v.Store.Problem).until(end)
+		return wait("whether the leader key was released is unknown, and DCS is not accessible: %s",
+			v.Store.Problem).until(end)
 	}
 	return act("whether the leader key was released is unknown, and DCS is not accessible: cancelling the hand-over",
 		state.EndHandover{Why: "DCS is not accessible: " + v.Store.Problem})
 }
 
-// missing says how many bytes the best answer was short of.
-func missing(h *state.Handover) string {
+// formatMissingWAL says how many bytes the furthest standby lacks.
+func formatMissingWAL(h *state.Handover) string {
 	if h.Best == 0 {
 		return "an unknown part"
 	}
 	return fmt.Sprintf("%d bytes", h.End-min(h.Best, h.End))
+}
+
+// handoverGrace is how much longer than Settings.HandoverTimeout a hand-over waits for a standby
+// whose position advances. With an archive, PostgreSQL pads the last WAL segment at a shutdown, and
+// up to a whole segment has to travel.
+const handoverGrace = time.Minute
+
+// possibleSuccessors names the members that may lead after a planned stop.
+func possibleSuccessors(v *state.View, named string) (names []string) {
+	for _, m := range handoverCandidates(v, named) {
+		if p := v.Peers[m.Name]; !p.Answer.Reachable || v.Candidate(&m, &p.Answer).Barred() == "" {
+			names = append(names, m.Name)
+		}
+	}
+	return names
+}
+
+// handOverStop is the task that stops a leader so that another member can lead: the named one, or
+// any if named is empty.
+func handOverStop(now time.Time, v *state.View, named string, checkpoint bool) postgres.Task {
+	t := withStopLimits(now, v, postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast, Checkpoint: checkpoint})
+	if v.HoldsKey() {
+		t.Heirs, t.Grace = possibleSuccessors(v, named), handoverGrace
+	}
+	return t
+}
+
+// handoverDeadline is when a standby must have received the end of the WAL (safety 7.3).
+func handoverDeadline(v *state.View) time.Time {
+	h := v.Handover
+	extra := time.Duration(0)
+	if h.Advanced.After(h.EndAt) {
+		extra = min(h.Advanced.Sub(h.EndAt), handoverGrace)
+	}
+	return h.EndAt.Add(v.Settings.HandoverTimeout + extra)
+}
+
+// awaitsSyncSuccessor reports whether only a member outside /sync has all WAL so far, while one
+// in /sync still has time to receive it (safety 7.5).
+func awaitsSyncSuccessor(now time.Time, v *state.View) bool {
+	h, key := v.Handover, v.SyncKey()
+	return h.Reached != "" && !key.Lists(h.Reached) &&
+		slices.ContainsFunc(possibleSuccessors(v, h.Candidate), key.Lists) &&
+		v.Before(now, handoverDeadline(v))
+}
+
+// successorPoll is the next request to a candidate. The first one waits for the end of the WAL. If
+// that takes long, later ones are answered at once from a fresh observation, so that progress is
+// visible.
+func successorPoll(v *state.View, m dcs.Member) state.Action {
+	h, p := v.Handover, v.Peers[m.Name]
+	if p.Sent.Before(h.EndAt) && p.AskedAt.Before(h.EndAt) {
+		return state.AwaitPeer{Member: m, LSN: h.End}
+	}
+	return state.PollPeer{Member: m}
 }

@@ -10,31 +10,31 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Whether an action can begin now is answered in this file alone. A rule names the action; what
-// keeps it from beginning is found here: its lane is taken, or it has failed a moment ago.
+// Only this file decides whether an action can begin now. A rule names the action, and this file
+// finds what blocks it: its lane is busy, or it failed a moment ago.
 
-// watch looks at the server once per pause, and waits meanwhile. That a look is under way is not
-// worth a word.
-func watch(now time.Time, v *state.View, pause time.Duration, why string) Verdict {
-	if v.Before(now, v.Local.Sent.Add(pause)) || !v.IsLaneFree(state.LaneObserve) {
+// waitAndObserve waits, and observes the server once per interval. An observation in progress does
+// not change the text.
+func waitAndObserve(now time.Time, v *state.View, interval time.Duration, why string) Verdict {
+	if v.Before(now, v.Local.Sent.Add(interval)) || !v.IsLaneFree(state.LaneObserve) {
 		return wait("%s", why)
 	}
 	return act(why, state.Observe{})
 }
 
-// hindrance says why one of these actions cannot begin now; "": all of them can. failed is true
-// if the reason is a failure that deserves a warning.
-func hindrance(now time.Time, v *state.View, do []state.Action) (why string, failed bool) {
+// whyBlocked says why one of these actions cannot begin now. It is empty if all of them can. failed
+// is true if the reason is a failure that deserves a warning.
+func whyBlocked(now time.Time, v *state.View, do []state.Action) (why string, failed bool) {
 	for _, a := range do {
 		switch lane := state.LaneOf(a); {
 		case lane == state.LaneNow:
-			why = done(now, v, a)
+			why = whyRedundant(now, v, a)
 		case lane == state.LanePeer:
-			why = asked(v, a)
+			why = whyPeerBusy(v, a)
 		case !v.IsLaneFree(lane):
-			why = underWay(v, lane)
+			why = describeBusyLane(v, lane)
 		default:
-			why, failed = resting(now, v, a)
+			why, failed = whyBackingOff(now, v, a)
 		}
 		if why != "" {
 			return why, failed
@@ -43,28 +43,29 @@ func hindrance(now time.Time, v *state.View, do []state.Action) (why string, fai
 	return "", false
 }
 
-// underWay says what a lane is taken by, and since when. Of a store that is away it says that: one
-// request in vain follows the other, and the sentence shall stay the same.
-func underWay(v *state.View, l state.Lane) string {
+// describeBusyLane says which action occupies a lane, and since when. For an unreachable store it
+// reports the outage instead, so that the text stays the same from one failed request to the next.
+func describeBusyLane(v *state.View, l state.Lane) string {
 	if l == state.LaneStore && v.Store.Problem != "" {
-		return storeAway(v)
+		return describeStoreOutage(v)
 	}
-	return v.Lanes[l].Name + " is in progress" + since(v.Lanes[l].Since)
+	return v.Lanes[l].Name + " is in progress" + formatSince(v.Lanes[l].Since)
 }
 
-func storeAway(v *state.View) string {
-	return "DCS is not accessible: " + cmp.Or(v.Store.FailedWhy, v.Store.Problem) + since(v.Store.FailedAt)
+func describeStoreOutage(v *state.View) string {
+	return "DCS is not accessible: " + cmp.Or(v.Store.FailedWhy, v.Store.Problem) + formatSince(v.Store.FailedAt)
 }
 
-func since(t time.Time) string {
+func formatSince(t time.Time) string {
 	if t.IsZero() {
 		return ""
 	}
 	return " (since " + t.Format(time.RFC3339) + ")"
 }
 
-// asked says that a member is being asked already.
-func asked(v *state.View, a state.Action) string {
+// whyPeerBusy reports a request that is already in progress to the member that a addresses. It is
+// empty if there is none.
+func whyPeerBusy(v *state.View, a state.Action) string {
 	name := ""
 	switch a := a.(type) {
 	case state.PollPeer:
@@ -75,104 +76,105 @@ func asked(v *state.View, a state.Action) string {
 		name = a.Member.Name
 	}
 	if p, ok := v.Peers[name]; ok && p.Asking != 0 {
-		return name + " is being asked" + since(p.Sent)
+		return name + " is being asked" + formatSince(p.Sent)
 	}
 	return ""
 }
 
-// done says that an action which takes no time would change nothing: a rule that asks for it all
-// the same would ask for ever.
-func done(now time.Time, v *state.View, a state.Action) string {
-	done := false
+// whyRedundant reports that an instant action would change nothing. Without this check, a rule that
+// keeps requesting it would loop forever.
+func whyRedundant(now time.Time, v *state.View, a state.Action) string {
+	redundant := false
 	switch a := a.(type) {
 	case state.CancelTask:
-		done = v.Task == nil || v.Task.ID != a.Task || v.Task.Cancelled != ""
+		redundant = v.Task == nil || v.Task.ID != a.Task || v.Task.Cancelled != ""
 	case state.GiveUpRequest:
-		done = v.Lanes[state.LaneStore].ID != a.Request || v.Lanes[state.LaneStore].Given
+		redundant = v.Lanes[state.LaneStore].ID != a.Request || v.Lanes[state.LaneStore].Given
 	case state.KillServer:
-		done = v.Killed.Equal(now)
+		redundant = v.Killed.Equal(now)
 	case state.EndHandover:
-		done = v.Handover == nil
+		redundant = v.Handover == nil
 	case state.ForgetClaim:
-		done = v.Initialize.Mine == nil && !v.Initialize.Founded
+		redundant = v.Initialize.Mine == nil && !v.Initialize.Founded
 	case state.SetSyncNames:
-		done = a.Managed == v.Sync.Managed && a.Value == v.Sync.Value
+		redundant = a.Managed == v.Sync.Managed && a.Value == v.Sync.Value
 	case state.SetOrder:
-		done = a.Order == nil && v.Order == nil
+		redundant = a.Order == nil && v.Order == nil
 	case state.ScheduleRestart:
-		done = a.Restart == nil && v.Scheduled == nil
+		redundant = a.Restart == nil && v.Scheduled == nil
 	case state.Reply:
-		done = unawaited(v, a)
+		redundant = isReplyUnawaited(v, a)
 	}
-	if done {
+	if redundant {
 		return "the action is already done"
 	}
 	return ""
 }
 
-// unawaited reports whether nobody waits for that reply any more.
-func unawaited(v *state.View, r state.Reply) bool {
+// isReplyUnawaited reports whether no client waits for that reply any more.
+func isReplyUnawaited(v *state.View, r state.Reply) bool {
 	return !slices.ContainsFunc(v.Commands, func(c state.PendingCommand) bool { return c.ID == r.Command })
 }
 
-// pause is what an action that has failed waits for.
-type pause struct {
-	until time.Time // zero: nothing
-	times int       // how often it has failed in a row, where that is counted
-	why   string    // and how
-	warn  bool      // a decision that quotes why is logged as a warning
+// backoff is the wait before a failed action is retried.
+type backoff struct {
+	until    time.Time // zero if there is no backoff
+	failures int       // consecutive failures, where they are counted
+	why      string    // the last failure
+	warn     bool      // a decision that quotes why is logged as a warning
 }
 
-// atOnce is between two attempts at what cannot wait. Nothing is tried again sooner that has
-// failed, whatever a rule wants.
-const atOnce = 20 * time.Millisecond
+// minRetryInterval is the shortest interval between two attempts. No failed action is retried
+// sooner, whatever a rule requests.
+const minRetryInterval = 20 * time.Millisecond
 
-// resting says why an action is not tried again yet; "": it may be.
-func resting(now time.Time, v *state.View, a state.Action) (why string, warn bool) {
+// whyBackingOff says why a failed action is not retried yet. It is empty if the action may begin.
+func whyBackingOff(now time.Time, v *state.View, a state.Action) (why string, warn bool) {
 	store := state.LaneOf(a) == state.LaneStore
-	p := localPause(v, a)
+	p := localBackoff(v, a)
 	if store {
-		p = storePause(now, v, a)
+		p = storeBackoff(now, v, a)
 	}
 	failed := v.Failed[a.Name()]
-	if least := failed.Add(atOnce); p.until.Before(least) && !(store && v.Store.Answered.After(failed)) {
+	if least := failed.Add(minRetryInterval); p.until.Before(least) && !(store && v.Store.Answered.After(failed)) {
 		p.until = least
 	}
 	switch {
 	case !v.Before(now, p.until):
 		return "", false
 	case store && v.Store.Problem != "":
-		return storeAway(v), false
-	case p.times > 1:
-		return fmt.Sprintf("the action failed %d times: %s", p.times, p.why), p.warn
+		return describeStoreOutage(v), false
+	case p.failures > 1:
+		return fmt.Sprintf("the action failed %d times: %s", p.failures, p.why), p.warn
 	case p.why != "":
 		return "the action failed a moment ago: " + p.why, p.warn
 	}
 	return "the action failed a moment ago", false
 }
 
-// storePause is that of a request to the store: short at first, longer while it is away. One that
-// has answered another request since is asked at once what it knows, whatever has failed before:
-// rules that decide by that come next.
-func storePause(now time.Time, v *state.View, a state.Action) pause {
+// storeBackoff is the backoff of a request to the store: short at first, longer during an outage.
+// If the store has since replied to another request, a read is sent at once despite earlier
+// failures, because the next rules depend on it.
+func storeBackoff(now time.Time, v *state.View, a state.Action) backoff {
 	s := &v.Store
 	failed := v.Failed[a.Name()]
 	switch a.(type) {
 	case state.RenewKey:
-		return pause{until: v.Lease.RenewFailed.Add(state.RetryInterval), why: v.Lease.RenewProblem}
+		return backoff{until: v.Lease.RenewFailed.Add(state.RetryInterval), why: v.Lease.RenewProblem}
 	case state.AcquireKey, state.ReleaseKey:
-		return pause{until: failed.Add(state.RetryInterval)}
+		return backoff{until: failed.Add(state.RetryInterval)}
 	case state.ClaimInitialize:
-		return pause{until: v.Initialize.Failed.Add(time.Second)}
-	case state.WriteInitialize, state.DropInitialize, state.WriteConfig, state.ClearFailover, state.WriteHistory, state.WriteSync, state.WriteEvent:
-		// a store that is full, or that lets us read only, refuses each of them at once
-		return pause{until: s.WriteFailed.Add(time.Second)}
+		return backoff{until: v.Initialize.Failed.Add(time.Second)}
+	case state.WriteInitialize, state.DropInitialize, state.WriteConfig, state.ClearFailover,
+		state.WriteHistory, state.WriteSync, state.WriteEvent:
+		// A store that is full or read-only refuses each of these at once.
+		return backoff{until: s.WriteFailed.Add(time.Second)}
 	}
 	switch {
 	case s.Problem == "" && s.Answered.After(failed):
-		return pause{}
+		return backoff{}
 	case s.Problem == "":
-		return pause{until: failed.Add(state.RetryInterval)}
+		return backoff{until: failed.Add(state.RetryInterval)}
 	}
 	switch a.(type) {
 	case state.LoadCluster:
@@ -182,51 +184,53 @@ func storePause(now time.Time, v *state.View, a state.Action) pause {
 	case state.Publish:
 		failed = s.MemberFailed
 	}
-	return pause{until: failed.Add(sessionRetry(now, v))}
+	return backoff{until: failed.Add(storeRetryInterval(now, v))}
 }
 
-// localPause is that of work on this machine.
-func localPause(v *state.View, action state.Action) pause {
+// localBackoff is the backoff of an action on this machine.
+func localBackoff(v *state.View, action state.Action) backoff {
 	switch a := action.(type) {
 	case state.ArmFence, state.DisarmFence:
-		return pause{until: v.Fence.Failed.Add(fencePause(v)), why: v.Fence.Problem, warn: true}
+		return backoff{until: v.Fence.Failed.Add(fenceRetryInterval(v)), why: v.Fence.Problem, warn: true}
 	case state.ArmWatchdog:
-		return pause{until: v.Watchdog.Failed.Add(watchdogPause), why: v.Watchdog.Problem, warn: true}
+		return backoff{until: v.Watchdog.Failed.Add(watchdogRetryInterval), why: v.Watchdog.Problem, warn: true}
 	case state.DisarmWatchdog:
-		return pause{until: v.Watchdog.StopFailed.Add(watchdogPause)}
+		return backoff{until: v.Watchdog.StopFailed.Add(watchdogRetryInterval)}
 	case state.Configure:
-		return pause{until: v.Configured.Failed.Add(v.Settings.LoopWait), why: v.Configured.Problem}
+		return backoff{until: v.Configured.Failed.Add(v.Settings.LoopWait), why: v.Configured.Problem}
 	case state.EnsureSlots:
 		if v.Configured.Slots == "" { // the last order has failed
-			return pause{until: v.Configured.SlotsAt.Add(time.Second)}
+			return backoff{until: v.Configured.SlotsAt.Add(time.Second)}
 		}
 	case state.RunTask:
-		p := taskPause(v, a)
+		p := taskBackoff(v, a)
 		p.warn = true
 		return p
 	}
-	return pause{}
+	return backoff{}
 }
 
-// taskPause is that of work on the server. The stop of a server that has no right to write is tried
-// again at once.
-func taskPause(v *state.View, a state.RunTask) pause {
+// taskBackoff is the backoff of a task on the server. The stop of a server without the right to
+// write is retried at once.
+func taskBackoff(v *state.View, a state.RunTask) backoff {
 	l, r := v.LastResult(a.Task.Kind), &v.Rejoin
 	switch {
 	case a.Why == state.WhyDemote || a.Task.Kind == postgres.TaskLineage:
-		// follow.lineage has pauses of its own, also after an answer that told nothing
-		return pause{}
-	case a.Task.Kind == postgres.TaskStart: // pauses grow, up to loop_wait
+		// follow.lineage has its own backoff, which also applies after an inconclusive reply.
+		return backoff{}
+	case a.Task.Kind == postgres.TaskStart: // the backoff grows up to loop_wait
 		n := v.Local.StartFailures
-		return pause{until: v.Local.StartFailed.Add(min(time.Duration(n*n)*500*time.Millisecond, v.Settings.LoopWait)), times: n, why: v.Local.StartProblem}
+		delay := min(time.Duration(n*n)*500*time.Millisecond, v.Settings.LoopWait)
+		return backoff{until: v.Local.StartFailed.Add(delay), failures: n, why: v.Local.StartProblem}
 	case a.Task.Kind == postgres.TaskClone && a.Task.Upstream != nil:
-		return pause{until: v.Peers[a.Task.Upstream.Name].CloneFailed.Add(v.Settings.LoopWait), why: cloneFault(v)}
+		failed := v.Peers[a.Task.Upstream.Name].CloneFailed
+		return backoff{until: failed.Add(v.Settings.LoopWait), why: lastCloneFailure(v)}
 	case a.Task.Kind == postgres.TaskClone && l != nil && l.Fault != nil:
-		return pause{until: l.At.Add(v.Settings.LoopWait), why: l.Fault.Text}
+		return backoff{until: l.At.Add(v.Settings.LoopWait), why: l.Fault.Text}
 	case a.Task.Kind == postgres.TaskRewind && r.Rewinds > 0:
-		return pause{until: r.Failed.Add(time.Second), why: r.Problem}
+		return backoff{until: r.Failed.Add(time.Second), why: r.Problem}
 	case l != nil && l.Fault != nil:
-		return pause{until: l.At.Add(time.Second), why: l.Fault.Text}
+		return backoff{until: l.At.Add(time.Second), why: l.Fault.Text}
 	}
-	return pause{}
+	return backoff{}
 }

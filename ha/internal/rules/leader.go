@@ -31,6 +31,11 @@ var leaderRules = []Rule{
 	{"leader.open", leaderOpen},
 }
 
+func leaderApplies(_ time.Time, v *state.View) (bool, string) {
+	mayHoldKey := v.HoldsKey() || v.Lease.State == state.LeaseDoubt
+	return mayHoldKey && !v.Settings.StandbyCluster, "we do not hold the leader key"
+}
+
 // leaderDoubt reads the store first when an acquire or a release had an unknown outcome.
 func leaderDoubt(now time.Time, v *state.View) Verdict {
 	if v.Lease.State != state.LeaseDoubt {
@@ -57,20 +62,21 @@ func leaderLate(now time.Time, v *state.View) Verdict {
 		return pass("the leader key was acquired on recent information")
 	}
 	self, _ := state.LocalPosition(&v.Local)
-	r := assessRace(v, now, v.Lease.Looked, self)
+	r := assessRace(now, v, v.Lease.Looked, self)
 	h := v.Store.Cluster.History
 	behind := len(h) > 0 && self.Timeline < postgres.Timeline(h[len(h)-1].Timeline)
 	switch {
 	case v.Store.Sent.Before(v.Lease.Looked):
 		return act("leader key acquired late: reading the store again", state.LoadCluster{})
-	case len(r.ask) > 0:
-		return act("leader key acquired late: asking the members again", r.ask...)
+	case len(r.polls) > 0:
+		return act("leader key acquired late: asking the members again", r.polls...)
 	case r.pending != "":
 		return wait("leader key acquired late: waiting for the answer of %s", r.pending)
-	case v.Local.Sent.Before(r.heard):
+	case v.Local.Sent.Before(r.lastPollAt):
 		return act("leader key acquired late: reading our own position again", state.Observe{})
 	case r.writable != "" || r.ahead != "" || behind:
-		return act("leader key acquired too late: a re-check rules this node out; releasing it", Release(v, dcs.StateRunning))
+		return act("leader key acquired too late: a re-check rules this node out; releasing it",
+			Release(v, dcs.StateRunning))
 	}
 	return pass("leader key acquired late: a re-check confirms this node")
 }
@@ -81,7 +87,7 @@ func leaderCrashHandOver(now time.Time, v *state.View) Verdict {
 	if v.IsRunning() || v.Local.Crashed.IsZero() || v.Settings.PrimaryStartTimeout > 0 {
 		return pass("no crash requires a hand-over")
 	}
-	return crashHandOver(v, now, v.Local.Crashed, "PostgreSQL crashed and primary_start_timeout is 0")
+	return crashHandOver(now, v, v.Local.Crashed, "PostgreSQL crashed and primary_start_timeout is 0")
 }
 
 // leaderCatchUpFailed hands over to a synchronous standby when a primary is still closed
@@ -92,78 +98,81 @@ func leaderCatchUpFailed(now time.Time, v *state.View) Verdict {
 	if l := v.LastTask; l != nil && l.Why == state.WhyCatchUp && l.Fault == nil && !v.IsRunning() {
 		return act(why+": releasing the leader key", Release(v, dcs.StateCrashed))
 	}
-	if v.Local.Held.IsZero() || !v.IsPrimary() || v.Store.Problem != "" || v.Before(now, catchUpEnd(v)) {
+	if v.Local.Held.IsZero() || !v.IsPrimary() || v.Store.Problem != "" || v.Before(now, catchUpDeadline(v)) {
 		return pass("no closed server has waited too long for its standbys")
 	}
-	if ask, _ := askCandidates(now, v); len(ask) > 0 {
-		return act(why+": looking for a candidate", ask...)
+	if polls, _ := candidatePolls(now, v); len(polls) > 0 {
+		return act(why+": looking for a candidate", polls...)
 	}
 	successor := syncSuccessor(now, v)
 	if successor == "" {
 		return pass(why + ", and none could lead")
 	}
-	return act(why+": stopping the server, so that "+successor+" can lead",
-		state.RunTask{Task: postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate}, Why: state.WhyCatchUp})
+	return act(why+": stopping the server, so that "+successor+" can lead", immediateStop(state.WhyCatchUp))
 }
 
-// sickPause is between two stops for the same ailment: a server that is stopped over and over
-// serves nobody. It does not apply to a hanging disk, under which the server serves nobody anyway.
-const sickPause = 10 * time.Minute
+// healthStopInterval is the minimum time between two stops for the same health problem: a server
+// that is stopped again and again serves no clients. It does not apply to a hung disk, with which
+// the server serves none anyway.
+const healthStopInterval = 10 * time.Minute
 
 // leaderSick handles a leader whose server runs and cannot work. If its disk is full or read-only,
 // it hands over cleanly to a standby that can lead. If the postmaster hangs, and SQL gets no answer
 // for just as long, the server is restarted. If the disk hangs, the server is stopped, or the
 // leader key is left to expire. If no other member could lead, nothing changes.
 func leaderSick(now time.Time, v *state.View) Verdict {
-	a := sick(now, v)
+	a := lastingHealthProblem(now, v)
 	if a == nil {
 		return pass("the server and its disks work, or failed only a moment ago")
 	}
 	silent := v.Local.Silent
 	switch {
 	case !v.IsRunning() && a.Kind == postgres.DiskHangs:
-		return crashHandOver(v, now, v.Local.Incapable, a.Cause)
+		return crashHandOver(now, v, v.Local.Incapable, a.Cause)
 	case !v.IsRunning():
 		return pass(a.Cause + ", and the server is down: starting it here first")
 	case !v.MayWrite():
 		return pass("the server cannot write yet")
-	case a.Kind != postgres.DiskHangs && v.Before(now, v.Local.StoppedFor[a.Kind].Add(sickPause)):
+	case a.Kind != postgres.DiskHangs && v.Before(now, v.Local.StoppedFor[a.Kind].Add(healthStopInterval)):
 		return pass(a.Cause + ", and the server was recently stopped for the same kind of problem")
-	case a.Kind == postgres.ServerHangs && (silent.IsZero() || v.Before(now, silent.Add(sickPatience(v, a)))):
+	case a.Kind == postgres.ServerHangs && (silent.IsZero() || v.Before(now, silent.Add(healthGracePeriod(v, a)))):
 		return pass(a.Cause + ", but it has answered SQL lately: clients may work")
 	case a.Kind != postgres.DiskHangs && v.RequestDue(now, v.Store.Cluster.Failover):
 		return pass(a.Cause + ", and a switchover is requested already")
 	case a.Kind == postgres.ServerHangs:
-		return act(a.Cause+": restarting the server", endSick(now, v, a))
+		return act(a.Cause+": restarting the server", stopHungServer(now, v, a))
 	}
-	ask, waiting := askCandidates(now, v)
-	able := couldLead(now, v) != nil
-	if a.Kind != postgres.DiskHangs { // else no standby gets the end of the log from here anyway
-		able = couldInherit(now, v)
+	polls, waiting := candidatePolls(now, v)
+	able := electableStandby(now, v) != nil
+	if a.Kind != postgres.DiskHangs { // with a hung disk no standby gets the end of our WAL anyway
+		able = hasStreamingCandidate(now, v)
 	}
 	switch {
 	case v.Store.Sent.Before(v.Local.Incapable) && v.Store.Problem == "":
 		return act(a.Cause+": reading the current members", state.LoadCluster{})
-	case len(ask) > 0:
-		return act(a.Cause+": looking for a candidate", ask...)
+	case len(polls) > 0:
+		return act(a.Cause+": looking for a candidate", polls...)
 	case !able && waiting:
 		return wait("%s: waiting for the standbys to answer", a.Cause)
 	case !able:
 		return pass(a.Cause + ", but nobody else could lead")
 	case a.Kind == postgres.DiskHangs:
-		return act(a.Cause+": stopping the server and leaving the leader key to others", endSick(now, v, a))
+		return act(a.Cause+": stopping the server and leaving the leader key to others", stopHungServer(now, v, a))
 	}
 	return act(a.Cause+": demote, to hand over",
 		state.RunTask{Task: handOverStop(now, v, "", false), Why: state.WhySwitchover, Ailment: a.Cause})
 }
 
-// endSick ends a server that hangs.
-func endSick(now time.Time, v *state.View, a *postgres.Ailment) state.RunTask {
-	return state.RunTask{Task: postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate, By: now.Add(stopTime(v.Settings.TTL))}, Why: state.WhyCrash, Ailment: a.Cause}
+// stopHungServer is the task that stops a hung server.
+func stopHungServer(now time.Time, v *state.View, a *postgres.Ailment) state.RunTask {
+	by := now.Add(stopTimeout(v.Settings.TTL))
+	stop := postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate, By: by}
+	return state.RunTask{Task: stop, Why: state.WhyCrash, Ailment: a.Cause}
 }
 
-// leaderStartFailed hands over when the server cannot be started: to a standby after the first
-// failure, to nobody in particular after the third (safety section 15).
+// leaderStartFailed hands over when the server cannot be started (safety section 15). After the
+// first failure it does so if a standby could lead. After the third it releases the key in any
+// case.
 func leaderStartFailed(now time.Time, v *state.View) Verdict {
 	n, what, state := v.Local.StartFailures, "the server failed to start", dcs.StateStartFailed
 	if v.PromoteFailures >= 3 { // it was stopped for that, or has ended
@@ -178,37 +187,37 @@ func leaderStartFailed(now time.Time, v *state.View) Verdict {
 	if n >= 3 {
 		return act(what+" three times: releasing the leader key", Release(v, state))
 	}
-	return crashHandOver(v, now, v.Local.StartFailed, "failed to start postgres")
+	return crashHandOver(now, v, v.Local.StartFailed, "failed to start postgres")
 }
 
-// askCandidates lists the polls that are due to know who could lead instead of us, and reports
-// whether answers are awaited.
-func askCandidates(now time.Time, v *state.View) (ask []state.Action, waiting bool) {
-	for _, m := range candidates(v, "") {
+// candidatePolls lists the polls needed to know which member could lead instead of us, and reports
+// whether replies are pending.
+func candidatePolls(now time.Time, v *state.View) (polls []state.Action, waiting bool) {
+	for _, m := range handoverCandidates(v, "") {
 		p := v.Peers[m.Name]
 		switch {
 		case !p.At.IsZero() && v.Before(now, p.At.Add(v.Settings.LoopWait)) && !p.AskedAt.Before(v.Lease.Since):
 		case p.Asking != 0:
 			waiting = true
 		default:
-			ask = append(ask, state.PollPeer{Member: m})
+			polls = append(polls, state.PollPeer{Member: m})
 		}
 	}
-	return ask, waiting
+	return polls, waiting
 }
 
-// crashHandOver releases the key over a dead server if a standby answers, once what is left of the
-// server is swept. Who the members are is read first: a leader at rest reads the store seldom.
-func crashHandOver(v *state.View, now, since time.Time, why string) Verdict {
-	ask, waiting := askCandidates(now, v)
+// crashHandOver releases the key of a dead server if a standby replies, once the leftover server
+// processes are killed. It reads the members first, because an idle leader rarely reads the store.
+func crashHandOver(now time.Time, v *state.View, since time.Time, why string) Verdict {
+	polls, waiting := candidatePolls(now, v)
 	switch {
 	case v.Store.Sent.Before(since) && v.Store.Problem == "":
 		return act(why+": reading the current members", state.LoadCluster{})
-	case len(ask) > 0:
-		return act(why+": looking for a candidate", ask...)
-	case couldLead(now, v) == nil && waiting:
+	case len(polls) > 0:
+		return act(why+": looking for a candidate", polls...)
+	case electableStandby(now, v) == nil && waiting:
 		return wait("%s: waiting for the standbys to answer", why)
-	case couldLead(now, v) == nil:
+	case electableStandby(now, v) == nil:
 		return pass(why + ", but nobody else could lead")
 	case v.Local.Unswept:
 		return wait("%s: leftover server processes are not killed yet", why)
@@ -225,7 +234,8 @@ func leaderSystemID(now time.Time, v *state.View) Verdict {
 	case v.Store.Urgent:
 		return act("/initialize lacks the system identifier: reading the store first", state.LoadCluster{})
 	}
-	return act("/initialize lacks the system identifier", state.WriteInitialize{Prev: v.Store.Cluster.Initialize, SystemID: v.LocalSystemID()})
+	return act("/initialize lacks the system identifier",
+		state.WriteInitialize{Prev: v.Store.Cluster.Initialize, SystemID: v.LocalSystemID()})
 }
 
 // leaderRestoreFails holds a promotion back while restore_command reports an error and the archive
@@ -233,7 +243,7 @@ func leaderSystemID(now time.Time, v *state.View) Verdict {
 func leaderRestoreFails(now time.Time, v *state.View) Verdict {
 	for _, a := range v.Local.Obs.Ails {
 		if a.Kind == postgres.RestoreFails && v.IsStandby() && !v.PromotionPending() {
-			return watch(now, v, time.Second, "the promotion waits: "+a.Cause)
+			return waitAndObserve(now, v, time.Second, "the promotion waits: "+a.Cause)
 		}
 	}
 	return pass("no error of the archive hides WAL")
@@ -243,7 +253,7 @@ func leaderRestoreFails(now time.Time, v *state.View) Verdict {
 // then, and another node may be able to.
 func leaderFenceRefused(now time.Time, v *state.View) Verdict {
 	f := &v.Fence
-	if v.MayWrite() || armed(now, v) || f.Failures < fenceTries || !f.Failed.After(v.Lease.Since) {
+	if v.MayWrite() || isFenceArmed(now, v) || f.Failures < maxFenceAttempts || !f.Failed.After(v.Lease.Since) {
 		return pass("the fence is armed, or can be")
 	}
 	return act("releasing the leader key, because the fence cannot be armed: "+f.Problem, Release(v, State(v)))
@@ -252,7 +262,7 @@ func leaderFenceRefused(now time.Time, v *state.View) Verdict {
 // leaderWatchdog arms the watchdog before a promotion, or before a start that makes the server
 // writable. Where it is required and cannot be armed the key is released: another node should lead.
 func leaderWatchdog(now time.Time, v *state.View) Verdict {
-	why, failed := watchdogRefuses(now, v), armingWatchdogFailed(v)
+	why, failed := requiredWatchdogProblem(now, v), armingWatchdogFailed(v)
 	switch {
 	case v.IsPrimary() && !v.IsClosedToClients():
 		return pass("the server is a primary already")
@@ -260,31 +270,34 @@ func leaderWatchdog(now time.Time, v *state.View) Verdict {
 		return wait("the server stays closed: a watchdog is required, and %s", why).asFailureIf(failed)
 	case why != "" && !v.IsRunning() && !v.Local.Crashed.IsZero():
 		return act("a watchdog is required, and "+why+": killing leftover server processes",
-			state.RunTask{Task: postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate}, Why: state.WhyCrash}).asFailureIf(failed)
+			immediateStop(state.WhyCrash)).asFailureIf(failed)
 	case why != "" && v.MayWrite():
 		return wait("a watchdog is required, and %s; the server may write", why).asFailureIf(failed)
 	case why != "":
-		return act("a watchdog is required, and "+why+": releasing the leader key", Release(v, State(v))).asFailureIf(failed)
-	case v.IsRunning() && v.Local.Obs.SQL == nil, !v.IsRunning() && (!v.HasData() || v.Local.Obs.Standby || v.Lease.Late):
+		return act("a watchdog is required, and "+why+": releasing the leader key",
+			Release(v, State(v))).asFailureIf(failed)
+	case v.IsRunning() && v.Local.Obs.SQL == nil,
+		!v.IsRunning() && (!v.HasData() || v.Local.Obs.Standby || v.Lease.Late):
 		return pass("nothing becomes writable yet")
 	}
-	return watchdogFirst(now, v)
+	return armWatchdogFirst(now, v)
 }
 
-// renewFirst waits for a renewal when too little authority is left to start or promote a server in
+// renewFirst waits for a renewal when too little authority is left to start or promote a server
 // (safety 1.4 and section 4).
 func renewFirst(now time.Time, v *state.View) Verdict {
 	b := v.Budget()
-	if v.Before(now, v.Lease.Auth.Sent.Add(v.Lease.Auth.TTL/2)) && v.Before(now, b.Rule.Add(-b.Stop)) && !v.Lease.Unconfirmed {
+	hasTime := v.Before(now, v.Lease.Auth.Sent.Add(v.Lease.Auth.TTL/2)) && v.Before(now, b.Rule.Add(-b.Stop))
+	if hasTime && !v.Lease.Unconfirmed {
 		return pass("there is enough authority")
 	}
-	return act("too little authority is left: renewing first", renewal(now, v))
+	return act("too little authority is left: renewing first", renewAction(now, v))
 }
 
-// leaderStart starts a server that is down under our key. It becomes writable at once only if it
-// was the primary under this same key, which nobody else can have held since, or if vacant.resume
-// has taken the key, and with the fence armed (safety 5.3); otherwise it starts as a standby, to be
-// promoted.
+// leaderStart starts a server that is down while we hold the key. It starts as the primary only
+// with the fence armed (safety 5.3), and only if it was the primary under this same key, which no
+// other member can have held since, or if vacant.resume took the key. Otherwise it starts as a
+// standby and is then promoted.
 func leaderStart(now time.Time, v *state.View) Verdict {
 	if v.IsRunning() {
 		return pass("the server runs")
@@ -296,64 +309,69 @@ func leaderStart(now time.Time, v *state.View) Verdict {
 	if v.Local.Obs.Standby || v.Lease.Late {
 		return start // it needs no authority
 	}
-	if why, _ := hindrance(now, v, start.Do); why != "" {
+	if why, _ := whyBlocked(now, v, start.Do); why != "" {
 		return start // the start has to wait, so nothing is prepared for it yet
 	}
 	if d := renewFirst(now, v); d.matched {
 		return d
 	}
-	if !armed(now, v) {
-		return arm(now, v)
+	if !isFenceArmed(now, v) {
+		return armFence(now, v)
 	}
 	why := "starting primary after failure"
-	if doing(v, state.OrderRestart) || v.ShutDownCleanly() || !v.Local.Halted.IsZero() {
+	if hasOrder(v, state.OrderRestart) || v.ShutDownCleanly() || !v.Local.Halted.IsZero() {
 		why = "starting the primary again"
 	}
-	t := postgres.Task{Kind: postgres.TaskStart, AsPrimary: true, Slots: v.WantedMemberSlots(now), Closed: crashedAhead(v)}
+	t := postgres.Task{
+		Kind:      postgres.TaskStart,
+		AsPrimary: true,
+		Slots:     v.WantedMemberSlots(now),
+		Closed:    mayHoldUnreplicatedCommits(v),
+	}
 	return act(why, state.RunTask{Task: t, Why: state.WhyCrash})
 }
 
 // leaderIncomplete releases the leader key if the server is a copy that does not become consistent
-// within W, and a standby could lead. A standby cluster that is promoted just after its leader was
-// rewound gets there: the rest of the WAL is on the remote primary, which may be gone. A stopped
-// standby counts, as it does not start while a leader is not ready. The same holds in a standby
-// cluster.
+// within W, and a standby could lead. This happens when a standby cluster is promoted just after
+// its leader was rewound: the rest of the WAL is on the remote primary, which may be gone. A
+// stopped standby counts, as it does not start while a leader is not ready. The same holds in a
+// standby cluster.
 func leaderIncomplete(now time.Time, v *state.View) Verdict {
 	const why = "this copy was never consistent, and cannot be promoted"
 	switch {
-	case !v.HoldsKey() || !foundStarting(v) || v.MayWrite():
+	case !v.HoldsKey() || !isIncompleteCopyStarting(v) || v.MayWrite():
 		return pass("no incomplete copy has to be promoted")
 	case v.Local.Silent.IsZero() || v.Before(now, v.Local.Silent.Add(v.LongestTTL(now))):
 		return pass("the copy may still become consistent")
 	}
-	if couldLead(now, v) != nil || hasStoppedCandidate(v) {
+	if electableStandby(now, v) != nil || hasStoppedCandidate(v) {
 		return act(why+": releasing the leader key", Release(v, dcs.StateStartFailed))
 	}
-	if ask, _ := askCandidates(now, v); len(ask) > 0 {
-		return act(why+": looking for a candidate", ask...)
+	if polls, _ := candidatePolls(now, v); len(polls) > 0 {
+		return act(why+": looking for a candidate", polls...)
 	}
 	return pass(why + ", but nobody else could lead")
 }
 
-// leaderNotReady waits for a server that runs and does not answer, or restarts. Health checks say
-// 503 meanwhile.
+// leaderNotReady waits for a server that runs but does not answer, or is restarting. Health checks
+// return 503 meanwhile.
 func leaderNotReady(now time.Time, v *state.View) Verdict {
 	switch {
-	case !settled(v):
+	case !isObservationCurrent(v):
 		return wait("something happened to the server: checking it")
 	case v.Local.Obs.SQL != nil:
 		return pass("the server answers")
 	case v.IsPrimary():
-		return pass("clients can write, but " + unanswered(v))
+		return pass("clients can write, but " + whyNoSQL(v))
 	}
-	return watch(now, v, 5*state.RetryInterval, unanswered(v))
+	return waitAndObserve(now, v, 5*state.RetryInterval, whyNoSQL(v))
 }
 
 // leaderStarved restarts a standby that holds the key and cannot be promoted without a restart: it
 // then starts as a standby first.
 func leaderStarved(now time.Time, v *state.View) Verdict {
 	if why := v.SettingsTooSmall(); why != "" {
-		return feed(now, v, why)
+		return restartForSettings(now, v, why)
 	}
 	return pass("no insufficient setting has paused the replay")
 }
@@ -374,15 +392,15 @@ func leaderPromoteFailed(now time.Time, v *state.View) Verdict {
 	if v.PromoteFailures < 3 {
 		return pass("retrying the promotion")
 	}
-	// A promotion was asked of this server and may still happen: it has to be stopped before the
-	// key may go.
+	// The requested promotion may still happen, so the server must stop before the key is released.
 	return demoteThenRelease(now, v, "the promotion failed three times: "+l.Fault.Text)
 }
 
 // demoteThenRelease stops the server and gives the key up.
 func demoteThenRelease(now time.Time, v *state.View, why string) Verdict {
 	if v.IsRunning() {
-		return act(why, state.RunTask{Task: orderly(now, v, postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast, By: v.Budget().Kill}), Why: state.WhyDemote})
+		stop := postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast, By: v.Budget().Kill}
+		return act(why, state.RunTask{Task: withStopLimits(now, v, stop), Why: state.WhyDemote})
 	}
 	return act(why, Release(v, dcs.StateStopped))
 }
@@ -390,10 +408,10 @@ func demoteThenRelease(now time.Time, v *state.View, why string) Verdict {
 // leaderArm arms the fence before a promotion, when nothing else is pending (safety 3.5): if armed
 // earlier, it would be disarmed again because the server cannot write.
 func leaderArm(now time.Time, v *state.View) Verdict {
-	if v.IsPrimary() || armed(now, v) {
+	if v.IsPrimary() || isFenceArmed(now, v) {
 		return pass("the fence is armed, or is not needed")
 	}
-	return arm(now, v)
+	return armFence(now, v)
 }
 
 // leaderPromote promotes the server: the fence is armed, the authority was confirmed recently. In
@@ -406,7 +424,7 @@ func leaderPromote(now time.Time, v *state.View) Verdict {
 	if d := renewFirst(now, v); d.matched {
 		return d
 	}
-	if why, end := unprepared(v), preparedBy(now, v); why != "" {
+	if why, end := whySyncNotReady(v), syncPreparationDeadline(now, v); why != "" {
 		if !v.Before(now, end) {
 			return act(why+": releasing the leader key so that another member can try", Release(v, dcs.StateRunning))
 		}
@@ -422,8 +440,38 @@ func leaderPromote(now time.Time, v *state.View) Verdict {
 			Kind:     postgres.TaskPromote,
 			Slots:    v.WantedMemberSlots(now),
 			Timeline: reserved,
-			End:      promotionEnd(v),
+			End:      walEndForPromotion(v),
 		}})
+}
+
+// walEndForPromotion is where our WAL ends, for the check of history files before a promotion, or
+// zero if that is unknown. With a lower bound, the check would remove the history of a timeline
+// that is yet to be replayed.
+func walEndForPromotion(v *state.View) postgres.LSN {
+	s := v.Local.Obs.SQL
+	if s == nil || s.LowerBound && s.Received == 0 {
+		return 0
+	}
+	return s.Position().LSN
+}
+
+// reserveTimeline reserves a timeline for a promotion that has none (C9).
+//
+// The remote primary may since have reached the timeline that a standby leader reserved with its
+// key. So when its cluster is promoted, the leader reserves another one with a renewal. An election
+// could choose a different member than the one that the other site streams from. A leader whose
+// server ran as a standby during an outage of the store also reserves a timeline this way.
+func reserveTimeline(now time.Time, v *state.View) Verdict {
+	switch {
+	case v.Store.Urgent:
+		return act("is a timeline reserved for the promotion?", state.LoadCluster{})
+	case v.Lease.Reserves > 0 && !v.StoreChanged():
+		r := renewAction(now, v)
+		r.Request.Timeline = uint32(nextTimeline(v))
+		return act("reserving a timeline for the promotion", r)
+	}
+	return act("no timeline above ours is reserved: releasing the leader key to acquire it again with one",
+		Release(v, dcs.StateRunning))
 }
 
 // leaderOpen opens a server to clients that was bootstrapped but never opened, because its agent
@@ -434,8 +482,8 @@ func leaderOpen(now time.Time, v *state.View) Verdict {
 		return pass("the server is open")
 	case v.SystemID() != v.LocalSystemID():
 		return pass("/initialize must identify this cluster first")
-	case !armed(now, v):
-		return arm(now, v)
+	case !isFenceArmed(now, v):
+		return armFence(now, v)
 	}
-	return open(now, v)
+	return openToClients(now, v)
 }

@@ -10,8 +10,8 @@ import (
 	"github.com/tanist-ha/tanist/ha/internal/state"
 )
 
-// TestUnusableConfiguration: a document that Parse refuses is not in force, so it must not be kept
-// for the next start, nor be written back.
+// TestUnusableConfiguration checks that a document that Parse refuses is not in force, so it must
+// not be kept for the next start, nor be written back.
 func TestUnusableConfiguration(t *testing.T) {
 	now := time.Unix(1000, 0)
 	v := state.View{ConfigRaw: []byte(`{"ttl":30}`), Settings: settings.DefaultSettings()}
@@ -22,7 +22,8 @@ func TestUnusableConfiguration(t *testing.T) {
 	bad.Refused = "ttl must be a number"
 	v = state.Fold(now, v, bad)
 	v = state.Fold(now, v, loaded(`{"ttl":"30s"}`)) // read again, unchanged: it is not parsed anew
-	if string(v.ConfigRaw) != `{"ttl":30}` || !strings.Contains(strings.Join(Notices(now, &v), "\n"), "ttl must be a number") {
+	notices := strings.Join(Notices(now, &v), "\n")
+	if string(v.ConfigRaw) != `{"ttl":30}` || !strings.Contains(notices, "ttl must be a number") {
 		t.Errorf("in force: %s; notices: %q", v.ConfigRaw, Notices(now, &v))
 	}
 	good, s := loaded(`{"ttl":40}`), settings.DefaultSettings()
@@ -33,15 +34,21 @@ func TestUnusableConfiguration(t *testing.T) {
 	}
 }
 
-// TestForgottenPause: after an hour somebody is reminded that nobody takes over; a maintenance mode
-// that ends by itself needs no reminder.
+// TestForgottenPause checks that after an hour a notice says that no member would take over. A
+// maintenance mode with an end time needs no reminder.
 func TestForgottenPause(t *testing.T) {
 	since := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
-	v := state.View{Self: state.Self{Name: "a", Scope: "demo"}, Settings: settings.DefaultSettings(), Pause: state.PauseView{Read: since, Since: since}}
+	v := state.View{
+		Self:     state.Self{Name: "a", Scope: "demo"},
+		Settings: settings.DefaultSettings(),
+		Pause:    state.PauseView{Read: since, Since: since},
+	}
 	if n := PauseNotices(since.Add(59*time.Minute), &v); len(n) != 0 {
 		t.Errorf("within the hour: %q", n)
 	}
-	if n := PauseNotices(since.Add(time.Hour), &v); len(n) != 1 || !strings.Contains(n[0], "since 2026-01-01T00:00:00+00:00") || !strings.Contains(n[0], "tanistctl resume demo") {
+	n := PauseNotices(since.Add(time.Hour), &v)
+	if len(n) != 1 || !strings.Contains(n[0], "since 2026-01-01T00:00:00+00:00") ||
+		!strings.Contains(n[0], "tanistctl resume demo") {
 		t.Errorf("after it: %q", n)
 	}
 	v.Settings.PausedUntil = since.Add(5 * time.Hour)

@@ -28,8 +28,9 @@ var orderRules = []Rule{
 	{"order.wipe", orderWipe},
 }
 
-func ordered(_ time.Time, v *state.View) (bool, string) {
-	return v.Order != nil || v.Scheduled != nil || wanted(v) != nil, "no restart or reinitialization is requested"
+func orderApplies(_ time.Time, v *state.View) (bool, string) {
+	requested := v.Order != nil || v.Scheduled != nil || nextOrderCommand(v) != nil
+	return requested, "no restart or reinitialization is requested"
 }
 
 // orderFailed cancels a request if the server did not stop or start, or its data directory could
@@ -50,7 +51,8 @@ func orderFailed(now time.Time, v *state.View) Verdict {
 	if why == "" {
 		return pass("nothing has gone wrong")
 	}
-	return act(string(o.What)+" failed: "+why, append(replies(v, string(o.What)+" failed: "+why), state.SetOrder{})...)
+	return act(string(o.What)+" failed: "+why,
+		append(orderReplies(v, string(o.What)+" failed: "+why), state.SetOrder{})...)
 }
 
 // orderSlow answers a client that waits for a restart that takes longer than its timeout. The
@@ -58,29 +60,30 @@ func orderFailed(now time.Time, v *state.View) Verdict {
 func orderSlow(now time.Time, v *state.View) Verdict {
 	t := v.Task
 	switch {
-	case t == nil || t.Task.Kind != postgres.TaskStart || !doing(v, state.OrderRestart) || v.Before(now, t.Since.Add(startLimit(v))):
+	case t == nil || t.Task.Kind != postgres.TaskStart || !hasOrder(v, state.OrderRestart),
+		v.Before(now, t.Since.Add(primaryStartTimeout(v))):
 		return pass("no restart takes too long")
-	case len(replies(v, "")) == 0:
+	case len(orderReplies(v, "")) == 0:
 		return pass("nobody waits for it any more")
 	}
-	return act("postgres is still starting", replies(v, "postgres is still starting")...)
+	return act("postgres is still starting", orderReplies(v, "postgres is still starting")...)
 }
 
 // orderBegun answers a request to reinitialize once the work is under way, or the first copy has
-// failed at its start. The order goes on in both cases.
+// failed at its start. The reinitialization continues in both cases.
 func orderBegun(now time.Time, v *state.View) Verdict {
-	if !doing(v, state.OrderReinitialize) || len(replies(v, "")) == 0 {
+	if !hasOrder(v, state.OrderReinitialize) || len(orderReplies(v, "")) == 0 {
 		return pass("nobody waits for a reinitialization to begin")
 	}
 	l, began := v.LastResult(postgres.TaskClone), reinitializeBegan(v)
 	switch {
 	case l != nil && l.At.After(v.Order.Since) && l.Fault != nil:
 		why := "the copy failed, and will be tried again: " + l.Fault.Text
-		return act(why, replies(v, why)...).asFailure()
-	case began.IsZero() || v.Before(now, began.Add(beginMoment)):
+		return act(why, orderReplies(v, why)...).asFailure()
+	case began.IsZero() || v.Before(now, began.Add(reinitializeSettleTime)):
 		return pass("the reinitialization may still fail to begin")
 	}
-	return act("the reinitialization has begun", replies(v, "")...)
+	return act("the reinitialization has begun", orderReplies(v, "")...)
 }
 
 // orderDone completes a request when the server accepts connections again. A reinitialized member
@@ -96,29 +99,31 @@ func orderDone(now time.Time, v *state.View) Verdict {
 		return pass("the server was not stopped yet")
 	case v.HoldsKey() && !v.IsPrimary() && !v.IsStandbyLeader():
 		return pass("the server is about to be a primary again")
-	case v.IsVacant() && v.IsStandby() && !v.Pause.Since.IsZero() && v.Vacancy.LastName == v.Self.Name && !v.Vacancy.Unseen:
+	case v.IsVacant() && v.IsStandby() && !v.Pause.Since.IsZero() &&
+		v.Vacancy.LastName == v.Self.Name && !v.Vacancy.Unseen:
 		return pass("this server was the last leader, and will lead again")
-	case v.IsVacant() && v.IsStandby() && o.What == state.OrderTransition && v.Before(now, o.Since.Add(v.LongestTTL(now))):
+	case v.IsVacant() && v.IsStandby() && o.What == state.OrderTransition &&
+		v.Before(now, o.Since.Add(v.LongestTTL(now))):
 		return pass("there is no leader yet")
-	case o.What != state.OrderRestart && v.IsStandby() && !v.Local.NotStreaming.IsZero() && !v.Settings.Tags.NoStream && !v.FollowsArchiveOnly() &&
-		!Delayed(v):
+	case o.What != state.OrderRestart && v.IsStandby() && !v.Local.NotStreaming.IsZero() &&
+		!v.Settings.Tags.NoStream && !v.FollowsArchiveOnly() && !Delayed(v):
 		return pass("the server does not stream yet")
 	}
-	return act("done: "+string(o.What), append(replies(v, ""), state.SetOrder{})...)
+	return act("done: "+string(o.What), append(orderReplies(v, ""), state.SetOrder{})...)
 }
 
 // orderRefuse refuses a request that cannot be carried out, and says why.
 func orderRefuse(now time.Time, v *state.View) Verdict {
-	c := wanted(v)
+	c := nextOrderCommand(v)
 	if c == nil {
 		return pass("there is no new request")
 	}
 	why := ""
 	switch a := c.Command.(type) {
 	case state.Restart:
-		why = noRestart(now, v, a)
+		why = restartRefusal(now, v, a)
 	case state.Reinitialize:
-		why = noReinitialize(v, a)
+		why = reinitializeRefusal(v, a)
 	case state.CancelRestart:
 		if v.Scheduled == nil {
 			why = "no restart is scheduled"
@@ -132,7 +137,7 @@ func orderRefuse(now time.Time, v *state.View) Verdict {
 
 // orderSchedule schedules a restart, or cancels the scheduled one.
 func orderSchedule(now time.Time, v *state.View) Verdict {
-	c := wanted(v)
+	c := nextOrderCommand(v)
 	if c == nil {
 		return pass("there is no new request")
 	}
@@ -145,7 +150,8 @@ func orderSchedule(now time.Time, v *state.View) Verdict {
 			if sql := v.Local.Obs.SQL; sql != nil {
 				s.Started = sql.StartedAt
 			}
-			return act("a restart is scheduled for "+isotime.Seconds(a.At), state.ScheduleRestart{Restart: s}, state.Reply{Command: c.ID})
+			return act("a restart is scheduled for "+isotime.Seconds(a.At),
+				state.ScheduleRestart{Restart: s}, state.Reply{Command: c.ID})
 		}
 	}
 	return pass("the restart is due now")
@@ -164,7 +170,7 @@ func orderForget(now time.Time, v *state.View) Verdict {
 		return pass("the restart is not due yet")
 	case !v.Before(now, s.At.Add(v.Settings.LoopWait*3/2)):
 		return act("the time of the scheduled restart has passed", state.ScheduleRestart{})
-	case !meets(v, s.If):
+	case !meetsRestartConditions(v, s.If):
 		return act("the conditions of the scheduled restart are not met", state.ScheduleRestart{})
 	}
 	return pass("the restart is due now")
@@ -176,10 +182,10 @@ func orderDue(now time.Time, v *state.View) Verdict {
 	switch {
 	case s == nil || v.Before(now, s.At):
 		return pass("no restart is due")
-	case noRestart(now, v, state.Restart{}) != "":
-		return pass("not now: " + noRestart(now, v, state.Restart{}))
+	case restartRefusal(now, v, state.Restart{}) != "":
+		return pass("not now: " + restartRefusal(now, v, state.Restart{}))
 	}
-	d := restart(now, v, state.Order{Timeout: s.Timeout}, "the scheduled restart is due")
+	d := beginRestart(now, v, state.Order{Timeout: s.Timeout}, "the scheduled restart is due")
 	d.Do = append(d.Do, state.ScheduleRestart{})
 	return d
 }
@@ -187,7 +193,7 @@ func orderDue(now time.Time, v *state.View) Verdict {
 // orderRestart restarts the server. A leader keeps its key: a restart is too short to need another
 // leader.
 func orderRestart(now time.Time, v *state.View) Verdict {
-	c := wanted(v)
+	c := nextOrderCommand(v)
 	if c == nil {
 		return pass("there is no new request")
 	}
@@ -195,11 +201,11 @@ func orderRestart(now time.Time, v *state.View) Verdict {
 	if !ok {
 		return pass("no restart is requested")
 	}
-	return restart(now, v, state.Order{Command: c.ID, Timeout: a.Timeout}, "a restart is requested")
+	return beginRestart(now, v, state.Order{Command: c.ID, Timeout: a.Timeout}, "a restart is requested")
 }
 
-// restart takes the order. What is down is started by the rules for that.
-func restart(now time.Time, v *state.View, o state.Order, why string) Verdict {
+// beginRestart records the order to restart. Other rules then stop and start the server.
+func beginRestart(now time.Time, v *state.View, o state.Order, why string) Verdict {
 	o.What, o.Since = state.OrderRestart, now
 	if !v.IsRunning() {
 		return act(why+": starting the server", state.SetOrder{Order: &o})
@@ -208,22 +214,25 @@ func restart(now time.Time, v *state.View, o state.Order, why string) Verdict {
 	return act(why, state.SetOrder{Order: &o})
 }
 
-// orderStop stops the server that is to be restarted. A synchronous standby is first removed from
-// the synchronous set.
+// orderStop stops the server for a restart. A synchronous standby is first removed from the
+// synchronous set.
 func orderStop(now time.Time, v *state.View) Verdict {
-	if pm := v.Local.Obs.Postmaster; !doing(v, state.OrderRestart) || pm == nil || *pm != v.Order.Before || v.Task != nil {
+	pm := v.Local.Obs.Postmaster
+	if !hasOrder(v, state.OrderRestart) || pm == nil || *pm != v.Order.Before || v.Task != nil {
 		return pass("no server needs to stop for a restart")
 	}
-	if until, yes := stepsDown(now, v); yes {
-		return wait("a restart is requested: waiting until the leader no longer needs this synchronous standby").until(until)
+	if until, yes := awaitsSyncRelease(now, v); yes {
+		return wait("a restart is requested: " +
+			"waiting until the leader no longer needs this synchronous standby").until(until)
 	}
+	stop := postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast, Checkpoint: true}
 	return act("stopping the server to restart it",
-		state.RunTask{Task: orderly(now, v, postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast, Checkpoint: true}), Why: state.WhyRestart})
+		state.RunTask{Task: withStopLimits(now, v, stop), Why: state.WhyRestart})
 }
 
 // orderMakeRoom cancels a task that blocks a forced reinitialization.
 func orderMakeRoom(now time.Time, v *state.View) Verdict {
-	c, t := wanted(v), v.Task
+	c, t := nextOrderCommand(v), v.Task
 	if c == nil || t == nil {
 		return pass("no task blocks the request")
 	}
@@ -231,14 +240,15 @@ func orderMakeRoom(now time.Time, v *state.View) Verdict {
 		return pass("no reinitialization is requested")
 	}
 	if t.Cancelled == "" && t.Task.Kind != postgres.TaskStop {
-		return act("a forced reinitialization is requested", state.CancelTask{Task: t.ID, Cause: "a new copy is asked for"})
+		return act("a forced reinitialization is requested",
+			state.CancelTask{Task: t.ID, Cause: "a new copy is asked for"})
 	}
 	return wait("a reinitialization is requested: %s has to end first", t.Task.Kind)
 }
 
 // orderReinitialize accepts a request to reinitialize.
 func orderReinitialize(now time.Time, v *state.View) Verdict {
-	c := wanted(v)
+	c := nextOrderCommand(v)
 	if c == nil {
 		return pass("there is no new request")
 	}
@@ -246,7 +256,7 @@ func orderReinitialize(now time.Time, v *state.View) Verdict {
 	if !ok {
 		return pass("no reinitialization is requested")
 	}
-	if asking, why := leaderAnswers(v, now, c.At); asking.matched {
+	if asking, why := checkLeaderAlive(now, v, c.At); asking.matched {
 		return asking
 	} else if why != "" {
 		return act("refused: "+why, state.Reply{Command: c.ID, Refused: why})
@@ -256,61 +266,67 @@ func orderReinitialize(now time.Time, v *state.View) Verdict {
 		o.Before = *v.Local.Obs.Postmaster
 	}
 	return act("a reinitialization is requested",
-		append(replies(v, "a new copy was asked for meanwhile"), state.SetOrder{Order: o})...)
+		append(orderReplies(v, "a new copy was asked for meanwhile"), state.SetOrder{Order: o})...)
 }
 
 // orderWipe stops the server at once, as its data is discarded, and empties the data directory for
 // a reinitialization, if there still is a leader to copy from.
 func orderWipe(now time.Time, v *state.View) Verdict {
 	l := v.LastResult(postgres.TaskWipe)
-	until, serves := stepsDown(now, v)
+	until, serves := awaitsSyncRelease(now, v)
 	switch {
-	case !doing(v, state.OrderReinitialize) || v.Task != nil:
+	case !hasOrder(v, state.OrderReinitialize) || v.Task != nil:
 		return pass("no reinitialization is due")
 	case l != nil && l.At.After(v.Order.Since) || v.NeedsData():
 		return pass("the data directory was emptied")
 	case !state.IsRunningLeader(v.LeaderMember()):
-		return keepData(now, v, "the leader has gone")
+		return abortReinitialize(now, v, "the leader has gone")
 	case serves:
-		return wait("a reinitialization is requested: waiting until the leader no longer needs this synchronous standby").until(until)
+		return wait("a reinitialization is requested: " +
+			"waiting until the leader no longer needs this synchronous standby").until(until)
 	}
-	switch asking, why := leaderAnswers(v, now, v.Order.Since); {
+	switch asking, why := checkLeaderAlive(now, v, v.Order.Since); {
 	case asking.matched:
 		return asking
 	case why != "":
-		return keepData(now, v, why)
+		return abortReinitialize(now, v, why)
 	case v.IsRunning():
-		return act("stopping the server to reinitialize it", state.RunTask{Task: postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate}, Why: state.WhyReinitialize})
+		return act("stopping the server to reinitialize it", immediateStop(state.WhyReinitialize))
 	}
-	return act("emptying the data directory to reinitialize it", state.RunTask{Task: postgres.Task{Kind: postgres.TaskWipe, Lineage: lacking(v)}, Why: state.WhyReinitialize})
+	wipe := postgres.Task{Kind: postgres.TaskWipe, Lineage: lineageIfDiverged(v)}
+	return act("emptying the data directory to reinitialize it", state.RunTask{Task: wipe, Why: state.WhyReinitialize})
 }
 
-// lacking is the leader's log, if ours may hold what that lacks; nil: it has all of ours, or was
-// not asked. What a standby has streamed since is not lacking.
-func lacking(v *state.View) *postgres.Lineage {
+// lineageIfDiverged returns the leader's WAL history if our WAL may hold records that the leader
+// lacks. It is nil if the leader has all of our WAL, or was not asked. WAL that a standby has
+// streamed since does not count.
+func lineageIfDiverged(v *state.View) *postgres.Lineage {
 	if v.LineageVerdict().Divergence == postgres.DivergenceNone {
 		return nil
 	}
 	return v.Rejoin.Lineage
 }
 
-// keepData gives a new copy up before anything is lost. A server that was stopped for it comes
-// back.
-func keepData(now time.Time, v *state.View, why string) Verdict {
+// abortReinitialize cancels a reinitialization before any data is lost. A server that was stopped
+// for it is started again.
+func abortReinitialize(now time.Time, v *state.View, why string) Verdict {
 	why += ": keeping the data directory"
 	if v.IsRunning() {
-		return act(why, append(replies(v, why), state.SetOrder{})...)
+		return act(why, append(orderReplies(v, why), state.SetOrder{})...)
 	}
-	return act(why, append(replies(v, why), state.SetOrder{Order: &state.Order{What: state.OrderRestart, Since: now}})...)
+	startAgain := &state.Order{What: state.OrderRestart, Since: now}
+	return act(why, append(orderReplies(v, why), state.SetOrder{Order: startAgain})...)
 }
 
-// published is a scheduled restart as the member key has it; nil: there is none.
-func published(s *state.ScheduledRestart) json.RawMessage {
+// marshalScheduledRestart formats a scheduled restart for the member key. It returns nil if there
+// is none.
+func marshalScheduledRestart(s *state.ScheduledRestart) json.RawMessage {
 	if s == nil {
 		return nil
 	}
 	doc := map[string]any{
-		"schedule": isotime.Format(s.At), "postmaster_start_time": strings.Replace(isotime.Format(s.Started), "T", " ", 1),
+		"schedule":              isotime.Format(s.At),
+		"postmaster_start_time": strings.Replace(isotime.Format(s.Started), "T", " ", 1),
 	}
 	if s.If.Role != "" {
 		doc["role"] = s.If.Role
@@ -328,12 +344,14 @@ func published(s *state.ScheduledRestart) json.RawMessage {
 	return raw
 }
 
-// doing reports whether an order of that kind is being carried out.
-func doing(v *state.View, what state.OrderKind) bool { return v.Order != nil && v.Order.What == what }
+// hasOrder reports whether an order of that kind is being carried out.
+func hasOrder(v *state.View, what state.OrderKind) bool {
+	return v.Order != nil && v.Order.What == what
+}
 
-// wanted is the oldest command that concerns the server's life and was not taken up yet; nil: there
-// is none.
-func wanted(v *state.View) *state.PendingCommand {
+// nextOrderCommand is the oldest pending command to restart, cancel a restart or reinitialize, or
+// nil.
+func nextOrderCommand(v *state.View) *state.PendingCommand {
 	for i := range v.Commands {
 		c := &v.Commands[i]
 		if v.Order != nil && v.Order.Command == c.ID {
@@ -347,9 +365,9 @@ func wanted(v *state.View) *state.PendingCommand {
 	return nil
 }
 
-// engaged names the work on the server that a new order would have to wait for; "": there is none,
-// or only for a moment.
-func engaged(v *state.View) string {
+// blockingWork names the work on the server that a new order would have to wait for. It is empty if
+// there is none, or only brief work.
+func blockingWork(v *state.View) string {
 	switch t := v.Task; {
 	case v.Order != nil && v.Order.What != state.OrderTransition: // which ends by itself, or is replaced
 		return string(v.Order.What)
@@ -357,15 +375,17 @@ func engaged(v *state.View) string {
 		return string(v.Handover.Why)
 	case t == nil || state.TouchesOnlyConnections(t.Task.Kind):
 		return ""
-	case t.Task.Kind == postgres.TaskCheckpoint || t.Task.Kind == postgres.TaskLineage || t.Task.Kind == postgres.TaskFollow:
+	case t.Task.Kind == postgres.TaskCheckpoint,
+		t.Task.Kind == postgres.TaskLineage,
+		t.Task.Kind == postgres.TaskFollow:
 		return ""
 	default:
 		return string(t.Task.Kind)
 	}
 }
 
-// meets reports whether the server is as a restart wants it to be.
-func meets(v *state.View, want state.RestartIf) bool {
+// meetsRestartConditions reports whether the server meets the conditions of a restart.
+func meetsRestartConditions(v *state.View, want state.RestartIf) bool {
 	s := v.Local.Obs.SQL
 	switch {
 	case want.Role != "" && want.Role != Role(v):
@@ -376,8 +396,9 @@ func meets(v *state.View, want state.RestartIf) bool {
 	return !want.Pending || len(v.Local.Obs.PendingRestart) > 0
 }
 
-// noRestart says why a restart is refused, in Patroni's words where it has some; "": it is not.
-func noRestart(now time.Time, v *state.View, r state.Restart) string {
+// restartRefusal says why a restart is refused, in Patroni's words where it has some. It is empty
+// if the restart is accepted.
+func restartRefusal(now time.Time, v *state.View, r state.Restart) string {
 	switch {
 	case !r.At.IsZero() && v.Scheduled != nil:
 		return "Another restart is already scheduled"
@@ -387,11 +408,11 @@ func noRestart(now time.Time, v *state.View, r state.Restart) string {
 		return "the server is down: there is nothing to restart later"
 	case !r.At.IsZero():
 		return ""
-	case engaged(v) != "":
-		return engaged(v) + " already in progress"
+	case blockingWork(v) != "":
+		return blockingWork(v) + " already in progress"
 	case !v.HasData():
 		return "there is no data here to start a server on"
-	case !meets(v, r.If):
+	case !meetsRestartConditions(v, r.If):
 		return "restart conditions are not satisfied"
 	case v.IsRunning() && v.Local.Obs.Accepting == postgres.AcceptingStarting:
 		return "postgres is still starting"
@@ -403,9 +424,9 @@ func noRestart(now time.Time, v *state.View, r state.Restart) string {
 	return ""
 }
 
-// noReinitialize says why a new copy is refused; "": it is not. The leader has to be there to copy
-// from before anything is thrown away.
-func noReinitialize(v *state.View, r state.Reinitialize) string {
+// reinitializeRefusal says why a reinitialization is refused, or is empty. The leader must be
+// available as a source before anything is deleted.
+func reinitializeRefusal(v *state.View, r state.Reinitialize) string {
 	switch {
 	case v.Leads() || v.Lease.State == state.LeaseDoubt:
 		return "I am the leader, can not reinitialize"
@@ -413,35 +434,36 @@ func noReinitialize(v *state.View, r state.Reinitialize) string {
 		return "Cluster has no leader, can not reinitialize"
 	case !state.IsRunningLeader(v.LeaderMember()) || v.LeaderUpstream() == nil:
 		return "the leader " + v.OtherLeader().Name + " does not run: there would be nothing to copy"
-	case engaged(v) != "" && !r.Force:
-		return engaged(v) + " already in progress"
+	case blockingWork(v) != "" && !r.Force:
+		return blockingWork(v) + " already in progress"
 	case v.MayWrite():
 		return "this server accepts writes"
 	}
 	return ""
 }
 
-// replies answers who waits for the present order, if somebody still does.
-func replies(v *state.View, refused string) []state.Action {
+// orderReplies returns the reply to the client of the current order, if it still waits.
+func orderReplies(v *state.View, refused string) []state.Action {
 	if v.Order == nil || v.Order.Command == 0 {
 		return nil
 	}
 	r := state.Reply{Command: v.Order.Command, Refused: refused}
-	if unawaited(v, r) {
+	if isReplyUnawaited(v, r) {
 		return nil
 	}
 	return []state.Action{r}
 }
 
-// leaderAnswers asks the leader before data are thrown away that only it can give back: its member
-// key says for a while that it runs after its host has gone. matched: that is under way.
-func leaderAnswers(v *state.View, now, since time.Time) (asking Verdict, why string) {
+// checkLeaderAlive polls the leader before we delete data that only it can restore. Its member key
+// still says "running" for a while after its host has gone. The verdict matches while the poll is
+// in progress.
+func checkLeaderAlive(now time.Time, v *state.View, since time.Time) (asking Verdict, why string) {
 	m := v.LeaderMember()
 	p := v.Peers[m.Name]
 	switch {
 	case p.Asking != 0:
 		return wait("a reinitialization is requested: does %s run?", m.Name), ""
-	case p.AskedAt.Before(since) || !v.Before(now, p.At.Add(answerAge)):
+	case p.AskedAt.Before(since) || !v.Before(now, p.At.Add(maxReplyAge)):
 		return act("a reinitialization is requested: does "+m.Name+" run?", state.PollPeer{Member: *m}), ""
 	case !p.Answer.Reachable:
 		return pass(""), "the leader " + m.Name + " does not answer: there may be nothing to copy"
@@ -451,17 +473,17 @@ func leaderAnswers(v *state.View, now, since time.Time) (asking Verdict, why str
 	return pass(m.Name + " runs"), ""
 }
 
-// copiesLeader reports whether a new copy has to come from the leader itself: somebody asked for
-// that, or the leader counts on this member to have what others may lack.
-func copiesLeader(v *state.View) bool {
+// mustCloneFromLeader reports whether a clone must come from the leader itself: the operator asked
+// for that, or the leader relies on this member for commits that others may lack.
+func mustCloneFromLeader(v *state.View) bool {
 	return v.Order != nil && v.Order.FromLeader || v.SyncKey().Voters.Has(v.Self.Name)
 }
 
-// beginMoment is how long the work of a reinitialization must go without a failure to count as
-// begun. Missing permissions and refused connections show sooner.
-const beginMoment = time.Second
+// reinitializeSettleTime is how long a reinitialization must run without a failure to count as
+// begun. Missing permissions and refused connections show up sooner.
+const reinitializeSettleTime = time.Second
 
-// reinitializeBegan is when the work on the data directory began; zero: it has not.
+// reinitializeBegan is when the work on the data directory began, or zero if it has not.
 func reinitializeBegan(v *state.View) time.Time {
 	switch t, l := v.Task, v.LastResult(postgres.TaskWipe); {
 	case t != nil && t.Task.Kind == postgres.TaskWipe:

@@ -16,14 +16,15 @@ import (
 var remoteRules = []Rule{
 	{"remote.doubt", remoteDoubt},
 	{"remote.system-id", remoteSystemID},
-	{"remote.config", beside(state.LaneStore, remoteConfig)},
+	{"remote.config", inParallel(state.LaneStore, remoteConfig)},
 	{"remote.start-failed", remoteStartFailed},
 	{"remote.request", remoteRequest},
 	{"remote.demote", remoteDemote},
 }
 
-func followsRemote(_ time.Time, v *state.View) (bool, string) {
-	return v.Settings.StandbyCluster && (v.HoldsKey() || v.Lease.State == state.LeaseDoubt), "we do not lead a standby cluster"
+func remoteApplies(_ time.Time, v *state.View) (bool, string) {
+	mayHoldKey := v.HoldsKey() || v.Lease.State == state.LeaseDoubt
+	return v.Settings.StandbyCluster && mayHoldKey, "we do not lead a standby cluster"
 }
 
 // remoteDoubt reads the store first when an acquire or a release had an unknown outcome.
@@ -56,7 +57,7 @@ func remoteStartFailed(now time.Time, v *state.View) Verdict {
 // stop for that.
 func remoteRequest(now time.Time, v *state.View) Verdict {
 	f := v.Store.Cluster.Failover
-	for _, check := range []func(time.Time, *state.View) Verdict{leaderRequestFailed, leaderRequestOdd, leaderRequestPoll} {
+	for _, check := range []checkFunc{leaderRequestFailed, leaderRequestOdd, leaderRequestPoll} {
 		if d := check(now, v); d.matched {
 			return d
 		}
@@ -66,24 +67,26 @@ func remoteRequest(now time.Time, v *state.View) Verdict {
 	}
 	good, why := goodCandidate(now, v, f)
 	if good == "" {
-		return act("no good candidate answers: clearing the request: "+why, state.ClearFailover{Version: f.Version, Why: "no good candidates: " + why})
+		return act("no good candidate answers: clearing the request: "+why,
+			state.ClearFailover{Version: f.Version, Why: "no good candidates: " + why})
 	}
 	return act("switchover: releasing the leader key for "+good, Release(v, dcs.StateRunning))
 }
 
 // remoteDemote makes a primary a standby of the remote one, when the configuration makes its
-// cluster a standby cluster. What it has to archive is archived before it follows.
+// cluster a standby cluster. Its remaining WAL is archived before it follows.
 func remoteDemote(now time.Time, v *state.View) Verdict {
 	if !v.IsPrimary() {
 		return pass("the server is not a primary")
 	}
 	stop := postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast, Checkpoint: true}
 	stop.ArchiveEnd = v.FollowsArchiveOnly()
-	return act("demoting to a standby cluster", state.RunTask{Task: orderly(now, v, stop), Why: state.WhyStandby})
+	return act("demoting to a standby cluster",
+		state.RunTask{Task: withStopLimits(now, v, stop), Why: state.WhyStandby})
 }
 
-// A standby cluster copies the primary of another cluster. Whoever holds its leader key streams
-// from there, and the others from him.
+// A standby cluster replicates the primary of another cluster. The holder of its leader key streams
+// from that primary, and the other members stream from the holder.
 
 // switchesStandbyLeader reports whether a standby cluster is in a switchover whose last leader
 // still streams from the remote primary. WAL then keeps arriving, so the candidate may always be a
@@ -97,18 +100,19 @@ func switchesStandbyLeader(v *state.View) bool {
 	return last != nil && last.Data.ReplicationState == "streaming"
 }
 
-// onlyArchive is the restore_command of a standby cluster that names no server to stream from.
-func onlyArchive(v *state.View) string {
+// archiveOnlyRestoreCommand is the restore_command of a standby cluster that names no server to
+// stream from.
+func archiveOnlyRestoreCommand(v *state.View) string {
 	if v.RemotePrimary() != nil {
 		return ""
 	}
 	return v.Settings.Standby.RestoreCommand
 }
 
-// archiveForked says what to do about a server that has diverged from the archive, where there is
-// no server to rewind from; "": it has not. One that fails to start gives up the leader key, so
-// this holds without a leader, too.
-func archiveForked(v *state.View) string {
+// archiveDivergenceProblem says what to do about a server that has diverged from the archive and
+// has no server to rewind from. It is empty otherwise. A server that fails to start releases the
+// leader key, so this also applies without a leader.
+func archiveDivergenceProblem(v *state.View) string {
 	if !v.Local.Obs.Forked || !v.Settings.StandbyCluster || v.RemotePrimary() != nil || v.OtherLeader() != nil {
 		return ""
 	}
@@ -116,22 +120,26 @@ func archiveForked(v *state.View) string {
 		"set standby_cluster.host and port so that it is rewound, or rebuild this cluster from a backup"
 }
 
-// noFirstCopy says why no member can be the first one of a standby cluster; "": one can be.
-func noFirstCopy(v *state.View) string {
-	if !v.Settings.StandbyCluster || v.RemotePrimary() != nil || slices.ContainsFunc(v.Settings.Standby.Methods, needsNoLeader) {
+// whyNoFirstCopy says why no member can make the first copy of a standby cluster. It is empty if
+// one can.
+func whyNoFirstCopy(v *state.View) string {
+	if !v.Settings.StandbyCluster || v.RemotePrimary() != nil ||
+		slices.ContainsFunc(v.Settings.Standby.Methods, needsNoLeader) {
 		return ""
 	}
-	return "the first copy of a standby cluster without a host comes from a backup, and standby_cluster.create_replica_methods names no method here that has no_leader: true"
+	return "the first copy of a standby cluster without a host comes from a backup, " +
+		"and standby_cluster.create_replica_methods names no method here that has no_leader: true"
 }
 
-// standbyConf are the settings of recovery that a standby cluster adds.
-func standbyConf(v *state.View, conf map[string]string) map[string]string {
+// withStandbyClusterConf returns conf with the recovery settings that a standby cluster adds.
+func withStandbyClusterConf(v *state.View, conf map[string]string) map[string]string {
 	s := &v.Settings.Standby
 	conf = maps.Clone(conf)
 	if conf == nil {
 		conf = map[string]string{}
 	}
-	for name, value := range map[string]string{"restore_command": s.RestoreCommand, "archive_cleanup_command": s.ArchiveCleanup} {
+	commands := map[string]string{"restore_command": s.RestoreCommand, "archive_cleanup_command": s.ArchiveCleanup}
+	for name, value := range commands {
 		if value != "" {
 			conf[name] = value
 		}
@@ -142,13 +150,16 @@ func standbyConf(v *state.View, conf map[string]string) map[string]string {
 	return conf
 }
 
-// standbyParameters are the parameters in a standby cluster. Settings of recovery among them
-// replace recovery_conf as a whole, so those of the standby cluster have to be there as well.
-func standbyParameters(v *state.View) map[string]string {
+// standbyClusterParameters are the server's parameters in a standby cluster. Any recovery setting
+// among them replaces recovery_conf as a whole, so the standby cluster's settings must be added
+// there too.
+func standbyClusterParameters(v *state.View) map[string]string {
 	s := &v.Settings.Postgres
-	for _, name := range []string{"restore_command", "archive_cleanup_command", "recovery_min_apply_delay", "recovery_end_command"} {
+	for _, name := range []string{
+		"restore_command", "archive_cleanup_command", "recovery_min_apply_delay", "recovery_end_command",
+	} {
 		if _, set := s.Parameters[name]; set {
-			return standbyConf(v, s.Parameters)
+			return withStandbyClusterConf(v, s.Parameters)
 		}
 	}
 	return s.Parameters

@@ -9,11 +9,13 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// TestStandbyLeaderSettings: who begins or ceases to lead a standby cluster is given the settings
-// of that role, and again if that fails.
+// TestStandbyLeaderSettings checks that a member that starts or stops leading a standby cluster
+// gets the settings of its new role, and gets them again after a failure.
 func TestStandbyLeaderSettings(t *testing.T) {
 	now := time.Unix(1e9, 0)
-	v := &state.View{Settings: settings.Settings{StandbyCluster: true, Standby: settings.StandbySettings{ApplyDelay: "1h"}}}
+	v := &state.View{
+		Settings: settings.Settings{StandbyCluster: true, Standby: settings.StandbySettings{ApplyDelay: "1h"}},
+	}
 	v.Settings.Postgres.Roles = map[string]postgres.RoleSettings{
 		"replica": {HBA: []string{"r"}}, "standby_leader": {HBA: []string{"l"}},
 	}
@@ -49,11 +51,18 @@ func TestStandbyLeaderSettings(t *testing.T) {
 	}
 }
 
-// TestRewindFindsTheArchiveOfReplicas: the cluster's own restore_command may be in
+// TestRewindFindsTheArchiveOfReplicas checks that the cluster's own restore_command may be in
 // parameters_replica.
 func TestRewindFindsTheArchiveOfReplicas(t *testing.T) {
-	v := &state.View{Settings: settings.Settings{StandbyCluster: true, Standby: settings.StandbySettings{Host: "far", RestoreCommand: "theirs"}}}
-	v.Settings.Postgres.Roles = map[string]postgres.RoleSettings{"replica": {RecoveryConf: map[string]string{"restore_command": "ours"}}}
+	v := &state.View{
+		Settings: settings.Settings{
+			StandbyCluster: true,
+			Standby:        settings.StandbySettings{Host: "far", RestoreCommand: "theirs"},
+		},
+	}
+	v.Settings.Postgres.Roles = map[string]postgres.RoleSettings{
+		"replica": {RecoveryConf: map[string]string{"restore_command": "ours"}},
+	}
 	if got := rewindTask(v).OwnArchive; got != "ours" {
 		t.Errorf("the rewind reads %q first", got)
 	}

@@ -7,82 +7,196 @@ import (
 	"github.com/tanist-ha/tanist/ha/internal/state"
 )
 
-// Standard lists all sections. The order is the policy: what protects data comes first, then what
-// keeps facts fresh (those rules begin something and let the next ones run), then the one situation
-// that the node is in.
+// Standard lists all sections. The order is the policy. The rules that protect data come first.
+// Then come those that keep facts fresh, which begin an action and let the next rules run. The last
+// ones handle the situation that the node is in.
 func Standard() []Section {
 	return []Section{
-		{Name: "authority", Applies: mayWriteNow, Rules: authorityRules, Beside: true},
-		{Name: "watchdog", Applies: watchdogAsked, Rules: watchdogRules, Beside: true},
-		{Name: "pulse", Applies: always, Rules: pulseRules, Beside: true, Paused: except("pulse.sweep", "pulse.failsafe", "pulse.fence")},
-		{Name: "pause", Applies: pausedNow, Rules: pauseRules, Beside: true, Paused: every},
-		{Name: "handover", Applies: handingOver, Rules: handoverRules, Paused: every},
-		{Name: "shutdown", Applies: shuttingDown, Rules: shutdownRules, Paused: these("shutdown.leave")},
-		{Name: "start", Applies: always, Rules: startRules, Paused: except("start.other-cluster", "start.dismiss", "start.stopped-outside", "start.read-only")},
-		{Name: "order", Applies: ordered, Rules: orderRules, Paused: except("order.due"), Local: true},
-		{Name: "failsafe", Applies: isPromised, Rules: failsafeRules},
-		{Name: "task", Applies: taskRuns, Rules: taskRules, Paused: these("task.running")},
-		{Name: "found", Applies: foundingNow, Rules: foundRules, Paused: every},
-		{Name: "member", Applies: memberPausedNow, Rules: memberRules},
-		{Name: "empty", Applies: isEmpty, Rules: emptyRules, Local: true},
-		{Name: "wiped", Applies: wiped, Rules: wipedRules, Paused: every},
-		{Name: "paused", Applies: pausedNow, Rules: pausedRules, Paused: every},
-		{Name: "sync", Applies: syncNow, Rules: syncRules, Beside: true, Paused: except("sync.promote", "sync.old-sender", "sync.prompt")},
-		{Name: "remote", Applies: followsRemote, Rules: remoteRules, Paused: except("remote.demote")},
-		{Name: "leader", Applies: holdsKey, Rules: slices.Concat(leaderRules, leadingRules), Paused: these("leader.system-id", "leader.not-ready",
-			"leader.request-failed", "leader.request-odd", "leader.config", "leader.history", "leader.checkpoint", "leader.catch-up", "leader.idle")},
-		{Name: "vacant", Applies: isVacant, Rules: slices.Concat(vacantRules, raceRules), Local: true},
-		{Name: "follow", Applies: always, Rules: followRules, Local: true, Paused: these("follow.own-key", "follow.leader-unready", "follow.lineage", "follow.unrelated",
-			"follow.not-ready", "follow.upstream", "follow.idle")},
+		{
+			Name:    "authority",
+			Applies: authorityApplies,
+			Rules:   authorityRules,
+			Beside:  true,
+		},
+		{
+			Name:    "watchdog",
+			Applies: watchdogApplies,
+			Rules:   watchdogRules,
+			Beside:  true,
+		},
+		{
+			Name:    "pulse",
+			Applies: always,
+			Rules:   pulseRules,
+			Beside:  true,
+			Paused:  allExcept("pulse.sweep", "pulse.failsafe", "pulse.fence"),
+		},
+		{
+			Name:    "pause",
+			Applies: pauseApplies,
+			Rules:   pauseRules,
+			Beside:  true,
+			Paused:  allRules,
+		},
+		{
+			Name:    "handover",
+			Applies: handoverApplies,
+			Rules:   handoverRules,
+			Paused:  allRules,
+		},
+		{
+			Name:    "shutdown",
+			Applies: shutdownApplies,
+			Rules:   shutdownRules,
+			Paused:  onlyRules("shutdown.leave"),
+		},
+		{
+			Name:    "start",
+			Applies: always,
+			Rules:   startRules,
+			Paused:  allExcept("start.other-cluster", "start.dismiss", "start.stopped-outside", "start.read-only"),
+		},
+		{
+			Name:    "order",
+			Applies: orderApplies,
+			Rules:   orderRules,
+			Paused:  allExcept("order.due"),
+			Local:   true,
+		},
+		{
+			Name:    "failsafe",
+			Applies: failsafeApplies,
+			Rules:   failsafeRules,
+		},
+		{
+			Name:    "task",
+			Applies: taskApplies,
+			Rules:   taskRules,
+			Paused:  onlyRules("task.running"),
+		},
+		{
+			Name:    "found",
+			Applies: foundApplies,
+			Rules:   foundRules,
+			Paused:  allRules,
+		},
+		{
+			Name:    "member",
+			Applies: memberApplies,
+			Rules:   memberRules,
+		},
+		{
+			Name:    "empty",
+			Applies: emptyApplies,
+			Rules:   emptyRules,
+			Local:   true,
+		},
+		{
+			Name:    "wiped",
+			Applies: wipedApplies,
+			Rules:   wipedRules,
+			Paused:  allRules,
+		},
+		{
+			Name:    "paused",
+			Applies: pauseApplies,
+			Rules:   pausedRules,
+			Paused:  allRules,
+		},
+		{
+			Name:    "sync",
+			Applies: syncApplies,
+			Rules:   syncRules,
+			Beside:  true,
+			Paused:  allExcept("sync.promote", "sync.old-sender", "sync.prompt"),
+		},
+		{
+			Name:    "remote",
+			Applies: remoteApplies,
+			Rules:   remoteRules,
+			Paused:  allExcept("remote.demote"),
+		},
+		{
+			Name:    "leader",
+			Applies: leaderApplies,
+			Rules:   slices.Concat(leaderRules, runningLeaderRules),
+			Paused: onlyRules(
+				"leader.system-id", "leader.not-ready", "leader.request-failed", "leader.request-odd",
+				"leader.config", "leader.history", "leader.checkpoint", "leader.catch-up", "leader.idle",
+			),
+		},
+		{
+			Name:    "vacant",
+			Applies: vacantApplies,
+			Rules:   slices.Concat(vacantRules, raceRules),
+			Local:   true,
+		},
+		{
+			Name:    "follow",
+			Applies: always,
+			Rules:   followRules,
+			Paused: onlyRules(
+				"follow.own-key", "follow.leader-unready", "follow.lineage", "follow.unrelated",
+				"follow.not-ready", "follow.upstream", "follow.idle",
+			),
+			Local: true,
+		},
 	}
+}
+
+// Rule is one row of the rulebook. Its comment in the source is its documentation for operators.
+type Rule struct {
+	ID    state.RuleID
+	Check func(now time.Time, v *state.View) Verdict
+}
+
+// checkFunc is the function of a rule.
+type checkFunc = func(now time.Time, v *state.View) Verdict
+
+// inParallel wraps the check of a rule whose actions all use one lane and run in parallel with
+// everything else. While they cannot begin, the next rules are evaluated.
+func inParallel(lane state.Lane, check checkFunc) checkFunc {
+	return func(now time.Time, v *state.View) Verdict {
+		if !v.IsLaneFree(lane) {
+			return pass(v.Lanes[lane].Name + " is in progress")
+		}
+		d := check(now, v)
+		d.parallel = true
+		return d
+	}
+}
+
+// reportsFailure wraps the check of a rule that decides only when something has failed. Its
+// decisions are logged as warnings.
+func reportsFailure(check checkFunc) checkFunc {
+	return func(now time.Time, v *state.View) Verdict { return check(now, v).asFailure() }
+}
+
+// Section is a list of rules for one situation. Applies reports whether the section is evaluated,
+// and returns the reason to show if it is not.
+type Section struct {
+	Name    string
+	Applies func(now time.Time, v *state.View) (bool, string)
+	Rules   []Rule
+	// Beside says that the actions of its rules run in parallel with everything else. While one
+	// cannot start, the next rules are evaluated. In other sections the node waits for it.
+	Beside bool
+	// Paused selects the rules that apply in maintenance mode, nil for none. The rulebook enforces
+	// it, so that no rule has to check.
+	Paused func(state.RuleID) bool
+	// Local says that Paused also applies while only this member is paused.
+	Local bool
 }
 
 func always(time.Time, *state.View) (bool, string) { return true, "" }
 
-func mayWriteNow(_ time.Time, v *state.View) (bool, string) {
-	return v.MayWrite(), "the server cannot be writable"
+// allRules selects all rules of a section, for Section.Paused.
+func allRules(state.RuleID) bool { return true }
+
+func allExcept(ids ...state.RuleID) func(state.RuleID) bool {
+	return func(id state.RuleID) bool { return !slices.Contains(ids, id) }
 }
 
-func handingOver(_ time.Time, v *state.View) (bool, string) {
-	return v.Handover != nil, "no hand-over is in progress"
-}
-
-func shuttingDown(_ time.Time, v *state.View) (bool, string) {
-	return !v.Shutdown.IsZero(), "the agent is not shutting down"
-}
-
-func taskRuns(_ time.Time, v *state.View) (bool, string) {
-	return v.Task != nil, "no task runs on the server"
-}
-
-func foundingNow(_ time.Time, v *state.View) (bool, string) {
-	return v.Initialize.Mine != nil || v.Initialize.Founded, "we hold no right to bootstrap the cluster"
-}
-
-func isEmpty(_ time.Time, v *state.View) (bool, string) {
-	return v.NeedsData(), "the data directory holds a cluster"
-}
-
-func holdsKey(_ time.Time, v *state.View) (bool, string) {
-	return (v.HoldsKey() || v.Lease.State == state.LeaseDoubt) && !v.Settings.StandbyCluster, "we do not hold the leader key"
-}
-
-func isVacant(_ time.Time, v *state.View) (bool, string) {
-	return v.IsVacant(), "there is a leader key"
-}
-
-// Decides reports whether a verdict is the decision, or the next rule is asked. It rewrites a
-// verdict whose actions cannot begin now, or whose wait is over, and notes in v when to look again.
-func Decides(now time.Time, v *state.View, d *Verdict, parallel bool) bool {
-	if why, failed := hindrance(now, v, d.Do); why != "" {
-		*d = d.hindered(why, parallel).asFailureIf(failed)
-	}
-	if d.lapses && !v.Before(now, d.Until) {
-		*d = pass(d.Text + ": waited long enough")
-	}
-	v.Before(now, d.Next) // a time that has passed means: what is waited for comes as an event
-	if d.matched {
-		v.Before(now, d.Until)
-	}
-	return d.matched
+func onlyRules(ids ...state.RuleID) func(state.RuleID) bool {
+	return func(id state.RuleID) bool { return slices.Contains(ids, id) }
 }

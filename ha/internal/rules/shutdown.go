@@ -20,6 +20,10 @@ var shutdownRules = []Rule{
 	{"shutdown.quit", shutdownQuit},
 }
 
+func shutdownApplies(_ time.Time, v *state.View) (bool, string) {
+	return !v.Shutdown.IsZero(), "the agent is not shutting down"
+}
+
 // shutdownLeave ends the agent of a cluster in maintenance mode, and leaves its server as it is.
 func shutdownLeave(now time.Time, v *state.View) Verdict {
 	t := v.Task
@@ -31,7 +35,7 @@ func shutdownLeave(now time.Time, v *state.View) Verdict {
 	case t != nil:
 		return wait("shutting down: waiting for %s to end", t.Task.Kind)
 	case v.Local.Unswept && !v.IsRunning() && (v.LastTask == nil || v.LastTask.At.Before(v.Shutdown)): // one attempt
-		return sweepCrashed()
+		return killLeftoversAfterCrash()
 	case v.Fence.Armed || !v.IsLaneFree(state.LaneFence) || !v.IsLaneFree(state.LaneWatchdog):
 		return wait("shutting down: disarming the fence and the watchdog first")
 	}
@@ -45,13 +49,14 @@ func shutdownCancel(now time.Time, v *state.View) Verdict {
 	case t == nil:
 		return pass("no task runs")
 	case v.IsFinishingShutdown():
-		return finish(now, v)
+		return awaitFinalArchiving(now, v)
 	case t.Task.Kind == postgres.TaskStop && t.Text != "":
 		return wait("shutting down: stopping the server: %s", t.Text)
 	case t.Task.Kind == postgres.TaskStop:
 		return wait("shutting down: stopping the server")
 	case v.Lease.State == state.LeaseHeld && (t.Task.AsPrimary || t.Task.Kind == postgres.TaskPromote):
-		return wait("shutting down: waiting for the primary to run, to stop it cleanly and lose nothing (%s)", t.Task.Kind)
+		return wait("shutting down: waiting for the primary to run, to stop it cleanly and lose nothing (%s)",
+			t.Task.Kind)
 	case t.Cancelled == "":
 		return act("shutting down", state.CancelTask{Task: t.ID, Cause: "the agent ends"})
 	}
@@ -66,10 +71,11 @@ func shutdownStop(now time.Time, v *state.View) Verdict {
 	if !v.IsRunning() {
 		return pass("the server is down")
 	}
-	if until, yes := stepsDown(now, v); yes && v.Store.Problem == "" {
+	if until, yes := awaitsSyncRelease(now, v); yes && v.Store.Problem == "" {
 		return wait("shutting down: waiting until the leader no longer needs this synchronous standby").until(until)
 	}
-	return act("shutting down: stopping the server", state.RunTask{Task: handOverStop(now, v, "", false), Why: state.WhyShutdown})
+	return act("shutting down: stopping the server",
+		state.RunTask{Task: handOverStop(now, v, "", false), Why: state.WhyShutdown})
 }
 
 // shutdownRelease gives up a leader key that is still ours although the server is down.
@@ -85,14 +91,14 @@ func shutdownRelease(now time.Time, v *state.View) Verdict {
 	return act("shutting down: releasing the leader key", Release(v, dcs.StateStopped))
 }
 
-// shutdownPublish says in the member key that the server is stopped.
+// shutdownPublish publishes in the member key that the server is stopped.
 func shutdownPublish(now time.Time, v *state.View) Verdict {
 	switch {
 	case v.Session.ID == "" || v.Store.Problem != "":
 		return pass("DCS is not accessible")
 	case !v.IsLaneFree(state.LaneStore):
 		return wait("shutting down: updating the store")
-	case awaitsHeir(now, v):
+	case awaitsSuccessor(now, v):
 		return wait("shutting down: waiting for %s to take over", v.Store.Member.TanistHeir)
 	case v.Store.Member.State == dcs.StateStopped:
 		return pass("the member key already says stopped")
@@ -107,14 +113,14 @@ func shutdownWatchdog(now time.Time, v *state.View) Verdict {
 	switch {
 	case !v.IsLaneFree(state.LaneWatchdog):
 		return wait("shutting down: waiting for the watchdog")
-	case !w.State.Running || w.State.Endless || !w.StopFailed.IsZero() || watchdogNeeded(now, v) != "":
+	case !w.State.Running || w.State.Endless || !w.StopFailed.IsZero() || whyWatchdogNeeded(now, v) != "":
 		return pass("the watchdog is stopped, must stay on, or failed to stop")
 	}
 	return act("shutting down: stopping the watchdog", state.DisarmWatchdog{})
 }
 
-// shutdownQuit ends the node. A request to a store that does not answer is given up: nothing
-// depends on it any more.
+// shutdownQuit ends the node. A pending request to the store is cancelled: nothing depends on it
+// any more.
 func shutdownQuit(now time.Time, v *state.View) Verdict {
 	return quit(v, "the agent has shut down cleanly")
 }

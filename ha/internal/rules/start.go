@@ -62,7 +62,8 @@ func startNameTaken(now time.Time, v *state.View) Verdict {
 	case v.Peers[v.Self.Name].At.IsZero():
 		return act("a member with our name exists: is it alive?", state.PollPeer{Member: *m})
 	case v.MayWrite():
-		return demote(v, now, stopBy(now, v), "another agent runs as "+v.Self.Name+"; stopping the writable PostgreSQL found here")
+		why := "another agent runs as " + v.Self.Name + "; stopping the writable PostgreSQL found here"
+		return demote(now, v, stopDeadline(now, v), why)
 	case v.Task != nil:
 		return wait("the name is taken; %s must end first", v.Task.Task.Kind)
 	}
@@ -73,18 +74,20 @@ func startNameTaken(now time.Time, v *state.View) Verdict {
 // startSlotTaken refuses a new member whose replication slot would have the same name as another
 // member's, as with db-2 and db_2: only one of them could stream.
 func startSlotTaken(now time.Time, v *state.View) Verdict {
-	m := slotTaken(v)
+	m := memberWithOurSlotName(v)
 	if m == nil {
 		return pass("no other member has a prior claim to our replication slot")
 	}
-	return act("the name of the replication slot is taken", state.Quit{Problem: "the replication slot of '" + v.Self.Name + "' would be " + postgres.SlotName(v.Self.Name) +
-		", which is that of the member '" + m.Name + "'; give this one another name (uppercase letters count as lowercase, dots and dashes as _, and a slot's name is cut to 63 letters)"})
+	problem := "the replication slot of '" + v.Self.Name + "' would be " + postgres.SlotName(v.Self.Name) +
+		", which is that of the member '" + m.Name + "'; give this one another name " +
+		"(uppercase letters count as lowercase, dots and dashes as _, and a slot's name is cut to 63 letters)"
+	return act("the name of the replication slot is taken", state.Quit{Problem: problem})
 }
 
-// slotTaken is the member whose replication slot we would use if we joined. Of two that are new at
-// the same time, the first by name stays. Whoever has data may be needed and is let in; notices
-// tell of the two.
-func slotTaken(v *state.View) *dcs.Member {
+// memberWithOurSlotName returns the member whose replication slot we would use if we joined, or
+// nil. Of two new members, the first by name stays. A member with data may be needed, so it is
+// admitted, and a notice reports the clash.
+func memberWithOurSlotName(v *state.View) *dcs.Member {
 	if !v.Settings.Postgres.UseSlots || !v.NeedsData() || v.Task != nil || v.Initialize.Mine != nil {
 		return nil
 	}
@@ -118,14 +121,17 @@ func startOtherCluster(now time.Time, v *state.View) Verdict {
 		return pass("the data directory was made here, and another cluster was bootstrapped meanwhile")
 	case v.IsClosedToClients() && v.IsRunning():
 		return act("another cluster was bootstrapped, this one was never opened: stopping the server",
-			state.RunTask{Task: postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate}, Why: state.WhyFound})
+			immediateStop(state.WhyFound))
 	case v.IsClosedToClients():
 		return act("another cluster was bootstrapped, this one was never opened: moving it aside",
 			state.RunTask{Task: postgres.Task{Kind: postgres.TaskWipe, Rename: true}, Why: state.WhyFound})
 	}
-	return act("system ID mismatch", state.Quit{Problem: "system ID mismatch, node " + v.Self.Name + " belongs to a different cluster: " + theirs + " != " + mine +
+	problem := "system ID mismatch, node " + v.Self.Name +
+		" belongs to a different cluster: " + theirs + " != " + mine +
 		"; the data directory is untouched: move it elsewhere to reinitialize this node. If all of " + v.Self.Scope +
-		" was restored or bootstrapped again: stop its members, and delete the keys of the old cluster from the store, or choose another scope"})
+		" was restored or bootstrapped again: stop its members, " +
+		"and delete the keys of the old cluster from the store, or choose another scope"
+	return act("system ID mismatch", state.Quit{Problem: problem})
 }
 
 // startDataUnusable waits for the operator when the data directory is not PostgreSQL's, of another
@@ -135,7 +141,7 @@ func startDataUnusable(now time.Time, v *state.View) Verdict {
 	if o.DataDir != postgres.DataDirForeign && o.DataDir != postgres.DataDirUnreadable {
 		return pass("the data directory can be used")
 	}
-	if v.Self.Fenced && v.Fence.Armed { // it knows whether the server is down, where we see nothing
+	if v.Self.Fenced && v.Fence.Armed { // only the fence can tell now whether the server is down
 		return wait("the data directory cannot be used, and the fence is not disarmed yet: %s", o.Problem)
 	}
 	if v.Lease.State == state.LeaseHeld && !v.IsRunning() {
@@ -145,9 +151,9 @@ func startDataUnusable(now time.Time, v *state.View) Verdict {
 }
 
 // startTakeOver re-binds the leader key that an earlier run of this agent left, so that a crash of
-// the agent alone costs nothing. A name is no proof: the old session must also be on our member key
-// with our own addresses, nobody else may answer under our name, and the data directory must be the
-// cluster's (safety 1.6). Otherwise the key is left to expire.
+// the agent alone causes no failover. A name is no proof: the old session must also be on our
+// member key with our own addresses, nobody else may answer under our name, and the data directory
+// must be the cluster's (safety 1.6). Otherwise the key is left to expire.
 func startTakeOver(now time.Time, v *state.View) Verdict {
 	switch {
 	case v.TookOver || v.HoldsKey():
@@ -161,8 +167,8 @@ func startTakeOver(now time.Time, v *state.View) Verdict {
 	case v.Session.ID == "":
 		return wait("the leader key of our earlier run is there; opening a session for it")
 	}
-	return act("taking over the leader key of our earlier run",
-		state.AcquireKey{Request: dcs.Acquire{Expect: expect(v), Takeover: v.Store.Cluster.Leader, Member: Member(v)}})
+	r := dcs.Acquire{Expect: expectedVersions(v), Takeover: v.Store.Cluster.Leader, Member: Member(v)}
+	return act("taking over the leader key of our earlier run", state.AcquireKey{Request: r})
 }
 
 // startDismiss waits until the fence is disarmed before anything is done to a server that is down.
@@ -183,18 +189,18 @@ func startDismiss(now time.Time, v *state.View) Verdict {
 	return wait("the server is down: killing its leftover processes and disarming the fence")
 }
 
-// outsidePatience is how long somebody who has shut the server down gets to start it again.
-const outsidePatience = 2 * time.Second
+// externalRestartGrace is how long an operator who has shut the server down gets to start it again.
+const externalRestartGrace = 2 * time.Second
 
-// startStoppedOutside waits for a moment after somebody else has shut the server down: pg_ctl
+// startStoppedOutside waits for a moment after the server was shut down outside the agent: pg_ctl
 // restart starts it again, and a second start would collide with that. The new server is adopted.
 func startStoppedOutside(now time.Time, v *state.View) Verdict {
-	end := v.Local.Halted.Add(outsidePatience)
+	end := v.Local.Halted.Add(externalRestartGrace)
 	if v.Local.Halted.IsZero() || v.IsRunning() || v.Task != nil || !v.Before(now, end) {
 		return pass("nobody else has just shut the server down")
 	}
 	const why = "the server was shut down outside the agent: waiting a moment for it to be started again"
-	return watch(now, v, state.RetryInterval, why).until(end)
+	return waitAndObserve(now, v, state.RetryInterval, why).until(end)
 }
 
 // startReadOnly starts the server of a leader that has lost the store as a standby without an
@@ -206,10 +212,23 @@ func startReadOnly(now time.Time, v *state.View) Verdict {
 		return pass("the server runs, or cannot be started now")
 	case v.Settings.StandbyCluster || MemberPaused(v):
 		return pass("this is a standby cluster, or this member is paused")
-	case !lostStore(now, v):
+	case !lostStoreAsLeader(now, v):
 		return pass("we did not lead last, or may still get an answer from the store")
 	}
 	start := standbyStart(v, state.WhyCrash)
-	start.Task.Upstream, start.Task.Closed = nil, crashedAhead(v)
+	start.Task.Upstream, start.Task.Closed = nil, mayHoldUnreplicatedCommits(v)
 	return act("demoted self because DCS is not accessible and I was a leader: starting as a secondary", start)
+}
+
+// lostStoreAsLeader reports whether this node led last, as far as it knows, and has waited long
+// enough for the store. It then serves reads as a standby until the store replies (safety 1.8). The
+// wait matters: a server that has run as a standby needs a new timeline, and loses its unlogged
+// tables.
+func lostStoreAsLeader(now time.Time, v *state.View) bool {
+	if v.Leads() {
+		return v.IsKeyUnconfirmed() && !v.Before(now, v.Budget().Rule)
+	}
+	// The key was released or lost, or may have been: a successor gets the time to take over.
+	return v.Store.Problem != "" && v.Vacancy.LastName == v.Self.Name && !v.IsVacant() && v.GaveUp != "" &&
+		!v.Before(now, v.Store.FailedAt.Add(v.Settings.TTL))
 }

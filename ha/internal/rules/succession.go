@@ -11,12 +11,12 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Succeeds is what there is to tell when this node asks for the leader key.
+// Succeeds describes the change of leader at the moment when this node requests the leader key.
 func Succeeds(now time.Time, v *state.View, rule state.RuleID) state.Succession {
 	s := state.Succession{Rule: rule, Former: v.Vacancy.LastName, Asked: now}
 	s.Cause, s.Silent = WhyVacant(now, v)
 	if sql := v.Local.Obs.SQL; sql != nil && !sql.LowerBound && v.SystemID() != "" {
-		s.LeftBehind = max(lag(v), 0)
+		s.LeftBehind = max(lagBehindLastLeader(v), 0)
 	}
 	if !v.Vacancy.Since.IsZero() {
 		s.Vacant = now.Sub(v.Vacancy.Since)
@@ -24,8 +24,8 @@ func Succeeds(now time.Time, v *state.View, rule state.RuleID) state.Succession 
 	return s
 }
 
-// WhyVacant says why nobody leads, as far as that was told. silent is true where the last leader
-// has said nothing.
+// WhyVacant says why there is no leader, as far as known. silent is true if the last leader gave no
+// reason.
 func WhyVacant(now time.Time, v *state.View) (why string, silent bool) {
 	last, m, f := v.Vacancy.LastName, v.Vacancy.Last, v.Store.Cluster.Failover
 	switch {
@@ -42,15 +42,16 @@ func WhyVacant(now time.Time, v *state.View) (why string, silent bool) {
 	case v.DepartedMember(last) != nil:
 		return last + " has given the leader key up: its agent was stopped", false
 	case StoreWasAway(v):
-		return fmt.Sprintf("DCS was not accessible for %v, and the leader key of %s has expired", v.Store.Outage.To.Sub(v.Store.Outage.From).Round(time.Second), last), false
+		outage := v.Store.Outage.To.Sub(v.Store.Outage.From).Round(time.Second)
+		return fmt.Sprintf("DCS was not accessible for %v, and the leader key of %s has expired", outage, last), false
 	case last == v.Self.Name:
 		return "the leader key was lost, and is ours again", false
 	}
 	return last + " let its leader key expire", true
 }
 
-// WhyReleased is why this node gives the leader key up: what has begun the hand-over, or what its
-// last step says.
+// WhyReleased says why this node releases the leader key: the cause of the hand-over, or else the
+// text of its last step.
 func WhyReleased(v *state.View, step string) string {
 	h, problem := v.Handover, cmp.Or(v.Local.StartProblem, v.Local.Obs.Problem)
 	switch {
@@ -64,21 +65,22 @@ func WhyReleased(v *state.View, step string) string {
 	return step
 }
 
-// StoreWasAway reports whether the store had been away for long when it showed no leader key:
-// nobody could keep one.
+// StoreWasAway reports whether the leader key disappeared during a long outage of the store, in
+// which no member could have renewed it.
 func StoreWasAway(v *state.View) bool {
 	o, long := v.Store.Outage, v.Settings.TTL/2
 	return o.To.Sub(o.From) > long && v.Before(v.Vacancy.Since, o.To.Add(long))
 }
 
-// formerAsked reports whether an answer of the former leader is on its way, which belongs to the
-// cause.
-func formerAsked(s *state.Succession, v *state.View) bool {
+// awaitsFormerLeaderReply reports whether a poll of the former leader is pending. Its reply is part
+// of the cause.
+func awaitsFormerLeaderReply(v *state.View) bool {
+	s := &v.Succession
 	return s.Silent && v.Peers[s.Former].Asking != 0
 }
 
-// event is what this node tells the store once its server takes writes.
-func event(now time.Time, v *state.View) dcs.Event {
+// leaderChangeEvent is what this node records in the store once its server accepts writes.
+func leaderChangeEvent(now time.Time, v *state.View) dcs.Event {
 	s, sql := &v.Succession, v.Local.Obs.SQL
 	cause := s.Cause
 	if p := v.Peers[s.Former]; s.Silent && !p.At.IsZero() && !p.AskedAt.Before(s.Asked.Add(-s.Vacant)) {
@@ -89,12 +91,20 @@ func event(now time.Time, v *state.View) dcs.Event {
 	if s.LeftBehind > 0 {
 		cause += fmt.Sprintf("; at least %d bytes of WAL were left behind", s.LeftBehind)
 	}
-	// the former leader's answer may have come later
+	// Date the event by the promotion or start: the former leader's reply may have come later.
 	for _, kind := range []postgres.TaskKind{postgres.TaskPromote, postgres.TaskStart} {
 		if l := v.LastResult(kind); l != nil && l.At.After(s.Asked) {
 			now = l.At
 		}
 	}
-	return dcs.Event{At: now.UTC().Truncate(time.Millisecond), Leader: v.Self.Name, Former: s.Former, Timeline: uint32(sql.Timeline), Cause: cause, Rule: string(s.Rule),
-		Vacant: s.Vacant, Promoted: now.Sub(s.Asked)}
+	return dcs.Event{
+		At:       now.UTC().Truncate(time.Millisecond),
+		Leader:   v.Self.Name,
+		Former:   s.Former,
+		Timeline: uint32(sql.Timeline),
+		Cause:    cause,
+		Rule:     string(s.Rule),
+		Vacant:   s.Vacant,
+		Promoted: now.Sub(s.Asked),
+	}
 }

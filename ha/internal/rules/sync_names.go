@@ -9,8 +9,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// serverNames turns a list of members into a value of synchronous_standby_names.
-func serverNames(v *state.View, list postgres.SyncNames) string {
+// formatSyncNames turns a list of members into a value of synchronous_standby_names.
+func formatSyncNames(v *state.View, list postgres.SyncNames) string {
 	list.Names = slices.Clone(list.Names)
 	for i, member := range list.Names {
 		list.Names[i] = v.ApplicationName(member)
@@ -18,9 +18,10 @@ func serverNames(v *state.View, list postgres.SyncNames) string {
 	return list.String()
 }
 
-// memberNames is the reverse. An entry that matches no member or voter, or several, gets a name
-// that no voter can have: /sync must not rely on what is acknowledged under it.
-func memberNames(v *state.View, list postgres.SyncNames, voters synchronous.Names) postgres.SyncNames {
+// syncNamesToMembers is the reverse of formatSyncNames. An entry that matches no member or voter,
+// or several, gets a name that no voter can have: /sync must not rely on what is acknowledged under
+// it.
+func syncNamesToMembers(v *state.View, list postgres.SyncNames, voters synchronous.Names) postgres.SyncNames {
 	known := slices.Clone([]string(voters))
 	for i := range v.Store.Cluster.Members {
 		known = append(known, v.Store.Cluster.Members[i].Name)

@@ -23,7 +23,7 @@ func TestRewrittenNamesBecomeSynchronous(t *testing.T) {
 		{long + "-1", 150000, long},
 		{"ü" + long, 170000, `"\xc3\xbc` + long[2:] + `"`},
 	} {
-		p := newSyncPrimary(settings.SyncSettings{Mode: synchronous.Priority}, tt.member)
+		p := newFakePrimary(settings.SyncSettings{Mode: synchronous.Priority}, tt.member)
 		p.version, p.senders = tt.version, nil
 		p.connect(tt.member)
 		p.run(time.Second)
@@ -40,7 +40,7 @@ func TestNamesThatAreNeverSynchronous(t *testing.T) {
 	for _, members := range [][]string{
 		{"b", "B"}, {"zürich", "zärich"}, {long + "1", long + "2"}, {"A", "a"}, {"b,c"}, {"*"},
 	} {
-		p := newSyncPrimary(settings.SyncSettings{Mode: synchronous.Priority}, members...)
+		p := newFakePrimary(settings.SyncSettings{Mode: synchronous.Priority}, members...)
 		p.senders = p.senders[:1]
 		p.run(time.Second)
 		p.want(t, "", "")
@@ -50,10 +50,10 @@ func TestNamesThatAreNeverSynchronous(t *testing.T) {
 	}
 }
 
-// TestTwinOfAnAbsentVoter: strict mode keeps an absent standby in /sync, but not if another member
-// could acknowledge commits under its name.
-func TestTwinOfAnAbsentVoter(t *testing.T) {
-	p := newSyncPrimary(settings.SyncSettings{Mode: synchronous.Priority, Strict: true}, "b")
+// TestAbsentVoterWithAmbiguousName checks that strict mode keeps an absent standby in /sync, but
+// not if another member could acknowledge commits under its name.
+func TestAbsentVoterWithAmbiguousName(t *testing.T) {
+	p := newFakePrimary(settings.SyncSettings{Mode: synchronous.Priority, Strict: true}, "b")
 	p.run(time.Second)
 	p.disconnect("b")
 	p.v.Store.Cluster.Members = nil

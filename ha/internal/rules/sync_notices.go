@@ -10,13 +10,13 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// blockedPatience is how long a primary may lack the standbys that its commits need before that is
-// reported. Standbys need a moment to reconnect after a switchover or a restart.
-const blockedPatience = 5 * time.Second
+// blockedCommitsGrace is how long a primary may lack the standbys that its commits need before that
+// is reported. Standbys need a moment to reconnect after a switchover or a restart.
+const blockedCommitsGrace = 5 * time.Second
 
-// CommitsBlocked says why commits hang; "": they do not.
+// CommitsBlocked says why commits hang. It is empty if they do not.
 func CommitsBlocked(v *state.View) string {
-	if v.CommitsBlocked.IsZero() || !v.IsPrimary() || v.Local.Sent.Sub(v.CommitsBlocked) < blockedPatience {
+	if v.CommitsBlocked.IsZero() || !v.IsPrimary() || v.Local.Sent.Sub(v.CommitsBlocked) < blockedCommitsGrace {
 		return ""
 	}
 	hint := "start a standby, or repair its link"
@@ -30,8 +30,8 @@ func CommitsBlocked(v *state.View) string {
 	return "commits wait, as too few synchronous standbys confirm them (hint: " + hint + ")"
 }
 
-// StandbyNotices name the members that a synchronous primary does not choose, where no tag says
-// why.
+// StandbyNotices name the members that a synchronous primary does not choose, unless a tag explains
+// that.
 func StandbyNotices(v *state.View) (notices []string) {
 	if !v.Settings.Sync.On() || !v.IsPrimary() || v.Local.Obs.SQL == nil {
 		return nil
@@ -43,8 +43,9 @@ func StandbyNotices(v *state.View) (notices []string) {
 		case problem != "":
 			notices = append(notices,
 				fmt.Sprintf("%s is never a synchronous standby: %s (hint: give it another name)", name, problem))
-		case connections(v, name) > 1:
-			notices = append(notices, name+" is not a synchronous standby: several replication connections use its name")
+		case countSenders(v, name) > 1:
+			notices = append(notices,
+				name+" is not a synchronous standby: several replication connections use its name")
 		case !v.Standbys[name].Stalled.IsZero():
 			notices = append(notices, name+" stopped confirming WAL while commits waited: "+
 				"other standbys are preferred until it has kept up for "+state.StallProbation.String())
@@ -53,8 +54,8 @@ func StandbyNotices(v *state.View) (notices []string) {
 	return notices
 }
 
-// connections is how many WAL senders the server would count under the name of a member.
-func connections(v *state.View, member string) (n int) {
+// countSenders is how many WAL senders the server would count under the name of a member.
+func countSenders(v *state.View, member string) (n int) {
 	for _, s := range v.Local.Obs.SQL.Senders {
 		if s.Flush != 0 && v.MatchesApplicationName(member, s.Application) {
 			n++
@@ -76,11 +77,35 @@ func ChangesSync(v *state.View, do []state.Action) bool {
 // mode: after a promotion, when strict mode ends, and when a standby has asked to be released.
 func isAsyncFallbackExpected(v *state.View) bool {
 	promotion := v.LastResult(postgres.TaskPromote)
-	expected := promotion != nil && v.Local.Sent.Sub(promotion.At) < blockedPatience
-	names, _ := postgres.ParseSyncNames(v.Sync.Value) // the server has taken it
-	for _, name := range memberNames(v, names, nil).Names {
+	expected := promotion != nil && v.Local.Sent.Sub(promotion.At) < blockedCommitsGrace
+	names, _ := postgres.ParseSyncNames(v.Sync.Value) // the server has accepted this value
+	for _, name := range syncNamesToMembers(v, names, nil).Names {
 		m := state.FindMember(&v.Store.Cluster, name)
 		expected = expected || name == synchronous.Nobody || m != nil && state.SyncMember(&v.Settings.Sync, m).Never
 	}
 	return expected
 }
+
+// EarlyCommitters says whose commits are acknowledged before a synchronous standby has them.
+func EarlyCommitters(v *state.View) []string {
+	if !v.Settings.Sync.On() || !v.IsPrimary() {
+		return nil
+	}
+	return v.Local.Obs.EarlyCommits
+}
+
+// syncNotices report early commits, and a synchronous_standby_names that was overridden.
+func syncNotices(v *state.View) (n []string) {
+	sql := v.Local.Obs.SQL
+	if sql != nil && v.SyncPhase().WasOverridden() && sql.SynchronousStandbyNames != v.Sync.Value {
+		n = append(n, fmt.Sprintf("the server uses synchronous_standby_names = %q instead of the agent's %q: "+
+			"somebody has overridden it", sql.SynchronousStandbyNames, v.Sync.Value))
+	}
+	for _, who := range EarlyCommitters(v) {
+		n = append(n, EarlyCommits+who)
+	}
+	return n
+}
+
+// EarlyCommits begins each sentence about commits that do not wait for the synchronous standbys.
+const EarlyCommits = "acknowledged before a synchronous standby has them: commits of "

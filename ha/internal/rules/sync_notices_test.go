@@ -14,21 +14,21 @@ func TestBlockedCommitsAreReported(t *testing.T) {
 	strict := settings.SyncSettings{Mode: synchronous.Priority, Strict: true}
 	for name, tt := range map[string]struct {
 		settings settings.SyncSettings
-		fault    func(*syncPrimary)
+		fault    func(*fakeSyncPrimary)
 	}{
-		"strict, the standby is gone": {strict, func(p *syncPrimary) { p.disconnect("b") }},
+		"strict, the standby is gone": {strict, func(p *fakeSyncPrimary) { p.disconnect("b") }},
 		"the only standby stalls": {
 			settings.SyncSettings{Mode: synchronous.Quorum},
-			func(p *syncPrimary) { p.still = []string{"b"} },
+			func(p *fakeSyncPrimary) { p.stalled = []string{"b"} },
 		},
-		"the user's own list": {settings.SyncSettings{}, func(p *syncPrimary) {
+		"the user's own list": {settings.SyncSettings{}, func(p *fakeSyncPrimary) {
 			p.names, p.writes = "b", true
 			p.v.Settings.Postgres.Parameters = map[string]string{"synchronous_standby_names": "b"}
 			p.disconnect("b")
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			p := newSyncPrimary(tt.settings, "b")
+			p := newFakePrimary(tt.settings, "b")
 			reported := func(want bool) {
 				t.Helper()
 				for _, text := range []string{Member(&p.v).TanistAils, strings.Join(Notices(p.now, &p.v), "\n")} {
@@ -39,23 +39,23 @@ func TestBlockedCommitsAreReported(t *testing.T) {
 			}
 			p.run(time.Second)
 			tt.fault(p)
-			p.run(blockedPatience / 2)
+			p.run(blockedCommitsGrace / 2)
 			reported(false)
-			p.run(blockedPatience)
+			p.run(blockedCommitsGrace)
 			reported(true)
 			p.disconnect("b")
 			p.connect("b")
-			p.still = nil
+			p.stalled = nil
 			p.run(time.Second)
 			reported(false)
 		})
 	}
 }
 
-// TestFallBackIsLogged: it is a warning, unless the standby has asked to be released.
+// TestFallBackIsLogged checks that it is a warning, unless the standby has asked to be released.
 func TestFallBackIsLogged(t *testing.T) {
 	for _, asked := range []bool{false, true} {
-		p := newSyncPrimary(settings.SyncSettings{Mode: synchronous.Priority}, "b")
+		p := newFakePrimary(settings.SyncSettings{Mode: synchronous.Priority}, "b")
 		p.run(time.Second)
 		if !slices.ContainsFunc(p.steps, func(r Verdict) bool { return strings.HasSuffix(r.Text, "wait for 1 of b") }) {
 			t.Errorf("the new synchronous standby is not logged: %v", p.steps)
@@ -71,8 +71,10 @@ func TestFallBackIsLogged(t *testing.T) {
 }
 
 func TestStrictModeWarnsOnce(t *testing.T) {
-	const warning = "WARN No active replication connections from Patroni members and synchronous_mode_strict is requested"
-	p, lines, log := newSyncPrimary(settings.SyncSettings{Mode: synchronous.Priority, Strict: true}, "b"), PatroniLog{}, ""
+	const warning = "WARN No active replication connections from Patroni members " +
+		"and synchronous_mode_strict is requested"
+	p := newFakePrimary(settings.SyncSettings{Mode: synchronous.Priority, Strict: true}, "b")
+	lines, log := PatroniLog{}, ""
 	for second := range 20 {
 		if second == 2 {
 			p.disconnect("b")

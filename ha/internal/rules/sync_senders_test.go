@@ -12,23 +12,24 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// syncPrimary plays the server of the leader a, and carries out the steps of the planner on it.
-type syncPrimary struct {
+// fakeSyncPrimary simulates the server of the leader a, and carries out the steps of the planner on
+// it.
+type fakeSyncPrimary struct {
 	v       state.View
 	now     time.Time
 	end     postgres.LSN
 	names   string
 	senders []postgres.Sender
-	still   []string // the flush position of these senders does not move
+	stalled []string // the flush position of these senders does not move
 	busy    []string // these senders are never idle
 	version int
 	writes  bool // clients commit, so that some commit waits in each observation
 	steps   []Verdict
 }
 
-// newSyncPrimary has a streaming standby for each of the members.
-func newSyncPrimary(sync settings.SyncSettings, members ...string) *syncPrimary {
-	p := &syncPrimary{now: time.Unix(1000, 0), end: 1000, version: 150000}
+// newFakePrimary has a streaming standby for each of the members.
+func newFakePrimary(sync settings.SyncSettings, members ...string) *fakeSyncPrimary {
+	p := &fakeSyncPrimary{now: time.Unix(1000, 0), end: 1000, version: 150000}
 	p.v.Self.Name, p.v.Settings = "a", settings.DefaultSettings()
 	p.v.Settings.Sync, p.v.Lease.State, p.v.Store.Known = sync, state.LeaseHeld, true
 	for _, name := range members {
@@ -39,24 +40,24 @@ func newSyncPrimary(sync settings.SyncSettings, members ...string) *syncPrimary 
 	return p
 }
 
-func (p *syncPrimary) connect(name string) {
+func (p *fakeSyncPrimary) connect(name string) {
 	name = state.TruncateApplicationName(postgres.ApplicationName(name, p.version))
 	p.senders = append(p.senders, postgres.Sender{Application: name, State: "streaming", Flush: p.end})
 }
 
-func (p *syncPrimary) disconnect(name string) {
+func (p *fakeSyncPrimary) disconnect(name string) {
 	p.senders = slices.DeleteFunc(p.senders, func(s postgres.Sender) bool { return s.Application == name })
 }
 
 // facts writes some WAL, and reports what the server shows then.
-func (p *syncPrimary) facts() *postgres.SQLFacts {
+func (p *fakeSyncPrimary) facts() *postgres.SQLFacts {
 	p.end += 100
 	f := &postgres.SQLFacts{Flush: p.end, SynchronousStandbyNames: p.names, SyncSettled: true, ServerVersion: p.version}
 	names, _ := postgres.ParseSyncNames(p.names)
 	listed := synchronous.NamesOf(state.TruncatedSyncNames(names).Names...)
 	for i := range p.senders {
 		s := &p.senders[i]
-		if s.Flush != 0 && !slices.Contains(p.still, s.Application) {
+		if s.Flush != 0 && !slices.Contains(p.stalled, s.Application) {
 			s.Flush = p.end
 		}
 		s.SyncPriority, s.SyncState = 0, "async"
@@ -70,7 +71,7 @@ func (p *syncPrimary) facts() *postgres.SQLFacts {
 }
 
 // run observes the server ten times a second, and takes a step each time.
-func (p *syncPrimary) run(d time.Duration) {
+func (p *fakeSyncPrimary) run(d time.Duration) {
 	for end := p.now.Add(d); p.now.Before(end); {
 		p.now = p.now.Add(100 * time.Millisecond)
 		seen := postgres.Observation{Postmaster: &postgres.Postmaster{PID: 1}, SQL: p.facts()}
@@ -93,7 +94,7 @@ func (p *syncPrimary) run(d time.Duration) {
 }
 
 // want checks synchronous_standby_names and the voters of /sync.
-func (p *syncPrimary) want(t *testing.T, names, voters string) {
+func (p *fakeSyncPrimary) want(t *testing.T, names, voters string) {
 	t.Helper()
 	if got := synchronous.KeyOf(p.v.Store.Cluster.Sync).Voters.String(); p.names != names || got != voters {
 		t.Fatalf("names %q and voters %q, want %q and %q", p.names, got, names, voters)
@@ -105,10 +106,10 @@ func (p *syncPrimary) want(t *testing.T, names, voters string) {
 func TestSyncReplacesAnyValue(t *testing.T) {
 	for _, before := range []string{"", "*", "ANY 2 (*)", "cdc", "b, cdc", "2 (b, b)", "backup", "gone"} {
 		t.Run(before, func(t *testing.T) {
-			p := newSyncPrimary(settings.SyncSettings{Mode: synchronous.Priority}, "b")
+			p := newFakePrimary(settings.SyncSettings{Mode: synchronous.Priority}, "b")
 			p.connect("cdc")
 			p.senders = append(p.senders, postgres.Sender{Application: "backup", State: "backup"})
-			p.names, p.still, p.busy = before, []string{"cdc"}, []string{"cdc"}
+			p.names, p.stalled, p.busy = before, []string{"cdc"}, []string{"cdc"}
 			p.run(time.Second)
 			p.want(t, "b", "b")
 			p.disconnect("b")
@@ -118,18 +119,20 @@ func TestSyncReplacesAnyValue(t *testing.T) {
 	}
 }
 
-// TestStrictModeTakesNoOtherClient: a consumer that an earlier value names is not a standby.
+// TestStrictModeTakesNoOtherClient checks that a consumer that an earlier value names is not a
+// standby.
 func TestStrictModeTakesNoOtherClient(t *testing.T) {
-	p := newSyncPrimary(settings.SyncSettings{Mode: synchronous.Priority, Strict: true})
+	p := newFakePrimary(settings.SyncSettings{Mode: synchronous.Priority, Strict: true})
 	p.connect("cdc")
 	p.names = "cdc"
 	p.run(time.Second)
 	p.want(t, synchronous.Nobody, "")
 }
 
-// TestSyncRepairsAnyStandby: the agent finds a value under which /sync promises too much.
+// TestSyncRepairsAnyStandby checks that the agent finds a value under which /sync promises too
+// much.
 func TestSyncRepairsAnyStandby(t *testing.T) {
-	p := newSyncPrimary(settings.SyncSettings{Mode: synchronous.Priority}, "b")
+	p := newFakePrimary(settings.SyncSettings{Mode: synchronous.Priority}, "b")
 	p.names, p.v.Store.Cluster.Sync = "*", &dcs.Sync{Leader: "a", Standby: "b"}
 	p.run(time.Second)
 	p.want(t, "b", "b")

@@ -10,9 +10,9 @@ import (
 	"github.com/tanist-ha/tanist/ha/synchronous"
 )
 
-// stallScene is a primary under load whose standbys are preferred in the order b, c, d.
-func stallScene(settings settings.SyncSettings, members ...string) *syncPrimary {
-	p := newSyncPrimary(settings, members...)
+// loadedPrimary is a primary under load whose standbys are preferred in the order b, c, d.
+func loadedPrimary(settings settings.SyncSettings, members ...string) *fakeSyncPrimary {
+	p := newFakePrimary(settings, members...)
 	for i := range p.v.Store.Cluster.Members {
 		p.v.Store.Cluster.Members[i].Data.Tags = map[string]any{"sync_priority": float64(9 - i)}
 	}
@@ -38,8 +38,8 @@ func TestStalledStandbyIsReplaced(t *testing.T) {
 		"all":                 {settings.SyncSettings{Mode: priority}, "b c", "b c", "b", "b", ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			p := stallScene(tt.settings, strings.Fields(tt.members)...)
-			p.still = strings.Fields(tt.still)
+			p := loadedPrimary(tt.settings, strings.Fields(tt.members)...)
+			p.stalled = strings.Fields(tt.still)
 			p.run(state.StallTimeout + time.Second)
 			p.want(t, tt.names, tt.voters)
 			if got, _, _ := strings.Cut(Member(&p.v).TanistStandbys, " "); got != tt.noticed {
@@ -52,27 +52,27 @@ func TestStalledStandbyIsReplaced(t *testing.T) {
 }
 
 func TestStandbyIsNotReplacedWithoutCause(t *testing.T) {
-	for name, happen := range map[string]func(*syncPrimary){
-		"no commit waits": func(p *syncPrimary) { p.writes, p.still = false, []string{"b"} },
-		"the other is cut off a moment later": func(p *syncPrimary) {
-			p.still = []string{"b"}
+	for name, happen := range map[string]func(*fakeSyncPrimary){
+		"no commit waits": func(p *fakeSyncPrimary) { p.writes, p.stalled = false, []string{"b"} },
+		"the other is cut off a moment later": func(p *fakeSyncPrimary) {
+			p.stalled = []string{"b"}
 			p.run(time.Second)
-			p.still = []string{"b", "c"}
+			p.stalled = []string{"b", "c"}
 		},
-		"the other may not be synchronous": func(p *syncPrimary) {
-			p.still, p.v.Store.Cluster.Members[1].Data.Tags["nosync"] = []string{"b"}, true
+		"the other may not be synchronous": func(p *fakeSyncPrimary) {
+			p.stalled, p.v.Store.Cluster.Members[1].Data.Tags["nosync"] = []string{"b"}, true
 		},
-		"it is slow": func(p *syncPrimary) {
-			p.still = []string{"b"}
+		"it is slow": func(p *fakeSyncPrimary) {
+			p.stalled = []string{"b"}
 			for range 10 {
 				p.run(state.StallTimeout / 2)
 				p.senders[0].Flush++
 			}
-			p.still = nil
+			p.stalled = nil
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			p := stallScene(settings.SyncSettings{Mode: synchronous.Priority}, "b", "c")
+			p := loadedPrimary(settings.SyncSettings{Mode: synchronous.Priority}, "b", "c")
 			happen(p)
 			p.run(2 * state.StallTimeout)
 			p.want(t, "b", "b")
@@ -80,44 +80,45 @@ func TestStandbyIsNotReplacedWithoutCause(t *testing.T) {
 	}
 }
 
-// TestFlappingLink: the preferred standby returns only after its link has worked for a while, or
-// when it is the last one.
+// TestFlappingLink checks that the preferred standby returns only after its link has worked for a
+// while, or when it is the last one.
 func TestFlappingLink(t *testing.T) {
-	p := stallScene(settings.SyncSettings{Mode: synchronous.Priority}, "b", "c")
+	p := loadedPrimary(settings.SyncSettings{Mode: synchronous.Priority}, "b", "c")
 	for range 4 {
-		p.still = []string{"b"}
+		p.stalled = []string{"b"}
 		p.run(2 * state.StallTimeout)
-		p.still = nil
+		p.stalled = nil
 		p.run(state.StallProbation / 2)
 		p.want(t, "c", "c")
 	}
 	p.run(state.StallProbation)
 	p.want(t, "b", "b")
 
-	p.still = []string{"b"}
+	p.stalled = []string{"b"}
 	p.run(2 * state.StallTimeout)
-	p.still = nil
+	p.stalled = nil
 	p.disconnect("c")
 	p.run(time.Second)
 	p.want(t, "b", "b")
 }
 
-// TestStallBeforeTheListIsInForce: a new agent does not wait for the stalled standby to confirm the
-// list.
+// TestStallBeforeTheListIsInForce checks that a new agent does not wait for the stalled standby to
+// confirm the list.
 func TestStallBeforeTheListIsInForce(t *testing.T) {
-	p := stallScene(settings.SyncSettings{Mode: synchronous.Priority}, "b", "c")
-	p.still, p.v.Sync, p.v.Standbys = []string{"b"}, state.SyncView{}, nil
+	p := loadedPrimary(settings.SyncSettings{Mode: synchronous.Priority}, "b", "c")
+	p.stalled, p.v.Sync, p.v.Standbys = []string{"b"}, state.SyncView{}, nil
 	p.run(state.StallTimeout + time.Second)
 	p.want(t, "c", "c")
 }
 
-// TestSecondStallDuringProbation: the standby that was replaced is back, and its successor stalls.
+// TestSecondStallDuringProbation checks that the standby that was replaced is back, and its
+// successor stalls.
 func TestSecondStallDuringProbation(t *testing.T) {
-	p := stallScene(settings.SyncSettings{Mode: synchronous.Priority}, "b", "c")
-	p.still = []string{"b"}
+	p := loadedPrimary(settings.SyncSettings{Mode: synchronous.Priority}, "b", "c")
+	p.stalled = []string{"b"}
 	p.run(2 * state.StallTimeout)
 	p.want(t, "c", "c")
-	p.still = []string{"c"}
+	p.stalled = []string{"c"}
 	p.run(2 * state.StallTimeout)
 	p.want(t, "b", "b")
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// TestSyncTags: where nosync and sync_priority contradict each other, the first counts.
+// TestSyncTags checks that where nosync and sync_priority contradict each other, the first counts.
 func TestSyncTags(t *testing.T) {
 	for _, tt := range []struct {
 		tags     map[string]any
@@ -35,9 +35,9 @@ func TestSyncTags(t *testing.T) {
 	}
 }
 
-// TestNamesStayWhileSyncIsThere: an agent that starts after synchronous mode was switched off
-// leaves synchronous_standby_names as they are until /sync is gone. Else commits would be
-// acknowledged that those lack who may still be elected.
+// TestNamesStayWhileSyncIsThere checks that an agent that starts after synchronous mode was
+// switched off keeps synchronous_standby_names until /sync is gone. Otherwise a member could be
+// elected that lacks acknowledged commits.
 func TestNamesStayWhileSyncIsThere(t *testing.T) {
 	var v state.View
 	v.Store.Known = true
@@ -52,27 +52,31 @@ func TestNamesStayWhileSyncIsThere(t *testing.T) {
 	}
 }
 
-// syncServer is a primary as a test looks at it: one commit follows the other.
-type syncServer struct {
-	v   state.View
-	now time.Time
-	log postgres.LSN
+// observedPrimary is a primary that a test observes step by step while it keeps committing.
+type observedPrimary struct {
+	v      state.View
+	now    time.Time
+	walEnd postgres.LSN
 }
 
-// shows is a look at the server. Its standby b has the log up to some position.
-func (s *syncServer) shows(names string, b postgres.LSN) {
-	s.now, s.log = s.now.Add(time.Second), s.log+100
+// observe records an observation of the server, whose standby b has the WAL up to the given
+// position.
+func (s *observedPrimary) observe(names string, b postgres.LSN) {
+	s.now, s.walEnd = s.now.Add(time.Second), s.walEnd+100
 	priority := 0
 	if names != "" {
 		priority = 1
 	}
-	s.v = state.Fold(s.now, s.v, state.Observed{Sent: s.now, Observation: postgres.Observation{Postmaster: &postgres.Postmaster{PID: 1}, SQL: &postgres.SQLFacts{
-		Flush: s.log, SynchronousStandbyNames: names, SyncSettled: true,
-		Senders: []postgres.Sender{{Application: "b", State: "streaming", Flush: b, SyncPriority: priority}}}}})
+	s.v = state.Fold(s.now, s.v, state.Observed{
+		Sent: s.now,
+		Observation: postgres.Observation{Postmaster: &postgres.Postmaster{PID: 1}, SQL: &postgres.SQLFacts{
+			Flush: s.walEnd, SynchronousStandbyNames: names, SyncSettled: true,
+			Senders: []postgres.Sender{{Application: "b", State: "streaming", Flush: b, SyncPriority: priority}}}},
+	})
 }
 
-// does tells the next step, and carries it out if it writes /sync.
-func (s *syncServer) does() synchronous.Do {
+// nextStep returns the next step, and carries it out if it writes /sync.
+func (s *observedPrimary) nextStep() synchronous.Do {
 	step := synchronous.Next(syncState(&s.v), s.v.SyncTarget())
 	if step.Do == synchronous.WriteKey {
 		s.v.Store.Cluster.Sync = step.Key.Sync()
@@ -80,10 +84,10 @@ func (s *syncServer) does() synchronous.Do {
 	return step.Do
 }
 
-// TestNamesChangedByHand: somebody lets commits go on without b, and takes that back. What was
-// acknowledged meanwhile b may lack, until it is seen to have caught up.
+// TestNamesChangedByHand has an operator remove b from the list and restore it. b may lack the
+// commits in between, until it is seen to have caught up.
 func TestNamesChangedByHand(t *testing.T) {
-	s := syncServer{now: time.Unix(1000, 0), log: 1000}
+	s := observedPrimary{now: time.Unix(1000, 0), walEnd: 1000}
 	s.v.Self.Name, s.v.Settings = "a", settings.DefaultSettings()
 	s.v.Settings.Sync.Mode, s.v.Lease.State = synchronous.Priority, state.LeaseHeld
 	s.v.Store.Known = true
@@ -93,34 +97,34 @@ func TestNamesChangedByHand(t *testing.T) {
 		s.v.Configured.Done = s.v.Configured.Version
 		return again
 	}
-	s.shows("b", 1000)
+	s.observe("b", 1000)
 	configured()
 	for range 3 {
-		s.shows("b", s.log+100)
-		s.does()
+		s.observe("b", s.walEnd+100)
+		s.nextStep()
 	}
 	if s.v.Store.Cluster.Sync.Standby != "b" {
 		t.Fatalf("/sync is %+v: b is not in it", s.v.Store.Cluster.Sync)
 	}
 
-	behind := s.log
-	s.shows("", behind)
+	behind := s.walEnd
+	s.observe("", behind)
 	if !configured() {
 		t.Error("the names are not repaired")
 	}
-	s.shows("b", behind) // before /sync could be written
-	if s.does(); s.v.Store.Cluster.Sync.Standby != "" {
+	s.observe("b", behind) // before /sync could be written
+	if s.nextStep(); s.v.Store.Cluster.Sync.Standby != "" {
 		t.Fatalf("/sync is %+v, and b lacks commits", s.v.Store.Cluster.Sync)
 	}
 	for range 5 {
-		s.shows("b", behind)
-		if s.does(); s.v.Store.Cluster.Sync.Standby != "" {
+		s.observe("b", behind)
+		if s.nextStep(); s.v.Store.Cluster.Sync.Standby != "" {
 			t.Fatalf("/sync is %+v, and b lacks commits", s.v.Store.Cluster.Sync)
 		}
 	}
 	for range 3 {
-		s.shows("b", s.log+100)
-		s.does()
+		s.observe("b", s.walEnd+100)
+		s.nextStep()
 	}
 	if s.v.Store.Cluster.Sync.Standby != "b" || configured() {
 		t.Errorf("/sync is %+v: b has caught up", s.v.Store.Cluster.Sync)
@@ -129,7 +133,12 @@ func TestNamesChangedByHand(t *testing.T) {
 
 // syncLeader is a leader in synchronous mode whose server runs.
 func syncLeader() *state.View {
-	v := &state.View{Self: state.Self{Name: "a", Scope: "demo"}, Settings: settings.DefaultSettings(), Lease: state.Lease{State: state.LeaseHeld}, Sync: state.SyncView{Managed: true}}
+	v := &state.View{
+		Self:     state.Self{Name: "a", Scope: "demo"},
+		Settings: settings.DefaultSettings(),
+		Lease:    state.Lease{State: state.LeaseHeld},
+		Sync:     state.SyncView{Managed: true},
+	}
 	v.Settings.Sync.Mode, v.Local.Known = synchronous.Priority, true
 	v.Local.WasPrimary, v.Local.Obs.Postmaster = true, &postgres.Postmaster{PID: 1}
 	v.Local.Obs.SQL, v.Local.Obs.Accepting = &postgres.SQLFacts{}, postgres.AcceptingYes
@@ -142,7 +151,8 @@ func TestSynchronousPerReadsTheTags(t *testing.T) {
 	for _, m := range [][2]string{{"b", "east"}, {"c", "west"}} {
 		data := dcs.MemberData{State: dcs.StateRunning, Tags: map[string]any{"dc": m[1]}}
 		v.Store.Cluster.Members = append(v.Store.Cluster.Members, dcs.Member{Name: m[0], Data: data})
-		v.Local.Obs.SQL.Senders = append(v.Local.Obs.SQL.Senders, postgres.Sender{Application: m[0], State: "streaming", Flush: 1})
+		sender := postgres.Sender{Application: m[0], State: "streaming", Flush: 1}
+		v.Local.Obs.SQL.Senders = append(v.Local.Obs.SQL.Senders, sender)
 	}
 	for per, want := range map[string]string{"": "b", "dc": "c"} {
 		v.Settings.Sync.Per = per
@@ -155,11 +165,11 @@ func TestSynchronousPerReadsTheTags(t *testing.T) {
 func TestPrimaryStopTimeout(t *testing.T) {
 	v, now := syncLeader(), time.Now()
 	v.Settings.PrimaryStopTimeout = 10 * time.Second
-	if left := orderly(now, v, postgres.Task{}).By.Sub(now); left*2/3 != 10*time.Second {
+	if left := withStopLimits(now, v, postgres.Task{}).By.Sub(now); left*2/3 != 10*time.Second {
 		t.Errorf("the immediate shutdown comes after %v", left*2/3)
 	}
 	v.Settings.Sync.Mode = synchronous.Off
-	if by := orderly(now, v, postgres.Task{}).By; !by.IsZero() {
+	if by := withStopLimits(now, v, postgres.Task{}).By; !by.IsZero() {
 		t.Errorf("an asynchronous primary has to stop by %v", by)
 	}
 }

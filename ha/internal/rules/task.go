@@ -8,7 +8,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// taskRules are consulted while work on the server is in progress.
+// taskRules apply while work on the server is in progress.
 var taskRules = []Rule{
 	{"task.pointless", taskPointless},
 	{"task.old-leader", taskOldLeader},
@@ -16,29 +16,40 @@ var taskRules = []Rule{
 	{"task.running", taskRunning},
 }
 
+func taskApplies(_ time.Time, v *state.View) (bool, string) {
+	return v.Task != nil, "no task runs on the server"
+}
+
 // taskPointless cancels work that has lost its purpose: a clone or rewind whose source has gone
-// while somebody else leads, and a start as primary that takes longer than primary_start_timeout
-// while somebody else could lead.
+// while another member leads, and a start as primary that takes longer than primary_start_timeout
+// while another member could lead.
 func taskPointless(now time.Time, v *state.View) Verdict {
 	t := v.Task
 	switch {
 	case t.Cancelled != "":
 		return pass("the task is ending")
 	case t.Task.Kind == postgres.TaskArchive && v.IsVacant():
-		return act("there is no leader, and this node may be needed: archiving waits", state.CancelTask{Task: t.ID, Cause: "nobody leads"})
-	case t.Task.Kind == postgres.TaskArchive && !v.Before(now, t.Since.Add(archivePatience)):
-		return act(state.ArchiveTooSlow+": this member rejoins without archiving it", state.CancelTask{Task: t.ID, Cause: state.ArchiveTooSlow}).asFailure()
+		return act("there is no leader, and this node may be needed: archiving waits",
+			state.CancelTask{Task: t.ID, Cause: "nobody leads"})
+	case t.Task.Kind == postgres.TaskArchive && !v.Before(now, t.Since.Add(archiveTimeout)):
+		return act(state.ArchiveTooSlow+": this member rejoins without archiving it",
+			state.CancelTask{Task: t.ID, Cause: state.ArchiveTooSlow}).asFailure()
 	case t.Task.Kind == postgres.TaskClone || t.Task.Kind == postgres.TaskRewind:
-		if up, l := t.Task.Upstream, v.OtherLeader(); up != nil && l != nil && l.Name != up.Name && up.Name != state.RemoteName && state.FindMember(&v.Store.Cluster, up.Name) == nil {
-			return act("the source of the copy has gone: "+up.Name, state.CancelTask{Task: t.ID, Cause: "its source, " + up.Name + ", has gone"})
+		up, l := t.Task.Upstream, v.OtherLeader()
+		fromOtherMember := up != nil && l != nil && l.Name != up.Name && up.Name != state.RemoteName
+		if fromOtherMember && state.FindMember(&v.Store.Cluster, up.Name) == nil {
+			return act("the source of the copy has gone: "+up.Name,
+				state.CancelTask{Task: t.ID, Cause: "its source, " + up.Name + ", has gone"})
 		}
-	case t.Task.Kind == postgres.TaskStart && t.Task.AsPrimary && v.HoldsKey() && !v.Before(now, t.Since.Add(startLimit(v))):
-		ask, _ := askCandidates(now, v)
+	case t.Task.Kind == postgres.TaskStart && t.Task.AsPrimary && v.HoldsKey() &&
+		!v.Before(now, t.Since.Add(primaryStartTimeout(v))):
+		polls, _ := candidatePolls(now, v)
 		switch {
-		case couldLead(now, v) != nil:
-			return act("the server takes longer to start than primary_start_timeout", state.CancelTask{Task: t.ID, Cause: state.StartTooSlow})
-		case len(ask) > 0:
-			return act("the server takes longer to start than primary_start_timeout: looking for a candidate", ask...)
+		case electableStandby(now, v) != nil:
+			return act("the server takes longer to start than primary_start_timeout",
+				state.CancelTask{Task: t.ID, Cause: state.StartTooSlow})
+		case len(polls) > 0:
+			return act("the server takes longer to start than primary_start_timeout: looking for a candidate", polls...)
 		}
 	}
 	return pass("the task is still needed")
@@ -53,7 +64,7 @@ func taskPointless(now time.Time, v *state.View) Verdict {
 func taskOldLeader(now time.Time, v *state.View) Verdict {
 	t := v.Task
 	switch end := t.Since.Add(v.Settings.LoopWait); {
-	case t.Cancelled != "" || !v.Local.Obs.NeverConsistent || !asksOldLeader(v):
+	case t.Cancelled != "" || !v.Local.Obs.NeverConsistent || !startsWithOldUpstream(v):
 		return pass("no start of an incomplete copy under another leader")
 	case v.Before(now, end):
 		return wait("%s in progress; %s leads now", t.Task.Kind, v.Store.Cluster.Leader.Name)
@@ -65,16 +76,16 @@ func taskOldLeader(now time.Time, v *state.View) Verdict {
 // taskIncomplete is leader.incomplete for a start that this agent has begun.
 func taskIncomplete(now time.Time, v *state.View) Verdict { return leaderIncomplete(now, v) }
 
-// asksOldLeader reports whether a standby is being started whose upstream does not lead any more,
-// or is nobody. Who leads again may have been rewound meanwhile: unless it is on the timeline that
-// the copy was made of, its log is compared anew.
-func asksOldLeader(v *state.View) bool {
+// startsWithOldUpstream reports whether a standby is being started without an upstream, or with one
+// that no longer leads. A member that leads again may have been rewound meanwhile, so its WAL is
+// compared again unless it is on the timeline that the copy was made from.
+func startsWithOldUpstream(v *state.View) bool {
 	t, u, l := v.Task, v.Upstream(), v.LeaderMember()
 	if t.Task.Kind != postgres.TaskStart || t.Task.AsPrimary || v.OtherLeader() == nil || u == nil || !v.LeaderReady() {
 		return false
 	}
 	if _, _, known := postgres.StandingOf(v.Local.Obs); !known {
-		return false // it would be started of nobody again, and cut again before it got on
+		return false // it would restart without an upstream, and be cancelled before any progress
 	}
 	if t.Task.Upstream == nil {
 		return true
@@ -86,10 +97,10 @@ func asksOldLeader(v *state.View) bool {
 	return true
 }
 
-// startLimit is how long a primary may take to start while others could lead. With
-// primary_start_timeout 0 nobody could when it was begun: it gets a fair chance.
-func startLimit(v *state.View) time.Duration {
-	if doing(v, state.OrderRestart) && v.Order.Timeout > 0 {
+// primaryStartTimeout is how long a primary may take to start while others could lead. With
+// primary_start_timeout 0, no other member could lead when the start began, so it gets a minute.
+func primaryStartTimeout(v *state.View) time.Duration {
+	if hasOrder(v, state.OrderRestart) && v.Order.Timeout > 0 {
 		return v.Order.Timeout
 	}
 	if v.Settings.PrimaryStartTimeout == 0 {
@@ -103,16 +114,16 @@ func taskRunning(now time.Time, v *state.View) Verdict {
 	t := v.Task
 	switch {
 	case v.IsFinishingShutdown():
-		return finish(now, v)
+		return awaitFinalArchiving(now, v)
 	case t.Cancelled != "":
 		return wait("%s is ending: %s", t.Task.Kind, t.Cancelled).asFailureIf(t.Cancelled == state.ArchiveTooSlow)
 	case t.Task.Kind == postgres.TaskArchive:
-		end := t.Since.Add(archivePatience)
+		end := t.Since.Add(archiveTimeout)
 		return wait("archiving the server's remaining WAL: %s", cmp.Or(t.Text, "looking for files")).until(end)
 	case t.Text != "":
 		return wait("%s in progress: %s", t.Task.Kind, t.Text)
 	case t.Task.Kind == postgres.TaskStart && t.Task.AsPrimary:
-		end := t.Since.Add(startLimit(v))
+		end := t.Since.Add(primaryStartTimeout(v))
 		if !v.Before(now, end) {
 			return wait("starting the primary, for longer than primary_start_timeout, as nobody else could lead")
 		}
@@ -122,7 +133,8 @@ func taskRunning(now time.Time, v *state.View) Verdict {
 		if v.Before(now, end) {
 			return wait("start in progress")
 		}
-		return wait("start in progress: this copy has not replayed enough to be consistent; if PostgreSQL's own log says that a WAL segment has been removed, run: %s", reinit(v))
+		return wait("start in progress: this copy has not replayed enough to be consistent; "+
+			"if PostgreSQL's own log says that a WAL segment has been removed, run: %s", reinitCommand(v))
 	}
 	return wait("%s in progress", t.Task.Kind)
 }

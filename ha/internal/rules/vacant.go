@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/postgres"
 )
@@ -40,13 +41,17 @@ var vacantRules = []Rule{
 	{"vacant.left-behind", vacantLeftBehind},
 }
 
-// handedOverPatience is how long the node that has given the key up stays out of the race for it.
-const handedOverPatience = 5 * time.Second
+func vacantApplies(_ time.Time, v *state.View) (bool, string) {
+	return v.IsVacant(), "there is a leader key"
+}
 
-// vacantHandedOver lets another take the key that we have just given up.
+// handedOverGrace is how long the node that has released the key stays out of the election.
+const handedOverGrace = 5 * time.Second
+
+// vacantHandedOver lets another member take the key that we have just released.
 func vacantHandedOver(now time.Time, v *state.View) Verdict {
-	end := v.Vacancy.Since.Add(handedOverPatience)
-	// this server is ahead of the standby: if it runs, it wins again
+	end := v.Vacancy.Since.Add(handedOverGrace)
+	// This server is ahead of the standby, so it would win again if it ran.
 	if l := v.LastTask; l != nil && l.Why == state.WhyCatchUp {
 		end = end.Add(v.LongestTTL(now))
 	}
@@ -60,10 +65,10 @@ func vacantHandedOver(now time.Time, v *state.View) Verdict {
 // down cleanly, and is alone. The server then starts as the primary, and keeps its unlogged tables
 // (safety 3.7).
 func vacantResume(now time.Time, v *state.View) Verdict {
-	if why := noResume(now, v); why != "" {
+	if why := whyCannotResume(now, v); why != "" {
 		return pass(why)
 	}
-	end := v.Vacancy.Since.Add(newcomerTime(v))
+	end := v.Vacancy.Since.Add(announceTimeout(v))
 	switch {
 	case v.Vacancy.LastName == "" && v.Before(now, end):
 		return wait("this node led last: waiting for other members to announce themselves").until(end)
@@ -89,28 +94,28 @@ func vacantNotReady(now time.Time, v *state.View) Verdict {
 	if v.Local.Obs.SQL != nil {
 		return pass("the server answers")
 	}
-	pause := state.RetryInterval
+	interval := state.RetryInterval
 	if v.Local.Obs.Refused {
-		pause = lookPause(v)
+		interval = observeBackoff(v)
 	}
-	return watch(now, v, pause, unanswered(v))
+	return waitAndObserve(now, v, interval, whyNoSQL(v))
 }
 
 // vacantStarved restarts a standby that cannot be promoted without a restart. It does not wait for
 // others: there is no leader.
 func vacantStarved(now time.Time, v *state.View) Verdict {
 	if why := v.SettingsTooSmall(); why != "" {
-		return feed(now, v, why)
+		return restartForSettings(now, v, why)
 	}
 	return pass("no insufficient setting has paused the replay")
 }
 
-// vacantNotAllowed keeps a node out of the election by its own settings.
+// vacantNotAllowed keeps a node out of the election if its own settings forbid it to lead.
 func vacantNotAllowed(now time.Time, v *state.View) Verdict {
 	if v.IsPrimary() {
 		return pass("the server is a primary already")
 	}
-	f := ownSettings(v) // the watchdog, which may come back, has a rule of its own
+	f := ownCandidateFacts(v) // the watchdog, which may come back, has a rule of its own
 	if why := f.Objection(); why != "" {
 		return wait("%s: this node %s", notAllowedLine, why)
 	}
@@ -121,20 +126,20 @@ func vacantNotAllowed(now time.Time, v *state.View) Verdict {
 // fail, or end the server soon after. If nobody else has taken over after W, or an operator names
 // it, it tries anyway.
 func vacantUnfit(now time.Time, v *state.View) Verdict {
-	why, end := unfitDisk(v), unfitEnd(now, v).Add(answerAge) // who has room goes first
+	why, end := diskProblem(v), diskProblemWaitEnd(now, v).Add(maxReplyAge) // healthy members go first
 	switch {
 	case why == "" || v.IsPrimary():
 		return pass("the disks accept writes, or the server is a primary already")
-	case named(now, v) || !v.Before(now, end):
+	case isFailoverCandidate(now, v) || !v.Before(now, end):
 		return pass(why + ", but nobody else has taken over, or an operator named this node")
 	}
-	return watch(now, v, time.Second, "this node stays out of the election: "+why).until(end)
+	return waitAndObserve(now, v, time.Second, "this node stays out of the election: "+why).until(end)
 }
 
 // vacantForbidden leaves the leader key to others for a ttl after the user's pre_promote has
-// refused the promotion of this node. They are told that they need not wait for it.
+// refused the promotion of this node. The other members are told not to wait for it.
 func vacantForbidden(now time.Time, v *state.View) Verdict {
-	end := forbidden(now, v)
+	end := prePromoteBackoffEnd(now, v)
 	if end.IsZero() {
 		return pass("pre_promote has not refused")
 	}
@@ -144,7 +149,7 @@ func vacantForbidden(now time.Time, v *state.View) Verdict {
 // vacantFenceRefused lets others go first for a loop when our fence could not be armed a moment
 // ago.
 func vacantFenceRefused(now time.Time, v *state.View) Verdict {
-	end := unfenced(now, v)
+	end := fenceBackoffEnd(now, v)
 	if end.IsZero() {
 		return pass("the fence can be armed, as far as known")
 	}
@@ -155,21 +160,22 @@ func vacantFenceRefused(now time.Time, v *state.View) Verdict {
 // says so in GET /patroni, so that the others do not wait for it.
 func vacantWatchdog(now time.Time, v *state.View) Verdict {
 	if NoWatchdog(now, v) {
-		return wait("this node stays out of the election: it %s", SelfBarred(now, v)).asFailureIf(armingWatchdogFailed(v))
+		return wait("this node stays out of the election: it %s",
+			SelfBarred(now, v)).asFailureIf(armingWatchdogFailed(v))
 	}
 	return pass("the watchdog can be armed, or is not required")
 }
 
-// vacantPromised keeps the promise that was made to a leader while the store was unreachable: it
+// vacantPromised keeps the promise made to a leader while the store was unreachable: that leader
 // takes its key again, or stops before the promise ends.
 func vacantPromised(now time.Time, v *state.View) Verdict {
 	p := &v.Failsafe.Promise
 	switch {
 	case !v.Before(now, p.Until):
 		return pass("we made no failsafe promise")
-	case handedToUs(now, v):
+	case isHandoverComplete(now, v):
 		return pass("the leader has stopped, and handed over to us")
-	case looksForEnd(now, v):
+	case needsObservationAfterHandover(now, v):
 		return act("the leader has handed over to us: is the end of its WAL here?", state.Observe{})
 	}
 	return wait("%s was accepted as leader while DCS was not accessible: it goes first", p.To).until(p.Until)
@@ -184,20 +190,21 @@ func vacantNotInFailsafe(now time.Time, v *state.View) Verdict {
 	if _, ok := all[v.Self.Name]; ok || len(all) == 0 {
 		return pass("we are in /failsafe, or there is none")
 	}
-	ask, missing := askFailsafeMembers(v, now, v.Vacancy.Since)
+	polls, missing := failsafeMemberPolls(now, v, v.Vacancy.Since)
 	remembered := !maps.Equal(all, v.Store.Cluster.Failsafe) // there is no key that an operator could delete
 	switch {
-	case len(ask) > 0:
-		return act("this node is not in /failsafe: does one of its members lead without DCS?", ask...)
+	case len(polls) > 0:
+		return act("this node is not in /failsafe: does one of its members lead without DCS?", polls...)
 	case missing == "":
 		return awaitFailsafePositions(now, v)
-	case remembered && named(now, v):
+	case remembered && isFailoverCandidate(now, v):
 		return pass("the store has lost /failsafe, and an operator named this node")
 	case remembered:
 		return wait("this node was not in /failsafe when the store lost it, and %s may lead without DCS "+
 			"(if it cannot: tanistctl failover --candidate %s)", missing, v.Self.Name)
 	}
-	return wait("this node is not in /failsafe, and %s may lead without DCS and without asking us (if it cannot, delete /failsafe by hand)", missing)
+	return wait("this node is not in /failsafe, and %s may lead without DCS and without asking us (if it cannot, "+
+		"delete /failsafe by hand)", missing)
 }
 
 // vacantFailsafeStart keeps a node out of the election for W after its own start: it may have made
@@ -210,15 +217,16 @@ func vacantFailsafeStart(now time.Time, v *state.View) Verdict {
 		return pass("no promise can be older than this run of the agent")
 	case len(v.Store.Cluster.Failsafe) == 0:
 		return pass("there is no /failsafe")
-	case handedToUs(now, v):
+	case isHandoverComplete(now, v):
 		return pass("the leader has stopped, and handed over to us")
-	case looksForEnd(now, v):
+	case needsObservationAfterHandover(now, v):
 		return act("the leader has handed over to us: is the end of its WAL here?", state.Observe{})
 	}
-	ask, missing := askFailsafeMembers(v, now, v.Self.Started)
+	polls, missing := failsafeMemberPolls(now, v, v.Self.Started)
 	switch {
-	case len(ask) > 0:
-		return act("checking whether this node made a promise to a member of /failsafe before this agent started", ask...)
+	case len(polls) > 0:
+		return act("checking whether this node made a promise to a member of /failsafe before this agent started",
+			polls...)
 	case missing == "":
 		return pass("every member of /failsafe answers, and none is a primary")
 	}
@@ -233,13 +241,13 @@ func vacantSession(now time.Time, v *state.View) Verdict {
 	return act("renewing the session before an election", keepSession(now, v))
 }
 
-// heirPatience is how long the member goes first that a leader has handed over to.
-const heirPatience = time.Second
+// successorHeadStart is how long other members wait for the one that a leader has handed over to.
+const successorHeadStart = time.Second
 
 // vacantHeir gives priority to the member for which the last leader released its key: that member
 // has all the leader's WAL.
 func vacantHeir(now time.Time, v *state.View) Verdict {
-	last, end := v.Vacancy.Last, v.Vacancy.Since.Add(heirPatience)
+	last, end := v.Vacancy.Last, v.Vacancy.Since.Add(successorHeadStart)
 	if last == nil || last.Data.TanistHeir == "" || last.Data.TanistHeir == v.Self.Name || !v.Before(now, end) {
 		return pass("the key was not released for another member, or was released a while ago")
 	}
@@ -248,9 +256,9 @@ func vacantHeir(now time.Time, v *state.View) Verdict {
 
 // vacantLeaseAlive waits while the last leader's member key still says that its server runs as
 // primary: a store may end a session early, and that server may not know yet. It ends when the key
-// goes or says otherwise, when that node answers that it is not writable, or after W (safety 3.1).
+// disappears or changes, when that node answers that it is not writable, or after W (safety 3.1).
 func vacantLeaseAlive(now time.Time, v *state.View) Verdict {
-	last := lastPrimary(v)
+	last := otherPrimary(v)
 	if last == nil {
 		return pass("no other member says that it runs as primary")
 	}
@@ -259,7 +267,7 @@ func vacantLeaseAlive(now time.Time, v *state.View) Verdict {
 	switch {
 	case !v.Before(now, end):
 		return pass("the last leader's authority is over, whatever its member key says")
-	case writesNoMore(&p.Answer) && !p.AskedAt.Before(v.Vacancy.Since):
+	case confirmsNotWritable(&p.Answer) && !p.AskedAt.Before(v.Vacancy.Since):
 		return pass(last.Name + " answers that it is not writable")
 	case p.Asking == 0 && (p.AskedAt.Before(v.Vacancy.Since) || !v.Before(now, p.At.Add(time.Second))):
 		return act("is "+last.Name+" still writable?", state.PollPeer{Member: *last})
@@ -277,11 +285,11 @@ func vacantStoreChanged(now time.Time, v *state.View) Verdict {
 		return pass("the store is the one in which we knew the cluster")
 	}
 	end := v.Changed.Since.Add(v.LongestTTL(now))
-	if soon := v.Changed.Since.Add(newcomerTime(v)); v.Before(now, soon) {
+	if soon := v.Changed.Since.Add(announceTimeout(v)); v.Before(now, soon) {
 		return wait("%s: waiting for other members to announce themselves", v.Changed.Why).until(end)
 	}
 	if slices.Contains(v.Changed.Leaders, v.Self.Name) {
-		if missing := missingMembers(v); len(missing) > 0 && !named(now, v) {
+		if missing := missingMembers(v); len(missing) > 0 && !isFailoverCandidate(now, v) {
 			return wait("%s while we led: waiting for %s, for another leader, or for a request to fail over to %s",
 				v.Changed.Why, strings.Join(missing, ", "), v.Self.Name)
 		}
@@ -289,14 +297,72 @@ func vacantStoreChanged(now time.Time, v *state.View) Verdict {
 	if !v.Before(now, end) {
 		return pass("all authority from the old store has ended")
 	}
-	return lastLeaders(v, now, end)
+	return awaitOldMembersNotWritable(now, v, end)
+}
+
+// awaitOldMembersNotWritable waits until every member of the old store, and every member of this
+// one, replies that it is not writable. That is enough only if this node kept up with the old
+// store. The last leader's reply alone would do if it were certain who that is, but a node that was
+// disconnected may have missed a leader.
+func awaitOldMembersNotWritable(now time.Time, v *state.View, end time.Time) Verdict {
+	if v.Changed.Blind {
+		return wait("%s, and we had no contact with it for a while before: the last leader may be alive",
+			v.Changed.Why).until(end)
+	}
+	silent := ""
+	for _, name := range oldAndNewMemberNames(v) {
+		m, p := lastKnownMember(v, name), v.Peers[name]
+		asked := !p.AskedAt.Before(v.Changed.Since)
+		switch {
+		case asked && confirmsNotWritable(&p.Answer):
+			continue
+		case m != nil && p.Asking == 0 && (!asked || !v.Before(now, p.At.Add(time.Second))):
+			return act(v.Changed.Why+": is "+name+" writable?", state.PollPeer{Member: *m})
+		}
+		silent = name
+	}
+	if silent == "" && len(v.Changed.Leaders) > 0 {
+		return pass("all members known to the old store answer that they are not writable")
+	}
+	if silent == "" {
+		return wait("%s: the last leader may be alive", v.Changed.Why).until(end)
+	}
+	return wait("%s: %s may be writable", v.Changed.Why, silent).until(end)
+}
+
+// oldAndNewMemberNames lists the other members of the old store and of this one, and all that may
+// have led.
+func oldAndNewMemberNames(v *state.View) []string {
+	names := slices.Clone(v.Changed.Leaders)
+	for _, list := range [][]dcs.Member{v.Changed.Known, v.Store.Cluster.Members} {
+		for i := range list {
+			names = append(names, list[i].Name)
+		}
+	}
+	slices.Sort(names)
+	names = slices.Compact(names)
+	return slices.DeleteFunc(names, func(name string) bool { return name == v.Self.Name })
+}
+
+// lastKnownMember returns a member as this store shows it, or else as the old one did, or nil.
+func lastKnownMember(v *state.View, name string) *dcs.Member {
+	if m := state.FindMember(&v.Store.Cluster, name); m != nil {
+		return m
+	}
+	for i := range v.Changed.Known {
+		if m := &v.Changed.Known[i]; m.Name == name {
+			return m
+		}
+	}
+	return nil
 }
 
 // vacantCandidateNamed lets the candidate of a switchover or failover go first, as long as it
 // answers as a standby that may lead.
 func vacantCandidateNamed(now time.Time, v *state.View) Verdict {
 	f := v.Store.Cluster.Failover
-	if f == nil || f.Candidate == "" || f.Candidate == v.Self.Name || !v.RequestDue(now, f) || f.Version == v.FailedRequest {
+	if f == nil || f.Candidate == "" || f.Candidate == v.Self.Name ||
+		!v.RequestDue(now, f) || f.Version == v.FailedRequest {
 		return pass("no other candidate is named")
 	}
 	m := state.FindMember(&v.Store.Cluster, f.Candidate)
@@ -307,17 +373,19 @@ func vacantCandidateNamed(now time.Time, v *state.View) Verdict {
 	switch {
 	case m == nil || !v.Before(now, end) || v.Candidate(m, nil).Barred() != "":
 		return pass("the named candidate " + f.Candidate + " cannot lead")
-	case f.Leader != "" && v.ElectionCandidate(m, nil).Barred() != "": // its leader died before it was made synchronous
+	case f.Leader != "" && v.ElectionCandidate(m, nil).Barred() != "":
+		// Its leader died before it was made synchronous.
 		return pass("the named candidate " + f.Candidate + " " + v.ElectionCandidate(m, nil).Barred())
 	case asked && (!p.Answer.Reachable || !p.Answer.InRecovery):
 		return pass("the named candidate " + f.Candidate + " does not answer as a standby")
 	case asked && v.Candidate(m, &p.Answer).Barred() != "":
 		return pass("the named candidate " + f.Candidate + " " + v.Candidate(m, &p.Answer).Barred())
 	case asked && f.Leader != "" && comparePositions(p.Answer.Position, self) < 0 && !switchesStandbyLeader(v):
-		// Its leader died before the switchover: the rows go first.
+		// Its leader died before the switchover. Losing no rows matters more than the request.
 		return pass("the named candidate " + f.Candidate + " lacks part of the WAL that is here")
-	case v.Vacancy.Last != nil && v.Vacancy.Last.Data.TanistHeir == f.Candidate && v.Before(now, v.Vacancy.Since.Add(state.MaxPublishDelay)):
-		// It has just answered the last leader, and a question would only delay it.
+	case v.Vacancy.Last != nil && v.Vacancy.Last.Data.TanistHeir == f.Candidate &&
+		v.Before(now, v.Vacancy.Since.Add(state.MaxPublishDelay)):
+		// It has just replied to the last leader, and a poll would only delay it.
 	case p.Asking == 0 && (!asked || !v.Before(now, p.At.Add(time.Second))):
 		return act("can the named candidate "+f.Candidate+" lead?", state.PollPeer{Member: *m})
 	}
@@ -328,12 +396,12 @@ func vacantCandidateNamed(now time.Time, v *state.View) Verdict {
 // had all of its WAL: nobody needs to be asked.
 func vacantHandedToUs(now time.Time, v *state.View) Verdict {
 	switch {
-	case !handedToUs(now, v):
+	case !isHandoverComplete(now, v):
 		return pass("the key was not released for us")
 	case v.Store.Urgent:
 		return act("the leader has handed over to us: is its key still free?", state.LoadCluster{})
 	}
-	return act("the leader has handed over to us", acquire(v))
+	return act("the leader has handed over to us", acquireAction(v))
 }
 
 // vacantNotFounded waits for W when the cluster has no /initialize although we have data: the store
@@ -345,9 +413,11 @@ func vacantNotFounded(now time.Time, v *state.View) Verdict {
 		return pass("the cluster is known in the store, or enough time has passed")
 	}
 	if v.Store.Cluster.Initialize != nil {
-		return wait("another node is bootstrapping the cluster %s again although there is data here; waiting", v.Self.Scope)
+		return wait("another node is bootstrapping the cluster %s again although there is data here; waiting",
+			v.Self.Scope)
 	}
-	return wait("the store does not know the cluster, but there is data here: waiting for a leader that may be alive").until(end)
+	return wait("the store does not know the cluster, but there is data here: " +
+		"waiting for a leader that may be alive").until(end)
 }
 
 // vacantUnproven refuses a failover in maintenance mode as long as the last leader has not said
@@ -358,24 +428,26 @@ func vacantUnproven(now time.Time, v *state.View) Verdict {
 		last = ""
 	}
 	switch f := v.Store.Cluster.Failover; {
-	case v.Pause.Since.IsZero() || v.IsPrimary() || lastLeaderStopped(v, now, v.Vacancy.Since):
+	case v.Pause.Since.IsZero() || v.IsPrimary() || lastLeaderStopped(now, v, v.Vacancy.Since):
 		return pass("the cluster is not in maintenance mode, or nobody else can write")
 	case last != "" && v.Peers[last].Asking == 0 && v.Vacancy.Last != nil &&
-		(v.Peers[last].AskedAt.Before(v.Vacancy.Since) || f == nil && !v.Before(now, v.Peers[last].At.Add(time.Second))):
+		(v.Peers[last].AskedAt.Before(v.Vacancy.Since) ||
+			f == nil && !v.Before(now, v.Peers[last].At.Add(time.Second))):
 		return act("does "+last+" still write?", state.PollPeer{Member: *v.Vacancy.Last})
 	case v.Peers[last].Asking != 0:
 		return wait("does %s still write?", last)
 	case f == nil:
 		return wait("%s may still write: nobody would stop it in maintenance mode", cmp.Or(last, "the last leader"))
 	default:
-		why := "in maintenance mode nobody stops " + cmp.Or(last, "the last leader") + ", which does not say that it cannot write; end maintenance mode for a failover"
+		why := "in maintenance mode nobody stops " + cmp.Or(last, "the last leader") +
+			", which does not say that it cannot write; end maintenance mode for a failover"
 		return act("the failover is refused: "+why, state.ClearFailover{Version: f.Version, Why: why})
 	}
 }
 
 // vacantResumed keeps a node out of the election for W after maintenance mode has ended: the leader
-// of that time has no fence, and may not have heard yet. It ends when that leader answers that it
-// does not write.
+// of that time has no fence, and may not know yet that the mode has ended. The wait ends when that
+// leader answers that it does not write.
 func vacantResumed(now time.Time, v *state.View) Verdict {
 	end, since := v.Pause.Ended.Add(v.LongestTTL(now)), v.Pause.Ended
 	if v.Vacancy.Since.After(since) {
@@ -385,7 +457,7 @@ func vacantResumed(now time.Time, v *state.View) Verdict {
 	switch {
 	case v.Pause.Ended.IsZero() || !v.Before(now, end):
 		return pass("maintenance mode has not just ended")
-	case v.IsPrimary() || lastLeaderStopped(v, now, since):
+	case v.IsPrimary() || lastLeaderStopped(now, v, since):
 		return pass("nobody else can write")
 	case last == nil || v.Vacancy.Unseen:
 		return wait("maintenance mode has just ended, and whoever led may still write").until(end)
@@ -403,7 +475,7 @@ func vacantNewcomer(now time.Time, v *state.View) Verdict {
 	if v.Vacancy.LastName != "" || v.IsPrimary() {
 		return pass("we know who led last")
 	}
-	lag, end := lag(v), v.Vacancy.Since.Add(newcomerTime(v))
+	lag, end := lagBehindLastLeader(v), v.Vacancy.Since.Add(announceTimeout(v))
 	if lag > 0 {
 		end = v.Vacancy.Since.Add(v.LongestTTL(now))
 	}
@@ -411,22 +483,26 @@ func vacantNewcomer(now time.Time, v *state.View) Verdict {
 	case !v.Before(now, end):
 		return pass("we have waited for the others")
 	case lag > 0:
-		return watch(now, v, time.Second, fmt.Sprintf("this node has just started, and lacks %d bytes of what the last leader had: waiting for other members to announce themselves", lag)).until(end)
+		why := fmt.Sprintf("this node has just started, and lacks %d bytes of what the last leader had: "+
+			"waiting for other members to announce themselves", lag)
+		return waitAndObserve(now, v, time.Second, why).until(end)
 	}
 	return wait("this node has just started: waiting for other members to announce themselves").until(end)
 }
 
-// vacantLeftBehind waits for a leader that has shut down cleanly before anybody had all of its WAL:
-// it is most likely to come back, with rows that a promotion here would lose for a planned
-// operation. It ends after W, or in synchronous mode when that node's member key goes; only then
-// are the others asked, so that their answers are recent.
+// vacantLeftBehind waits for a leader that has shut down cleanly before any standby had all of its
+// WAL. It will most likely come back, and a promotion here would lose rows in a planned operation.
+// The wait ends after W, or in synchronous mode when that node's member key disappears. Only then
+// are the others polled, so that their answers are recent.
 func vacantLeftBehind(now time.Time, v *state.View) Verdict {
 	end, last := v.Vacancy.Since.Add(v.LongestTTL(now)), v.Vacancy.LastName
 	switch {
-	case !v.Vacancy.Ended || named(now, v) || v.IsPrimary() || lag(v) <= 0:
+	case !v.Vacancy.Ended || isFailoverCandidate(now, v) || v.IsPrimary() || lagBehindLastLeader(v) <= 0:
 		return pass("we lack no WAL of a leader that shut down cleanly")
 	case state.FindMember(&v.Store.Cluster, last) == nil && v.SyncKey().Leader != "" || !v.Before(now, end):
 		return pass(last + " does not come back")
 	}
-	return watch(now, v, time.Second, fmt.Sprintf("%s has shut down cleanly with %d bytes of WAL that are not here: waiting for it to come back", last, lag(v))).until(end)
+	why := fmt.Sprintf("%s has shut down cleanly with %d bytes of WAL that are not here: waiting for it to come back",
+		last, lagBehindLastLeader(v))
+	return waitAndObserve(now, v, time.Second, why).until(end)
 }

@@ -1,11 +1,9 @@
 package rules
 
 import (
-	"slices"
 	"strings"
 	"time"
 
-	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/ha/internal/state"
 )
 
@@ -22,8 +20,8 @@ var wipedRules = []Rule{
 	{"wiped.acquire", wipedAcquire},
 }
 
-// wiped reports whether we lead by the word of a store that is not there any more.
-func wiped(_ time.Time, v *state.View) (bool, string) {
+// wipedApplies reports whether our authority comes from a store that has since been replaced.
+func wipedApplies(_ time.Time, v *state.View) (bool, string) {
 	return v.HoldsKey() && v.StoreChanged(), "the store is the one that our authority came from"
 }
 
@@ -33,7 +31,8 @@ func wipedOver(now time.Time, v *state.View) Verdict {
 	if v.HasAuthority(now) && v.MayWrite() {
 		return pass("our authority is still valid")
 	}
-	return act("our authority from the previous store has ended: reading the store that answers now", state.LoadCluster{})
+	return act("our authority from the previous store has ended: reading the store that answers now",
+		state.LoadCluster{})
 }
 
 // wipedForeign keeps leading while the store of another cluster answers, until our authority ends
@@ -43,7 +42,8 @@ func wipedForeign(now time.Time, v *state.View) Verdict {
 		return pass("the store knows no other cluster than ours")
 	}
 	end := v.Budget().Rule
-	return wait("the store that answers now holds another cluster (%s, ours is %s): still leading on the last confirmation from our own store, which must come back",
+	return wait("the store that answers now holds another cluster (%s, ours is %s): "+
+		"still leading on the last confirmation from our own store, which must come back",
 		v.SystemID(), v.LocalSystemID()).until(end)
 }
 
@@ -54,18 +54,20 @@ func wipedMembers(now time.Time, v *state.View) Verdict {
 	switch {
 	case len(missing) == 0:
 		return pass("all previously known members are present")
-	case named(now, v):
+	case isFailoverCandidate(now, v):
 		return pass("an operator named this node as leader")
 	}
 	end := v.Budget().Rule
-	return wait("%s: still leading until our authority ends; the leader key is created again when %s is present, or when a failover to %s is requested",
+	return wait("%s: still leading until our authority ends; "+
+		"the leader key is created again when %s is present, or when a failover to %s is requested",
 		v.Changed.Why, strings.Join(missing, ", "), v.Self.Name).until(end)
 }
 
 // wipedSession renews the session in the new store until it is recent and outlasts the fence's
 // deadline.
 func wipedSession(now time.Time, v *state.View) Verdict {
-	short := v.Session.ID != "" && state.NewBudget(state.Authority{Sent: v.Session.Kept, TTL: v.Session.TTL}, v.Settings.LoopWait).Kill.Before(v.Fence.Until)
+	budget := state.NewBudget(state.Authority{Sent: v.Session.Kept, TTL: v.Session.TTL}, v.Settings.LoopWait)
+	short := v.Session.ID != "" && budget.Kill.Before(v.Fence.Until)
 	switch {
 	case !sessionTooOld(now, v) && !short:
 		return pass("the session in this store was renewed recently")
@@ -80,8 +82,8 @@ func wipedAcquire(now time.Time, v *state.View) Verdict {
 	if v.Store.Urgent {
 		return act("does this store know a leader?", state.LoadCluster{})
 	}
-	r := acquire(v).Request
-	r.Expect.IgnoreInitialize = false // whoever founds another cluster there meanwhile is not overlooked
+	r := acquireAction(v).Request
+	r.Expect.IgnoreInitialize = false // to notice if another cluster is bootstrapped there meanwhile
 	if i := v.Store.Cluster.Initialize; i != nil {
 		r.Expect.InitializeCreated = i.Entry.Created
 	}
@@ -95,63 +97,9 @@ func wipedAcquire(now time.Time, v *state.View) Verdict {
 	return act(v.Changed.Why+", and "+who+": creating the leader key again", state.AcquireKey{Request: r})
 }
 
-// lastLeaders waits, if this node has followed what happened in the old store, until everybody whom
-// the old store knew, or who has announced himself in this one, answers that he is not writable.
-// The last leader's word alone would do if it were known who that is: somebody who was away may not
-// have heard of the last one.
-func lastLeaders(v *state.View, now, end time.Time) Verdict {
-	if v.Changed.Blind {
-		return wait("%s, and we had no contact with it for a while before: the last leader may be alive", v.Changed.Why).until(end)
-	}
-	silent := ""
-	for _, name := range everybody(v) {
-		m, p := lastKnown(v, name), v.Peers[name]
-		asked := !p.AskedAt.Before(v.Changed.Since)
-		switch {
-		case asked && writesNoMore(&p.Answer):
-			continue
-		case m != nil && p.Asking == 0 && (!asked || !v.Before(now, p.At.Add(time.Second))):
-			return act(v.Changed.Why+": is "+name+" writable?", state.PollPeer{Member: *m})
-		}
-		silent = name
-	}
-	if silent == "" && len(v.Changed.Leaders) > 0 {
-		return pass("all members known to the old store answer that they are not writable")
-	}
-	if silent == "" {
-		return wait("%s: the last leader may be alive", v.Changed.Why).until(end)
-	}
-	return wait("%s: %s may be writable", v.Changed.Why, silent).until(end)
-}
-
-// everybody names the other members of the old store and of this one, and whoever may have led.
-func everybody(v *state.View) []string {
-	names := slices.Clone(v.Changed.Leaders)
-	for _, list := range [][]dcs.Member{v.Changed.Known, v.Store.Cluster.Members} {
-		for i := range list {
-			names = append(names, list[i].Name)
-		}
-	}
-	slices.Sort(names)
-	names = slices.Compact(names)
-	return slices.DeleteFunc(names, func(name string) bool { return name == v.Self.Name })
-}
-
-// lastKnown is a member as the old store showed it, or as this one does; nil: nobody knows it.
-func lastKnown(v *state.View, name string) *dcs.Member {
-	if m := state.FindMember(&v.Store.Cluster, name); m != nil {
-		return m
-	}
-	for i := range v.Changed.Known {
-		if m := &v.Changed.Known[i]; m.Name == name {
-			return m
-		}
-	}
-	return nil
-}
-
 // missingMembers lists the members of the old store that have not announced themselves in this one.
-// A key that lives on from a backup does not count, nor did one without a session before.
+// A key restored from a backup does not count as an announcement. Members whose old key had no
+// session are ignored.
 func missingMembers(v *state.View) []string {
 	var names []string
 	for _, was := range v.Changed.Known {
@@ -170,10 +118,4 @@ func missingMembers(v *state.View) []string {
 func storeIsBack(v *state.View) bool {
 	c := &v.Store.Cluster
 	return c.StoreID != "" && c.StoreID == v.Changed.StoreID && c.Version >= v.Changed.Version
-}
-
-// named reports whether an operator asks for a failover to us.
-func named(now time.Time, v *state.View) bool {
-	f := v.Store.Cluster.Failover
-	return v.RequestDue(now, f) && f.Leader == "" && f.Candidate == v.Self.Name
 }

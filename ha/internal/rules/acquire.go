@@ -1,0 +1,69 @@
+package rules
+
+import (
+	"hash/fnv"
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// acquireAction is the request for the leader key, based on the current view.
+func acquireAction(v *state.View) state.AcquireKey {
+	m := Member(v)
+	if v.IsStandby() && !v.Settings.StandbyCluster {
+		m.Role = dcs.RolePromoted // published before the server can write (safety 3.1)
+	}
+	r := dcs.Acquire{Expect: expectedVersions(v), Member: m, Timeline: uint32(nextTimeline(v))}
+	return state.AcquireKey{Request: r}
+}
+
+// expectedVersions are the key versions on which the decision to acquire was based. The store
+// compares them in the same request (safety 3.6).
+func expectedVersions(v *state.View) dcs.Expect {
+	c := &v.Store.Cluster
+	e := dcs.Expect{
+		Failsafe:         c.FailsafeVersion,
+		History:          c.HistoryVersion,
+		Reserved:         c.Reserved.Version,
+		IgnoreInitialize: true,
+	}
+	if c.Sync != nil {
+		e.Sync = c.Sync.Version
+	}
+	return e
+}
+
+// sessionTooOld reports whether the session was not renewed for half of its TTL. A key acquired
+// with it would give little authority (safety 1.4). If the proof of the session is older than its
+// renewal, the acquire itself handles that (dcs.Dated).
+func sessionTooOld(now time.Time, v *state.View) bool {
+	return v.Session.ID == "" || !v.Before(now, v.Session.Sent.Add(v.Session.TTL/2))
+}
+
+// nextTimeline is the timeline that our promotion would take: above every one that a leader has
+// reserved or any member reports.
+func nextTimeline(v *state.View) postgres.Timeline {
+	self, _ := state.LocalPosition(&v.Local)
+	newest := max(self.Timeline, v.Newest, state.NewestTimeline(&v.Store.Cluster))
+	for _, p := range v.Peers {
+		newest = max(newest, p.Answer.Position.Timeline)
+	}
+	if v.IsPrimary() {
+		return newest // no promotion follows, but the timeline in use is still reserved
+	}
+	if v.StoreChanged() || v.SystemID() == "" {
+		newest += timelineGap(v) // the store has lost the reservations
+	}
+	return newest + 1
+}
+
+// timelineGap is how many timelines a promotion skips when the store has lost its reservations. It
+// makes a clash with the timeline of an absent member unlikely. It differs by node and by store,
+// and exceeds what a cluster uses in any short time.
+func timelineGap(v *state.View) postgres.Timeline {
+	h := fnv.New32a()
+	_, _ = h.Write([]byte(v.Self.Name + "/" + v.Store.Cluster.StoreID))
+	return postgres.Timeline(8 + h.Sum32()%32)
+}

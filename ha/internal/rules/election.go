@@ -1,0 +1,373 @@
+package rules
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/ha/synchronous"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// race summarizes the peers' replies in an election, at one moment.
+type race struct {
+	polls         []state.Action    // polls to begin
+	pending       string            // a member whose reply is awaited
+	writable      string            // a member that replies as writable
+	promised      string            // a member that replies that failsafe mode is active
+	ahead         string            // a member that may lead and has more WAL
+	aheadPosition postgres.Position // the position of ahead
+	tied          string            // a member that may lead, with equal WAL and a higher priority
+	tiedPriority  int               // the failover_priority of tied
+	lastPollAt    time.Time         // when the newest reply that counts was requested
+	repolls       []state.Action    // repeated polls of unreachable or undecided members
+
+	undecided    string    // a member that may lead, and may have more WAL than it reports
+	undecidedEnd time.Time // the end of the wait for undecided
+}
+
+// absentMemberTimeout is how long to wait for the reply of a member whose key has expired. A
+// leader's authority ended with that key, and a live standby comes back by itself.
+const absentMemberTimeout = 300 * time.Millisecond
+
+// maxReplyAge is how old a reply may be before the member is polled again.
+const maxReplyAge = 2 * time.Second
+
+// assessRace compares the members' positions with ours, and lists the polls that are still needed.
+// Only replies that were requested at or after since count.
+func assessRace(now time.Time, v *state.View, since time.Time, self postgres.Position) race {
+	var r race
+	c := &v.Store.Cluster
+	for i := range c.Members {
+		if m := &c.Members[i]; m.Name != v.Self.Name && m.Data.APIURL != "" {
+			assessMember(now, v, &r, since, m, time.Time{}, self)
+		}
+	}
+	// Members whose keys have expired, as all do in a long outage of the store.
+	for i := range v.Vacancy.Known {
+		m := &v.Vacancy.Known[i]
+		if m.Name != v.Self.Name && m.Data.APIURL != "" && state.FindMember(c, m.Name) == nil {
+			assessMember(now, v, &r, since, m, absentMemberDeadline(now, v, m.Name), self)
+		}
+	}
+	for _, m := range onlyInFailsafe(v) {
+		assessMember(now, v, &r, since, &m, absentMemberDeadline(now, v, m.Name), self)
+	}
+	return r
+}
+
+// onlyInFailsafe lists the members that this node knows only from /failsafe, if it is not listed
+// there itself. Their replies admitted it to the election. An agent replies before its member key
+// is written, and may have WAL that no other member has.
+func onlyInFailsafe(v *state.View) (members []dcs.Member) {
+	all := v.Store.Cluster.Failsafe
+	if _, listed := all[v.Self.Name]; listed {
+		return nil
+	}
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		known := slices.ContainsFunc(v.Vacancy.Known, func(m dcs.Member) bool { return m.Name == name })
+		if !known && state.FindMember(&v.Store.Cluster, name) == nil {
+			members = append(members, failsafePeer(v, name, all[name]))
+		}
+	}
+	return members
+}
+
+// absentMemberDeadline is when the wait for an absent member's reply ends. It is zero, for no
+// deadline, if the member has replied since the vacancy began and so is alive.
+func absentMemberDeadline(now time.Time, v *state.View, name string) time.Time {
+	p := v.Peers[name]
+	switch {
+	case p.Answer.Reachable && !p.AskedAt.Before(v.Vacancy.Since):
+		return time.Time{}
+	case p.Asking != 0:
+		return p.Sent.Add(absentMemberTimeout)
+	}
+	return now.Add(absentMemberTimeout)
+}
+
+// assessMember adds one member's reply to r. A deadline other than zero ends the wait for the
+// reply.
+func assessMember(now time.Time, v *state.View, r *race, since time.Time,
+	m *dcs.Member, deadline time.Time, self postgres.Position,
+) {
+	p := v.Peers[m.Name]
+	age := maxReplyAge
+	if !p.Answer.Reachable {
+		age = state.UnreachableAnswerMaxAge
+	}
+	fresh := !p.At.IsZero() && !p.AskedAt.Before(since) && v.Before(now, p.At.Add(age))
+	if !fresh {
+		if p.Asking == 0 {
+			r.polls = append(r.polls, state.PollPeer{Member: *m})
+		}
+		if deadline.IsZero() || v.Before(now, deadline) {
+			r.pending = m.Name
+		}
+		return
+	}
+	if p.AskedAt.After(r.lastPollAt) {
+		r.lastPollAt = p.AskedAt
+	}
+	a := p.Answer
+	if !a.Reachable {
+		if p.Asking == 0 && !v.Before(now, p.At.Add(maxReplyAge)) {
+			r.repolls = append(r.repolls, state.PollPeer{Member: *m})
+		}
+		return
+	}
+	if a.Writable {
+		r.writable = m.Name
+	}
+	if a.FailsafeActive {
+		r.promised = m.Name
+	}
+	order := comparePositions(a.Position, self)
+	if a.Unfit != "" && order > 0 && awaitsMemberWithDiskProblem(now, v) {
+		a.Unfit = ""
+	}
+	barred := whyMemberBarred(now, v, m, &a) != ""
+	if !state.HasExactPositionSince(&p, since) {
+		assessUndecidedMember(now, v, r, m, barred)
+	}
+	if barred {
+		return
+	}
+	switch {
+	case a.Position.LSN == 0, isCutOffLeader(now, v, m.Name):
+	case order > 0:
+		r.ahead, r.aheadPosition = m.Name, a.Position
+	case order == 0 && state.FailoverPriority(m) > v.Settings.Tags.FailoverPriority && m.Name != v.Vacancy.LastName:
+		r.tied, r.tiedPriority = m.Name, state.FailoverPriority(m)
+	}
+}
+
+// diskProblemWaitEnd is until when members whose disks accept no writes leave the leader key to
+// others.
+func diskProblemWaitEnd(now time.Time, v *state.View) time.Time {
+	return v.Vacancy.Since.Add(v.LongestTTL(now))
+}
+
+// awaitsMemberWithDiskProblem reports whether such a member still counts if it has more WAL. Its
+// disk may have space again soon, and without it rows are lost. If our own disk has a problem too,
+// the member counts for as long as it is there.
+func awaitsMemberWithDiskProblem(now time.Time, v *state.View) bool {
+	return !isFailoverCandidate(now, v) && (diskProblem(v) != "" || v.Before(now, diskProblemWaitEnd(now, v)))
+}
+
+// isCutOffLeader reports whether a member is the last leader, and has been absent from the store
+// for so long that no node waits for it. It may reply with more WAL, but it cannot take the leader
+// key. In synchronous mode that WAL holds no acknowledged commit, so the wait is short.
+func isCutOffLeader(now time.Time, v *state.View, name string) bool {
+	if name != v.Vacancy.LastName || state.FindMember(&v.Store.Cluster, name) != nil {
+		return false
+	}
+	grace := v.LongestTTL(now)
+	if v.SyncKey().Leader == name {
+		grace = announceTimeout(v)
+	}
+	return !v.Before(now, v.Vacancy.Since.Add(grace))
+}
+
+// confirmsNotWritable reports whether the member has replied that it neither writes nor is about
+// to. A leader that was stopped for a hand-over starts again if no member takes over.
+func confirmsNotWritable(a *state.PeerAnswer) bool { return a.Reachable && !a.Writable && !a.Leads }
+
+// waitFor waits while a better candidate exists. Meanwhile it polls the unreachable members again:
+// one that has come back may also be ahead when the better candidate leaves.
+func (r *race) waitFor(format string, args ...any) Verdict {
+	if len(r.repolls) > 0 {
+		return act(fmt.Sprintf(format, args...), r.repolls...)
+	}
+	return wait(format, args...)
+}
+
+// comparePositions orders two positions (safety 3.2). The newer timeline wins, because its leader
+// never acknowledged what an older timeline holds beyond the switch. Then the higher LSN wins. A
+// timeline of zero is unknown, and only the LSNs are compared.
+func comparePositions(a, b postgres.Position) int {
+	switch {
+	case a.Timeline != b.Timeline && a.Timeline != 0 && b.Timeline != 0:
+		if a.Timeline > b.Timeline {
+			return 1
+		}
+		return -1
+	case a.LSN > b.LSN:
+		return 1
+	case a.LSN < b.LSN:
+		return -1
+	}
+	return 0
+}
+
+// wasReleasedForUs reports whether the last leader stopped its server and then released its key for
+// us: its member key names us, or an operator's request does.
+func wasReleasedForUs(now time.Time, v *state.View) bool {
+	f, last := v.Store.Cluster.Failover, v.Vacancy.Last
+	if last == nil || last.Data.Role != dcs.RoleDemoted || state.FindMember(&v.Store.Cluster, last.Name) == nil {
+		return false
+	}
+	if last.Data.TanistHeir == v.Self.Name { // even if it has published a newer state since
+		return last.Data.State == dcs.StateStopping || last.Data.State == dcs.StateStopped
+	}
+	// Every former leader publishes "demoted". Only a release publishes "stopping" with it.
+	return last.Data.State == dcs.StateStopping && v.RequestDue(now, f) &&
+		f.Leader != "" && f.Candidate == v.Self.Name && last.Name == f.Leader
+}
+
+// isHandoverComplete reports whether the key was released for us and we have all WAL that the last
+// leader reported. Any leader in between that we missed would have reserved a timeline that we do
+// not have.
+func isHandoverComplete(now time.Time, v *state.View) bool {
+	self, known := state.LocalPosition(&v.Local)
+	return wasReleasedForUs(now, v) && known && lagBehindLastLeader(v) <= 0 &&
+		self.Timeline >= postgres.Timeline(v.Store.Cluster.Reserved.Timeline)
+}
+
+// needsObservationAfterHandover reports whether the key was released for us, and our position was
+// not observed since. The end of the WAL has arrived in between.
+func needsObservationAfterHandover(now time.Time, v *state.View) bool {
+	return wasReleasedForUs(now, v) && !isHandoverComplete(now, v) && !v.Local.Sent.After(v.Vacancy.Since)
+}
+
+// otherPrimary returns another member whose key says that it runs as primary, or nil.
+func otherPrimary(v *state.View) *dcs.Member {
+	for i := range v.Store.Cluster.Members {
+		if m := &v.Store.Cluster.Members[i]; m.Name != v.Self.Name && state.RunsAsPrimary(m) {
+			return m
+		}
+	}
+	return nil
+}
+
+// lagBehindLastLeader is how many bytes this node is behind the last leader's last published
+// position. It is negative if this node has more. WAL on an older timeline beyond the switch does
+// not count, however long it is.
+func lagBehindLastLeader(v *state.View) int64 {
+	self, _ := state.LocalPosition(&v.Local)
+	shared := uint64(self.LSN)
+	for _, h := range v.Store.Cluster.History {
+		if self.Timeline != 0 && h.Timeline >= uint32(self.Timeline) {
+			shared = min(shared, h.LSN)
+		}
+	}
+	return int64(v.Store.Cluster.Status.Optime) - int64(shared)
+}
+
+// isRequestedCandidate reports whether an operator named this node as the candidate of a switchover
+// or failover.
+func isRequestedCandidate(now time.Time, v *state.View) bool {
+	f := v.Store.Cluster.Failover
+	return v.RequestDue(now, f) && f.Candidate == v.Self.Name
+}
+
+// isFailoverCandidate reports whether an operator has requested a failover to this node.
+func isFailoverCandidate(now time.Time, v *state.View) bool {
+	f := v.Store.Cluster.Failover
+	return v.RequestDue(now, f) && f.Leader == "" && f.Candidate == v.Self.Name
+}
+
+// announceTimeout is how long members get to announce themselves in a store that lists none.
+func announceTimeout(v *state.View) time.Duration { return min(v.Settings.RetryTimeout, 5*time.Second) }
+
+// A member whose server is starting has no WAL position, and one that was restarted may report less
+// than it has. Neither counts as a vote, and an election waits a while for them (safety 3.2).
+
+// mayReportPositionSoon reports whether the member's server may be on its way to an exact WAL
+// position.
+func mayReportPositionSoon(a *state.PeerAnswer) bool {
+	return !a.NoData && (a.State == dcs.StateStarting || a.State == dcs.StateRestarting || a.LowerBound || a.Unverified)
+}
+
+// mayLackWAL reports whether there is reason to think that others have WAL which this node lacks. A
+// leader in failsafe mode writes without publishing its position.
+func mayLackWAL(v *state.View) bool {
+	all := v.Store.Cluster.Failsafe
+	_, listed := all[v.Self.Name]
+	return lagBehindLastLeader(v) > 0 || len(all) > 0 && !listed
+}
+
+// exactPositionDeadline is when an election stops waiting for the exact position of a member. It is
+// zero if the election does not wait for it.
+func exactPositionDeadline(now time.Time, v *state.View, name string) time.Time {
+	p := v.Peers[name]
+	a, since, last := &p.Answer, p.Undecided, v.Vacancy.LastName
+	if since.Before(v.Vacancy.Since) || a.GaveUp != "" && a.State == dcs.StateStopped {
+		since = v.Vacancy.Since
+	}
+	catchingUp := mayReportPositionSoon(a)
+	switch {
+	case a.NoData, a.State == dcs.StateCreating, a.State == dcs.StateStartFailed:
+		return time.Time{}
+	case a.State == dcs.StateCrashed && name == last: // a crashed standby is about to be started
+		return time.Time{}
+	case name == last && a.GaveUp != "" && !mayLackWAL(v): // it stepped down in favor of others
+		return time.Time{}
+	case catchingUp && mayLackWAL(v) && (last == "" || last == name) && !strings.Contains(a.GaveUp, state.StartTooSlow):
+		return since.Add(max(v.LongestTTL(now), v.Settings.PrimaryStartTimeout))
+	case catchingUp || mayLackWAL(v):
+		return since.Add(v.LongestTTL(now))
+	}
+	return since.Add(state.StoppedServerGrace)
+}
+
+// assessUndecidedMember handles a member without an exact position. The election does not wait for
+// a member that may not lead, but still polls it again, because its vote may be needed.
+func assessUndecidedMember(now time.Time, v *state.View, r *race, m *dcs.Member, barred bool) {
+	p, end := v.Peers[m.Name], exactPositionDeadline(now, v, m.Name)
+	if !v.Before(now, end) {
+		return
+	}
+	if p.Asking == 0 && !v.Before(now, p.At.Add(state.UndecidedPollInterval)) {
+		r.repolls = append(r.repolls, state.PollPeer{Member: *m})
+	}
+	if !barred && end.After(r.undecidedEnd) {
+		r.undecided, r.undecidedEnd = m.Name, end
+	}
+}
+
+// After a synchronous leader, a standby may lead only if the replies of the others prove that it
+// lacks no acknowledged commit. Each reply is a vote (package synchronous).
+
+// noCommitsSince is the time from which no server can have acknowledged a commit. A store may end a
+// session early, and the leader's server continues until its agent finds out.
+func noCommitsSince(now time.Time, v *state.View) time.Time {
+	last := otherPrimary(v)
+	if last == nil {
+		return v.Vacancy.Since
+	}
+	if p := v.Peers[last.Name]; confirmsNotWritable(&p.Answer) && !p.AskedAt.Before(v.Vacancy.Since) {
+		return p.AskedAt
+	}
+	return v.Vacancy.Since.Add(v.LongestTTL(now))
+}
+
+// electionVotes are the exact positions that members have reported since noCommitsSince.
+func electionVotes(now time.Time, v *state.View, self postgres.Position) []synchronous.Answer {
+	var votes []synchronous.Answer
+	quiet := noCommitsSince(now, v)
+	for name, p := range v.Peers {
+		if a := &p.Answer; state.HasExactPositionSince(&p, quiet) && a.Position.Timeline != 0 &&
+			!p.AskedAt.Before(quiet) && v.Before(now, p.At.Add(maxReplyAge)) {
+			ahead := comparePositions(a.Position, self) > 0
+			votes = append(votes, synchronous.Answer{Name: name, Ahead: ahead, Never: a.Tags.NoFailover})
+		}
+	}
+	return votes
+}
+
+// pendingVoter is a member whose vote this node may get soon: its server starts, or replays its own
+// WAL.
+func pendingVoter(v *state.View, key synchronous.Key) string {
+	all := key.Voters.With(key.Leader)
+	for _, name := range all.Without(v.Self.Name) {
+		if p := v.Peers[name]; all.Has(v.Self.Name) && mayReportPositionSoon(&p.Answer) && !p.Undecided.IsZero() {
+			return name
+		}
+	}
+	return ""
+}

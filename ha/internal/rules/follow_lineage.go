@@ -1,0 +1,82 @@
+package rules
+
+import (
+	"time"
+
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// This file is about comparing our WAL history with the leader's: when to compare, what the result
+// means, and how long to wait for it.
+
+// needsLineageCheck reports whether our WAL has to be compared with the leader's before the next
+// step.
+func needsLineageCheck(now time.Time, v *state.View) bool {
+	if v.IsRunning() {
+		if v.NeedsNewUpstream() || isIncompleteCopyStarting(v) {
+			return v.LineageVerdict().Divergence == postgres.DivergenceUnknown
+		}
+		silent := v.Local.NotStreaming
+		return v.IsStandby() && !silent.IsZero() && !isArchiveStandbyChecked(v) && !v.Before(now, nextLineageCheck(v))
+	}
+	if v.Local.Cloned {
+		return false
+	}
+	if refusesTimelineHistory(v) && (v.Rejoin.Lineage == nil || v.Rejoin.Lineage.InRecovery) {
+		return true
+	}
+	if _, _, ok := postgres.StandingOf(v.Local.Obs); !ok && (v.Local.Obs.Standby || v.Rejoin.Recovered) {
+		return false // its WAL has no comparable end until it is started without an upstream
+	}
+	return v.Rejoin.Lineage == nil || v.LineageVerdict().Divergence == postgres.DivergenceUnknown
+}
+
+// isArchiveStandbyChecked reports whether a standby that never streams knows the history of the
+// leader's present timeline. The lack of a stream is no reason to ask again.
+func isArchiveStandbyChecked(v *state.View) bool {
+	l, m := v.Rejoin.Lineage, v.LeaderMember()
+	return v.Settings.Tags.NoStream && !v.IsStandbyLeader() && l != nil && m != nil &&
+		postgres.Timeline(m.Data.Timeline) <= l.Timeline && v.LineageVerdict().Divergence != postgres.DivergenceUnknown
+}
+
+// nextLineageCheck is when the WAL of a running standby without a stream is next compared with the
+// leader's. It is zero while the standby streams.
+func nextLineageCheck(v *state.View) time.Time {
+	silent, again := v.Local.NotStreaming, v.Rejoin.At.Add(v.Settings.LoopWait)
+	switch at := silent.Add(notStreamingGrace); {
+	case silent.IsZero():
+		return time.Time{}
+	case at.After(again):
+		return at
+	}
+	return again
+}
+
+// lineageTimeout is how long a stopped server waits for the leader's history before it is started
+// without it. A copy that was never consistent waits for as long as there is a leader, because
+// without an upstream it may never accept connections. So does one whose timeline history
+// PostgreSQL refuses.
+const lineageTimeout = 10 * time.Second
+
+// lineageCheckTimedOut reports whether our stopped server has waited long enough for the
+// comparison.
+func lineageCheckTimedOut(now time.Time, v *state.View) bool {
+	first := v.Rejoin.First
+	if v.IsRunning() || v.Local.Obs.NeverConsistent || refusesTimelineHistory(v) || first.IsZero() {
+		return false
+	}
+	return !v.Before(now, first.Add(lineageTimeout))
+}
+
+// leaderLacksNeededWAL reports whether the leader no longer has the WAL that our server needs next.
+// The WAL receiver still reports streaming for a moment on each attempt.
+func leaderLacksNeededWAL(v *state.View) bool {
+	p, known := state.LocalPosition(&v.Local)
+	return v.Rejoin.Gone != 0 && !(known && p.LSN > v.Rejoin.Gone)
+}
+
+// lineageBackoff grows with the number of failed attempts.
+func lineageBackoff(v *state.View) time.Duration {
+	return min(time.Duration(max(v.Rejoin.Tries, 1))*3*state.RetryInterval, v.Settings.LoopWait)
+}

@@ -1,0 +1,68 @@
+package rules
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// A standby without a stream need not be stuck. It may replay what it has, wait out
+// recovery_min_apply_delay, or read the archive; PostgreSQL starts no receiver meanwhile. It is
+// stalled only if its startup process asks for more WAL and gets none.
+
+// awaitsWAL reports whether the standby has replayed all that it has, and asks for more.
+func awaitsWAL(v *state.View) bool { return v.IsStandby() && v.Local.Obs.SQL.AwaitsWAL }
+
+// Delayed reports whether the standby has WAL to replay, and a recovery_min_apply_delay that holds
+// it back. After a start it does not stream until it has replayed that.
+func Delayed(v *state.View) bool {
+	if !v.IsStandby() || awaitsWAL(v) {
+		return false
+	}
+	const name = "recovery_min_apply_delay"
+	s, ofLeader := v.Settings.Postgres.As(postgres.RoleReplica), ""
+	if v.IsStandbyLeader() {
+		s, ofLeader = v.Settings.Postgres.As(postgres.RoleStandbyLeader), v.Settings.Standby.ApplyDelay
+	}
+	delay, _ := postgres.ParseInt(cmp.Or(ofLeader, s.Parameters[name], s.RecoveryConf[name]), "ms")
+	return delay > 0
+}
+
+// isStalledForLong reports whether the standby has received no WAL for a while. Time in which the
+// leader did not reply does not count.
+func isStalledForLong(now time.Time, v *state.View) bool {
+	since := v.Local.Stalled
+	if since.IsZero() || !v.IsStandby() {
+		return false
+	}
+	if v.Rejoin.Answers.After(since) {
+		since = v.Rejoin.Answers
+	}
+	return !v.Before(now, since.Add(max(3*v.Settings.LoopWait, 5*notStreamingGrace)))
+}
+
+// canCloneFromLeader reports whether the leader has answered as a primary of our own cluster, so
+// that a new copy can be expected to succeed.
+func canCloneFromLeader(v *state.View) bool {
+	l := v.Rejoin.Lineage
+	return l != nil && !l.InRecovery && l.SystemID == v.LocalSystemID()
+}
+
+// onLeadersTimeline reports whether the standby is on the timeline of Rejoin.Lineage, and aims at
+// no other. A restart would not change where it looks for WAL.
+func onLeadersTimeline(v *state.View) bool {
+	o, leader := &v.Local.Obs, v.Rejoin.Lineage.Timeline
+	return o.SQL.Timeline == leader && (o.Target == nil || o.Target.Timeline == leader)
+}
+
+func stallAdvice(v *state.View) string {
+	return "; if PostgreSQL's log shows no other cause, run: " + reinitCommand(v)
+}
+
+// isReplayPausedByHand reports whether an operator has paused the replay. The agent leaves that
+// alone.
+func isReplayPausedByHand(v *state.View) bool {
+	return v.IsStandby() && v.Local.Obs.SQL.ReplayPaused && len(v.Local.Obs.Lacks) == 0
+}

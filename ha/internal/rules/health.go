@@ -1,0 +1,109 @@
+package rules
+
+import (
+	"strings"
+	"time"
+
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// Health problems come from observations, and some only from a sequence of them. All code that
+// reports them uses this file.
+
+// Ails lists all health problems of our server.
+func Ails(v *state.View) []postgres.Ailment {
+	all := reportedHealthProblems(v)
+	if isReplayPausedByHand(v) {
+		all = append(all, postgres.Ailment{Kind: postgres.ReplayPaused, Cause: "somebody has paused its replay"})
+	}
+	return all
+}
+
+// reportedHealthProblems lists the health problems that no other notice covers.
+func reportedHealthProblems(v *state.View) []postgres.Ailment {
+	all := append([]postgres.Ailment(nil), v.Local.Obs.Ails...)
+	if sql := v.Local.Obs.SQL; sql != nil {
+		for _, s := range sql.Slots {
+			if s.Lost() {
+				all = append(all, postgres.Ailment{
+					Kind:  postgres.SlotLost,
+					Cause: "the replication slot " + s.Name + " has lost WAL: its consumer must start over",
+				})
+			}
+		}
+	}
+	if v.IsStandby() && leaderLacksNeededWAL(v) {
+		all = append(all,
+			postgres.Ailment{Kind: postgres.LogGone, Cause: "the leader no longer has the WAL that it needs"})
+	}
+	if cause := CommitsBlocked(v); cause != "" {
+		all = append(all, postgres.Ailment{Kind: postgres.CommitsBlocked, Cause: cause})
+	}
+	if cause := archiveDivergenceProblem(v); cause != "" {
+		all = append(all, postgres.Ailment{Kind: postgres.ArchiveForked, Cause: cause})
+	}
+	return all
+}
+
+// healthSummary formats the health problems for our member key. It is empty if there are none.
+func healthSummary(v *state.View) string {
+	var causes []string
+	for _, a := range reportedHealthProblems(v) {
+		causes = append(causes, a.Cause)
+	}
+	if closed := catchUpProblem(v); closed != "" {
+		causes = append(causes, closed)
+	}
+	return strings.Join(causes, "; ")
+}
+
+// diskProblem returns the disk problem that would prevent a promotion, or "" if there is none.
+func diskProblem(v *state.View) string {
+	for _, a := range v.Local.Obs.Ails {
+		if a.Kind.Disk() {
+			return a.Cause
+		}
+	}
+	return ""
+}
+
+// healthGracePeriod is how long a leader may be disabled before the agent acts. A transient
+// problem, such as a query that fills the disk and then fails, must not stop the server. A hung
+// server or disk gets as long as an unreachable host.
+func healthGracePeriod(v *state.View, a *postgres.Ailment) time.Duration {
+	if a.Kind == postgres.DiskHangs || a.Kind == postgres.ServerHangs {
+		return v.Settings.TTL
+	}
+	return v.Settings.LoopWait
+}
+
+// lastingHealthProblem returns the disabling problem that has outlasted its grace period, or nil.
+func lastingHealthProblem(now time.Time, v *state.View) *postgres.Ailment {
+	a := v.DisablingProblem()
+	if a == nil || !v.Pause.Since.IsZero() || v.Local.Incapable.IsZero() {
+		return nil
+	}
+	if v.Before(now, v.Local.Incapable.Add(healthGracePeriod(v, a))) {
+		return nil
+	}
+	return a
+}
+
+// letsKeyExpire reports whether we stop renewing the leader key because the disk hangs. No signal
+// may reach the server then, and the key must not be released while the server lives. So the key
+// expires like that of a dead host, and before that the fence kills what it can.
+func letsKeyExpire(now time.Time, v *state.View) bool {
+	a := lastingHealthProblem(now, v)
+	if a == nil || a.Kind != postgres.DiskHangs {
+		return false
+	}
+	for _, m := range handoverCandidates(v, "") {
+		p := v.Peers[m.Name]
+		isStandby := p.AskedAt.After(v.Local.Incapable) && p.Answer.Reachable && p.Answer.InRecovery
+		if isStandby && v.ElectionCandidate(&m, &p.Answer).Barred() == "" {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,244 @@
+package rules
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// runningLeaderRules apply to a leader whose server accepts writes.
+var runningLeaderRules = []Rule{
+	{"leader.request-failed", reportsFailure(leaderRequestFailed)},
+	{"leader.request-odd", leaderRequestOdd},
+	{"leader.request-poll", leaderRequestPoll},
+	{"leader.request-sync", leaderRequestSync},
+	{"leader.request", leaderRequest},
+	{"leader.config", inParallel(state.LaneStore, leaderConfig)},
+	{"leader.resumed", inParallel(state.LaneStore, leaderResumed)},
+	{"leader.history", inParallel(state.LaneStore, leaderHistory)},
+	{"leader.event", inParallel(state.LaneStore, leaderEvent)},
+	{"leader.checkpoint", leaderCheckpoint},
+	{"leader.catch-up", leaderCatchUp},
+	{"leader.failsafe", leaderFailsafe},
+	{"leader.idle", leaderIdle},
+}
+
+// leaderRequestFailed clears a request that was tried and failed.
+func leaderRequestFailed(now time.Time, v *state.View) Verdict {
+	f := v.Store.Cluster.Failover
+	if f == nil || v.FailedRequest == 0 || f.Version != v.FailedRequest {
+		return pass("no request has failed")
+	}
+	return act("the switchover failed: "+v.FailedWhy, state.ClearFailover{Version: f.Version, Why: v.FailedWhy})
+}
+
+// leaderRequestOdd clears a request that does not concern us or names no member that could lead.
+// That includes the request that made us leader.
+func leaderRequestOdd(now time.Time, v *state.View) Verdict {
+	f := v.Store.Cluster.Failover
+	if f == nil || v.Store.Urgent {
+		return pass("nobody asked for a switchover")
+	}
+	text, why := whyRequestInvalid(now, v, f)
+	if why == "" {
+		return pass("the request is valid, or not due yet")
+	}
+	return act(text, state.ClearFailover{Version: f.Version, Why: why})
+}
+
+// leaderRequestPoll polls the candidates before the server is stopped for them.
+func leaderRequestPoll(now time.Time, v *state.View) Verdict {
+	f := v.Store.Cluster.Failover
+	if !v.RequestDue(now, f) || v.Store.Urgent {
+		return pass("no switchover is due")
+	}
+	var polls []state.Action
+	waiting, disconnected := "", disconnectedCandidate(now, v, f)
+	for _, m := range handoverCandidates(v, f.Candidate) {
+		p := v.Peers[m.Name]
+		switch {
+		case p.Asking != 0:
+			waiting = m.Name
+		case m.Name == disconnected && !v.Before(now, p.At.Add(state.RetryInterval)),
+			isReplyStaleAfterSyncJoin(now, v, f, &m):
+			polls = append(polls, state.PollPeer{Member: m})
+		case !v.Before(now, p.At.Add(maxCandidateReplyAge)) || p.At.IsZero(),
+			p.AskedAt.Before(v.RequestSeen) && whyCannotTakeOver(now, v, f, &m) != "":
+			// A reply from before the request, such as one from the election that made us leader,
+			// must not refuse the request.
+			polls = append(polls, state.PollPeer{Member: m})
+		}
+	}
+	switch {
+	case len(polls) > 0:
+		return act("a switchover is requested: asking the candidates", polls...)
+	case waiting != "":
+		if good, _ := goodCandidate(now, v, f); good == "" {
+			return wait("a switchover is requested: waiting for %s to answer", waiting)
+		}
+	}
+	if disconnected != "" {
+		end := requestDueSince(v, f).Add(v.Settings.HandoverTimeout)
+		return wait("a switchover is requested: waiting for %s to stream again", disconnected).until(end)
+	}
+	return pass("the candidates have answered")
+}
+
+// leaderRequestSync holds a switchover back until its named candidate is a synchronous standby. The
+// request is cleared if the candidate cannot become one, or has not within twice handover_timeout.
+func leaderRequestSync(now time.Time, v *state.View) Verdict {
+	f := v.Store.Cluster.Failover
+	if !v.RequestDue(now, f) || v.Store.Urgent || !v.IsPrimary() {
+		return pass("no switchover is due")
+	}
+	m := v.AsynchronousCandidate(f)
+	if m == nil {
+		return pass("no asynchronous standby is named")
+	}
+	why, end := v.SyncJoinProblem(m, v.SyncTarget().Active), syncJoinDeadline(v, f)
+	hopeless := state.SyncMember(&v.Settings.Sync, m).Never || !v.Peers[m.Name].Answer.Reachable
+	if !hopeless && v.Before(now, end) {
+		return wait("a switchover is requested: making %s a synchronous standby first", m.Name).until(end)
+	}
+	if why == "" {
+		why = "has not caught up in time"
+	}
+	why = fmt.Sprintf("candidate name does not match with sync_standby: %s cannot become one, as it %s; "+
+		"name one of the synchronous standbys that tanistctl list shows", m.Name, why)
+	return act("clearing the request: "+why, state.ClearFailover{Version: f.Version, Why: why})
+}
+
+// leaderRequest stops the server to hand over, if a candidate is suitable; otherwise the request is
+// cleared.
+func leaderRequest(now time.Time, v *state.View) Verdict {
+	f := v.Store.Cluster.Failover
+	if !v.RequestDue(now, f) || v.Store.Urgent || !v.IsPrimary() {
+		return pass("no switchover is due")
+	}
+	good, why := goodCandidate(now, v, f)
+	if good != "" {
+		return act("switchover: demote, to hand over to "+good,
+			state.RunTask{Task: handOverStop(now, v, f.Candidate, true), Why: state.WhySwitchover})
+	}
+	return act("no good candidate answers: clearing the request: "+why,
+		state.ClearFailover{Version: f.Version, Why: "no good candidates: " + why})
+}
+
+// leaderConfig writes the dynamic configuration if it is missing: bootstrap.dcs for a new cluster,
+// otherwise the configuration that was in effect.
+func leaderConfig(now time.Time, v *state.View) Verdict {
+	if v.Store.Cluster.Config != nil || v.ConfigRaw == nil || v.Store.Urgent {
+		return pass("/config exists, or cannot be written now")
+	}
+	return act("/config is missing", state.WriteConfig{Prev: 0, Raw: v.ConfigRaw})
+}
+
+// leaderResumed removes the end time of a pause that is over. Resuming with Patroni's tools leaves
+// it behind, and the next pause would end immediately.
+func leaderResumed(_ time.Time, v *state.View) Verdict {
+	switch c := v.Store.Cluster.Config; {
+	case v.Settings.Paused || v.Settings.PausedUntil.IsZero():
+		return pass("no end time is left over from an earlier pause")
+	case c == nil || v.Store.Urgent:
+		return pass("the dynamic configuration has to be read first")
+	case bytes.Equal(resumeConfigWrite(v).Raw, c.Raw):
+		return pass("the end time of the pause comes from the embedding program, not from the dynamic configuration")
+	}
+	return act("maintenance mode was ended early: removing its end time so that it does not apply to the next pause",
+		resumeConfigWrite(v))
+}
+
+// leaderHistory publishes the list of timeline switches after a promotion.
+func leaderHistory(now time.Time, v *state.View) Verdict {
+	c := v.Local.Obs.Control
+	if !v.IsPrimary() || c == nil || needsPromotionCheckpoint(v) || v.Store.Urgent {
+		return pass("not now")
+	}
+	h := timelineHistory(now, v)
+	if slices.Equal(h, v.Store.Cluster.History) {
+		return pass("/history is up to date")
+	}
+	return act("/history lacks the newest timeline", state.WriteHistory{Leader: v.Lease.Leader, History: h})
+}
+
+// leaderEvent records in the store how this node became leader, so that the reason outlives the
+// node.
+func leaderEvent(now time.Time, v *state.View) Verdict {
+	if v.Succession.Asked.IsZero() || !v.IsPrimary() || !Accepting(v) || v.Store.Urgent {
+		return pass("the change of leader is recorded, or there is none to record yet")
+	}
+	if awaitsFormerLeaderReply(v) {
+		return pass("waiting for the former leader's status, which is part of the cause")
+	}
+	return act("recording the change of leader in the store",
+		state.WriteEvent{Leader: v.Lease.Leader, Known: v.Store.Cluster.Events, Event: leaderChangeEvent(now, v)})
+}
+
+// timelineHistory is what /history should hold: the switches that led to our timeline, with their
+// times and leaders where known.
+func timelineHistory(now time.Time, v *state.View) dcs.History {
+	var h dcs.History
+	old := map[[2]uint64]dcs.HistoryLine{}
+	for _, l := range v.Store.Cluster.History {
+		old[[2]uint64{uint64(l.Timeline), l.LSN}] = l
+	}
+	for i, s := range v.Local.Obs.History {
+		l := dcs.HistoryLine{Timeline: uint32(s.Parent), LSN: uint64(s.LSN), Reason: s.Reason}
+		if o, ok := old[[2]uint64{uint64(l.Timeline), l.LSN}]; ok {
+			l.Timestamp, l.Leader = o.Timestamp, o.Leader
+		}
+		if l.Leader == "" && i == len(v.Local.Obs.History)-1 {
+			l.Timestamp, l.Leader = now.UTC().Format("2006-01-02T15:04:05.000000+00:00"), v.Self.Name
+		}
+		h = append(h, l)
+	}
+	if n := v.Settings.MaxTimelinesHistory; n > 0 && len(h) > n {
+		h = h[len(h)-n:]
+	}
+	return h
+}
+
+// leaderCheckpoint runs a checkpoint after a promotion, so that pg_control shows the new timeline.
+// Members that have to rewind wait for it.
+func leaderCheckpoint(now time.Time, v *state.View) Verdict {
+	l := v.LastResult(postgres.TaskCheckpoint)
+	switch {
+	case !needsPromotionCheckpoint(v):
+		return pass("the control file shows our timeline")
+	case l != nil && v.Before(now, l.At.Add(time.Second)):
+		return pass("a checkpoint was made a moment ago")
+	}
+	return act("checkpoint after promotion", state.RunTask{Task: postgres.Task{Kind: postgres.TaskCheckpoint}})
+}
+
+// leaderCatchUp keeps a primary closed after a crash until a synchronous standby has all of its
+// WAL. Only an operator opens it without one.
+func leaderCatchUp(now time.Time, v *state.View) Verdict {
+	const closed = "the server crashed, and stays closed until the synchronous standbys have all its WAL"
+	switch {
+	case v.Local.Held.IsZero():
+		return pass("the server is open")
+	case v.Before(now, catchUpDeadline(v)):
+		return wait("%s: %s", closed, v.SyncKey().Voters).until(catchUpDeadline(v))
+	}
+	return wait("%s: %s (%s)", closed, v.SyncKey().Voters, closedServerHint(v))
+}
+
+// leaderFailsafe is the state of a leader that all members have accepted while the store is
+// unreachable.
+func leaderFailsafe(now time.Time, v *state.View) Verdict {
+	if !v.Lease.Auth.ByFailsafe || !v.IsKeyUnconfirmed() {
+		return pass("our authority rests on the leader key")
+	}
+	return wait("continue to run as a leader because failsafe mode is enabled and all members are accessible")
+}
+
+// leaderIdle is the normal state of a leader.
+func leaderIdle(now time.Time, v *state.View) Verdict {
+	return wait("no action. I am (%s), the leader with the lock", v.Self.Name)
+}

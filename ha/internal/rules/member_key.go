@@ -1,0 +1,264 @@
+package rules
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha/internal/settings"
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// Member is our member key as it should be now.
+func Member(v *state.View) dcs.MemberData { return MemberAs(v, State(v)) }
+
+// ceilSeconds converts d to seconds, rounding up.
+func ceilSeconds(d time.Duration) uint64 { return uint64((d + time.Second - 1) / time.Second) }
+
+// MemberAs is our member key with a state that the server is about to have.
+func MemberAs(v *state.View, serverState dcs.State) dcs.MemberData {
+	m := dcs.MemberData{
+		ConnURL:      v.Self.ConnURL,
+		APIURL:       v.Self.APIURL,
+		ProxyURL:     v.Self.ProxyURL,
+		State:        serverState,
+		Role:         Role(v),
+		Version:      v.Self.Version,
+		Tanist:       v.Self.Release,
+		TanistFormat: dcs.MemberFormat,
+		Tags:         v.Settings.Tags.All,
+		Pause:        v.Settings.Paused,
+		TanistTTL:    ceilSeconds(cmp.Or(v.AskedTTL, v.Settings.TTL)),
+	}
+	if serverState == dcs.StateStopped || serverState == dcs.StateStopping {
+		if m.Role == dcs.RolePrimary || m.Role == dcs.RolePromoted {
+			m.Role = dcs.RoleDemoted
+		}
+	}
+	m.TanistWatchdog, m.TanistUnfenced = publishedWatchdogState(v), !v.Self.Fenced
+	leaves := v.Order != nil && v.OtherLeader() != nil || v.IsStandby() && !v.Shutdown.IsZero()
+	if leaves && v.Settings.Sync.On() { // it asks to be released from synchronous duty
+		m.Tags = settings.WithParameter(m.Tags, "nosync", any(true))
+	}
+	if MemberPaused(v) && !Changing(v) {
+		m.Tags = settings.WithParameter(m.Tags, PausedTag, any(true))
+	}
+	m.TanistCopy, m.TanistUnarchived = cloneProgress(v), unarchivedWALProblem(v)
+	if !v.Leads() && v.OtherLeader() == nil { // our last read may still show the key that we released
+		m.TanistCause = v.GaveUp
+	}
+	if h := v.Handover; h != nil && h.Released {
+		m.TanistHeir = h.Reached
+	}
+	addServerStatus(v, &m)
+	m.ScheduledRestart = marshalScheduledRestart(v.Scheduled)
+	for name, change := range v.Local.Obs.PendingRestart {
+		if m.PendingRestartReason == nil {
+			m.PendingRestart, m.PendingRestartReason = true, map[string]dcs.PendingChange{}
+		}
+		m.PendingRestartReason[name] = dcs.PendingChange{OldValue: change[0], NewValue: change[1]}
+	}
+	return m
+}
+
+// addServerStatus adds the server's WAL positions and warnings to a member key.
+func addServerStatus(v *state.View, m *dcs.MemberData) {
+	m.TanistLockedOut, m.TanistLeftOut = v.Local.Obs.LockedOut, LeftOut(v.Local.Obs.LeftOut)
+	m.TanistSlots = strings.Join(slotWarnings(v), "\n")
+	m.TanistAils, m.TanistKept = healthSummary(v), describeRetainedWAL(v)
+	s := v.Local.Obs.SQL
+	if s == nil {
+		m.TanistTimeline = unreservedTimeline(v)
+		return
+	}
+	p := s.Position()
+	m.XLogLocation, m.Timeline = uint64(p.LSN), uint32(p.Timeline)
+	if s.InRecovery {
+		m.ReceiveLSN, m.ReplayLSN = uint64(s.Received), uint64(s.Replayed)
+		m.ReplicationState = s.Replication()
+		m.TanistOutdated, m.TanistPaused = v.Local.Outdated, s.ReplayPaused
+		return
+	}
+	m.TanistEarly = LeftOut(EarlyCommitters(v))
+	m.TanistStandbys = LeftOut(StandbyNotices(v))
+	if needsPromotionCheckpoint(v) {
+		no := false
+		m.CheckpointAfterPromote = &no
+	}
+}
+
+// unreservedTimeline is the timeline in pg_control if no leader has reserved it, as after a
+// promotion by hand; otherwise 0. The next leader must not take that number: nothing could tell the
+// two branches apart.
+func unreservedTimeline(v *state.View) uint64 {
+	c := v.Local.Obs.Control
+	if c == nil {
+		return 0
+	}
+	// Until the first checkpoint after a promotion, only the minimum recovery point is on the new
+	// timeline.
+	if t := max(c.Timeline, c.MinRecoveryTimeline); uint32(t) > max(v.Store.Cluster.Reserved.Timeline, 1) {
+		return uint64(t)
+	}
+	return 0
+}
+
+// cloneProgress is the progress or the failure of the copy that fills our data directory, for the
+// member key.
+func cloneProgress(v *state.View) string {
+	const most = 300 // characters
+	text := ""
+	switch t, l := v.Task, v.LastResult(postgres.TaskClone); {
+	case t != nil && (t.Task.Kind == postgres.TaskClone || t.Task.Kind == postgres.TaskBootstrap):
+		text = t.Text
+	case t == nil && v.NeedsData() && l != nil && l.Fault != nil:
+		text = "failed: " + l.Fault.Text
+	}
+	if letters := []rune(text); len(letters) > most {
+		text = string(letters[:most]) + "… (explain has the rest)"
+	}
+	return text
+}
+
+// LeftOut joins sentences for the member key, such as those about settings that our server rejects.
+// Every member is notified of every change of a key, so a long list is truncated.
+func LeftOut(sentences []string) string {
+	const most = 3
+	if more := len(sentences) - most; more > 0 {
+		return strings.Join(sentences[:most], "; ") + fmt.Sprintf("; and %d more (explain has them)", more)
+	}
+	return strings.Join(sentences, "; ")
+}
+
+// taskJustSucceeded reports whether a task of this kind has succeeded since the last observation.
+func taskJustSucceeded(v *state.View, kind postgres.TaskKind) bool {
+	return observedBeforeTask(v) && v.LastTask.Task.Kind == kind && v.LastTask.Fault == nil
+}
+
+// Role is the role that we publish.
+func Role(v *state.View) dcs.Role {
+	switch {
+	case !v.Local.Known || v.NeedsData():
+		return dcs.RoleUninitialized
+	case v.Task != nil && v.Task.Task.Kind == postgres.TaskPromote,
+		v.IsStandby() && taskJustSucceeded(v, postgres.TaskPromote):
+		return dcs.RolePromoted
+	case v.HoldsKey() && !v.IsRunning() && v.StartsAsPrimary():
+		return dcs.RolePrimary // before the server can write (safety 3.1)
+	case v.HoldsKey() && isRestarting(v) && v.Local.WasPrimary:
+		return dcs.RolePrimary // a restart is too short to need another leader
+	case v.Task != nil && v.Task.Task.Kind == postgres.TaskStop && v.Task.Phase != "":
+		if v.Local.WasPrimary {
+			return dcs.RoleDemoted
+		}
+	case v.IsPrimary() && !v.IsClosedToClients():
+		return dcs.RolePrimary
+	case v.IsRunning() && v.Local.Obs.SQL == nil && v.MayWrite():
+		return dcs.RolePrimary
+	case !v.IsRunning() && v.Local.WasPrimary:
+		if v.HoldsKey() && !v.Local.Crashed.IsZero() {
+			return dcs.RolePrimary
+		}
+		return dcs.RoleDemoted
+	}
+	if v.IsStandbyLeader() && v.IsStandby() {
+		return dcs.RoleStandbyLeader
+	}
+	return dcs.RoleReplica
+}
+
+// isRestarting reports whether the server is down, or about to be, for a requested restart.
+func isRestarting(v *state.View) bool {
+	if !hasOrder(v, state.OrderRestart) || !v.Shutdown.IsZero() {
+		return false
+	}
+	t := v.Task
+	return !v.IsRunning() ||
+		t != nil && (t.Task.Kind == postgres.TaskStart || t.Task.Kind == postgres.TaskStop && t.Phase != "")
+}
+
+// State is the state of the server that we publish.
+func State(v *state.View) dcs.State {
+	if isRestarting(v) {
+		return dcs.StateRestarting
+	}
+	if t := v.Task; t != nil {
+		switch t.Task.Kind {
+		case postgres.TaskBootstrap:
+			return dcs.StateInitializing
+		case postgres.TaskClone, postgres.TaskRewind, postgres.TaskWipe:
+			return dcs.StateCreating
+		case postgres.TaskStart, postgres.TaskRecover:
+			return dcs.StateStarting
+		case postgres.TaskStop:
+			switch t.Phase {
+			case postgres.PhaseShutDown:
+				return dcs.StateStopped
+			case "": // it is checkpointing, and others must know that clients still write
+			default:
+				return dcs.StateStopping
+			}
+		}
+	}
+	switch {
+	case v.IsRunning() && v.Local.Obs.Accepting == postgres.AcceptingStarting,
+		!v.IsRunning() && taskJustSucceeded(v, postgres.TaskStart):
+		return dcs.StateStarting
+	case v.IsRunning():
+		return dcs.StateRunning
+	case !v.Shutdown.IsZero():
+		return dcs.StateStopped
+	case v.Local.StartFailures > 0:
+		return dcs.StateStartFailed
+	case !v.Local.Crashed.IsZero() && v.Local.Halted.IsZero():
+		return dcs.StateCrashed
+	}
+	return dcs.StateStopped
+}
+
+// leaderStatus is what the leader writes to /status with each renewal.
+func leaderStatus(now time.Time, v *state.View) *dcs.Status {
+	s, retained := v.Local.Obs.SQL, retainSlots(now, v)
+	switch {
+	case s == nil:
+		return nil
+	case s.InRecovery && v.IsStandbyLeader():
+		return &dcs.Status{
+			Optime:      uint64(s.Position().LSN),
+			Slots:       slotPositions(v, false, retained),
+			RetainSlots: retained,
+		}
+	case s.InRecovery:
+		return nil
+	}
+	return &dcs.Status{Optime: uint64(s.Flush), Slots: slotPositions(v, v.Mixed, retained), RetainSlots: retained}
+}
+
+// Release gives up the leader key, with the last status and a member key that says that nothing can
+// be written here.
+func Release(v *state.View, serverState dcs.State) state.ReleaseKey {
+	r := dcs.Release{Leader: v.Lease.Leader, Member: MemberAs(v, serverState), Sync: syncKeyToRestore(v)}
+	if r.Member.Role == dcs.RolePrimary || r.Member.Role == dcs.RolePromoted {
+		r.Member.Role = dcs.RoleDemoted
+	}
+	if h := v.Handover; h != nil && h.End != 0 {
+		r.Member.TanistHeir = h.Reached
+		// The slots stay as we last wrote them, which may be newer than our last read.
+		st := dcs.Status{Optime: uint64(h.End)}
+		if c := v.Local.Obs.Control; c != nil && c.State == postgres.ControlShutDown && c.Checkpoint != 0 {
+			st.Optime = uint64(c.Checkpoint)
+		}
+		r.Status = &st
+	}
+	return state.ReleaseKey{Request: r}
+}
+
+// needsPromotionCheckpoint reports whether pg_control still shows the timeline from before our
+// promotion, which would mislead pg_rewind.
+func needsPromotionCheckpoint(v *state.View) bool {
+	c, s := v.Local.Obs.Control, v.Local.Obs.SQL
+	return c != nil && s != nil && !s.InRecovery && s.Timeline != 0 && c.Timeline < s.Timeline
+}

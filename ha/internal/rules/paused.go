@@ -1,0 +1,127 @@
+package rules
+
+import (
+	"time"
+
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// pausedRules say what a node does in maintenance mode: it keeps the leader key where its server is
+// the primary, and touches no server.
+var pausedRules = []Rule{
+	{"paused.doubt", pausedDoubt},
+	{"paused.store-away", pausedStoreAway},
+	{"paused.release", pausedRelease},
+	{"paused.down", pausedDown},
+	{"paused.second", pausedSecond},
+	{"paused.last-leader", pausedLastLeader},
+	{"paused.acquire", pausedAcquire},
+	{"paused.vacant", pausedVacant},
+}
+
+// pausedDoubt reads the store first when an acquire or a release had an unknown outcome.
+func pausedDoubt(now time.Time, v *state.View) Verdict {
+	if v.Lease.State != state.LeaseDoubt && v.Lease.State != state.LeaseLost {
+		return pass("it is known whether the leader key is ours")
+	}
+	return act("is the leader key ours?", state.LoadCluster{})
+}
+
+// pausedStoreAway lets a primary continue without the store.
+func pausedStoreAway(now time.Time, v *state.View) Verdict {
+	if v.Store.Problem == "" {
+		return pass("the store answers")
+	}
+	return wait("%s; the server is left as it is", describeStoreOutage(v))
+}
+
+// pausedRelease releases the leader key when an operator has stopped the server, or made it a
+// standby. A short restart does not lose the key.
+func pausedRelease(now time.Time, v *state.View) Verdict {
+	end := v.Local.LastAlive.Add(v.Settings.LoopWait)
+	if v.Local.Crashed.After(v.Local.LastAlive) { // for example, stopped by hand
+		end = v.Local.Crashed.Add(v.Settings.LoopWait)
+	}
+	switch {
+	case !v.HoldsKey():
+		return pass("we do not hold the leader key")
+	case v.IsStandbyLeader() && v.IsRunning():
+		return pass("the server of the standby leader runs")
+	case v.MayWrite():
+		return pass("the server may write")
+	case !v.IsRunning() && v.Before(now, end):
+		return wait("the server was stopped manually: keeping the leader key for a moment").until(end)
+	case !v.IsRunning() && v.Local.Unswept:
+		return killLeftoversAfterCrash()
+	}
+	return act("the server is no longer a primary: releasing the leader key", Release(v, State(v)))
+}
+
+func killLeftoversAfterCrash() Verdict {
+	stop := postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate, Leftovers: true}
+	return act("the server crashed: killing its leftover processes before another member may lead",
+		state.RunTask{Task: stop, Why: state.WhyCrash})
+}
+
+// pausedDown leaves a stopped server stopped, and an empty data directory empty.
+func pausedDown(now time.Time, v *state.View) Verdict {
+	switch {
+	case v.IsRunning():
+		return pass("the server runs")
+	case v.Local.Unswept:
+		return killLeftoversAfterCrash()
+	case v.NeedsData():
+		return wait("the data directory is empty, and is filled after maintenance mode")
+	}
+	return wait("the server is down, and stays down: restart this member to start it")
+}
+
+// pausedSecond leaves a second primary alone: it was promoted by hand. Clients are not
+// sent there.
+func pausedSecond(now time.Time, v *state.View) Verdict {
+	l := v.OtherLeader()
+	if !v.MayWrite() || l == nil || l.Name == v.Self.Name {
+		return pass("this server is not a second primary")
+	}
+	return wait("this server accepts writes, and %s leads: "+
+		"stop one of the two before maintenance mode ends, or this one is stopped then", l.Name)
+}
+
+// pausedLastLeader lets the last leader take the key again before another primary does.
+func pausedLastLeader(now time.Time, v *state.View) Verdict {
+	end, last := v.Vacancy.Since.Add(v.LongestTTL(now)), v.Vacancy.LastName
+	if !v.IsVacant() || !v.IsPrimary() || last == "" || last == v.Self.Name || !v.Before(now, end) {
+		return pass("nobody else has to go first")
+	}
+	return wait("%s led last, and may take the leader key again", last).until(end)
+}
+
+// pausedAcquire takes the leader key for a server that is a primary: it led before, or an operator
+// has promoted it.
+func pausedAcquire(now time.Time, v *state.View) Verdict {
+	switch {
+	case !v.IsVacant() || !v.IsPrimary() || v.IsClosedToClients():
+		return pass("somebody leads, or the server is not a primary")
+	case v.Store.Urgent:
+		return act("is the leader key still free?", state.LoadCluster{})
+	case sessionTooOld(now, v):
+		return act("renewing the session before acquiring the leader key", keepSession(now, v))
+	}
+	return act("our server is the primary: asking for the leader key", acquireAction(v))
+}
+
+// pausedVacant elects nobody in maintenance mode.
+func pausedVacant(now time.Time, v *state.View) Verdict {
+	if !v.IsVacant() {
+		return pass("there is a leader key")
+	}
+	return wait("there is no leader, and no election in maintenance mode: name a candidate, or end maintenance mode")
+}
+
+// LeadsPaused reports whether our server is the primary of a cluster in maintenance mode, as far as
+// we know. The store may be unreachable for a long time.
+func LeadsPaused(v *state.View) bool {
+	l, last := v.Store.Cluster.Leader, v.Vacancy.LastName
+	return v.IsPaused() && v.IsPrimary() && (l == nil || l.Name == v.Self.Name) && (last == "" || last == v.Self.Name)
+}

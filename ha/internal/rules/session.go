@@ -1,0 +1,115 @@
+package rules
+
+import (
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha/internal/state"
+)
+
+// nextRenewal is when the next renewal is due.
+func nextRenewal(v *state.View) time.Time {
+	switch at := v.ClockJump.At; {
+	case !v.Lease.RenewFailed.IsZero():
+		return v.Lease.RenewFailed.Add(state.RetryInterval)
+	case v.Lease.Unconfirmed && !v.Lease.Giving:
+		return v.Lease.Since
+	case v.ClockJump.By > 0 && v.Lease.Auth.Sent.Before(at):
+		return at // the machine may have been frozen
+	}
+	regular := v.Lease.Auth.Sent.Add(v.Budget().Period)
+	if at := ttlChangeAllowedAt(v); v.Settings.TTL != v.AskedTTL && at.Before(regular) {
+		return at
+	}
+	return regular
+}
+
+// ttlChangeAllowedAt is when the leader key may move to a session with the current ttl. The guard's
+// deadlines only grow, so under a shorter session it could let the server outlive the key.
+// fenceOrder therefore gives it no more time than the shorter session would allow, and the move
+// waits until that exceeds the guard's present deadline.
+func ttlChangeAllowedAt(v *state.View) time.Time {
+	if v.Settings.TTL >= v.AskedTTL || v.Fence.Until.IsZero() {
+		return time.Time{}
+	}
+	// A moment later, so that the fence gets the shorter session's deadlines at once. Those of a
+	// long session begin earlier (failsafe seed 240).
+	budget := state.NewBudget(state.Authority{TTL: v.Settings.TTL}, v.Settings.LoopWait)
+	return v.Fence.Until.Add(time.Millisecond - budget.Kill.Sub(time.Time{}))
+}
+
+func renewAction(now time.Time, v *state.View) state.RenewKey {
+	ttl := sessionTTL(now, v)
+	r := dcs.Renew{
+		Leader:   v.Lease.Leader,
+		TTL:      ttl,
+		Status:   leaderStatus(now, v),
+		Member:   Member(v),
+		Failsafe: failsafeKeyUpdate(v),
+	}
+	r.Member.TanistTTL = ceilSeconds(ttl)
+	r.Publish = renewalPublishes(now, v, r.Member)
+	if !v.Lease.RenewFailed.IsZero() {
+		r.Status, r.Publish = nil, false // a store that takes no writes may still prove that the key is ours
+	}
+	return state.RenewKey{Request: r}
+}
+
+// renewalPublishes reports whether the renewal also writes the member key, which saves a request.
+// It does so for any change, and for a new position one loop before that would be published by
+// itself. Where renewals run back to back (ZooKeeper with a ttl of a few ticks), there is no other
+// time for it.
+func renewalPublishes(now time.Time, v *state.View, m dcs.MemberData) bool {
+	s := &v.Store
+	switch {
+	case !s.MemberFailed.IsZero() && v.Before(now, s.MemberFailed.Add(storeRetryInterval(now, v))):
+		return false // a failed publish must not block renewal
+	case s.MemberAt.IsZero():
+		return true
+	}
+	return !sameMember(&m, &s.Member, v.Before(now, s.MemberAt.Add(positionPublishInterval(v)-v.Settings.LoopWait)))
+}
+
+// keepSession is the request that renews our session with the wanted ttl.
+func keepSession(now time.Time, v *state.View) state.KeepSession {
+	r := dcs.KeepAlive{TTL: sessionTTL(now, v), Member: Member(v)}
+	r.Member.TanistTTL = ceilSeconds(r.TTL)
+	return state.KeepSession{Request: r}
+}
+
+// sessionTTL is the ttl to ask for. The session must outlast the guard's deadline, or another
+// member could lead while our server still writes (safety 1.3 and 5.6). So a takeover keeps the ttl
+// of the earlier run, and no session becomes shorter before ttlChangeAllowedAt. That also holds
+// while it is unknown whether the key is ours.
+func sessionTTL(now time.Time, v *state.View) time.Duration {
+	switch {
+	case !v.HoldsKey() && !v.TookOver && v.IsKeyFromEarlierRun():
+		return max(v.Settings.TTL, publishedTTL(v, v.Self.Name))
+	case v.Before(now, ttlChangeAllowedAt(v)):
+		return v.AskedTTL
+	}
+	return v.Settings.TTL
+}
+
+// publishedTTL is the session ttl that a member publishes in its key, or 0.
+func publishedTTL(v *state.View, name string) time.Duration {
+	m := state.FindMember(&v.Store.Cluster, name)
+	if m == nil {
+		return 0
+	}
+	return time.Duration(min(m.Data.TanistTTL, maxPublishedTTL)) * time.Second
+}
+
+// maxPublishedTTL caps the ttl that is read from a member key, in seconds.
+const maxPublishedTTL = 24 * 3600
+
+func sessionPeriod(v *state.View) time.Duration { return min(v.Settings.LoopWait, v.Settings.TTL/3) }
+
+// storeRetryInterval is the backoff after a failed request to the store: short at first, half a
+// second in a long outage.
+func storeRetryInterval(now time.Time, v *state.View) time.Duration {
+	if v.Before(now, v.Store.FailedAt.Add(2*time.Second)) {
+		return state.RetryInterval
+	}
+	return 5 * state.RetryInterval
+}

@@ -1,0 +1,105 @@
+package rules
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// PostgreSQL copies logical slots only from a primary. So the agent of a standby with the tag
+// replicatefrom copies them all from the leader, including failover slots. It also does so while
+// the standby temporarily streams from the leader. Otherwise each change of upstream would lose the
+// copies. The standbys in between relay hot_standby_feedback, so the leader keeps what the copies
+// need.
+
+// syncsSlotsItself reports whether our standby keeps copies of logical slots and, by its tags,
+// streams from the leader.
+func syncsSlotsItself(v *state.View) bool {
+	return v.Settings.Tags.ReplicateFrom == "" && v.CopiesSlots()
+}
+
+// relaysFeedback reports whether our standby needs hot_standby_feedback for copies in a cascade:
+// its own, or those of a member below it.
+func relaysFeedback(v *state.View) bool {
+	if len(v.LogicalSlots()) == 0 || !v.HasLogicalWALLevel() || v.Settings.Tags.NoStream || syncsSlotsItself(v) {
+		return false
+	}
+	if !v.Store.Known || v.CopiesSlots() { // a restarted agent must not interrupt the feedback
+		return true
+	}
+	for i := range v.Store.Cluster.Members {
+		m := &v.Store.Cluster.Members[i]
+		below := slices.ContainsFunc(v.IntermediateStandbys(m.Name, state.ReplicateFrom(m)),
+			func(r *dcs.Member) bool { return r.Name == v.Self.Name })
+		if !below || m == v.LeaderMember() || state.NeverLeads(m) || state.NeverStreams(m) {
+			continue
+		}
+		if why, _ := v.FeedbackProblem(m.Name, state.ReplicateFrom(m)); why == "" {
+			return true
+		}
+	}
+	return false
+}
+
+// slotCopySource is the server that a start copies slots from, if that may differ from its
+// upstream.
+func slotCopySource(v *state.View, upstream *postgres.Upstream) *postgres.Upstream {
+	if upstream == nil || !v.CopiesAllSlots() {
+		return nil
+	}
+	return v.LeaderUpstream()
+}
+
+// cascadeWarning names the leader's logical slots that our standby cannot copy although it may lead
+// next, and says why. It is empty if there are none.
+func cascadeWarning(v *state.View) string {
+	sql := v.Local.Obs.SQL
+	why, hint := v.SlotCopyProblem()
+	if sql == nil || !sql.InRecovery || v.Settings.Tags.NoFailover || why == "" || !v.HasLogicalWALLevel() {
+		return ""
+	}
+	var names []string
+	for _, s := range v.LogicalSlots() {
+		if v.Store.Cluster.Status.Slots[s.Name] != 0 && sql.Slot(s.Name) == nil {
+			names = append(names, s.Name)
+		}
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%s has no copy of the logical slots %s, because %s: "+
+		"if it is promoted, their consumers must start over. Tag it nofailover, or %s",
+		v.Self.Name, strings.Join(names, ", "), why, hint)
+}
+
+// slotsFollowMemberKeys reports whether an unused slot here advances by the position in a member
+// key.
+func slotsFollowMemberKeys(v *state.View) bool {
+	sql := v.Local.Obs.SQL
+	return sql != nil &&
+		slices.ContainsFunc(sql.Slots, func(s postgres.Slot) bool { return v.FollowedMember(s) != nil })
+}
+
+// slotShortageWarning names the members for which this server has no slot, and no room for one.
+func slotShortageWarning(v *state.View) string {
+	sql, limit := v.Local.Obs.SQL, v.SlotLimit()
+	if !v.KeepsAllSlots() || limit == 0 || len(sql.Slots)+1 < limit {
+		return ""
+	}
+	var names []string
+	for i := range v.Store.Cluster.Members {
+		m := &v.Store.Cluster.Members[i]
+		if m.Name != v.Self.Name && !state.NeverStreams(m) && sql.Slot(postgres.SlotName(m.Name)) == nil {
+			names = append(names, m.Name)
+		}
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%s keeps no WAL for %s: raise max_replication_slots from %d to %d at least",
+		v.Self.Name, strings.Join(names, ", "), limit, len(sql.Slots)+len(names)+1)
+}

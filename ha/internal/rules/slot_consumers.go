@@ -1,0 +1,80 @@
+package rules
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// A logical WAL sender does not wait for synchronous standbys. Its consumer can get ahead of the
+// next leader, and then skips what that leader writes up to the consumer's position. From
+// PostgreSQL 17 on a failover slot waits for the physical slots in synchronized_standby_slots
+// (safety 16).
+
+// synchronizedStandbySlots is what synchronized_standby_slots should be. keep means that this is
+// not known, and the last value must stay: the server may be a primary, or be started as one.
+func synchronizedStandbySlots(v *state.View) (value string, keep bool) {
+	sql := v.Local.Obs.SQL
+	switch {
+	case v.Store.Known && !v.ManagesStandbySlots(), sql != nil && sql.ServerVersion < state.SlotSyncVersion:
+		return "", false
+	case v.Store.Known && v.Local.Known && !v.Leads() && !v.MayWrite() && !v.IsKeyFromEarlierRun():
+		return "", false
+	case sql == nil || !v.Leads():
+		return v.Configured.StandbySlots, v.Configured.StandbySlots == ""
+	}
+	names := v.VoterSlots()
+	if v.Settings.Sync.On() {
+		names = append(names, syncStandbySlots(v)...)
+	} else {
+		names = append(names, streamingSlots(v)...)
+	}
+	names = slices.DeleteFunc(names, func(name string) bool {
+		s := sql.Slot(name)
+		return s == nil || !s.Physical // consumers would wait for ever
+	})
+	slices.Sort(names)
+	return state.JoinNames(slices.Compact(names)), false
+}
+
+// syncStandbySlots are the slots of the standbys that commits wait for. A standby is among them
+// before it joins /sync, and both settings reach the server in one reload.
+func syncStandbySlots(v *state.View) []string {
+	names, _ := postgres.ParseSyncNames(v.Sync.Value) // the server has accepted this value
+	return state.SlotNames(syncNamesToMembers(v, names, nil).Names)
+}
+
+// streamingSlots are the slots of the members that may lead and have caught up with our server.
+func streamingSlots(v *state.View) []string {
+	sql := v.Local.Obs.SQL
+	var slots []string
+	for i := range v.Store.Cluster.Members {
+		m := &v.Store.Cluster.Members[i]
+		s := sql.Slot(postgres.SlotName(m.Name))
+		if s == nil || !s.Active || state.NeverLeads(m) {
+			continue
+		}
+		if slices.ContainsFunc(sql.Senders, func(w postgres.Sender) bool {
+			return w.State == "streaming" && v.MatchesApplicationName(m.Name, w.Application)
+		}) {
+			slots = append(slots, s.Name)
+		}
+	}
+	return slots
+}
+
+// configureStandbySlots reconfigures the server when synchronized_standby_slots has changed.
+func configureStandbySlots(v *state.View) Verdict {
+	value, keep := synchronizedStandbySlots(v)
+	c := &v.Configured
+	if keep || value == c.StandbySlots && !(c.KeptStandbySlots && v.ManagesStandbySlots()) {
+		return pass("the server knows the settings")
+	}
+	if value == "" && c.StandbySlots == "" { // the files may have a list from an earlier run
+		return act("the settings changed", state.Configure{Settings: serverSettings(v)})
+	}
+	return act("logical failover slots wait for "+cmp.Or(value, "no standby"),
+		state.Configure{Settings: serverSettings(v)})
+}

@@ -1,0 +1,153 @@
+package rules
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha/internal/settings"
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// leaderWithSlot is the view of a leader whose configuration names the logical slot cdc.
+func leaderWithSlot() *state.View {
+	v := &state.View{
+		Self:  state.Self{Name: "a"},
+		Lease: state.Lease{State: state.LeaseHeld, Leader: dcs.Meta{Created: 7}},
+	}
+	v.Settings.Postgres = postgres.Settings{UseSlots: true, Controlled: map[string]string{"wal_level": "logical"}}
+	v.Settings.Slots.Permanent = []settings.PermanentSlot{
+		{NamedSlot: postgres.NamedSlot{Name: "cdc", Database: "d", Plugin: "p"}},
+	}
+	v.Store.Known, v.Local.Known = true, true
+	v.Local.Obs.Postmaster = &postgres.Postmaster{PID: 1}
+	v.Local.Obs.SQL = &postgres.SQLFacts{ServerVersion: state.SlotSyncVersion}
+	return v
+}
+
+// A failure that repeats reaches the log, list and explain, until nothing is left to do.
+func TestSlotFailureIsShown(t *testing.T) {
+	v, now := leaderWithSlot(), time.Unix(1e9, 0)
+	check := func(when string, want bool) {
+		t.Helper()
+		state.FoldSlotsObserved(now, v)
+		for where, text := range map[string]string{
+			"log":     state.JoinNames(SlotFailures(v)),
+			"list":    Member(v).TanistSlots,
+			"explain": state.JoinNames(slotNotices(v)),
+		} {
+			if strings.Contains(text, "no such plugin") != want {
+				t.Errorf("%s, %s has %q", when, where, text)
+			}
+		}
+	}
+	failure := state.SlotsEnsured{Fault: &state.Fault{Text: "create slot cdc: no such plugin"}}
+	v.Apply(now, failure)
+	check("after one failure", false)
+	v.Apply(now, failure)
+	check("after two", true)
+	v.Settings.Slots.Permanent = nil
+	check("without the slot in the configuration", false)
+}
+
+// A restarted agent leaves synchronized_standby_slots alone until it knows what that should be.
+func TestStandbySlotsAreKeptWhileUnknown(t *testing.T) {
+	for name, forget := range map[string]func(*state.View){
+		"store not read":    func(v *state.View) { v.Store.Known, v.Lease = false, state.Lease{} },
+		"key not taken yet": func(v *state.View) { v.Lease = state.Lease{} },
+		"server is down":    func(v *state.View) { v.Local.Obs = postgres.Observation{} },
+	} {
+		v := leaderWithSlot()
+		if serverSettings(v).KeepStandbySlots {
+			t.Fatal("a leader that knows everything keeps the old list")
+		}
+		if forget(v); !serverSettings(v).KeepStandbySlots {
+			t.Errorf("%s: the list is emptied", name)
+		}
+	}
+}
+
+// After the stop, a standby without the slot takes over only if that was allowed, and only as the
+// second choice.
+func TestSuccessorWithTheSlotIsPreferred(t *testing.T) {
+	for _, c := range []struct {
+		allow       bool
+		first, then string
+	}{{false, "", "c"}, {true, "b", "c"}} {
+		v, now := leaderWithSlot(), time.Unix(1e9, 0)
+		v.Local.Obs.SQL.Slots = []postgres.Slot{{Name: "cdc", Confirmed: 10}}
+		v.Store.Cluster.Failover = &dcs.Failover{Version: 3, Leader: "a", AllowSlotLoss: c.allow}
+		state.FoldTaskBegun(now, v, state.RunTask{
+			Task: postgres.Task{Kind: postgres.TaskStop},
+			Why:  state.WhySwitchover,
+		})
+		v.Handover.End = 100
+		reached := func(name string, slots ...string) string {
+			v.Apply(now, state.PeerAnswered{
+				LSN: 100,
+				Answer: state.PeerAnswer{Name: name, Reachable: true, InRecovery: true,
+					Position: postgres.Position{LSN: 100}, LogicalSlots: slots},
+			})
+			return v.Handover.Reached
+		}
+		if first, then := reached("b", "other"), reached("c", "cdc"); first != c.first || then != c.then {
+			t.Errorf("loss allowed: %t: the successor is %q, then %q", c.allow, first, then)
+		}
+	}
+}
+
+// The release must not write the slots of an old read over newer ones: the next leader would not
+// know of a slot that it lacks, and would create it anew.
+func TestReleaseKeepsTheLastSlots(t *testing.T) {
+	v := leaderWithSlot()
+	v.Store.Cluster.Status.Slots, v.Handover = map[string]uint64{"a": 1}, &state.Handover{End: 100}
+	if s := Release(v, dcs.StateStopped).Request.Status; s.Slots != nil || s.Optime != 100 {
+		t.Errorf("the release writes %+v", s)
+	}
+}
+
+// TestSlotOfAFormerPrimary checks that a logical slot is dropped only if it cannot be the one that
+// its consumer needs.
+func TestSlotOfAFormerPrimary(t *testing.T) {
+	ignored := func(v *state.View) { v.Settings.Slots.Ignore = []settings.SlotMatcher{{Name: "app"}} }
+	named := func(v *state.View) {
+		v.Local.Obs.SQL.Slots[0].Named = true
+		v.Settings.Slots.Permanent = []settings.PermanentSlot{
+			{NamedSlot: postgres.NamedSlot{Name: "app", Database: "db", Plugin: "pgoutput"}},
+		}
+	}
+	for name, c := range map[string]struct {
+		change            func(*state.View)
+		dropped, reported bool
+	}{
+		"read on at the leader":    {func(*state.View) {}, true, false},
+		"not read since":           {func(v *state.View) { v.Store.Cluster.Status.Slots["app"] = 10 }, false, true},
+		"the leader lacks it":      {func(v *state.View) { v.Store.Cluster.Status.Slots = nil }, false, false},
+		"no failover slot":         {func(v *state.View) { v.Local.Obs.SQL.Slots[0].Failover = false }, false, false},
+		"ignore_slots":             {ignored, false, true},
+		"nobody leads":             {func(v *state.View) { v.Store.Cluster.Leader = nil }, false, false},
+		"configured":               {named, true, false},
+		"configured, nobody leads": {func(v *state.View) { named(v); v.Store.Cluster.Leader = nil }, false, false},
+	} {
+		v := &state.View{Self: state.Self{Name: "a"}}
+		v.Settings.Postgres.UseSlots, v.Store.Known = true, true
+		v.Store.Cluster = dcs.Cluster{
+			Leader: &dcs.Leader{Name: "b"},
+			Config: &dcs.Config{},
+			Status: dcs.Status{Slots: map[string]uint64{"app": 20}},
+		}
+		v.Local.Obs.SQL = &postgres.SQLFacts{
+			InRecovery:    true,
+			ServerVersion: state.SlotSyncVersion,
+			Receiver:      &postgres.Receiver{Status: "streaming"},
+			Slots:         []postgres.Slot{{Name: "app", Failover: true, Confirmed: 10}},
+		}
+		c.change(v)
+		drop, notices := v.SlotOrder(time.Unix(1e9, 0)).Drop, slotMismatchNotices(v)
+		if len(drop) > 0 != c.dropped || len(notices) > 0 != c.reported {
+			t.Errorf("%s: dropped %q, notices %q", name, drop, notices)
+		}
+	}
+}

@@ -1,0 +1,79 @@
+package rules
+
+import (
+	"time"
+
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// withStopLimits completes the task of a fast stop. The stop waits for the WAL receivers of members
+// as long as a hand-over may, and for no other replication client.
+func withStopLimits(now time.Time, v *state.View, t postgres.Task) postgres.Task {
+	t.Patience = v.Settings.HandoverTimeout
+	// Only follow.archive archives what is kept aside, and it does not run in these cases.
+	t.KeepAside = v.Shutdown.IsZero() && !v.Settings.Paused && !MemberPaused(v)
+	if t.By.IsZero() && v.HoldsKey() {
+		t.Heirs = possibleSuccessors(v, "")
+	}
+	if limit := v.Settings.PrimaryStopTimeout; limit > 0 && t.By.IsZero() && v.HoldsKey() && v.Settings.Sync.On() {
+		t.By = now.Add(limit + limit/2) // the stop turns immediate after two thirds of that
+	}
+	for i := range v.Store.Cluster.Members {
+		if name := v.Store.Cluster.Members[i].Name; name != v.Self.Name {
+			t.Receivers = append(t.Receivers, name)
+		}
+	}
+	return t
+}
+
+// archiveTimeout is how long a server may archive after its last checkpoint, and how long its files
+// are archived after it has exited, while another member leads. The cluster is one member short
+// meanwhile.
+const archiveTimeout = 5 * time.Minute
+
+// awaitFinalArchiving gives a server that was shut down a limited time to archive the rest of its
+// WAL (safety 7.2 and 15). While no other member leads, this node may be needed, so it gets no more
+// time than a standby has to take over.
+func awaitFinalArchiving(now time.Time, v *state.View) Verdict {
+	t := v.Task
+	end, why := t.PhaseAt.Add(archiveTimeout), "it has had five minutes to archive its WAL"
+	if v.HoldsKey() || v.IsVacant() && v.Shutdown.IsZero() {
+		since := t.PhaseAt
+		if v.IsVacant() && v.Vacancy.Since.After(since) {
+			since = v.Vacancy.Since
+		}
+		if soon := since.Add(v.Settings.HandoverTimeout); soon.Before(end) {
+			end, why = soon, "nobody else leads"
+		}
+	}
+	text := "the server has shut down, and sends and archives the end of its WAL"
+	if t.Text != "" {
+		text += ": " + t.Text
+	}
+	switch {
+	case t.Cancelled != "":
+		return wait("the server has shut down, and its last processes are being stopped: %s", t.Cancelled)
+	case v.Before(now, end):
+		return wait("%s", text).until(end)
+	}
+	return act("the server has shut down; no longer waiting for it: "+why, state.CancelTask{Task: t.ID, Cause: why})
+}
+
+// restartForSettings stops a standby whose settings are too small. It is then started with larger
+// ones.
+func restartForSettings(now time.Time, v *state.View, why string) Verdict {
+	return act("the replay is paused, and resumes after a restart: "+why, fastStop(now, v, state.WhySettings))
+}
+
+// fastStop is the action that stops the server cleanly.
+func fastStop(now time.Time, v *state.View, why state.Why) state.RunTask {
+	stop := postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast}
+	return state.RunTask{Task: withStopLimits(now, v, stop), Why: why}
+}
+
+// immediateStop is the action that stops the server without a shutdown checkpoint, or kills the
+// leftover processes of a crashed one.
+func immediateStop(why state.Why) state.RunTask {
+	return state.RunTask{Task: postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopImmediate}, Why: why}
+}

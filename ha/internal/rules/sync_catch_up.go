@@ -1,0 +1,91 @@
+package rules
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/ha/synchronous"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// A restart makes commits visible that were still waiting for a synchronous standby. So a crashed
+// primary comes back closed to clients, and stays closed until standbys have caught up, another
+// member leads, or an operator switches synchronous mode off (safety section 8).
+
+// defaultCatchUpTimeout is the default of SyncSettings.CatchUp.
+const defaultCatchUpTimeout = 30 * time.Second
+
+// mayHoldUnreplicatedCommits reports whether a server that is to be started may hold commits that
+// no synchronous standby has: it has crashed, or it was stopped while it was still closed after a
+// crash.
+func mayHoldUnreplicatedCommits(v *state.View) bool {
+	c, k := v.Local.Obs.Control, v.SyncKey()
+	crashed := c != nil && !v.Local.Obs.Standby && c.State != postgres.ControlShutDown || onlyRecoveredSinceCrash(v)
+	// A voter counts too: it may have been promoted and have crashed at once.
+	eligible := k.Copies() > 0 && (k.Leader == v.Self.Name || k.Voters.Has(v.Self.Name))
+	return v.Settings.Sync.On() && (crashed && eligible || v.Local.Obs.Held)
+}
+
+// onlyRecoveredSinceCrash reports whether a crashed primary has not run since the crash, except for
+// the recovery that prepares a rewind.
+func onlyRecoveredSinceCrash(v *state.View) bool {
+	recovered := v.LastResult(postgres.TaskRecover)
+	since := func(kind postgres.TaskKind) bool {
+		l := v.LastResult(kind)
+		return l != nil && l.At.After(recovered.At) && l.Fault == nil
+	}
+	return recovered != nil && v.Local.LastAlive.Before(recovered.At) &&
+		!since(postgres.TaskRewind) && !since(postgres.TaskClone)
+}
+
+// syncStandbysCaughtUp reports whether as many standbys as /sync promises, and at least one, have
+// all WAL that the server had when it was started.
+func syncStandbysCaughtUp(v *state.View) bool {
+	s := syncState(v)
+	return s.InForce && len(s.Confirmed.Both(s.Key.Voters)) >= max(s.Key.Copies(), 1)
+}
+
+// catchUpDeadline is when a closed server stops just waiting for its standbys, and looks for one to
+// hand over to.
+func catchUpDeadline(v *state.View) time.Time {
+	return v.Local.Held.Add(cmp.Or(v.Settings.Sync.CatchUp, defaultCatchUpTimeout))
+}
+
+// catchUpProblem is the notice about a server that is still closed after that deadline, or "".
+func catchUpProblem(v *state.View) string {
+	if v.Local.Held.IsZero() || v.Local.Sent.Before(catchUpDeadline(v)) {
+		return ""
+	}
+	return "it is closed to clients after a crash, and no synchronous standby has caught up (" +
+		closedServerHint(v) + ")"
+}
+
+func closedServerHint(v *state.View) string {
+	return "start or reinitialize a standby, or fail over to a synchronous one; " +
+		"to open it anyway, run: tanistctl edit-config " + v.Self.Scope +
+		" -s synchronous_mode=off; clients may then read rows that are lost if this server fails"
+}
+
+// syncSuccessor returns a standby that, by recent replies, would win an election without this node,
+// or "".
+func syncSuccessor(now time.Time, v *state.View) string {
+	candidates, switchover := handoverCandidates(v, ""), &dcs.Failover{Leader: v.Self.Name}
+	for _, m := range candidates {
+		if whyCannotTakeOver(now, v, switchover, &m) != "" {
+			continue
+		}
+		var votes []synchronous.Answer
+		for _, voter := range candidates {
+			if a := v.Peers[voter.Name].Answer; a.Reachable && a.Position.LSN != 0 && !a.LowerBound {
+				ahead := comparePositions(a.Position, v.Peers[m.Name].Answer.Position) > 0
+				votes = append(votes, synchronous.Answer{Name: voter.Name, Ahead: ahead})
+			}
+		}
+		if may, _ := v.SyncKey().Race(m.Name, votes); may && v.SyncKey().Voters.Has(m.Name) {
+			return m.Name
+		}
+	}
+	return ""
+}

@@ -1,0 +1,240 @@
+package rules
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// raceRules choose among the members that may lead: the one with the most WAL wins.
+var raceRules = []Rule{
+	{"vacant.replaying", vacantReplaying},
+	{"vacant.poll", vacantPoll},
+	{"vacant.primary-alive", vacantPrimaryAlive},
+	{"vacant.own-position", vacantOwnPosition},
+	{"vacant.receiving", vacantReceiving},
+	{"vacant.behind", vacantBehind},
+	{"vacant.asynchronous", vacantAsynchronous},
+	{"vacant.priority", vacantPriority},
+	{"vacant.listed-first", vacantListedFirst},
+	{"vacant.timeline", vacantTimeline},
+	{"vacant.lagging", vacantLagging},
+	{"vacant.undecided", vacantUndecided},
+	{"vacant.acquire", vacantAcquire},
+}
+
+// vacantReplaying waits while the end of our own WAL is unknown, for W at most. After that the
+// lower bound is used: it can only make this node lose, and a promotion replays the rest.
+func vacantReplaying(now time.Time, v *state.View) Verdict {
+	end := v.Local.LowerBound.Add(v.LongestTTL(now))
+	switch {
+	case v.Local.LowerBound.IsZero():
+		return pass("our position is exact")
+	case isFailoverCandidate(now, v) || !v.Before(now, end):
+		return pass("our position is a lower bound, but we have waited long enough, or an operator named this node")
+	}
+	const why = "the server replays its own WAL, whose end is not known yet"
+	return waitAndObserve(now, v, state.RetryInterval, why).until(end)
+}
+
+// vacantPoll asks every member for its WAL position, measured after the leader key disappeared.
+func vacantPoll(now time.Time, v *state.View) Verdict {
+	self, _ := state.LocalPosition(&v.Local)
+	r := assessRace(now, v, v.Vacancy.Since, self)
+	switch {
+	case len(r.polls) > 0:
+		return act("there is no leader: asking the members", r.polls...)
+	case r.pending != "":
+		return wait("waiting for the answer of %s", r.pending)
+	}
+	return pass("all members have answered, or were silent")
+}
+
+// vacantPrimaryAlive keeps a node out of the election while some member answers as writable. If the
+// store has lost /failsafe, it also does so while a member has accepted a leader by failsafe mode:
+// this node may not know that leader.
+func vacantPrimaryAlive(now time.Time, v *state.View) Verdict {
+	self, _ := state.LocalPosition(&v.Local)
+	r := assessRace(now, v, v.Vacancy.Since, self)
+	if r.writable == "" && r.promised != "" && (len(v.Store.Cluster.Failsafe) == 0 || v.StoreChanged()) {
+		return r.waitFor("%s has accepted a leader by failsafe mode, which may still be writable", r.promised)
+	}
+	if r.writable == "" {
+		return pass("no member answers as writable")
+	}
+	return r.waitFor("%s is still alive and writable", r.writable)
+}
+
+// vacantOwnPosition reads our own WAL position once more after the answers, so that candidates of a
+// primary that still writes do not disqualify each other.
+func vacantOwnPosition(now time.Time, v *state.View) Verdict {
+	self, _ := state.LocalPosition(&v.Local)
+	r := assessRace(now, v, v.Vacancy.Since, self)
+	if !v.Local.Sent.Before(r.lastPollAt) && v.Local.Sent.After(v.Vacancy.Since) {
+		return pass("our own position is as recent as the answers")
+	}
+	return act("reading our own position again after the answers", state.Observe{})
+}
+
+// vacantReceiving waits while WAL still arrives: the old primary is alive. It ends when no more WAL
+// arrives, or after primary_race_backoff (W if the last leader has a guard, or is not known).
+func vacantReceiving(now time.Time, v *state.View) Verdict {
+	if v.IsPrimary() || v.Vacancy.Moved.IsZero() {
+		return pass("no more WAL arrives")
+	}
+	end := v.Vacancy.Since.Add(v.Settings.PrimaryRaceBackoff)
+	if lastLeaderMayBeGuarded(&v.Vacancy) {
+		end = v.Vacancy.Since.Add(v.LongestTTL(now))
+	}
+	if !v.Before(now, end) || !v.Before(now, v.Vacancy.Moved.Add(5*state.RetryInterval)) {
+		return pass("no more WAL arrives, or we have waited long enough")
+	}
+	return waitAndObserve(now, v, state.RetryInterval, "WAL still arrives: the old primary may be alive").until(end)
+}
+
+// lastLeaderMayBeGuarded reports whether the last leader has published that it has a guard. If the
+// last leader is unknown, it may have one.
+func lastLeaderMayBeGuarded(l *state.Vacancy) bool {
+	if l.Last == nil {
+		return l.LastName == ""
+	}
+	return l.Last.Data.Tanist != "" && !l.Last.Data.TanistUnfenced
+}
+
+// vacantBehind keeps a node out of the election while a member that may lead has more WAL, or a
+// newer timeline. If an operator asked for a failover to this node, that member has W to take over.
+// The request may be older than the vacancy, and that member may be waiting for this node, or lag
+// too far itself. The candidate of a switchover in a standby cluster need not be the furthest.
+func vacantBehind(now time.Time, v *state.View) Verdict {
+	if switchesStandbyLeader(v) && isRequestedCandidate(now, v) {
+		return pass("we are the candidate of a switchover, and the remote primary has all WAL")
+	}
+	self, _ := state.LocalPosition(&v.Local)
+	r := assessRace(now, v, v.Vacancy.Since, self)
+	end := v.Vacancy.Since.Add(v.LongestTTL(now) + maxReplyAge)
+	if r.ahead == "" || isFailoverCandidate(now, v) && !v.Before(now, end) {
+		return pass("no member that may lead is ahead, or it has not taken over, and an operator named this node")
+	}
+	d := r.waitFor("Wal position of %s is ahead of my wal position: it has %s, this node %s",
+		r.ahead, r.aheadPosition, self)
+	if isFailoverCandidate(now, v) {
+		return d.until(end)
+	}
+	return d
+}
+
+// vacantAsynchronous excludes from the election a node that may lack commits which a synchronous
+// leader has acknowledged. Only an operator who names it can let it lead anyway.
+func vacantAsynchronous(now time.Time, v *state.View) Verdict {
+	key := v.SyncKey()
+	if key.Leader == "" || v.IsPrimary() || isFailoverCandidate(now, v) {
+		return pass("replication was asynchronous, or an operator named this node")
+	}
+	self, _ := state.LocalPosition(&v.Local)
+	may, why := key.Race(v.Self.Name, electionVotes(now, v, self))
+	if may {
+		return pass(why)
+	}
+	r := assessRace(now, v, v.Vacancy.Since, self)
+	if name := pendingVoter(v, key); name != "" {
+		return r.waitFor("this node may not lead yet: %s; %s has no exact WAL position yet", why, name)
+	}
+	return r.waitFor("this node may not lead: %s; if %s cannot come back, "+
+		"tanistctl failover --candidate %s lets it lead anyway, and the commits that it lacks are lost",
+		why, key.Voters.With(key.Leader).Without(v.Self.Name), v.Self.Name)
+}
+
+// vacantPriority lets a member with as much WAL and a higher failover_priority go first, unless an
+// operator named this node.
+func vacantPriority(now time.Time, v *state.View) Verdict {
+	self, _ := state.LocalPosition(&v.Local)
+	r := assessRace(now, v, v.Vacancy.Since, self)
+	switch {
+	case r.tied == "" || v.IsPrimary():
+		return pass("no member with as much WAL has a higher priority")
+	case isRequestedCandidate(now, v):
+		return pass("an operator named this node")
+	}
+	return r.waitFor("%s", priorityLine(r.tied, r.tiedPriority, v.Settings.Tags.FailoverPriority))
+}
+
+// vacantListedFirst lets a member of /failsafe with as much WAL go before a node that is not
+// listed. The unlisted node joined without a leader, so it lacks the logical slots. The wait ends W
+// after the member has reported its position. A higher failover_priority and an operator's choice
+// take precedence.
+func vacantListedFirst(now time.Time, v *state.View) Verdict {
+	all := v.Store.Cluster.Failsafe
+	if _, listed := all[v.Self.Name]; listed || len(all) == 0 || v.IsPrimary() || isRequestedCandidate(now, v) {
+		return pass("we are in /failsafe, there is none, or an operator named this node")
+	}
+	self, _ := state.LocalPosition(&v.Local)
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		p, m := v.Peers[name], failsafePeer(v, name, all[name])
+		equal := p.Answer.Reachable && comparePositions(p.Answer.Position, self) == 0
+		if !equal || whyMemberBarred(now, v, &m, &p.Answer) != "" ||
+			state.FailoverPriority(&m) < v.Settings.Tags.FailoverPriority {
+			continue
+		}
+		if end := p.Steady.Add(v.LongestTTL(now)); v.Before(now, end) {
+			return wait("this node is not in /failsafe: %s is, has as much WAL, and goes first", name).until(end)
+		}
+	}
+	return pass("no member of /failsafe with as much WAL is about to lead")
+}
+
+// vacantTimeline excludes from the election a node that is on an older timeline than the cluster
+// has reached: always for a primary that was left behind, for standbys if check_timeline is set.
+func vacantTimeline(now time.Time, v *state.View) Verdict {
+	h := v.Store.Cluster.History
+	self, _ := state.LocalPosition(&v.Local)
+	if v.Settings.StandbyCluster || len(h) == 0 ||
+		self.Timeline > postgres.Timeline(h[len(h)-1].Timeline) || self.Timeline == 0 {
+		return pass("no newer timeline is known")
+	}
+	newest := h[len(h)-1].Timeline + 1
+	if v.IsPrimary() || v.Settings.CheckTimeline {
+		return wait("our timeline %d is older than the cluster's, %d", self.Timeline, newest)
+	}
+	return pass("our timeline is older than the cluster's, but check_timeline is off")
+}
+
+// vacantLagging excludes from the election a standby that is further behind the leader's last known
+// position than maximum_lag_on_failover, unless an operator named it.
+func vacantLagging(now time.Time, v *state.View) Verdict {
+	if isRequestedCandidate(now, v) || v.IsPrimary() || lagBehindLastLeader(v) <= v.Settings.MaximumLagOnFailover {
+		return pass("we are not too far behind the leader's last known position")
+	}
+	return wait("this node lacks %d bytes of what the leader had, more than maximum_lag_on_failover",
+		lagBehindLastLeader(v))
+}
+
+// vacantUndecided waits for a member that may lead and may be ahead: its server starts, or replays
+// its own WAL. It ends after W, or after primary_start_timeout if that member may be the last
+// leader and this node may lack WAL. In synchronous mode the votes decide instead.
+func vacantUndecided(now time.Time, v *state.View) Verdict {
+	if v.IsPrimary() || isFailoverCandidate(now, v) || v.SyncKey().Leader != "" {
+		return pass("the server is a primary, an operator named this node, or /sync proves that no commit is missing")
+	}
+	self, _ := state.LocalPosition(&v.Local)
+	r := assessRace(now, v, v.Vacancy.Since, self)
+	if r.undecided == "" {
+		return pass("no member that may lead is about to report its position")
+	}
+	what := "has no exact WAL position yet"
+	if a := v.Peers[r.undecided].Answer; a.Position.LSN == 0 {
+		what = fmt.Sprintf("has no WAL position yet (%s)", a.State)
+	}
+	return r.waitFor("%s %s, and may be ahead: waiting for it", r.undecided, what).until(r.undecidedEnd)
+}
+
+// vacantAcquire asks for the leader key.
+func vacantAcquire(now time.Time, v *state.View) Verdict {
+	if v.Store.Urgent {
+		return act("is the leader key still free?", state.LoadCluster{})
+	}
+	return act("no member is ahead: asking for the leader key", acquireAction(v))
+}
