@@ -16,12 +16,12 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// adopter is a store that may miss a cluster that Patroni keeps elsewhere.
+// adopter is a store that may not see a cluster that Patroni keeps in the etcd v2 keyspace.
 type adopter interface {
 	store
-	// Legacy reports whether it does, and what it was told.
+	// Legacy reports whether the cluster is in that keyspace, and what etcd replied.
 	Legacy(ctx context.Context) (etcd3.Legacy, string)
-	// SetInitialize writes the system identifier over what Load showed.
+	// SetInitialize writes the system identifier if the key is still as Load returned it.
 	SetInitialize(ctx context.Context, prev *dcs.Initialize, systemID string) error
 }
 
@@ -30,18 +30,21 @@ func (a *app) adoptCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "adopt [OPTIONS] [CLUSTER]",
 		Short: "Confirm that a cluster of the section etcd is no longer Patroni's",
-		Long: `Under the section etcd, Patroni keeps its clusters in the etcd v2 keyspace. If an agent cannot find out whether
+		Long: "Under the section etcd, Patroni keeps its clusters in the etcd v2 keyspace. " +
+			`If an agent cannot find out whether
 this cluster is there, it waits, to avoid a second primary. When Patroni is stopped on all members, this command
 puts the cluster into version 3, by its system identifier, and the agents continue.
 
 Run it where a member's configuration and data directory are, or name the identifier.`,
 		Example:           `  tanistctl -c /etc/patroni/patroni.yml adopt`,
-		Args:              usage(cobra.MaximumNArgs(1)),
+		Args:              asUsageError(cobra.MaximumNArgs(1)),
 		ValidArgsFunction: a.completeClusters(1),
-		RunE:              func(cmd *cobra.Command, args []string) error { return a.adopt(cmd.Context(), args, systemID) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return a.adopt(cmd.Context(), args, systemID)
+		},
 	}
-	cmd.Flags().StringVar(&systemID, "system-identifier", "", "system identifier of the cluster, as pg_controldata prints it; by default "+
-		"it is read from the data directory")
+	cmd.Flags().StringVar(&systemID, "system-identifier", "",
+		"system identifier of the cluster, as pg_controldata prints it; by default it is read from the data directory")
 	return cmd
 }
 
@@ -55,27 +58,29 @@ func (a *app) adopt(ctx context.Context, args []string, systemID string) error {
 		return err
 	}
 	if i := cluster.Initialize; i != nil && dcs.ValidSystemID(i.SystemID) {
-		fmt.Fprintf(a.out, "Cluster %s is in version 3 already, with system identifier %s: nothing to do\n", scope, i.SystemID)
+		fmt.Fprintf(a.out, "Cluster %s is in version 3 already, with system identifier %s: nothing to do\n",
+			scope, i.SystemID)
 		return nil
 	}
 	if systemID == "" {
-		if systemID, err = systemIDOf(ctx, a.loaded); err != nil {
-			return &hinted{err, "run this where a member's data directory is, or give --system-identifier"}
+		if systemID, err = systemIDOf(ctx, a.cfg); err != nil {
+			return &hintedError{err, "run this where a member's data directory is, or give --system-identifier"}
 		}
 	}
 	s, err := a.store(ctx, scope)
 	if err != nil {
 		return err
 	}
-	home, ok := s.(adopter)
+	target, ok := s.(adopter)
 	if !ok {
 		return refuse("Only clusters on etcd can be adopted")
 	}
-	fmt.Fprintf(a.out, "If Patroni still runs on any member of %s, there will be two primaries. Stop it everywhere first.\n", scope)
-	if _, said := home.Legacy(ctx); said != "" {
-		fmt.Fprintf(a.out, "What etcd's version 2 says: %s\n", said)
+	fmt.Fprintf(a.out,
+		"If Patroni still runs on any member of %s, there will be two primaries. Stop it everywhere first.\n", scope)
+	if _, reply := target.Legacy(ctx); reply != "" {
+		fmt.Fprintf(a.out, "What etcd's version 2 says: %s\n", reply)
 	}
-	typed, err := a.ask(ctx, fmt.Sprintf("To adopt system %s, type the name of the cluster", systemID), "")
+	typed, err := a.prompt(ctx, fmt.Sprintf("To adopt system %s, type the name of the cluster", systemID), "")
 	if err != nil {
 		return err
 	}
@@ -84,7 +89,7 @@ func (a *app) adopt(ctx context.Context, args []string, systemID string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	if err := home.SetInitialize(ctx, cluster.Initialize, systemID); err != nil {
+	if err := target.SetInitialize(ctx, cluster.Initialize, systemID); err != nil {
 		return err
 	}
 	fmt.Fprintf(a.out, "Cluster %s is adopted\n", scope)
@@ -107,11 +112,10 @@ func systemIDOf(ctx context.Context, cfg *config.Config) (string, error) {
 	return control.SystemID, nil
 }
 
-// legacyTimeout bounds the look into version 2, which waits for each endpoint.
+// legacyTimeout bounds the check of the v2 keyspace, which waits for each endpoint.
 const legacyTimeout = 2 * time.Second
 
-// refuseLegacy keeps the tool from showing an empty cluster, or writing to it, where Patroni keeps
-// one.
+// refuseLegacy fails if Patroni keeps the cluster in the v2 keyspace. Otherwise the tool would show an empty cluster, or write to it.
 func refuseLegacy(ctx context.Context, cfg *config.Config, b dcs.Backend) error {
 	ctx, cancel := context.WithTimeout(ctx, legacyTimeout)
 	defer cancel()

@@ -38,9 +38,17 @@ func TestAdopt(t *testing.T) {
 		{"", exitOK, "nothing to do", ""},
 	} {
 		var out, fail bytes.Buffer
-		a := &app{in: bufio.NewReader(strings.NewReader(step.typed)), out: &out, err: &fail, now: time.Now, connect: connect, client: client}
+		a := &app{
+			in:        bufio.NewReader(strings.NewReader(step.typed)),
+			out:       &out,
+			err:       &fail,
+			now:       time.Now,
+			connect:   connect,
+			newClient: newRESTClient,
+		}
 		code := a.run(t.Context(), []string{"-c", file, "adopt", "--system-identifier", "7543210987654321001"})
-		if code != step.code || !strings.Contains(out.String(), step.out) || !strings.Contains(fail.String(), step.fail) {
+		printed := strings.Contains(out.String(), step.out) && strings.Contains(fail.String(), step.fail)
+		if code != step.code || !printed {
 			t.Errorf("typed %q: exit code %d\n%s%s", step.typed, code, &out, &fail)
 		}
 	}

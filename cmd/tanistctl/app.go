@@ -27,34 +27,34 @@ type app struct {
 	environ  []string
 	now      func() time.Time
 
-	connect func(ctx context.Context, cfg *config.Config) (store, error)
-	client  func(cfg *config.Config) (*restclient.Client, error)
-	// see runSQL
-	sql func(ctx context.Context, to postgres.Conninfo, inRecovery, sql string) (r result, connected bool, err error)
+	connect   func(ctx context.Context, cfg *config.Config) (store, error)
+	newClient func(cfg *config.Config) (*restclient.Client, error)
+	// sql runs a statement on a member. See runSQL.
+	sql func(ctx context.Context, to postgres.Conninfo, inRecovery, sql string) (r queryResult, connected bool, err error)
 
-	changePatience time.Duration // for a switchover or failover that was written to the store; 0: by loop_wait
+	// changeTimeout bounds the wait for a switchover or failover that was written to the store. If zero, it is derived from loop_wait.
+	changeTimeout time.Duration
 
-	installed    []string  // patterns of the files that are looked for where no configuration is named
-	screen       io.Writer // out, for what is to act on the terminal
-	file, dcsURL string    // -c, -d
-	insecure     bool      // -k
-	loaded       *config.Config
-	stores       map[string]store // by scope, closed when the command ends
+	installedGlobs     []string  // globs of the files to try if no configuration is named
+	screen             io.Writer // out without escaping, for terminal control sequences
+	configFile, dcsURL string    // -c, -d
+	insecure           bool      // -k
+	cfg                *config.Config
+	stores             map[string]store // by scope, closed when the command ends
 }
 
-// store is what the tool needs of a cluster's place in the store.
+// store is the part of one cluster's store that every command needs.
 type store interface {
 	// Load reads the whole cluster, linearizably.
 	Load(ctx context.Context) (dcs.Cluster, error)
-	// PutFailover asks for a switchover or failover without a member's help; prev is the version of
-	// the request that Load showed, 0 for none.
+	// PutFailover requests a switchover or failover directly, not through a member. prev is the version of the request that Load returned, or 0 if there was none.
 	PutFailover(ctx context.Context, prev dcs.Version, f dcs.Failover) error
 	Close() error
 }
 
 // run carries out one command line and returns the exit code.
 func (a *app) run(ctx context.Context, args []string) int {
-	// What members and the store tell may hold anything, and does nothing to the terminal.
+	// Text from members and the store is untrusted, so control characters are escaped.
 	a.screen, a.out, a.err = a.out, printable.Writer(a.out), printable.Writer(a.err)
 	root := a.root()
 	root.SetArgs(args)
@@ -65,10 +65,10 @@ func (a *app) run(ctx context.Context, args []string) int {
 	for _, s := range a.stores {
 		s.Close() // nothing was written that closing could lose
 	}
-	return report(ctx, a.err, err)
+	return reportExit(ctx, a.err, err)
 }
 
-// root is the tree of commands. Global options stand before the command, as in patronictl.
+// root builds the command tree. Global options precede the command, as in patronictl.
 func (a *app) root() *cobra.Command {
 	root := &cobra.Command{
 		Use: "tanistctl [OPTIONS] COMMAND",
@@ -80,9 +80,9 @@ func (a *app) root() *cobra.Command {
 		SilenceErrors:    true,
 		SilenceUsage:     true,
 		TraverseChildren: true,
-		Args: usage(func(cmd *cobra.Command, args []string) error {
+		Args: asUsageError(func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				return noCommand(cmd, args[0])
+				return unknownCommandError(cmd, args[0])
 			}
 			return nil
 		}),
@@ -93,16 +93,26 @@ func (a *app) root() *cobra.Command {
 	}
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return &usageError{cmd, err} })
 	f := root.Flags()
-	f.StringVarP(&a.file, "config-file", "c", "", "configuration file; the agent's own works, and is found in /etc/tanist or "+
-		"/etc/patroni if there is one (env PATRONICTL_CONFIG_FILE)")
-	f.StringVarP(&a.dcsURL, "dcs-url", "d", "", "store to use instead of the file's, as scheme://host:port/namespace (env DCS_URL)")
+	f.StringVarP(&a.configFile, "config-file", "c", "",
+		"configuration file; the agent's own works, and is found in /etc/tanist or /etc/patroni if there is one "+
+			"(env PATRONICTL_CONFIG_FILE)")
+	f.StringVarP(&a.dcsURL, "dcs-url", "d", "",
+		"store to use instead of the file's, as scheme://host:port/namespace (env DCS_URL)")
 	f.StringVar(&a.dcsURL, "dcs", "", "the same as --dcs-url")
 	f.BoolVarP(&a.insecure, "insecure", "k", false, "do not verify the certificates of members")
 	_ = f.MarkHidden("dcs") // the flag exists
-	root.AddCommand(a.listCommand(), a.topologyCommand(), a.switchoverCommand(), a.failoverCommand(), a.explainCommand(),
-		a.configCommand(), a.showConfigCommand(), a.editConfigCommand(), a.historyCommand(), a.eventsCommand(), a.adoptCommand(), a.etcdCommand(),
-		a.pauseCommand(), a.resumeCommand(), a.restartCommand(), a.reinitCommand(), a.reloadCommand(), a.flushCommand(), a.removeCommand(), a.dsnCommand(), a.queryCommand(),
-		a.demoteClusterCommand(), a.promoteClusterCommand(), a.versionCommand())
+	root.AddCommand(
+		a.listCommand(), a.topologyCommand(),
+		a.switchoverCommand(), a.failoverCommand(), a.explainCommand(),
+		a.configCommand(), a.showConfigCommand(), a.editConfigCommand(),
+		a.historyCommand(), a.eventsCommand(),
+		a.adoptCommand(), a.etcdCommand(),
+		a.pauseCommand(), a.resumeCommand(),
+		a.restartCommand(), a.reinitCommand(), a.reloadCommand(), a.flushCommand(), a.removeCommand(),
+		a.dsnCommand(), a.queryCommand(),
+		a.demoteClusterCommand(), a.promoteClusterCommand(),
+		a.versionCommand(),
+	)
 	return root
 }
 
@@ -116,7 +126,7 @@ func (a *app) getenv(name string) (value string, ok bool) {
 	return value, ok
 }
 
-// scope is the cluster that a command is about: its argument, or the one of the configuration.
+// scope returns the name of the cluster: the first argument, or else the configured scope.
 func (a *app) scope(args []string) (string, error) {
 	if len(args) > 0 && args[0] != "" {
 		return args[0], nil
@@ -126,12 +136,15 @@ func (a *app) scope(args []string) (string, error) {
 		return "", err
 	}
 	if cfg.Scope == "" {
-		return "", &hinted{errors.New("no cluster is named"), "name it as an argument, or set scope in the configuration file"}
+		return "", &hintedError{
+			errors.New("no cluster is named"),
+			"name it as an argument, or set scope in the configuration file",
+		}
 	}
 	return cfg.Scope, nil
 }
 
-// store opens the place of one cluster in the store, once per run.
+// store opens the store for one cluster, once per run.
 func (a *app) store(ctx context.Context, scope string) (store, error) {
 	if s := a.stores[scope]; s != nil {
 		return s, nil
@@ -140,9 +153,9 @@ func (a *app) store(ctx context.Context, scope string) (store, error) {
 	if err != nil {
 		return nil, err
 	}
-	of := *cfg
-	of.Scope = scope
-	s, err := a.connect(ctx, &of)
+	scoped := *cfg
+	scoped.Scope = scope
+	s, err := a.connect(ctx, &scoped)
 	if err != nil {
 		return nil, err
 	}
@@ -166,7 +179,10 @@ func (a *app) load(ctx context.Context, scope string) (dcs.Cluster, error) {
 		return c, former
 	}
 	if err != nil {
-		return c, &hinted{fmt.Errorf("read cluster %s: %w", scope, err), "check that the store named in the configuration runs and can be reached from here"}
+		return c, &hintedError{
+			fmt.Errorf("read cluster %s: %w", scope, err),
+			"check that the store named in the configuration runs and can be reached from here",
+		}
 	}
 	return c, nil
 }
@@ -174,5 +190,5 @@ func (a *app) load(ctx context.Context, scope string) (dcs.Cluster, error) {
 // storeTimeout bounds one request to the store, as retry_timeout bounds the agent's.
 const storeTimeout = 10 * time.Second
 
-// timestamp is the time in the form that patronictl puts before what has happened.
+// timestamp formats the current time as patronictl does at the start of a result line.
 func (a *app) timestamp() string { return a.now().Format("2006-01-02 15:04:05.00000") }

@@ -14,7 +14,7 @@ import (
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
 
-// role is the option -r: which members are meant. It is a pflag.Value.
+// role is the option -r, which selects members by role. It is a pflag.Value.
 type role string
 
 const (
@@ -30,18 +30,17 @@ func (r *role) String() string { return string(*r) }
 func (r *role) Type() string { return "role" }
 
 // Set implements pflag.Value.
-func (r *role) Set(text string) error { return oneOf((*string)(r), text, roles) }
+func (r *role) Set(text string) error { return setOneOf((*string)(r), text, roles) }
 
-// add makes r an option of cmd.
-func (r *role) add(cmd *cobra.Command, usage string) {
+// addFlag registers r as an option of cmd.
+func (r *role) addFlag(cmd *cobra.Command, usage string) {
 	cmd.Flags().VarP(r, "role", "r", usage+": "+strings.Join(roles, ", "))
 	// the flag exists
 	_ = cmd.RegisterFlagCompletionFunc("role", cobra.FixedCompletions(roles, cobra.ShellCompDirectiveNoFileComp))
 }
 
-// of lists the members of c with that role. Who leads is whom the leader key names; what kind of
-// leader it is, its member key says.
-func (r role) of(c dcs.Cluster) []dcs.Member {
+// filter lists the members of c with that role. The leader key names the leader, and the leader's member key shows whether it is a primary or a standby leader.
+func (r role) filter(c dcs.Cluster) []dcs.Member {
 	leader := leaderOf(c)
 	return slices.DeleteFunc(slices.Clone(c.Members), func(m dcs.Member) bool {
 		leads := m.Name == leader
@@ -59,16 +58,15 @@ func (r role) of(c dcs.Cluster) []dcs.Member {
 	})
 }
 
-// choice says which members a command is for, as the command line has it.
-type choice struct {
-	action string // as sentences spell it: "restart"
+// selection holds the options that select the members for a command.
+type selection struct {
+	action string // the verb in messages, such as "restart"
 	role   role
-	force  bool // ask nothing
+	force  bool // do not prompt
 }
 
-// choose shows the cluster and returns the members that are meant: the named ones, or all, as far
-// as they have the role.
-func (a *app) choose(scope string, c dcs.Cluster, names []string, want choice) ([]dcs.Member, error) {
+// selectMembers prints the cluster and returns the named members that have the role. Without names it returns all that have the role.
+func (a *app) selectMembers(scope string, c dcs.Cluster, names []string, want selection) ([]dcs.Member, error) {
 	if !want.force || want.role != anyRole {
 		if err := a.printCluster(scope, c, table.Pretty, false); err != nil {
 			return nil, err
@@ -76,13 +74,13 @@ func (a *app) choose(scope string, c dcs.Cluster, names []string, want choice) (
 	}
 	for _, n := range names {
 		if !isMember(c, n) {
-			return nil, noMember(c, scope, n)
+			return nil, unknownMemberError(c, scope, n)
 		}
 	}
 	if len(c.Members) == 0 {
 		return nil, refuse("%s cluster doesn't have any members", scope)
 	}
-	members := want.role.of(c)
+	members := want.role.filter(c)
 	if len(members) == 0 {
 		return nil, refuse("No %s in cluster %s", want.role, scope)
 	}
@@ -96,14 +94,15 @@ func (a *app) choose(scope string, c dcs.Cluster, names []string, want choice) (
 	return members, nil
 }
 
-// chosen does what a command on members begins with: it reads [CLUSTER] [MEMBER]..., and asks
-// whether the action is meant for them.
-func (a *app) chosen(ctx context.Context, args []string, want choice) (dcs.Cluster, []dcs.Member, *restclient.Operator, error) {
+// loadAndConfirmMembers starts a command on members: it resolves [CLUSTER] [MEMBER]... and prompts for confirmation.
+func (a *app) loadAndConfirmMembers(
+	ctx context.Context, args []string, want selection,
+) (dcs.Cluster, []dcs.Member, *restclient.Operator, error) {
 	scope, names, c, err := a.clusterAndMembers(ctx, args)
 	if err != nil {
 		return c, nil, nil, err
 	}
-	members, err := a.choose(scope, c, names, want)
+	members, err := a.selectMembers(scope, c, names, want)
 	if err != nil {
 		return c, nil, nil, err
 	}
@@ -114,38 +113,40 @@ func (a *app) chosen(ctx context.Context, args []string, want choice) (dcs.Clust
 	return c, members, op, err
 }
 
-// each asks one member after the other, prints what was done, or why it was not, and goes on after
-// a failure.
-func (a *app) each(ctx context.Context, members []dcs.Member, action string, ask func(m dcs.Member) (done string, err error)) error {
+// forEachMember calls do for one member after the other and prints each result or failure. It continues after a failure.
+func (a *app) forEachMember(
+	ctx context.Context, members []dcs.Member, action string, do func(m dcs.Member) (done string, err error),
+) error {
 	failed := false
 	for _, m := range members {
-		done, err := ask(m)
+		done, err := do(m)
 		switch {
 		case ctx.Err() != nil:
 			return errAborted
 		case err == nil:
 			fmt.Fprintln(a.out, done)
 			continue
-		case !errors.Is(err, errSaid):
+		case !errors.Is(err, errReported):
 			a.reportFailure(action, m.Name, err)
 		}
 		failed = true
 	}
 	if failed {
-		return errSaid
+		return errReported
 	}
 	return nil
 }
 
-// confirmMembers asks whether the action is meant for them.
-func (a *app) confirmMembers(ctx context.Context, members []dcs.Member, want choice) error {
+// confirmMembers prompts for confirmation of the action on these members.
+func (a *app) confirmMembers(ctx context.Context, members []dcs.Member, want selection) error {
 	if want.force {
 		return nil
 	}
-	return a.agree(ctx, fmt.Sprintf("Are you sure you want to %s members %s?", want.action, namesOf(members)), "Aborted "+want.action)
+	question := fmt.Sprintf("Are you sure you want to %s members %s?", want.action, namesOf(members))
+	return a.confirmOrAbort(ctx, question, "Aborted "+want.action)
 }
 
-// namesOf lists the names of members in a sentence.
+// namesOf joins the names of members with commas.
 func namesOf(members []dcs.Member) string {
 	names := make([]string, len(members))
 	for i, m := range members {

@@ -11,23 +11,23 @@ import (
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
 
-// client opens the way to the members, with the certificates and the password of the section ctl.
-func client(cfg *config.Config) (*restclient.Client, error) {
+// newRESTClient creates a REST client with the certificates and password of the section ctl.
+func newRESTClient(cfg *config.Config) (*restclient.Client, error) {
 	return restclient.New(wire.RESTClient(cfg, cfg.Ctl.Insecure))
 }
 
-// members opens the way to the members' REST APIs.
-func (a *app) members() (*restclient.Client, error) {
+// restClient returns a client for the members' REST APIs.
+func (a *app) restClient() (*restclient.Client, error) {
 	cfg, err := a.configuration()
 	if err != nil {
 		return nil, err
 	}
-	return a.client(cfg)
+	return a.newClient(cfg)
 }
 
-// operator is the hand on a whole cluster: its members are asked in turn, the leader first.
+// operator returns an Operator for the whole cluster. It tries the members in turn, leader first.
 func (a *app) operator(c dcs.Cluster) (*restclient.Operator, error) {
-	client, err := a.members()
+	client, err := a.restClient()
 	if err != nil {
 		return nil, err
 	}
@@ -40,7 +40,7 @@ func (a *app) operator(c dcs.Cluster) (*restclient.Operator, error) {
 	return client.Operator(urls...), nil
 }
 
-// leaderFirst lists the members of c in the order in which they are asked.
+// leaderFirst lists the members of c with the leader first.
 func leaderFirst(c dcs.Cluster) []dcs.Member {
 	members := slices.Clone(c.Members)
 	slices.SortStableFunc(members, func(x, y dcs.Member) int {
@@ -55,7 +55,7 @@ func leaderFirst(c dcs.Cluster) []dcs.Member {
 	return members
 }
 
-// reportFailure prints why a member did not do what it was asked, in patronictl's words.
+// reportFailure prints why a request to a member failed, in patronictl's words.
 func (a *app) reportFailure(action, member string, err error) {
 	if no := (*restclient.Refusal)(nil); errors.As(err, &no) {
 		fmt.Fprintf(a.out, "Failed: %s for member %s, status code=%d, (%s)\n", action, member, no.Code, no.Reason)

@@ -13,21 +13,21 @@ import (
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
 
-// remote is where a standby cluster gets its log from.
-type remote struct {
+// standbySource is where a standby cluster gets its WAL from.
+type standbySource struct {
 	host, restore, slot string
 	port                int
 }
 
 func (a *app) demoteClusterCommand() *cobra.Command {
-	var from remote
+	var from standbySource
 	var force bool
 	cmd := &cobra.Command{
 		Use:               "demote-cluster [OPTIONS] [CLUSTER]",
 		Short:             "Make a cluster a copy of another one's primary",
 		Long:              "The cluster stops accepting writes. Rows that the remote primary lacks are rewound.",
 		Example:           `  tanistctl demote-cluster --host 10.2.0.10 --primary-slot-name seoul`,
-		Args:              usage(cobra.MaximumNArgs(1)),
+		Args:              asUsageError(cobra.MaximumNArgs(1)),
 		ValidArgsFunction: a.completeClusters(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if from.host == "" && from.port == 0 && from.restore == "" {
@@ -48,11 +48,12 @@ func (a *app) demoteClusterCommand() *cobra.Command {
 func (a *app) promoteClusterCommand() *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
-		Use:               "promote-cluster [OPTIONS] [CLUSTER]",
-		Short:             "Let a standby cluster accept writes",
-		Long:              "Stop the remote primary first, or make sure that nobody writes there: the two clusters diverge from then on.",
+		Use:   "promote-cluster [OPTIONS] [CLUSTER]",
+		Short: "Let a standby cluster accept writes",
+		Long: "Stop the remote primary first, or make sure that nobody writes there: " +
+			"the two clusters diverge from then on.",
 		Example:           `  tanistctl promote-cluster batman`,
-		Args:              usage(cobra.MaximumNArgs(1)),
+		Args:              asUsageError(cobra.MaximumNArgs(1)),
 		ValidArgsFunction: a.completeClusters(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.changeClusterRole(cmd.Context(), args, nil, force)
@@ -62,13 +63,14 @@ func (a *app) promoteClusterCommand() *cobra.Command {
 	return cmd
 }
 
-// settings are those of the dynamic configuration; nil for a cluster of its own.
-func (r *remote) settings() any {
+// settings returns the value of standby_cluster in the dynamic configuration, or nil if r is nil.
+func (r *standbySource) settings() any {
 	if r == nil {
 		return nil
 	}
 	s := map[string]any{}
-	for key, value := range map[string]string{"host": r.host, "restore_command": r.restore, "primary_slot_name": r.slot} {
+	texts := map[string]string{"host": r.host, "restore_command": r.restore, "primary_slot_name": r.slot}
+	for key, value := range texts {
 		if value != "" {
 			s[key] = value
 		}
@@ -79,10 +81,9 @@ func (r *remote) settings() any {
 	return s
 }
 
-// changeClusterRole makes the cluster a standby cluster of from, or one of its own, and waits until
-// its leader is that.
-func (a *app) changeClusterRole(ctx context.Context, args []string, from *remote, force bool) error {
-	scope, c, op, err := a.cluster(ctx, args)
+// changeClusterRole demotes the cluster to a standby cluster of from, or promotes it if from is nil. It waits until the leader has its new role.
+func (a *app) changeClusterRole(ctx context.Context, args []string, from *standbySource, force bool) error {
+	scope, c, op, err := a.loadWithOperator(ctx, args)
 	if err != nil {
 		return err
 	}
@@ -97,7 +98,8 @@ func (a *app) changeClusterRole(ctx context.Context, args []string, from *remote
 		return refuse("Cluster is already in the required state")
 	}
 	if !force {
-		if yes, err := a.confirm(ctx, fmt.Sprintf("Are you sure you want to have cluster %s %s?", scope, word)); err != nil || !yes {
+		question := fmt.Sprintf("Are you sure you want to have cluster %s %s?", scope, word)
+		if yes, err := a.confirm(ctx, question); err != nil || !yes {
 			return errors.Join(err, errAborted)
 		}
 	}
@@ -105,13 +107,13 @@ func (a *app) changeClusterRole(ctx context.Context, args []string, from *remote
 		if no := (*restclient.Refusal)(nil); errors.As(err, &no) {
 			return refuse("the configuration was not changed: %s", no.Reason)
 		}
-		return &hinted{refuse("Can not find accessible cluster member"), err.Error()}
+		return &hintedError{refuse("Can not find accessible cluster member"), err.Error()}
 	}
 	if err := a.awaitClusterRole(ctx, scope, role); err != nil {
 		return err
 	}
 	if from != nil && from.host == "" {
-		if err := a.awaitArchivedEnd(ctx, scope, c); err != nil {
+		if err := a.awaitFinalWALArchived(ctx, scope, c); err != nil {
 			return err
 		}
 	}
@@ -119,12 +121,11 @@ func (a *app) changeClusterRole(ctx context.Context, args []string, from *remote
 	return nil
 }
 
-// awaitClusterRole waits until the leader runs in its new role. It says what is seen meanwhile, and
-// waits as long as it is let.
+// awaitClusterRole waits until the leader runs in its new role, and prints each change of state. It has no timeout.
 func (a *app) awaitClusterRole(ctx context.Context, scope string, role dcs.Role) error {
-	ticks := time.NewTicker(pauseLook)
+	ticks := time.NewTicker(storePollInterval)
 	defer ticks.Stop()
-	said := ""
+	printed := ""
 	for {
 		c, err := a.load(ctx, scope)
 		if err != nil {
@@ -135,15 +136,16 @@ func (a *app) awaitClusterRole(ctx context.Context, scope string, role dcs.Role)
 			if m.Name != leaderOf(c) {
 				continue
 			}
-			if seen = fmt.Sprintf("leader %s, role: %s, state: %s", m.Name, m.Data.Role, m.Data.State); m.Data.Role == role && m.Data.State == dcs.StateRunning {
+			seen = fmt.Sprintf("leader %s, role: %s, state: %s", m.Name, m.Data.Role, m.Data.State)
+			if m.Data.Role == role && m.Data.State == dcs.StateRunning {
 				return nil
 			}
 			if m.Data.TanistAils != "" {
 				seen += "; " + m.Data.TanistAils
 			}
 		}
-		if seen != said {
-			said = seen
+		if seen != printed {
+			printed = seen
 			fmt.Fprintf(a.out, "%s %s\n", a.timestamp(), seen)
 		}
 		select {

@@ -7,14 +7,14 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// completion is what a command's arguments and flags are completed with.
-type completion = func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective)
+// completionFunc completes a command's arguments or flags.
+type completionFunc = func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective)
 
-// completionTimeout bounds the look into the store while somebody waits at the prompt.
+// completionTimeout bounds the read of the store while the user waits at the shell prompt.
 const completionTimeout = 2 * time.Second
 
 // completeClusters offers the clusters of the store, for as many arguments as the command takes.
-func (a *app) completeClusters(most int) completion {
+func (a *app) completeClusters(most int) completionFunc {
 	return func(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
 		if most > 0 && len(args) >= most {
 			return nil, cobra.ShellCompDirectiveNoFileComp
@@ -23,8 +23,7 @@ func (a *app) completeClusters(most int) completion {
 	}
 }
 
-// completeMembers offers the members of the cluster that the command line names, or of the
-// configuration's.
+// completeMembers offers the members of the cluster on the command line, or else of the configured cluster.
 func (a *app) completeMembers(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
 	ctx, cancel := context.WithTimeout(orBackground(cmd.Context()), completionTimeout)
 	defer cancel()
@@ -39,9 +38,10 @@ func (a *app) completeMembers(cmd *cobra.Command, args []string, _ string) ([]st
 	return memberNames(c), cobra.ShellCompDirectiveNoFileComp
 }
 
-// completeClusterThenMembers offers clusters first, and the members of the configuration's cluster,
-// which may stand alone.
-func (a *app) completeClusterThenMembers(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
+// completeClusterThenMembers offers clusters for the first argument, then members. Members of the configured cluster are offered for the first argument too, since they need no cluster name.
+func (a *app) completeClusterThenMembers(
+	cmd *cobra.Command, args []string, typed string,
+) ([]string, cobra.ShellCompDirective) {
 	members, directive := a.completeMembers(cmd, args, typed)
 	if len(args) > 0 {
 		return members, directive
@@ -56,7 +56,7 @@ func (a *app) offeredClusters(ctx context.Context) []string {
 	if err != nil {
 		return nil
 	}
-	return a.clusters(ctx, cfg.Scope)
+	return a.clusterNames(ctx, cfg.Scope)
 }
 
 func orBackground(ctx context.Context) context.Context {

@@ -8,8 +8,7 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// Each argument and flag that takes a name out of a known set is completed: else shells offer files
-// there.
+// Each argument and flag that takes a name from a known set has a completion. Without one, shells offer file names.
 func TestNamesAreCompleted(t *testing.T) {
 	arguments := regexp.MustCompile(`CLUSTER|MEMBER|NAME`)
 	flags := regexp.MustCompile(`^(member|leader|primary|candidate|role|format)$`)

@@ -15,12 +15,15 @@ import (
 	"github.com/tanist-ha/tanist/internal/assembly/wire"
 )
 
-var errNoConfig = &hinted{wire.ErrNoStore, "name the configuration file with -c, or the store with -d etcd3://HOST:PORT"}
+var errNoConfig = &hintedError{
+	wire.ErrNoStore,
+	"name the configuration file with -c, or the store with -d etcd3://HOST:PORT",
+}
 
 // configuration reads the configuration, once per run.
 func (a *app) configuration() (*config.Config, error) {
-	if a.loaded != nil {
-		return a.loaded, nil
+	if a.cfg != nil {
+		return a.cfg, nil
 	}
 	path, err := a.configPath()
 	if err != nil {
@@ -34,8 +37,7 @@ func (a *app) configuration() (*config.Config, error) {
 	if url != "" { // so that a store's URL alone is a configuration
 		environ = slices.Concat(environ, []string{"PATRONI_CTL_INSECURE=" + fmt.Sprint(a.insecure)})
 	}
-	// The tool works with what it can read: a mistake in a section that only the agent needs is the
-	// agent's to report.
+	// The tool uses what it can read. Mistakes in sections that only the agent needs are left for the agent to report.
 	cfg, _, problems := config.Load(config.Options{Path: path, Environ: environ})
 	if path == "" && url == "" && (cfg == nil || !cfg.HasStore()) {
 		if path, err = a.installedConfig(); err != nil {
@@ -65,21 +67,21 @@ func (a *app) configuration() (*config.Config, error) {
 		return nil, problems
 	}
 	cfg.Ctl.Insecure = cfg.Ctl.Insecure || a.insecure
-	a.loaded = cfg
+	a.cfg = cfg
 	return cfg, nil
 }
 
-// configPath finds the configuration file, "" for none. A file that was named must be there; the
-// default one need not.
+// configPath finds the configuration file, or returns "" if there is none. A file that was named must exist. The default one is optional.
 func (a *app) configPath() (string, error) {
-	path := a.file
+	path := a.configFile
 	if path == "" {
 		path, _ = a.getenv("PATRONICTL_CONFIG_FILE")
 	}
 	if path != "" {
 		f, err := os.Open(path)
 		if err != nil {
-			return "", refuse("Provided config file %s not existing or no read rights. Check the -c/--config-file parameter", path)
+			return "", refuse("Provided config file %s not existing or no read rights. "+
+				"Check the -c/--config-file parameter", path)
 		}
 		return path, f.Close()
 	}
@@ -98,11 +100,10 @@ func (a *app) configPath() (string, error) {
 	return path, nil
 }
 
-// installedConfig is the configuration of this machine's agent, "" if there is none. Of several the
-// user has to choose: they are different clusters.
+// installedConfig returns the configuration file of this machine's agent, or "" if there is none. Several files are different clusters, so the user has to choose.
 func (a *app) installedConfig() (string, error) {
 	var found []string
-	for _, pattern := range a.installed {
+	for _, pattern := range a.installedGlobs {
 		files, err := filepath.Glob(pattern)
 		if err != nil {
 			return "", fmt.Errorf("look for the agent's configuration: %w", err)
@@ -113,11 +114,17 @@ func (a *app) installedConfig() (string, error) {
 		return "", nil
 	}
 	if len(found) > 1 {
-		return "", &hinted{errors.New("there are several configuration files: " + strings.Join(found, ", ")), "choose one with -c"}
+		return "", &hintedError{
+			errors.New("there are several configuration files: " + strings.Join(found, ", ")),
+			"choose one with -c",
+		}
 	}
 	f, err := os.Open(found[0])
 	if err != nil {
-		return "", &hinted{fmt.Errorf("read the agent's configuration: %w", err), "run this as the user of the agent, or name another file with -c"}
+		return "", &hintedError{
+			fmt.Errorf("read the agent's configuration: %w", err),
+			"run this as the user of the agent, or name another file with -c",
+		}
 	}
 	return found[0], f.Close()
 }
@@ -136,8 +143,7 @@ func (s clusterStore) Legacy(ctx context.Context) (etcd3.Legacy, string) {
 
 func (s clusterStore) Close() error { return s.backend.Close() }
 
-// connect opens the store of cfg. Nothing is sent before the first request, but the question
-// whether the cluster is elsewhere.
+// connect opens the store of cfg. The only request it sends is the check of the v2 keyspace.
 func connect(ctx context.Context, cfg *config.Config) (store, error) {
 	backend, err := wire.Backend(cfg, nil)
 	if err != nil {

@@ -16,14 +16,14 @@ import (
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
 
-// configCommand has what looks at settings where they are in force.
+// configCommand groups the commands that inspect the servers' active settings.
 func (a *app) configCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "config",
 		Short: "Compare the active settings of the servers with the configuration",
-		Args: usage(func(cmd *cobra.Command, args []string) error {
+		Args: asUsageError(func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				return noCommand(cmd, args[0])
+				return unknownCommandError(cmd, args[0])
 			}
 			return nil
 		}),
@@ -34,12 +34,18 @@ func (a *app) configCommand() *cobra.Command {
 	diff := &cobra.Command{
 		Use:   "diff [OPTIONS] [CLUSTER] [MEMBER]...",
 		Short: "Show PostgreSQL parameters whose active value differs from the configured one",
-		Long: "Shows, for all members or those that are named, the parameters whose value in force is not the configured one,\nand where " +
-			"each value is from:\n  cluster       the settings that all members share (show-config)\n  member        the member's own " +
-			"file\n  ALTER SYSTEM  somebody has changed it on that server alone\n  agent         the agent decides it\n  default       " +
-			"not set anywhere\n  last start    it was configured then; the new value waits for a restart, or PostgreSQL rejects it\n  " +
-			"primary       a standby must not have less than its primary\n  /a/file       another file that postgresql.conf " +
-			"includes\nValues that may hold a secret are not shown.",
+		Long: "Shows, for all members or those that are named, " +
+			`the parameters whose value in force is not the configured one,
+and where each value is from:
+  cluster       the settings that all members share (show-config)
+  member        the member's own file
+  ALTER SYSTEM  somebody has changed it on that server alone
+  agent         the agent decides it
+  default       not set anywhere
+  last start    it was configured then; the new value waits for a restart, or PostgreSQL rejects it
+  primary       a standby must not have less than its primary
+  /a/file       another file that postgresql.conf includes
+Values that may hold a secret are not shown.`,
 		Example: `  tanistctl config diff
   tanistctl config diff batman node2 --all -f json`,
 		ValidArgsFunction: a.completeClusterThenMembers,
@@ -48,13 +54,13 @@ func (a *app) configCommand() *cobra.Command {
 		},
 	}
 	diff.Flags().BoolVarP(&all, "all", "a", false, "also show parameters that match the configuration")
-	format.add(diff, "f")
+	format.addFlag(diff, "f")
 	cmd.AddCommand(diff)
 	return cmd
 }
 
-// told is what a member says of its settings, or why it does not.
-type told struct {
+// settingsReply holds the settings that a member reported, or the error.
+type settingsReply struct {
 	settings []restclient.Setting
 	err      error
 }
@@ -66,11 +72,13 @@ func (a *app) diffConfig(ctx context.Context, args []string, all bool, format st
 	}
 	for _, n := range names {
 		if !isMember(c, n) {
-			return noMember(c, scope, n)
+			return unknownMemberError(c, scope, n)
 		}
 	}
-	members := slices.DeleteFunc(leaderFirst(c), func(m dcs.Member) bool { return len(names) > 0 && !slices.Contains(names, m.Name) })
-	answers, err := a.askSettings(ctx, members)
+	members := slices.DeleteFunc(leaderFirst(c), func(m dcs.Member) bool {
+		return len(names) > 0 && !slices.Contains(names, m.Name)
+	})
+	answers, err := a.fetchSettings(ctx, members)
 	if err != nil {
 		return err
 	}
@@ -95,20 +103,20 @@ func (a *app) diffConfig(ctx context.Context, args []string, all bool, format st
 		return err
 	}
 	if failed {
-		return errSaid
+		return errReported
 	}
 	return nil
 }
 
-// askSettings asks all members at once.
-func (a *app) askSettings(ctx context.Context, members []dcs.Member) ([]told, error) {
-	client, err := a.members()
+// fetchSettings requests the settings of all members concurrently.
+func (a *app) fetchSettings(ctx context.Context, members []dcs.Member) ([]settingsReply, error) {
+	client, err := a.restClient()
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	answers := make([]told, len(members))
+	answers := make([]settingsReply, len(members))
 	var asked sync.WaitGroup
 	for i, m := range members {
 		asked.Go(func() { answers[i] = settingsOf(ctx, client, m) })
@@ -117,9 +125,8 @@ func (a *app) askSettings(ctx context.Context, members []dcs.Member) ([]told, er
 	return answers, nil
 }
 
-// settingsOf asks one member. Of one that cannot tell, the store still has what waits for a
-// restart.
-func settingsOf(ctx context.Context, client *restclient.Client, m dcs.Member) (t told) {
+// settingsOf requests the settings of one member. If that fails, it returns the settings with a pending restart from the member key, along with the error.
+func settingsOf(ctx context.Context, client *restclient.Client, m dcs.Member) (t settingsReply) {
 	if m.Data.Tanist == "" {
 		t.err = errors.New("it is run by Patroni")
 	} else if t.settings, t.err = client.Settings(ctx, m.Data.APIURL); t.err == nil {
@@ -128,7 +135,12 @@ func settingsOf(ctx context.Context, client *restclient.Client, m dcs.Member) (t
 	for _, name := range slices.Sorted(maps.Keys(m.Data.PendingRestartReason)) {
 		change := m.Data.PendingRestartReason[name]
 		t.settings = append(t.settings, restclient.Setting{
-			Name: name, Runs: change.OldValue, RunsFrom: restapi.FromStart, Configured: change.NewValue, Differs: true, PendingRestart: true,
+			Name:           name,
+			Runs:           change.OldValue,
+			RunsFrom:       restapi.FromStart,
+			Configured:     change.NewValue,
+			Differs:        true,
+			PendingRestart: true,
 		})
 	}
 	return t

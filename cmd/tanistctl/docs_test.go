@@ -13,7 +13,7 @@ import (
 	"github.com/tanist-ha/tanist/internal/input/shellwords"
 )
 
-// The page about the tool has each of its commands.
+// docs/tanistctl.md mentions every command.
 func TestDocs(t *testing.T) {
 	page, err := os.ReadFile("../../docs/tanistctl.md")
 	if err != nil {
@@ -26,11 +26,9 @@ func TestDocs(t *testing.T) {
 	}
 }
 
-// TestCommandsOfThePages takes each command of this tool from the documentation, and holds it to
-// what the tool accepts: the command, its options and how many arguments it has. The scripts of
-// testdata run the same command with the same options, or another test does.
-func TestCommandsOfThePages(t *testing.T) {
-	run := commandsOfTheScripts(t)
+// Every tanistctl command line in the documentation must parse: the command, its options and the number of arguments. A script in testdata or another test must run the same command with the same options.
+func TestDocumentedCommandsParseAndAreTested(t *testing.T) {
+	run := commandsInScripts(t)
 	pages, _ := filepath.Glob("../../docs/*.md") // the pattern is well formed
 	commands := regexp.MustCompile("(?m)^ {4}(?:sudo (?:-u postgres )?)?(tanistctl [^#\n]*)|`(tanistctl [^`]*)`")
 	found := 0
@@ -42,12 +40,12 @@ func TestCommandsOfThePages(t *testing.T) {
 		for _, m := range commands.FindAllStringSubmatch(string(text), -1) {
 			line := m[1] + m[2]
 			found++
-			parts, err := accepts(line)
+			parts, err := parseCommandLine(line)
 			if err != nil {
 				t.Errorf("%s: %s: %v", filepath.Base(page), line, err)
 			}
 			for _, part := range parts {
-				if !run[part] && runElsewhere[part] == "" {
+				if !run[part] && testedElsewhere[part] == "" {
 					t.Errorf("%s: %s: no script of testdata runs %q", filepath.Base(page), line, part)
 				}
 			}
@@ -58,15 +56,15 @@ func TestCommandsOfThePages(t *testing.T) {
 	}
 }
 
-// runElsewhere names the tests of commands that no script runs.
-var runElsewhere = map[string]string{
+// testedElsewhere names the tests of commands that no script runs.
+var testedElsewhere = map[string]string{
 	"tanistctl adopt":        "TestAdopt",
 	"tanistctl etcd members": "TestEtcdMembers",
 	"tanistctl etcd remove":  "TestEtcdMembers",
 }
 
-// commandsOfTheScripts is what accepts tells of each command that the scripts run.
-func commandsOfTheScripts(t *testing.T) map[string]bool {
+// commandsInScripts collects the results of parseCommandLine for each command that the scripts run.
+func commandsInScripts(t *testing.T) map[string]bool {
 	run := map[string]bool{}
 	scripts, _ := filepath.Glob("testdata/script/*.txtar") // the pattern is well formed
 	for _, script := range scripts {
@@ -76,7 +74,7 @@ func commandsOfTheScripts(t *testing.T) map[string]bool {
 		}
 		for line := range strings.Lines(string(text)) {
 			if strings.HasPrefix(line, "tanistctl ") {
-				parts, _ := accepts(strings.TrimSpace(line)) // scripts try wrong ones, too
+				parts, _ := parseCommandLine(strings.TrimSpace(line)) // scripts try wrong ones, too
 				for _, part := range parts {
 					run[part] = true
 				}
@@ -86,9 +84,8 @@ func commandsOfTheScripts(t *testing.T) map[string]bool {
 	return run
 }
 
-// accepts parses a command line as the tool does, and runs nothing. It returns the command, and the
-// command with each of the options.
-func accepts(line string) (parts []string, err error) {
+// parseCommandLine parses a command line as the tool does, and runs nothing. It returns the command, and the command with each of the options.
+func parseCommandLine(line string) (parts []string, err error) {
 	words, err := shellwords.Split(line)
 	if err != nil {
 		return nil, err

@@ -11,24 +11,23 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// target is the member that dsn and query are about: the leader, unless the command line says
-// otherwise.
+// target selects the member for dsn and query. The default is the leader.
 type target struct {
-	role   role   // "": not given
-	member string // "": not given
+	role   role   // empty if not given
+	member string // empty if not given
 }
 
-func (t *target) add(a *app, cmd *cobra.Command) {
-	t.role.add(cmd, "any member with this role, the leader by default")
+func (t *target) addFlags(a *app, cmd *cobra.Command) {
+	t.role.addFlag(cmd, "any member with this role, the leader by default")
 	cmd.Flags().StringVarP(&t.member, "member", "m", "", "this member")
 	_ = cmd.RegisterFlagCompletionFunc("member", a.completeMembers) // the flag exists
 }
 
-// of lists the members of c that fit.
-func (t target) of(scope string, c dcs.Cluster) ([]dcs.Member, error) {
+// matchingMembers lists the members of c that t selects.
+func (t target) matchingMembers(scope string, c dcs.Cluster) ([]dcs.Member, error) {
 	switch {
 	case t.member == "":
-		return cmp.Or(t.role, "leader").of(c), nil
+		return cmp.Or(t.role, "leader").filter(c), nil
 	case t.role != "":
 		return nil, refuse("--role and --member are mutually exclusive options")
 	}
@@ -37,7 +36,7 @@ func (t target) of(scope string, c dcs.Cluster) ([]dcs.Member, error) {
 			return []dcs.Member{m}, nil
 		}
 	}
-	return nil, noMember(c, scope, t.member)
+	return nil, unknownMemberError(c, scope, t.member)
 }
 
 func (a *app) dsnCommand() *cobra.Command {
@@ -47,20 +46,20 @@ func (a *app) dsnCommand() *cobra.Command {
 		Short: "Print the address of a member's PostgreSQL, for a connection string",
 		Example: `  tanistctl dsn
   psql "$(tanistctl dsn batman -r replica) dbname=app"`,
-		Args:              usage(cobra.MaximumNArgs(1)),
+		Args:              asUsageError(cobra.MaximumNArgs(1)),
 		ValidArgsFunction: a.completeClusters(1),
 		RunE:              func(cmd *cobra.Command, args []string) error { return a.dsn(cmd.Context(), args, t) },
 	}
-	t.add(a, cmd)
+	t.addFlags(a, cmd)
 	return cmd
 }
 
 func (a *app) dsn(ctx context.Context, args []string, t target) error {
-	scope, c, err := a.meant(ctx, args)
+	scope, c, err := a.loadFromArgs(ctx, args)
 	if err != nil {
 		return err
 	}
-	members, err := t.of(scope, c)
+	members, err := t.matchingMembers(scope, c)
 	if err != nil {
 		return err
 	}
@@ -73,7 +72,7 @@ func (a *app) dsn(ctx context.Context, args []string, t target) error {
 	return refuse("Can not find a suitable member")
 }
 
-// addressOf is where a member's server takes connections.
+// addressOf returns the host and port of a member's PostgreSQL.
 func addressOf(m dcs.Member) (postgres.Conninfo, error) {
 	info, err := postgres.ParseConninfo(m.Data.ConnURL)
 	if err != nil || info["host"] == "" {

@@ -26,7 +26,7 @@ import (
 
 // configWriter is a store that can change the dynamic configuration.
 type configWriter interface {
-	// PutConfig writes it over what Load showed as version prev.
+	// PutConfig replaces the configuration if its version is still prev.
 	PutConfig(ctx context.Context, prev dcs.Version, raw []byte) error
 }
 
@@ -35,10 +35,10 @@ func (a *app) showConfigCommand() *cobra.Command {
 		Use:               "show-config [CLUSTER]",
 		Short:             "Print the dynamic configuration",
 		Example:           `  tanistctl show-config`,
-		Args:              usage(cobra.MaximumNArgs(1)),
+		Args:              asUsageError(cobra.MaximumNArgs(1)),
 		ValidArgsFunction: a.completeClusters(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			_, c, err := a.meant(cmd.Context(), args)
+			_, c, err := a.loadFromArgs(cmd.Context(), args)
 			if err != nil || c.Config == nil {
 				return err
 			}
@@ -49,28 +49,30 @@ func (a *app) showConfigCommand() *cobra.Command {
 	}
 }
 
-// edit is one change of the dynamic configuration, as the command line has it.
-type edit struct {
+// editOptions holds the options of edit-config.
+type editOptions struct {
 	set, pg        []string // KEY=VALUE
 	apply, replace string   // files, "-" for the standard input
 	force, quiet   bool
-	draft          string // file that the editor has left; "": none was opened
+	draft          string // the file saved by the editor, empty if none was opened
 }
 
 func (a *app) editConfigCommand() *cobra.Command {
-	var e edit
+	var e editOptions
 	cmd := &cobra.Command{
 		Use:   "edit-config [OPTIONS] [CLUSTER]",
 		Short: "Change the dynamic configuration",
-		Long: "Changes the settings that all members share. Without an option, $EDITOR is opened with them. Settings that are invalid or " +
-			"have no\neffect are reported before anything is written.",
+		Long: "Changes the settings that all members share. Without an option, $EDITOR is opened with them. " +
+			"Settings that are invalid or have no\neffect are reported before anything is written.",
 		Example: `  tanistctl edit-config
   tanistctl edit-config -s ttl=20 -s failsafe_mode=true
   tanistctl edit-config -p work_mem=64MB -p log_statement=null   # null removes
   tanistctl edit-config --apply changes.yml --force`,
-		Args:              usage(cobra.MaximumNArgs(1)),
+		Args:              asUsageError(cobra.MaximumNArgs(1)),
 		ValidArgsFunction: a.completeClusters(1),
-		RunE:              func(cmd *cobra.Command, args []string) error { return a.editConfig(cmd.Context(), args, e) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return a.editConfig(cmd.Context(), args, e)
+		},
 	}
 	f := cmd.Flags()
 	f.BoolVarP(&e.quiet, "quiet", "q", false, "do not show what changes")
@@ -82,8 +84,8 @@ func (a *app) editConfigCommand() *cobra.Command {
 	return cmd
 }
 
-func (a *app) editConfig(ctx context.Context, args []string, e edit) error {
-	scope, c, err := a.meant(ctx, args)
+func (a *app) editConfig(ctx context.Context, args []string, e editOptions) error {
+	scope, c, err := a.loadFromArgs(ctx, args)
 	if err != nil {
 		return err
 	}
@@ -94,22 +96,22 @@ func (a *app) editConfig(ctx context.Context, args []string, e edit) error {
 	switch {
 	case e.draft == "":
 	case err == nil, errors.Is(err, errAborted), errors.Is(err, errNotApplied):
-		_ = os.Remove(e.draft) // a leftover in the folder for such
+		_ = os.Remove(e.draft) // at worst a temporary file remains
 	default:
-		return &hinted{err, "what you wrote is in " + e.draft + ": correct it there, and give it to --replace"}
+		return &hintedError{err, "what you wrote is in " + e.draft + ": correct it there, and give it to --replace"}
 	}
 	return err
 }
 
-// errNotApplied is the answer no to the last question.
+// errNotApplied means that the user declined the final confirmation.
 var errNotApplied = refuse("Not applied")
 
-func (a *app) changeConfig(ctx context.Context, scope string, c dcs.Cluster, e *edit) error {
+func (a *app) changeConfig(ctx context.Context, scope string, c dcs.Cluster, e *editOptions) error {
 	before, err := asYAML(c.Config.Raw)
 	if err != nil {
 		return err
 	}
-	next, err := a.edited(ctx, scope, c.Config.Raw, before, e)
+	next, err := a.applyEdits(ctx, scope, c.Config.Raw, before, e)
 	if err != nil {
 		return err
 	}
@@ -120,23 +122,23 @@ func (a *app) changeConfig(ctx context.Context, scope string, c dcs.Cluster, e *
 		return nil
 	}
 	if err := dcs.CheckConfig(next); err != nil { // before a diff of that size is shown
-		return &hinted{err, "nothing was changed"}
+		return &hintedError{err, "nothing was changed"}
 	}
-	if err := a.review(c.Config.Raw, next, before, e.quiet); err != nil {
+	if err := a.reviewConfigChange(c.Config.Raw, next, before, e.quiet); err != nil {
 		return err
 	}
-	inForce, _ := a.loaded.Dynamic(c.Config.Raw) // an unusable configuration has no slots
+	inForce, _ := a.cfg.Dynamic(c.Config.Raw) // an unusable configuration has no slots
 	if err := slotroom.CheckChange(c.Config.Raw, next, inForce, c.Members); err != nil {
-		return &hinted{err, "nothing was changed"}
+		return &hintedError{err, "nothing was changed"}
 	}
-	if err := a.agreeToEdit(ctx, e); err != nil {
+	if err := a.confirmEdit(ctx, e); err != nil {
 		return err
 	}
 	return a.writeConfig(ctx, scope, c, next)
 }
 
-// review shows what changes, refuses what no member could use, and says what would have no effect.
-func (a *app) review(old, next []byte, before string, quiet bool) error {
+// reviewConfigChange prints the diff, rejects an invalid configuration, and warns of settings that would have no effect.
+func (a *app) reviewConfigChange(old, next []byte, before string, quiet bool) error {
 	after, err := asYAML(next)
 	if err != nil {
 		return err
@@ -146,20 +148,20 @@ func (a *app) review(old, next []byte, before string, quiet bool) error {
 		_, changes, _ = bytes.Cut(changes, []byte("\n")) // "diff before after"
 		a.printDiff(string(changes))
 	}
-	settings, err := a.loaded.Dynamic(next)
+	settings, err := a.cfg.Dynamic(next)
 	if err = errors.Join(err, configchange.Check(old, next)); err != nil {
-		return &hinted{err, "nothing was changed"}
+		return &hintedError{err, "nothing was changed"}
 	}
-	known, _ := a.loaded.Dynamic(old) // what was there before is no news
+	known, _ := a.cfg.Dynamic(old) // print only new notices
 	for _, n := range settings.Notices {
-		if !contains(known.Notices, n) {
+		if !slices.Contains(known.Notices, n) {
 			fmt.Fprintln(a.err, "Notice: "+n)
 		}
 	}
 	return nil
 }
 
-// printDiff shows changes, in colours where somebody looks at them.
+// printDiff prints changes, in colour on a terminal.
 func (a *app) printDiff(changes string) {
 	f, isFile := a.screen.(*os.File)
 	if _, plain := a.getenv("NO_COLOR"); plain || !isFile || !isTerminal(f) {
@@ -181,23 +183,14 @@ func isTerminal(f *os.File) bool {
 	return err == nil && info.Mode()&os.ModeCharDevice != 0
 }
 
-func contains(list []string, s string) bool {
-	for _, e := range list {
-		if e == s {
-			return true
-		}
-	}
-	return false
-}
-
-func (a *app) agreeToEdit(ctx context.Context, e *edit) error {
+func (a *app) confirmEdit(ctx context.Context, e *editOptions) error {
 	if e.force {
 		return nil
 	}
 	if e.apply == "-" || e.replace == "-" {
 		return refuse("Use --force option to apply changes")
 	}
-	return a.agree(ctx, "Apply these changes?", errNotApplied.Error())
+	return a.confirmOrAbort(ctx, "Apply these changes?", errNotApplied.Error())
 }
 
 func (a *app) writeConfig(ctx context.Context, scope string, c dcs.Cluster, next []byte) error {
@@ -215,31 +208,32 @@ func (a *app) writeConfig(ctx context.Context, scope string, c dcs.Cluster, next
 	case errors.Is(err, dcs.ErrConflict):
 		return refuse("Config modification aborted due to concurrent changes")
 	case err != nil:
-		return &hinted{fmt.Errorf("write the dynamic configuration: %w", err), "check with show-config whether it was applied before trying again"}
+		return &hintedError{
+			fmt.Errorf("write the dynamic configuration: %w", err),
+			"check with show-config whether it was applied before trying again",
+		}
 	}
-	a.tellLeader(ctx, c)
+	a.notifyLeader(ctx, c)
 	fmt.Fprintln(a.out, "Configuration changed")
 	return nil
 }
 
-// tellLeader returns when the leader acts on the stored configuration, as it does before it answers
-// GET /config. A leader that cannot be asked is no error: its watch tells it a moment later.
-func (a *app) tellLeader(ctx context.Context, c dcs.Cluster) {
+// notifyLeader returns once the leader uses the stored configuration, which it applies before it responds to GET /config. An unreachable leader is not an error: its watch delivers the change a moment later.
+func (a *app) notifyLeader(ctx context.Context, c dcs.Cluster) {
 	at := slices.IndexFunc(c.Members, func(m dcs.Member) bool { return m.Name == leaderOf(c) && m.Data.Tanist != "" })
-	client, err := a.members()
+	client, err := a.restClient()
 	if at < 0 || err != nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
 	defer cancel()
 	_, _ = client.Do(ctx, http.MethodGet, c.Members[at].Data.APIURL, "/config", nil)
 }
 
-// edited is the configuration after all changes: replace, then apply, then the single values;
-// without any, what the editor leaves.
-func (a *app) edited(ctx context.Context, scope string, raw []byte, text string, e *edit) ([]byte, error) {
+// applyEdits returns the configuration after all changes: --replace, then --apply, then the single values. Without any of them it opens the editor.
+func (a *app) applyEdits(ctx context.Context, scope string, raw []byte, text string, e *editOptions) ([]byte, error) {
 	if e.replace == "" && e.apply == "" && len(e.set)+len(e.pg) == 0 {
-		return a.fromEditor(ctx, scope, raw, text, e)
+		return a.runEditor(ctx, scope, raw, text, e)
 	}
 	var err error
 	if e.replace != "" {
@@ -285,8 +279,8 @@ func (a *app) readChanges(name string) ([]byte, error) {
 	return config.JSON(name, text)
 }
 
-// fromEditor lets the user change the text, which shows raw, in his editor.
-func (a *app) fromEditor(ctx context.Context, scope string, raw []byte, text string, e *edit) ([]byte, error) {
+// runEditor opens text, the YAML form of raw, in the user's editor and returns the result as JSON.
+func (a *app) runEditor(ctx context.Context, scope string, raw []byte, text string, e *editOptions) ([]byte, error) {
 	editor, _ := a.getenv("EDITOR")
 	for _, other := range []string{"editor", "vi"} {
 		if _, err := exec.LookPath(other); editor == "" && err == nil {
@@ -309,7 +303,7 @@ func (a *app) fromEditor(ctx context.Context, scope string, raw []byte, text str
 	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", editor+` "$1"`, editor, f.Name()) // EDITOR may have arguments
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
 	if err := cmd.Run(); err != nil {
-		_ = os.Remove(f.Name()) // editors end so when they are told to forget what was written
+		_ = os.Remove(f.Name()) // an editor exits with an error to discard the changes
 		return nil, fmt.Errorf("edit with %s: %w; nothing was changed", editor, err)
 	}
 	e.draft = f.Name()
@@ -319,13 +313,13 @@ func (a *app) fromEditor(ctx context.Context, scope string, raw []byte, text str
 	return a.readChanges(e.draft)
 }
 
-// asYAML shows JSON as people write it, with sorted keys.
+// asYAML converts JSON to block-style YAML with sorted keys.
 func asYAML(raw []byte) (string, error) {
 	var doc yaml.Node
 	if err := yaml.Unmarshal(document.JSONAsYAML(raw), &doc); err != nil {
 		return "", fmt.Errorf("read the dynamic configuration: %w", err)
 	}
-	plain(&doc)
+	useBlockStyle(&doc)
 	sortKeys(&doc)
 	var b bytes.Buffer
 	e := yaml.NewEncoder(&b)
@@ -336,15 +330,14 @@ func asYAML(raw []byte) (string, error) {
 	return b.String(), nil
 }
 
-// plain takes JSON's braces and quotes away where YAML does without, also for those who read it by
-// version 1.1: on is true there, 12:30 a number, and 1e3 a text.
-func plain(n *yaml.Node) {
+// useBlockStyle removes JSON's braces and quotes where YAML does not need them. The result also reads the same in YAML 1.1, where on is true, 12:30 a number, and 1e3 a string.
+func useBlockStyle(n *yaml.Node) {
 	switch {
 	case len(n.Content) > 0:
 		n.Style = 0
 	case n.Kind != yaml.ScalarNode:
 	case n.ShortTag() == "!!str":
-		_ = n.Encode(n.Value) // a text can be encoded, and is quoted where it has to be
+		_ = n.Encode(n.Value) // cannot fail for a string, and quotes it if necessary
 	case n.ShortTag() == "!!float" && strings.ContainsAny(n.Value, "eE"):
 		if f, err := strconv.ParseFloat(n.Value, 64); err == nil {
 			digits, exponent, _ := strings.Cut(strconv.FormatFloat(f, 'e', -1, 64), "e")
@@ -355,6 +348,6 @@ func plain(n *yaml.Node) {
 		}
 	}
 	for _, c := range n.Content {
-		plain(c)
+		useBlockStyle(c)
 	}
 }

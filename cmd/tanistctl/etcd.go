@@ -14,14 +14,14 @@ import (
 	etcd "github.com/tanist-ha/tanist/dcs/embedetcd/members"
 )
 
-// etcdCommand is about the etcd that the agents run themselves.
+// etcdCommand groups the commands for the etcd that is embedded in the agents.
 func (a *app) etcdCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "etcd",
 		Short: "Show the members of the embedded etcd, or remove one that is permanently gone",
-		Args: usage(func(cmd *cobra.Command, args []string) error {
+		Args: asUsageError(func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				return noCommand(cmd, args[0])
+				return unknownCommandError(cmd, args[0])
 			}
 			return nil
 		}),
@@ -31,10 +31,11 @@ func (a *app) etcdCommand() *cobra.Command {
 	remove := &cobra.Command{
 		Use:   "remove NAME|ID",
 		Short: "Remove a member that is permanently gone",
-		Long: "Removes a member whose machine will not come back under its address. One that lost its disk need not be removed: start " +
-			"it\nwith an empty data directory. A removed member that still runs shuts down. One that was added and has never run has no " +
-			"name: give its ID.",
-		Args:              usage(cobra.ExactArgs(1)),
+		Long: "Removes a member whose machine will not come back under its address. " +
+			"One that lost its disk need not be removed: start it\n" +
+			"with an empty data directory. A removed member that still runs shuts down. " +
+			"One that was added and has never run has no name: give its ID.",
+		Args:              asUsageError(cobra.ExactArgs(1)),
 		ValidArgsFunction: a.completeEtcdMembers,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.removeEtcdMember(cmd.Context(), args[0], force)
@@ -42,7 +43,7 @@ func (a *app) etcdCommand() *cobra.Command {
 	}
 	remove.Flags().BoolVar(&force, "force", false, "do not ask for confirmation, and remove even a member that answers")
 	cmd.AddCommand(&cobra.Command{
-		Use: "members", Short: "Show the members", Args: usage(cobra.NoArgs),
+		Use: "members", Short: "Show the members", Args: asUsageError(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.printEtcdMembers(cmd.Context()) },
 	}, remove)
 	return cmd
@@ -55,9 +56,12 @@ func (a *app) withEtcd(ctx context.Context, f func(ctx context.Context, c *etcd.
 		return err
 	}
 	if cfg.EmbedEtcd == nil {
-		return &hinted{errors.New("the configuration has no section embedetcd"), "give the agent's own file with -c; for a separate etcd use etcdctl"}
+		return &hintedError{
+			errors.New("the configuration has no section embedetcd"),
+			"give the agent's own file with -c; for a separate etcd use etcdctl",
+		}
 	}
-	files := etcdFiles(cfg.EmbedEtcd)
+	files := etcdTLSFiles(cfg.EmbedEtcd)
 	c, err := etcd.Open(cfg.EmbedEtcd.Hosts, files)
 	if err != nil {
 		return err
@@ -70,13 +74,15 @@ func (a *app) withEtcd(ctx context.Context, f func(ctx context.Context, c *etcd.
 
 // completeEtcdMembers offers the members of the embedded etcd: by name, or by ID if they have never
 // run.
-func (a *app) completeEtcdMembers(cmd *cobra.Command, args []string, _ string) (names []string, _ cobra.ShellCompDirective) {
+func (a *app) completeEtcdMembers(
+	cmd *cobra.Command, args []string, _ string,
+) (names []string, _ cobra.ShellCompDirective) {
 	if len(args) > 0 {
 		return nil, cobra.ShellCompDirectiveNoFileComp
 	}
 	ctx, cancel := context.WithTimeout(orBackground(cmd.Context()), completionTimeout)
 	defer cancel()
-	// a prompt is no place for errors
+	// Errors are not shown during completion.
 	_ = a.withEtcd(ctx, func(ctx context.Context, c *etcd.Cluster, _ *etcd.TLS) error {
 		list, err := c.List(ctx)
 		for _, m := range list {
@@ -87,7 +93,7 @@ func (a *app) completeEtcdMembers(cmd *cobra.Command, args []string, _ string) (
 	return names, cobra.ShellCompDirectiveNoFileComp
 }
 
-func etcdFiles(e *config.EmbedEtcd) *etcd.TLS {
+func etcdTLSFiles(e *config.EmbedEtcd) *etcd.TLS {
 	if e.Protocol != "https" {
 		return nil
 	}
@@ -104,7 +110,8 @@ func (a *app) printEtcdMembers(ctx context.Context) error {
 		w := tabwriter.NewWriter(a.out, 0, 0, 2, ' ', 0)
 		fmt.Fprintln(w, "MEMBER\tID\tADDRESS\tROLE\tMB\tSTATE")
 		for _, m := range list {
-			fmt.Fprintf(w, "%s\t%x\t%s\t%s\t%.1f\t%s\n", m.Name, m.ID, strings.Join(m.PeerURLs, ","), etcdRole(m), float64(m.SizeBytes)/1e6, etcdState(m))
+			fmt.Fprintf(w, "%s\t%x\t%s\t%s\t%.1f\t%s\n",
+				m.Name, m.ID, strings.Join(m.PeerURLs, ","), etcdRole(m), float64(m.SizeBytes)/1e6, etcdState(m))
 		}
 		return w.Flush()
 	})
@@ -143,12 +150,17 @@ func (a *app) removeEtcdMember(ctx context.Context, name string, force bool) err
 			one := []etcd.Member{m}
 			etcd.Look(ctx, one, files)
 			if one[0].Healthy && !force {
-				return &hinted{fmt.Errorf("%s answers, and takes part in the cluster", name), "stop its agent first; --force removes it anyway"}
+				return &hintedError{
+					fmt.Errorf("%s answers, and takes part in the cluster", name),
+					"stop its agent first; --force removes it anyway",
+				}
 			}
 			if err := c.Remove(ctx, m.ID); err != nil {
-				return &hinted{err, "etcd refuses to remove members while fewer than a majority would be left, or in the seconds after one was lost: try again"}
+				return &hintedError{err, "etcd refuses to remove members while fewer than a majority would be left, " +
+					"or in the seconds after one was lost: try again"}
 			}
-			fmt.Fprintf(a.out, "%s (%x) is removed; take it out of initial_cluster and hosts on the other machines\n", name, m.ID)
+			fmt.Fprintf(a.out, "%s (%x) is removed; take it out of initial_cluster and hosts on the other machines\n",
+				name, m.ID)
 			return nil
 		}
 		return fmt.Errorf("the etcd cluster has no member %s", name)

@@ -16,8 +16,7 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
-// TestEtcdMembers: the members are shown; one that lives is not removed by accident; one that is
-// gone is, once etcd agrees.
+// The members are listed. A running member is not removed by accident. A stopped one is removed once etcd allows it.
 func TestEtcdMembers(t *testing.T) {
 	servertest.Slow(t)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -42,13 +41,22 @@ func TestEtcdMembers(t *testing.T) {
 		hosts = append(hosts, cfg.ClientURLs...)
 	}
 	file := filepath.Join(t.TempDir(), "m0.yml")
-	text := fmt.Sprintf("scope: s\nname: m0\nembedetcd: {data_dir: /e, client_listen: %q, peer_listen: %q, hosts: [%s]}\n", hosts[0], configs[0].PeerURLs[0], strings.Join(hosts, ", "))
+	text := fmt.Sprintf(
+		"scope: s\nname: m0\nembedetcd: {data_dir: /e, client_listen: %q, peer_listen: %q, hosts: [%s]}\n",
+		hosts[0], configs[0].PeerURLs[0], strings.Join(hosts, ", "))
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	run := func(args ...string) (string, int) {
 		var out bytes.Buffer
-		a := &app{in: bufio.NewReader(strings.NewReader("")), out: &out, err: &out, now: time.Now, connect: connect, client: client}
+		a := &app{
+			in:        bufio.NewReader(strings.NewReader("")),
+			out:       &out,
+			err:       &out,
+			now:       time.Now,
+			connect:   connect,
+			newClient: newRESTClient,
+		}
 		code := a.run(ctx, append([]string{"-c", file, "etcd"}, args...))
 		return out.String(), code
 	}

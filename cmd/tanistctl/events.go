@@ -11,20 +11,21 @@ func (a *app) eventsCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "events [OPTIONS] [CLUSTER]",
 		Short: "List the changes of leader: when, why, and how long each took",
-		Long: "Lists the latest changes of leader, as each new leader recorded them in the store. No member needs to be " +
-			"running.\n\"Without leader\" counts from when the new leader saw that there was none; it excludes the ttl until a lost " +
-			"leader's key expired.",
+		Long: "Lists the latest changes of leader, as each new leader recorded them in the store. " +
+			"No member needs to be running.\n" +
+			"\"Without leader\" counts from when the new leader saw that there was none; " +
+			"it excludes the ttl until a lost leader's key expired.",
 		Example:           `  tanistctl events batman`,
-		Args:              usage(cobra.MaximumNArgs(1)),
+		Args:              asUsageError(cobra.MaximumNArgs(1)),
 		ValidArgsFunction: a.completeClusters(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			_, c, err := a.meant(cmd.Context(), args)
+			_, c, err := a.loadFromArgs(cmd.Context(), args)
 			if err != nil {
 				return err
 			}
 			return table.Events(c.Events).Print(a.out, string(format))
 		},
 	}
-	format.add(cmd, "f")
+	format.addFlag(cmd, "f")
 	return cmd
 }

@@ -23,25 +23,29 @@ import (
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
 
-// answerTimeout bounds the wait for one member. They are asked all at once.
-const answerTimeout = 3 * time.Second
+// memberTimeout bounds the wait for one member's response. Members are queried concurrently.
+const memberTimeout = 3 * time.Second
 
-// explained is what one member answered, or why it did not.
-type explained struct {
-	member  overview.Member
-	answer  ha.Explanation
-	problem string
+// explainReply holds one member's explanation, or why there is none.
+type explainReply struct {
+	member      overview.Member
+	explanation ha.Explanation
+	problem     string
 }
 
 func (a *app) explainCommand() *cobra.Command {
-	format, show := table.Pretty, shown{}
+	format, show := table.Pretty, explainOptions{}
 	cmd := &cobra.Command{
 		Use:   "explain [OPTIONS] [CLUSTER] [MEMBER]...",
 		Short: "Say why each member does what it does",
-		Long: "Asks the members, the leader first, for the rule that decided last, its reason, the rules that were passed over and\nwhy, " +
-			"what is waited for and until when, and the last changes. It answers \"why is this member not the leader?\" and\n\"why did " +
-			"it fail over?\". For a member that is gone, the others and the store answer: how it has left, how its machine\nanswers now, " +
-			"and why it no longer leads. Members of the configuration's cluster can be named without the cluster name.",
+		Long: "Asks the members, the leader first, for the rule that decided last, its reason, " +
+			"the rules that were passed over and\n" +
+			"why, what is waited for and until when, and the last changes. " +
+			"It answers \"why is this member not the leader?\" and\n" +
+			"\"why did it fail over?\". For a member that is gone, the others and the store answer: " +
+			"how it has left, how its machine\n" +
+			"answers now, and why it no longer leads. " +
+			"Members of the configuration's cluster can be named without the cluster name.",
 		Example: `  tanistctl explain
   tanistctl explain node2
   tanistctl explain batman node1 node2 -n 20`,
@@ -55,35 +59,36 @@ func (a *app) explainCommand() *cobra.Command {
 	}
 	cmd.Flags().StringVarP(&format, "format", "f", table.Pretty, "pretty or json")
 	cmd.Flags().IntVarP(&show.events, "events", "n", 5, "how many of the last changes to show")
-	cmd.Flags().BoolVarP(&show.all, "all", "a", false, "show every rule that was passed over, not only those of the situation")
+	cmd.Flags().BoolVarP(&show.all, "all", "a", false,
+		"show every rule that was passed over, not only those of the situation")
 	formats := cobra.FixedCompletions([]string{table.Pretty, "json"}, cobra.ShellCompDirectiveNoFileComp)
 	_ = cmd.RegisterFlagCompletionFunc("format", formats) // the flag exists
 	return cmd
 }
 
-// shown is how much of an explanation people want to see.
-type shown struct {
+// explainOptions selects how much of an explanation is printed.
+type explainOptions struct {
 	events int
 	all    bool
 }
 
-func (a *app) explain(ctx context.Context, args []string, format string, show shown) error {
+func (a *app) explain(ctx context.Context, args []string, format string, show explainOptions) error {
 	scope, names, c, err := a.clusterAndMembers(ctx, args)
 	if err != nil {
 		return err
 	}
-	answers, err := a.askAll(ctx, scope, c)
+	answers, err := a.fetchExplanations(ctx, scope, c)
 	if err != nil {
 		return err
 	}
-	left := gone(c, answers, names)
+	left := goneMembers(c, answers, names)
 	for _, n := range names {
-		if !everKnown(c, left, n) {
-			return noMember(c, scope, n)
+		if !isOrWasMember(c, left, n) {
+			return unknownMemberError(c, scope, n)
 		}
 	}
 	if len(names) > 0 {
-		answers = slices.DeleteFunc(answers, func(e explained) bool { return !slices.Contains(names, e.member.Name) })
+		answers = slices.DeleteFunc(answers, func(e explainReply) bool { return !slices.Contains(names, e.member.Name) })
 	}
 	if format == table.JSON {
 		return errors.Join(printExplanationsJSON(a.out, answers), printGoneJSON(a.out, left))
@@ -93,8 +98,10 @@ func (a *app) explain(ctx context.Context, args []string, format string, show sh
 		if i > 0 {
 			fmt.Fprintln(a.out)
 		}
-		// What concerns the cluster is said once, below.
-		e.answer.Notices = slices.DeleteFunc(e.answer.Notices, func(n string) bool { return slices.Contains(notices, n) })
+		// Notices about the whole cluster are printed once, below.
+		e.explanation.Notices = slices.DeleteFunc(e.explanation.Notices, func(n string) bool {
+			return slices.Contains(notices, n)
+		})
 		e.print(a.out, show)
 	}
 	for i, g := range left {
@@ -106,66 +113,71 @@ func (a *app) explain(ctx context.Context, args []string, format string, show sh
 	for _, n := range notices {
 		fmt.Fprintln(a.out, "\nNotice: "+n)
 	}
-	if len(left) > 0 || slices.ContainsFunc(answers, func(e explained) bool { return e.problem == "" }) {
+	if len(left) > 0 || slices.ContainsFunc(answers, func(e explainReply) bool { return e.problem == "" }) {
 		return nil
 	}
-	return &hinted{fmt.Errorf("no member of %s explains itself", scope), "list shows what the store knows; the agents' logs show their decisions"}
+	return &hintedError{
+		fmt.Errorf("no member of %s explains itself", scope),
+		"list shows what the store knows; the agents' logs show their decisions",
+	}
 }
 
-// clusterAndMembers reads [CLUSTER] [MEMBER]... Where the first is no cluster, but a member of the
-// configuration's, all are members.
-func (a *app) clusterAndMembers(ctx context.Context, args []string) (scope string, names []string, c dcs.Cluster, err error) {
+// clusterAndMembers resolves [CLUSTER] [MEMBER]... If the first argument is not a cluster but a member of the configured cluster, all arguments are members.
+func (a *app) clusterAndMembers(
+	ctx context.Context, args []string,
+) (scope string, names []string, c dcs.Cluster, err error) {
 	if scope, err = a.scope(args); err != nil {
 		return "", nil, c, err
 	}
 	if c, err = a.load(ctx, scope); err != nil {
 		return "", nil, c, err
 	}
-	if exists(c) {
+	if clusterExists(c) {
 		return scope, args[min(1, len(args)):], c, nil
 	}
-	if ours := a.memberOfOurs(ctx, scope); ours != "" {
+	if ours := a.clusterOfMember(ctx, scope); ours != "" {
 		c, err = a.load(ctx, ours)
 		return ours, args, c, err
 	}
-	if ours, c := a.onceOurs(ctx, scope); ours != "" {
+	if ours, c := a.clusterOfFormerMember(ctx, scope); ours != "" {
 		return ours, args, c, nil
 	}
-	return "", nil, c, a.noCluster(ctx, scope)
+	return "", nil, c, a.unknownClusterError(ctx, scope)
 }
 
-// onceOurs is the configuration's cluster if name was a member of it, as far as the store or
-// another member remembers, else "".
-func (a *app) onceOurs(ctx context.Context, name string) (ours string, c dcs.Cluster) {
-	if ours = a.loaded.Scope; ours == "" || ours == name {
+// clusterOfFormerMember returns the configured cluster if the store or a member remembers name as one of its members. Otherwise the name it returns is empty.
+func (a *app) clusterOfFormerMember(ctx context.Context, name string) (ours string, c dcs.Cluster) {
+	if ours = a.cfg.Scope; ours == "" || ours == name {
 		return "", c
 	}
 	c, err := a.load(ctx, ours)
-	if err != nil || !exists(c) {
+	if err != nil || !clusterExists(c) {
 		return "", c
 	}
-	answers, err := a.askAll(ctx, ours, c)
-	if err != nil || len(gone(c, answers, []string{name})) == 0 {
+	answers, err := a.fetchExplanations(ctx, ours, c)
+	if err != nil || len(goneMembers(c, answers, []string{name})) == 0 {
 		return "", c
 	}
 	return ours, c
 }
 
-// askAll asks all members at once: each may know something of the others. The answers are in order,
-// the leader first.
-func (a *app) askAll(ctx context.Context, scope string, c dcs.Cluster) ([]explained, error) {
+// fetchExplanations queries all members concurrently, since each may know something about the others. The leader's reply comes first.
+func (a *app) fetchExplanations(ctx context.Context, scope string, c dcs.Cluster) ([]explainReply, error) {
 	if len(c.Members)+len(c.Left) == 0 {
-		return nil, &hinted{fmt.Errorf("cluster %s has no members", scope), "check the name of the cluster and the namespace"}
+		return nil, &hintedError{
+			fmt.Errorf("cluster %s has no members", scope),
+			"check the name of the cluster and the namespace",
+		}
 	}
-	client, err := a.members()
+	client, err := a.restClient()
 	if err != nil {
 		return nil, err
 	}
-	var out []explained
+	var out []explainReply
 	for _, m := range overview.Of(scope, c).Members {
-		out = append(out, explained{member: m})
+		out = append(out, explainReply{member: m})
 	}
-	slices.SortStableFunc(out, func(x, y explained) int {
+	slices.SortStableFunc(out, func(x, y explainReply) int {
 		switch {
 		case x.member.Leads() == y.member.Leads():
 			return 0
@@ -174,22 +186,22 @@ func (a *app) askAll(ctx context.Context, scope string, c dcs.Cluster) ([]explai
 		}
 		return 1
 	})
-	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
 	defer cancel()
 	var asked sync.WaitGroup
 	for i := range out {
 		m := c.Members[slices.IndexFunc(c.Members, func(m dcs.Member) bool { return m.Name == out[i].member.Name })]
-		asked.Go(func() { out[i].answer, out[i].problem = askOne(ctx, client, m) })
+		asked.Go(func() { out[i].explanation, out[i].problem = fetchExplanation(ctx, client, m) })
 	}
 	asked.Wait()
 	return out, nil
 }
 
-func askOne(ctx context.Context, client *restclient.Client, m dcs.Member) (e ha.Explanation, problem string) {
+func fetchExplanation(ctx context.Context, client *restclient.Client, m dcs.Member) (e ha.Explanation, problem string) {
 	answer, err := client.Do(ctx, http.MethodGet, m.Data.APIURL, "/explain?absent=ask", nil)
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
-		return e, fmt.Sprintf("no answer within %v", answerTimeout)
+		return e, fmt.Sprintf("no answer within %v", memberTimeout)
 	case err != nil:
 		return e, err.Error()
 	case m.Data.Tanist == "" && answer.Code != http.StatusOK:
@@ -204,13 +216,13 @@ func askOne(ctx context.Context, client *restclient.Client, m dcs.Member) (e ha.
 }
 
 // print writes the answer as a short report.
-func (e explained) print(w io.Writer, show shown) {
+func (e explainReply) print(w io.Writer, show explainOptions) {
 	name := printable.Line(fmt.Sprintf("%s (%s, %s)", e.member.Name, table.Title(e.member.Role), e.member.State))
 	if e.problem != "" {
 		fmt.Fprintf(w, "%s: %s\n", name, e.problem)
 		return
 	}
-	x := e.answer
+	x := e.explanation
 	fmt.Fprintf(w, "%s: %s\n  rule: %s\n", name, x.Sentence, x.Rule)
 	if x.Until != nil {
 		left := "is over"
@@ -229,7 +241,7 @@ func (e explained) print(w io.Writer, show shown) {
 	if x.Watchdog != "" {
 		fmt.Fprintf(w, "  watchdog: %s\n", x.Watchdog)
 	}
-	printPassed(w, x, show.all)
+	printSkippedRules(w, x, show.all)
 	if n := min(show.events, len(x.Events)); n > 0 {
 		fmt.Fprintln(w, "  last changes:")
 		for _, ev := range x.Events[len(x.Events)-n:] {
@@ -241,9 +253,8 @@ func (e explained) print(w io.Writer, show shown) {
 	}
 }
 
-// printPassed lists rules that were passed over. Unless all are asked for, these are the ones of
-// the section that decided, and the situations that the member is not in.
-func printPassed(w io.Writer, x ha.Explanation, all bool) {
+// printSkippedRules lists the rules that were skipped. Unless all is set, it lists only those of the section that decided, and the situations that the member is not in.
+func printSkippedRules(w io.Writer, x ha.Explanation, all bool) {
 	section, _, _ := strings.Cut(string(x.Rule), ".")
 	var passed []ha.Skipped
 	width := 0
@@ -262,7 +273,7 @@ func printPassed(w io.Writer, x ha.Explanation, all bool) {
 }
 
 // printExplanationsJSON writes one line per member: its explanation, or its name and the problem.
-func printExplanationsJSON(w io.Writer, answers []explained) error {
+func printExplanationsJSON(w io.Writer, answers []explainReply) error {
 	enc := json.NewEncoder(w)
 	enc.SetEscapeHTML(false)
 	for _, e := range answers {
@@ -270,7 +281,7 @@ func printExplanationsJSON(w io.Writer, answers []explained) error {
 		if e.problem != "" {
 			err = enc.Encode(map[string]string{"name": e.member.Name, "problem": e.problem})
 		} else {
-			err = enc.Encode(e.answer)
+			err = enc.Encode(e.explanation)
 		}
 		if err != nil {
 			return err

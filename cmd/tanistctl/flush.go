@@ -12,20 +12,20 @@ import (
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
 
-// canceller is a store in which a request for another leader can be withdrawn.
-type canceller interface {
-	// ClearFailover withdraws the request that Load showed as version prev.
+// failoverClearer is a store in which a switchover or failover request can be withdrawn.
+type failoverClearer interface {
+	// ClearFailover withdraws the request if its version is still prev.
 	ClearFailover(ctx context.Context, prev dcs.Version) error
 }
 
 func (a *app) flushCommand() *cobra.Command {
-	want := choice{action: "flush", role: anyRole}
+	want := selection{action: "flush", role: anyRole}
 	cmd := &cobra.Command{
 		Use:   "flush [OPTIONS] [CLUSTER] [MEMBER]... {restart|switchover}",
 		Short: "Withdraw what is scheduled: restarts of members, or the switchover of a cluster",
 		Example: `  tanistctl flush switchover
   tanistctl flush batman node2 restart --force`,
-		Args: usage(func(_ *cobra.Command, args []string) error {
+		Args: asUsageError(func(_ *cobra.Command, args []string) error {
 			if len(args) == 0 || args[len(args)-1] != "restart" && args[len(args)-1] != "switchover" {
 				return errors.New("the last argument must be restart or switchover")
 			}
@@ -43,17 +43,17 @@ func (a *app) flushCommand() *cobra.Command {
 			return a.flushSwitchover(cmd.Context(), args[:last])
 		},
 	}
-	want.role.add(cmd, "only restarts of members with this role")
+	want.role.addFlag(cmd, "only restarts of members with this role")
 	cmd.Flags().BoolVar(&want.force, "force", false, "ask nothing")
 	return cmd
 }
 
-func (a *app) flushRestarts(ctx context.Context, args []string, want choice) error {
-	_, members, op, err := a.chosen(ctx, args, want)
+func (a *app) flushRestarts(ctx context.Context, args []string, want selection) error {
+	_, members, op, err := a.loadAndConfirmMembers(ctx, args, want)
 	if err != nil {
 		return err
 	}
-	return a.each(ctx, members, "flush scheduled restart", func(m dcs.Member) (string, error) {
+	return a.forEachMember(ctx, members, "flush scheduled restart", func(m dcs.Member) (string, error) {
 		if len(m.Data.ScheduledRestart) == 0 {
 			return "No scheduled restart for member " + m.Name, nil
 		}
@@ -61,8 +61,7 @@ func (a *app) flushRestarts(ctx context.Context, args []string, want choice) err
 	})
 }
 
-// flushSwitchover asks one member after the other to withdraw it, and does so itself if none
-// answers.
+// flushSwitchover asks one member after the other to withdraw the scheduled switchover. If none does, it deletes the request from the store itself.
 func (a *app) flushSwitchover(ctx context.Context, args []string) error {
 	scope, names, c, err := a.clusterAndMembers(ctx, args)
 	if err != nil {
@@ -75,7 +74,7 @@ func (a *app) flushSwitchover(ctx context.Context, args []string) error {
 		fmt.Fprintln(a.out, "No pending scheduled switchover")
 		return nil
 	}
-	client, err := a.members()
+	client, err := a.restClient()
 	if err != nil {
 		return err
 	}
@@ -92,7 +91,7 @@ func (a *app) flushSwitchover(ctx context.Context, args []string) error {
 			fmt.Fprintf(a.err, "Warning: member %s is not accessible: %v\n", m.Name, err)
 		case no.Code == http.StatusNotFound || no.Code == http.StatusConflict:
 			fmt.Fprintf(a.out, "Failed: %s\n", no.Reason)
-			return errSaid
+			return errReported
 		default:
 			fmt.Fprintf(a.out, "Failed: member=%s, status_code=%d, (%s)\n", m.Name, no.Code, no.Reason)
 		}
@@ -106,14 +105,14 @@ func (a *app) clearFailover(ctx context.Context, scope string, prev dcs.Version)
 	if err != nil {
 		return err
 	}
-	store, ok := s.(canceller)
+	store, ok := s.(failoverClearer)
 	if !ok {
 		return errors.New("this store cannot be written to")
 	}
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	if err := store.ClearFailover(ctx, prev); err != nil {
-		return &hinted{fmt.Errorf("withdraw the switchover: %w", err), "check with list whether it is still there"}
+		return &hintedError{fmt.Errorf("withdraw the switchover: %w", err), "check with list whether it is still there"}
 	}
 	fmt.Fprintln(a.out, "Success: scheduled switchover deleted from the store")
 	return nil

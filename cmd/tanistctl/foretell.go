@@ -14,26 +14,27 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// foretell says who would lead after a change, and why no other member would. It asks the members
-// what the leader would ask them, and changes nothing.
-func (a *app) foretell(ctx context.Context, c change, cluster dcs.Cluster) error {
-	client, err := a.members()
+// dryRun prints which member would lead after a change, and why no other would. It polls the members as the leader would, and changes nothing.
+func (a *app) dryRun(ctx context.Context, c leaderChange, cluster dcs.Cluster) error {
+	client, err := a.restClient()
 	if err != nil {
 		return err
 	}
-	others := slices.DeleteFunc(slices.Clone(cluster.Members), func(m dcs.Member) bool { return m.Name == leaderOf(cluster) })
+	others := slices.DeleteFunc(slices.Clone(cluster.Members), func(m dcs.Member) bool {
+		return m.Name == leaderOf(cluster)
+	})
 	allowed, refused := handover.Candidates(cluster, handover.Request{Action: c.action, Candidate: c.candidate})
 	if c.candidate == "" {
-		refused = cmp.Or(needsCandidate(c, cluster), refused)
+		refused = cmp.Or(whyCandidateRequired(c, cluster), refused)
 	}
 	prospects := handover.Ask(ctx, client, cluster, others)
-	told := toldPosition(cluster, prospects)
+	told := highestKnownLSN(cluster, prospects)
 	for i := range prospects {
 		if p := &prospects[i]; p.Why == "" {
-			p.Why = c.excludes(cluster, *p, allowed, told)
+			p.Why = c.whyExcluded(cluster, *p, allowed, told)
 		}
 	}
-	heirs := c.heirs(others, prospects)
+	heirs := c.successors(others, prospects)
 	switch {
 	case refused != "":
 		fmt.Fprintf(a.out, "The %s would be refused: %s\n", c.action, refused)
@@ -46,13 +47,13 @@ func (a *app) foretell(ctx context.Context, c change, cluster dcs.Cluster) error
 	}
 	a.printProspects(prospects, told)
 	if refused != "" || len(heirs) == 0 {
-		return errSaid
+		return errReported
 	}
 	return nil
 }
 
-// needsCandidate says why a change without a candidate is refused; "": it is not.
-func needsCandidate(c change, cluster dcs.Cluster) string {
+// whyCandidateRequired returns why a change without a candidate is refused, or "" if it is allowed.
+func whyCandidateRequired(c leaderChange, cluster dcs.Cluster) string {
 	switch {
 	case c.action == handover.Failover:
 		return "a failover needs a candidate"
@@ -62,8 +63,8 @@ func needsCandidate(c change, cluster dcs.Cluster) string {
 	return ""
 }
 
-// toldPosition is the last position that anybody has told of the log.
-func toldPosition(cluster dcs.Cluster, prospects []handover.Prospect) postgres.LSN {
+// highestKnownLSN returns the highest WAL position that the store or a member has reported.
+func highestKnownLSN(cluster dcs.Cluster, prospects []handover.Prospect) postgres.LSN {
 	told := postgres.LSN(cluster.Status.Optime)
 	for _, p := range prospects {
 		told = max(told, p.Answer.Position.LSN)
@@ -71,9 +72,10 @@ func toldPosition(cluster dcs.Cluster, prospects []handover.Prospect) postgres.L
 	return told
 }
 
-// excludes says why a member that could take over would not, as it reads after its name; "": it
-// may.
-func (c change) excludes(cluster dcs.Cluster, p handover.Prospect, allowed []dcs.Member, told postgres.LSN) string {
+// whyExcluded returns why a member that could take over would not, as a phrase that follows its name. It returns "" if the member may take over.
+func (c leaderChange) whyExcluded(
+	cluster dcs.Cluster, p handover.Prospect, allowed []dcs.Member, told postgres.LSN,
+) string {
 	var raw []byte
 	if cluster.Config != nil {
 		raw = cluster.Config.Raw
@@ -92,8 +94,8 @@ func (c change) excludes(cluster dcs.Cluster, p handover.Prospect, allowed []dcs
 	return ""
 }
 
-// heirs are those that would lead: of all that can, the ones with the highest failover_priority.
-func (c change) heirs(members []dcs.Member, prospects []handover.Prospect) []string {
+// successors returns the eligible members with the highest failover_priority.
+func (c leaderChange) successors(members []dcs.Member, prospects []handover.Prospect) []string {
 	var names []string
 	highest := 0
 	for i, p := range prospects {
@@ -108,10 +110,11 @@ func (c change) heirs(members []dcs.Member, prospects []handover.Prospect) []str
 	return names
 }
 
-// printProspects lists the members, those that have most of the log first. told is the last
-// position that anybody has told.
+// printProspects lists the members, those with the most WAL first. highest is the highest known WAL position.
 func (a *app) printProspects(prospects []handover.Prospect, told postgres.LSN) {
-	slices.SortStableFunc(prospects, func(x, y handover.Prospect) int { return cmp.Compare(y.Answer.Position.LSN, x.Answer.Position.LSN) })
+	slices.SortStableFunc(prospects, func(x, y handover.Prospect) int {
+		return cmp.Compare(y.Answer.Position.LSN, x.Answer.Position.LSN)
+	})
 	for _, p := range prospects {
 		if p.Why != "" {
 			fmt.Fprintf(a.out, "  %s would not: it %s\n", p.Name, p.Why)

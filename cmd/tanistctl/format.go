@@ -21,17 +21,17 @@ func (f *format) String() string { return string(*f) }
 func (f *format) Type() string { return "format" }
 
 // Set implements pflag.Value.
-func (f *format) Set(text string) error { return oneOf((*string)(f), text, formats) }
+func (f *format) Set(text string) error { return setOneOf((*string)(f), text, formats) }
 
-// add makes f an option of cmd; short is its letter, "" for none.
-func (f *format) add(cmd *cobra.Command, short string) {
+// addFlag registers f as an option of cmd. short is its letter, or empty.
+func (f *format) addFlag(cmd *cobra.Command, short string) {
 	cmd.Flags().VarP(f, "format", short, strings.Join(formats, ", "))
 	// the flag exists
 	_ = cmd.RegisterFlagCompletionFunc("format", cobra.FixedCompletions(formats, cobra.ShellCompDirectiveNoFileComp))
 }
 
-// oneOf sets an option that takes one of a few words.
-func oneOf(option *string, text string, words []string) error {
+// setOneOf sets an option that takes one of a few words.
+func setOneOf(option *string, text string, words []string) error {
 	if !slices.Contains(words, text) {
 		return fmt.Errorf("%q is not one of %s", text, strings.Join(words, ", "))
 	}

@@ -12,21 +12,19 @@ import (
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
 )
 
-// gone is what the store and the members that have answered know of those whose keys are gone: of
-// the named ones, or of all.
-func gone(c dcs.Cluster, answers []explained, names []string) []overview.Gone {
+// goneMembers collects what the store and the responding members know about members whose keys are gone. Without names it returns all of them.
+func goneMembers(c dcs.Cluster, answers []explainReply, names []string) []overview.Gone {
 	var others []ha.Explanation
 	for _, e := range answers {
 		if e.problem == "" {
-			others = append(others, e.answer)
+			others = append(others, e.explanation)
 		}
 	}
 	return overview.GoneFrom(c, others, names...)
 }
 
-// everKnown reports whether the store or a member that has answered knows, or has known, a member
-// of that name.
-func everKnown(c dcs.Cluster, left []overview.Gone, name string) bool {
+// isOrWasMember reports whether name is a current member or one of those that have left.
+func isOrWasMember(c dcs.Cluster, left []overview.Gone, name string) bool {
 	return isMember(c, name) || slices.ContainsFunc(left, func(g overview.Gone) bool { return g.Name == name })
 }
 
@@ -39,7 +37,8 @@ func printGone(w io.Writer, g overview.Gone, events int) {
 	fmt.Fprintf(w, "%s (%s): %s\n", g.Name, when, g.Sentence)
 	if g.Last != nil {
 		last := g.Last.Last
-		fmt.Fprintf(w, "  seen last as %s, %s, on timeline %d\n", table.Title(string(last.Role)), last.State, last.Timeline)
+		fmt.Fprintf(w, "  seen last as %s, %s, on timeline %d\n",
+			table.Title(string(last.Role)), last.State, last.Timeline)
 	}
 	for _, a := range g.Accounts {
 		fmt.Fprintf(w, "  %s says: %s\n", a.By, a.Text)
@@ -52,7 +51,7 @@ func printGone(w io.Writer, g overview.Gone, events int) {
 	}
 }
 
-// printGoneJSON writes one line for each.
+// printGoneJSON writes one line for each member.
 func printGoneJSON(w io.Writer, all []overview.Gone) error {
 	enc := json.NewEncoder(w)
 	enc.SetEscapeHTML(false)

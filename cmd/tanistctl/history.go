@@ -12,16 +12,16 @@ func (a *app) historyCommand() *cobra.Command {
 		Use:               "history [OPTIONS] [CLUSTER]",
 		Short:             "List the failovers and switchovers",
 		Example:           `  tanistctl history -f json`,
-		Args:              usage(cobra.MaximumNArgs(1)),
+		Args:              asUsageError(cobra.MaximumNArgs(1)),
 		ValidArgsFunction: a.completeClusters(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			_, c, err := a.meant(cmd.Context(), args)
+			_, c, err := a.loadFromArgs(cmd.Context(), args)
 			if err != nil {
 				return err
 			}
 			return table.History(c.History).Print(a.out, string(format))
 		},
 	}
-	format.add(cmd, "f")
+	format.addFlag(cmd, "f")
 	return cmd
 }

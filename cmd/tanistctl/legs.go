@@ -11,45 +11,45 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// A standby must not have less room in shared memory than the primary whose log it replays. So it
-// starts with the old value of a setting that was lowered until its primary runs with the new one;
-// and one that was raised it needs before its primary has it, or its replay stops.
+// A standby's shared memory settings must not be lower than those of the primary whose WAL it replays. So if a setting is lowered, a standby keeps starting with the old value until the primary runs with the new one. If a setting is raised, the standby needs it before the primary does, or its replay stops.
 
-// leg is a part of a rolling restart.
-type leg struct {
-	members []dcs.Member // one after the other, who leads last
+// restartPhase is one part of a rolling restart.
+type restartPhase struct {
+	members []dcs.Member // restarted one after the other, the leader last
 	inPlace bool         // the leader does not hand over
 }
 
-// legsOf says in which order the members are restarted, and why it is not the usual one.
-func legsOf(c dcs.Cluster, members []dcs.Member) (legs []leg, why string) {
+// planPhases returns the order in which the members are restarted, and the reason if it is not the usual one.
+func planPhases(c dcs.Cluster, members []dcs.Member) (legs []restartPhase, why string) {
 	leader := leaderOf(c)
-	lowered, raised := roomChanges(c, leader)
-	// there all of them are standbys of another cluster
+	lowered, raised := sharedMemoryChanges(c, leader)
+	// In a standby cluster every member is a standby.
 	if len(lowered) == 0 || overview.ModeOf(c.Config).StandbyCluster {
-		return []leg{{members: members}}, ""
+		return []restartPhase{{members: members}}, ""
 	}
 	why = strings.Join(lowered, ", ") + ": lowered, which standbys apply only after their leader"
 	others := slices.DeleteFunc(slices.Clone(members), func(m dcs.Member) bool { return m.Name == leader })
 	if len(others) == len(members) {
-		return []leg{{members: members}}, fmt.Sprintf("%s. Their restart changes nothing there until %s is restarted, too", why, leader)
+		why = fmt.Sprintf("%s. Their restart changes nothing there until %s is restarted, too", why, leader)
+		return []restartPhase{{members: members}}, why
 	}
-	why += fmt.Sprintf(". So %s is restarted before them and stays the leader: writes are unavailable meanwhile", leader)
+	why += fmt.Sprintf(". So %s is restarted before them and stays the leader: writes are unavailable meanwhile",
+		leader)
 	if len(others) > 0 && len(raised) > 0 {
-		legs = append(legs, leg{members: others})
-		why += fmt.Sprintf(". %s: raised, which standbys need before their leader: they are restarted twice", strings.Join(raised, ", "))
+		legs = append(legs, restartPhase{members: others})
+		why += fmt.Sprintf(". %s: raised, which standbys need before their leader: they are restarted twice",
+			strings.Join(raised, ", "))
 	}
 	first := slices.DeleteFunc(slices.Clone(members), func(m dcs.Member) bool { return m.Name != leader })
-	legs = append(legs, leg{members: first, inPlace: true})
+	legs = append(legs, restartPhase{members: first, inPlace: true})
 	if len(others) > 0 {
-		legs = append(legs, leg{members: others})
+		legs = append(legs, restartPhase{members: others})
 	}
 	return legs, why
 }
 
-// roomChanges lists the settings for the size of shared memory that a restart of the member would
-// lower, and those that it would raise.
-func roomChanges(c dcs.Cluster, name string) (lowered, raised []string) {
+// sharedMemoryChanges lists the shared memory settings that a restart of the member would lower, and those that it would raise.
+func sharedMemoryChanges(c dcs.Cluster, name string) (lowered, raised []string) {
 	at := slices.IndexFunc(c.Members, func(m dcs.Member) bool { return m.Name == name })
 	if at < 0 {
 		return nil, nil
@@ -71,8 +71,8 @@ func roomChanges(c dcs.Cluster, name string) (lowered, raised []string) {
 	return lowered, raised
 }
 
-// membersOf lists who is still to be restarted, each once.
-func membersOf(legs []leg) (all []dcs.Member) {
+// remainingMembers lists the members that are still to be restarted, each once.
+func remainingMembers(legs []restartPhase) (all []dcs.Member) {
 	for _, l := range legs {
 		for _, m := range l.members {
 			if !slices.ContainsFunc(all, func(o dcs.Member) bool { return o.Name == m.Name }) {

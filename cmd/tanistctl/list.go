@@ -14,24 +14,24 @@ import (
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
 )
 
-// watchFlags are -W and -w of the commands that can repeat themselves.
+// watchFlags are -W and -w of the commands that can repeat.
 type watchFlags struct {
-	every    float64 // seconds
-	default2 bool
+	seconds float64 // seconds
+	refresh bool
 }
 
-func (f *watchFlags) add(cmd *cobra.Command) {
-	cmd.Flags().BoolVarP(&f.default2, "refresh", "W", false, "update the screen every 2 seconds")
-	cmd.Flags().Float64VarP(&f.every, "watch", "w", 0, "update the screen every SECONDS")
+func (f *watchFlags) addFlags(cmd *cobra.Command) {
+	cmd.Flags().BoolVarP(&f.refresh, "refresh", "W", false, "update the screen every 2 seconds")
+	cmd.Flags().Float64VarP(&f.seconds, "watch", "w", 0, "update the screen every SECONDS")
 	_ = cmd.Flags().MarkHidden("refresh") // -W has no long form in patronictl
 }
 
 // interval is the time between two updates, 0 for "print once".
 func (f *watchFlags) interval() time.Duration {
-	if f.default2 && f.every == 0 {
+	if f.refresh && f.seconds == 0 {
 		return 2 * time.Second
 	}
-	return time.Duration(f.every * float64(time.Second))
+	return time.Duration(f.seconds * float64(time.Second))
 }
 
 func (a *app) listCommand() *cobra.Command {
@@ -54,10 +54,10 @@ func (a *app) listCommand() *cobra.Command {
 			})
 		},
 	}
-	watch.add(cmd)
+	watch.addFlags(cmd)
 	cmd.Flags().BoolVarP(&extended, "extended", "e", false, "show every column")
 	cmd.Flags().BoolVarP(&timestamp, "timestamp", "t", false, "print the time")
-	format.add(cmd, "f")
+	format.addFlag(cmd, "f")
 	return cmd
 }
 
@@ -74,12 +74,11 @@ func (a *app) topologyCommand() *cobra.Command {
 			})
 		},
 	}
-	watch.add(cmd)
+	watch.addFlags(cmd)
 	return cmd
 }
 
-// repeat runs print once, or again and again until ctx ends, each time on a clean screen if that is
-// asked for.
+// repeat runs print once if every is zero, and otherwise at that interval until ctx ends. If clean is set, it clears the screen each time.
 func (a *app) repeat(ctx context.Context, every time.Duration, clean bool, print func() error) error {
 	if every <= 0 {
 		return print()
@@ -115,7 +114,7 @@ func (a *app) printClusters(ctx context.Context, scopes []string, format string,
 	}
 	var errs []error
 	for _, scope := range scopes {
-		c, err := a.existing(ctx, scope)
+		c, err := a.loadExisting(ctx, scope)
 		if err != nil {
 			errs = append(errs, err)
 			continue
@@ -125,7 +124,7 @@ func (a *app) printClusters(ctx context.Context, scopes []string, format string,
 	return errors.Join(errs...)
 }
 
-// printCluster writes the table and, for people, what stands below it.
+// printCluster writes the table and, in human-readable formats, the notices below it.
 func (a *app) printCluster(scope string, c dcs.Cluster, format string, extended bool) error {
 	shown := overview.Of(scope, c)
 	if err := table.Members(shown, table.SystemID(c.Initialize), format, extended).Print(a.out, format); err != nil {

@@ -9,20 +9,18 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// lossOf says what a failover to the candidate may lose, as far as the members and the store know;
-// "": nothing. A leader that lives hands over in order, and a synchronous standby has all that was
-// acknowledged.
-func (a *app) lossOf(ctx context.Context, cluster dcs.Cluster, candidate string) (string, error) {
+// dataLossWarning describes what a failover to the candidate may lose, as far as the members and the store know. It returns "" if nothing is lost: a running leader hands over cleanly, and a synchronous standby has all acknowledged commits.
+func (a *app) dataLossWarning(ctx context.Context, cluster dcs.Cluster, candidate string) (string, error) {
 	s := cluster.Sync
 	synchronous := s != nil && s.Leader != "" && overview.ModeOf(cluster.Config).Synchronous
-	if synchronous && !asynchronous(cluster, candidate) {
+	if synchronous && !isAsyncCandidate(cluster, candidate) {
 		return "", nil
 	}
-	client, err := a.members()
+	client, err := a.restClient()
 	if err != nil {
 		return "", err
 	}
-	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
 	defer cancel()
 	known, has := postgres.LSN(cluster.Status.Optime), postgres.LSN(0)
 	exact := false
@@ -32,7 +30,7 @@ func (a *app) lossOf(ctx context.Context, cluster dcs.Cluster, candidate string)
 			return "", nil
 		}
 		position := answer.Position.LSN
-		if position == 0 { // it does not answer: what it has told last
+		if position == 0 { // no response: use the position in its member key
 			position = postgres.LSN(m.Data.XLogLocation)
 		}
 		known = max(known, position)
@@ -40,12 +38,11 @@ func (a *app) lossOf(ctx context.Context, cluster dcs.Cluster, candidate string)
 			has, exact = position, answer.Position.LSN != 0 && !answer.LowerBound
 		}
 	}
-	return lossText(candidate, has, known, exact, synchronous), nil
+	return formatDataLoss(candidate, has, known, exact, synchronous), nil
 }
 
-// lossText compares the log that the candidate has with the end that is known. Unless exact,
-// the candidate may have more: it still replays its own WAL, or only its member key has told.
-func lossText(candidate string, has, known postgres.LSN, exact, synchronous bool) string {
+// formatDataLoss compares the candidate's WAL position with the known end of WAL. Unless exact is set, the candidate may have more: it is still replaying its own WAL, or the position comes from its member key.
+func formatDataLoss(candidate string, has, known postgres.LSN, exact, synchronous bool) string {
 	acknowledged := ""
 	if synchronous {
 		acknowledged = ". It is not a synchronous standby: acknowledged rows may be lost"
@@ -60,7 +57,8 @@ func lossText(candidate string, has, known postgres.LSN, exact, synchronous bool
 		return fmt.Sprintf("%s lacks the last %d bytes of the known WAL (%s to %s), and they are lost%s",
 			candidate, known-has, has, known, acknowledged)
 	case synchronous:
-		return fmt.Sprintf("%s has WAL up to %s; what the last leader has written since is lost%s", candidate, has, acknowledged)
+		return fmt.Sprintf("%s has WAL up to %s; what the last leader has written since is lost%s",
+			candidate, has, acknowledged)
 	}
 	return ""
 }

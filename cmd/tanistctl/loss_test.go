@@ -2,12 +2,12 @@ package main
 
 import "testing"
 
-func TestLossOfALowerBound(t *testing.T) {
+func TestDataLossWarningWithInexactPosition(t *testing.T) {
 	const want = "n2 has WAL up to 0/100 at least, and the known WAL ends at 0/900: what it lacks is lost"
-	if got := lossText("n2", 0x100, 0x900, false, false); got != want {
+	if got := formatDataLoss("n2", 0x100, 0x900, false, false); got != want {
 		t.Errorf("%q, want %q", got, want)
 	}
-	if got := lossText("n2", 0x900, 0x900, false, false); got != "" {
+	if got := formatDataLoss("n2", 0x900, 0x900, false, false); got != "" {
 		t.Errorf("it has all that is known, and the warning is %q", got)
 	}
 }

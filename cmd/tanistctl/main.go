@@ -15,8 +15,8 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	a := &app{
 		in: bufio.NewReader(os.Stdin), out: os.Stdout, err: os.Stderr,
-		environ: os.Environ(), now: time.Now, connect: connect, client: client, sql: runSQL,
-		installed: []string{"/etc/tanist/*.yml", "/etc/patroni/*.yml"},
+		environ: os.Environ(), now: time.Now, connect: connect, newClient: newRESTClient, sql: runSQL,
+		installedGlobs: []string{"/etc/tanist/*.yml", "/etc/patroni/*.yml"},
 	}
 	code := a.run(ctx, os.Args[1:])
 	stop()

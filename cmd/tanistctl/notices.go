@@ -13,8 +13,8 @@ import (
 // cannot see in the columns.
 func (a *app) notices(c dcs.Cluster) []string {
 	var out []string
-	if c.Config != nil && a.loaded != nil {
-		settings, err := a.loaded.Dynamic(c.Config.Raw)
+	if c.Config != nil && a.cfg != nil {
+		settings, err := a.cfg.Dynamic(c.Config.Raw)
 		if err != nil {
 			out = append(out, err.Error())
 		}
@@ -24,7 +24,8 @@ func (a *app) notices(c dcs.Cluster) []string {
 		}
 	}
 	if l := c.Leader; l != nil && !isMember(c, l.Name) {
-		out = append(out, fmt.Sprintf("the leader key names %s, which is not a member: the others wait until the key expires", l.Name))
+		out = append(out, fmt.Sprintf(
+			"the leader key names %s, which is not a member: the others wait until the key expires", l.Name))
 	}
 	for _, m := range c.Members {
 		if m.Data.TanistWatchdog == dcs.WatchdogFailed {
@@ -36,47 +37,57 @@ func (a *app) notices(c dcs.Cluster) []string {
 		case m.Data.TanistOutdated != "":
 			out = append(out, m.Name+" does not show what the leader has: "+m.Data.TanistOutdated)
 		case m.Data.TanistPaused:
-			out = append(out, "somebody has paused the replay on "+m.Name+"; resume it with SELECT pg_wal_replay_resume()")
+			out = append(out,
+				"somebody has paused the replay on "+m.Name+"; resume it with SELECT pg_wal_replay_resume()")
 		}
 	}
 	for _, m := range c.Members {
-		if why := m.Data.TanistLockedOut; why != "" {
-			out = append(out, "the server of "+m.Name+" rejects its agent's connections: "+why)
-		}
-		if m.Data.TanistCopy != "" {
-			out = append(out, "copy of the data to "+m.Name+": "+m.Data.TanistCopy)
-		}
-		if m.Data.TanistAils != "" {
-			out = append(out, "the server of "+m.Name+" is unhealthy: "+m.Data.TanistAils)
-		}
-		if m.Data.TanistUnarchived != "" {
-			out = append(out, "WAL of "+m.Name+" was not archived: "+m.Data.TanistUnarchived)
-		}
-		if m.Data.TanistSlots != "" {
-			out = append(out, strings.Split(m.Data.TanistSlots, "\n")...)
-		}
-		if m.Data.TanistStandbys != "" {
-			out = append(out, m.Data.TanistStandbys)
-		}
-		if who := m.Data.TanistEarly; who != "" {
-			out = append(out, ha.EarlyCommits+who)
-		}
-		if m.Data.TanistUnfenced {
-			out = append(out, m.Name+" is unfenced: if its agent dies or hangs, its server stays writable after another one is promoted")
-		}
+		out = append(out, memberNotices(m)...)
 	}
 	if slices.ContainsFunc(c.Members, func(m dcs.Member) bool { return m.Data.PendingRestart && m.Data.Tanist != "" }) {
 		out = append(out, "a restart is pending: tanistctl config diff shows where each value is from")
 	}
-	out = append(out, leftOut(c.Members)...)
+	out = append(out, omittedSettingNotices(c.Members)...)
 	if others := patroniMembers(c); len(others) > 0 {
-		out = append(out, "run by Patroni: "+strings.Join(others, ", ")+"; what tanist guarantees holds for the terms that tanist members lead")
+		out = append(out, "run by Patroni: "+strings.Join(others, ", ")+
+			"; what tanist guarantees holds for the terms that tanist members lead")
 	}
 	return append(out, c.Problems...)
 }
 
-// leftOut tells once what several members say of the same settings.
-func leftOut(members []dcs.Member) []string {
+// memberNotices returns the problems that a member has published in its key.
+func memberNotices(m dcs.Member) []string {
+	var out []string
+	if why := m.Data.TanistLockedOut; why != "" {
+		out = append(out, "the server of "+m.Name+" rejects its agent's connections: "+why)
+	}
+	if m.Data.TanistCopy != "" {
+		out = append(out, "copy of the data to "+m.Name+": "+m.Data.TanistCopy)
+	}
+	if m.Data.TanistAils != "" {
+		out = append(out, "the server of "+m.Name+" is unhealthy: "+m.Data.TanistAils)
+	}
+	if m.Data.TanistUnarchived != "" {
+		out = append(out, "WAL of "+m.Name+" was not archived: "+m.Data.TanistUnarchived)
+	}
+	if m.Data.TanistSlots != "" {
+		out = append(out, strings.Split(m.Data.TanistSlots, "\n")...)
+	}
+	if m.Data.TanistStandbys != "" {
+		out = append(out, m.Data.TanistStandbys)
+	}
+	if who := m.Data.TanistEarly; who != "" {
+		out = append(out, ha.EarlyCommits+who)
+	}
+	if m.Data.TanistUnfenced {
+		out = append(out,
+			m.Name+" is unfenced: if its agent dies or hangs, its server stays writable after another one is promoted")
+	}
+	return out
+}
+
+// omittedSettingNotices returns the members' notices about settings that they left out. Members with the same notice share one line.
+func omittedSettingNotices(members []dcs.Member) []string {
 	names, order := map[string][]string{}, []string(nil)
 	for _, m := range members {
 		why := m.Data.TanistLeftOut
@@ -101,8 +112,7 @@ func isMember(c dcs.Cluster, name string) bool {
 	return false
 }
 
-// patroniMembers are the members that do not carry our mark, in a cluster that has at least one
-// member that does.
+// patroniMembers lists the members that Patroni runs, if the cluster has other members too.
 func patroniMembers(c dcs.Cluster) []string {
 	var others []string
 	for _, m := range c.Members {
@@ -111,7 +121,7 @@ func patroniMembers(c dcs.Cluster) []string {
 		}
 	}
 	if len(others) == len(c.Members) {
-		return nil // nobody expects our promises there
+		return nil // tanist's guarantees are not expected of a pure Patroni cluster
 	}
 	return others
 }

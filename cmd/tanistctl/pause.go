@@ -21,15 +21,17 @@ func (a *app) pauseCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "pause [OPTIONS] [CLUSTER]",
 		Short: "Switch maintenance mode on: no automatic failover, and servers are left alone",
-		Long: "For work on servers or on the store that would look like a failure. With --for the pause ends by itself, so that it is " +
-			"not forgotten; repeat\nthe command to change the end time.",
+		Long: "For work on servers or on the store that would look like a failure. " +
+			"With --for the pause ends by itself, so that it is not forgotten; repeat\n" +
+			"the command to change the end time.",
 		Example: `  tanistctl pause --for 2h --wait
   tanistctl pause batman --member node2`,
-		Args:              usage(cobra.MaximumNArgs(1)),
+		Args:              asUsageError(cobra.MaximumNArgs(1)),
 		ValidArgsFunction: a.completeClusters(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("member") && cmd.Flags().Changed("for") {
-				return &usageError{cmd, errors.New("--for cannot be used with --member: a member stays paused until it is resumed")}
+				err := errors.New("--for cannot be used with --member: a member stays paused until it is resumed")
+				return &usageError{cmd, err}
 			}
 			if cmd.Flags().Changed("member") {
 				return a.pauseMember(cmd.Context(), args, member)
@@ -53,10 +55,10 @@ func (a *app) resumeCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "resume [OPTIONS] [CLUSTER]",
 		Short: "Switch maintenance mode off",
-		Long: "It is refused while the last leader has not confirmed the pause in its member key: the others could take its place while " +
-			"its\nserver still accepts writes.",
+		Long: "It is refused while the last leader has not confirmed the pause in its member key: " +
+			"the others could take its place while its\nserver still accepts writes.",
 		Example:           `  tanistctl resume --wait`,
-		Args:              usage(cobra.MaximumNArgs(1)),
+		Args:              asUsageError(cobra.MaximumNArgs(1)),
 		ValidArgsFunction: a.completeClusters(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("member") {
@@ -73,7 +75,7 @@ func (a *app) resumeCommand() *cobra.Command {
 }
 
 func (a *app) pause(ctx context.Context, args []string, lasts time.Duration, wait bool) error {
-	scope, c, op, err := a.cluster(ctx, args)
+	scope, c, op, err := a.loadWithOperator(ctx, args)
 	if err != nil {
 		return err
 	}
@@ -88,37 +90,45 @@ func (a *app) pause(ctx context.Context, args []string, lasts time.Duration, wai
 	if !until.IsZero() {
 		done += " until " + isoTime(until)
 	}
-	return a.changePause(ctx, scope, c, wait, pauseChange{"pause", true, done}, func() error { return op.Pause(ctx, until) })
+	change := pauseChange{action: "pause", paused: true, done: done}
+	return a.changePause(ctx, scope, c, wait, change, func() error { return op.Pause(ctx, until) })
 }
 
 func (a *app) resume(ctx context.Context, args []string, wait, force bool) error {
-	scope, c, op, err := a.cluster(ctx, args)
+	scope, c, op, err := a.loadWithOperator(ctx, args)
 	if err != nil {
 		return err
 	}
 	if !overview.ModeOf(c.Config).Paused {
 		return refuse("Cluster is not paused")
 	}
-	if last := lastLeader(c); !force && !confirmsPause(c, last) {
+	if last := lastLeader(c); !force && !hasConfirmedPause(c, last) {
 		who := last + ", the last leader,"
 		if last == "" {
 			who = "there is no leader, and the last leader"
 		}
-		return &hinted{fmt.Errorf("%s has not confirmed the pause: its server may still accept writes when another member takes its place", who),
-			"it does so within a loop_wait if its agent runs; if the agent is permanently gone, make sure that its server is down and use --force"}
+		return &hintedError{
+			fmt.Errorf("%s has not confirmed the pause: "+
+				"its server may still accept writes when another member takes its place", who),
+			"it does so within a loop_wait if its agent runs; " +
+				"if the agent is permanently gone, make sure that its server is down and use --force",
+		}
 	}
-	return a.changePause(ctx, scope, c, wait, pauseChange{"resume", false, "resumed"}, func() error { return op.Resume(ctx) })
+	change := pauseChange{action: "resume", paused: false, done: "resumed"}
+	return a.changePause(ctx, scope, c, wait, change, func() error { return op.Resume(ctx) })
 }
 
-// cluster reads the one cluster that a command is about, and opens the way to its members.
-func (a *app) cluster(ctx context.Context, args []string) (scope string, c dcs.Cluster, op *restclient.Operator, err error) {
-	if scope, c, err = a.meant(ctx, args); err == nil {
+// loadWithOperator reads the command's cluster and returns an Operator for its members.
+func (a *app) loadWithOperator(
+	ctx context.Context, args []string,
+) (scope string, c dcs.Cluster, op *restclient.Operator, err error) {
+	if scope, c, err = a.loadFromArgs(ctx, args); err == nil {
 		op, err = a.operator(c)
 	}
 	return scope, c, op, err
 }
 
-// lastLeader is who leads, or led last; "" if nothing tells.
+// lastLeader returns the current or most recent leader, or "" if it is unknown.
 func lastLeader(c dcs.Cluster) string {
 	if leader := leaderOf(c); leader != "" {
 		return leader
@@ -127,37 +137,39 @@ func lastLeader(c dcs.Cluster) string {
 	if n := len(c.History); n > 0 {
 		last = c.History[n-1]
 	}
-	// The history lacks the first leader, and those of a standby cluster. The events lack
-	// Patroni's.
+	// The history lacks the first leader and the leaders of a standby cluster. The events lack leaders run by Patroni.
 	if n := len(c.Events); n > 0 && c.Events[n-1].Timeline > last.Timeline {
 		return c.Events[n-1].Leader
 	}
 	return last.Leader
 }
 
-// confirmsPause reports whether a member has written down that it honours the pause.
-func confirmsPause(c dcs.Cluster, name string) bool {
+// hasConfirmedPause reports whether a member's key shows that it honours the pause.
+func hasConfirmedPause(c dcs.Cluster, name string) bool {
 	return slices.ContainsFunc(c.Members, func(m dcs.Member) bool { return m.Name == name && m.Data.Pause })
 }
 
-// pauseChange are the words for the beginning and the end of a pause.
+// pauseChange describes a pause or a resume: the wanted state and the words for messages.
 type pauseChange struct {
 	action string
 	paused bool
 	done   string
 }
 
-func (a *app) changePause(ctx context.Context, scope string, c dcs.Cluster, wait bool, change pauseChange, ask func() error) error {
-	switch err := ask(); {
+func (a *app) changePause(
+	ctx context.Context, scope string, c dcs.Cluster, wait bool, change pauseChange, send func() error,
+) error {
+	switch err := send(); {
 	case err == nil:
 	case ctx.Err() != nil:
 		return errAborted
 	default:
 		if no := (*restclient.Refusal)(nil); errors.As(err, &no) {
-			fmt.Fprintf(a.out, "Failed: %s cluster management status code=%d, (%s)\n", change.action, no.Code, no.Reason)
-			return errSaid
+			fmt.Fprintf(a.out, "Failed: %s cluster management status code=%d, (%s)\n",
+				change.action, no.Code, no.Reason)
+			return errReported
 		}
-		return &hinted{refuse("Can not find accessible cluster member"), err.Error()}
+		return &hintedError{refuse("Can not find accessible cluster member"), err.Error()}
 	}
 	if wait {
 		fmt.Fprintf(a.out, "'%s' request sent, waiting until it is recognized by all nodes\n", change.action)
@@ -169,27 +181,31 @@ func (a *app) changePause(ctx context.Context, scope string, c dcs.Cluster, wait
 	return nil
 }
 
-// pauseLook is how often the store is asked whether all members know of a change.
-const pauseLook = 250 * time.Millisecond
+// storePollInterval is how often the store is read while a command waits for a change.
+const storePollInterval = 250 * time.Millisecond
 
-// awaitPause waits until all members have written down that they know. They have a loop_wait and a
-// second for it.
+// awaitPause waits until all member keys show the new state, for at most loop_wait plus a second.
 func (a *app) awaitPause(ctx context.Context, scope string, loopWait time.Duration, paused bool) error {
 	behind := func(c dcs.Cluster) []dcs.Member {
-		return slices.DeleteFunc(slices.Clone(c.Members), func(m dcs.Member) bool { return m.Data.Pause == paused || m.Data.APIURL == "" })
+		return slices.DeleteFunc(slices.Clone(c.Members), func(m dcs.Member) bool {
+			return m.Data.Pause == paused || m.Data.APIURL == ""
+		})
 	}
-	c, done, err := a.awaitCluster(ctx, scope, loopWait+time.Second, func(c dcs.Cluster) bool { return len(behind(c)) == 0 })
+	allConfirmed := func(c dcs.Cluster) bool { return len(behind(c)) == 0 }
+	c, done, err := a.awaitCluster(ctx, scope, loopWait+time.Second, allConfirmed)
 	if err != nil || done {
 		return err
 	}
-	fmt.Fprintf(a.out, "%s members didn't recognized pause state after %.0f seconds\n", namesOf(behind(c)), loopWait.Seconds())
-	return errSaid
+	fmt.Fprintf(a.out, "%s members didn't recognized pause state after %.0f seconds\n",
+		namesOf(behind(c)), loopWait.Seconds())
+	return errReported
 }
 
-// awaitCluster reads the cluster until it is as wanted, or the time is over. It returns what it
-// read last.
-func (a *app) awaitCluster(ctx context.Context, scope string, limit time.Duration, wanted func(dcs.Cluster) bool) (dcs.Cluster, bool, error) {
-	over, ticks := time.After(limit), time.Tick(pauseLook)
+// awaitCluster polls the cluster until wanted returns true or limit has passed. It returns the last state that it read.
+func (a *app) awaitCluster(
+	ctx context.Context, scope string, limit time.Duration, wanted func(dcs.Cluster) bool,
+) (dcs.Cluster, bool, error) {
+	over, ticks := time.After(limit), time.Tick(storePollInterval)
 	for {
 		c, err := a.load(ctx, scope)
 		if err != nil || wanted(c) {

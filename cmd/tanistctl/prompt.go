@@ -8,9 +8,8 @@ import (
 	"strings"
 )
 
-// ask prints a question and returns the answer, or fallback for an empty one. The end of the input
-// and Ctrl-C abort.
-func (a *app) ask(ctx context.Context, question, fallback string) (string, error) {
+// prompt prints a question and returns the answer, or fallback for an empty one. End of input and Ctrl-C abort.
+func (a *app) prompt(ctx context.Context, question, fallback string) (string, error) {
 	fmt.Fprintf(a.out, "%s [%s]: ", question, fallback)
 	line, err := a.readLine(ctx)
 	if err != nil {
@@ -23,8 +22,8 @@ func (a *app) ask(ctx context.Context, question, fallback string) (string, error
 	return line, nil
 }
 
-// demand prints a question that has no default, and asks until there is an answer.
-func (a *app) demand(ctx context.Context, question string) (string, error) {
+// promptRequired repeats a question that has no default until there is an answer.
+func (a *app) promptRequired(ctx context.Context, question string) (string, error) {
 	for {
 		fmt.Fprintf(a.out, "%s: ", question)
 		line, err := a.readLine(ctx)
@@ -37,20 +36,20 @@ func (a *app) demand(ctx context.Context, question string) (string, error) {
 	}
 }
 
-// secret is demand for what nobody else shall read on the terminal.
-func (a *app) secret(ctx context.Context, question string) (string, error) {
+// promptSecret is promptRequired with the terminal's echo turned off.
+func (a *app) promptSecret(ctx context.Context, question string) (string, error) {
 	echo := func(how string) error {
 		cmd := exec.CommandContext(context.WithoutCancel(ctx), "stty", how)
 		cmd.Stdin = os.Stdin
 		return cmd.Run()
 	}
-	if echo("-echo") == nil { // else the input is no terminal
+	if echo("-echo") == nil { // fails if the input is not a terminal
 		defer func() {
 			_ = echo("echo")
 			fmt.Fprintln(a.out)
 		}()
 	}
-	return a.demand(ctx, question)
+	return a.promptRequired(ctx, question)
 }
 
 // confirm asks until the answer is yes or no; an empty one is no.
@@ -72,8 +71,7 @@ func (a *app) confirm(ctx context.Context, question string) (bool, error) {
 	}
 }
 
-// readLine reads one line. A read that Ctrl-C interrupts is left behind: the process ends right
-// after.
+// readLine reads one line. After Ctrl-C the reading goroutine is abandoned, since the process is about to exit.
 func (a *app) readLine(ctx context.Context) (string, error) {
 	type answer struct {
 		line string

@@ -17,12 +17,12 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// question is what query asks, as the command line has it.
-type question struct {
+// queryOptions holds the options of the query command.
+type queryOptions struct {
 	target
 	sql, file        string
 	user, dbname     string
-	password         bool // ask for it
+	password         bool // prompt for the password
 	format           format
 	delimiter        string
 	watch            watchFlags
@@ -31,24 +31,25 @@ type question struct {
 }
 
 func (a *app) queryCommand() *cobra.Command {
-	q := question{format: table.TSV}
+	q := queryOptions{format: table.TSV}
 	cmd := &cobra.Command{
 		Use:   "query [OPTIONS] [CLUSTER]",
 		Short: "Run SQL on a member",
-		Long: "Logs in like psql: the user (unless given with -U) and the password come from PGUSER, PGPASSWORD, PGPASSFILE and so " +
-			"on.\nIf the role primary or replica is requested, the server itself must confirm that role.",
+		Long: "Logs in like psql: the user (unless given with -U) and the password come from " +
+			"PGUSER, PGPASSWORD, PGPASSFILE and so on.\n" +
+			"If the role primary or replica is requested, the server itself must confirm that role.",
 		Example: `  tanistctl query -c 'SELECT pg_is_in_recovery()' -r replica -U postgres
   tanistctl query batman --file report.sql -d app --format pretty -w 5`,
-		Args:              usage(cobra.MaximumNArgs(1)),
+		Args:              asUsageError(cobra.MaximumNArgs(1)),
 		ValidArgsFunction: a.completeClusters(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			q.hasText, q.hasFile = cmd.Flags().Changed("command"), cmd.Flags().Changed("file")
 			return a.query(cmd.Context(), args, q)
 		},
 	}
-	q.add(a, cmd)
-	q.watch.add(cmd)
-	q.format.add(cmd, "")
+	q.addFlags(a, cmd)
+	q.watch.addFlags(cmd)
+	q.format.addFlag(cmd, "")
 	f := cmd.Flags()
 	f.StringVarP(&q.sql, "command", "c", "", "SQL to run")
 	f.StringVarP(&q.file, "file", "f", "", "file with the SQL to run, - for the standard input")
@@ -59,39 +60,39 @@ func (a *app) queryCommand() *cobra.Command {
 	return cmd
 }
 
-func (a *app) query(ctx context.Context, args []string, q question) error {
+func (a *app) query(ctx context.Context, args []string, q queryOptions) error {
 	scope, err := a.scope(args)
 	if err != nil {
 		return err
 	}
-	if err := a.settleSQL(&q); err != nil {
+	if err := a.resolveSQL(&q); err != nil {
 		return err
 	}
 	q.login = postgres.Conninfo{"user": q.user, "dbname": q.dbname}
 	if q.password {
-		if q.login["password"], err = a.secret(ctx, "Password"); err != nil {
+		if q.login["password"], err = a.promptSecret(ctx, "Password"); err != nil {
 			return err
 		}
 	}
-	c, err := a.existing(ctx, scope)
+	c, err := a.loadExisting(ctx, scope)
 	if err != nil {
 		return err
 	}
-	members, err := q.of(scope, c)
+	members, err := q.matchingMembers(scope, c)
 	if err != nil {
 		return err
 	}
 	return a.repeat(ctx, q.watch.interval(), false, func() error {
 		err := a.queryOnce(ctx, members, q)
-		if q.watch.interval() > 0 && errors.Is(err, errSaid) {
+		if q.watch.interval() > 0 && errors.Is(err, errReported) {
 			return nil // the next time it may work
 		}
 		return err
 	})
 }
 
-// settleSQL reads the SQL from where it is.
-func (a *app) settleSQL(q *question) error {
+// resolveSQL checks --command and --file, and reads the file if one is named.
+func (a *app) resolveSQL(q *queryOptions) error {
 	switch {
 	case q.hasText && q.hasFile:
 		return refuse("--file and --command are mutually exclusive options")
@@ -108,10 +109,9 @@ func (a *app) settleSQL(q *question) error {
 	return nil
 }
 
-// queryOnce asks the first member that lets us in and is what was asked for. What PostgreSQL
-// refuses is a row, as in patronictl.
-func (a *app) queryOnce(ctx context.Context, members []dcs.Member, q question) error {
-	result, err := a.askMembers(ctx, members, q)
+// queryOnce runs the SQL on the first member that accepts the login and has the wanted role. A server error is printed as a row, as in patronictl.
+func (a *app) queryOnce(ctx context.Context, members []dcs.Member, q queryOptions) error {
+	result, err := a.queryFirstAvailable(ctx, members, q)
 	if err == nil {
 		return table.Result(result.columns, result.rows).Delimited(q.delimiter).Print(a.out, string(q.format))
 	}
@@ -135,10 +135,10 @@ func (a *app) queryOnce(ctx context.Context, members []dcs.Member, q question) e
 		columns = nil
 	}
 	problem := table.Result(columns, [][]any{{a.now().Format(time.DateTime), row}})
-	return errors.Join(errSaid, problem.Delimited(q.delimiter).Print(a.out, string(q.format)))
+	return errors.Join(errReported, problem.Delimited(q.delimiter).Print(a.out, string(q.format)))
 }
 
-func (a *app) askMembers(ctx context.Context, members []dcs.Member, q question) (result, error) {
+func (a *app) queryFirstAvailable(ctx context.Context, members []dcs.Member, q queryOptions) (queryResult, error) {
 	errs := []error{}
 	for _, m := range members {
 		at, err := addressOf(m)
@@ -148,18 +148,17 @@ func (a *app) askMembers(ctx context.Context, members []dcs.Member, q question) 
 		}
 		to := maps.Clone(q.login)
 		to["host"], to["port"] = at["host"], at["port"]
-		r, connected, err := a.sql(ctx, to, recoveryOf(q.role), q.sql)
+		r, connected, err := a.sql(ctx, to, expectedInRecovery(q.role), q.sql)
 		if connected {
 			return r, err
 		}
 		errs = append(errs, fmt.Errorf("%s: %w", m.Name, err))
 	}
-	return result{}, cmp.Or(errors.Join(errs...), errors.New("no member has that role"))
+	return queryResult{}, cmp.Or(errors.Join(errs...), errors.New("no member has that role"))
 }
 
-// recoveryOf is what pg_is_in_recovery must say on a member of that role; "": anything. Who leads,
-// the store has said.
-func recoveryOf(r role) string {
+// expectedInRecovery returns what pg_is_in_recovery must return on a member of that role, or "" for anything. For the role leader, the store alone decides.
+func expectedInRecovery(r role) string {
 	switch r {
 	case "primary":
 		return "f"

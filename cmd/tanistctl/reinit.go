@@ -15,13 +15,14 @@ import (
 )
 
 func (a *app) reinitCommand() *cobra.Command {
-	want := choice{action: "reinitialize", role: replicaRole}
+	want := selection{action: "reinitialize", role: replicaRole}
 	var wait, fromLeader bool
 	cmd := &cobra.Command{
 		Use:   "reinit [OPTIONS] [CLUSTER] [MEMBER]...",
 		Short: "Discard the data of standbys and clone them again",
-		Long: "For a standby whose data are damaged, or that cannot follow any more. The leader is never overwritten. With --wait it " +
-			"shows the progress,\nand returns when each standby replicates. " +
+		Long: "For a standby whose data are damaged, or that cannot follow any more. " +
+			"The leader is never overwritten. With --wait it shows the progress,\n" +
+			"and returns when each standby replicates. " +
 			"It fails after three failed copies, or if the server does not start.",
 		Example: `  tanistctl reinit node2 --wait
   tanistctl reinit batman node2 node3 --from-leader --force`,
@@ -37,38 +38,39 @@ func (a *app) reinitCommand() *cobra.Command {
 	return cmd
 }
 
-func (a *app) reinit(ctx context.Context, args []string, want choice, fromLeader, wait bool) error {
+func (a *app) reinit(ctx context.Context, args []string, want selection, fromLeader, wait bool) error {
 	scope, names, c, err := a.clusterAndMembers(ctx, args)
 	if err != nil {
 		return err
 	}
-	members, err := a.choose(scope, c, names, want)
+	members, err := a.selectMembers(scope, c, names, want)
 	if err != nil {
 		return err
 	}
-	if len(names) == 0 { // never all at once by omission
-		if members, err = a.whichMember(ctx, scope, c, members, want); err != nil {
+	if len(names) == 0 { // omitting the names must not reinitialize every member
+		if members, err = a.promptForMember(ctx, scope, c, members, want); err != nil {
 			return err
 		}
 	}
 	if err := a.confirmMembers(ctx, members, want); err != nil {
 		return err
 	}
-	client, err := a.members()
+	client, err := a.restClient()
 	if err != nil {
 		return err
 	}
 	failed := false
-	var begun []*copying
+	var begun []*runningCopy
 	for _, m := range members {
-		before, _ := statusOf(ctx, client, m.Data.APIURL) // a member that does not answer refuses below
-		if err := a.reinitOne(ctx, client.Operator(), m, restclient.ReinitializeRequest{Force: want.force, FromLeader: fromLeader}); err != nil {
+		before, _ := statusOf(ctx, client, m.Data.APIURL) // an unreachable member fails below
+		req := restclient.ReinitializeRequest{Force: want.force, FromLeader: fromLeader}
+		if err := a.reinitOne(ctx, client.Operator(), m, req); err != nil {
 			a.reportFailure("reinitialize", m.Name, err)
 			failed = true
 			continue
 		}
 		fmt.Fprintf(a.out, "Success: reinitialize for member %s\n", m.Name)
-		begun = append(begun, &copying{member: m, before: before, since: time.Now()})
+		begun = append(begun, &runningCopy{member: m, before: before, since: time.Now()})
 	}
 	if wait && len(begun) > 0 {
 		if err := a.awaitCopies(ctx, client, begun); err != nil {
@@ -76,17 +78,19 @@ func (a *app) reinit(ctx context.Context, args []string, want choice, fromLeader
 		}
 	}
 	if failed {
-		return errSaid
+		return errReported
 	}
 	return nil
 }
 
-// whichMember asks for the one that is meant.
-func (a *app) whichMember(ctx context.Context, scope string, c dcs.Cluster, members []dcs.Member, want choice) ([]dcs.Member, error) {
+// promptForMember asks the user which member to reinitialize.
+func (a *app) promptForMember(
+	ctx context.Context, scope string, c dcs.Cluster, members []dcs.Member, want selection,
+) ([]dcs.Member, error) {
 	if want.force {
-		return nil, &hinted{errors.New("no member is named"), "name the members to reinitialize: " + namesOf(members)}
+		return nil, &hintedError{errors.New("no member is named"), "name the members to reinitialize: " + namesOf(members)}
 	}
-	name, err := a.ask(ctx, fmt.Sprintf("Which member do you want to reinitialize [%s]?", namesOf(members)), "")
+	name, err := a.prompt(ctx, fmt.Sprintf("Which member do you want to reinitialize [%s]?", namesOf(members)), "")
 	if err != nil {
 		return nil, err
 	}
@@ -98,11 +102,13 @@ func (a *app) whichMember(ctx context.Context, scope string, c dcs.Cluster, memb
 	if isMember(c, name) {
 		return nil, refuse("%s is the leader of cluster %s", name, scope)
 	}
-	return nil, noMember(c, scope, name)
+	return nil, unknownMemberError(c, scope, name)
 }
 
-// reinitOne asks the member, and once more if somebody wants to end what is under way there.
-func (a *app) reinitOne(ctx context.Context, op *restclient.Operator, m dcs.Member, req restclient.ReinitializeRequest) error {
+// reinitOne sends the request to the member. If another task is running there and the user agrees to cancel it, it sends the request again with Force.
+func (a *app) reinitOne(
+	ctx context.Context, op *restclient.Operator, m dcs.Member, req restclient.ReinitializeRequest,
+) error {
 	err := op.Reinitialize(ctx, m.Data.APIURL, req)
 	no := (*restclient.Refusal)(nil)
 	if req.Force || !errors.As(err, &no) || !strings.HasSuffix(no.Reason, " already in progress") {
@@ -116,25 +122,25 @@ func (a *app) reinitOne(ctx context.Context, op *restclient.Operator, m dcs.Memb
 	return op.Reinitialize(ctx, m.Data.APIURL, req)
 }
 
-// copying is a member whose data are copied anew.
-type copying struct {
-	member dcs.Member
-	before restclient.Status
-	since  time.Time
-	said   string // what was printed of it last
+// runningCopy tracks a member that is being reinitialized.
+type runningCopy struct {
+	member       dcs.Member
+	before       restclient.Status
+	since        time.Time
+	lastProgress string // the progress that was printed last
 }
 
-// copyTries is how many copies may fail before nobody waits for the next one.
-const copyTries = 3
+// maxFailedCopies is the number of failed copies after which the command stops waiting.
+const maxFailedCopies = 3
 
-// failure says why the copy is not expected to complete; "": it is.
-func (c *copying) failure(now restclient.Status) string {
+// failure returns why the copy is not expected to complete, or "" if it is.
+func (c *runningCopy) failure(now restclient.Status) string {
 	earlier := c.before.TanistCloneFailures
 	if now.TanistStart != c.before.TanistStart { // a new agent counts from zero
 		earlier = 0
 	}
 	switch {
-	case now.TanistCloneFailures-earlier >= copyTries:
+	case now.TanistCloneFailures-earlier >= maxFailedCopies:
 		return fmt.Sprintf("%d copies have failed: %s", now.TanistCloneFailures-earlier, now.TanistCloneProblem)
 	case now.State == dcs.StateStartFailed:
 		return "the server does not start on the new copy: " + cmp.Or(now.TanistReason, "see its log")
@@ -142,38 +148,39 @@ func (c *copying) failure(now restclient.Status) string {
 	return ""
 }
 
-// copyLook is how often a member is asked how far its copy is.
-const copyLook = 2 * time.Second
+// copyPollInterval is how often a member is polled for the progress of its copy.
+const copyPollInterval = 2 * time.Second
 
-// awaitCopies waits until all members run on their new data, and prints how far they are.
-func (a *app) awaitCopies(ctx context.Context, client *restclient.Client, left []*copying) error {
+// awaitCopies waits until all members run on their new data, and prints their progress.
+func (a *app) awaitCopies(ctx context.Context, client *restclient.Client, left []*runningCopy) error {
 	names := make([]string, len(left))
 	for i, c := range left {
 		names[i] = c.member.Name
 	}
 	fmt.Fprintf(a.out, "Waiting for reinitialize to complete on: %s\n", strings.Join(names, ", "))
-	ticks := time.NewTicker(copyLook)
+	ticks := time.NewTicker(copyPollInterval)
 	defer ticks.Stop()
 	var failed error
 	for {
-		var still []*copying
+		var still []*runningCopy
 		for _, c := range left {
 			now, err := statusOf(ctx, client, c.member.Data.APIURL)
-			works := now.ReplicationState != "" || elected(now) || now.TanistDelayed
-			if err == nil && restarted(c.before, now) && works {
+			works := now.ReplicationState != "" || isLeader(now) || now.TanistDelayed
+			if err == nil && hasRestarted(c.before, now) && works {
 				fmt.Fprintf(a.out, "Reinitialize is completed on: %s\n", c.member.Name)
 				continue
 			}
 			if why := c.failure(now); err == nil && why != "" {
 				fmt.Fprintf(a.out, "Failed: reinitialize for member %s: %s; its agent keeps trying\n",
 					c.member.Name, why)
-				failed = errSaid
+				failed = errReported
 				continue
 			}
 			still = append(still, c)
-			if said := progressOf(now, err); said != c.said {
-				c.said = said
-				fmt.Fprintf(a.out, "%s: %s, after %s\n", c.member.Name, said, time.Since(c.since).Round(time.Second))
+			if progress := progressOf(now, err); progress != c.lastProgress {
+				c.lastProgress = progress
+				elapsed := time.Since(c.since).Round(time.Second)
+				fmt.Fprintf(a.out, "%s: %s, after %s\n", c.member.Name, progress, elapsed)
 			}
 		}
 		if left = still; len(left) == 0 {
@@ -187,7 +194,7 @@ func (a *app) awaitCopies(ctx context.Context, client *restclient.Client, left [
 	}
 }
 
-// progressOf is how far a copy is, in words.
+// progressOf describes the progress of a copy.
 func progressOf(s restclient.Status, err error) string {
 	switch {
 	case err != nil:

@@ -11,40 +11,42 @@ import (
 )
 
 func (a *app) reloadCommand() *cobra.Command {
-	want := choice{action: "reload", role: anyRole}
+	want := selection{action: "reload", role: anyRole}
 	cmd := &cobra.Command{
 		Use:   "reload [OPTIONS] [CLUSTER] [MEMBER]...",
 		Short: "Reload the configuration files of members",
-		Long: "Does what SIGHUP does to an agent, on all members or on those that are named. What the cluster shares is changed with edit-config,\n" +
+		Long: "Does what SIGHUP does to an agent, on all members or on those that are named. " +
+			"What the cluster shares is changed with edit-config,\n" +
 			"and needs no reload.",
 		Example: `  tanistctl reload
   tanistctl reload batman node1 node2 --force`,
 		ValidArgsFunction: a.completeClusterThenMembers,
 		RunE:              func(cmd *cobra.Command, args []string) error { return a.reload(cmd.Context(), args, want) },
 	}
-	want.role.add(cmd, "only members with this role")
+	want.role.addFlag(cmd, "only members with this role")
 	cmd.Flags().BoolVar(&want.force, "force", false, "ask nothing")
 	return cmd
 }
 
-func (a *app) reload(ctx context.Context, args []string, want choice) error {
-	c, members, op, err := a.chosen(ctx, args, want)
+func (a *app) reload(ctx context.Context, args []string, want selection) error {
+	c, members, op, err := a.loadAndConfirmMembers(ctx, args, want)
 	if err != nil {
 		return err
 	}
-	return a.each(ctx, members, "reload", func(m dcs.Member) (string, error) {
+	return a.forEachMember(ctx, members, "reload", func(m dcs.Member) (string, error) {
 		changed, err := op.Reload(ctx, m.Data.APIURL)
 		if !changed {
 			return "No changes to apply on member " + m.Name, err
 		}
-		return fmt.Sprintf("Reload request received for member %s and will be processed within %.0f seconds", m.Name, a.loopWait(c).Seconds()), err
+		return fmt.Sprintf("Reload request received for member %s and will be processed within %.0f seconds",
+			m.Name, a.loopWait(c).Seconds()), err
 	})
 }
 
-// loopWait is the heartbeat of the cluster's members: what the store tells them, they know by then.
+// loopWait returns the cluster's loop_wait. Members see a change in the store within that time.
 func (a *app) loopWait(c dcs.Cluster) time.Duration {
-	if c.Config != nil && a.loaded != nil {
-		if s, err := a.loaded.Dynamic(c.Config.Raw); err == nil {
+	if c.Config != nil && a.cfg != nil {
+		if s, err := a.cfg.Dynamic(c.Config.Raw); err == nil {
 			return s.LoopWait
 		}
 	}

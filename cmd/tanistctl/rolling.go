@@ -16,19 +16,18 @@ import (
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
 
-// restartInTurn restarts the members one after the other, leg by leg, and ends at the first that
-// does not come back.
-func (a *app) restartInTurn(ctx context.Context, scope string, legs []leg, r restart) error {
-	client, err := a.members()
+// restartRolling restarts the members one after the other, phase by phase. It stops at the first member that does not come back.
+func (a *app) restartRolling(ctx context.Context, scope string, legs []restartPhase, r restartOptions) error {
+	client, err := a.restClient()
 	if err != nil {
 		return err
 	}
-	if err := a.canHandOver(ctx, scope, legs); err != nil { // before anything is restarted
+	if err := a.checkSuccessor(ctx, scope, legs); err != nil { // before anything is restarted
 		return err
 	}
-	turn := &turn{app: a, client: client, scope: scope, restart: r, patience: turnPatience}
-	if r.when.Timeout > 0 {
-		turn.patience = r.when.Timeout
+	turn := &rollingRestart{app: a, client: client, scope: scope, options: r, timeout: defaultRestartTimeout}
+	if r.request.Timeout > 0 {
+		turn.timeout = r.request.Timeout
 	}
 	for len(legs) > 0 {
 		members := legs[0].members
@@ -36,21 +35,21 @@ func (a *app) restartInTurn(ctx context.Context, scope string, legs []leg, r res
 			legs = legs[1:]
 			continue
 		}
-		c, err := a.load(ctx, scope) // who leads may have changed
+		c, err := a.load(ctx, scope) // the leader may have changed
 		if err != nil {
-			turn.sayRest(legs, "Fix the cause, then continue")
+			turn.printRemaining(legs, "Fix the cause, then continue")
 			return err
 		}
 		next := max(slices.IndexFunc(members, func(m dcs.Member) bool { return m.Name != leaderOf(c) }), 0)
-		done, err := turn.take(ctx, c, members[next].Name, legs[0].inPlace)
+		done, err := turn.restartMember(ctx, c, members[next].Name, legs[0].inPlace)
 		if ctx.Err() != nil {
-			turn.sayRest(legs, "Continue")
+			turn.printRemaining(legs, "Continue")
 			return errAborted
 		}
 		if err != nil {
 			a.reportFailure("restart", members[next].Name, err)
-			turn.sayRest(legs, "Fix the cause, then continue")
-			return errSaid
+			turn.printRemaining(legs, "Fix the cause, then continue")
+			return errReported
 		}
 		fmt.Fprintln(a.out, done)
 		legs[0].members = slices.Concat(members[:next], members[next+1:])
@@ -58,21 +57,21 @@ func (a *app) restartInTurn(ctx context.Context, scope string, legs []leg, r res
 	return nil
 }
 
-// canHandOver makes sure that somebody can take the leader's place, if that is wanted.
-func (a *app) canHandOver(ctx context.Context, scope string, legs []leg) error {
+// checkSuccessor fails if the leader has to hand over and no member can take its place.
+func (a *app) checkSuccessor(ctx context.Context, scope string, legs []restartPhase) error {
 	c, err := a.load(ctx, scope)
 	if err != nil {
 		return err
 	}
 	leads := func(m dcs.Member) bool { return m.Name == leaderOf(c) }
-	if slices.ContainsFunc(legs, func(l leg) bool { return !l.inPlace && slices.ContainsFunc(l.members, leads) }) {
+	if slices.ContainsFunc(legs, func(l restartPhase) bool { return !l.inPlace && slices.ContainsFunc(l.members, leads) }) {
 		_, err = successor(c)
 	}
 	return err
 }
 
-// spaced lists the names of members for a command line.
-func spaced(members []dcs.Member) string {
+// namesAsArgs joins the names of members with spaces, for a command line.
+func namesAsArgs(members []dcs.Member) string {
 	text := ""
 	for i, m := range members {
 		if i > 0 {
@@ -83,23 +82,23 @@ func spaced(members []dcs.Member) string {
 	return text
 }
 
-// turnPatience is how long a member may take until it streams again, unless the command line says.
-const turnPatience = 5 * time.Minute
+// defaultRestartTimeout is how long a member may take to stream again, unless --timeout is given.
+const defaultRestartTimeout = 5 * time.Minute
 
-// turn restarts one member of several.
-type turn struct {
+// rollingRestart is the state of a rolling restart.
+type rollingRestart struct {
 	*app
-	client   *restclient.Client
-	scope    string
-	restart  restart
-	patience time.Duration
-	applied  uint64 // a position in the log that a standby has to have applied before its restart; 0: any
+	client       *restclient.Client
+	scope        string
+	options      restartOptions
+	timeout      time.Duration
+	minReplayLSN uint64 // WAL position that a standby must replay before its restart, 0 for any
 }
 
-// sayRest prints the command that restarts the members that are left, under the same conditions.
-func (t *turn) sayRest(legs []leg, advice string) {
-	left, when := membersOf(legs), t.restart.when
-	command := "tanistctl restart " + t.scope + " " + spaced(left) + " --rolling"
+// printRemaining prints the command that restarts the remaining members with the same options.
+func (t *rollingRestart) printRemaining(legs []restartPhase, advice string) {
+	left, when := remainingMembers(legs), t.options.request
+	command := "tanistctl restart " + t.scope + " " + namesAsArgs(left) + " --rolling"
 	if when.Pending {
 		command += " --pending"
 	}
@@ -112,9 +111,8 @@ func (t *turn) sayRest(legs []leg, advice string) {
 	fmt.Fprintf(t.out, "Not restarted: %s. %s with: %s\n", namesOf(left), advice, command)
 }
 
-// take restarts the member, and returns when it is again what it was, or what a leader that hands
-// over becomes. It says what was done.
-func (t *turn) take(ctx context.Context, c dcs.Cluster, name string, inPlace bool) (string, error) {
+// restartMember restarts the member and waits until it has its role again, or is a standby if it handed over. It returns the message to print.
+func (t *rollingRestart) restartMember(ctx context.Context, c dcs.Cluster, name string, inPlace bool) (string, error) {
 	at := slices.IndexFunc(c.Members, func(m dcs.Member) bool { return m.Name == name })
 	if at < 0 {
 		return "", errors.New("it is no longer a member")
@@ -124,11 +122,12 @@ func (t *turn) take(ctx context.Context, c dcs.Cluster, name string, inPlace boo
 	if err != nil {
 		return "", err
 	}
-	if below, _ := restapi.ParseRelease(t.restart.when.Below); below != 0 && before.ServerVersion >= int(below) {
-		return fmt.Sprintf("No restart needed on member %s: it runs PostgreSQL %s or newer", name, t.restart.when.Below), nil
+	if below, _ := restapi.ParseRelease(t.options.request.Below); below != 0 && before.ServerVersion >= int(below) {
+		return fmt.Sprintf("No restart needed on member %s: it runs PostgreSQL %s or newer",
+			name, t.options.request.Below), nil
 	}
 	if name != leaderOf(c) || inPlace {
-		return "Success: restart on member " + name, t.again(ctx, url, before)
+		return "Success: restart on member " + name, t.restartInPlace(ctx, url, before)
 	}
 	if c, err = t.awaitSynchronousSuccessor(ctx, c); err != nil {
 		return "", err
@@ -138,29 +137,29 @@ func (t *turn) take(ctx context.Context, c dcs.Cluster, name string, inPlace boo
 		return "", err
 	}
 	if !overview.ModeOf(c.Config).Paused {
-		candidate = "" // the one that has most of the log
+		candidate = "" // let the member with the most WAL win
 	}
-	said, err := t.client.Operator(url).Switchover(ctx, restclient.HandoverRequest{Leader: name, Candidate: candidate})
+	req := restclient.HandoverRequest{Leader: name, Candidate: candidate}
+	message, err := t.client.Operator(url).Switchover(ctx, req)
 	if err != nil {
 		return "", fmt.Errorf("switchover before its restart: %w", err)
 	}
-	fmt.Fprintf(t.out, "%s %s\n", t.timestamp(), said)
+	fmt.Fprintf(t.out, "%s %s\n", t.timestamp(), message)
 	done := "Success: restart on member " + name + ", which is a standby now"
 	if before.Role == dcs.RoleStandbyLeader { // it hands over without a stop
-		return done, t.again(ctx, url, before)
+		return done, t.restartInPlace(ctx, url, before)
 	}
 	return done, t.awaitStandby(ctx, url, before)
 }
 
-// syncPatience is how long a standby that was restarted may take to be synchronous again.
-const syncPatience = time.Minute
+// syncStandbyTimeout is how long a restarted standby may take to become synchronous again.
+const syncStandbyTimeout = time.Minute
 
-// awaitSynchronousSuccessor waits until /sync lists a standby that may lead, as a switchover goes
-// to no other. If none comes, the leader's refusal says why.
-func (t *turn) awaitSynchronousSuccessor(ctx context.Context, c dcs.Cluster) (_ dcs.Cluster, err error) {
-	limit := time.NewTimer(min(t.patience, syncPatience))
+// awaitSynchronousSuccessor waits until /sync lists a standby that may lead, since a switchover accepts no other. A timeout is not an error here: the leader then refuses and gives the reason.
+func (t *rollingRestart) awaitSynchronousSuccessor(ctx context.Context, c dcs.Cluster) (_ dcs.Cluster, err error) {
+	limit := time.NewTimer(min(t.timeout, syncStandbyTimeout))
 	defer limit.Stop()
-	ticks := time.NewTicker(memberLook)
+	ticks := time.NewTicker(memberPollInterval)
 	defer ticks.Stop()
 	for err == nil && lacksSynchronousSuccessor(c) {
 		select {
@@ -185,32 +184,35 @@ func lacksSynchronousSuccessor(c dcs.Cluster) bool {
 	})
 }
 
-// again restarts the member, which stays what it is.
-func (t *turn) again(ctx context.Context, url string, before restclient.Status) error {
+// restartInPlace restarts the member without a change of role.
+func (t *rollingRestart) restartInPlace(ctx context.Context, url string, before restclient.Status) error {
 	leads := before.Role == dcs.RolePrimary
-	if !leads && t.applied > 0 {
-		if err := t.await(ctx, url, "it has not applied what the leader has written since its restart", func(now restclient.Status) bool {
+	if !leads && t.minReplayLSN > 0 {
+		caughtUp := func(now restclient.Status) bool {
 			leads = now.Role == dcs.RolePrimary
-			return leads || now.XLog != nil && now.XLog.Replayed >= t.applied
-		}); err != nil {
+			return leads || now.XLog != nil && now.XLog.Replayed >= t.minReplayLSN
+		}
+		const problem = "it has not applied what the leader has written since its restart"
+		if err := t.await(ctx, url, problem, caughtUp); err != nil {
 			return err
 		}
 		if leads {
 			return errors.New("it was elected meanwhile, so its restart would stop all writes")
 		}
 	}
-	if err := t.client.Operator(url).Restart(ctx, url, restclient.RestartRequest{Timeout: t.restart.when.Timeout}); err != nil {
+	req := restclient.RestartRequest{Timeout: t.options.request.Timeout}
+	if err := t.client.Operator(url).Restart(ctx, url, req); err != nil {
 		return err
 	}
 	if !leads {
 		return t.awaitStandby(ctx, url, before)
 	}
 	return t.await(ctx, url, "it has not come back", func(now restclient.Status) bool {
-		if !restarted(before, now) || now.XLog == nil {
+		if !hasRestarted(before, now) || now.XLog == nil {
 			return false
 		}
 		if now.XLog.Location != nil { // else another member leads now, and this one follows it
-			t.applied = *now.XLog.Location
+			t.minReplayLSN = *now.XLog.Location
 		}
 		return true
 	})
@@ -223,25 +225,24 @@ func successor(c dcs.Cluster) (string, error) {
 			return m.Name, nil
 		}
 	}
-	return "", fmt.Errorf("no other member may take the place of the leader %s, so writes would be unavailable: restart it without --rolling", leaderOf(c))
+	return "", fmt.Errorf("no other member may take the place of the leader %s, "+
+		"so writes would be unavailable: restart it without --rolling", leaderOf(c))
 }
 
-// awaitStandby waits until the member runs a server that was started after before was asked, and
-// that streams if it did so, or led. A member that was elected meanwhile has nobody to stream from,
-// and a delayed one may not for hours.
-func (t *turn) awaitStandby(ctx context.Context, url string, before restclient.Status) error {
+// awaitStandby waits until the member runs a new server process. If it was streaming or was the primary, it must also stream. Exceptions are a member that was elected meanwhile, which has no upstream, and a delayed standby, which may not stream for hours.
+func (t *rollingRestart) awaitStandby(ctx context.Context, url string, before restclient.Status) error {
 	streams := before.ReplicationState == "streaming" || before.Role == dcs.RolePrimary
 	return t.await(ctx, url, "it has not come back", func(now restclient.Status) bool {
-		return restarted(before, now) &&
-			(now.ReplicationState == "streaming" || !streams || elected(now) || now.TanistDelayed)
+		return hasRestarted(before, now) &&
+			(now.ReplicationState == "streaming" || !streams || isLeader(now) || now.TanistDelayed)
 	})
 }
 
-// await asks the member until it is as it shall be. otherwise is what is wrong if it never is.
-func (t *turn) await(ctx context.Context, url, otherwise string, done func(now restclient.Status) bool) error {
-	limit := time.NewTimer(t.patience)
+// await polls the member until done returns true. otherwise describes the problem on a timeout.
+func (t *rollingRestart) await(ctx context.Context, url, otherwise string, done func(now restclient.Status) bool) error {
+	limit := time.NewTimer(t.timeout)
 	defer limit.Stop()
-	ticks := time.NewTicker(memberLook)
+	ticks := time.NewTicker(memberPollInterval)
 	defer ticks.Stop()
 	for {
 		now, err := statusOf(ctx, t.client, url)
@@ -253,37 +254,39 @@ func (t *turn) await(ctx context.Context, url, otherwise string, done func(now r
 			return errAborted
 		case <-limit.C:
 			if err == nil {
-				err = fmt.Errorf("it is %s, and replicates: %s", now.State, orNot(now.ReplicationState))
+				err = fmt.Errorf("it is %s, and replicates: %s", now.State, describeReplication(now.ReplicationState))
 			}
-			return fmt.Errorf("%s within %s: %w", otherwise, t.patience, err)
+			return fmt.Errorf("%s within %s: %w", otherwise, t.timeout, err)
 		case <-ticks.C:
 		}
 	}
 }
 
-// statusOf asks a member how it is. One that is frozen is not waited for.
+// statusOf requests a member's status, with a timeout in case the member is frozen.
 func statusOf(ctx context.Context, client *restclient.Client, apiURL string) (restclient.Status, error) {
-	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
 	defer cancel()
 	return client.Status(ctx, apiURL)
 }
 
-func orNot(replication string) string {
+func describeReplication(replication string) string {
 	if replication == "" {
 		return "not at all"
 	}
 	return replication
 }
 
-// memberLook is how often a member is asked how far it is.
-const memberLook = 500 * time.Millisecond
+// memberPollInterval is how often a restarting member is polled.
+const memberPollInterval = 500 * time.Millisecond
 
-// restarted reports whether the member runs another server than before.
-func restarted(before, now restclient.Status) bool {
-	return now.State == dcs.StateRunning && now.PostmasterStartTime != "" && now.PostmasterStartTime != before.PostmasterStartTime
+// hasRestarted reports whether the member runs a different server process than before.
+func hasRestarted(before, now restclient.Status) bool {
+	return now.State == dcs.StateRunning &&
+		now.PostmasterStartTime != "" &&
+		now.PostmasterStartTime != before.PostmasterStartTime
 }
 
-// elected reports whether the member leads.
-func elected(s restclient.Status) bool {
+// isLeader reports whether the member is a primary or a standby leader.
+func isLeader(s restclient.Status) bool {
 	return s.Role == dcs.RolePrimary || s.Role == dcs.RoleStandbyLeader
 }

@@ -25,7 +25,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write what the scripts compare with anew")
+var rewrite = flag.Bool("rewrite", false, "update the expected output in the scripts")
 
 // The scripts in testdata/script run the tool in this process, on a store in memory and members
 // that answer as the script says. Commands of their own (a VALUE or BODY may be @FILE):
@@ -40,76 +40,83 @@ var rewrite = flag.Bool("rewrite", false, "write what the scripts compare with a
 //	tanistctl ARGS...                     run the tool, whatever its exit code
 //	code N                                the exit code of the last run
 func TestScripts(t *testing.T) {
-	in := func(f func(w *world, ts *testscript.TestScript, args []string)) func(*testscript.TestScript, bool, []string) {
+	type command func(w *scriptEnv, ts *testscript.TestScript, args []string)
+	in := func(f command) func(*testscript.TestScript, bool, []string) {
 		return func(ts *testscript.TestScript, neg bool, args []string) {
 			if neg {
 				ts.Fatalf("! is not supported: check the exit code with code")
 			}
-			f(ts.Value(worldKey{}).(*world), ts, args)
+			f(ts.Value(scriptEnvKey{}).(*scriptEnv), ts, args)
 		}
 	}
 	testscript.Run(t, testscript.Params{
 		Dir:           "testdata/script",
 		UpdateScripts: *rewrite, // flag -rewrite
 		Setup: func(env *testscript.Env) error {
-			w := newWorld()
+			w := newScriptEnv()
 			env.Defer(w.close)
-			env.Values[worldKey{}] = w
+			env.Values[scriptEnvKey{}] = w
 			return nil
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
-			"put": in((*world).putKey), "get": in((*world).getKey), "member": in((*world).member),
-			"answer": in((*world).answer), "then": in((*world).then), "received": in((*world).received), "reply": in((*world).reply),
-			"tanistctl": in((*world).run), "code": in((*world).code),
+			"put":       in((*scriptEnv).putKey),
+			"get":       in((*scriptEnv).getKey),
+			"member":    in((*scriptEnv).startMember),
+			"answer":    in((*scriptEnv).setResponse),
+			"then":      in((*scriptEnv).appendResponse),
+			"received":  in((*scriptEnv).printRequests),
+			"reply":     in((*scriptEnv).setInput),
+			"tanistctl": in((*scriptEnv).run),
+			"code":      in((*scriptEnv).checkExitCode),
 		},
 	})
 }
 
-type worldKey struct{}
+type scriptEnvKey struct{}
 
 // prefix is where cluster demo lives in the store.
 const prefix = "/service/demo/"
 
-// world is what surrounds the tool in one script.
-type world struct {
-	backend *memory.Backend
-	members map[string]*fakeMember
-	typed   string
-	exit    int
+// scriptEnv holds the store, the members and the terminal of one script.
+type scriptEnv struct {
+	backend  *memory.Backend
+	members  map[string]*fakeMember
+	typed    string
+	exitCode int
 }
 
-// fakeMember is the REST API of a member that says what it is told to.
+// fakeMember is a member's REST API with scripted responses.
 type fakeMember struct {
 	*httptest.Server
-	mu      sync.Mutex
-	answers map[string][]reply // by "METHOD /path"; the last one stays
-	asked   []string
+	mu        sync.Mutex
+	responses map[string][]fakeResponse // by "METHOD /path"; the last one stays
+	requests  []string
 }
 
-type reply struct {
+type fakeResponse struct {
 	code int
 	body string
 }
 
-func newWorld() *world {
-	return &world{backend: memory.New(memory.Options{}).Backend(), members: map[string]*fakeMember{}}
+func newScriptEnv() *scriptEnv {
+	return &scriptEnv{backend: memory.New(memory.Options{}).Backend(), members: map[string]*fakeMember{}}
 }
 
-func (w *world) close() {
+func (w *scriptEnv) close() {
 	for _, m := range w.members {
 		m.Close()
 	}
 	w.backend.Close()
 }
 
-func value(ts *testscript.TestScript, arg string) string {
+func argOrFile(ts *testscript.TestScript, arg string) string {
 	if name, ok := strings.CutPrefix(arg, "@"); ok {
 		return strings.TrimRight(ts.ReadFile(name), "\n")
 	}
 	return arg
 }
 
-func (w *world) write(ts *testscript.TestScript, key, value string, session bool) {
+func (w *scriptEnv) write(ts *testscript.TestScript, key, value string, session bool) {
 	ctx := context.Background()
 	put := dcs.Write{Key: prefix + key, Value: []byte(value)}
 	if session {
@@ -121,7 +128,7 @@ func (w *world) write(ts *testscript.TestScript, key, value string, session bool
 	ts.Check(err)
 }
 
-func (w *world) putKey(ts *testscript.TestScript, args []string) {
+func (w *scriptEnv) putKey(ts *testscript.TestScript, args []string) {
 	session := len(args) > 0 && args[0] == "-session"
 	if session {
 		args = args[1:]
@@ -129,10 +136,10 @@ func (w *world) putKey(ts *testscript.TestScript, args []string) {
 	if len(args) != 2 {
 		ts.Fatalf("usage: put [-session] KEY VALUE")
 	}
-	w.write(ts, args[0], value(ts, args[1]), session)
+	w.write(ts, args[0], argOrFile(ts, args[1]), session)
 }
 
-func (w *world) getKey(ts *testscript.TestScript, args []string) {
+func (w *scriptEnv) getKey(ts *testscript.TestScript, args []string) {
 	snap, err := w.backend.Read(context.Background(), prefix+args[0])
 	ts.Check(err)
 	for _, e := range snap.Entries {
@@ -140,8 +147,8 @@ func (w *world) getKey(ts *testscript.TestScript, args []string) {
 	}
 }
 
-func (w *world) member(ts *testscript.TestScript, args []string) {
-	m := &fakeMember{answers: map[string][]reply{}}
+func (w *scriptEnv) startMember(ts *testscript.TestScript, args []string) {
+	m := &fakeMember{responses: map[string][]fakeResponse{}}
 	m.Server = httptest.NewServer(m)
 	name := args[0]
 	w.members[name] = m
@@ -156,74 +163,76 @@ func (w *world) member(ts *testscript.TestScript, args []string) {
 	w.write(ts, "members/"+name, "{"+strings.Join(fields, ",")+"}", true)
 }
 
-// ServeHTTP answers as told; what nobody has told it, it does not know.
+// ServeHTTP sends the scripted response, or 501 if there is none.
 func (m *fakeMember) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	body, _ := io.ReadAll(r.Body) // an empty body says the same
+	body, _ := io.ReadAll(r.Body) // a failed read shows as an empty body
 	m.mu.Lock()
-	m.asked = append(m.asked, strings.TrimRight(fmt.Sprintf("%s %s %s", r.Method, r.URL, body), " "))
-	a := reply{http.StatusNotImplemented, "Server does not support this operation"}
+	m.requests = append(m.requests, strings.TrimRight(fmt.Sprintf("%s %s %s", r.Method, r.URL, body), " "))
+	a := fakeResponse{http.StatusNotImplemented, "Server does not support this operation"}
 	what := r.Method + " " + r.URL.Path
-	if all := m.answers[what]; len(all) > 0 {
+	if all := m.responses[what]; len(all) > 0 {
 		a = all[0]
-		m.answers[what] = all[min(1, len(all)-1):]
+		m.responses[what] = all[min(1, len(all)-1):]
 	}
 	m.mu.Unlock()
 	w.WriteHeader(a.code)
 	fmt.Fprint(w, a.body)
 }
 
-func (w *world) answer(ts *testscript.TestScript, args []string) {
+func (w *scriptEnv) setResponse(ts *testscript.TestScript, args []string) {
 	if m := w.members[args[0]]; m != nil && len(args) > 2 {
 		m.mu.Lock()
-		delete(m.answers, args[1]+" "+args[2])
+		delete(m.responses, args[1]+" "+args[2])
 		m.mu.Unlock()
 	}
-	w.then(ts, args)
+	w.appendResponse(ts, args)
 }
 
-func (w *world) then(ts *testscript.TestScript, args []string) {
+func (w *scriptEnv) appendResponse(ts *testscript.TestScript, args []string) {
 	if len(args) < 4 {
 		ts.Fatalf("usage: answer or then NAME METHOD PATH CODE [BODY]")
 	}
 	code, err := strconv.Atoi(args[3])
 	ts.Check(err)
-	a := reply{code: code}
+	a := fakeResponse{code: code}
 	if len(args) > 4 {
-		a.body = value(ts, args[4])
+		a.body = argOrFile(ts, args[4])
 	}
 	m := w.members[args[0]]
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.answers[args[1]+" "+args[2]] = append(m.answers[args[1]+" "+args[2]], a)
+	m.responses[args[1]+" "+args[2]] = append(m.responses[args[1]+" "+args[2]], a)
 }
 
-func (w *world) received(ts *testscript.TestScript, args []string) {
+func (w *scriptEnv) printRequests(ts *testscript.TestScript, args []string) {
 	m := w.members[args[0]]
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	fmt.Fprintln(ts.Stdout(), strings.Join(m.asked, "\n"))
+	fmt.Fprintln(ts.Stdout(), strings.Join(m.requests, "\n"))
 }
 
-func (w *world) reply(_ *testscript.TestScript, args []string) {
+func (w *scriptEnv) setInput(_ *testscript.TestScript, args []string) {
 	w.typed = strings.Join(args, "\n") + "\n"
 }
 
-func (w *world) code(ts *testscript.TestScript, args []string) {
-	if got := strconv.Itoa(w.exit); got != args[0] {
+func (w *scriptEnv) checkExitCode(ts *testscript.TestScript, args []string) {
+	if got := strconv.Itoa(w.exitCode); got != args[0] {
 		ts.Fatalf("exit code %s, want %s", got, args[0])
 	}
 }
 
-// answerSQL is a server that tells who asks, and what, and refuses the word WRONG. The server of
-// 10.1.0.3 is no standby.
-func answerSQL(_ context.Context, to postgres.Conninfo, inRecovery, sql string) (result, bool, error) {
+// fakeSQL echoes the login and the statement, and rejects the word WRONG. The server at 10.1.0.3 is not a standby.
+func fakeSQL(_ context.Context, to postgres.Conninfo, inRecovery, sql string) (queryResult, bool, error) {
 	switch {
 	case inRecovery == "t" && to["host"] == "10.1.0.3":
-		return result{}, false, errors.New("its server does not have the role that the store shows")
+		return queryResult{}, false, errors.New("its server does not have the role that the store shows")
 	case strings.Contains(sql, "WRONG"):
-		return result{}, true, &postgres.ServerError{Severity: "ERROR", Code: "42601", Message: "syntax error"}
+		return queryResult{}, true, &postgres.ServerError{Severity: "ERROR", Code: "42601", Message: "syntax error"}
 	}
-	return result{[]string{"login", "n", "yes", "nothing", "sql"}, [][]any{{to.Format(), json.Number("1.50"), true, nil, strings.TrimSpace(sql)}}}, true, nil
+	return queryResult{
+		columns: []string{"login", "n", "yes", "nothing", "sql"},
+		rows:    [][]any{{to.Format(), json.Number("1.50"), true, nil, strings.TrimSpace(sql)}},
+	}, true, nil
 }
 
 // memoryStore is the store of a script, as the tool sees it.
@@ -231,15 +240,24 @@ type memoryStore struct{ clusterStore }
 
 func (memoryStore) Close() error { return nil }
 
-func (w *world) run(ts *testscript.TestScript, args []string) {
+func (w *scriptEnv) run(ts *testscript.TestScript, args []string) {
 	a := &app{
 		in: bufio.NewReader(strings.NewReader(w.typed)), out: ts.Stdout(), err: ts.Stderr(),
-		environ: []string{"HOME=" + ts.Getenv("WORK"), "TMPDIR=" + ts.Getenv("WORK"), "DCS_URL=etcd3://store", "PATRONI_SCOPE=" + ts.Getenv("SCOPE")},
-		now:     func() time.Time { return time.Date(2026, 8, 1, 2, 3, 4, 567_891_234, time.FixedZone("", 9*3600)) },
-		connect: func(_ context.Context, cfg *config.Config) (store, error) {
-			return memoryStore{clusterStore{dcs.NewClient(w.backend, dcs.Options{Namespace: cfg.Namespace, Scope: cfg.Scope}), cfg, w.backend}}, nil
+		environ: []string{
+			"HOME=" + ts.Getenv("WORK"),
+			"TMPDIR=" + ts.Getenv("WORK"),
+			"DCS_URL=etcd3://store",
+			"PATRONI_SCOPE=" + ts.Getenv("SCOPE"),
 		},
-		client: client, sql: answerSQL, changePatience: time.Millisecond, installed: []string{ts.MkAbs("etc/*.yml")},
+		now: func() time.Time { return time.Date(2026, 8, 1, 2, 3, 4, 567_891_234, time.FixedZone("", 9*3600)) },
+		connect: func(_ context.Context, cfg *config.Config) (store, error) {
+			dcsClient := dcs.NewClient(w.backend, dcs.Options{Namespace: cfg.Namespace, Scope: cfg.Scope})
+			return memoryStore{clusterStore{dcsClient, cfg, w.backend}}, nil
+		},
+		newClient:      newRESTClient,
+		sql:            fakeSQL,
+		changeTimeout:  time.Millisecond,
+		installedGlobs: []string{ts.MkAbs("etc/*.yml")},
 	}
 	if ts.Getenv("STORE") == "none" {
 		a.environ = slices.DeleteFunc(a.environ, func(v string) bool { return strings.HasPrefix(v, "DCS_URL") })
@@ -251,5 +269,5 @@ func (w *world) run(ts *testscript.TestScript, args []string) {
 		a.environ = append(a.environ, "PATRONICTL_CONFIG_FILE="+ts.MkAbs(file))
 	}
 	w.typed = ""
-	w.exit = a.run(context.Background(), args)
+	w.exitCode = a.run(context.Background(), args)
 }

@@ -30,7 +30,7 @@ func setValue(raw []byte, within, pair string) ([]byte, error) {
 		return nil, err
 	}
 	if string(patch) == "null" {
-		path = emptied(raw, path)
+		path = pathToDelete(raw, path)
 	}
 	if path == nil {
 		return raw, nil
@@ -93,8 +93,7 @@ func parameterValue(name, text string) (json.RawMessage, error) {
 	return json.Marshal(trimmed)
 }
 
-// keepsMeaning reports whether value, the JSON of what YAML makes of word, gives the server the
-// same.
+// keepsMeaning reports whether value, which is word parsed as YAML and encoded as JSON, means the same to the server as word.
 func keepsMeaning(name, word, value string) bool {
 	if value != "true" && value != "false" {
 		return value == "null" || value == word
@@ -102,9 +101,8 @@ func keepsMeaning(name, word, value string) bool {
 	return document.ParameterText(name, value == "true") == word || document.IsGUC(name) && !document.IsCommand(name)
 }
 
-// emptied is what has to go with the value at path: the section in which it is alone, and so on.
-// nil: there is no such value.
-func emptied(raw []byte, path []string) []string {
+// pathToDelete returns the path to delete in order to remove the value at path, including sections that would become empty. It returns nil if there is no such value.
+func pathToDelete(raw []byte, path []string) []string {
 	last := 0
 	for i, name := range path {
 		var section map[string]json.RawMessage

@@ -15,21 +15,19 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// result is what the last statement returned. Numbers and booleans are such, as formats for
-// programs tell them apart from text.
-type result struct {
+// queryResult is what the last statement returned. Numbers and booleans keep their types, because machine-readable formats distinguish them from text.
+type queryResult struct {
 	columns []string
 	rows    [][]any
 }
 
-// runSQL logs in and runs sql. inRecovery is what the server must say of itself before, "t" or "f";
-// "": anything. connected is false where another member may be asked instead: nothing was run.
-func runSQL(ctx context.Context, to postgres.Conninfo, inRecovery, sql string) (r result, connected bool, err error) {
+// runSQL logs in and runs sql. If inRecovery is "t" or "f", it first checks that pg_is_in_recovery agrees. connected is false if nothing was run, so that another member may be tried.
+func runSQL(ctx context.Context, to postgres.Conninfo, inRecovery, sql string) (r queryResult, connected bool, err error) {
 	to["application_name"] = cmp.Or(os.Getenv("PGAPPNAME"), "tanistctl")
 	to["connect_timeout"] = "5"
 	conf, err := pgconn.ParseConfig(to.Format())
 	if err != nil {
-		// its text repeats the connection string
+		// Do not wrap err: it repeats the connection string.
 		return r, false, errors.New("the login cannot be used: see the PG* variables and the password file")
 	}
 	conn, err := pgconn.ConnectConfig(ctx, conf)
@@ -50,17 +48,23 @@ func runSQL(ctx context.Context, to postgres.Conninfo, inRecovery, sql string) (
 	return r, true, err
 }
 
-// lastResult runs SQL, of several statements perhaps, and returns what the last one returned.
-func lastResult(ctx context.Context, conn *pgconn.PgConn, sql string) (result, error) {
+// lastResult runs one or more statements and returns the result of the last one.
+func lastResult(ctx context.Context, conn *pgconn.PgConn, sql string) (queryResult, error) {
 	all, err := conn.Exec(ctx, sql).ReadAll()
 	if refused := (*pgconn.PgError)(nil); errors.As(err, &refused) {
-		return result{}, &postgres.ServerError{Severity: refused.Severity, Code: refused.Code, Message: refused.Message, Detail: refused.Detail, Hint: refused.Hint}
+		return queryResult{}, &postgres.ServerError{
+			Severity: refused.Severity,
+			Code:     refused.Code,
+			Message:  refused.Message,
+			Detail:   refused.Detail,
+			Hint:     refused.Hint,
+		}
 	}
 	if err != nil || len(all) == 0 {
-		return result{}, err
+		return queryResult{}, err
 	}
 	last := all[len(all)-1]
-	var r result
+	var r queryResult
 	for _, f := range last.FieldDescriptions {
 		r.columns = append(r.columns, f.Name)
 	}
@@ -74,7 +78,7 @@ func lastResult(ctx context.Context, conn *pgconn.PgConn, sql string) (result, e
 	return r, nil
 }
 
-// The types of PostgreSQL whose values are more than text, by their OIDs, which never change.
+// The OIDs of the boolean and numeric types. They never change.
 const (
 	oidBool   = 16
 	oidInt8   = 20

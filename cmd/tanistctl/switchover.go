@@ -21,20 +21,20 @@ import (
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
 
-// change is a switchover (From is set) or a failover that was asked for.
-type change struct {
-	action    string // switchover or failover
-	scope     string
-	leader    string // as given by the user, "" if not
-	candidate string
-	scheduled string
-	force     bool
-	dry       bool // say what would happen, and do nothing
-	slotLoss  bool // the candidate may lack logical slots
+// leaderChange is a switchover or failover that the user requested.
+type leaderChange struct {
+	action        string // switchover or failover
+	scope         string
+	leader        string // as given by the user, or empty
+	candidate     string
+	scheduled     string
+	force         bool
+	dryRun        bool // print what would happen, and do nothing
+	allowSlotLoss bool // the candidate may lack logical slots
 }
 
 func (a *app) switchoverCommand() *cobra.Command {
-	c := change{action: "switchover"}
+	c := leaderChange{action: "switchover"}
 	var master string
 	cmd := &cobra.Command{
 		Use:   "switchover [OPTIONS] [CLUSTER]",
@@ -43,14 +43,14 @@ func (a *app) switchoverCommand() *cobra.Command {
   tanistctl switchover --dry-run                        # who would lead, and why nobody else
   tanistctl switchover batman --candidate node2 --force
   tanistctl switchover --scheduled 2026-12-24T03:00 --force`,
-		Args:              usage(cobra.MaximumNArgs(1)),
+		Args:              asUsageError(cobra.MaximumNArgs(1)),
 		ValidArgsFunction: a.completeClusters(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if master != "" {
 				fmt.Fprintln(a.err, "Notice: --master is an old name of --leader")
 				c.leader = master
 			}
-			return a.change(cmd.Context(), args, c)
+			return a.changeLeader(cmd.Context(), args, c)
 		},
 	}
 	f := cmd.Flags()
@@ -61,8 +61,8 @@ func (a *app) switchoverCommand() *cobra.Command {
 	f.StringVar(&c.candidate, "candidate", "", "name of the member to promote")
 	f.StringVar(&c.scheduled, "scheduled", "", "when, unambiguously (ISO 8601), or now")
 	f.BoolVar(&c.force, "force", false, "ask nothing")
-	f.BoolVar(&c.slotLoss, "allow-slot-loss", false, "accept a candidate that lacks logical slots of the leader")
-	f.BoolVar(&c.dry, "dry-run", false, "show who would lead, and why no other member would, and do nothing")
+	f.BoolVar(&c.allowSlotLoss, "allow-slot-loss", false, "accept a candidate that lacks logical slots of the leader")
+	f.BoolVar(&c.dryRun, "dry-run", false, "show who would lead, and why no other member would, and do nothing")
 	for _, flag := range []string{"leader", "primary", "candidate"} {
 		_ = cmd.RegisterFlagCompletionFunc(flag, a.completeMembers) // the flag exists
 	}
@@ -70,26 +70,27 @@ func (a *app) switchoverCommand() *cobra.Command {
 }
 
 func (a *app) failoverCommand() *cobra.Command {
-	c := change{action: "failover"}
+	c := leaderChange{action: "failover"}
 	cmd := &cobra.Command{
 		Use:   "failover [OPTIONS] [CLUSTER]",
 		Short: "Promote a member, even if there is no leader",
 		Example: `  tanistctl failover --candidate node2
   tanistctl failover batman --candidate node2 --force`,
-		Args:              usage(cobra.MaximumNArgs(1)),
+		Args:              asUsageError(cobra.MaximumNArgs(1)),
 		ValidArgsFunction: a.completeClusters(1),
-		RunE:              func(cmd *cobra.Command, args []string) error { return a.change(cmd.Context(), args, c) },
+		RunE:              func(cmd *cobra.Command, args []string) error { return a.changeLeader(cmd.Context(), args, c) },
 	}
 	cmd.Flags().StringVar(&c.candidate, "candidate", "", "name of the member to promote")
 	cmd.Flags().BoolVar(&c.force, "force", false, "ask nothing")
-	cmd.Flags().BoolVar(&c.dry, "dry-run", false, "show whether that member could lead, and why no other would, and do nothing")
+	cmd.Flags().BoolVar(&c.dryRun, "dry-run", false,
+		"show whether that member could lead, and why no other would, and do nothing")
 	_ = cmd.RegisterFlagCompletionFunc("candidate", a.completeMembers) // the flag exists
 	return cmd
 }
 
-// change asks for what is not given, then asks the cluster for the change.
-func (a *app) change(ctx context.Context, args []string, c change) error {
-	scope, cluster, err := a.meant(ctx, args)
+// changeLeader prompts for missing options, then requests the switchover or failover.
+func (a *app) changeLeader(ctx context.Context, args []string, c leaderChange) error {
+	scope, cluster, err := a.loadFromArgs(ctx, args)
 	if err != nil {
 		return err
 	}
@@ -98,27 +99,27 @@ func (a *app) change(ctx context.Context, args []string, c change) error {
 	if err := a.printCluster(scope, cluster, table.Pretty, false); err != nil {
 		return err
 	}
-	c.force = c.force || c.dry
-	if err := a.settleLeader(ctx, &c, cluster); err != nil {
+	c.force = c.force || c.dryRun
+	if err := a.resolveLeader(ctx, &c, cluster); err != nil {
 		return err
 	}
-	if c.dry {
-		return a.foretell(ctx, c, cluster)
+	if c.dryRun {
+		return a.dryRun(ctx, c, cluster)
 	}
-	if err := a.settleCandidate(ctx, &c, cluster); err != nil {
+	if err := a.resolveCandidate(ctx, &c, cluster); err != nil {
 		return err
 	}
 	if err := a.warnOfSlotLoss(ctx, c, cluster); err != nil {
 		return err
 	}
-	when, err := a.settleTime(ctx, &c, cluster)
+	when, err := a.resolveSwitchoverTime(ctx, &c, cluster)
 	if err != nil {
 		return err
 	}
 	if err := a.confirmChange(ctx, c, leaderOf(cluster), when); err != nil {
 		return err
 	}
-	return a.request(ctx, c, cluster, when)
+	return a.requestChange(ctx, c, cluster, when)
 }
 
 func leaderOf(c dcs.Cluster) string {
@@ -128,8 +129,8 @@ func leaderOf(c dcs.Cluster) string {
 	return c.Leader.Name
 }
 
-// settleLeader makes sure that the leader of a switchover is meant.
-func (a *app) settleLeader(ctx context.Context, c *change, cluster dcs.Cluster) (err error) {
+// resolveLeader determines the leader that a switchover names, and checks that it is the current one.
+func (a *app) resolveLeader(ctx context.Context, c *leaderChange, cluster dcs.Cluster) (err error) {
 	if c.action != "switchover" {
 		return nil
 	}
@@ -144,7 +145,7 @@ func (a *app) settleLeader(ctx context.Context, c *change, cluster dcs.Cluster) 
 			if overview.ModeOf(cluster.Config).StandbyCluster {
 				question = "Standby Leader"
 			}
-			if c.leader, err = a.ask(ctx, question, leader); err != nil {
+			if c.leader, err = a.prompt(ctx, question, leader); err != nil {
 				return err
 			}
 		}
@@ -155,9 +156,8 @@ func (a *app) settleLeader(ctx context.Context, c *change, cluster dcs.Cluster) 
 	return nil
 }
 
-// settleCandidate makes sure that there is somebody to promote, and that the one who is named can
-// be.
-func (a *app) settleCandidate(ctx context.Context, c *change, cluster dcs.Cluster) (err error) {
+// resolveCandidate checks that a member can be promoted, and that the named candidate is eligible.
+func (a *app) resolveCandidate(ctx context.Context, c *leaderChange, cluster dcs.Cluster) (err error) {
 	leader := leaderOf(cluster)
 	var candidates []string
 	hint := ""
@@ -175,7 +175,7 @@ func (a *app) settleCandidate(ctx context.Context, c *change, cluster dcs.Cluste
 		return refuse("No candidates found to %s to", c.action)
 	}
 	if c.candidate == "" && !c.force {
-		if c.candidate, err = a.ask(ctx, "Candidate ['"+strings.Join(candidates, "', '")+"']", ""); err != nil {
+		if c.candidate, err = a.prompt(ctx, "Candidate ['"+strings.Join(candidates, "', '")+"']", ""); err != nil {
 			return err
 		}
 	}
@@ -186,10 +186,13 @@ func (a *app) settleCandidate(ctx context.Context, c *change, cluster dcs.Cluste
 	case c.candidate == leader:
 		return refuse("Member %s is already the leader of cluster %s", c.candidate, c.scope)
 	default:
-		return &hinted{refuse("Member %s does not exist in cluster %s or is tagged as nofailover", c.candidate, c.scope), hint + "candidates are: " + strings.Join(candidates, ", ")}
+		return &hintedError{
+			refuse("Member %s does not exist in cluster %s or is tagged as nofailover", c.candidate, c.scope),
+			hint + "candidates are: " + strings.Join(candidates, ", "),
+		}
 	}
 	if c.action == "failover" {
-		loss, err := a.lossOf(ctx, cluster, c.candidate)
+		loss, err := a.dataLossWarning(ctx, cluster, c.candidate)
 		if err != nil {
 			return err
 		}
@@ -197,26 +200,29 @@ func (a *app) settleCandidate(ctx context.Context, c *change, cluster dcs.Cluste
 			fmt.Fprintln(a.err, "Warning: "+loss)
 		}
 	}
-	if c.action == "failover" && !c.force && asynchronous(cluster, c.candidate) {
-		return a.agree(ctx, fmt.Sprintf("Are you sure you want to failover to the asynchronous node %s?", c.candidate), "Aborting failover")
+	if c.action == "failover" && !c.force && isAsyncCandidate(cluster, c.candidate) {
+		question := fmt.Sprintf("Are you sure you want to failover to the asynchronous node %s?", c.candidate)
+		return a.confirmOrAbort(ctx, question, "Aborting failover")
 	}
 	return nil
 }
 
-// asynchronous reports whether the cluster replicates synchronously, and not to the candidate.
-func asynchronous(cluster dcs.Cluster, candidate string) bool {
+// isAsyncCandidate reports whether the cluster replicates synchronously, but not to the candidate.
+func isAsyncCandidate(cluster dcs.Cluster, candidate string) bool {
 	s := cluster.Sync
-	return s != nil && s.Leader != "" && overview.ModeOf(cluster.Config).Synchronous && !synchronous.ParseNames(s.Standby+","+s.Leader).Has(candidate)
+	return s != nil && s.Leader != "" &&
+		overview.ModeOf(cluster.Config).Synchronous &&
+		!synchronous.ParseNames(s.Standby+","+s.Leader).Has(candidate)
 }
 
-// settleTime returns when the switchover is to be, nil for now.
-func (a *app) settleTime(ctx context.Context, c *change, cluster dcs.Cluster) (*time.Time, error) {
+// resolveSwitchoverTime returns the time of the switchover, or nil for now.
+func (a *app) resolveSwitchoverTime(ctx context.Context, c *leaderChange, cluster dcs.Cluster) (*time.Time, error) {
 	if c.action != "switchover" {
 		return nil, nil
 	}
 	if c.scheduled == "" && !c.force {
 		example := a.now().Add(time.Hour).Format("2006-01-02T15:04")
-		answer, err := a.ask(ctx, "When should the switchover take place (e.g. "+example+" ) ", "now")
+		answer, err := a.prompt(ctx, "When should the switchover take place (e.g. "+example+" ) ", "now")
 		if err != nil {
 			return nil, err
 		}
@@ -232,8 +238,7 @@ func (a *app) settleTime(ctx context.Context, c *change, cluster dcs.Cluster) (*
 	return when, nil
 }
 
-// parseTime reads the forms of ISO 8601 that people type; without a zone the local one is meant.
-// Now, or nothing, is nil.
+// parseTime parses the common forms of ISO 8601. A time without a zone is local. It returns nil for "now" and for empty text.
 func parseTime(text string, local *time.Location) (*time.Time, error) {
 	text = strings.TrimSpace(text)
 	if text == "" || text == "now" {
@@ -241,12 +246,13 @@ func parseTime(text string, local *time.Location) (*time.Time, error) {
 	}
 	t, _, err := moment.Parse(text, local)
 	if err != nil {
-		return nil, refuse("Unable to parse scheduled timestamp (%s). It should be in an unambiguous format (e.g. ISO 8601)", text)
+		return nil, refuse("Unable to parse scheduled timestamp (%s). "+
+			"It should be in an unambiguous format (e.g. ISO 8601)", text)
 	}
 	return &t, nil
 }
 
-func (a *app) confirmChange(ctx context.Context, c change, leader string, when *time.Time) error {
+func (a *app) confirmChange(ctx context.Context, c leaderChange, leader string, when *time.Time) error {
 	if c.force {
 		return nil
 	}
@@ -255,14 +261,15 @@ func (a *app) confirmChange(ctx context.Context, c change, leader string, when *
 		demoting = ", demoting current leader " + leader
 	}
 	if when != nil {
-		return a.agree(ctx, fmt.Sprintf("Are you sure you want to schedule switchover of cluster %s at %s%s?",
+		return a.confirmOrAbort(ctx, fmt.Sprintf("Are you sure you want to schedule switchover of cluster %s at %s%s?",
 			c.scope, isoTime(*when), demoting), "Aborting scheduled "+c.action)
 	}
-	return a.agree(ctx, fmt.Sprintf("Are you sure you want to %s cluster %s%s?", c.action, c.scope, demoting), "Aborting "+c.action)
+	question := fmt.Sprintf("Are you sure you want to %s cluster %s%s?", c.action, c.scope, demoting)
+	return a.confirmOrAbort(ctx, question, "Aborting "+c.action)
 }
 
-// agree asks for a yes; a no is an error with the text no.
-func (a *app) agree(ctx context.Context, question, no string) error {
+// confirmOrAbort prompts for confirmation. If the user declines, it returns an error with the text no.
+func (a *app) confirmOrAbort(ctx context.Context, question, no string) error {
 	yes, err := a.confirm(ctx, question)
 	if err == nil && !yes {
 		err = refuse("%s", no)
@@ -272,21 +279,20 @@ func (a *app) agree(ctx context.Context, question, no string) error {
 
 func isoTime(t time.Time) string { return t.Format("2006-01-02T15:04:05-07:00") }
 
-// request sends the change to the leader, or to the candidate where there is no leader. If nobody
-// answers, it is written into the store, where the members find it.
-func (a *app) request(ctx context.Context, c change, cluster dcs.Cluster, when *time.Time) error {
-	req := restclient.HandoverRequest{Leader: c.leader, Candidate: c.candidate, AllowSlotLoss: c.slotLoss}
+// requestChange sends the change to the leader, or to the candidate if there is no leader. If that member does not respond, it writes the request to the store, where the members find it.
+func (a *app) requestChange(ctx context.Context, c leaderChange, cluster dcs.Cluster, when *time.Time) error {
+	req := restclient.HandoverRequest{Leader: c.leader, Candidate: c.candidate, AllowSlotLoss: c.allowSlotLoss}
 	if when != nil {
 		req.ScheduledAt = isoTime(*when)
 	}
-	said, err := a.handOver(ctx, cluster, c, req)
+	said, err := a.sendHandover(ctx, cluster, c, req)
 	no := (*restclient.Refusal)(nil)
 	switch {
 	case ctx.Err() != nil:
 		return errAborted
 	case errors.As(err, &no):
 		fmt.Fprintf(a.out, "%s failed, details: %d, %s\n", table.Title(c.action), no.Code, no.Details())
-		return errSaid
+		return errReported
 	case err != nil:
 		fmt.Fprintf(a.err, "Warning: %v\n", err)
 		fmt.Fprintf(a.out, "%s Could not %s using Patroni api, falling back to DCS\n", a.timestamp(), c.action)
@@ -307,12 +313,12 @@ func (a *app) request(ctx context.Context, c change, cluster dcs.Cluster, when *
 	if err := a.printCluster(c.scope, cluster, table.Pretty, false); err != nil || !handover.WentElsewhere(said) {
 		return err
 	}
-	return &hinted{fmt.Errorf("%s does not lead", c.candidate), "tanistctl events and the log of that member say why"}
+	return &hintedError{fmt.Errorf("%s does not lead", c.candidate), "tanistctl events and the log of that member say why"}
 }
 
-// awaitChange waits in the store for what becomes of a request that was written there.
-func (a *app) awaitChange(ctx context.Context, c change, before dcs.Cluster) (said string, err error) {
-	result, limit := handover.Pending, cmp.Or(a.changePatience, 3*handover.Patience(a.loopWait(before)))
+// awaitChange polls the store for the outcome of a request that was written there.
+func (a *app) awaitChange(ctx context.Context, c leaderChange, before dcs.Cluster) (said string, err error) {
+	result, limit := handover.Pending, cmp.Or(a.changeTimeout, 3*handover.Patience(a.loopWait(before)))
 	_, _, err = a.awaitCluster(ctx, c.scope, limit, func(now dcs.Cluster) bool {
 		result, said = handover.Outcome(before, now, handover.Request{Action: c.action, Candidate: c.candidate})
 		return result != handover.Pending
@@ -321,16 +327,17 @@ func (a *app) awaitChange(ctx context.Context, c change, before dcs.Cluster) (sa
 	case err != nil:
 		return "", err
 	case result == handover.Pending:
-		return "", &hinted{errors.New(said), "the request may still be carried out: check with list"}
+		return "", &hintedError{errors.New(said), "the request may still be carried out: check with list"}
 	case result == handover.Failed:
-		return "", &hinted{errors.New(said), "tanistctl explain and the log of the leader say why"}
+		return "", &hintedError{errors.New(said), "tanistctl explain and the log of the leader say why"}
 	}
 	return said, nil
 }
 
-// handOver asks the leader, or the candidate where there is none, and nobody else: what the others
-// would do, the store makes them do.
-func (a *app) handOver(ctx context.Context, cluster dcs.Cluster, c change, req restclient.HandoverRequest) (string, error) {
+// sendHandover sends the request to the leader, or to the candidate if there is none. It tries no other member, because writing to the store has the same effect.
+func (a *app) sendHandover(
+	ctx context.Context, cluster dcs.Cluster, c leaderChange, req restclient.HandoverRequest,
+) (string, error) {
 	name := leaderOf(cluster)
 	if name == "" {
 		name = c.candidate
@@ -339,7 +346,7 @@ func (a *app) handOver(ctx context.Context, cluster dcs.Cluster, c change, req r
 	if at < 0 {
 		return "", fmt.Errorf("member %s has no key in the store, so its address is not known", name)
 	}
-	client, err := a.members()
+	client, err := a.restClient()
 	if err != nil {
 		return "", err
 	}
@@ -350,7 +357,7 @@ func (a *app) handOver(ctx context.Context, cluster dcs.Cluster, c change, req r
 	return op.Failover(ctx, req)
 }
 
-func (a *app) writeFailover(ctx context.Context, c change, cluster dcs.Cluster, when *time.Time) error {
+func (a *app) writeFailover(ctx context.Context, c leaderChange, cluster dcs.Cluster, when *time.Time) error {
 	s, err := a.store(ctx, c.scope)
 	if err != nil {
 		return err
@@ -361,9 +368,12 @@ func (a *app) writeFailover(ctx context.Context, c change, cluster dcs.Cluster, 
 	if cluster.Failover != nil {
 		prev = cluster.Failover.Version
 	}
-	wish := dcs.Failover{Leader: c.leader, Candidate: c.candidate, ScheduledAt: when, AllowSlotLoss: c.slotLoss}
-	if err := s.PutFailover(ctx, prev, wish); err != nil {
-		return &hinted{fmt.Errorf("write the %s request: %w", c.action, err), "check with list whether it was carried out before asking again"}
+	failover := dcs.Failover{Leader: c.leader, Candidate: c.candidate, ScheduledAt: when, AllowSlotLoss: c.allowSlotLoss}
+	if err := s.PutFailover(ctx, prev, failover); err != nil {
+		return &hintedError{
+			fmt.Errorf("write the %s request: %w", c.action, err),
+			"check with list whether it was carried out before asking again",
+		}
 	}
 	return nil
 }

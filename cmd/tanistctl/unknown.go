@@ -12,59 +12,63 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 )
 
-// lister is a store that can name the clusters beside the one that it was opened for.
-type lister interface {
+// clusterLister is a store that can list the clusters of its namespace.
+type clusterLister interface {
 	Clusters(ctx context.Context) ([]string, error)
 }
 
-// exists reports whether the store knows anything of a cluster.
-func exists(c dcs.Cluster) bool {
+// clusterExists reports whether the store has any state for the cluster.
+func clusterExists(c dcs.Cluster) bool {
 	return c.Initialize != nil || c.Config != nil || c.Leader != nil || c.Failover != nil || len(c.Members) > 0
 }
 
-// meant reads the one cluster that a command is about. It must be there.
-func (a *app) meant(ctx context.Context, args []string) (scope string, c dcs.Cluster, err error) {
+// loadFromArgs reads the cluster that the arguments or the configuration name. It must exist.
+func (a *app) loadFromArgs(ctx context.Context, args []string) (scope string, c dcs.Cluster, err error) {
 	if scope, err = a.scope(args); err == nil {
-		c, err = a.existing(ctx, scope)
+		c, err = a.loadExisting(ctx, scope)
 	}
 	return scope, c, err
 }
 
-// existing reads a cluster that must be there.
-func (a *app) existing(ctx context.Context, scope string) (dcs.Cluster, error) {
+// loadExisting reads a cluster that must exist.
+func (a *app) loadExisting(ctx context.Context, scope string) (dcs.Cluster, error) {
 	c, err := a.load(ctx, scope)
-	if err == nil && !exists(c) {
-		err = a.noCluster(ctx, scope)
+	if err == nil && !clusterExists(c) {
+		err = a.unknownClusterError(ctx, scope)
 	}
 	return c, err
 }
 
-// noCluster says that there is no such cluster, and which there are.
-func (a *app) noCluster(ctx context.Context, scope string) error {
+// unknownClusterError returns the error for a missing cluster, with the existing ones as a hint.
+func (a *app) unknownClusterError(ctx context.Context, scope string) error {
 	hint := "check the name, and the namespace in the configuration; a new cluster appears when its first agent starts"
-	names := a.clusters(ctx, scope)
+	names := a.clusterNames(ctx, scope)
 	if slices.Contains(names, scope) {
-		return &hinted{fmt.Errorf("cluster %s has not been bootstrapped yet", scope), "its first agent does that; if it has ended or failed, its log says why"}
+		return &hintedError{
+			fmt.Errorf("cluster %s has not been bootstrapped yet", scope),
+			"its first agent does that; if it has ended or failed, its log says why",
+		}
 	}
 	if len(names) > 0 {
 		hint = "there are: " + strings.Join(names, ", ")
-		if near := nearest(scope, names); near != "" {
+		if near := closestName(scope, names); near != "" {
 			hint = "did you mean " + near + "? " + hint
 		}
 	}
-	if member := a.memberOfOurs(ctx, scope); member != "" {
+	if member := a.clusterOfMember(ctx, scope); member != "" {
 		hint = fmt.Sprintf("%s is a member of cluster %s", scope, member)
 	}
-	return &hinted{fmt.Errorf("there is no cluster %s in namespace %s", scope, cmp.Or(a.loaded.Namespace, dcs.DefaultNamespace)), hint}
+	namespace := cmp.Or(a.cfg.Namespace, dcs.DefaultNamespace)
+	return &hintedError{fmt.Errorf("there is no cluster %s in namespace %s", scope, namespace), hint}
 }
 
-// clusters names the clusters of the namespace; none if they cannot be read.
-func (a *app) clusters(ctx context.Context, scope string) []string {
+// clusterNames lists the clusters of the namespace, or nothing if they cannot be read.
+func (a *app) clusterNames(ctx context.Context, scope string) []string {
 	s, err := a.store(ctx, scope)
 	if err != nil {
 		return nil
 	}
-	l, ok := s.(lister)
+	l, ok := s.(clusterLister)
 	if !ok {
 		return nil
 	}
@@ -72,14 +76,14 @@ func (a *app) clusters(ctx context.Context, scope string) []string {
 	defer cancel()
 	names, err := l.Clusters(ctx)
 	if err != nil {
-		return nil // a user of the store who may read one cluster only
+		return nil // the store user may be limited to one cluster
 	}
 	return names
 }
 
-// memberOfOurs is the configuration's cluster if name is a member of it, else "".
-func (a *app) memberOfOurs(ctx context.Context, name string) string {
-	ours := a.loaded.Scope
+// clusterOfMember returns the name of the configured cluster if name is a member of it, or else "".
+func (a *app) clusterOfMember(ctx context.Context, name string) string {
+	ours := a.cfg.Scope
 	if ours == "" || ours == name {
 		return ""
 	}
@@ -89,14 +93,14 @@ func (a *app) memberOfOurs(ctx context.Context, name string) string {
 	return ""
 }
 
-// noMember says that a cluster has no such member, and which it has.
-func noMember(c dcs.Cluster, scope, name string) error {
+// unknownMemberError returns the error for a missing member, with the existing ones as a hint.
+func unknownMemberError(c dcs.Cluster, scope, name string) error {
 	names := memberNames(c)
 	hint := "its members are: " + strings.Join(names, ", ")
-	if near := nearest(name, names); near != "" {
+	if near := closestName(name, names); near != "" {
 		hint = "did you mean " + near + "? " + hint
 	}
-	return &hinted{fmt.Errorf("%s is not a member of cluster %s", name, scope), hint}
+	return &hintedError{fmt.Errorf("%s is not a member of cluster %s", name, scope), hint}
 }
 
 func memberNames(c dcs.Cluster) []string {
@@ -108,8 +112,8 @@ func memberNames(c dcs.Cluster) []string {
 	return names
 }
 
-// nearest is the candidate that name was probably meant to be, "" for none.
-func nearest(name string, candidates []string) string {
+// closestName returns the candidate of which name is probably a misspelling, or "" if there is none.
+func closestName(name string, candidates []string) string {
 	probe := &cobra.Command{SuggestionsMinimumDistance: min(2, len(name)/3)}
 	for _, c := range candidates {
 		probe.AddCommand(&cobra.Command{Use: c, Run: func(*cobra.Command, []string) {}})
@@ -120,8 +124,8 @@ func nearest(name string, candidates []string) string {
 	return ""
 }
 
-// noCommand is the error for a command that does not exist.
-func noCommand(cmd *cobra.Command, name string) error {
+// unknownCommandError is the error for a command that does not exist.
+func unknownCommandError(cmd *cobra.Command, name string) error {
 	if cmd.SuggestionsMinimumDistance == 0 {
 		cmd.SuggestionsMinimumDistance = 2
 	}

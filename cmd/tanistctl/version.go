@@ -18,8 +18,8 @@ func (a *app) versionCommand() *cobra.Command {
 	return &cobra.Command{
 		Use:   "version [CLUSTER] [MEMBER]...",
 		Short: "Print the version of this tool, and of what runs on the members of a cluster",
-		Long: "With a cluster name, it asks each member for its PostgreSQL version and for the Patroni version that it runs or " +
-			"is\ncompatible with.",
+		Long: "With a cluster name, it asks each member for its PostgreSQL version " +
+			"and for the Patroni version that it runs or is\ncompatible with.",
 		Example: `  tanistctl version
   tanistctl version batman`,
 		ValidArgsFunction: a.completeClusterThenMembers,
@@ -38,14 +38,14 @@ func (a *app) version(ctx context.Context, args []string) error {
 	}
 	for _, n := range names {
 		if !isMember(c, n) {
-			return noMember(c, scope, n)
+			return unknownMemberError(c, scope, n)
 		}
 	}
-	client, err := a.members()
+	client, err := a.restClient()
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
 	defer cancel()
 	lines := make([]string, len(c.Members))
 	var asked sync.WaitGroup
@@ -62,7 +62,7 @@ func (a *app) version(ctx context.Context, args []string) error {
 	return nil
 }
 
-// versionsOf is what a member tells of the programs that it runs.
+// versionsOf returns a line with the versions that a member reports.
 func versionsOf(ctx context.Context, client *restclient.Client, m dcs.Member) string {
 	s, err := client.Status(ctx, m.Data.APIURL)
 	if err != nil {

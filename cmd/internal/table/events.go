@@ -9,11 +9,17 @@ import (
 
 // Events is the table of a cluster's changes of leader.
 func Events(events []dcs.Event) Table {
-	t := Table{columns: []string{"Time", "TL", "New Leader", "Before", "Without Leader", "Promotion", "Rule", "Cause"}, right: map[string]bool{"TL": true, "Without Leader": true, "Promotion": true}}
+	t := Table{
+		columns:    []string{"Time", "TL", "New Leader", "Before", "Without Leader", "Promotion", "Rule", "Cause"},
+		alignRight: map[string]bool{"TL": true, "Without Leader": true, "Promotion": true},
+	}
 	for _, e := range events {
-		t.rows = append(t.rows, []any{isotime.Seconds(e.At), e.Timeline, e.Leader, e.Former, brief(e.Vacant), brief(e.Promoted), e.Rule, e.Cause})
+		t.rows = append(t.rows, []any{
+			isotime.Seconds(e.At), e.Timeline, e.Leader, e.Former,
+			formatDuration(e.Vacant), formatDuration(e.Promoted), e.Rule, e.Cause,
+		})
 	}
 	return t
 }
 
-func brief(d time.Duration) string { return d.Round(10 * time.Millisecond).String() }
+func formatDuration(d time.Duration) string { return d.Round(10 * time.Millisecond).String() }

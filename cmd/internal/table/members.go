@@ -12,27 +12,28 @@ import (
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
 )
 
-// longestReason is how much of a pending change people are shown; longer ones would break the
-// table.
-const longestReason = 50
+// maxReasonLength is the longest pending change that human-readable formats show. A longer one would break the table.
+const maxReasonLength = 50
 
-// optional are the columns that appear only if some member has something to say in them, or with
-// --extended.
-var optional = []string{"Pending restart", "Pending restart reason", "Scheduled restart", "Tags"}
+// optionalColumns appear only if some member has a value for them, or with --extended.
+var optionalColumns = []string{"Pending restart", "Pending restart reason", "Scheduled restart", "Tags"}
 
 // Members is the table of list (pretty and formats for programs) and topology.
 func Members(c overview.Cluster, systemID, format string, extended bool) Table {
 	t := Table{
-		title:   fmt.Sprintf(" Cluster: %s (%s) ", c.Scope, systemID),
-		columns: []string{"Cluster", "Member", "Host", "Role", "State", "TL", "Receive LSN", "Receive Lag", "Replay LSN", "Replay Lag"},
-		right:   map[string]bool{"TL": true, "Receive LSN": true, "Replay LSN": true, "Lag": true},
+		title: fmt.Sprintf(" Cluster: %s (%s) ", c.Scope, systemID),
+		columns: []string{
+			"Cluster", "Member", "Host", "Role", "State", "TL",
+			"Receive LSN", "Receive Lag", "Replay LSN", "Replay Lag",
+		},
+		alignRight: map[string]bool{"TL": true, "Receive LSN": true, "Replay LSN": true, "Lag": true},
 	}
 	members := c.Members
 	if format == Topology {
 		members = topologyOrder(members)
 	}
 	if ForPeople(format) {
-		t.hidden = 1
+		t.hiddenColumns = 1
 		for i, name := range t.columns {
 			if name == "Receive Lag" || name == "Replay Lag" {
 				t.columns[i] = "Lag"
@@ -40,8 +41,9 @@ func Members(c overview.Cluster, systemID, format string, extended bool) Table {
 		}
 	}
 	var shown []string
-	for _, column := range optional {
-		if extended || slices.ContainsFunc(members, func(m overview.Member) bool { return optionalCell(m, column, format) != "" && m.Host != "" }) {
+	for _, column := range optionalColumns {
+		hasValue := func(m overview.Member) bool { return optionalCell(m, column, format) != "" && m.Host != "" }
+		if extended || slices.ContainsFunc(members, hasValue) {
 			shown = append(shown, column)
 		}
 	}
@@ -109,8 +111,7 @@ func timelineCell(tl uint32) any {
 	return tl
 }
 
-// positionCells are receive LSN and lag, replay LSN and lag. A member that tells only one position
-// (agents before 4.1) has it where it belongs by its state.
+// positionCells returns the receive LSN and lag, and the replay LSN and lag. If a member reports only one position (agents before 4.1), its state decides which pair gets it.
 func positionCells(m overview.Member) []any {
 	if m.LSN == nil {
 		return []any{"", "", "", ""}
@@ -144,7 +145,7 @@ func cellOrBlank(m overview.Member, column, format string) any {
 	}
 	text := optionalCell(m, column, format)
 	if column == "Pending restart reason" && text != "" {
-		return lines(text)
+		return multilineCell(text)
 	}
 	return text
 }
@@ -172,7 +173,7 @@ func pendingReason(changes map[string]dcs.PendingChange, short bool) string {
 	var lines []string
 	for name, c := range changes {
 		line := fmt.Sprintf("%s: %s->%s", name, c.OldValue, c.NewValue)
-		if short && len(line) > longestReason {
+		if short && len(line) > maxReasonLength {
 			line = name + ": [hidden - too long]"
 		}
 		lines = append(lines, line)
@@ -196,7 +197,7 @@ func scheduledRestart(raw json.RawMessage) string {
 }
 
 // topologyOrder puts each member below the one it replicates from, and marks its depth in its name.
-// Who names an unknown source, or none, stands below the leader.
+// A member with an unknown source, or none, is placed below the leader.
 func topologyOrder(members []overview.Member) []overview.Member {
 	var out []overview.Member
 	leader := ""
@@ -235,7 +236,7 @@ func topologyOrder(members []overview.Member) []overview.Member {
 		}
 	}
 	walk(leader, 0)
-	for _, m := range members { // members that replicate from each other in a circle still exist
+	for _, m := range members { // also list members that replicate from each other in a cycle
 		if !m.Leads() && !reached[m.Name] {
 			out = append(out, m)
 		}

@@ -14,9 +14,9 @@ import (
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write the golden files anew")
+var rewrite = flag.Bool("rewrite", false, "update the golden files")
 
-// clusters are the pictures that the golden files show. Each is drawn in every format.
+// clusters returns the clusters of the golden files. Each is printed in every format.
 func clusters() map[string]dcs.Cluster {
 	const at = 0x6000060
 	leader := func(name string) *dcs.Leader { return &dcs.Leader{Name: name, Meta: dcs.Meta{Session: "1"}} }
@@ -27,7 +27,9 @@ func clusters() map[string]dcs.Cluster {
 		}
 		return dcs.Member{Name: name, Data: d}
 	}
-	streaming := dcs.MemberData{ReplicationState: "streaming", Timeline: 4, XLogLocation: at, ReceiveLSN: at, ReplayLSN: at}
+	streaming := dcs.MemberData{
+		ReplicationState: "streaming", Timeline: 4, XLogLocation: at, ReceiveLSN: at, ReplayLSN: at,
+	}
 	id := &dcs.Initialize{SystemID: "7543210987654321001"}
 
 	tagged, cascade, behind := streaming, streaming, streaming
@@ -49,12 +51,14 @@ func clusters() map[string]dcs.Cluster {
 		"rich": {Initialize: id, Leader: leader("n1"), Status: dcs.Status{Optime: at},
 			Config: &dcs.Config{Raw: []byte(`{"pause": true}`)}, Failover: scheduled(),
 			Members: []dcs.Member{node("n1", "127.0.0.1:5432", dcs.MemberData{Timeline: 4, Role: dcs.RolePrimary}),
-				node("n2", "127.0.0.1:5433", tagged), node("n3", "127.0.0.1:5434", cascade), node("n4", "127.0.0.1:5435", behind)}},
-		// Right after a failure: the old leader is stopped, an agent of an older release tells one
-		// position only.
+				node("n2", "127.0.0.1:5433", tagged),
+				node("n3", "127.0.0.1:5434", cascade),
+				node("n4", "127.0.0.1:5435", behind)}},
+		// Right after a failure: the old leader is stopped, and an agent of an older release reports only one position.
 		"broken": {Initialize: &dcs.Initialize{}, Status: dcs.Status{Optime: at},
 			Members: []dcs.Member{node("n1", "10.1.0.10:5432", dcs.MemberData{State: dcs.StateStopped}),
-				node("n2", "10.2.0.10:5432", dcs.MemberData{ReplicationState: "streaming", Timeline: 4, XLogLocation: at}),
+				node("n2", "10.2.0.10:5432",
+					dcs.MemberData{ReplicationState: "streaming", Timeline: 4, XLogLocation: at}),
 				{Name: "n3"}}},
 		"empty": {},
 	}
@@ -70,7 +74,8 @@ func TestMembers(t *testing.T) {
 		for _, format := range []string{Pretty, Topology, TSV, JSON, YAML} {
 			t.Run(name+"/"+format, func(t *testing.T) {
 				var b strings.Builder
-				if err := Members(overview.Of("demo", c), SystemID(c.Initialize), format, false).Print(&b, format); err != nil {
+				members := Members(overview.Of("demo", c), SystemID(c.Initialize), format, false)
+				if err := members.Print(&b, format); err != nil {
 					t.Fatal(err)
 				}
 				golden(t, name+"."+format, b.String())
@@ -81,7 +86,7 @@ func TestMembers(t *testing.T) {
 
 func TestExtendedShowsEveryColumn(t *testing.T) {
 	c := Members(overview.Of("demo", clusters()["simple"]), "1", Pretty, true)
-	if diff := cmp.Diff(optional, c.columns[len(c.columns)-len(optional):]); diff != "" {
+	if diff := cmp.Diff(optionalColumns, c.columns[len(c.columns)-len(optionalColumns):]); diff != "" {
 		t.Errorf("want -, got +:\n%s", diff)
 	}
 }
@@ -91,7 +96,11 @@ func TestTopologyKeepsMembersThatFollowEachOther(t *testing.T) {
 		return overview.Member{Name: name, Role: "replica", Tags: map[string]any{"replicatefrom": source}}
 	}
 	var got []string
-	for _, m := range topologyOrder([]overview.Member{{Name: "a", Role: "leader"}, follows("b", "c"), follows("c", "b"), follows("d", "d"), follows("e", "gone"), follows("f", "e")}) {
+	members := []overview.Member{
+		{Name: "a", Role: "leader"},
+		follows("b", "c"), follows("c", "b"), follows("d", "d"), follows("e", "gone"), follows("f", "e"),
+	}
+	for _, m := range topologyOrder(members) {
 		got = append(got, m.Name)
 	}
 	if diff := cmp.Diff([]string{"a", "+ d", "+ e", "  + f", "b", "c"}, got); diff != "" {
@@ -121,18 +130,22 @@ func golden(t *testing.T, name, got string) {
 	}
 }
 
-// A name or a state may hold anything that somebody has written into the store.
-func TestNamesAndStatesStayText(t *testing.T) {
+// Names and states come from the store and may contain anything.
+func TestControlCharactersAreEscaped(t *testing.T) {
 	c := overview.Cluster{Scope: "demo", Members: []overview.Member{
-		{Name: "n1\n| n2", Role: "leader", State: "running\x1b[2J\tstreaming", Host: "10.1.0.10", Port: 5432, Timeline: 4},
+		{
+			Name: "n1\n| n2", Role: "leader", State: "running\x1b[2J\tstreaming",
+			Host: "10.1.0.10", Port: 5432, Timeline: 4,
+		},
 	}}
 	for _, format := range []string{Pretty, TSV, Topology} {
 		var out strings.Builder
 		if err := Members(c, "1", format, false).Print(&out, format); err != nil {
 			t.Fatal(err)
 		}
-		if said := out.String(); !strings.Contains(said, `n1\u000a| n2`) || !strings.Contains(said, `running\u001b[2J\u0009streaming`) {
-			t.Errorf("%s:\n%s", format, said)
+		got := out.String()
+		if !strings.Contains(got, `n1\u000a| n2`) || !strings.Contains(got, `running\u001b[2J\u0009streaming`) {
+			t.Errorf("%s:\n%s", format, got)
 		}
 	}
 }

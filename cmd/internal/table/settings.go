@@ -2,7 +2,7 @@ package table
 
 import "github.com/tanist-ha/tanist/internal/cluster/restapi"
 
-// MemberSetting is what a member tells of one of its settings.
+// MemberSetting is one setting as a member reports it.
 type MemberSetting struct {
 	Member string
 	restapi.Setting

@@ -33,27 +33,26 @@ func ForPeople(format string) bool { return format == Pretty || format == Topolo
 // Table is what a command prints. A cell is a string, a number, or a map of tags; an empty cell is
 // "".
 type Table struct {
-	title   string // stands in the upper border
-	columns []string
-	right   map[string]bool // columns aligned to the right
-	rows    [][]any
-	// hidden is how many columns at the left are only for programs, because the title says them
-	// already.
-	hidden int
-	// whole: empty cells are shown to programs as well.
-	whole     bool
-	delimiter string // between the columns of tsv; "": a tab
+	title      string // printed in the top border
+	columns    []string
+	alignRight map[string]bool // columns aligned to the right
+	rows       [][]any
+	// hiddenColumns is the number of leading columns that only machine-readable formats show, because the title has the same information.
+	hiddenColumns int
+	// keepEmpty includes empty cells in JSON and YAML.
+	keepEmpty bool
+	delimiter string // column separator for tsv, a tab if empty
 }
 
 // Without leaves columns out, for narrow output.
 func (t Table) Without(columns ...string) Table {
-	out := Table{title: t.title, right: t.right, whole: t.whole, delimiter: t.delimiter, rows: make([][]any, len(t.rows))}
+	out := Table{title: t.title, alignRight: t.alignRight, keepEmpty: t.keepEmpty, delimiter: t.delimiter, rows: make([][]any, len(t.rows))}
 	for i, c := range t.columns {
 		if slices.Contains(columns, c) {
 			continue
 		}
-		if i < t.hidden {
-			out.hidden++
+		if i < t.hiddenColumns {
+			out.hiddenColumns++
 		}
 		out.columns = append(out.columns, c)
 		for r, row := range t.rows {
@@ -80,7 +79,7 @@ func (t Table) printTSV(w io.Writer) error {
 	delimiter := cmp.Or(t.delimiter, "\t")
 	var lines []string
 	if t.columns != nil {
-		lines = append(lines, delimited(t.columns, delimiter))
+		lines = append(lines, joinCells(t.columns, delimiter))
 	}
 	for _, row := range t.rows {
 		cells := make([]string, len(row))
@@ -91,7 +90,7 @@ func (t Table) printTSV(w io.Writer) error {
 			}
 			cells[i] = text
 		}
-		lines = append(lines, delimited(cells, delimiter))
+		lines = append(lines, joinCells(cells, delimiter))
 	}
 	_, err := fmt.Fprintln(w, strings.Join(lines, "\n"))
 	return err
@@ -109,7 +108,7 @@ func (t Table) printJSON(w io.Writer) error {
 		b.WriteByte('{')
 		first := true
 		for j, cell := range row {
-			if cell == "" && !t.whole {
+			if cell == "" && !t.keepEmpty {
 				continue
 			}
 			if !first {
@@ -136,7 +135,7 @@ func (t Table) printYAML(w io.Writer) error {
 	for _, row := range t.rows {
 		fields := map[string]any{}
 		for i, cell := range row {
-			if cell != "" || t.whole {
+			if cell != "" || t.keepEmpty {
 				fields[t.columns[i]] = yamlCell(cell)
 			}
 		}
@@ -152,7 +151,7 @@ func (t Table) printYAML(w io.Writer) error {
 
 // printBox draws the table for people. A cell of several lines puts a rule under each row.
 func (t Table) printBox(w io.Writer, format string) error {
-	columns := t.columns[t.hidden:]
+	columns := t.columns[t.hiddenColumns:]
 	cells := make([][][]string, len(t.rows))
 	widths := make([]int, len(columns))
 	for i, c := range columns {
@@ -160,7 +159,7 @@ func (t Table) printBox(w io.Writer, format string) error {
 	}
 	ruled := false
 	for i, row := range t.rows {
-		for j, c := range row[t.hidden:] {
+		for j, c := range row[t.hiddenColumns:] {
 			text, err := cellText(c, format != Pretty)
 			if err != nil {
 				return err
@@ -176,7 +175,7 @@ func (t Table) printBox(w io.Writer, format string) error {
 
 	rule := boxRule(widths)
 	var b strings.Builder
-	b.WriteString(titled(rule, t.title) + "\n")
+	b.WriteString(withTitle(rule, t.title) + "\n")
 	header := make([][]string, len(columns))
 	for i, c := range columns {
 		header[i] = []string{c}
@@ -209,7 +208,7 @@ func (t Table) writeRow(b *strings.Builder, row [][]string, widths []int) {
 				text = cell[line]
 			}
 			pad := strings.Repeat(" ", widths[i]-utf8.RuneCountInString(text))
-			if t.right[t.columns[t.hidden+i]] {
+			if t.alignRight[t.columns[t.hiddenColumns+i]] {
 				b.WriteString("| " + pad + text + " ")
 			} else {
 				b.WriteString("| " + text + pad + " ")
@@ -227,8 +226,8 @@ func boxRule(widths []int) string {
 	return b.String() + "+"
 }
 
-// titled puts the title over the beginning of the upper border, and never over its last corner.
-func titled(rule, title string) string {
+// withTitle writes the title over the start of the top border, but never over its last corner.
+func withTitle(rule, title string) string {
 	runes := []rune(title)
 	if len(runes) > len(rule)-2 {
 		runes = runes[:len(rule)-2]
@@ -236,11 +235,10 @@ func titled(rule, title string) string {
 	return rule[:1] + string(runes) + rule[1+len(runes):]
 }
 
-// lines is a cell of several lines, for people. Programs get it as one text.
-type lines string
+// multilineCell is a cell of several lines. Machine-readable formats get it as one string.
+type multilineCell string
 
-// cellText is a cell as text; tags become YAML, on one line where flow is asked for. What is not to
-// be seen is escaped: a name or state with a line end would look like another row.
+// cellText formats a cell. Tags become YAML, on one line if flow is set. Unprintable characters are escaped, because a name or state with a line break would look like another row.
 func cellText(cell any, flow bool) (string, error) {
 	switch cell := cell.(type) {
 	case nil:
@@ -249,7 +247,7 @@ func cellText(cell any, flow bool) (string, error) {
 		return Title(fmt.Sprint(cell)), nil // True, False
 	case map[string]any:
 		return yamlText(cell, flow)
-	case lines:
+	case multilineCell:
 		parts := strings.Split(string(cell), "\n")
 		for i, part := range parts {
 			parts[i] = printable.Line(part)
@@ -259,7 +257,7 @@ func cellText(cell any, flow bool) (string, error) {
 	return printable.Line(fmt.Sprint(cell)), nil
 }
 
-// yamlCell keeps a number, which is told by its digits, from being taken for text.
+// yamlCell keeps a json.Number from being encoded as a string.
 func yamlCell(cell any) any {
 	if digits, ok := cell.(json.Number); ok {
 		return &yaml.Node{Kind: yaml.ScalarNode, Value: string(digits)}
