@@ -9,17 +9,17 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 )
 
-// absentTimeout bounds the question to members that are gone: as a rule nobody answers.
+// absentTimeout bounds the poll of members that are gone. Usually none of them responds.
 const absentTimeout = 1500 * time.Millisecond
 
-// askAbsent asks the agents of members whose keys are gone how they are.
-func (h *Handler) askAbsent(ctx context.Context, gone []ha.Absent) []ha.Absent {
+// pollAbsent polls the agents of members whose keys are gone.
+func (h *Handler) pollAbsent(ctx context.Context, gone []ha.Absent) []ha.Absent {
 	if len(gone) == 0 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, absentTimeout)
 	defer cancel()
-	gone = slices.Clone(gone) // the node's own list stays as it is
+	gone = slices.Clone(gone) // do not modify the node's own list
 	members := make([]dcs.Member, len(gone))
 	for i, g := range gone {
 		members[i] = dcs.Member{Name: g.Name, Data: g.Last}

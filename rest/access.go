@@ -14,24 +14,24 @@ import (
 // Access says who may change something through the API. Reading is open to everyone, except with
 // VerifyRequired, which the TLS handshake enforces.
 type Access struct {
-	Username, Password string // basic authentication; Username "": none
-	// Allowlist names addresses, networks (CIDR) or hosts that may change something; empty: all
-	// may.
+	Username, Password string // basic authentication, off if Username is empty
+	// Allowlist names the addresses, networks (CIDR) or hosts that may change something. If it is
+	// empty, all may.
 	Allowlist []string
-	// AllowlistIncludeMembers adds the hosts of the members' api_url, and makes the list count
-	// though it is empty.
+	// AllowlistIncludeMembers adds the hosts of the members' api_url. The list is then enforced
+	// even if Allowlist is empty.
 	AllowlistIncludeMembers bool
 	Verify                  Verify
 }
 
-// Verify says what a client certificate is asked for.
+// Verify says which requests need a client certificate.
 type Verify string
 
 // Kinds of verification.
 const (
-	VerifyNone     Verify = "none"     // also "": not asked
-	VerifyOptional Verify = "optional" // asked of those who change something
-	VerifyRequired Verify = "required" // asked of everyone, in the handshake
+	VerifyNone     Verify = "none"     // no request; also the meaning of ""
+	VerifyOptional Verify = "optional" // requests that change something
+	VerifyRequired Verify = "required" // every request, checked in the handshake
 )
 
 func (v Verify) clientAuth() (tls.ClientAuthType, error) {
@@ -46,16 +46,16 @@ func (v Verify) clientAuth() (tls.ClientAuthType, error) {
 	return 0, fmt.Errorf("verify_client %q is not none, optional or required", string(v))
 }
 
-// gate is Access, prepared.
-type gate struct {
+// accessPolicy is a validated Access with its allow-list parsed.
+type accessPolicy struct {
 	Access
 	networks []netip.Prefix
 	hosts    []string
-	names    *names
+	resolver *hostResolver
 }
 
-func newGate(a Access) (*gate, error) {
-	g := &gate{Access: a, names: newNames()}
+func newAccessPolicy(a Access) (*accessPolicy, error) {
+	g := &accessPolicy{Access: a, resolver: newHostResolver()}
 	_, err := a.Verify.clientAuth()
 	errs := []error{err}
 	if a.Username == "" && a.Password != "" {
@@ -78,47 +78,47 @@ func newGate(a Access) (*gate, error) {
 	return g, errors.Join(errs...)
 }
 
-// admit reports whether the request may change something; if not, the answer has been given.
-func (h *Handler) admit(g *gate, w http.ResponseWriter, r *http.Request, failsafe bool) bool {
-	if !h.allowed(g, r, failsafe) {
-		text(w, http.StatusForbidden, "Access is denied")
+// authorize reports whether the request may change something. If not, it has sent the response.
+func (h *Handler) authorize(g *accessPolicy, w http.ResponseWriter, r *http.Request, failsafe bool) bool {
+	if !h.isAddressAllowed(g, r, failsafe) {
+		writeText(w, http.StatusForbidden, "Access is denied")
 		return false
 	}
-	asked := g.Verify == VerifyOptional || g.Verify == VerifyRequired
-	if r.TLS != nil && asked && len(r.TLS.VerifiedChains) == 0 {
-		text(w, http.StatusForbidden, "client certificate required")
+	needsCert := g.Verify == VerifyOptional || g.Verify == VerifyRequired
+	if r.TLS != nil && needsCert && len(r.TLS.VerifiedChains) == 0 {
+		writeText(w, http.StatusForbidden, "client certificate required")
 		return false
 	}
 	if g.Username == "" {
 		return true
 	}
 	if r.Header.Get("Authorization") == "" {
-		challenge(w, "no auth header received")
+		requestAuthentication(w, "no auth header received")
 		return false
 	}
 	user, password, ok := r.BasicAuth()
-	if !ok || !sameText(user, g.Username) || !sameText(password, g.Password) {
-		challenge(w, "not authenticated")
+	if !ok || !constantTimeEqual(user, g.Username) || !constantTimeEqual(password, g.Password) {
+		requestAuthentication(w, "not authenticated")
 		return false
 	}
 	return true
 }
 
-func challenge(w http.ResponseWriter, why string) {
+func requestAuthentication(w http.ResponseWriter, why string) {
 	w.Header().Set("WWW-Authenticate", `Basic realm="Patroni"`)
-	text(w, http.StatusUnauthorized, why)
+	writeText(w, http.StatusUnauthorized, why)
 }
 
-// sameText compares in a time that tells neither content nor length.
-func sameText(a, b string) bool {
+// constantTimeEqual compares two strings without leaking content or length through timing.
+func constantTimeEqual(a, b string) bool {
 	x, y := sha256.Sum256([]byte(a)), sha256.Sum256([]byte(b))
 	return subtle.ConstantTimeCompare(x[:], y[:]) == 1
 }
 
-// allowed reports whether the client's address is on the allow-list. That members are on it is no
-// reason to refuse a leader that asks for failsafe mode while none is known, as by a node that was
-// just started: one refusal ends the leader.
-func (h *Handler) allowed(g *gate, r *http.Request, failsafe bool) bool {
+// isAddressAllowed reports whether the client's address is on the allow-list. If the list has only
+// members and none is known yet, as after a start, a failsafe request is allowed: a single refusal
+// would demote the leader.
+func (h *Handler) isAddressAllowed(g *accessPolicy, r *http.Request, failsafe bool) bool {
 	members := h.status().Cluster.Members
 	if len(g.Allowlist) == 0 && (!g.AllowlistIncludeMembers || failsafe && len(members) == 0) {
 		return true
@@ -142,8 +142,8 @@ func (h *Handler) allowed(g *gate, r *http.Request, failsafe bool) bool {
 			}
 		}
 	}
-	if failsafe && g.names.had(hosts, client) {
-		return true // a leader waits no longer than a look-up may take
+	if failsafe && g.resolver.matchesCached(hosts, client) {
+		return true // a DNS lookup may take as long as the leader waits
 	}
-	return g.names.have(r.Context(), hosts, client)
+	return g.resolver.matches(r.Context(), hosts, client)
 }

@@ -31,28 +31,57 @@ func TestAccess(t *testing.T) {
 		code    int
 		text    string
 	}{
-		"open":                    {Access{}, request{}, 404, "no switchover is scheduled"},
-		"no password":             {login, request{}, 401, "no auth header received"},
-		"wrong password":          {login, request{user: "admin", password: "Secret"}, 401, "not authenticated"},
-		"wrong user":              {login, request{user: "root", password: "secret"}, 401, "not authenticated"},
-		"right password":          {login, request{user: "admin", password: "secret"}, 404, "no switchover is scheduled"},
-		"not on the list":         {Access{Allowlist: []string{"10.0.0.4", "10.1.0.0/16"}}, request{}, 403, "Access is denied"},
-		"address on the list":     {Access{Allowlist: []string{"10.0.0.5"}}, request{}, 404, "no switchover is scheduled"},
-		"network on the list":     {Access{Allowlist: []string{"10.0.0.0/24"}}, request{}, 404, "no switchover is scheduled"},
-		"host on the list":        {Access{Allowlist: []string{"localhost"}}, request{remote: "127.0.0.1:1"}, 404, "no switchover is scheduled"},
-		"IPv4 in IPv6":            {Access{Allowlist: []string{"10.0.0.5"}}, request{remote: "[::ffff:10.0.0.5]:1"}, 404, "no switchover is scheduled"},
-		"IPv6":                    {Access{Allowlist: []string{"fd00::/8"}}, request{remote: "[fd00::1]:1"}, 404, "no switchover is scheduled"},
-		"a member":                {Access{AllowlistIncludeMembers: true}, request{remote: "10.0.0.7:1"}, 404, "no switchover is scheduled"},
-		"not a member":            {Access{AllowlistIncludeMembers: true}, request{}, 403, "Access is denied"},
-		"list before password":    {Access{Username: "admin", Password: "secret", Allowlist: []string{"10.0.0.4"}}, request{user: "admin", password: "secret"}, 403, "Access is denied"},
-		"certificate missing":     {Access{Verify: VerifyOptional}, request{tls: &tls.ConnectionState{}}, 403, "client certificate required"},
-		"certificate there":       {Access{Verify: VerifyOptional}, request{tls: verified}, 404, "no switchover is scheduled"},
-		"certificate, no TLS":     {Access{Verify: VerifyOptional}, request{}, 404, "no switchover is scheduled"},
-		"certificate no password": {Access{Username: "a", Password: "b", Verify: VerifyRequired}, request{tls: verified}, 401, "no auth header received"},
+		"open":           {Access{}, request{}, 404, "no switchover is scheduled"},
+		"no password":    {login, request{}, 401, "no auth header received"},
+		"wrong password": {login, request{user: "admin", password: "Secret"}, 401, "not authenticated"},
+		"wrong user":     {login, request{user: "root", password: "secret"}, 401, "not authenticated"},
+		"right password": {login, request{user: "admin", password: "secret"}, 404, "no switchover is scheduled"},
+		"not on the list": {
+			Access{Allowlist: []string{"10.0.0.4", "10.1.0.0/16"}}, request{}, 403, "Access is denied",
+		},
+		"address on the list": {Access{Allowlist: []string{"10.0.0.5"}}, request{}, 404, "no switchover is scheduled"},
+		"network on the list": {
+			Access{Allowlist: []string{"10.0.0.0/24"}}, request{}, 404, "no switchover is scheduled",
+		},
+		"host on the list": {
+			Access{Allowlist: []string{"localhost"}}, request{remote: "127.0.0.1:1"}, 404,
+			"no switchover is scheduled",
+		},
+		"IPv4 in IPv6": {
+			Access{Allowlist: []string{"10.0.0.5"}}, request{remote: "[::ffff:10.0.0.5]:1"}, 404,
+			"no switchover is scheduled",
+		},
+		"IPv6": {
+			Access{Allowlist: []string{"fd00::/8"}}, request{remote: "[fd00::1]:1"}, 404,
+			"no switchover is scheduled",
+		},
+		"a member": {
+			Access{AllowlistIncludeMembers: true}, request{remote: "10.0.0.7:1"}, 404,
+			"no switchover is scheduled",
+		},
+		"not a member": {Access{AllowlistIncludeMembers: true}, request{}, 403, "Access is denied"},
+		"list before password": {
+			Access{Username: "admin", Password: "secret", Allowlist: []string{"10.0.0.4"}},
+			request{user: "admin", password: "secret"}, 403, "Access is denied",
+		},
+		"certificate missing": {
+			Access{Verify: VerifyOptional}, request{tls: &tls.ConnectionState{}}, 403,
+			"client certificate required",
+		},
+		"certificate there": {
+			Access{Verify: VerifyOptional}, request{tls: verified}, 404, "no switchover is scheduled",
+		},
+		"certificate, no TLS": {Access{Verify: VerifyOptional}, request{}, 404, "no switchover is scheduled"},
+		"certificate no password": {
+			Access{Username: "a", Password: "b", Verify: VerifyRequired}, request{tls: verified}, 401,
+			"no auth header received",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			st := with(primary(), func(st *ha.Status) {
-				st.Cluster.Members = []dcs.Member{{Name: "n2", Data: dcs.MemberData{APIURL: "http://10.0.0.7:8008/patroni"}}}
+				st.Cluster.Members = []dcs.Member{
+					{Name: "n2", Data: dcs.MemberData{APIURL: "http://10.0.0.7:8008/patroni"}},
+				}
 			})
 			cfg := testConfig(resttest.NewNode(now, st), resttest.NewStore(st.Cluster))
 			cfg.Access = tc.access
@@ -69,18 +98,19 @@ func TestAccess(t *testing.T) {
 			if w.Code != tc.code || w.Body.String() != tc.text {
 				t.Errorf("%d %q, want %d %q", w.Code, w.Body, tc.code, tc.text)
 			}
-			if challenge := w.Header().Get("WWW-Authenticate"); (challenge == `Basic realm="Patroni"`) != (tc.code == 401) {
+			challenge := w.Header().Get("WWW-Authenticate")
+			if (challenge == `Basic realm="Patroni"`) != (tc.code == 401) {
 				t.Errorf("challenge %q", challenge)
 			}
-			if got := ask(h, "GET", "/primary", "").Code; got != http.StatusOK {
+			if got := send(h, "GET", "/primary", "").Code; got != http.StatusOK {
 				t.Errorf("reading: %d", got)
 			}
 		})
 	}
 }
 
-// Everything that changes something is guarded; nothing that reads is, but for the settings: they
-// show the member's own file, and each question opens sessions on its server.
+// Every route that changes something is guarded. Of those that read, only /settings is: it shows
+// the member's own file, and each request opens sessions on its server.
 func TestRoutesAreGuarded(t *testing.T) {
 	for _, r := range routeTable() {
 		reads := r.method == "GET" || r.method == "HEAD" || r.method == "OPTIONS"
@@ -92,15 +122,20 @@ func TestRoutesAreGuarded(t *testing.T) {
 
 func TestHeaders(t *testing.T) {
 	for _, tc := range []struct{ tokens, want string }{
-		{"", "tanist/0.1.0 Patroni/4.1.4"}, {"original", "tanist/0.1.0 Patroni/4.1.4"}, {"minimal", "Patroni/4.1.4"}, {"productonly", "Patroni"},
+		{"", "tanist/0.1.0 Patroni/4.1.4"},
+		{"original", "tanist/0.1.0 Patroni/4.1.4"},
+		{"minimal", "Patroni/4.1.4"},
+		{"productonly", "Patroni"},
 	} {
 		cfg := testConfig(resttest.NewNode(now, primary()), resttest.NewStore(dcs.Cluster{}))
 		cfg.ServerTokens = tc.tokens
 		cfg.HTTPHeaders = map[string]string{"x-frame-options": "SAMEORIGIN"}
 		cfg.HTTPSHeaders = map[string]string{"Strict-Transport-Security": "max-age=31536000"}
 		h := newHandler(t, cfg)
-		plain := ask(h, "GET", "/primary", "").Header()
-		if plain.Get("Server") != tc.want || plain.Get("X-Frame-Options") != "SAMEORIGIN" || plain.Get("Strict-Transport-Security") != "" {
+		plain := send(h, "GET", "/primary", "").Header()
+		if plain.Get("Server") != tc.want ||
+			plain.Get("X-Frame-Options") != "SAMEORIGIN" ||
+			plain.Get("Strict-Transport-Security") != "" {
 			t.Errorf("%q: plain %v", tc.tokens, plain)
 		}
 		r := httptest.NewRequest("GET", "https://x/primary", nil)
@@ -120,18 +155,20 @@ func TestConfigIsChecked(t *testing.T) {
 	if err == nil {
 		t.Fatal("no error")
 	}
-	for _, want := range []string{"Node is nil", "Store is nil", "ServerTokens", "verify_client", "authentication.username", "allowlist"} {
+	for _, want := range []string{
+		"Node is nil", "Store is nil", "ServerTokens", "verify_client", "authentication.username", "allowlist",
+	} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("%q is not said in:\n%v", want, err)
 		}
 	}
 	if strings.Contains(err.Error(), "secret") {
-		t.Error("the password is told")
+		t.Error("the error contains the password")
 	}
 }
 
-// TestFailsafeAccess: a node that was just started knows no members. Its refusal would end the
-// leader, so only a list of addresses counts for this question.
+// A node that has just started knows no members. Its refusal would demote the leader, so only an
+// explicit list of addresses restricts failsafe requests then.
 func TestFailsafeAccess(t *testing.T) {
 	member := []dcs.Member{{Name: "n2", Data: dcs.MemberData{APIURL: "http://10.0.0.7:8008/patroni"}}}
 	for name, tc := range map[string]struct {
@@ -139,12 +176,19 @@ func TestFailsafeAccess(t *testing.T) {
 		members []dcs.Member
 		denied  bool
 	}{
-		"members, none known":           {Access{AllowlistIncludeMembers: true}, nil, false},
-		"members, and this is none":     {Access{AllowlistIncludeMembers: true}, []dcs.Member{{Name: "n2", Data: dcs.MemberData{APIURL: "http://10.0.0.8:8008/patroni"}}}, true},
-		"on the list":                   {Access{AllowlistIncludeMembers: true, Allowlist: []string{"10.0.0.0/24"}}, nil, false},
-		"not on the list":               {Access{Allowlist: []string{"10.1.0.0/16"}}, member, true},
-		"not on the list, none known":   {Access{AllowlistIncludeMembers: true, Allowlist: []string{"10.1.0.0/16"}}, nil, true},
-		"not on the list, and a member": {Access{AllowlistIncludeMembers: true, Allowlist: []string{"10.1.0.0/16"}}, member, false},
+		"members, none known": {Access{AllowlistIncludeMembers: true}, nil, false},
+		"members, and this is none": {
+			Access{AllowlistIncludeMembers: true},
+			[]dcs.Member{{Name: "n2", Data: dcs.MemberData{APIURL: "http://10.0.0.8:8008/patroni"}}}, true,
+		},
+		"on the list":     {Access{AllowlistIncludeMembers: true, Allowlist: []string{"10.0.0.0/24"}}, nil, false},
+		"not on the list": {Access{Allowlist: []string{"10.1.0.0/16"}}, member, true},
+		"not on the list, none known": {
+			Access{AllowlistIncludeMembers: true, Allowlist: []string{"10.1.0.0/16"}}, nil, true,
+		},
+		"not on the list, and a member": {
+			Access{AllowlistIncludeMembers: true, Allowlist: []string{"10.1.0.0/16"}}, member, false,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			st := with(primary(), func(st *ha.Status) { st.Cluster.Members = tc.members })
@@ -161,8 +205,8 @@ func TestFailsafeAccess(t *testing.T) {
 	}
 }
 
-// TestRenew: a running handler takes other credentials and headers, and keeps what it has if they
-// protect nothing.
+// A running handler accepts new credentials and headers. It keeps the old ones if the new ones are
+// invalid.
 func TestRenew(t *testing.T) {
 	cfg := testConfig(resttest.NewNode(now, primary()), resttest.NewStore(dcs.Cluster{}))
 	cfg.Access = Access{Username: "admin", Password: "old"}
@@ -185,30 +229,30 @@ func TestRenew(t *testing.T) {
 	if old, now := code("old"), code("new"); old != 401 || now != 404 {
 		t.Errorf("the old password is answered with %d, the new one with %d", old, now)
 	}
-	if got := ask(h, "GET", "/primary", "").Header(); got.Get("Server") != "Patroni" || got.Get("X-A") != "1" {
+	if got := send(h, "GET", "/primary", "").Header(); got.Get("Server") != "Patroni" || got.Get("X-A") != "1" {
 		t.Errorf("headers: %v", got)
 	}
 }
 
-// TestNamesWithoutNameServers: what was known of names on the list holds while they cannot be
-// looked up, and a leader that asks for failsafe mode waits for no look-up.
-func TestNamesWithoutNameServers(t *testing.T) {
+// Cached addresses of allow-listed hosts stay valid while DNS is down, and a failsafe request does
+// not wait for a lookup.
+func TestAllowlistWhileDNSIsDown(t *testing.T) {
 	cfg := testConfig(resttest.NewNode(now, primary()), resttest.NewStore(dcs.Cluster{}))
 	h := newHandler(t, cfg)
-	gate, err := newGate(Access{Allowlist: []string{"db1.example", "db2.example"}})
+	gate, err := newAccessPolicy(Access{Allowlist: []string{"db1.example", "db2.example"}})
 	if err != nil {
 		t.Fatal(err)
 	}
 	gone, asked := false, 0
-	gate.names.lookup = func(_ context.Context, _, host string) ([]netip.Addr, error) {
+	gate.resolver.lookup = func(_ context.Context, _, host string) ([]netip.Addr, error) {
 		asked++
 		if gone {
 			return nil, errors.New("no such host")
 		}
 		return []netip.Addr{netip.MustParseAddr("::ffff:10.0.0." + host[2:3])}, nil
 	}
-	gate.names.learn(gate.hosts[:1])
-	gate.names.learn(gate.hosts[1:])
+	gate.resolver.prefetch(gate.hosts[:1])
+	gate.resolver.prefetch(gate.hosts[1:])
 	gone, asked = true, 0
 	for _, step := range []struct {
 		from     string
@@ -218,7 +262,7 @@ func TestNamesWithoutNameServers(t *testing.T) {
 	}{{"10.0.0.2:1", true, true, 0}, {"10.0.0.2:1", false, true, 2}, {"10.0.0.3:1", true, false, 4}} {
 		r := httptest.NewRequest("POST", "/failsafe", nil)
 		r.RemoteAddr = step.from
-		if got := h.allowed(gate, r, step.failsafe); got != step.want || asked != step.asked {
+		if got := h.isAddressAllowed(gate, r, step.failsafe); got != step.want || asked != step.asked {
 			t.Errorf("%+v: %t after %d look-ups", step, got, asked)
 		}
 	}

@@ -8,12 +8,12 @@ import (
 	"testing"
 )
 
-// discard is a response that costs nothing.
-type discard struct{ header http.Header }
+// discardWriter is a response that costs nothing.
+type discardWriter struct{ header http.Header }
 
-func (d discard) Header() http.Header         { return d.header }
-func (d discard) Write(p []byte) (int, error) { return len(p), nil }
-func (d discard) WriteHeader(int)             {}
+func (d discardWriter) Header() http.Header         { return d.header }
+func (d discardWriter) Write(p []byte) (int, error) { return len(p), nil }
+func (d discardWriter) WriteHeader(int)             {}
 
 // What a health check costs in the handler.
 func BenchmarkHealth(b *testing.B) {
@@ -21,7 +21,7 @@ func BenchmarkHealth(b *testing.B) {
 		b.Run(target, func(b *testing.B) {
 			h := handlerFor(b, primary())
 			r := httptest.NewRequest("GET", target, nil)
-			w := discard{http.Header{}}
+			w := discardWriter{http.Header{}}
 			b.ReportAllocs()
 			for b.Loop() {
 				clear(w.header)

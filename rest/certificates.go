@@ -17,53 +17,53 @@ type TLS struct {
 	CertFile        string // with the chain, and with the key if KeyFile is ""
 	KeyFile         string
 	KeyFilePassword string
-	CAFile          string // of the authorities that sign client certificates; "": the system's
+	CAFile          string // authorities that sign client certificates; the system's if empty
 	Verify          Verify
-	// Ciphers limits those of TLS 1.2, in OpenSSL's notation; "": Go's choice. If Go offers none of
-	// them, clients need TLS 1.3.
+	// Ciphers limits the TLS 1.2 cipher suites, in OpenSSL's notation. If it is empty, Go chooses.
+	// If Go offers none of them, clients need TLS 1.3.
 	Ciphers string
 }
 
-// certificates hands out the TLS configuration, and reads the files again when they have changed.
-type certificates struct {
-	files   TLS
-	logger  *slog.Logger
-	now     func() time.Time
-	current atomic.Pointer[tls.Config]
-	checked atomic.Int64 // when the files were last looked at, Unix nanoseconds
+// certReloader provides the TLS configuration, and reloads the files when they change.
+type certReloader struct {
+	files     TLS
+	logger    *slog.Logger
+	now       func() time.Time
+	current   atomic.Pointer[tls.Config]
+	lastCheck atomic.Int64 // time of the last check of the files, in Unix nanoseconds
 
-	mu       sync.Mutex
-	stamp    string
-	checking sync.WaitGroup
-	closed   atomic.Bool
+	mu        sync.Mutex
+	fileStamp string
+	reloads   sync.WaitGroup
+	closed    atomic.Bool
 }
 
-// recheck is how often new connections have the files looked at, at most.
-const recheck = time.Second
+// certCheckInterval is the minimum time between two checks of the files by new connections.
+const certCheckInterval = time.Second
 
-func newCertificates(files TLS, logger *slog.Logger) (*certificates, error) {
-	c := &certificates{files: files, logger: logger, now: time.Now}
+func newCertReloader(files TLS, logger *slog.Logger) (*certReloader, error) {
+	c := &certReloader{files: files, logger: logger, now: time.Now}
 	return c, c.reload()
 }
 
 // reload reads the files if they differ from those in use. On an error, those in use stay.
-func (c *certificates) reload() error {
+func (c *certReloader) reload() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.load(c.files)
 }
 
-// change does the same with other files.
-func (c *certificates) change(files TLS) error {
+// change is like reload, but switches to other files.
+func (c *certReloader) change(files TLS) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.load(files)
 }
 
 // load is called with mu held.
-func (c *certificates) load(files TLS) error {
+func (c *certReloader) load(files TLS) error {
 	stamp := tlsfile.Stamp(files.CertFile, files.KeyFile, files.CAFile)
-	if stamp == c.stamp && files == c.files {
+	if stamp == c.fileStamp && files == c.files {
 		return nil
 	}
 	cert, err := tlsfile.Pair{CertFile: files.CertFile, KeyFile: files.KeyFile, Password: files.KeyFilePassword}.Load()
@@ -74,7 +74,12 @@ func (c *certificates) load(files TLS) error {
 	if err != nil {
 		return err
 	}
-	conf := &tls.Config{Certificates: []tls.Certificate{cert}, ClientAuth: auth, MinVersion: tls.VersionTLS12, NextProtos: []string{"http/1.1"}}
+	conf := &tls.Config{
+		Certificates: []tls.Certificate{cert},
+		ClientAuth:   auth,
+		MinVersion:   tls.VersionTLS12,
+		NextProtos:   []string{"http/1.1"},
+	}
 	if files.Ciphers != "" {
 		if conf.CipherSuites = tlsfile.Ciphers(files.Ciphers); len(conf.CipherSuites) == 0 {
 			conf.MinVersion = tls.VersionTLS13
@@ -86,47 +91,51 @@ func (c *certificates) load(files TLS) error {
 		}
 	}
 	first := c.current.Swap(conf) == nil
-	c.files, c.stamp = files, stamp
+	c.files, c.fileStamp = files, stamp
 	if !first {
 		c.logger.Info("the certificate of the REST API was reloaded", "certfile", files.CertFile)
 	}
 	return nil
 }
 
-// config is what a listener uses. A handshake takes the configuration at hand and has the files
-// looked at beside it: a disk that hangs must not stop health checks.
-func (c *certificates) config() *tls.Config {
-	return &tls.Config{MinVersion: tls.VersionTLS12, GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
-		c.look()
-		return c.current.Load(), nil
-	}}
+// config returns the TLS configuration for a listener. A handshake uses the loaded certificate and
+// checks the files in the background, because a hung disk must not block health checks.
+func (c *certReloader) config() *tls.Config {
+	return &tls.Config{
+		MinVersion: tls.VersionTLS12,
+		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
+			c.reloadInBackground()
+			return c.current.Load(), nil
+		},
+	}
 }
 
-func (c *certificates) look() {
-	now, last := c.now().UnixNano(), c.checked.Load()
-	if now-last < int64(recheck) || c.closed.Load() || !c.checked.CompareAndSwap(last, now) {
+func (c *certReloader) reloadInBackground() {
+	now, last := c.now().UnixNano(), c.lastCheck.Load()
+	if now-last < int64(certCheckInterval) || c.closed.Load() || !c.lastCheck.CompareAndSwap(last, now) {
 		return
 	}
-	c.checking.Go(func() {
+	c.reloads.Go(func() {
 		if err := c.reload(); err != nil {
 			c.logger.Warn("the changed certificate of the REST API cannot be used; keeping the old one", "err", err)
 		}
 	})
 }
 
-// stop waits for what look has begun. No handshake may begin any more.
-func (c *certificates) stop() {
+// stop waits for background reloads. No handshake may start after it is called.
+func (c *certReloader) stop() {
 	if c != nil {
 		c.closed.Store(true)
-		c.checking.Wait()
+		c.reloads.Wait()
 	}
 }
 
-// validate joins what is wrong with the combination of files.
+// validate returns all problems with the combination of files.
 func (t TLS) validate() error {
 	var errs []error
 	if t.CertFile == "" && (t.KeyFile != "" || t.Verify != "" && t.Verify != VerifyNone) {
-		errs = append(errs, errors.New("keyfile or verify_client is set without certfile: the REST API would serve plain HTTP"))
+		errs = append(errs,
+			errors.New("keyfile or verify_client is set without certfile: the REST API would serve plain HTTP"))
 	}
 	if _, err := t.Verify.clientAuth(); err != nil {
 		errs = append(errs, err)

@@ -46,13 +46,16 @@ func newAuthority(t testing.TB) *authority {
 
 func certTemplate(name string, serial int64) *x509.Certificate {
 	return &x509.Certificate{
-		SerialNumber: big.NewInt(serial), Subject: pkix.Name{CommonName: name}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
+		SerialNumber: big.NewInt(serial),
+		Subject:      pkix.Name{CommonName: name},
+		IPAddresses:  []net.IP{net.IPv4(127, 0, 0, 1)},
+		NotBefore:    time.Now().Add(-time.Hour),
+		NotAfter:     time.Now().Add(time.Hour),
+		ExtKeyUsage:  []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}
 }
 
-// issue makes a certificate for 127.0.0.1 that serves and connects.
+// issue makes a certificate for 127.0.0.1 that is valid for servers and clients.
 func (a *authority) issue(t testing.TB, name string) tls.Certificate {
 	t.Helper()
 	dir := t.TempDir()
@@ -85,8 +88,8 @@ func (a *authority) write(t testing.TB, name, certFile, keyFile string) {
 	writeFile(t, certFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
 }
 
-// server issues a server's certificate, and returns who verifies it.
-func (a *authority) server(t testing.TB) (TLS, *x509.CertPool) {
+// issueServer issues a server certificate, and returns its files and a pool that verifies it.
+func (a *authority) issueServer(t testing.TB) (TLS, *x509.CertPool) {
 	t.Helper()
 	dir := t.TempDir()
 	files := TLS{CertFile: filepath.Join(dir, "cert.pem"), KeyFile: filepath.Join(dir, "key.pem")}

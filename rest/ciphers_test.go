@@ -13,13 +13,13 @@ func TestCiphers(t *testing.T) {
 	newAuthority(t).write(t, "server", files.CertFile, files.KeyFile)
 	for _, c := range []struct {
 		list           string
-		version, suite uint16 // the client's newest; what it gets, 0: it is refused
+		version, suite uint16 // the client's highest version, and the suite it gets (0 if refused)
 	}{
 		{"ECDHE+AES256:!SHA1", tls.VersionTLS12, tls.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384},
 		{"DHE-RSA-AES256-GCM-SHA384", tls.VersionTLS12, 0},
 	} {
 		files.Ciphers = c.list
-		certs, err := newCertificates(files, slog.New(slog.DiscardHandler))
+		certs, err := newCertReloader(files, slog.New(slog.DiscardHandler))
 		if err != nil {
 			t.Fatal(err)
 		}

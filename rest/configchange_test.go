@@ -27,7 +27,7 @@ func TestChangesThatMembersWouldNotApply(t *testing.T) {
 		st.Cluster.Config = &dcs.Config{Version: 1, Raw: []byte(`{"check_timeline":"maybe","note":"` + half + `"}`)}
 		cfg := testConfig(resttest.NewNode(now, st), resttest.NewStore(st.Cluster))
 		cfg.Patch = nil // the real one
-		if w := ask(newHandler(t, cfg), c.method, "/config", c.body); w.Code != c.want {
+		if w := send(newHandler(t, cfg), c.method, "/config", c.body); w.Code != c.want {
 			t.Errorf("%s %.50s: %d %.100q", c.method, c.body, w.Code, w.Body)
 		}
 	}

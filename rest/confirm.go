@@ -15,22 +15,22 @@ func (h *Handler) refresh(r *http.Request) error {
 	return err
 }
 
-// takeEffect waits until the node decides by what the request has written to the store. A watch
-// may tell it much later, and the client counts on the change as soon as it has the answer. If the
-// node cannot read the store in time, takeEffect answers the request and returns false.
-func (h *Handler) takeEffect(w http.ResponseWriter, r *http.Request) bool {
+// awaitInEffect waits until the node acts on what the request has written to the store. A watch may
+// deliver it much later, and the client relies on the change as soon as it has the response. If the
+// node cannot read the store in time, it sends an error response and returns false.
+func (h *Handler) awaitInEffect(w http.ResponseWriter, r *http.Request) bool {
 	err := h.refresh(r)
 	if err == nil || errors.Is(err, ha.ErrStopped) { // a node that has stopped decides nothing
 		return true
 	}
-	page(w, http.StatusServiceUnavailable,
+	writeErrorPage(w, http.StatusServiceUnavailable,
 		"the change is in the store, but this member has not read it yet ("+err.Error()+"): repeat the request")
 	return false
 }
 
-// confirmConfig answers with the dynamic configuration raw, once it is in effect here.
+// confirmConfig responds with the dynamic configuration raw, once it is in effect on this node.
 func (h *Handler) confirmConfig(w http.ResponseWriter, r *http.Request, raw []byte) {
-	if h.takeEffect(w, r) {
-		rawJSON(w, http.StatusOK, raw)
+	if h.awaitInEffect(w, r) {
+		writeRawJSON(w, http.StatusOK, raw)
 	}
 }

@@ -22,7 +22,8 @@ func TestChangeTakesEffectFirst(t *testing.T) {
 		{"PUT", "/config", `{"ttl":20}`, true},
 		{"DELETE", "/switchover", "", true},
 	} {
-		for fault, code := range map[error]int{nil: http.StatusOK, context.DeadlineExceeded: http.StatusServiceUnavailable} {
+		codes := map[error]int{nil: http.StatusOK, context.DeadlineExceeded: http.StatusServiceUnavailable}
+		for fault, code := range codes {
 			st := primary()
 			st.Cluster.Failover = &dcs.Failover{Version: 1, Leader: "n1", ScheduledAt: new(now.Add(time.Second))}
 			node, store := resttest.NewNode(now, st), resttest.NewStore(st.Cluster)
@@ -32,27 +33,27 @@ func TestChangeTakesEffectFirst(t *testing.T) {
 				read = c == ha.Refresh{} && written == tc.writes
 				return ha.Answer{}, fault
 			}
-			if w := ask(newHandler(t, testConfig(node, store)), tc.method, tc.path, tc.body); w.Code != code || !read {
+			if w := send(newHandler(t, testConfig(node, store)), tc.method, tc.path, tc.body); w.Code != code || !read {
 				t.Errorf("%+v with fault %v: %d %s; read afterwards: %v", tc, fault, w.Code, w.Body, read)
 			}
 		}
 	}
 }
 
-// A configuration that somebody else has written is shown only when the node has read it.
+// A configuration that another client has written is shown only when the node has read it.
 func TestConfigIsShownInEffect(t *testing.T) {
 	st := primary()
 	node, store := resttest.NewNode(now, st), resttest.NewStore(st.Cluster)
 	reads := 0
 	node.OnSubmit = func(context.Context, ha.Command) (ha.Answer, error) { reads++; return ha.Answer{}, nil }
 	h := newHandler(t, testConfig(node, store))
-	if ask(h, "GET", "/config", ""); reads != 0 {
+	if send(h, "GET", "/config", ""); reads != 0 {
 		t.Error("the node reads what it knows")
 	}
 	if err := store.PutConfig(t.Context(), st.Cluster.Config.Version, []byte(`{"ttl":20}`)); err != nil {
 		t.Fatal(err)
 	}
-	if w := ask(h, "GET", "/config", ""); reads != 1 || !contains(w.Body.String(), "20") {
+	if w := send(h, "GET", "/config", ""); reads != 1 || !contains(w.Body.String(), "20") {
 		t.Errorf("%s after %d reads", w.Body, reads)
 	}
 }

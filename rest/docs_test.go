@@ -10,13 +10,13 @@ import (
 func TestDocs(t *testing.T) {
 	const name = "../docs/rest.md"
 	if *update {
-		writeFile(t, name, []byte(documentation()))
+		writeFile(t, name, []byte(renderDocs()))
 	}
 	got, err := os.ReadFile(name)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff(documentation(), string(got)); diff != "" {
+	if diff := cmp.Diff(renderDocs(), string(got)); diff != "" {
 		t.Errorf("docs/rest.md is stale (go test ./rest -run TestDocs -update): want -, got +:\n%s", diff)
 	}
 }

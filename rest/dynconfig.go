@@ -15,75 +15,77 @@ import (
 	"github.com/tanist-ha/tanist/internal/cluster/slotroom"
 )
 
-// getConfig returns the dynamic configuration as the store holds it: the order of its keys is the
-// same on all members, which tools that hash it rely on. Without the store, the last known one is
-// better than none.
+// getConfig returns the dynamic configuration exactly as stored, so that its keys are in the same
+// order on all members. Tools that hash it rely on that. If the store is unreachable, it returns
+// the last known one.
 func (h *Handler) getConfig(w http.ResponseWriter, r *http.Request) {
 	c, err := h.load(r.Context())
 	if err != nil {
 		c = h.status().Cluster
 	}
 	if c.Config == nil {
-		page(w, http.StatusBadGateway, "there is no dynamic configuration")
+		writeErrorPage(w, http.StatusBadGateway, "there is no dynamic configuration")
 		return
 	}
 	if known := h.status().Cluster.Config; known == nil || known.Version != c.Config.Version {
-		_ = h.refresh(r) // the client may count on what it is shown; a failure is no reason to show nothing
+		// The client may rely on what it is shown being in effect. Show it even if this fails.
+		_ = h.refresh(r)
 	}
-	rawJSON(w, http.StatusOK, c.Config.Raw)
+	writeRawJSON(w, http.StatusOK, c.Config.Raw)
 }
 
-// patchConfig merges the body into the dynamic configuration, if nobody else changes it meanwhile.
+// patchConfig merges the body into the dynamic configuration. It fails on a concurrent change.
 func (h *Handler) patchConfig(w http.ResponseWriter, r *http.Request) {
-	if h.refuseFixed(w) {
+	if h.rejectIfSettingsFixed(w) {
 		return
 	}
-	patch, ok := readObject(w, r)
+	patch, ok := readJSONObject(w, r)
 	if !ok {
 		return
 	}
 	c, err := h.load(r.Context())
 	if err != nil {
-		page(w, http.StatusServiceUnavailable, "the store does not answer: "+err.Error())
+		writeErrorPage(w, http.StatusServiceUnavailable, "the store does not answer: "+err.Error())
 		return
 	}
 	if c.Config == nil {
-		page(w, http.StatusServiceUnavailable, "there is no dynamic configuration to patch")
+		writeErrorPage(w, http.StatusServiceUnavailable, "there is no dynamic configuration to patch")
 		return
 	}
 	merged, changed, err := h.Patch(c.Config.Raw, patch)
 	if err != nil {
-		page(w, http.StatusBadRequest, "merge: "+err.Error())
+		writeErrorPage(w, http.StatusBadRequest, "merge: "+err.Error())
 		return
 	}
 	if !changed {
 		h.confirmConfig(w, r, c.Config.Raw)
 		return
 	}
-	if h.refuseUnusable(w, c.Config, merged) {
+	if h.rejectInvalidConfig(w, c.Config, merged) {
 		return
 	}
 	ctx, cancel := h.storeContext(r.Context())
 	defer cancel()
 	switch err := h.Store.PutConfig(ctx, c.Config.Version, merged); {
 	case errors.Is(err, dcs.ErrConflict):
-		page(w, http.StatusConflict, "somebody else changed the dynamic configuration meanwhile: try again")
+		writeErrorPage(w, http.StatusConflict, "somebody else changed the dynamic configuration meanwhile: try again")
 	case errors.Is(err, dcs.ErrUnknown):
-		page(w, http.StatusServiceUnavailable, "the store did not answer in time, and may have applied the change: read the configuration again")
+		writeErrorPage(w, http.StatusServiceUnavailable,
+			"the store did not answer in time, and may have applied the change: read the configuration again")
 	case err != nil:
-		page(w, http.StatusServiceUnavailable, "write the dynamic configuration: "+err.Error())
+		writeErrorPage(w, http.StatusServiceUnavailable, "write the dynamic configuration: "+err.Error())
 	default:
-		h.Logger.Info("dynamic configuration patched", "keys", keysOf(patch), "client", r.RemoteAddr)
+		h.Logger.Info("dynamic configuration patched", "keys", patchedKeys(patch), "client", r.RemoteAddr)
 		h.confirmConfig(w, r, merged)
 	}
 }
 
-// namedKeys bounds how many keys of a change are logged.
-const namedKeys = 20
+// maxLoggedKeys bounds how many keys of a change are logged.
+const maxLoggedKeys = 20
 
-// keysOf names what a patch sets or removes, for the log. Values are left out: commands and
-// connection strings hold passwords.
-func keysOf(patch []byte) string {
+// patchedKeys lists the keys that a patch sets or removes, for logging. Values are left out,
+// because commands and connection strings may contain passwords.
+func patchedKeys(patch []byte) string {
 	var doc map[string]any
 	if json.Unmarshal(patch, &doc) != nil {
 		return ""
@@ -100,24 +102,25 @@ func keysOf(patch []byte) string {
 		}
 	}
 	walk("", doc)
-	if more := len(keys) - namedKeys; more > 0 {
-		keys = append(keys[:namedKeys], fmt.Sprintf("and %d more", more))
+	if more := len(keys) - maxLoggedKeys; more > 0 {
+		keys = append(keys[:maxLoggedKeys], fmt.Sprintf("and %d more", more))
 	}
 	return strings.Join(keys, ", ")
 }
 
-// refuseFixed answers for a node that takes no notice of the dynamic configuration: a 200 would
-// promise a change.
-func (h *Handler) refuseFixed(w http.ResponseWriter) bool {
+// rejectIfSettingsFixed responds with 501 if the node ignores the dynamic configuration. A 200
+// would promise a change.
+func (h *Handler) rejectIfSettingsFixed(w http.ResponseWriter) bool {
 	fixed := h.status().Settings.Fixed
 	if fixed {
-		page(w, http.StatusNotImplemented, "the settings of this node are fixed by its program, and the dynamic configuration does not change them")
+		writeErrorPage(w, http.StatusNotImplemented,
+			"the settings of this node are fixed by its program, and the dynamic configuration does not change them")
 	}
 	return fixed
 }
 
-// refuseUnusable answers a change that no member could use. old may be nil.
-func (h *Handler) refuseUnusable(w http.ResponseWriter, old *dcs.Config, raw []byte) bool {
+// rejectInvalidConfig responds with an error if no member could use raw. old may be nil.
+func (h *Handler) rejectInvalidConfig(w http.ResponseWriter, old *dcs.Config, raw []byte) bool {
 	if old == nil {
 		old = &dcs.Config{}
 	}
@@ -129,33 +132,33 @@ func (h *Handler) refuseUnusable(w http.ResponseWriter, old *dcs.Config, raw []b
 		err = h.Check(raw)
 	}
 	if errors.Is(err, dcs.ErrTooLarge) {
-		page(w, http.StatusRequestEntityTooLarge, "nothing was changed: "+err.Error())
+		writeErrorPage(w, http.StatusRequestEntityTooLarge, "nothing was changed: "+err.Error())
 	} else if err != nil {
-		page(w, http.StatusBadRequest, "nothing was changed: "+err.Error())
+		writeErrorPage(w, http.StatusBadRequest, "nothing was changed: "+err.Error())
 	}
 	return err != nil
 }
 
-// putAttempts bounds how often a replacement is tried against others who write at the same time.
-const putAttempts = 3
+// putConfigAttempts bounds the attempts of a replacement that conflicts with concurrent writes.
+const putConfigAttempts = 3
 
 // putConfig replaces the dynamic configuration, whatever it was.
 func (h *Handler) putConfig(w http.ResponseWriter, r *http.Request) {
-	if h.refuseFixed(w) {
+	if h.rejectIfSettingsFixed(w) {
 		return
 	}
-	raw, ok := readObject(w, r)
-	if !ok || h.refuseUnusable(w, h.status().Cluster.Config, raw) {
+	raw, ok := readJSONObject(w, r)
+	if !ok || h.rejectInvalidConfig(w, h.status().Cluster.Config, raw) {
 		return
 	}
 	var err error
-	for range putAttempts {
+	for range putConfigAttempts {
 		if err = h.replaceConfig(r, raw); !errors.Is(err, dcs.ErrConflict) {
 			break
 		}
 	}
 	if err != nil {
-		page(w, http.StatusBadGateway, "write the dynamic configuration: "+err.Error())
+		writeErrorPage(w, http.StatusBadGateway, "write the dynamic configuration: "+err.Error())
 		return
 	}
 	h.Logger.Info("dynamic configuration replaced", "client", r.RemoteAddr)

@@ -23,10 +23,11 @@ func TestConfigThatCannotBeUsed(t *testing.T) {
 	}
 	h := newHandler(t, cfg)
 	for _, method := range []string{"PATCH", "PUT"} {
-		if w := ask(h, method, "/config", `{"ttl":"30s"}`); w.Code != http.StatusBadRequest || !strings.Contains(w.Body.String(), "ttl must be a number") {
+		w := send(h, method, "/config", `{"ttl":"30s"}`)
+		if w.Code != http.StatusBadRequest || !strings.Contains(w.Body.String(), "ttl must be a number") {
 			t.Errorf("%s: %d %q", method, w.Code, w.Body)
 		}
-		if w := ask(h, method, "/config", `{"ttl":40}`); w.Code != http.StatusOK {
+		if w := send(h, method, "/config", `{"ttl":40}`); w.Code != http.StatusOK {
 			t.Errorf("%s: %d %q", method, w.Code, w.Body)
 		}
 	}
@@ -39,7 +40,7 @@ func TestConfigOfFixedSettings(t *testing.T) {
 	store := resttest.NewStore(st.Cluster)
 	h := newHandler(t, testConfig(resttest.NewNode(now, st), store))
 	for _, method := range []string{"PATCH", "PUT"} {
-		if w := ask(h, method, "/config", `{"ttl":20}`); w.Code != http.StatusNotImplemented {
+		if w := send(h, method, "/config", `{"ttl":20}`); w.Code != http.StatusNotImplemented {
 			t.Errorf("%s: %d %q", method, w.Code, w.Body)
 		}
 	}
@@ -64,11 +65,13 @@ func TestConfig(t *testing.T) {
 		want         string // the answer, if it is JSON
 		stored       string
 	}{
-		"get":                  {"GET", "", nil, 200, `{"ttl":30}`, `{"ttl":30}`},
-		"get, absent":          {"GET", "", absent, 502, "", ""},
-		"get, store away":      {"GET", "", fail("load", dcs.ErrUnavailable), 200, `{"ttl":30}`, `{"ttl":30}`},
-		"patch":                {"PATCH", `{"ttl":20}`, nil, 200, `{"ttl":20}`, `{"ttl":20}`},
-		"patch, unchanged":     {"PATCH", `{"ttl":30}`, fail("config", dcs.ErrConflict), 200, `{"ttl":30}`, `{"ttl":30}`},
+		"get":             {"GET", "", nil, 200, `{"ttl":30}`, `{"ttl":30}`},
+		"get, absent":     {"GET", "", absent, 502, "", ""},
+		"get, store away": {"GET", "", fail("load", dcs.ErrUnavailable), 200, `{"ttl":30}`, `{"ttl":30}`},
+		"patch":           {"PATCH", `{"ttl":20}`, nil, 200, `{"ttl":20}`, `{"ttl":20}`},
+		"patch, unchanged": {
+			"PATCH", `{"ttl":30}`, fail("config", dcs.ErrConflict), 200, `{"ttl":30}`, `{"ttl":30}`,
+		},
 		"patch, absent":        {"PATCH", `{"ttl":20}`, absent, 503, "", ""},
 		"patch, lost a race":   {"PATCH", `{"ttl":20}`, fail("config", dcs.ErrConflict), 409, "", `{"ttl":30}`},
 		"patch, fate unknown":  {"PATCH", `{"ttl":20}`, fail("config", dcs.ErrUnknown), 503, "", `{"ttl":30}`},
@@ -79,8 +82,10 @@ func TestConfig(t *testing.T) {
 		"patch, empty":         {"PATCH", `{}`, nil, 400, "", `{"ttl":30}`},
 		"put":                  {"PUT", `{"z":1,"a":{}}`, nil, 200, `{"z":1,"a":{}}`, `{"z":1,"a":{}}`},
 		"put, absent":          {"PUT", `{"ttl":20}`, absent, 200, `{"ttl":20}`, `{"ttl":20}`},
-		"put, unchanged":       {"PUT", `{ "ttl": 30 }`, fail("config", dcs.ErrConflict), 200, `{ "ttl": 30 }`, `{"ttl":30}`},
-		"put, refused":         {"PUT", `{"ttl":20}`, fail("config", dcs.ErrUnavailable), 502, "", `{"ttl":30}`},
+		"put, unchanged": {
+			"PUT", `{ "ttl": 30 }`, fail("config", dcs.ErrConflict), 200, `{ "ttl": 30 }`, `{"ttl":30}`,
+		},
+		"put, refused": {"PUT", `{"ttl":20}`, fail("config", dcs.ErrUnavailable), 502, "", `{"ttl":30}`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			st := primary()
@@ -89,7 +94,7 @@ func TestConfig(t *testing.T) {
 				tc.arrange(store)
 			}
 			h := newHandler(t, testConfig(resttest.NewNode(now, st), store))
-			w := ask(h, tc.method, "/config", tc.body)
+			w := send(h, tc.method, "/config", tc.body)
 			if w.Code != tc.code || tc.want != "" && w.Body.String() != tc.want {
 				t.Errorf("%d %q, want %d %q", w.Code, w.Body, tc.code, tc.want)
 			}
@@ -117,7 +122,7 @@ func TestPutConfigTriesAgain(t *testing.T) {
 		return nil
 	}
 	h := newHandler(t, testConfig(resttest.NewNode(now, st), store))
-	if w := ask(h, "PUT", "/config", `{"ttl":20}`); w.Code != 200 {
+	if w := send(h, "PUT", "/config", `{"ttl":20}`); w.Code != 200 {
 		t.Errorf("%d %s", w.Code, w.Body)
 	}
 }
@@ -128,35 +133,38 @@ func TestClusterHistoryFailsafe(t *testing.T) {
 	st.Cluster.History = dcs.History{{Timeline: 3, LSN: 25623960, Reason: "no recovery target specified"}}
 	store := resttest.NewStore(st.Cluster)
 	h := newHandler(t, testConfig(resttest.NewNode(now, st), store))
-	const members = `{"members":[{"name":"n1","role":"leader","state":"running","api_url":"http://127.0.0.1:8008/patroni","host":"127.0.0.1","port":5432,"timeline":4},` +
-		`{"name":"n2","role":"replica","state":"streaming","api_url":"http://127.0.0.1:8008/patroni","host":"127.0.0.1","port":5432,"timeline":4,` +
-		`"receive_lag":"unknown","receive_lsn":"unknown","replay_lag":"unknown","replay_lsn":"unknown","lag":0,"lsn":"0/6000000"}],"scope":"demo"}`
+	const members = `{"members":[{"name":"n1","role":"leader","state":"running",` +
+		`"api_url":"http://127.0.0.1:8008/patroni","host":"127.0.0.1","port":5432,"timeline":4},` +
+		`{"name":"n2","role":"replica","state":"streaming",` +
+		`"api_url":"http://127.0.0.1:8008/patroni","host":"127.0.0.1","port":5432,"timeline":4,` +
+		`"receive_lag":"unknown","receive_lsn":"unknown","replay_lag":"unknown","replay_lsn":"unknown",` +
+		`"lag":0,"lsn":"0/6000000"}],"scope":"demo"}`
 	for target, want := range map[string]string{
 		"/cluster": members,
 		"/history": `[[3,25623960,"no recovery target specified"]]`,
 	} {
-		if w := ask(h, "GET", target, ""); w.Code != 200 || w.Body.String() != want {
+		if w := send(h, "GET", target, ""); w.Code != 200 || w.Body.String() != want {
 			t.Errorf("%s: %d %s\nwant %s", target, w.Code, w.Body, want)
 		}
 	}
-	if got := ask(h, "GET", "/failsafe", "").Code; got != http.StatusBadGateway {
+	if got := send(h, "GET", "/failsafe", "").Code; got != http.StatusBadGateway {
 		t.Errorf("failsafe off: %d", got)
 	}
 	store.Fail = func(string) error { return dcs.ErrUnavailable }
 	for _, target := range []string{"/cluster", "/history"} {
-		if got := ask(h, "GET", target, "").Code; got != http.StatusServiceUnavailable {
+		if got := send(h, "GET", target, "").Code; got != http.StatusServiceUnavailable {
 			t.Errorf("%s without the store: %d", target, got)
 		}
 	}
 }
 
-func TestWhatIsNotBuilt(t *testing.T) {
+func TestUnknownRoutesAreNotImplemented(t *testing.T) {
 	h := handlerFor(t, primary())
 	for target, want := range map[string]int{
 		"POST /nonsense": 501, "POST /": 501, "BREW /coffee": 501, "DELETE /primary": 501, "POST /citus": 501,
 	} {
 		method, path, _ := strings.Cut(target, " ")
-		if w := ask(h, method, path, ""); w.Code != want || w.Body.Len() == 0 {
+		if w := send(h, method, path, ""); w.Code != want || w.Body.Len() == 0 {
 			t.Errorf("%s: %d %q, want %d and a sentence", target, w.Code, w.Body, want)
 		}
 	}
@@ -164,16 +172,18 @@ func TestWhatIsNotBuilt(t *testing.T) {
 
 // The log says what was changed by whom, and no value: a command or a connection string may hold a
 // password.
-func TestPatchIsNotLoggedWhole(t *testing.T) {
+func TestPatchValuesAreNotLogged(t *testing.T) {
 	st := primary()
 	cfg := testConfig(resttest.NewNode(now, st), resttest.NewStore(st.Cluster))
 	var log strings.Builder
 	cfg.Logger = slog.New(slog.NewTextHandler(&log, nil))
-	w := ask(newHandler(t, cfg), "PATCH", "/config", `{"ttl":21,"postgresql":{"parameters":{"restore_command":"fetch --key=S3cret"}}}`)
+	const patch = `{"ttl":21,"postgresql":{"parameters":{"restore_command":"fetch --key=S3cret"}}}`
+	w := send(newHandler(t, cfg), "PATCH", "/config", patch)
 	if w.Code != http.StatusOK {
 		t.Fatalf("%d %q", w.Code, w.Body)
 	}
-	if said := log.String(); strings.Contains(said, "S3cret") || !strings.Contains(said, `keys="postgresql.parameters.restore_command, ttl"`) {
-		t.Error(said)
+	got := log.String()
+	if strings.Contains(got, "S3cret") || !strings.Contains(got, `keys="postgresql.parameters.restore_command, ttl"`) {
+		t.Error(got)
 	}
 }

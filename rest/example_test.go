@@ -11,14 +11,18 @@ import (
 	"github.com/tanist-ha/tanist/rest/resttest"
 )
 
-// The API of a node, here a scripted one. An *ha.Node is one too, and so is a dcs.Client a Store.
+// This serves the API of a scripted node. A real program passes an *ha.Node and a dcs.Client.
 func Example() {
 	now := resttest.Started()
 	cluster := resttest.Cluster("n1", "n2")
 	node := resttest.NewNode(now, resttest.Primary("n1", now, cluster))
 	handler, err := rest.NewHandler(rest.Config{
-		Node: node, Store: resttest.NewStore(cluster), Peers: resttest.Peers{}, Version: "4.1.4", Logger: slog.Default(),
-		Patch: func(_, patch []byte) ([]byte, bool, error) { return patch, true, nil },
+		Node:    node,
+		Store:   resttest.NewStore(cluster),
+		Peers:   resttest.Peers{},
+		Version: "4.1.4",
+		Logger:  slog.Default(),
+		Patch:   func(_, patch []byte) ([]byte, bool, error) { return patch, true, nil },
 	})
 	if err != nil {
 		fmt.Println(err)
@@ -31,7 +35,7 @@ func Example() {
 	}
 	fmt.Println("leader:", check("/primary"), check("/replica"))
 
-	node.Advance(30 * time.Second) // nothing renewed the authority: the answer needs no new status
+	node.Advance(30 * time.Second) // the authority expires, even without a new status
 	fmt.Println("a ttl later:", check("/primary"), check("/replica"))
 	// Output:
 	// leader: 200 503

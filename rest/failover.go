@@ -15,32 +15,32 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// change is a request for another leader.
-type change struct {
+// leaderChange is a request for a switchover or failover.
+type leaderChange struct {
 	action            string
 	leader, candidate string
 	scheduledAt       *time.Time
 	allowSlotLoss     bool
 }
 
-// refusal is an answer that ends a request; the zero value lets it go on.
-type refusal struct {
+// finalResponse is a response that ends a request. The zero value means that the request continues.
+type finalResponse struct {
 	code    int
 	text    string
-	reasons string // of each member, as restapi.ReasonsHeader has them; "": it is not about members
+	reasons string // the value of restapi.ReasonsHeader, empty if it is not about members
 }
 
 func (h *Handler) postSwitchover(w http.ResponseWriter, r *http.Request) {
-	h.handOver(w, r, handover.Switchover)
+	h.serveHandover(w, r, handover.Switchover)
 }
 
 func (h *Handler) postFailover(w http.ResponseWriter, r *http.Request) {
-	h.handOver(w, r, handover.Failover)
+	h.serveHandover(w, r, handover.Failover)
 }
 
-// handOver checks the request, writes it to the store, and waits there for what becomes of it.
-func (h *Handler) handOver(w http.ResponseWriter, r *http.Request, action string) {
-	raw, ok := readObject(w, r)
+// serveHandover validates the request, writes it to the store, and waits there for the outcome.
+func (h *Handler) serveHandover(w http.ResponseWriter, r *http.Request, action string) {
+	raw, ok := readJSONObject(w, r)
 	if !ok {
 		return
 	}
@@ -52,7 +52,7 @@ func (h *Handler) handOver(w http.ResponseWriter, r *http.Request, action string
 		SlotLoss    bool   `json:"allow_slot_loss"`
 	}
 	if err := json.Unmarshal(raw, &body); err != nil {
-		page(w, http.StatusBadRequest, "read the request: "+err.Error())
+		writeErrorPage(w, http.StatusBadRequest, "read the request: "+err.Error())
 		return
 	}
 	if body.Candidate == "" {
@@ -62,28 +62,33 @@ func (h *Handler) handOver(w http.ResponseWriter, r *http.Request, action string
 		"scheduled_at", body.ScheduledAt, "client", r.RemoteAddr)
 	c, err := h.load(r.Context())
 	if err != nil {
-		text(w, http.StatusServiceUnavailable, "the store does not answer: "+err.Error())
+		writeText(w, http.StatusServiceUnavailable, "the store does not answer: "+err.Error())
 		return
 	}
-	req, no := h.newChange(action, body.Leader, body.Candidate, body.ScheduledAt, overview.ModeOf(c.Config))
+	req, resp := h.parseLeaderChange(action, body.Leader, body.Candidate, body.ScheduledAt, overview.ModeOf(c.Config))
 	req.allowSlotLoss = body.SlotLoss
-	if no == (refusal{}) && req.scheduledAt == nil {
-		no = h.possible(r.Context(), c, req)
+	if resp == (finalResponse{}) && req.scheduledAt == nil {
+		resp = h.checkCandidates(r.Context(), c, req)
 	}
-	if no == (refusal{}) {
-		no = h.carryOut(w, r, c, req)
+	if resp == (finalResponse{}) {
+		resp = h.executeLeaderChange(w, r, c, req)
 	}
-	h.Logger.Info("answered a request", "action", req.action, "code", no.code, "answer", no.text, "reasons", no.reasons)
-	if no.reasons != "" {
-		w.Header().Set(restapi.ReasonsHeader, no.reasons)
+	h.Logger.Info("answered a request", "action", req.action,
+		"code", resp.code, "answer", resp.text, "reasons", resp.reasons)
+	if resp.reasons != "" {
+		w.Header().Set(restapi.ReasonsHeader, resp.reasons)
 	}
-	text(w, no.code, no.text)
+	writeText(w, resp.code, resp.text)
 }
 
-// newChange checks the request for itself. The order of the checks is part of the API.
-func (h *Handler) newChange(action, leader, candidate, at string, mode overview.Mode) (change, refusal) {
-	req := change{action: action, leader: leader, candidate: candidate}
-	bad := func(s string) (change, refusal) { return req, refusal{code: http.StatusBadRequest, text: s} }
+// parseLeaderChange validates the request's fields. The order of the checks is part of the API.
+func (h *Handler) parseLeaderChange(
+	action, leader, candidate, at string, mode overview.Mode,
+) (leaderChange, finalResponse) {
+	req := leaderChange{action: action, leader: leader, candidate: candidate}
+	bad := func(s string) (leaderChange, finalResponse) {
+		return req, finalResponse{code: http.StatusBadRequest, text: s}
+	}
 	if action == handover.Failover && candidate == "" {
 		return bad("Failover could be performed only to a specific candidate")
 	}
@@ -98,7 +103,7 @@ func (h *Handler) newChange(action, leader, candidate, at string, mode overview.
 			return bad("Can't schedule switchover in the paused state")
 		}
 		t, no := parseSchedule(handover.Switchover, at, h.Node.Now())
-		if no != (refusal{}) {
+		if no != (finalResponse{}) {
 			return req, no
 		}
 		req.scheduledAt = &t
@@ -113,26 +118,35 @@ func (h *Handler) newChange(action, leader, candidate, at string, mode overview.
 	if leader == candidate {
 		return bad("Switchover target and source are the same")
 	}
-	return req, refusal{}
+	return req, finalResponse{}
 }
 
-// parseSchedule reads when something is to be done.
-func parseSchedule(action, at string, now time.Time) (time.Time, refusal) {
+// parseSchedule parses the time of a scheduled action.
+func parseSchedule(action, at string, now time.Time) (time.Time, finalResponse) {
 	t, zoned, err := moment.Parse(at, time.UTC)
 	switch {
 	case err != nil:
-		return time.Time{}, refusal{code: http.StatusUnprocessableEntity, text: "Unable to parse scheduled timestamp. It should be in an unambiguous format, e.g. ISO 8601"}
+		return time.Time{}, finalResponse{
+			code: http.StatusUnprocessableEntity,
+			text: "Unable to parse scheduled timestamp. It should be in an unambiguous format, e.g. ISO 8601",
+		}
 	case !zoned:
-		return time.Time{}, refusal{code: http.StatusBadRequest, text: "Timezone information is mandatory for the scheduled " + action}
+		return time.Time{}, finalResponse{
+			code: http.StatusBadRequest,
+			text: "Timezone information is mandatory for the scheduled " + action,
+		}
 	case t.Before(now):
-		return t, refusal{code: http.StatusUnprocessableEntity, text: "Cannot schedule " + action + " in the past"}
+		return t, finalResponse{
+			code: http.StatusUnprocessableEntity,
+			text: "Cannot schedule " + action + " in the past",
+		}
 	}
-	return t, refusal{}
+	return t, finalResponse{}
 }
 
-// possible says why no candidate could take over now.
-func (h *Handler) possible(ctx context.Context, c dcs.Cluster, req change) refusal {
-	no := func(s string) refusal { return refusal{code: http.StatusPreconditionFailed, text: s} }
+// checkCandidates returns a refusal if no candidate could take over now.
+func (h *Handler) checkCandidates(ctx context.Context, c dcs.Cluster, req leaderChange) finalResponse {
+	no := func(s string) finalResponse { return finalResponse{code: http.StatusPreconditionFailed, text: s} }
 	if req.leader != "" && leaderName(c) != req.leader {
 		return no("leader name does not match")
 	}
@@ -146,14 +160,15 @@ func (h *Handler) possible(ctx context.Context, c dcs.Cluster, req change) refus
 			p.Why = handover.LacksSlots(c, p.Answer)
 		}
 		if p.Why == "" {
-			return refusal{}
+			return finalResponse{}
 		}
 		reasons[p.Name] = p.Why
 	}
-	nobody := no(req.action + " is not possible: no good candidates have been found") // clients compare the whole text
-	told, _ := json.Marshal(reasons)                                                  // strings: cannot fail
-	nobody.reasons = string(told)
-	return nobody
+	// Clients compare the whole text.
+	refused := no(req.action + " is not possible: no good candidates have been found")
+	encoded, _ := json.Marshal(reasons) // cannot fail for strings
+	refused.reasons = string(encoded)
+	return refused
 }
 
 func leaderName(c dcs.Cluster) string {
@@ -163,42 +178,44 @@ func leaderName(c dcs.Cluster) string {
 	return c.Leader.Name
 }
 
-// carryOut writes the request to the store and waits for its end.
-func (h *Handler) carryOut(w http.ResponseWriter, r *http.Request, before dcs.Cluster, req change) refusal {
-	wish := dcs.Failover{Leader: req.leader, Candidate: req.candidate, ScheduledAt: req.scheduledAt}
-	wish.AllowSlotLoss = req.allowSlotLoss
+// executeLeaderChange writes the request to the store and waits for its outcome.
+func (h *Handler) executeLeaderChange(
+	w http.ResponseWriter, r *http.Request, before dcs.Cluster, req leaderChange,
+) finalResponse {
+	failover := dcs.Failover{Leader: req.leader, Candidate: req.candidate, ScheduledAt: req.scheduledAt}
+	failover.AllowSlotLoss = req.allowSlotLoss
 	started := h.Node.Now() // the node may refuse before the write returns
-	if err := h.putFailover(r.Context(), before, wish); err != nil {
+	if err := h.putFailover(r.Context(), before, failover); err != nil {
 		h.Logger.Warn("the failover key was not written", "err", err)
-		return refusal{code: http.StatusServiceUnavailable, text: "failed to write failover key into DCS"}
+		return finalResponse{code: http.StatusServiceUnavailable, text: "failed to write failover key into DCS"}
 	}
 	if req.scheduledAt != nil {
-		return refusal{code: http.StatusAccepted, text: "Switchover scheduled"}
+		return finalResponse{code: http.StatusAccepted, text: "Switchover scheduled"}
 	}
 	settings := h.status().Settings
-	patience := handover.Patience(settings.LoopWait)
-	limit := patience + slowLink(&settings)
-	// A server's write timeout is meant for answers that are made at once.
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(limit + lookTimeout + 10*time.Second))
+	idleLimit := handover.Patience(settings.LoopWait)
+	limit := idleLimit + handoverAllowance(&settings)
+	// The server's write timeout is meant for immediate responses.
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(limit + observeTimeout + 10*time.Second))
 	ctx, cancel := context.WithTimeout(r.Context(), limit)
 	defer cancel()
-	end := h.await(ctx, before, req, patience)
+	end := h.awaitLeaderChange(ctx, before, req, idleLimit)
 	if why := h.whyRefused(started); why != "" && end.code != http.StatusOK {
 		end.text += ": " + why
 	}
 	return end
 }
 
-// putFailover writes the request over the one that was read. A write of unknown fate counts if it
-// is there afterwards.
-func (h *Handler) putFailover(ctx context.Context, before dcs.Cluster, wish dcs.Failover) error {
+// putFailover replaces the request that was read. If the result of the write is unknown, it reads
+// the store to find out.
+func (h *Handler) putFailover(ctx context.Context, before dcs.Cluster, failover dcs.Failover) error {
 	var prev dcs.Version
 	if before.Failover != nil {
 		prev = before.Failover.Version
 	}
 	put, cancel := h.storeContext(ctx)
 	defer cancel()
-	err := h.Store.PutFailover(put, prev, wish)
+	err := h.Store.PutFailover(put, prev, failover)
 	if !errors.Is(err, dcs.ErrUnknown) {
 		return err
 	}
@@ -206,7 +223,7 @@ func (h *Handler) putFailover(ctx context.Context, before dcs.Cluster, wish dcs.
 	if readErr != nil {
 		return errors.Join(err, readErr)
 	}
-	if f := c.Failover; f != nil && f.Leader == wish.Leader && f.Candidate == wish.Candidate {
+	if f := c.Failover; f != nil && f.Leader == failover.Leader && f.Candidate == failover.Candidate {
 		return nil
 	}
 	if leaderName(c) != leaderName(before) {
@@ -219,35 +236,35 @@ func (h *Handler) putFailover(ctx context.Context, before dcs.Cluster, wish dcs.
 func (h *Handler) deleteSwitchover(w http.ResponseWriter, r *http.Request) {
 	c, err := h.load(r.Context())
 	if err != nil {
-		text(w, http.StatusServiceUnavailable, "the store does not answer: "+err.Error())
+		writeText(w, http.StatusServiceUnavailable, "the store does not answer: "+err.Error())
 		return
 	}
 	if c.Failover == nil || c.Failover.ScheduledAt == nil {
-		text(w, http.StatusNotFound, "no switchover is scheduled")
+		writeText(w, http.StatusNotFound, "no switchover is scheduled")
 		return
 	}
-	if h.hasBegun(c.Failover) {
-		text(w, http.StatusConflict, "the switchover has begun")
+	if h.hasSwitchoverBegun(c.Failover) {
+		writeText(w, http.StatusConflict, "the switchover has begun")
 		return
 	}
 	ctx, cancel := h.storeContext(r.Context())
 	defer cancel()
 	switch err := h.Store.ClearFailover(ctx, c.Failover.Version); {
 	case errors.Is(err, dcs.ErrConflict):
-		page(w, http.StatusConflict, "somebody else changed it meanwhile: read it again")
+		writeErrorPage(w, http.StatusConflict, "somebody else changed it meanwhile: read it again")
 	case err != nil:
-		text(w, http.StatusServiceUnavailable, "delete the scheduled switchover: "+err.Error())
-	case !h.takeEffect(w, r):
-	case h.hasBegun(c.Failover):
-		text(w, http.StatusConflict, "the switchover has begun")
+		writeText(w, http.StatusServiceUnavailable, "delete the scheduled switchover: "+err.Error())
+	case !h.awaitInEffect(w, r):
+	case h.hasSwitchoverBegun(c.Failover):
+		writeText(w, http.StatusConflict, "the switchover has begun")
 	default:
 		h.Logger.Info("scheduled switchover deleted", "client", r.RemoteAddr)
-		text(w, http.StatusOK, "scheduled switchover deleted")
+		writeText(w, http.StatusOK, "scheduled switchover deleted")
 	}
 }
 
-// hasBegun reports whether this node stops its server for the scheduled switchover f.
-func (h *Handler) hasBegun(f *dcs.Failover) bool {
+// hasSwitchoverBegun reports whether this node stops its server for the scheduled switchover f.
+func (h *Handler) hasSwitchoverBegun(f *dcs.Failover) bool {
 	st := h.status()
 	return st.Name == f.Leader && st.Task == string(postgres.TaskStop) && !f.ScheduledAt.After(h.Node.Now())
 }

@@ -15,14 +15,19 @@ import (
 	"github.com/tanist-ha/tanist/rest/resttest"
 )
 
-// good is a peer that could take over.
-var good = ha.PeerAnswer{Role: dcs.RoleReplica, State: dcs.StateRunning, InRecovery: true, Position: postgres.Position{Timeline: 4, LSN: 0x6000000}}
+// eligiblePeer is a peer that could take over.
+var eligiblePeer = ha.PeerAnswer{
+	Role:       dcs.RoleReplica,
+	State:      dcs.StateRunning,
+	InRecovery: true,
+	Position:   postgres.Position{Timeline: 4, LSN: 0x6000000},
+}
 
-// peer returns good after edit.
-func peer(edit func(*ha.PeerAnswer)) ha.PeerAnswer { a := good; edit(&a); return a }
+// editedPeer returns eligiblePeer after edit.
+func editedPeer(edit func(*ha.PeerAnswer)) ha.PeerAnswer { a := eligiblePeer; edit(&a); return a }
 
-// takeKey gives the leader key to a member, which publishes a role with it.
-func takeKey(c *dcs.Cluster, name string, role dcs.Role) {
+// takeLeaderKey gives the leader key to a member, which publishes a role with it.
+func takeLeaderKey(c *dcs.Cluster, name string, role dcs.Role) {
 	c.Leader, c.Members = &dcs.Leader{Name: name}, slices.Clone(c.Members)
 	c.Members[slices.IndexFunc(c.Members, func(m dcs.Member) bool { return m.Name == name })].Data.Role = role
 }
@@ -47,7 +52,7 @@ func TestHandoverIsRefused(t *testing.T) {
 		return "candidate name does not match with sync_standby: n3 " + why +
 			"; name one of the synchronous standbys that tanistctl list shows"
 	}
-	all := resttest.Peers{"n1": good, "n2": good, "n3": good}
+	all := resttest.Peers{"n1": eligiblePeer, "n2": eligiblePeer, "n3": eligiblePeer}
 	for name, tc := range map[string]struct {
 		target, body string
 		edit         func(*dcs.Cluster)
@@ -55,30 +60,91 @@ func TestHandoverIsRefused(t *testing.T) {
 		code         int
 		text         string
 	}{
-		"failover to nobody":                   {"/failover", `{"leader":"n1"}`, nil, all, 400, "Failover could be performed only to a specific candidate"},
-		"switchover from nobody":               {"/switchover", `{"candidate":"n2"}`, nil, all, 400, "Switchover could be performed only from a specific leader"},
-		"failover later":                       {"/failover", `{"candidate":"n2","scheduled_at":"2027-01-01T00:00Z"}`, nil, all, 400, "Failover can't be scheduled"},
-		"paused, later":                        {"/switchover", `{"leader":"n1","scheduled_at":"2027-01-01T00:00Z"}`, config(`{"pause":true}`), all, 400, "Can't schedule switchover in the paused state"},
-		"no time zone":                         {"/switchover", `{"leader":"n1","scheduled_at":"2027-01-01T00:00"}`, nil, all, 400, "Timezone information is mandatory for the scheduled switchover"},
-		"in the past":                          {"/switchover", `{"leader":"n1","scheduled_at":"2020-01-01T00:00:00+09:00"}`, nil, all, 422, "Cannot schedule switchover in the past"},
-		"no time":                              {"/switchover", `{"leader":"n1","scheduled_at":"tomorrow"}`, nil, all, 422, "Unable to parse scheduled timestamp. It should be in an unambiguous format, e.g. ISO 8601"},
-		"paused, to nobody":                    {"/switchover", `{"leader":"n1"}`, config(`{"pause":true}`), all, 400, "Switchover is possible only to a specific candidate in a paused state"},
-		"to itself":                            {"/switchover", `{"leader":"n1","candidate":"n1"}`, nil, all, 400, "Switchover target and source are the same"},
-		"wrong leader":                         {"/switchover", `{"leader":"n2"}`, nil, all, 412, "leader name does not match"},
-		"failover with leader is a switchover": {"/failover", `{"leader":"n2","candidate":"n3"}`, nil, all, 412, "leader name does not match"},
-		"no leader":                            {"/switchover", `{"leader":"n1"}`, func(c *dcs.Cluster) { c.Leader = nil }, all, 412, "leader name does not match"},
-		"not a synchronous standby":            {"/switchover", `{"leader":"n1","candidate":"n3"}`, sync("n2"), all, 412, notSynchronous("is asynchronous, and the leader runs Patroni")},
-		"never a synchronous standby":          {"/switchover", `{"leader":"n1","candidate":"n3"}`, nosync, all, 412, notSynchronous("cannot become one, as it is tagged as nosync")},
-		"unknown candidate":                    {"/switchover", `{"leader":"n1","candidate":"n9"}`, nil, all, 412, "candidate does not exists"},
-		"unknown member":                       {"/failover", `{"member":"n9"}`, nil, all, 412, "candidate does not exists"},
-		"no synchronous standby":               {"/switchover", `{"leader":"n1"}`, sync(""), all, 412, "switchover is not possible: can not find sync_standby"},
+		"failover to nobody": {
+			"/failover", `{"leader":"n1"}`, nil, all, 400,
+			"Failover could be performed only to a specific candidate",
+		},
+		"switchover from nobody": {
+			"/switchover", `{"candidate":"n2"}`, nil, all, 400,
+			"Switchover could be performed only from a specific leader",
+		},
+		"failover later": {
+			"/failover", `{"candidate":"n2","scheduled_at":"2027-01-01T00:00Z"}`, nil, all, 400,
+			"Failover can't be scheduled",
+		},
+		"paused, later": {
+			"/switchover", `{"leader":"n1","scheduled_at":"2027-01-01T00:00Z"}`, config(`{"pause":true}`), all,
+			400, "Can't schedule switchover in the paused state",
+		},
+		"no time zone": {
+			"/switchover", `{"leader":"n1","scheduled_at":"2027-01-01T00:00"}`, nil, all, 400,
+			"Timezone information is mandatory for the scheduled switchover",
+		},
+		"in the past": {
+			"/switchover", `{"leader":"n1","scheduled_at":"2020-01-01T00:00:00+09:00"}`, nil, all, 422,
+			"Cannot schedule switchover in the past",
+		},
+		"no time": {
+			"/switchover", `{"leader":"n1","scheduled_at":"tomorrow"}`, nil, all, 422,
+			"Unable to parse scheduled timestamp. It should be in an unambiguous format, e.g. ISO 8601",
+		},
+		"paused, to nobody": {
+			"/switchover", `{"leader":"n1"}`, config(`{"pause":true}`), all, 400,
+			"Switchover is possible only to a specific candidate in a paused state",
+		},
+		"to itself": {
+			"/switchover", `{"leader":"n1","candidate":"n1"}`, nil, all, 400,
+			"Switchover target and source are the same",
+		},
+		"wrong leader": {"/switchover", `{"leader":"n2"}`, nil, all, 412, "leader name does not match"},
+		"failover with leader is a switchover": {
+			"/failover", `{"leader":"n2","candidate":"n3"}`, nil, all, 412, "leader name does not match",
+		},
+		"no leader": {
+			"/switchover", `{"leader":"n1"}`, func(c *dcs.Cluster) { c.Leader = nil }, all, 412,
+			"leader name does not match",
+		},
+		"not a synchronous standby": {
+			"/switchover", `{"leader":"n1","candidate":"n3"}`, sync("n2"), all, 412,
+			notSynchronous("is asynchronous, and the leader runs Patroni"),
+		},
+		"never a synchronous standby": {
+			"/switchover", `{"leader":"n1","candidate":"n3"}`, nosync, all, 412,
+			notSynchronous("cannot become one, as it is tagged as nosync"),
+		},
+		"unknown candidate": {
+			"/switchover", `{"leader":"n1","candidate":"n9"}`, nil, all, 412, "candidate does not exists",
+		},
+		"unknown member": {"/failover", `{"member":"n9"}`, nil, all, 412, "candidate does not exists"},
+		"no synchronous standby": {
+			"/switchover", `{"leader":"n1"}`, sync(""), all, 412,
+			"switchover is not possible: can not find sync_standby",
+		},
 		"alone": {"/switchover", `{"leader":"n1"}`, func(c *dcs.Cluster) { c.Members = c.Members[:1] }, all, 412,
 			"switchover is not possible: cluster does not have members except leader"},
-		"nobody answers":          {"/switchover", `{"leader":"n1"}`, nil, resttest.Peers{}, 412, "switchover is not possible: no good candidates have been found\n{\"n2\":\"does not answer\",\"n3\":\"does not answer\"}"},
-		"reports no position":     {"/failover", `{"candidate":"n2"}`, nil, resttest.Peers{"n2": peer(func(a *ha.PeerAnswer) { a.Position.LSN = 0 })}, 412, "failover is not possible: no good candidates have been found\n{\"n2\":\"reports no position\"}"},
-		"nofailover":              {"/failover", `{"candidate":"n2"}`, nil, resttest.Peers{"n2": peer(func(a *ha.PeerAnswer) { a.Tags.NoFailover = true })}, 412, "failover is not possible: no good candidates have been found\n{\"n2\":\"is tagged as nofailover\"}"},
-		"watchdog failed":         {"/failover", `{"candidate":"n2"}`, nil, resttest.Peers{"n2": peer(func(a *ha.PeerAnswer) { a.WatchdogFailed = true })}, 412, "failover is not possible: no good candidates have been found\n{\"n2\":\"stands aside: its watchdog, guard or pre_promote has failed\"}"},
-		"the good one is another": {"/switchover", `{"leader":"n1","candidate":"n2"}`, nil, resttest.Peers{"n3": good}, 412, "switchover is not possible: no good candidates have been found\n{\"n2\":\"does not answer\"}"},
+		"nobody answers": {
+			"/switchover", `{"leader":"n1"}`, nil, resttest.Peers{}, 412,
+			"switchover is not possible: no good candidates have been found\n{\"n2\":\"does not answer\",\"n3\":\"does not answer\"}",
+		},
+		"reports no position": {
+			"/failover", `{"candidate":"n2"}`, nil,
+			resttest.Peers{"n2": editedPeer(func(a *ha.PeerAnswer) { a.Position.LSN = 0 })}, 412,
+			"failover is not possible: no good candidates have been found\n{\"n2\":\"reports no position\"}",
+		},
+		"nofailover": {
+			"/failover", `{"candidate":"n2"}`, nil,
+			resttest.Peers{"n2": editedPeer(func(a *ha.PeerAnswer) { a.Tags.NoFailover = true })}, 412,
+			"failover is not possible: no good candidates have been found\n{\"n2\":\"is tagged as nofailover\"}",
+		},
+		"watchdog failed": {
+			"/failover", `{"candidate":"n2"}`, nil,
+			resttest.Peers{"n2": editedPeer(func(a *ha.PeerAnswer) { a.WatchdogFailed = true })}, 412,
+			"failover is not possible: no good candidates have been found\n{\"n2\":\"stands aside: its watchdog, guard or pre_promote has failed\"}",
+		},
+		"the good one is another": {
+			"/switchover", `{"leader":"n1","candidate":"n2"}`, nil, resttest.Peers{"n3": eligiblePeer}, 412,
+			"switchover is not possible: no good candidates have been found\n{\"n2\":\"does not answer\"}",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			st := primary()
@@ -89,24 +155,25 @@ func TestHandoverIsRefused(t *testing.T) {
 			store.Written = func(dcs.Cluster) { t.Error("something was written") }
 			cfg := testConfig(resttest.NewNode(now, st), store)
 			cfg.Peers = tc.peers
-			if w := ask(newHandler(t, cfg), "POST", tc.target, tc.body); w.Code != tc.code || withReasons(w) != tc.text {
-				t.Errorf("%d %q, want %d %q", w.Code, withReasons(w), tc.code, tc.text)
+			w := send(newHandler(t, cfg), "POST", tc.target, tc.body)
+			if w.Code != tc.code || bodyWithReasons(w) != tc.text {
+				t.Errorf("%d %q, want %d %q", w.Code, bodyWithReasons(w), tc.code, tc.text)
 			}
 		})
 	}
 }
 
-// withReasons is the body of an answer, and on a second line the header with the reasons.
-func withReasons(w *httptest.ResponseRecorder) string {
+// bodyWithReasons is the body of an answer, and on a second line the header with the reasons.
+func bodyWithReasons(w *httptest.ResponseRecorder) string {
 	return strings.TrimSpace(w.Body.String() + "\n" + w.Header().Get("X-Tanist-Reasons"))
 }
 
-// What the cluster does with the request ends it: a changed leader, or a request that is gone.
+// A request ends when the leader has changed, or when the request is gone from the store.
 func TestHandoverEnds(t *testing.T) {
 	leads := func(name string) func(*dcs.Cluster) {
-		return func(c *dcs.Cluster) { takeKey(c, name, dcs.RolePrimary); c.Failover = nil }
+		return func(c *dcs.Cluster) { takeLeaderKey(c, name, dcs.RolePrimary); c.Failover = nil }
 	}
-	promotes := func(c *dcs.Cluster) { takeKey(c, "n2", dcs.RolePromoted) }
+	promotes := func(c *dcs.Cluster) { takeLeaderKey(c, "n2", dcs.RolePromoted) }
 	for name, tc := range map[string]struct {
 		target, body string
 		before       func(*dcs.Cluster)
@@ -115,17 +182,34 @@ func TestHandoverEnds(t *testing.T) {
 		text         string
 	}{
 		"done": {"/switchover", `{"leader":"n1","candidate":"n2"}`, nil,
-			[]func(*dcs.Cluster){func(c *dcs.Cluster) { c.Leader = nil }, leads("n2")}, 200, `Successfully switched over to "n2"`},
+			[]func(*dcs.Cluster){func(c *dcs.Cluster) { c.Leader = nil }, leads("n2")},
+			200, `Successfully switched over to "n2"`},
 		"pre_promote forbids it": {"/switchover", `{"leader":"n1","candidate":"n2"}`, nil,
 			[]func(*dcs.Cluster){promotes, leads("n1")}, 503, "Switchover failed"},
-		"to anybody":          {"/switchover", `{"leader":"n1"}`, nil, []func(*dcs.Cluster){leads("n3")}, 200, `Successfully switched over to "n3"`},
-		"another won":         {"/switchover", `{"leader":"n1","candidate":"n2"}`, nil, []func(*dcs.Cluster){leads("n3")}, 200, `Switched over to "n3" instead of "n2"`},
-		"refused":             {"/switchover", `{"leader":"n1","candidate":"n2"}`, nil, []func(*dcs.Cluster){leads("n1")}, 503, "Switchover failed"},
-		"failover":            {"/failover", `{"candidate":"n2"}`, nil, []func(*dcs.Cluster){leads("n2")}, 200, `Successfully failed over to "n2"`},
-		"another failed over": {"/failover", `{"candidate":"n2"}`, nil, []func(*dcs.Cluster){leads("n3")}, 200, `Failed over to "n3" instead of "n2"`},
+		"to anybody": {
+			"/switchover", `{"leader":"n1"}`, nil, []func(*dcs.Cluster){leads("n3")}, 200,
+			`Successfully switched over to "n3"`,
+		},
+		"another won": {
+			"/switchover", `{"leader":"n1","candidate":"n2"}`, nil, []func(*dcs.Cluster){leads("n3")}, 200,
+			`Switched over to "n3" instead of "n2"`,
+		},
+		"refused": {
+			"/switchover", `{"leader":"n1","candidate":"n2"}`, nil, []func(*dcs.Cluster){leads("n1")}, 503,
+			"Switchover failed",
+		},
+		"failover": {
+			"/failover", `{"candidate":"n2"}`, nil, []func(*dcs.Cluster){leads("n2")}, 200,
+			`Successfully failed over to "n2"`,
+		},
+		"another failed over": {
+			"/failover", `{"candidate":"n2"}`, nil, []func(*dcs.Cluster){leads("n3")}, 200,
+			`Failed over to "n3" instead of "n2"`,
+		},
 		"failover of a vacant cluster": {"/failover", `{"candidate":"n2"}`, func(c *dcs.Cluster) { c.Leader = nil },
 			[]func(*dcs.Cluster){leads("n2")}, 200, `Successfully failed over to "n2"`},
-		"over an older request": {"/failover", `{"candidate":"n2"}`, func(c *dcs.Cluster) { c.Failover = &dcs.Failover{Version: 7, Candidate: "n3"} },
+		"over an older request": {"/failover", `{"candidate":"n2"}`,
+			func(c *dcs.Cluster) { c.Failover = &dcs.Failover{Version: 7, Candidate: "n3"} },
 			[]func(*dcs.Cluster){leads("n2")}, 200, `Successfully failed over to "n2"`},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -137,11 +221,11 @@ func TestHandoverEnds(t *testing.T) {
 			wrote := make(chan struct{})
 			store.Written = func(dcs.Cluster) { close(wrote) }
 			cfg := testConfig(node, store)
-			cfg.Peers = resttest.Peers{"n2": good, "n3": good}
+			cfg.Peers = resttest.Peers{"n2": eligiblePeer, "n3": eligiblePeer}
 			h := newHandler(t, cfg)
 			answer := make(chan [2]any, 1)
 			go func() {
-				w := ask(h, "POST", tc.target, tc.body)
+				w := send(h, "POST", tc.target, tc.body)
 				answer <- [2]any{w.Code, w.Body.String()}
 			}()
 			<-wrote
@@ -158,37 +242,45 @@ func TestHandoverEnds(t *testing.T) {
 	}
 }
 
-// Why the leader has refused is worth more than that it has.
-func TestHandoverTellsWhyItFailed(t *testing.T) {
+// The response includes the reason why the leader refused.
+func TestFailedHandoverReportsReason(t *testing.T) {
 	st := primary()
 	node, store := resttest.NewNode(now, st), resttest.NewStore(st.Cluster)
 	store.Written = func(dcs.Cluster) {
 		node.Explanation.Events = []ha.HistoryItem{
 			{At: now.Add(-time.Minute), Rule: "leader.request-odd", Sentence: "an older one", ClearsRequest: true},
-			{At: now.Add(time.Second), Rule: "remote.request", Sentence: "the switchover failed: n2 lacks 96 bytes", ClearsRequest: true},
+			{
+				At: now.Add(time.Second), Rule: "remote.request",
+				Sentence: "the switchover failed: n2 lacks 96 bytes", ClearsRequest: true,
+			},
 			{At: now.Add(2 * time.Second), Rule: "leader.request", Sentence: "switchover: demote, to hand over to n3"},
 		}
 		node.Advance(3 * time.Second) // the refusal comes before the write returns
 		store.Change(func(c *dcs.Cluster) { c.Failover = nil })
 	}
 	cfg := testConfig(node, store)
-	cfg.Peers = resttest.Peers{"n2": good}
-	w := ask(newHandler(t, cfg), "POST", "/switchover", `{"leader":"n1"}`)
+	cfg.Peers = resttest.Peers{"n2": eligiblePeer}
+	w := send(newHandler(t, cfg), "POST", "/switchover", `{"leader":"n1"}`)
 	if want := "Switchover failed: the switchover failed: n2 lacks 96 bytes"; w.Code != 503 || w.Body.String() != want {
 		t.Errorf("%d %q, want %q", w.Code, w.Body, want)
 	}
 }
 
-// The client, or the server's end, stops the waiting; the last word is the store's.
-func TestHandoverOfUnknownFate(t *testing.T) {
+// If the client or a shutdown ends the wait, a last read of the store decides the response.
+func TestHandoverWithInterruptedWait(t *testing.T) {
 	for name, tc := range map[string]struct {
 		then func(*dcs.Cluster)
 		code int
 		text string
 	}{
-		"nothing happened":       {func(*dcs.Cluster) {}, 503, "Switchover status unknown"},
-		"it was done unseen":     {func(c *dcs.Cluster) { takeKey(c, "n2", dcs.RolePrimary) }, 200, `Successfully switched over to "n2"`},
-		"it is not promoted yet": {func(c *dcs.Cluster) { takeKey(c, "n2", dcs.RolePromoted) }, 503, "Switchover status unknown"},
+		"nothing happened": {func(*dcs.Cluster) {}, 503, "Switchover status unknown"},
+		"it was done unseen": {
+			func(c *dcs.Cluster) { takeLeaderKey(c, "n2", dcs.RolePrimary) }, 200,
+			`Successfully switched over to "n2"`,
+		},
+		"it is not promoted yet": {
+			func(c *dcs.Cluster) { takeLeaderKey(c, "n2", dcs.RolePromoted) }, 503, "Switchover status unknown",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			st := primary()
@@ -207,8 +299,8 @@ func TestHandoverOfUnknownFate(t *testing.T) {
 				return nil
 			}
 			cfg := testConfig(resttest.NewNode(now, st), store)
-			cfg.Peers = resttest.Peers{"n2": good}
-			w := askContext(ctx, newHandler(t, cfg), "POST", "/switchover", `{"leader":"n1"}`)
+			cfg.Peers = resttest.Peers{"n2": eligiblePeer}
+			w := sendContext(ctx, newHandler(t, cfg), "POST", "/switchover", `{"leader":"n1"}`)
 			if w.Code != tc.code || w.Body.String() != tc.text {
 				t.Errorf("%d %q, want %d %q", w.Code, w.Body, tc.code, tc.text)
 			}
@@ -222,16 +314,20 @@ func TestHandoverIsWritten(t *testing.T) {
 		store := resttest.NewStore(st.Cluster)
 		// no peer answers: nothing is checked before its time
 		h := newHandler(t, testConfig(resttest.NewNode(now, st), store))
-		w := ask(h, "POST", "/switchover", `{"leader":"n1","candidate":"n2","scheduled_at":"2026-08-01T02:00:00+09:00"}`)
+		w := send(
+			h, "POST", "/switchover",
+			`{"leader":"n1","candidate":"n2","scheduled_at":"2026-08-01T02:00:00+09:00"}`,
+		)
 		if w.Code != 202 || w.Body.String() != "Switchover scheduled" {
 			t.Fatalf("%d %s", w.Code, w.Body)
 		}
 		f := store.Change(func(*dcs.Cluster) {}).Failover
-		if want := time.Date(2026, 7, 31, 17, 0, 0, 0, time.UTC); f == nil || f.Leader != "n1" || f.Candidate != "n2" || !f.ScheduledAt.Equal(want) {
+		want := time.Date(2026, 7, 31, 17, 0, 0, 0, time.UTC)
+		if f == nil || f.Leader != "n1" || f.Candidate != "n2" || !f.ScheduledAt.Equal(want) {
 			t.Fatalf("written: %+v", f)
 		}
 		for _, want := range []string{"200 scheduled switchover deleted", "404 no switchover is scheduled"} {
-			if w := ask(h, "DELETE", "/switchover", ""); want != strconv.Itoa(w.Code)+" "+w.Body.String() {
+			if w := send(h, "DELETE", "/switchover", ""); want != strconv.Itoa(w.Code)+" "+w.Body.String() {
 				t.Errorf("%d %s, want %s", w.Code, w.Body, want)
 			}
 		}
@@ -240,7 +336,7 @@ func TestHandoverIsWritten(t *testing.T) {
 		st, at := primary(), now.Add(-time.Second)
 		st.Task, st.Cluster.Failover = "stop", &dcs.Failover{Leader: "n1", ScheduledAt: &at}
 		h := newHandler(t, testConfig(resttest.NewNode(now, st), resttest.NewStore(st.Cluster)))
-		if w := ask(h, "DELETE", "/switchover", ""); w.Code != 409 {
+		if w := send(h, "DELETE", "/switchover", ""); w.Code != 409 {
 			t.Errorf("%d %s", w.Code, w.Body)
 		}
 	})
@@ -263,8 +359,9 @@ func TestHandoverIsWritten(t *testing.T) {
 				return nil
 			}
 			cfg := testConfig(resttest.NewNode(now, st), store)
-			cfg.Peers = resttest.Peers{"n2": good}
-			if w := ask(newHandler(t, cfg), "POST", "/switchover", `{"leader":"n1"}`); w.Code != tc.code || w.Body.String() != tc.text {
+			cfg.Peers = resttest.Peers{"n2": eligiblePeer}
+			w := send(newHandler(t, cfg), "POST", "/switchover", `{"leader":"n1"}`)
+			if w.Code != tc.code || w.Body.String() != tc.text {
 				t.Errorf("%d %q, want %d %q", w.Code, w.Body, tc.code, tc.text)
 			}
 		})
@@ -274,14 +371,14 @@ func TestHandoverIsWritten(t *testing.T) {
 		store := resttest.NewStore(st.Cluster)
 		store.Fail = func(request string) error {
 			if request == "failover" {
-				store.Change(func(c *dcs.Cluster) { takeKey(c, "n2", dcs.RolePrimary) })
+				store.Change(func(c *dcs.Cluster) { takeLeaderKey(c, "n2", dcs.RolePrimary) })
 				return dcs.ErrUnknown
 			}
 			return nil
 		}
 		cfg := testConfig(resttest.NewNode(now, st), store)
-		cfg.Peers = resttest.Peers{"n2": good}
-		if w := ask(newHandler(t, cfg), "POST", "/switchover", `{"leader":"n1"}`); w.Code != 200 {
+		cfg.Peers = resttest.Peers{"n2": eligiblePeer}
+		if w := send(newHandler(t, cfg), "POST", "/switchover", `{"leader":"n1"}`); w.Code != 200 {
 			t.Errorf("%d %q", w.Code, w.Body)
 		}
 	})

@@ -13,9 +13,10 @@ import (
 	"github.com/tanist-ha/tanist/rest/resttest"
 )
 
-const failsafeBody = `{"name":"n2","conn_url":"postgres://10.0.0.2:5432/postgres","api_url":"http://10.0.0.2:8008/patroni","slots":{"n1":128}}`
+const failsafeBody = `{"name":"n2","conn_url":"postgres://10.0.0.2:5432/postgres",` +
+	`"api_url":"http://10.0.0.2:8008/patroni","slots":{"n1":128}}`
 
-// A leader takes nothing but 200 and "Accepted" for a yes, and reads how long it lasts.
+// A leader treats only 200 with "Accepted" as consent, and reads how long the promise lasts.
 func TestFailsafePost(t *testing.T) {
 	var asked ha.FailsafeAsk
 	for _, tc := range []struct {
@@ -35,8 +36,9 @@ func TestFailsafePost(t *testing.T) {
 			asked = c.(ha.Failsafe).Ask
 			return tc.answer, tc.err
 		}
-		w := ask(newHandler(t, testConfig(node, resttest.NewStore(dcs.Cluster{}))), "POST", "/failsafe", failsafeBody)
-		if w.Code != tc.code || !strings.Contains(w.Body.String(), tc.body) || (tc.code == 200) != (w.Body.String() == "Accepted") {
+		w := send(newHandler(t, testConfig(node, resttest.NewStore(dcs.Cluster{}))), "POST", "/failsafe", failsafeBody)
+		body := w.Body.String()
+		if w.Code != tc.code || !strings.Contains(body, tc.body) || (tc.code == 200) != (body == "Accepted") {
 			t.Errorf("%s: %d %q", tc.name, w.Code, w.Body)
 		}
 		promise, lsn := w.Header().Get("X-Tanist-Promise"), w.Header().Get("lsn")
@@ -52,25 +54,29 @@ func TestFailsafePost(t *testing.T) {
 func TestFailsafePostIsChecked(t *testing.T) {
 	h := handlerFor(t, primary())
 	for _, body := range []string{`{"conn_url":"x"}`, `{"name":7}`, `[]`, `{}`} {
-		if w := ask(h, "POST", "/failsafe", body); w.Code != http.StatusBadRequest {
+		if w := send(h, "POST", "/failsafe", body); w.Code != http.StatusBadRequest {
 			t.Errorf("%s: %d %s", body, w.Code, w.Body)
 		}
 	}
 }
 
-// The status tells that failsafe mode is active, until it is not.
+// The status and the metrics show failsafe mode while it is active.
 func TestFailsafeIsShown(t *testing.T) {
 	st := primary()
 	st.FailsafeUntil = now.Add(10 * time.Second)
 	st.Cluster.Failsafe = map[string]string{"n1": "http://10.0.0.1:8008/patroni"}
 	node := resttest.NewNode(now, st)
 	h := newHandler(t, testConfig(node, resttest.NewStore(st.Cluster)))
-	if w := ask(h, "GET", "/failsafe", ""); w.Code != 200 || w.Body.String() != `{"n1":"http://10.0.0.1:8008/patroni"}` {
+	w := send(h, "GET", "/failsafe", "")
+	if w.Code != 200 || w.Body.String() != `{"n1":"http://10.0.0.1:8008/patroni"}` {
 		t.Errorf("GET /failsafe: %d %s", w.Code, w.Body)
 	}
 	shown := func() (status, metric bool) {
-		return strings.Contains(ask(h, "GET", "/patroni", "").Body.String(), `"failsafe_mode_is_active":true`),
-			strings.Contains(ask(h, "GET", "/metrics", "").Body.String(), "patroni_failsafe_mode_is_active{name=\"n1\",scope=\"demo\"} 1")
+		return strings.Contains(send(h, "GET", "/patroni", "").Body.String(), `"failsafe_mode_is_active":true`),
+			strings.Contains(
+				send(h, "GET", "/metrics", "").Body.String(),
+				"patroni_failsafe_mode_is_active{name=\"n1\",scope=\"demo\"} 1",
+			)
 	}
 	if status, metric := shown(); !status || !metric {
 		t.Errorf("active: status %v, metric %v", status, metric)

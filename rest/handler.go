@@ -22,12 +22,13 @@ import (
 type Store interface {
 	// Load reads the whole cluster, linearizably.
 	Load(ctx context.Context) (dcs.Cluster, error)
-	// PutConfig writes the dynamic configuration over version prev of it; 0: it must be absent.
+	// PutConfig replaces version prev of the dynamic configuration. If prev is 0, there must be
+	// none.
 	PutConfig(ctx context.Context, prev dcs.Version, raw []byte) error
-	// PutFailover writes the request f over the one that Load showed as version prev; 0: Load
-	// showed none.
+	// PutFailover replaces version prev of the failover request with f. prev is 0 if Load returned
+	// none.
 	PutFailover(ctx context.Context, prev dcs.Version, f dcs.Failover) error
-	// ClearFailover withdraws the request that Load showed as version prev.
+	// ClearFailover withdraws the request if its version is still prev.
 	ClearFailover(ctx context.Context, prev dcs.Version) error
 }
 
@@ -36,30 +37,29 @@ type Config struct {
 	Node  ha.Asker
 	Store Store
 	Peers ha.Peers // asked before a switchover whether a candidate is suitable
-	// Patch merges a patch into the dynamic configuration; changed is false if nothing would be.
-	// nil: by Patroni's rules.
+	// Patch merges a patch into the dynamic configuration. changed is false if the result is the
+	// same. If Patch is nil, Patroni's rules apply.
 	Patch func(old, patch []byte) (merged []byte, changed bool, err error)
 
-	// Check returns why a dynamic configuration cannot be used; nil: only controlled parameters are
-	// checked. A change that it refuses is answered with 400 and its reason.
+	// Check returns why a dynamic configuration cannot be used. Such a change is answered with 400
+	// and that reason. If Check is nil, only controlled parameters are checked.
 	Check func(raw []byte) error
 
-	// Reload reads the program's configuration file again, as SIGHUP does, for POST /reload; nil:
-	// it has none, and the answer is 501.
+	// Reload serves POST /reload: it reads the program's configuration file again, as SIGHUP does.
+	// If it is nil, the response is 501.
 	Reload func() error
 
-	// Parameters compares the server's active settings with the configured ones, for GET /settings;
-	// nil: the answer is 501.
+	// Parameters serves GET /settings: it compares the server's active settings with the configured
+	// ones. If it is nil, the response is 501.
 	Parameters func(ctx context.Context) ([]postgres.Parameter, error)
 
-	// Version is the Patroni version that the API is compatible with, three plain numbers: tools
-	// parse it. "": ha.PatroniVersion.
+	// Version is the Patroni version that the API is compatible with. Tools parse it, so it must be
+	// three plain numbers. The default is ha.PatroniVersion.
 	Version string
-	Release string // of tanist; "": that of this module
+	Release string // the tanist release, by default that of this module
 
 	Access Access
-	// ServerTokens is what the Server header tells: "original" (also ""), "minimal" or
-	// "productonly".
+	// ServerTokens selects the Server header: "original" (also ""), "minimal" or "productonly".
 	ServerTokens string
 	HTTPHeaders  map[string]string // added to each answer that has headers
 	HTTPSHeaders map[string]string // added under TLS, after those
@@ -67,7 +67,7 @@ type Config struct {
 	Logger *slog.Logger // nil: no logging
 }
 
-// Validate joins all that is missing or wrong.
+// Validate returns all missing or invalid fields as one error.
 func (c *Config) Validate() error {
 	var errs []error
 	need := func(ok bool, what string) {
@@ -78,21 +78,22 @@ func (c *Config) Validate() error {
 	need(c.Node != nil, "Node is nil")
 	need(c.Store != nil, "Store is nil")
 	need(c.Peers != nil, "Peers is nil")
-	_, err := newFront(*c)
+	_, err := newRequestPolicy(*c)
 	return errors.Join(append(errs, err)...)
 }
 
-// Handler serves the API of one node. It is safe for concurrent use. In a server that has other
-// pages, too, it can stand below a path of its own:
+// Handler serves the API of one node. It is safe for concurrent use. In a server with other pages
+// it can be mounted under a prefix:
 //
-//	mux.Handle("/db/a/", http.StripPrefix("/db/a", handler)) // and the node's APIURL is http://HOST:PORT/db/a/patroni
+//	// The node's APIURL is then http://HOST:PORT/db/a/patroni.
+//	mux.Handle("/db/a/", http.StripPrefix("/db/a", handler))
 type Handler struct {
 	Config
-	front   atomic.Pointer[front]
-	health  []endpoint
-	routes  map[routeKey]route
-	last    atomic.Pointer[health]
-	glanced atomic.Int64 // when a leader was last asked for a look, in nanoseconds
+	policy                 atomic.Pointer[requestPolicy]
+	healthEndpoints        []healthEndpoint
+	routes                 map[routeKey]route
+	cachedHealth           atomic.Pointer[healthSnapshot]
+	observationRequestedAt atomic.Int64 // time of the last observation request, in Unix nanoseconds
 }
 
 // NewHandler checks cfg and returns its handler. Where Access.Allowlist has names, it waits for the
@@ -106,19 +107,19 @@ func NewHandler(cfg Config) (*Handler, error) {
 	if cfg.Patch == nil {
 		cfg.Patch = document.Patch
 	}
-	h := &Handler{Config: cfg, health: healthTable(), routes: map[routeKey]route{}}
-	f, err := newFront(cfg)
+	h := &Handler{Config: cfg, healthEndpoints: healthTable(), routes: map[routeKey]route{}}
+	f, err := newRequestPolicy(cfg)
 	if err != nil {
 		return nil, err
 	}
-	h.take(f)
+	h.setPolicy(f)
 	for _, r := range routeTable() {
 		h.routes[routeKey{r.method, r.name}] = r
 	}
 	return h, nil
 }
 
-func serverName(cfg Config) string {
+func serverHeader(cfg Config) string {
 	switch cfg.ServerTokens {
 	case "minimal":
 		return "Patroni/" + cfg.Version
@@ -128,20 +129,20 @@ func serverName(cfg Config) string {
 	return strings.TrimSuffix("tanist/"+cfg.Release, "/") + " Patroni/" + cfg.Version
 }
 
-// ServeHTTP implements http.Handler. The first component of the path chooses the route, and what
-// follows it is ignored; what has no route is a health check.
+// ServeHTTP implements http.Handler. The first component of the path selects the route, and the
+// rest is ignored. A path without a route is a health check.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	front := h.front.Load()
-	headers := front.plain
+	policy := h.policy.Load()
+	headers := policy.httpHeaders
 	if r.TLS != nil {
-		headers = front.secure
+		headers = policy.httpsHeaders
 	}
 	for k, v := range headers {
 		w.Header()[k] = v
 	}
 	name, _, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/")
 	if rt, ok := h.routes[routeKey{r.Method, name}]; ok {
-		if rt.guarded && !h.admit(front.gate, w, r, name == "failsafe") {
+		if rt.guarded && !h.authorize(policy.access, w, r, name == "failsafe") {
 			return
 		}
 		rt.serve(h, w, r)
@@ -151,7 +152,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case http.MethodGet, http.MethodHead, http.MethodOptions:
 		h.serveHealth(w, r)
 	default:
-		page(w, http.StatusNotImplemented, "Unsupported method "+r.Method+" of /"+name)
+		writeErrorPage(w, http.StatusNotImplemented, "Unsupported method "+r.Method+" of /"+name)
 	}
 }
 
@@ -172,7 +173,7 @@ func (h *Handler) storeContext(ctx context.Context) (context.Context, context.Ca
 	return context.WithTimeout(ctx, timeout)
 }
 
-// load reads the cluster afresh.
+// load reads the cluster from the store.
 func (h *Handler) load(ctx context.Context) (dcs.Cluster, error) {
 	ctx, cancel := h.storeContext(ctx)
 	defer cancel()

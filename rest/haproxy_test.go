@@ -18,8 +18,8 @@ import (
 	"github.com/tanist-ha/tanist/rest/resttest"
 )
 
-// proxied is a scripted node behind HAProxy.
-type proxied struct {
+// proxiedNode is a scripted node behind HAProxy.
+type proxiedNode struct {
 	Name                  string
 	Postgres, API, APITLS int // ports
 	node                  *resttest.Node
@@ -47,15 +47,15 @@ func TestHAProxyFollowsASwitchover(t *testing.T) {
 		}
 	}
 	authority := newAuthority(t)
-	n1, n2 := newProxied(t, authority, "n1"), newProxied(t, authority, "n2")
-	assign(n1, n2)
+	n1, n2 := newProxiedNode(t, authority, "n1"), newProxiedNode(t, authority, "n2")
+	publishRoles(n1, n2)
 	frontends := startHAProxy(t, haproxy, authority.caFile, n1, n2)
 
 	for i := range frontends {
 		f := &frontends[i]
-		f.held = f.settle(t, map[string]string{"primary": "n1", "standby": "n2"}[f.role])
+		f.held = f.awaitBackend(t, map[string]string{"primary": "n1", "standby": "n2"}[f.role])
 	}
-	assign(n2, n1)
+	publishRoles(n2, n1)
 	for i := range frontends {
 		f := &frontends[i]
 		if rest, err := io.ReadAll(f.held); len(rest) != 0 {
@@ -63,14 +63,14 @@ func TestHAProxyFollowsASwitchover(t *testing.T) {
 		} else if os.IsTimeout(err) {
 			t.Errorf("%s %s: the session on the old server was not ended", f.role, f.port)
 		}
-		_ = f.settle(t, map[string]string{"primary": "n2", "standby": "n1"}[f.role]).Close()
+		_ = f.awaitBackend(t, map[string]string{"primary": "n2", "standby": "n1"}[f.role]).Close()
 	}
 }
 
 func exists(name string) bool { _, err := os.Stat(name); return err == nil }
 
-// assign publishes the roles.
-func assign(leader, standby *proxied) {
+// publishRoles makes one node the leader and the other its synchronous standby.
+func publishRoles(leader, standby *proxiedNode) {
 	c := resttest.Cluster(leader.Name, standby.Name)
 	c.Config = &dcs.Config{Raw: []byte(`{"synchronous_mode":true}`)}
 	c.Sync = &dcs.Sync{Leader: leader.Name, Standby: standby.Name}
@@ -78,12 +78,12 @@ func assign(leader, standby *proxied) {
 	standby.node.Publish(resttest.Replica(standby.Name, now, c))
 }
 
-// newProxied starts the API of a scripted node, plain and under TLS, and a server in the place of
-// PostgreSQL that tells its name and holds the connection.
-func newProxied(t *testing.T, a *authority, name string) *proxied {
-	p := &proxied{Name: name, node: resttest.NewNode(now, ha.Status{})}
+// newProxiedNode starts the API of a scripted node, plain and under TLS. A stand-in for PostgreSQL
+// sends the node's name and keeps the connection open.
+func newProxiedNode(t *testing.T, a *authority, name string) *proxiedNode {
+	p := &proxiedNode{Name: name, node: resttest.NewNode(now, ha.Status{})}
 	h := newHandler(t, testConfig(p.node, resttest.NewStore(dcs.Cluster{})))
-	files, _ := a.server(t)
+	files, _ := a.issueServer(t)
 	p.API, p.APITLS = port(serve(t, h, TLS{}).Addrs()[0]), port(serve(t, h, files).Addrs()[0])
 
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -112,7 +112,7 @@ func newProxied(t *testing.T, a *authority, name string) *proxied {
 func port(a net.Addr) int { return a.(*net.TCPAddr).Port }
 
 // startHAProxy runs it until the test ends, and returns its frontends.
-func startHAProxy(t *testing.T, program, ca string, nodes ...*proxied) []frontend {
+func startHAProxy(t *testing.T, program, ca string, nodes ...*proxiedNode) []frontend {
 	var out []frontend
 	source, err := template.New("haproxy.cfg").Funcs(template.FuncMap{"frontend": func(role string) string {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -148,14 +148,14 @@ func startHAProxy(t *testing.T, program, ca string, nodes ...*proxied) []fronten
 	return out
 }
 
-// settle waits until connections to the frontend lead to the node want and nowhere else, and
-// returns an open one.
-func (f *frontend) settle(t *testing.T, want string) net.Conn {
+// awaitBackend waits until all connections to the frontend reach the node want, and returns an open
+// one.
+func (f *frontend) awaitBackend(t *testing.T, want string) net.Conn {
 	t.Helper()
 	const enough = 4 // with round robin over two servers, one that is up shows within two
-	deadline := time.NewTimer(patience)
+	deadline := time.NewTimer(testTimeout)
 	defer deadline.Stop()
-	pause := time.NewTicker(20 * time.Millisecond) // HAProxy tells nobody when its view changes
+	pause := time.NewTicker(20 * time.Millisecond) // HAProxy does not announce changes
 	defer pause.Stop()
 	for right := 0; ; {
 		c, got := f.connect()
@@ -180,12 +180,12 @@ func (f *frontend) settle(t *testing.T, want string) net.Conn {
 
 // connect opens a session and reads which node answers; "" if none does.
 func (f *frontend) connect() (net.Conn, string) {
-	c, err := net.DialTimeout("tcp", "127.0.0.1:"+f.port, patience)
+	c, err := net.DialTimeout("tcp", "127.0.0.1:"+f.port, testTimeout)
 	if err != nil {
 		return nil, ""
 	}
 	name := make([]byte, 2)
-	_ = c.SetDeadline(time.Now().Add(patience))
+	_ = c.SetDeadline(time.Now().Add(testTimeout))
 	if _, err := io.ReadFull(c, name); err != nil {
 		return c, ""
 	}

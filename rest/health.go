@@ -11,98 +11,108 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 )
 
-// probe is one health check: what is asked, of which status, when.
+// probe is one health check: its query, the status that it examines, and the time.
 type probe struct {
-	*health
+	*healthSnapshot
 	now   time.Time
 	query query
 }
 
-// endpoint is one row of the table of health checks.
-type endpoint struct {
-	paths    []string
-	exact    bool     // the path must be one of paths; else it must contain one
-	without  []string // and none of these
-	tags     bool     // tag_NAME=VALUE in the query must fit the node's tags
-	ok       func(probe) bool
-	sentence string // when it is 200
+// healthEndpoint is one row of the table of health checks.
+type healthEndpoint struct {
+	paths       []string
+	exact       bool     // the path must equal one of paths, not just contain it
+	without     []string // the path must contain none of these
+	matchTags   bool     // tag_NAME=VALUE in the query must match the node's tags
+	ok          func(probe) bool
+	description string // documents when the response is 200
 }
 
 // healthTable lists the health endpoints; the first one that matches a path answers. docs/rest.md
 // shows it.
-func healthTable() []endpoint {
-	return []endpoint{
-		{paths: []string{"standby_leader", "standby-leader"}, ok: probe.leadsStandbys,
-			sentence: "the cluster follows a remote primary, and this node leads it: authority in force, server running"},
-		{paths: []string{"leader"}, ok: probe.leads,
-			sentence: "this node leads: as `/primary`, or as `/standby-leader` where the cluster follows a remote primary"},
-		{paths: []string{"primary", "master", "read-write"}, ok: probe.primary,
-			sentence: "clients may write here: the authority of the leader is in force at this moment, and the server is known to accept writes of ordinary clients"},
-		{paths: []string{"/"}, exact: true, ok: probe.primary, sentence: "as `/primary`"},
-		{paths: []string{"replica"}, tags: true, ok: probe.replica,
-			sentence: "the server is a running standby that follows the leader (it has not diverged, its replay does not wait for a restart, and it either reads the leader's WAL from the archive or has not been without a stream for a `ttl` while the leader runs), without the tag `noloadbalance`, at most `lag` behind (`?lag=1MB`; default: any), and its replication has the state asked (`?replication_state=streaming`)"},
-		{paths: []string{"read-only"}, without: []string{"sync", "quorum"}, tags: true, ok: probe.readOnly,
-			sentence: "as `/primary`, `/standby-leader` or `/replica`"},
-		{paths: []string{"health"}, tags: true, ok: probe.sound,
-			sentence: "the server runs and answers; with `demand_synchronous_commit`, all commits that it acknowledges wait for the synchronous standbys, as far as it can be seen"},
-		{paths: []string{"/sync", "/synchronous"}, exact: true, tags: true, ok: probe.syncStandby,
-			sentence: "as `/replica`, and the store lists the node as synchronous standby"},
-		{paths: []string{"/quorum"}, exact: true, tags: true, ok: probe.quorumStandby,
-			sentence: "as `/replica`, and the store lists the node as quorum standby"},
-		{paths: []string{"/async", "/asynchronous"}, exact: true, tags: true, ok: probe.asyncStandby,
-			sentence: "as `/replica`, and the store lists the node as neither"},
-		{paths: []string{"/read-only-sync", "/read-only-synchronous"}, exact: true, tags: true, ok: probe.readOnlySync,
-			sentence: "as `/primary`, `/standby-leader` or `/sync`"},
-		{paths: []string{"/read-only-quorum"}, exact: true, tags: true, ok: probe.readOnlyQuorum,
-			sentence: "as `/primary`, `/standby-leader` or `/quorum`"},
+func healthTable() []healthEndpoint {
+	return []healthEndpoint{
+		{paths: []string{"standby_leader", "standby-leader"}, ok: probe.isStandbyLeader,
+			description: "the cluster follows a remote primary, and this node leads it: " +
+				"authority in force, server running"},
+		{paths: []string{"leader"}, ok: probe.isLeader,
+			description: "this node leads: as `/primary`, " +
+				"or as `/standby-leader` where the cluster follows a remote primary"},
+		{paths: []string{"primary", "master", "read-write"}, ok: probe.isPrimary,
+			description: "clients may write here: the authority of the leader is in force at this moment, " +
+				"and the server is known to accept writes of ordinary clients"},
+		{paths: []string{"/"}, exact: true, ok: probe.isPrimary, description: "as `/primary`"},
+		{paths: []string{"replica"}, matchTags: true, ok: probe.isReplica,
+			description: "the server is a running standby that follows the leader " +
+				"(it has not diverged, its replay does not wait for a restart, " +
+				"and it either reads the leader's WAL from the archive " +
+				"or has not been without a stream for a `ttl` while the leader runs), " +
+				"without the tag `noloadbalance`, at most `lag` behind (`?lag=1MB`; default: any), " +
+				"and its replication has the state asked (`?replication_state=streaming`)"},
+		{paths: []string{"read-only"}, without: []string{"sync", "quorum"}, matchTags: true, ok: probe.servesReads,
+			description: "as `/primary`, `/standby-leader` or `/replica`"},
+		{paths: []string{"health"}, matchTags: true, ok: probe.isRunningSafely,
+			description: "the server runs and answers; with `demand_synchronous_commit`, " +
+				"all commits that it acknowledges wait for the synchronous standbys, as far as it can be seen"},
+		{paths: []string{"/sync", "/synchronous"}, exact: true, matchTags: true, ok: probe.isSyncStandby,
+			description: "as `/replica`, and the store lists the node as synchronous standby"},
+		{paths: []string{"/quorum"}, exact: true, matchTags: true, ok: probe.isQuorumStandby,
+			description: "as `/replica`, and the store lists the node as quorum standby"},
+		{paths: []string{"/async", "/asynchronous"}, exact: true, matchTags: true, ok: probe.isAsyncStandby,
+			description: "as `/replica`, and the store lists the node as neither"},
+		{paths: []string{"/read-only-sync", "/read-only-synchronous"}, exact: true, matchTags: true,
+			ok:          probe.servesSyncReads,
+			description: "as `/primary`, `/standby-leader` or `/sync`"},
+		{paths: []string{"/read-only-quorum"}, exact: true, matchTags: true, ok: probe.servesQuorumReads,
+			description: "as `/primary`, `/standby-leader` or `/quorum`"},
 	}
 }
 
 // serveHealth answers a health check: GET with the status document, HEAD and OPTIONS with a status
 // line.
 func (h *Handler) serveHealth(w http.ResponseWriter, r *http.Request) {
-	v := h.current()
+	v := h.currentHealth()
 	now := h.Node.Now()
-	ok := h.healthy(r.URL.Path, probe{v, now, query(r.URL.RawQuery)})
-	h.glance(v.st, now)
+	ok := h.isHealthy(r.URL.Path, probe{v, now, query(r.URL.RawQuery)})
+	h.requestObservation(v.st, now)
 	if r.Method != http.MethodGet {
-		bare(w, ok)
+		writeStatusLine(w, ok)
 		return
 	}
 	code := http.StatusServiceUnavailable
 	if ok {
 		code = http.StatusOK
 	}
-	rawJSON(w, code, v.body)
+	writeRawJSON(w, code, v.body)
 }
 
-// glancePause is how old a leader's last look at its server may be when somebody asks for its
-// health. The answer is given from the last look; a server that hangs shows in the next answer but
-// one.
-const glancePause = 500 * time.Millisecond
+// maxObservationAge is the age at which a health check makes a leader observe its server again. The
+// response still uses the last observation, so a hung server shows in the second response after
+// that.
+const maxObservationAge = 500 * time.Millisecond
 
-// glance asks a leader for a fresh look, and waits for nothing: a health check never touches
-// PostgreSQL.
-func (h *Handler) glance(st *ha.Status, now time.Time) {
-	if !st.Leads(now) || now.Sub(st.ObservedAt) < glancePause {
+// requestObservation asks a leader for a fresh observation, without waiting for it. A health check
+// never touches PostgreSQL.
+func (h *Handler) requestObservation(st *ha.Status, now time.Time) {
+	if !st.Leads(now) || now.Sub(st.ObservedAt) < maxObservationAge {
 		return
 	}
-	last := h.glanced.Load()
-	if at := now.UnixNano(); at-last >= int64(glancePause) && h.glanced.CompareAndSwap(last, at) {
+	last := h.observationRequestedAt.Load()
+	if at := now.UnixNano(); at-last >= int64(maxObservationAge) && h.observationRequestedAt.CompareAndSwap(last, at) {
 		h.Node.Glance()
 	}
 }
 
-func (h *Handler) healthy(path string, p probe) bool {
-	for i := range h.health {
-		if e := &h.health[i]; e.matches(path) {
-			return e.ok(p) && (!e.tags || p.tagsFit())
+func (h *Handler) isHealthy(path string, p probe) bool {
+	for i := range h.healthEndpoints {
+		if e := &h.healthEndpoints[i]; e.matches(path) {
+			return e.ok(p) && (!e.matchTags || p.tagsMatch())
 		}
 	}
 	return false
 }
 
-func (e *endpoint) matches(path string) bool {
+func (e *healthEndpoint) matches(path string) bool {
 	if e.exact {
 		return slices.Contains(e.paths, path)
 	}
@@ -118,28 +128,30 @@ func containsAny(path string, parts []string) bool {
 	return false
 }
 
-func (p probe) primary() bool {
-	return !p.st.Settings.StandbyCluster && p.st.Writable(p.now) && p.fresh(p.now)
+func (p probe) isPrimary() bool {
+	return !p.st.Settings.StandbyCluster && p.st.Writable(p.now) && p.isFresh(p.now)
 }
 
-func (p probe) leadsStandbys() bool {
-	return p.standbyLeader && p.st.Leads(p.now) && p.runs() && p.standby
+func (p probe) isStandbyLeader() bool {
+	return p.standbyLeader && p.st.Leads(p.now) && p.isRunning() && p.standby
 }
 
-func (p probe) leads() bool { return p.primary() || p.leadsStandbys() }
+func (p probe) isLeader() bool { return p.isPrimary() || p.isStandbyLeader() }
 
-func (p probe) runs() bool { return p.running && p.fresh(p.now) }
+func (p probe) isRunning() bool { return p.running && p.isFresh(p.now) }
 
-// sound is runs, and nobody has lowered synchronous_commit where that is forbidden.
-func (p probe) sound() bool {
-	return p.runs() && !(p.st.Settings.Sync.Demand && len(p.st.EarlyCommits) > 0)
+// isRunningSafely is isRunning, and synchronous_commit is not lowered where that is forbidden.
+func (p probe) isRunningSafely() bool {
+	return p.isRunning() && !(p.st.Settings.Sync.Demand && len(p.st.EarlyCommits) > 0)
 }
 
-// follows reports whether the server is a standby that shows what the leader has, sooner or later.
-func (p probe) follows() bool { return p.runs() && p.standby && p.st.Member.TanistOutdated == "" }
+// isFollowing reports whether the server is a standby that will eventually have the leader's data.
+func (p probe) isFollowing() bool {
+	return p.isRunning() && p.standby && p.st.Member.TanistOutdated == ""
+}
 
-func (p probe) replica() bool {
-	if !p.follows() || p.leadsStandbys() || p.st.Settings.Tags.NoLoadBalance {
+func (p probe) isReplica() bool {
+	if !p.isFollowing() || p.isStandbyLeader() || p.st.Settings.Tags.NoLoadBalance {
 		return false
 	}
 	if want := p.query.get("replication_state"); want != "" && want != p.replication {
@@ -149,35 +161,35 @@ func (p probe) replica() bool {
 		if lag, known := p.lag(false); known && lag > limit {
 			return false
 		}
-		if p.replication != "streaming" && !p.storeKnown(p.now) {
-			return false // nothing tells where the leader is by now
+		if p.replication != "streaming" && !p.isStoreFresh(p.now) {
+			return false // the leader's current position is unknown
 		}
 	}
 	return true
 }
 
-func (p probe) readOnly() bool { return p.leads() || p.replica() }
+func (p probe) servesReads() bool { return p.isLeader() || p.isReplica() }
 
-func (p probe) syncStandby() bool   { return p.sync && p.storeKnown(p.now) && p.replica() }
-func (p probe) quorumStandby() bool { return p.quorum && p.storeKnown(p.now) && p.replica() }
-func (p probe) asyncStandby() bool {
-	return !p.sync && !p.quorum && p.storeKnown(p.now) && p.replica()
+func (p probe) isSyncStandby() bool   { return p.sync && p.isStoreFresh(p.now) && p.isReplica() }
+func (p probe) isQuorumStandby() bool { return p.quorum && p.isStoreFresh(p.now) && p.isReplica() }
+func (p probe) isAsyncStandby() bool {
+	return !p.sync && !p.quorum && p.isStoreFresh(p.now) && p.isReplica()
 }
 
-func (p probe) readOnlySync() bool {
-	return p.storeKnown(p.now) && (p.leads() || p.syncStandby())
+func (p probe) servesSyncReads() bool {
+	return p.isStoreFresh(p.now) && (p.isLeader() || p.isSyncStandby())
 }
 
-func (p probe) readOnlyQuorum() bool {
-	return p.storeKnown(p.now) && (p.leads() || p.quorumStandby())
+func (p probe) servesQuorumReads() bool {
+	return p.isStoreFresh(p.now) && (p.isLeader() || p.isQuorumStandby())
 }
 
-// tagsFit reports whether the tags have each value that the query asks, the first one where it
-// repeats a tag. A tag that is absent fits nothing.
-func (p probe) tagsFit() bool {
+// tagsMatch reports whether the node's tags have every value that the query requires. For a
+// repeated tag the first value counts. A missing tag matches nothing.
+func (p probe) tagsMatch() bool {
 	for k, want := range p.query.pairs() {
-		name, asked := strings.CutPrefix(k, "tag_")
-		if !asked || want != p.query.get(k) {
+		name, isTag := strings.CutPrefix(k, "tag_")
+		if !isTag || want != p.query.get(k) {
 			continue
 		}
 		if have, ok := p.st.Settings.Tags.All[name]; !ok || tagText(have) != want {

@@ -12,14 +12,19 @@ import (
 
 // What load balancers ask, by the state of a node. Paths that are not named answer 503.
 func TestHealthByRole(t *testing.T) {
-	const paths = "/ /primary /master /read-write /leader /standby-leader /standby_leader /replica /read-only /read-only-sync " +
-		"/read-only-quorum /sync /async /quorum /health"
+	const paths = "/ /primary /master /read-write /leader /standby-leader /standby_leader /replica /read-only " +
+		"/read-only-sync /read-only-quorum /sync /async /quorum /health"
 	for name, tc := range map[string]struct {
 		st ha.Status
 		ok string
 	}{
-		"primary with authority":  {primary(), "/ /primary /master /read-write /leader /read-only /read-only-sync /read-only-quorum /health"},
-		"authority has ended":     {with(primary(), func(st *ha.Status) { st.Authority.Sent = now.Add(-30 * time.Second) }), "/health"},
+		"primary with authority": {
+			primary(),
+			"/ /primary /master /read-write /leader /read-only /read-only-sync /read-only-quorum /health",
+		},
+		"authority has ended": {
+			with(primary(), func(st *ha.Status) { st.Authority.Sent = now.Add(-30 * time.Second) }), "/health",
+		},
 		"primary without the key": {with(primary(), func(st *ha.Status) { st.Authority = ha.Authority{} }), "/health"},
 		"leader that is being promoted": {with(replica(), func(st *ha.Status) {
 			st.Authority = ha.Authority{Sent: now, TTL: 30 * time.Second}
@@ -27,23 +32,39 @@ func TestHealthByRole(t *testing.T) {
 		"leader whose server crashed": {with(primary(), func(st *ha.Status) {
 			st.State, st.Accepting, st.Observed.SQL, st.Observed.Postmaster = dcs.StateCrashed, false, nil, nil
 		}), ""},
-		"leader whose server hangs":   {with(primary(), func(st *ha.Status) { st.Accepting, st.Observed.SQL = false, nil }), ""},
-		"bootstrapping, closed":       {with(primary(), func(st *ha.Status) { st.Accepting, st.Observed.Closed = false, true }), ""},
-		"replica":                     {replica(), "/replica /read-only /async /health"},
-		"synchronous standby":         {inSync("on"), "/replica /read-only /read-only-sync /sync /health"},
-		"quorum standby":              {inSync("quorum"), "/replica /read-only /read-only-quorum /quorum /health"},
-		"replica, noloadbalance":      {with(replica(), func(st *ha.Status) { st.Settings.Tags.NoLoadBalance = true }), "/health"},
-		"replica that has diverged":   {with(replica(), func(st *ha.Status) { st.Member.TanistOutdated = "it has diverged from the leader" }), "/health"},
-		"replica, starting":           {with(replica(), func(st *ha.Status) { st.State, st.Observed.SQL = dcs.StateStarting, nil }), ""},
-		"replica, last seen long ago": {with(replica(), func(st *ha.Status) { st.ObservedAt = now.Add(-31 * time.Second) }), ""},
+		"leader whose server hangs": {
+			with(primary(), func(st *ha.Status) { st.Accepting, st.Observed.SQL = false, nil }), "",
+		},
+		"bootstrapping, closed": {
+			with(primary(), func(st *ha.Status) { st.Accepting, st.Observed.Closed = false, true }), "",
+		},
+		"replica":             {replica(), "/replica /read-only /async /health"},
+		"synchronous standby": {syncStandby("on"), "/replica /read-only /read-only-sync /sync /health"},
+		"quorum standby":      {syncStandby("quorum"), "/replica /read-only /read-only-quorum /quorum /health"},
+		"replica, noloadbalance": {
+			with(replica(), func(st *ha.Status) { st.Settings.Tags.NoLoadBalance = true }), "/health",
+		},
+		"replica that has diverged": {
+			with(replica(), func(st *ha.Status) { st.Member.TanistOutdated = "it has diverged from the leader" }),
+			"/health",
+		},
+		"replica, starting": {
+			with(replica(), func(st *ha.Status) { st.State, st.Observed.SQL = dcs.StateStarting, nil }), "",
+		},
+		"replica, last seen long ago": {
+			with(replica(), func(st *ha.Status) { st.ObservedAt = now.Add(-31 * time.Second) }), "",
+		},
 		"replica, store away": {with(replica(), func(st *ha.Status) {
 			st.StoreSeen, st.ClusterAt = now.Add(-31*time.Second), now.Add(-40*time.Second)
 		}), "/replica /read-only /health"},
 		"standby leader": {with(replica(), func(st *ha.Status) {
-			st.Settings.StandbyCluster, st.Role, st.Authority = true, dcs.RoleStandbyLeader, ha.Authority{Sent: now, TTL: 30 * time.Second}
+			st.Settings.StandbyCluster, st.Role = true, dcs.RoleStandbyLeader
+			st.Authority = ha.Authority{Sent: now, TTL: 30 * time.Second}
 		}), "/leader /standby-leader /standby_leader /read-only /read-only-sync /read-only-quorum /health"},
-		"primary, last seen long ago": {with(primary(), func(st *ha.Status) { st.ObservedAt = now.Add(-31 * time.Second) }), ""},
-		"not started":                 {ha.Status{}, ""},
+		"primary, last seen long ago": {
+			with(primary(), func(st *ha.Status) { st.ObservedAt = now.Add(-31 * time.Second) }), "",
+		},
+		"not started": {ha.Status{}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			h := handlerFor(t, tc.st)
@@ -53,7 +74,7 @@ func TestHealthByRole(t *testing.T) {
 					want = http.StatusOK
 				}
 				for _, method := range []string{"GET", "HEAD", "OPTIONS"} {
-					if got := ask(h, method, path, "").Code; got != want {
+					if got := send(h, method, path, "").Code; got != want {
 						t.Errorf("%s %s: %d, want %d", method, path, got, want)
 					}
 				}
@@ -94,10 +115,10 @@ func TestHealthSpellings(t *testing.T) {
 		"/replica?tag_dc=se%6Ful":              {503, 200},
 	} {
 		lead := handlerFor(t, primary())
-		follow := handlerFor(t, with(inSync("on"), func(st *ha.Status) {
+		follow := handlerFor(t, with(syncStandby("on"), func(st *ha.Status) {
 			st.Settings.Tags.All = map[string]any{"dc": "seoul", "n": 1, "yes": true}
 		}))
-		if got := [2]int{ask(lead, "OPTIONS", target, "").Code, ask(follow, "GET", target, "").Code}; got != want {
+		if got := [2]int{send(lead, "OPTIONS", target, "").Code, send(follow, "GET", target, "").Code}; got != want {
 			t.Errorf("%s: %v, want %v", target, got, want)
 		}
 	}
@@ -110,10 +131,17 @@ func TestHealthLag(t *testing.T) {
 		st.Observed.SQL.Received = 0x6000000 + 2<<20
 	}))
 	for target, want := range map[string]int{
-		"/replica": 200, "/replica?lag=2MB": 200, "/replica?lag=2097151": 503, "/replica?lag=1MB": 503, "/replica?lag=0": 503,
-		"/readiness": 503, "/readiness?lag=2MB": 200, "/readiness?mode=write": 200, "/readiness?lag=0&mode=write": 200,
+		"/replica":                    200,
+		"/replica?lag=2MB":            200,
+		"/replica?lag=2097151":        503,
+		"/replica?lag=1MB":            503,
+		"/replica?lag=0":              503,
+		"/readiness":                  503,
+		"/readiness?lag=2MB":          200,
+		"/readiness?mode=write":       200,
+		"/readiness?lag=0&mode=write": 200,
 	} {
-		if got := ask(h, "GET", target, "").Code; got != want {
+		if got := send(h, "GET", target, "").Code; got != want {
 			t.Errorf("%s: %d, want %d", target, got, want)
 		}
 	}
@@ -130,10 +158,12 @@ func TestReadiness(t *testing.T) {
 		"nobody knows where the leader is": {with(replica(), func(st *ha.Status) {
 			st.StoreSeen, st.ClusterAt, st.Observed.SQL.LatestEnd = time.Time{}, time.Time{}, 0
 		}), 503},
-		"store away, the sender told": {with(replica(), func(st *ha.Status) { st.StoreSeen, st.ClusterAt = time.Time{}, time.Time{} }), 200},
-		"primary without the key":     {with(primary(), func(st *ha.Status) { st.Authority = ha.Authority{} }), 503},
+		"store away, the sender told": {
+			with(replica(), func(st *ha.Status) { st.StoreSeen, st.ClusterAt = time.Time{}, time.Time{} }), 200,
+		},
+		"primary without the key": {with(primary(), func(st *ha.Status) { st.Authority = ha.Authority{} }), 503},
 	} {
-		if got := ask(handlerFor(t, tc.st), "OPTIONS", "/readiness", "").Code; got != tc.want {
+		if got := send(handlerFor(t, tc.st), "OPTIONS", "/readiness", "").Code; got != tc.want {
 			t.Errorf("%s: %d, want %d", name, got, tc.want)
 		}
 	}
@@ -145,15 +175,17 @@ func TestLiveness(t *testing.T) {
 		st   ha.Status
 		want int
 	}{
-		"in time":               {primary(), 200},
-		"primary, late":         {with(primary(), late(29*time.Second)), 200},
-		"primary, too late":     {with(primary(), late(30*time.Second)), 503},
-		"replica, late":         {with(replica(), late(59*time.Second)), 200},
-		"replica, too late":     {with(replica(), late(60*time.Second)), 503},
-		"replica, paused, late": {with(with(replica(), late(time.Hour)), func(st *ha.Status) { st.Settings.Paused = true }), 200},
-		"not started":           {ha.Status{}, 503},
+		"in time":           {primary(), 200},
+		"primary, late":     {with(primary(), late(29*time.Second)), 200},
+		"primary, too late": {with(primary(), late(30*time.Second)), 503},
+		"replica, late":     {with(replica(), late(59*time.Second)), 200},
+		"replica, too late": {with(replica(), late(60*time.Second)), 503},
+		"replica, paused, late": {
+			with(with(replica(), late(time.Hour)), func(st *ha.Status) { st.Settings.Paused = true }), 200,
+		},
+		"not started": {ha.Status{}, 503},
 	} {
-		w := ask(handlerFor(t, tc.st), "GET", "/liveness", "")
+		w := send(handlerFor(t, tc.st), "GET", "/liveness", "")
 		if w.Code != tc.want || w.Body.Len() != 0 {
 			t.Errorf("%s: %d %q, want %d and no body", name, w.Code, w.Body, tc.want)
 		}
@@ -167,17 +199,20 @@ func TestLiveness(t *testing.T) {
 func TestHealthFollowsTheStatus(t *testing.T) {
 	st := primary()
 	h := handlerFor(t, st)
-	first := ask(h, "GET", "/primary", "").Body.String()
-	if again := ask(h, "GET", "/primary", "").Body.String(); again != first || !strings.Contains(first, `"role":"primary"`) {
+	first := send(h, "GET", "/primary", "").Body.String()
+	again := send(h, "GET", "/primary", "").Body.String()
+	if again != first || !strings.Contains(first, `"role":"primary"`) {
 		t.Fatalf("bodies %q and %q", first, again)
 	}
-	if before, after := h.current(), h.current(); before != after {
+	if before, after := h.currentHealth(), h.currentHealth(); before != after {
 		t.Error("the health of one status was computed twice")
 	}
 }
 
 func TestParseBytes(t *testing.T) {
-	for s, want := range map[string]uint64{"0": 0, "10MB": 10 << 20, "1.5GB": 3 << 29, "0x10": 16, "010": 8, "1 kB": 1024, "16": 16, "2TB": 2 << 40} {
+	for s, want := range map[string]uint64{
+		"0": 0, "10MB": 10 << 20, "1.5GB": 3 << 29, "0x10": 16, "010": 8, "1 kB": 1024, "16": 16, "2TB": 2 << 40,
+	} {
 		if got, ok := parseBytes(s); !ok || got != want {
 			t.Errorf("%s: %d %v, want %d", s, got, ok, want)
 		}

@@ -19,20 +19,20 @@ import (
 	"github.com/tanist-ha/tanist/rest/resttest"
 )
 
-var update = flag.Bool("update", false, "write docs/rest.md anew")
+var update = flag.Bool("update", false, "regenerate docs/rest.md")
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // now is the moment at which statuses of tests are published.
 var now = resttest.Started().Add(time.Hour)
 
-func quiet() *slog.Logger { return slog.New(slog.NewTextHandler(io.Discard, nil)) }
+func discardLogger() *slog.Logger { return slog.New(slog.NewTextHandler(io.Discard, nil)) }
 
 // testConfig is a handler's configuration over scripted parts. The merge is simple: the patch
 // replaces everything.
 func testConfig(node ha.Asker, store Store) Config {
 	return Config{
-		Node: node, Store: store, Peers: resttest.Peers{}, Version: "4.1.4", Release: "0.1.0", Logger: quiet(),
+		Node: node, Store: store, Peers: resttest.Peers{}, Version: "4.1.4", Release: "0.1.0", Logger: discardLogger(),
 		Patch: func(old, patch []byte) ([]byte, bool, error) { return patch, !sameJSON(old, patch), nil },
 	}
 }
@@ -52,12 +52,12 @@ func handlerFor(t testing.TB, st ha.Status) *Handler {
 	return newHandler(t, testConfig(resttest.NewNode(now, st), resttest.NewStore(st.Cluster)))
 }
 
-// ask sends one request to the handler.
-func ask(h http.Handler, method, target, body string) *httptest.ResponseRecorder {
-	return askContext(context.Background(), h, method, target, body)
+// send sends one request to the handler.
+func send(h http.Handler, method, target, body string) *httptest.ResponseRecorder {
+	return sendContext(context.Background(), h, method, target, body)
 }
 
-func askContext(ctx context.Context, h http.Handler, method, target, body string) *httptest.ResponseRecorder {
+func sendContext(ctx context.Context, h http.Handler, method, target, body string) *httptest.ResponseRecorder {
 	var reader io.Reader
 	if body != "" {
 		reader = strings.NewReader(body)
@@ -80,8 +80,8 @@ func with(st ha.Status, edit func(st *ha.Status)) ha.Status {
 	return st
 }
 
-// inSync returns a replica that /sync lists under the given mode.
-func inSync(mode string) ha.Status {
+// syncStandby returns a replica that /sync lists under the given mode.
+func syncStandby(mode string) ha.Status {
 	return with(replica(), func(st *ha.Status) {
 		st.Cluster.Config = &dcs.Config{Version: 90, Raw: []byte(`{"synchronous_mode":"` + mode + `"}`)}
 		st.Cluster.Sync = &dcs.Sync{Leader: "n1", Standby: "n2,n3"}

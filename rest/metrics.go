@@ -14,18 +14,20 @@ import (
 
 // getMetrics computes everything from the published status; nothing is counted anywhere else.
 func (h *Handler) getMetrics(w http.ResponseWriter, _ *http.Request) {
-	s := scrape{out: exposition{}, health: h.current(), now: h.Node.Now()}
-	s.gauge("patroni_version", "Patroni version that the API is compatible with, two digits for each part.", versionNumber(h.Version))
-	s.server()
-	s.cluster()
-	s.tanist(h.Release)
-	w.Header().Set("Content-Type", metricsType)
+	s := scrape{out: exposition{}, healthSnapshot: h.currentHealth(), now: h.Node.Now()}
+	s.gauge("patroni_version",
+		"Patroni version that the API is compatible with, two digits for each part.",
+		versionNumber(h.Version))
+	s.addServerMetrics()
+	s.addClusterMetrics()
+	s.addTanistMetrics(h.Release)
+	w.Header().Set("Content-Type", metricsContentType)
 	_, _ = w.Write(s.out.text())
 }
 
-// scrape is one collection.
+// scrape collects the metrics for one request.
 type scrape struct {
-	*health
+	*healthSnapshot
 	out exposition
 	now time.Time
 }
@@ -36,7 +38,7 @@ const (
 	counterType = "counter"
 )
 
-func (s scrape) send(kind, name, help string, value float64, extra ...string) {
+func (s scrape) addSample(kind, name, help string, value float64, extra ...string) {
 	labels := map[string]string{"scope": s.st.Scope, "name": s.st.Name}
 	if len(extra) == 2 {
 		labels[extra[0]] = extra[1]
@@ -45,10 +47,10 @@ func (s scrape) send(kind, name, help string, value float64, extra ...string) {
 }
 
 func (s scrape) gauge(name, help string, value float64) {
-	s.send(gaugeType, name, help, value)
+	s.addSample(gaugeType, name, help, value)
 }
 
-func (s scrape) flag(name, help string, value bool) {
+func (s scrape) boolGauge(name, help string, value bool) {
 	one := 0.0
 	if value {
 		one = 1
@@ -56,85 +58,131 @@ func (s scrape) flag(name, help string, value bool) {
 	s.gauge(name, help, one)
 }
 
-// counter is for Patroni's positions, which are counters there and cannot change their names.
+// counter also serves for WAL positions. Patroni exports them as counters, and their names cannot
+// change.
 func (s scrape) counter(name, help string, value float64) {
-	s.send(counterType, name, help, value)
+	s.addSample(counterType, name, help, value)
 }
 
-// server tells of PostgreSQL.
-func (s scrape) server() {
+// addServerMetrics adds the metrics about PostgreSQL.
+func (s scrape) addServerMetrics() {
 	sql := s.st.Observed.SQL
 	var started, location, received, replayed, replayedAt, version, timeline float64
 	var paused bool
 	if sql != nil {
-		started = epoch(sql.StartedAt)
+		started = epochSeconds(sql.StartedAt)
 		version, timeline, paused = float64(sql.ServerVersion), float64(sql.Timeline), sql.ReplayPaused
-		if x := xlog(*sql); x.Location != nil {
+		if x := walPositions(*sql); x.Location != nil {
 			location = float64(*x.Location)
 		} else {
 			received, replayed = float64(x.Received), float64(x.Replayed)
 		}
 		if sql.ReplayedAt != nil {
-			replayedAt = epoch(*sql.ReplayedAt)
+			replayedAt = epochSeconds(*sql.ReplayedAt)
 		}
 	}
-	s.flag("patroni_postgres_running", "Value is 1 if PostgreSQL is running and answers, 0 otherwise.", s.running)
+	s.boolGauge("patroni_postgres_running", "Value is 1 if PostgreSQL is running and answers, 0 otherwise.", s.running)
 	s.gauge("patroni_postmaster_start_time", "Epoch seconds since PostgreSQL started.", started)
-	s.flag("patroni_primary", "Value is 1 if this node is the primary, 0 otherwise.", sql != nil && !sql.InRecovery)
-	s.counter("patroni_xlog_location", "Current location of the PostgreSQL transaction log, 0 if this node is not the primary.", location)
-	s.flag("patroni_standby_leader", "Value is 1 if this node leads a standby cluster, 0 otherwise.", s.standby && s.standbyLeader)
-	s.flag("patroni_replica", "Value is 1 if this node is a replica, 0 otherwise.", s.standby && !s.standbyLeader)
-	s.flag("patroni_sync_standby", "Value is 1 if this node is a synchronous standby, 0 otherwise.", s.sync)
-	s.flag("patroni_quorum_standby", "Value is 1 if this node is a quorum standby, 0 otherwise.", s.quorum)
-	s.counter("patroni_xlog_received_location", "Received location of the PostgreSQL transaction log, 0 if this node is not a replica.", received)
-	s.counter("patroni_xlog_replayed_location", "Replayed location of the PostgreSQL transaction log, 0 if this node is not a replica.", replayed)
-	s.gauge("patroni_xlog_replayed_timestamp", "Commit time of the last replayed transaction in epoch seconds, 0 if there is none.", replayedAt)
-	s.flag("patroni_xlog_paused", "Value is 1 if replay is paused, 0 otherwise.", paused)
-	s.flag("patroni_postgres_streaming", "Value is 1 if PostgreSQL is streaming, 0 otherwise.", s.replication == "streaming")
-	s.flag("patroni_postgres_in_archive_recovery", "Value is 1 if PostgreSQL is replicating from the archive, 0 otherwise.", s.replication == "in archive recovery")
+	s.boolGauge("patroni_primary",
+		"Value is 1 if this node is the primary, 0 otherwise.",
+		sql != nil && !sql.InRecovery)
+	s.counter("patroni_xlog_location",
+		"Current location of the PostgreSQL transaction log, 0 if this node is not the primary.",
+		location)
+	s.boolGauge("patroni_standby_leader",
+		"Value is 1 if this node leads a standby cluster, 0 otherwise.",
+		s.standby && s.standbyLeader)
+	s.boolGauge("patroni_replica", "Value is 1 if this node is a replica, 0 otherwise.", s.standby && !s.standbyLeader)
+	s.boolGauge("patroni_sync_standby", "Value is 1 if this node is a synchronous standby, 0 otherwise.", s.sync)
+	s.boolGauge("patroni_quorum_standby", "Value is 1 if this node is a quorum standby, 0 otherwise.", s.quorum)
+	s.counter("patroni_xlog_received_location",
+		"Received location of the PostgreSQL transaction log, 0 if this node is not a replica.",
+		received)
+	s.counter("patroni_xlog_replayed_location",
+		"Replayed location of the PostgreSQL transaction log, 0 if this node is not a replica.",
+		replayed)
+	s.gauge("patroni_xlog_replayed_timestamp",
+		"Commit time of the last replayed transaction in epoch seconds, 0 if there is none.",
+		replayedAt)
+	s.boolGauge("patroni_xlog_paused", "Value is 1 if replay is paused, 0 otherwise.", paused)
+	s.boolGauge("patroni_postgres_streaming",
+		"Value is 1 if PostgreSQL is streaming, 0 otherwise.",
+		s.replication == "streaming")
+	s.boolGauge("patroni_postgres_in_archive_recovery",
+		"Value is 1 if PostgreSQL is replicating from the archive, 0 otherwise.",
+		s.replication == "in archive recovery")
 	s.gauge("patroni_postgres_server_version", "Version of PostgreSQL as a number, 0 if it does not answer.", version)
 	s.gauge("patroni_postgres_timeline", "PostgreSQL timeline, 0 if it is not known.", timeline)
-	s.flag("patroni_pending_restart", "Value is 1 if a setting waits for a restart of PostgreSQL, 0 otherwise.", len(s.st.Observed.PendingRestart) > 0)
+	s.boolGauge("patroni_pending_restart",
+		"Value is 1 if a setting waits for a restart of PostgreSQL, 0 otherwise.",
+		len(s.st.Observed.PendingRestart) > 0)
 	s.gauge("patroni_postgres_state", "State of PostgreSQL. Values: "+stateHelp()+".", stateIndex(s.st.State))
 }
 
-// cluster tells of the store and of the modes of the cluster.
-func (s scrape) cluster() {
+// addClusterMetrics adds the metrics about the store and the modes of the cluster.
+func (s scrape) addClusterMetrics() {
 	st := s.st
-	s.flag("patroni_cluster_unlocked", "Value is 1 if nobody holds the leader key, 0 otherwise.", !st.ClusterAt.IsZero() && st.Cluster.Leader == nil)
-	s.flag("patroni_failsafe_mode_is_active", "Value is 1 if failsafe mode is active, 0 otherwise.", st.FailsafeActive(s.now))
-	s.flag("patroni_failsafe_mode_enabled", "Value is 1 if failsafe_mode is on, 0 otherwise.", st.Settings.Failsafe)
+	s.boolGauge("patroni_cluster_unlocked",
+		"Value is 1 if nobody holds the leader key, 0 otherwise.",
+		!st.ClusterAt.IsZero() && st.Cluster.Leader == nil)
+	s.boolGauge("patroni_failsafe_mode_is_active",
+		"Value is 1 if failsafe mode is active, 0 otherwise.",
+		st.FailsafeActive(s.now))
+	s.boolGauge("patroni_failsafe_mode_enabled",
+		"Value is 1 if failsafe_mode is on, 0 otherwise.",
+		st.Settings.Failsafe)
 	_, listed := st.Cluster.Failsafe[st.Name]
-	s.flag("patroni_failsafe_member", "Value is 1 if the key /failsafe lists this node, 0 otherwise.", listed)
-	s.gauge("patroni_dcs_last_seen", "Epoch seconds of the last answer of the store, 0 if there was none.", float64(int64(epoch(st.StoreSeen))))
-	s.flag("patroni_is_paused", "Value is 1 if the cluster is in pause, 0 otherwise.", st.Settings.Paused)
-	s.gauge("patroni_failover_priority", "Failover priority of this node, 0 if it never leads.", failoverPriority(st.Settings.Tags))
+	s.boolGauge("patroni_failsafe_member", "Value is 1 if the key /failsafe lists this node, 0 otherwise.", listed)
+	s.gauge("patroni_dcs_last_seen",
+		"Epoch seconds of the last answer of the store, 0 if there was none.",
+		float64(int64(epochSeconds(st.StoreSeen))))
+	s.boolGauge("patroni_is_paused", "Value is 1 if the cluster is in pause, 0 otherwise.", st.Settings.Paused)
+	s.gauge("patroni_failover_priority",
+		"Failover priority of this node, 0 if it never leads.",
+		failoverPriority(st.Settings.Tags))
 }
 
-// tanist tells what Patroni has no names for.
-func (s scrape) tanist(release string) {
+// addTanistMetrics adds the metrics that Patroni does not have.
+func (s scrape) addTanistMetrics(release string) {
 	st := s.st
-	s.send(gaugeType, "tanist_info", "Release of tanist; the value is always 1.", 1, "release", release)
-	s.gauge("tanist_authority_seconds", "Seconds for which this node may let its server acknowledge commits if nothing renews its authority, 0 without authority.",
+	s.addSample(gaugeType, "tanist_info", "Release of tanist; the value is always 1.", 1, "release", release)
+	s.gauge("tanist_authority_seconds",
+		"Seconds for which this node may let its server acknowledge commits if nothing renews its authority, "+
+			"0 without authority.",
 		max(0, authorityLeft(st, s.now)))
 	blocked := slices.ContainsFunc(st.Ails, func(a postgres.Ailment) bool { return a.Kind == postgres.CommitsBlocked })
-	s.flag("tanist_accepting", "Value is 1 if the server was last known to accept writes of clients, 0 otherwise.",
+	s.boolGauge("tanist_accepting", "Value is 1 if the server was last known to accept writes of clients, 0 otherwise.",
 		st.Accepting && !blocked)
-	s.flag("tanist_member_paused", "Value is 1 if this member is paused by name, 0 otherwise.", slices.Contains(st.Settings.PausedMembers, st.Name))
-	s.gauge("tanist_early_commits", "Number of roles, databases and sessions whose synchronous_commit is so low that their commits do "+
-		"not wait for the synchronous standbys.",
+	s.boolGauge("tanist_member_paused",
+		"Value is 1 if this member is paused by name, 0 otherwise.",
+		slices.Contains(st.Settings.PausedMembers, st.Name))
+	s.gauge("tanist_early_commits",
+		"Number of roles, databases and sessions whose synchronous_commit is so low that their commits do "+
+			"not wait for the synchronous standbys.",
 		float64(len(st.EarlyCommits)))
 	if !st.ObservedAt.IsZero() {
-		s.gauge("tanist_observation_age_seconds", "Seconds since the server was last observed.", max(0, s.now.Sub(st.ObservedAt).Seconds()))
+		s.gauge("tanist_observation_age_seconds",
+			"Seconds since the server was last observed.",
+			max(0, s.now.Sub(st.ObservedAt).Seconds()))
 	}
-	s.counter("tanist_fence_fired_total", "How often the fence has stopped the server; without a fault that explains it, a bug.", float64(st.FenceFired))
-	s.counter("tanist_demotions_total", "How often the server was stopped because it had no right to write, or nobody guarded it.", float64(st.Demotions))
-	s.counter("tanist_rule_overruns_total", "How often the decisions after one event did not come to an end; a bug in the rules.", float64(st.Overruns))
+	s.counter("tanist_fence_fired_total",
+		"How often the fence has stopped the server; without a fault that explains it, a bug.",
+		float64(st.FenceFired))
+	s.counter("tanist_demotions_total",
+		"How often the server was stopped because it had no right to write, or nobody guarded it.",
+		float64(st.Demotions))
+	s.counter("tanist_rule_overruns_total",
+		"How often the decisions after one event did not come to an end; a bug in the rules.",
+		float64(st.Overruns))
 	for _, a := range st.Ails {
-		s.send(gaugeType, "tanist_ailing", "Current problems of the server or its disks; the value is always 1.", 1, "kind", string(a.Kind))
+		s.addSample(gaugeType, "tanist_ailing",
+			"Current problems of the server or its disks; the value is always 1.",
+			1, "kind", string(a.Kind))
 	}
 	for rule, count := range st.RuleCounts {
-		s.send(counterType, "tanist_rule_total", "How often a decision was made by each rule.", float64(count), "rule", string(rule))
+		s.addSample(counterType, "tanist_rule_total",
+			"How often a decision was made by each rule.",
+			float64(count), "rule", string(rule))
 	}
 }
 
@@ -152,7 +200,7 @@ func failoverPriority(t ha.Tags) float64 {
 	return float64(t.FailoverPriority)
 }
 
-func epoch(t time.Time) float64 {
+func epochSeconds(t time.Time) float64 {
 	if t.IsZero() {
 		return 0
 	}
@@ -169,17 +217,21 @@ func versionNumber(v string) float64 {
 	return float64(n)
 }
 
-// states lists the values of patroni_postgres_state in order.
-func states() []dcs.State {
+// metricStates lists the values of patroni_postgres_state in order.
+func metricStates() []dcs.State {
 	return []dcs.State{
-		dcs.StateInitializing, dcs.StateInitFailed, "running custom bootstrap script", "custom bootstrap failed", dcs.StateCreating,
-		dcs.StateRunning, dcs.StateStarting, "starting after custom bootstrap", dcs.StateStartFailed, dcs.StateRestarting,
-		dcs.StateRestartFailed, dcs.StateStopping, dcs.StateStopped, dcs.StateStopFailed, dcs.StateCrashed,
+		dcs.StateInitializing, dcs.StateInitFailed,
+		"running custom bootstrap script", "custom bootstrap failed",
+		dcs.StateCreating, dcs.StateRunning,
+		dcs.StateStarting, "starting after custom bootstrap", dcs.StateStartFailed,
+		dcs.StateRestarting, dcs.StateRestartFailed,
+		dcs.StateStopping, dcs.StateStopped, dcs.StateStopFailed,
+		dcs.StateCrashed,
 	}
 }
 
 func stateIndex(s dcs.State) float64 {
-	for i, known := range states() {
+	for i, known := range metricStates() {
 		if s == known {
 			return float64(i)
 		}
@@ -189,7 +241,7 @@ func stateIndex(s dcs.State) float64 {
 
 func stateHelp() string {
 	var b strings.Builder
-	for i, s := range states() {
+	for i, s := range metricStates() {
 		if i > 0 {
 			b.WriteString(", ")
 		}

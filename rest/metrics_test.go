@@ -56,23 +56,47 @@ func TestMetrics(t *testing.T) {
 				st.Observed.PendingRestart = map[string][2]string{"max_connections": {"100", "101"}}
 			}),
 			map[string]string{
-				"patroni_version": "40104", "patroni_postgres_running": "1", "patroni_postmaster_start_time": "1.784535302118211e+09",
-				"patroni_primary": "1", "patroni_xlog_location": "1.00663296e+08", "patroni_postgres_server_version": "170005",
-				"patroni_postgres_timeline": "4", "patroni_dcs_last_seen": "1.784538902e+09", "patroni_pending_restart": "1",
-				"patroni_postgres_state": "5", "patroni_failover_priority": "1", `tanist_info release="0.1.0"`: "1",
-				"tanist_authority_seconds": "20", "tanist_accepting": "1", "tanist_observation_age_seconds": "2", "tanist_rule_overruns_total": "3",
-				`tanist_rule_total rule="leading.renew"`: "7", `tanist_rule_total rule="vacant.behind"`: "2",
+				"patroni_version":                        "40104",
+				"patroni_postgres_running":               "1",
+				"patroni_postmaster_start_time":          "1.784535302118211e+09",
+				"patroni_primary":                        "1",
+				"patroni_xlog_location":                  "1.00663296e+08",
+				"patroni_postgres_server_version":        "170005",
+				"patroni_postgres_timeline":              "4",
+				"patroni_dcs_last_seen":                  "1.784538902e+09",
+				"patroni_pending_restart":                "1",
+				"patroni_postgres_state":                 "5",
+				"patroni_failover_priority":              "1",
+				`tanist_info release="0.1.0"`:            "1",
+				"tanist_authority_seconds":               "20",
+				"tanist_accepting":                       "1",
+				"tanist_observation_age_seconds":         "2",
+				"tanist_rule_overruns_total":             "3",
+				`tanist_rule_total rule="leading.renew"`: "7",
+				`tanist_rule_total rule="vacant.behind"`: "2",
 			},
 		},
 		"synchronous standby": {
-			with(inSync("on"), func(st *ha.Status) { st.Observed.SQL.ReplayedAt, st.Observed.SQL.ReplayPaused = &replayed, true }),
+			with(syncStandby("on"), func(st *ha.Status) {
+				st.Observed.SQL.ReplayedAt, st.Observed.SQL.ReplayPaused = &replayed, true
+			}),
 			map[string]string{
-				"patroni_version": "40104", "patroni_postgres_running": "1", "patroni_postmaster_start_time": "1.784535302118211e+09",
-				"patroni_replica": "1", "patroni_sync_standby": "1", "patroni_xlog_received_location": "1.00663296e+08",
-				"patroni_xlog_replayed_location": "1.00663296e+08", "patroni_xlog_replayed_timestamp": "1.784538902118211e+09",
-				"patroni_xlog_paused": "1", "patroni_postgres_streaming": "1", "patroni_postgres_server_version": "170005",
-				"patroni_postgres_timeline": "4", "patroni_dcs_last_seen": "1.784538902e+09", "patroni_postgres_state": "5",
-				"patroni_failover_priority": "1", `tanist_info release="0.1.0"`: "1",
+				"patroni_version":                 "40104",
+				"patroni_postgres_running":        "1",
+				"patroni_postmaster_start_time":   "1.784535302118211e+09",
+				"patroni_replica":                 "1",
+				"patroni_sync_standby":            "1",
+				"patroni_xlog_received_location":  "1.00663296e+08",
+				"patroni_xlog_replayed_location":  "1.00663296e+08",
+				"patroni_xlog_replayed_timestamp": "1.784538902118211e+09",
+				"patroni_xlog_paused":             "1",
+				"patroni_postgres_streaming":      "1",
+				"patroni_postgres_server_version": "170005",
+				"patroni_postgres_timeline":       "4",
+				"patroni_dcs_last_seen":           "1.784538902e+09",
+				"patroni_postgres_state":          "5",
+				"patroni_failover_priority":       "1",
+				`tanist_info release="0.1.0"`:     "1",
 			},
 		},
 		"stopped, in pause, nobody leads": {
@@ -81,13 +105,18 @@ func TestMetrics(t *testing.T) {
 				st.Settings.Tags.NoFailover, st.Settings.PausedMembers = true, []string{st.Name}
 			}),
 			map[string]string{
-				"patroni_version": "40104", "patroni_cluster_unlocked": "1", "patroni_is_paused": "1", "patroni_postgres_state": "12",
-				"tanist_member_paused": "1", "patroni_dcs_last_seen": "1.784538902e+09", `tanist_info release="0.1.0"`: "1",
+				"patroni_version":             "40104",
+				"patroni_cluster_unlocked":    "1",
+				"patroni_is_paused":           "1",
+				"patroni_postgres_state":      "12",
+				"tanist_member_paused":        "1",
+				"patroni_dcs_last_seen":       "1.784538902e+09",
+				`tanist_info release="0.1.0"`: "1",
 			},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := ask(handlerFor(t, tc.st), "GET", "/metrics", "")
+			w := send(handlerFor(t, tc.st), "GET", "/metrics", "")
 			if w.Code != 200 || !strings.HasPrefix(w.Header().Get("Content-Type"), "text/plain") {
 				t.Fatalf("%d %v\n%s", w.Code, w.Header(), w.Body)
 			}
@@ -102,19 +131,34 @@ func TestMetrics(t *testing.T) {
 
 // Dashboards know these names and types.
 func TestMetricNamesAndTypes(t *testing.T) {
-	body := ask(handlerFor(t, primary()), "GET", "/metrics", "").Body.String()
+	body := send(handlerFor(t, primary()), "GET", "/metrics", "").Body.String()
 	var got []string
 	for _, m := range regexp.MustCompile(`(?m)^# TYPE (patroni_\w+ \w+)$`).FindAllStringSubmatch(body, -1) {
 		got = append(got, m[1])
 	}
 	slices.Sort(got)
 	want := []string{
-		"patroni_cluster_unlocked gauge", "patroni_dcs_last_seen gauge", "patroni_failover_priority gauge", "patroni_failsafe_mode_is_active gauge",
+		"patroni_cluster_unlocked gauge",
+		"patroni_dcs_last_seen gauge",
+		"patroni_failover_priority gauge",
+		"patroni_failsafe_mode_is_active gauge",
 		"patroni_failsafe_member gauge", "patroni_failsafe_mode_enabled gauge",
-		"patroni_is_paused gauge", "patroni_pending_restart gauge", "patroni_postgres_in_archive_recovery gauge", "patroni_postgres_running gauge",
-		"patroni_postgres_server_version gauge", "patroni_postgres_state gauge", "patroni_postgres_streaming gauge", "patroni_postgres_timeline gauge",
-		"patroni_postmaster_start_time gauge", "patroni_primary gauge", "patroni_quorum_standby gauge", "patroni_replica gauge",
-		"patroni_standby_leader gauge", "patroni_sync_standby gauge", "patroni_version gauge", "patroni_xlog_location counter",
+		"patroni_is_paused gauge",
+		"patroni_pending_restart gauge",
+		"patroni_postgres_in_archive_recovery gauge",
+		"patroni_postgres_running gauge",
+		"patroni_postgres_server_version gauge",
+		"patroni_postgres_state gauge",
+		"patroni_postgres_streaming gauge",
+		"patroni_postgres_timeline gauge",
+		"patroni_postmaster_start_time gauge",
+		"patroni_primary gauge",
+		"patroni_quorum_standby gauge",
+		"patroni_replica gauge",
+		"patroni_standby_leader gauge",
+		"patroni_sync_standby gauge",
+		"patroni_version gauge",
+		"patroni_xlog_location counter",
 		"patroni_xlog_paused gauge", "patroni_xlog_received_location counter", "patroni_xlog_replayed_location counter",
 		"patroni_xlog_replayed_timestamp gauge",
 	}
@@ -129,7 +173,7 @@ func TestMetricNamesAndTypes(t *testing.T) {
 
 func TestBlockedPrimaryIsNotAccepting(t *testing.T) {
 	st := with(primary(), func(st *ha.Status) { st.Ails = []postgres.Ailment{{Kind: postgres.CommitsBlocked}} })
-	got := scrapeValues(t, ask(handlerFor(t, st), "GET", "/metrics", "").Body.String())
+	got := scrapeValues(t, send(handlerFor(t, st), "GET", "/metrics", "").Body.String())
 	if got["tanist_accepting"] != "0" || got["patroni_primary"] != "1" ||
 		got[`tanist_ailing kind="commits-blocked"`] != "1" {
 		t.Errorf("got %v", got)
@@ -140,7 +184,7 @@ func TestFailsafeMetrics(t *testing.T) {
 	for listed, want := range map[string]string{"n1": "1", "n2": "0"} {
 		st := primary()
 		st.Settings.Failsafe, st.Cluster.Failsafe = true, map[string]string{listed: "http://a/patroni"}
-		got := scrapeValues(t, ask(handlerFor(t, st), "GET", "/metrics", "").Body.String())
+		got := scrapeValues(t, send(handlerFor(t, st), "GET", "/metrics", "").Body.String())
 		if got["patroni_failsafe_mode_enabled"] != "1" || got["patroni_failsafe_member"] != want {
 			t.Errorf("with %s in /failsafe: %v", listed, got)
 		}

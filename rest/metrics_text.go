@@ -9,25 +9,24 @@ import (
 	"strings"
 )
 
-// metricsType is what Prometheus is told about the answer.
-const metricsType = "text/plain; version=0.0.4; charset=utf-8"
+// metricsContentType is the content type of Prometheus' text format.
+const metricsContentType = "text/plain; version=0.0.4; charset=utf-8"
 
-// exposition collects metrics and writes them in the text format of Prometheus. It is written here,
-// as it is a page of code: whoever embeds a node would link Prometheus' client, and protobuf, for
-// it.
-type exposition map[string]*family // by the metric's name
+// exposition collects metrics and writes them in Prometheus' text format. It takes a page of code
+// and saves every program that embeds a node from linking Prometheus' client and protobuf.
+type exposition map[string]*metricFamily // by the metric's name
 
-// family is one metric with all its samples.
-type family struct {
+// metricFamily is one metric with all its samples.
+type metricFamily struct {
 	help, kind string
 	samples    []string
 }
 
-// add notes a sample.
+// add records a sample.
 func (e exposition) add(kind, name, help string, value float64, labels map[string]string) {
 	f := e[name]
 	if f == nil {
-		f = &family{help: help, kind: kind}
+		f = &metricFamily{help: help, kind: kind}
 		e[name] = f
 	}
 	var b strings.Builder

@@ -9,10 +9,12 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 )
 
-// What is written here is what Prometheus' own client wrote of the same metrics.
-func TestMetricsAreTheTextOfPrometheus(t *testing.T) {
-	w := ask(handlerFor(t, with(primary(), func(st *ha.Status) {
-		st.RuleCounts = map[ha.RuleID]uint64{"vacant.behind": 1234567890123, "a \"rule\" \\ of\ntwo lines, {ä}": 2, "leader.idle": 1e6}
+// The output equals what Prometheus' own client wrote for the same metrics.
+func TestMetricsMatchPrometheusClient(t *testing.T) {
+	w := send(handlerFor(t, with(primary(), func(st *ha.Status) {
+		st.RuleCounts = map[ha.RuleID]uint64{
+			"vacant.behind": 1234567890123, "a \"rule\" \\ of\ntwo lines, {ä}": 2, "leader.idle": 1e6,
+		}
 	})), "GET", "/metrics", "")
 	if got := w.Header().Get("Content-Type"); got != "text/plain; version=0.0.4; charset=utf-8" {
 		t.Errorf("content type %q", got)

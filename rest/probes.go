@@ -18,19 +18,20 @@ func (h *Handler) serveLiveness(w http.ResponseWriter, r *http.Request) {
 	if next.IsZero() {
 		next = st.At
 	}
-	h.answerProbe(w, r, st.Settings.Paused || now.Before(next.Add(limit)))
+	h.writeProbeResult(w, r, st.Settings.Paused || now.Before(next.Add(limit)))
 }
 
-// serveReadiness reports whether the node can do its part: lead, or stand by closely.
+// serveReadiness reports whether the node is the leader, or a standby with little lag.
 func (h *Handler) serveReadiness(w http.ResponseWriter, r *http.Request) {
-	p := probe{h.current(), h.Node.Now(), query(r.URL.RawQuery)}
-	h.answerProbe(w, r, p.st.Leads(p.now) || p.ready())
+	p := probe{h.currentHealth(), h.Node.Now(), query(r.URL.RawQuery)}
+	h.writeProbeResult(w, r, p.st.Leads(p.now) || p.isReady())
 }
 
-// answerProbe has no body. GET tells the id of the run, by which an agent knows its own answer.
-func (h *Handler) answerProbe(w http.ResponseWriter, r *http.Request, ok bool) {
+// writeProbeResult responds without a body. For GET it adds the start id, by which an agent
+// recognizes its own response.
+func (h *Handler) writeProbeResult(w http.ResponseWriter, r *http.Request, ok bool) {
 	if r.Method != http.MethodGet {
-		bare(w, ok)
+		writeStatusLine(w, ok)
 		return
 	}
 	w.Header().Set(restapi.StartHeader, h.status().StartID)
@@ -39,16 +40,16 @@ func (h *Handler) answerProbe(w http.ResponseWriter, r *http.Request, ok bool) {
 	}
 }
 
-func (p probe) ready() bool {
-	if !p.follows() || p.replication != "streaming" {
+func (p probe) isReady() bool {
+	if !p.isFollowing() || p.replication != "streaming" {
 		return false
 	}
-	if !p.storeKnown(p.now) && p.st.Observed.SQL.LatestEnd == 0 {
-		return false // nothing tells where the leader is
+	if !p.isStoreFresh(p.now) && p.st.Observed.SQL.LatestEnd == 0 {
+		return false // the leader's position is unknown
 	}
 	limit := uint64(max(p.st.Settings.MaximumLagOnFailover, 0))
-	if asked, ok := parseBytes(p.query.get("lag")); ok {
-		limit = asked
+	if requested, ok := parseBytes(p.query.get("lag")); ok {
+		limit = requested
 	}
 	lag, known := p.lag(p.query.get("mode") == "write")
 	return !known || lag <= limit

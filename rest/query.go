@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// query is the part of a target behind the question mark. Of a repeated key the first value counts;
-// blank values are as if they were not there.
+// query is the query string of a request. For a repeated key the first value counts. Empty values
+// are ignored.
 type query string
 
 // pairs yields keys and values in order.
@@ -57,7 +57,7 @@ func parseBytes(s string) (uint64, bool) {
 	if end < 0 || strings.HasPrefix(s, "0x") {
 		end = len(s)
 	}
-	factor, ok := unit(strings.TrimSpace(s[end:]))
+	factor, ok := bytesPerUnit(strings.TrimSpace(s[end:]))
 	if !ok {
 		return 0, false
 	}
@@ -71,7 +71,7 @@ func parseBytes(s string) (uint64, bool) {
 	return uint64(math.RoundToEven(f * float64(factor))), true
 }
 
-func unit(s string) (uint64, bool) {
+func bytesPerUnit(s string) (uint64, bool) {
 	switch strings.ToUpper(s) {
 	case "", "B":
 		return 1, true

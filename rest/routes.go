@@ -8,50 +8,102 @@ type routeKey struct{ method, name string }
 // route is an endpoint that is not a health check.
 type route struct {
 	method, name string
-	guarded      bool // allow-list, client certificate and password are asked
-	sentence     string
+	guarded      bool // the allow-list, client certificate and password are checked
+	description  string
 	serve        func(h *Handler, w http.ResponseWriter, r *http.Request)
 }
 
 // routeTable lists the routes; docs/rest.md shows it.
 func routeTable() []route {
 	table := []route{
-		{"GET", "patroni", false, "Status of this node, on one fresh observation. `?wait_lsn=X` answers when the position has reached X, or after one second. " +
-			"With `?check_stream=1` a standby reconnects if it finds its stream stalled.", (*Handler).getPatroni},
-		{"GET", "cluster", false, "Members with roles, positions and lags, read from the store.", (*Handler).getCluster},
-		{"GET", "history", false, "Timeline switches: `[[timeline, position, reason, time, new leader], …]`.", (*Handler).getHistory},
-		{"GET", "config", false, "Dynamic configuration; 502 if there is none.", (*Handler).getConfig},
-		{"PATCH", "config", true, "Merges the body into the dynamic configuration (null removes) and returns all of it, " +
-			"once this member acts on it; 409 if somebody else changed it meanwhile, 503 if there is none.", (*Handler).patchConfig},
-		{"PUT", "config", true, "Replaces the dynamic configuration, and answers once this member acts on it.", (*Handler).putConfig},
-		{"GET", "metrics", false, "Metrics for Prometheus, under Patroni's names.", (*Handler).getMetrics},
-		{"POST", "switchover", true, "Performs a planned change of leader: `{\"leader\":…, \"candidate\":…, \"scheduled_at\":…}`. Answers when the new leader runs. " +
-			"With `\"allow_slot_loss\":true` the candidate may lack logical slots of the leader. " +
-			"If no candidate is fit (412), the header `X-Tanist-Reasons` has the reason for each, as JSON.", (*Handler).postSwitchover},
-		{"POST", "failover", true, "Makes the candidate leader, even if there is no leader: `{\"candidate\":…}`. Answers when the new leader runs.", (*Handler).postFailover},
-		{"DELETE", "switchover", true, "Deletes a scheduled switchover; 404 if there is none, 409 from a leader that has begun it.", (*Handler).deleteSwitchover},
-		{"GET", "failsafe", false, "Members of failsafe mode as last read from the store; 502 if there are none.", (*Handler).getFailsafe},
-		{"POST", "failsafe", true, "A leader asks to be accepted while the store is unreachable: `{\"name\":…, \"conn_url\":…, " +
-			"\"api_url\":…, \"slots\":…}`. 200 and `Accepted` is a promise not to race for a ttl, which `X-Tanist-Promise` gives in " +
-			"seconds; 500 refuses, 502 says that failsafe_mode is off.", (*Handler).postFailsafe},
-		{"POST", "reload", true, "Reads the agent's configuration file again, as SIGHUP does. 202; 500 and the reason if a part of it " +
-			"cannot be used, and the previous configuration stays in effect; 501 where the node's program has no such file.", (*Handler).postReload},
-		{"POST", "restart", true, "Restarts PostgreSQL, if it matches the filters in the body: `{\"role\":…, \"postgres_version\":…, " +
-			"\"restart_pending\":…, \"timeout\":…}` (older than that version). Answers when it accepts connections again: 200, or 503 " +
-			"and the reason. `\"schedule\"` is a time for later: 202, or 409 if there is one already.", (*Handler).postRestart},
-		{"DELETE", "restart", true, "Withdraws the scheduled restart; 404 if there is none.", (*Handler).deleteRestart},
-		{"POST", "reinitialize", true, "Discards the data of a standby and clones it again: `{\"force\":…, \"from_leader\":…}`. `force` " +
-			"cancels the running task on the server. 200 when it has begun, 503 and the reason if it cannot begin; `/patroni` shows the progress.", (*Handler).postReinitialize},
-		{"GET", "explain", false, "Why the node does what it does: the rule in force, its reason, the rules passed over and why; with " +
-			"`absent=ask` also the result of probing members whose keys are gone from the store.", (*Handler).getExplain},
-		{"GET", "settings", true, "Explicitly set PostgreSQL parameters: `[{\"name\":…, \"runs\":…, \"runs_from\":…, \"configured\":…, " +
-			"\"configured_from\":…, \"differs\":…, \"pending_restart\":…}, …]`. Values that may hold a secret are not shown.", (*Handler).getSettings},
-		{"GET", "events", false, "The last changed decisions, newest last.", (*Handler).getEvents},
+		{"GET", "patroni", false,
+			"Status of this node, on one fresh observation. " +
+				"`?wait_lsn=X` answers when the position has reached X, or after one second. " +
+				"With `?check_stream=1` a standby reconnects if it finds its stream stalled.",
+			(*Handler).getPatroni},
+		{"GET", "cluster", false,
+			"Members with roles, positions and lags, read from the store.",
+			(*Handler).getCluster},
+		{"GET", "history", false,
+			"Timeline switches: `[[timeline, position, reason, time, new leader], …]`.",
+			(*Handler).getHistory},
+		{"GET", "config", false,
+			"Dynamic configuration; 502 if there is none.",
+			(*Handler).getConfig},
+		{"PATCH", "config", true,
+			"Merges the body into the dynamic configuration (null removes) and returns all of it, " +
+				"once this member acts on it; 409 if somebody else changed it meanwhile, 503 if there is none.",
+			(*Handler).patchConfig},
+		{"PUT", "config", true,
+			"Replaces the dynamic configuration, and answers once this member acts on it.",
+			(*Handler).putConfig},
+		{"GET", "metrics", false,
+			"Metrics for Prometheus, under Patroni's names.",
+			(*Handler).getMetrics},
+		{"POST", "switchover", true,
+			"Performs a planned change of leader: `{\"leader\":…, \"candidate\":…, \"scheduled_at\":…}`. " +
+				"Answers when the new leader runs. " +
+				"With `\"allow_slot_loss\":true` the candidate may lack logical slots of the leader. " +
+				"If no candidate is fit (412), the header `X-Tanist-Reasons` has the reason for each, as JSON.",
+			(*Handler).postSwitchover},
+		{"POST", "failover", true,
+			"Makes the candidate leader, even if there is no leader: `{\"candidate\":…}`. " +
+				"Answers when the new leader runs.",
+			(*Handler).postFailover},
+		{"DELETE", "switchover", true,
+			"Deletes a scheduled switchover; 404 if there is none, 409 from a leader that has begun it.",
+			(*Handler).deleteSwitchover},
+		{"GET", "failsafe", false,
+			"Members of failsafe mode as last read from the store; 502 if there are none.",
+			(*Handler).getFailsafe},
+		{"POST", "failsafe", true,
+			"A leader asks to be accepted while the store is unreachable: " +
+				"`{\"name\":…, \"conn_url\":…, \"api_url\":…, \"slots\":…}`. " +
+				"200 and `Accepted` is a promise not to race for a ttl, which `X-Tanist-Promise` gives in " +
+				"seconds; 500 refuses, 502 says that failsafe_mode is off.",
+			(*Handler).postFailsafe},
+		{"POST", "reload", true,
+			"Reads the agent's configuration file again, as SIGHUP does. " +
+				"202; 500 and the reason if a part of it cannot be used, " +
+				"and the previous configuration stays in effect; 501 where the node's program has no such file.",
+			(*Handler).postReload},
+		{"POST", "restart", true,
+			"Restarts PostgreSQL, if it matches the filters in the body: " +
+				"`{\"role\":…, \"postgres_version\":…, \"restart_pending\":…, \"timeout\":…}` " +
+				"(older than that version). Answers when it accepts connections again: 200, or 503 and the reason. " +
+				"`\"schedule\"` is a time for later: 202, or 409 if there is one already.",
+			(*Handler).postRestart},
+		{"DELETE", "restart", true,
+			"Withdraws the scheduled restart; 404 if there is none.",
+			(*Handler).deleteRestart},
+		{"POST", "reinitialize", true,
+			"Discards the data of a standby and clones it again: `{\"force\":…, \"from_leader\":…}`. " +
+				"`force` cancels the running task on the server. " +
+				"200 when it has begun, 503 and the reason if it cannot begin; `/patroni` shows the progress.",
+			(*Handler).postReinitialize},
+		{"GET", "explain", false,
+			"Why the node does what it does: the rule in force, its reason, the rules passed over and why; " +
+				"with `absent=ask` also the result of probing members whose keys are gone from the store.",
+			(*Handler).getExplain},
+		{"GET", "settings", true,
+			"Explicitly set PostgreSQL parameters: `[{\"name\":…, \"runs\":…, \"runs_from\":…, \"configured\":…, " +
+				"\"configured_from\":…, \"differs\":…, \"pending_restart\":…}, …]`. " +
+				"Values that may hold a secret are not shown.",
+			(*Handler).getSettings},
+		{"GET", "events", false,
+			"The last changed decisions, newest last.",
+			(*Handler).getEvents},
 	}
 	for _, method := range []string{http.MethodGet, http.MethodHead, http.MethodOptions} {
 		table = append(table,
-			route{method, "liveness", false, "200 while the agent's loop runs. The answer is a status line; to GET it adds " + "`X-Tanist-Start`, the random id of the run.", (*Handler).serveLiveness},
-			route{method, "readiness", false, "200 for the leader, and for a standby that streams and lags less than `lag` (default: maximum_lag_on_failover), by what it applied, or wrote with `mode=write`.", (*Handler).serveReadiness})
+			route{method, "liveness", false,
+				"200 while the agent's loop runs. The answer is a status line; " +
+					"to GET it adds `X-Tanist-Start`, the random id of the run.",
+				(*Handler).serveLiveness},
+			route{method, "readiness", false,
+				"200 for the leader, and for a standby that streams and lags less than `lag` " +
+					"(default: maximum_lag_on_failover), by what it applied, or wrote with `mode=write`.",
+				(*Handler).serveReadiness})
 	}
 	return table
 }

@@ -25,13 +25,13 @@ type ServerConfig struct {
 }
 
 const (
-	// headTimeout ends a connection that does not send its request's head; a silent one costs
-	// memory only until then.
-	headTimeout = 10 * time.Second
-	// bodyTimeout bounds the reading of a request.
-	bodyTimeout = 30 * time.Second
-	// answerTimeout bounds the writing of an answer; handlers that wait for the cluster extend it.
-	answerTimeout = 30 * time.Second
+	// readHeaderTimeout closes a connection that does not send its request headers. A silent
+	// connection uses memory only until then.
+	readHeaderTimeout = 10 * time.Second
+	// readTimeout bounds the reading of a request.
+	readTimeout = 30 * time.Second
+	// writeTimeout bounds the writing of a response. Handlers that wait for the cluster extend it.
+	writeTimeout = 30 * time.Second
 	// idleTimeout ends a connection that waits for its next request.
 	idleTimeout = 15 * time.Second
 )
@@ -41,9 +41,9 @@ const (
 type Server struct {
 	http      *http.Server
 	listeners []net.Listener
-	certs     *certificates // nil: plain HTTP
+	certs     *certReloader // nil for plain HTTP
 	cancel    context.CancelFunc
-	served    chan error // what Serve has returned, if Start runs it; nil: the caller does
+	served    chan error // the result of Serve if Start runs it, otherwise nil
 }
 
 // Listen opens the addresses of cfg, so that a port in use is known before anything else starts.
@@ -58,7 +58,7 @@ func Listen(ctx context.Context, cfg ServerConfig) (*Server, error) {
 	s := &Server{}
 	if cfg.TLS.CertFile != "" {
 		var err error
-		if s.certs, err = newCertificates(cfg.TLS, cfg.Logger); err != nil {
+		if s.certs, err = newCertReloader(cfg.TLS, cfg.Logger); err != nil {
 			return nil, fmt.Errorf("TLS of the REST API: %w", err)
 		}
 	}
@@ -69,14 +69,19 @@ func Listen(ctx context.Context, cfg ServerConfig) (*Server, error) {
 	base, cancel := context.WithCancel(context.Background())
 	s.cancel = cancel
 	s.http = &http.Server{
-		Handler:           withTLSState(cfg.Handler),
-		ReadHeaderTimeout: headTimeout, ReadTimeout: bodyTimeout, WriteTimeout: answerTimeout, IdleTimeout: idleTimeout,
+		Handler:                      withTLSState(cfg.Handler),
+		ReadHeaderTimeout:            readHeaderTimeout,
+		ReadTimeout:                  readTimeout,
+		WriteTimeout:                 writeTimeout,
+		IdleTimeout:                  idleTimeout,
 		MaxHeaderBytes:               64 << 10,
 		DisableGeneralOptionsHandler: true, // "OPTIONS *" is a health check too
 		BaseContext:                  func(net.Listener) context.Context { return base },
-		ConnContext:                  func(ctx context.Context, c net.Conn) context.Context { return context.WithValue(ctx, connKey{}, c) },
-		ErrorLog:                     slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
-		Protocols:                    new(http.Protocols),
+		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
+			return context.WithValue(ctx, connKey{}, c)
+		},
+		ErrorLog:  slog.NewLogLogger(cfg.Logger.Handler(), slog.LevelDebug),
+		Protocols: new(http.Protocols),
 	}
 	s.http.Protocols.SetHTTP1(true)
 	return s, nil
@@ -88,16 +93,19 @@ func (s *Server) open(ctx context.Context, list string) error {
 	if err != nil {
 		return err
 	}
-	lc := net.ListenConfig{KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: 10 * time.Second, Interval: 3 * time.Second}}
+	lc := net.ListenConfig{
+		KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: 10 * time.Second, Interval: 3 * time.Second},
+	}
 	for _, address := range addresses {
 		l, err := lc.Listen(ctx, "tcp", address)
 		if err != nil {
-			return fmt.Errorf("listen for the REST API: %w (is another agent running, or is restapi.listen not an address of this machine?)", err)
+			return fmt.Errorf("listen for the REST API: %w "+
+				"(is another agent running, or is restapi.listen not an address of this machine?)", err)
 		}
 		if s.certs != nil {
 			l = tls.NewListener(l, s.certs.config())
 		}
-		s.listeners = append(s.listeners, repairing{l})
+		s.listeners = append(s.listeners, lenientListener{l})
 	}
 	return nil
 }
@@ -119,17 +127,17 @@ func splitListen(list string) ([]string, error) {
 	return out, nil
 }
 
-// repairing wraps accepted connections. It does nothing that could block: a handshake waits for the
-// first Read.
-type repairing struct{ net.Listener }
+// lenientListener wraps accepted connections in lenientConn. That never blocks: the TLS handshake
+// happens in the first Read.
+type lenientListener struct{ net.Listener }
 
 // Accept implements net.Listener.
-func (l repairing) Accept() (net.Conn, error) {
+func (l lenientListener) Accept() (net.Conn, error) {
 	c, err := l.Listener.Accept()
 	if err != nil {
 		return nil, err
 	}
-	return &firstRequest{Conn: c}, nil
+	return &lenientConn{Conn: c}, nil
 }
 
 // connKey finds the connection in a request's context.
@@ -138,7 +146,7 @@ type connKey struct{}
 // withTLSState fills in Request.TLS, which net/http does only for connections of type *tls.Conn.
 func withTLSState(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if c, ok := r.Context().Value(connKey{}).(*firstRequest); ok {
+		if c, ok := r.Context().Value(connKey{}).(*lenientConn); ok {
 			if secure, ok := c.Conn.(*tls.Conn); ok {
 				state := secure.ConnectionState()
 				r.TLS = &state
@@ -181,9 +189,9 @@ func (s *Server) ReloadCertificates() error {
 	return s.certs.reload()
 }
 
-// ChangeTLS takes other certificate files, or another verification of clients, for the connections
-// that begin from now on. An error changes nothing. A server of plain HTTP stays one, and one with
-// a certificate keeps it if files names none: others know its address as it is.
+// ChangeTLS switches to other certificate files or another client verification, for connections
+// that start from now on. An error changes nothing. It never switches between plain HTTP and TLS,
+// because other members know the server's URL: if files names no certificate, the old one stays.
 func (s *Server) ChangeTLS(files TLS) error {
 	if s.certs == nil || files.CertFile == "" {
 		return nil

@@ -16,13 +16,15 @@ import (
 	"time"
 )
 
-// patience bounds what a test waits for; nothing is measured with it.
-const patience = 20 * time.Second
+// testTimeout bounds the waits in tests. Nothing is measured with it.
+const testTimeout = 20 * time.Second
 
 // serve runs a server over handler for the length of the test.
 func serve(t testing.TB, handler http.Handler, files TLS) *Server {
 	t.Helper()
-	s, err := Listen(t.Context(), ServerConfig{Listen: "127.0.0.1:0", TLS: files, Handler: handler, Logger: quiet()})
+	s, err := Listen(
+		t.Context(), ServerConfig{Listen: "127.0.0.1:0", TLS: files, Handler: handler, Logger: discardLogger()},
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -41,7 +43,7 @@ func serve(t testing.TB, handler http.Handler, files TLS) *Server {
 
 func dial(t testing.TB, s *Server, conf *tls.Config) net.Conn {
 	t.Helper()
-	d := net.Dialer{Timeout: patience}
+	d := net.Dialer{Timeout: testTimeout}
 	var c net.Conn
 	var err error
 	if address := s.Addrs()[0].String(); conf == nil {
@@ -53,7 +55,7 @@ func dial(t testing.TB, s *Server, conf *tls.Config) net.Conn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = c.Close() })
-	if err := c.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := c.SetDeadline(time.Now().Add(testTimeout)); err != nil {
 		t.Fatal(err)
 	}
 	return c
@@ -74,11 +76,10 @@ func exchange(t testing.TB, c net.Conn, parts ...string) string {
 	return string(answer)
 }
 
-// The very bytes that load balancers send, and the very bytes that they get, in plain text and
-// under TLS.
+// The exact bytes that load balancers send and receive, in plain text and under TLS.
 func TestRawRequests(t *testing.T) {
 	const ok, no = "HTTP/1.0 200 OK\r\n\r\n", "HTTP/1.0 503 Service Unavailable\r\n\r\n"
-	files, roots := newAuthority(t).server(t)
+	files, roots := newAuthority(t).issueServer(t)
 	for name, conf := range map[string]*tls.Config{"plain": nil, "TLS": {RootCAs: roots, ServerName: "127.0.0.1"}} {
 		t.Run(name, func(t *testing.T) {
 			files := files
@@ -113,12 +114,15 @@ func TestRawRequests(t *testing.T) {
 				}
 			}
 			// In pieces, as a slow network delivers it.
-			if got := exchange(t, dial(t, lead, conf), "OPT", "IONS OPTIONS/mas", "ter HTTP/1.0\r\n", "\r\n"); got != ok {
+			got := exchange(t, dial(t, lead, conf), "OPT", "IONS OPTIONS/mas", "ter HTTP/1.0\r\n", "\r\n")
+			if got != ok {
 				t.Errorf("in pieces: %q", got)
 			}
 			for _, request := range []string{"GET primary HTTP/1.0\r\n\r\n", "GET /primary HTTP/1.1\r\n\r\n"} {
 				got := exchange(t, dial(t, lead, conf), request)
-				if !strings.HasPrefix(got, "HTTP/1.0 200 OK\r\n") || !strings.HasSuffix(got, "}") || !contains(got, "Content-Type: application/json\r\n") {
+				if !strings.HasPrefix(got, "HTTP/1.0 200 OK\r\n") ||
+					!strings.HasSuffix(got, "}") ||
+					!contains(got, "Content-Type: application/json\r\n") {
 					t.Errorf("%q: %q", request, got)
 				}
 			}
@@ -131,12 +135,12 @@ func TestRepairLeavesTheRestAlone(t *testing.T) {
 		"", "\r\n", "GET\r\n\r\n", "GET / HTTP/1.1\r\nHost: a\r\n\r\n", "CONNECT a:1 HTTP/1.1\r\nHost: a\r\n\r\n",
 		"GET /x HTTP/1.0\r\n\r\n", "GET  /two-blanks HTTP/1.0\r\n\r\n", "no end of line",
 	} {
-		if got := string(repair([]byte(head), true)); got != head {
+		if got := string(repairRequestHead([]byte(head), true)); got != head {
 			t.Errorf("%q became %q", head, got)
 		}
 	}
 	// Half a head may still get its Host header.
-	if got := string(repair([]byte("GET / HTTP/1.1\r\nX: y"), false)); got != "GET / HTTP/1.1\r\nX: y" {
+	if got := string(repairRequestHead([]byte("GET / HTTP/1.1\r\nX: y"), false)); got != "GET / HTTP/1.1\r\nX: y" {
 		t.Errorf("half a head became %q", got)
 	}
 }
@@ -146,7 +150,7 @@ func FuzzRepair(f *testing.F) {
 	f.Add([]byte("GET / HTTP/1.1\r\n\r\nHost: x"))
 	f.Fuzz(func(t *testing.T, head []byte) {
 		before := len(head)
-		if after := len(repair(head, true)); after != before && after != before+1 {
+		if after := len(repairRequestHead(head, true)); after != before && after != before+1 {
 			t.Errorf("%d bytes became %d", before, after)
 		}
 	})
@@ -165,7 +169,7 @@ func TestNotHTTP(t *testing.T) {
 // A head larger than the buffer is passed on whole.
 func TestLongHead(t *testing.T) {
 	s := serve(t, handlerFor(t, primary()), TLS{})
-	request := "OPTIONS /primary HTTP/1.0\r\nX-Long: " + strings.Repeat("x", 3*maxHead) + "\r\n\r\n"
+	request := "OPTIONS /primary HTTP/1.0\r\nX-Long: " + strings.Repeat("x", 3*maxHeadBytes) + "\r\n\r\n"
 	if got := exchange(t, dial(t, s, nil), request); got != "HTTP/1.0 200 OK\r\n\r\n" {
 		t.Errorf("%q", got)
 	}
@@ -173,7 +177,7 @@ func TestLongHead(t *testing.T) {
 
 // Connections that say nothing, or stop in a handshake, must not keep others from being answered.
 func TestSilentConnectionsDelayNobody(t *testing.T) {
-	files, roots := newAuthority(t).server(t)
+	files, roots := newAuthority(t).issueServer(t)
 	for name, conf := range map[string]*tls.Config{"plain": nil, "TLS": {RootCAs: roots, ServerName: "127.0.0.1"}} {
 		t.Run(name, func(t *testing.T) {
 			files := files
@@ -194,7 +198,8 @@ func TestSilentConnectionsDelayNobody(t *testing.T) {
 				}
 			}
 			for range 10 {
-				if got := exchange(t, dial(t, s, conf), "OPTIONS /primary HTTP/1.0\r\n\r\n"); got != "HTTP/1.0 200 OK\r\n\r\n" {
+				got := exchange(t, dial(t, s, conf), "OPTIONS /primary HTTP/1.0\r\n\r\n")
+				if got != "HTTP/1.0 200 OK\r\n\r\n" {
 					t.Fatalf("%q", got)
 				}
 			}
@@ -214,7 +219,8 @@ func TestKeepAlive(t *testing.T) {
 		if err != nil {
 			t.Fatalf("request %d: %v", i, err)
 		}
-		if body, err := io.ReadAll(resp.Body); err != nil || resp.StatusCode != 200 || !contains(string(body), `"name":"n1"`) {
+		body, err := io.ReadAll(resp.Body)
+		if err != nil || resp.StatusCode != 200 || !contains(string(body), `"name":"n1"`) {
 			t.Fatalf("request %d: %d %s %v", i, resp.StatusCode, body, err)
 		}
 	}
@@ -224,12 +230,14 @@ func TestKeepAlive(t *testing.T) {
 // not see the TLS layer.
 func TestClientCertificates(t *testing.T) {
 	authority := newAuthority(t)
-	files, roots := authority.server(t)
+	files, roots := authority.issueServer(t)
 	files.CAFile = authority.caFile
 	client := authority.issue(t, "client")
 	with := &tls.Config{RootCAs: roots, ServerName: "127.0.0.1", Certificates: []tls.Certificate{client}}
 	without := &tls.Config{RootCAs: roots, ServerName: "127.0.0.1"}
-	stranger := &tls.Config{RootCAs: roots, ServerName: "127.0.0.1", Certificates: []tls.Certificate{newAuthority(t).issue(t, "x")}}
+	stranger := &tls.Config{
+		RootCAs: roots, ServerName: "127.0.0.1", Certificates: []tls.Certificate{newAuthority(t).issue(t, "x")},
+	}
 	const read, change = "GET /primary HTTP/1.0\r\n\r\n", "DELETE /switchover HTTP/1.0\r\n\r\n"
 	for _, tc := range []struct {
 		verify       Verify
@@ -245,12 +253,13 @@ func TestClientCertificates(t *testing.T) {
 	} {
 		files.Verify = tc.verify
 		h := handlerFor(t, primary())
-		h.front.Load().gate.Verify = tc.verify
+		h.policy.Load().access.Verify = tc.verify
 		s := serve(t, h, files)
 		for request, want := range map[string]string{read: tc.read, change: tc.change} {
 			got := tryTLS(t, s, tc.conf, request)
 			if want == "" && got != "" || want != "" && !strings.HasPrefix(got, "HTTP/1.0 "+want) {
-				t.Errorf("%s, %d certificates: %q answered %q, want %q", tc.verify, len(tc.conf.Certificates), request, got, want)
+				t.Errorf("%s, %d certificates: %q answered %q, want %q",
+					tc.verify, len(tc.conf.Certificates), request, got, want)
 			}
 		}
 	}
@@ -275,7 +284,7 @@ func tryTLS(t *testing.T, s *Server, conf *tls.Config, request string) string {
 // A renewed certificate is served without a restart, a broken one is not.
 func TestCertificateIsReadAgain(t *testing.T) {
 	authority := newAuthority(t)
-	files, roots := authority.server(t)
+	files, roots := authority.issueServer(t)
 	s := serve(t, handlerFor(t, primary()), files)
 	serial := func() string {
 		c := dial(t, s, &tls.Config{RootCAs: roots, ServerName: "127.0.0.1"}).(*tls.Conn)
@@ -290,9 +299,9 @@ func TestCertificateIsReadAgain(t *testing.T) {
 		t.Fatalf("serial %s after a broken file, want %s", got, first)
 	}
 	authority.write(t, "server", files.CertFile, files.KeyFile)
-	later := time.Now().Add(recheck)
-	s.certs.now = func() time.Time { later = later.Add(recheck); return later }
-	for deadline := time.Now().Add(patience); serial() == first; {
+	later := time.Now().Add(certCheckInterval)
+	s.certs.now = func() time.Time { later = later.Add(certCheckInterval); return later }
+	for deadline := time.Now().Add(testTimeout); serial() == first; {
 		if time.Now().After(deadline) {
 			t.Fatal("handshakes go on with the old certificate")
 		}
@@ -302,7 +311,8 @@ func TestCertificateIsReadAgain(t *testing.T) {
 func TestListenAddresses(t *testing.T) {
 	for list, want := range map[string][]string{
 		"127.0.0.1:8008": {"127.0.0.1:8008"}, "*:8008": {":8008"}, ":8008": {":8008"}, "[::1]:8008": {"[::1]:8008"},
-		"127.0.0.1,10.0.0.1:8008": {"127.0.0.1:8008", "10.0.0.1:8008"}, "localhost, [fd00::1]:0": {"localhost:0", "[fd00::1]:0"},
+		"127.0.0.1,10.0.0.1:8008": {"127.0.0.1:8008", "10.0.0.1:8008"},
+		"localhost, [fd00::1]:0":  {"localhost:0", "[fd00::1]:0"},
 	} {
 		got, err := splitListen(list)
 		if err != nil || strings.Join(got, " ") != strings.Join(want, " ") {
@@ -323,7 +333,9 @@ func TestDualStack(t *testing.T) {
 		t.Skip("this machine has no IPv6: ", err)
 	}
 	_ = probe.Close()
-	s, err := Listen(t.Context(), ServerConfig{Listen: "*:0", Handler: handlerFor(t, primary()), Logger: quiet()})
+	s, err := Listen(
+		t.Context(), ServerConfig{Listen: "*:0", Handler: handlerFor(t, primary()), Logger: discardLogger()},
+	)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -349,7 +361,7 @@ func TestDualStack(t *testing.T) {
 	}
 }
 
-func TestListenSaysWhatIsWrong(t *testing.T) {
+func TestListenErrors(t *testing.T) {
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -357,12 +369,20 @@ func TestListenSaysWhatIsWrong(t *testing.T) {
 	defer taken.Close()
 	h := handlerFor(t, primary())
 	for want, cfg := range map[string]ServerConfig{
-		"address already in use":     {Listen: taken.Addr().String(), Handler: h, Logger: quiet()},
-		"has no port":                {Listen: "localhost", Handler: h, Logger: quiet()},
-		"no such file":               {Listen: "127.0.0.1:0", TLS: TLS{CertFile: "/nonexistent/cert.pem"}, Handler: h, Logger: quiet()},
-		"without certfile":           {Listen: "127.0.0.1:0", TLS: TLS{Verify: VerifyRequired}, Handler: h, Logger: quiet()},
-		"none, optional or required": {Listen: "127.0.0.1:0", TLS: TLS{CertFile: "x", Verify: "maybe"}, Handler: h, Logger: quiet()},
-		"Handler is nil":             {Listen: "127.0.0.1:0"},
+		"address already in use": {Listen: taken.Addr().String(), Handler: h, Logger: discardLogger()},
+		"has no port":            {Listen: "localhost", Handler: h, Logger: discardLogger()},
+		"no such file": {
+			Listen: "127.0.0.1:0", TLS: TLS{CertFile: "/nonexistent/cert.pem"}, Handler: h,
+			Logger: discardLogger(),
+		},
+		"without certfile": {
+			Listen: "127.0.0.1:0", TLS: TLS{Verify: VerifyRequired}, Handler: h, Logger: discardLogger(),
+		},
+		"none, optional or required": {
+			Listen: "127.0.0.1:0", TLS: TLS{CertFile: "x", Verify: "maybe"}, Handler: h,
+			Logger: discardLogger(),
+		},
+		"Handler is nil": {Listen: "127.0.0.1:0"},
 	} {
 		if s, err := Listen(t.Context(), cfg); err == nil || !contains(err.Error(), want) {
 			t.Errorf("want %q, got %v (%v)", want, err, s)
@@ -370,7 +390,7 @@ func TestListenSaysWhatIsWrong(t *testing.T) {
 	}
 }
 
-// The end of the server ends long waits, and lets what is being answered be answered.
+// Shutdown cancels long waits and lets responses in progress finish.
 func TestShutdownEndsLongPolls(t *testing.T) {
 	h := handlerFor(t, replica())
 	begun := make(chan struct{})
@@ -379,7 +399,7 @@ func TestShutdownEndsLongPolls(t *testing.T) {
 		<-r.Context().Done()
 		h.ServeHTTP(w, r.WithContext(context.WithoutCancel(r.Context())))
 	})
-	s, err := Listen(t.Context(), ServerConfig{Listen: "127.0.0.1:0", Handler: waits, Logger: quiet()})
+	s, err := Listen(t.Context(), ServerConfig{Listen: "127.0.0.1:0", Handler: waits, Logger: discardLogger()})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -401,11 +421,10 @@ func TestShutdownEndsLongPolls(t *testing.T) {
 	}
 }
 
-// TestChangeTLS: other files and another verification hold for the next connection, and files that
-// cannot be used change nothing.
+// New files and a new verification apply to the next connection. Unusable files change nothing.
 func TestChangeTLS(t *testing.T) {
 	authority := newAuthority(t)
-	files, roots := authority.server(t)
+	files, roots := authority.issueServer(t)
 	s := serve(t, handlerFor(t, primary()), files)
 	anybody := &tls.Config{RootCAs: roots, ServerName: "127.0.0.1"}
 	const read = "GET /primary HTTP/1.0\r\n\r\n"

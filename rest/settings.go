@@ -12,25 +12,31 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// getSettings tells what the server runs with, what is configured, and where each is from.
+// getSettings reports the server's active and configured settings, and the source of each.
 func (h *Handler) getSettings(w http.ResponseWriter, r *http.Request) {
 	if h.Parameters == nil {
-		page(w, http.StatusNotImplemented, "this node does not know the active settings of its server")
+		writeErrorPage(w, http.StatusNotImplemented, "this node does not know the active settings of its server")
 		return
 	}
 	ctx, cancel := h.storeContext(r.Context()) // the server may take as long as the store
 	defer cancel()
 	all, err := h.Parameters(ctx)
 	if err != nil {
-		page(w, http.StatusServiceUnavailable, "cannot read the server's settings: "+err.Error())
+		writeErrorPage(w, http.StatusServiceUnavailable, "cannot read the server's settings: "+err.Error())
 		return
 	}
 	o := originsOf(h.status())
 	settings := make([]restapi.Setting, 0, len(all))
 	for _, p := range all {
-		s := restapi.Setting{Name: p.Name, Runs: p.Runs, Configured: p.Wanted, Differs: p.Differs, PendingRestart: p.Restart}
-		s.ConfiguredFrom = o.of(p, p.WantedFrom)
-		s.RunsFrom = o.of(p, p.RunsFrom)
+		s := restapi.Setting{
+			Name:           p.Name,
+			Runs:           p.Runs,
+			Configured:     p.Wanted,
+			Differs:        p.Differs,
+			PendingRestart: p.Restart,
+		}
+		s.ConfiguredFrom = o.sourceOf(p, p.WantedFrom)
+		s.RunsFrom = o.sourceOf(p, p.RunsFrom)
 		if p.FreeText {
 			s.Runs, s.Configured = redact.Setting(p.Name, s.Runs), redact.Setting(p.Name, s.Configured)
 		}
@@ -39,29 +45,29 @@ func (h *Handler) getSettings(w http.ResponseWriter, r *http.Request) {
 	writeJSON(w, http.StatusOK, settings)
 }
 
-// origins tell where the agent has a setting from.
-type origins struct {
+// settingOrigins determines where the agent got a setting from.
+type settingOrigins struct {
 	cluster map[string]string // what the dynamic configuration gives; names in lower case
 	used    postgres.Settings
-	sync    bool // the agent decides for whom commits wait
+	sync    bool // the agent manages synchronous replication
 }
 
-func originsOf(st *ha.Status) origins {
+func originsOf(st *ha.Status) settingOrigins {
 	role := postgres.RolePrimary
 	if sql := st.Observed.SQL; st.Role == dcs.RoleStandbyLeader {
 		role = postgres.RoleStandbyLeader
 	} else if sql != nil && sql.InRecovery {
 		role = postgres.RoleReplica
 	}
-	o := origins{used: st.Settings.Postgres.As(role), sync: st.Settings.Sync.On()}
+	o := settingOrigins{used: st.Settings.Postgres.As(role), sync: st.Settings.Sync.On()}
 	if c := st.Cluster.Config; c != nil {
 		o.cluster = document.ClusterParameters(c.Raw, "recovery_conf", "parameters", "parameters_"+role)
 	}
 	return o
 }
 
-// of names the source of a value of p in the words of the API.
-func (o origins) of(p postgres.Parameter, from postgres.ParameterSource) string {
+// sourceOf returns the API's name for the source of a value of p.
+func (o settingOrigins) sourceOf(p postgres.Parameter, from postgres.ParameterSource) string {
 	if from != postgres.FromSettings {
 		return string(from)
 	}

@@ -28,15 +28,15 @@ func TestSwitchoverAndLogicalSlots(t *testing.T) {
 			if c.Failover.AllowSlotLoss != tc.insists {
 				t.Errorf("%s: the request in the store is %+v", tc.body, c.Failover)
 			}
-			store.Change(func(c *dcs.Cluster) { takeKey(c, "n2", dcs.RolePrimary) })
+			store.Change(func(c *dcs.Cluster) { takeLeaderKey(c, "n2", dcs.RolePrimary) })
 		}
 		cfg := testConfig(resttest.NewNode(now, st), store)
 		cfg.Peers = resttest.Peers{
-			"n2": peer(func(a *ha.PeerAnswer) { a.LogicalSlots = []string{} }),
-			"n3": peer(func(a *ha.PeerAnswer) { a.LogicalSlots = []string{"cdc"} }),
+			"n2": editedPeer(func(a *ha.PeerAnswer) { a.LogicalSlots = []string{} }),
+			"n3": editedPeer(func(a *ha.PeerAnswer) { a.LogicalSlots = []string{"cdc"} }),
 		}
-		w := ask(newHandler(t, cfg), "POST", tc.target, tc.body)
-		if w.Code != tc.code || strings.Contains(withReasons(w), "logical slot cdc") != (tc.code == 412) {
+		w := send(newHandler(t, cfg), "POST", tc.target, tc.body)
+		if w.Code != tc.code || strings.Contains(bodyWithReasons(w), "logical slot cdc") != (tc.code == 412) {
 			t.Errorf("%s: %d %q, want %d", tc.body, w.Code, w.Body, tc.code)
 		}
 	}
@@ -44,7 +44,7 @@ func TestSwitchoverAndLogicalSlots(t *testing.T) {
 
 func TestSlotsWithoutRoomAreRefused(t *testing.T) {
 	const body = `{"slots":{"a":0,"b":0,"c":0,"d":0},"postgresql":{"parameters":{"max_replication_slots":4}}}`
-	w := ask(handlerFor(t, primary()), "PUT", "/config", body)
+	w := send(handlerFor(t, primary()), "PUT", "/config", body)
 	if w.Code != 400 || !strings.Contains(w.Body.String(), "raise max_replication_slots") {
 		t.Errorf("%d %q", w.Code, w.Body)
 	}

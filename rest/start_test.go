@@ -22,7 +22,8 @@ func TestStart(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = resp.Body.Close()
-	if got, want := resp.Header.Get("Server"), "tanist/0.1.0 Patroni/4.1.4"; resp.StatusCode != http.StatusOK || got != want {
+	got, want := resp.Header.Get("Server"), "tanist/0.1.0 Patroni/4.1.4"
+	if resp.StatusCode != http.StatusOK || got != want {
 		t.Errorf("%s, server %q, want %q", resp.Status, got, want)
 	}
 	if _, err := Start(t.Context(), cfg, address); err == nil {

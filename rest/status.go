@@ -12,41 +12,41 @@ import (
 )
 
 const (
-	// lookTimeout bounds how long GET /patroni waits for a fresh observation; then the last one is
-	// told with its age.
-	lookTimeout = 500 * time.Millisecond
-	// awaitTimeout bounds the long poll of ?wait_lsn; the client asks again.
-	awaitTimeout = time.Second
+	// observeTimeout bounds how long GET /patroni waits for a fresh observation. After that it
+	// returns the last one with its age.
+	observeTimeout = 500 * time.Millisecond
+	// waitLSNTimeout bounds the long poll of ?wait_lsn. The client then repeats the request.
+	waitLSNTimeout = time.Second
 )
 
 // getPatroni answers the poll of an election.
 func (h *Handler) getPatroni(w http.ResponseWriter, r *http.Request) {
 	var command ha.CommandFor[ha.LookReply] = ha.Look{}
-	timeout := lookTimeout
+	timeout := observeTimeout
 	if query(r.URL.RawQuery).get("check_stream") != "" {
 		command = ha.CheckStream{}
 	}
-	if asked := query(r.URL.RawQuery).get("wait_lsn"); asked != "" {
-		lsn, ok := parseLSN(asked)
+	if requested := query(r.URL.RawQuery).get("wait_lsn"); requested != "" {
+		lsn, ok := parseLSN(requested)
 		if !ok {
-			page(w, http.StatusBadRequest, "wait_lsn is not a position such as 0/3000060")
+			writeErrorPage(w, http.StatusBadRequest, "wait_lsn is not a position such as 0/3000060")
 			return
 		}
-		command, timeout = ha.Await{LSN: lsn}, awaitTimeout
+		command, timeout = ha.Await{LSN: lsn}, waitLSNTimeout
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), timeout)
 	defer cancel()
 	answer, err := ha.Ask(ctx, h.Node, command)
-	st := h.status() // after the answer: what it taught the node may be published by now
+	st := h.status() // read after the reply, since the new observation may be published by now
 	obs, at := st.Observed, st.ObservedAt
 	if err == nil && answer.ObservedAt.After(at) {
 		obs, at = answer.Observed, answer.ObservedAt
 	}
-	v := h.current()
+	v := h.currentHealth()
 	if v.st != st {
 		v = newHealth(st)
 	}
-	doc := h.document(v, obs)
+	doc := h.statusDocument(v, obs)
 	if !at.IsZero() {
 		doc.TanistAge = max(h.Node.Now().Sub(at), 0).Seconds()
 	}
@@ -63,11 +63,11 @@ func parseLSN(s string) (postgres.LSN, bool) {
 	return postgres.LSN(n), err == nil
 }
 
-// getExplain answers "why".
+// getExplain reports why the node does what it does.
 func (h *Handler) getExplain(w http.ResponseWriter, r *http.Request) {
 	e := h.Node.Explain()
 	if query(r.URL.RawQuery).get("absent") != "" {
-		e.Absent = h.askAbsent(r.Context(), e.Absent)
+		e.Absent = h.pollAbsent(r.Context(), e.Absent)
 	}
 	writeJSON(w, http.StatusOK, e)
 }

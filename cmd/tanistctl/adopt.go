@@ -115,7 +115,8 @@ func systemIDOf(ctx context.Context, cfg *config.Config) (string, error) {
 // legacyTimeout bounds the check of the v2 keyspace, which waits for each endpoint.
 const legacyTimeout = 2 * time.Second
 
-// refuseLegacy fails if Patroni keeps the cluster in the v2 keyspace. Otherwise the tool would show an empty cluster, or write to it.
+// refuseLegacy fails if Patroni keeps the cluster in the v2 keyspace. Otherwise the tool would show
+// an empty cluster, or write to it.
 func refuseLegacy(ctx context.Context, cfg *config.Config, b dcs.Backend) error {
 	ctx, cancel := context.WithTimeout(ctx, legacyTimeout)
 	defer cancel()

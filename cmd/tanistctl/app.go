@@ -30,9 +30,12 @@ type app struct {
 	connect   func(ctx context.Context, cfg *config.Config) (store, error)
 	newClient func(cfg *config.Config) (*restclient.Client, error)
 	// sql runs a statement on a member. See runSQL.
-	sql func(ctx context.Context, to postgres.Conninfo, inRecovery, sql string) (r queryResult, connected bool, err error)
+	sql func(
+		ctx context.Context, to postgres.Conninfo, inRecovery, sql string,
+	) (r queryResult, connected bool, err error)
 
-	// changeTimeout bounds the wait for a switchover or failover that was written to the store. If zero, it is derived from loop_wait.
+	// changeTimeout bounds the wait for a switchover or failover that was written to the store. If
+	// zero, it is derived from loop_wait.
 	changeTimeout time.Duration
 
 	installedGlobs     []string  // globs of the files to try if no configuration is named
@@ -47,7 +50,8 @@ type app struct {
 type store interface {
 	// Load reads the whole cluster, linearizably.
 	Load(ctx context.Context) (dcs.Cluster, error)
-	// PutFailover requests a switchover or failover directly, not through a member. prev is the version of the request that Load returned, or 0 if there was none.
+	// PutFailover requests a switchover or failover directly, not through a member. prev is the
+	// version of the request that Load returned, or 0 if there was none.
 	PutFailover(ctx context.Context, prev dcs.Version, f dcs.Failover) error
 	Close() error
 }

@@ -57,8 +57,9 @@ func leaderFirst(c dcs.Cluster) []dcs.Member {
 
 // reportFailure prints why a request to a member failed, in patronictl's words.
 func (a *app) reportFailure(action, member string, err error) {
-	if no := (*restclient.Refusal)(nil); errors.As(err, &no) {
-		fmt.Fprintf(a.out, "Failed: %s for member %s, status code=%d, (%s)\n", action, member, no.Code, no.Reason)
+	if refused := (*restclient.Refusal)(nil); errors.As(err, &refused) {
+		fmt.Fprintf(a.out, "Failed: %s for member %s, status code=%d, (%s)\n",
+			action, member, refused.Code, refused.Reason)
 		return
 	}
 	fmt.Fprintf(a.out, "Failed: %s for member %s: %v\n", action, member, err)

@@ -81,7 +81,8 @@ func (r *standbySource) settings() any {
 	return s
 }
 
-// changeClusterRole demotes the cluster to a standby cluster of from, or promotes it if from is nil. It waits until the leader has its new role.
+// changeClusterRole demotes the cluster to a standby cluster of from, or promotes it if from is
+// nil. It waits until the leader has its new role.
 func (a *app) changeClusterRole(ctx context.Context, args []string, from *standbySource, force bool) error {
 	scope, c, op, err := a.loadWithOperator(ctx, args)
 	if err != nil {
@@ -104,8 +105,8 @@ func (a *app) changeClusterRole(ctx context.Context, args []string, from *standb
 		}
 	}
 	if err := op.Configure(ctx, map[string]any{"standby_cluster": from.settings()}); err != nil {
-		if no := (*restclient.Refusal)(nil); errors.As(err, &no) {
-			return refuse("the configuration was not changed: %s", no.Reason)
+		if refused := (*restclient.Refusal)(nil); errors.As(err, &refused) {
+			return refuse("the configuration was not changed: %s", refused.Reason)
 		}
 		return &hintedError{refuse("Can not find accessible cluster member"), err.Error()}
 	}
@@ -121,7 +122,8 @@ func (a *app) changeClusterRole(ctx context.Context, args []string, from *standb
 	return nil
 }
 
-// awaitClusterRole waits until the leader runs in its new role, and prints each change of state. It has no timeout.
+// awaitClusterRole waits until the leader runs in its new role, and prints each change of state. It
+// has no timeout.
 func (a *app) awaitClusterRole(ctx context.Context, scope string, role dcs.Role) error {
 	ticks := time.NewTicker(storePollInterval)
 	defer ticks.Stop()

@@ -23,7 +23,8 @@ func (a *app) completeClusters(most int) completionFunc {
 	}
 }
 
-// completeMembers offers the members of the cluster on the command line, or else of the configured cluster.
+// completeMembers offers the members of the cluster on the command line, or else of the configured
+// cluster.
 func (a *app) completeMembers(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
 	ctx, cancel := context.WithTimeout(orBackground(cmd.Context()), completionTimeout)
 	defer cancel()
@@ -38,7 +39,8 @@ func (a *app) completeMembers(cmd *cobra.Command, args []string, _ string) ([]st
 	return memberNames(c), cobra.ShellCompDirectiveNoFileComp
 }
 
-// completeClusterThenMembers offers clusters for the first argument, then members. Members of the configured cluster are offered for the first argument too, since they need no cluster name.
+// completeClusterThenMembers offers clusters for the first argument, then members. Members of the
+// configured cluster are offered for the first argument too, since they need no cluster name.
 func (a *app) completeClusterThenMembers(
 	cmd *cobra.Command, args []string, typed string,
 ) ([]string, cobra.ShellCompDirective) {

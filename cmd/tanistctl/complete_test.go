@@ -8,7 +8,8 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// Each argument and flag that takes a name from a known set has a completion. Without one, shells offer file names.
+// Each argument and flag that takes a name from a known set has a completion. Without one, shells
+// offer file names.
 func TestNamesAreCompleted(t *testing.T) {
 	arguments := regexp.MustCompile(`CLUSTER|MEMBER|NAME`)
 	flags := regexp.MustCompile(`^(member|leader|primary|candidate|role|format)$`)

@@ -37,7 +37,8 @@ func (a *app) configuration() (*config.Config, error) {
 	if url != "" { // so that a store's URL alone is a configuration
 		environ = slices.Concat(environ, []string{"PATRONI_CTL_INSECURE=" + fmt.Sprint(a.insecure)})
 	}
-	// The tool uses what it can read. Mistakes in sections that only the agent needs are left for the agent to report.
+	// The tool uses what it can read. Mistakes in sections that only the agent needs are left for
+	// the agent to report.
 	cfg, _, problems := config.Load(config.Options{Path: path, Environ: environ})
 	if path == "" && url == "" && (cfg == nil || !cfg.HasStore()) {
 		if path, err = a.installedConfig(); err != nil {
@@ -71,7 +72,8 @@ func (a *app) configuration() (*config.Config, error) {
 	return cfg, nil
 }
 
-// configPath finds the configuration file, or returns "" if there is none. A file that was named must exist. The default one is optional.
+// configPath finds the configuration file, or returns "" if there is none. A file that was named
+// must exist. The default one is optional.
 func (a *app) configPath() (string, error) {
 	path := a.configFile
 	if path == "" {
@@ -100,7 +102,8 @@ func (a *app) configPath() (string, error) {
 	return path, nil
 }
 
-// installedConfig returns the configuration file of this machine's agent, or "" if there is none. Several files are different clusters, so the user has to choose.
+// installedConfig returns the configuration file of this machine's agent, or "" if there is none.
+// Several files are different clusters, so the user has to choose.
 func (a *app) installedConfig() (string, error) {
 	var found []string
 	for _, pattern := range a.installedGlobs {

@@ -117,15 +117,16 @@ func (a *app) fetchSettings(ctx context.Context, members []dcs.Member) ([]settin
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	answers := make([]settingsReply, len(members))
-	var asked sync.WaitGroup
+	var wg sync.WaitGroup
 	for i, m := range members {
-		asked.Go(func() { answers[i] = settingsOf(ctx, client, m) })
+		wg.Go(func() { answers[i] = settingsOf(ctx, client, m) })
 	}
-	asked.Wait()
+	wg.Wait()
 	return answers, nil
 }
 
-// settingsOf requests the settings of one member. If that fails, it returns the settings with a pending restart from the member key, along with the error.
+// settingsOf requests the settings of one member. If that fails, it returns the settings with a
+// pending restart from the member key, along with the error.
 func settingsOf(ctx context.Context, client *restclient.Client, m dcs.Member) (t settingsReply) {
 	if m.Data.Tanist == "" {
 		t.err = errors.New("it is run by Patroni")

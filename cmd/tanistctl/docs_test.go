@@ -26,7 +26,9 @@ func TestDocs(t *testing.T) {
 	}
 }
 
-// Every tanistctl command line in the documentation must parse: the command, its options and the number of arguments. A script in testdata or another test must run the same command with the same options.
+// Every tanistctl command line in the documentation must parse: the command, its options and the
+// number of arguments. A script in testdata or another test must run the same command with the same
+// options.
 func TestDocumentedCommandsParseAndAreTested(t *testing.T) {
 	run := commandsInScripts(t)
 	pages, _ := filepath.Glob("../../docs/*.md") // the pattern is well formed
@@ -84,7 +86,8 @@ func commandsInScripts(t *testing.T) map[string]bool {
 	return run
 }
 
-// parseCommandLine parses a command line as the tool does, and runs nothing. It returns the command, and the command with each of the options.
+// parseCommandLine parses a command line as the tool does, and runs nothing. It returns the
+// command, and the command with each of the options.
 func parseCommandLine(line string) (parts []string, err error) {
 	words, err := shellwords.Split(line)
 	if err != nil {

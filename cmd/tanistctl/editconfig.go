@@ -137,7 +137,8 @@ func (a *app) changeConfig(ctx context.Context, scope string, c dcs.Cluster, e *
 	return a.writeConfig(ctx, scope, c, next)
 }
 
-// reviewConfigChange prints the diff, rejects an invalid configuration, and warns of settings that would have no effect.
+// reviewConfigChange prints the diff, rejects an invalid configuration, and warns of settings that
+// would have no effect.
 func (a *app) reviewConfigChange(old, next []byte, before string, quiet bool) error {
 	after, err := asYAML(next)
 	if err != nil {
@@ -218,7 +219,9 @@ func (a *app) writeConfig(ctx context.Context, scope string, c dcs.Cluster, next
 	return nil
 }
 
-// notifyLeader returns once the leader uses the stored configuration, which it applies before it responds to GET /config. An unreachable leader is not an error: its watch delivers the change a moment later.
+// notifyLeader returns once the leader uses the stored configuration, which it applies before it
+// responds to GET /config. An unreachable leader is not an error: its watch delivers the change a
+// moment later.
 func (a *app) notifyLeader(ctx context.Context, c dcs.Cluster) {
 	at := slices.IndexFunc(c.Members, func(m dcs.Member) bool { return m.Name == leaderOf(c) && m.Data.Tanist != "" })
 	client, err := a.restClient()
@@ -230,7 +233,8 @@ func (a *app) notifyLeader(ctx context.Context, c dcs.Cluster) {
 	_, _ = client.Do(ctx, http.MethodGet, c.Members[at].Data.APIURL, "/config", nil)
 }
 
-// applyEdits returns the configuration after all changes: --replace, then --apply, then the single values. Without any of them it opens the editor.
+// applyEdits returns the configuration after all changes: --replace, then --apply, then the single
+// values. Without any of them it opens the editor.
 func (a *app) applyEdits(ctx context.Context, scope string, raw []byte, text string, e *editOptions) ([]byte, error) {
 	if e.replace == "" && e.apply == "" && len(e.set)+len(e.pg) == 0 {
 		return a.runEditor(ctx, scope, raw, text, e)
@@ -330,7 +334,8 @@ func asYAML(raw []byte) (string, error) {
 	return b.String(), nil
 }
 
-// useBlockStyle removes JSON's braces and quotes where YAML does not need them. The result also reads the same in YAML 1.1, where on is true, 12:30 a number, and 1e3 a string.
+// useBlockStyle removes JSON's braces and quotes where YAML does not need them. The result also
+// reads the same in YAML 1.1, where on is true, 12:30 a number, and 1e3 a string.
 func useBlockStyle(n *yaml.Node) {
 	switch {
 	case len(n.Content) > 0:

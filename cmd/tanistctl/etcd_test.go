@@ -16,7 +16,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/servertest"
 )
 
-// The members are listed. A running member is not removed by accident. A stopped one is removed once etcd allows it.
+// The members are listed. A running member is not removed by accident. A stopped one is removed
+// once etcd allows it.
 func TestEtcdMembers(t *testing.T) {
 	servertest.Slow(t)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)

@@ -88,7 +88,9 @@ func (a *app) explain(ctx context.Context, args []string, format string, show ex
 		}
 	}
 	if len(names) > 0 {
-		answers = slices.DeleteFunc(answers, func(e explainReply) bool { return !slices.Contains(names, e.member.Name) })
+		answers = slices.DeleteFunc(answers, func(e explainReply) bool {
+			return !slices.Contains(names, e.member.Name)
+		})
 	}
 	if format == table.JSON {
 		return errors.Join(printExplanationsJSON(a.out, answers), printGoneJSON(a.out, left))
@@ -122,7 +124,8 @@ func (a *app) explain(ctx context.Context, args []string, format string, show ex
 	}
 }
 
-// clusterAndMembers resolves [CLUSTER] [MEMBER]... If the first argument is not a cluster but a member of the configured cluster, all arguments are members.
+// clusterAndMembers resolves [CLUSTER] [MEMBER]... If the first argument is not a cluster but a
+// member of the configured cluster, all arguments are members.
 func (a *app) clusterAndMembers(
 	ctx context.Context, args []string,
 ) (scope string, names []string, c dcs.Cluster, err error) {
@@ -145,7 +148,8 @@ func (a *app) clusterAndMembers(
 	return "", nil, c, a.unknownClusterError(ctx, scope)
 }
 
-// clusterOfFormerMember returns the configured cluster if the store or a member remembers name as one of its members. Otherwise the name it returns is empty.
+// clusterOfFormerMember returns the configured cluster if the store or a member remembers name as
+// one of its members. Otherwise the name it returns is empty.
 func (a *app) clusterOfFormerMember(ctx context.Context, name string) (ours string, c dcs.Cluster) {
 	if ours = a.cfg.Scope; ours == "" || ours == name {
 		return "", c
@@ -161,7 +165,8 @@ func (a *app) clusterOfFormerMember(ctx context.Context, name string) (ours stri
 	return ours, c
 }
 
-// fetchExplanations queries all members concurrently, since each may know something about the others. The leader's reply comes first.
+// fetchExplanations queries all members concurrently, since each may know something about the
+// others. The leader's reply comes first.
 func (a *app) fetchExplanations(ctx context.Context, scope string, c dcs.Cluster) ([]explainReply, error) {
 	if len(c.Members)+len(c.Left) == 0 {
 		return nil, &hintedError{
@@ -188,12 +193,12 @@ func (a *app) fetchExplanations(ctx context.Context, scope string, c dcs.Cluster
 	})
 	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
 	defer cancel()
-	var asked sync.WaitGroup
+	var wg sync.WaitGroup
 	for i := range out {
 		m := c.Members[slices.IndexFunc(c.Members, func(m dcs.Member) bool { return m.Name == out[i].member.Name })]
-		asked.Go(func() { out[i].explanation, out[i].problem = fetchExplanation(ctx, client, m) })
+		wg.Go(func() { out[i].explanation, out[i].problem = fetchExplanation(ctx, client, m) })
 	}
-	asked.Wait()
+	wg.Wait()
 	return out, nil
 }
 
@@ -253,7 +258,8 @@ func (e explainReply) print(w io.Writer, show explainOptions) {
 	}
 }
 
-// printSkippedRules lists the rules that were skipped. Unless all is set, it lists only those of the section that decided, and the situations that the member is not in.
+// printSkippedRules lists the rules that were skipped. Unless all is set, it lists only those of
+// the section that decided, and the situations that the member is not in.
 func printSkippedRules(w io.Writer, x ha.Explanation, all bool) {
 	section, _, _ := strings.Cut(string(x.Rule), ".")
 	var passed []ha.Skipped

@@ -61,7 +61,8 @@ func (a *app) flushRestarts(ctx context.Context, args []string, want selection) 
 	})
 }
 
-// flushSwitchover asks one member after the other to withdraw the scheduled switchover. If none does, it deletes the request from the store itself.
+// flushSwitchover asks one member after the other to withdraw the scheduled switchover. If none
+// does, it deletes the request from the store itself.
 func (a *app) flushSwitchover(ctx context.Context, args []string) error {
 	scope, names, c, err := a.clusterAndMembers(ctx, args)
 	if err != nil {
@@ -82,18 +83,18 @@ func (a *app) flushSwitchover(ctx context.Context, args []string) error {
 		ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 		err := client.Operator(m.Data.APIURL).CancelSwitchover(ctx)
 		cancel()
-		var no *restclient.Refusal
+		var refused *restclient.Refusal
 		switch {
 		case err == nil:
 			fmt.Fprintln(a.out, "Success: scheduled switchover deleted")
 			return nil
-		case !errors.As(err, &no):
+		case !errors.As(err, &refused):
 			fmt.Fprintf(a.err, "Warning: member %s is not accessible: %v\n", m.Name, err)
-		case no.Code == http.StatusNotFound || no.Code == http.StatusConflict:
-			fmt.Fprintf(a.out, "Failed: %s\n", no.Reason)
+		case refused.Code == http.StatusNotFound || refused.Code == http.StatusConflict:
+			fmt.Fprintf(a.out, "Failed: %s\n", refused.Reason)
 			return errReported
 		default:
-			fmt.Fprintf(a.out, "Failed: member=%s, status_code=%d, (%s)\n", m.Name, no.Code, no.Reason)
+			fmt.Fprintf(a.out, "Failed: member=%s, status_code=%d, (%s)\n", m.Name, refused.Code, refused.Reason)
 		}
 	}
 	fmt.Fprintf(a.out, "%s Could not find any accessible member of cluster %s\n", a.timestamp(), scope)

@@ -78,7 +78,8 @@ func (a *app) topologyCommand() *cobra.Command {
 	return cmd
 }
 
-// repeat runs print once if every is zero, and otherwise at that interval until ctx ends. If clean is set, it clears the screen each time.
+// repeat runs print once if every is zero, and otherwise at that interval until ctx ends. If clean
+// is set, it clears the screen each time.
 func (a *app) repeat(ctx context.Context, every time.Duration, clean bool, print func() error) error {
 	if every <= 0 {
 		return print()

@@ -86,7 +86,8 @@ func memberNotices(m dcs.Member) []string {
 	return out
 }
 
-// omittedSettingNotices returns the members' notices about settings that they left out. Members with the same notice share one line.
+// omittedSettingNotices returns the members' notices about settings that they left out. Members
+// with the same notice share one line.
 func omittedSettingNotices(members []dcs.Member) []string {
 	names, order := map[string][]string{}, []string(nil)
 	for _, m := range members {

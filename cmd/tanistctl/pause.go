@@ -137,7 +137,8 @@ func lastLeader(c dcs.Cluster) string {
 	if n := len(c.History); n > 0 {
 		last = c.History[n-1]
 	}
-	// The history lacks the first leader and the leaders of a standby cluster. The events lack leaders run by Patroni.
+	// The history lacks the first leader and the leaders of a standby cluster. The events lack
+	// leaders run by Patroni.
 	if n := len(c.Events); n > 0 && c.Events[n-1].Timeline > last.Timeline {
 		return c.Events[n-1].Leader
 	}
@@ -164,9 +165,9 @@ func (a *app) changePause(
 	case ctx.Err() != nil:
 		return errAborted
 	default:
-		if no := (*restclient.Refusal)(nil); errors.As(err, &no) {
+		if refused := (*restclient.Refusal)(nil); errors.As(err, &refused) {
 			fmt.Fprintf(a.out, "Failed: %s cluster management status code=%d, (%s)\n",
-				change.action, no.Code, no.Reason)
+				change.action, refused.Code, refused.Reason)
 			return errReported
 		}
 		return &hintedError{refuse("Can not find accessible cluster member"), err.Error()}
@@ -201,7 +202,8 @@ func (a *app) awaitPause(ctx context.Context, scope string, loopWait time.Durati
 	return errReported
 }
 
-// awaitCluster polls the cluster until wanted returns true or limit has passed. It returns the last state that it read.
+// awaitCluster polls the cluster until wanted returns true or limit has passed. It returns the last
+// state that it read.
 func (a *app) awaitCluster(
 	ctx context.Context, scope string, limit time.Duration, wanted func(dcs.Cluster) bool,
 ) (dcs.Cluster, bool, error) {

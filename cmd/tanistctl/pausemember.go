@@ -66,7 +66,9 @@ func (a *app) resumeMember(ctx context.Context, args []string, name string) erro
 }
 
 func (a *app) awaitMemberPause(ctx context.Context, scope, name string, limit time.Duration) error {
-	c, done, err := a.awaitCluster(ctx, scope, limit, func(c dcs.Cluster) bool { return checkSafeToStop(c, name) == nil })
+	c, done, err := a.awaitCluster(ctx, scope, limit, func(c dcs.Cluster) bool {
+		return checkSafeToStop(c, name) == nil
+	})
 	if err != nil || done {
 		return err
 	}
@@ -75,7 +77,8 @@ func (a *app) awaitMemberPause(ctx context.Context, scope, name string, limit ti
 	return &hintedError{checkSafeToStop(c, name), hint}
 }
 
-// withoutPaused leaves the paused members out of a command for the whole cluster, because an operator may be working on their files.
+// withoutPaused leaves the paused members out of a command for the whole cluster, because an
+// operator may be working on their files.
 func (a *app) withoutPaused(c dcs.Cluster, members []dcs.Member) []dcs.Member {
 	paused := overview.PausedMembers(c.Config)
 	return slices.DeleteFunc(slices.Clone(members), func(m dcs.Member) bool {
@@ -87,7 +90,8 @@ func (a *app) withoutPaused(c dcs.Cluster, members []dcs.Member) []dcs.Member {
 	})
 }
 
-// checkSafeToStop returns why the server of a paused member cannot be stopped yet, or nil if it can.
+// checkSafeToStop returns why the server of a paused member cannot be stopped yet, or nil if it
+// can.
 func checkSafeToStop(c dcs.Cluster, name string) error {
 	hasConfirmed := func(m dcs.Member) bool { return m.Name == name && tags.True(m.Data.Tags[ha.PausedTag]) }
 	switch {

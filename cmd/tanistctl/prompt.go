@@ -8,7 +8,8 @@ import (
 	"strings"
 )
 
-// prompt prints a question and returns the answer, or fallback for an empty one. End of input and Ctrl-C abort.
+// prompt prints a question and returns the answer, or fallback for an empty one. End of input and
+// Ctrl-C abort.
 func (a *app) prompt(ctx context.Context, question, fallback string) (string, error) {
 	fmt.Fprintf(a.out, "%s [%s]: ", question, fallback)
 	line, err := a.readLine(ctx)
@@ -71,7 +72,8 @@ func (a *app) confirm(ctx context.Context, question string) (bool, error) {
 	}
 }
 
-// readLine reads one line. After Ctrl-C the reading goroutine is abandoned, since the process is about to exit.
+// readLine reads one line. After Ctrl-C the reading goroutine is abandoned, since the process is
+// about to exit.
 func (a *app) readLine(ctx context.Context) (string, error) {
 	type answer struct {
 		line string

@@ -109,7 +109,8 @@ func (a *app) resolveSQL(q *queryOptions) error {
 	return nil
 }
 
-// queryOnce runs the SQL on the first member that accepts the login and has the wanted role. A server error is printed as a row, as in patronictl.
+// queryOnce runs the SQL on the first member that accepts the login and has the wanted role. A
+// server error is printed as a row, as in patronictl.
 func (a *app) queryOnce(ctx context.Context, members []dcs.Member, q queryOptions) error {
 	result, err := a.queryFirstAvailable(ctx, members, q)
 	if err == nil {
@@ -120,10 +121,10 @@ func (a *app) queryOnce(ctx context.Context, members []dcs.Member, q queryOption
 	}
 	why := strings.ReplaceAll(err.Error(), "\n", " ")
 	row := "No connection is available"
-	var said *postgres.ServerError
+	var serverErr *postgres.ServerError
 	switch {
-	case errors.As(err, &said):
-		row = "ERROR, SQLSTATE: " + said.Code
+	case errors.As(err, &serverErr):
+		row = "ERROR, SQLSTATE: " + serverErr.Code
 	case q.member != "":
 		row = fmt.Sprintf("No connection to member %s is available", q.member)
 	case q.role != "":
@@ -157,7 +158,8 @@ func (a *app) queryFirstAvailable(ctx context.Context, members []dcs.Member, q q
 	return queryResult{}, cmp.Or(errors.Join(errs...), errors.New("no member has that role"))
 }
 
-// expectedInRecovery returns what pg_is_in_recovery must return on a member of that role, or "" for anything. For the role leader, the store alone decides.
+// expectedInRecovery returns what pg_is_in_recovery must return on a member of that role, or "" for
+// anything. For the role leader, the store alone decides.
 func expectedInRecovery(r role) string {
 	switch r {
 	case "primary":

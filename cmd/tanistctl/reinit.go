@@ -88,7 +88,9 @@ func (a *app) promptForMember(
 	ctx context.Context, scope string, c dcs.Cluster, members []dcs.Member, want selection,
 ) ([]dcs.Member, error) {
 	if want.force {
-		return nil, &hintedError{errors.New("no member is named"), "name the members to reinitialize: " + namesOf(members)}
+		return nil, &hintedError{
+			errors.New("no member is named"), "name the members to reinitialize: " + namesOf(members),
+		}
 	}
 	name, err := a.prompt(ctx, fmt.Sprintf("Which member do you want to reinitialize [%s]?", namesOf(members)), "")
 	if err != nil {
@@ -105,17 +107,18 @@ func (a *app) promptForMember(
 	return nil, unknownMemberError(c, scope, name)
 }
 
-// reinitOne sends the request to the member. If another task is running there and the user agrees to cancel it, it sends the request again with Force.
+// reinitOne sends the request to the member. If another task is running there and the user agrees
+// to cancel it, it sends the request again with Force.
 func (a *app) reinitOne(
 	ctx context.Context, op *restclient.Operator, m dcs.Member, req restclient.ReinitializeRequest,
 ) error {
 	err := op.Reinitialize(ctx, m.Data.APIURL, req)
-	no := (*restclient.Refusal)(nil)
-	if req.Force || !errors.As(err, &no) || !strings.HasSuffix(no.Reason, " already in progress") {
+	refused := (*restclient.Refusal)(nil)
+	if req.Force || !errors.As(err, &refused) || !strings.HasSuffix(refused.Reason, " already in progress") {
 		return err
 	}
-	fmt.Fprintf(a.out, "%s: %s\n", m.Name, no.Reason)
-	if yes, asked := a.confirm(ctx, "Do you want to cancel it and reinitialize anyway?"); asked != nil || !yes {
+	fmt.Fprintf(a.out, "%s: %s\n", m.Name, refused.Reason)
+	if yes, promptErr := a.confirm(ctx, "Do you want to cancel it and reinitialize anyway?"); promptErr != nil || !yes {
 		return err
 	}
 	req.Force = true

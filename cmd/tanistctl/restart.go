@@ -96,7 +96,7 @@ func (a *app) restart(ctx context.Context, args []string, r restartOptions) erro
 	if r.anyOne {
 		members = []dcs.Member{members[rand.IntN(len(members))]}
 	}
-	legs, why := planPhases(c, members)
+	phases, why := planPhases(c, members)
 	if why != "" && !r.rolling {
 		why = "standbys apply a lowered value only after their leader runs with it: --rolling follows that order"
 	}
@@ -110,7 +110,7 @@ func (a *app) restart(ctx context.Context, args []string, r restartOptions) erro
 		return err
 	}
 	if r.rolling {
-		return a.restartRolling(ctx, scope, legs, r)
+		return a.restartRolling(ctx, scope, phases, r)
 	}
 	return a.restartEach(ctx, c, members, r)
 }
@@ -119,7 +119,8 @@ func (a *app) restart(ctx context.Context, args []string, r restartOptions) erro
 func (a *app) resolveRestartTime(ctx context.Context, r *restartOptions, c dcs.Cluster) (err error) {
 	if r.promptForTime {
 		example := a.now().Add(time.Hour).Format("2006-01-02T15:04")
-		if r.scheduled, err = a.prompt(ctx, "When should the restart take place (e.g. "+example+") ", "now"); err != nil {
+		question := "When should the restart take place (e.g. " + example + ") "
+		if r.scheduled, err = a.prompt(ctx, question, "now"); err != nil {
 			return err
 		}
 	}
@@ -188,7 +189,7 @@ func (a *app) restartEach(ctx context.Context, c dcs.Cluster, members []dcs.Memb
 			}
 		}
 		err := op.Restart(ctx, m.Data.APIURL, r.request)
-		if no := (*restclient.Refusal)(nil); errors.As(err, &no) && no.Code == http.StatusConflict {
+		if refused := (*restclient.Refusal)(nil); errors.As(err, &refused) && refused.Code == http.StatusConflict {
 			fmt.Fprintf(a.out, "Failed: another restart is already scheduled on member %s\n", m.Name)
 			return "", errReported
 		}

@@ -221,7 +221,8 @@ func (w *scriptEnv) checkExitCode(ts *testscript.TestScript, args []string) {
 	}
 }
 
-// fakeSQL echoes the login and the statement, and rejects the word WRONG. The server at 10.1.0.3 is not a standby.
+// fakeSQL echoes the login and the statement, and rejects the word WRONG. The server at 10.1.0.3 is
+// not a standby.
 func fakeSQL(_ context.Context, to postgres.Conninfo, inRecovery, sql string) (queryResult, bool, error) {
 	switch {
 	case inRecovery == "t" && to["host"] == "10.1.0.3":

@@ -93,7 +93,8 @@ func parameterValue(name, text string) (json.RawMessage, error) {
 	return json.Marshal(trimmed)
 }
 
-// keepsMeaning reports whether value, which is word parsed as YAML and encoded as JSON, means the same to the server as word.
+// keepsMeaning reports whether value, which is word parsed as YAML and encoded as JSON, means the
+// same to the server as word.
 func keepsMeaning(name, word, value string) bool {
 	if value != "true" && value != "false" {
 		return value == "null" || value == word
@@ -101,7 +102,8 @@ func keepsMeaning(name, word, value string) bool {
 	return document.ParameterText(name, value == "true") == word || document.IsGUC(name) && !document.IsCommand(name)
 }
 
-// pathToDelete returns the path to delete in order to remove the value at path, including sections that would become empty. It returns nil if there is no such value.
+// pathToDelete returns the path to delete in order to remove the value at path, including sections
+// that would become empty. It returns nil if there is no such value.
 func pathToDelete(raw []byte, path []string) []string {
 	last := 0
 	for i, name := range path {

@@ -7,7 +7,8 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// sortKeys sorts the keys of all mappings, as patronictl does, so that a diff does not depend on the order in which they were written.
+// sortKeys sorts the keys of all mappings, as patronictl does, so that a diff does not depend on
+// the order in which they were written.
 func sortKeys(n *yaml.Node) {
 	if n.Kind == yaml.MappingNode {
 		pairs := slices.Collect(slices.Chunk(n.Content, 2))

@@ -15,14 +15,18 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// queryResult is what the last statement returned. Numbers and booleans keep their types, because machine-readable formats distinguish them from text.
+// queryResult is what the last statement returned. Numbers and booleans keep their types, because
+// machine-readable formats distinguish them from text.
 type queryResult struct {
 	columns []string
 	rows    [][]any
 }
 
-// runSQL logs in and runs sql. If inRecovery is "t" or "f", it first checks that pg_is_in_recovery agrees. connected is false if nothing was run, so that another member may be tried.
-func runSQL(ctx context.Context, to postgres.Conninfo, inRecovery, sql string) (r queryResult, connected bool, err error) {
+// runSQL logs in and runs sql. If inRecovery is "t" or "f", it first checks that pg_is_in_recovery
+// agrees. connected is false if nothing was run, so that another member may be tried.
+func runSQL(
+	ctx context.Context, to postgres.Conninfo, inRecovery, sql string,
+) (r queryResult, connected bool, err error) {
 	to["application_name"] = cmp.Or(os.Getenv("PGAPPNAME"), "tanistctl")
 	to["connect_timeout"] = "5"
 	conf, err := pgconn.ParseConfig(to.Format())
@@ -36,11 +40,11 @@ func runSQL(ctx context.Context, to postgres.Conninfo, inRecovery, sql string) (
 	}
 	defer conn.Close(context.WithoutCancel(ctx))
 	if inRecovery != "" {
-		said, err := lastResult(ctx, conn, "SELECT pg_catalog.pg_is_in_recovery()::text")
+		recovery, err := lastResult(ctx, conn, "SELECT pg_catalog.pg_is_in_recovery()::text")
 		if err != nil {
 			return r, false, err
 		}
-		if got := fmt.Sprint(said.rows[0][0]); got[:1] != inRecovery {
+		if got := fmt.Sprint(recovery.rows[0][0]); got[:1] != inRecovery {
 			return r, false, errors.New("its server does not have the role that the store shows")
 		}
 	}

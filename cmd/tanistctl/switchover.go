@@ -78,7 +78,9 @@ func (a *app) failoverCommand() *cobra.Command {
   tanistctl failover batman --candidate node2 --force`,
 		Args:              asUsageError(cobra.MaximumNArgs(1)),
 		ValidArgsFunction: a.completeClusters(1),
-		RunE:              func(cmd *cobra.Command, args []string) error { return a.changeLeader(cmd.Context(), args, c) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return a.changeLeader(cmd.Context(), args, c)
+		},
 	}
 	cmd.Flags().StringVar(&c.candidate, "candidate", "", "name of the member to promote")
 	cmd.Flags().BoolVar(&c.force, "force", false, "ask nothing")
@@ -129,7 +131,8 @@ func leaderOf(c dcs.Cluster) string {
 	return c.Leader.Name
 }
 
-// resolveLeader determines the leader that a switchover names, and checks that it is the current one.
+// resolveLeader determines the leader that a switchover names, and checks that it is the current
+// one.
 func (a *app) resolveLeader(ctx context.Context, c *leaderChange, cluster dcs.Cluster) (err error) {
 	if c.action != "switchover" {
 		return nil
@@ -238,7 +241,8 @@ func (a *app) resolveSwitchoverTime(ctx context.Context, c *leaderChange, cluste
 	return when, nil
 }
 
-// parseTime parses the common forms of ISO 8601. A time without a zone is local. It returns nil for "now" and for empty text.
+// parseTime parses the common forms of ISO 8601. A time without a zone is local. It returns nil for
+// "now" and for empty text.
 func parseTime(text string, local *time.Location) (*time.Time, error) {
 	text = strings.TrimSpace(text)
 	if text == "" || text == "now" {
@@ -268,7 +272,8 @@ func (a *app) confirmChange(ctx context.Context, c leaderChange, leader string, 
 	return a.confirmOrAbort(ctx, question, "Aborting "+c.action)
 }
 
-// confirmOrAbort prompts for confirmation. If the user declines, it returns an error with the text no.
+// confirmOrAbort prompts for confirmation. If the user declines, it returns an error with the text
+// no.
 func (a *app) confirmOrAbort(ctx context.Context, question, no string) error {
 	yes, err := a.confirm(ctx, question)
 	if err == nil && !yes {
@@ -279,19 +284,20 @@ func (a *app) confirmOrAbort(ctx context.Context, question, no string) error {
 
 func isoTime(t time.Time) string { return t.Format("2006-01-02T15:04:05-07:00") }
 
-// requestChange sends the change to the leader, or to the candidate if there is no leader. If that member does not respond, it writes the request to the store, where the members find it.
+// requestChange sends the change to the leader, or to the candidate if there is no leader. If that
+// member does not respond, it writes the request to the store, where the members find it.
 func (a *app) requestChange(ctx context.Context, c leaderChange, cluster dcs.Cluster, when *time.Time) error {
 	req := restclient.HandoverRequest{Leader: c.leader, Candidate: c.candidate, AllowSlotLoss: c.allowSlotLoss}
 	if when != nil {
 		req.ScheduledAt = isoTime(*when)
 	}
-	said, err := a.sendHandover(ctx, cluster, c, req)
-	no := (*restclient.Refusal)(nil)
+	message, err := a.sendHandover(ctx, cluster, c, req)
+	refused := (*restclient.Refusal)(nil)
 	switch {
 	case ctx.Err() != nil:
 		return errAborted
-	case errors.As(err, &no):
-		fmt.Fprintf(a.out, "%s failed, details: %d, %s\n", table.Title(c.action), no.Code, no.Details())
+	case errors.As(err, &refused):
+		fmt.Fprintf(a.out, "%s failed, details: %d, %s\n", table.Title(c.action), refused.Code, refused.Details())
 		return errReported
 	case err != nil:
 		fmt.Fprintf(a.err, "Warning: %v\n", err)
@@ -302,39 +308,42 @@ func (a *app) requestChange(ctx context.Context, c leaderChange, cluster dcs.Clu
 		if when != nil {
 			return a.printCluster(c.scope, cluster, table.Pretty, false)
 		}
-		if said, err = a.awaitChange(ctx, c, cluster); err != nil {
+		if message, err = a.awaitChange(ctx, c, cluster); err != nil {
 			return err
 		}
 	}
-	fmt.Fprintf(a.out, "%s %s\n", a.timestamp(), said)
+	fmt.Fprintf(a.out, "%s %s\n", a.timestamp(), message)
 	if cluster, err = a.load(ctx, c.scope); err != nil {
 		return err
 	}
-	if err := a.printCluster(c.scope, cluster, table.Pretty, false); err != nil || !handover.WentElsewhere(said) {
+	if err := a.printCluster(c.scope, cluster, table.Pretty, false); err != nil || !handover.WentElsewhere(message) {
 		return err
 	}
-	return &hintedError{fmt.Errorf("%s does not lead", c.candidate), "tanistctl events and the log of that member say why"}
+	return &hintedError{
+		fmt.Errorf("%s does not lead", c.candidate), "tanistctl events and the log of that member say why",
+	}
 }
 
 // awaitChange polls the store for the outcome of a request that was written there.
-func (a *app) awaitChange(ctx context.Context, c leaderChange, before dcs.Cluster) (said string, err error) {
+func (a *app) awaitChange(ctx context.Context, c leaderChange, before dcs.Cluster) (message string, err error) {
 	result, limit := handover.Pending, cmp.Or(a.changeTimeout, 3*handover.Patience(a.loopWait(before)))
 	_, _, err = a.awaitCluster(ctx, c.scope, limit, func(now dcs.Cluster) bool {
-		result, said = handover.Outcome(before, now, handover.Request{Action: c.action, Candidate: c.candidate})
+		result, message = handover.Outcome(before, now, handover.Request{Action: c.action, Candidate: c.candidate})
 		return result != handover.Pending
 	})
 	switch {
 	case err != nil:
 		return "", err
 	case result == handover.Pending:
-		return "", &hintedError{errors.New(said), "the request may still be carried out: check with list"}
+		return "", &hintedError{errors.New(message), "the request may still be carried out: check with list"}
 	case result == handover.Failed:
-		return "", &hintedError{errors.New(said), "tanistctl explain and the log of the leader say why"}
+		return "", &hintedError{errors.New(message), "tanistctl explain and the log of the leader say why"}
 	}
-	return said, nil
+	return message, nil
 }
 
-// sendHandover sends the request to the leader, or to the candidate if there is none. It tries no other member, because writing to the store has the same effect.
+// sendHandover sends the request to the leader, or to the candidate if there is none. It tries no
+// other member, because writing to the store has the same effect.
 func (a *app) sendHandover(
 	ctx context.Context, cluster dcs.Cluster, c leaderChange, req restclient.HandoverRequest,
 ) (string, error) {
@@ -368,7 +377,12 @@ func (a *app) writeFailover(ctx context.Context, c leaderChange, cluster dcs.Clu
 	if cluster.Failover != nil {
 		prev = cluster.Failover.Version
 	}
-	failover := dcs.Failover{Leader: c.leader, Candidate: c.candidate, ScheduledAt: when, AllowSlotLoss: c.allowSlotLoss}
+	failover := dcs.Failover{
+		Leader:        c.leader,
+		Candidate:     c.candidate,
+		ScheduledAt:   when,
+		AllowSlotLoss: c.allowSlotLoss,
+	}
 	if err := s.PutFailover(ctx, prev, failover); err != nil {
 		return &hintedError{
 			fmt.Errorf("write the %s request: %w", c.action, err),

@@ -48,13 +48,13 @@ func (a *app) version(ctx context.Context, args []string) error {
 	ctx, cancel := context.WithTimeout(ctx, memberTimeout)
 	defer cancel()
 	lines := make([]string, len(c.Members))
-	var asked sync.WaitGroup
+	var wg sync.WaitGroup
 	for i, m := range c.Members {
 		if len(names) == 0 || slices.Contains(names, m.Name) {
-			asked.Go(func() { lines[i] = versionsOf(ctx, client, m) + "\n" })
+			wg.Go(func() { lines[i] = versionsOf(ctx, client, m) + "\n" })
 		}
 	}
-	asked.Wait()
+	wg.Wait()
 	fmt.Fprintln(a.out)
 	for _, line := range lines {
 		fmt.Fprint(a.out, line)

@@ -22,27 +22,27 @@ import (
 
 // Options say how to reach members.
 type Options struct {
-	CACert          string // file; "": the system's authorities
+	CACert          string // file of trusted authorities; the system's if empty
 	CertFile        string // client certificate, with the key if KeyFile is ""
 	KeyFile         string
 	KeyFilePassword string
 	Insecure        bool   // see the package comment
-	Username        string // basic authentication; "": none
+	Username        string // basic authentication, off if empty
 	Password        string
-	PollTimeout     time.Duration // of one poll in an election; 0: 2 s
+	PollTimeout     time.Duration // for one poll in an election, 2 s if zero
 }
 
 // defaultPollTimeout is what Patroni's peers allow.
 const defaultPollTimeout = 2 * time.Second
 
-// Client asks members. It is safe for concurrent use.
-type Client struct{ way atomic.Pointer[way] }
+// Client sends requests to members. It is safe for concurrent use.
+type Client struct{ state atomic.Pointer[clientState] }
 
-// way is how members are asked.
-type way struct {
-	http *http.Client
-	opt  Options
-	ca   string // tlsfile.Stamp of opt.CACert before it was read
+// clientState is an HTTP client with the options that it was built from.
+type clientState struct {
+	http    *http.Client
+	opt     Options
+	caStamp string // tlsfile.Stamp of opt.CACert before it was read
 }
 
 // New reads the certificates and returns a client.
@@ -56,14 +56,14 @@ func New(opt Options) (*Client, error) {
 
 // Change makes the requests that begin from now on use opt. An error changes nothing.
 func (c *Client) Change(opt Options) error {
-	w, err := newWay(opt)
+	w, err := newClientState(opt)
 	if err == nil {
-		c.way.Store(w)
+		c.state.Store(w)
 	}
 	return err
 }
 
-func newWay(opt Options) (*way, error) {
+func newClientState(opt Options) (*clientState, error) {
 	if opt.PollTimeout == 0 {
 		opt.PollTimeout = defaultPollTimeout
 	}
@@ -74,33 +74,40 @@ func newWay(opt Options) (*way, error) {
 	}
 	dialer := net.Dialer{KeepAlive: -1}
 	transport := &http.Transport{
-		DialContext: reach.AskFirst(dialer.DialContext), TLSClientConfig: conf, DisableKeepAlives: true, DisableCompression: true,
+		DialContext:            reach.AskFirst(dialer.DialContext),
+		TLSClientConfig:        conf,
+		DisableKeepAlives:      true,
+		DisableCompression:     true,
 		MaxResponseHeaderBytes: 64 << 10,
-		// Proxy stays nil: members are asked directly, whatever the environment says about the web.
+		// Proxy stays nil: members are contacted directly, whatever the proxy variables say.
 	}
-	return &way{http: &http.Client{Transport: transport, CheckRedirect: noRedirect}, opt: opt, ca: ca}, nil
+	return &clientState{http: &http.Client{Transport: transport, CheckRedirect: noRedirect}, opt: opt, caStamp: ca}, nil
 }
 
-// renewAuthorities reads CACert again if a member's certificate was refused and the file has
-// changed. It reports whether a second attempt may help.
-func (c *Client) renewAuthorities(used *way, refusal error) bool {
+// reloadCACert reads CACert again if a member's certificate was rejected and the file has changed.
+// It reports whether a second attempt may help.
+func (c *Client) reloadCACert(used *clientState, refusal error) bool {
 	var unknown x509.UnknownAuthorityError
-	if !errors.As(refusal, &unknown) || tlsfile.Stamp(used.opt.CACert) == used.ca {
+	if !errors.As(refusal, &unknown) || tlsfile.Stamp(used.opt.CACert) == used.caStamp {
 		return false
 	}
-	w, err := newWay(used.opt)
+	w, err := newClientState(used.opt)
 	if err == nil { // else the file may be half written, and the refusal is reported
-		c.way.CompareAndSwap(used, w)
+		c.state.CompareAndSwap(used, w)
 	}
 	return err == nil
 }
 
-// noRedirect takes a redirection for the answer: a member does not send one, and a password must
-// not follow it.
+// noRedirect treats a redirect as the response. Members do not send redirects, and a password must
+// not follow one.
 func noRedirect(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 
 func tlsConfig(opt Options) (*tls.Config, error) {
-	conf := &tls.Config{MinVersion: tls.VersionTLS12, ClientSessionCache: tls.NewLRUClientSessionCache(64), InsecureSkipVerify: opt.Insecure}
+	conf := &tls.Config{
+		MinVersion:         tls.VersionTLS12,
+		ClientSessionCache: tls.NewLRUClientSessionCache(64),
+		InsecureSkipVerify: opt.Insecure,
+	}
 	if opt.CACert != "" {
 		pool, err := tlsfile.Pool(opt.CACert)
 		if err != nil {
@@ -111,7 +118,9 @@ func tlsConfig(opt Options) (*tls.Config, error) {
 	if opt.CertFile == "" {
 		return conf, nil
 	}
-	cached, err := tlsfile.NewCached(tlsfile.Pair{CertFile: opt.CertFile, KeyFile: opt.KeyFile, Password: opt.KeyFilePassword})
+	cached, err := tlsfile.NewCached(
+		tlsfile.Pair{CertFile: opt.CertFile, KeyFile: opt.KeyFile, Password: opt.KeyFilePassword},
+	)
 	if err != nil {
 		return nil, err
 	}
@@ -136,25 +145,24 @@ func verifyChain(state tls.ConnectionState, roots *x509.CertPool) error {
 	return err
 }
 
-// Answer is what a member said.
+// Answer is a member's response.
 type Answer struct {
 	Code int
 	Body []byte // a sentence, or JSON
 	// StartID is the random id of the agent's run, from tanist members only.
 	StartID string
-	// Header is what the answer came with.
+	// Header holds the response headers.
 	Header http.Header
 }
 
-// maxAnswer bounds what is read of an answer.
-const maxAnswer = 16 << 20
+// maxResponseBytes bounds how much of a response is read.
+const maxResponseBytes = 16 << 20
 
-// Do sends one request to the member at apiURL. target begins with a slash, may have a query, and
-// takes the place of /patroni at the end of apiURL; what stands before that is where the member's
-// API is mounted. body is JSON; nil: none. Any answer of the member, also a refusal, is an Answer
-// and not an error.
+// Do sends one request to the member at apiURL. target begins with a slash and may have a query. It
+// replaces /patroni at the end of apiURL, so the API may be mounted under a prefix. body is JSON,
+// or nil. Any response, including a refusal, is an Answer and not an error.
 func (c *Client) Do(ctx context.Context, method, apiURL, target string, body []byte) (Answer, error) {
-	u, err := resolve(apiURL, target)
+	u, err := resolveURL(apiURL, target)
 	if err != nil {
 		return Answer{}, err
 	}
@@ -165,27 +173,27 @@ func (c *Client) Do(ctx context.Context, method, apiURL, target string, body []b
 	if body != nil {
 		req.Header.Set("Content-Type", "application/json")
 	}
-	way := c.way.Load()
-	if way.opt.Username != "" {
-		req.SetBasicAuth(way.opt.Username, way.opt.Password)
+	state := c.state.Load()
+	if state.opt.Username != "" {
+		req.SetBasicAuth(state.opt.Username, state.opt.Password)
 	}
-	resp, err := way.http.Do(req)
-	if err != nil && c.renewAuthorities(way, err) {
+	resp, err := state.http.Do(req)
+	if err != nil && c.reloadCACert(state, err) {
 		return c.Do(ctx, method, apiURL, target, body) // the handshake has failed, so nothing was sent
 	}
 	if err != nil {
 		return Answer{}, err // names method and address already
 	}
 	defer resp.Body.Close()
-	raw, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer))
+	raw, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
 	if err != nil {
 		return Answer{}, fmt.Errorf("read the answer of %s: %w", apiURL, err)
 	}
 	return Answer{Code: resp.StatusCode, Body: raw, StartID: resp.Header.Get(startHeader), Header: resp.Header}, nil
 }
 
-// resolve puts target in the place of /patroni, with which each api_url ends.
-func resolve(apiURL, target string) (string, error) {
+// resolveURL replaces the /patroni at the end of an api_url with target.
+func resolveURL(apiURL, target string) (string, error) {
 	if apiURL == "" {
 		return "", errors.New("ask a member: it publishes no api_url")
 	}
@@ -211,7 +219,7 @@ func (c *Client) get(ctx context.Context, apiURL, target string, out any) error 
 		return err
 	}
 	if a.Code != http.StatusOK {
-		return fmt.Errorf("ask %s for %s: status %d: %s", apiURL, target, a.Code, shorten(a.Body))
+		return fmt.Errorf("ask %s for %s: status %d: %s", apiURL, target, a.Code, truncateBody(a.Body))
 	}
 	if err := json.Unmarshal(a.Body, out); err != nil {
 		return fmt.Errorf("read the answer of %s to %s: %w", apiURL, target, err)
@@ -219,8 +227,8 @@ func (c *Client) get(ctx context.Context, apiURL, target string, out any) error 
 	return nil
 }
 
-// shorten keeps an answer that goes into an error readable.
-func shorten(body []byte) string {
+// truncateBody shortens a response body for an error message.
+func truncateBody(body []byte) string {
 	const enough = 200
 	if len(body) > enough {
 		return string(body[:enough]) + "…"

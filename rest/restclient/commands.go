@@ -18,9 +18,9 @@ const startHeader = restapi.StartHeader
 
 // HandoverRequest asks for another leader.
 type HandoverRequest struct {
-	Leader      string `json:"leader,omitempty"`       // who leads now; a switchover names it
-	Candidate   string `json:"candidate,omitempty"`    // who shall lead; a failover names it
-	ScheduledAt string `json:"scheduled_at,omitempty"` // ISO 8601 with a time zone; "": now
+	Leader      string `json:"leader,omitempty"`       // the current leader, required for a switchover
+	Candidate   string `json:"candidate,omitempty"`    // the new leader, required for a failover
+	ScheduledAt string `json:"scheduled_at,omitempty"` // ISO 8601 with a time zone, or empty for now
 
 	// AllowSlotLoss lets a switchover go to a candidate that lacks logical slots of the leader.
 	AllowSlotLoss bool `json:"allow_slot_loss,omitempty"`
@@ -88,7 +88,7 @@ func (c *Client) Events(ctx context.Context, apiURL string) ([]ha.HistoryItem, e
 	return e, err
 }
 
-// aliveTimeout bounds the probe for somebody of the same name.
+// aliveTimeout bounds the probe for another agent of the same name.
 const aliveTimeout = 3 * time.Second
 
 // Alive reports whether an agent answers at apiURL, whatever it answers, and the random id of its

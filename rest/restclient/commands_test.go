@@ -17,8 +17,10 @@ import (
 func TestCommandsAgainstTheServer(t *testing.T) {
 	cluster, now := resttest.Cluster("n1", "n2"), resttest.Started()
 	node := resttest.NewNode(now, resttest.Primary("n1", now, cluster))
-	node.Explanation = ha.Explanation{Name: "n1", Rule: "leading.renew", Events: []ha.HistoryItem{{Rule: "leading.renew", Sentence: "x"}}}
-	url := tanist(t, node, resttest.NewStore(cluster), rest.Access{Username: "admin", Password: "secret"})
+	node.Explanation = ha.Explanation{
+		Name: "n1", Rule: "leading.renew", Events: []ha.HistoryItem{{Rule: "leading.renew", Sentence: "x"}},
+	}
+	url := serveNode(t, node, resttest.NewStore(cluster), rest.Access{Username: "admin", Password: "secret"})
 	c := newClient(t, Options{Username: "admin", Password: "secret"})
 	ctx := t.Context()
 	type answer struct {
@@ -33,15 +35,18 @@ func TestCommandsAgainstTheServer(t *testing.T) {
 			}
 		}
 	}
-	check("switchover", answer{412, "leader name does not match"})(c.Switchover(ctx, url, HandoverRequest{Leader: "n2"}))
+	check("switchover", answer{412, "leader name does not match"})(
+		c.Switchover(ctx, url, HandoverRequest{Leader: "n2"}))
 	check("failover", answer{412, "candidate does not exists"})(c.Failover(ctx, url, HandoverRequest{Candidate: "n9"}))
-	check("scheduled", answer{202, "Switchover scheduled"})(c.Switchover(ctx, url, HandoverRequest{Leader: "n1", ScheduledAt: "2036-01-01T00:00:00Z"}))
+	check("scheduled", answer{202, "Switchover scheduled"})(
+		c.Switchover(ctx, url, HandoverRequest{Leader: "n1", ScheduledAt: "2036-01-01T00:00:00Z"}))
 	check("cancel", answer{200, "scheduled switchover deleted"})(c.CancelSwitchover(ctx, url))
 	check("patch", answer{200, `{"ttl":20}`})(c.PatchConfig(ctx, url, []byte(`{"ttl":20}`)))
 	check("put", answer{200, `{"ttl":25}`})(c.PutConfig(ctx, url, []byte(`{"ttl":25}`)))
 	check("no password", answer{401, "no auth header received"})(newClient(t, Options{}).CancelSwitchover(ctx, url))
 
-	if s, err := c.Status(ctx, url); err != nil || s.Patroni.Name != "n1" || s.TanistStart != "start-of-n1" || s.ServerVersion != 170005 {
+	s, err := c.Status(ctx, url)
+	if err != nil || s.Patroni.Name != "n1" || s.TanistStart != "start-of-n1" || s.ServerVersion != 170005 {
 		t.Errorf("status %+v %v", s, err)
 	}
 	if e, err := c.Explain(ctx, url); err != nil || cmp.Diff(node.Explanation, e) != "" {
@@ -52,15 +57,17 @@ func TestCommandsAgainstTheServer(t *testing.T) {
 	}
 }
 
-// An agent must know its own answer, and take any other for somebody who lives there.
+// An agent must recognize its own response, and treat any other as a live agent.
 func TestAlive(t *testing.T) {
 	now := resttest.Started()
-	url := tanist(t, resttest.NewNode(now, ha.Status{StartID: "mine"}), resttest.NewStore(dcs.Cluster{}), rest.Access{})
+	url := serveNode(
+		t, resttest.NewNode(now, ha.Status{StartID: "mine"}), resttest.NewStore(dcs.Cluster{}), rest.Access{},
+	)
 	c := newClient(t, Options{})
 	if id, ok := c.Alive(t.Context(), url); id != "mine" || !ok {
 		t.Errorf("%q %v", id, ok)
 	}
-	if id, ok := c.Alive(t.Context(), answering(t, 503, "")); id != "" || !ok {
+	if id, ok := c.Alive(t.Context(), serveFixed(t, 503, "")); id != "" || !ok {
 		t.Errorf("Patroni: %q %v", id, ok)
 	}
 	if id, ok := c.Alive(t.Context(), "http://127.0.0.1:1/patroni"); id != "" || ok {
@@ -69,7 +76,7 @@ func TestAlive(t *testing.T) {
 }
 
 func TestOldPatroniIsAskedForAFailover(t *testing.T) {
-	url := serving(t, func(w http.ResponseWriter, r *http.Request) {
+	url := serveFunc(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/switchover" {
 			w.WriteHeader(http.StatusNotImplemented)
 			return
@@ -85,21 +92,24 @@ func TestOldPatroniIsAskedForAFailover(t *testing.T) {
 
 // A redirection must not carry a password elsewhere.
 func TestRedirectsAreNotFollowed(t *testing.T) {
-	elsewhere := serving(t, func(http.ResponseWriter, *http.Request) { t.Error("the redirection was followed") })
-	url := serving(t, func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, elsewhere, http.StatusFound) })
-	if a, err := newClient(t, Options{Username: "u", Password: "p"}).CancelSwitchover(t.Context(), url); err != nil || a.Code != http.StatusFound {
+	elsewhere := serveFunc(t, func(http.ResponseWriter, *http.Request) { t.Error("the redirection was followed") })
+	url := serveFunc(t, func(w http.ResponseWriter, r *http.Request) {
+		http.Redirect(w, r, elsewhere, http.StatusFound)
+	})
+	a, err := newClient(t, Options{Username: "u", Password: "p"}).CancelSwitchover(t.Context(), url)
+	if err != nil || a.Code != http.StatusFound {
 		t.Errorf("%+v %v", a, err)
 	}
 }
 
-// An API that stands below a path of its own in a bigger server is found there.
+// The client finds an API that is mounted under a prefix in a larger server.
 func TestMounted(t *testing.T) {
 	cluster, now := resttest.Cluster("n1", "n2"), resttest.Started()
 	node := resttest.NewNode(now, resttest.Primary("n1", now, cluster))
 	mux := http.NewServeMux()
-	mux.Handle("/db/a/", http.StripPrefix("/db/a", apiOf(t, node, resttest.NewStore(cluster), rest.Access{})))
+	mux.Handle("/db/a/", http.StripPrefix("/db/a", newAPIHandler(t, node, resttest.NewStore(cluster), rest.Access{})))
 	var asked string
-	url := strings.TrimSuffix(serving(t, func(w http.ResponseWriter, r *http.Request) {
+	url := strings.TrimSuffix(serveFunc(t, func(w http.ResponseWriter, r *http.Request) {
 		asked = r.URL.Path
 		mux.ServeHTTP(w, r)
 	}), "/patroni") + "/db/a/patroni"

@@ -13,7 +13,8 @@ import (
 // Ask the other members where they are, as an agent does before it races for the leader key.
 func ExampleClient_Poll() {
 	n2 := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		fmt.Fprint(w, `{"state":"running","role":"replica","xlog":{"received_location":100663296,"replayed_location":100663200},"timeline":4}`)
+		fmt.Fprint(w, `{"state":"running","role":"replica","timeline":4,`+
+			`"xlog":{"received_location":100663296,"replayed_location":100663200}}`)
 	}))
 	defer n2.Close()
 	client, err := restclient.New(restclient.Options{Insecure: true})

@@ -16,8 +16,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// accepted is the whole body of a yes: anything else, also with status 200, is a no.
-const accepted = "Accepted"
+// failsafeAccepted is the exact body of a consent. Anything else is a refusal, even with 200.
+const failsafeAccepted = "Accepted"
 
 // Failsafe implements ha.Peers. A member whose connection fails is asked once more, as Patroni
 // does.
@@ -53,26 +53,26 @@ func (c *Client) failsafe(ctx context.Context, name, apiURL string, body []byte)
 	case err != nil:
 		answer.Problem = err.Error()
 		return answer
-	case a.Code != http.StatusOK || string(a.Body) != accepted:
-		answer.Problem = fmt.Sprintf("status %d: %s", a.Code, plain(a.Body))
+	case a.Code != http.StatusOK || string(a.Body) != failsafeAccepted:
+		answer.Problem = fmt.Sprintf("status %d: %s", a.Code, shortMessage(a.Body))
 		return answer
 	}
 	answer.Accepted = true
 	if lsn, err := strconv.ParseUint(a.Header.Get("lsn"), 10, 64); err == nil {
 		answer.LSN = postgres.LSN(lsn)
 	}
-	if told := a.Header.Get(restapi.PromiseHeader); told != "" {
-		seconds, err := strconv.ParseFloat(told, 64)
+	if promise := a.Header.Get(restapi.PromiseHeader); promise != "" {
+		seconds, err := strconv.ParseFloat(promise, 64)
 		answer.Promise = time.Duration(seconds * float64(time.Second))
-		if err != nil || answer.Promise <= 0 || seconds > forever {
-			answer.Accepted, answer.Problem = false, "its promise cannot be read: "+told
+		if err != nil || answer.Promise <= 0 || seconds > maxPromiseSeconds {
+			answer.Accepted, answer.Problem = false, "its promise cannot be read: "+promise
 		}
 	}
 	return answer
 }
 
-// forever bounds a promise, in seconds, so that it can be computed with.
-const forever = 1 << 30
+// maxPromiseSeconds bounds a promise, so that arithmetic with it cannot overflow.
+const maxPromiseSeconds = 1 << 30
 
-// plain makes an answer that may be a page readable in a sentence.
-func plain(body []byte) string { return shorten([]byte(said(body))) }
+// shortMessage extracts the message from a response, which may be an HTML page, and truncates it.
+func shortMessage(body []byte) string { return truncateBody([]byte(extractMessage(body))) }

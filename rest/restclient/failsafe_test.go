@@ -15,10 +15,11 @@ import (
 // Only status 200 with the body "Accepted" is a yes, whoever answers.
 func TestFailsafeAnswers(t *testing.T) {
 	answering := func(code int, body string, headers ...string) string {
-		return serving(t, func(w http.ResponseWriter, r *http.Request) {
+		return serveFunc(t, func(w http.ResponseWriter, r *http.Request) {
 			var asked map[string]any
 			raw, _ := io.ReadAll(r.Body)
-			if err := json.Unmarshal(raw, &asked); err != nil || r.Method != "POST" || r.URL.Path != "/failsafe" || asked["name"] != "n1" {
+			err := json.Unmarshal(raw, &asked)
+			if err != nil || r.Method != "POST" || r.URL.Path != "/failsafe" || asked["name"] != "n1" {
 				t.Errorf("%s %s %s", r.Method, r.URL, raw)
 			}
 			for i := 0; i < len(headers); i += 2 {
@@ -39,7 +40,10 @@ func TestFailsafeAnswers(t *testing.T) {
 		"nowhere":  "",
 	}
 	got := map[string]ha.FailsafeAnswer{}
-	ask := ha.FailsafeAsk{Name: "n1", ConnURL: "postgres://10.0.0.1:5432/postgres", APIURL: "http://10.0.0.1:8008/patroni", Slots: map[string]uint64{}}
+	ask := ha.FailsafeAsk{
+		Name: "n1", ConnURL: "postgres://10.0.0.1:5432/postgres", APIURL: "http://10.0.0.1:8008/patroni",
+		Slots: map[string]uint64{},
+	}
 	for _, a := range newClient(t, Options{}).Failsafe(t.Context(), members, ask) {
 		if a.Name == "nobody" || a.Name == "nowhere" {
 			a.Problem = "" // whatever the system says

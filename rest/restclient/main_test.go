@@ -18,8 +18,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// patience bounds what a test waits for; nothing is measured with it.
-const patience = 20 * time.Second
+// testTimeout bounds the waits in tests. Nothing is measured with it.
+const testTimeout = 20 * time.Second
 
 func newClient(t testing.TB, opt Options) *Client {
 	t.Helper()
@@ -30,29 +30,29 @@ func newClient(t testing.TB, opt Options) *Client {
 	return c
 }
 
-// answering serves one answer to every request.
-func answering(t testing.TB, code int, body string) string {
+// serveFixed serves one answer to every request.
+func serveFixed(t testing.TB, code int, body string) string {
 	t.Helper()
-	return serving(t, func(w http.ResponseWriter, _ *http.Request) {
+	return serveFunc(t, func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(code)
 		_, _ = io.WriteString(w, body)
 	})
 }
 
-func serving(t testing.TB, handler http.HandlerFunc) string {
+func serveFunc(t testing.TB, handler http.HandlerFunc) string {
 	t.Helper()
 	s := httptest.NewServer(handler)
 	t.Cleanup(s.Close)
 	return s.URL + "/patroni"
 }
 
-// tanist serves the real API of a scripted node.
-func tanist(t testing.TB, node ha.Asker, store rest.Store, access rest.Access) string {
+// serveNode serves the real API of a scripted node.
+func serveNode(t testing.TB, node ha.Asker, store rest.Store, access rest.Access) string {
 	t.Helper()
-	return serving(t, apiOf(t, node, store, access).ServeHTTP)
+	return serveFunc(t, newAPIHandler(t, node, store, access).ServeHTTP)
 }
 
-func apiOf(t testing.TB, node ha.Asker, store rest.Store, access rest.Access) *rest.Handler {
+func newAPIHandler(t testing.TB, node ha.Asker, store rest.Store, access rest.Access) *rest.Handler {
 	t.Helper()
 	h, err := rest.NewHandler(rest.Config{
 		Node: node, Store: store, Peers: resttest.Peers{}, Version: "4.1.4", Release: "0.1.0", Access: access,

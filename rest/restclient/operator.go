@@ -17,27 +17,30 @@ import (
 	"github.com/tanist-ha/tanist/internal/output/reach"
 )
 
-// Operator carries the commands of operators to the members of a cluster. Its methods are calls:
-// they return when a member has done what was asked, or has accepted it. A rejection is a
-// [*Refusal]; any other error means that nobody answered, or that the member stopped answering
-// ([ErrSilent]). The methods of [Client] return each answer as it came.
+// Operator sends operators' commands to the members of a cluster. Its methods return when a member
+// has done what was asked, or has accepted it. A rejection is a [*Refusal]. Any other error means
+// that no member answered, or that the member stopped answering ([ErrSilent]). In contrast, the
+// methods of [Client] return each raw response.
 //
 //	op := client.Operator(leaderURL, otherURL)
-//	said, err := op.Switchover(ctx, restclient.HandoverRequest{Leader: "node1", Candidate: "node2"})
+//	req := restclient.HandoverRequest{Leader: "node1", Candidate: "node2"}
+//	message, err := op.Switchover(ctx, req)
 //	if no := (*restclient.Refusal)(nil); errors.As(err, &no) {
 //		fmt.Println(no.Code, no.Reason, no.Members)
 //	}
 type Operator struct {
-	client  *Client
-	members []string
-	silence time.Duration
+	client     *Client
+	apiURLs    []string
+	maxSilence time.Duration
 }
 
 // Refusal is the error for a request that a member rejected.
 type Refusal struct {
-	Code    int               // of HTTP
-	Reason  string            // in the member's words
-	Members map[string]string // the reason for each member by name, if the refusal concerns several; nil: not reported
+	Code   int    // the HTTP status
+	Reason string // in the member's words
+	// Members has the reason for each member by name, if the refusal concerns several. It is nil if
+	// none were reported.
+	Members map[string]string
 }
 
 func (r *Refusal) Error() string {
@@ -61,34 +64,43 @@ func (r *Refusal) Details() string {
 const connectTimeout = 5 * time.Second
 
 // Operator returns an Operator for the cluster whose members publish these api_urls, the leader's
-// first. What concerns the cluster as a whole is asked of the first one that can be reached.
+// first. Commands for the whole cluster go to the first member that can be reached.
 func (c *Client) Operator(apiURLs ...string) *Operator {
-	way := *c.way.Load()
-	transport := way.http.Transport.(*http.Transport).Clone()
-	// An answer may take as long as a server needs to start: that its host is gone must show.
-	dialer := net.Dialer{Timeout: connectTimeout, KeepAliveConfig: net.KeepAliveConfig{Enable: true, Idle: 10 * time.Second, Interval: 5 * time.Second, Count: 4}}
+	state := *c.state.Load()
+	transport := state.http.Transport.(*http.Transport).Clone()
+	// A response may take as long as a server needs to start. Keep-alives detect a dead host.
+	dialer := net.Dialer{
+		Timeout: connectTimeout,
+		KeepAliveConfig: net.KeepAliveConfig{
+			Enable: true, Idle: 10 * time.Second, Interval: 5 * time.Second, Count: 4,
+		},
+	}
 	transport.DialContext = reach.AskFirst(dialer.DialContext)
-	way.http = &http.Client{Transport: transport, CheckRedirect: noRedirect}
+	state.http = &http.Client{Transport: transport, CheckRedirect: noRedirect}
 	own := &Client{}
-	own.way.Store(&way)
-	return &Operator{client: own, members: apiURLs, silence: silence}
+	own.state.Store(&state)
+	return &Operator{client: own, apiURLs: apiURLs, maxSilence: defaultMaxSilence}
 }
 
 // Switchover hands the leadership over, and returns what the member says when that is done, or
 // scheduled.
 func (o *Operator) Switchover(ctx context.Context, req HandoverRequest) (string, error) {
-	return sentence(o.first(ctx, func(ctx context.Context, apiURL string) (Answer, error) { return o.client.Switchover(ctx, apiURL, req) }))
+	return messageOrRefusal(o.callFirstReachable(ctx, func(ctx context.Context, apiURL string) (Answer, error) {
+		return o.client.Switchover(ctx, apiURL, req)
+	}))
 }
 
 // Failover makes the candidate leader, even if there is no leader, and returns what the member says
 // when that is done.
 func (o *Operator) Failover(ctx context.Context, req HandoverRequest) (string, error) {
-	return sentence(o.first(ctx, func(ctx context.Context, apiURL string) (Answer, error) { return o.client.Failover(ctx, apiURL, req) }))
+	return messageOrRefusal(o.callFirstReachable(ctx, func(ctx context.Context, apiURL string) (Answer, error) {
+		return o.client.Failover(ctx, apiURL, req)
+	}))
 }
 
 // CancelSwitchover withdraws a scheduled switchover. Where there is none it is refused with 404.
 func (o *Operator) CancelSwitchover(ctx context.Context) error {
-	_, err := sentence(o.first(ctx, o.client.CancelSwitchover))
+	_, err := messageOrRefusal(o.callFirstReachable(ctx, o.client.CancelSwitchover))
 	return err
 }
 
@@ -96,11 +108,11 @@ func (o *Operator) CancelSwitchover(ctx context.Context) error {
 // says that nothing has changed.
 func (o *Operator) Reload(ctx context.Context, apiURL string) (changed bool, err error) {
 	a, err := o.do(ctx, http.MethodPost, apiURL, "/reload", nil)
-	_, err = sentence(a, err)
+	_, err = messageOrRefusal(a, err)
 	return a.Code == http.StatusAccepted, err
 }
 
-// do asks one member.
+// do sends one request to one member.
 func (o *Operator) do(ctx context.Context, method, apiURL, target string, body any) (Answer, error) {
 	var raw []byte
 	if body != nil {
@@ -109,21 +121,25 @@ func (o *Operator) do(ctx context.Context, method, apiURL, target string, body a
 			return Answer{}, fmt.Errorf("encode the request to %s: %w", target, err)
 		}
 	}
-	return o.attend(ctx, apiURL, func(ctx context.Context) (Answer, error) { return o.client.Do(ctx, method, apiURL, target, raw) })
+	return o.callWhileAlive(ctx, apiURL, func(ctx context.Context) (Answer, error) {
+		return o.client.Do(ctx, method, apiURL, target, raw)
+	})
 }
 
-var errNobody = errors.New("no member of the cluster publishes an api_url")
+var errNoAPIURL = errors.New("no member of the cluster publishes an api_url")
 
-// first asks one member after the other until one can be connected to: a request that may have
+// callFirstReachable tries the members in turn until a connection succeeds. A request that may have
 // arrived is not sent again.
-func (o *Operator) first(ctx context.Context, ask func(ctx context.Context, apiURL string) (Answer, error)) (Answer, error) {
-	if len(o.members) == 0 {
-		return Answer{}, errNobody
+func (o *Operator) callFirstReachable(
+	ctx context.Context, ask func(ctx context.Context, apiURL string) (Answer, error),
+) (Answer, error) {
+	if len(o.apiURLs) == 0 {
+		return Answer{}, errNoAPIURL
 	}
 	var errs []error
-	for _, apiURL := range o.members {
-		a, err := o.attend(ctx, apiURL, func(ctx context.Context) (Answer, error) { return ask(ctx, apiURL) })
-		if err == nil || !unconnected(err) {
+	for _, apiURL := range o.apiURLs {
+		a, err := o.callWhileAlive(ctx, apiURL, func(ctx context.Context) (Answer, error) { return ask(ctx, apiURL) })
+		if err == nil || !isDialError(err) {
 			return a, err
 		}
 		errs = append(errs, err)
@@ -131,29 +147,30 @@ func (o *Operator) first(ctx context.Context, ask func(ctx context.Context, apiU
 	return Answer{}, errors.Join(errs...)
 }
 
-// unconnected reports whether the request cannot have arrived, as there was no connection.
-func unconnected(err error) bool {
+// isDialError reports whether the connection failed, so that the request cannot have arrived.
+func isDialError(err error) bool {
 	var failed *net.OpError
 	return errors.As(err, &failed) && failed.Op == "dial"
 }
 
-// sentence turns an answer into what it says, or into a refusal.
-func sentence(a Answer, err error) (string, error) {
+// messageOrRefusal returns the body of a successful response, or else a Refusal.
+func messageOrRefusal(a Answer, err error) (string, error) {
 	switch {
 	case err != nil:
 		return "", err
 	case a.Code == http.StatusOK || a.Code == http.StatusAccepted:
 		return string(a.Body), nil
 	}
-	no := &Refusal{Code: a.Code, Reason: said(a.Body)}
-	if told := a.Header.Get(restapi.ReasonsHeader); told != "" && json.Unmarshal([]byte(told), &no.Members) != nil {
+	no := &Refusal{Code: a.Code, Reason: extractMessage(a.Body)}
+	reasons := a.Header.Get(restapi.ReasonsHeader)
+	if reasons != "" && json.Unmarshal([]byte(reasons), &no.Members) != nil {
 		no.Members = nil
 	}
 	return "", no
 }
 
-// said is the sentence of an answer, which may be a page around it.
-func said(body []byte) string {
+// extractMessage returns the message of a response body, which may be an HTML error page.
+func extractMessage(body []byte) string {
 	s := string(body)
 	if _, message, ok := strings.Cut(s, "<p>Message: "); ok {
 		s, _, _ = strings.Cut(message, "</p>")

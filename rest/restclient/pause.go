@@ -11,9 +11,9 @@ import (
 	"github.com/tanist-ha/tanist/internal/output/isotime"
 )
 
-// Pause switches maintenance mode on: from then on there is no automatic failover. With until it
-// ends by itself at that time; zero: it lasts until Resume. A pause that is on already gets the new
-// end.
+// Pause switches maintenance mode on, which disables automatic failover. The pause ends by itself
+// at until. If until is zero, it lasts until Resume. If the cluster is already paused, only the end
+// changes.
 func (o *Operator) Pause(ctx context.Context, until time.Time) error {
 	end := any(nil)
 	if !until.IsZero() {
@@ -26,7 +26,7 @@ func (o *Operator) Pause(ctx context.Context, until time.Time) error {
 func (o *Operator) Resume(ctx context.Context) error { return o.changePause(ctx, nil, nil) }
 
 // PauseMember leaves the server of one standby to its operator, while the others still fail over.
-// The member confirms it with the tag ha.PausedTag. A leader goes on leading until it hands over.
+// The member confirms it with the tag ha.PausedTag. A leader keeps leading until it hands over.
 // It returns a [*Refusal] if the change of the configuration is refused.
 func (o *Operator) PauseMember(ctx context.Context, name string) error {
 	return o.setPaused(ctx, name, true)
@@ -41,26 +41,26 @@ func (o *Operator) setPaused(ctx context.Context, name string, value any) error 
 	return o.Configure(ctx, map[string]any{"tanist": map[string]any{"paused_members": map[string]any{name: value}}})
 }
 
-// changePause changes the pause once, also if two members are asked.
+// changePause sets the pause. It is idempotent, so it is safe if two members get the request.
 func (o *Operator) changePause(ctx context.Context, pause, until any) error {
-	return o.eachUntilDone(ctx, func(apiURL string) error { return o.changePauseAt(ctx, apiURL, pause, until) })
+	return o.tryEachMember(ctx, func(apiURL string) error { return o.changePauseAt(ctx, apiURL, pause, until) })
 }
 
 // Configure merges patch into the dynamic configuration: nil values remove keys.
 func (o *Operator) Configure(ctx context.Context, patch map[string]any) error {
-	return o.eachUntilDone(ctx, func(apiURL string) error {
-		_, err := sentence(o.do(ctx, http.MethodPatch, apiURL, "/config", patch))
+	return o.tryEachMember(ctx, func(apiURL string) error {
+		_, err := messageOrRefusal(o.do(ctx, http.MethodPatch, apiURL, "/config", patch))
 		return err
 	})
 }
 
-// eachUntilDone asks each member in turn, until one has done it or refuses.
-func (o *Operator) eachUntilDone(ctx context.Context, ask func(apiURL string) error) error {
-	if len(o.members) == 0 {
-		return errNobody
+// tryEachMember asks each member in turn, until one has done it or refuses.
+func (o *Operator) tryEachMember(ctx context.Context, ask func(apiURL string) error) error {
+	if len(o.apiURLs) == 0 {
+		return errNoAPIURL
 	}
 	var errs []error
-	for _, apiURL := range o.members {
+	for _, apiURL := range o.apiURLs {
 		err := ask(apiURL)
 		if no := (*Refusal)(nil); err == nil || ctx.Err() != nil || errors.As(err, &no) {
 			return err
@@ -72,9 +72,10 @@ func (o *Operator) eachUntilDone(ctx context.Context, ask func(apiURL string) er
 
 func (o *Operator) changePauseAt(ctx context.Context, apiURL string, pause, until any) error {
 	a, err := o.do(ctx, http.MethodGet, apiURL, "/config", nil)
-	text, err := sentence(a, err)
+	text, err := messageOrRefusal(a, err)
 	if err != nil {
-		return fmt.Errorf("read the dynamic configuration: %v", err) // no refusal: another member may know it
+		// Not wrapped, so that it is not a Refusal: another member may know the configuration.
+		return fmt.Errorf("read the dynamic configuration: %v", err)
 	}
 	var now struct {
 		Tanist map[string]any `json:"tanist"`
@@ -83,13 +84,13 @@ func (o *Operator) changePauseAt(ctx context.Context, apiURL string, pause, unti
 		return fmt.Errorf("read the dynamic configuration: %w", err)
 	}
 	patch := map[string]any{"pause": pause}
-	// An end that is not there is not removed: a merge would write the null down.
+	// Remove pause_until only if it exists. Otherwise the merge would store the null.
 	if _, ends := now.Tanist["pause_until"]; ends || until != nil {
 		patch["tanist"] = map[string]any{"pause_until": until}
 		if until == nil && len(now.Tanist) == 1 {
 			patch["tanist"] = nil
 		}
 	}
-	_, err = sentence(o.do(ctx, http.MethodPatch, apiURL, "/config", patch))
+	_, err = messageOrRefusal(o.do(ctx, http.MethodPatch, apiURL, "/config", patch))
 	return err
 }

@@ -36,14 +36,14 @@ func (c *Client) Prompt(ctx context.Context, m dcs.Member) ha.PeerAnswer {
 	return c.poll(ctx, m, "check_stream=1")
 }
 
-// awaitPause is the shortest time between two questions about a position; members of Patroni are
-// polled with it.
-const awaitPause = 100 * time.Millisecond
+// awaitPollInterval is the minimum time between two requests of Await. Patroni members are polled
+// at this interval.
+const awaitPollInterval = 100 * time.Millisecond
 
-// Await implements ha.Peers. A tanist member answers when its position has reached lsn; a Patroni
-// member does not know the question, answers at once, and is asked again every 100 ms.
+// Await implements ha.Peers. A tanist member responds when its position has reached lsn. A Patroni
+// member ignores wait_lsn and responds at once, so it is polled every 100 ms.
 func (c *Client) Await(ctx context.Context, m dcs.Member, lsn postgres.LSN) (ha.PeerAnswer, error) {
-	ticks := time.NewTicker(awaitPause)
+	ticks := time.NewTicker(awaitPollInterval)
 	defer ticks.Stop()
 	for {
 		answer := c.poll(ctx, m, "wait_lsn="+url.QueryEscape(lsn.String()))
@@ -60,18 +60,18 @@ func (c *Client) Await(ctx context.Context, m dcs.Member, lsn postgres.LSN) (ha.
 
 // poll asks one member; query is added to its api_url.
 func (c *Client) poll(ctx context.Context, m dcs.Member, query string) ha.PeerAnswer {
-	ctx, cancel := context.WithTimeout(ctx, c.way.Load().opt.PollTimeout)
+	ctx, cancel := context.WithTimeout(ctx, c.state.Load().opt.PollTimeout)
 	defer cancel()
-	ctx, reached := connected(ctx)
-	answer, err := c.ask(ctx, m.Data.APIURL, query)
+	ctx, reached := traceConnection(ctx)
+	answer, err := c.fetchPeerStatus(ctx, m.Data.APIURL, query)
 	answer.Name = m.Name
 	if err != nil {
-		answer.Problem, answer.Silence = err.Error(), silenceOf(err, reached.Load())
+		answer.Problem, answer.Silence = err.Error(), classifyFailure(err, reached.Load())
 	}
 	return answer
 }
 
-func (c *Client) ask(ctx context.Context, apiURL, query string) (ha.PeerAnswer, error) {
+func (c *Client) fetchPeerStatus(ctx context.Context, apiURL, query string) (ha.PeerAnswer, error) {
 	if apiURL == "" {
 		return ha.PeerAnswer{}, errors.New("its member key has no api_url")
 	}
@@ -92,12 +92,12 @@ func (c *Client) ask(ctx context.Context, apiURL, query string) (ha.PeerAnswer, 
 // peerStatus is what an election needs of GET /patroni. Nothing else is read, so that nothing else
 // can make a member unreadable.
 type peerStatus struct {
-	State dcs.State      `json:"state"`
-	Role  dcs.Role       `json:"role"`
-	XLog  *peerXLog      `json:"xlog"`
-	WAL   *peerXLog      `json:"wal"` // a later name of xlog
-	TL    *uint32        `json:"timeline"`
-	Tags  map[string]any `json:"tags"`
+	State    dcs.State      `json:"state"`
+	Role     dcs.Role       `json:"role"`
+	XLog     *peerXLog      `json:"xlog"`
+	WAL      *peerXLog      `json:"wal"` // a later name of xlog
+	Timeline *uint32        `json:"timeline"`
+	Tags     map[string]any `json:"tags"`
 
 	WatchdogFailed bool   `json:"watchdog_failed"`
 	SystemID       string `json:"database_system_identifier"`
@@ -109,16 +109,16 @@ type peerStatus struct {
 		Scope string `json:"scope"`
 		Name  string `json:"name"`
 	} `json:"patroni"`
-	Age    float64            `json:"tanist_age"`
-	Ails   []postgres.Ailment `json:"tanist_ails"`
-	Reason string             `json:"tanist_reason"`
-	Cause  string             `json:"tanist_cause"`
+	Age            float64            `json:"tanist_age"`
+	HealthProblems []postgres.Ailment `json:"tanist_ails"`
+	Reason         string             `json:"tanist_reason"`
+	Cause          string             `json:"tanist_cause"`
 
 	Replication string `json:"replication_state"`
 
-	LogicalSlots []string         `json:"tanist_logical_slots"`
-	WALState     restapi.WALState `json:"tanist_wal"`
-	BoundTL      uint32           `json:"tanist_timeline"`
+	LogicalSlots       []string         `json:"tanist_logical_slots"`
+	WALState           restapi.WALState `json:"tanist_wal"`
+	LowerBoundTimeline uint32           `json:"tanist_timeline"`
 }
 
 // peerXLog is the position of a member; null counts as absent.
@@ -135,12 +135,23 @@ func parseAnswer(a Answer) (ha.PeerAnswer, error) {
 		return ha.PeerAnswer{}, fmt.Errorf("the answer (status %d) cannot be read: %w", a.Code, err)
 	}
 	answer := ha.PeerAnswer{
-		Reachable: true, StartID: s.Start, Role: s.Role, State: s.State, Tags: parseTags(s.Tags),
-		Scope: s.Patroni.Scope, SelfName: s.Patroni.Name, Leads: s.Leads, LogicalSlots: s.LogicalSlots,
+		Reachable:      true,
+		StartID:        s.Start,
+		Role:           s.Role,
+		State:          s.State,
+		Tags:           parseTags(s.Tags),
+		Scope:          s.Patroni.Scope,
+		SelfName:       s.Patroni.Name,
+		Leads:          s.Leads,
+		LogicalSlots:   s.LogicalSlots,
 		FailsafeActive: s.FailsafeActive,
-		Says:           s.Reason, GaveUp: s.Cause, WatchdogFailed: s.WatchdogFailed, SystemID: s.SystemID, Age: time.Duration(s.Age * float64(time.Second)),
+		Says:           s.Reason,
+		GaveUp:         s.Cause,
+		WatchdogFailed: s.WatchdogFailed,
+		SystemID:       s.SystemID,
+		Age:            time.Duration(s.Age * float64(time.Second)),
 	}
-	for _, a := range s.Ails {
+	for _, a := range s.HealthProblems {
 		if a.Kind.Disk() {
 			answer.Unfit = a.Cause
 		}
@@ -153,24 +164,25 @@ func parseAnswer(a Answer) (ha.PeerAnswer, error) {
 		answer.InRecovery, answer.NoData = !mayWrite(s.Role), s.WALState == restapi.WALNone
 	} else {
 		answer.InRecovery = s.XLog.Location == nil
-		// Where another kind of member leaves the state out, nothing is known.
-		answer.NotStreaming = answer.InRecovery && s.Replication != "streaming" && (s.Tanist != "" || s.Replication != "")
-		answer.Position = postgres.Position{Timeline: postgres.Timeline(s.BoundTL), LSN: s.XLog.position()}
-		answer.LowerBound, answer.Unverified = s.certainty()
+		// If a member other than tanist omits the replication state, it is unknown.
+		stateKnown := s.Tanist != "" || s.Replication != ""
+		answer.NotStreaming = answer.InRecovery && s.Replication != "streaming" && stateKnown
+		answer.Position = postgres.Position{Timeline: postgres.Timeline(s.LowerBoundTimeline), LSN: s.XLog.position()}
+		answer.LowerBound, answer.Unverified = s.positionCertainty()
 		if s.XLog.Received != nil {
 			answer.Received = postgres.LSN(*s.XLog.Received)
 		}
-		if s.TL != nil {
-			answer.Position.Timeline = postgres.Timeline(*s.TL)
+		if s.Timeline != nil {
+			answer.Position.Timeline = postgres.Timeline(*s.Timeline)
 		}
 	}
-	answer.Writable = !answer.InRecovery && !down(s.State)
+	answer.Writable = !answer.InRecovery && !isServerDown(s.State)
 	return answer, nil
 }
 
-// certainty says whether the position is a lower bound, or may be one. A member that does not tell
-// sends its replay position in place of a receive position that it lacks.
-func (s *peerStatus) certainty() (lowerBound, unverified bool) {
+// positionCertainty reports whether the position is a lower bound, or may be one. A member that
+// does not send tanist_wal substitutes its replay position if it has no receive position.
+func (s *peerStatus) positionCertainty() (lowerBound, unverified bool) {
 	x := s.XLog
 	if s.WALState != "" {
 		return s.WALState != restapi.WALExact, false
@@ -192,8 +204,8 @@ func (x peerXLog) position() postgres.LSN {
 	return postgres.LSN(furthest)
 }
 
-// mayWrite reports whether a member of that role has a server that may be writable, when the server
-// itself says nothing.
+// mayWrite reports whether a member of that role may have a writable server. It is used when the
+// server itself does not respond.
 func mayWrite(r dcs.Role) bool {
 	switch r {
 	case dcs.RoleReplica, dcs.RoleStandbyLeader, dcs.RoleDemoted, dcs.RoleUninitialized:
@@ -202,9 +214,9 @@ func mayWrite(r dcs.Role) bool {
 	return true
 }
 
-// down reports whether no server runs in that state. A server that is stopping, or that does not
-// answer, may still acknowledge.
-func down(s dcs.State) bool {
+// isServerDown reports whether no server runs in that state. A server that is stopping or
+// unresponsive may still acknowledge commits.
+func isServerDown(s dcs.State) bool {
 	switch s {
 	case dcs.StateStopped, dcs.StateCrashed, dcs.StateStartFailed, dcs.StateInitFailed, dcs.StateCreating:
 		return true

@@ -28,43 +28,75 @@ func TestPollReadsAnswers(t *testing.T) {
 	}{
 		"primary of Patroni": {
 			`{"state": "running", "postmaster_start_time": "2026-07-20 08:15:02.118211+00:00", "role": "primary", "server_version": 170005, "xlog": {"location": 100663296}, "timeline": 4, "dcs_last_seen": 1784535302, "database_system_identifier": "7543210987654321001", "patroni": {"version": "4.1.4", "scope": "demo", "name": "n1"}}`,
-			ha.PeerAnswer{Reachable: true, Scope: "demo", SelfName: "n1", Role: "primary", State: "running", Writable: true, Position: postgres.Position{Timeline: 4, LSN: 0x6000000}, SystemID: "7543210987654321001"},
+			ha.PeerAnswer{
+				Reachable: true, Scope: "demo", SelfName: "n1", Role: "primary", State: "running",
+				Writable: true, Position: postgres.Position{Timeline: 4, LSN: 0x6000000},
+				SystemID: "7543210987654321001",
+			},
 		},
 		"replica of Patroni": {
 			`{"state":"running","role":"replica","xlog":{"received_location":100663296,"replayed_location":100663392,"replayed_timestamp":null,"paused":false},"timeline":null,"watchdog_failed":true,"patroni":{}}`,
-			ha.PeerAnswer{Reachable: true, Role: "replica", State: "running", InRecovery: true, Position: postgres.Position{LSN: 0x6000060}, WatchdogFailed: true},
+			ha.PeerAnswer{
+				Reachable: true, Role: "replica", State: "running", InRecovery: true,
+				Position: postgres.Position{LSN: 0x6000060}, WatchdogFailed: true,
+			},
 		},
 		"the later name of the position": {
 			`{"state":"running","role":"replica","wal":{"received_location":96,"replayed_location":null},"timeline":2}`,
-			ha.PeerAnswer{Reachable: true, Role: "replica", State: "running", InRecovery: true, Position: postgres.Position{Timeline: 2, LSN: 96}, Unverified: true},
+			ha.PeerAnswer{
+				Reachable: true, Role: "replica", State: "running", InRecovery: true,
+				Position: postgres.Position{Timeline: 2, LSN: 96}, Unverified: true,
+			},
 		},
 		"promoted, still in recovery": {
 			`{"state":"running","role":"primary","xlog":{"received_location":96,"replayed_location":96},"timeline":2}`,
-			ha.PeerAnswer{Reachable: true, Role: "primary", State: "running", InRecovery: true, Position: postgres.Position{Timeline: 2, LSN: 96}, Unverified: true},
+			ha.PeerAnswer{
+				Reachable: true, Role: "primary", State: "running", InRecovery: true,
+				Position: postgres.Position{Timeline: 2, LSN: 96}, Unverified: true,
+			},
 		},
 		"hung primary": {
 			`{"state":"unknown","role":"primary"}`,
-			ha.PeerAnswer{Reachable: true, Role: "primary", State: "unknown", Writable: true, Problem: "its server does not answer, so it reported no position"},
+			ha.PeerAnswer{
+				Reachable: true, Role: "primary", State: "unknown", Writable: true,
+				Problem: "its server does not answer, so it reported no position",
+			},
 		},
 		"stopped primary": {
 			`{"state":"stopped","role":"primary"}`,
-			ha.PeerAnswer{Reachable: true, Role: "primary", State: "stopped", Problem: "its server does not answer, so it reported no position"},
+			ha.PeerAnswer{
+				Reachable: true, Role: "primary", State: "stopped",
+				Problem: "its server does not answer, so it reported no position",
+			},
 		},
 		"demoted, stopping": {
 			`{"state":"stopping","role":"demoted"}`,
-			ha.PeerAnswer{Reachable: true, Role: "demoted", State: "stopping", InRecovery: true, Problem: "its server does not answer, so it reported no position"},
+			ha.PeerAnswer{
+				Reachable: true, Role: "demoted", State: "stopping", InRecovery: true,
+				Problem: "its server does not answer, so it reported no position",
+			},
 		},
 		"tanist": {
 			`{"state":"running","role":"replica","xlog":{"received_location":96,"replayed_location":96},"timeline":2,"replication_state":"streaming","tanist":"0.1.0","tanist_start":"abc","tanist_age":0.25}`,
-			ha.PeerAnswer{Reachable: true, Role: "replica", State: "running", InRecovery: true, Position: postgres.Position{Timeline: 2, LSN: 96}, StartID: "abc", Age: 250 * time.Millisecond},
+			ha.PeerAnswer{
+				Reachable: true, Role: "replica", State: "running", InRecovery: true,
+				Position: postgres.Position{Timeline: 2, LSN: 96}, StartID: "abc", Age: 250 * time.Millisecond,
+			},
 		},
 		"tanist, without a stream": {
 			`{"state":"running","role":"replica","xlog":{"received_location":96,"replayed_location":96},"timeline":2,"tanist":"0.1.0","tanist_start":"abc","tanist_age":0.25}`,
-			ha.PeerAnswer{Reachable: true, Role: "replica", State: "running", InRecovery: true, NotStreaming: true, Unverified: true, Position: postgres.Position{Timeline: 2, LSN: 96}, StartID: "abc", Age: 250 * time.Millisecond},
+			ha.PeerAnswer{
+				Reachable: true, Role: "replica", State: "running", InRecovery: true, NotStreaming: true,
+				Unverified: true, Position: postgres.Position{Timeline: 2, LSN: 96}, StartID: "abc",
+				Age: 250 * time.Millisecond,
+			},
 		},
 		"paused, and silent on what that means": {
 			`{"role":"replica","xlog":{"received_location":96,"replayed_location":96,"paused":true}}`,
-			ha.PeerAnswer{Reachable: true, Role: "replica", InRecovery: true, Position: postgres.Position{LSN: 96}, LowerBound: true},
+			ha.PeerAnswer{
+				Reachable: true, Role: "replica", InRecovery: true, Position: postgres.Position{LSN: 96},
+				LowerBound: true,
+			},
 		},
 		"exact": {
 			`{"role":"replica","xlog":{"received_location":96,"replayed_location":96},"tanist_wal":"exact"}`,
@@ -72,15 +104,21 @@ func TestPollReadsAnswers(t *testing.T) {
 		},
 		"lower bound": {
 			`{"role":"replica","xlog":{"received_location":96},"tanist_wal":"lower bound","tanist_timeline":2}`,
-			ha.PeerAnswer{Reachable: true, Role: "replica", InRecovery: true, Position: postgres.Position{Timeline: 2, LSN: 96}, LowerBound: true},
+			ha.PeerAnswer{
+				Reachable: true, Role: "replica", InRecovery: true,
+				Position: postgres.Position{Timeline: 2, LSN: 96}, LowerBound: true,
+			},
 		},
 		"leader whose server was stopped": {
 			`{"state":"stopped","role":"demoted","patroni":{"version":"4.1.4","scope":"demo","name":"m"},"tanist":"0.1.0","tanist_leads":true}`,
-			ha.PeerAnswer{Reachable: true, Role: "demoted", State: "stopped", InRecovery: true, Leads: true, Scope: "demo", SelfName: "m", Problem: "its server does not answer, so it reported no position"},
+			ha.PeerAnswer{
+				Reachable: true, Role: "demoted", State: "stopped", InRecovery: true, Leads: true,
+				Scope: "demo", SelfName: "m", Problem: "its server does not answer, so it reported no position",
+			},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			got := newClient(t, Options{}).Poll(t.Context(), []dcs.Member{member("m", answering(t, 200, tc.body))})
+			got := newClient(t, Options{}).Poll(t.Context(), []dcs.Member{member("m", serveFixed(t, 200, tc.body))})
 			tc.want.Name = "m"
 			if diff := cmp.Diff([]ha.PeerAnswer{tc.want}, got, ignoreTags); diff != "" {
 				t.Errorf("want -, got +:\n%s", diff)
@@ -89,11 +127,11 @@ func TestPollReadsAnswers(t *testing.T) {
 	}
 }
 
-// Who does not answer in time, or not in a way that can be read, is not reachable, and keeps nobody
-// else waiting.
+// A member whose response is late or unreadable counts as unreachable, and does not delay the
+// others.
 func TestPollOfSilentMembers(t *testing.T) {
 	release := make(chan struct{})
-	hangs := serving(t, func(_ http.ResponseWriter, r *http.Request) {
+	hangs := serveFunc(t, func(_ http.ResponseWriter, r *http.Request) {
 		select {
 		case <-release:
 		case <-r.Context().Done():
@@ -105,20 +143,21 @@ func TestPollOfSilentMembers(t *testing.T) {
 		member("refuses", "http://127.0.0.1:1/patroni"),
 		member("no-address", ""),
 		member("odd-address", "postgres://x"),
-		member("not-json", answering(t, 200, "<html>")),
-		member("number", answering(t, 200, `{"state":"running","xlog":{"location":"far"}}`)),
-		member("error", answering(t, 503, "")),
-		member("good", answering(t, 200, `{"state":"running","role":"primary","xlog":{"location":96},"timeline":1}`)),
+		member("not-json", serveFixed(t, 200, "<html>")),
+		member("number", serveFixed(t, 200, `{"state":"running","xlog":{"location":"far"}}`)),
+		member("error", serveFixed(t, 503, "")),
+		member("good", serveFixed(t, 200, `{"state":"running","role":"primary","xlog":{"location":96},"timeline":1}`)),
 	}
 	var got []ha.PeerAnswer
 	// on a busy machine the good one may be late, too
-	for timeout := 300 * time.Millisecond; timeout < patience; timeout *= 4 {
+	for timeout := 300 * time.Millisecond; timeout < testTimeout; timeout *= 4 {
 		if got = newClient(t, Options{PollTimeout: timeout}).Poll(t.Context(), members); got[len(got)-1].Reachable {
 			break
 		}
 	}
 	for i, a := range got {
-		if want := members[i].Name == "good"; a.Name != members[i].Name || a.Reachable != want || a.Problem == "" != want {
+		want := members[i].Name == "good"
+		if a.Name != members[i].Name || a.Reachable != want || a.Problem == "" != want {
 			t.Errorf("%s: %+v", members[i].Name, a)
 		}
 	}
@@ -151,7 +190,7 @@ func TestParseTags(t *testing.T) {
 	}
 }
 
-// A tanist member answers when it is there.
+// A tanist member responds when it has reached the position.
 func TestAwaitOfTanist(t *testing.T) {
 	cluster := resttest.Cluster("n1", "n2")
 	now := resttest.Started()
@@ -159,14 +198,16 @@ func TestAwaitOfTanist(t *testing.T) {
 	asked := make(chan struct{}, 100)
 	node.OnSubmit = func(ctx context.Context, c ha.Command) (ha.Answer, error) {
 		asked <- struct{}{}
-		st, err := node.Wait(ctx, func(st *ha.Status) bool { return st.Observed.SQL.Position().LSN >= c.(ha.Await).LSN })
+		st, err := node.Wait(ctx, func(st *ha.Status) bool {
+			return st.Observed.SQL.Position().LSN >= c.(ha.Await).LSN
+		})
 		if err != nil {
 			return ha.Answer{}, err
 		}
 		return ha.Answer{Observed: st.Observed, ObservedAt: st.ObservedAt}, nil
 	}
-	url := tanist(t, node, resttest.NewStore(cluster), rest.Access{})
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	url := serveNode(t, node, resttest.NewStore(cluster), rest.Access{})
+	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
 	type result struct {
 		answer ha.PeerAnswer
@@ -186,17 +227,19 @@ func TestAwaitOfTanist(t *testing.T) {
 	}
 }
 
-// A Patroni member is asked again; a failure on the way is not the end.
+// A Patroni member is polled repeatedly, even after a failed poll.
 func TestAwaitOfPatroni(t *testing.T) {
 	var asked atomic.Int32
-	url := serving(t, func(w http.ResponseWriter, _ *http.Request) {
+	url := serveFunc(t, func(w http.ResponseWriter, _ *http.Request) {
 		switch asked.Add(1) {
 		case 1:
-			_, _ = io.WriteString(w, `{"state":"running","role":"replica","xlog":{"received_location":64},"timeline":1}`)
+			_, _ = io.WriteString(w,
+				`{"state":"running","role":"replica","xlog":{"received_location":64},"timeline":1}`)
 		case 2:
 			w.WriteHeader(http.StatusInternalServerError)
 		default:
-			_, _ = io.WriteString(w, `{"state":"running","role":"replica","xlog":{"received_location":96},"timeline":1}`)
+			_, _ = io.WriteString(w,
+				`{"state":"running","role":"replica","xlog":{"received_location":96},"timeline":1}`)
 		}
 	})
 	c := newClient(t, Options{})

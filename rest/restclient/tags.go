@@ -5,7 +5,7 @@ import (
 	"github.com/tanist-ha/tanist/internal/cluster/tags"
 )
 
-// parseTags reads the tags that a member tells.
+// parseTags parses the tags that a member reports.
 func parseTags(all map[string]any) ha.Tags {
 	failover, sync := tags.Failover(all), tags.Sync(all)
 	from, _ := all["replicatefrom"].(string)

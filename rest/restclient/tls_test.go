@@ -22,11 +22,11 @@ import (
 	"github.com/tanist-ha/tanist/rest"
 )
 
-// issued are the files of one certificate.
-type issued struct{ cert, key string }
+// certFiles are the files of one certificate.
+type certFiles struct{ cert, key string }
 
 // newAuthority returns a function that issues certificates, and the authority's own file.
-func newAuthority(t *testing.T) (issue func(address string) issued, ca string) {
+func newAuthority(t *testing.T) (issue func(address string) certFiles, ca string) {
 	t.Helper()
 	dir, serial := t.TempDir(), int64(1)
 	file := func(name, kind string, der []byte) string {
@@ -57,7 +57,7 @@ func newAuthority(t *testing.T) (issue func(address string) issued, ca string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return func(address string) issued {
+	return func(address string) certFiles {
 		key, tmpl := newKey(), template(net.ParseIP(address))
 		der, err := x509.CreateCertificate(rand.Reader, tmpl, root, key.Public(), rootKey)
 		if err != nil {
@@ -68,39 +68,52 @@ func newAuthority(t *testing.T) (issue func(address string) issued, ca string) {
 			t.Fatal(err)
 		}
 		name := tmpl.SerialNumber.String()
-		return issued{file(name+".pem", "CERTIFICATE", der), file(name+".key", "PRIVATE KEY", keyDER)}
+		return certFiles{file(name+".pem", "CERTIFICATE", der), file(name+".key", "PRIVATE KEY", keyDER)}
 	}, file("ca.pem", "CERTIFICATE", rootDER)
 }
 
 // Which servers are trusted, by Patroni's rules.
-func TestWhoIsTrusted(t *testing.T) {
+func TestServerCertificateVerification(t *testing.T) {
 	issue, ca := newAuthority(t)
 	issueOther, otherCA := newAuthority(t)
 	own, client := issue("127.0.0.1"), issue("127.0.0.1")
 	anotherName := issue("10.9.9.9")
 	stranger := issueOther("127.0.0.1")
 	for name, tc := range map[string]struct {
-		server issued
+		server certFiles
 		verify rest.Verify
 		opt    Options
 		ok     bool
 	}{
-		"tool":                             {own, rest.VerifyNone, Options{CACert: ca}, true},
-		"tool, other authority":            {stranger, rest.VerifyNone, Options{CACert: ca}, false},
-		"tool, other name":                 {anotherName, rest.VerifyNone, Options{CACert: ca}, false},
-		"tool, insecure":                   {stranger, rest.VerifyNone, Options{Insecure: true}, true},
-		"agent":                            {stranger, rest.VerifyNone, Options{Insecure: true, CACert: ca}, true},
-		"agent with certificate":           {anotherName, rest.VerifyNone, Options{Insecure: true, CACert: ca, CertFile: client.cert, KeyFile: client.key}, true},
-		"agent with certificate, stranger": {stranger, rest.VerifyNone, Options{Insecure: true, CACert: ca, CertFile: client.cert, KeyFile: client.key}, false},
-		"certificate required":             {own, rest.VerifyRequired, Options{CACert: ca, CertFile: client.cert, KeyFile: client.key}, true},
-		"certificate required, none":       {own, rest.VerifyRequired, Options{CACert: ca}, false},
-		"certificate required, stranger":   {own, rest.VerifyRequired, Options{CACert: ca, CertFile: stranger.cert, KeyFile: stranger.key}, false},
-		"authority of the other":           {stranger, rest.VerifyNone, Options{CACert: otherCA}, true},
+		"tool":                  {own, rest.VerifyNone, Options{CACert: ca}, true},
+		"tool, other authority": {stranger, rest.VerifyNone, Options{CACert: ca}, false},
+		"tool, other name":      {anotherName, rest.VerifyNone, Options{CACert: ca}, false},
+		"tool, insecure":        {stranger, rest.VerifyNone, Options{Insecure: true}, true},
+		"agent":                 {stranger, rest.VerifyNone, Options{Insecure: true, CACert: ca}, true},
+		"agent with certificate": {
+			anotherName, rest.VerifyNone,
+			Options{Insecure: true, CACert: ca, CertFile: client.cert, KeyFile: client.key}, true,
+		},
+		"agent with certificate, stranger": {
+			stranger, rest.VerifyNone,
+			Options{Insecure: true, CACert: ca, CertFile: client.cert, KeyFile: client.key}, false,
+		},
+		"certificate required": {
+			own, rest.VerifyRequired, Options{CACert: ca, CertFile: client.cert, KeyFile: client.key}, true,
+		},
+		"certificate required, none": {own, rest.VerifyRequired, Options{CACert: ca}, false},
+		"certificate required, stranger": {
+			own, rest.VerifyRequired, Options{CACert: ca, CertFile: stranger.cert, KeyFile: stranger.key},
+			false,
+		},
+		"authority of the other": {stranger, rest.VerifyNone, Options{CACert: otherCA}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, err := rest.Listen(t.Context(), rest.ServerConfig{
-				Listen: "127.0.0.1:0", TLS: rest.TLS{CertFile: tc.server.cert, KeyFile: tc.server.key, CAFile: ca, Verify: tc.verify},
-				Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), Logger: slog.New(slog.NewTextHandler(io.Discard, nil)),
+				Listen:  "127.0.0.1:0",
+				TLS:     rest.TLS{CertFile: tc.server.cert, KeyFile: tc.server.key, CAFile: ca, Verify: tc.verify},
+				Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}),
+				Logger:  slog.New(slog.NewTextHandler(io.Discard, nil)),
 			})
 			if err != nil {
 				t.Fatal(err)
@@ -108,7 +121,7 @@ func TestWhoIsTrusted(t *testing.T) {
 			ended := make(chan error, 1)
 			go func() { ended <- s.Serve() }()
 			defer func() {
-				ctx, cancel := context.WithTimeout(context.Background(), patience)
+				ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 				defer cancel()
 				if err := s.Shutdown(ctx); err != nil {
 					t.Error(err)
@@ -117,7 +130,8 @@ func TestWhoIsTrusted(t *testing.T) {
 					t.Error(err)
 				}
 			}()
-			if _, ok := newClient(t, tc.opt).Alive(t.Context(), "https://"+s.Addrs()[0].String()+"/patroni"); ok != tc.ok {
+			url := "https://" + s.Addrs()[0].String() + "/patroni"
+			if _, ok := newClient(t, tc.opt).Alive(t.Context(), url); ok != tc.ok {
 				t.Errorf("reached: %v, want %v", ok, tc.ok)
 			}
 		})
@@ -148,7 +162,8 @@ func TestChange(t *testing.T) {
 	if err := c.Change(Options{Username: "u", Password: "new"}); err != nil {
 		t.Fatal(err)
 	}
-	if err := c.Change(Options{Username: "u", Password: "newer", CACert: filepath.Join(t.TempDir(), "none")}); err == nil {
+	invalid := Options{Username: "u", Password: "newer", CACert: filepath.Join(t.TempDir(), "none")}
+	if err := c.Change(invalid); err == nil {
 		t.Error("an authority that is not there was taken")
 	}
 	if _, err := c.Do(t.Context(), http.MethodGet, server.URL+"/patroni", "/x", nil); err != nil {

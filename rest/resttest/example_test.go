@@ -9,7 +9,7 @@ import (
 	"github.com/tanist-ha/tanist/rest/resttest"
 )
 
-// A test publishes what its node is; who waits for it wakes up.
+// A test publishes the node's status, which wakes those that wait for it.
 func ExampleNode() {
 	now, cluster := resttest.Started(), resttest.Cluster("n1", "n2")
 	node := resttest.NewNode(now, resttest.Replica("n2", now, cluster))

@@ -15,7 +15,7 @@ type Node struct {
 	now     time.Time
 	status  *ha.Status
 	changed chan struct{} // closed by the next change
-	// OnSubmit answers commands; nil: with the published observation.
+	// OnSubmit answers commands. If it is nil, the answer is the published observation.
 	OnSubmit func(ctx context.Context, c ha.Command) (ha.Answer, error)
 	// Explanation is what Explain returns.
 	Explanation ha.Explanation

@@ -19,8 +19,14 @@ func Cluster(names ...string) dcs.Cluster {
 	}
 	for i, name := range names {
 		m := dcs.Member{Name: name, Data: dcs.MemberData{
-			ConnURL: "postgres://127.0.0.1:5432/postgres", APIURL: "http://127.0.0.1:8008/patroni", State: dcs.StateRunning,
-			Role: dcs.RoleReplica, Version: "4.1.4", Timeline: 4, XLogLocation: 0x6000000, ReplicationState: "streaming",
+			ConnURL:          "postgres://127.0.0.1:5432/postgres",
+			APIURL:           "http://127.0.0.1:8008/patroni",
+			State:            dcs.StateRunning,
+			Role:             dcs.RoleReplica,
+			Version:          "4.1.4",
+			Timeline:         4,
+			XLogLocation:     0x6000000,
+			ReplicationState: "streaming",
 		}}
 		if i == 0 {
 			m.Data.Role, m.Data.ReplicationState = dcs.RolePrimary, ""
@@ -60,8 +66,11 @@ func running(name string, now time.Time, c dcs.Cluster) ha.Status {
 		},
 		ObservedAt: now, Cluster: c, ClusterAt: now, StoreSeen: now, NextLoop: now.Add(10 * time.Second),
 		Settings: ha.Settings{
-			TTL: 30 * time.Second, LoopWait: 10 * time.Second, RetryTimeout: 10 * time.Second, MaximumLagOnFailover: 1 << 20,
-			Tags: ha.Tags{FailoverPriority: 1},
+			TTL:                  30 * time.Second,
+			LoopWait:             10 * time.Second,
+			RetryTimeout:         10 * time.Second,
+			MaximumLagOnFailover: 1 << 20,
+			Tags:                 ha.Tags{FailoverPriority: 1},
 		},
 	}
 }

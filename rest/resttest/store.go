@@ -13,8 +13,8 @@ import (
 type Store struct {
 	mu      sync.Mutex
 	cluster dcs.Cluster
-	// Fail, if it returns an error for "load", "config" or "failover", is what that request ends
-	// with.
+	// Fail is called with "load", "config" or "failover" before each request. If it returns an
+	// error, the request fails with it.
 	Fail func(request string) error
 	// Written is called after each write, outside of locks, with what the store then holds.
 	Written func(dcs.Cluster)
@@ -35,7 +35,7 @@ func (s *Store) Change(edit func(c *dcs.Cluster)) dcs.Cluster {
 	return s.cluster
 }
 
-// Load reads it.
+// Load returns the cluster.
 func (s *Store) Load(context.Context) (dcs.Cluster, error) {
 	if err := s.fail("load"); err != nil {
 		return dcs.Cluster{}, err

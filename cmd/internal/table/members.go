@@ -12,7 +12,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
 )
 
-// maxReasonLength is the longest pending change that human-readable formats show. A longer one would break the table.
+// maxReasonLength is the longest pending change that human-readable formats show. A longer one
+// would break the table.
 const maxReasonLength = 50
 
 // optionalColumns appear only if some member has a value for them, or with --extended.
@@ -111,7 +112,8 @@ func timelineCell(tl uint32) any {
 	return tl
 }
 
-// positionCells returns the receive LSN and lag, and the replay LSN and lag. If a member reports only one position (agents before 4.1), its state decides which pair gets it.
+// positionCells returns the receive LSN and lag, and the replay LSN and lag. If a member reports
+// only one position (agents before 4.1), its state decides which pair gets it.
 func positionCells(m overview.Member) []any {
 	if m.LSN == nil {
 		return []any{"", "", "", ""}

@@ -54,7 +54,8 @@ func clusters() map[string]dcs.Cluster {
 				node("n2", "127.0.0.1:5433", tagged),
 				node("n3", "127.0.0.1:5434", cascade),
 				node("n4", "127.0.0.1:5435", behind)}},
-		// Right after a failure: the old leader is stopped, and an agent of an older release reports only one position.
+		// Right after a failure: the old leader is stopped, and an agent of an older release
+		// reports only one position.
 		"broken": {Initialize: &dcs.Initialize{}, Status: dcs.Status{Optime: at},
 			Members: []dcs.Member{node("n1", "10.1.0.10:5432", dcs.MemberData{State: dcs.StateStopped}),
 				node("n2", "10.2.0.10:5432",

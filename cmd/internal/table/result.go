@@ -13,7 +13,8 @@ func (t Table) Delimited(by string) Table {
 	return t
 }
 
-// joinCells joins the cells of a row. A cell that contains the delimiter is quoted as in CSV. So is a cell that starts with a quote, unless the delimiter is a tab.
+// joinCells joins the cells of a row. A cell that contains the delimiter is quoted as in CSV. So is
+// a cell that starts with a quote, unless the delimiter is a tab.
 func joinCells(cells []string, delimiter string) string {
 	out := make([]string, len(cells))
 	for i, c := range cells {

@@ -10,7 +10,9 @@ type MemberSetting struct {
 
 // Settings is the table of what servers run with, and what is configured.
 func Settings(settings []MemberSetting) Table {
-	t := Table{columns: []string{"Member", "Parameter", "Runs", "Runs From", "Configured", "Configured In", "Pending Restart"}}
+	t := Table{
+		columns: []string{"Member", "Parameter", "Runs", "Runs From", "Configured", "Configured In", "Pending Restart"},
+	}
 	for _, s := range settings {
 		pending := ""
 		if s.PendingRestart {

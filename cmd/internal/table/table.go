@@ -37,7 +37,8 @@ type Table struct {
 	columns    []string
 	alignRight map[string]bool // columns aligned to the right
 	rows       [][]any
-	// hiddenColumns is the number of leading columns that only machine-readable formats show, because the title has the same information.
+	// hiddenColumns is the number of leading columns that only machine-readable formats show,
+	// because the title has the same information.
 	hiddenColumns int
 	// keepEmpty includes empty cells in JSON and YAML.
 	keepEmpty bool
@@ -46,7 +47,13 @@ type Table struct {
 
 // Without leaves columns out, for narrow output.
 func (t Table) Without(columns ...string) Table {
-	out := Table{title: t.title, alignRight: t.alignRight, keepEmpty: t.keepEmpty, delimiter: t.delimiter, rows: make([][]any, len(t.rows))}
+	out := Table{
+		title:      t.title,
+		alignRight: t.alignRight,
+		keepEmpty:  t.keepEmpty,
+		delimiter:  t.delimiter,
+		rows:       make([][]any, len(t.rows)),
+	}
 	for i, c := range t.columns {
 		if slices.Contains(columns, c) {
 			continue
@@ -238,7 +245,8 @@ func withTitle(rule, title string) string {
 // multilineCell is a cell of several lines. Machine-readable formats get it as one string.
 type multilineCell string
 
-// cellText formats a cell. Tags become YAML, on one line if flow is set. Unprintable characters are escaped, because a name or state with a line break would look like another row.
+// cellText formats a cell. Tags become YAML, on one line if flow is set. Unprintable characters are
+// escaped, because a name or state with a line break would look like another row.
 func cellText(cell any, flow bool) (string, error) {
 	switch cell := cell.(type) {
 	case nil:

@@ -16,55 +16,57 @@ import (
 	"github.com/tanist-ha/tanist/rest/restclient"
 )
 
-// restartRolling restarts the members one after the other, phase by phase. It stops at the first member that does not come back.
-func (a *app) restartRolling(ctx context.Context, scope string, legs []restartPhase, r restartOptions) error {
+// restartRolling restarts the members one after the other, phase by phase. It stops at the first
+// member that does not come back.
+func (a *app) restartRolling(ctx context.Context, scope string, phases []restartPhase, r restartOptions) error {
 	client, err := a.restClient()
 	if err != nil {
 		return err
 	}
-	if err := a.checkSuccessor(ctx, scope, legs); err != nil { // before anything is restarted
+	if err := a.checkSuccessor(ctx, scope, phases); err != nil { // before anything is restarted
 		return err
 	}
-	turn := &rollingRestart{app: a, client: client, scope: scope, options: r, timeout: defaultRestartTimeout}
+	roll := &rollingRestart{app: a, client: client, scope: scope, options: r, timeout: defaultRestartTimeout}
 	if r.request.Timeout > 0 {
-		turn.timeout = r.request.Timeout
+		roll.timeout = r.request.Timeout
 	}
-	for len(legs) > 0 {
-		members := legs[0].members
+	for len(phases) > 0 {
+		members := phases[0].members
 		if len(members) == 0 {
-			legs = legs[1:]
+			phases = phases[1:]
 			continue
 		}
 		c, err := a.load(ctx, scope) // the leader may have changed
 		if err != nil {
-			turn.printRemaining(legs, "Fix the cause, then continue")
+			roll.printRemaining(phases, "Fix the cause, then continue")
 			return err
 		}
 		next := max(slices.IndexFunc(members, func(m dcs.Member) bool { return m.Name != leaderOf(c) }), 0)
-		done, err := turn.restartMember(ctx, c, members[next].Name, legs[0].inPlace)
+		done, err := roll.restartMember(ctx, c, members[next].Name, phases[0].inPlace)
 		if ctx.Err() != nil {
-			turn.printRemaining(legs, "Continue")
+			roll.printRemaining(phases, "Continue")
 			return errAborted
 		}
 		if err != nil {
 			a.reportFailure("restart", members[next].Name, err)
-			turn.printRemaining(legs, "Fix the cause, then continue")
+			roll.printRemaining(phases, "Fix the cause, then continue")
 			return errReported
 		}
 		fmt.Fprintln(a.out, done)
-		legs[0].members = slices.Concat(members[:next], members[next+1:])
+		phases[0].members = slices.Concat(members[:next], members[next+1:])
 	}
 	return nil
 }
 
 // checkSuccessor fails if the leader has to hand over and no member can take its place.
-func (a *app) checkSuccessor(ctx context.Context, scope string, legs []restartPhase) error {
+func (a *app) checkSuccessor(ctx context.Context, scope string, phases []restartPhase) error {
 	c, err := a.load(ctx, scope)
 	if err != nil {
 		return err
 	}
 	leads := func(m dcs.Member) bool { return m.Name == leaderOf(c) }
-	if slices.ContainsFunc(legs, func(l restartPhase) bool { return !l.inPlace && slices.ContainsFunc(l.members, leads) }) {
+	handsOver := func(p restartPhase) bool { return !p.inPlace && slices.ContainsFunc(p.members, leads) }
+	if slices.ContainsFunc(phases, handsOver) {
 		_, err = successor(c)
 	}
 	return err
@@ -96,8 +98,8 @@ type rollingRestart struct {
 }
 
 // printRemaining prints the command that restarts the remaining members with the same options.
-func (t *rollingRestart) printRemaining(legs []restartPhase, advice string) {
-	left, when := remainingMembers(legs), t.options.request
+func (t *rollingRestart) printRemaining(phases []restartPhase, advice string) {
+	left, when := remainingMembers(phases), t.options.request
 	command := "tanistctl restart " + t.scope + " " + namesAsArgs(left) + " --rolling"
 	if when.Pending {
 		command += " --pending"
@@ -111,7 +113,8 @@ func (t *rollingRestart) printRemaining(legs []restartPhase, advice string) {
 	fmt.Fprintf(t.out, "Not restarted: %s. %s with: %s\n", namesOf(left), advice, command)
 }
 
-// restartMember restarts the member and waits until it has its role again, or is a standby if it handed over. It returns the message to print.
+// restartMember restarts the member and waits until it has its role again, or is a standby if it
+// handed over. It returns the message to print.
 func (t *rollingRestart) restartMember(ctx context.Context, c dcs.Cluster, name string, inPlace bool) (string, error) {
 	at := slices.IndexFunc(c.Members, func(m dcs.Member) bool { return m.Name == name })
 	if at < 0 {
@@ -155,7 +158,8 @@ func (t *rollingRestart) restartMember(ctx context.Context, c dcs.Cluster, name 
 // syncStandbyTimeout is how long a restarted standby may take to become synchronous again.
 const syncStandbyTimeout = time.Minute
 
-// awaitSynchronousSuccessor waits until /sync lists a standby that may lead, since a switchover accepts no other. A timeout is not an error here: the leader then refuses and gives the reason.
+// awaitSynchronousSuccessor waits until /sync lists a standby that may lead, since a switchover
+// accepts no other. A timeout is not an error here: the leader then refuses and gives the reason.
 func (t *rollingRestart) awaitSynchronousSuccessor(ctx context.Context, c dcs.Cluster) (_ dcs.Cluster, err error) {
 	limit := time.NewTimer(min(t.timeout, syncStandbyTimeout))
 	defer limit.Stop()
@@ -229,7 +233,9 @@ func successor(c dcs.Cluster) (string, error) {
 		"so writes would be unavailable: restart it without --rolling", leaderOf(c))
 }
 
-// awaitStandby waits until the member runs a new server process. If it was streaming or was the primary, it must also stream. Exceptions are a member that was elected meanwhile, which has no upstream, and a delayed standby, which may not stream for hours.
+// awaitStandby waits until the member runs a new server process. If it was streaming or was the
+// primary, it must also stream. Exceptions are a member that was elected meanwhile, which has no
+// upstream, and a delayed standby, which may not stream for hours.
 func (t *rollingRestart) awaitStandby(ctx context.Context, url string, before restclient.Status) error {
 	streams := before.ReplicationState == "streaming" || before.Role == dcs.RolePrimary
 	return t.await(ctx, url, "it has not come back", func(now restclient.Status) bool {
@@ -239,7 +245,9 @@ func (t *rollingRestart) awaitStandby(ctx context.Context, url string, before re
 }
 
 // await polls the member until done returns true. otherwise describes the problem on a timeout.
-func (t *rollingRestart) await(ctx context.Context, url, otherwise string, done func(now restclient.Status) bool) error {
+func (t *rollingRestart) await(
+	ctx context.Context, url, otherwise string, done func(now restclient.Status) bool,
+) error {
 	limit := time.NewTimer(t.timeout)
 	defer limit.Stop()
 	ticks := time.NewTicker(memberPollInterval)

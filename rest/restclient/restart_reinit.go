@@ -10,12 +10,12 @@ import (
 // RestartRequest says when a server is restarted, and on which conditions; the zero value is "now,
 // unconditionally".
 type RestartRequest struct {
-	At      time.Time // zero: now
-	Role    string    // only if it is that: primary, standby_leader or replica
-	Below   string    // only if its PostgreSQL is older than that: 17.6
+	At      time.Time // now if zero
+	Role    string    // only in this role: primary, standby_leader or replica
+	Below   string    // only if PostgreSQL is older than this, such as 17.6
 	Pending bool      // only if settings wait for a restart
-	// how long it may take before another member may take a leader's place; 0:
-	// primary_start_timeout
+	// Timeout is how long a leader's restart may take before another member may take over. If it is
+	// zero, primary_start_timeout applies.
 	Timeout time.Duration
 }
 
@@ -44,26 +44,26 @@ func (r RestartRequest) body() map[string]any {
 // connections again, or at once when the restart is scheduled: a member has one such restart, and
 // refuses a second one with 409.
 func (o *Operator) Restart(ctx context.Context, apiURL string, req RestartRequest) error {
-	_, err := sentence(o.do(ctx, http.MethodPost, apiURL, "/restart", req.body()))
+	_, err := messageOrRefusal(o.do(ctx, http.MethodPost, apiURL, "/restart", req.body()))
 	return err
 }
 
 // CancelRestart withdraws the scheduled restart of the member at apiURL. Where there is none it is
 // refused with 404.
 func (o *Operator) CancelRestart(ctx context.Context, apiURL string) error {
-	_, err := sentence(o.do(ctx, http.MethodDelete, apiURL, "/restart", nil))
+	_, err := messageOrRefusal(o.do(ctx, http.MethodDelete, apiURL, "/restart", nil))
 	return err
 }
 
 // ReinitializeRequest says how a standby is cloned again.
 type ReinitializeRequest struct {
 	Force      bool `json:"force"`       // cancel the running task on its server first
-	FromLeader bool `json:"from_leader"` // and not from a member that is a clone source
+	FromLeader bool `json:"from_leader"` // even if another member is a clone source
 }
 
 // Reinitialize discards the data of the standby at apiURL and clones it again. It returns when that
 // has begun; Client.Status reports the progress.
 func (o *Operator) Reinitialize(ctx context.Context, apiURL string, req ReinitializeRequest) error {
-	_, err := sentence(o.do(ctx, http.MethodPost, apiURL, "/reinitialize", req))
+	_, err := messageOrRefusal(o.do(ctx, http.MethodPost, apiURL, "/reinitialize", req))
 	return err
 }

@@ -12,7 +12,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/cluster/overview"
 )
 
-// goneMembers collects what the store and the responding members know about members whose keys are gone. Without names it returns all of them.
+// goneMembers collects what the store and the responding members know about members whose keys are
+// gone. Without names it returns all of them.
 func goneMembers(c dcs.Cluster, answers []explainReply, names []string) []overview.Gone {
 	var others []ha.Explanation
 	for _, e := range answers {

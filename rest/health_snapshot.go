@@ -11,32 +11,33 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// health is one published status with what health checks need of it, computed once: many checks see
-// the same status. Nothing in it depends on the time; that is asked by the methods with now.
-type health struct {
+// healthSnapshot is one published status with the values that health checks derive from it. They
+// are computed once, since many checks see the same status. Nothing in it depends on the time:
+// methods that do take now as an argument.
+type healthSnapshot struct {
 	st            *ha.Status
 	body          []byte // the document of GET, without the age
-	running       bool   // the server runs and answered, be it by a refusal
+	running       bool   // the server runs and responded, even if with a refusal
 	standby       bool   // it is in recovery
 	sync, quorum  bool   // /sync lists this member as one that has every acknowledged commit
 	replication   string // "streaming", "in archive recovery", ""
-	standbyLeader bool   // the cluster follows a remote primary, and this member's role is to stream from it
+	standbyLeader bool   // this member streams from the remote primary of a standby cluster
 }
 
-// current returns that of the status that is published now.
-func (h *Handler) current() *health {
+// currentHealth returns the snapshot of the status that is published now.
+func (h *Handler) currentHealth() *healthSnapshot {
 	st := h.status()
-	if v := h.last.Load(); v != nil && v.st == st {
+	if v := h.cachedHealth.Load(); v != nil && v.st == st {
 		return v
 	}
 	v := newHealth(st)
-	v.body, _ = json.Marshal(h.document(v, st.Observed)) // plain values: cannot fail
-	h.last.Store(v)
+	v.body, _ = json.Marshal(h.statusDocument(v, st.Observed)) // plain values: cannot fail
+	h.cachedHealth.Store(v)
 	return v
 }
 
-func newHealth(st *ha.Status) *health {
-	v := &health{st: st}
+func newHealth(st *ha.Status) *healthSnapshot {
+	v := &healthSnapshot{st: st}
 	sql := st.Observed.SQL
 	v.running = st.State == dcs.StateRunning && (sql != nil || st.Observed.Refused) && !st.Observed.Closed
 	v.standby = sql != nil && sql.InRecovery
@@ -55,8 +56,8 @@ func newHealth(st *ha.Status) *health {
 	return v
 }
 
-// syncRole is the role that the store's view gives to the member name, as GET /cluster shows it; ""
-// if it is not a member.
+// syncRole returns the role of the named member as GET /cluster shows it, or "" if it is not a
+// member.
 func syncRole(c dcs.Cluster, name string) string {
 	for _, m := range overview.Of("", c).Members {
 		if m.Name == name {
@@ -66,15 +67,15 @@ func syncRole(c dcs.Cluster, name string) string {
 	return ""
 }
 
-// fresh reports whether the observation still says something about the server. The node looks at
-// least once in a heartbeat; one that has not looked for a ttl is stuck.
-func (v *health) fresh(now time.Time) bool {
+// isFresh reports whether the observation is recent enough to trust. The node observes its server
+// at least once per loop, so a node that has not done so for a ttl is stuck.
+func (v *healthSnapshot) isFresh(now time.Time) bool {
 	ttl := v.st.Settings.TTL
 	return ttl <= 0 || now.Sub(v.st.ObservedAt) < ttl
 }
 
-// storeKnown reports whether what the store last told may still be believed.
-func (v *health) storeKnown(now time.Time) bool {
+// isStoreFresh reports whether the last view of the store is recent enough to trust.
+func (v *healthSnapshot) isStoreFresh(now time.Time) bool {
 	seen := v.st.StoreSeen
 	if v.st.ClusterAt.After(seen) {
 		seen = v.st.ClusterAt
@@ -82,9 +83,10 @@ func (v *health) storeKnown(now time.Time) bool {
 	return !v.st.ClusterAt.IsZero() && now.Sub(seen) < v.st.Settings.TTL
 }
 
-// lag is how far the server's replay (or, with written, what it received) is behind the furthest
-// position known of the leader; known is false if there is no such position.
-func (v *health) lag(written bool) (bytes uint64, known bool) {
+// lag returns how far the server's replay position is behind the leader's highest known position.
+// With written it uses the received position instead. known is false if the leader's position is
+// unknown.
+func (v *healthSnapshot) lag(written bool) (bytes uint64, known bool) {
 	sql := v.st.Observed.SQL
 	if sql == nil {
 		return 0, false
@@ -103,19 +105,33 @@ func (v *health) lag(written bool) (bytes uint64, known bool) {
 	return uint64(leader - own), true
 }
 
-// document is the answer of GET /patroni that rests on obs, without its age.
-func (h *Handler) document(v *health, obs postgres.Observation) restapi.Status {
+// statusDocument builds the response of GET /patroni from obs, without its age.
+func (h *Handler) statusDocument(v *healthSnapshot, obs postgres.Observation) restapi.Status {
 	st := v.st
 	doc := restapi.Status{
-		State: st.State, Role: st.Role,
-		Pause: st.Settings.Paused, ClusterUnlocked: !st.ClusterAt.IsZero() && st.Cluster.Leader == nil,
-		Tags: st.Settings.Tags.All, SystemID: systemID(st, obs), PendingRestart: len(obs.PendingRestart) > 0,
-		Patroni:        restapi.Agent{Version: h.Version, Scope: st.Scope, Name: st.Name},
-		WatchdogFailed: st.NoWatchdog, FailsafeModeIsActive: st.FailsafeActive(h.Node.Now()),
-		Tanist: h.Release, TanistStart: st.StartID, TanistWatchdog: st.Watchdog, TanistLeads: st.Leads(h.Node.Now()),
-		TanistReason: reason(st), TanistCause: st.GaveUp,
-		TanistTask: st.Task, TanistProgress: st.Progress, ScheduledRestart: scheduledRestart(st.Member.ScheduledRestart), TanistAils: st.Ails,
-		TanistDelayed: st.Delayed, TanistCloneFailures: st.CloneFailures, TanistCloneProblem: st.CloneProblem,
+		State:                st.State,
+		Role:                 st.Role,
+		Pause:                st.Settings.Paused,
+		ClusterUnlocked:      !st.ClusterAt.IsZero() && st.Cluster.Leader == nil,
+		Tags:                 st.Settings.Tags.All,
+		SystemID:             systemID(st, obs),
+		PendingRestart:       len(obs.PendingRestart) > 0,
+		Patroni:              restapi.Agent{Version: h.Version, Scope: st.Scope, Name: st.Name},
+		WatchdogFailed:       st.NoWatchdog,
+		FailsafeModeIsActive: st.FailsafeActive(h.Node.Now()),
+		Tanist:               h.Release,
+		TanistStart:          st.StartID,
+		TanistWatchdog:       st.Watchdog,
+		TanistLeads:          st.Leads(h.Node.Now()),
+		TanistReason:         statusReason(st),
+		TanistCause:          st.GaveUp,
+		TanistTask:           st.Task,
+		TanistProgress:       st.Progress,
+		ScheduledRestart:     scheduledRestart(st.Member.ScheduledRestart),
+		TanistAils:           st.Ails,
+		TanistDelayed:        st.Delayed,
+		TanistCloneFailures:  st.CloneFailures,
+		TanistCloneProblem:   st.CloneProblem,
 	}
 	if !st.StoreSeen.IsZero() {
 		doc.DCSLastSeen = st.StoreSeen.Unix()
@@ -128,7 +144,7 @@ func (h *Handler) document(v *health, obs postgres.Observation) restapi.Status {
 	}
 	doc.TanistWAL = restapi.WALStateOf(obs)
 	if obs.Closed {
-		return doc // the cluster was never opened: nobody writes here, and there is no log to compare
+		return doc // the cluster was never opened to clients: no writes, and no WAL to compare
 	}
 	if obs.SQL == nil {
 		if doc.State == dcs.StateRunning && !obs.Refused {
@@ -141,16 +157,16 @@ func (h *Handler) document(v *health, obs postgres.Observation) restapi.Status {
 	return doc
 }
 
-// reason is why the node does what it does, for those who ask from outside.
-func reason(st *ha.Status) string {
+// statusReason returns the reason for the node's current decision, as clients see it.
+func statusReason(st *ha.Status) string {
 	if st.StoreProblem != "" {
 		return "DCS is not accessible: " + st.StoreProblem
 	}
 	return st.Reason.Text
 }
 
-// scheduledRestart is what the member key tells, without the field by which the agent knows the
-// server that it is meant for.
+// scheduledRestart returns the scheduled restart from the member key, without the field by which
+// the agent identifies the server process.
 func scheduledRestart(published json.RawMessage) json.RawMessage {
 	var doc map[string]json.RawMessage
 	if len(published) == 0 || json.Unmarshal(published, &doc) != nil {
@@ -161,15 +177,15 @@ func scheduledRestart(published json.RawMessage) json.RawMessage {
 	return raw
 }
 
-// describeServer adds what one SQL round trip told.
-func describeServer(doc *restapi.Status, v *health, sql postgres.SQLFacts) {
+// describeServer adds the results of one SQL observation to doc.
+func describeServer(doc *restapi.Status, v *healthSnapshot, sql postgres.SQLFacts) {
 	if !sql.StartedAt.IsZero() {
 		doc.PostmasterStartTime = restapi.Timestamp(sql.StartedAt)
 	}
 	doc.ServerVersion = sql.ServerVersion
 	doc.Timeline = uint32(sql.Timeline)
 	if sql.LowerBound && v.st.Cluster.Sync != nil {
-		// Release 0.2.0 takes each position for a vote, unless its timeline is missing.
+		// Release 0.2.0 counts every position as a vote, unless its timeline is missing.
 		doc.Timeline, doc.TanistTimeline = 0, doc.Timeline
 	}
 	doc.Role = dcs.RolePrimary
@@ -181,9 +197,15 @@ func describeServer(doc *restapi.Status, v *health, sql postgres.SQLFacts) {
 		doc.SyncStandby, doc.QuorumStandby = v.sync, v.quorum
 		doc.ReplicationState = sql.Replication()
 	}
-	doc.XLog = xlog(sql)
+	doc.XLog = walPositions(sql)
 	for _, s := range sql.Senders {
-		row := restapi.Replication{User: s.User, Application: s.Application, State: s.State, SyncState: s.SyncState, SyncPriority: s.SyncPriority}
+		row := restapi.Replication{
+			User:         s.User,
+			Application:  s.Application,
+			State:        s.State,
+			SyncState:    s.SyncState,
+			SyncPriority: s.SyncPriority,
+		}
 		if s.ClientAddr != "" {
 			row.ClientAddr = &s.ClientAddr
 		}
@@ -191,7 +213,7 @@ func describeServer(doc *restapi.Status, v *health, sql postgres.SQLFacts) {
 	}
 }
 
-func xlog(sql postgres.SQLFacts) *restapi.XLog {
+func walPositions(sql postgres.SQLFacts) *restapi.XLog {
 	if !sql.InRecovery {
 		at := uint64(sql.Flush)
 		return &restapi.XLog{Location: &at}

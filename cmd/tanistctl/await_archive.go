@@ -8,10 +8,12 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 )
 
-// unarchivedPolls is how many times a notice about unarchived WAL is read before it is trusted. The member key may have been written before the last file reached the archive.
+// unarchivedPolls is how many times a notice about unarchived WAL is read before it is trusted. The
+// member key may have been written before the last file reached the archive.
 const unarchivedPolls = 12
 
-// awaitFinalWALArchived fails unless the leader in before has archived the end of its WAL. That member runs as the standby leader once it has done so, or has tried for a minute.
+// awaitFinalWALArchived fails unless the leader in before has archived the end of its WAL. That
+// member runs as the standby leader once it has done so, or has tried for a minute.
 func (a *app) awaitFinalWALArchived(ctx context.Context, scope string, before dcs.Cluster) error {
 	const hint = "do not promote the other cluster yet: it would lack rows, and this one could not follow it"
 	name := leaderOf(before)

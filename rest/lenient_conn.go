@@ -5,10 +5,10 @@ import (
 	"net"
 )
 
-// maxHead is how much of a request's head is read before it is passed on as it is.
-const maxHead = 8 << 10
+// maxHeadBytes is how much of a request's head is read before it is passed on as it is.
+const maxHeadBytes = 8 << 10
 
-// firstRequest is a connection whose first request is put into the form that net/http accepts:
+// lenientConn is a connection whose first request is rewritten into a form that net/http accepts:
 //
 //   - A target without a leading slash gets one. HAProxy sends "OPTIONS OPTIONS/master HTTP/1.0"
 //     for the old spelling "option httpchk OPTIONS/master", and net/http answers 400 to it before
@@ -16,8 +16,8 @@ const maxHead = 8 << 10
 //   - A request of HTTP/1.1 without a Host header becomes one of HTTP/1.0, which needs none:
 //     "option httpchk GET /primary HTTP/1.1" sends none either.
 //
-// Load balancers make one request on a connection, so that later ones are left alone.
-type firstRequest struct {
+// Load balancers send one request per connection, so later requests are left alone.
+type lenientConn struct {
 	net.Conn
 	done bool
 	head []byte // read, and not yet passed on
@@ -25,7 +25,7 @@ type firstRequest struct {
 }
 
 // Read implements net.Conn.
-func (c *firstRequest) Read(p []byte) (int, error) {
+func (c *lenientConn) Read(p []byte) (int, error) {
 	if !c.done {
 		c.done = true
 		c.readHead()
@@ -44,34 +44,34 @@ func (c *firstRequest) Read(p []byte) (int, error) {
 
 // readHead reads until the end of the first request's head, under the deadline that the server has
 // set.
-func (c *firstRequest) readHead() {
+func (c *lenientConn) readHead() {
 	buf := make([]byte, 0, 1<<10)
 	for {
 		if len(buf) == cap(buf) {
-			buf = append(make([]byte, 0, maxHead), buf...)
+			buf = append(make([]byte, 0, maxHeadBytes), buf...)
 		}
 		n, err := c.Conn.Read(buf[len(buf):cap(buf)])
 		buf = buf[:len(buf)+n]
 		complete := bytes.Contains(buf, []byte("\r\n\r\n")) || bytes.Contains(buf, []byte("\n\n"))
 		foreign := len(buf) > 0 && (buf[0] < 'A' || buf[0] > 'z') && buf[0] != '\r' && buf[0] != '\n'
-		if complete || foreign || err != nil || len(buf) == maxHead {
-			c.head, c.err = repair(buf, complete), err
+		if complete || foreign || err != nil || len(buf) == maxHeadBytes {
+			c.head, c.err = repairRequestHead(buf, complete), err
 			return
 		}
 	}
 }
 
 // CloseWrite lets net/http end an answer without cutting off what the client still reads.
-func (c *firstRequest) CloseWrite() error {
+func (c *lenientConn) CloseWrite() error {
 	if half, ok := c.Conn.(interface{ CloseWrite() error }); ok {
 		return half.CloseWrite()
 	}
 	return nil
 }
 
-// repair returns head, the beginning of a connection, as net/http accepts it. complete says that
-// head holds all headers.
-func repair(head []byte, complete bool) []byte {
+// repairRequestHead returns head, the beginning of a connection, as net/http accepts it. complete
+// says that head holds all headers.
+func repairRequestHead(head []byte, complete bool) []byte {
 	end := bytes.IndexByte(head, '\n')
 	if end < 0 {
 		return head
@@ -87,7 +87,8 @@ func repair(head []byte, complete bool) []byte {
 	}
 	target, _, _ := bytes.Cut(rest, []byte(" "))
 	switch {
-	case len(target) == 0, target[0] == '/', target[0] == '*', bytes.Contains(target, []byte("://")), string(method) == "CONNECT":
+	case len(target) == 0, target[0] == '/', target[0] == '*',
+		bytes.Contains(target, []byte("://")), string(method) == "CONNECT":
 		return head
 	}
 	out := make([]byte, 0, len(head)+1)

@@ -10,14 +10,16 @@ import (
 	"github.com/tanist-ha/tanist/internal/output/reach"
 )
 
-// connected notes whether a request made with the returned context has reached somebody.
-func connected(ctx context.Context) (context.Context, *atomic.Bool) {
+// traceConnection returns a context and a flag that is set once a request with it has connected.
+func traceConnection(ctx context.Context) (context.Context, *atomic.Bool) {
 	reached := new(atomic.Bool)
-	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { reached.Store(true) }}), reached
+	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { reached.Store(true) }}
+	return httptrace.WithClientTrace(ctx, trace), reached
 }
 
-// silenceOf is what err tells of a member that has not answered; "": nothing for certain.
-func silenceOf(err error, reached bool) string {
+// classifyFailure returns what err shows about a member that did not respond, or "" if nothing is
+// certain.
+func classifyFailure(err error, reached bool) string {
 	switch {
 	case err == nil:
 		return ""

@@ -14,7 +14,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// dryRun prints which member would lead after a change, and why no other would. It polls the members as the leader would, and changes nothing.
+// dryRun prints which member would lead after a change, and why no other would. It polls the
+// members as the leader would, and changes nothing.
 func (a *app) dryRun(ctx context.Context, c leaderChange, cluster dcs.Cluster) error {
 	client, err := a.restClient()
 	if err != nil {
@@ -28,25 +29,25 @@ func (a *app) dryRun(ctx context.Context, c leaderChange, cluster dcs.Cluster) e
 		refused = cmp.Or(whyCandidateRequired(c, cluster), refused)
 	}
 	prospects := handover.Ask(ctx, client, cluster, others)
-	told := highestKnownLSN(cluster, prospects)
+	highestLSN := highestKnownLSN(cluster, prospects)
 	for i := range prospects {
 		if p := &prospects[i]; p.Why == "" {
-			p.Why = c.whyExcluded(cluster, *p, allowed, told)
+			p.Why = c.whyExcluded(cluster, *p, allowed, highestLSN)
 		}
 	}
-	heirs := c.successors(others, prospects)
+	successors := c.successors(others, prospects)
 	switch {
 	case refused != "":
 		fmt.Fprintf(a.out, "The %s would be refused: %s\n", c.action, refused)
-	case len(heirs) == 0:
+	case len(successors) == 0:
 		fmt.Fprintf(a.out, "The %s would be refused: nobody can take over\n", c.action)
-	case len(heirs) == 1:
-		fmt.Fprintf(a.out, "%s would lead\n", heirs[0])
+	case len(successors) == 1:
+		fmt.Fprintf(a.out, "%s would lead\n", successors[0])
 	default:
-		fmt.Fprintf(a.out, "%s would lead, whichever receives all WAL first\n", strings.Join(heirs, " or "))
+		fmt.Fprintf(a.out, "%s would lead, whichever receives all WAL first\n", strings.Join(successors, " or "))
 	}
-	a.printProspects(prospects, told)
-	if refused != "" || len(heirs) == 0 {
+	a.printProspects(prospects, highestLSN)
+	if refused != "" || len(successors) == 0 {
 		return errReported
 	}
 	return nil
@@ -65,23 +66,24 @@ func whyCandidateRequired(c leaderChange, cluster dcs.Cluster) string {
 
 // highestKnownLSN returns the highest WAL position that the store or a member has reported.
 func highestKnownLSN(cluster dcs.Cluster, prospects []handover.Prospect) postgres.LSN {
-	told := postgres.LSN(cluster.Status.Optime)
+	highestLSN := postgres.LSN(cluster.Status.Optime)
 	for _, p := range prospects {
-		told = max(told, p.Answer.Position.LSN)
+		highestLSN = max(highestLSN, p.Answer.Position.LSN)
 	}
-	return told
+	return highestLSN
 }
 
-// whyExcluded returns why a member that could take over would not, as a phrase that follows its name. It returns "" if the member may take over.
+// whyExcluded returns why a member that could take over would not, as a phrase that follows its
+// name. It returns "" if the member may take over.
 func (c leaderChange) whyExcluded(
-	cluster dcs.Cluster, p handover.Prospect, allowed []dcs.Member, told postgres.LSN,
+	cluster dcs.Cluster, p handover.Prospect, allowed []dcs.Member, highestLSN postgres.LSN,
 ) string {
 	var raw []byte
 	if cluster.Config != nil {
 		raw = cluster.Config.Raw
 	}
 	s, err := ha.Merge(ha.DefaultSettings(), raw)
-	switch lacks := int64(told - p.Answer.Position.LSN); {
+	switch lacks := int64(highestLSN - p.Answer.Position.LSN); {
 	case c.candidate != "" && c.candidate != p.Name:
 		return "is not the candidate"
 	case !slices.ContainsFunc(allowed, func(m dcs.Member) bool { return m.Name == p.Name }):
@@ -110,8 +112,9 @@ func (c leaderChange) successors(members []dcs.Member, prospects []handover.Pros
 	return names
 }
 
-// printProspects lists the members, those with the most WAL first. highest is the highest known WAL position.
-func (a *app) printProspects(prospects []handover.Prospect, told postgres.LSN) {
+// printProspects lists the members, those with the most WAL first. highestLSN is the highest known
+// WAL position.
+func (a *app) printProspects(prospects []handover.Prospect, highestLSN postgres.LSN) {
 	slices.SortStableFunc(prospects, func(x, y handover.Prospect) int {
 		return cmp.Compare(y.Answer.Position.LSN, x.Answer.Position.LSN)
 	})
@@ -121,7 +124,7 @@ func (a *app) printProspects(prospects []handover.Prospect, told postgres.LSN) {
 			continue
 		}
 		behind := ""
-		if lacks := told - p.Answer.Position.LSN; lacks > 0 {
+		if lacks := highestLSN - p.Answer.Position.LSN; lacks > 0 {
 			behind = fmt.Sprintf(", %d bytes behind", lacks)
 		}
 		fmt.Fprintf(a.out, "  %s could: it has WAL up to %s%s\n", p.Name, p.Answer.Position.LSN, behind)

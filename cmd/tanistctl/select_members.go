@@ -39,7 +39,8 @@ func (r *role) addFlag(cmd *cobra.Command, usage string) {
 	_ = cmd.RegisterFlagCompletionFunc("role", cobra.FixedCompletions(roles, cobra.ShellCompDirectiveNoFileComp))
 }
 
-// filter lists the members of c with that role. The leader key names the leader, and the leader's member key shows whether it is a primary or a standby leader.
+// filter lists the members of c with that role. The leader key names the leader, and the leader's
+// member key shows whether it is a primary or a standby leader.
 func (r role) filter(c dcs.Cluster) []dcs.Member {
 	leader := leaderOf(c)
 	return slices.DeleteFunc(slices.Clone(c.Members), func(m dcs.Member) bool {
@@ -65,7 +66,8 @@ type selection struct {
 	force  bool // do not prompt
 }
 
-// selectMembers prints the cluster and returns the named members that have the role. Without names it returns all that have the role.
+// selectMembers prints the cluster and returns the named members that have the role. Without names
+// it returns all that have the role.
 func (a *app) selectMembers(scope string, c dcs.Cluster, names []string, want selection) ([]dcs.Member, error) {
 	if !want.force || want.role != anyRole {
 		if err := a.printCluster(scope, c, table.Pretty, false); err != nil {
@@ -94,7 +96,8 @@ func (a *app) selectMembers(scope string, c dcs.Cluster, names []string, want se
 	return members, nil
 }
 
-// loadAndConfirmMembers starts a command on members: it resolves [CLUSTER] [MEMBER]... and prompts for confirmation.
+// loadAndConfirmMembers starts a command on members: it resolves [CLUSTER] [MEMBER]... and prompts
+// for confirmation.
 func (a *app) loadAndConfirmMembers(
 	ctx context.Context, args []string, want selection,
 ) (dcs.Cluster, []dcs.Member, *restclient.Operator, error) {
@@ -113,7 +116,8 @@ func (a *app) loadAndConfirmMembers(
 	return c, members, op, err
 }
 
-// forEachMember calls do for one member after the other and prints each result or failure. It continues after a failure.
+// forEachMember calls do for one member after the other and prints each result or failure. It
+// continues after a failure.
 func (a *app) forEachMember(
 	ctx context.Context, members []dcs.Member, action string, do func(m dcs.Member) (done string, err error),
 ) error {

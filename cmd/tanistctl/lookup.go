@@ -112,7 +112,8 @@ func memberNames(c dcs.Cluster) []string {
 	return names
 }
 
-// closestName returns the candidate of which name is probably a misspelling, or "" if there is none.
+// closestName returns the candidate of which name is probably a misspelling, or "" if there is
+// none.
 func closestName(name string, candidates []string) string {
 	probe := &cobra.Command{SuggestionsMinimumDistance: min(2, len(name)/3)}
 	for _, c := range candidates {

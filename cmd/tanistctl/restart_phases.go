@@ -11,7 +11,10 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// A standby's shared memory settings must not be lower than those of the primary whose WAL it replays. So if a setting is lowered, a standby keeps starting with the old value until the primary runs with the new one. If a setting is raised, the standby needs it before the primary does, or its replay stops.
+// A standby's shared memory settings must not be lower than those of the primary whose WAL it
+// replays. So if a setting is lowered, a standby keeps starting with the old value until the
+// primary runs with the new one. If a setting is raised, the standby needs it before the primary
+// does, or its replay stops.
 
 // restartPhase is one part of a rolling restart.
 type restartPhase struct {
@@ -19,8 +22,9 @@ type restartPhase struct {
 	inPlace bool         // the leader does not hand over
 }
 
-// planPhases returns the order in which the members are restarted, and the reason if it is not the usual one.
-func planPhases(c dcs.Cluster, members []dcs.Member) (legs []restartPhase, why string) {
+// planPhases returns the order in which the members are restarted, and the reason if it is not the
+// usual one.
+func planPhases(c dcs.Cluster, members []dcs.Member) (phases []restartPhase, why string) {
 	leader := leaderOf(c)
 	lowered, raised := sharedMemoryChanges(c, leader)
 	// In a standby cluster every member is a standby.
@@ -36,19 +40,20 @@ func planPhases(c dcs.Cluster, members []dcs.Member) (legs []restartPhase, why s
 	why += fmt.Sprintf(". So %s is restarted before them and stays the leader: writes are unavailable meanwhile",
 		leader)
 	if len(others) > 0 && len(raised) > 0 {
-		legs = append(legs, restartPhase{members: others})
+		phases = append(phases, restartPhase{members: others})
 		why += fmt.Sprintf(". %s: raised, which standbys need before their leader: they are restarted twice",
 			strings.Join(raised, ", "))
 	}
 	first := slices.DeleteFunc(slices.Clone(members), func(m dcs.Member) bool { return m.Name != leader })
-	legs = append(legs, restartPhase{members: first, inPlace: true})
+	phases = append(phases, restartPhase{members: first, inPlace: true})
 	if len(others) > 0 {
-		legs = append(legs, restartPhase{members: others})
+		phases = append(phases, restartPhase{members: others})
 	}
-	return legs, why
+	return phases, why
 }
 
-// sharedMemoryChanges lists the shared memory settings that a restart of the member would lower, and those that it would raise.
+// sharedMemoryChanges lists the shared memory settings that a restart of the member would lower,
+// and those that it would raise.
 func sharedMemoryChanges(c dcs.Cluster, name string) (lowered, raised []string) {
 	at := slices.IndexFunc(c.Members, func(m dcs.Member) bool { return m.Name == name })
 	if at < 0 {
@@ -72,9 +77,9 @@ func sharedMemoryChanges(c dcs.Cluster, name string) (lowered, raised []string) 
 }
 
 // remainingMembers lists the members that are still to be restarted, each once.
-func remainingMembers(legs []restartPhase) (all []dcs.Member) {
-	for _, l := range legs {
-		for _, m := range l.members {
+func remainingMembers(phases []restartPhase) (all []dcs.Member) {
+	for _, p := range phases {
+		for _, m := range p.members {
 			if !slices.ContainsFunc(all, func(o dcs.Member) bool { return o.Name == m.Name }) {
 				all = append(all, m)
 			}

@@ -9,7 +9,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// dataLossWarning describes what a failover to the candidate may lose, as far as the members and the store know. It returns "" if nothing is lost: a running leader hands over cleanly, and a synchronous standby has all acknowledged commits.
+// dataLossWarning describes what a failover to the candidate may lose, as far as the members and
+// the store know. It returns "" if nothing is lost: a running leader hands over cleanly, and a
+// synchronous standby has all acknowledged commits.
 func (a *app) dataLossWarning(ctx context.Context, cluster dcs.Cluster, candidate string) (string, error) {
 	s := cluster.Sync
 	synchronous := s != nil && s.Leader != "" && overview.ModeOf(cluster.Config).Synchronous
@@ -41,7 +43,9 @@ func (a *app) dataLossWarning(ctx context.Context, cluster dcs.Cluster, candidat
 	return formatDataLoss(candidate, has, known, exact, synchronous), nil
 }
 
-// formatDataLoss compares the candidate's WAL position with the known end of WAL. Unless exact is set, the candidate may have more: it is still replaying its own WAL, or the position comes from its member key.
+// formatDataLoss compares the candidate's WAL position with the known end of WAL. Unless exact is
+// set, the candidate may have more: it is still replaying its own WAL, or the position comes from
+// its member key.
 func formatDataLoss(candidate string, has, known postgres.LSN, exact, synchronous bool) string {
 	acknowledged := ""
 	if synchronous {

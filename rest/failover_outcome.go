@@ -1,0 +1,90 @@
+package rest
+
+import (
+	"context"
+	"net/http"
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/cluster/handover"
+)
+
+// awaitLeaderChange waits until another leader runs, or the request is gone without one. It wakes
+// when the node publishes a new view of the store, which a watch keeps up to date. After idleLimit
+// it continues only if a member may still be working on the request.
+func (h *Handler) awaitLeaderChange(
+	ctx context.Context, before dcs.Cluster, req leaderChange, idleLimit time.Duration,
+) finalResponse {
+	ctx, giveUp := context.WithCancel(ctx)
+	defer giveUp()
+	idle := time.AfterFunc(idleLimit, func() {
+		if st := h.status(); st.StoreProblem != "" || before.Leader == nil && st.Cluster.Leader == nil {
+			giveUp()
+		}
+	})
+	defer idle.Stop()
+	// A missing request is meaningful only in a view that was read after the request was written.
+	// That holds if the view has at least the version of a read made now, or if an earlier view
+	// showed the request.
+	after, err := h.load(ctx)
+	known := err == nil && after.Version != 0
+	if err == nil {
+		if end, ok := leaderChangeOutcome(before, after, req); ok {
+			return end
+		}
+	}
+	seen := false
+	var end finalResponse
+	_, err = h.Node.Wait(ctx, func(st *ha.Status) bool {
+		c := st.Cluster
+		if c.Version != 0 && c.Version < before.Version {
+			return false // older than the request
+		}
+		seen = seen || c.Failover != nil
+		last, ok := leaderChangeOutcome(before, c, req)
+		if !ok || leaderName(c) == leaderName(before) && !seen && (!known || c.Version < after.Version) {
+			return false
+		}
+		end = last
+		return true
+	})
+	if err == nil {
+		return end
+	}
+	// The wait timed out or the node is stopping. Read the store once more instead of guessing.
+	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
+	defer cancel()
+	c, err := h.Store.Load(last)
+	if err != nil {
+		c = dcs.Cluster{Failover: &dcs.Failover{}} // as far as is known, the request is still there
+	}
+	end, _ = leaderChangeOutcome(before, c, req)
+	return end
+}
+
+// whyRefused returns the reason for which this node cleared a request since started. It returns ""
+// if it cleared none, for example because another member did.
+func (h *Handler) whyRefused(started time.Time) string {
+	events := h.Node.Explain().Events
+	for i := len(events) - 1; i >= 0 && !events[i].At.Before(started); i-- {
+		if events[i].ClearsRequest {
+			return events[i].Sentence
+		}
+	}
+	return ""
+}
+
+// leaderChangeOutcome returns the response and whether it is final. c must have been read after the
+// request was written.
+func leaderChangeOutcome(before, c dcs.Cluster, req leaderChange) (finalResponse, bool) {
+	result, sentence := handover.Outcome(before, c, handover.Request{Action: req.action, Candidate: req.candidate})
+	if result == handover.Pending || result == handover.Failed {
+		return finalResponse{code: http.StatusServiceUnavailable, text: sentence}, result == handover.Failed
+	}
+	return finalResponse{code: http.StatusOK, text: sentence}, true
+}
+
+// handoverAllowance is the extra time for a request that a leader is working on. The leader waits
+// for a candidate to become synchronous, and for WAL to arrive before and after its stop.
+func handoverAllowance(s *ha.Settings) time.Duration { return 3*s.HandoverTimeout + 2*time.Minute }
