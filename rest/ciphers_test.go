@@ -26,7 +26,7 @@ func TestCiphers(t *testing.T) {
 		near, far := net.Pipe()
 		go func() {
 			defer far.Close()
-			_ = tls.Server(far, certs.current.Load()).Handshake() // the client tells the result
+			_ = tls.Server(far, certs.current.Load()).Handshake() // the client checks the result
 		}()
 		client := tls.Client(near, &tls.Config{InsecureSkipVerify: true, MaxVersion: c.version})
 		err = client.Handshake()

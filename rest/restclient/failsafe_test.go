@@ -12,7 +12,7 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 )
 
-// Only status 200 with the body "Accepted" is a yes, whoever answers.
+// Only status 200 with the body "Accepted" is consent, from tanist and Patroni alike.
 func TestFailsafeAnswers(t *testing.T) {
 	answering := func(code int, body string, headers ...string) string {
 		return serveFunc(t, func(w http.ResponseWriter, r *http.Request) {
@@ -46,7 +46,7 @@ func TestFailsafeAnswers(t *testing.T) {
 	}
 	for _, a := range newClient(t, Options{}).Failsafe(t.Context(), members, ask) {
 		if a.Name == "nobody" || a.Name == "nowhere" {
-			a.Problem = "" // whatever the system says
+			a.Problem = "" // the text depends on the system
 		}
 		got[a.Name] = a
 	}

@@ -82,7 +82,7 @@ func (c *Client) Operator(apiURLs ...string) *Operator {
 	return &Operator{client: own, apiURLs: apiURLs, maxSilence: defaultMaxSilence}
 }
 
-// Switchover hands the leadership over, and returns what the member says when that is done, or
+// Switchover hands the leadership over, and returns the member's message when that is done, or
 // scheduled.
 func (o *Operator) Switchover(ctx context.Context, req HandoverRequest) (string, error) {
 	return messageOrRefusal(o.callFirstReachable(ctx, func(ctx context.Context, apiURL string) (Answer, error) {
@@ -90,7 +90,7 @@ func (o *Operator) Switchover(ctx context.Context, req HandoverRequest) (string,
 	}))
 }
 
-// Failover makes the candidate leader, even if there is no leader, and returns what the member says
+// Failover makes the candidate leader, even if there is no leader, and returns the member's message
 // when that is done.
 func (o *Operator) Failover(ctx context.Context, req HandoverRequest) (string, error) {
 	return messageOrRefusal(o.callFirstReachable(ctx, func(ctx context.Context, apiURL string) (Answer, error) {
@@ -105,7 +105,7 @@ func (o *Operator) CancelSwitchover(ctx context.Context) error {
 }
 
 // Reload makes the member at apiURL read its configuration file again. It is false if the member
-// says that nothing has changed.
+// reports that nothing has changed.
 func (o *Operator) Reload(ctx context.Context, apiURL string) (changed bool, err error) {
 	a, err := o.do(ctx, http.MethodPost, apiURL, "/reload", nil)
 	_, err = messageOrRefusal(a, err)

@@ -19,7 +19,7 @@ import (
 	"github.com/tanist-ha/tanist/rest/resttest"
 )
 
-// What members say in an election, as Patroni 4 and other agents write it.
+// Responses to an election poll, as Patroni 4 and other agents write them.
 func TestPollReadsAnswers(t *testing.T) {
 	ignoreTags := cmpopts.IgnoreFields(ha.PeerAnswer{}, "Received", "Tags")
 	for name, tc := range map[string]struct {
