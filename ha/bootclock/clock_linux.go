@@ -8,7 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Clock tells the time as doc.go says. It is made by New and is safe for concurrent use.
+// Clock is a clock that counts suspend and never steps. Make one with New. It is safe for
+// concurrent use.
 type Clock struct {
 	wall time.Time     // the wall clock at New, UTC, without a monotonic part
 	boot time.Duration // CLOCK_BOOTTIME at the same moment
@@ -50,7 +51,7 @@ func (c *Clock) At(t time.Time) (fired <-chan struct{}, stop func()) {
 	}
 	timer, err := openTimer(c.Boottime(t))
 	if err != nil {
-		return c.fallback(t, out)
+		return c.atWithGoTimer(t, out)
 	}
 	go func() { // ends when the timer fires or stop closes the file
 		defer timer.Close()
@@ -62,9 +63,9 @@ func (c *Clock) At(t time.Time) (fired <-chan struct{}, stop func()) {
 	return out, func() { timer.Close() }
 }
 
-// fallback serves At where no timerfd can be had (out of file descriptors, a sandbox): Go's timer,
-// which may be late by the length of a suspend, but never early.
-func (c *Clock) fallback(t time.Time, out chan struct{}) (<-chan struct{}, func()) {
+// atWithGoTimer implements At without a timerfd (out of file descriptors, or in a sandbox). Go's
+// timer may be late by the length of a suspend, but is never early.
+func (c *Clock) atWithGoTimer(t time.Time, out chan struct{}) (<-chan struct{}, func()) {
 	quit := make(chan struct{})
 	timer := time.NewTimer(t.Sub(c.Now()))
 	go func() { // ends when the time has come or stop is called

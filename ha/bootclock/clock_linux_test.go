@@ -15,8 +15,8 @@ var _ ha.Clock = (*Clock)(nil)
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// safety bounds a wait that would otherwise hang the test run; it is no measure of speed.
-const safety = 30 * time.Second
+// hangTimeout bounds a wait that would otherwise hang the test run; it is no measure of speed.
+const hangTimeout = 30 * time.Second
 
 func newClock(t *testing.T) *Clock {
 	t.Helper()
@@ -31,7 +31,7 @@ func await(t *testing.T, fired <-chan struct{}) {
 	t.Helper()
 	select {
 	case <-fired:
-	case <-time.After(safety):
+	case <-time.After(hangTimeout):
 		t.Fatal("the timer did not fire")
 	}
 }
@@ -124,7 +124,7 @@ func TestManyTimersReleaseTheirFiles(t *testing.T) {
 		_, stop := c.At(c.Now().Add(time.Hour))
 		stop()
 	}
-	deadline := time.Now().Add(safety)
+	deadline := time.Now().Add(hangTimeout)
 	for openFiles(t) > before+16 { // closing is finished by the goroutines that read
 		if time.Now().After(deadline) {
 			t.Fatalf("%d files are open, %d before", openFiles(t), before)
@@ -135,13 +135,13 @@ func TestManyTimersReleaseTheirFiles(t *testing.T) {
 func TestFallbackWithoutTimerfd(t *testing.T) {
 	c := newClock(t)
 	due := c.Now().Add(20 * time.Millisecond)
-	fired, stop := c.fallback(due, make(chan struct{}, 1))
+	fired, stop := c.atWithGoTimer(due, make(chan struct{}, 1))
 	defer stop()
 	await(t, fired)
 	if c.Now().Before(due) {
 		t.Fatal("fired early")
 	}
-	never, cancel := c.fallback(c.Now().Add(time.Hour), make(chan struct{}, 1))
+	never, cancel := c.atWithGoTimer(c.Now().Add(time.Hour), make(chan struct{}, 1))
 	cancel()
 	cancel()
 	select {

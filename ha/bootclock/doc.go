@@ -4,8 +4,8 @@
 // stand still then (they use CLOCK_MONOTONIC), so a suspended primary would wake up and believe
 // that it still has authority. This clock reads CLOCK_BOOTTIME, which counts suspend: its Now is
 // the wall clock as it was at New, plus the boot time that has passed since. It therefore never
-// steps when somebody sets the wall clock, and its times carry no hidden monotonic part: they
-// survive JSON and can be compared with ==.
+// steps when the wall clock is set, and its times carry no hidden monotonic part: they survive JSON
+// and can be compared with ==.
 //
 // Timers are timerfds of the same clock, so a machine that slept past a deadline finds it fired
 // when it wakes.

@@ -2,7 +2,7 @@ package bootclock
 
 import "time"
 
-// Skew is how far the machine's wall clock is ahead of Now: zero until somebody sets it, slewed by
-// time synchronisation, and moved at once by an operator or by a hypervisor that has frozen the
-// machine. ha.Node reports its jumps.
+// Skew is how far the machine's wall clock is ahead of Now. It starts at zero. Time synchronisation
+// slews it, and it jumps when an operator sets the clock or a hypervisor has frozen the machine.
+// ha.Node reports its jumps.
 func (c *Clock) Skew() time.Duration { return time.Now().Round(0).Sub(c.Now()) }

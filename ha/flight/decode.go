@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// parse reads one JSON document and keeps its numbers as they are written.
-func parse(line []byte) (any, error) {
+// parseJSON reads one JSON document and keeps its numbers as they are written.
+func parseJSON(line []byte) (any, error) {
 	d := json.NewDecoder(bytes.NewReader(line))
 	d.UseNumber()
 	var doc any
@@ -22,41 +22,41 @@ func parse(line []byte) (any, error) {
 	return doc, nil
 }
 
-// assign is the way back of encoder.value. null leaves the zero value.
-func assign(doc any, v reflect.Value) error {
+// decodeValue is the inverse of encoder.writeValue. null leaves the zero value.
+func decodeValue(doc any, v reflect.Value) error {
 	if doc == nil {
 		return nil
 	}
 	switch v.Type() {
 	case timeType, durationType:
-		return assignTime(doc, v)
+		return decodeTime(doc, v)
 	case anyType:
-		v.Set(reflect.ValueOf(plain(doc)))
+		v.Set(reflect.ValueOf(convertNumbers(doc)))
 		return nil
 	}
 	switch v.Kind() {
 	case reflect.Pointer:
 		v.Set(reflect.New(v.Type().Elem()))
-		return assign(doc, v.Elem())
+		return decodeValue(doc, v.Elem())
 	case reflect.Interface:
-		return assignUnion(doc, v)
+		return decodeUnion(doc, v)
 	case reflect.Struct:
-		return assignStruct(doc, v)
+		return decodeStruct(doc, v)
 	case reflect.Map:
-		return assignMap(doc, v)
+		return decodeMap(doc, v)
 	case reflect.Slice, reflect.Array:
-		return assignList(doc, v)
+		return decodeList(doc, v)
 	}
-	return assignScalar(doc, v)
+	return decodeScalar(doc, v)
 }
 
-// mismatch calls the type as package ha exports it.
-func mismatch(doc any, v reflect.Value) error {
+// typeMismatch is the error for a value of the wrong type, which it names as package ha exports it.
+func typeMismatch(doc any, v reflect.Value) error {
 	name := strings.NewReplacer("state.", "ha.", "settings.", "ha.").Replace(v.Type().String())
 	return fmt.Errorf("a %T is not a %s", doc, name)
 }
 
-func assignScalar(doc any, v reflect.Value) error {
+func decodeScalar(doc any, v reflect.Value) error {
 	switch x := doc.(type) {
 	case string:
 		if v.Kind() == reflect.String {
@@ -80,13 +80,13 @@ func assignScalar(doc any, v reflect.Value) error {
 			return err
 		}
 	}
-	return mismatch(doc, v)
+	return typeMismatch(doc, v)
 }
 
-func assignTime(doc any, v reflect.Value) error {
+func decodeTime(doc any, v reflect.Value) error {
 	text, ok := doc.(string)
 	if !ok {
-		return mismatch(doc, v)
+		return typeMismatch(doc, v)
 	}
 	if v.Type() == durationType {
 		d, err := time.ParseDuration(text)
@@ -98,10 +98,10 @@ func assignTime(doc any, v reflect.Value) error {
 	return err
 }
 
-func assignUnion(doc any, v reflect.Value) error {
+func decodeUnion(doc any, v reflect.Value) error {
 	m, ok := doc.(map[string]any)
 	if !ok || len(m) != 1 {
-		return mismatch(doc, v)
+		return typeMismatch(doc, v)
 	}
 	for tag, inner := range m {
 		t := unions[v.Type()][tag]
@@ -109,7 +109,7 @@ func assignUnion(doc any, v reflect.Value) error {
 			return fmt.Errorf("%q is not a known %s: was the record made by a later release?", tag, v.Type().Name())
 		}
 		p := reflect.New(t).Elem()
-		if err := assign(inner, p); err != nil {
+		if err := decodeValue(inner, p); err != nil {
 			return fmt.Errorf("%s: %w", tag, err)
 		}
 		v.Set(p)
@@ -117,29 +117,29 @@ func assignUnion(doc any, v reflect.Value) error {
 	return nil
 }
 
-func assignStruct(doc any, v reflect.Value) error {
+func decodeStruct(doc any, v reflect.Value) error {
 	m, ok := doc.(map[string]any)
 	if !ok {
-		return mismatch(doc, v)
+		return typeMismatch(doc, v)
 	}
 	for i := range v.NumField() {
 		name := v.Type().Field(i).Name
-		if err := assign(m[name], v.Field(i)); err != nil {
+		if err := decodeValue(m[name], v.Field(i)); err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
 	}
 	return nil
 }
 
-func assignMap(doc any, v reflect.Value) error {
+func decodeMap(doc any, v reflect.Value) error {
 	m, ok := doc.(map[string]any)
 	if !ok {
-		return mismatch(doc, v)
+		return typeMismatch(doc, v)
 	}
 	v.Set(reflect.MakeMapWithSize(v.Type(), len(m)))
 	for name, inner := range m {
 		p := reflect.New(v.Type().Elem()).Elem()
-		if err := assign(inner, p); err != nil {
+		if err := decodeValue(inner, p); err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
 		v.SetMapIndex(reflect.ValueOf(name).Convert(v.Type().Key()), p)
@@ -147,51 +147,51 @@ func assignMap(doc any, v reflect.Value) error {
 	return nil
 }
 
-func assignList(doc any, v reflect.Value) error {
+func decodeList(doc any, v reflect.Value) error {
 	if v.Kind() == reflect.Slice && v.Type().Elem().Kind() == reflect.Uint8 {
-		return assignBytes(doc, v)
+		return decodeBytes(doc, v)
 	}
 	list, ok := doc.([]any)
 	if !ok {
-		return mismatch(doc, v)
+		return typeMismatch(doc, v)
 	}
 	if v.Kind() == reflect.Slice {
 		v.Set(reflect.MakeSlice(v.Type(), len(list), len(list)))
 	}
 	for i := range min(len(list), v.Len()) { // an array may have grown since
-		if err := assign(list[i], v.Index(i)); err != nil {
+		if err := decodeValue(list[i], v.Index(i)); err != nil {
 			return fmt.Errorf("%d: %w", i, err)
 		}
 	}
 	return nil
 }
 
-func assignBytes(doc any, v reflect.Value) error {
+func decodeBytes(doc any, v reflect.Value) error {
 	switch x := doc.(type) {
 	case string:
 		v.SetBytes([]byte(x))
 		return nil
 	case []any:
-		if text, ok := first(x).(string); ok {
+		if text, ok := onlyElement(x).(string); ok {
 			b, err := base64.StdEncoding.DecodeString(text)
 			v.SetBytes(b)
 			return err
 		}
 	}
-	return mismatch(doc, v)
+	return typeMismatch(doc, v)
 }
 
-// first is the only element of a list, nil if there is not exactly one.
-func first(list []any) any {
+// onlyElement is the only element of a list, nil if there is not exactly one.
+func onlyElement(list []any) any {
 	if len(list) != 1 {
 		return nil
 	}
 	return list[0]
 }
 
-// plain turns the numbers of a document into int64 where they are whole and fit, else into float64,
-// as configurations have them.
-func plain(doc any) any {
+// convertNumbers turns the numbers of a document into int64 where they are whole and fit, else into
+// float64, as configurations have them.
+func convertNumbers(doc any) any {
 	switch x := doc.(type) {
 	case json.Number:
 		if n, err := strconv.ParseInt(x.String(), 10, 64); err == nil && !strings.ContainsAny(x.String(), ".eE") {
@@ -201,11 +201,11 @@ func plain(doc any) any {
 		return f
 	case []any:
 		for i := range x {
-			x[i] = plain(x[i])
+			x[i] = convertNumbers(x[i])
 		}
 	case map[string]any:
 		for k := range x {
-			x[k] = plain(x[k])
+			x[k] = convertNumbers(x[k])
 		}
 	}
 	return doc

@@ -1,7 +1,6 @@
 // Package flight keeps the flight record of a node: every event that it received, the decision that
-// followed, and what that decision asked for. From it "why did it fail over last night?" can be
-// answered after the fact, and the same decisions can be made again, by this release or by the
-// next.
+// followed, and the requests of that decision. The record answers "why did it fail over last
+// night?", and this release or a later one can make the same decisions again.
 //
 // A [Recorder] is an ha.Recorder. It holds the newest entries in memory, and writes all of them to
 // a file if one is named:
@@ -20,10 +19,10 @@
 //
 // # The file
 //
-// It is JSON, one entry in a line. Fields that are zero are left out, times are RFC 3339, durations
-// are texts like "30s", and what may be of several types (events, actions, commands) stands in an
-// object with the name of its type. Values of events are written by the names of their Go fields,
-// so that a field that is added later appears automatically; unknown fields are ignored.
+// It is JSON, one entry per line. Zero fields are left out, times are RFC 3339, and durations are
+// strings like "30s". A value of an interface type (event, action, command) is wrapped in an object
+// with the name of its type. Fields have their Go names, so a new field appears automatically.
+// Unknown fields are ignored.
 //
 // A record begins with a checkpoint, the whole view of the node, and has more of them on the way.
 // Where entries are missing (the disk was slow or full, the file was rotated) a replay continues
@@ -33,6 +32,6 @@
 //
 // Record never blocks: entries that the disk does not take in time are dropped, and counted. The
 // file holds what the node knows: settings of the server, addresses and the cluster's
-// configuration; it is readable by its owner alone. It has no passwords of the agent. Stars stand
-// for the arguments in a command, and for whatever is named as a secret.
+// configuration. Only its owner can read it. It has no passwords of the agent. Stars replace the
+// arguments of commands, and values whose name marks them as secret.
 package flight

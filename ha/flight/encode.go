@@ -22,23 +22,23 @@ var (
 // encoder writes values as the package comment says.
 type encoder struct {
 	bytes.Buffer
-	hides bool  // secrets are left out
-	at    place // of the value that is being written
+	redactsSecrets bool     // secrets are left out
+	at             location // of the value that is being written
 }
 
-func (e *encoder) value(v reflect.Value) error {
+func (e *encoder) writeValue(v reflect.Value) error {
 	switch v.Type() {
 	case timeType:
-		return e.text(v.Interface().(time.Time).Format(time.RFC3339Nano))
+		return e.writeText(v.Interface().(time.Time).Format(time.RFC3339Nano))
 	case durationType:
-		return e.text(time.Duration(v.Int()).String())
+		return e.writeText(time.Duration(v.Int()).String())
 	}
 	switch v.Kind() {
 	case reflect.String:
-		if e.hides {
-			return e.text(e.at.hide(v.String()))
+		if e.redactsSecrets {
+			return e.writeText(e.at.redactField(v.String()))
 		}
-		return e.text(v.String())
+		return e.writeText(v.String())
 	case reflect.Bool:
 		e.WriteString(strconv.FormatBool(v.Bool()))
 	case reflect.Int, reflect.Int8, reflect.Int16, reflect.Int32, reflect.Int64:
@@ -50,25 +50,25 @@ func (e *encoder) value(v reflect.Value) error {
 			e.WriteString("null")
 			return nil
 		}
-		return e.value(v.Elem())
+		return e.writeValue(v.Elem())
 	case reflect.Interface:
-		return e.union(v)
+		return e.writeUnion(v)
 	case reflect.Struct:
-		return e.structure(v)
+		return e.writeStruct(v)
 	case reflect.Map:
-		return e.mapping(v)
+		return e.writeMap(v)
 	case reflect.Slice, reflect.Array:
-		return e.list(v)
+		return e.writeList(v)
 	default:
 		return fmt.Errorf("a %s cannot be recorded", v.Type())
 	}
 	return nil
 }
 
-func (e *encoder) text(s string) error { return e.json(s) }
+func (e *encoder) writeText(s string) error { return e.writeJSON(s) }
 
-// json writes v in the standard way, without the escapes that only web pages need.
-func (e *encoder) json(v any) error {
+// writeJSON writes v in the standard way, without the escapes that only web pages need.
+func (e *encoder) writeJSON(v any) error {
 	enc := json.NewEncoder(&e.Buffer)
 	enc.SetEscapeHTML(false)
 	if err := enc.Encode(v); err != nil {
@@ -78,8 +78,8 @@ func (e *encoder) json(v any) error {
 	return nil
 }
 
-// structure leaves out fields that are zero.
-func (e *encoder) structure(v reflect.Value) error {
+// writeStruct leaves out fields that are zero.
+func (e *encoder) writeStruct(v reflect.Value) error {
 	e.WriteByte('{')
 	first := true
 	for i := range v.NumField() {
@@ -90,11 +90,11 @@ func (e *encoder) structure(v reflect.Value) error {
 		if value.IsZero() {
 			continue
 		}
-		if err := e.key(&first, f.Name); err != nil {
+		if err := e.writeKey(&first, f.Name); err != nil {
 			return err
 		}
-		e.at = place{field: f.Name}
-		if err := e.value(value); err != nil {
+		e.at = location{field: f.Name}
+		if err := e.writeValue(value); err != nil {
 			return fmt.Errorf("%s: %w", f.Name, err)
 		}
 	}
@@ -102,19 +102,19 @@ func (e *encoder) structure(v reflect.Value) error {
 	return nil
 }
 
-func (e *encoder) key(first *bool, name string) error {
+func (e *encoder) writeKey(first *bool, name string) error {
 	if !*first {
 		e.WriteByte(',')
 	}
 	*first = false
-	if err := e.text(name); err != nil {
+	if err := e.writeText(name); err != nil {
 		return err
 	}
 	e.WriteByte(':')
 	return nil
 }
 
-func (e *encoder) mapping(v reflect.Value) error {
+func (e *encoder) writeMap(v reflect.Value) error {
 	if v.IsNil() {
 		e.WriteString("null")
 		return nil
@@ -129,11 +129,11 @@ func (e *encoder) mapping(v reflect.Value) error {
 	e.WriteByte('{')
 	first, field := true, e.at.field
 	for _, name := range slices.Sorted(maps.Keys(entries)) {
-		if err := e.key(&first, name); err != nil {
+		if err := e.writeKey(&first, name); err != nil {
 			return err
 		}
-		e.at = place{field, name}
-		if err := e.value(entries[name]); err != nil {
+		e.at = location{field, name}
+		if err := e.writeValue(entries[name]); err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
 	}
@@ -141,20 +141,20 @@ func (e *encoder) mapping(v reflect.Value) error {
 	return nil
 }
 
-func (e *encoder) list(v reflect.Value) error {
+func (e *encoder) writeList(v reflect.Value) error {
 	if v.Kind() == reflect.Slice && v.IsNil() {
 		e.WriteString("null")
 		return nil
 	}
 	if v.Type().Elem().Kind() == reflect.Uint8 && v.Kind() == reflect.Slice {
-		return e.raw(v.Bytes())
+		return e.writeBytes(v.Bytes())
 	}
 	e.WriteByte('[')
 	for i := range v.Len() {
 		if i > 0 {
 			e.WriteByte(',')
 		}
-		if err := e.value(v.Index(i)); err != nil {
+		if err := e.writeValue(v.Index(i)); err != nil {
 			return fmt.Errorf("%d: %w", i, err)
 		}
 	}
@@ -162,25 +162,25 @@ func (e *encoder) list(v reflect.Value) error {
 	return nil
 }
 
-// raw writes bytes: a document as text, anything else in base64.
-func (e *encoder) raw(b []byte) error {
-	if e.hides {
-		b = place{}.hideDocument(b)
+// writeBytes writes bytes: a document as text, anything else in base64.
+func (e *encoder) writeBytes(b []byte) error {
+	if e.redactsSecrets {
+		b = location{}.redactDocument(b)
 	}
 	if utf8.Valid(b) {
-		return e.text(string(b))
+		return e.writeText(string(b))
 	}
-	return e.json([]string{base64.StdEncoding.EncodeToString(b)})
+	return e.writeJSON([]string{base64.StdEncoding.EncodeToString(b)})
 }
 
-// union writes what is behind an interface as an object of one key, the name of its type.
-func (e *encoder) union(v reflect.Value) error {
+// writeUnion writes what is behind an interface as an object of one key, the name of its type.
+func (e *encoder) writeUnion(v reflect.Value) error {
 	switch {
 	case v.IsNil():
 		e.WriteString("null")
 		return nil
 	case v.Type() == anyType:
-		return e.json(v.Interface())
+		return e.writeJSON(v.Interface())
 	}
 	tag, err := tagOf(v.Type(), v.Elem().Type())
 	if err != nil {
@@ -188,10 +188,10 @@ func (e *encoder) union(v reflect.Value) error {
 	}
 	first := true
 	e.WriteByte('{')
-	if err := e.key(&first, tag); err != nil {
+	if err := e.writeKey(&first, tag); err != nil {
 		return err
 	}
-	if err := e.value(v.Elem()); err != nil {
+	if err := e.writeValue(v.Elem()); err != nil {
 		return fmt.Errorf("%s: %w", tag, err)
 	}
 	e.WriteByte('}')

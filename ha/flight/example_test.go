@@ -11,11 +11,11 @@ import (
 	"github.com/tanist-ha/tanist/ha/hatest"
 )
 
-// A simulated cluster is recorded; the file that this makes is read again, and every decision in it
-// is made once more. A rulebook without one of its rules comes to another result.
+// A simulated cluster is recorded. The file is read again, and every decision in it is replayed. A
+// rulebook without one of its rules gives a different result.
 func Example() {
 	var file bytes.Buffer
-	hatest.Run(hatest.Options{Seed: 1, Faults: 5 * time.Second, Calm: time.Second, Record: func(run string, e ha.RecordEntry) {
+	record := func(run string, e ha.RecordEntry) {
 		if !strings.HasPrefix(run, "a-") { // one of the three nodes
 			return
 		}
@@ -24,13 +24,15 @@ func Example() {
 			fmt.Println(err)
 		}
 		file.Write(line)
-	}})
+	}
+	hatest.Run(hatest.Options{Seed: 1, Faults: 5 * time.Second, Calm: time.Second, Record: record})
 
 	entries, broken, err := flight.Read(&file)
 	fmt.Println("read without losses:", len(entries) > 0 && broken == 0 && err == nil)
 	fmt.Println("differences:", len(ha.Replay(entries)))
 
-	without, err := ha.StandardRules().Replace("start.unobserved", func(time.Time, *ha.View) ha.Verdict { return ha.Pass("never") })
+	pass := func(time.Time, *ha.View) ha.Verdict { return ha.Pass("never") }
+	without, err := ha.StandardRules().Replace("start.unobserved", pass)
 	if err != nil {
 		fmt.Println(err)
 		return

@@ -13,10 +13,10 @@ import (
 
 // Encode returns the line for e, with its newline. Unlike a line of a Recorder's file, it is exact:
 // it has the secrets that the settings hold.
-func Encode(e ha.RecordEntry) ([]byte, error) { return new(encoder).line(e) }
+func Encode(e ha.RecordEntry) ([]byte, error) { return new(encoder).encodeLine(e) }
 
-func (e *encoder) line(entry ha.RecordEntry) ([]byte, error) {
-	if err := e.value(reflect.ValueOf(entry)); err != nil {
+func (e *encoder) encodeLine(entry ha.RecordEntry) ([]byte, error) {
+	if err := e.writeValue(reflect.ValueOf(entry)); err != nil {
 		return nil, fmt.Errorf("encode an entry of the flight record: %w", err)
 	}
 	e.WriteByte('\n')
@@ -26,9 +26,9 @@ func (e *encoder) line(entry ha.RecordEntry) ([]byte, error) {
 // Decode reads one line.
 func Decode(line []byte) (ha.RecordEntry, error) {
 	var e ha.RecordEntry
-	doc, err := parse(line)
+	doc, err := parseJSON(line)
 	if err == nil {
-		err = assign(doc, reflect.ValueOf(&e).Elem())
+		err = decodeValue(doc, reflect.ValueOf(&e).Elem())
 	}
 	if err == nil && e.Event == nil {
 		err = errors.New("it has no event")
@@ -39,14 +39,14 @@ func Decode(line []byte) (ha.RecordEntry, error) {
 	return e, nil
 }
 
-// longestLine stops the reading of a file that is no flight record, and has no end.
-const longestLine = 64 << 20
+// maxLineLength stops the reading of an endless file that is not a flight record.
+const maxLineLength = 64 << 20
 
-// Read returns the entries of a file. Lines that cannot be read, as a crash may leave them, are
-// counted; with each, what follows up to the next checkpoint is left out, as it cannot be replayed.
+// Read returns the entries of a file, and counts the unreadable lines, which a crash may leave.
+// After such a line it skips to the next checkpoint, as the entries between cannot be replayed.
 func Read(r io.Reader) (entries []ha.RecordEntry, broken int, err error) {
 	in := bufio.NewScanner(r)
-	in.Buffer(nil, longestLine)
+	in.Buffer(nil, maxLineLength)
 	whole := true
 	for in.Scan() {
 		if line := in.Bytes(); len(bytes.TrimSpace(line)) > 0 {

@@ -26,12 +26,12 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// receivers lists the types in the source of package ha that have a method of that name.
+// receivers lists the types in the source of package state that have a method of that name.
 func receivers(t *testing.T, method string) []string {
 	t.Helper()
 	files, err := filepath.Glob("../internal/state/*.go")
 	if err != nil || len(files) == 0 {
-		t.Fatal("the source of package ha is not where it was", err)
+		t.Fatal("the source of package state is not where it was", err)
 	}
 	var names []string
 	for _, name := range files {
@@ -53,9 +53,10 @@ func receivers(t *testing.T, method string) []string {
 }
 
 func TestEveryTypeIsKnown(t *testing.T) {
-	for method, known := range map[string]map[string]reflect.Type{"fold": events, "lane": actions, "command": commands} {
+	byMethod := map[string]map[string]reflect.Type{"fold": events, "lane": actions, "command": commands}
+	for method, known := range byMethod {
 		if diff := cmp.Diff(receivers(t, method), slices.Sorted(maps.Keys(known))); diff != "" {
-			t.Errorf("types of package ha with the method %s (-), and those that can be recorded (+):\n%s", method, diff)
+			t.Errorf("types with the method %s (-), and those that can be recorded (+):\n%s", method, diff)
 		}
 	}
 }
@@ -67,7 +68,8 @@ func fill(rng *rand.Rand, v reflect.Value, depth int) {
 		v.Set(reflect.ValueOf(time.Unix(rng.Int64N(1<<32), rng.Int64N(1e9)).UTC()))
 		return
 	case anyType:
-		v.Set(reflect.ValueOf([]any{"text", int64(7), 0.5, true, []any{int64(1)}, map[string]any{"a<b": int64(2)}}[rng.IntN(6)]))
+		samples := []any{"text", int64(7), 0.5, true, []any{int64(1)}, map[string]any{"a<b": int64(2)}}
+		v.Set(reflect.ValueOf(samples[rng.IntN(len(samples))]))
 		return
 	}
 	switch v.Kind() {
@@ -144,7 +146,9 @@ func roundTrip(t *testing.T, e ha.RecordEntry) {
 
 func TestRoundTrip(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
-	for _, union := range []reflect.Type{reflect.TypeFor[ha.Event](), reflect.TypeFor[ha.Action](), reflect.TypeFor[ha.Command]()} {
+	for _, union := range []reflect.Type{
+		reflect.TypeFor[ha.Event](), reflect.TypeFor[ha.Action](), reflect.TypeFor[ha.Command](),
+	} {
 		for name, typ := range unions[union] {
 			t.Run(union.Name()+"/"+name, func(t *testing.T) {
 				empty, full := reflect.New(typ).Elem(), reflect.New(typ).Elem()
@@ -175,14 +179,18 @@ func TestRoundTrip(t *testing.T) {
 }
 
 func TestBytesThatAreNoText(t *testing.T) {
-	roundTrip(t, ha.RecordEntry{Event: ha.Tick{}, Began: []ha.Request{{Action: ha.WriteConfig{Raw: []byte{0xff, 0}}}, {Action: ha.WriteConfig{Raw: []byte{}}}}})
+	roundTrip(t, ha.RecordEntry{Event: ha.Tick{}, Began: []ha.Request{
+		{Action: ha.WriteConfig{Raw: []byte{0xff, 0}}},
+		{Action: ha.WriteConfig{Raw: []byte{}}},
+	}})
 }
 
 func TestDecodeSaysWhatIsWrong(t *testing.T) {
 	for line, want := range map[string]string{
-		`{`:                                      "unexpected EOF",
-		`{}`:                                     "it has no event",
-		`{"Event":{"Tock":{}}}`:                  `"Tock" is not a known Event: was the record made by a later release?`,
+		`{`:  "unexpected EOF",
+		`{}`: "it has no event",
+		`{"Event":{"Tock":{}}}`: `"Tock" is not a known Event: ` +
+			`was the record made by a later release?`,
 		`{"Event":{"Released":{"ID":"x"}}}`:      "Event: Released: ID: a string is not a uint64",
 		`{"Event":{"Released":{"ID":-1}}}`:       "invalid syntax",
 		`{"Event":{"Tick":{}},"At":"yesterday"}`: "cannot parse",
@@ -214,7 +222,8 @@ func simulate(t *testing.T, o hatest.Options) map[string][]ha.RecordEntry {
 func TestReplayOfASimulatedRun(t *testing.T) {
 	total := 0
 	for seed := uint64(1); seed <= 3; seed++ {
-		for run, entries := range simulate(t, hatest.Options{Seed: seed, Faults: 2 * time.Minute, Calm: 30 * time.Second}) {
+		options := hatest.Options{Seed: seed, Faults: 2 * time.Minute, Calm: 30 * time.Second}
+		for run, entries := range simulate(t, options) {
 			var file bytes.Buffer
 			for _, e := range entries {
 				line, err := Encode(e)
@@ -225,7 +234,8 @@ func TestReplayOfASimulatedRun(t *testing.T) {
 			}
 			read, broken, err := Read(&file)
 			if err != nil || broken != 0 || len(read) != len(entries) {
-				t.Fatalf("seed %d, run %s: %d entries read of %d, %d broken, %v", seed, run, len(read), len(entries), broken, err)
+				t.Fatalf("seed %d, run %s: %d entries read of %d, %d broken, %v",
+					seed, run, len(read), len(entries), broken, err)
 			}
 			total += len(read)
 			for _, d := range ha.Replay(read) {
@@ -240,13 +250,15 @@ func TestReplayOfASimulatedRun(t *testing.T) {
 
 // A release that decides otherwise shows at the first such decision.
 func TestReplayShowsAnotherDecision(t *testing.T) {
-	other, err := ha.StandardRules().Replace("vacant.poll", func(time.Time, *ha.View) ha.Verdict { return ha.Pass("nobody is asked") })
+	pass := func(time.Time, *ha.View) ha.Verdict { return ha.Pass("nobody is asked") }
+	other, err := ha.StandardRules().Replace("vacant.poll", pass)
 	if err != nil {
 		t.Fatal(err)
 	}
 	different := 0
 	for seed := uint64(1); seed <= 10 && different == 0; seed++ { // until one of them has an election
-		for _, entries := range simulate(t, hatest.Options{Seed: seed, Faults: 2 * time.Minute, Calm: 30 * time.Second}) {
+		options := hatest.Options{Seed: seed, Faults: 2 * time.Minute, Calm: 30 * time.Second}
+		for _, entries := range simulate(t, options) {
 			found := ha.ReplayWith(other, entries)
 			different += len(found)
 			if len(found) > 1 {
@@ -259,8 +271,8 @@ func TestReplayShowsAnotherDecision(t *testing.T) {
 	}
 }
 
-// beginnings makes entries of which every tenth is a checkpoint.
-func beginnings(n int) []ha.RecordEntry {
+// entriesWithCheckpoints makes entries of which every tenth is a checkpoint.
+func entriesWithCheckpoints(n int) []ha.RecordEntry {
 	m := ha.NewMachine(ha.Self{Name: "a"}, ha.Settings{LoopWait: time.Second, TTL: 20 * time.Second}, nil, nil)
 	var entries []ha.RecordEntry
 	for i := range n {
@@ -275,12 +287,12 @@ func beginnings(n int) []ha.RecordEntry {
 	return entries
 }
 
-func TestRecorderKeepsWholeStretches(t *testing.T) {
+func TestRecorderKeepsWholeSegments(t *testing.T) {
 	r, err := Open(Options{Keep: 25})
 	if err != nil {
 		t.Fatal(err)
 	}
-	for i, e := range beginnings(300) {
+	for i, e := range entriesWithCheckpoints(300) {
 		r.Record(e)
 		got := r.Entries()
 		if len(got) < min(i+1, 25) || len(got) > 35 || got[0].Start == nil {
@@ -315,7 +327,7 @@ func readFile(t *testing.T, name string) (entries []ha.RecordEntry, broken int) 
 
 func TestFile(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "record")
-	all := beginnings(40)
+	all := entriesWithCheckpoints(40)
 	write := func(entries []ha.RecordEntry) {
 		t.Helper()
 		r, err := Open(Options{File: name})
@@ -355,7 +367,7 @@ func TestFile(t *testing.T) {
 
 func TestReadLeavesOutWhatCannotBeReplayed(t *testing.T) {
 	var file bytes.Buffer
-	for i, e := range beginnings(30) {
+	for i, e := range entriesWithCheckpoints(30) {
 		line, err := Encode(e)
 		if err != nil {
 			t.Fatal(err)
@@ -371,13 +383,13 @@ func TestReadLeavesOutWhatCannotBeReplayed(t *testing.T) {
 	}
 }
 
-func TestFileIsTurnedOver(t *testing.T) {
+func TestFileIsRotated(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "record")
 	r, err := Open(Options{File: name, MaxBytes: 4 << 10})
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, e := range beginnings(200) {
+	for _, e := range entriesWithCheckpoints(200) {
 		r.Record(e)
 	}
 	if err := r.Close(); err != nil {
@@ -402,7 +414,7 @@ func TestFileThatCannotBeWritten(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, e := range beginnings(50) {
+	for _, e := range entriesWithCheckpoints(50) {
 		r.Record(e)
 	}
 	if err := r.Close(); err == nil || !strings.Contains(err.Error(), "incomplete") {

@@ -14,8 +14,8 @@ import (
 // Options say what a Recorder keeps. The zero value keeps the newest entries in memory and writes
 // no file.
 type Options struct {
-	// Keep is how many entries memory holds at least, once there were as many; 512 if 0. An idle
-	// node makes 20 to 40 in a minute.
+	// Keep is how many of the newest entries stay in memory at least; 512 if 0. An idle node makes
+	// 20 to 40 in a minute.
 	Keep int
 	// File takes all entries as JSON lines; "": none. It is appended to.
 	File string
@@ -25,8 +25,8 @@ type Options struct {
 	Logger   *slog.Logger // nil: no logging
 }
 
-// queueLength is how many entries may wait for the disk. More are made in a failover than in an
-// hour of rest.
+// queueLength is how many entries may wait for the disk. A failover makes more entries than an idle
+// hour.
 const queueLength = 1024
 
 // Recorder keeps a flight record. It is safe for concurrent use. Close it.
@@ -34,19 +34,19 @@ type Recorder struct {
 	opts Options
 	log  *slog.Logger
 
-	mu        sync.Mutex
-	stretches [][]ha.RecordEntry // each begins with a checkpoint
-	kept      int
-	dropped   uint64
-	gap       bool // the file lacks an entry: what follows up to the next checkpoint is of no use there
-	closed    bool
+	mu       sync.Mutex
+	segments [][]ha.RecordEntry // each begins with a checkpoint
+	kept     int
+	dropped  uint64
+	gap      bool // an entry was dropped, so the file skips to the next checkpoint
+	closed   bool
 
-	queue chan ha.RecordEntry // nil: no file; closed by Close
-	done  chan struct{}       // closed when the file is
-	file  *os.File            // owned by write, as is what follows
-	out   *bufio.Writer
-	size  int64
-	bad   bool // the file could not be written
+	queue         chan ha.RecordEntry // nil: no file; closed by Close
+	done          chan struct{}       // closed when the file is closed
+	file          *os.File            // owned by writeLoop, like the fields below
+	out           *bufio.Writer
+	size          int64
+	hasWriteError bool // the file could not be written
 }
 
 var _ ha.Recorder = (*Recorder)(nil)
@@ -70,7 +70,7 @@ func Open(o Options) (*Recorder, error) {
 		return nil, err
 	}
 	r.queue, r.done = make(chan ha.RecordEntry, queueLength), make(chan struct{})
-	go r.write()
+	go r.writeLoop()
 	return r, nil
 }
 
@@ -81,7 +81,7 @@ func (r *Recorder) Record(e ha.RecordEntry) {
 	if r.closed {
 		return
 	}
-	r.keep(e)
+	r.keepInMemory(e)
 	if r.queue == nil || (r.gap && e.Start == nil) {
 		return
 	}
@@ -94,18 +94,18 @@ func (r *Recorder) Record(e ha.RecordEntry) {
 	}
 }
 
-// keep adds e to what memory holds, and lets the oldest stretch go when the others are enough. The
-// lock is held.
-func (r *Recorder) keep(e ha.RecordEntry) {
-	if e.Start != nil || len(r.stretches) == 0 {
-		r.stretches = append(r.stretches, nil)
+// keepInMemory adds e to the entries in memory, and drops the oldest segment once the others are
+// enough. The caller holds the lock.
+func (r *Recorder) keepInMemory(e ha.RecordEntry) {
+	if e.Start != nil || len(r.segments) == 0 {
+		r.segments = append(r.segments, nil)
 	}
-	last := len(r.stretches) - 1
-	r.stretches[last] = append(r.stretches[last], e)
+	last := len(r.segments) - 1
+	r.segments[last] = append(r.segments[last], e)
 	r.kept++
-	if oldest := len(r.stretches[0]); last > 0 && r.kept-oldest >= r.opts.Keep {
+	if oldest := len(r.segments[0]); last > 0 && r.kept-oldest >= r.opts.Keep {
 		r.kept -= oldest
-		r.stretches = append(r.stretches[:0:0], r.stretches[1:]...)
+		r.segments = append(r.segments[:0:0], r.segments[1:]...)
 	}
 }
 
@@ -115,14 +115,13 @@ func (r *Recorder) Entries() []ha.RecordEntry {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	all := make([]ha.RecordEntry, 0, r.kept)
-	for _, s := range r.stretches {
+	for _, s := range r.segments {
 		all = append(all, s...)
 	}
 	return all
 }
 
-// Dropped counts the entries that could not be written in time. They are in Entries for as long as
-// others are.
+// Dropped counts the entries that could not be written in time. Entries still returns them.
 func (r *Recorder) Dropped() uint64 {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -142,7 +141,7 @@ func (r *Recorder) Close() error {
 	close(r.queue)
 	r.mu.Unlock()
 	<-r.done
-	if r.bad {
+	if r.hasWriteError {
 		return fmt.Errorf("the flight record %s is incomplete", r.opts.File)
 	}
 	return nil
@@ -165,38 +164,38 @@ func (r *Recorder) openFile() error {
 	return nil
 }
 
-// write is the goroutine that owns the file; it ends with the queue. After an error it waits for
-// the next checkpoint and tries again.
-func (r *Recorder) write() {
+// writeLoop is the goroutine that owns the file; it ends with the queue. After an error it waits
+// for the next checkpoint and tries again.
+func (r *Recorder) writeLoop() {
 	defer close(r.done)
 	waiting := false // for a checkpoint, after an error
 	for e := range r.queue {
 		if waiting && e.Start == nil {
 			continue
 		}
-		err := r.put(e)
+		err := r.writeEntry(e)
 		if err == nil && len(r.queue) == 0 {
 			err = r.out.Flush()
 		}
 		waiting = err != nil
 		if err != nil {
-			r.complain(err)
+			r.reportWriteError(err)
 			r.out.Reset(r.file)   // a bufio.Writer keeps its error
 			r.out.WriteByte('\n') // half a line may stand there
 		}
 	}
 	if err := errors.Join(r.out.Flush(), r.file.Close()); err != nil {
-		r.complain(err)
+		r.reportWriteError(err)
 	}
 }
 
-func (r *Recorder) put(e ha.RecordEntry) error {
+func (r *Recorder) writeEntry(e ha.RecordEntry) error {
 	if e.Start != nil && r.size > r.opts.MaxBytes {
-		if err := r.turnOver(); err != nil {
+		if err := r.rotate(); err != nil {
 			return err
 		}
 	}
-	line, err := (&encoder{hides: true}).line(e)
+	line, err := (&encoder{redactsSecrets: true}).encodeLine(e)
 	if err != nil {
 		return err
 	}
@@ -205,8 +204,8 @@ func (r *Recorder) put(e ha.RecordEntry) error {
 	return err
 }
 
-// turnOver begins a new file. The old one stays open if that fails.
-func (r *Recorder) turnOver() error {
+// rotate begins a new file. The old one stays open if that fails.
+func (r *Recorder) rotate() error {
 	if err := r.out.Flush(); err != nil {
 		return err
 	}
@@ -220,10 +219,10 @@ func (r *Recorder) turnOver() error {
 	return old.Close()
 }
 
-// complain says once that the file is incomplete.
-func (r *Recorder) complain(err error) {
-	if !r.bad {
+// reportWriteError logs, once, that the file is incomplete.
+func (r *Recorder) reportWriteError(err error) {
+	if !r.hasWriteError {
 		r.log.Warn("the flight record is not written", "file", r.opts.File, "error", err)
 	}
-	r.bad = true
+	r.hasWriteError = true
 }

@@ -34,16 +34,16 @@ func readWhole(t *testing.T, file string) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		was, _ := parse(line)
-		is, _ := parse(again)
-		if lost := missing("", was, is); lost != "" {
+		was, _ := parseJSON(line)
+		is, _ := parseJSON(again)
+		if lost := firstMissingPath("", was, is); lost != "" {
 			t.Errorf("%T %s: %s is not read", e.Event, line[:min(len(line), 200)], lost)
 		}
 	}
 }
 
-// missing finds something of was that is not in is.
-func missing(path string, was, is any) string {
+// firstMissingPath returns the path of a value in was that is does not have, or "".
+func firstMissingPath(path string, was, is any) string {
 	switch was := was.(type) {
 	case map[string]any:
 		now, _ := is.(map[string]any)
@@ -51,7 +51,7 @@ func missing(path string, was, is any) string {
 			if _, there := now[k]; !there {
 				return path + "." + k
 			}
-			if lost := missing(path+"."+k, v, now[k]); lost != "" {
+			if lost := firstMissingPath(path+"."+k, v, now[k]); lost != "" {
 				return lost
 			}
 		}
@@ -62,7 +62,7 @@ func missing(path string, was, is any) string {
 			if i >= len(now) {
 				return fmt.Sprintf("%s[%d]", path, i)
 			}
-			if lost := missing(fmt.Sprintf("%s[%d]", path, i), v, now[i]); lost != "" {
+			if lost := firstMissingPath(fmt.Sprintf("%s[%d]", path, i), v, now[i]); lost != "" {
 				return lost
 			}
 		}

@@ -9,8 +9,8 @@ import (
 	"github.com/tanist-ha/tanist/internal/output/redact"
 )
 
-// A record is passed on to find a fault, so its file holds no secrets. A value is hidden in the
-// same way wherever it stands: a replay then derives from the hidden values what the record shows.
+// Records are shared for debugging, so the file holds no secrets. A value is redacted in the same
+// way wherever it appears, so that a replay derives from the redacted values what the record shows.
 
 // commandNames are the fields of the settings, and their keys in the dynamic configuration, that
 // hold a user's command or a mapping of commands.
@@ -23,19 +23,19 @@ var commandNames = []string{
 // names.
 var settingMaps = []string{"Parameters", "RecoveryConf", "PendingRestart"}
 
-// place is where a value stands: in a field or a section, and under a key if that is a mapping.
-type place struct{ field, key string }
+// location is where a value appears: in a field or a section, and under a key if that is a mapping.
+type location struct{ field, key string }
 
-// hide returns the value of a field without its secrets.
-func (p place) hide(value string) string {
+// redactField returns the value of a field without its secrets.
+func (p location) redactField(value string) string {
 	if !slices.Contains(settingMaps, p.field) {
 		p.key = ""
 	}
-	return p.hideSetting(value)
+	return p.redactSetting(value)
 }
 
-// hideSetting is hide for a value whose key says what it is.
-func (p place) hideSetting(value string) string {
+// redactSetting is hide for a value whose key says what it is.
+func (p location) redactSetting(value string) string {
 	switch {
 	case value == "":
 		return ""
@@ -48,9 +48,9 @@ func (p place) hideSetting(value string) string {
 	return redact.Text(value)
 }
 
-// hideDocument returns a JSON value without its secrets, and otherwise byte for byte. Anything else
-// is treated as text.
-func (p place) hideDocument(raw []byte) []byte {
+// redactDocument returns a JSON value without its secrets, and otherwise byte for byte. Anything
+// else is treated as text.
+func (p location) redactDocument(raw []byte) []byte {
 	if !json.Valid(raw) {
 		return []byte(redact.Text(string(raw)))
 	}
@@ -59,39 +59,39 @@ func (p place) hideDocument(raw []byte) []byte {
 	first, _ := dec.Token() // it is valid, here and below
 	switch v := first.(type) {
 	case json.Delim:
-		return p.hideMembers(raw, dec, v == '{')
+		return p.redactMembers(raw, dec, v == '{')
 	case string:
-		return p.hideScalar(raw, v)
+		return p.redactScalar(raw, v)
 	case json.Number:
-		return p.hideScalar(raw, v.String())
+		return p.redactScalar(raw, v.String())
 	}
 	return raw
 }
 
-func (p place) hideScalar(raw []byte, value string) []byte {
-	hidden := p.hideSetting(value)
+func (p location) redactScalar(raw []byte, value string) []byte {
+	hidden := p.redactSetting(value)
 	if hidden == value {
 		return raw
 	}
 	var e encoder
-	_ = e.json(hidden) // a string can be encoded
+	_ = e.writeJSON(hidden) // a string can be encoded
 	return e.Bytes()
 }
 
-// hideMembers hides the secrets in the object or array raw, whose first token dec has read.
-func (p place) hideMembers(raw []byte, dec *json.Decoder, object bool) []byte {
+// redactMembers removes the secrets in the object or array raw, whose first token dec has read.
+func (p location) redactMembers(raw []byte, dec *json.Decoder, object bool) []byte {
 	var out []byte
 	done := 0
 	for dec.More() {
 		at := p
 		if object {
 			key, _ := dec.Token()
-			at = place{field: p.key, key: key.(string)}
+			at = location{field: p.key, key: key.(string)}
 		}
 		var value json.RawMessage
 		_ = dec.Decode(&value)
 		end := int(dec.InputOffset())
-		out = append(append(out, raw[done:end-len(value)]...), at.hideDocument(value)...)
+		out = append(append(out, raw[done:end-len(value)]...), at.redactDocument(value)...)
 		done = end
 	}
 	return append(out, raw[done:]...)

@@ -7,24 +7,28 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 )
 
-// The types that stand in an entry behind an interface, by the name under which they are written. A
-// test holds these lists to the source of package ha.
+// The types that an entry can hold behind an interface, by the name under which they are written. A
+// test compares these lists with the source of package state.
 var (
-	events = index[ha.Event](
-		ha.Tick{}, ha.Hinted{}, ha.Exited{}, ha.Disturbed{}, ha.FenceLost{}, ha.ClockJumped{}, ha.ShutdownAsked{}, ha.SettingsChanged{}, ha.Commanded{}, ha.CommandDropped{},
-		ha.Begun{}, ha.Loaded{}, ha.SessionKept{}, ha.Acquired{}, ha.Renewed{}, ha.Released{}, ha.Claimed{}, ha.Wrote{}, ha.Observed{},
-		ha.TaskPhase{}, ha.TaskDone{}, ha.Configured{}, ha.SlotsEnsured{}, ha.PeerAnswered{}, ha.FailsafeAnswered{}, ha.FenceArmed{}, ha.FenceDisarmed{},
+	events = typesByName[ha.Event](
+		ha.Tick{}, ha.Hinted{}, ha.Exited{}, ha.Disturbed{}, ha.FenceLost{}, ha.ClockJumped{},
+		ha.ShutdownAsked{}, ha.SettingsChanged{}, ha.Commanded{}, ha.CommandDropped{}, ha.Begun{},
+		ha.Loaded{}, ha.SessionKept{}, ha.Acquired{}, ha.Renewed{}, ha.Released{}, ha.Claimed{}, ha.Wrote{},
+		ha.Observed{}, ha.TaskPhase{}, ha.TaskDone{}, ha.Configured{}, ha.SlotsEnsured{},
+		ha.PeerAnswered{}, ha.FailsafeAnswered{}, ha.FenceArmed{}, ha.FenceDisarmed{},
 		ha.WatchdogChecked{}, ha.WatchdogArmed{}, ha.WatchdogDisarmed{},
 	)
-	actions = index[ha.Action](
-		ha.LoadCluster{}, ha.KeepSession{}, ha.AcquireKey{}, ha.RenewKey{}, ha.ReleaseKey{}, ha.Publish{}, ha.ClaimInitialize{},
-		ha.WriteInitialize{}, ha.DropInitialize{}, ha.WriteConfig{}, ha.ClearFailover{}, ha.WriteHistory{}, ha.RunTask{}, ha.CancelTask{},
-		ha.GiveUpRequest{},
-		ha.KillServer{}, ha.Observe{}, ha.Configure{}, ha.EnsureSlots{}, ha.PollPeer{}, ha.AwaitPeer{}, ha.AskFailsafe{}, ha.ArmFence{}, ha.DisarmFence{},
-		ha.CheckWatchdog{}, ha.ArmWatchdog{}, ha.DisarmWatchdog{}, ha.PromptPeer{},
-		ha.EndHandover{}, ha.ForgetClaim{}, ha.WriteSync{}, ha.WriteEvent{}, ha.SetSyncNames{}, ha.SetOrder{}, ha.ScheduleRestart{}, ha.Reply{}, ha.Quit{},
+	actions = typesByName[ha.Action](
+		ha.LoadCluster{}, ha.KeepSession{}, ha.AcquireKey{}, ha.RenewKey{}, ha.ReleaseKey{}, ha.Publish{},
+		ha.ClaimInitialize{}, ha.WriteInitialize{}, ha.DropInitialize{}, ha.GiveUpRequest{},
+		ha.WriteConfig{}, ha.ClearFailover{}, ha.WriteHistory{}, ha.WriteSync{}, ha.WriteEvent{},
+		ha.RunTask{}, ha.CancelTask{}, ha.KillServer{}, ha.Observe{}, ha.Configure{}, ha.EnsureSlots{},
+		ha.PollPeer{}, ha.AwaitPeer{}, ha.PromptPeer{}, ha.AskFailsafe{},
+		ha.ArmFence{}, ha.DisarmFence{}, ha.CheckWatchdog{}, ha.ArmWatchdog{}, ha.DisarmWatchdog{},
+		ha.EndHandover{}, ha.ForgetClaim{}, ha.SetSyncNames{}, ha.SetOrder{}, ha.ScheduleRestart{},
+		ha.Reply{}, ha.Quit{},
 	)
-	commands = index[ha.Command](
+	commands = typesByName[ha.Command](
 		ha.Look{}, ha.Refresh{}, ha.Await{}, ha.Failsafe{}, ha.Restart{}, ha.CancelRestart{}, ha.Reinitialize{},
 		ha.CheckStream{},
 	)
@@ -36,7 +40,7 @@ var (
 	}
 )
 
-func index[T any](values ...T) map[string]reflect.Type {
+func typesByName[T any](values ...T) map[string]reflect.Type {
 	m := map[string]reflect.Type{}
 	for _, v := range values {
 		m[reflect.TypeOf(v).Name()] = reflect.TypeOf(v)

@@ -16,7 +16,7 @@ type Member struct {
 	NoFailover    bool   // it may not lead, so that others are better
 	Priority      int    // tag sync_priority: a higher value comes first
 	ReplicateFrom string // tag replicatefrom
-	Place         string // the tag by which synchronous standbys are spread, such as a region; "": it has none
+	Place         string // its value of the tag that spreads standbys, such as a region; may be empty
 }
 
 // Policy says how standbys are chosen.
@@ -31,8 +31,8 @@ type Policy struct {
 	Applied bool
 }
 
-// at is how far a standby is with what commits wait for.
-func (p *Policy) at(s postgres.Sender) postgres.LSN {
+// position is how far a standby has come in what commits wait for: its flush or its replay.
+func (p *Policy) position(s postgres.Sender) postgres.LSN {
 	if p.Applied {
 		return min(s.Flush, s.Replay)
 	}
@@ -51,11 +51,11 @@ type standby struct {
 // other places than those chosen before: when a place is lost, what was acknowledged is elsewhere.
 // The next criteria are priority, being synchronous already, and having more WAL.
 //
-// In quorum mode all are chosen, but those that cannot lead, and those at the leader's place, only
-// as far as there are not Count others: a commit that only they had would be lost with the leader,
-// or nobody could take over.
+// In quorum mode all are chosen. But those that cannot lead, and those at the leader's place, are
+// chosen only if there are fewer than Count others: a commit that only they had would be lost with
+// the leader, or no member could take over.
 func Choose(members []Member, senders []postgres.Sender, p Policy) (chosen, active Names) {
-	left := streaming(members, senders, p)
+	left := eligibleStandbys(members, senders, p)
 	for i := range left {
 		active = active.With(left[i].Name)
 	}
@@ -63,12 +63,12 @@ func Choose(members []Member, senders []postgres.Sender, p Policy) (chosen, acti
 	for len(left) > 0 && (p.Mode == Quorum || len(chosen) < p.Count) {
 		best := 0
 		for i := range left {
-			if p.order(&left[i], &left[best], places) < 0 {
+			if p.compareStandbys(&left[i], &left[best], places) < 0 {
 				best = i
 			}
 		}
 		s := &left[best]
-		if len(chosen) < p.Count || !s.NoFailover && (p.Place == "" || p.distance(s.Place, nil) > 0) {
+		if len(chosen) < p.Count || !s.NoFailover && (p.Place == "" || p.placeScore(s.Place, nil) > 0) {
 			chosen = chosen.With(s.Name)
 			places = append(places, s.Place)
 		}
@@ -77,21 +77,21 @@ func Choose(members []Member, senders []postgres.Sender, p Policy) (chosen, acti
 	return chosen, active
 }
 
-// order is below zero if a is the better choice.
-func (p *Policy) order(a, b *standby, places []string) int {
+// compareStandbys is below zero if a is the better choice.
+func (p *Policy) compareStandbys(a, b *standby, places []string) int {
 	return cmp.Or(
-		-cmp.Compare(truth(!a.NoFailover), truth(!b.NoFailover)),
-		-cmp.Compare(p.distance(a.Place, places), p.distance(b.Place, places)),
+		-cmp.Compare(boolToInt(!a.NoFailover), boolToInt(!b.NoFailover)),
+		-cmp.Compare(p.placeScore(a.Place, places), p.placeScore(b.Place, places)),
 		-cmp.Compare(a.Priority, b.Priority),
 		-cmp.Compare(a.SyncState, b.SyncState), // "sync" is above "quorum", "potential" and "async"
 		-cmp.Compare(a.Flush, b.Flush),
-		compare(a.Name, b.Name),
+		compareNames(a.Name, b.Name),
 	)
 }
 
-// distance is 2 for a place where nobody is yet, 1 for another one than the leader's, and 0 for the
-// leader's or an unknown one.
-func (p *Policy) distance(place string, taken []string) int {
+// placeScore is 2 for a place without a chosen standby, 1 for any other place than the leader's,
+// and 0 for the leader's or an unknown one.
+func (p *Policy) placeScore(place string, taken []string) int {
 	switch {
 	case p.Place == "" || place == "" || place == p.Place:
 		return 0
@@ -101,22 +101,22 @@ func (p *Policy) distance(place string, taken []string) int {
 	return 2
 }
 
-func truth(b bool) int {
+func boolToInt(b bool) int {
 	if b {
 		return 1
 	}
 	return 0
 }
 
-// streaming are the members that may be synchronous as things are.
-func streaming(members []Member, senders []postgres.Sender, p Policy) []standby {
-	rows := rowsOf(senders)
+// eligibleStandbys are the members that may be synchronous now.
+func eligibleStandbys(members []Member, senders []postgres.Sender, p Policy) []standby {
+	rows := streamingSenders(senders)
 	var all []standby
 	most := postgres.LSN(0)
 	for _, m := range members {
-		if s, streams := rows[fold(m.Name)]; streams && m.Running && !m.Never && !passes(m, members, rows) {
+		if s, streams := rows[lowerASCII(m.Name)]; streams && m.Running && !m.Never && !willCascade(m, members, rows) {
 			all = append(all, standby{m, s})
-			most = max(most, p.at(s))
+			most = max(most, p.position(s))
 		}
 	}
 	if len(all) == 1 {
@@ -125,35 +125,37 @@ func streaming(members []Member, senders []postgres.Sender, p Policy) []standby 
 	if p.MaxLag <= 0 {
 		return all
 	}
-	return slices.DeleteFunc(all, func(s standby) bool { return most > p.at(s.Sender) && uint64(most-p.at(s.Sender)) > uint64(p.MaxLag) })
+	return slices.DeleteFunc(all, func(s standby) bool {
+		return most > p.position(s.Sender) && uint64(most-p.position(s.Sender)) > uint64(p.MaxLag)
+	})
 }
 
-// passes reports whether a member is about to stream from another standby: the one that it shall
-// replicate from, or one behind that, streams from the leader.
-func passes(m Member, members []Member, rows map[string]postgres.Sender) bool {
+// willCascade reports whether a member is about to stream from another standby: the one in its tag
+// replicatefrom, or one further up that chain, streams from the leader.
+func willCascade(m Member, members []Member, rows map[string]postgres.Sender) bool {
 	for range members {
-		from := fold(m.ReplicateFrom)
-		at := slices.IndexFunc(members, func(o Member) bool { return fold(o.Name) == from })
+		from := lowerASCII(m.ReplicateFrom)
+		at := slices.IndexFunc(members, func(o Member) bool { return lowerASCII(o.Name) == from })
 		if at < 0 { // any other client may have that application name, also the empty one
 			return false
 		}
 		if _, streams := rows[from]; streams {
-			return from != fold(m.Name)
+			return from != lowerASCII(m.Name)
 		}
 		m = members[at]
 	}
 	return false
 }
 
-// rowsOf are the standbys that stream, by name. One that is connected twice is left out: the server
-// would count it as two.
-func rowsOf(senders []postgres.Sender) map[string]postgres.Sender {
+// streamingSenders are the senders of streaming standbys, by lower-case name. A standby that is
+// connected twice is left out: the server would count it as two.
+func streamingSenders(senders []postgres.Sender) map[string]postgres.Sender {
 	rows, connections := map[string]postgres.Sender{}, map[string]int{}
 	for _, s := range senders {
 		if s.Flush == 0 { // the server does not count it
 			continue
 		}
-		name := fold(s.Application)
+		name := lowerASCII(s.Application)
 		rows[name] = s
 		connections[name]++
 	}

@@ -8,13 +8,14 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// members reads "NAME LSN [SYNCSTATE] [never] [nofailover] [down] [priority=N] [from=X] [at=PLACE]
-// [catchup] [twice]; ...". Without an LSN a member does not stream from the leader.
-func members(t *testing.T, text string) (all []Member, senders []postgres.Sender) {
+// parseMembers reads "NAME LSN [SYNCSTATE] [never] [nofailover] [down] [priority=N] [from=X]
+// [at=PLACE] [catchup] [twice]; ...". Without an LSN a member does not stream from the leader.
+func parseMembers(t *testing.T, text string) (all []Member, senders []postgres.Sender) {
 	t.Helper()
 	for part := range strings.SplitSeq(text, ";") {
 		words := strings.Fields(part)
-		m, s := Member{Name: words[0], Running: true, Priority: 1}, postgres.Sender{Application: strings.ToLower(words[0]), State: "streaming", SyncState: "async"}
+		m := Member{Name: words[0], Running: true, Priority: 1}
+		s := postgres.Sender{Application: strings.ToLower(words[0]), State: "streaming", SyncState: "async"}
 		for _, w := range words[1:] {
 			key, value, _ := strings.Cut(w, "=")
 			switch key {
@@ -95,16 +96,17 @@ func TestChoose(t *testing.T) {
 		{"b 99 at=x; c 90 at=y; d 95 at=z", at(quorum, "x"), "c,d", "b,c,d"},
 		{"b 99 at=x", at(quorum, "x"), "b", "b"},
 	} {
-		all, senders := members(t, tt.members)
+		all, senders := parseMembers(t, tt.members)
 		chosen, active := Choose(all, senders, tt.policy)
 		if chosen.String() != tt.chosen || active.String() != tt.active {
-			t.Errorf("%s, %+v: {%s} of {%s}, want {%s} of {%s}", tt.members, tt.policy, chosen, active, tt.chosen, tt.active)
+			t.Errorf("%s, %+v: {%s} of {%s}, want {%s} of {%s}",
+				tt.members, tt.policy, chosen, active, tt.chosen, tt.active)
 		}
 	}
 }
 
 func TestConfirmed(t *testing.T) {
-	_, senders := members(t, "b 90; c 95; d 99 catchup; e 99 twice")
+	_, senders := parseMembers(t, "b 90; c 95; d 99 catchup; e 99 twice")
 	if got := Confirmed(senders, 95).String(); got != "c" {
 		t.Errorf("confirmed are %s", got)
 	}
@@ -113,7 +115,7 @@ func TestConfirmed(t *testing.T) {
 // TestChooseBesideOtherClients: only a member is an upstream. A client without an application name
 // is not the one that every member without the tag replicatefrom names.
 func TestChooseBesideOtherClients(t *testing.T) {
-	all, senders := members(t, "b 100; c 100 from=gone")
+	all, senders := parseMembers(t, "b 100; c 100 from=gone")
 	for _, name := range []string{"", "gone"} {
 		senders = append(senders, postgres.Sender{Application: name, State: "streaming", Flush: 100})
 	}

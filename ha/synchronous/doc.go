@@ -27,9 +27,9 @@
 // # How it changes
 //
 // [Next] takes the current state and names one step: write /sync, set synchronous_standby_names, or
-// wait. Do it, look again, ask again. After each step, whether it was the last or not, the promise
-// holds. [BeforePromotion] is what a new leader does before its server accepts writes, and
-// [Key.Race] is the question whether a member may lead.
+// wait. The caller does it, observes the result, and calls Next again. The promise holds after each
+// step. [BeforePromotion] is what a new leader does before its server accepts writes, and
+// [Key.Race] decides whether a member may lead.
 //
 // A change of synchronous_standby_names does not come into effect at once: PostgreSQL's processes
 // read it one after the other, and for a moment the old number of standbys may be counted among the
@@ -38,8 +38,7 @@
 //
 // # What the caller must ensure
 //
-//   - A member that has lost part of its WAL (its data are reinitialized, or were restored) has
-//     left /sync before.
+//   - A member leaves /sync before it loses part of its WAL, as by a reinitialization or a restore.
 //   - /sync is written only as long as the writer holds the leader key, and only if it is still as
 //     it was read.
 //   - Names are those of members. None has a [NameProblem], and PostgreSQL can tell each from all

@@ -6,8 +6,8 @@ import (
 	"github.com/tanist-ha/tanist/ha/synchronous"
 )
 
-// A third standby joins a cluster in quorum mode, and from now on two shall have each commit. The
-// leader does one step after the other, and could be killed between any two of them.
+// A third standby joins a cluster in quorum mode, and from now on two must have each commit. The
+// leader takes one step after the other, and could be killed between any two of them.
 func ExampleNext() {
 	state := synchronous.State{
 		Leader:    "a",
@@ -26,7 +26,8 @@ func ExampleNext() {
 			state.Key = step.Key // in the store, if it is still as it was read
 			fmt.Printf("/sync: %d of %s vote\n", step.Key.Quorum, step.Key.Voters)
 		case synchronous.SetNames:
-			state.Names = step.Names // on the server; then wait until it is in force, and look who has everything
+			// Set it on the server, wait until it is in force, and check who has all WAL.
+			state.Names = step.Names
 			fmt.Println("synchronous_standby_names:", step.Names)
 		default:
 			fmt.Println(step.Why)

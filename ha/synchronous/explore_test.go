@@ -13,10 +13,10 @@ var (
 	membersFlag = flag.Int("synchronous.members", 3, "how many members they have, up to 6")
 )
 
-// rules are what is tried. A mutant replaces some of them.
-var rules = sound
+// rules are the functions under test. A mutant replaces some of them.
+var rules = correctRules
 
-var sound = struct {
+var correctRules = struct {
 	next   func(State, Wish) Step
 	before func(Key, string, Wish) (Key, postgres.SyncNames)
 	race   func(Key, string, []Answer) (bool, string)
@@ -24,18 +24,21 @@ var sound = struct {
 
 // wishes are what a cluster may be set to. In a priority list all that are chosen count, so that
 // the number does not matter.
-var wishes = []wishIn{{1, false, 1}, {1, true, 1}, {2, false, 1}, {2, true, 1}, {2, false, 2}, {2, true, 2}, {0, false, 1}}
+var wishes = []modelWish{
+	{1, false, 1}, {1, true, 1},
+	{2, false, 1}, {2, true, 1}, {2, false, 2}, {2, true, 2},
+	{0, false, 1},
+}
 
 // A move leads from one world to another.
 type move struct {
 	what string
-	who  int8 // -1: nobody in particular
-	rare bool // a random way with many of them would come to nothing
+	who  int8 // the member that moves; -1 if none
+	rare bool // a random walk with many of these would make no progress
 	to   world
 }
 
-// stepDuringStall is tried by explore alone. On random ways it would make the list shrink too
-// often.
+// stepDuringStall is used only by explore. In random walks it would make the list shrink too often.
 const stepDuringStall = "the planner's step while the others stall"
 
 // moves calls f with each world that may follow.
@@ -45,12 +48,12 @@ func (w *world) moves(f func(*move)) {
 		m.what, m.to = what, *w
 		change(&m.to)
 		m.to.acknowledge()
-		if m.to.settle(); m.to != *w {
+		if m.to.normalize(); m.to != *w {
 			f(&m)
 		}
 	}
 	for m.who = range w.members {
-		if w.elects(m.who) {
+		if w.mayBeElected(m.who) {
 			try("is elected", func(n *world) { n.elect(m.who) })
 		}
 	}
@@ -65,9 +68,9 @@ func (w *world) moves(f func(*move)) {
 		try("the leader is promoted", func(n *world) { n.open = true })
 		return
 	}
-	try("a commit", func(n *world) { n.log[n.leader]++ })
+	try("a commit", func(n *world) { n.wal[n.leader]++ })
 	if w.read == w.streams.with(w.leader) {
-		try("the names are seen to be in force", func(n *world) { n.since = n.log[n.leader] })
+		try("the names are seen to be in force", func(n *world) { n.since = n.wal[n.leader] })
 	}
 	try("the checkpointer reads the names", func(n *world) { n.read = n.read.with(n.leader) })
 	for m.who = range w.members {
@@ -77,9 +80,9 @@ func (w *world) moves(f func(*move)) {
 	}
 	m.who = -1
 	for chosen := w.streams; ; chosen = (chosen - 1) & w.streams { // each part of those who stream
-		try("the planner's step", func(n *world) { n.do(rules.next(n.state(), n.wishes(chosen))) })
+		try("the planner's step", func(n *world) { n.do(rules.next(n.state(), n.wishFor(chosen))) })
 		try(stepDuringStall, func(n *world) { // they stream, and may go on at any time
-			wish := n.wishes(chosen)
+			wish := n.wishFor(chosen)
 			wish.Active = wish.Chosen
 			n.do(rules.next(n.state(), wish))
 		})
@@ -96,17 +99,17 @@ func (w *world) standbyMoves(m int8, try func(string, func(*world))) {
 	}
 	try("is gone", func(n *world) { n.streams, n.read = n.streams&^(1<<m), n.read&^(1<<m) })
 	try("has a sender that reads the names", func(n *world) { n.read = n.read.with(m) })
-	for p := w.log[m] + 1; p <= w.log[w.leader]; p++ {
-		try("receives more", func(n *world) { n.log[m] = p })
+	for p := w.wal[m] + 1; p <= w.wal[w.leader]; p++ {
+		try("receives more", func(n *world) { n.wal[m] = p })
 	}
 }
 
-func start(members int, wish wishIn) world {
-	w := world{members: int8(members), key: keyIn{leader: -1}, wish: wish}
+func initialWorld(members int, wish modelWish) world {
+	w := world{members: int8(members), key: modelKey{leader: -1}, wish: wish}
 	w.elect(0)
 	w.prepare()
 	w.open = true
-	w.settle()
+	w.normalize()
 	return w
 }
 
@@ -122,32 +125,33 @@ func explore(from world, limit int) (seen int, story []string) {
 			}
 			known[m.to] = true
 			worlds, parents = append(worlds, m.to), append(parents, int32(at))
-			if who := m.to.lost(); who != "" {
+			if who := m.to.unsafeCandidate(); who != "" {
 				story = []string{who + " may be elected and lacks an acknowledged commit"}
 			}
 		})
 	}
 	if story != nil {
 		for at := int32(len(worlds) - 1); at > 0; at = parents[at] {
-			story = append([]string{worlds[parents[at]].told(worlds[at])}, story...)
+			story = append([]string{worlds[parents[at]].describeMove(worlds[at])}, story...)
 		}
 	}
 	return len(worlds), story
 }
 
-// told says what led from one world to the next.
-func (w *world) told(next world) (text string) {
+// describeMove says what led from one world to the next.
+func (w *world) describeMove(next world) (text string) {
 	w.moves(func(m *move) {
 		if m.to == next {
-			text = name(m.who) + " " + m.what + "\n\t" + next.String()
+			text = memberName(m.who) + " " + m.what + "\n\t" + next.String()
 		}
 	})
 	return text
 }
 
-// pick is the move that a lot stands for. The lot ranks the moves by their names, so it mostly
-// picks the same one after earlier moves were left out: that lets a failure shrink.
-func (w *world) pick(lot uint64) move {
+// pickMove returns the move that a random number (lot) selects. The number ranks the moves by their
+// names, so it mostly picks the same one after earlier moves were left out. That lets a failure
+// shrink.
+func (w *world) pickMove(lot uint64) move {
 	rng := rand.New(rand.NewPCG(lot, 0))
 	next, rare := move{what: "nothing happens", who: -1, to: *w}, rng.IntN(20) == 0
 	if rng.IntN(60) == 0 {
@@ -171,24 +175,24 @@ func (w *world) pick(lot uint64) move {
 	return next
 }
 
-// way goes a random way, on which wishes change, as long as each agrees.
-func way(members int, seed uint64, each func(w world, by move) bool) {
+// randomWalk makes random moves, including changes of the wish, as long as each returns true.
+func randomWalk(members int, seed uint64, each func(w world, by move) bool) {
 	rng := rand.New(rand.NewPCG(seed, 0))
-	w := start(members, wishes[rng.IntN(len(wishes))])
+	w := initialWorld(members, wishes[rng.IntN(len(wishes))])
 	for range 300 {
-		next := w.pick(rng.Uint64())
+		next := w.pickMove(rng.Uint64())
 		if w = next.to; !each(w, next) {
 			return
 		}
 	}
 }
 
-// walk looks for a loss on a random way, and tells it.
-func walk(members int, seed uint64) (story []string) {
+// findLossByWalk searches a random walk for a lost commit, and returns the moves to it.
+func findLossByWalk(members int, seed uint64) (story []string) {
 	lost := false
-	way(members, seed, func(w world, by move) bool {
-		story = append(story, name(by.who)+" "+by.what+"\n\t"+w.String())
-		if who := w.lost(); who != "" {
+	randomWalk(members, seed, func(w world, by move) bool {
+		story = append(story, memberName(by.who)+" "+by.what+"\n\t"+w.String())
+		if who := w.unsafeCandidate(); who != "" {
 			story, lost = append(story, who+" may be elected and lacks an acknowledged commit"), true
 		}
 		return !lost

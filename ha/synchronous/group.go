@@ -10,15 +10,14 @@ import (
 // is there: no standby has this name. It is Patroni's word for it.
 const Nobody = "__patroni_strict_sync_replica_placeholder__"
 
-// group is synchronous_standby_names as arithmetic sees it: num of these names acknowledge a
-// commit.
+// group is synchronous_standby_names in numbers: num of these names acknowledge a commit.
 type group struct {
 	num   int
 	names Names
 }
 
-// groupOf reads what a server has. A list that takes any standby promises nothing of those that we
-// know.
+// groupOf converts a server's value. A list that accepts any standby guarantees nothing about the
+// members.
 func groupOf(s postgres.SyncNames) group {
 	if slices.Contains(s.Names, "*") {
 		return group{}
@@ -42,23 +41,26 @@ func (g group) setting(m Mode) postgres.SyncNames {
 	return s
 }
 
-// copies is the least number of the voters that have a commit which this group acknowledged.
-func (g group) copies(voters Names) int { return g.num - len(g.names.Without(voters...)) }
+// guaranteedCopies is the least number of the voters that have a commit which this group
+// acknowledged.
+func (g group) guaranteedCopies(voters Names) int { return g.num - len(g.names.Without(voters...)) }
 
-// keeps reports whether what this group acknowledges is what a key promises.
-func (g group) keeps(k Key) bool { return len(k.Voters) == 0 || g.copies(k.Voters) >= k.Copies() }
+// guarantees reports whether commits that this group acknowledges keep the promise of k.
+func (g group) guarantees(k Key) bool {
+	return len(k.Voters) == 0 || g.guaranteedCopies(k.Voters) >= k.Copies()
+}
 
-// until is the least that can acknowledge while a server changes from this group to another: its
-// processes learn of that one after the other, and count the standbys of both lists by either
+// weakestDuringChange is the weakest group that can acknowledge while a server changes from g to
+// next. Its processes reload one after the other, and count the standbys of both lists by either
 // number.
-func (g group) until(next group) group {
+func (g group) weakestDuringChange(next group) group {
 	return group{min(g.num, next.num), g.names.With(next.names...)}
 }
 
-// between is a step from this group to another that is as good as the worse of them throughout: who
-// leaves goes before the number falls, and who comes waits until it has risen. It may let commits
-// wait for a moment.
-func (g group) between(next group) group {
+// safeIntermediate is a step from g to next that is never weaker than the weaker of them: standbys
+// leave before the number falls, and join after it has risen. It may make commits wait for a
+// moment.
+func (g group) safeIntermediate(next group) group {
 	return group{max(g.num, next.num), g.names.Both(next.names)}
 }
 

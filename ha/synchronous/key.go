@@ -39,33 +39,33 @@ func (k Key) Lists(member string) bool {
 	return member == k.Leader || slices.Contains(k.Voters, member)
 }
 
-// Equal reports whether both are the same for everybody who reads them.
+// Equal reports whether both keys have the same meaning.
 func (k Key) Equal(o Key) bool {
 	return k.Leader == o.Leader && k.Quorum == o.Quorum && k.Voters.Equal(o.Voters)
 }
 
-// promise is a key by which so many copies are among the voters. Without a copy anywhere only the
+// keyPromising is a key that promises so many copies among the voters. Without a copy, only the
 // leader may lead.
-func promise(leader string, copies int, voters Names) Key {
+func keyPromising(leader string, copies int, voters Names) Key {
 	if copies <= 0 {
 		return Key{Leader: leader}
 	}
 	return Key{leader, len(voters) - copies, voters}
 }
 
-// passedTo is the same key under another leader: the former one becomes a voter, as it has
-// everything that was acknowledged.
-func (k Key) passedTo(leader string) Key {
+// withLeader is the same key under another leader. The former one becomes a voter, as it has every
+// acknowledged commit.
+func (k Key) withLeader(leader string) Key {
 	switch {
 	case k.Leader == leader:
 		return k
 	case !k.Lists(leader):
-		// it leads because somebody said so, whatever is lost; or nobody was asked to keep anything
+		// An operator forced this leader and accepts a loss, or the key promised nothing.
 		return Key{Leader: leader}
 	}
 	voters := k.Voters.Without(leader)
 	if NameProblem(k.Leader) == "" {
 		voters = voters.With(k.Leader)
 	}
-	return promise(leader, len(voters)-k.Quorum, voters)
+	return keyPromising(leader, len(voters)-k.Quorum, voters)
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// mutants are faults that somebody could make here. Each of them loses a commit in some history.
+// mutants are plausible bugs in this package. Each of them loses a commit in some history.
 var mutants = map[string]func(){
 	"who streams is taken for confirmed": func() {
 		rules.next = func(s State, w Wish) Step { s.Confirmed = w.Active; return Next(s, w) }
@@ -24,7 +24,7 @@ var mutants = map[string]func(){
 		rules.next = func(s State, w Wish) Step {
 			step := Next(s, w)
 			if step.Do == SetNames && w.Mode != Off {
-				step.Names = w.group(w.next(s.Key.Voters, groupOf(s.Names).names)).setting(w.Mode)
+				step.Names = w.groupFor(w.nextStandbys(s.Key.Voters, groupOf(s.Names).names)).setting(w.Mode)
 			}
 			return step
 		}
@@ -48,7 +48,7 @@ var mutants = map[string]func(){
 	"names shrink before /sync does": func() {
 		rules.next = func(s State, w Wish) Step {
 			step := Next(s, w)
-			if want := w.group(w.Chosen).setting(w.Mode); step.Do == WriteKey && want.String() != s.Names.String() {
+			if want := w.groupFor(w.Chosen).setting(w.Mode); step.Do == WriteKey && want.String() != s.Names.String() {
 				return Step{Do: SetNames, Names: want}
 			}
 			return step
@@ -116,11 +116,11 @@ var mutants = map[string]func(){
 
 // TestMutants breaks the rules in one way after the other: each time a commit is lost.
 func TestMutants(t *testing.T) {
-	t.Cleanup(func() { rules = sound })
+	t.Cleanup(func() { rules = correctRules })
 	for name, mutate := range mutants {
-		rules = sound
+		rules = correctRules
 		mutate()
-		if how := search(); how == "" {
+		if how := searchForLoss(); how == "" {
 			t.Errorf("%s: nobody notices", name)
 		} else {
 			t.Logf("%s: found by %s", name, how)
@@ -128,31 +128,31 @@ func TestMutants(t *testing.T) {
 	}
 }
 
-// search looks for a loss: near the beginning, then anywhere.
-func search() (how string) {
+// searchForLoss looks for a lost commit: first near the initial world, then on random walks.
+func searchForLoss() (how string) {
 	for _, wish := range wishes[:3] {
-		if seen, story := explore(start(3, wish), 5_000); story != nil {
+		if seen, story := explore(initialWorld(3, wish), 5_000); story != nil {
 			return fmt.Sprintf("world %d of %v, %d moves away", seen, wish, len(story)-1)
 		}
 	}
-	if seen, story := explore(lowered(), 5_000); story != nil {
+	if seen, story := explore(loweredQuorumWorld(), 5_000); story != nil {
 		return fmt.Sprintf("world %d after a lowered number, %d moves away", seen, len(story)-1)
 	}
 	for seed := range uint64(500) {
-		if story := walk(3+int(seed%3), seed); story != nil {
+		if story := findLossByWalk(3+int(seed%3), seed); story != nil {
 			return fmt.Sprintf("seed %d after %d moves", seed, len(story)-1)
 		}
 	}
 	return ""
 }
 
-// lowered is a quorum of two standbys whose number has just been set to one. Random ways seldom get
-// there.
-func lowered() world {
+// loweredQuorumWorld is a quorum of two standbys whose number has just been set to one. Random
+// walks seldom get there.
+func loweredQuorumWorld() world {
 	both := group{2, NamesOf("b", "c")}
-	w := start(3, wishIn{2, false, 1})
-	w.streams, w.key = setOf(both.names), keyOf(promise("a", both.num, both.names))
-	w.names = [2]namesIn{namesOf(both.setting(Quorum)), namesOf(both.setting(Quorum))}
-	w.settle()
+	w := initialWorld(3, modelWish{2, false, 1})
+	w.streams, w.key = setOf(both.names), keyOf(keyPromising("a", both.num, both.names))
+	w.names = [2]modelNames{namesOf(both.setting(Quorum)), namesOf(both.setting(Quorum))}
+	w.normalize()
 	return w
 }

@@ -31,7 +31,7 @@ func NameProblem(name string) string {
 		return "/sync cannot hold white space around a name"
 	case name == "*":
 		return "* stands for any standby in synchronous_standby_names"
-	case compare(name, Nobody) == 0:
+	case compareNames(name, Nobody) == 0:
 		return "the name is reserved"
 	}
 	return ""
@@ -40,11 +40,11 @@ func NameProblem(name string) string {
 // String is the list as /sync has it.
 func (n Names) String() string { return strings.Join(n, ",") }
 
-// compare orders names as PostgreSQL takes them for equal: only the letters of ASCII have a case.
-func compare(a, b string) int { return cmp.Compare(fold(a), fold(b)) }
+// compareNames orders names as PostgreSQL compares them: it ignores the case of ASCII letters only.
+func compareNames(a, b string) int { return cmp.Compare(lowerASCII(a), lowerASCII(b)) }
 
-// fold is a name in small letters.
-func fold(name string) string {
+// lowerASCII returns name with its ASCII letters in lower case.
+func lowerASCII(name string) string {
 	return strings.Map(func(r rune) rune {
 		if 'A' <= r && r <= 'Z' {
 			r += 'a' - 'A'
@@ -55,7 +55,7 @@ func fold(name string) string {
 
 // Has reports whether a member is in the set.
 func (n Names) Has(name string) bool {
-	_, found := slices.BinarySearchFunc(n, name, compare)
+	_, found := slices.BinarySearchFunc(n, name, compareNames)
 	return found
 }
 
@@ -71,7 +71,7 @@ func (n Names) Equal(o Names) bool { return len(n) == len(o) && n.Holds(o) }
 func (n Names) With(names ...string) Names {
 	all := slices.Clone(n)
 	for _, name := range names {
-		if at, found := slices.BinarySearchFunc(all, name, compare); !found && name != "" {
+		if at, found := slices.BinarySearchFunc(all, name, compareNames); !found && name != "" {
 			all = slices.Insert(all, at, name)
 		}
 	}

@@ -18,15 +18,16 @@ import (
 // before a standby joins.
 func BeforePromotion(k Key, leader string, w Wish) (Key, postgres.SyncNames) {
 	switch {
-	case !w.synchronous():
+	case !w.isSynchronous():
 		return Key{}, w.Own
 	case w.Mode == Priority && !w.Strict:
 		return Key{Leader: leader}, postgres.SyncNames{}
 	}
-	next := k.passedTo(leader)
+	next := k.withLeader(leader)
 	others := next.Voters.Without(k.Leader)
 	if w.Mode == Priority && k.Quorum == 0 && k.Voters.Has(leader) && len(others) > 0 {
-		next = promise(leader, len(others), others) // each of them has everything: nobody waits for the former leader
+		// Each of them has every commit, so none needs to wait for the former leader.
+		next = keyPromising(leader, len(others), others)
 	}
 	g := group{next.Copies(), next.Voters}
 	if w.Strict {
@@ -35,17 +36,16 @@ func BeforePromotion(k Key, leader string, w Wish) (Key, postgres.SyncNames) {
 	return next, g.setting(w.Mode)
 }
 
-// Answer is what a member said when it was asked who should lead.
+// Answer is a member's response to a poll in an election.
 type Answer struct {
 	Name  string
 	Ahead bool // its WAL reaches further than the candidate's, or is on a newer timeline
 	Never bool // it may not lead, whatever it has
 }
 
-// Race reports whether a member may lead, by what /sync says and what the others have answered, and
-// why. A member that has not answered is left out. An answer counts only if it was asked for when
-// the last leader could not acknowledge anything any more. Whether a member is healthy enough is
-// not asked here.
+// Race reports whether a member may lead, by /sync and the others' answers, and why. Leave out
+// members that have not answered. An answer counts only if it was requested after the last leader
+// could no longer acknowledge commits. Race does not check a member's health.
 func (k Key) Race(candidate string, answers []Answer) (may bool, why string) {
 	all := k.Voters.With(k.Leader)
 	if k.Leader == "" {
@@ -68,7 +68,8 @@ func (k Key) Race(candidate string, answers []Answer) (may bool, why string) {
 		return true, "it led last"
 	}
 	if votes < k.Quorum {
-		return false, fmt.Sprintf("%d of %s have to say that they are not ahead of it, and %d did", k.Quorum, others, votes)
+		return false, fmt.Sprintf("%d of %s have to say that they are not ahead of it, and %d did",
+			k.Quorum, others, votes)
 	}
 	return true, fmt.Sprintf("%d of %s are not ahead of it", votes, others)
 }

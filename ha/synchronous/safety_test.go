@@ -8,13 +8,13 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestNothingIsLost goes through whatever may happen to a cluster, and looks after each single
-// event whether somebody may be elected who lacks an acknowledged commit. With
-// -synchronous.worlds=100000000 it goes through all worlds of three members, which takes a minute.
+// TestNothingIsLost explores everything that may happen to a cluster. After each event it checks
+// whether a member that lacks an acknowledged commit may be elected. With
+// -synchronous.worlds=100000000 it visits all worlds of three members, which takes a minute.
 func TestNothingIsLost(t *testing.T) {
 	sum := 0
 	for _, wish := range wishes {
-		seen, story := explore(start(*membersFlag, wish), *worldsFlag)
+		seen, story := explore(initialWorld(*membersFlag, wish), *worldsFlag)
 		if story != nil {
 			t.Fatalf("%v, after %d worlds:\n%s", wish, seen, strings.Join(story, "\n"))
 		}
@@ -25,24 +25,24 @@ func TestNothingIsLost(t *testing.T) {
 	t.Logf("%d worlds", sum)
 }
 
-// TestNothingIsLostAtRandom goes further than that, with more members and wishes that change. A way
-// to a loss is shrunk before it is told.
+// TestNothingIsLostAtRandom goes further, with more members and changing wishes. A path to a loss
+// is shrunk before it is reported.
 func TestNothingIsLostAtRandom(t *testing.T) {
 	moves, elections, known := 0, 0, map[world]bool{}
 	lots := rapid.SliceOf(rapid.Uint64())
 	rapid.Check(t, func(t *rapid.T) {
-		w := start(rapid.IntRange(3, 5).Draw(t, "members"), rapid.SampledFrom(wishes).Draw(t, "wish"))
+		w := initialWorld(rapid.IntRange(3, 5).Draw(t, "members"), rapid.SampledFrom(wishes).Draw(t, "wish"))
 		// rapid prefers small lots: they mean other moves on each way
 		salt := rand.NewPCG(rapid.Uint64().Draw(t, "salt"), 0).Uint64()
 		t.Repeat(map[string]func(*rapid.T){"moves": func(t *rapid.T) {
 			for _, lot := range lots.Draw(t, "lots") {
-				m := w.pick(lot ^ salt)
+				m := w.pickMove(lot ^ salt)
 				if m.to.leader != w.leader {
 					elections++
 				}
 				w, known[m.to], moves = m.to, true, moves+1
-				t.Logf("%s %s\n\t%s", name(m.who), m.what, w)
-				if who := w.lost(); who != "" {
+				t.Logf("%s %s\n\t%s", memberName(m.who), m.what, w)
+				if who := w.unsafeCandidate(); who != "" {
 					t.Fatalf("%s may be elected and lacks an acknowledged commit", who)
 				}
 			}
@@ -51,17 +51,17 @@ func TestNothingIsLostAtRandom(t *testing.T) {
 	t.Logf("%d moves, %d changes of leader, %d different worlds", moves, elections, len(known))
 }
 
-// TestItComesToRest takes clusters in the middle of whatever happened, lets nothing more happen,
-// and does what [Next] says until it is done.
-func TestItComesToRest(t *testing.T) {
+// TestPlanConverges takes clusters in arbitrary states, lets nothing more happen, and follows
+// [Next] until it is done.
+func TestPlanConverges(t *testing.T) {
 	most := 0
 	for seed := range uint64(50) {
-		way(3+int(seed%3), seed, func(w world, _ move) bool {
+		randomWalk(3+int(seed%3), seed, func(w world, _ move) bool {
 			if !w.open || w.wish.mode == 0 {
 				return true
 			}
 			for chosen := w.streams; ; chosen = (chosen - 1) & w.streams {
-				steps, err := w.rest(chosen)
+				steps, err := w.converge(chosen)
 				if most = max(most, steps); err != "" {
 					t.Fatalf("seed %d: %s\n%s, {%s} are chosen", seed, err, w, sets[chosen])
 				}
@@ -74,22 +74,22 @@ func TestItComesToRest(t *testing.T) {
 	t.Logf("%d steps at most", most)
 }
 
-// rest counts the steps until all is as it shall be, and says what is wrong with them.
-func (w world) rest(chosen set) (steps int, wrong string) {
-	wish := w.wishes(chosen)
+// converge counts the steps to the wanted state, and says what is wrong with them.
+func (w world) converge(chosen set) (steps int, wrong string) {
+	wish := w.wishFor(chosen)
 	for ; steps < 20; steps++ {
 		for m := range w.members { // all that stream catch up, and all processes have read the names
 			if w.streams.has(m) {
-				w.log[m] = w.log[w.leader]
+				w.wal[m] = w.wal[w.leader]
 			}
 		}
-		w.read, w.since = w.streams.with(w.leader), w.log[w.leader]
+		w.read, w.since = w.streams.with(w.leader), w.wal[w.leader]
 		step, before := Next(w.state(), wish), w.key.voters&w.streams
 		switch w.do(step); step.Do {
 		case Wait:
 			return steps, "it waits for nothing: " + step.Why
 		case Done:
-			return steps, w.differs(wish)
+			return steps, w.differenceFrom(wish)
 		}
 		if before != 0 && chosen != 0 && w.key.voters&w.streams == 0 {
 			return steps, "for a while nobody can take over, though somebody could: " + step.Why
@@ -98,9 +98,9 @@ func (w world) rest(chosen set) (steps int, wrong string) {
 	return steps, "it never ends"
 }
 
-// differs says what is not as it is wished for.
-func (w *world) differs(wish Wish) string {
-	s, want := w.state(), wish.group(wish.Chosen)
+// differenceFrom says how the world differs from the wish.
+func (w *world) differenceFrom(wish Wish) string {
+	s, want := w.state(), wish.groupFor(wish.Chosen)
 	switch {
 	case wish.Strict && len(wish.Chosen) == 0:
 		if len(s.Names.Names) == 0 {
@@ -108,7 +108,7 @@ func (w *world) differs(wish Wish) string {
 		}
 	case !groupOf(s.Names).equal(want):
 		return "other standbys acknowledge: " + s.Names.String()
-	case !s.Key.Equal(promise(s.Leader, want.num, want.names)):
+	case !s.Key.Equal(keyPromising(s.Leader, want.num, want.names)):
 		return "others may lead"
 	}
 	return ""

@@ -20,9 +20,9 @@ import (
 
 func TestMain(m *testing.M) { pgtest.Main(m) }
 
-// TestServer holds what this package assumes of PostgreSQL against a server: which standbys it
-// calls synchronous, and what it acknowledges while its processes go by different lists. The
-// standbys are connections that say whatever they are told to say.
+// TestServer checks this package's assumptions against a PostgreSQL server: which standbys it calls
+// synchronous, and what it acknowledges while its processes use different lists. The standbys are
+// connections that report whatever position the test wants.
 func TestServer(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a PostgreSQL server")
@@ -37,7 +37,7 @@ func TestServer(t *testing.T) {
 	t.Run("names", func(t *testing.T) { testStates(t, p) })
 	t.Run("rewritten names", func(t *testing.T) { testRewrittenNames(t, p) })
 	t.Run("lists", func(t *testing.T) { testLists(t, p, standbys["b"], standbys["C-1"]) })
-	t.Run("two connections", func(t *testing.T) { testTwice(t, p, standbys["b"]) })
+	t.Run("two connections", func(t *testing.T) { testDuplicateConnection(t, p, standbys["b"]) })
 	t.Run("checkpointer", func(t *testing.T) { testCheckpointer(t, p) })
 }
 
@@ -55,8 +55,9 @@ func testStates(t *testing.T, p primary) {
 		{group{num: 1}.setting(Quorum), "C-1=async b=async first=async other=async"},
 	} {
 		p.set(tt.names)
-		p.await(tt.want, "SELECT string_agg(application_name || '=' || sync_state, ' ' ORDER BY application_name COLLATE \"C\") FROM pg_stat_replication")
-		if got := p.one(showNames); got != tt.names.String() {
+		p.await(tt.want, "SELECT string_agg(application_name || '=' || sync_state, ' ' "+
+			"ORDER BY application_name COLLATE \"C\") FROM pg_stat_replication")
+		if got := p.queryValue(showNames); got != tt.names.String() {
 			t.Errorf("the server shows %q instead of %q", got, tt.names)
 		}
 	}
@@ -65,7 +66,7 @@ func testStates(t *testing.T, p primary) {
 // testRewrittenNames lists standbys whose names the server cuts or rewrites.
 func testRewrittenNames(t *testing.T, p primary) {
 	p.t = t
-	version, err := strconv.Atoi(p.one("SELECT current_setting('server_version_num')"))
+	version, err := strconv.Atoi(p.queryValue("SELECT current_setting('server_version_num')"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -77,7 +78,7 @@ func testRewrittenNames(t *testing.T, p primary) {
 		s := p.standby(member)
 		p.set(group{1, NamesOf(postgres.ApplicationName(member, version))}.setting(Priority))
 		p.await(strconv.Itoa(s.sender), "SELECT coalesce(max(pid), 0) "+listed)
-		if shown := p.one("SELECT application_name " + listed); !postgres.IsApplicationOf(shown, member) {
+		if shown := p.queryValue("SELECT application_name " + listed); !postgres.IsApplicationOf(shown, member) {
 			t.Errorf("%q is shown as %q", member, shown)
 		}
 		if err := s.conn.Close(t.Context()); err != nil {
@@ -86,33 +87,34 @@ func testRewrittenNames(t *testing.T, p primary) {
 	}
 }
 
-// testLists lets the sender of one standby sleep while the list changes: the others go on counting
-// that standby, though it is in the list no more.
+// testLists suspends the sender of one standby while the list changes. The other senders still
+// count that standby, although it is no longer listed.
 func testLists(t *testing.T, p primary, b, c *receiver) {
 	both, alone := group{2, NamesOf("b", "C-1")}, group{1, NamesOf("b")}
 	for _, tt := range []struct {
 		by   group
 		lost bool // a commit is acknowledged that b, which both lists ask for, does not have
-	}{{alone, true}, {both.between(alone), false}} {
+	}{{alone, true}, {both.safeIntermediate(alone), false}} {
 		t.Run(fmt.Sprintf("to %s", tt.by.setting(Quorum)), func(t *testing.T) {
 			p.t = t
 			p.set(both.setting(Quorum))
 			p.await("2", "SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'quorum'")
 			before := p.flushed()
-			b.say(before)
+			b.reportPosition(before)
 			done := p.commit()
 			p.await("1", "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'")
-			c.say(p.flushed())
-			p.await("true", fmt.Sprintf("SELECT flush_lsn > '%s' FROM pg_stat_replication WHERE application_name = 'C-1'", before))
+			c.reportPosition(p.flushed())
+			p.await("true", fmt.Sprintf(
+				"SELECT flush_lsn > '%s' FROM pg_stat_replication WHERE application_name = 'C-1'", before))
 			if err := syscall.Kill(c.sender, syscall.SIGSTOP); err != nil {
 				t.Fatal(err)
 			}
 			p.set(tt.by.setting(Quorum))
-			patience := 300 * time.Millisecond // nothing will come
+			timeout := 300 * time.Millisecond // nothing will come
 			if tt.lost {
-				patience = 20 * time.Second
+				timeout = 20 * time.Second
 			}
-			if lost := b.repeats(before, done, patience); lost != tt.lost {
+			if lost := b.reportUntilAcknowledged(before, done, timeout); lost != tt.lost {
 				t.Errorf("a commit was acknowledged that only C-1 has: %t", lost)
 			}
 			if InForce(tt.by.setting(Quorum), p.senders(), before) {
@@ -121,10 +123,11 @@ func testLists(t *testing.T, p primary, b, c *receiver) {
 			if err := syscall.Kill(c.sender, syscall.SIGCONT); err != nil {
 				t.Fatal(err)
 			}
-			b.say(p.flushed())
-			c.say(p.flushed())
-			for since := p.flushed(); !InForce(tt.by.setting(Quorum), p.senders(), since); time.Sleep(time.Millisecond) {
-				b.say(since)
+			b.reportPosition(p.flushed())
+			c.reportPosition(p.flushed())
+			for since := p.flushed(); !InForce(tt.by.setting(Quorum), p.senders(), since); {
+				b.reportPosition(since)
+				time.Sleep(time.Millisecond)
 			}
 			p.set(group{}.setting(Quorum))
 			if err := <-done; err != nil {
@@ -134,17 +137,17 @@ func testLists(t *testing.T, p primary, b, c *receiver) {
 	}
 }
 
-// testTwice connects one standby a second time, as after a fault of the network that the server has
-// not noticed: it counts as two.
-func testTwice(t *testing.T, p primary, b *receiver) {
+// testDuplicateConnection connects one standby a second time, as after a fault of the network that
+// the server has not noticed: it counts as two.
+func testDuplicateConnection(t *testing.T, p primary, b *receiver) {
 	p.t = t
 	p.set(group{2, NamesOf("b", "C-1")}.setting(Quorum))
 	p.await("2", "SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'quorum'")
 	again := p.standby("b")
 	done := p.commit()
 	p.await("1", "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'")
-	b.say(p.flushed())
-	if !again.repeats(p.flushed(), done, 20*time.Second) {
+	b.reportPosition(p.flushed())
+	if !again.reportUntilAcknowledged(p.flushed(), done, 20*time.Second) {
 		t.Error("the server waits for another standby: Choose may take one that is connected twice")
 	}
 	p.set(postgres.SyncNames{})
@@ -158,7 +161,7 @@ func testTwice(t *testing.T, p primary, b *receiver) {
 // commit waits for a standby.
 func testCheckpointer(t *testing.T, p primary) {
 	p.t = t
-	pid, err := strconv.Atoi(p.one("SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'"))
+	pid, err := strconv.Atoi(p.queryValue("SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -177,7 +180,7 @@ func testCheckpointer(t *testing.T, p primary) {
 	var done <-chan error
 	for waits := false; !waits; { // each commit is acknowledged, until one waits
 		for done = p.commit(); !waits && len(done) == 0; {
-			waits = p.one("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'") == "1"
+			waits = p.queryValue("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'SyncRep'") == "1"
 		}
 	}
 	p.set(postgres.SyncNames{})
@@ -205,7 +208,7 @@ func connect(t testing.TB, c *pgtest.Cluster) *pgx.Conn {
 	return conn
 }
 
-func (p *primary) one(sql string) (text string) {
+func (p *primary) queryValue(sql string) (text string) {
 	p.t.Helper()
 	if err := p.sql.QueryRow(p.t.Context(), "SELECT ("+sql+")::text").Scan(&text); err != nil {
 		p.t.Fatalf("%s: %v", sql, err)
@@ -217,7 +220,7 @@ func (p *primary) await(want, sql string) {
 	p.t.Helper()
 	got := ""
 	for end := time.Now().Add(20 * time.Second); got != want; time.Sleep(5 * time.Millisecond) {
-		if got = p.one(sql); got != want && time.Now().After(end) {
+		if got = p.queryValue(sql); got != want && time.Now().After(end) {
 			p.t.Fatalf("%s\ngot  %s\nwant %s", sql, got, want)
 		}
 	}
@@ -225,7 +228,8 @@ func (p *primary) await(want, sql string) {
 
 func (p *primary) set(names postgres.SyncNames) {
 	p.t.Helper()
-	for _, sql := range []string{"ALTER SYSTEM SET synchronous_standby_names = " + postgres.QuoteLiteral(names.String()), "SELECT pg_reload_conf()"} {
+	alter := "ALTER SYSTEM SET synchronous_standby_names = " + postgres.QuoteLiteral(names.String())
+	for _, sql := range []string{alter, "SELECT pg_reload_conf()"} {
 		if _, err := p.sql.Exec(p.t.Context(), sql); err != nil {
 			p.t.Fatalf("%s: %v", sql, err)
 		}
@@ -233,7 +237,7 @@ func (p *primary) set(names postgres.SyncNames) {
 }
 
 func (p *primary) flushed() postgres.LSN {
-	lsn, err := postgres.ParseLSN(p.one("SELECT pg_current_wal_flush_lsn()"))
+	lsn, err := postgres.ParseLSN(p.queryValue("SELECT pg_current_wal_flush_lsn()"))
 	if err != nil {
 		p.t.Fatal(err)
 	}
@@ -242,7 +246,9 @@ func (p *primary) flushed() postgres.LSN {
 
 func (p *primary) senders() (all []postgres.Sender) {
 	p.t.Helper()
-	rows, err := p.sql.Query(p.t.Context(), "SELECT application_name, state, sync_priority, (coalesce(flush_lsn, '0/0') - '0/0')::bigint FROM pg_stat_replication")
+	const query = "SELECT application_name, state, sync_priority, " +
+		"(coalesce(flush_lsn, '0/0') - '0/0')::bigint FROM pg_stat_replication"
+	rows, err := p.sql.Query(p.t.Context(), query)
 	if err != nil {
 		p.t.Fatal(err)
 	}
@@ -295,14 +301,14 @@ func (p *primary) standby(name string) *receiver {
 			p.t.Fatal(err)
 		}
 		if _, streams := m.(*pgproto3.CopyBothResponse); streams {
-			s.say(p.flushed())
+			s.reportPosition(p.flushed())
 			return s
 		}
 	}
 }
 
-// say tells the server that everything up to lsn was written, flushed and replayed.
-func (s *receiver) say(lsn postgres.LSN) {
+// reportPosition tells the server that everything up to lsn was written, flushed and replayed.
+func (s *receiver) reportPosition(lsn postgres.LSN) {
 	s.t.Helper()
 	m := []byte{'r'}
 	for range 3 {
@@ -315,11 +321,13 @@ func (s *receiver) say(lsn postgres.LSN) {
 	}
 }
 
-// repeats says again and again that it has the log up to lsn, until a commit is acknowledged or
-// patience is over.
-func (s *receiver) repeats(lsn postgres.LSN, done chan error, patience time.Duration) (acknowledged bool) {
-	for end := time.Now().Add(patience); time.Now().Before(end); {
-		s.say(lsn)
+// reportUntilAcknowledged reports lsn repeatedly, until a commit is acknowledged or the timeout
+// ends.
+func (s *receiver) reportUntilAcknowledged(
+	lsn postgres.LSN, done chan error, timeout time.Duration,
+) (acknowledged bool) {
+	for end := time.Now().Add(timeout); time.Now().Before(end); {
+		s.reportPosition(lsn)
 		select {
 		case <-done:
 			return true

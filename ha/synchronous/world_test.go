@@ -8,46 +8,46 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// A world is a cluster as far as commits go: whose log reaches how far, what was acknowledged, what
-// /sync says, and by which names the leader's processes go. It knows nothing of how the planner
-// thinks. What it leaves open (which standby streams, which process has read the new names, who
-// fails, who is asked) the moves try out.
+// A world models the commits of a cluster: how far each member's WAL reaches, what was
+// acknowledged, what /sync says, and which names the leader's processes use. It is independent of
+// the planner. The moves try out everything that it leaves open: which standby streams, which
+// process has read the new names, which member fails, and which is polled.
 //
-// Logs are compared as of one history: what a former leader has beyond the new one's end is cut off
-// when that one is elected. Only the order of positions counts, so they are kept as ranks, and
-// there is a finite number of worlds.
+// All WAL belongs to one history: what a former leader has beyond the new one's end is cut off at
+// the election. Only the order of positions counts, so they are kept as ranks, and the number of
+// worlds is finite.
 type world struct {
 	members int8
-	leader  int8       // who has the leader key
-	ready   bool       // it has done what BeforePromotion asks for
-	open    bool       // its server takes writes
-	log     [6]int8    // how far each member's log reaches
-	acked   int8       // how far commits were acknowledged
-	streams set        // standbys that stream from the leader
-	key     keyIn      // /sync
-	names   [2]namesIn // before the last change, and since
+	leader  int8          // who has the leader key
+	ready   bool          // it has done what BeforePromotion asks for
+	open    bool          // its server takes writes
+	wal     [6]int8       // how far each member's WAL reaches
+	acked   int8          // how far commits were acknowledged
+	streams set           // standbys that stream from the leader
+	key     modelKey      // /sync
+	names   [2]modelNames // before the last change, and since
 	// processes that have read the last change: one for each standby that streams, and the leader's
 	// checkpointer
 	read  set
-	since int8 // how far the leader's log reached when all had been seen to have done so; -1: not yet
-	wish  wishIn
+	since int8 // the leader's position when all were seen to have read it; -1 until then
+	wish  modelWish
 }
 
 type set uint8 // of members
 
-type keyIn struct {
+type modelKey struct {
 	leader, quorum int8 // leader -1: absent
 	voters         set
 }
 
-type namesIn struct {
+type modelNames struct {
 	any    bool
 	num    int8
 	of     set
 	nobody bool // the placeholder
 }
 
-type wishIn struct {
+type modelWish struct {
 	mode   int8
 	strict bool
 	count  int8
@@ -81,23 +81,23 @@ func setOf(n []string) (s set) {
 	return s
 }
 
-func name(m int8) string {
+func memberName(m int8) string {
 	if m < 0 {
 		return ""
 	}
 	return letters[m : m+1]
 }
 
-func (k keyIn) out() Key { return Key{name(k.leader), int(k.quorum), sets[k.voters]} }
+func (k modelKey) toKey() Key { return Key{memberName(k.leader), int(k.quorum), sets[k.voters]} }
 
-func keyOf(k Key) keyIn {
+func keyOf(k Key) modelKey {
 	if k.Leader == "" {
-		return keyIn{leader: -1}
+		return modelKey{leader: -1}
 	}
-	return keyIn{int8(strings.Index(letters, k.Leader)), int8(k.Quorum), setOf(k.Voters)}
+	return modelKey{int8(strings.Index(letters, k.Leader)), int8(k.Quorum), setOf(k.Voters)}
 }
 
-func (n namesIn) out() postgres.SyncNames {
+func (n modelNames) toSyncNames() postgres.SyncNames {
 	s := postgres.SyncNames{Method: postgres.SyncFirst, Num: int(n.num), Names: sets[n.of]}
 	switch {
 	case n.num == 0:
@@ -111,84 +111,90 @@ func (n namesIn) out() postgres.SyncNames {
 	return s
 }
 
-func namesOf(s postgres.SyncNames) namesIn {
+func namesOf(s postgres.SyncNames) modelNames {
 	if len(s.Names) == 0 {
-		return namesIn{}
+		return modelNames{}
 	}
-	return namesIn{s.Method == postgres.SyncAny, int8(s.Num), setOf(s.Names), slices.Contains(s.Names, Nobody)}
+	return modelNames{s.Method == postgres.SyncAny, int8(s.Num), setOf(s.Names), slices.Contains(s.Names, Nobody)}
 }
 
-// of is by which names a process goes.
-func (w *world) of(process int8) namesIn {
+// namesUsedBy returns the names that a process uses.
+func (w *world) namesUsedBy(process int8) modelNames {
 	if w.read.has(process) {
 		return w.names[1]
 	}
 	return w.names[0]
 }
 
-// acknowledge lets each process acknowledge what it may by the names that it goes by. PostgreSQL
-// counts the standbys that other processes call synchronous, also by an older list. (Of a FIRST
-// list it counts the first of those alone; here any, which is more than it does.)
+// acknowledge lets each process acknowledge what its names allow. PostgreSQL counts the standbys
+// that other processes call synchronous, even by an older list. Of a FIRST list it counts only the
+// first of those. The model counts any, which acknowledges more.
 func (w *world) acknowledge() {
 	if !w.open {
 		return
 	}
-	if w.of(w.leader).num == 0 { // the checkpointer reports whether commits wait
-		w.acked = w.log[w.leader]
+	if w.namesUsedBy(w.leader).num == 0 { // the checkpointer reports whether commits wait
+		w.acked = w.wal[w.leader]
 		return
 	}
 	var have []int8
 	for m := range w.members {
-		if w.streams.has(m) && w.of(m).of.has(m) {
-			have = append(have, w.log[m])
+		if w.streams.has(m) && w.namesUsedBy(m).of.has(m) {
+			have = append(have, w.wal[m])
 		}
 	}
 	slices.Sort(have)
 	slices.Reverse(have)
 	for m := range w.members {
-		if n := w.of(m); w.streams.has(m) && n.of.has(m) && int(n.num) <= len(have) {
+		if n := w.namesUsedBy(m); w.streams.has(m) && n.of.has(m) && int(n.num) <= len(have) {
 			w.acked = max(w.acked, have[n.num-1])
 		}
 	}
 }
 
-// lost names a member that may be elected and lacks what was acknowledged; "": there is none. The
-// worst is tried: those who are ahead do not answer, all others do.
-func (w *world) lost() string {
+// unsafeCandidate names a member that may be elected and lacks an acknowledged commit, or is empty.
+// It tries the worst case: the members that are ahead do not answer, and all others do.
+func (w *world) unsafeCandidate() string {
 	if w.key.leader < 0 {
 		return ""
 	}
 	for m := range w.members {
-		if w.log[m] < w.acked && w.elects(m) {
-			return name(m)
+		if w.wal[m] < w.acked && w.mayBeElected(m) {
+			return memberName(m)
 		}
 	}
 	return ""
 }
 
-func (w *world) elects(m int8) bool {
+func (w *world) mayBeElected(m int8) bool {
 	var answers []Answer
 	for o := range w.members {
-		if o != m && w.log[o] <= w.log[m] {
-			answers = append(answers, Answer{Name: name(o)})
+		if o != m && w.wal[o] <= w.wal[m] {
+			answers = append(answers, Answer{Name: memberName(o)})
 		}
 	}
-	may, _ := rules.race(w.key.out(), name(m), answers)
+	may, _ := rules.race(w.key.toKey(), memberName(m), answers)
 	return may
 }
 
 func (w *world) state() State {
-	s := State{Leader: name(w.leader), Key: w.key.out(), Names: w.names[1].out(), InForce: w.since >= 0}
+	s := State{Leader: memberName(w.leader), Key: w.key.toKey(), Names: w.names[1].toSyncNames(), InForce: w.since >= 0}
 	for m := range w.members {
-		if s.InForce && w.streams.has(m) && w.log[m] >= w.since {
-			s.Confirmed = append(s.Confirmed, name(m))
+		if s.InForce && w.streams.has(m) && w.wal[m] >= w.since {
+			s.Confirmed = append(s.Confirmed, memberName(m))
 		}
 	}
 	return s
 }
 
-func (w *world) wishes(chosen set) Wish {
-	return Wish{Mode: modes[w.wish.mode], Strict: w.wish.strict, Count: int(w.wish.count), Chosen: sets[chosen], Active: sets[w.streams]}
+func (w *world) wishFor(chosen set) Wish {
+	return Wish{
+		Mode:   modes[w.wish.mode],
+		Strict: w.wish.strict,
+		Count:  int(w.wish.count),
+		Chosen: sets[chosen],
+		Active: sets[w.streams],
+	}
 }
 
 // do carries a step out.
@@ -199,28 +205,28 @@ func (w *world) do(s Step) {
 	case DeleteKey:
 		w.key = keyOf(Key{})
 	case SetNames:
-		w.names, w.read, w.since = [2]namesIn{w.names[1], namesOf(s.Names)}, 0, -1
+		w.names, w.read, w.since = [2]modelNames{w.names[1], namesOf(s.Names)}, 0, -1
 	}
 }
 
 // elect gives a member the leader key. What others have beyond its log counts no more.
 func (w *world) elect(m int8) {
-	for o := range w.log {
-		w.log[o] = min(w.log[o], w.log[m])
+	for o := range w.wal {
+		w.wal[o] = min(w.wal[o], w.wal[m])
 	}
-	w.acked = min(w.acked, w.log[m]) // less only in asynchronous mode: else lost has told
+	w.acked = min(w.acked, w.wal[m]) // falls only in asynchronous mode, or a loss was reported
 	w.leader, w.ready, w.open, w.streams, w.read, w.since = m, false, false, 0, 0, -1
-	w.names = [2]namesIn{}
+	w.names = [2]modelNames{}
 }
 
 // prepare does what a leader does before its server takes writes.
 func (w *world) prepare() {
-	key, names := rules.before(w.key.out(), name(w.leader), w.wishes(0))
-	w.key, w.names, w.ready = keyOf(key), [2]namesIn{namesOf(names), namesOf(names)}, true
+	key, names := rules.before(w.key.toKey(), memberName(w.leader), w.wishFor(0))
+	w.key, w.names, w.ready = keyOf(key), [2]modelNames{namesOf(names), namesOf(names)}, true
 }
 
-// settle keeps positions as ranks.
-func (w *world) settle() {
+// normalize turns positions into ranks.
+func (w *world) normalize() {
 	var used [16]bool
 	mark := func(p int8) {
 		if p >= 0 {
@@ -230,7 +236,7 @@ func (w *world) settle() {
 	mark(w.acked)
 	mark(w.since)
 	for m := range w.members {
-		mark(w.log[m])
+		mark(w.wal[m])
 	}
 	var rank [16]int8
 	next := int8(0)
@@ -240,7 +246,7 @@ func (w *world) settle() {
 		}
 	}
 	for m := range w.members {
-		w.log[m] = rank[w.log[m]]
+		w.wal[m] = rank[w.wal[m]]
 	}
 	if w.acked = rank[w.acked]; w.since >= 0 {
 		w.since = rank[w.since]
@@ -252,6 +258,8 @@ func (w *world) settle() {
 }
 
 func (w world) String() string {
-	return fmt.Sprintf("leader %s open %t, logs %v, acknowledged %d, streams {%s}, key %v, names %q before %q, read by {%s}, since %d, %v", name(w.leader), w.open, w.log[:w.members], w.acked,
-		sets[w.streams], w.key.out(), w.names[1].out(), w.names[0].out(), sets[w.read], w.since, w.wishes(0))
+	return fmt.Sprintf("leader %s open %t, logs %v, acknowledged %d, streams {%s}, "+
+		"key %v, names %q before %q, read by {%s}, since %d, %v",
+		memberName(w.leader), w.open, w.wal[:w.members], w.acked, sets[w.streams],
+		w.key.toKey(), w.names[1].toSyncNames(), w.names[0].toSyncNames(), sets[w.read], w.since, w.wishFor(0))
 }

@@ -33,7 +33,7 @@ func InForce(names postgres.SyncNames, senders []postgres.Sender, since postgres
 
 // Confirmed are the standbys that have flushed the WAL up to some position, as [State] asks for.
 func Confirmed(senders []postgres.Sender, upTo postgres.LSN) (n Names) {
-	for _, s := range rowsOf(senders) {
+	for _, s := range streamingSenders(senders) {
 		if s.Flush >= upTo {
 			n = n.With(s.Application)
 		}
