@@ -7,19 +7,18 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Action is one step that a decision asks for. Each belongs to a lane, and a lane does one thing at
-// a time; every action that was begun ends in exactly one event that carries its id.
+// Action is one step that a decision requests. Each belongs to a lane, and a lane runs one action
+// at a time. Every action that has begun ends in exactly one event that carries its id.
 type Action interface {
 	lane() Lane
 	// Name is a short verb for logs: "renew", "start task".
 	Name() string
 }
 
-// Lane is a queue of one: what runs on it never waits for what runs on another.
+// Lane runs one action at a time. An action on one lane never waits for another lane.
 type Lane uint8
 
-// The lanes. Peers have a lane each, by name, and are not listed; laneNow is for what is done at
-// once.
+// The lanes. LaneNow is for actions that complete at once. LanePeer stands for one lane per member.
 const (
 	LaneNow Lane = iota
 	LaneStore
@@ -56,7 +55,7 @@ type (
 		Prev     *dcs.Initialize
 		SystemID string
 	}
-	// DropInitialize gives up the right to bootstrap the cluster.
+	// DropInitialize releases the right to bootstrap the cluster.
 	DropInitialize struct{ Mine dcs.Initialize }
 	// WriteConfig writes the dynamic configuration where there is none.
 	WriteConfig struct {
@@ -93,7 +92,7 @@ type (
 	RunTask struct {
 		Task postgres.Task
 		Why  Why // what it is part of
-		// Ailment is what the server suffers from, if it is stopped for that.
+		// Ailment is the health problem that the server is stopped for, if any.
 		Ailment string `json:",omitempty"`
 	}
 	// CancelTask asks the running task to end; it still ends by its own event.
@@ -115,22 +114,27 @@ type (
 	Configure struct{ Settings postgres.Settings }
 	// EnsureSlots maintains the slots of members, and those that the configuration names.
 	EnsureSlots struct {
-		Want    []string                // of members, to exist
-		Named   []postgres.NamedSlot    `json:",omitempty"` // of the configuration, to exist
-		Drop    []string                `json:",omitempty"` // to be dropped first, unless somebody uses them
-		Advance map[string]postgres.LSN `json:",omitempty"` // how far the slots of a standby may advance
-		Free    []string                `json:",omitempty"` // to keep the WAL, and no old rows any more
-		// that exist and stay, for a Postgres that is not a SlotKeeper
+		Want []string // member slots that must exist
+		// Named are the slots of the configuration that must exist.
+		Named []postgres.NamedSlot `json:",omitempty"`
+		// Drop are dropped first, unless they are in use.
+		Drop []string `json:",omitempty"`
+		// Advance is how far each unused slot may advance.
+		Advance map[string]postgres.LSN `json:",omitempty"`
+		// Free keep their WAL, but must stop holding back old rows.
+		Free []string `json:",omitempty"`
+		// Leave are existing slots that stay, for a Postgres that is not a SlotKeeper.
 		Leave []string `json:",omitempty"`
-		Adopt []string `json:",omitempty"` // of the configuration, made by somebody else
+		// Adopt are slots of the configuration that another program created.
+		Adopt []string `json:",omitempty"`
 	}
 )
 
-// Actions on others.
+// Actions on peers, the fence, the watchdog and the node itself.
 type (
 	// PollPeer asks a member for its status.
 	PollPeer struct{ Member dcs.Member }
-	// AwaitPeer asks a member to say when it has received the WAL up to LSN.
+	// AwaitPeer asks a member to respond when it has received the WAL up to LSN.
 	AwaitPeer struct {
 		Member dcs.Member
 		LSN    postgres.LSN
@@ -143,26 +147,26 @@ type (
 	}
 	// ArmFence tells the guard until when the server may be writable.
 	ArmFence struct{ Order FenceOrder }
-	// DisarmFence tells it that the server is down or in recovery.
+	// DisarmFence tells the guard that the server is down or in recovery.
 	DisarmFence struct{ Running *postgres.Postmaster }
 	// CheckWatchdog checks whether the watchdog could be armed.
 	CheckWatchdog struct{}
 	// ArmWatchdog starts the watchdog, or keeps it alive.
 	ArmWatchdog struct{ Order WatchdogOrder }
-	// DisarmWatchdog stops it.
+	// DisarmWatchdog stops the watchdog.
 	DisarmWatchdog struct{}
 	// EndHandover forgets the hand-over: it is done, or (with Why) it has failed and its request is
 	// to be cleared.
 	EndHandover struct{ Why string }
 	// ForgetClaim forgets the right to bootstrap the cluster.
 	ForgetClaim struct{}
-	// SetSyncNames says what synchronous_standby_names is to be. Without Managed, the user's own
-	// value holds again.
+	// SetSyncNames sets the wanted value of synchronous_standby_names. Without Managed, the user's
+	// own value applies again.
 	SetSyncNames struct {
 		Managed bool
 		Value   string
 	}
-	// SetOrder takes an order; nil: it is over.
+	// SetOrder starts an operator's order, or ends it if Order is nil.
 	SetOrder struct {
 		Order *Order `json:",omitempty"`
 	}
@@ -177,7 +181,7 @@ type (
 		Refused string   `json:",omitempty"` // why the request is refused
 		Off     bool     `json:",omitempty"` // Failsafe: because the mode is off
 	}
-	// Quit ends the node: with Problem, because going on would be wrong.
+	// Quit ends the node. Problem is set if it ends because continuing would be wrong.
 	Quit struct{ Problem string }
 )
 
@@ -190,12 +194,12 @@ const (
 	WhySwitchover   Why = "switchover" // hand over on request
 	WhyShutdown     Why = "shutdown"   // the agent stops; hand over if we lead
 	WhyCrash        Why = "crash"      // the server ended by itself
-	WhyCatchUp      Why = "catch-up"   // no synchronous standby has caught up after a crash; one of them is to lead
+	WhyCatchUp      Why = "catch-up"   // no synchronous standby caught up after a crash: one must lead
 	WhyRejoin       Why = "rejoin"
 	WhyFound        Why = "found"    // bootstrap a new cluster
 	WhySettings     Why = "settings" // a restart gives the server the settings that it needs
 	WhySlots        Why = "slots"    // a start takes over the logical slots of the leader
-	WhyRestart      Why = "restart"  // somebody asked for it
+	WhyRestart      Why = "restart"  // an operator requested it
 	WhyReinitialize Why = "reinitialize"
 	WhyStandby      Why = "standby cluster" // a primary becomes a standby of a remote one
 )
@@ -353,5 +357,16 @@ type Request struct {
 	Deadline time.Time // zero: none
 }
 
-// LaneOf returns the lane of an action. It is no exported method, as package ha would publish that.
+// LaneOf returns the lane of an action. It is not a method because package ha would export that.
 func LaneOf(a Action) Lane { return a.lane() }
+
+// PromptPeer is PollPeer that also tells a standby that commits wait for its stalled stream.
+type PromptPeer struct{ Member dcs.Member }
+
+func (PromptPeer) lane() Lane { return LanePeer }
+
+// Name implements Action.
+func (a PromptPeer) Name() string { return "prompt " + a.Member.Name }
+
+// IsLaneFree reports whether a lane can take an action.
+func (v *View) IsLaneFree(l Lane) bool { return v.Lanes[l].ID == 0 }

@@ -6,8 +6,8 @@ import "time"
 // value is none.
 type Authority struct {
 	Sent time.Time // the moment before the confirming request was first sent
-	// of the session that the leader key is bound to; by failsafe mode, what every member has
-	// promised
+	// TTL is that of the session that the leader key is bound to. In failsafe mode it is what every
+	// member has promised.
 	TTL time.Duration
 	// ByFailsafe says that it rests on the promises of all members of /failsafe, and not on the
 	// leader key (safety section 10).

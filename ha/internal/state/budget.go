@@ -6,6 +6,12 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 )
 
+// RetryInterval is the pause between two attempts at an overdue renewal.
+const RetryInterval = 100 * time.Millisecond
+
+// MaxPublishDelay is how long a step of a leader change may delay the write of the member key.
+const MaxPublishDelay = 5 * RetryInterval
+
 // Budget divides one term of authority (safety section 4). Rules demote cleanly at Rule; the fence
 // sends SIGINT at Fast, SIGQUIT at Quit, and kills at Kill; nothing may acknowledge after End.
 type Budget struct {
@@ -28,13 +34,15 @@ func NewBudget(a Authority, loopWait time.Duration) Budget {
 	return b
 }
 
-// paced lets renewals follow each other as the store of our session wants it: no later than it asks
-// for, and with room for two of them before Rule where each takes its time by nature. Half of the
-// time stays for other requests, also where a loop is shorter than a renewal: a leader that does
-// nothing but renew sees no request, and opens and hands over nothing.
-func (b Budget) paced(a Authority, p dcs.Pace) Budget {
+// withStorePace adapts the renewal period to the store. Renewals come no later than the store
+// requires. Where each one is slow by nature, two must fit before Rule. Half of the time stays free
+// for other requests, even if a loop is shorter than a renewal: a leader that only renews sees no
+// request, and can neither open its server nor hand over.
+func (b Budget) withStorePace(a Authority, p dcs.Pace) Budget {
 	if p.Takes > 0 {
-		b.Period = min(max(b.Period, 2*RenewalTimeout(p)), max(b.Rule.Sub(a.Sent)-2*(RenewalTimeout(p)+RetryInterval), RenewalTimeout(p)))
+		timeout := RenewalTimeout(p)
+		longest := max(b.Rule.Sub(a.Sent)-2*(timeout+RetryInterval), timeout)
+		b.Period = min(max(b.Period, 2*timeout), longest)
 	}
 	if p.Every > 0 {
 		b.Period = min(b.Period, p.Every)
@@ -42,9 +50,19 @@ func (b Budget) paced(a Authority, p dcs.Pace) Budget {
 	return b
 }
 
-// RenewalTimeout is what a renewal must be given to succeed: what it takes by nature, and a quarter more
-// for the ways to the store and back.
+// RenewalTimeout is the time that a renewal needs to succeed: what it takes by nature, plus a
+// quarter for the round trip.
 func RenewalTimeout(p dcs.Pace) time.Duration { return p.Takes + p.Takes/4 }
 
-// Order is what the fence is told of b.
+// Order returns the deadlines of b that the fence enforces.
 func (b Budget) Order() FenceOrder { return FenceOrder{Fast: b.Fast, Quit: b.Quit, Kill: b.Kill} }
+
+// WatchdogBoundedAuthority is our authority, or as much of it as the watchdog leaves: the orderly
+// demotion has to come before the machine's reset.
+func (v *View) WatchdogBoundedAuthority() Authority {
+	a := v.Lease.Auth
+	if w := &v.Watchdog; w.State.Running && w.End.Before(a.End()) {
+		a.TTL = max(w.End.Sub(a.Sent), 0)
+	}
+	return a
+}

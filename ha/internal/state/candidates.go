@@ -9,14 +9,14 @@ import (
 // Candidate is a member that is checked for whether it may lead, regardless of its WAL position.
 type Candidate struct {
 	Member *dcs.Member
-	Answer *PeerAnswer // its own report; nil: it was not asked, so temporary obstacles are unknown
-	// SystemID is that of the cluster; "": unknown.
+	Answer *PeerAnswer // its own report; nil if not polled, so temporary obstacles are unknown
+	// SystemID is the cluster's system identifier; empty if unknown.
 	SystemID string
-	// Sync is /sync where it binds the cluster: a member that is not in it may lack acknowledged
-	// commits. Zero: it does not.
+	// Sync is /sync if it binds the cluster, and zero otherwise. A member that is not in it may
+	// lack acknowledged commits.
 	Sync synchronous.Key
-	// Cluster is the cluster as it was read, for reasons that hold wherever the question is asked;
-	// nil: unknown.
+	// Cluster is the cluster as it was read, for reasons that apply to every caller; nil if
+	// unknown.
 	Cluster *dcs.Cluster
 }
 
@@ -34,46 +34,49 @@ func (c Candidate) Barred() string {
 	return f.Objection()
 }
 
-// CandidateFacts are what counts when a member is asked whether it may lead.
+// CandidateFacts are the facts that decide whether a member may lead.
 type CandidateFacts struct {
-	Never        bool   // its tags say that it never leads
-	NoWatchdog   string // why it cannot arm a watchdog that it must have; known only of this node
-	aside        bool   // it answers that it stands aside: one flag tells all causes of View.StandsAside
-	Unfit        string // why its server could not be promoted
-	Unasked      bool   // it is not in /failsafe: a leader without a store would not ask it
-	stranger     bool   // its data is of another cluster
-	asynchronous bool   // it is not in /sync, and may lack acknowledged commits
+	Never          bool   // its tags forbid it to lead
+	NoWatchdog     string // why it cannot arm a required watchdog; known only for this node
+	standsAside    bool   // it reports that its watchdog, guard or pre_promote has failed
+	Unfit          string // why its server could not be promoted
+	Unasked        bool   // it is not in /failsafe, so a leader without a store would not contact it
+	hasForeignData bool   // its data belongs to another cluster
+	isAsynchronous bool   // it is not in /sync, and may lack acknowledged commits
 }
 
-// Objection is the one list of reasons why a member may not lead. Races, hand-overs, the checks of
-// requests, prompts and explanations all ask here.
+// Objection is the one list of reasons why a member may not lead. Elections, hand-overs, the checks
+// of requests, prompts and explanations all use it.
 func (f *CandidateFacts) Objection() string {
 	switch {
 	case f.Never:
 		return "is tagged as nofailover"
 	case f.NoWatchdog != "":
 		return "must have a watchdog and cannot arm it: " + f.NoWatchdog
-	case f.aside:
+	case f.standsAside:
 		return "stands aside: its watchdog, guard or pre_promote has failed"
 	case f.Unfit != "":
 		return "cannot be promoted: " + f.Unfit
 	case f.Unasked:
 		return "is not in /failsafe"
-	case f.stranger:
+	case f.hasForeignData:
 		return "has the data of another cluster"
-	case f.asynchronous:
+	case f.isAsynchronous:
 		return "is not in /sync: it may lack acknowledged commits"
 	}
 	return ""
 }
 
-// CandidateFactsOf are those that everybody can know of a member.
+// CandidateFactsOf returns the facts that any node can know about a member.
 func CandidateFactsOf(c Candidate) CandidateFacts {
-	f := CandidateFacts{Never: NeverLeads(c.Member), asynchronous: c.Sync.Leader != "" && !c.Sync.Lists(c.Member.Name)}
+	f := CandidateFacts{
+		Never:          NeverLeads(c.Member),
+		isAsynchronous: c.Sync.Leader != "" && !c.Sync.Lists(c.Member.Name),
+	}
 	if a := c.Answer; a != nil {
-		f.Never, f.aside = f.Never || a.Tags.NoFailover, a.WatchdogFailed
+		f.Never, f.standsAside = f.Never || a.Tags.NoFailover, a.WatchdogFailed
 		f.Unfit = a.Unfit
-		f.stranger = a.SystemID != "" && c.SystemID != "" && a.SystemID != c.SystemID
+		f.hasForeignData = a.SystemID != "" && c.SystemID != "" && a.SystemID != c.SystemID
 	}
 	return f
 }
@@ -85,8 +88,8 @@ func (v *View) Candidate(m *dcs.Member, a *PeerAnswer) Candidate {
 	return c
 }
 
-// ElectionCandidate is another member where it is asked whether it may lead without having been given all of
-// the last leader's log.
+// ElectionCandidate is [View.Candidate] for a member that may not have received all of the last
+// leader's WAL, so that /sync counts.
 func (v *View) ElectionCandidate(m *dcs.Member, a *PeerAnswer) Candidate {
 	c := v.Candidate(m, a)
 	c.Sync = v.SyncKey()
@@ -99,8 +102,8 @@ func NeverLeads(m *dcs.Member) bool { return tags.Failover(m.Data.Tags).Never }
 // FailoverPriority is a member's failover_priority: 1 unless set, and 0 with nofailover.
 func FailoverPriority(m *dcs.Member) int { return tags.Failover(m.Data.Tags).Priority }
 
-// IsBetterSuccessor reports whether a member is a better successor than another. A place in /sync counts
-// first, then the logical slots that it has, then its failover_priority.
+// IsBetterSuccessor reports whether a member is a better successor than another. A place in /sync
+// counts first, then the logical slots that it has, then its failover_priority.
 func (v *View) IsBetterSuccessor(name, other string) bool {
 	if k := v.SyncKey(); k.Lists(name) != k.Lists(other) {
 		return k.Lists(name)
@@ -112,16 +115,16 @@ func (v *View) IsBetterSuccessor(name, other string) bool {
 	return a != nil && b != nil && FailoverPriority(a) > FailoverPriority(b)
 }
 
-// takesOver reports whether a member that has all of our log may lead. Its key may have expired
+// mayTakeOver reports whether a member that has all of our WAL may lead. Its key may have expired
 // meanwhile.
-func takesOver(v *View, a *PeerAnswer) bool {
+func mayTakeOver(v *View, a *PeerAnswer) bool {
 	m := FindMember(&v.Store.Cluster, a.Name)
 	if m == nil {
 		m = &dcs.Member{Name: a.Name}
 	}
 	c := v.Candidate(m, a)
-	if h := v.Handover; h != nil && h.Request != 0 && h.Candidate == "" { // a switchover can be given up
+	if h := v.Handover; h != nil && h.Request != 0 && h.Candidate == "" { // a switchover can be abandoned
 		c = v.ElectionCandidate(m, a)
 	}
-	return c.Barred() == "" && heirHasSlots(v, a)
+	return c.Barred() == "" && successorHasSlots(v, a)
 }

@@ -2,15 +2,14 @@ package state
 
 import "time"
 
-// Before reports whether now is before t. A rule that asks so need not say when it wants to be
-// asked again: the rulebook notes each time that is still to come, and asks all rules anew at the
-// first of them. So nothing that depends on the time alone is ever late, and a rule compares times
-// with now by before only.
+// Before reports whether now is before t. If so, it records t in v.Due, and the rulebook evaluates
+// all rules again at the earliest recorded time. Rules compare times with now only through Before,
+// so they need no timers, and no decision that depends on time alone is late.
 func (v *View) Before(now, t time.Time) bool {
 	if !now.Before(t) {
 		return false
 	}
-	// now may be a time that has passed, as where a rule asks what was true when something failed
+	// now may be in the past, for example when a rule checks what was true at a failure.
 	if t.Before(v.Due) && t.After(v.Now) {
 		v.Due = t
 	}

@@ -171,43 +171,45 @@ type (
 	}
 )
 
-// ending is an event that ends an action: which one, on which lane, and how it has failed.
-type ending interface {
-	ends() (id uint64, lane Lane, fault *Fault)
+// completion is an event that ends an action. It gives the action's id, its lane and its fault.
+type completion interface {
+	completedAction() (id uint64, lane Lane, fault *Fault)
 }
 
-func (e Loaded) ends() (uint64, Lane, *Fault) { return e.ID, LaneStore, e.Fault }
+func (e Loaded) completedAction() (uint64, Lane, *Fault) { return e.ID, LaneStore, e.Fault }
 
-func (e SessionKept) ends() (uint64, Lane, *Fault) { return e.ID, LaneStore, e.Fault }
+func (e SessionKept) completedAction() (uint64, Lane, *Fault) { return e.ID, LaneStore, e.Fault }
 
-func (e Acquired) ends() (uint64, Lane, *Fault) { return e.ID, LaneStore, e.Fault }
+func (e Acquired) completedAction() (uint64, Lane, *Fault) { return e.ID, LaneStore, e.Fault }
 
-func (e Renewed) ends() (uint64, Lane, *Fault) { return e.ID, LaneStore, e.Fault }
+func (e Renewed) completedAction() (uint64, Lane, *Fault) { return e.ID, LaneStore, e.Fault }
 
-func (e Released) ends() (uint64, Lane, *Fault) { return e.ID, LaneStore, e.Fault }
+func (e Released) completedAction() (uint64, Lane, *Fault) { return e.ID, LaneStore, e.Fault }
 
-func (e Claimed) ends() (uint64, Lane, *Fault) { return e.ID, LaneStore, e.Fault }
+func (e Claimed) completedAction() (uint64, Lane, *Fault) { return e.ID, LaneStore, e.Fault }
 
-func (e Wrote) ends() (uint64, Lane, *Fault) { return e.ID, LaneStore, e.Fault }
+func (e Wrote) completedAction() (uint64, Lane, *Fault) { return e.ID, LaneStore, e.Fault }
 
-func (e Observed) ends() (uint64, Lane, *Fault) { return e.ID, LaneObserve, nil }
+func (e Observed) completedAction() (uint64, Lane, *Fault) { return e.ID, LaneObserve, nil }
 
-func (e TaskDone) ends() (uint64, Lane, *Fault) { return e.ID, LanePostgres, e.Fault }
+func (e TaskDone) completedAction() (uint64, Lane, *Fault) { return e.ID, LanePostgres, e.Fault }
 
-func (e Configured) ends() (uint64, Lane, *Fault) { return e.ID, LaneConfigure, e.Fault }
+func (e Configured) completedAction() (uint64, Lane, *Fault) { return e.ID, LaneConfigure, e.Fault }
 
-func (e SlotsEnsured) ends() (uint64, Lane, *Fault) { return e.ID, LaneSlots, e.Fault }
+func (e SlotsEnsured) completedAction() (uint64, Lane, *Fault) { return e.ID, LaneSlots, e.Fault }
 
-func (e PeerAnswered) ends() (uint64, Lane, *Fault) { return e.ID, LanePeer, nil }
+func (e PeerAnswered) completedAction() (uint64, Lane, *Fault) { return e.ID, LanePeer, nil }
 
-func (e FailsafeAnswered) ends() (uint64, Lane, *Fault) { return e.ID, LaneFailsafe, nil }
+func (e FailsafeAnswered) completedAction() (uint64, Lane, *Fault) { return e.ID, LaneFailsafe, nil }
 
-func (e FenceArmed) ends() (uint64, Lane, *Fault) { return e.ID, LaneFence, e.Fault }
+func (e FenceArmed) completedAction() (uint64, Lane, *Fault) { return e.ID, LaneFence, e.Fault }
 
-func (e FenceDisarmed) ends() (uint64, Lane, *Fault) { return e.ID, LaneFence, e.Fault }
+func (e FenceDisarmed) completedAction() (uint64, Lane, *Fault) { return e.ID, LaneFence, e.Fault }
 
-func (e WatchdogChecked) ends() (uint64, Lane, *Fault) { return e.ID, LaneWatchdog, e.Fault }
+func (e WatchdogChecked) completedAction() (uint64, Lane, *Fault) { return e.ID, LaneWatchdog, e.Fault }
 
-func (e WatchdogArmed) ends() (uint64, Lane, *Fault) { return e.ID, LaneWatchdog, e.Fault }
+func (e WatchdogArmed) completedAction() (uint64, Lane, *Fault) { return e.ID, LaneWatchdog, e.Fault }
 
-func (e WatchdogDisarmed) ends() (uint64, Lane, *Fault) { return e.ID, LaneWatchdog, e.Fault }
+func (e WatchdogDisarmed) completedAction() (uint64, Lane, *Fault) {
+	return e.ID, LaneWatchdog, e.Fault
+}

@@ -8,8 +8,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// FailsafeAsk is what a leader says of itself when it asks others to accept it: the body of POST
-// /failsafe.
+// FailsafeAsk is the body of POST /failsafe, with which a leader asks the others to accept it.
 type FailsafeAsk struct {
 	Name    string            `json:"name"`
 	ConnURL string            `json:"conn_url"`
@@ -17,28 +16,29 @@ type FailsafeAsk struct {
 	Slots   map[string]uint64 `json:"slots"` // positions of its replication slots
 }
 
-// FailsafeAnswer is what one member said to that, or that it did not.
+// FailsafeAnswer is one member's response to a [FailsafeAsk], or the lack of one.
 type FailsafeAnswer struct {
 	Name     string
 	Accepted bool
-	Problem  string `json:",omitempty"` // why not
-	// how long the member will not race, counted from its answer; 0: it did not say (Patroni)
+	Problem  string `json:",omitempty"` // why it did not accept
+	// Promise is how long the member stays out of elections, counted from its response. It is 0 if
+	// not reported (Patroni).
 	Promise time.Duration `json:",omitempty"`
-	LSN     postgres.LSN  `json:",omitempty"` // its position; 0: it did not say
+	LSN     postgres.LSN  `json:",omitempty"` // its position; 0 if not reported
 }
 
-// FailsafeView is failsafe mode as seen by this node: what it has to ask while it leads, and what
-// it has promised to another.
+// FailsafeView is failsafe mode as this node sees it: the members to contact while it leads, and
+// its own promise to another leader.
 type FailsafeView struct {
-	// /failsafe as last read, or as written for certain: names and their api_url; empty: there is
-	// none
+	// Members is /failsafe as last read, or as certainly written: names and their api_url. It is
+	// empty if there is none.
 	Members map[string]string
-	Doubt   map[string]string // members of a write of unknown outcome: they may be in it, too
+	Doubt   map[string]string // members of a write with unknown outcome, which may be listed too
 	DoubtAt time.Time         // when that write was last tried
-	Writing map[string]string // by the renewal in progress; nil: nothing
-	Asked   map[string]string // by the round in progress
+	Writing map[string]string // members that the renewal in progress writes; nil if none
+	Asked   map[string]string // members that the round in progress contacts
 	Failed  time.Time         // when a round failed; zero after one in which all accepted
-	Problem string            // and why
+	Problem string            // why that round failed
 	Promise Promise           // the last one that this node made
 
 	// Reached are the positions that members gave when they last accepted us as their leader.
@@ -53,12 +53,12 @@ type Promise struct {
 	Slots map[string]uint64 `json:",omitempty"` // positions of the replication slots there, for ours to follow
 }
 
-// Leads reports whether there is authority to lose: the leader key is ours, as far as the store has
-// said, or the promises stand in for it.
+// Leads reports whether there is authority to lose: the store last showed the leader key as ours,
+// or failsafe promises replace it.
 func (v *View) Leads() bool { return v.Lease.State == LeaseHeld || v.Lease.State == LeasePromised }
 
-// LeadsByPromises reports whether the promises stand in for a leader key that has expired, and the server
-// still needs them.
+// LeadsByPromises reports whether the promises stand in for a leader key that has expired, and the
+// server still needs them.
 func (v *View) LeadsByPromises(now time.Time) bool {
 	return v.Lease.State == LeasePromised && v.HasAuthority(now) && v.MayWrite()
 }
@@ -101,11 +101,11 @@ func failsafeSlots(v *View) []string {
 	return names
 }
 
-// IsKeyUnconfirmed reports whether a leader does not know whether its key is still its own: nobody has
-// said no, and nobody says yes.
+// IsKeyUnconfirmed reports whether a leader does not know if its key is still its own: the store
+// has neither confirmed nor denied it.
 func (v *View) IsKeyUnconfirmed() bool {
 	if v.StoreChanged() {
-		return false // another store answers: nobody is bound by the /failsafe of the old one
+		return false // this is another store, and the old one's /failsafe binds no member
 	}
 	switch v.Lease.State {
 	case LeaseHeld:
@@ -116,8 +116,8 @@ func (v *View) IsKeyUnconfirmed() bool {
 	return false
 }
 
-// laterEnd is the authority that ends later: each of two proofs is enough.
-func laterEnd(a, b Authority) Authority {
+// longerAuthority returns the authority that ends later. Either proof is enough.
+func longerAuthority(a, b Authority) Authority {
 	if b.End().After(a.End()) {
 		return b
 	}

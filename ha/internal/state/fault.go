@@ -5,7 +5,7 @@ type FaultKind string
 
 // Kinds of faults. Only FaultUnknown leaves open whether the request had its effect.
 const (
-	FaultConflict    FaultKind = "conflict"     // the store answered: a condition does not hold; nothing was written
+	FaultConflict    FaultKind = "conflict"     // a condition does not hold; nothing was written
 	FaultUnknown     FaultKind = "unknown"      // it may have happened
 	FaultUnavailable FaultKind = "unavailable"  // it certainly did not happen
 	FaultSessionLost FaultKind = "session lost" // the session is lost, and its keys with it
@@ -22,6 +22,7 @@ type Fault struct {
 // Is reports whether f is a fault of that kind; a nil f is none.
 func (f *Fault) Is(k FaultKind) bool { return f != nil && f.Kind == k }
 
+// String returns the text of the fault, or "ok" for nil.
 func (f *Fault) String() string {
 	if f == nil {
 		return "ok"

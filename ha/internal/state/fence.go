@@ -1,10 +1,43 @@
 package state
 
-import "github.com/tanist-ha/tanist/postgres"
+import (
+	"time"
 
-// IsGuarded reports whether the fence has acknowledged an order for the server that runs here, or for
-// the one that is about to be started if none does. An order for a postmaster that has died is none
-// for its successor. A node without a fence has nobody to ask.
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// FenceOrder gives a fence its deadlines.
+type FenceOrder struct {
+	Postmaster       *postgres.Postmaster // nil: the one that is about to be started
+	Fast, Quit, Kill time.Time            // when to end the server, gently first (Budget)
+	At               time.Time            // when the order was made
+}
+
+// FenceLoss is the end of a fence.
+type FenceLoss struct {
+	Cause string
+	Fired bool // it has stopped the server because its deadline passed
+}
+
+// FenceView is the state of the guard, by its acknowledgements.
+type FenceView struct {
+	Armed     bool
+	Order     FenceOrder // the last acknowledged order
+	Answered  time.Time  // when Order was acknowledged
+	Until     time.Time  // the latest deadline sent, acknowledged or not; zero if it is not armed
+	Dismissed bool       // it is being disarmed, and no longer guards the server
+	Lost      string     // why the guard is gone; empty if it runs
+	Suspect   uint64     // the order in progress when it was lost, whose acknowledgement is ignored
+	Failed    time.Time  // when an order last failed
+	Problem   string     // why the last order failed
+	Failures  int        // orders in a row that were not acknowledged
+	Unguarded time.Time  // since when the server may write without a guard; zero otherwise
+	Fired     uint64     // how often the guard has stopped the server
+}
+
+// IsGuarded reports whether the fence has acknowledged an order for the running server or, if none
+// runs, for the one about to start. An order for a dead postmaster does not cover the next one. A
+// node without a fence always counts as guarded.
 func (v *View) IsGuarded() bool {
 	f, pm := &v.Fence, v.Local.Obs.Postmaster
 	switch {
@@ -18,8 +51,8 @@ func (v *View) IsGuarded() bool {
 	return pm != nil && *pm == *f.Order.Postmaster
 }
 
-// StartsAsPrimary reports whether a server is being started that will be writable: the fence knows
-// it by its process, we perhaps not yet.
+// StartsAsPrimary reports whether a writable server is being started. The fence knows its process,
+// which we may not have observed yet.
 func (v *View) StartsAsPrimary() bool {
 	return v.Task != nil && v.Task.Task.Kind == postgres.TaskStart && v.Task.Task.AsPrimary
 }

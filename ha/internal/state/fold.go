@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/ha/internal/settings"
+	"github.com/tanist-ha/tanist/postgres"
 )
 
 // Fold records what happened at now. It remembers facts and holds no policy.
@@ -15,13 +16,13 @@ func Fold(now time.Time, v View, e Event) View {
 
 // Apply is Fold in place.
 func (v *View) Apply(now time.Time, e Event) {
-	if end, ok := e.(ending); ok {
-		id, lane, fault := end.ends()
-		if !ends(v, id, lane, e) {
+	if end, ok := e.(completion); ok {
+		id, lane, fault := end.completedAction()
+		if !isInFlight(v, id, lane, e) {
 			return // it belongs to an earlier action
 		}
 		if lane != LanePeer {
-			foldEnded(now, v, lane, fault)
+			foldActionEnded(now, v, lane, fault)
 		}
 	}
 	e.fold(now, v)
@@ -67,7 +68,8 @@ func (ShutdownAsked) fold(now time.Time, v *View) {
 
 func (e Commanded) fold(now time.Time, v *View) {
 	v.Commands = append(v.Commands[:len(v.Commands):len(v.Commands)], PendingCommand{e.ID, e.Command, now})
-	if _, ok := e.Command.(Await); ok && now.Sub(v.Local.Awaited) > 2*MaxPublishDelay { // anybody may ask, also without a pause
+	// Any client can send Await, even continuously, so the time is updated only at intervals.
+	if _, ok := e.Command.(Await); ok && now.Sub(v.Local.Awaited) > 2*MaxPublishDelay {
 		v.Local.Awaited = now
 	}
 	if _, ok := e.Command.(Refresh); ok {
@@ -80,8 +82,8 @@ func (e Commanded) fold(now time.Time, v *View) {
 
 func (e CommandDropped) fold(_ time.Time, v *View) { v.dropCommand(e.ID) }
 
-// foldEnded frees a lane, and notes whether its action has failed.
-func foldEnded(now time.Time, v *View, lane Lane, f *Fault) {
+// foldActionEnded frees a lane, and records whether its action has failed.
+func foldActionEnded(now time.Time, v *View, lane Lane, f *Fault) {
 	name := v.Lanes[lane].Name
 	v.Lanes[lane] = Flight{}
 	if _, before := v.Failed[name]; f == nil && !before {
@@ -99,27 +101,27 @@ func foldEnded(now time.Time, v *View, lane Lane, f *Fault) {
 	}
 }
 
-// ends reports whether the action id is the one under way.
-func ends(v *View, id uint64, lane Lane, e Event) bool {
+// isInFlight reports whether the action id is the one in progress on its lane.
+func isInFlight(v *View, id uint64, lane Lane, e Event) bool {
 	if lane == LanePeer {
 		return v.Peers[e.(PeerAnswered).Answer.Name].Asking == id
 	}
 	return v.Lanes[lane].ID == id
 }
 
-// fold notes that an action is under way.
+// fold records that an action is in progress.
 func (e Begun) fold(now time.Time, v *View) {
 	lane := e.Action.lane()
 	if lane != LaneNow && lane != LanePeer {
 		v.Lanes[lane] = Flight{ID: e.ID, Since: now, Name: e.Action.Name()}
 	}
-	if a, ok := e.Action.(noted); ok {
-		a.begun(now, v, e.ID)
+	if a, ok := e.Action.(foldedOnBegin); ok {
+		a.foldBegin(now, v, e.ID)
 	}
 }
 
-// peer changes what is remembered of one member, in a copy of the map.
-func (v *View) peer(name string, change func(*PeerView)) {
+// updatePeer changes what is known about one member, in a copy of the map.
+func (v *View) updatePeer(name string, change func(*PeerView)) {
 	p := v.Peers[name]
 	change(&p)
 	v.Peers = settings.WithParameter(v.Peers, name, p)
@@ -135,8 +137,8 @@ func (v *View) dropCommand(id uint64) {
 	v.Commands = keep
 }
 
-// FoldSettings makes s the settings in force. While a member lives that is not tanist, the times
-// are those that Patroni counts with.
+// FoldSettings makes s the settings in force. While a live member does not run tanist, the timeouts
+// are those that Patroni uses.
 func FoldSettings(now time.Time, v *View, s settings.Settings) {
 	s = settings.ForMember(settings.WithDefaults(s), v.Self.Name)
 	v.Asked = settings.Timeouts{TTL: s.TTL, LoopWait: s.LoopWait, RetryTimeout: s.RetryTimeout}
@@ -144,20 +146,21 @@ func FoldSettings(now time.Time, v *View, s settings.Settings) {
 		s.TTL, s.LoopWait, s.RetryTimeout = s.WithPatroni.TTL, s.WithPatroni.LoopWait, s.WithPatroni.RetryTimeout
 	}
 	if s.TTL != v.Settings.TTL && v.Settings.TTL != 0 {
-		v.LastTTL, v.LeastTTL, v.TTLChanged = max(v.Settings.TTL, v.LongestTTL(now)), min(v.Settings.TTL, v.shortestTTL(now)), now
+		longest, shortest := max(v.Settings.TTL, v.LongestTTL(now)), min(v.Settings.TTL, v.shortestTTL(now))
+		v.LastTTL, v.LeastTTL, v.TTLChanged = longest, shortest, now
 	}
 	foldClusterRole(v, s.StandbyCluster)
 	v.Settings = s
 	v.Configured.Version++
 }
 
-// foldMixed notes whether members of another kind live in the cluster, and lets the times follow
-// (safety 11.2).
+// foldMixed records whether a live member does not run tanist, and adapts the timeouts (safety
+// 11.2).
 func foldMixed(now time.Time, v *View) {
 	mixed := false
 	for i := range v.Store.Cluster.Members {
 		m := &v.Store.Cluster.Members[i]
-		// without a session: somebody's manual put
+		// A key without a session was written by hand.
 		mixed = mixed || (m.Name != v.Self.Name && m.Data.Tanist == "" && m.Meta.Session != "")
 	}
 	if mixed == v.Mixed {
@@ -169,13 +172,14 @@ func foldMixed(now time.Time, v *View) {
 	FoldSettings(now, v, s)
 }
 
-// fold records what a member said, or that it was silent.
+// fold records a member's response, or the lack of one.
 func (e PeerAnswered) fold(now time.Time, v *View) {
 	before := v.Peers[e.Answer.Name]
-	v.peer(e.Answer.Name, func(p *PeerView) {
-		p.record(now, &e)
-		// What rests on an older look, as the server has not answered since, is asked again once,
-		// and then taken as a lower bound (safety 3.2).
+	v.updatePeer(e.Answer.Name, func(p *PeerView) {
+		p.recordAnswer(now, &e)
+		// A response may rest on an older observation because the server has not responded since.
+		// The member is polled once more, and then its position counts as a lower bound (safety
+		// 3.2).
 		seen, old := now.Add(-e.Answer.Age), p.Old
 		if p.Old = e.Answer.Reachable && seen.Before(e.Sent); p.Old && !old {
 			p.AskedAt = seen
@@ -188,16 +192,27 @@ func (e PeerAnswered) fold(now time.Time, v *View) {
 		}
 	})
 	v.Newest = max(v.Newest, e.Answer.Position.Timeline)
-	if h := v.Handover; h != nil && h.concerns(&e) {
+	if h := v.Handover; h != nil && h.isRelevantAnswer(&e) {
 		n := *h
 		n.Best = max(n.Best, e.Answer.Position.LSN)
-		if h.advances(before, &e.Answer) {
+		if h.candidateAdvanced(before, &e.Answer) {
 			n.Advanced = now
 		}
-		if e.Answer.Reachable && e.Answer.Position.LSN >= h.End && takesOver(v, &e.Answer) &&
+		if e.Answer.Reachable && e.Answer.Position.LSN >= h.End && mayTakeOver(v, &e.Answer) &&
 			(h.Reached == "" || v.Lease.State == LeaseHeld && v.IsBetterSuccessor(e.Answer.Name, h.Reached)) {
 			n.Reached, n.ReachedAt = e.Answer.Name, now
 		}
 		v.Handover = &n
+	}
+}
+
+// foldClusterRole records that the cluster of this leader is demoted or promoted.
+func foldClusterRole(v *View, standby bool) {
+	switch {
+	case !v.HoldsKey() || standby == v.Settings.StandbyCluster:
+	case standby: // a rewind may take the server back to an older timeline
+		v.Lease.Spent = max(v.Lease.Timeline, postgres.Timeline(v.Store.Cluster.Reserved.Timeline))
+	default:
+		v.Lease.Reserves = maxReserveAttempts
 	}
 }

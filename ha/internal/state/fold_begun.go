@@ -7,25 +7,25 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// noted is an action that changes what the node knows as soon as it begins, whatever becomes of it.
-type noted interface {
-	begun(now time.Time, v *View, id uint64)
+// foldedOnBegin is an action that changes the view as soon as it begins, whatever its outcome.
+type foldedOnBegin interface {
+	foldBegin(now time.Time, v *View, id uint64)
 }
 
-func (LoadCluster) begun(now time.Time, v *View, _ uint64) {
+func (LoadCluster) foldBegin(now time.Time, v *View, _ uint64) {
 	v.Store.Stale, v.Store.Urgent, v.Store.Drifted, v.Store.Tried = false, false, false, now
 	v.Store.Covered = v.Store.Hinted
 }
 
-func (a Publish) begun(now time.Time, v *View, _ uint64) {
+func (a Publish) foldBegin(now time.Time, v *View, _ uint64) {
 	v.Store.Member, v.Store.MemberAt = a.Member, now
 }
 
-func (a KeepSession) begun(now time.Time, v *View, _ uint64) {
+func (a KeepSession) foldBegin(now time.Time, v *View, _ uint64) {
 	v.Store.Member, v.Store.MemberAt, v.AskedTTL = a.Request.Member, now, a.Request.TTL
 }
 
-func (a RenewKey) begun(now time.Time, v *View, _ uint64) {
+func (a RenewKey) foldBegin(now time.Time, v *View, _ uint64) {
 	v.AskedTTL = a.Request.TTL
 	v.Failsafe.Writing = a.Request.Failsafe
 	if a.Request.Timeline != 0 { // only a read shows that it is reserved
@@ -36,31 +36,31 @@ func (a RenewKey) begun(now time.Time, v *View, _ uint64) {
 	}
 }
 
-func (a AcquireKey) begun(now time.Time, v *View, _ uint64) {
+func (a AcquireKey) foldBegin(now time.Time, v *View, _ uint64) {
 	if a.Request.Takeover != nil {
 		foldTakeOver(now, v)
 	}
 	v.Store.Member, v.Store.MemberAt = a.Request.Member, now
 	if v.Lease.State == LeasePromised || (v.Lease.State == LeaseHeld && v.StoreChanged()) {
-		// what we hold stands, whatever becomes of the request
+		// The current lease stays, whatever the outcome of the request.
 		v.Lease.Decided, v.Lease.Timeline = now, postgres.Timeline(a.Request.Timeline)
 		return
 	}
 	v.Lease = Lease{State: LeaseDoubt, Decided: now, Timeline: postgres.Timeline(a.Request.Timeline)}
 }
 
-func (a ReleaseKey) begun(now time.Time, v *View, _ uint64) {
+func (a ReleaseKey) foldBegin(now time.Time, v *View, _ uint64) {
 	v.Store.Member, v.Store.MemberAt = a.Request.Member, now
 	v.Lease.State, v.Lease.Auth = LeaseDoubt, Authority{}
 	v.Lease.Cause, v.Lease.Giving = "released", true
 }
 
-func (a RunTask) begun(now time.Time, v *View, id uint64) {
+func (a RunTask) foldBegin(now time.Time, v *View, id uint64) {
 	if a.Why == WhySlots || a.Why == WhyRestart && len(v.CopyableSlots()) > 0 {
 		v.Configured.Copied = v.NewCopyAttempt(now)
 	}
 	if a.Task.Kind == postgres.TaskClone || a.Task.Kind == postgres.TaskRewind {
-		v.Configured.Copied = CopyAttempt{} // the slots go with the data: the last restart may have helped
+		v.Configured.Copied = CopyAttempt{} // the copies are lost with the data, so count anew
 	}
 	foldUnarchived(v, a.Task)
 	foldLeaderAsStandby(v, a.Task)
@@ -68,7 +68,7 @@ func (a RunTask) begun(now time.Time, v *View, id uint64) {
 	FoldTaskBegun(now, v, a)
 }
 
-func (a CancelTask) begun(now time.Time, v *View, _ uint64) {
+func (a CancelTask) foldBegin(now time.Time, v *View, _ uint64) {
 	if v.Task != nil && v.Task.ID == a.Task {
 		t := *v.Task
 		t.Cancelled, t.CancelledAt = a.Cause, now
@@ -76,13 +76,13 @@ func (a CancelTask) begun(now time.Time, v *View, _ uint64) {
 	}
 }
 
-func (GiveUpRequest) begun(_ time.Time, v *View, _ uint64) { v.Lanes[LaneStore].Given = true }
+func (GiveUpRequest) foldBegin(_ time.Time, v *View, _ uint64) { v.Lanes[LaneStore].Given = true }
 
-func (KillServer) begun(now time.Time, v *View, _ uint64) { v.Killed = now }
+func (KillServer) foldBegin(now time.Time, v *View, _ uint64) { v.Killed = now }
 
-func (Observe) begun(_ time.Time, v *View, _ uint64) { v.Local.Stale = false }
+func (Observe) foldBegin(_ time.Time, v *View, _ uint64) { v.Local.Stale = false }
 
-func (a Configure) begun(_ time.Time, v *View, _ uint64) {
+func (a Configure) foldBegin(_ time.Time, v *View, _ uint64) {
 	c := &v.Configured
 	if v.StandbyRoleChanged() || c.Done == c.Version {
 		c.Version++ // so that it is tried again if it fails
@@ -92,58 +92,60 @@ func (a Configure) begun(_ time.Time, v *View, _ uint64) {
 	c.Sent, c.Leading = c.Version, v.IsStandbyLeader()
 }
 
-func (a EnsureSlots) begun(_ time.Time, v *View, _ uint64) { foldSlotsAsked(v, a) }
+func (a EnsureSlots) foldBegin(_ time.Time, v *View, _ uint64) { foldEnsureSlotsBegun(v, a) }
 
-func (a PollPeer) begun(now time.Time, v *View, id uint64) {
-	v.peer(a.Member.Name, func(p *PeerView) { p.Asking, p.Sent = id, now })
+func (a PollPeer) foldBegin(now time.Time, v *View, id uint64) {
+	v.updatePeer(a.Member.Name, func(p *PeerView) { p.Asking, p.Sent = id, now })
 }
 
-func (a AwaitPeer) begun(now time.Time, v *View, id uint64) { PollPeer{a.Member}.begun(now, v, id) }
+func (a AwaitPeer) foldBegin(now time.Time, v *View, id uint64) {
+	PollPeer{a.Member}.foldBegin(now, v, id)
+}
 
-func (a AskFailsafe) begun(_ time.Time, v *View, _ uint64) { v.Failsafe.Asked = a.Members }
+func (a AskFailsafe) foldBegin(_ time.Time, v *View, _ uint64) { v.Failsafe.Asked = a.Members }
 
-func (a ArmFence) begun(_ time.Time, v *View, _ uint64) {
+func (a ArmFence) foldBegin(_ time.Time, v *View, _ uint64) {
 	if a.Order.Kill.After(v.Fence.Until) {
 		v.Fence.Until = a.Order.Kill
 	}
 }
 
-func (DisarmFence) begun(_ time.Time, v *View, _ uint64) { v.Fence.Dismissed = true }
+func (DisarmFence) foldBegin(_ time.Time, v *View, _ uint64) { v.Fence.Dismissed = true }
 
-func (a ArmWatchdog) begun(_ time.Time, v *View, _ uint64) { foldWatchdogAsked(v, a.Order) }
+func (a ArmWatchdog) foldBegin(_ time.Time, v *View, _ uint64) { foldArmWatchdogBegun(v, a.Order) }
 
-func (a EndHandover) begun(_ time.Time, v *View, _ uint64) {
+func (a EndHandover) foldBegin(_ time.Time, v *View, _ uint64) {
 	if v.Handover != nil && a.Why != "" {
 		v.FailedRequest, v.FailedWhy = v.Handover.Request, a.Why
 	}
 	v.Handover = nil
 }
 
-func (ForgetClaim) begun(now time.Time, v *View, _ uint64) { v.Initialize = ClaimView{Failed: now} }
+func (ForgetClaim) foldBegin(now time.Time, v *View, _ uint64) { v.Initialize = ClaimView{Failed: now} }
 
-func (a WriteEvent) begun(_ time.Time, v *View, _ uint64) { v.Succession = Succession{} }
+func (a WriteEvent) foldBegin(_ time.Time, v *View, _ uint64) { v.Succession = Succession{} }
 
-func (a SetSyncNames) begun(now time.Time, v *View, _ uint64) {
+func (a SetSyncNames) foldBegin(now time.Time, v *View, _ uint64) {
 	if v.Sync.Managed != a.Managed || v.Sync.Value != a.Value {
 		v.Sync = SyncView{Managed: a.Managed, Value: a.Value, Told: now}
 		v.Configured.Version++
 	}
 }
 
-func (a SetOrder) begun(_ time.Time, v *View, _ uint64) { v.Order = a.Order }
+func (a SetOrder) foldBegin(_ time.Time, v *View, _ uint64) { v.Order = a.Order }
 
-func (a ScheduleRestart) begun(_ time.Time, v *View, _ uint64) { v.Scheduled = a.Restart }
+func (a ScheduleRestart) foldBegin(_ time.Time, v *View, _ uint64) { v.Scheduled = a.Restart }
 
-func (a Reply) begun(_ time.Time, v *View, _ uint64) {
+func (a Reply) foldBegin(_ time.Time, v *View, _ uint64) {
 	v.dropCommand(a.Command)
 	if a.Promise != nil {
 		v.Failsafe.Promise = *a.Promise
 	}
 }
 
-func (a Quit) begun(_ time.Time, v *View, _ uint64) { v.Done, v.Fatal = true, a.Problem }
+func (a Quit) foldBegin(_ time.Time, v *View, _ uint64) { v.Done, v.Fatal = true, a.Problem }
 
-// foldUnarchived notes the files that a task gives up before they had their turn: reinit and
+// foldUnarchived records that a task discards WAL files before archiving was tried: reinit and
 // maintenance mode do not wait for the archive.
 func foldUnarchived(v *View, t postgres.Task) {
 	n, when := v.Local.Obs.Unarchived, ""
@@ -157,10 +159,11 @@ func foldUnarchived(v *View, t postgres.Task) {
 	default:
 		return
 	}
-	v.Local.ArchiveProblem = fmt.Sprintf("%d WAL files were still waiting when %s (hint: if the archive lacks them, take a new base backup)", n, when)
+	v.Local.ArchiveProblem = fmt.Sprintf(
+		"%d WAL files were still waiting when %s (hint: if the archive lacks them, take a new base backup)", n, when)
 }
 
-// foldLeaderAsStandby notes that the primary of this leader key is started as a standby. Its
+// foldLeaderAsStandby records that the primary of this leader key is started as a standby. Its
 // timeline is used, so its promotion reserves another one with a renewal (C9).
 func foldLeaderAsStandby(v *View, t postgres.Task) {
 	if t.Kind != postgres.TaskStart || t.AsPrimary || !v.HoldsKey() || v.Lease.Late || v.Settings.StandbyCluster {
@@ -168,6 +171,11 @@ func foldLeaderAsStandby(v *View, t postgres.Task) {
 	}
 	if v.Local.WasPrimary {
 		v.Lease.Spent = max(v.Lease.Timeline, postgres.Timeline(v.Store.Cluster.Reserved.Timeline))
-		v.Lease.Reserves = reserveTries
+		v.Lease.Reserves = maxReserveAttempts
 	}
+}
+
+func (a PromptPeer) foldBegin(now time.Time, v *View, id uint64) {
+	PollPeer(a).foldBegin(now, v, id)
+	v.updatePeer(a.Member.Name, func(p *PeerView) { p.Prompted = now })
 }

@@ -8,14 +8,14 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// gone notes that the leader key is there no more. A key that has outlived its session while the
-// store was away is no news to a leader that every member has accepted since, and none of them can
-// have taken it. Anything else is a no.
-func (v *View) gone(now time.Time, cause string) {
+// foldLeaderKeyGone records that the leader key no longer exists. If its session expired during a
+// store outage and every member has accepted us since, none of them can have taken it, and the
+// promises replace it. In any other case the lease is lost.
+func (v *View) foldLeaderKeyGone(now time.Time, cause string) {
 	l, s := &v.Lease, &v.Session
 	expired := s.ID != "" && !v.Before(now, s.Kept.Add(s.TTL))
 	if !l.Auth.ByFailsafe || !v.Before(now, v.Budget().Rule) || !expired || v.Handover != nil || !v.MayWrite() {
-		v.lost(cause)
+		v.foldLeaseLost(cause)
 		return
 	}
 	v.Lease = Lease{State: LeasePromised, Auth: l.Auth, Since: l.Since, Timeline: l.Timeline, Cause: cause}
@@ -27,22 +27,29 @@ func (v *View) gone(now time.Time, cause string) {
 func foldPromised(now time.Time, v *View, mine bool) {
 	c := &v.Store.Cluster
 	switch {
-	case mine: // an acquire whose answer was lost
+	case mine: // an acquire whose response was lost
 		auth := v.Lease.Auth
-		v.Lease = Lease{State: LeaseHeld, Leader: c.Leader.Meta, Since: now, Decided: v.Lease.Decided, Timeline: v.Lease.Timeline,
-			Auth: laterEnd(auth, v.SessionAuthority())}
+		v.Lease = Lease{
+			State:    LeaseHeld,
+			Leader:   c.Leader.Meta,
+			Since:    now,
+			Decided:  v.Lease.Decided,
+			Timeline: v.Lease.Timeline,
+			Auth:     longerAuthority(auth, v.SessionAuthority()),
+		}
 		v.Failsafe.Doubt = nil
 	case c.Leader != nil:
-		v.lost("the store shows another leader key")
-	case !knows(v, c.Failsafe):
-		v.lost("the leader key is gone, and /failsafe is not the one that was asked by")
+		v.foldLeaseLost("the store shows another leader key")
+	case !matchesKnownFailsafe(v, c.Failsafe):
+		v.foldLeaseLost("the leader key is gone, and /failsafe is not the one that was asked by")
 	case !v.LeadsByPromises(now):
 		v.Lease = Lease{Cause: v.Lease.Cause}
 	}
 }
 
-// knows reports whether /failsafe, as read, has this node in it and nobody whom it has not asked.
-func knows(v *View, read map[string]string) bool {
+// matchesKnownFailsafe reports whether /failsafe, as read, lists this node and only members that it
+// has contacted.
+func matchesKnownFailsafe(v *View, read map[string]string) bool {
 	known := v.FailsafeMembers()
 	for name := range read {
 		if _, ok := known[name]; !ok {
@@ -53,20 +60,20 @@ func knows(v *View, read map[string]string) bool {
 	return ok
 }
 
-// foldFailsafeSeen notes /failsafe as a read that was sent at that time has shown it.
+// foldFailsafeSeen records /failsafe as a read that was sent at that time has shown it.
 func foldFailsafeSeen(now time.Time, v *View, sent time.Time) {
 	v.Failsafe.Members = v.Store.Cluster.Failsafe
-	v.settleFailsafe(now, sent)
+	v.expireFailsafeDoubt(now, sent)
 }
 
-// settleFailsafe ends the doubt about a write that has had all the time in which it could arrive.
-func (v *View) settleFailsafe(now, sent time.Time) {
+// expireFailsafeDoubt forgets a write of unknown outcome once it can no longer reach the store.
+func (v *View) expireFailsafeDoubt(now, sent time.Time) {
 	if v.Failsafe.Doubt != nil && sent.Sub(v.Failsafe.DoubtAt) >= v.LongestTTL(now) {
 		v.Failsafe.Doubt = nil
 	}
 }
 
-// foldFailsafeWritten notes what became of the /failsafe that a renewal wrote.
+// foldFailsafeWritten records the outcome of the /failsafe that a renewal wrote.
 func foldFailsafeWritten(now time.Time, v *View, e Renewed) {
 	f := &v.Failsafe
 	written := f.Writing
@@ -77,7 +84,7 @@ func foldFailsafeWritten(now time.Time, v *View, e Renewed) {
 			f.Members = written
 		}
 		f.Failed, f.Problem = time.Time{}, ""
-		v.settleFailsafe(now, e.Sent)
+		v.expireFailsafeDoubt(now, e.Sent)
 	case e.Fault.Kind == FaultConflict || e.Fault.Kind == FaultSessionLost:
 	case len(written) > 0:
 		d := maps.Clone(written)
@@ -86,9 +93,9 @@ func foldFailsafeWritten(now time.Time, v *View, e Renewed) {
 	}
 }
 
-// fold counts the answers of a round. Only all of them together are authority, only while the one
-// before still lasts (else somebody may have led meanwhile), and only in place of a store that does
-// not answer.
+// fold counts the responses of a round. They give authority only if all members accept, if the
+// previous authority still lasts (otherwise another member may have led meanwhile), and if the
+// store does not respond.
 func (e FailsafeAnswered) fold(now time.Time, v *View) {
 	f := &v.Failsafe
 	f.Asked = nil

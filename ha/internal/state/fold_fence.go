@@ -2,17 +2,18 @@ package state
 
 import "time"
 
-// foldTakeOver notes that the leader key of our earlier run is asked for: that run's guard may know
-// of an end as late as our session's.
+// foldTakeOver records that we request the leader key of our earlier run. That run's guard may have
+// a deadline as late as our session's.
 func foldTakeOver(now time.Time, v *View) {
 	v.TookOver = true
-	if until := NewBudget(Authority{Sent: now, TTL: v.AskedTTL}, v.Settings.LoopWait).Kill; until.After(v.Fence.Until) {
+	until := NewBudget(Authority{Sent: now, TTL: v.AskedTTL}, v.Settings.LoopWait).Kill
+	if until.After(v.Fence.Until) {
 		v.Fence.Until = until
 	}
 }
 
-// fold records the guard's acknowledgement, or that there was none: then it counts as dead. What a
-// guard has acknowledged that was lost meanwhile guards nothing.
+// fold records the guard's acknowledgement. Without one the guard counts as dead. An
+// acknowledgement from a guard that was lost meanwhile does not count.
 func (e FenceArmed) fold(now time.Time, v *View) {
 	if e.Fence != "" {
 		v.Self.Fence = e.Fence
@@ -28,11 +29,18 @@ func (e FenceArmed) fold(now time.Time, v *View) {
 	case f.Suspect == e.ID:
 		f.Failed = time.Time{}
 	default:
-		*f = FenceView{Armed: true, Order: e.Order, Answered: now, Until: f.Until, Fired: f.Fired, Unguarded: f.Unguarded}
+		*f = FenceView{
+			Armed:     true,
+			Order:     e.Order,
+			Answered:  now,
+			Until:     f.Until,
+			Fired:     f.Fired,
+			Unguarded: f.Unguarded,
+		}
 	}
 }
 
-// fold records that the guard has let go.
+// fold records that the guard is disarmed.
 func (e FenceDisarmed) fold(now time.Time, v *View) {
 	f := &v.Fence
 	if e.Fault != nil { // it may still be carried out: until it is armed again, it guards nothing
@@ -43,7 +51,7 @@ func (e FenceDisarmed) fold(now time.Time, v *View) {
 	f.Armed, f.Until, f.Lost, f.Failed, f.Problem = false, time.Time{}, "", time.Time{}, ""
 }
 
-// fold records the end of the guard. An order that is under way may have reached the one that is
+// fold records the end of the guard. An order that is in progress may have reached the one that is
 // gone.
 func (e FenceLost) fold(now time.Time, v *View) {
 	f := &v.Fence
@@ -55,7 +63,7 @@ func (e FenceLost) fold(now time.Time, v *View) {
 	v.Local.Stale = true
 }
 
-// foldGuarded notes since when a server that may write has been without a guard.
+// foldGuarded records since when a server that may write has been without a guard.
 func foldGuarded(now time.Time, v *View) {
 	switch f := &v.Fence; {
 	case !v.Self.Fenced || v.IsGuarded() || !v.MayWrite() || v.IsPaused():

@@ -6,55 +6,63 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// foldPauseRead notes what a read says of maintenance mode. A server that takes writes while
-// another member leads does not go on under it, unless it did before: somebody has promoted it
-// then.
+// foldPauseRead records what a read shows of maintenance mode. A server that takes writes while
+// another member leads does not enter the mode. If it was already in the mode it stays there: an
+// operator has promoted it.
 func foldPauseRead(now time.Time, v *View) {
 	p := &v.Pause
 	switch {
 	case !v.Settings.Paused && !p.Read.IsZero():
 		*p = PauseView{Ended: now}
-	case v.Settings.Paused && p.Read.IsZero() && !(v.MayWrite() && !v.Leads() && v.OtherLeader() != nil && !v.IsKeyFromEarlierRun()):
+	case v.Settings.Paused && p.Read.IsZero() && !writesUnderOtherLeader(v):
 		*p = PauseView{Read: now}
-	case !p.Since.IsZero() && v.Order == nil && v.IsVacant() && v.inherits():
+	case !p.Since.IsZero() && v.Order == nil && v.IsVacant() && v.isNamedSuccessor():
 		v.Order = &Order{What: OrderTransition, Since: now}
 	}
 }
 
-// inherits reports whether the last leader has handed over to this node.
-func (v *View) inherits() bool {
+// writesUnderOtherLeader reports whether our server may take writes while another member leads.
+func writesUnderOtherLeader(v *View) bool {
+	return v.MayWrite() && !v.Leads() && v.OtherLeader() != nil && !v.IsKeyFromEarlierRun()
+}
+
+// isNamedSuccessor reports whether the last leader has handed over to this node.
+func (v *View) isNamedSuccessor() bool {
 	return v.Vacancy.Last != nil && v.Vacancy.Last.Data.TanistHeir == v.Self.Name
 }
 
-// foldPause puts maintenance mode in force. Where a server may write, the member key says so first:
-// a fence is dismissed only then, and whoever ends the mode can see who has to hear of it. An agent
-// that starts without the store goes by what was read last.
+// foldPause puts maintenance mode in force. If the server may write, the member key announces the
+// mode first. Only then is the fence disarmed, so an operator who ends the mode can see which
+// members must learn of it. An agent that starts without the store uses what it read last.
 func foldPause(now time.Time, v *View) {
 	p, s := &v.Pause, &v.Store
 	if !s.Known && v.Settings.Paused && p.Read.IsZero() {
 		p.Read, p.Since = now, now
 	}
-	told := s.Member.Pause && !s.MemberAt.IsZero() && v.IsLaneFree(LaneStore)
-	if p.Read.IsZero() || !p.Since.IsZero() || v.MayWrite() && !told {
+	isPublished := s.Member.Pause && !s.MemberAt.IsZero() && v.IsLaneFree(LaneStore)
+	if p.Read.IsZero() || !p.Since.IsZero() || v.MayWrite() && !isPublished {
 		return
 	}
 	p.Since = now
-	if v.Order == nil && changesOver(v) {
+	if v.Order == nil && isInTransition(v) {
 		v.Order = &Order{What: OrderTransition, Since: now}
 	}
 }
 
-// changesOver reports whether this node is on the way from one role to another, or its server is to
-// be started. That is brought to its end: nobody else would do it in maintenance mode.
-func changesOver(v *View) bool {
+// isInTransition reports whether this node is changing its role, or its server must be started.
+// That work is completed, as nothing else would do it in maintenance mode.
+func isInTransition(v *View) bool {
 	t := v.Task
 	switch {
-	case v.Handover != nil || v.HoldsKey() && !v.IsPrimary() && !v.IsStandbyLeader() || v.IsVacant() && v.inherits():
+	case v.Handover != nil,
+		v.HoldsKey() && !v.IsPrimary() && !v.IsStandbyLeader(),
+		v.IsVacant() && v.isNamedSuccessor():
 		return true
 	case t == nil:
 		return v.HasData() && !v.IsRunning()
 	case TouchesOnlyConnections(t.Task.Kind):
 		return false
 	}
-	return t.Task.Kind != postgres.TaskCheckpoint && t.Task.Kind != postgres.TaskLineage && t.Task.Kind != postgres.TaskFollow
+	kind := t.Task.Kind
+	return kind != postgres.TaskCheckpoint && kind != postgres.TaskLineage && kind != postgres.TaskFollow
 }

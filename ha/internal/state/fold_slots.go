@@ -9,9 +9,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// FoldSlots notes whose slots may be needed again: those of members whose key has gone, those that
-// another leader kept, and those that were made here for somebody whom we have never seen. was is
-// the cluster as it was read before.
+// FoldSlots records the slots that may be needed again: those of members whose key is gone, those
+// that another leader kept, and those created here for a member that we have never seen. was is the
+// cluster of the previous read.
 func FoldSlots(now time.Time, v *View, was *dcs.Cluster) {
 	absent := maps.Clone(v.AbsentSlots)
 	if absent == nil {
@@ -44,7 +44,7 @@ func FoldSlots(now time.Time, v *View, was *dcs.Cluster) {
 	}
 	delete(absent, postgres.SlotName(v.Self.Name))
 	for name := range absent {
-		if v.IsPermanentPhysicalSlot(name) { // it goes when it leaves the configuration
+		if v.IsPermanentPhysicalSlot(name) { // it is dropped when it leaves the configuration
 			absent[name] = AbsentSlot{}
 		}
 	}
@@ -53,9 +53,9 @@ func FoldSlots(now time.Time, v *View, was *dcs.Cluster) {
 	}
 }
 
-// foldSlotsAsked forgets the absent members whose slots are dropped and not made again: else they
-// would be.
-func foldSlotsAsked(v *View, a EnsureSlots) {
+// foldEnsureSlotsBegun forgets the absent members whose slots are dropped for good. Otherwise their
+// slots would be created again.
+func foldEnsureSlotsBegun(v *View, a EnsureSlots) {
 	v.Configured.Slots = SlotOrderKey(a)
 	absent := maps.Clone(v.AbsentSlots)
 	for _, name := range a.Drop {
@@ -66,7 +66,8 @@ func foldSlotsAsked(v *View, a EnsureSlots) {
 	v.AbsentSlots = absent
 }
 
-// fold notes how an order has ended. After a first failure it is repeated soon, then once per loop.
+// fold records how an order has ended. After a first failure it is repeated soon, then once per
+// loop.
 func (e SlotsEnsured) fold(now time.Time, v *View) {
 	c := &v.Configured
 	c.SlotsAt = now

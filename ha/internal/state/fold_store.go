@@ -8,7 +8,7 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 )
 
-// fold notes which part of what we know of the store is old.
+// fold marks the part of our copy of the store that is out of date.
 func (e Hinted) fold(now time.Time, v *View) {
 	v.Store.Seen, v.Store.Hinted = max(v.Store.Seen, e.Hint.Version), e.Hint.Version
 	key := e.Hint.Key
@@ -17,44 +17,45 @@ func (e Hinted) fold(now time.Time, v *View) {
 		v.Store.LeaderHint = now
 	}
 	switch {
-	case v.Store.covers(e.Hint):
+	case v.Store.coversHint(e.Hint):
 	case isMember:
 		foldMemberHint(v, member, e.Hint.Put)
 	case key == "status":
 		foldStatusHint(v, e.Hint)
 	case key == "news":
 		v.Store.Stale = true
-		// it needs a slot
+		// A new member needs a slot.
 		newcomer := v.Lease.State == LeaseHeld && FindMember(&v.Store.Cluster, string(e.Hint.Value)) == nil
-		v.Store.Urgent = v.Store.Urgent || newcomer || v.eachWordCounts() || v.CountsOnStandbys()
+		v.Store.Urgent = v.Store.Urgent || newcomer || v.memberUpdatesUrgent() || v.CountsOnStandbys()
 	case key == "events", strings.HasPrefix(key, "left/"):
 		v.Store.Stale = true
 	case key == "history", key == "failsafe", key == "optime/leader":
 		v.Store.Stale = true
-		v.Store.Urgent = v.Store.Urgent || v.eachWordCounts()
+		v.Store.Urgent = v.Store.Urgent || v.memberUpdatesUrgent()
 	default:
 		v.Store.Stale, v.Store.Urgent = true, true
 	}
 }
 
-// covers reports whether the last read shows the change of a hint, or will: a transaction sends a
-// hint for each of its keys. Only an equal version counts, as a store that was restored gives lower
-// ones to new changes.
-func (s *StoreView) covers(h dcs.Hint) bool {
+// coversHint reports whether the last read shows the change of a hint, or will: a transaction sends
+// a hint for each of its keys. Only an equal version counts, as a store that was restored gives
+// lower ones to new changes.
+func (s *StoreView) coversHint(h dcs.Hint) bool {
 	return h.Put && h.Version != 0 && (h.Version == s.Covered || h.Version == s.Cluster.Version)
 }
 
-// eachWordCounts reports whether a member's word may decide something: while nobody leads, or
-// somebody hands over.
-func (v *View) eachWordCounts() bool {
+// memberUpdatesUrgent reports whether a change of a member key may decide something: there is no
+// leader, or a hand-over is requested or in progress.
+func (v *View) memberUpdatesUrgent() bool {
 	return v.Store.Cluster.Leader == nil || v.Store.Cluster.Failover != nil || v.Handover != nil && v.HoldsKey()
 }
 
-// CountsOnStandbys reports whether we choose synchronous standbys, by what the members say of
-// themselves: commits may wait for one that is about to go.
+// CountsOnStandbys reports whether we choose synchronous standbys by their member keys. Commits may
+// be waiting for one that is about to leave.
 func (v *View) CountsOnStandbys() bool { return v.Lease.State == LeaseHeld && v.Settings.Sync.On() }
 
-// foldMemberHint: a member key was written, which put says for certain, or deleted.
+// foldMemberHint handles a change of a member key. put means that it was certainly written, and not
+// deleted.
 func foldMemberHint(v *View, member string, put bool) {
 	s := &v.Store
 	l, known := s.Cluster.Leader, FindMember(&s.Cluster, member)
@@ -70,18 +71,18 @@ func foldMemberHint(v *View, member string, put bool) {
 	default:
 		s.Stale = true
 	}
-	if v.eachWordCounts() || l.Name == member && !v.LeaderReady() { // a new leader, until it runs as primary
+	if v.memberUpdatesUrgent() || l.Name == member && !v.LeaderReady() { // a new leader, until it runs as primary
 		s.Stale, s.Urgent = true, true
 	}
 }
 
-// foldStatusHint: the leader has written its status, once per loop while there is a writer. Where
-// the hint brings it, nothing has to be read.
+// foldStatusHint handles a write of /status, which the leader makes once per loop while clients
+// write. If the hint carries the value, no read is needed.
 func foldStatusHint(v *View, h dcs.Hint) {
 	s := &v.Store
 	switch {
 	case v.Lease.State == LeaseHeld: // our own
-	case v.eachWordCounts():
+	case v.memberUpdatesUrgent():
 		s.Stale, s.Urgent = true, true
 	case h.Value == nil:
 		s.Stale = true
@@ -92,10 +93,10 @@ func foldStatusHint(v *View, h dcs.Hint) {
 	}
 }
 
-// answered notes that the store serves, or does not.
-func (v *View) answered(now time.Time, f *Fault) {
+// foldStoreResponse records whether the store is available, by the outcome of a request.
+func (v *View) foldStoreResponse(now time.Time, f *Fault) {
 	if a := v.Store.Answered; f == nil && !a.IsZero() && !v.Before(now, a.Add(2*v.Settings.LoopWait)) {
-		v.Store.Away = now // this process stood still
+		v.Store.Away = now // this process was suspended
 	}
 	if f == nil || f.Kind == FaultConflict || f.Kind == FaultSessionLost {
 		if !v.Store.FailedAt.IsZero() {
@@ -113,7 +114,7 @@ func (v *View) answered(now time.Time, f *Fault) {
 }
 
 func (e Loaded) fold(now time.Time, v *View) {
-	v.answered(now, e.Fault)
+	v.foldStoreResponse(now, e.Fault)
 	if e.Fault != nil {
 		v.Store.Urgent = true
 		return
@@ -122,7 +123,7 @@ func (e Loaded) fold(now time.Time, v *View) {
 	if f := e.Cluster.Failover; f != nil && (s.Cluster.Failover == nil || s.Cluster.Failover.Version != f.Version) {
 		v.RequestSeen = now
 	}
-	was, missed := s.Cluster.Leader, s.Known && ledBetween(&s.Cluster, &e.Cluster)
+	was, missed := s.Cluster.Leader, s.Known && hadLeaderBetween(&s.Cluster, &e.Cluster)
 	if foldStoreChanged(now, v, &e.Cluster) {
 		was, missed = nil, false
 	}
@@ -141,35 +142,36 @@ func (e Loaded) fold(now time.Time, v *View) {
 	if e.Refused != "" {
 		v.ConfigRefused = e.Refused
 	}
-	// what cannot be used must not take the place of the last good one
+	// An invalid configuration must not replace the last good one.
 	if e.Cluster.Config != nil && v.ConfigRefused == "" {
 		v.ConfigRaw = e.Cluster.Config.Raw
 	}
 	v.Newest = max(v.Newest, NewestTimeline(&e.Cluster))
 	foldMixed(now, v)
 	if m := FindMember(&e.Cluster, v.Self.Name); v.Session.ID != "" && (m == nil || m.Meta.Session != v.Session.ID) {
-		v.Store.MemberAt = time.Time{} // somebody has deleted our member key
+		v.Store.MemberAt = time.Time{} // our member key was deleted
 	}
 	foldLeaderSeen(now, v)
 	foldFailsafeSeen(now, v, e.Sent)
 	foldVacancy(now, v, missed)
-	v.Vacancy.Unseen = v.Vacancy.Unseen || missed && v.IsVacant() && acquiredBetween(&before, &e.Cluster, v.Vacancy.LastName)
+	v.Vacancy.Unseen = v.Vacancy.Unseen ||
+		missed && v.IsVacant() && acquiredBetween(&before, &e.Cluster, v.Vacancy.LastName)
 	foldStoreSettled(now, v, was)
-	if v.Rejoin.Leader != leaderLife(&e.Cluster) {
-		v.Rejoin = Rejoin{Leader: leaderLife(&e.Cluster), Since: now}
+	if v.Rejoin.Leader != leaderIncarnation(&e.Cluster) {
+		v.Rejoin = Rejoin{Leader: leaderIncarnation(&e.Cluster), Since: now}
 		if e.Cluster.Leader != nil {
 			s.Outage = Outage{} // the store has served this leader
 		}
 		v.Failsafe.Reached = nil
-		v.Failsafe.Promise.Slots = nil // the log of the next leader may be another one from there on
+		v.Failsafe.Promise.Slots = nil // the next leader's WAL may differ at these positions
 	}
 	foldClaimSeen(v)
 	foldPauseRead(now, v)
 }
 
-// foldClaimSeen compares what a linearizable read shows of /initialize with what we thought. One
-// that is empty and lives with our own session is ours, also if the answer to our claim was lost:
-// nobody else would ever touch it.
+// foldClaimSeen compares /initialize in a linearizable read with our claim. An empty key that is
+// bound to our session is ours, even if the response to our claim was lost: no other node would
+// ever touch it.
 func foldClaimSeen(v *View) {
 	i, mine := v.Store.Cluster.Initialize, v.Initialize.Mine
 	switch {
@@ -183,18 +185,19 @@ func foldClaimSeen(v *View) {
 // foldLeaderSeen compares what a linearizable read shows of the leader key with what we thought.
 func foldLeaderSeen(now time.Time, v *View) {
 	l := v.Store.Cluster.Leader
-	mine := v.mine(l)
+	mine := v.isOurLeaderKey(l)
 	switch {
 	case v.Lease.State == LeaseHeld && v.StoreChanged() && mine:
-		v.Lease = leaseOf(now, v, l.Meta) // it was created again, and the answer to that was lost
-	case v.Lease.State == LeaseHeld && leadsOn(now, v):
-	case v.Lease.State == LeaseHeld && !mine && l != nil && l.Name == v.Self.Name && !v.Lease.RenewFailed.IsZero() && !v.StoreChanged():
-		// A renewal of unknown fate may have moved the key to another session of ours: the next
-		// renewal tells.
+		v.Lease = leaseFromRead(now, v, l.Meta) // it was created again, and the response was lost
+	case v.Lease.State == LeaseHeld && keepsLeadingInNewStore(now, v):
+	case v.Lease.State == LeaseHeld && !mine && l != nil && l.Name == v.Self.Name &&
+		!v.Lease.RenewFailed.IsZero() && !v.StoreChanged():
+		// A renewal with unknown outcome may have moved the key to another session of ours. The
+		// next renewal shows it.
 	case v.Lease.State == LeaseHeld && l == nil:
-		v.gone(now, "the store shows another leader key, or none")
+		v.foldLeaderKeyGone(now, "the store shows another leader key, or none")
 	case v.Lease.State == LeaseHeld && (!mine || l.Meta.Created != v.Lease.Leader.Created):
-		v.lost("the store shows another leader key, or none")
+		v.foldLeaseLost("the store shows another leader key, or none")
 	case v.Lease.State == LeasePromised:
 		foldPromised(now, v, mine)
 	case v.Lease.State == LeaseDoubt && mine:
@@ -206,50 +209,67 @@ func foldLeaderSeen(now time.Time, v *View) {
 	case v.Lease.State == LeaseDoubt || v.Lease.State == LeaseLost:
 		if !mine {
 			v.Lease = Lease{Cause: v.Lease.Cause}
-			v.TookOver = v.TookOver && !(l != nil && l.Name == v.Self.Name) // it did not happen: once more
+			v.TookOver = v.TookOver && !(l != nil && l.Name == v.Self.Name) // retry a failed takeover
 		}
 	case v.Lease.State == LeaseNone && mine:
-		v.Lease = leaseOf(now, v, l.Meta)
+		v.Lease = leaseFromRead(now, v, l.Meta)
 	}
 }
 
-// leaseOf is the lease by a leader key that was found to live with our session.
-func leaseOf(now time.Time, v *View, l dcs.Meta) Lease {
-	return Lease{State: LeaseHeld, Leader: l, Since: now, Decided: now, Late: true, Looked: now, Unconfirmed: true, Auth: v.SessionAuthority()}
+// leaseFromRead is the lease for a leader key that a read showed bound to our session.
+func leaseFromRead(now time.Time, v *View, l dcs.Meta) Lease {
+	return Lease{
+		State:       LeaseHeld,
+		Leader:      l,
+		Since:       now,
+		Decided:     now,
+		Late:        true,
+		Looked:      now,
+		Unconfirmed: true,
+		Auth:        v.SessionAuthority(),
+	}
 }
 
-// SessionAuthority is the authority that a leader key gives which lives with our session. A keepalive alone
-// proves nothing: a leader of the store that was deposed may have answered it.
+// SessionAuthority is the authority from a leader key that is bound to our session. A keepalive
+// alone proves nothing: a deposed leader of the store may have answered it.
 func (v *View) SessionAuthority() Authority {
 	return Authority{Sent: v.Session.Proven, TTL: v.Session.TTL}
 }
 
-func (v *View) lost(cause string) {
+func (v *View) foldLeaseLost(cause string) {
 	v.Lease = Lease{State: LeaseLost, Cause: cause}
 	v.Store.Stale, v.Store.Urgent = true, true
 }
 
-// ledBetween reports whether somebody has led between two reads: each leader writes one of these
-// keys, at the latest when it acquires. Two reads that show nobody are not one vacancy then, and
-// what was heard during the first says nothing about the second.
-func ledBetween(was, is *dcs.Cluster) bool {
-	return was.Reserved.Version != is.Reserved.Version || was.HistoryVersion != is.HistoryVersion || was.FailsafeVersion != is.FailsafeVersion
+// hadLeaderBetween reports whether a member has led between two reads: each leader writes one of
+// these keys, at the latest when it acquires. Two reads without a leader are then separate
+// vacancies, and responses from the first say nothing about the second.
+func hadLeaderBetween(was, is *dcs.Cluster) bool {
+	return was.Reserved.Version != is.Reserved.Version ||
+		was.HistoryVersion != is.HistoryVersion ||
+		was.FailsafeVersion != is.FailsafeVersion
 }
 
 // acquiredBetween reports whether the leader key was acquired between two reads, and not just used
 // by the known leader. A member of Patroni reserves no timeline: it shows in the history.
 func acquiredBetween(was, is *dcs.Cluster, known string) bool {
 	n := len(is.History)
-	return was.Reserved.Version != is.Reserved.Version || was.HistoryVersion != is.HistoryVersion && n > 0 && is.History[n-1].Leader != known
+	return was.Reserved.Version != is.Reserved.Version ||
+		was.HistoryVersion != is.HistoryVersion && n > 0 && is.History[n-1].Leader != known
 }
 
-// foldVacancy remembers who led last, and since when nobody does. missed says that since the last
-// read somebody has led of whom we know nothing.
+// foldVacancy records the last leader, and since when there is none. missed means that an unknown
+// member has led since the last read.
 func foldVacancy(now time.Time, v *View, missed bool) {
 	c := &v.Store.Cluster
 	switch {
 	case c.Leader != nil:
-		v.Vacancy = Vacancy{Known: c.Members, LastName: c.Leader.Name, LastSeen: now, Last: FindMember(c, c.Leader.Name)}
+		v.Vacancy = Vacancy{
+			Known:    c.Members,
+			LastName: c.Leader.Name,
+			LastSeen: now,
+			Last:     FindMember(c, c.Leader.Name),
+		}
 		return
 	case missed && !v.Vacancy.Since.IsZero():
 		v.Vacancy = Vacancy{Known: v.Vacancy.Known, Since: now}
@@ -266,7 +286,8 @@ func foldVacancy(now time.Time, v *View, missed bool) {
 	}
 }
 
-func leaderLife(c *dcs.Cluster) dcs.Version {
+// leaderIncarnation is the version at which the leader key was created; 0 if there is none.
+func leaderIncarnation(c *dcs.Cluster) dcs.Version {
 	if c.Leader == nil {
 		return 0
 	}
@@ -274,16 +295,16 @@ func leaderLife(c *dcs.Cluster) dcs.Version {
 }
 
 func (e SessionKept) fold(now time.Time, v *View) {
-	v.answered(now, e.Fault)
+	v.foldStoreResponse(now, e.Fault)
 	if e.Fault != nil {
 		v.Session.Failed = now
 		if e.Fault.Kind == FaultSessionLost {
-			v.sessionLost(now)
+			v.foldSessionLost(now)
 		}
 		return
 	}
 	if e.Alive.Session != v.Session.ID && v.Lease.State == LeaseHeld && !v.StoreChanged() {
-		v.gone(now, "our session ended")
+		v.foldLeaderKeyGone(now, "our session ended")
 	}
 	if e.Alive.Session != v.Session.ID {
 		v.Store.Stale, v.Store.Urgent = true, true // a store that has forgotten our session may have forgotten more
@@ -292,42 +313,54 @@ func (e SessionKept) fold(now time.Time, v *View) {
 	if e.Alive.Session != v.Session.ID {
 		proven = kept // it was opened by a write
 	}
-	v.Session = SessionView{ID: e.Alive.Session, TTL: e.Alive.TTL, Kept: kept, Sent: e.Sent, Proven: proven, Pace: e.Alive.Pace}
+	v.Session = SessionView{
+		ID:     e.Alive.Session,
+		TTL:    e.Alive.TTL,
+		Kept:   kept,
+		Sent:   e.Sent,
+		Proven: proven,
+		Pace:   e.Alive.Pace,
+	}
 	if e.Alive.Version > v.Store.Seen {
 		v.Store.Stale, v.Store.Seen = true, e.Alive.Version
 	}
 }
 
-func (v *View) sessionLost(now time.Time) {
+func (v *View) foldSessionLost(now time.Time) {
 	if v.Lease.State == LeaseHeld && !v.StoreChanged() {
-		v.gone(now, "our session ended")
+		v.foldLeaderKeyGone(now, "our session ended")
 	}
 	v.Session = SessionView{}
 	v.Store.MemberAt = time.Time{}
 }
 
 func (e Acquired) fold(now time.Time, v *View) {
-	v.answered(now, e.Fault)
+	v.foldStoreResponse(now, e.Fault)
 	decided, timeline := v.Lease.Decided, v.Lease.Timeline
 	before, held := v.Lease.Auth, v.Lease.State == LeasePromised
 	if held && e.Fault != nil {
-		v.Store.Stale, v.Store.Urgent = true, true // a read shows what became of it; the promises stand
+		v.Store.Stale, v.Store.Urgent = true, true // a read shows the outcome; the promises still hold
 		if e.Fault.Kind == FaultSessionLost {
-			v.sessionLost(now)
+			v.foldSessionLost(now)
 		}
 		return
 	}
 	switch {
 	case e.Fault == nil:
 		v.PromoteFailures, v.Changed = 0, StoreChange{}
-		v.Failsafe.Doubt = nil // a write of a former life of the key cannot come any more
+		v.Failsafe.Doubt = nil // a write under an earlier incarnation of the key can no longer succeed
 		began := e.Sent.Add(-e.Held.Age)
-		// an acquire confirms the session
-		v.Session = SessionView{ID: e.Held.Leader.Session, TTL: e.Held.TTL, Kept: began, Sent: e.Sent, Proven: began, Pace: e.Held.Pace}
-		v.Lease = Lease{State: LeaseHeld, Leader: e.Held.Leader, Since: now, Decided: decided, Timeline: timeline,
-			Auth: Authority{Sent: began, TTL: e.Held.TTL}}
+		v.Session = confirmedSession(e.Held, e.Sent, began)
+		v.Lease = Lease{
+			State:    LeaseHeld,
+			Leader:   e.Held.Leader,
+			Since:    now,
+			Decided:  decided,
+			Timeline: timeline,
+			Auth:     Authority{Sent: began, TTL: e.Held.TTL},
+		}
 		if held {
-			v.Lease.Auth = laterEnd(before, v.Lease.Auth)
+			v.Lease.Auth = longerAuthority(before, v.Lease.Auth)
 		}
 		if !v.Before(now, decided.Add(time.Second)) {
 			v.Lease.Late, v.Lease.Looked = true, now
@@ -338,11 +371,11 @@ func (e Acquired) fold(now time.Time, v *View) {
 		// The key could not be created again in a store that was wiped: our authority lasts as long
 		// as it did.
 		if e.Fault.Kind == FaultSessionLost {
-			v.sessionLost(now)
+			v.foldSessionLost(now)
 		}
 	case e.Fault.Kind == FaultSessionLost:
 		v.Lease = Lease{}
-		v.sessionLost(now)
+		v.foldSessionLost(now)
 	default:
 		v.Lease = Lease{}
 		v.TookOver = v.TookOver && e.Fault.Kind == FaultConflict // what did not reach the store is tried again
@@ -350,8 +383,13 @@ func (e Acquired) fold(now time.Time, v *View) {
 	v.Store.Stale, v.Store.Urgent = true, true
 }
 
+// confirmedSession is our session after an acquire or a renewal, which confirms it as of kept.
+func confirmedSession(held dcs.Held, sent, kept time.Time) SessionView {
+	return SessionView{ID: held.Leader.Session, TTL: held.TTL, Kept: kept, Sent: sent, Proven: kept, Pace: held.Pace}
+}
+
 func (e Renewed) fold(now time.Time, v *View) {
-	v.answered(now, e.Fault)
+	v.foldStoreResponse(now, e.Fault)
 	foldFailsafeWritten(now, v, e)
 	if v.Store.MemberRides && e.Fault != nil {
 		v.Store.MemberAt, v.Store.MemberFailed = time.Time{}, now
@@ -362,19 +400,19 @@ func (e Renewed) fold(now time.Time, v *View) {
 	switch {
 	case e.Fault == nil:
 		v.Lease.Leader = e.Held.Leader
-		// After the ttl was reduced, the session stays long for a while (moveAt), but the guard
-		// counts with the new ttl: so must the rules.
+		// After the ttl was reduced, the session keeps the old one for a while. The guard already
+		// uses the new ttl, so the rules must too.
 		v.Lease.Auth = Authority{Sent: e.Sent, TTL: min(e.Held.TTL, cmp.Or(v.Settings.TTL, e.Held.TTL))}
 		v.Lease.RenewFailed, v.Lease.RenewProblem, v.Lease.Unconfirmed = time.Time{}, "", false
-		v.Session = SessionView{ID: e.Held.Leader.Session, TTL: e.Held.TTL, Kept: e.Sent, Sent: e.Sent, Proven: e.Sent, Pace: e.Held.Pace}
+		v.Session = confirmedSession(e.Held, e.Sent, e.Sent)
 		v.Store.Seen = max(v.Store.Seen, e.Held.Version)
 		if e.Held.Unheard {
 			v.Store.Stale, v.Store.Urgent = true, true
 		}
 	case e.Fault.Kind == FaultConflict:
-		v.lost("the store says that the leader key is not ours any more: " + e.Fault.Text)
+		v.foldLeaseLost("the store says that the leader key is not ours any more: " + e.Fault.Text)
 	case e.Fault.Kind == FaultSessionLost:
-		v.sessionLost(now)
+		v.foldSessionLost(now)
 	default:
 		v.Lease.RenewFailed, v.Lease.RenewProblem = now, e.Fault.Text
 		v.Session.Pace.Takes = max(v.Session.Pace.Takes, e.Held.Pace.Takes)
@@ -385,7 +423,7 @@ func (e Renewed) fold(now time.Time, v *View) {
 }
 
 func (e Released) fold(now time.Time, v *View) {
-	v.answered(now, e.Fault)
+	v.foldStoreResponse(now, e.Fault)
 	v.Store.Stale, v.Store.Urgent = true, true
 	switch {
 	case e.Fault == nil || e.Fault.Kind == FaultConflict || e.Fault.Kind == FaultSessionLost:
@@ -404,7 +442,7 @@ func (e Released) fold(now time.Time, v *View) {
 }
 
 func (e Claimed) fold(now time.Time, v *View) {
-	v.answered(now, e.Fault)
+	v.foldStoreResponse(now, e.Fault)
 	v.Store.Stale, v.Store.Urgent = true, true
 	if e.Fault != nil {
 		v.Initialize.Failed = now
@@ -415,13 +453,13 @@ func (e Claimed) fold(now time.Time, v *View) {
 }
 
 func (e Wrote) fold(now time.Time, v *View) {
-	v.answered(now, e.Fault)
+	v.foldStoreResponse(now, e.Fault)
 	if e.What == (Publish{}).Name() {
 		if e.Fault != nil {
 			v.Store.MemberAt, v.Store.MemberFailed = time.Time{}, now
 		}
 		if e.Fault.Is(FaultSessionLost) {
-			v.sessionLost(now)
+			v.foldSessionLost(now)
 		}
 		return
 	}
@@ -429,6 +467,6 @@ func (e Wrote) fold(now time.Time, v *View) {
 	if e.Fault != nil {
 		v.Store.WriteFailed = now
 	}
-	// What was written, or refused, has to be seen before it is written again.
+	// Read the result before writing again.
 	v.Store.Stale, v.Store.Urgent = true, true
 }

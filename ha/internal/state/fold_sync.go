@@ -8,18 +8,19 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// FoldSyncObserved moves the [SyncPhase] on by an observation.
+// FoldSyncObserved advances the [SyncPhase] by an observation.
 func FoldSyncObserved(now time.Time, v *View) {
 	s, sql := &v.Sync, v.Local.Obs.SQL
 	wanted := v.Settings.Sync.On() || v.Store.Cluster.Sync != nil
 	if wanted && sql != nil && !sql.InRecovery && v.SyncPhase() == SyncUnmanaged {
-		// The value is the user's, or that of an earlier run of this agent. The next steps begin there.
+		// The value is the user's, or that of an earlier run of this agent. The next steps begin
+		// there.
 		*s = SyncView{Managed: true, Value: sql.SynchronousStandbyNames}
 		v.Configured.Version++
 	}
 	if pm := v.Local.Obs.Postmaster; pm != nil && *pm != s.Of {
 		s.Of = *pm
-		s.enter(v.SyncPhase().unconfirmed()) // what another postmaster used says nothing of this one
+		s.setPhase(v.SyncPhase().unconfirmed()) // what another postmaster used says nothing of this one
 	}
 	switch {
 	case v.SyncPhase() == SyncUnmanaged || sql == nil || v.Configured.Done != v.Configured.Version:
@@ -37,22 +38,22 @@ func foldSyncValueShown(v *View, sql *postgres.SQLFacts) {
 	s := &v.Sync
 	s.Differs = time.Time{}
 	if v.SyncPhase().WasOverridden() && syncKeyPromisesNothing(v) {
-		s.enter(SyncReloading) // from here on, the value counts as new
+		s.setPhase(SyncReloading) // from here on, the value counts as new
 	}
 	if s.AtLeast {
 		s.At, s.AtLeast = sql.Position().LSN, sql.LowerBound
 	}
 	switch v.SyncPhase() {
 	case SyncOverridden:
-		s.enter(SyncRestored)
+		s.setPhase(SyncRestored)
 	case SyncReloading:
-		s.enter(SyncShown)
+		s.setPhase(SyncShown)
 		s.At, s.AtLeast = sql.Position().LSN, sql.LowerBound
 	case SyncShown:
 		names, _ := postgres.ParseSyncNames(s.Value) // the server has accepted it
 		// No sender of a standby has a priority. Each reads the names again after the promotion.
 		if sql.SyncSettled && (sql.InRecovery || synchronous.InForce(TruncatedSyncNames(names), sql.Senders, 0)) {
-			s.enter(SyncInForce)
+			s.setPhase(SyncInForce)
 			s.At, s.AtLeast = sql.Position().LSN, sql.LowerBound
 		}
 	}
@@ -85,14 +86,15 @@ func foldSyncValueDiffers(now time.Time, v *View, sql *postgres.SQLFacts) {
 	if next != phase {
 		v.Configured.Version++
 	}
-	s.enter(next)
+	s.setPhase(next)
 }
 
-// reloadTime is how long a server may take to read settings that it was told.
+// reloadTime is how long a server may take to read changed settings.
 const reloadTime = 2 * time.Second
 
-// begun notes what /sync said before a promotion: if that does not come about, it is true again.
-func (a WriteSync) begun(_ time.Time, v *View, _ uint64) {
+// foldBegin saves /sync as it was before a promotion. If the promotion does not happen, it is valid
+// again.
+func (a WriteSync) foldBegin(_ time.Time, v *View, _ uint64) {
 	if v.Lease.SyncBefore != nil || !v.IsStandby() {
 		return
 	}
@@ -102,15 +104,15 @@ func (a WriteSync) begun(_ time.Time, v *View, _ uint64) {
 	}
 }
 
-// foldSyncBefore forgets that as soon as the server may have taken writes.
+// foldSyncBefore forgets the saved /sync as soon as the server may have taken writes.
 func foldSyncBefore(v *View) {
 	if !v.Local.Obs.Standby {
 		v.Lease.SyncBefore = nil
 	}
 }
 
-// foldHeld notes since when a primary has been closed to clients.
-func foldHeld(now time.Time, v *View) {
+// foldClosedPrimary records since when a primary has been closed to clients.
+func foldClosedPrimary(now time.Time, v *View) {
 	switch l := &v.Local; {
 	case !l.Obs.Held || !v.IsRunning():
 		l.Held = time.Time{}
@@ -119,9 +121,9 @@ func foldHeld(now time.Time, v *View) {
 	}
 }
 
-// foldProgress notes how the standbys of a synchronous primary move, and which of them hold up
-// commits.
-func foldProgress(v *View) {
+// foldStandbyProgress records how the standbys of a synchronous primary move, and which of them
+// hold up commits.
+func foldStandbyProgress(v *View) {
 	sql, at := v.Local.Obs.SQL, v.Local.Sent
 	if !v.Settings.Sync.On() || !v.IsRunning() || sql != nil && sql.InRecovery {
 		v.Standbys = nil
@@ -138,7 +140,7 @@ func foldProgress(v *View) {
 				flush = max(flush, s.Flush)
 			}
 		}
-		all[name] = v.Standbys[name].next(at, flush, sql)
+		all[name] = v.Standbys[name].afterObservation(at, flush, sql)
 	}
 	v.Standbys = all
 	for _, s := range senders {
@@ -155,9 +157,10 @@ func foldProgress(v *View) {
 	}
 }
 
-// foldBlocked notes since when the primary cannot acknowledge commits. Outside synchronous mode the
-// list is the user's, whose sessions may not use it: there a commit has to be seen waiting.
-func foldBlocked(v *View) {
+// foldCommitsBlocked records since when the primary cannot acknowledge commits. Outside synchronous
+// mode the list is the user's, whose sessions may not use it: there a commit has to be seen
+// waiting.
+func foldCommitsBlocked(v *View) {
 	o := &v.Local.Obs
 	switch {
 	case !v.IsPrimary() || o.Held:

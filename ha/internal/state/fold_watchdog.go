@@ -2,9 +2,9 @@ package state
 
 import "time"
 
-// foldWatchdogAsked notes what an order may do to the device before its answer comes: a shorter
-// timeout may count from now on.
-func foldWatchdogAsked(v *View, o WatchdogOrder) {
+// foldArmWatchdogBegun records what an order may do to the device before it is acknowledged: a
+// shorter timeout may apply from now on.
+func foldArmWatchdogBegun(v *View, o WatchdogOrder) {
 	w := &v.Watchdog
 	if end := o.At.Add(o.Timeout); w.State.Running && end.Before(w.End) {
 		w.End = end
@@ -24,7 +24,7 @@ func (e WatchdogArmed) fold(now time.Time, v *View) {
 	w.State, w.Tried = e.State, e.Order.Timeout
 	if e.Fault != nil {
 		w.Failed, w.Problem = now, e.Fault.Text
-		foldWatchdogLeft(w, e.Order)
+		foldWatchdogRefused(w, e.Order)
 		return
 	}
 	w.Order, w.End = e.Order, e.Order.At.Add(e.State.Timeout)
@@ -44,9 +44,9 @@ func (e WatchdogDisarmed) fold(now time.Time, v *View) {
 	w.Order, w.End, w.StopFailed = WatchdogOrder{}, time.Time{}, time.Time{}
 }
 
-// foldWatchdogLeft notes how a refused order has left the device: as it was, started though it
-// should not have been, or stopped.
-func foldWatchdogLeft(w *WatchdogView, o WatchdogOrder) {
+// foldWatchdogRefused records the state of the device after a refused order: unchanged, started
+// although it should not be, or stopped.
+func foldWatchdogRefused(w *WatchdogView, o WatchdogOrder) {
 	switch {
 	case !w.State.Running:
 		w.Order, w.End = WatchdogOrder{}, time.Time{}

@@ -1,14 +1,42 @@
 package state
 
-import "github.com/tanist-ha/tanist/postgres"
+import (
+	"time"
 
-// LineageVerdict judges our log against the leader's, as far as known.
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// Rejoin is what we know about our WAL compared with the leader's.
+type Rejoin struct {
+	Leader    dcs.Version       // the incarnation of the leader key that these facts belong to
+	Since     time.Time         // when we first saw that incarnation
+	Lineage   *postgres.Lineage // the leader's timeline history; nil if unknown
+	LocalAt   time.Time         // when the local server was observed for the comparison
+	At        time.Time         // when the last query of the leader ended
+	Answers   time.Time         // since when the leader has responded, with our upstream unchanged
+	Tries     int               // failed queries in a row
+	First     time.Time         // when the first of these queries failed
+	Failed    time.Time         // when a query or a rewind last failed
+	Problem   string            // why it failed
+	Recovered bool              // crash recovery was tried
+	// Gone is where our WAL ends, if the leader no longer has what follows; otherwise 0.
+	Gone     postgres.LSN `json:",omitempty"`
+	Restarts int          // stops to rejoin, since the standby last received WAL over a stream
+	Rewinds  int          // failed rewinds in a row
+	Rewound  int          // rewinds against this leader that succeeded
+}
+
+// LineageVerdict compares our WAL with the leader's, as far as known.
 func (v *View) LineageVerdict() postgres.Verdict {
 	if v.Local.Cloned {
 		return postgres.Verdict{Divergence: postgres.DivergenceNone, Reason: "the server was cloned a moment ago"}
 	}
 	if v.FollowsArchiveOnly() {
-		return postgres.Verdict{Divergence: postgres.DivergenceNone, Reason: "there is only an archive, and no server to compare with"}
+		return postgres.Verdict{
+			Divergence: postgres.DivergenceNone,
+			Reason:     "there is only an archive, and no server to compare with",
+		}
 	}
 	if v.Rejoin.Lineage == nil {
 		return postgres.Verdict{Divergence: postgres.DivergenceUnknown, Reason: "the leader was not asked yet"}
@@ -20,9 +48,10 @@ func (v *View) LineageVerdict() postgres.Verdict {
 	return postgres.Diverged(s, *v.Rejoin.Lineage)
 }
 
-// aheadOf reports whether we have passed a timeline switch that a server in recovery has not
-// reached yet, as when we read the archive and it is delayed. It may still take the same way.
-func aheadOf(v *View, up *postgres.Lineage) bool {
+// isPastTimelineSwitch reports whether we have passed a timeline switch that an upstream in
+// recovery has not reached yet, as when we read the archive and it is delayed. It may still make
+// the same switch.
+func isPastTimelineSwitch(v *View, up *postgres.Lineage) bool {
 	s, _, known := postgres.StandingOf(v.Local.Obs)
 	point, passed := s.History.SwitchPoint(up.Timeline)
 	return known && passed && s.SystemID == up.SystemID && up.LSN < point

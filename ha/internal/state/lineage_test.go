@@ -7,16 +7,16 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// TestAnswerEndsTheWaitForOne: a leader that was still being promoted when it was asked first has
-// answered since. A standby that is stopped to be rewound asks once more, however long ago that
-// was: started without the answer, with an archive that has the leader's history, PostgreSQL would
-// end each time.
-func TestAnswerEndsTheWaitForOne(t *testing.T) {
+// The leader was still being promoted at the first query, and has responded since. A standby that
+// is stopped for a rewind must query it again, however long ago that was. If it started without the
+// result, and the archive has the leader's history, PostgreSQL would exit each time.
+func TestLineageResponseResetsFailedAttempts(t *testing.T) {
 	var v View
 	now := time.Unix(1e9, 0)
 	answer := func(inRecovery bool) {
 		now = now.Add(time.Second)
-		foldLineage(now, &v, 0, TaskDone{Outcome: postgres.Outcome{Lineage: &postgres.Lineage{InRecovery: inRecovery}}})
+		outcome := postgres.Outcome{Lineage: &postgres.Lineage{InRecovery: inRecovery}}
+		foldLineage(now, &v, 0, TaskDone{Outcome: outcome})
 	}
 	answer(true)
 	first := now

@@ -11,12 +11,13 @@ import (
 // answered when the server accepts connections again; a scheduled restart is answered at once.
 type Restart struct {
 	If RestartIf `json:",omitzero"`
-	// after which a leader that does not come back may be replaced; 0: primary_start_timeout
+	// Timeout is when a leader that does not come back may be replaced; 0 for
+	// primary_start_timeout.
 	Timeout time.Duration `json:",omitempty"`
 	At      time.Time     `json:",omitzero"` // zero: now
 }
 
-// RestartIf is what has to be true of a server that is to be restarted; the zero value always is.
+// RestartIf holds the conditions for a restart. The zero value has none.
 type RestartIf struct {
 	Role    dcs.Role `json:",omitempty"`
 	Below   int      `json:",omitempty"` // its version is older than this server_version_num: 170005
@@ -42,13 +43,12 @@ func (Reinitialize) command() {}
 // ScheduledRestart is a restart for later. It is forgotten when the server is restarted before.
 type ScheduledRestart struct {
 	Restart
-	Postmaster postgres.Postmaster // that is to be restarted
+	Postmaster postgres.Postmaster // the one to restart
 	Started    time.Time           // when PostgreSQL says that it started
 }
 
-// Order is work on the server that an operator has asked for. The ordinary rules carry it out, task
-// by task; it lasts until the server is again what it should be, and maintenance mode does not
-// stand in its way.
+// Order is work on the server that an operator has requested. The ordinary rules carry it out, task
+// by task, even in maintenance mode. It lasts until the server is back in its intended state.
 type Order struct {
 	What       OrderKind
 	Since      time.Time
@@ -65,7 +65,7 @@ type OrderKind string
 const (
 	OrderRestart      OrderKind = "restart"
 	OrderReinitialize OrderKind = "reinitialize"
-	// of a cluster in maintenance mode: the old leader comes back as a standby
+	// OrderSwitchover brings the old leader back as a standby in maintenance mode.
 	OrderSwitchover OrderKind = "switchover"
 	OrderTransition OrderKind = "transition" // what was in progress when maintenance mode began
 )

@@ -10,10 +10,9 @@ import (
 	"github.com/tanist-ha/tanist/dcs"
 )
 
-// SettingsTooSmall says why PostgreSQL itself has paused the replay: settings of this standby are smaller
-// than its primary's. Only a restart gives it what it needs, and only after one can it be promoted.
-// "" if it has not; a pause that somebody asked for, a conflict and recovery_min_apply_delay are
-// none.
+// SettingsTooSmall says why PostgreSQL itself has paused the replay: settings of this standby are
+// smaller than its primary's. It needs a restart, also before it can be promoted. The result is
+// empty otherwise, including for a requested pause, a conflict and recovery_min_apply_delay.
 func (v *View) SettingsTooSmall() string {
 	o := &v.Local.Obs
 	if !v.IsStandby() || !o.SQL.ReplayPaused || len(o.Lacks) == 0 {
@@ -21,15 +20,16 @@ func (v *View) SettingsTooSmall() string {
 	}
 	var parts []string
 	for _, name := range slices.Sorted(maps.Keys(o.Lacks)) {
-		parts = append(parts, fmt.Sprintf("%s is %d here and %d on the primary", name, o.Lacks[name][0], o.Lacks[name][1]))
+		here, primary := o.Lacks[name][0], o.Lacks[name][1]
+		parts = append(parts, fmt.Sprintf("%s is %d here and %d on the primary", name, here, primary))
 	}
 	return strings.Join(parts, ", ")
 }
 
-// outdated says why this standby does not show what the leader has, so that nobody is sent here to
-// read. "" if it does, or if nobody has anything newer: without a leader that runs, standbys go on
-// to serve.
-func outdated(now time.Time, v *View) string {
+// outdatedReason says why this standby lacks the leader's data, so that readers should not be sent
+// here. It is empty if the standby is current, or if no member has newer data: without a running
+// leader, standbys continue to serve.
+func outdatedReason(now time.Time, v *View) string {
 	if !v.IsStandby() {
 		return ""
 	}

@@ -11,9 +11,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// SyncKey is /sync as it binds this cluster: it does as long as it is there. A leader that has
-// heard that synchronous mode is off has deleted it; one that has not went on to promise what it
-// says. The first release never wrote it, and what is left there of an earlier time says nothing.
+// SyncKey is /sync if it binds this cluster, which it does as long as it exists. A leader that has
+// learned that synchronous mode is off has deleted it. One that has not still kept its promise. The
+// first release never wrote /sync, so after such a leader it is a leftover and does not count.
 func (v *View) SyncKey() synchronous.Key {
 	s, last := v.Store.Cluster.Sync, v.Vacancy.Last
 	if s == nil || last != nil && last.Data.Tanist != "" && last.Data.TanistFormat < dcs.MemberFormat {
@@ -22,20 +22,27 @@ func (v *View) SyncKey() synchronous.Key {
 	return synchronous.KeyOf(s)
 }
 
-// SyncTarget is what synchronous replication shall be, by the settings and the standbys that stream.
+// SyncTarget is the wanted state of synchronous replication, by the settings and the standbys that
+// stream.
 func (v *View) SyncTarget() synchronous.Wish {
 	s := &v.Settings.Sync
 	w := synchronous.Wish{Mode: cmp.Or(s.Mode, synchronous.Off), Strict: s.Strict, Count: max(s.Count, 1)}
 	// a closed server keeps its last standbys in /sync: they may have to take over
 	w.Strict = w.Strict || v.Local.Obs.Held
-	// what is none, the server has refused
+	// An invalid value is ignored: the server has refused it too.
 	w.Own, _ = postgres.ParseSyncNames(v.Settings.Postgres.Parameters["synchronous_standby_names"])
 	sql := v.Local.Obs.SQL
 	if w.Mode == synchronous.Off || sql == nil {
 		return w
 	}
-	p := synchronous.Policy{Mode: w.Mode, Count: w.Count, MaxLag: s.MaxLag, Place: place(v.Settings.Tags.All, s.Per), End: sql.Flush,
-		Applied: v.Settings.Postgres.Parameter(postgres.RolePrimary, "synchronous_commit") == "remote_apply"}
+	p := synchronous.Policy{
+		Mode:    w.Mode,
+		Count:   w.Count,
+		MaxLag:  s.MaxLag,
+		Place:   placementTag(v.Settings.Tags.All, s.Per),
+		End:     sql.Flush,
+		Applied: v.Settings.Postgres.Parameter(postgres.RolePrimary, "synchronous_commit") == "remote_apply",
+	}
 	var members []synchronous.Member
 	for i := range v.Store.Cluster.Members {
 		if m := &v.Store.Cluster.Members[i]; m.Name != v.Self.Name {
@@ -44,22 +51,57 @@ func (v *View) SyncTarget() synchronous.Wish {
 			members = append(members, member)
 		}
 	}
-	w.Chosen, w.Active = chooseMoving(v, members, p)
-	w.Chosen = withCandidate(v, w)
+	w.Chosen, w.Active = chooseUnstalledStandbys(v, members, p)
+	w.Chosen = withSwitchoverCandidate(v, w)
 	return w
 }
 
 // SyncMember is another member as the choice of synchronous standbys sees it.
 func SyncMember(s *settings.SyncSettings, m *dcs.Member) synchronous.Member {
 	rank := tags.Sync(m.Data.Tags)
-	return synchronous.Member{Name: m.Name, Running: m.Data.State == dcs.StateRunning, Never: rank.Never,
-		NoFailover: NeverLeads(m), Priority: rank.Priority, ReplicateFrom: ReplicateFrom(m), Place: place(m.Data.Tags, s.Per)}
+	return synchronous.Member{
+		Name:          m.Name,
+		Running:       m.Data.State == dcs.StateRunning,
+		Never:         rank.Never,
+		NoFailover:    NeverLeads(m),
+		Priority:      rank.Priority,
+		ReplicateFrom: ReplicateFrom(m),
+		Place:         placementTag(m.Data.Tags, s.Per),
+	}
 }
 
-// place is the value of the tag by which standbys are spread.
-func place(all map[string]any, per string) string {
+// placementTag is the value of the tag by which standbys are spread.
+func placementTag(all map[string]any, per string) string {
 	if all[per] == nil {
 		return ""
 	}
 	return fmt.Sprint(all[per])
+}
+
+// ManagesStandbySlots reports whether the agent keeps synchronized_standby_slots in this cluster. A
+// value of the user overrules ours wherever it is set; here it only saves the reloads.
+func (v *View) ManagesStandbySlots() bool {
+	s := &v.Settings.Postgres
+	return s.UseSlots && v.HasLogicalWALLevel() && !v.Settings.StandbyCluster &&
+		s.Parameter(postgres.RolePrimary, "synchronized_standby_slots") == ""
+}
+
+// VoterSlots are the slots of the members in /sync, where consumers wait for them. A leader keeps
+// these slots even after member_slots_ttl: a slot that is gone holds no consumer back.
+func (v *View) VoterSlots() []string {
+	sql := v.Local.Obs.SQL
+	if v.Store.Cluster.Sync == nil || !v.Leads() || sql == nil || sql.ServerVersion < SlotSyncVersion ||
+		!v.ManagesStandbySlots() {
+		return nil
+	}
+	return SlotNames(synchronous.KeyOf(v.Store.Cluster.Sync).Voters.Without(v.Self.Name))
+}
+
+// SlotNames returns the slot name of each member.
+func SlotNames(members []string) []string {
+	var slots []string
+	for _, name := range members {
+		slots = append(slots, postgres.SlotName(name))
+	}
+	return slots
 }

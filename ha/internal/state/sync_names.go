@@ -26,13 +26,15 @@ func TruncateApplicationName(name string) string {
 	return name[:min(len(name), postgres.MaxApplicationName)]
 }
 
-// MatchesApplicationName reports whether pg_stat_replication shows a member under this name, in any case.
+// MatchesApplicationName reports whether pg_stat_replication shows a member under this name, in any
+// case.
 func (v *View) MatchesApplicationName(member, application string) bool {
 	return strings.EqualFold(TruncateApplicationName(v.ApplicationName(member)), application)
 }
 
-// twinOf is another member that our server cannot tell from this one; "": there is none.
-func twinOf(v *View, member string) string {
+// memberWithSameApplicationName is another member that our server cannot tell from this one; empty
+// if there is none.
+func memberWithSameApplicationName(v *View, member string) string {
 	application := TruncateApplicationName(v.ApplicationName(member))
 	for i := range v.Store.Cluster.Members {
 		if other := v.Store.Cluster.Members[i].Name; other != member && v.MatchesApplicationName(other, application) {
@@ -56,8 +58,8 @@ func (v *View) MemberSenders() []postgres.Sender {
 	return senders
 }
 
-// TruncatedSyncNames is a list with the names under which pg_stat_replication shows its standbys. A long
-// name matches a standby only if the server's escapes have made it long.
+// TruncatedSyncNames is a list with the names under which pg_stat_replication shows its standbys. A
+// long name matches a standby only if the server's escapes have made it long.
 func TruncatedSyncNames(list postgres.SyncNames) postgres.SyncNames {
 	list.Names = slices.Clone(list.Names)
 	for i, entry := range list.Names {
@@ -68,12 +70,13 @@ func TruncatedSyncNames(list postgres.SyncNames) postgres.SyncNames {
 	return list
 }
 
-// SyncNameProblem says why a member cannot be a synchronous standby under its name; "": it can.
+// SyncNameProblem says why a member cannot be a synchronous standby under its name. It is empty if
+// it can.
 func (v *View) SyncNameProblem(member string) string {
 	if problem := synchronous.NameProblem(member); problem != "" {
 		return problem
 	}
-	if twin := twinOf(v, member); twin != "" {
+	if twin := memberWithSameApplicationName(v, member); twin != "" {
 		return fmt.Sprintf("PostgreSQL cannot tell it from %s", twin)
 	}
 	return ""

@@ -37,7 +37,8 @@ type SyncView struct {
 	Shown   bool                `json:",omitempty"` // the server shows the value
 	Differs time.Time           `json:",omitzero"`  // since when it shows another value; zero if it does not
 	Foreign bool                `json:",omitempty"` // a primary used another value
-	// At is the WAL position when the value came into force or, until then, when it was first shown.
+	// At is the WAL position when the value came into force or, until then, when it was first
+	// shown.
 	At      postgres.LSN `json:",omitempty"`
 	AtLeast bool         `json:",omitempty"` // At is a lower bound: a restarted standby may not know its end
 }
@@ -76,8 +77,8 @@ func (p SyncPhase) unconfirmed() SyncPhase {
 	return SyncReloading
 }
 
-// enter sets the phase.
-func (s *SyncView) enter(p SyncPhase) {
+// setPhase sets the phase.
+func (s *SyncView) setPhase(p SyncPhase) {
 	s.Managed, s.InForce, s.Foreign = p != SyncUnmanaged, p == SyncInForce, p.WasOverridden()
 	s.Shown = p == SyncShown || p == SyncInForce || p == SyncRestored
 }

@@ -8,24 +8,26 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// A standby behind a cut link is shown as streaming until wal_sender_timeout, and commits wait for
-// it. The leader notices that its flush position stands still, and stops choosing it. Only the
-// choice changes: package synchronous takes the same steps as for a standby that has gone.
+// A standby behind a broken link is shown as streaming until wal_sender_timeout, and commits wait
+// for it. The leader notices that its flush position has stalled, and stops choosing it. Only the
+// choice changes: package synchronous takes the same steps as for a standby that is gone.
 
 const (
-	// stallPatience is how long the flush position of a standby may stand still behind our WAL.
+	// StallTimeout is how long the flush position of a standby may stay unchanged behind our WAL.
 	StallTimeout = 2 * time.Second
-	// stallProbation is how long a replaced standby has to keep moving before it is chosen again.
+	// StallProbation is how long a replaced standby must keep advancing before it is chosen again.
 	StallProbation = 15 * time.Second
 )
 
 // StandbyProgress is how the flush position of a member's standby moves, as its primary sees it.
 type StandbyProgress struct {
-	Flush   postgres.LSN `json:",omitempty"` // 0: it does not stream
-	Since   time.Time    `json:",omitzero"`  // when it was first seen there behind our WAL; zero: it has all
-	Lacks   postgres.LSN `json:",omitempty"` // the end of our WAL at that time
-	Waited  bool         `json:",omitempty"` // commits have waited since then
-	Stalled time.Time    `json:",omitzero"`  // it has held up commits, and last stood still then; zero: no probation
+	Flush  postgres.LSN `json:",omitempty"` // 0: it does not stream
+	Since  time.Time    `json:",omitzero"`  // since when it lags at Flush; zero if it has all WAL
+	Lacks  postgres.LSN `json:",omitempty"` // the end of our WAL at that time
+	Waited bool         `json:",omitempty"` // commits have waited since then
+	// Stalled is when it last stalled, after it has held up commits; zero if it is not on
+	// probation.
+	Stalled time.Time `json:",omitzero"`
 }
 
 // IsStalled reports whether the standby had stood still for too long at the time of an observation.
@@ -33,8 +35,8 @@ func IsStalled(p StandbyProgress, at time.Time) bool {
 	return !p.Since.IsZero() && at.Sub(p.Since) >= StallTimeout
 }
 
-// next is the progress after an observation that shows the standby at flush.
-func (p StandbyProgress) next(at time.Time, flush postgres.LSN, sql *postgres.SQLFacts) StandbyProgress {
+// afterObservation is the progress after an observation that shows the standby at flush.
+func (p StandbyProgress) afterObservation(at time.Time, flush postgres.LSN, sql *postgres.SQLFacts) StandbyProgress {
 	switch {
 	case flush == 0 || flush >= sql.Flush:
 		p = StandbyProgress{Flush: flush, Stalled: p.Stalled}
@@ -82,9 +84,11 @@ func (v *View) IsOvertaken(p StandbyProgress) bool {
 	return false
 }
 
-// chooseMoving is synchronous.Choose without the standbys that stand still. A listed one stays
+// chooseUnstalledStandbys is synchronous.Choose without the stalled standbys. A listed one stays
 // until it has held up commits. One on probation is chosen only if there is no other.
-func chooseMoving(v *View, members []synchronous.Member, p synchronous.Policy) (chosen, active synchronous.Names) {
+func chooseUnstalledStandbys(
+	v *View, members []synchronous.Member, p synchronous.Policy,
+) (chosen, active synchronous.Names) {
 	senders := v.MemberSenders()
 	settled := slices.Clone(members)
 	for i := range members {
@@ -100,4 +104,18 @@ func chooseMoving(v *View, members []synchronous.Member, p synchronous.Policy) (
 		return chosen, active
 	}
 	return synchronous.Choose(members, senders, p)
+}
+
+// missingStandbys is how many more working standbys synchronous_standby_names asks for.
+func missingStandbys(v *View) int {
+	names, _ := postgres.ParseSyncNames(v.Local.Obs.SQL.SynchronousStandbyNames) // the server has taken it
+	if names.Num == 0 {
+		return 0
+	}
+	for _, s := range v.MemberSenders() {
+		if IsSynchronousSender(s) && !IsStalled(v.Standbys[s.Application], v.Local.Sent) {
+			names.Num--
+		}
+	}
+	return names.Num
 }

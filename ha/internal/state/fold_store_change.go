@@ -1,0 +1,114 @@
+package state
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+)
+
+// describeStoreChange says how two reads show different stores. It is empty for the same store.
+func describeStoreChange(was, is *dcs.Cluster) string {
+	switch {
+	case was.StoreID != "" && is.StoreID != "" && was.StoreID != is.StoreID:
+		return fmt.Sprintf("the store was wiped, restored or replaced (it was %s, now it is %s)",
+			was.StoreID, is.StoreID)
+	case is.Version != 0 && is.Version < was.Version:
+		return fmt.Sprintf("the store was restored from a backup (its version went back from %d to %d)",
+			was.Version, is.Version)
+	case was.Initialize == nil || !dcs.ValidSystemID(was.Initialize.SystemID),
+		was.Leader != nil && is.Leader != nil:
+		return ""
+	case is.Initialize == nil:
+		return "the store was wiped (/initialize is gone, and there is no leader key)"
+	case is.Initialize.SystemID != was.Initialize.SystemID:
+		return "the store holds another cluster (/initialize is another one, and there is no leader key)"
+	}
+	return ""
+}
+
+// foldStoreChanged compares what was just read with what was read before. What came from the old
+// store is forgotten, except for the authority.
+func foldStoreChanged(now time.Time, v *View, is *dcs.Cluster) bool {
+	was := &v.Store.Cluster
+	why := ""
+	if v.Store.Known {
+		why = describeStoreChange(was, is)
+	}
+	if why == "" {
+		return false
+	}
+	if v.isOurLeaderKey(is.Leader) && v.Lease.State == LeaseHeld && v.Lease.Since.After(v.Store.At) {
+		v.Store.Seen = 0
+		return true // we have acquired the leader key there already
+	}
+	c := &v.Changed
+	if c.Since.IsZero() {
+		*c = StoreChange{Known: was.Members, StoreID: was.StoreID, Version: was.Version,
+			Founded: was.Initialize != nil && dcs.ValidSystemID(was.Initialize.SystemID)}
+		c.addLeader(v.Vacancy.LastName)
+	} else {
+		c.addMembers(was.Members)
+	}
+	if len(was.Failsafe) > 0 && c.Failsafe == nil {
+		c.Failsafe = was.Failsafe
+	}
+	if was.Leader != nil {
+		c.addLeader(was.Leader.Name)
+	}
+	c.Since, c.Why, c.Read, c.Blind = now, why, is.Version, c.Blind || v.Store.Away.After(v.Store.At)
+	if was.StoreID == is.StoreID && is.Version >= was.Version {
+		return true // keys were deleted by hand: sessions and versions are what they were
+	}
+	v.Session, v.Store.MemberAt, v.Store.Seen = SessionView{}, time.Time{}, 0
+	v.Initialize.Mine, v.Rejoin, v.FailedRequest, v.TookOver = nil, Rejoin{}, 0, false
+	return true
+}
+
+// addLeader adds a member that may be the last leader.
+func (c *StoreChange) addLeader(name string) {
+	if name != "" && !slices.Contains(c.Leaders, name) {
+		c.Leaders = append(c.Leaders[:len(c.Leaders):len(c.Leaders)], name)
+	}
+}
+
+// addMembers adds members that were not known before.
+func (c *StoreChange) addMembers(members []dcs.Member) {
+	known := slices.Clone(c.Known)
+	for _, m := range members {
+		if !slices.ContainsFunc(known, func(k dcs.Member) bool { return k.Name == m.Name }) {
+			known = append(known, m)
+		}
+	}
+	c.Known = known
+}
+
+// foldStoreSettled ends the store change when the new store has a leader. was is the leader key of
+// the previous read. A key that a backup brought back proves nothing, and its session ends within
+// W.
+func foldStoreSettled(now time.Time, v *View, was *dcs.Leader) {
+	l := v.Store.Cluster.Leader
+	if l == nil {
+		l = was
+	}
+	if !v.StoreChanged() || l == nil || v.StoreHasOtherCluster() || (l.Name == v.Self.Name && !v.isOurLeaderKey(l)) {
+		return
+	}
+	if l.Meta.Created > v.Changed.Read || !v.Before(now, v.Changed.Since.Add(v.LongestTTL(now))) {
+		v.Changed = StoreChange{}
+	}
+}
+
+// isOurLeaderKey reports whether a leader key is bound to our session.
+func (v *View) isOurLeaderKey(l *dcs.Leader) bool {
+	return l != nil && v.Session.ID != "" && l.Meta.Session == v.Session.ID
+}
+
+// keepsLeadingInNewStore reports whether we may lead without the leader key: the store that gave it
+// to us was replaced, no other member has taken it, and our authority lasts.
+func keepsLeadingInNewStore(now time.Time, v *View) bool {
+	l := v.Store.Cluster.Leader
+	return v.StoreChanged() && v.HasAuthority(now) && v.MayWrite() &&
+		(l == nil || l.Name == v.Self.Name || v.StoreHasOtherCluster())
+}

@@ -1,0 +1,271 @@
+package state
+
+import (
+	"time"
+
+	"github.com/tanist-ha/tanist/ha/internal/settings"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// FoldTaskBegun records what changes as soon as a task begins.
+func FoldTaskBegun(now time.Time, v *View, a RunTask) {
+	switch a.Task.Kind {
+	case postgres.TaskStop:
+		foldStopBegun(now, v, a)
+	case postgres.TaskOpen:
+		v.Initialize.Opened = true
+	case postgres.TaskEndSender:
+		for _, name := range a.Task.Receivers {
+			v.updatePeer(name, func(p *PeerView) { p.SenderEnded = now })
+		}
+	case postgres.TaskPromote, postgres.TaskStart:
+		if p := v.Local.Obs.Postmaster; a.Task.Kind == postgres.TaskPromote && p != nil {
+			v.Local.PromotionAsked = *p
+		}
+		if a.Task.Kind == postgres.TaskStart {
+			v.Local.Started = time.Time{}
+		}
+		if a.Task.Kind == postgres.TaskPromote || a.Task.AsPrimary {
+			v.Local.WasPrimary = true // it may be, from now on
+			v.Handover = nil
+		}
+	}
+}
+
+func foldStopBegun(now time.Time, v *View, a RunTask) {
+	if problem := v.DisablingProblem(); problem != nil && a.Ailment != "" {
+		v.Local.StoppedFor = settings.WithParameter(v.Local.StoppedFor, problem.Kind, now)
+	}
+	switch a.Why {
+	case WhyRejoin:
+		v.Rejoin.Restarts++
+		v.Rejoin.Lineage = nil // the end of the WAL is known only after the stop
+	case WhyDemote:
+		v.Local.Demoted = true
+		v.Demotions++
+	case WhySwitchover, WhyShutdown:
+		if v.Lease.State == LeaseHeld {
+			foldHandoverBegun(now, v, a)
+		}
+	}
+}
+
+// foldHandoverBegun starts a hand-over when the leader stops its server.
+func foldHandoverBegun(now time.Time, v *View, a RunTask) {
+	h := &Handover{Why: a.Why}
+	if p, ok := LocalPosition(&v.Local); ok {
+		h.Timeline = p.Timeline
+	}
+	if f := v.Store.Cluster.Failover; a.Why == WhySwitchover && v.RequestDue(now, f) {
+		h.Candidate, h.Request = f.Candidate, f.Version
+	} else {
+		h.Ailment = a.Ailment
+	}
+	// The server comes back as a standby, even in maintenance mode.
+	if !v.Pause.Since.IsZero() && a.Why == WhySwitchover {
+		v.Order = &Order{What: OrderSwitchover, Since: now}
+		if p := v.Local.Obs.Postmaster; p != nil {
+			v.Order.Before = *p
+		}
+	}
+	recordHandoverSlots(v, h)
+	v.Handover = h
+	v.Store.Stale, v.Store.Urgent = true, true // an idle leader has an old list of members
+}
+
+func (e TaskPhase) fold(now time.Time, v *View) {
+	if v.Task == nil || v.Task.ID != e.ID {
+		return
+	}
+	t := *v.Task
+	if e.Phase.Name == postgres.PhaseProgress {
+		t.Text = e.Phase.Text
+	} else {
+		t.Phase, t.PhaseAt = e.Phase.Name, now
+		v.Local.Stale = true
+	}
+	v.Task = &t
+	if e.Phase.Name == postgres.PhaseShutDown && v.Handover != nil {
+		h := *v.Handover
+		h.End, h.EndAt = e.Phase.LSN, now
+		v.Handover = &h
+	}
+}
+
+func (e TaskDone) fold(now time.Time, v *View) {
+	t := v.Task
+	if t == nil {
+		return
+	}
+	v.Task = nil
+	v.LastTask = &TaskResult{Task: t.Task, Why: t.Why, At: now, Fault: e.Fault, Outcome: e.Outcome}
+	v.Results = settings.WithParameter(v.Results, t.Task.Kind, v.LastTask)
+	v.Local.Stale = true
+	switch t.Task.Kind {
+	case postgres.TaskStart, postgres.TaskPromote:
+		foldStarted(now, v, t, e)
+	case postgres.TaskStop:
+		foldStopped(now, v, t, e)
+	case postgres.TaskBootstrap:
+		v.Local.Closed = e.Fault == nil
+		if e.Fault != nil {
+			v.Problem = "bootstrap: " + e.Fault.Text
+		}
+		v.Initialize.Founded = e.Fault == nil
+	case postgres.TaskOpen:
+		v.Local.Closed, v.Local.Obs.Closed = false, false
+		if e.Fault != nil {
+			v.Local.Disturbed = now // it may be open anyway: the next observation shows it
+		}
+	case postgres.TaskFollow:
+		v.Local.NoSignal = time.Time{}
+		v.Local.Upstream, v.Local.UpstreamSet = t.Task.Upstream, e.Fault == nil
+		v.Local.Elsewhere = leftoverStream(now, v)
+		if !v.Rejoin.Answers.IsZero() {
+			v.Rejoin.Answers = now
+		}
+	case postgres.TaskLineage:
+		foldLineage(now, v, t.Task.End, e)
+	case postgres.TaskRecover:
+		v.Rejoin.Recovered = true
+	case postgres.TaskArchive:
+		foldArchived(v, t, e)
+	case postgres.TaskRewind:
+		foldRewound(now, v, e)
+	case postgres.TaskClone:
+		if e.Fault != nil && t.Task.Upstream != nil {
+			v.updatePeer(t.Task.Upstream.Name, func(p *PeerView) { p.CloneFailed = now })
+		}
+		v.Local.WasPrimary, v.Local.Cloned, v.Local.Astray = false, e.Fault == nil, ""
+		v.Rejoin.Gone = 0
+		if e.Fault == nil {
+			v.Local.CloneFailures = 0
+		} else if t.Cancelled == "" {
+			v.Local.CloneFailures++
+		}
+	case postgres.TaskWipe:
+		v.Rejoin.Restarts = 0
+		if e.Fault == nil {
+			v.Local.StartFailures, v.Local.StartProblem = 0, "" // they belong to the old data
+		}
+		v.Rejoin.Rewinds, v.Rejoin.Problem, v.Initialize.Founded, v.Initialize.Opened = 0, "", false, false
+	}
+}
+
+func foldStarted(now time.Time, v *View, t *TaskView, e TaskDone) {
+	if t.Task.Kind == postgres.TaskStart {
+		v.Local.Closed = false
+		v.Local.Upstream, v.Local.UpstreamSet = t.Task.Upstream, e.Fault == nil
+	}
+	if e.Fault == nil {
+		v.Local.Cloned = false
+		if t.Task.Kind == postgres.TaskPromote || t.Task.AsPrimary {
+			v.Lease.Late, v.Local.Started = false, time.Time{} // from now on it is the primary of this lease
+		} else {
+			v.Local.Started = now
+		}
+		return
+	}
+	if t.Task.Kind == postgres.TaskPromote {
+		if v.PromoteFailures++; e.Fault.Is(FaultRefused) {
+			v.Local.PromotionAsked = postgres.Postmaster{} // it was not asked for it
+		}
+		return
+	}
+	if t.Cancelled == "" || t.Cancelled == StartTooSlow {
+		v.Local.StartFailures++
+	} else {
+		v.Local.Cloned = false // the leader may have changed since the clone: go by pg_control
+	}
+	v.Local.StartFailed, v.Local.StartProblem = now, e.Fault.Text
+	if t.Cancelled == StartTooSlow { // candidates read this, and do not grant that time again
+		v.Local.StartProblem = "the start took longer than " + StartTooSlow
+	}
+}
+
+// foldStopped marks the server as down only if the task succeeded. An observation follows in any
+// case.
+func foldStopped(now time.Time, v *View, t *TaskView, e TaskDone) {
+	if e.Fault != nil {
+		return
+	}
+	o := &v.Local.Obs
+	if o.Postmaster != nil {
+		v.Local.Dead = *o.Postmaster
+	}
+	v.Adopted = false
+	o.Postmaster, o.SQL, o.Accepting, o.Closed = nil, nil, postgres.AcceptingNo, false
+	v.Local.Closed, v.Local.Unswept = false, false
+	if t.Why != WhyCrash { // else it was down already, and a crash stays one
+		v.Local.Crashed = time.Time{}
+	}
+	if h := v.Handover; h != nil && h.End == 0 && e.Outcome.Clean {
+		n := *h
+		n.End, n.EndAt = e.Outcome.End, now
+		v.Handover = &n
+	}
+}
+
+func foldLineage(now time.Time, v *View, asked postgres.LSN, e TaskDone) {
+	r := &v.Rejoin
+	r.At, r.LocalAt = now, v.Local.Sent
+	if r.Lineage = e.Outcome.Lineage; r.Lineage != nil && r.Lineage.InRecovery && v.Settings.StandbyCluster &&
+		!isPastTimelineSwitch(v, r.Lineage) {
+		l := *r.Lineage // it follows the same WAL as we do, and may be behind us
+		l.InRecovery, l.LSN = false, 0
+		r.Lineage = &l
+	}
+	if r.Rewinds == 0 {
+		r.Problem = ""
+	}
+	switch {
+	case e.Fault != nil:
+		r.Lineage, r.Failed, r.Problem, r.Answers = nil, now, e.Fault.Text, time.Time{}
+	case r.Answers.IsZero():
+		r.Answers = now
+	}
+	if r.Lineage != nil && e.Outcome.Lineage.Gone {
+		r.Gone = asked
+	}
+	foldDiverged(v)
+	if r.Lineage != nil && !r.Lineage.InRecovery {
+		r.Tries, r.First = 0, time.Time{}
+		return
+	}
+	r.Tries++
+	if r.First.IsZero() {
+		r.First = now
+	}
+}
+
+func foldRewound(now time.Time, v *View, e TaskDone) {
+	r := &v.Rejoin
+	r.Lineage = nil
+	if e.Fault != nil {
+		r.Rewinds++
+		r.Failed, r.Problem = now, e.Fault.Text
+		return
+	}
+	r.Rewound, r.Rewinds, r.Problem = r.Rewound+1, 0, ""
+	v.Local.WasPrimary, v.Local.Astray = false, ""
+}
+
+// foldDiverged remembers that our WAL has diverged from a leader's, until the server streams again.
+// The leader may not respond the next time, or another member may lead.
+func foldDiverged(v *View) {
+	switch d := v.LineageVerdict(); d.Divergence {
+	case postgres.DivergenceRewind, postgres.DivergenceClone, postgres.DivergenceUnrelated:
+		v.Local.Astray = d.Reason
+	case postgres.DivergenceNone:
+		v.Local.Astray = ""
+	}
+}
+
+// foldArchived records how archiving ended. If it was cancelled because this node was needed, it is
+// tried again.
+func foldArchived(v *View, t *TaskView, e TaskDone) {
+	v.Local.Archived = e.Fault == nil || t.Cancelled == "" || t.Cancelled == ArchiveTooSlow
+	if v.Local.Archived && e.Fault != nil {
+		v.Local.ArchiveProblem = e.Fault.Text
+	}
+}

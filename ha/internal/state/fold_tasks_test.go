@@ -1,0 +1,53 @@
+package state
+
+import (
+	"testing"
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha/internal/settings"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// A server that is healthy for a moment after a stop is not stopped again at once when the problem
+// returns.
+func TestStopForHealthProblemIsRemembered(t *testing.T) {
+	now := time.Date(2026, 8, 1, 2, 0, 0, 0, time.UTC)
+	problem := postgres.Ailment{Kind: postgres.DiskFull, Cause: "the disk is full"}
+	v := View{Self: Self{Name: "a"}, Settings: settings.DefaultSettings()}
+	v.Local.Obs.Ails = []postgres.Ailment{problem}
+	foldDisablingProblem(now, &v)
+	stop := RunTask{Task: postgres.Task{Kind: postgres.TaskStop}, Why: WhySwitchover, Ailment: problem.Cause}
+	FoldTaskBegun(now, &v, stop)
+	v.Local.Obs.Ails = nil
+	foldDisablingProblem(now.Add(time.Second), &v)
+	if !v.Local.Incapable.IsZero() || !v.Local.StoppedFor[problem.Kind].Equal(now) {
+		t.Errorf("incapable since %v, stopped for it at %v, want never and %v",
+			v.Local.Incapable, v.Local.StoppedFor, now)
+	}
+}
+
+// A hand-over by an unhealthy server is separate from a switchover that is scheduled for later. The
+// switchover keeps its request and its candidate.
+func TestHealthProblemLeavesScheduledSwitchover(t *testing.T) {
+	now := time.Date(2026, 8, 1, 2, 0, 0, 0, time.UTC)
+	for _, c := range []struct {
+		name string
+		at   time.Time
+		want Handover
+	}{
+		{"scheduled for later", now.Add(time.Hour), Handover{Why: WhySwitchover, Ailment: "the disk is full"}},
+		{"due", now, Handover{Why: WhySwitchover, Candidate: "b", Request: 7}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			v := View{Self: Self{Name: "a"}, Settings: settings.DefaultSettings()}
+			v.Lease.State = LeaseHeld
+			v.Store.Cluster.Failover = &dcs.Failover{Leader: "a", Candidate: "b", ScheduledAt: &c.at, Version: 7}
+			stop := postgres.Task{Kind: postgres.TaskStop}
+			FoldTaskBegun(now, &v, RunTask{Task: stop, Why: WhySwitchover, Ailment: "the disk is full"})
+			if *v.Handover != c.want {
+				t.Errorf("the hand-over is %+v, want %+v", *v.Handover, c.want)
+			}
+		})
+	}
+}

@@ -1,0 +1,198 @@
+package state
+
+import (
+	"time"
+
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// LocalView is the server as last observed, corrected by what has happened since.
+type LocalView struct {
+	Known      bool                 // an observation has been made
+	Obs        postgres.Observation // the last observation
+	Sent       time.Time            // when Obs began
+	At         time.Time            // when Obs ended
+	Before     postgres.Position    // the position at the previous observation
+	BeforeSent time.Time            // when the previous observation began
+	Stale      bool                 // the server must be observed again
+	// Disturbed is when something happened to the server while its postmaster kept running. Earlier
+	// observations no longer hold.
+	Disturbed time.Time
+	// PromotionAsked is the postmaster that was told to promote. It may do so minutes later (safety
+	// 5.5).
+	PromotionAsked postgres.Postmaster
+	Dead           postgres.Postmaster // the postmaster that was last reported to have ended
+	Upstream       *postgres.Upstream  // the upstream that we last configured; nil if unknown or none
+	UpstreamSet    bool                // we have configured Upstream successfully
+	// Crashed is when a writable server ended although we did not stop it. It is zero once one runs
+	// again.
+	Crashed time.Time
+	// Awaited is when a leader that hands over last asked whether all its WAL is here.
+	Awaited time.Time `json:",omitzero"`
+	// Halted is when the server was shut down cleanly from outside. It is zero once one runs again.
+	Halted     time.Time `json:",omitzero"`
+	Unswept    bool      // leftover processes of a crashed primary may still run
+	WasPrimary bool      // the server was writable when last seen alive
+	// Cloned means that the data directory is a fresh clone, on which no server has started yet.
+	Cloned        bool
+	CloneFailures int       `json:",omitempty"` // failed clones since the last successful one
+	Closed        bool      // after bootstrap: ordinary clients cannot log in yet
+	StartFailures int       // failed starts in a row
+	StartFailed   time.Time // when a start last failed
+	StartProblem  string    // why the last start failed
+	Started       time.Time // when the last start succeeded, if it was as a standby; else zero
+	Relapses      int       // how often in a row a standby ended by itself soon after its start
+	LastAlive     time.Time // when the server was last seen running
+	// NotStreaming is since when a running standby has had no streaming WAL receiver. It is zero if
+	// the server streams, or is no standby.
+	NotStreaming time.Time
+	// Stalled is since when a standby that does not stream has waited for WAL at the same position;
+	// zero if it has not.
+	Stalled   time.Time `json:",omitzero"`
+	Resumed   time.Time // when a running standby was last seen to stream again
+	Elsewhere Elsewhere `json:",omitzero"` // a stream that we did not configure
+	// Starved is since when PostgreSQL has paused the replay because settings are smaller than the
+	// primary's; zero if it has not.
+	Starved  time.Time
+	Astray   string    // how our WAL diverged from a leader's; empty if unknown, and once it streams
+	Outdated string    // why readers should not be sent here, as of Obs; empty if they may
+	Silent   time.Time // since when a running server has answered no SQL; zero if it does, or is down
+	// Incapable is since when a health problem has kept the server from working as a leader; zero
+	// if there is none.
+	Incapable time.Time
+	// Held is since when a primary has been closed until its standbys catch up; zero if it is not.
+	Held time.Time `json:",omitzero"`
+	// LowerBound is since when our position has been only a lower bound; zero if it is exact, or
+	// there is none.
+	LowerBound     time.Time `json:",omitzero"`
+	Demoted        bool      // the last stop was a demotion
+	Archived       bool      // leftover WAL was archived, or abandoned, since the server last ran
+	ArchiveProblem string    // why the archive lacks part of our WAL; empty if no gap is known
+
+	// NoSignal is since when a streaming standby has lacked standby.signal; zero: it has the file.
+	NoSignal time.Time `json:",omitzero"`
+	// Prompted is when the leader last reported that our stream has stalled.
+	Prompted time.Time `json:",omitzero"`
+
+	// StoppedFor is when the server was last stopped for each kind of health problem.
+	StoppedFor map[postgres.AilmentKind]time.Time `json:",omitempty"`
+}
+
+// ConfiguredView is which settings and slots were applied to the server.
+type ConfiguredView struct {
+	Version uint64      // grows whenever the server must be configured again
+	Sent    uint64      // the version in progress
+	Done    uint64      // the version last applied
+	Failed  time.Time   // when configuring last failed; zero after a success
+	Problem string      // why configuring failed
+	Reloads uint64      `json:",omitempty"` // how often the server was reloaded for new settings
+	Leading bool        `json:",omitempty"` // the settings are those of a standby cluster's leader
+	SlotsAt time.Time   // when EnsureSlots last ended
+	Slots   string      // the SlotOrderKey of the last EnsureSlots
+	Copied  CopyAttempt `json:",omitzero"` // the last restart for copies of logical slots
+
+	SlotsFailed  bool   `json:",omitempty"` // the last EnsureSlots failed
+	SlotsProblem string `json:",omitempty"` // why, if it failed twice in a row
+
+	StandbySlots     string `json:",omitempty"` // synchronized_standby_slots as it was sent last
+	KeptStandbySlots bool   `json:",omitempty"` // StandbySlots was left as the files had it
+	Feedback         bool   `json:",omitempty"` // Settings.Feedback as it was sent last
+}
+
+// IsRunning reports whether a postmaster runs on our data directory.
+func (v *View) IsRunning() bool { return v.Local.Known && v.Local.Obs.Postmaster != nil }
+
+// MayWrite reports whether the server may be acknowledging commits of ordinary clients. In doubt it
+// returns true.
+func (v *View) MayWrite() bool {
+	if t := v.Task; t != nil &&
+		(t.Task.Kind == postgres.TaskPromote || t.Task.AsPrimary || t.Task.Kind == postgres.TaskOpen) {
+		return true
+	}
+	o := &v.Local.Obs
+	if !v.IsRunning() || v.IsClosedToClients() || v.IsFinishingShutdown() {
+		return false
+	}
+	if v.PromotionPending() {
+		return true
+	}
+	if o.SQL != nil {
+		return !o.SQL.InRecovery
+	}
+	return !o.Standby
+}
+
+// PromotionPending reports whether this server was told to promote. A busy startup process may do
+// so long after the task was abandoned, so only a stop cancels it.
+func (v *View) PromotionPending() bool {
+	p := v.Local.Obs.Postmaster
+	return p != nil && (*p == v.Local.PromotionAsked || v.Local.Obs.PromotionAsked)
+}
+
+// IsClosedToClients reports whether ordinary clients are kept out: the cluster was bootstrapped,
+// and not opened yet.
+func (v *View) IsClosedToClients() bool { return v.Local.Closed || v.Local.Obs.Closed }
+
+// IsPrimary reports whether the server is known to run, and not in recovery. If it refuses our
+// connection, its control file decides.
+func (v *View) IsPrimary() bool {
+	o := &v.Local.Obs
+	if o.SQL == nil {
+		return v.IsRunning() && o.Refused && o.Control != nil && o.Control.State == postgres.ControlInProduction
+	}
+	return v.IsRunning() && !o.SQL.InRecovery
+}
+
+// IsStandby reports whether the server is known to run in recovery.
+func (v *View) IsStandby() bool {
+	return v.IsRunning() && v.Local.Obs.SQL != nil && v.Local.Obs.SQL.InRecovery
+}
+
+// LocalSystemID is the system identifier of our data directory; empty if there is none.
+func (v *View) LocalSystemID() string {
+	if c := v.Local.Obs.Control; c != nil {
+		return c.SystemID
+	}
+	return ""
+}
+
+// HasData reports whether the data directory may be started.
+func (v *View) HasData() bool { return v.Local.Known && v.Local.Obs.DataDir == postgres.DataDirReady }
+
+// ShutDownCleanly reports whether pg_control shows a clean shutdown, of a primary or a standby.
+func (v *View) ShutDownCleanly() bool {
+	c := v.Local.Obs.Control
+	return c != nil && (c.State == postgres.ControlShutDown || c.State == postgres.ControlShutDownInRecovery)
+}
+
+// NeedsData reports whether the data directory has to be filled first.
+func (v *View) NeedsData() bool {
+	dir := v.Local.Obs.DataDir
+	return v.Local.Known && (dir == postgres.DataDirEmpty || dir == postgres.DataDirUnfinished)
+}
+
+// LocalPosition is how far our WAL reaches, if the server responds.
+func LocalPosition(l *LocalView) (postgres.Position, bool) {
+	if !l.Known || l.Obs.SQL == nil {
+		return postgres.Position{}, false
+	}
+	return l.Obs.SQL.Position(), true
+}
+
+// DisablingProblem returns the health problem that keeps our server from working as a leader, or
+// nil.
+func (v *View) DisablingProblem() *postgres.Ailment {
+	for i, a := range v.Local.Obs.Ails {
+		if a.Kind.Disk() || a.Kind == postgres.ServerHangs {
+			return &v.Local.Obs.Ails[i]
+		}
+	}
+	return nil
+}
+
+// IsFinishingShutdown reports whether the server has written its last checkpoint. No client is left
+// or accepted, and it only sends and archives the end of its WAL.
+func (v *View) IsFinishingShutdown() bool {
+	t := v.Task
+	return t != nil && t.Task.Kind == postgres.TaskStop && t.Phase == postgres.PhaseShutDown
+}

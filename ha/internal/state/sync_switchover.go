@@ -1,0 +1,66 @@
+package state
+
+import (
+	"fmt"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha/synchronous"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// A switchover goes to a synchronous standby only. A named asynchronous candidate is added to the
+// chosen standbys while the request exists. The steps of package synchronous do the rest, so /sync
+// keeps its promise at each of them, and the list shrinks again if the request is removed.
+
+// AsynchronousCandidate is the named candidate of a switchover from this node, if /sync binds and
+// does not list it; nil: there is none.
+func (v *View) AsynchronousCandidate(f *dcs.Failover) *dcs.Member {
+	if k := v.SyncKey(); f.Leader != v.Self.Name || k.Leader == "" || k.Voters.Has(f.Candidate) {
+		return nil
+	}
+	return FindMember(&v.Store.Cluster, f.Candidate)
+}
+
+// SyncJoinProblem says why commits must not be made to wait for a candidate, or is empty. active
+// are the standbys that could be synchronous.
+func (v *View) SyncJoinProblem(m *dcs.Member, active synchronous.Names) string {
+	p, sql := v.Peers[m.Name], v.Local.Obs.SQL
+	switch barred := v.Candidate(m, &p.Answer).Barred(); {
+	case p.At.Before(v.RequestSeen) || !p.Answer.Reachable:
+		return "does not answer"
+	case barred != "":
+		return barred
+	case SyncMember(&v.Settings.Sync, m).Never:
+		return "is tagged as nosync"
+	case v.SyncNameProblem(m.Name) != "":
+		return "needs another name (" + v.SyncNameProblem(m.Name) + ")"
+	case !active.Has(m.Name) && !v.Standbys[m.Name].Stalled.IsZero():
+		return "has held up commits, and has not kept up for " + StallProbation.String() + " since"
+	case sql == nil || !active.Has(m.Name):
+		return "does not stream from the leader, or lags by more than maximum_lag_on_syncnode"
+	}
+	has := p.Answer.Position.LSN
+	for _, s := range sql.Senders { // as old as our own position, unlike the answer
+		if postgres.IsApplicationOf(s.Application, m.Name) {
+			has = max(has, s.Flush)
+		}
+	}
+	if lag := int64(sql.Position().LSN) - int64(has); lag > v.Settings.MaximumLagOnFailover {
+		return fmt.Sprintf("is %d bytes behind", lag)
+	}
+	return ""
+}
+
+// withSwitchoverCandidate returns the chosen standbys plus the candidate of a switchover that is
+// due.
+func withSwitchoverCandidate(v *View, w synchronous.Wish) synchronous.Names {
+	f := v.Store.Cluster.Failover
+	if !v.IsPrimary() || !v.RequestDue(v.Now, f) || f.Leader != v.Self.Name {
+		return w.Chosen
+	}
+	m := FindMember(&v.Store.Cluster, f.Candidate)
+	if m == nil || !w.Active.Has(m.Name) || v.AsynchronousCandidate(f) != nil && v.SyncJoinProblem(m, w.Active) != "" {
+		return w.Chosen
+	}
+	return w.Chosen.With(m.Name)
+}

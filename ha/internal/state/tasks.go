@@ -1,0 +1,50 @@
+package state
+
+import (
+	"time"
+
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// TaskView is the task in progress.
+type TaskView struct {
+	ID          uint64
+	Task        postgres.Task
+	Why         Why
+	Since       time.Time
+	Phase       postgres.PhaseName
+	PhaseAt     time.Time // when Phase was reached
+	Text        string    // the last progress report
+	Cancelled   string    // why the task was cancelled; empty if it was not
+	CancelledAt time.Time
+}
+
+// TaskResult is how the last task ended.
+type TaskResult struct {
+	Task    postgres.Task
+	Why     Why
+	At      time.Time
+	Fault   *Fault
+	Outcome postgres.Outcome
+}
+
+// LastResult is how the last task of that kind has ended; nil: none has.
+func (v *View) LastResult(kind postgres.TaskKind) *TaskResult {
+	if r := v.Results[kind]; r != nil {
+		return r
+	}
+	// Flight records of the first release have only LastTask.
+	if l := v.LastTask; l != nil && l.Task.Kind == kind {
+		return l
+	}
+	return nil
+}
+
+// StartTooSlow is why a start as primary is cancelled; it counts as a failed start, so that the key
+// is handed over.
+const StartTooSlow = "primary_start_timeout"
+
+// TouchesOnlyConnections reports whether a task leaves the server's state and role as they are.
+func TouchesOnlyConnections(kind postgres.TaskKind) bool {
+	return kind == postgres.TaskReconnect || kind == postgres.TaskEndSender
+}

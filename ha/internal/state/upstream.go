@@ -1,0 +1,135 @@
+package state
+
+import (
+	"cmp"
+	"strconv"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// Duty is what the server of a node should be now, by the cluster as it was read last. The rules
+// move it there, one step at a time.
+type Duty struct {
+	Role     dcs.Role           // RolePrimary or RoleReplica; empty to leave the server as it is
+	Upstream *postgres.Upstream // the server that a replica streams from; nil if none
+	Why      string
+}
+
+// String describes the duty in a few words.
+func (d Duty) String() string {
+	switch {
+	case d.Role == "":
+		return "left as it is: " + d.Why
+	case d.Role == dcs.RolePrimary:
+		return "a primary: " + d.Why
+	case d.Upstream == nil:
+		return "a standby without an upstream: " + d.Why
+	}
+	return "a standby of " + d.Upstream.Name + ": " + d.Why
+}
+
+// Upstream is the server that this standby should stream from once its WAL is known to be a prefix
+// of the leader's; nil if none is known.
+func (v *View) Upstream() *postgres.Upstream {
+	if v.IsStandbyLeader() {
+		return v.RemotePrimary()
+	}
+	if m := cascadeUpstream(v); m != nil && !v.Settings.Tags.NoStream {
+		return v.UpstreamOf(m)
+	}
+	u := v.LeaderUpstream()
+	if u != nil && v.Settings.Tags.NoStream {
+		u.NoStream, u.Slot = true, ""
+		return u
+	}
+	if u != nil {
+		u.Primary = !v.Settings.StandbyCluster
+	}
+	return u
+}
+
+// cascadeUpstream is the member that our tag replicatefrom names, while it runs. It is nil if we
+// stream from the leader. So do members whose tags form a cycle, as none of them would get any WAL.
+func cascadeUpstream(v *View) *dcs.Member {
+	m := v.cascadeUpstreamOf(v.Self.Name, v.Settings.Tags.ReplicateFrom)
+	if m != nil && catchesUpFromArchive(m) && streamsFromLeader(v) {
+		return nil // we may be its synchronous standby, and m has nothing new for us yet
+	}
+	return m
+}
+
+// catchesUpFromArchive reports whether a member that is meant to stream still reads the archive.
+func catchesUpFromArchive(m *dcs.Member) bool {
+	return m.Data.ReplicationState == "in archive recovery" && !NeverStreams(m)
+}
+
+func streamsFromLeader(v *View) bool {
+	leader, upstream, sql := v.Store.Cluster.Leader, v.Local.Upstream, v.Local.Obs.SQL
+	return leader != nil && upstream != nil && upstream.Name == leader.Name &&
+		sql != nil && sql.Replication() == "streaming"
+}
+
+// cascadeUpstreamOf is the running standby that a member streams from by its tag replicatefrom
+// (from), or nil.
+func (v *View) cascadeUpstreamOf(name, from string) *dcs.Member {
+	first := FindMember(&v.Store.Cluster, from)
+	if first == nil || first.Name == name || first.Data.State != dcs.StateRunning && first.Data.State != "streaming" {
+		return nil
+	}
+	next, leader := first, v.LeaderMember()
+	for range v.Store.Cluster.Members {
+		if next == nil || next == leader {
+			break
+		}
+		from, _ := next.Data.Tags["replicatefrom"].(string)
+		if from == name {
+			return nil
+		}
+		next = FindMember(&v.Store.Cluster, from)
+	}
+	return first
+}
+
+// NeedsNewUpstream reports whether the upstream of a running standby must be configured again.
+func (v *View) NeedsNewUpstream() bool {
+	if !v.IsStandby() {
+		return false
+	}
+	u := v.Upstream()
+	if u == nil {
+		return false
+	}
+	isConfigured := v.Local.UpstreamSet && v.Local.Upstream != nil && *u == *v.Local.Upstream
+	return v.HasWrongUpstream() || !isConfigured
+}
+
+// LeaderUpstream is the leader itself, even where we stream from another member; for the leader of
+// a standby cluster, the remote primary.
+func (v *View) LeaderUpstream() *postgres.Upstream {
+	if v.IsStandbyLeader() {
+		return v.RemotePrimary()
+	}
+	return v.UpstreamOf(v.LeaderMember())
+}
+
+// UpstreamOf returns the server of m as an upstream. It is nil if m is nil, is this node, or has no
+// usable conn_url.
+func (v *View) UpstreamOf(m *dcs.Member) *postgres.Upstream {
+	if m == nil || m.Name == v.Self.Name {
+		return nil
+	}
+	c, err := postgres.ParseConninfo(m.Data.ConnURL)
+	if err != nil || c["host"] == "" {
+		return nil
+	}
+	port, err := strconv.Atoi(cmp.Or(c["port"], "5432"))
+	if err != nil {
+		return nil
+	}
+	u := &postgres.Upstream{Name: m.Name, Host: c["host"], Port: port}
+	if v.Settings.Postgres.UseSlots {
+		u.Slot = postgres.SlotName(v.Self.Name)
+	}
+	return u
+}
