@@ -2,15 +2,14 @@ package ha
 
 import "github.com/tanist-ha/tanist/ha/internal/state"
 
-// Action is one step that a decision asks for. Each belongs to a lane, and a lane does one thing at
-// a time; every action that was begun ends in exactly one event that carries its id.
+// Action is one step that a decision requests. Each belongs to a lane, and a lane runs one action
+// at a time. Every action that has begun ends in exactly one event that carries its id.
 type Action = state.Action
 
-// Lane is a queue of one: what runs on it never waits for what runs on another.
+// Lane runs one action at a time. An action on one lane never waits for another lane.
 type Lane = state.Lane
 
-// The lanes. Peers have a lane each, by name, and are not listed; laneNow is for what is done at
-// once.
+// The lanes. LaneNow is for actions that complete at once. LanePeer stands for one lane per member.
 const (
 	LaneNow       = state.LaneNow
 	LaneStore     = state.LaneStore
@@ -43,7 +42,7 @@ type (
 	ClaimInitialize = state.ClaimInitialize
 	// WriteInitialize writes the system identifier over what was read.
 	WriteInitialize = state.WriteInitialize
-	// DropInitialize gives up the right to bootstrap the cluster.
+	// DropInitialize releases the right to bootstrap the cluster.
 	DropInitialize = state.DropInitialize
 	// WriteConfig writes the dynamic configuration where there is none.
 	WriteConfig = state.WriteConfig
@@ -76,40 +75,40 @@ type (
 	EnsureSlots = state.EnsureSlots
 )
 
-// Actions on others.
+// Actions on peers, the fence, the watchdog and the node itself.
 type (
 	// PollPeer asks a member for its status.
 	PollPeer = state.PollPeer
-	// AwaitPeer asks a member to say when it has received the WAL up to LSN.
+	// AwaitPeer asks a member to respond when it has received the WAL up to LSN.
 	AwaitPeer = state.AwaitPeer
 	// AskFailsafe asks each member of /failsafe, except for us, to accept us as leader while the
 	// store is unreachable: POST /failsafe.
 	AskFailsafe = state.AskFailsafe
 	// ArmFence tells the guard until when the server may be writable.
 	ArmFence = state.ArmFence
-	// DisarmFence tells it that the server is down or in recovery.
+	// DisarmFence tells the guard that the server is down or in recovery.
 	DisarmFence = state.DisarmFence
 	// CheckWatchdog checks whether the watchdog could be armed.
 	CheckWatchdog = state.CheckWatchdog
 	// ArmWatchdog starts the watchdog, or keeps it alive.
 	ArmWatchdog = state.ArmWatchdog
-	// DisarmWatchdog stops it.
+	// DisarmWatchdog stops the watchdog.
 	DisarmWatchdog = state.DisarmWatchdog
 	// EndHandover forgets the hand-over: it is done, or (with Why) it has failed and its request is
 	// to be cleared.
 	EndHandover = state.EndHandover
 	// ForgetClaim forgets the right to bootstrap the cluster.
 	ForgetClaim = state.ForgetClaim
-	// SetSyncNames says what synchronous_standby_names is to be. Without Managed, the user's own
-	// value holds again.
+	// SetSyncNames sets the wanted value of synchronous_standby_names. Without Managed, the user's
+	// own value applies again.
 	SetSyncNames = state.SetSyncNames
-	// SetOrder takes an order; nil: it is over.
+	// SetOrder starts an operator's order, or ends it if Order is nil.
 	SetOrder = state.SetOrder
 	// ScheduleRestart schedules a restart; nil cancels it.
 	ScheduleRestart = state.ScheduleRestart
 	// Reply answers a command.
 	Reply = state.Reply
-	// Quit ends the node: with Problem, because going on would be wrong.
+	// Quit ends the node. Problem is set if it ends because continuing would be wrong.
 	Quit = state.Quit
 )
 
@@ -135,5 +134,5 @@ const (
 // Request is an action that the machine has begun.
 type Request = state.Request
 
-// PromptPeer is PollPeer, and tells a standby that commits wait while its stream stands still.
+// PromptPeer is PollPeer that also tells a standby that commits wait for its stalled stream.
 type PromptPeer = state.PromptPeer

@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// cacheCheck is how often the Cache is read back. A clone or a rewind replaces its file, and a
-// write fails while the disk is full.
-const cacheCheck = time.Minute
+// cacheCheckInterval is how often the Cache is read back. A clone or a rewind replaces its file,
+// and a write fails while the disk is full.
+const cacheCheckInterval = time.Minute
 
 // cachedConfig is the node's side of Config.Cache.
 type cachedConfig struct {
@@ -18,21 +18,21 @@ type cachedConfig struct {
 
 	latest  atomic.Pointer[[]byte] // raw, until a writer takes it
 	writing sync.Mutex
-	failed  bool // the last write has; with writing held
+	failed  bool // the last write failed; guarded by writing
 }
 
 // saveConfig keeps the dynamic configuration for the next start, once there is a data directory to
 // keep it in.
 func (n *Node) saveConfig(now time.Time) {
 	v, c := &n.machine.view, &n.cached
-	due := v.Store.Cluster.Config != nil && now.Sub(c.checked) >= cacheCheck
+	due := v.Store.Cluster.Config != nil && now.Sub(c.checked) >= cacheCheckInterval
 	if n.cfg.Cache == nil || !v.IsRunning() || bytes.Equal(v.ConfigRaw, c.raw) && !due {
 		return
 	}
 	raw := v.ConfigRaw
 	c.raw, c.checked = raw, now
-	if c.latest.Swap(&raw) == nil { // else a writer is waiting, as behind a disk that hangs
-		n.work.Go(n.writeCache)
+	if c.latest.Swap(&raw) == nil { // otherwise a writer is already waiting, maybe for a hanging disk
+		n.requestGroup.Go(n.writeCache)
 	}
 }
 

@@ -38,15 +38,15 @@ func (c *fileCache) Save(raw []byte) error {
 func TestCacheIsCheckedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		cache := &fileCache{}
-		r := begin(t, &toy{}, func(cfg *ha.Config) { cfg.Cache = cache })
-		r.leading()
+		r := startNode(t, &fakeServer{}, func(cfg *ha.Config) { cfg.Cache = cache })
+		r.waitUntilLeading()
 		for _, full := range []bool{true, false} {
 			cache.mu.Lock()
 			cache.raw, cache.full, cache.saves = []byte(`{"ttl": 99}`), full, 0
 			cache.mu.Unlock()
 			time.Sleep(5 * time.Minute)
 		}
-		r.end()
+		r.shutDown()
 		if string(cache.raw) != "{}" || cache.saves != 1 {
 			t.Errorf("the cache holds %s after %d writes", cache.raw, cache.saves)
 		}

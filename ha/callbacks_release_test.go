@@ -12,14 +12,16 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// unstartable is a server that does not start again.
-type unstartable struct{ *toy }
+// unstartableServer is a server that does not start again.
+type unstartableServer struct{ *fakeServer }
 
-func (s unstartable) Run(ctx context.Context, t postgres.Task, phase func(postgres.Phase)) (postgres.Outcome, error) {
+func (s unstartableServer) Run(
+	ctx context.Context, t postgres.Task, phase func(postgres.Phase),
+) (postgres.Outcome, error) {
 	if t.Kind == postgres.TaskStart {
 		return postgres.Outcome{}, errors.New("it does not start")
 	}
-	return s.toy.Run(ctx, t, phase)
+	return s.fakeServer.Run(ctx, t, phase)
 }
 
 // slowHooks take a moment to start the command for the role demoted.
@@ -40,19 +42,19 @@ func (h slowHooks) WaitStarted(ctx context.Context) {
 
 func TestCallbackStartsBeforeTheRelease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		server, hooks := &toy{exits: make(chan postgres.Exit)}, slowHooks{make(chan struct{})}
-		r := begin(t, unstartable{server}, func(cfg *ha.Config) { cfg.Hooks = hooks })
-		r.leading()
+		server, hooks := &fakeServer{exits: make(chan postgres.Exit)}, slowHooks{make(chan struct{})}
+		r := startNode(t, unstartableServer{server}, func(cfg *ha.Config) { cfg.Hooks = hooks })
+		r.waitUntilLeading()
 		server.mu.Lock()
 		server.pid = 0
 		server.mu.Unlock()
 		server.exits <- postgres.Exit{Postmaster: postgres.Postmaster{PID: 4711, Start: 1}}
-		r.until("the release", func(s *ha.Status) bool { return s.Cluster.Leader == nil })
+		r.waitFor("the release", func(s *ha.Status) bool { return s.Cluster.Leader == nil })
 		select {
 		case <-hooks.started:
 		default:
 			t.Error("the leader key is gone, and the callback has not started")
 		}
-		r.end()
+		r.shutDown()
 	})
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 )
 
-// steppedClock is the bubble's time, beside a wall clock that somebody sets.
+// steppedClock is the bubble's time, with a wall clock that the test sets.
 type steppedClock struct {
 	bubbleClock
 	skew *atomic.Int64
@@ -19,15 +19,17 @@ type steppedClock struct {
 
 func (c steppedClock) Skew() time.Duration { return time.Duration(c.skew.Load()) }
 
-// A wall clock that is set is told, in the log and among the notices; the node leads on. One that
-// is slewed is not worth a word.
+// A wall clock that is set is reported in the log and the notices, and the node continues to lead.
+// One that is slewed is not reported.
 func TestWallClockIsSet(t *testing.T) {
-	t.Run("told", in(func(t *testing.T) {
+	t.Run("told", inBubble(func(t *testing.T) {
 		var skew atomic.Int64
-		n := begin(t, &toy{}, func(c *ha.Config) { c.Clock = steppedClock{skew: &skew} })
-		n.leading()
+		n := startNode(t, &fakeServer{}, func(c *ha.Config) { c.Clock = steppedClock{skew: &skew} })
+		n.waitUntilLeading()
 		told := func(s *ha.Status) bool {
-			return slices.ContainsFunc(s.Notices, func(x string) bool { return strings.Contains(x, "wall clock jumped") })
+			return slices.ContainsFunc(s.Notices, func(notice string) bool {
+				return strings.Contains(notice, "wall clock jumped")
+			})
 		}
 		skew.Store(int64(300 * time.Millisecond))
 		time.Sleep(20 * time.Second)
@@ -35,7 +37,7 @@ func TestWallClockIsSet(t *testing.T) {
 			t.Error("a clock that is slewed is told")
 		}
 		skew.Store(int64(time.Hour))
-		s := n.until("the jump", told)
+		s := n.waitFor("the jump", told)
 		if !s.Leads(n.Now()) || s.Demotions != 0 {
 			t.Error("something was decided by the wall clock")
 		}
@@ -46,6 +48,6 @@ func TestWallClockIsSet(t *testing.T) {
 		if !strings.Contains(lines, "the wall clock jumped ahead by 59m59.7s") {
 			t.Errorf("the log does not tell:\n%s", lines)
 		}
-		n.end()
+		n.shutDown()
 	}))
 }

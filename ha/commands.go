@@ -2,18 +2,22 @@ package ha
 
 import "github.com/tanist-ha/tanist/ha/internal/state"
 
-// Restart is the command to restart the server of this node, or to start it where it is down. It is
-// answered when the server accepts connections again; a scheduled restart is answered at once.
+// Restart is the command to restart the server of this node, or to start it if it is down. It is
+// answered when the server accepts connections again. If holds conditions, and At schedules the
+// restart, which is then answered at once. Timeout is when a leader that does not come back may be
+// replaced. See [state.Restart].
 type Restart = state.Restart
 
-// RestartIf is what has to be true of a server that is to be restarted; the zero value always is.
+// RestartIf holds the conditions for a restart: the server's Role, a version Below a
+// server_version_num, or Pending settings. The zero value has none.
 type RestartIf = state.RestartIf
 
 // CancelRestart is the command to forget the restart that is scheduled here.
 type CancelRestart = state.CancelRestart
 
 // Reinitialize is the command to discard this node's data and clone it again. It is answered when
-// that work has begun, and refused if it cannot begin.
+// that work has begun, and refused if it cannot begin. Force cancels work in progress first.
+// FromLeader ignores members that are tagged clonefrom.
 type Reinitialize = state.Reinitialize
 
 // CheckStream is Look, and asks a standby to replace its replication connection if that is stalled.
@@ -23,26 +27,29 @@ type CheckStream = state.CheckStream
 // CommandFor is a [Command] whose reply is an R.
 type CommandFor[R any] = state.CommandFor[R]
 
-// LookReply answers [Look] and [Await].
+// LookReply answers [Look] and [Await] with the observation (Observed) and its time (ObservedAt).
 type LookReply = state.LookReply
 
-// FailsafeReply answers [Failsafe].
+// FailsafeReply answers [Failsafe]. Promise is how long the node stays out of elections. If it is
+// 0, Refused says why. See [state.FailsafeReply].
 type FailsafeReply = state.FailsafeReply
 
-// OrderReply answers [Restart], [CancelRestart] and [Reinitialize].
+// OrderReply answers [Restart], [CancelRestart] and [Reinitialize]. Refused says why the order is
+// refused, and is empty otherwise.
 type OrderReply = state.OrderReply
 
-// Answer is the reply to any Command. [Ask] returns a type for each kind of command instead.
+// Answer is the reply to any [Command]. [Ask] returns a type for each kind of command instead. See
+// [state.Answer] for the fields.
 type Answer = state.Answer
 
 // Command is a request to this node. What concerns the cluster is written to the store instead.
 type Command = state.Command
 
-// Look asks for a fresh observation, shared with everyone who asks at the same time.
+// Look requests a fresh observation. Concurrent requests share one.
 type Look = state.Look
 
-// Refresh asks the node to read the store. It is answered when the node decides by all that was
-// written before, the dynamic configuration included.
+// Refresh asks the node to read the store. It is answered once the node's decisions reflect all
+// earlier writes, including the dynamic configuration.
 type Refresh = state.Refresh
 
 // Await asks to be answered when the local position has reached LSN.

@@ -11,21 +11,21 @@ import (
 	"github.com/tanist-ha/tanist/internal/version"
 )
 
-// Config is what a node is made of. Everything in it stays for the node's life; what may change is
-// Settings.
+// Config holds the parts of a node, which stay fixed for its life. What may change is in
+// [Settings].
 type Config struct {
 	Name  string // unique in the cluster
 	Scope string // name of the cluster
-	// Version is published in the member key. Patroni's peers parse it: X.Y.Z, 4.1.x. "":
-	// PatroniVersion.
+	// Version is published in the member key, where Patroni members parse it: X.Y.Z, 4.1.x. The
+	// default is PatroniVersion.
 	Version string
-	// Release is tanist's own version, published beside it. "": that of this module.
+	// Release is tanist's own version, published beside it. The default is that of this module.
 	Release string
 	// Addresses that are published: ConnURL as postgres://host:port/database, APIURL as
 	// http(s)://host:port/patroni.
 	ConnURL, APIURL, ProxyURL string
-	// random id of this run, also answered by REST so that a node knows its own answers; "": one is
-	// made
+	// StartID is a random id of this run. REST returns it, so that a node recognizes its own
+	// responses. If empty, one is generated.
 	StartID string
 
 	// BootstrapConfig is the dynamic configuration that this node writes if it bootstraps the
@@ -47,7 +47,7 @@ type Config struct {
 	Parse    Parse
 	Cache    Cache        // nil: none
 	Recorder Recorder     // nil: none
-	Logger   *slog.Logger // nil: silence
+	Logger   *slog.Logger // nil: no logging
 	Rules    *Rulebook    // nil: the standard rules
 
 	// ShutdownTimeout bounds the clean shutdown after Run's context has ended; 0: as long as the
@@ -55,7 +55,8 @@ type Config struct {
 	ShutdownTimeout time.Duration
 }
 
-// PatroniVersion is the version of Patroni whose keys and behaviour this release speaks.
+// PatroniVersion is the version of Patroni whose keys and behaviour this release is compatible
+// with.
 const PatroniVersion = version.Patroni
 
 // Cache keeps the last dynamic configuration over restarts (Patroni's patroni.dynamic.json).
@@ -64,7 +65,7 @@ type Cache interface {
 	Save(raw []byte) error
 }
 
-// Validate joins all that is missing or wrong.
+// Validate returns one error that joins everything missing or wrong.
 func (c *Config) Validate() error {
 	var errs []error
 	need := func(ok bool, what string) {
@@ -74,35 +75,36 @@ func (c *Config) Validate() error {
 	}
 	need(c.Name != "", "Name is empty")
 	need(c.Scope != "", "Scope is empty")
-	need(given(c.Clock), "Clock is nil")
-	need(given(c.Store), "Store is nil")
-	need(given(c.Postgres), "Postgres is nil")
-	need(given(c.Peers), "Peers is nil")
-	need(given(c.Fence), "Fence is nil: pass ha.Unfenced{} to run without one, and say so to your users")
+	need(isNonNil(c.Clock), "Clock is nil")
+	need(isNonNil(c.Store), "Store is nil")
+	need(isNonNil(c.Postgres), "Postgres is nil")
+	need(isNonNil(c.Peers), "Peers is nil")
+	need(isNonNil(c.Fence), "Fence is nil: pass ha.Unfenced{} to run without one, and say so to your users")
 	need(c.Parse != nil, "Parse is nil")
 	for what, port := range map[string]any{"Store": c.Store, "Postgres": c.Postgres} {
-		if of, ok := port.(Identified); ok && given(port) {
+		if of, ok := port.(Identified); ok && isNonNil(port) {
 			_, name := of.Identity()
-			need(name == c.Name || name == "", fmt.Sprintf("%s was made for node %q, and this is node %q", what, name, c.Name))
+			problem := fmt.Sprintf("%s was made for node %q, and this is node %q", what, name, c.Name)
+			need(name == c.Name || name == "", problem)
 		}
 	}
 	return errors.Join(errs...)
 }
 
-// given reports whether port is more than nil, or than a nil pointer: what a constructor returns
-// beside its error.
-func given(port any) bool {
+// isNonNil reports whether port is neither nil nor a nil pointer, as a failed constructor returns.
+func isNonNil(port any) bool {
 	v := reflect.ValueOf(port)
 	return v.IsValid() && (v.Kind() != reflect.Pointer || !v.IsNil())
 }
 
-// warnOfScope says where the parts disagree about the cluster's name: two clusters would share one
-// place in the store.
-func (c *Config) warnOfScope() {
+// warnOnScopeMismatch warns if the ports disagree about the cluster's name: two clusters would
+// share one place in the store.
+func (c *Config) warnOnScopeMismatch() {
 	for what, port := range map[string]any{"Store": c.Store, "Postgres": c.Postgres} {
 		if of, ok := port.(Identified); ok {
 			if scope, _ := of.Identity(); scope != c.Scope {
-				c.Logger.Warn("a port was made for another cluster than the node", "port", what, "scope", scope, "node", c.Scope)
+				c.Logger.Warn("a port was made for another cluster than the node",
+					"port", what, "scope", scope, "node", c.Scope)
 			}
 		}
 	}

@@ -2,15 +2,15 @@
 //
 // # The problem
 //
-// Several machines run a PostgreSQL server each. One of them must accept writes, the others copy
-// it, and when it dies one of the copies must take its place, soon, without anybody's help, and
-// without a moment in which two of them accept writes. The machines cannot see each other reliably:
-// a machine that does not answer may be dead, frozen, or cut off and taking writes anyway. So they
-// agree through a consistent store: whoever holds the leader key in it may lead, for as long as the
-// store has promised, and no longer.
+// Several machines each run a PostgreSQL server. One must accept writes, and the others replicate
+// it. When it dies, a replica must take its place quickly, without an operator, and without a
+// moment in which two servers accept writes. The machines cannot see each other reliably: one that
+// does not respond may be dead, frozen, or cut off and still taking writes. So they agree through a
+// consistent store: the holder of the leader key may lead for as long as the store has promised,
+// and no longer.
 //
-// A [Node] is one machine's part in this. It observes its server, at the store and at the other
-// nodes, decides one step, does it, and decides again with the result.
+// A [Node] is one machine's part in this. It observes its server, the store and the other nodes,
+// decides one step, carries it out, and decides again with the result.
 //
 // # What an embedder needs
 //
@@ -20,6 +20,21 @@
 // [Node.Explain]; [Status] and [RoleChange]; [Rulebook.Insert], [Rule], [Pass], [Wait] and [Act]
 // for custom rules. Ports, such as [Postgres], are for programs that replace a component.
 // Everything else is internal to the machine.
+//
+// # Layout
+//
+// This package has the node, its ports, the machine and the status. Three internal packages hold
+// the rest:
+//
+//   - [github.com/tanist-ha/tanist/ha/internal/settings] reads and merges the settings.
+//   - [github.com/tanist-ha/tanist/ha/internal/state] has the view, the events, the actions and the
+//     folds. It imports settings.
+//   - [github.com/tanist-ha/tanist/ha/internal/rules] has the standard rules. It imports both.
+//
+// Many types here are aliases of types in those packages. Their fields and methods are part of this
+// package's API, but go doc shows them only there:
+//
+//	go doc github.com/tanist-ha/tanist/ha/internal/state.PeerAnswer
 //
 // # Concepts
 //
@@ -32,9 +47,9 @@
 // is an event like the others ([FaultUnknown]): it may have happened, and the rules read before
 // they write again.
 //
-// A [Rule] looks at the view and at the time, and either passes, saying why, or names the next
-// step. [StandardRules] is the ordered list of all of them; the first that does not pass decides.
-// Each has a stable name ("vacant.behind") that appears in logs, metrics and explanations.
+// A [Rule] takes the view and the time. It either passes, with a reason, or names the next step.
+// [StandardRules] is the ordered list of all rules, and the first that does not pass decides. Each
+// has a stable name ("vacant.behind") that appears in logs, metrics and explanations.
 //
 // A [Decision] is the result: a [Reason] (the rule and a sentence), the actions to begin, when to
 // decide again, and the rules that were skipped with their reasons. [Decide] changes nothing. An
@@ -47,17 +62,52 @@
 // A Node is a machine plus the goroutines that carry out its requests on the ports below, and bring
 // the results back as events.
 //
+// # Facts that a rule may read
+//
+// A custom rule may rely on these fields of [View]. It must not change them. Times are those of the
+// node's [Clock], so compare them with the rule's argument now.
+//
+//   - Self: the node's Name, Scope, addresses and start time (Started). Always known.
+//   - Settings: the [Settings] in force, with this node's Tags. Until the first read of the store
+//     they come from the cached or the bootstrap configuration.
+//   - Store.Known: the store was read at least once. Until then Store.Cluster is empty.
+//   - Store.Cluster: the keys of the cluster at the last read, such as Leader, Members (with their
+//     tags), Failover and Sync. Leader is nil if there is no leader key. The copy is as old as
+//     Store.Sent, and stays unchanged during an outage. Positions in member keys lag behind the
+//     servers.
+//   - Store.Problem: why the last request did not reach the store. Empty if it did.
+//   - Lease: our hold on the leader key. State is [LeaseHeld] if the store last showed the key as
+//     ours, even after our time has run out. Lease.Auth.Holds(now) reports whether we still have
+//     authority.
+//   - Local.Known: the server was observed at least once. Until then Local.Obs is empty.
+//   - Local.Obs: the last [postgres.Observation], begun at Local.Sent. Postmaster is nil if the
+//     server is down, and SQL is nil if it did not answer. Local.Stale means that something has
+//     happened since.
+//   - Task: the work in progress on the server, such as a start or a clone. Nil if there is none.
+//   - Peers: the last [PeerAnswer] of each member (Answer) and when it arrived (At), by name.
+//     Members are polled only when a rule needs it, mostly for an election or a hand-over, so an
+//     entry may be missing or hours old. Check At and Answer.Reachable.
+//   - Vacancy.Since: when this node first saw that there is no leader key. Zero while there is one,
+//     and before the first read. It differs from node to node.
+//   - Vacancy.LastName: the last leader that this node saw. Empty if it has seen none.
+//   - Pause.Since: since when maintenance mode is in effect here. Zero if it is not.
+//   - Shutdown: when the agent was told to end. Zero if it was not.
+//
+// The methods [View.Duty] and [View.StandsAside] derive more. All other fields are bookkeeping of
+// the standard rules. They are exported because flight records hold them, and a custom rule should
+// not depend on them. The folder examples/ownrule has a complete rule.
+//
 // # The loop
 //
 // Without the bookkeeping, a node is this:
 //
 //	for !view.Done {
-//		e := <-events                      // a timer, a hint of the store, an exit, a result, a command
+//		e := <-events // a timer, a hint of the store, an exit, a result, a command
 //		view = Fold(now, view, e)
 //		for {
-//			d := Decide(now, &view)    // pure: rules in order, the first match wins
+//			d := Decide(now, &view) // pure: rules in order, the first match wins
 //			if len(d.Do) == 0 {
-//				break              // at rest until the next event, or d.Next
+//				break // at rest until the next event, or d.Next
 //			}
 //			for _, action := range d.Do {
 //				view = Fold(now, view, Begun{action})
@@ -78,10 +128,10 @@
 // So a base backup of an hour never delays the renewal of the leader key, and two writes to the
 // store never overtake each other. [KillServer] and [CancelTask] wait for nothing.
 //
-// A rule names the action and nothing else. While its lane is busy, or for a pause after it has
-// failed, the rulebook answers in the rule's place that the node waits, for what, and since when.
-// The rules of some sections (authority, watchdog, pulse) start actions that run in parallel with
-// everything else: the next rules are evaluated meanwhile.
+// A rule only names the action. While its lane is busy, or during the backoff after a failure, the
+// rulebook reports in the rule's place that the node waits, for what, and since when. The rules of
+// some sections (authority, watchdog, pulse) start actions that run in parallel with everything
+// else: the next rules are evaluated meanwhile.
 //
 // # What is guaranteed
 //
@@ -99,8 +149,8 @@
 //     with no promotion asked of it. So a killed or frozen agent leaves no server that writes
 //     beside the next primary. A fence that is lost under a writable server is armed again within
 //     100 ms, or the server is stopped.
-//   - "No" and "I don't know" are different answers. A leader key that another holds ends the
-//     authority at once; a store that does not answer ends nothing before its time.
+//   - A denial and an unknown outcome are different. A leader key that another member holds ends
+//     the authority at once. A store that does not respond ends nothing before its time.
 //   - The leader key is never released while the server may still accept writes.
 //   - A standby that lags behind another one that answers is not promoted, nor one on an older
 //     timeline. A last leader that is cut off from the store is waited for only for a limited time.
@@ -141,8 +191,8 @@
 //  4. Choose a Name that no other node of the cluster has, a StartID that no other run has, and
 //     publish addresses (ConnURL, APIURL) that the other nodes can reach.
 //  5. Serve GET /patroni, /liveness and the health checks at APIURL (rest.Start) before [Node.Run]
-//     is called: others ask there who may lead. A node that nobody can ask is treated as dead in an
-//     election.
+//     is called: the other nodes poll it to decide who may lead. A node that cannot be reached is
+//     treated as dead in an election.
 //  6. Call [Node.Run] once and wait for it. To end the node, end its context: the server is
 //     stopped, and the leader key handed over. An error means that the node must not continue;
 //     PostgreSQL was left as it was.

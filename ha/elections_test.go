@@ -45,8 +45,8 @@ func (s *story) do(commands ...string) string {
 	return s.log[before:]
 }
 
-// until lets time pass in small steps until the text is printed.
-func (s *story) until(text string) {
+// advanceUntil lets time pass in small steps until the text is printed.
+func (s *story) advanceUntil(text string) {
 	s.t.Helper()
 	for range 60_000 {
 		if strings.Contains(s.do("advance 1ms"), text) {
@@ -56,8 +56,8 @@ func (s *story) until(text string) {
 	s.t.Fatalf("no %q within a minute:\n%s", text, s.log)
 }
 
-// shows requires each text in the status of the cluster.
-func (s *story) shows(texts ...string) {
+// requireStatus requires each text in the status of the cluster.
+func (s *story) requireStatus(texts ...string) {
 	s.t.Helper()
 	status := s.do("status")
 	for _, text := range texts {
@@ -85,11 +85,11 @@ func TestLeaderWithoutStoreServesReads(t *testing.T) {
 			s.do("store down")
 			s.do(tt.faults...)
 			s.do("advance 45s")
-			s.shows("a: standby, timeline 1")
+			s.requireStatus("a: standby, timeline 1")
 			s.do("kill server a", "advance 5s")
-			s.shows("a: standby, timeline 1")
+			s.requireStatus("a: standby, timeline 1")
 			s.do("mend a b", "store up", "advance 40s")
-			s.shows("primary, timeline 2; has authority")
+			s.requireStatus("primary, timeline 2; has authority")
 		})
 	}
 }
@@ -99,13 +99,13 @@ func TestDemotedLeaderKeepsItsKey(t *testing.T) {
 	for _, settings := range []string{"", `"synchronous_mode":"on"`, `"synchronous_mode":"quorum"`} {
 		s := newStory(t, settings, "b")
 		s.do("store down")
-		s.until("authority.ending")
+		s.advanceUntil("authority.ending")
 		s.do("advance 1200ms")
-		s.shows("leader key: a", "a: standby, timeline 1")
+		s.requireStatus("leader key: a", "a: standby, timeline 1")
 		if out := s.do("store up", "advance 5s"); strings.Contains(out, "releasing") {
 			t.Errorf("%s: the key was given up:\n%s", settings, out)
 		}
-		s.shows("leader key: a", "a: primary, timeline 2")
+		s.requireStatus("leader key: a", "a: primary, timeline 2")
 	}
 }
 
@@ -114,22 +114,22 @@ func TestCutOffLeaderBlocksNoElection(t *testing.T) {
 	for settings, wait := range map[string]string{"": "35s", `"synchronous_mode":"on"`: "10s"} {
 		s := newStory(t, settings, "b")
 		s.do("cut a store", "advance 17s", "cut a b", "advance 9s", "mend a b", "advance 5s")
-		s.shows("leader key: nobody", "a: standby")
+		s.requireStatus("leader key: nobody", "a: standby")
 		if !strings.Contains(s.log, "b vacant.behind") {
 			t.Errorf("%s: b did not wait for a:\n%s", settings, s.log)
 		}
 		s.do("advance " + wait)
-		s.shows("leader key: b")
+		s.requireStatus("leader key: b")
 	}
 }
 
 func TestShutdownFindsNewStandby(t *testing.T) {
 	s := newStory(t, "", "b")
 	s.do("tag c failover_priority 2", "start c", "advance 5s", "stop a", "advance 5s")
-	s.shows("leader key: c")
+	s.requireStatus("leader key: c")
 }
 
-func TestSynchronousStandbyInherits(t *testing.T) {
+func TestSynchronousStandbyIsPreferredSuccessor(t *testing.T) {
 	for name, tt := range map[string]struct {
 		commands []string
 		leader   string
@@ -142,10 +142,10 @@ func TestSynchronousStandbyInherits(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := newStory(t, `"synchronous_mode":"on"`, "b")
 			s.do("tag c nosync true", "tag c failover_priority 2", "start c", "advance 35s")
-			s.shows(`synchronous: "b"`)
+			s.requireStatus(`synchronous: "b"`)
 			s.do(tt.commands...)
 			s.do("advance 12s")
-			s.shows("leader key: "+tt.leader, tt.leader+": primary")
+			s.requireStatus("leader key: "+tt.leader, tt.leader+": primary")
 		})
 	}
 }
@@ -154,9 +154,9 @@ func TestSynchronousStandbyInherits(t *testing.T) {
 func TestFormerLeaderStaysInSync(t *testing.T) {
 	s := newStory(t, `"synchronous_mode":"on","synchronous_mode_strict":true`, "b")
 	s.do("kill host a", "advance 40s")
-	s.shows("leader key: b", `synchronous: "a"`)
+	s.requireStatus("leader key: b", `synchronous: "a"`)
 	s.do("kill host b", "start a", "advance 70s")
-	s.shows("leader key: a", "a: primary", `synchronous: "b"`)
+	s.requireStatus("leader key: a", "a: primary", `synchronous: "b"`)
 }
 
 // The leader is alone in /failsafe, and its server does not start at once after a restart.
@@ -164,9 +164,9 @@ func TestUnlistedMemberWaitsForPositions(t *testing.T) {
 	s := newStory(t, `"failsafe_mode":true`, "b")
 	s.do("stop b", "advance 45s", "stop a", "advance 5s", "start b", "advance 40s")
 	s.do("fail starts a 4", "start a", "advance 5s")
-	s.shows("leader key: nobody")
+	s.requireStatus("leader key: nobody")
 	s.do("advance 60s")
-	s.shows("leader key: a", "b: standby, timeline 2, streams from a")
+	s.requireStatus("leader key: a", "b: standby, timeline 2, streams from a")
 }
 
 // The last leader starts as a standby, and has WAL that the candidate lacks.
@@ -193,7 +193,7 @@ func TestStartTimeoutIsSpentOnce(t *testing.T) {
 func TestNoHandOverWithoutQuorum(t *testing.T) {
 	s := newStory(t, `"synchronous_mode":"quorum","primary_start_timeout":0`, "b", "c")
 	s.do("kill host c", "kill server a", "advance 8s")
-	s.shows("leader key: a", "a: primary, timeline 1")
+	s.requireStatus("leader key: a", "a: primary, timeline 1")
 }
 
 func TestCountOfZero(t *testing.T) {

@@ -13,38 +13,38 @@ import (
 // A member key without a release is taken for one of Patroni.
 func TestNodeNamesItsRelease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := begin(t, &toy{}, nil)
-		r.leading()
+		r := startNode(t, &fakeServer{}, nil)
+		r.waitUntilLeading()
 		if got := r.Status().Member.Tanist; got != version.Release {
 			t.Errorf("the member key names the release %q", got)
 		}
-		r.end()
+		r.shutDown()
 	})
 }
 
-// countedLooks is a server that ends the test when it is observed without end.
-type countedLooks struct {
-	*toy
-	looks int
+// countingServer ends the test if it is observed in an endless loop.
+type countingServer struct {
+	*fakeServer
+	observations int
 }
 
-func (c *countedLooks) Observe(ctx context.Context) postgres.Observation {
-	if c.looks++; c.looks > 10000 {
+func (c *countingServer) Observe(ctx context.Context) postgres.Observation {
+	if c.observations++; c.observations > 10000 {
 		panic("the node observes its server again and again")
 	}
-	return c.toy.Observe(ctx)
+	return c.fakeServer.Observe(ctx)
 }
 
 // In a bubble, a vacancy and the observation that follows it have the same clock reading.
 func TestElectionOnAClockThatStandsStill(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := begin(t, &countedLooks{toy: &toy{}}, nil)
-		r.leading()
+		r := startNode(t, &countingServer{fakeServer: &fakeServer{}}, nil)
+		r.waitUntilLeading()
 		for _, id := range r.store.Sessions() {
 			r.store.EndSession(id)
 		}
-		r.until("an election", func(s *ha.Status) bool { return s.RuleCounts["vacant.acquire"] > 0 })
-		r.leading()
-		r.end()
+		r.waitFor("an election", func(s *ha.Status) bool { return s.RuleCounts["vacant.acquire"] > 0 })
+		r.waitUntilLeading()
+		r.shutDown()
 	})
 }

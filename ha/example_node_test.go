@@ -15,13 +15,13 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// toy is a server that exists in memory only. A real one is an instance.Instance.
-type toy struct {
+// fakeServer is a server that exists in memory only. A real one is an instance.Instance.
+type fakeServer struct {
 	exits     chan postgres.Exit
 	disturbed chan postgres.Postmaster
 
 	mu      sync.Mutex
-	found   bool // there is data
+	hasData bool // there is data
 	pid     int  // 0: down
 	silent  bool // it answers no SQL
 	primary bool
@@ -29,13 +29,16 @@ type toy struct {
 }
 
 // Observe implements ha.Postgres.
-func (s *toy) Observe(context.Context) postgres.Observation {
+func (s *fakeServer) Observe(context.Context) postgres.Observation {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !s.found {
+	if !s.hasData {
 		return postgres.Observation{DataDir: postgres.DataDirEmpty}
 	}
-	o := postgres.Observation{DataDir: postgres.DataDirReady, Control: &postgres.Control{SystemID: "7000000000000000001", Timeline: 1}}
+	o := postgres.Observation{
+		DataDir: postgres.DataDirReady,
+		Control: &postgres.Control{SystemID: "7000000000000000001", Timeline: 1},
+	}
 	if s.pid != 0 {
 		o.Postmaster = &postgres.Postmaster{PID: s.pid, Start: 1}
 		o.Closed = s.closed
@@ -48,12 +51,12 @@ func (s *toy) Observe(context.Context) postgres.Observation {
 }
 
 // Run implements ha.Postgres.
-func (s *toy) Run(_ context.Context, t postgres.Task, _ func(postgres.Phase)) (postgres.Outcome, error) {
+func (s *fakeServer) Run(_ context.Context, t postgres.Task, _ func(postgres.Phase)) (postgres.Outcome, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch t.Kind {
 	case postgres.TaskBootstrap:
-		s.found, s.pid, s.primary, s.closed = true, 4711, true, true
+		s.hasData, s.pid, s.primary, s.closed = true, 4711, true, true
 		return postgres.Outcome{SystemID: "7000000000000000001"}, nil
 	case postgres.TaskOpen:
 		s.closed = false
@@ -69,47 +72,47 @@ func (s *toy) Run(_ context.Context, t postgres.Task, _ func(postgres.Phase)) (p
 }
 
 // Configure implements ha.Postgres.
-func (s *toy) Configure(context.Context, postgres.Settings) error { return nil }
+func (s *fakeServer) Configure(context.Context, postgres.Settings) error { return nil }
 
 // EnsureSlots implements ha.Postgres.
-func (s *toy) EnsureSlots(context.Context, []string) error { return nil }
+func (s *fakeServer) EnsureSlots(context.Context, []string) error { return nil }
 
 // Exits implements ha.Postgres.
-func (s *toy) Exits() <-chan postgres.Exit { return s.exits }
+func (s *fakeServer) Exits() <-chan postgres.Exit { return s.exits }
 
-// hush makes the server answer no SQL, or answer again.
-func (s *toy) hush(silent bool) {
+// setUnresponsive makes the server answer no SQL, or answer again.
+func (s *fakeServer) setUnresponsive(silent bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.silent = silent
 }
 
 // Disturbed implements ha.Postgres.
-func (s *toy) Disturbed() <-chan postgres.Postmaster { return s.disturbed }
+func (s *fakeServer) Disturbed() <-chan postgres.Postmaster { return s.disturbed }
 
 // Kill implements ha.Postgres.
-func (s *toy) Kill(string) error { return nil }
+func (s *fakeServer) Kill(string) error { return nil }
 
-// nobody is the Peers of a cluster of one.
-type nobody struct{}
+// noPeers is the Peers of a cluster of one.
+type noPeers struct{}
 
 // Poll implements ha.Peers.
-func (nobody) Poll(_ context.Context, members []dcs.Member) []ha.PeerAnswer {
+func (noPeers) Poll(_ context.Context, members []dcs.Member) []ha.PeerAnswer {
 	return make([]ha.PeerAnswer, len(members))
 }
 
 // Failsafe implements ha.Peers.
-func (nobody) Failsafe(context.Context, map[string]string, ha.FailsafeAsk) []ha.FailsafeAnswer {
+func (noPeers) Failsafe(context.Context, map[string]string, ha.FailsafeAsk) []ha.FailsafeAnswer {
 	return nil
 }
 
 // Await implements ha.Peers.
-func (nobody) Await(context.Context, dcs.Member, postgres.LSN) (ha.PeerAnswer, error) {
+func (noPeers) Await(context.Context, dcs.Member, postgres.LSN) (ha.PeerAnswer, error) {
 	return ha.PeerAnswer{}, errors.New("there is nobody else")
 }
 
-// A node on the memory backend, with a server of the embedder's own: it founds a cluster, leads it,
-// and ends in order.
+// A node on the memory backend, with the embedder's own server. It bootstraps a cluster, leads it,
+// and shuts down cleanly.
 func Example() {
 	clock, err := bootclock.New()
 	if err != nil {
@@ -122,11 +125,11 @@ func Example() {
 	node, err := ha.NewNode(ha.Config{
 		Name: "a", Scope: "main", StartID: "1", Version: "4.1.4",
 		ConnURL: "postgres://127.0.0.1:5432/postgres", APIURL: "http://127.0.0.1:8008/patroni",
-		BootstrapConfig: []byte(`{"ttl":30}`), // this node may found the cluster
+		BootstrapConfig: []byte(`{"ttl":30}`), // this node may bootstrap the cluster
 		Clock:           clock,
 		Store:           store,
-		Postgres:        &toy{},
-		Peers:           nobody{},
+		Postgres:        &fakeServer{},
+		Peers:           noPeers{},
 		Fence:           ha.Unfenced{}, // nothing in memory can outlive this process
 		Parse:           ha.Always(ha.DefaultSettings()),
 		Logger:          slog.New(slog.DiscardHandler),
@@ -141,7 +144,9 @@ func Example() {
 	ended := make(chan error)
 	go func() { ended <- node.Run(ctx) }()
 
-	status, err := node.Wait(ctx, func(s *ha.Status) bool { return s.Writable(node.Now()) && s.Reason.Rule == "leader.idle" })
+	status, err := node.Wait(ctx, func(s *ha.Status) bool {
+		return s.Writable(node.Now()) && s.Reason.Rule == "leader.idle"
+	})
 	fmt.Println(status.Reason.Text, err)
 	fmt.Println("passed over, among others:", node.Explain().Passed[0].Rule)
 

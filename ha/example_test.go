@@ -9,8 +9,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// A decision can be made by hand: write down what a node knows, and ask. Here a leader has not been
-// able to renew its key for 26 seconds of the 30 that it holds.
+// To see a decision, write down what a node knows and call Decide. Here a leader has failed to
+// renew its key for 26 seconds of its 30.
 func ExampleDecide() {
 	now := time.Date(2026, 1, 1, 12, 0, 26, 0, time.UTC)
 	view := ha.View{
@@ -20,7 +20,10 @@ func ExampleDecide() {
 			Postmaster: &postgres.Postmaster{PID: 4711, Start: 1},
 			SQL:        &postgres.SQLFacts{Timeline: 1},
 		}},
-		Lease: ha.Lease{State: ha.LeaseHeld, Auth: ha.Authority{Sent: now.Add(-26 * time.Second), TTL: 30 * time.Second}},
+		Lease: ha.Lease{
+			State: ha.LeaseHeld,
+			Auth:  ha.Authority{Sent: now.Add(-26 * time.Second), TTL: 30 * time.Second},
+		},
 	}
 
 	d := ha.Decide(now, &view)
@@ -43,23 +46,22 @@ func ExampleDecide() {
 	//   authority.lost: the store has not said that we lost the leader key
 }
 
-// A Machine is a node without hands: the caller carries out what it asks for, in whatever world the
-// caller has.
+// A Machine only decides. The caller carries out its requests, in a real or a simulated world.
 func ExampleMachine() {
 	now := time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
 	m := ha.NewMachine(ha.Self{Name: "a", Scope: "main", Started: now, CanFound: true}, ha.DefaultSettings(), nil, nil)
 
-	tell := func(e ha.Event) {
+	step := func(e ha.Event) {
 		requests, _ := m.Step(now, e)
 		for _, r := range requests {
 			fmt.Printf("%d %s\n", r.ID, r.Action.Name())
 		}
 		fmt.Println("  ", m.Decision().Reason.Text)
 	}
-	tell(ha.Tick{})
-	tell(ha.Configured{ID: 1})
-	tell(ha.Observed{ID: 2, Sent: now, Observation: postgres.Observation{DataDir: postgres.DataDirEmpty}})
-	tell(ha.Loaded{ID: 3, Sent: now, Cluster: dcs.Cluster{Version: 1}})
+	step(ha.Tick{})
+	step(ha.Configured{ID: 1})
+	step(ha.Observed{ID: 2, Sent: now, Observation: postgres.Observation{DataDir: postgres.DataDirEmpty}})
+	step(ha.Loaded{ID: 3, Sent: now, Cluster: dcs.Cluster{Version: 1}})
 	// Output:
 	// 1 configure
 	// 2 observe

@@ -40,11 +40,13 @@ peer a silent`
 	}
 }
 
-// What a guard has acknowledged that was lost in the same moment guards nothing.
+// An acknowledgement from a guard that was lost at the same moment does not count.
 func TestAcknowledgementOfALostGuard(t *testing.T) {
 	s := situation(t, "me a\nlocal primary\nlease held", nil)
 	pm := *s.View.Local.Obs.Postmaster
-	order := ha.FenceOrder{Postmaster: &pm, At: s.Now, Fast: s.Now.Add(20 * time.Second), Kill: s.Now.Add(29 * time.Second)}
+	order := ha.FenceOrder{
+		Postmaster: &pm, At: s.Now, Fast: s.Now.Add(20 * time.Second), Kill: s.Now.Add(29 * time.Second),
+	}
 	s.View = ha.Fold(s.Now, s.View, ha.Begun{ID: 5, Sent: s.Now, Action: ha.ArmFence{Order: order}})
 	s.View = ha.Fold(s.Now, s.View, ha.FenceLost{Loss: ha.FenceLoss{Cause: "killed"}})
 	s.View = ha.Fold(s.Now, s.View, ha.FenceArmed{ID: 5, Order: order})
@@ -63,14 +65,16 @@ func TestOrderWithoutAcknowledgement(t *testing.T) {
 	order := s.View.Fence.Order
 	order.Kill = s.Now.Add(29 * time.Second)
 	s.View = ha.Fold(s.Now, s.View, ha.Begun{ID: 5, Sent: s.Now, Action: ha.ArmFence{Order: order}})
-	s.View = ha.Fold(s.Now, s.View, ha.FenceArmed{ID: 5, Order: order, Fault: &ha.Fault{Kind: ha.FaultUnknown, Text: "no answer"}})
+	timeout := &ha.Fault{Kind: ha.FaultUnknown, Text: "no answer"}
+	s.View = ha.Fold(s.Now, s.View, ha.FenceArmed{ID: 5, Order: order, Fault: timeout})
 	if s.View.Fence.Armed || s.View.Fence.Unguarded != s.Now {
 		t.Errorf("the fence is %+v", s.View.Fence)
 	}
 	s.View.Lanes[ha.LaneFence] = ha.Flight{ID: 6, Since: s.Now, Name: "arm fence"}
 	s.View.Local.Sent, s.View.Local.Stale = s.Now, false
-	decides(t, &hatest.Situation{Now: s.Now.Add(90 * time.Millisecond), View: s.View}, "leader.idle")
-	decides(t, &hatest.Situation{Now: s.Now.Add(100 * time.Millisecond), View: s.View}, "authority.unguarded: demoting self because my server has no guard")
+	assertDecision(t, &hatest.Situation{Now: s.Now.Add(90 * time.Millisecond), View: s.View}, "leader.idle")
+	assertDecision(t, &hatest.Situation{Now: s.Now.Add(100 * time.Millisecond), View: s.View},
+		"authority.unguarded: demoting self because my server has no guard")
 }
 
 // A guard that has fired is counted, and so is a demotion.
@@ -88,8 +92,8 @@ func TestFencesAndDemotionsAreCounted(t *testing.T) {
 	}
 }
 
-// Nothing is decided by the wall clock; but a machine that was frozen asks the store at once
-// whether it still leads, and says so.
+// No decision depends on the wall clock. But a machine that was frozen reports the jump, and checks
+// at once whether it still leads.
 func TestClockJump(t *testing.T) {
 	s := situation(t, "me a\nlocal primary\nlease held\nfence armed", nil)
 	s.View = ha.Fold(s.Now, s.View, ha.ClockJumped{By: time.Hour})
@@ -97,8 +101,8 @@ func TestClockJump(t *testing.T) {
 		t.Error(text)
 	}
 	s.View = ha.Fold(s.Now, s.View, ha.Begun{ID: 5, Sent: s.Now, Action: ha.Observe{}})
-	decides(t, s, "pulse.renew: renewing the leader key")
+	assertDecision(t, s, "pulse.renew: renewing the leader key")
 	back := situation(t, "me a\nlocal primary\nlease held\nfence armed\nbusy observe", nil)
 	back.View = ha.Fold(back.Now, back.View, ha.ClockJumped{By: -time.Hour})
-	decides(t, back, "pulse.load: the store has changed")
+	assertDecision(t, back, "pulse.load: the store has changed")
 }

@@ -8,10 +8,11 @@ import (
 	"github.com/tanist-ha/tanist/ha/hatest"
 )
 
-// TestOneHeir: the key is released for the first member that has everything. When another one
-// answers a moment later, both would go on to wait for each other if the member key named that one.
-func TestOneHeir(t *testing.T) {
-	s, err := hatest.ParseSituation("me a\nlocal down was-primary\nleader none\nmember b replica running\nmember c replica running\n" +
+// The key is released for the first member that has all WAL. If the member key then named one that
+// responds a moment later, both would wait for each other.
+func TestHandoverKeepsFirstSuccessor(t *testing.T) {
+	s, err := hatest.ParseSituation("me a\nlocal down was-primary\nleader none\n" +
+		"member b replica running\nmember c replica running\n" +
 		"handover shutdown end 0/100 reached b released\ntask stop why shutdown phase shut")
 	if err != nil {
 		t.Fatal(err)
@@ -27,9 +28,9 @@ func TestOneHeir(t *testing.T) {
 	}
 }
 
-// TestArmedOnce: a fence that takes long to answer is not dismissed over a look at the standby from
-// before its answer. The promotion begins.
-func TestArmedOnce(t *testing.T) {
+// A fence that is slow to acknowledge is not disarmed because of an earlier observation of the
+// standby. The promotion begins.
+func TestSlowFenceIsArmedOnce(t *testing.T) {
 	s, err := hatest.ParseSituation("me a\nlocal standby lsn 0/90\nlease held timeline 2\nreserved 2")
 	if err != nil {
 		t.Fatal(err)
@@ -56,21 +57,23 @@ func TestArmedOnce(t *testing.T) {
 
 // Of two members that have everything, the key is released for the one with the higher
 // failover_priority, also if it answers later.
-func TestHeirByPriority(t *testing.T) {
-	s, err := hatest.ParseSituation("me a\nlocal down was-primary\nlease held\nmember b replica running\nmember c replica running tag failover_priority=2\n" +
+func TestSuccessorByPriority(t *testing.T) {
+	s, err := hatest.ParseSituation("me a\nlocal down was-primary\nlease held\n" +
+		"member b replica running\nmember c replica running tag failover_priority=2\n" +
 		"handover shutdown end 0/100 reached b\ntask stop why shutdown phase shut")
 	if err != nil {
 		t.Fatal(err)
 	}
 	answer := ha.PeerAnswer{Name: "c", Reachable: true, InRecovery: true}
 	answer.Position.LSN = s.View.Handover.End
-	if v := ha.Fold(s.Now, s.View, ha.PeerAnswered{Sent: s.Now, LSN: answer.Position.LSN, Answer: answer}); v.Handover.Reached != "c" {
+	v := ha.Fold(s.Now, s.View, ha.PeerAnswered{Sent: s.Now, LSN: answer.Position.LSN, Answer: answer})
+	if v.Handover.Reached != "c" {
 		t.Errorf("the key is released for %s", v.Handover.Reached)
 	}
 }
 
-// While padding travels, the candidate's position stands at the end of the segment. It is waited
-// for as long as it receives.
+// While padding is sent, the candidate's position stays at the end of the segment. The leader waits
+// as long as it receives more.
 func TestPaddingIsProgress(t *testing.T) {
 	s, err := hatest.ParseSituation("me a\nlocal down was-primary\nlease held\nmember b replica running\n" +
 		"handover switchover candidate b end 0/70000A0\ntask stop why switchover phase shut")

@@ -10,22 +10,27 @@ import (
 	"github.com/tanist-ha/tanist/ha/hatest"
 )
 
-const idleLeader = "me a\nlocal primary lsn 0/100\nlease held\nfence armed\nmember b replica running\npeer b standby asked -0.1s"
+const idleLeader = "me a\nlocal primary lsn 0/100\nlease held\nfence armed\n" +
+	"member b replica running\npeer b standby asked -0.1s"
 
 // A rule that asks for the same action again and again gets it once: then the node waits for its
 // end. What takes no time is done once.
-func TestForgottenGuards(t *testing.T) {
+func TestRepeatedActionBeginsOnce(t *testing.T) {
 	b := dcs.Member{Name: "b"}
 	for _, a := range []ha.Action{
-		ha.LoadCluster{}, ha.KeepSession{}, ha.AcquireKey{}, ha.RenewKey{}, ha.ReleaseKey{}, ha.Publish{}, ha.ClaimInitialize{}, ha.WriteInitialize{},
-		ha.DropInitialize{}, ha.WriteConfig{}, ha.ClearFailover{}, ha.WriteHistory{}, ha.RunTask{}, ha.CancelTask{Task: 7}, ha.GiveUpRequest{Request: 9},
-		ha.KillServer{}, ha.Observe{}, ha.Configure{}, ha.EnsureSlots{}, ha.PollPeer{Member: b}, ha.AwaitPeer{Member: b}, ha.AskFailsafe{}, ha.ArmFence{},
-		ha.DisarmFence{}, ha.CheckWatchdog{}, ha.ArmWatchdog{}, ha.DisarmWatchdog{}, ha.EndHandover{}, ha.ForgetClaim{}, ha.Reply{Command: 3},
+		ha.LoadCluster{}, ha.KeepSession{}, ha.AcquireKey{}, ha.RenewKey{}, ha.ReleaseKey{}, ha.Publish{},
+		ha.ClaimInitialize{}, ha.WriteInitialize{}, ha.DropInitialize{},
+		ha.WriteConfig{}, ha.ClearFailover{}, ha.WriteHistory{},
+		ha.RunTask{}, ha.CancelTask{Task: 7}, ha.GiveUpRequest{Request: 9},
+		ha.KillServer{}, ha.Observe{}, ha.Configure{}, ha.EnsureSlots{},
+		ha.PollPeer{Member: b}, ha.AwaitPeer{Member: b}, ha.AskFailsafe{},
+		ha.ArmFence{}, ha.DisarmFence{}, ha.CheckWatchdog{}, ha.ArmWatchdog{}, ha.DisarmWatchdog{},
+		ha.EndHandover{}, ha.ForgetClaim{}, ha.Reply{Command: 3},
 	} {
 		t.Run(a.Name(), func(t *testing.T) {
 			s := situation(t, idleLeader, nil)
 			again := func(time.Time, *ha.View) ha.Verdict { return ha.Act("again", a) }
-			// before all others: they have to be asked all the same
+			// This rule comes first. The later ones must still be evaluated.
 			rules, err := ha.StandardRules().Replace("authority.overdue", again)
 			if err != nil {
 				t.Fatal(err)
@@ -36,26 +41,32 @@ func TestForgottenGuards(t *testing.T) {
 			m := ha.NewMachine(s.View.Self, s.View.Settings, nil, rules)
 			*m.View() = s.View
 			m.Step(s.Now, ha.Tick{})
-			if d := m.Decision(); m.Overruns() != 0 || d.Reason.Rule != "start.unobserved" || !strings.HasPrefix(d.Reason.Text, "again; waiting, as ") {
+			d := m.Decision()
+			waits := d.Reason.Rule == "start.unobserved" && strings.HasPrefix(d.Reason.Text, "again; waiting, as ")
+			if m.Overruns() != 0 || !waits {
 				t.Errorf("%d overruns, at rest by %s: %s", m.Overruns(), d.Reason.Rule, d.Reason.Text)
 			}
 		})
 	}
 }
 
-// What fails at once is not begun again in the same moment, whatever its rule asks for and whatever
-// the answer was. (How old a look at the server, or the answer of a member, may be, only the rules
-// can know.)
-func TestWhatFailsAtOnceIsPaused(t *testing.T) {
+// An action that fails at once is not retried at the same moment, whatever its rule requests and
+// whatever the fault. Observations and polls are exempt: only the rules know how old they may be.
+func TestFailedActionBacksOff(t *testing.T) {
 	for _, a := range []ha.Action{
-		ha.LoadCluster{}, ha.KeepSession{}, ha.AcquireKey{}, ha.RenewKey{}, ha.ReleaseKey{}, ha.Publish{}, ha.ClaimInitialize{}, ha.WriteInitialize{},
-		ha.DropInitialize{}, ha.WriteConfig{}, ha.ClearFailover{}, ha.WriteHistory{}, ha.RunTask{}, ha.RunTask{Why: ha.WhyDemote}, ha.Configure{},
-		ha.EnsureSlots{}, ha.ArmFence{}, ha.DisarmFence{}, ha.CheckWatchdog{}, ha.ArmWatchdog{}, ha.DisarmWatchdog{},
+		ha.LoadCluster{}, ha.KeepSession{}, ha.AcquireKey{}, ha.RenewKey{}, ha.ReleaseKey{}, ha.Publish{},
+		ha.ClaimInitialize{}, ha.WriteInitialize{}, ha.DropInitialize{},
+		ha.WriteConfig{}, ha.ClearFailover{}, ha.WriteHistory{},
+		ha.RunTask{}, ha.RunTask{Why: ha.WhyDemote}, ha.Configure{}, ha.EnsureSlots{},
+		ha.ArmFence{}, ha.DisarmFence{}, ha.CheckWatchdog{}, ha.ArmWatchdog{}, ha.DisarmWatchdog{},
 	} {
-		for _, kind := range []ha.FaultKind{ha.FaultUnavailable, ha.FaultUnknown, ha.FaultConflict, ha.FaultSessionLost, ha.FaultOther} {
+		for _, kind := range []ha.FaultKind{
+			ha.FaultUnavailable, ha.FaultUnknown, ha.FaultConflict, ha.FaultSessionLost, ha.FaultOther,
+		} {
 			t.Run(a.Name()+" "+string(kind), func(t *testing.T) {
 				s := situation(t, idleLeader, nil)
-				rules, err := ha.StandardRules().Replace("start.unobserved", func(time.Time, *ha.View) ha.Verdict { return ha.Act("again", a) })
+				again := func(time.Time, *ha.View) ha.Verdict { return ha.Act("again", a) }
+				rules, err := ha.StandardRules().Replace("start.unobserved", again)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -71,7 +82,7 @@ func TestWhatFailsAtOnceIsPaused(t *testing.T) {
 						}
 					}
 					var more []ha.Request
-					more, next = m.Step(s.Now, failing(s, r, &ha.Fault{Kind: kind, Text: "no"}))
+					more, next = m.Step(s.Now, failureEvent(s, r, &ha.Fault{Kind: kind, Text: "no"}))
 					open = append(open[1:], more...)
 				}
 				if begun == 0 || !next.After(s.Now) {
@@ -82,8 +93,8 @@ func TestWhatFailsAtOnceIsPaused(t *testing.T) {
 	}
 }
 
-// failing is the event that ends r, which has failed if that can be.
-func failing(s *hatest.Situation, r ha.Request, f *ha.Fault) ha.Event {
+// failureEvent is the event that ends r, with the fault f if it can have one.
+func failureEvent(s *hatest.Situation, r ha.Request, f *ha.Fault) ha.Event {
 	switch a := r.Action.(type) {
 	case ha.LoadCluster:
 		return ha.Loaded{ID: r.ID, Sent: r.Sent, Fault: f}
@@ -131,7 +142,8 @@ func TestSlotsThatCannotBeMade(t *testing.T) {
 	if len(begun) != 1 || begun[0].Action.Name() != "slots" {
 		t.Fatalf("begun: %v", begun)
 	}
-	again, next := m.Step(s.Now, ha.SlotsEnsured{ID: begun[0].ID, Fault: &ha.Fault{Text: "all replication slots are in use"}})
+	fault := &ha.Fault{Text: "all replication slots are in use"}
+	again, next := m.Step(s.Now, ha.SlotsEnsured{ID: begun[0].ID, Fault: fault})
 	if pause := next.Sub(s.Now); len(again) != 0 || pause <= 0 || pause > time.Second {
 		t.Errorf("begun: %v, next look in %s", again, pause)
 	}

@@ -16,16 +16,16 @@ const MaxSteps = 32
 // Machine is a node without threads, clock, disk or network: events go in, requests come out. A
 // Node runs one over real ports, the simulator runs many over simulated ones.
 type Machine struct {
-	view       state.View
-	asked      state.View // a copy, for the rules
-	rules      *Rulebook
-	nextID     uint64
-	last       Decision
-	counts     map[RuleID]uint64
-	history    []HistoryItem
-	overruns   int
-	chain      []RuleID // which rules decided in the last Step
-	remembered int      // decisions ever put into history
+	view         state.View
+	scratchView  state.View // a copy, for the rules
+	rules        *Rulebook
+	nextID       uint64
+	last         Decision
+	counts       map[RuleID]uint64
+	history      []HistoryItem
+	overruns     int
+	chain        []RuleID // which rules decided in the last Step
+	historyTotal int      // decisions ever put into history
 }
 
 // NewMachine makes the machine of a node that has just started and knows nothing but its settings.
@@ -81,19 +81,19 @@ func (m *Machine) Step(now time.Time, e Event) (requests []Request, next time.Ti
 		if m.view.Done {
 			return requests, time.Time{}
 		}
-		m.asked = m.view
+		m.scratchView = m.view
 		var isFailure bool
-		m.last, isFailure = m.rules.decide(now, &m.asked, m.last.Trace)
+		m.last, isFailure = m.rules.decide(now, &m.scratchView, m.last.Trace)
 		m.counts[m.last.Reason.Rule]++
 		m.chain = append(m.chain, m.last.Reason.Rule)
 		if len(m.last.Do) == 0 {
-			if !askedJustNow(&m.view) {
-				m.remember(now, isFailure)
+			if !awaitsQuickResponse(&m.view) {
+				m.addToHistory(now, isFailure)
 			}
 			return requests, m.last.Next
 		}
-		if weighty(m.last.Do) || rules.ChangesSync(&m.view, m.last.Do) {
-			m.remember(now, isFailure)
+		if isNoteworthy(m.last.Do) || rules.ChangesSync(&m.view, m.last.Do) {
+			m.addToHistory(now, isFailure)
 		}
 		for _, a := range m.last.Do {
 			if r, ok := m.begin(now, a); ok {
@@ -105,11 +105,11 @@ func (m *Machine) Step(now time.Time, e Event) (requests []Request, next time.Ti
 	return requests, now.Add(state.RetryInterval)
 }
 
-// begin gives an action its id and deadline. An action on a lane that is taken is refused: its rule
-// will ask again.
+// begin gives an action its id and deadline. An action on a busy lane is refused, and its rule will
+// request it again.
 func (m *Machine) begin(now time.Time, a Action) (Request, bool) {
 	switch x := a.(type) {
-	case ReleaseKey: // the next leader tells why
+	case ReleaseKey: // the next leader reports this cause
 		x.Request.Member.TanistCause = rules.WhyReleased(&m.view, m.last.Reason.Text)
 		m.view.GaveUp, a = x.Request.Member.TanistCause, x
 	case RunTask:
@@ -135,10 +135,10 @@ func (m *Machine) begin(now time.Time, a Action) (Request, bool) {
 	return r, true
 }
 
-// askedJustNow reports whether a question is under way whose answer comes in a moment: what is
-// decided meanwhile is not worth a line.
-func askedJustNow(v *state.View) bool {
-	// a store that is away is asked again and again: that is worth a line
+// awaitsQuickResponse reports whether a request is in progress whose response is expected in a
+// moment. A decision made meanwhile is not worth logging.
+func awaitsQuickResponse(v *state.View) bool {
+	// An unreachable store is retried over and over, and that is worth logging.
 	if !v.IsLaneFree(LaneStore) && v.Store.Problem == "" {
 		return true
 	}
@@ -153,24 +153,25 @@ func askedJustNow(v *state.View) bool {
 	return false
 }
 
-// weighty reports whether a decision changes something that people want to read about.
-func weighty(do []Action) bool {
+// isNoteworthy reports whether the actions change something that operators want to read about.
+func isNoteworthy(do []Action) bool {
 	for _, a := range do {
 		switch a.(type) {
-		case RunTask, CancelTask, KillServer, AcquireKey, ReleaseKey, ClaimInitialize, DropInitialize, ClearFailover, EndHandover, SetOrder, ScheduleRestart, Quit:
+		case RunTask, CancelTask, KillServer, AcquireKey, ReleaseKey, ClaimInitialize, DropInitialize,
+			ClearFailover, EndHandover, SetOrder, ScheduleRestart, Quit:
 			return true
 		}
 	}
 	return false
 }
 
-// remember keeps a decision in the history if it is another than the last one there.
-func (m *Machine) remember(now time.Time, isFailure bool) {
+// addToHistory appends the last decision to the history, unless it repeats the last entry.
+func (m *Machine) addToHistory(now time.Time, isFailure bool) {
 	r := m.last.Reason
 	if n := len(m.history); n > 0 && m.history[n-1].Rule == r.Rule && m.history[n-1].Sentence == r.Text {
 		return
 	}
-	m.remembered++
+	m.historyTotal++
 	if len(m.history) >= maxHistory {
 		m.history = append(m.history[:0:0], m.history[maxHistory/2:]...)
 	}

@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"log/slog"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -24,7 +23,7 @@ type Node struct {
 	store    StoreLane
 	clock    eventClock
 	events   chan Event
-	acks     chan Event // answers of the fence
+	acks     chan Event // acknowledgements of the fence
 	status   atomic.Pointer[Status]
 	explain  atomic.Pointer[Explanation]
 	changed  atomic.Pointer[chan struct{}] // closed at the next publication
@@ -33,33 +32,33 @@ type Node struct {
 		next    uint64
 		waiting map[uint64]chan Answer
 	}
-	tasks struct { // cancels the running task; owned by Run
+	runningTask struct { // cancels the running task; owned by Run
 		id     uint64
 		cancel context.CancelCauseFunc
 	}
-	request struct { // cancels the request to the store; owned by Run
+	storeRequest struct { // cancels the request to the store; owned by Run
 		id     uint64
 		cancel context.CancelCauseFunc
 	}
-	work   sync.WaitGroup // requests under way, but for the task
-	task   sync.WaitGroup // the task under way: from its point of no return on it takes as long as the server does
-	runs   atomic.Bool    // Run was called
-	ended  chan struct{}  // closed when the last decision is made: nothing is taken or answered any more
-	known  callbackState
-	roles  roleChain
-	absent absences
-	logged int // decisions of the machine's history that the teller was given
-	teller teller
-	lines  rules.PatroniLog
-	cached cachedConfig
-	// noticed are the notices about the settings that the log has.
-	noticed []string
+	requestGroup    sync.WaitGroup // requests in progress, except the task
+	taskGroup       sync.WaitGroup // the task in progress, which cannot always be cancelled
+	hasRun          atomic.Bool    // Run was called
+	ended           chan struct{}  // closed after the last decision: no more events or replies
+	callbacks       callbackState
+	roles           roleChain
+	absent          absentMembers
+	loggedDecisions int // entries of the machine's history that were passed to the decision log
+	decisionLog     decisionLog
+	patroniLog      rules.PatroniLog
+	cached          cachedConfig
+	// loggedNotices are the current notices that were already logged.
+	loggedNotices []string
 
 	pausedSince time.Time // when this run first saw its member paused; zero: it is not
 
-	recorded uint64        // entries given to the Recorder
-	skew     time.Duration // of the wall clock, at the last event
-	skewed   bool          // skew is known
+	recorded    uint64        // entries given to the Recorder
+	skew        time.Duration // of the wall clock, at the last event
+	isSkewKnown bool          // skew is known
 }
 
 // ErrStopped is returned by calls to a node that has ended.
@@ -75,7 +74,7 @@ func NewNode(cfg Config) (*Node, error) {
 	}
 	cfg.Version, cfg.Logger = cmp.Or(cfg.Version, PatroniVersion), cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	cfg.Release = cmp.Or(cfg.Release, version.Release)
-	cfg.warnOfScope()
+	cfg.warnOnScopeMismatch()
 	if p, ok := cfg.Postgres.(Guardable); ok {
 		p.GuardedBy(cfg.Fence)
 	}
@@ -89,7 +88,14 @@ func NewNode(cfg Config) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := &Node{cfg: cfg, events: make(chan Event, 256), acks: make(chan Event, 1), cached: cachedConfig{raw: raw}, ended: make(chan struct{}), teller: teller{log: cfg.Logger}}
+	n := &Node{
+		cfg:         cfg,
+		events:      make(chan Event, 256),
+		acks:        make(chan Event, 1),
+		cached:      cachedConfig{raw: raw},
+		ended:       make(chan struct{}),
+		decisionLog: decisionLog{log: cfg.Logger},
+	}
 	n.commands.waiting = map[uint64]chan Answer{}
 	n.machine = NewMachine(cfg.self(), settings, raw, cfg.Rules)
 	n.store = StoreLane{Store: cfg.Store, Parse: cfg.Parse, Raw: raw}
@@ -105,46 +111,59 @@ func (c *Config) self() Self {
 	if c.Watchdog != nil {
 		watchdog = c.Watchdog.Describe()
 	}
-	return Self{Watchdog: watchdog, Name: c.Name, Scope: c.Scope, Version: c.Version, Release: c.Release, StartID: c.StartID,
-		ConnURL: c.ConnURL, APIURL: c.APIURL, ProxyURL: c.ProxyURL, Started: c.Clock.Now(),
-		CanFound: c.BootstrapConfig != nil, Fence: c.Fence.Describe(), Fenced: c.Fence != Fence(Unfenced{})}
+	return Self{
+		Watchdog: watchdog,
+		Name:     c.Name,
+		Scope:    c.Scope,
+		Version:  c.Version,
+		Release:  c.Release,
+		StartID:  c.StartID,
+		ConnURL:  c.ConnURL,
+		APIURL:   c.APIURL,
+		ProxyURL: c.ProxyURL,
+		Started:  c.Clock.Now(),
+		CanFound: c.BootstrapConfig != nil,
+		Fence:    c.Fence.Describe(),
+		Fenced:   c.Fence != Fence(Unfenced{}),
+	}
 }
 
-// Run keeps the node's part of the cluster until ctx ends, then stops the server cleanly, hands
-// over, and returns. It returns an error only where going on would be wrong (another cluster's
-// data, a name that is taken), or when the clean shutdown takes longer than ShutdownTimeout;
-// PostgreSQL is then left as it was. A node runs once.
+// Run runs the node until ctx ends. Then it stops the server cleanly, hands over, and returns. It
+// returns an error only if continuing would be wrong (another cluster's data, a name that is
+// taken), or if the clean shutdown takes longer than ShutdownTimeout. PostgreSQL is then left as it
+// was. A node runs only once.
 func (n *Node) Run(ctx context.Context) error {
-	if n.runs.Swap(true) {
+	if n.hasRun.Swap(true) {
 		return errors.New("run the node: it is already running, or has run; create a new one")
 	}
-	defer n.tellRoles()()
+	defer n.startRoleCallbacks()()
 	root, stop := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer stop(ErrStopped)
 	err := n.loop(ctx, root)
 	close(n.ended)
-	if errors.Is(err, errGaveUp) {
+	if errors.Is(err, errShutdownTimeout) {
 		stop(ErrStopped)
-		n.work.Wait()
-		n.waitTask(giveUpGrace)
+		n.requestGroup.Wait()
+		n.waitTask(cancelledTaskGrace)
 		return err
 	}
-	n.work.Wait() // the last decision may have begun a request to the store
+	n.requestGroup.Wait() // the last decision may have begun a request to the store
 	stop(ErrStopped)
-	n.task.Wait()
+	n.taskGroup.Wait()
 	return err
 }
 
-// errGaveUp ends a shutdown that takes too long.
-var errGaveUp = errors.New("the server did not stop in time; it was left as it is")
+// errShutdownTimeout ends a shutdown that takes too long.
+var errShutdownTimeout = errors.New("the server did not stop in time; it was left as it is")
 
-// giveUpGrace is how long a cancelled task is waited for when the shutdown is given up. One that is
-// past its point of no return ends with what it waits for; nobody learns of it.
-const giveUpGrace = time.Second
+// cancelledTaskGrace is how long Run waits for a cancelled task after the shutdown has timed out. A
+// task past its point of no return ends later, and its result is dropped.
+const cancelledTaskGrace = time.Second
 
 // loop takes events one by one until the machine is done.
 func (n *Node) loop(ctx, root context.Context) error {
-	exits, disturbed, hints, lost := n.cfg.Postgres.Exits(), n.cfg.Postgres.Disturbed(), n.cfg.Store.Hints(), n.cfg.Fence.Lost()
+	exits, disturbed := n.cfg.Postgres.Exits(), n.cfg.Postgres.Disturbed()
+	hints, lost := n.cfg.Store.Hints(), n.cfg.Fence.Lost()
 	done := ctx.Done()
 	var giveUp <-chan struct{}
 	next := n.step(root, Tick{})
@@ -153,8 +172,8 @@ func (n *Node) loop(ctx, root context.Context) error {
 		var e Event
 		select {
 		case e = <-n.acks:
-			// before the time is looked at: an agent that had no processor for a moment stops no
-			// server that is guarded
+			// Acknowledgements come before the timer, so that an agent that briefly had no CPU does
+			// not stop a guarded server.
 		default:
 			select {
 			case <-timer:
@@ -178,12 +197,12 @@ func (n *Node) loop(ctx, root context.Context) error {
 				}
 			case <-giveUp:
 				release()
-				return errGaveUp
+				return errShutdownTimeout
 			}
 		}
 		release()
 		next = n.step(root, e)
-		if id, found := n.abandoned(); found {
+		if id, found := n.findAbandonedCommand(); found {
 			next = n.step(root, CommandDropped{ID: id})
 		}
 	}
@@ -196,7 +215,7 @@ func (n *Node) loop(ctx, root context.Context) error {
 // waitTask waits for the task under way, at most for d.
 func (n *Node) waitTask(d time.Duration) {
 	idle := make(chan struct{})
-	go func() { n.task.Wait(); close(idle) }()
+	go func() { n.taskGroup.Wait(); close(idle) }()
 	late, release := n.cfg.Clock.At(n.cfg.Clock.Now().Add(d))
 	defer release()
 	select {
@@ -205,17 +224,17 @@ func (n *Node) waitTask(d time.Duration) {
 	}
 }
 
-// step lets the machine take one event and begins what it asks for.
+// step handles one event, preceded by a jump of the wall clock if there was one.
 func (n *Node) step(root context.Context, e Event) time.Time {
-	if jump, ok := n.jumped(); ok {
-		n.take(root, jump)
+	if jump, ok := n.detectClockJump(); ok {
+		n.handleEvent(root, jump)
 		n.cfg.Logger.Warn(n.machine.view.ClockJump.String(), "event", "clock-jump")
 	}
-	return n.take(root, e)
+	return n.handleEvent(root, e)
 }
 
-// take lets the machine take e.
-func (n *Node) take(root context.Context, e Event) time.Time {
+// handleEvent passes e to the machine, publishes the result, and begins the requests.
+func (n *Node) handleEvent(root context.Context, e Event) time.Time {
 	now := n.clock.next(n.cfg.Clock.Now())
 	var start *Checkpoint
 	if n.cfg.Recorder != nil && n.recorded%checkpointEvery == 0 {
@@ -230,7 +249,7 @@ func (n *Node) take(root context.Context, e Event) time.Time {
 		n.recorded++
 		n.cfg.Recorder.Record(n.machine.Entry(now, e, requests, start))
 	}
-	n.log(requests)
+	n.logStep(requests)
 	n.publish(now, next)
 	for _, r := range requests {
 		n.begin(root, r)
@@ -246,17 +265,17 @@ func (n *Node) begin(root context.Context, r Request) {
 		n.reply(r.Sent, a)
 		return
 	case CancelTask:
-		if n.tasks.id == a.Task {
-			n.tasks.cancel(errors.New(a.Cause))
+		if n.runningTask.id == a.Task {
+			n.runningTask.cancel(errors.New(a.Cause))
 		}
 		return
 	case GiveUpRequest:
-		if n.request.id == a.Request {
-			n.request.cancel(errors.New(a.Cause))
+		if n.storeRequest.id == a.Request {
+			n.storeRequest.cancel(errors.New(a.Cause))
 		}
 		return
 	case KillServer:
-		n.work.Go(func() {
+		n.requestGroup.Go(func() {
 			if err := n.cfg.Postgres.Kill(a.Cause); err != nil {
 				n.cfg.Logger.Error("the server could not be killed", "error", err)
 			}
@@ -267,13 +286,13 @@ func (n *Node) begin(root context.Context, r Request) {
 		return // it is done
 	}
 	ctx, cancel := context.WithCancelCause(root)
-	group := &n.work
+	group := &n.requestGroup
 	if _, ok := r.Action.(RunTask); ok {
-		n.tasks.id, n.tasks.cancel = r.ID, cancel
-		group = &n.task
+		n.runningTask.id, n.runningTask.cancel = r.ID, cancel
+		group = &n.taskGroup
 	}
 	if state.LaneOf(r.Action) == LaneStore {
-		n.request.id, n.request.cancel = r.ID, cancel
+		n.storeRequest.id, n.storeRequest.cancel = r.ID, cancel
 	}
 	group.Go(func() {
 		defer cancel(nil)
@@ -293,7 +312,7 @@ func (n *Node) begin(root context.Context, r Request) {
 	})
 }
 
-// awaitCallbacks waits for a second at most until the commands that were asked for have started.
+// awaitCallbacks waits up to a second until the notified callback commands have started.
 func (n *Node) awaitCallbacks(ctx context.Context) {
 	if hooks, ok := n.cfg.Hooks.(interface{ WaitStarted(context.Context) }); ok {
 		ctx, cancel := context.WithTimeout(ctx, time.Second)
@@ -302,7 +321,7 @@ func (n *Node) awaitCallbacks(ctx context.Context) {
 	}
 }
 
-// send hands an event to Run, as long as that takes any.
+// send hands an event to Run, unless the node has ended.
 func (n *Node) send(to chan<- Event, e Event) {
 	select {
 	case to <- e:
@@ -318,33 +337,6 @@ func (n *Node) poll(ctx context.Context, a PollPeer) PeerAnswer {
 	}
 	answers[0].Name = a.Member.Name
 	return answers[0]
-}
-
-// log writes one line for each changed decision.
-func (n *Node) log(requests []Request) {
-	for _, r := range requests {
-		n.cfg.Logger.Debug("begin", "action", r.Action.Name())
-	}
-	for _, line := range n.lines.Next(&n.machine.view, n.machine.Chain()) {
-		n.cfg.Logger.Log(context.Background(), line.Level, line.Text, "event", "state")
-	}
-	h := n.machine.History()
-	for fresh := min(n.machine.remembered-n.logged, len(h)); fresh > 0; fresh-- {
-		n.teller.tell(h[len(h)-fresh])
-	}
-	n.logged = n.machine.remembered
-	n.logNotices()
-}
-
-// logOverrun tells of rules that ask for one thing after another: a bug in them, and the only trace
-// of it.
-func (n *Node) logOverrun(e Event, pause time.Duration) {
-	rules := make([]string, 0, MaxSteps)
-	for _, id := range n.machine.Chain() {
-		rules = append(rules, string(id))
-	}
-	n.cfg.Logger.Error("one event caused an endless chain of decisions: please report it as a BUG; continuing after a pause",
-		"event", "ha."+typeName(e), "pause", pause, "rules", strings.Join(rules, " "))
 }
 
 // eventClock dates a node's events. The rules order facts by their times, so no two events may have

@@ -63,11 +63,15 @@ func TestPatroniLinesOfAChange(t *testing.T) {
 		want          string
 	}{
 		"nothing changes": {before: underB, after: underB},
-		"the key is gone": {before: underB, after: "local standby\nleader none", want: "INFO Lock owner: None; I am a\n"},
+		"the key is gone": {
+			before: underB, after: "local standby\nleader none", want: "INFO Lock owner: None; I am a\n",
+		},
 		"a hand-over by priority": {before: underB, after: underC, want: ownerC +
 			"INFO c has equally tolerable WAL position and priority 3, while this node has priority 1\n" + unhealthy},
-		"a named candidate": {before: underB + "failover leader b candidate c", after: underC, want: ownerC + unhealthy},
-		"behind":            {before: underB, after: underC, rule: "vacant.behind", want: ownerC + unhealthy},
+		"a named candidate": {
+			before: underB + "failover leader b candidate c", after: underC, want: ownerC + unhealthy,
+		},
+		"behind": {before: underB, after: underC, rule: "vacant.behind", want: ownerC + unhealthy},
 		"nofailover": {before: underB, after: underC + "tags nofailover",
 			want: ownerC + "INFO following a different leader because I am not allowed to promote\n"},
 		"a lost race": {before: underB, after: underC, rule: "vacant.acquire",
@@ -104,9 +108,9 @@ func TestPatroniLinesOfAChange(t *testing.T) {
 
 func TestNodeLogsPatroniLines(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := begin(t, &toy{}, nil)
-		r.leading()
-		r.end()
+		r := startNode(t, &fakeServer{}, nil)
+		r.waitUntilLeading()
+		r.shutDown()
 		log := strings.Join(r.log.lines, "\n")
 		for _, line := range []string{"initialized a new cluster", "Lock owner: a; I am a"} {
 			if strings.Count(log, `level=INFO msg="`+line+`"`) != 1 {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/tanist-ha/tanist/dcs"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -56,7 +57,7 @@ func (l *StoreLane) write(ctx context.Context, a Action) error {
 		if s, ok := l.Store.(EventStore); ok {
 			return s.AddEvent(ctx, a.Leader, a.Known, a.Event)
 		}
-		return nil // nobody needs them
+		return nil // events are optional
 	case WriteSync:
 		if s, ok := l.Store.(SyncStore); ok {
 			return s.PutSync(ctx, a.Leader, a.Prev, a.Sync)
@@ -101,7 +102,8 @@ func (n *Node) perform(ctx context.Context, r Request) Event {
 	case RunTask:
 		task := a.Task
 		task.Asked = r.Sent
-		out, err := n.cfg.Postgres.Run(ctx, task, func(p postgres.Phase) { n.send(n.events, TaskPhase{ID: r.ID, Phase: p}) })
+		onPhase := func(p postgres.Phase) { n.send(n.events, TaskPhase{ID: r.ID, Phase: p}) }
+		out, err := n.cfg.Postgres.Run(ctx, task, onPhase)
 		return TaskDone{ID: r.ID, Outcome: out, Fault: faultOf(err)}
 	case PollPeer:
 		return PeerAnswered{ID: r.ID, Sent: r.Sent, Answer: n.poll(ctx, a)}
@@ -164,4 +166,26 @@ func (n *Node) prompt(ctx context.Context, a PromptPeer) PeerAnswer {
 	answer := p.Prompt(ctx, a.Member)
 	answer.Name = a.Member.Name
 	return answer
+}
+
+// faultOf classifies err by the errors of package dcs. A context that ended leaves the outcome
+// unknown.
+func faultOf(err error) *Fault {
+	if err == nil {
+		return nil
+	}
+	f := &Fault{Kind: FaultOther, Text: err.Error()}
+	switch {
+	case errors.Is(err, postgres.ErrRefused):
+		f.Kind = FaultRefused
+	case errors.Is(err, dcs.ErrSessionLost):
+		f.Kind = FaultSessionLost
+	case errors.Is(err, dcs.ErrConflict):
+		f.Kind = FaultConflict
+	case errors.Is(err, dcs.ErrUnknown), errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
+		f.Kind = FaultUnknown
+	case errors.Is(err, dcs.ErrUnavailable):
+		f.Kind = FaultUnavailable
+	}
+	return f
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha/internal/state"
 	"github.com/tanist-ha/tanist/postgres"
 )
 
@@ -67,8 +68,8 @@ type Postgres interface {
 	// Configure makes s the settings; files are written and the server is reloaded where that is
 	// needed and possible.
 	Configure(ctx context.Context, s postgres.Settings) error
-	// EnsureSlots creates and drops physical slots so that exactly want exist among those that
-	// nobody uses. It is not called if the server is a SlotKeeper.
+	// EnsureSlots creates and drops physical slots so that, among the unused ones, exactly want
+	// exist. It is not called if the server is a SlotKeeper.
 	EnsureSlots(ctx context.Context, want []string) error
 	// Exits reports the exit of each postmaster, whoever started it, as it happens.
 	Exits() <-chan postgres.Exit
@@ -81,7 +82,7 @@ type Postgres interface {
 }
 
 // SlotKeeper is an optional interface of a Postgres that drops only the slots that it is told to
-// drop. Without it, a slot that somebody else has made between two observations is lost.
+// drop. Without it, a slot that another program creates between two observations is lost.
 type SlotKeeper interface {
 	// KeepSlots does what o says. It is idempotent.
 	KeepSlots(ctx context.Context, o postgres.SlotOrder) error
@@ -158,9 +159,9 @@ type Watchdog interface {
 	Describe() string
 }
 
-// Hooks is notified of the server's state changes, whether or not a command is configured for it.
+// Hooks is notified of the server's state changes, whether or not a command is configured for them.
 // Notify must return at once. An implementation that runs commands may end a running one when a
-// newer notification comes, except for on_reload, which changes nothing that the others tell.
+// newer notification comes, except for on_reload, which supersedes no other.
 //
 // If it also has the method WaitStarted(context.Context), the leader key is released only when that
 // has returned, or after a second. So the command that gives up a service address starts before
@@ -174,7 +175,7 @@ type Hooks interface {
 type Notification struct {
 	Action  string
 	Role    dcs.Role
-	Command string // that Settings has for the action; "" for none
+	Command string // the action's command in Settings; empty if none
 }
 
 // Clock is the node's time: wall clock at start plus elapsed time that counts suspend
@@ -196,3 +197,31 @@ type Prompter interface {
 	// Prompt is Poll of one member, which also gets the command [CheckStream].
 	Prompt(ctx context.Context, m dcs.Member) PeerAnswer
 }
+
+// FailsafeAsk is the body of POST /failsafe, with which a leader asks the others to accept it.
+type FailsafeAsk = state.FailsafeAsk
+
+// FailsafeAnswer is one member's response to a [FailsafeAsk], or the lack of one.
+type FailsafeAnswer = state.FailsafeAnswer
+
+// PeerAnswer is one member's response to a poll, or the lack of one. An implementation of [Peers]
+// sets Name, and Reachable or else Problem. For a reachable member it also sets Role, State,
+// InRecovery, Writable, Position, Tags, SystemID and StartID. See [state.PeerAnswer] for all
+// fields.
+type PeerAnswer = state.PeerAnswer
+
+// FenceLoss reports the end of a fence: its Cause, and whether it Fired, that is, stopped the
+// server.
+type FenceLoss = state.FenceLoss
+
+// FenceOrder gives a fence its deadlines for a Postmaster: a fast shutdown at Fast, an immediate
+// one at Quit, and SIGKILL at Kill. See [state.FenceOrder].
+type FenceOrder = state.FenceOrder
+
+// WatchdogOrder arms a watchdog with a Timeout, or keeps it alive. See [state.WatchdogOrder] for
+// its limits.
+type WatchdogOrder = state.WatchdogOrder
+
+// WatchdogState is the state of a watchdog device: whether it is Running, its Timeout, and whether
+// it is Endless, that is, cannot be stopped.
+type WatchdogState = state.WatchdogState

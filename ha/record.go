@@ -3,8 +3,8 @@ package ha
 import "time"
 
 // RecordEntry is one line of the flight record: an event as it was folded, and what followed from
-// it. It is a value that nobody changes afterwards. Package flight keeps entries and writes them to
-// files; Replay recomputes them.
+// it. It is never changed afterwards. Package flight keeps entries and writes them to files, and
+// Replay recomputes them.
 type RecordEntry struct {
 	At    time.Time
 	Event Event

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Difference is a place where a replay comes to another result than the record.
+// Difference is an entry at which a replay differs from the record.
 type Difference struct {
 	Entry   int // index in the record
 	At      time.Time
@@ -19,20 +19,22 @@ type Difference struct {
 	Passed []Skipped
 }
 
+// String describes the difference in one line.
 func (d Difference) String() string {
-	return fmt.Sprintf("entry %d, %s, %s: %s was %q and is %q", d.Entry, d.At.Format(time.RFC3339Nano), d.Event, d.What, d.Was, d.Is)
+	return fmt.Sprintf("entry %d, %s, %s: %s was %q and is %q",
+		d.Entry, d.At.Format(time.RFC3339Nano), d.Event, d.What, d.Was, d.Is)
 }
 
-// Replay feeds the events of a flight record to a fresh machine with the rules of this release and
-// returns where its decisions differ from the recorded ones. None means: given what the node was
-// told, this release decides the same.
+// Replay feeds the events of a flight record to a fresh machine with the rules of this release, and
+// returns where its decisions differ from the recorded ones. An empty result means that this
+// release decides the same on the same input.
 //
-// A replay begins at an entry with a Start, and begins again at each following one. What comes
-// before the first is skipped, and so is the rest of a stretch that has come to a difference: a
-// machine that has asked for something else would get results of requests that it never made.
+// A replay begins at an entry with a Start, and begins again at each following one. Entries before
+// the first are skipped. So are those between a difference and the next Start: the machine would
+// get results of requests that it never made.
 func Replay(entries []RecordEntry) []Difference { return ReplayWith(StandardRules(), entries) }
 
-// ReplayWith is Replay with another rulebook: what would that have decided?
+// ReplayWith is Replay with another rulebook, to see what that would have decided.
 func ReplayWith(rules *Rulebook, entries []RecordEntry) []Difference {
 	var differences []Difference
 	var m *Machine // nil: waiting for an entry with a Start
@@ -45,7 +47,15 @@ func ReplayWith(rules *Rulebook, entries []RecordEntry) []Difference {
 		}
 		began, _ := m.Step(e.At, e.Event)
 		if what, was, is := compareEntries(e, m.Entry(e.At, e.Event, began, nil)); what != "" {
-			differences = append(differences, Difference{Entry: i, At: e.At, Event: typeName(e.Event), What: what, Was: was, Is: is, Passed: m.Decision().Trace})
+			differences = append(differences, Difference{
+				Entry:  i,
+				At:     e.At,
+				Event:  typeName(e.Event),
+				What:   what,
+				Was:    was,
+				Is:     is,
+				Passed: m.Decision().Trace,
+			})
 			m = nil
 		}
 	}

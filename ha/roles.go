@@ -11,24 +11,26 @@ import (
 
 // RoleChange is a change in the role of a node's server.
 type RoleChange struct {
-	Old, New dcs.Role // Old is "" in the first one: the role in which the node has found its server
-	Status   *Status  // when it had changed; Node.Status has the newest
+	Old, New dcs.Role // Old is empty in the first change, whose New is the role found at the start
+	Status   *Status  // as of the change; Node.Status has the newest
 }
 
-// roleLink is a change, and the way to the next one. Whoever holds one misses nothing that comes
-// after it, however slow he is, and the node waits for nobody.
+// roleLink is an element of a linked list of changes. A reader that holds one misses no later
+// change, however slow it is, and the node never waits for a reader.
 type roleLink struct {
 	RoleChange
-	next *roleLink     // set when more is closed
-	more chan struct{} // closed by the next change
+	next    *roleLink     // set when more is closed
+	hasNext chan struct{} // closed by the next change
 }
 
-// roleChain is its newest link.
+// roleChain holds the newest link of the list.
 type roleChain struct{ last atomic.Pointer[roleLink] }
 
-func newRoleLink(c RoleChange) *roleLink { return &roleLink{RoleChange: c, more: make(chan struct{})} }
+func newRoleLink(c RoleChange) *roleLink {
+	return &roleLink{RoleChange: c, hasNext: make(chan struct{})}
+}
 
-// add notes the role of s, if it is another one. Only one goroutine publishes.
+// add appends the role of s if it has changed. Only one goroutine calls it.
 func (c *roleChain) add(s *Status) {
 	last := c.last.Load()
 	if last == nil {
@@ -40,12 +42,12 @@ func (c *roleChain) add(s *Status) {
 	}
 	last.next = newRoleLink(RoleChange{last.New, s.Role, s})
 	c.last.Store(last.next)
-	close(last.more)
+	close(last.hasNext)
 }
 
-// Changes yields each change of the role of the node's server, none left out, in order, until ctx
-// ends or the node has ended. The first one is what brought the present role. It begins with the
-// call, not with the loop over it. A slow caller gets each change later, and delays nobody.
+// Changes yields every change of the server's role, in order, until ctx ends or the node has ended.
+// The first one is the change that brought the present role. The sequence begins at the call, not
+// at the loop over it. A slow caller gets each change later, and does not delay the node.
 //
 //	for c := range node.Changes(ctx) {
 //		log.Printf("%s became %s", c.Old, c.New)
@@ -57,12 +59,12 @@ func (n *Node) Changes(ctx context.Context) iter.Seq[RoleChange] {
 	return func(yield func(RoleChange) bool) {
 		for link := first; link.New == "" || yield(link.RoleChange); link = link.next {
 			select {
-			case <-link.more:
+			case <-link.hasNext:
 				continue
 			default:
 			}
 			select {
-			case <-link.more:
+			case <-link.hasNext:
 			case <-ctx.Done():
 				return
 			case <-n.ended:
@@ -74,31 +76,32 @@ func (n *Node) Changes(ctx context.Context) iter.Seq[RoleChange] {
 	}
 }
 
-// lastRole is how long Run waits for the last call of Config.OnRole.
-const lastRole = 10 * time.Second
+// onRoleTimeout is how long Run waits for the last call of Config.OnRole.
+const onRoleTimeout = 10 * time.Second
 
-// tellRoles begins to call Config.OnRole. The function that it returns waits, after the node's end,
-// until all was told.
-func (n *Node) tellRoles() (wait func()) {
-	tell := n.cfg.OnRole
-	if tell == nil {
+// startRoleCallbacks begins to call Config.OnRole. After the node's end, the returned function
+// waits for the last call.
+func (n *Node) startRoleCallbacks() (wait func()) {
+	onRole := n.cfg.OnRole
+	if onRole == nil {
 		return func() {}
 	}
-	told := make(chan struct{})
+	done := make(chan struct{})
 	changes := n.Changes(context.Background())
 	go func() { // ends with the node
-		defer close(told)
+		defer close(done)
 		for c := range changes {
-			tell(c.Old, c.New, c.Status)
+			onRole(c.Old, c.New, c.Status)
 		}
 	}()
 	return func() {
-		late, release := n.cfg.Clock.At(n.cfg.Clock.Now().Add(lastRole))
+		late, release := n.cfg.Clock.At(n.cfg.Clock.Now().Add(onRoleTimeout))
 		defer release()
 		select {
-		case <-told:
+		case <-done:
 		case <-late:
-			n.cfg.Logger.Warn("OnRole has not returned; the node does not wait for it any longer", "after", lastRole)
+			n.cfg.Logger.Warn("OnRole has not returned; the node does not wait for it any longer",
+				"after", onRoleTimeout)
 		}
 	}
 }

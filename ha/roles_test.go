@@ -12,9 +12,9 @@ import (
 
 func TestRoleChanges(t *testing.T) {
 	const all = "->uninitialized uninitialized->replica replica->primary primary->demoted"
-	t.Run("a slow OnRole is told all of them, and delays nobody", in(func(t *testing.T) {
+	t.Run("a slow OnRole is told all of them, and delays nobody", inBubble(func(t *testing.T) {
 		var told []string
-		r := begin(t, &toy{}, func(c *ha.Config) {
+		r := startNode(t, &fakeServer{}, func(c *ha.Config) {
 			c.OnRole = func(old, now dcs.Role, s *ha.Status) {
 				time.Sleep(time.Second)
 				if s.Role != now {
@@ -24,27 +24,29 @@ func TestRoleChanges(t *testing.T) {
 			}
 		})
 		began := time.Now()
-		r.leading()
+		r.waitUntilLeading()
 		if took := time.Since(began); took >= time.Second {
 			t.Errorf("leading after %s", took)
 		}
-		r.end()
+		r.shutDown()
 		if got := strings.Join(told, " "); got != all {
 			t.Errorf("told %q, want %q", got, all)
 		}
 	}))
-	t.Run("OnRole that never returns does not keep the node", in(func(t *testing.T) {
+	t.Run("OnRole that never returns does not keep the node", inBubble(func(t *testing.T) {
 		ever := make(chan struct{})
-		r := begin(t, &toy{}, func(c *ha.Config) { c.OnRole = func(dcs.Role, dcs.Role, *ha.Status) { <-ever } })
-		r.leading()
-		r.end()
+		r := startNode(t, &fakeServer{}, func(c *ha.Config) {
+			c.OnRole = func(dcs.Role, dcs.Role, *ha.Status) { <-ever }
+		})
+		r.waitUntilLeading()
+		r.shutDown()
 		close(ever)
 	}))
-	t.Run("a loop begins with what brought the present role", in(func(t *testing.T) {
-		r := begin(t, &toy{}, nil)
-		r.leading()
+	t.Run("a loop begins with what brought the present role", inBubble(func(t *testing.T) {
+		r := startNode(t, &fakeServer{}, nil)
+		r.waitUntilLeading()
 		changes := r.Changes(t.Context())
-		r.end()
+		r.shutDown()
 		var got []string
 		for c := range changes {
 			got = append(got, string(c.Old+"->"+c.New))

@@ -16,24 +16,24 @@ type Rulebook struct{ Sections []Section }
 // Section is a run of rules for one situation.
 type Section struct {
 	Name string
-	// Applies reports whether the section is looked at, or why not.
+	// Applies reports whether the section's rules are evaluated, or why not.
 	Applies func(now time.Time, v *View) (bool, string)
 	Rules   []Rule
 	// Beside says that the actions of its rules run in parallel with everything else: while one
 	// cannot start, the next rules are evaluated. In other sections the node waits for it.
 	Beside bool
-	// Paused says which of its rules hold in maintenance mode; nil: none. The rulebook applies it,
-	// so that no rule has to ask.
+	// Paused reports which of its rules apply in maintenance mode. If nil, none does. The rulebook
+	// calls it, so that no rule has to check.
 	Paused func(RuleID) bool
 
-	local bool   // Paused also applies while this member alone is paused
-	all   RuleID // what the trace calls the whole section; "": made when it is asked for
+	appliesToMemberPause bool   // Paused also applies while this member alone is paused
+	traceID              RuleID // the cached result of id; empty for a custom section
 }
 
 // id is what the trace calls the whole section.
 func (s *Section) id() RuleID {
-	if s.all != "" {
-		return s.all
+	if s.traceID != "" {
+		return s.traceID
 	}
 	return RuleID(s.Name + ".*")
 }
@@ -50,13 +50,13 @@ func StandardRules() *Rulebook {
 // publicSection makes a standard section take a [View].
 func publicSection(s rules.Section) Section {
 	public := Section{
-		Name:    s.Name,
-		Applies: func(now time.Time, v *View) (bool, string) { return s.Applies(now, v.state()) },
-		Beside:  s.Beside,
-		Paused:  s.Paused,
-		local:   s.Local,
+		Name:                 s.Name,
+		Applies:              func(now time.Time, v *View) (bool, string) { return s.Applies(now, v.state()) },
+		Beside:               s.Beside,
+		Paused:               s.Paused,
+		appliesToMemberPause: s.Local,
 	}
-	public.all = public.id()
+	public.traceID = public.id()
 	for _, r := range s.Rules {
 		check := r.Check
 		public.Rules = append(public.Rules, Rule{
@@ -70,24 +70,24 @@ func publicSection(s rules.Section) Section {
 // Decision is the next step, and why.
 type Decision struct {
 	Reason Reason
-	Do     []Action
-	Next   time.Time
-	Until  time.Time
-	Trace  []Skipped
+	Do     []Action  // the actions to begin; empty if the node waits
+	Next   time.Time // when to decide again if no event arrives
+	Until  time.Time // when the wait ends at the latest; zero if it has no deadline
+	Trace  []Skipped // the earlier rules, and why each was skipped
 }
 
 // Decide names the next step by the standard rules. It changes nothing.
 func Decide(now time.Time, v *View) Decision { return StandardRules().Decide(now, v) }
 
-// Decide names the next step, and when to decide again: as soon as a rule that was asked could
-// answer otherwise, only because time has passed.
+// Decide names the next step, and when to decide again: as soon as the passing of time alone could
+// change the verdict of an evaluated rule.
 func (b *Rulebook) Decide(now time.Time, v *View) Decision {
 	asked := *v.state()
 	d, _ := b.decide(now, &asked, nil)
 	return d
 }
 
-// decide is Decide over a view of its own, in which it notes when to look again. It overwrites
+// decide is Decide on a scratch view, in which it records when to decide again. It overwrites
 // trace, if one is given. isFailure is true if the decision reports a failure.
 func (b *Rulebook) decide(now time.Time, v *state.View, trace []Skipped) (_ Decision, isFailure bool) {
 	v.Now, v.Due = now, now.Add(v.Settings.LoopWait)
@@ -99,7 +99,7 @@ func (b *Rulebook) decide(now time.Time, v *state.View, trace []Skipped) (_ Deci
 	}
 	for i := range b.Sections {
 		s := &b.Sections[i]
-		paused := clusterPaused || memberPaused && s.local
+		paused := clusterPaused || memberPaused && s.appliesToMemberPause
 		if paused && s.Paused == nil {
 			trace = append(trace, Skipped{s.id(), inMaintenance})
 			continue
@@ -155,4 +155,22 @@ func (b *Rulebook) Replace(id RuleID, check func(now time.Time, v *View) Verdict
 		return nil, fmt.Errorf("replace rule: there is no rule named %q", id)
 	}
 	return n, nil
+}
+
+// RuleName is one row of the list of rules.
+type RuleName struct {
+	Section string
+	ID      RuleID
+}
+
+// Rules lists the standard rules in the order of their evaluation. Ids are stable: they appear in
+// logs, metrics, REST responses and bug reports. docs/rules.md says what each does.
+func Rules() []RuleName {
+	var list []RuleName
+	for _, s := range StandardRules().Sections {
+		for _, r := range s.Rules {
+			list = append(list, RuleName{Section: s.Name, ID: r.ID})
+		}
+	}
+	return list
 }

@@ -21,7 +21,7 @@ import (
 //	me a
 //	local standby tl 2 lsn 0/90
 //	----
-//	vacant.behind: Wal position of c is ahead of my wal position: it has 0/95 on timeline 2, this node 0/90 on timeline 2
+//	vacant.behind: Wal position of c is ahead of my wal position: it has 0/95 on timeline 2, …
 //	  next +1.51s
 //
 // With -rewrite the answers are written anew; the difference is for review.
@@ -31,9 +31,8 @@ func TestRules(t *testing.T) {
 	})
 }
 
-// TestRuleCoverage holds every rule to a situation that names it in the expected answer, and whose
-// answer changes when the rule is removed (safety 14.5): then the test would notice a rule that is
-// gone.
+// Every rule needs a situation that names it in the expected answer, and whose answer changes when
+// the rule is removed (safety 14.5). So the tests notice a missing rule.
 func TestRuleCoverage(t *testing.T) {
 	covered := map[ha.RuleID]bool{}
 	eachSituation(t, func(t *testing.T, d *datadriven.TestData, s *hatest.Situation) string {
@@ -42,11 +41,12 @@ func TestRuleCoverage(t *testing.T) {
 		if !strings.HasPrefix(d.Expected, string(id)+": ") {
 			return d.Expected // TestRules says so
 		}
-		without, err := ha.StandardRules().Replace(id, removed)
+		without, err := ha.StandardRules().Replace(id, removedRule)
 		if err != nil {
 			t.Fatalf("%s: %v", d.Pos, err)
 		}
-		if answer := safely(func() string { return hatest.FormatDecision(s.Now, without.Decide(s.Now, &s.View)) }); answer == d.Expected {
+		answer := panicAsText(func() string { return hatest.FormatDecision(s.Now, without.Decide(s.Now, &s.View)) })
+		if answer == d.Expected {
 			t.Errorf("%s: the answer is the same without the rule %s", d.Pos, id)
 			return d.Expected
 		}
@@ -74,7 +74,8 @@ func TestEachFastStopIsBounded(t *testing.T) {
 
 // A decision that reports a failure is logged as a warning. One of normal operation is not.
 func TestFailuresAreWarnings(t *testing.T) {
-	failure := regexp.MustCompile(`failed (a moment ago|\d+ times): (could not start|pg_basebackup)|the last copy failed|pg_rewind failed|the promotion failed`)
+	failure := regexp.MustCompile(`failed (a moment ago|\d+ times): (could not start|pg_basebackup)` +
+		`|the last copy failed|pg_rewind failed|the promotion failed`)
 	normal := regexp.MustCompile(`^(no action\.|following \w+$|starting as a secondary$|trying to bootstrap from \w+$)`)
 	seen := map[bool]int{}
 	eachSituation(t, func(t *testing.T, d *datadriven.TestData, s *hatest.Situation) string {
@@ -91,8 +92,8 @@ func TestFailuresAreWarnings(t *testing.T) {
 	}
 }
 
-// safely answers even where a rule relies on an earlier one so much that it panics without it.
-func safely(answer func() string) (text string) {
+// panicAsText returns a panic as text: a rule may panic without an earlier one that it relies on.
+func panicAsText(answer func() string) (text string) {
 	defer func() {
 		if p := recover(); p != nil {
 			text = fmt.Sprint("panic: ", p)
@@ -101,8 +102,8 @@ func safely(answer func() string) (text string) {
 	return answer()
 }
 
-// removed is what stands in the place of a rule that is not there.
-func removed(time.Time, *ha.View) ha.Verdict { return ha.Pass("removed") }
+// removedRule replaces a rule that the test removes.
+func removedRule(time.Time, *ha.View) ha.Verdict { return ha.Pass("removed") }
 
 func eachSituation(t *testing.T, answer func(*testing.T, *datadriven.TestData, *hatest.Situation) string) {
 	t.Helper()

@@ -25,13 +25,13 @@ func TestRecordHasNoSecrets(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r := begin(t, &toy{}, func(cfg *ha.Config) {
+		r := startNode(t, &fakeServer{}, func(cfg *ha.Config) {
 			cfg.Recorder, cfg.BootstrapConfig = rec, []byte(config)
 			cfg.Parse = func(raw []byte) (ha.Settings, error) { return ha.Merge(ha.DefaultSettings(), raw) }
 		})
-		r.leading()
-		r.until("/config", func(s *ha.Status) bool { return s.Cluster.Config != nil })
-		r.end()
+		r.waitUntilLeading()
+		r.waitFor("/config", func(s *ha.Status) bool { return s.Cluster.Config != nil })
+		r.shutDown()
 		if err := rec.Close(); err != nil {
 			t.Fatal(err)
 		}

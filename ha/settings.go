@@ -23,9 +23,9 @@ func DefaultSettings() Settings { return settings.DefaultSettings() }
 // they do.
 func Always(s Settings) Parse { return settings.Always(s) }
 
-// Merge lays the cluster's dynamic configuration, raw, over base: base is in effect where raw says
-// nothing, and what an operator changes there counts. It makes the [Parse] of a program that has
-// its settings from code:
+// Merge applies the cluster's dynamic configuration, raw, on top of base. base stays in effect for
+// the keys that raw lacks, and an operator's changes in raw count. It is the [Parse] for a program
+// that has its settings from code:
 //
 //	Parse: func(raw []byte) (ha.Settings, error) { return ha.Merge(settings, raw) },
 //
@@ -35,12 +35,12 @@ func Always(s Settings) Parse { return settings.Always(s) }
 // JSON object, or ttl, loop_wait or retry_timeout is not a whole number.
 func Merge(base Settings, raw []byte) (Settings, error) { return settings.Merge(base, raw) }
 
-// PermanentSlot is a slot that the configuration names: it is there whether somebody uses it or
-// not.
+// PermanentSlot is a slot that the configuration names. It exists whether or not it is used. It has
+// a Name, and a Database and Plugin if it is logical. See [settings.PermanentSlot].
 type PermanentSlot = settings.PermanentSlot
 
-// SlotMatcher names slots that are left alone: those that match all its fields; "" matches
-// anything.
+// SlotMatcher selects slots that are left alone: those that match its Name, Type, Database and
+// Plugin. An empty field matches anything.
 type SlotMatcher = settings.SlotMatcher
 
 // Parse turns the dynamic configuration (raw JSON of /config, nil if absent) and the local file
@@ -50,12 +50,23 @@ type SlotMatcher = settings.SlotMatcher
 // TTL, LoopWait, RetryTimeout and HandoverTimeout of 0 stand for those of DefaultSettings.
 type Parse = settings.Parse
 
-// StandbySettings name the primary of another cluster, and its archive.
+// StandbySettings name the primary of another cluster (Host, Port, Slot) and its archive
+// (RestoreCommand). See [settings.StandbySettings].
 type StandbySettings = settings.StandbySettings
 
 // Settings is everything that may change while a node runs: the cluster's dynamic configuration,
-// merged with the local file. It is a value; its maps and slices are not changed after it was
-// handed over.
+// merged with the local file. It is a value, whose maps and slices must not change after it was
+// handed over. Start from [DefaultSettings]. The main fields are:
+//
+//   - TTL, LoopWait and RetryTimeout: how fast a failure is noticed.
+//   - MaximumLagOnFailover and PrimaryStartTimeout: who may take over, and when.
+//   - Postgres: the server's parameters, pg_hba.conf and callbacks ([postgres.Settings]).
+//   - Sync, Slots, Watchdog and Tags: see [SyncSettings], [SlotSettings], [WatchdogSettings] and
+//     [Tags].
+//   - Failsafe, Paused and StandbyCluster: the modes of the cluster.
+//   - Notices: the settings that were adjusted or are not honoured.
+//
+// See [settings.Settings] for all fields.
 type Settings = settings.Settings
 
 // WatchdogMode says what a node does about its watchdog.
@@ -68,13 +79,16 @@ const (
 	WatchdogRequired  = settings.WatchdogRequired
 )
 
-// WatchdogSettings say how the watchdog is used.
+// WatchdogSettings say how the watchdog is used: its Mode, and the SafetyMargin by which it resets
+// the machine before the leader's session ends.
 type WatchdogSettings = settings.WatchdogSettings
 
-// Timeouts are the times that decide how fast a failure is noticed.
+// Timeouts decide how fast a failure is noticed: TTL, LoopWait and RetryTimeout.
 type Timeouts = settings.Timeouts
 
-// Tags are the member's own tags.
+// Tags are the member's own tags. Patroni's are parsed into NoFailover, FailoverPriority,
+// NoLoadBalance, CloneFrom, NoSync, SyncPriority, NoStream and ReplicateFrom. All is the map that
+// is published, including custom tags. See [settings.Tags].
 type Tags = settings.Tags
 
 // RecoveryParameters are settings of standbys, which older files keep in recovery_conf.
@@ -86,8 +100,11 @@ func ReadSettings(cluster, member *document.Tree) (Settings, *document.Report) {
 	return settings.ReadSettings(cluster, member)
 }
 
-// SlotSettings say which replication slots there are, and for how long.
+// SlotSettings say which replication slots exist (Permanent), which are left alone (Ignore), and
+// how long an absent member's slot is kept (TTL). See [settings.SlotSettings].
 type SlotSettings = settings.SlotSettings
 
-// SyncSettings say how commits are replicated.
+// SyncSettings say how commits are replicated. Mode is synchronous_mode, Strict is
+// synchronous_mode_strict, Count is synchronous_node_count, and MaxLag is maximum_lag_on_syncnode.
+// The method On reports whether replication is synchronous. See [settings.SyncSettings].
 type SyncSettings = settings.SyncSettings

@@ -29,7 +29,7 @@ func TestProgressDisprovesAStall(t *testing.T) {
 		for _, change := range changes {
 			s := situation(t, stuck, nil)
 			s.View = observe(s.View, s.Now, change)
-			decides(t, s, want)
+			assertDecision(t, s, want)
 		}
 	}
 
@@ -38,7 +38,7 @@ func TestProgressDisprovesAStall(t *testing.T) {
 	s.View = observe(s.View, s.Now, advance)
 	down := situation(t, "me a\nlocal down lsn 0/88 signal control shut-down-in-recovery", nil)
 	s.View.Local.Obs, s.View.Store.Member = down.View.Local.Obs, down.View.Store.Member
-	decides(t, s, "follow.start")
+	assertDecision(t, s, "follow.start")
 }
 
 // TestDelayedUpstreamProvesNoDivergence has a member of a standby cluster that has followed the

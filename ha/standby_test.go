@@ -9,25 +9,53 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// TestOutdated says which running standbys show readers something else than what the leader has.
+// TestOutdated checks which running standbys count as outdated for readers.
 func TestOutdated(t *testing.T) {
 	const follows = "me a\nupstream b\nleader b\nmember b primary running\n"
 	const diverged = "rejoin lineage tl 2 lsn 0/200 switches 1@0/90\ntask lineage\n"
 	for name, tc := range map[string]struct{ situation, want string }{
-		"it streams":                      {follows + "local standby lsn 0/100 streaming", ""},
-		"it waits for a restart":          {follows + "local standby lsn 0/100 streaming lacks -1s", "its replay is paused until a restart: max_connections is 100 here and 200 on the primary"},
-		"somebody has paused it":          {follows + "local standby lsn 0/100 streaming paused", ""},
-		"no stream for a moment":          {follows + "local standby lsn 0/100 not-streaming -29s", ""},
-		"no stream for long":              {follows + "local standby lsn 0/100 not-streaming -30s", "it does not stream"},
-		"the leader is down, too":         {"me a\nupstream b\nleader b\nmember b primary crashed\nlocal standby lsn 0/100 not-streaming -1h", ""},
-		"nobody leads":                    {"me a\nupstream b\nmember b replica running\nvacant since -1h last b\nlocal standby lsn 0/100 not-streaming -1h", ""},
-		"of nobody":                       {"me a\nupstream none\nleader b\nmember b primary running\nlocal standby lsn 0/100 not-streaming -1s", "it runs without an upstream"},
-		"it reads the archive":            {follows + "local standby lsn 0/100 restores not-streaming -1h", ""},
-		"the archive alone, by its tag":   {"me a\ntags nostream\nleader b\nmember b primary running\nlocal standby lsn 0/100 restores not-streaming -1h", ""},
-		"of nobody, with an archive":      {"me a\nupstream none\nleader b\nmember b primary running\nlocal standby lsn 0/100 restores not-streaming -1s", "it runs without an upstream"},
-		"adopted, with an archive":        {"me a\nleader b\nmember b primary running\nlocal standby lsn 0/100 restores not-streaming -30s", "it does not stream"},
-		"on a branch that was left":       {follows + diverged + "local standby lsn 0/100 not-streaming -4s", "it has diverged from the leader: the upstream left timeline 1 at 0/90"},
-		"on a timeline of its own":        {follows + "rejoin lineage tl 1 lsn 0/200\ntask lineage\nlocal standby tl 3 lsn 0/100 not-streaming -4s", "it has diverged from the leader: "},
+		"it streams": {follows + "local standby lsn 0/100 streaming", ""},
+		"it waits for a restart": {
+			follows + "local standby lsn 0/100 streaming lacks -1s",
+			"its replay is paused until a restart: max_connections is 100 here and 200 on the primary",
+		},
+		"somebody has paused it": {follows + "local standby lsn 0/100 streaming paused", ""},
+		"no stream for a moment": {follows + "local standby lsn 0/100 not-streaming -29s", ""},
+		"no stream for long": {
+			follows + "local standby lsn 0/100 not-streaming -30s", "it does not stream",
+		},
+		"the leader is down, too": {
+			"me a\nupstream b\nleader b\nmember b primary crashed\nlocal standby lsn 0/100 not-streaming -1h", "",
+		},
+		"nobody leads": {
+			"me a\nupstream b\nmember b replica running\nvacant since -1h last b\nlocal standby lsn 0/100 not-streaming -1h",
+			"",
+		},
+		"of nobody": {
+			"me a\nupstream none\nleader b\nmember b primary running\nlocal standby lsn 0/100 not-streaming -1s",
+			"it runs without an upstream",
+		},
+		"it reads the archive": {follows + "local standby lsn 0/100 restores not-streaming -1h", ""},
+		"the archive alone, by its tag": {
+			"me a\ntags nostream\nleader b\nmember b primary running\nlocal standby lsn 0/100 restores not-streaming -1h",
+			"",
+		},
+		"of nobody, with an archive": {
+			"me a\nupstream none\nleader b\nmember b primary running\nlocal standby lsn 0/100 restores not-streaming -1s",
+			"it runs without an upstream",
+		},
+		"adopted, with an archive": {
+			"me a\nleader b\nmember b primary running\nlocal standby lsn 0/100 restores not-streaming -30s",
+			"it does not stream",
+		},
+		"on a branch that was left": {
+			follows + diverged + "local standby lsn 0/100 not-streaming -4s",
+			"it has diverged from the leader: the upstream left timeline 1 at 0/90",
+		},
+		"on a timeline of its own": {
+			follows + "rejoin lineage tl 1 lsn 0/200\ntask lineage\nlocal standby tl 3 lsn 0/100 not-streaming -4s",
+			"it has diverged from the leader: ",
+		},
 		"on a branch, and it streams now": {follows + diverged + "local standby lsn 0/100 streaming", ""},
 	} {
 		s := situation(t, tc.situation, nil)
@@ -55,7 +83,8 @@ func TestOutdated(t *testing.T) {
 func TestSkippedArchivingIsPublished(t *testing.T) {
 	const cluster = "me a\nleader b\nmember b primary running\nrejoin lineage tl 2 lsn 0/200 switches 1@0/F4\n"
 	const idle = "local standby lsn 0/90 not-streaming -1s unarchived 5\n"
-	wipe, follow := postgres.Task{Kind: postgres.TaskWipe}, postgres.Task{Kind: postgres.TaskFollow, Upstream: &postgres.Upstream{Name: "b"}}
+	wipe := postgres.Task{Kind: postgres.TaskWipe}
+	follow := postgres.Task{Kind: postgres.TaskFollow, Upstream: &postgres.Upstream{Name: "b"}}
 	for name, tc := range map[string]struct {
 		situation string
 		task      postgres.Task
@@ -78,12 +107,13 @@ func TestSkippedArchivingIsPublished(t *testing.T) {
 
 // After a restart of the agent, only the server can tell whether it has had an upstream.
 func TestAdoptedStandbyArchives(t *testing.T) {
-	const adopted = "me a\nlocal standby lsn 0/90 not-streaming -1s unarchived 5\nleader b\nmember b primary running\n" +
+	const adopted = "me a\nlocal standby lsn 0/90 not-streaming -1s unarchived 5\n" +
+		"leader b\nmember b primary running\n" +
 		"rejoin lineage tl 2 lsn 0/200 switches 1@0/F4\n"
 	neverStreamed := func(_ time.Time, v *ha.View) { v.Local.Obs.SQL.Received = 0 }
-	decides(t, situation(t, adopted, neverStreamed), "follow.archive: stopping")
-	decides(t, situation(t, adopted, nil), "follow.upstream")
-	decides(t, situation(t, adopted+"tags nostream", neverStreamed), "follow.upstream")
+	assertDecision(t, situation(t, adopted, neverStreamed), "follow.archive: stopping")
+	assertDecision(t, situation(t, adopted, nil), "follow.upstream")
+	assertDecision(t, situation(t, adopted+"tags nostream", neverStreamed), "follow.upstream")
 }
 
 // Files that could not be archived are named in the member key, for list.

@@ -8,8 +8,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Status is an immutable snapshot of a node for those who ask: REST, metrics, an embedder's own
-// pages. Facts that expire are asked with a time.
+// Status is an immutable snapshot of a node, for REST, metrics and an embedder's own pages. Facts
+// that expire are queried with a time.
 type Status struct {
 	Name, Scope  string
 	StartID      string    // random id of this run of the agent
@@ -23,30 +23,31 @@ type Status struct {
 	StoreSeen    time.Time   // last successful answer of the store
 	StoreProblem string      // why the store does not answer, "" if it does
 	Authority    Authority
-	EarlyCommits []string // whose commits are acknowledged before a synchronous standby has them
+	EarlyCommits []string // clients whose commits do not wait for a synchronous standby
 	Accepting    bool     // the server was last known to accept writes of ordinary clients
 	Settings     Settings
 	Fence        string             // "unfenced", or what guards the server and until when
 	Watchdog     string             // the watchdog, and whether it is armed; "": none is requested
 	NoWatchdog   bool               // this node does not lead: see View.StandsAside
 	Reason       Reason             // of the last decision
-	GaveUp       string             // why this node last stopped leading; "": it leads, or never did in this run
-	Ails         []postgres.Ailment // what the server and its disks suffer from
-	// everything an operator should know: settings not honoured, foreign data directory, …
+	GaveUp       string             // why this node last stopped leading; empty if it leads or never did
+	Ails         []postgres.Ailment // health problems of the server and its disks
+	// Notices are what an operator should know, such as ignored settings or a foreign data
+	// directory.
 	Notices          []string
 	Task             string            // what runs on the server, "" if nothing
 	Progress         string            // how far it is, in words; "": it does not say
 	ScheduledRestart *ScheduledRestart // nil: none
-	// actions in progress, in the order of their lanes: what the node waits for beside time
+	// Busy are the actions in progress, in the order of their lanes.
 	Busy         []string
 	NextLoop     time.Time
 	ShuttingDown bool
 	Named        bool // no other agent runs under our name
 	RuleCounts   map[RuleID]uint64
-	FenceFired   uint64 // how often the fence has ended the server; without a fault that explains it, a bug
-	// how often the server was stopped because it had no right to write, or nobody guarded it
+	FenceFired   uint64 // how often the fence stopped the server; a bug unless a fault explains it
+	// Demotions is how often the server was stopped for lack of authority or of a guard.
 	Demotions uint64
-	// how often the decisions after one event did not come to an end: a bug in the rules
+	// Overruns is how often the decisions after one event did not end, which is a bug in the rules.
 	Overruns int
 	Member   dcs.MemberData // as we publish it
 
@@ -56,13 +57,14 @@ type Status struct {
 
 	Delayed       bool   // the server is a standby with recovery_min_apply_delay, and has WAL left to replay
 	CloneFailures int    // how many copies into the data directory have failed in a row
-	CloneProblem  string // why the last of them did
+	CloneProblem  string // why the last copy failed
 }
 
 // Leads reports whether the node holds the leader key with authority at now.
 func (s *Status) Leads(now time.Time) bool { return s.Authority.Holds(now) }
 
-// FailsafeActive reports whether somebody leads by failsafe mode, as far as this node is involved.
+// FailsafeActive reports whether this node leads by failsafe mode, or has accepted a leader that
+// does.
 func (s *Status) FailsafeActive(now time.Time) bool { return now.Before(s.FailsafeUntil) }
 
 // Writable reports whether clients may be sent here to write: authority, and a server known to

@@ -10,9 +10,11 @@ import (
 // BenchmarkStep is one event in calm times: the node folds it, asks its rules, and rests.
 func BenchmarkStep(b *testing.B) {
 	for name, situation := range map[string]string{
-		"leader":  "me a\nlocal primary lsn 0/100\nlease held\nfence armed\nmember b replica running\nmember c replica running",
-		"standby": "me a\nlocal standby lsn 0/100 streaming\nleader b\nmember b primary running\nmember c replica running",
-		"vacant":  "me a\nlocal standby lsn 0/100\nvacant since -0.1s last b\nmember c replica running",
+		"leader": "me a\nlocal primary lsn 0/100\nlease held\nfence armed\nmember b replica running\n" +
+			"member c replica running",
+		"standby": "me a\nlocal standby lsn 0/100 streaming\nleader b\nmember b primary running\n" +
+			"member c replica running",
+		"vacant": "me a\nlocal standby lsn 0/100\nvacant since -0.1s last b\nmember c replica running",
 	} {
 		b.Run(name, func(b *testing.B) {
 			s, err := hatest.ParseSituation(situation)

@@ -9,18 +9,24 @@ import (
 	"github.com/tanist-ha/tanist/ha/internal/state"
 )
 
-// The next leader reads in the member key why the last one leads no more.
-func TestReleaseTellsWhy(t *testing.T) {
+// The next leader reads in the member key why the last one stopped leading.
+func TestReleasePublishesCause(t *testing.T) {
 	now := time.Date(2026, 8, 1, 2, 0, 0, 0, time.UTC)
 	for _, c := range []struct {
 		name, want string
 		change     func(*state.View)
 	}{
 		{"the rule's own sentence", "nobody guards it", func(*state.View) {}},
-		{"what has begun the hand-over", "a switchover was asked for", func(v *state.View) { v.Handover = &Handover{Why: WhySwitchover} }},
-		{"what the server suffers from", "the disk is full", func(v *state.View) { v.Handover = &Handover{Why: WhySwitchover, Ailment: "the disk is full"} }},
+		{"what has begun the hand-over", "a switchover was asked for", func(v *state.View) {
+			v.Handover = &Handover{Why: WhySwitchover}
+		}},
+		{"what the server suffers from", "the disk is full", func(v *state.View) {
+			v.Handover = &Handover{Why: WhySwitchover, Ailment: "the disk is full"}
+		}},
 		{"the agent ends", "its agent was stopped", func(v *state.View) { v.Shutdown = now }},
-		{"why the server does not start", "nobody guards it: no such setting", func(v *state.View) { v.Local.StartProblem = "no such setting" }},
+		{"why the server does not start", "nobody guards it: no such setting", func(v *state.View) {
+			v.Local.StartProblem = "no such setting"
+		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			m := NewMachine(Self{Name: "a"}, DefaultSettings(), nil, nil)
@@ -46,15 +52,26 @@ func TestWhyVacant(t *testing.T) {
 		change func(*state.View)
 	}{
 		{"b let its leader key expire", true, func(*state.View) {}},
-		{"b has given the leader key up: x", false, func(v *state.View) { m := last; m.Data.TanistCause = "x"; v.Vacancy.Last = &m }},
-		{"b has given the leader key up: its agent was stopped", false, func(v *state.View) { v.Store.Cluster.Left = []dcs.Departure{{Name: "b"}} }},
-		{"DCS was not accessible for 20s, and the leader key of b has expired", false, func(v *state.View) { v.Store.Outage = Outage{From: now.Add(-20 * time.Second), To: now} }},
+		{"b has given the leader key up: x", false, func(v *state.View) {
+			m := last
+			m.Data.TanistCause = "x"
+			v.Vacancy.Last = &m
+		}},
+		{"b has given the leader key up: its agent was stopped", false, func(v *state.View) {
+			v.Store.Cluster.Left = []dcs.Departure{{Name: "b"}}
+		}},
+		{"DCS was not accessible for 20s, and the leader key of b has expired", false, func(v *state.View) {
+			v.Store.Outage = Outage{From: now.Add(-20 * time.Second), To: now}
+		}},
 		{"b let its leader key expire", true, func(v *state.View) {
 			v.Store.Outage = Outage{From: now.Add(-20 * time.Minute), To: now.Add(-19 * time.Minute)}
 		}},
-		{"b let its leader key expire", true, func(v *state.View) { v.Store.Outage = Outage{From: now.Add(-time.Second), To: now} }},
+		{"b let its leader key expire", true, func(v *state.View) {
+			v.Store.Outage = Outage{From: now.Add(-time.Second), To: now}
+		}},
 	} {
-		v := state.View{Self: Self{Name: "a"}, Settings: DefaultSettings(), Vacancy: Vacancy{LastName: "b", Last: &last, Since: now}}
+		v := state.View{Self: Self{Name: "a"}, Settings: DefaultSettings()}
+		v.Vacancy = Vacancy{LastName: "b", Last: &last, Since: now}
 		v.Store.Cluster.Initialize = &dcs.Initialize{SystemID: "7412345678901234567"}
 		c.change(&v)
 		if got, silent := rules.WhyVacant(now, &v); got != c.want || silent != c.silent {
@@ -66,8 +83,10 @@ func TestWhyVacant(t *testing.T) {
 // An outage of our own is not why a leader that was elected meanwhile loses its key.
 func TestOutageBeforeTheLastLeader(t *testing.T) {
 	now := time.Date(2026, 8, 1, 2, 0, 0, 0, time.UTC)
-	v := state.View{Self: Self{Name: "a"}, Settings: DefaultSettings(), Store: StoreView{Known: true, FailedAt: now.Add(-time.Minute)}}
-	v = state.Fold(now, v, Loaded{Cluster: dcs.Cluster{Leader: &dcs.Leader{Name: "b", Meta: dcs.Meta{Created: 7, Session: "s"}}}})
+	v := state.View{Self: Self{Name: "a"}, Settings: DefaultSettings()}
+	v.Store = StoreView{Known: true, FailedAt: now.Add(-time.Minute)}
+	leader := &dcs.Leader{Name: "b", Meta: dcs.Meta{Created: 7, Session: "s"}}
+	v = state.Fold(now, v, Loaded{Cluster: dcs.Cluster{Leader: leader}})
 	v = state.Fold(now.Add(time.Second), v, Loaded{})
 	if rules.StoreWasAway(&v) {
 		t.Errorf("the outage %v is taken for the cause", v.Store.Outage)

@@ -13,7 +13,7 @@ import (
 // The package comment lists the facts that a custom rule may read. All fields are described by
 //
 //	go doc github.com/tanist-ha/tanist/ha/internal/state.View
-type View state.View // no alias: that would publish the predicates of the standard rules for ever
+type View state.View // not an alias, which would export the helper methods of the standard rules
 
 func (v *View) state() *state.View { return (*state.View)(v) }
 
@@ -38,7 +38,8 @@ func (v *View) StandsAside(now time.Time) bool { return rules.StandsAside(now, v
 type Absent = state.Absent
 
 // Authority is the right to let the local server acknowledge commits (safety section 1). The zero
-// value is none.
+// value is none. It lasts from Sent for TTL. The method Holds reports whether it is in effect at a
+// time, and End returns when it ends. See [state.Authority].
 type Authority = state.Authority
 
 // Budget divides one term of authority (safety section 4). Rules demote cleanly at Rule; the fence
@@ -55,24 +56,23 @@ type Duty = state.Duty
 // Elsewhere is a stream from an upstream that this agent did not configure.
 type Elsewhere = state.Elsewhere
 
-// FailsafeView is failsafe mode as seen by this node: what it has to ask while it leads, and what
-// it has promised to another.
+// FailsafeView is failsafe mode as this node sees it: the members to contact while it leads, and
+// its own promise to another leader.
 type FailsafeView = state.FailsafeView
 
-// Promise is this node's promise to stay out of elections while another leads by failsafe mode. It
-// is timed by this node's clock.
+// Promise is how long the member stays out of elections, counted from its response. It is 0 if not
+// reported (Patroni).
 type Promise = state.Promise
 
-// StoreChange is what is remembered of the store in which we knew the cluster, while another one
-// answers in which there is no leader yet.
+// StoreChange is what we remember of the old store after it was wiped, restored or replaced, until
+// the new one has a leader.
 type StoreChange = state.StoreChange
 
 // ScheduledRestart is a restart for later. It is forgotten when the server is restarted before.
 type ScheduledRestart = state.ScheduledRestart
 
-// Order is work on the server that an operator has asked for. The ordinary rules carry it out, task
-// by task; it lasts until the server is again what it should be, and maintenance mode does not
-// stand in its way.
+// Order is work on the server that an operator has requested. The ordinary rules carry it out, task
+// by task, even in maintenance mode. It lasts until the server is back in its intended state.
 type Order = state.Order
 
 // OrderKind is what an operator has asked for.
@@ -95,7 +95,7 @@ type CopyAttempt = state.CopyAttempt
 // AbsentSlot is the slot of a member that has no member key.
 type AbsentSlot = state.AbsentSlot
 
-// Succession is what a node remembers of how it came to lead, until it has told the store.
+// Succession is how this node became leader. It is kept until it is written to the store.
 type Succession = state.Succession
 
 // Outage is a time in which the store did not answer this node.
@@ -107,13 +107,15 @@ type SyncView = state.SyncView
 // StandbyProgress is how the flush position of a member's standby moves, as its primary sees it.
 type StandbyProgress = state.StandbyProgress
 
-// Self is what never changes while the node runs.
+// Self is the identity of the node: its Name, Scope, ConnURL, APIURL and start time (Started). See
+// [state.Self].
 type Self = state.Self
 
 // Flight is an action in progress on a lane.
 type Flight = state.Flight
 
-// StoreView is the cluster as last read, and how the store has answered.
+// StoreView is the cluster as last read (Known, Cluster), and the availability of the store
+// (Problem). See [state.StoreView].
 type StoreView = state.StoreView
 
 // SessionView is the session that our keys are bound to.
@@ -128,19 +130,21 @@ const (
 	LeaseHeld  = state.LeaseHeld
 	LeaseDoubt = state.LeaseDoubt
 	LeaseLost  = state.LeaseLost
-	// LeasePromised: the key expired while the store was unreachable, and the promises of all
-	// members stand in for it until the authority by failsafe ends. Nobody else can have taken it;
-	// it is to be acquired again.
+	// LeasePromised means that the key expired while the store was unreachable. The promises of all
+	// members replace it until the failsafe authority ends. No other member can have taken the key,
+	// and it must be acquired again.
 	LeasePromised = state.LeasePromised
 )
 
-// Lease is our hold on the leader key.
+// Lease is our hold on the leader key: its State, Since when we hold it, and our authority (Auth).
+// See [state.Lease].
 type Lease = state.Lease
 
 // ClaimView is the right to bootstrap the cluster.
 type ClaimView = state.ClaimView
 
-// LocalView is the server as last observed, corrected by what has happened since.
+// LocalView is the server as last observed (Known, Obs), corrected by what has happened since. See
+// [state.LocalView].
 type LocalView = state.LocalView
 
 // TaskView is the task in progress.
@@ -149,29 +153,30 @@ type TaskView = state.TaskView
 // TaskResult is how the last task ended.
 type TaskResult = state.TaskResult
 
-// Handover is a stop after which another should lead.
+// Handover is a stop of the leader's server after which another member should lead.
 type Handover = state.Handover
 
-// Vacancy is what we remember about the absence of a leader.
+// Vacancy is Since when there is no leader, and who led last (LastName). See [state.Vacancy].
 type Vacancy = state.Vacancy
 
-// PeerView is one member as it answered last.
+// PeerView is a member's last response to our polls (Answer), and when it arrived (At). See
+// [state.PeerView].
 type PeerView = state.PeerView
 
-// FenceView is the guard as it has acknowledged.
+// FenceView is the state of the guard, by its acknowledgements.
 type FenceView = state.FenceView
 
-// WatchdogView is the watchdog as it has answered.
+// WatchdogView is the state of the watchdog, by its responses.
 type WatchdogView = state.WatchdogView
 
 // ClockJump is a jump of the machine's wall clock against the node's own. Nothing is decided by the
 // wall clock, but a machine that was frozen may show it in this way only.
 type ClockJump = state.ClockJump
 
-// Rejoin is what we know about our WAL against the leader's.
+// Rejoin is what we know about our WAL compared with the leader's.
 type Rejoin = state.Rejoin
 
-// ConfiguredView is what the server was told of the settings.
+// ConfiguredView is which settings and slots were applied to the server.
 type ConfiguredView = state.ConfiguredView
 
 // PendingCommand waits for an answer.

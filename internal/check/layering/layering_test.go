@@ -21,7 +21,7 @@ import (
 var shell = []string{
 	"ports.go", "status.go", "unfenced.go", // declare ports, whose methods take a context
 	// run the machine, turn outcomes into events, and log
-	"node.go", "ask.go", "perform.go", "fault.go", "teller.go", "roles.go",
+	"node.go", "submit.go", "publish.go", "perform.go", "decision_log.go", "node_log.go", "roles.go",
 	"cache.go", // writes the cached configuration beside the loop
 }
 

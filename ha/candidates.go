@@ -7,6 +7,9 @@ import (
 )
 
 // Candidate is a member that is checked for whether it may lead, regardless of its WAL position.
+// Make one with [CandidateIn]. Its method Barred returns why the member may not lead, or "" if it
+// may. MissingSlots lists the logical slots that would be lost if it led. See [state.Candidate] for
+// the fields.
 type Candidate = state.Candidate
 
 // CandidateIn is a member of c, with its answer if it was asked. The rules, the REST API and

@@ -8,10 +8,10 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 )
 
-// TestMemberRides: what is new in a leader's member key is written with a renewal, a position
-// before it would cost a request of its own; but not with a renewal that has failed once, or after
-// the member key could not be written.
-func TestMemberRides(t *testing.T) {
+// A change in a leader's member key is written with a renewal, and a new position before it would
+// need its own request. That does not apply to a renewal that has failed once, or after the member
+// key could not be written.
+func TestMemberKeyIsWrittenWithRenewal(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(now time.Time, v *ha.View)
 		rides  bool
@@ -30,7 +30,8 @@ func TestMemberRides(t *testing.T) {
 			v.Store.Member, v.Store.MemberFailed = dcs.MemberData{}, now.Add(-100*time.Millisecond)
 		}, false},
 		"after a failure": {func(now time.Time, v *ha.View) {
-			v.Store.Member.XLogLocation, v.Store.MemberAt, v.Lease.RenewFailed = 1, now.Add(-50*time.Second), now.Add(-time.Second)
+			v.Store.Member.XLogLocation, v.Store.MemberAt = 1, now.Add(-50*time.Second)
+			v.Lease.RenewFailed = now.Add(-time.Second)
 		}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -47,10 +48,11 @@ func TestMemberRides(t *testing.T) {
 	}
 }
 
-// TestLeaderLearnsOfNewMembers: by their word in /news, or by the number that comes with a renewal;
-// it reads at once, as they need slots.
+// The leader learns of a new member from /news, or from the response to a renewal. It reads the
+// store at once, as the member needs a slot.
 func TestLeaderLearnsOfNewMembers(t *testing.T) {
-	const text = "me a\nlocal primary\nlease held\nfence armed\nbusy store\nleader a session s1\nmember b replica running"
+	const text = "me a\nlocal primary\nlease held\nfence armed\nbusy store\nleader a session s1\n" +
+		"member b replica running"
 	for name, c := range map[string]struct {
 		event  ha.Event
 		urgent bool

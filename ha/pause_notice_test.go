@@ -14,13 +14,13 @@ func TestForgottenPause(t *testing.T) {
 		"maintenance mode has been on since": `{"pause":true}`,
 		"this member has been paused since":  `{"tanist":{"paused_members":{"a":true}}}`,
 	} {
-		t.Run(want, in(func(t *testing.T) {
+		t.Run(want, inBubble(func(t *testing.T) {
 			var store *dcs.Client
-			r := begin(t, &toy{}, func(c *ha.Config) {
+			r := startNode(t, &fakeServer{}, func(c *ha.Config) {
 				store = c.Store.(*dcs.Client)
 				c.Parse = func(raw []byte) (ha.Settings, error) { return ha.Merge(ha.DefaultSettings(), raw) }
 			})
-			r.leading()
+			r.waitUntilLeading()
 			time.Sleep(time.Minute)
 			if err := store.PutConfig(t.Context(), r.Status().Cluster.Config.Version, []byte(config)); err != nil {
 				t.Fatal(err)
@@ -34,7 +34,7 @@ func TestForgottenPause(t *testing.T) {
 					t.Errorf("at %v it was logged %d times, want %d", r.Now(), got, times)
 				}
 			}
-			r.end()
+			r.shutDown()
 		}))
 	}
 }

@@ -1,0 +1,169 @@
+package ha
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha/internal/rules"
+	"github.com/tanist-ha/tanist/ha/internal/state"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// Status is the last published snapshot. It is never nil and never changes.
+func (n *Node) Status() *Status { return n.status.Load() }
+
+// Now is the node's clock. It is never before the node's last event.
+func (n *Node) Now() time.Time { return n.clock.now(n.cfg.Clock.Now()) }
+
+// Explain says why the node does what it does.
+func (n *Node) Explain() Explanation { return *n.explain.Load() }
+
+// Wait returns the first published status for which ok is true. If the node has stopped, it returns
+// the last status, with ErrStopped unless ok accepts it. When ctx ends, it returns the current
+// status and the context's cause.
+func (n *Node) Wait(ctx context.Context, ok func(*Status) bool) (*Status, error) {
+	for {
+		changed := *n.changed.Load()
+		if s := n.Status(); ok(s) {
+			return s, nil
+		}
+		select {
+		case <-changed:
+		case <-n.ended:
+			if s := n.Status(); !ok(s) {
+				return s, ErrStopped
+			}
+		case <-ctx.Done():
+			return n.Status(), context.Cause(ctx)
+		}
+	}
+}
+
+// publish makes the view visible, and notifies the hooks of changes.
+func (n *Node) publish(now, next time.Time) {
+	v := &n.machine.view
+	s := statusAt(v, now, next, n.machine)
+	n.status.Store(s)
+	n.roles.add(s)
+	n.absent.update(&v.Store, v.Self.Name)
+	why := explanation(now, v, n.machine, s)
+	why.Absent = n.absent.list(&v.Local)
+	n.explain.Store(why)
+	c := make(chan struct{})
+	close(*n.changed.Swap(&c))
+	if n.cfg.Hooks == nil {
+		return
+	}
+	var notes []Notification
+	notes, n.callbacks = n.callbacks.next(v)
+	for _, note := range notes {
+		n.cfg.Hooks.Notify(note)
+	}
+}
+
+// statusAt builds the public snapshot of the view.
+func statusAt(v *state.View, now, next time.Time, m *Machine) *Status {
+	s := &Status{
+		Name:         v.Self.Name,
+		Scope:        v.Self.Scope,
+		StartID:      v.Self.StartID,
+		At:           now,
+		State:        rules.State(v),
+		Role:         rules.Role(v),
+		Observed:     v.Local.Obs,
+		ObservedAt:   v.Local.Sent,
+		Cluster:      v.Store.Cluster,
+		ClusterAt:    v.Store.At,
+		StoreSeen:    v.Store.Answered,
+		StoreProblem: v.Store.Problem,
+		Accepting:    rules.Accepting(v),
+		Settings:     v.Settings,
+		Fence:        describeFence(v),
+		Watchdog:     rules.DescribeWatchdog(now, v),
+		NoWatchdog:   rules.StandsAside(now, v),
+		Reason:       m.last.Reason,
+		Ails:         rules.Ails(v),
+		EarlyCommits: rules.EarlyCommitters(v),
+		Notices:      rules.Notices(now, v),
+		NextLoop:     next,
+		ShuttingDown: !v.Shutdown.IsZero(),
+		Named:        v.NameChecked(),
+		Member:       rules.Member(v),
+	}
+	if v.Leads() {
+		s.Authority = v.Lease.Auth
+	}
+	if rules.LeadsPaused(v) {
+		s.Authority = Authority{Sent: now, TTL: v.Settings.TTL, ByPause: true}
+	}
+	if !s.Leads(now) {
+		s.GaveUp = v.GaveUp
+	}
+	s.FailsafeUntil, s.Delayed = rules.FailsafeUntil(v), rules.Delayed(v)
+	if l := v.LastResult(postgres.TaskClone); l != nil && l.Fault != nil {
+		s.CloneFailures, s.CloneProblem = v.Local.CloneFailures, l.Fault.Text
+	}
+	if v.Task != nil {
+		s.Task, s.Progress = string(v.Task.Task.Kind), v.Task.Text
+	}
+	s.Busy, s.ScheduledRestart = actionsInProgress(v), v.Scheduled
+	s.RuleCounts = maps.Clone(m.counts)
+	s.FenceFired, s.Demotions, s.Overruns = v.Fence.Fired, v.Demotions, m.overruns
+	return s
+}
+
+// actionsInProgress lists the names of the running actions.
+func actionsInProgress(v *state.View) []string {
+	var names []string
+	for _, f := range v.Lanes {
+		if f.ID != 0 {
+			names = append(names, f.Name)
+		}
+	}
+	lanes := len(names)
+	for name, p := range v.Peers {
+		if p.Asking != 0 {
+			names = append(names, PollPeer{Member: dcs.Member{Name: name}}.Name())
+		}
+	}
+	slices.Sort(names[lanes:])
+	return names
+}
+
+func describeFence(v *state.View) string {
+	switch {
+	case !v.Fence.Unguarded.IsZero():
+		return v.Self.Fence + ": the server has had no guard since " + v.Fence.Unguarded.Format(time.RFC3339Nano)
+	case v.Fence.Lost != "":
+		return "lost: " + v.Fence.Lost
+	case v.Fence.Armed && v.Self.Fence != (Unfenced{}).Describe():
+		return v.Self.Fence + ", armed until " + v.Fence.Order.Kill.Format(time.RFC3339Nano)
+	}
+	return v.Self.Fence
+}
+
+func explanation(now time.Time, v *state.View, m *Machine, s *Status) *Explanation {
+	e := &Explanation{
+		Name:     v.Self.Name,
+		At:       now,
+		Role:     s.Role,
+		Rule:     m.last.Reason.Rule,
+		Sentence: m.last.Reason.Text,
+		Passed:   m.Decision().Trace,
+		Duty:     rules.Duty(v).String(),
+		Barred:   rules.SelfBarred(now, v),
+		Fence:    s.Fence,
+		Watchdog: s.Watchdog,
+		Notices:  s.Notices,
+		Events:   m.history,
+	}
+	if !m.last.Until.IsZero() {
+		e.Until = &m.last.Until
+	}
+	return e
+}
+
+var _ Asker = (*Node)(nil)
