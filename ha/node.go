@@ -212,7 +212,7 @@ func (n *Node) loop(ctx, root context.Context) error {
 	return nil
 }
 
-// waitTask waits for the task under way, at most for d.
+// waitTask waits for the task in progress, at most for d.
 func (n *Node) waitTask(d time.Duration) {
 	idle := make(chan struct{})
 	go func() { n.taskGroup.Wait(); close(idle) }()

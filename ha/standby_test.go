@@ -60,7 +60,7 @@ func TestOutdated(t *testing.T) {
 	} {
 		s := situation(t, tc.situation, nil)
 		v := &s.View
-		if l := v.Rejoin.Lineage; l != nil { // as it was told
+		if l := v.Rejoin.Lineage; l != nil { // as if the leader had responded
 			out := ha.TaskDone{ID: v.Task.ID}
 			out.Outcome.Lineage = l
 			s.View = ha.Fold(s.Now, s.View, out)

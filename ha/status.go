@@ -27,7 +27,7 @@ type Status struct {
 	Accepting    bool     // the server was last known to accept writes of ordinary clients
 	Settings     Settings
 	Fence        string             // "unfenced", or what guards the server and until when
-	Watchdog     string             // the watchdog, and whether it is armed; "": none is requested
+	Watchdog     string             // the watchdog, and whether it is armed; empty if none
 	NoWatchdog   bool               // this node does not lead: see View.StandsAside
 	Reason       Reason             // of the last decision
 	GaveUp       string             // why this node last stopped leading; empty if it leads or never did
@@ -36,7 +36,7 @@ type Status struct {
 	// directory.
 	Notices          []string
 	Task             string            // what runs on the server, "" if nothing
-	Progress         string            // how far it is, in words; "": it does not say
+	Progress         string            // how far it is, in words; empty if unknown
 	ScheduledRestart *ScheduledRestart // nil: none
 	// Busy are the actions in progress, in the order of their lanes.
 	Busy         []string

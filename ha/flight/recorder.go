@@ -17,7 +17,7 @@ type Options struct {
 	// Keep is how many of the newest entries stay in memory at least; 512 if 0. An idle node makes
 	// 20 to 40 in a minute.
 	Keep int
-	// File takes all entries as JSON lines; "": none. It is appended to.
+	// File takes all entries as JSON lines, and is appended to. If empty, no file is written.
 	File string
 	// MaxBytes is the size at which File is renamed to File.1 (in the place of an older one) and a
 	// new file is started; 32 MiB if 0.

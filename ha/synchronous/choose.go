@@ -24,7 +24,7 @@ type Policy struct {
 	Mode   Mode
 	Count  int          // synchronous_node_count
 	MaxLag int64        // maximum_lag_on_syncnode in bytes; not above zero: any
-	Place  string       // of the leader; "": standbys are not spread
+	Place  string       // the leader's; empty if standbys are not spread
 	End    postgres.LSN // of the leader's WAL
 	// Applied says that commits wait until a standby shows them (remote_apply): then it lags by
 	// what it has not replayed.

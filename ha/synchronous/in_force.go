@@ -6,7 +6,7 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// InForce reports whether the WAL senders use a list that the server was told of. A standby that
+// InForce reports whether the WAL senders use a list that was set on the server. A standby that
 // has left the list is counted by the others until its own sender knows. A sender without a flush
 // position, as that of a base backup, does not matter: PostgreSQL does not count it.
 //

@@ -22,7 +22,8 @@ func ParseNames(list string) Names {
 	return n
 }
 
-// NameProblem says why a member of this name cannot be a synchronous standby; "": it can.
+// NameProblem says why a member of this name cannot be a synchronous standby. It is empty if it
+// can.
 func NameProblem(name string) string {
 	switch {
 	case strings.Contains(name, ","):

@@ -65,7 +65,7 @@ func TestPlanConverges(t *testing.T) {
 				if most = max(most, steps); err != "" {
 					t.Fatalf("seed %d: %s\n%s, {%s} are chosen", seed, err, w, sets[chosen])
 				}
-				if chosen&(chosen-1) == 0 { // where somebody streams, somebody is chosen
+				if chosen&(chosen-1) == 0 { // if any standby streams, one is chosen
 					return true
 				}
 			}

@@ -209,7 +209,7 @@ func (w *world) do(s Step) {
 	}
 }
 
-// elect gives a member the leader key. What others have beyond its log counts no more.
+// elect gives a member the leader key. What others have beyond its WAL no longer counts.
 func (w *world) elect(m int8) {
 	for o := range w.wal {
 		w.wal[o] = min(w.wal[o], w.wal[m])

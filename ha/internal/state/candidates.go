@@ -27,8 +27,8 @@ func CandidateIn(c *dcs.Cluster, m *dcs.Member, a *PeerAnswer) Candidate {
 	return Candidate{Cluster: c, Member: m, Answer: a}
 }
 
-// Barred says why the member may not lead, as a phrase that follows its name; "": it may, as far as
-// is known.
+// Barred says why the member may not lead, as a phrase that follows its name. It is empty if it
+// may, as far as is known.
 func (c Candidate) Barred() string {
 	f := CandidateFactsOf(c)
 	return f.Objection()

@@ -12,7 +12,7 @@ type Answer struct {
 	Observed   postgres.Observation // Look, Await; Failsafe: the last one
 	ObservedAt time.Time
 	Promise    time.Duration // Failsafe: how long this node stays out of the election; 0: it has refused
-	Refused    string        // why the request is refused; "": it is not
+	Refused    string        // why the request is refused; empty if it is not
 	Off        bool          // Failsafe: because the mode is off
 }
 
@@ -69,7 +69,7 @@ type FailsafeReply struct {
 
 // OrderReply answers [Restart], [CancelRestart] and [Reinitialize].
 type OrderReply struct {
-	Refused string // why the order is refused; "": it is not
+	Refused string // why the order is refused; empty if it is not
 }
 
 func (Look) reply(a Answer) LookReply { return LookReply{a.Observed, a.ObservedAt} }

@@ -124,7 +124,7 @@ func (v *View) SlotOrder(now time.Time) EnsureSlots {
 		case s.RestartLSN == 0 && isUnusedSlot(v, s.Name, a.Named, followed):
 			a.Drop = append(a.Drop, s.Name) // it keeps no WAL and cannot be advanced: it is made anew
 		case s.HoldsRows && isUnusedSlot(v, s.Name, a.Named, followed):
-			a.Free = append(a.Free, s.Name) // its last user has left: the primary would keep these rows for ever
+			a.Free = append(a.Free, s.Name) // unused now, but the primary would keep its rows forever
 		case slices.Contains(a.Want, s.Name), ContainsSlot(a.Named, s.Name):
 		case retainsSlotForFailover(now, v, s.Name):
 			a.Leave = append(a.Leave, s.Name)

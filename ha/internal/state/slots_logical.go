@@ -95,7 +95,7 @@ func wantedLogicalSlots(v *View) []postgres.NamedSlot {
 
 // IsSlotObsolete reports whether a logical slot of ours is of no use any more: the configuration
 // does not name it, or it is on a standby that cannot keep it as a copy. There it would keep WAL
-// for ever. One that was lost stays on a primary: its consumer has to learn of that.
+// forever. One that was lost stays on a primary: its consumer has to learn of that.
 func (v *View) IsSlotObsolete(s postgres.Slot) bool {
 	sql := v.Local.Obs.SQL
 	switch {
@@ -120,7 +120,7 @@ func (v *View) streamsFromOtherLeader() bool {
 }
 
 // BlocksSlotSync reports whether s is the original of a failover slot that the leader has taken
-// over. PostgreSQL leaves it on a former primary, where it keeps WAL for ever, and copies no slot
+// over. PostgreSQL leaves it on a former primary, where it keeps WAL forever, and copies no slot
 // to that standby while it is there.
 func (v *View) BlocksSlotSync(s postgres.Slot) bool {
 	if v.CopiesAllSlots() && ContainsSlot(v.LogicalSlots(), s.Name) {
