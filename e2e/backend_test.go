@@ -13,13 +13,14 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// TestBackendIsKilled kills one backend, as the kernel does when memory runs out: the postmaster
-// lives, ends all clients, and starts anew on the same data. The agents' loops take hours here, and
-// nobody asks for health checks, which make them look: what they notice they were woken for.
+// TestBackendIsKilled kills one backend, as the kernel does when memory runs out. The postmaster
+// survives, disconnects all clients, and reinitializes on the same data. loop_wait is two hours and
+// the test sends no health checks, which would trigger an observation. So the agents can notice the
+// crash only through an event.
 func TestBackendIsKilled(t *testing.T) {
-	rare := map[string]any{"ttl": 36000, "loop_wait": 7200, "retry_timeout": 10}
-	c := startCluster(t, testcluster.Options{Nodes: 2, Dynamic: rare})
-	leader := c.healthy()
+	slowLoop := map[string]any{"ttl": 36000, "loop_wait": 7200, "retry_timeout": 10}
+	c := startCluster(t, testcluster.Options{Nodes: 2, Dynamic: slowLoop})
+	leader := c.awaitHealthy()
 	for _, role := range []struct {
 		name, section string
 		node          *testcluster.Node
@@ -28,14 +29,14 @@ func TestBackendIsKilled(t *testing.T) {
 		{"of a standby", "follow", c.standby(leader)},
 	} {
 		t.Run(role.name, func(t *testing.T) {
-			told := *c
-			told.t = t
+			sub := *c
+			sub.t = t
 			n, seen := role.node, len(role.node.Log())
 			before, _ := n.Postmaster()
-			// the postmaster waits for its end, for five seconds
-			told.must(syscall.Kill(told.backend(n), syscall.SIGSTOP))
-			told.must(syscall.Kill(told.backend(n), syscall.SIGKILL))
-			eventually(t, n.Name+" sees that its server starts anew, and that it is back", func() (bool, string) {
+			// The postmaster waits five seconds for a stopped backend to exit.
+			sub.must(syscall.Kill(sub.backendPID(n), syscall.SIGSTOP))
+			sub.must(syscall.Kill(sub.backendPID(n), syscall.SIGKILL))
+			eventually(t, n.Name+" sees that its server reinitializes, and that it is back", func() (bool, string) {
 				fresh := n.Log()[seen:]
 				_, then, away := strings.Cut(fresh, "rule="+role.section+".not-ready")
 				return away && strings.Contains(then, "rule="+role.section+".idle"), fresh
@@ -45,13 +46,13 @@ func TestBackendIsKilled(t *testing.T) {
 			}
 		})
 	}
-	if now := c.healthy(); now != leader {
+	if now := c.awaitHealthy(); now != leader {
 		t.Errorf("%s led, %s leads", leader.Name, now.Name)
 	}
 }
 
-// backend is the process that serves a client who stays connected.
-func (c *cluster) backend(n *testcluster.Node) (pid int) {
+// backendPID opens a connection that lasts until the test ends, and returns the PID of its backend.
+func (c *cluster) backendPID(n *testcluster.Node) (pid int) {
 	c.t.Helper()
 	cfg, err := c.ConnConfig(n, "postgres")
 	c.must(err)

@@ -16,8 +16,8 @@ func TestDiskFullWhileCloning(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("mounting a small file system needs root")
 	}
-	c := startCluster(t, testcluster.Options{Nodes: 1, Dynamic: quick()})
-	leader := c.healthy()
+	c := startCluster(t, testcluster.Options{Nodes: 1, Dynamic: shortTimeouts()})
+	leader := c.awaitHealthy()
 	n, err := c.AddNode("n2")
 	c.must(err)
 	dir, err := n.MountSmall("disk", 12)
@@ -27,20 +27,20 @@ func TestDiskFullWhileCloning(t *testing.T) {
 	c.must(err)
 	c.must(n.WriteConfig(cfg))
 	c.must(n.Start())
-	says := func(why string) {
+	awaitMessage := func(why string) {
 		t.Helper()
 		eventually(t, "it says "+why, func() (bool, string) {
 			ctx, cancel := c.ctx()
 			defer cancel()
 			out, _, _ := c.Ctl(ctx, "explain", c.Scope, n.Name)
-			said := out + n.Log()
-			return strings.Contains(said, why), said
+			output := out + n.Log()
+			return strings.Contains(output, why), output
 		})
 	}
-	says("there is not enough space for a copy of " + leader.Name)
-	_, err = n.MountSmall("disk", 30) // for the databases, and not for the log
+	awaitMessage("there is not enough space for a copy of " + leader.Name)
+	_, err = n.MountSmall("disk", 30) // enough for the databases, but not for the WAL
 	c.must(err)
-	says("No space left on device")
+	awaitMessage("No space left on device")
 	if !n.Running() {
 		t.Fatalf("the agent has ended:\n%s", n.Log())
 	}
@@ -52,21 +52,21 @@ func TestDiskFullWhileCloning(t *testing.T) {
 	}
 	_, err = n.MountSmall("disk", 300)
 	c.must(err)
-	c.replicated(leader, "on_a_larger_disk")
-	c.healthy()
-	c.plain(n.Log())
+	c.checkReplication(leader, "on_a_larger_disk")
+	c.awaitHealthy()
+	c.checkNoStackTrace(n.Log())
 }
 
-// TestCloneSourceDies loses the leader's host while a new member clones from it: the clone is made
-// anew from the next one.
+// TestCloneSourceDies loses the leader's host while a new member clones from it. The member clones
+// again from the next leader.
 func TestCloneSourceDies(t *testing.T) {
-	c := startCluster(t, testcluster.Options{Nodes: 2, Dynamic: quick()})
-	old := c.healthy()
+	c := startCluster(t, testcluster.Options{Nodes: 2, Dynamic: shortTimeouts()})
+	old := c.awaitHealthy()
 	n, err := c.AddNode("n3")
 	c.must(err)
 	cfg, err := testcluster.BaseConfig(c.Cluster, n)
 	c.must(err)
-	// some 7 s for an empty cluster
+	// At this rate an empty cluster takes about 7 s.
 	testcluster.Set(cfg, "postgresql.basebackup", []any{map[string]any{"max-rate": "4M"}})
 	c.must(n.WriteConfig(cfg))
 	c.must(n.Start())
@@ -74,14 +74,14 @@ func TestCloneSourceDies(t *testing.T) {
 		_, err := os.Stat(filepath.Join(n.DataDir, "base"))
 		return err == nil, errText(err)
 	})
-	c.step(old.KillHost)
-	leader := c.newLeader(old)
-	if now := c.healthy(); now != leader {
+	c.mustDo(old.KillHost)
+	leader := c.awaitNewLeader(old)
+	if now := c.awaitHealthy(); now != leader {
 		t.Errorf("%s leads, %s did", now.Name, leader.Name)
 	}
 	if n.Says(t.Context(), "/replica") != 200 {
 		t.Errorf("the new member is no replica:\n%s", n.Log())
 	}
 	c.must(old.Start())
-	c.replicated(c.healthy(), "three_again")
+	c.checkReplication(c.awaitHealthy(), "three_again")
 }

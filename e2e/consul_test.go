@@ -14,76 +14,80 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// TestConsulCatalog: with register_service each member is found in Consul's catalog by its role,
-// which follows a switchover; Consul's own check finds it healthy there; a member that ends in
-// order is gone, and so is one whose agent is told, by a reload or between two runs, to show it no
-// more. tanistctl reaches the cluster by the store's address.
+// TestConsulCatalog checks register_service. Consul's catalog lists each member by its role, also
+// after a switchover, and Consul's own health check passes. A member disappears when it shuts down
+// cleanly, or when the setting is turned off by a reload or between two runs. tanistctl reaches the
+// cluster by the store's address.
 func TestConsulCatalog(t *testing.T) {
 	if testing.Short() {
 		t.Skip("a cluster")
 	}
 	t.Parallel()
-	c := startCluster(t, testcluster.Options{Kind: testcluster.ConsulStore, Nodes: 2, Scope: "my_shop", Config: inCatalog("blue")})
-	leader := c.healthy()
+	c := startCluster(t, testcluster.Options{
+		Kind: testcluster.ConsulStore, Nodes: 2, Scope: "my_shop", Config: withCatalogTag("blue"),
+	})
+	leader := c.awaitHealthy()
 	standby := c.standby(leader)
 	catalog := &consulCatalog{c, c.Store.Addresses()[0]}
-	catalog.shows(leader, "blue", "primary", "master")
-	catalog.shows(standby, "blue", "replica")
-	catalog.passing(leader, standby)
+	catalog.awaitTags(leader, "blue", "primary", "master")
+	catalog.awaitTags(standby, "blue", "replica")
+	catalog.awaitPassing(leader, standby)
 
-	catalog.forget(leader)
+	catalog.deregister(leader)
 	out := c.ctl("-d", "consul://"+catalog.address, "list", "my_shop")
 	if !strings.Contains(out, leader.Name) || !strings.Contains(out, standby.Name) {
 		t.Errorf("tanistctl list:\n%s", out)
 	}
-	catalog.shows(leader, "blue", "primary", "master")
+	catalog.awaitTags(leader, "blue", "primary", "master")
 	c.ctl("switchover", "--leader", leader.Name, "--candidate", standby.Name, "--force")
-	c.newLeader(leader)
-	c.healthy()
-	catalog.shows(standby, "blue", "primary", "master")
-	catalog.shows(leader, "blue", "replica")
-	catalog.passing(leader, standby)
+	c.awaitNewLeader(leader)
+	c.awaitHealthy()
+	catalog.awaitTags(standby, "blue", "primary", "master")
+	catalog.awaitTags(leader, "blue", "replica")
+	catalog.awaitPassing(leader, standby)
 
 	catalog.configure(leader, testcluster.BaseConfig)
 	c.must(leader.Reload())
-	catalog.shows(leader)
-	catalog.configure(leader, inCatalog("green"))
+	catalog.awaitTags(leader)
+	catalog.configure(leader, withCatalogTag("green"))
 	c.must(leader.Reload())
-	catalog.shows(leader, "green", "replica")
-	c.step(leader.KillAgent)
+	catalog.awaitTags(leader, "green", "replica")
+	c.mustDo(leader.KillAgent)
 	catalog.configure(leader, testcluster.BaseConfig)
 	c.must(leader.Start())
-	c.step(func(ctx context.Context) error {
+	c.mustDo(func(ctx context.Context) error {
 		return leader.WaitLog(ctx, "removing this member from the Consul catalog: register_service is off")
 	})
-	catalog.shows(leader)
-	c.healthy()
+	catalog.awaitTags(leader)
+	c.awaitHealthy()
 
-	catalog.shows(standby, "blue", "primary", "master")
-	c.step(standby.Stop)
-	catalog.shows(standby)
+	catalog.awaitTags(standby, "blue", "primary", "master")
+	c.mustDo(standby.Stop)
+	catalog.awaitTags(standby)
 }
 
-// inCatalog is BaseConfig with an entry in Consul's catalog, under this tag.
-func inCatalog(tag string) func(*testcluster.Cluster, *testcluster.Node) (map[string]any, error) {
+// withCatalogTag is BaseConfig with an entry in Consul's catalog, under this tag.
+func withCatalogTag(tag string) configFunc {
 	return func(c *testcluster.Cluster, n *testcluster.Node) (map[string]any, error) {
 		cfg, err := testcluster.BaseConfig(c, n)
 		if err == nil {
 			section := cfg["consul"].(map[string]any)
-			section["register_service"], section["service_tags"], section["service_check_interval"] = true, []string{tag}, "1s"
+			section["register_service"] = true
+			section["service_tags"] = []string{tag}
+			section["service_check_interval"] = "1s"
 		}
 		return cfg, err
 	}
 }
 
-// consulCatalog asks Consul as those do who look for the cluster there.
+// consulCatalog queries Consul like a client that uses it to discover the cluster.
 type consulCatalog struct {
 	*cluster
 	address string
 }
 
 // configure writes another configuration for n.
-func (c *consulCatalog) configure(n *testcluster.Node, config func(*testcluster.Cluster, *testcluster.Node) (map[string]any, error)) {
+func (c *consulCatalog) configure(n *testcluster.Node, config configFunc) {
 	c.t.Helper()
 	cfg, err := config(c.Cluster, n)
 	c.must(err)
@@ -96,7 +100,7 @@ type catalogEntry struct {
 	ServiceTags               []string
 }
 
-func (c *consulCatalog) ask(path string, out any) {
+func (c *consulCatalog) getJSON(path string, out any) {
 	c.t.Helper()
 	ctx, cancel := c.ctx()
 	defer cancel()
@@ -108,10 +112,10 @@ func (c *consulCatalog) ask(path string, out any) {
 	c.must(json.NewDecoder(resp.Body).Decode(out))
 }
 
-// forget makes Consul lose the service of n, and waits until the agent has noticed.
-func (c *consulCatalog) forget(n *testcluster.Node) {
+// deregister makes Consul lose the service of n, and waits until the agent has noticed.
+func (c *consulCatalog) deregister(n *testcluster.Node) {
 	c.t.Helper()
-	c.step(func(ctx context.Context) error {
+	c.mustDo(func(ctx context.Context) error {
 		url := "http://" + c.address + "/v1/agent/service/deregister/my_shop/" + n.Name
 		req, err := http.NewRequestWithContext(ctx, http.MethodPut, url, nil)
 		c.must(err)
@@ -122,28 +126,29 @@ func (c *consulCatalog) forget(n *testcluster.Node) {
 	})
 }
 
-// shows waits until the catalog shows n with these tags; none: not at all.
-func (c *consulCatalog) shows(n *testcluster.Node, tags ...string) {
+// awaitTags waits until the catalog lists n with these tags. Without tags, n must be absent.
+func (c *consulCatalog) awaitTags(n *testcluster.Node, tags ...string) {
 	c.t.Helper()
 	eventually(c.t, fmt.Sprintf("%s is in the catalog as %v", n.Name, tags), func() (bool, string) {
 		var entries []catalogEntry
-		c.ask("/v1/catalog/service/my-shop?consistent", &entries)
+		c.getJSON("/v1/catalog/service/my-shop?consistent", &entries)
 		i := slices.IndexFunc(entries, func(e catalogEntry) bool { return e.ServiceID == "my_shop/"+n.Name })
 		shown := fmt.Sprintf("%+v", entries)
 		if i < 0 || len(tags) == 0 {
 			return i < 0 && len(tags) == 0, shown
 		}
 		e := entries[i]
-		return slices.Equal(e.ServiceTags, tags) && fmt.Sprintf("%s:%d", e.ServiceAddress, e.ServicePort) == n.PGAddress(), shown
+		address := fmt.Sprintf("%s:%d", e.ServiceAddress, e.ServicePort)
+		return slices.Equal(e.ServiceTags, tags) && address == n.PGAddress(), shown
 	})
 }
 
-// passing waits until Consul's checks have found the nodes to be what they are shown as.
-func (c *consulCatalog) passing(nodes ...*testcluster.Node) {
+// awaitPassing waits until Consul's health checks confirm the roles of the nodes.
+func (c *consulCatalog) awaitPassing(nodes ...*testcluster.Node) {
 	c.t.Helper()
 	eventually(c.t, "Consul's checks pass", func() (bool, string) {
 		var checks []struct{ ServiceID, Status string }
-		c.ask("/v1/health/checks/my-shop?consistent", &checks)
+		c.getJSON("/v1/health/checks/my-shop?consistent", &checks)
 		n := 0
 		for _, check := range checks {
 			if check.Status == "passing" {

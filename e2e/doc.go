@@ -1,9 +1,10 @@
 // Package e2e has the end-to-end tests: agents as processes, real PostgreSQL, real etcd, HAProxy,
 // psql and pgbench. It exports nothing.
 //
-// They need what `make test` installs, take minutes, and are left out with -short. As root they run
-// the servers as user postgres, and some tests need root for network namespaces. Those that mostly
-// wait run side by side (t.Parallel), as many as there are processors: a new one should, too.
-// PG_BINS=DIR:DIR runs the life cycle on other majors, THOROUGH=1 the chapters that `make test` has
-// no time for.
+// They need what `make test` installs, take minutes, and are skipped with -short. As root they run
+// the servers as user postgres, and some tests need root for network namespaces. Tests that mostly
+// wait call t.Parallel, so that one runs for each processor. A new test should do the same.
+//
+// PG_BINS=DIR:DIR runs the life cycle on other major versions. THOROUGH=1 adds the tests and phases
+// that `make test` has no time for.
 package e2e

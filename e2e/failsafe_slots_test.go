@@ -11,58 +11,62 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// storeAwayWithSlots is storeAway for a cluster in which the third member streams from the second.
-// The slots of the configuration move on everywhere, though the leader can tell their positions to
-// the members alone.
-func storeAwayWithSlots(s *siege) {
-	third := s.third()
-	s.tag(third, map[string]any{"replicatefrom": s.other.Name})
-	s.sends(s.other, third)
-	s.patch(s.leader, map[string]any{"slots": map[string]any{
+// storeOutageWithSlots cuts all members off from the store, in a cluster where the third member
+// streams from the second. The permanent slots keep advancing on every member, although the leader
+// can send their positions only to the members directly.
+func storeOutageWithSlots(s *faultRun) {
+	third := s.thirdNode()
+	s.setTags(third, map[string]any{"replicatefrom": s.other.Name})
+	s.awaitStreamsTo(s.other, third)
+	s.patchConfig(s.leader, map[string]any{"slots": map[string]any{
 		"permanent_physical": map[string]any{"type": "physical"},
 		"permanent_logical":  map[string]any{"type": "logical", "database": "postgres", "plugin": "test_decoding"}}})
-	s.slotsMove(third)
-	for _, standby := range []*testcluster.Node{s.other, third} { // whoever leads next has the log that the others need
+	s.advanceAndAwaitSlots(third)
+	// The next leader must have the WAL that the others need.
+	for _, standby := range []*testcluster.Node{s.other, third} {
 		eventually(s.t, standby.Name+" has slots for the other members", func() (bool, string) {
-			got := s.slots(standby)
-			missing := slices.ContainsFunc(s.Nodes, func(n *testcluster.Node) bool { return n != standby && !slices.Contains(got, n.Name) })
+			got := s.slotNames(standby)
+			missing := slices.ContainsFunc(s.Nodes, func(n *testcluster.Node) bool {
+				return n != standby && !slices.Contains(got, n.Name)
+			})
 			return !missing, strings.Join(got, " ")
 		})
 	}
 
 	pid, _ := s.leader.Postmaster()
-	hear := s.silence(s.Nodes...)
+	reconnect := s.cutOffStore(s.Nodes...)
 	for _, n := range s.Nodes {
-		eventually(s.t, "failsafe mode is active on "+n.Name, func() (bool, string) { return s.active(n) })
+		eventually(s.t, "failsafe mode is active on "+n.Name, func() (bool, string) { return s.isFailsafeActive(n) })
 	}
 	s.must(s.leader.FreezeAgent())
 	s.wait(ttl / 5)
 	s.must(s.leader.ThawAgent())
-	s.expired()
-	s.slotsMove(third)
-	s.arrives(s.leader, "without_a_store", s.other, third)
-	hear()
-	s.leadsInStore(s.leader)
-	s.undisturbed(pid)
+	s.awaitLeaderKeyExpiry()
+	s.advanceAndAwaitSlots(third)
+	s.writeAndAwait(s.leader, "without_a_store", s.other, third)
+	reconnect()
+	s.awaitLeaderKey(s.leader)
+	s.checkUndisturbed(pid)
 
-	s.patch(s.leader, map[string]any{"slots": nil})
-	s.tag(third, nil)
+	s.patchConfig(s.leader, map[string]any{"slots": nil})
+	s.setTags(third, nil)
 }
 
-// third is the member that is neither the leader nor the other one.
-func (s *siege) third() *testcluster.Node {
+// thirdNode is the member that is neither the leader nor the other one.
+func (s *faultRun) thirdNode() *testcluster.Node {
 	at := slices.IndexFunc(s.Nodes, func(n *testcluster.Node) bool { return n != s.leader && n != s.other })
 	return s.Nodes[at]
 }
 
-// slotsMove moves the leader's slots to the end of its log, as consumers do, and waits until those
-// of the standbys are there, too. A member below another one has no copy of the logical slot, as
-// that can be had from a primary alone.
-func (s *siege) slotsMove(third *testcluster.Node) {
+// advanceAndAwaitSlots advances the leader's slots to the end of its WAL, as consumers do, and
+// waits until the standbys' copies follow. A cascading member has no copy of the logical slot,
+// which can be copied only from a primary.
+func (s *faultRun) advanceAndAwaitSlots(third *testcluster.Node) {
 	s.t.Helper()
 	eventually(s.t, "the leader has its slots", func() (bool, string) {
-		got := s.slots(s.leader)
-		return slices.Contains(got, "permanent_physical") && slices.Contains(got, "permanent_logical"), strings.Join(got, " ")
+		got := s.slotNames(s.leader)
+		hasBoth := slices.Contains(got, "permanent_physical") && slices.Contains(got, "permanent_logical")
+		return hasBoth, strings.Join(got, " ")
 	})
 	end := s.query(s.leader, "select pg_current_wal_flush_lsn()::text")
 	for _, slot := range []string{"permanent_physical", "permanent_logical"} {
@@ -71,59 +75,60 @@ func (s *siege) slotsMove(third *testcluster.Node) {
 				continue
 			}
 			eventually(s.t, n.Name+" has moved "+slot, func() (bool, string) {
-				// Again and again: from PostgreSQL 17 on, a copy begins only when the slot has
+				// Advance on every try: from PostgreSQL 17 on, a copy begins only when the slot has
 				// passed the standby's xmin.
 				s.query(s.leader, "select pg_replication_slot_advance($1, pg_current_wal_flush_lsn())", slot)
 				ctx, cancel := s.ctx()
 				defer cancel()
+				// The query may fail, because a standby restarts to copy a logical slot.
 				rows, err := s.SQL(ctx, n, `select coalesce(confirmed_flush_lsn, restart_lsn) >= $2::text::pg_lsn
-					from pg_replication_slots where slot_name = $1`, slot, end) // a standby restarts to copy a logical slot
+					from pg_replication_slots where slot_name = $1`, slot, end)
 				return len(rows) == 1 && rows[0][0] == "true", fmt.Sprint(rows, err)
 			})
 		}
 	}
 }
 
-// memberAndLeaderDead: a leader whom a member does not answer demotes itself, and dies. When the
+// memberAndLeaderDead: the leader gets no reply from one member, demotes itself, and dies. When the
 // store is back, one of the others leads.
-func memberAndLeaderDead(s *siege) {
-	s.step(s.other.KillAgent)
-	hear := s.silence(s.Nodes...)
-	s.demoted(s.other, func() {
-		s.fatal = s.w.Since()
-		s.step(s.leader.KillHost)
-		hear()
+func memberAndLeaderDead(s *faultRun) {
+	s.mustDo(s.other.KillAgent)
+	reconnect := s.cutOffStore(s.Nodes...)
+	s.awaitDemotion(s.other, func() {
+		s.crashedAt = s.workload.Since()
+		s.mustDo(s.leader.KillHost)
+		reconnect()
 		s.must(s.other.Start())
-		s.newLeader(s.leader)
+		s.awaitNewLeader(s.leader)
 	})
 }
 
-// strangerAlone: all members of /failsafe have ended. One that is new, and has its data from a
-// backup, does not lead: a leader without a store would not have asked it.
-func strangerAlone(s *siege) {
-	s.w.Finish()
-	s.listed()
+// unlistedMemberAlone: all members of /failsafe have stopped. A new member with data from a backup
+// must not lead, because a leader without a store would not have contacted it.
+func unlistedMemberAlone(s *faultRun) {
+	s.workload.Finish()
+	s.awaitFailsafeList()
 	for _, n := range s.Nodes {
 		if n != s.leader {
-			s.step(n.Stop)
+			s.mustDo(n.Stop)
 		}
 	}
-	s.step(s.leader.Stop)
+	s.mustDo(s.leader.Stop)
 	backup := s.leader.DataDir
-	stranger, err := s.AddNode("stranger")
+	unlisted, err := s.AddNode("unlisted")
 	s.must(err)
-	cfg, err := s.Config(s.Cluster, stranger)
+	cfg, err := s.Config(s.Cluster, unlisted)
 	s.must(err)
 	testcluster.Set(cfg, "postgresql.create_replica_methods", []any{"backup"})
 	testcluster.Set(cfg, "postgresql.backup", map[string]any{"no_params": true, "no_leader": true, "keep_data": true,
-		"command": fmt.Sprintf("cp -a %s/. %s", backup, stranger.DataDir)})
-	s.must(stranger.WriteConfig(cfg))
-	s.must(stranger.Start())
-	s.step(func(ctx context.Context) error {
-		return stranger.WaitLog(ctx, "this node is not in /failsafe, and ")
+		"command": fmt.Sprintf("cp -a %s/. %s", backup, unlisted.DataDir)})
+	s.must(unlisted.WriteConfig(cfg))
+	s.must(unlisted.Start())
+	s.mustDo(func(ctx context.Context) error {
+		return unlisted.WaitLog(ctx, "this node is not in /failsafe, and ")
 	})
 	s.must(s.leader.Start())
-	if now := s.newLeader(nil); now != s.leader {
+	if now := s.awaitNewLeader(nil); now != s.leader {
 		s.t.Errorf("%s leads, %s did", now.Name, s.leader.Name)
 	}
 }

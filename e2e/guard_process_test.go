@@ -13,176 +13,181 @@ import (
 )
 
 // TestGuardProcess disturbs the guard of a healthy leader, and hands a server from agent to agent.
-// Nobody outside may notice.
+// Clients must not notice.
 func TestGuardProcess(t *testing.T) {
 	t.Parallel()
-	f := startFortress(t, testcluster.Options{})
+	f := startFaultCluster(t, testcluster.Options{})
 	for _, sc := range []scenario{
 		{"guard killed", guardKilled},
 		{"guard and its spare killed", guardAndSpareKilled},
 		{"guard frozen and thawed under a healthy agent", guardFrozen},
-		{"agent started again under a guard", agentAgain},
+		{"agent started again under a guard", agentRestarted},
 		{"takeover from a frozen guard", takeoverFromFrozen},
 		{"agent killed after a takeover", killedAfterTakeover},
 		{"binary replaced under a running guard", binaryReplaced},
 		{"KillMode=process", killModeProcess},
 		{"KillMode=control-group", killModeGroup},
-		{"SIGTERM to the whole group while the agent is frozen", groupWhileFrozen},
+		{"SIGTERM to the whole group while the agent is frozen", groupSignalWhileFrozen},
 	} {
 		t.Run(sc.name, func(t *testing.T) {
-			s := f.siege(t)
+			s := f.startRun(t)
 			sc.run(s)
-			s.lift()
+			s.recoverAndCheck()
 		})
 	}
 }
 
-// guardKilled: its death is an event, and its spare takes its place at once. Where nobody gets the
-// processor for so long that the 100 ms of safety 5.7 pass, the server has to be demoted; it must
-// not come to that time after time.
-func guardKilled(s *siege) {
+// guardKilled: the guard's death is an event, and its spare takes over at once. If the machine is
+// so busy that the 100 ms of safety 5.7 pass, the server must be demoted. That must not happen on
+// every try.
+func guardKilled(s *faultRun) {
 	for range 3 {
-		if s.losesGuard(func(guard int) { s.must(syscall.Kill(guard, syscall.SIGKILL)) }) {
+		if s.survivesGuardLoss(func(guard int) { s.must(syscall.Kill(guard, syscall.SIGKILL)) }) {
 			return
 		}
-		s.leader = s.healthy()
+		s.leader = s.awaitHealthy()
 	}
 	s.t.Error("each time that its guard was killed, the server was demoted")
 }
 
-// guardAndSpareKilled: the next guard has to be started, which takes longer than 100 ms where
-// others want the processor, too.
-func guardAndSpareKilled(s *siege) {
-	s.losesGuard(func(int) { signalGuards(s, s.leader, syscall.SIGKILL) })
+// guardAndSpareKilled: a new guard must be started, which takes longer than 100 ms on a busy
+// machine.
+func guardAndSpareKilled(s *faultRun) {
+	s.survivesGuardLoss(func(int) { signalGuards(s, s.leader, syscall.SIGKILL) })
 }
 
-// losesGuard reports whether the leader's server stays undisturbed when lose takes its guard. If
-// not, the agent has said why: it was demoted because no other could be armed in time.
-func (s *siege) losesGuard(lose func(guard int)) bool {
+// survivesGuardLoss reports whether the leader's server stays undisturbed when lose kills its
+// guard. Otherwise the agent must have logged that it demoted the server because no other guard was
+// armed in time.
+func (s *faultRun) survivesGuardLoss(lose func(guard int)) bool {
 	s.t.Helper()
 	pid, _ := s.leader.Postmaster()
-	guard := s.guardOf(s.leader)
-	eventually(s.t, "there is a spare guard", func() (bool, string) { return len(s.leader.SpareGuards()) > 0, "there is none" })
+	guard := s.awaitGuard(s.leader)
+	eventually(s.t, "there is a spare guard", func() (bool, string) {
+		return len(s.leader.SpareGuards()) > 0, "there is none"
+	})
 	before := len(s.logOf(s.leader))
 	lose(guard)
-	s.guardOf(s.leader, guard)
+	s.awaitGuard(s.leader, guard)
 	s.wait(ttl)
-	if now, ok := s.leader.Postmaster(); ok && now == pid || !strings.Contains(s.logOf(s.leader)[before:], "rule=authority.unguarded") {
-		s.undisturbed(pid)
+	now, ok := s.leader.Postmaster()
+	if ok && now == pid || !strings.Contains(s.logOf(s.leader)[before:], "rule=authority.unguarded") {
+		s.checkUndisturbed(pid)
 		return true
 	}
 	s.t.Log("the server was demoted: no guard could be armed within 100 ms")
 	return false
 }
 
-// guardFrozen: a guard that does not answer is replaced and killed; it would fire its old end after
-// a thaw.
-func guardFrozen(s *siege) {
+// guardFrozen: a guard that does not respond is replaced and killed. After a thaw it would fire at
+// its old deadline.
+func guardFrozen(s *faultRun) {
 	pid, _ := s.leader.Postmaster()
-	guard := s.guardOf(s.leader)
+	guard := s.awaitGuard(s.leader)
 	s.must(syscall.Kill(guard, syscall.SIGSTOP))
-	s.guardOf(s.leader, guard)
+	s.awaitGuard(s.leader, guard)
 	_ = syscall.Kill(guard, syscall.SIGCONT) // gone, if all is well
 	s.wait(ttl)
-	s.undisturbed(pid)
+	s.checkUndisturbed(pid)
 }
 
-// unhurried is a ttl within which an agent starts and takes its server over, also while other tests
-// want the processor.
-const unhurried = 15 * time.Second
+// restartTTL is long enough for an agent to start and take over its server on a busy machine.
+const restartTTL = 15 * time.Second
 
-// agentAgain: a new agent takes the server and its guard over, with the old one's time.
-func agentAgain(s *siege) {
-	defer s.longer(unhurried)()
+// agentRestarted: a new agent takes over the server and its guard, with the old agent's deadline.
+func agentRestarted(s *faultRun) {
+	defer s.raiseTTL(restartTTL)()
 	pid, _ := s.leader.Postmaster()
-	guard := s.guardOf(s.leader)
-	s.step(s.leader.KillAgent)
+	guard := s.awaitGuard(s.leader)
+	s.mustDo(s.leader.KillAgent)
 	s.must(s.leader.Start())
-	s.guardOf(s.leader, guard)
-	s.wait(unhurried)
-	s.undisturbed(pid)
+	s.awaitGuard(s.leader, guard)
+	s.wait(restartTTL)
+	s.checkUndisturbed(pid)
 }
 
-func takeoverFromFrozen(s *siege) {
-	defer s.longer(unhurried)()
+func takeoverFromFrozen(s *faultRun) {
+	defer s.raiseTTL(restartTTL)()
 	pid, _ := s.leader.Postmaster()
-	guard := s.guardOf(s.leader)
+	guard := s.awaitGuard(s.leader)
 	s.must(syscall.Kill(guard, syscall.SIGSTOP))
-	s.step(s.leader.KillAgent)
+	s.mustDo(s.leader.KillAgent)
 	s.must(s.leader.Start())
-	s.guardOf(s.leader, guard)
+	s.awaitGuard(s.leader, guard)
 	_ = syscall.Kill(guard, syscall.SIGCONT)
-	s.wait(unhurried)
-	s.undisturbed(pid)
+	s.wait(restartTTL)
+	s.checkUndisturbed(pid)
 }
 
-// killedAfterTakeover: the guard that was taken over from is gone, and the one that took over
-// fires.
-func killedAfterTakeover(s *siege) {
-	defer s.longer(unhurried)()
-	guard := s.guardOf(s.leader)
-	s.step(s.leader.KillAgent)
+// killedAfterTakeover: the old guard is gone, and the one that replaced it fires.
+func killedAfterTakeover(s *faultRun) {
+	defer s.raiseTTL(restartTTL)()
+	guard := s.awaitGuard(s.leader)
+	s.mustDo(s.leader.KillAgent)
 	s.must(s.leader.Start())
-	s.guardOf(s.leader, guard)
-	s.step(s.leader.KillAgent)
-	s.newLeader(s.leader)
+	s.awaitGuard(s.leader, guard)
+	s.mustDo(s.leader.KillAgent)
+	s.awaitNewLeader(s.leader)
 }
 
 // binaryReplaced: a package upgrade puts a new file in the place of the program that the guard
 // runs.
-func binaryReplaced(s *siege) {
+func binaryReplaced(s *faultRun) {
 	pid, _ := s.leader.Postmaster()
-	guard := s.guardOf(s.leader)
+	guard := s.awaitGuard(s.leader)
 	s.must(s.leader.Install(s.Programs))
-	s.wait(ttl) // the old guard is told of new ends by the old agent
-	s.undisturbed(pid)
-	defer s.longer(unhurried)()
-	s.step(s.leader.KillAgent)
+	s.wait(ttl) // the old agent sends new deadlines to the old guard
+	s.checkUndisturbed(pid)
+	defer s.raiseTTL(restartTTL)()
+	s.mustDo(s.leader.KillAgent)
 	s.must(s.leader.Start())
-	s.guardOf(s.leader, guard)
-	s.undisturbed(pid)
+	s.awaitGuard(s.leader, guard)
+	s.checkUndisturbed(pid)
 }
 
-// killModeProcess: the service manager tells the agent alone, which stops its server and dismisses
-// its guard.
-func killModeProcess(s *siege) {
-	s.step(s.leader.Stop)
-	s.alone(s.leader)
-	s.newLeader(s.leader)
+// killModeProcess: the service manager signals only the agent, which stops its server and its
+// guard.
+func killModeProcess(s *faultRun) {
+	s.mustDo(s.leader.Stop)
+	s.awaitNoProcesses(s.leader)
+	s.awaitNewLeader(s.leader)
 }
 
-// killModeGroup: it tells everybody at once. The guard has to live for as long as the server does.
-// PostgreSQL's processes hear it each for itself: a WAL sender may end before the last client.
-func killModeGroup(s *siege) {
-	s.fatal = s.w.Since()
+// killModeGroup: the service manager signals all processes at once. The guard must live as long as
+// the server does. Each PostgreSQL process gets its own signal, so a WAL sender may exit before the
+// last client.
+func killModeGroup(s *faultRun) {
+	s.crashedAt = s.workload.Since()
 	s.leader.SignalAll(syscall.SIGTERM)
-	s.step(func(ctx context.Context) error {
+	s.mustDo(func(ctx context.Context) error {
 		_, err := s.leader.Exit(ctx)
 		return err
 	})
-	s.alone(s.leader)
-	s.newLeader(s.leader)
+	s.awaitNoProcesses(s.leader)
+	s.awaitNewLeader(s.leader)
 }
 
-// groupWhileFrozen: an agent that hangs cannot end in order. PostgreSQL's processes take SIGTERM
-// each for itself: WAL senders and clients end in no order, and nobody can connect any more.
-func groupWhileFrozen(s *siege) {
+// groupSignalWhileFrozen: a hung agent cannot shut down cleanly. Each PostgreSQL process handles
+// SIGTERM itself: WAL senders and backends exit in any order, and no client can connect.
+func groupSignalWhileFrozen(s *faultRun) {
 	s.must(s.leader.FreezeAgent())
-	s.fatal = s.w.Since()
+	s.crashedAt = s.workload.Since()
 	s.leader.SignalAll(syscall.SIGTERM)
-	s.serverGone(s.leader)
-	s.newLeader(s.leader)
+	s.awaitServerExit(s.leader)
+	s.awaitNewLeader(s.leader)
 	s.wait(time.Second)
 	s.must(s.leader.ThawAgent()) // and SIGTERM is waiting for it
-	s.step(func(ctx context.Context) error {
+	s.mustDo(func(ctx context.Context) error {
 		_, err := s.leader.Exit(ctx)
 		return err
 	})
 }
 
-// alone waits until nothing of the node is left: no server, and no guard.
-func (s *siege) alone(n *testcluster.Node) {
+// awaitNoProcesses waits until the node has no server and no guard left.
+func (s *faultRun) awaitNoProcesses(n *testcluster.Node) {
 	s.t.Helper()
-	s.serverGone(n)
-	eventually(s.t, "no guard of "+n.Name+" is left", func() (bool, string) { return len(n.Guards())+len(n.SpareGuards()) == 0, "there is one" })
+	s.awaitServerExit(n)
+	eventually(s.t, "no guard of "+n.Name+" is left", func() (bool, string) {
+		return len(n.Guards())+len(n.SpareGuards()) == 0, "there is one"
+	})
 }

@@ -18,46 +18,46 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// TestGuardAndTheServer lets the guard meet servers that do not end as they should.
+// TestGuardAndTheServer tests the guard with servers that do not shut down properly.
 func TestGuardAndTheServer(t *testing.T) {
 	t.Parallel()
-	f := startFortress(t, testcluster.Options{})
+	f := startFaultCluster(t, testcluster.Options{})
 	all := []scenario{
 		{"hung backend and SQL over a replication connection at T_fast", hungBackend},
-		{"postmaster killed, with a pipelining client and a DO loop", orphans},
+		{"postmaster killed, with a pipelining client and a DO loop", orphanedBackends},
 		{"postmaster stopped at T_fast", stoppedPostmaster},
 	}
-	// waits for the end of a ttl of 30 s; guard.TestCheckpointMayFinish has the server alone
+	// This one waits out a ttl of 30 s. The tests of package guard cover it without a cluster.
 	if os.Getenv("CHAOS") != "" {
 		all = append(all, scenario{"checkpoint of 10 s at T_fast", slowCheckpoint})
 	}
 	for _, sc := range all {
 		t.Run(sc.name, func(t *testing.T) {
-			s := f.siege(t)
+			s := f.startRun(t)
 			sc.run(s)
-			s.lift()
+			s.recoverAndCheck()
 		})
 	}
 }
 
-// slowCheckpoint: clients are gone at once, and the shutdown's checkpoint may take its time; the
-// next start must not find a crash. The lowest ttl leaves 0.3 s for "at once", which is too little
-// for a slow machine.
-func slowCheckpoint(s *siege) {
-	defer s.longer(30 * time.Second)()
+// slowCheckpoint: clients are disconnected at once, but the shutdown checkpoint may take its time,
+// so that the next start needs no crash recovery. The lowest ttl leaves 0.3 s for "at once", which
+// is too little for a slow machine.
+func slowCheckpoint(s *faultRun) {
+	defer s.raiseTTL(30 * time.Second)()
 	if n, err := s.leader.FreezeBackends("checkpointer"); n != 1 || err != nil {
 		s.t.Fatalf("%d checkpointers are frozen: %v", n, err)
 	}
 	thaw := func() { s.leader.ThawBackends("checkpointer") }
 	defer thaw()
-	s.step(s.leader.KillAgent)
-	s.newLeader(s.leader)
+	s.mustDo(s.leader.KillAgent)
+	s.awaitNewLeader(s.leader)
 	s.wait(10 * time.Second)
 	if _, up := s.leader.Postmaster(); !up {
 		s.t.Error("the server was killed while nothing but its checkpoint was left")
 	}
 	thaw()
-	s.serverGone(s.leader)
+	s.awaitServerExit(s.leader)
 	ctx, cancel := s.ctx()
 	defer cancel()
 	out, code, err := s.Run(ctx, s.PGBin+"/pg_controldata", "-D", s.leader.DataDir)
@@ -66,9 +66,9 @@ func slowCheckpoint(s *siege) {
 	}
 }
 
-// longer makes authority last for d. It returns when the guard knows, which hears of it with the
-// next renewal. The caller calls undo.
-func (s *siege) longer(d time.Duration) (undo func()) {
+// raiseTTL makes the authority last for d. It returns when the guard has the new deadline, which
+// comes with the next renewal. The caller must call undo.
+func (s *faultRun) raiseTTL(d time.Duration) (undo func()) {
 	s.t.Helper()
 	s.setTTL(d)
 	eventually(s.t, "the guard knows of a later end", func() (bool, string) {
@@ -81,9 +81,9 @@ func (s *siege) longer(d time.Duration) (undo func()) {
 }
 
 // setTTL changes the time that authority lasts.
-func (s *siege) setTTL(d time.Duration) {
+func (s *faultRun) setTTL(d time.Duration) {
 	s.t.Helper()
-	s.step(func(ctx context.Context) error {
+	s.mustDo(func(ctx context.Context) error {
 		if err := s.PatchConfig(ctx, map[string]any{"ttl": d.Seconds()}); err != nil {
 			return err
 		}
@@ -91,8 +91,8 @@ func (s *siege) setTTL(d time.Duration) {
 	})
 }
 
-// fenceOf is what the node says of its fence.
-func (s *siege) fenceOf(n *testcluster.Node) string {
+// fenceOf returns the node's description of its fence.
+func (s *faultRun) fenceOf(n *testcluster.Node) string {
 	s.t.Helper()
 	_, body, err := n.REST(s.t.Context(), "GET", "/explain", nil)
 	var now ha.Explanation
@@ -105,30 +105,31 @@ func (s *siege) fenceOf(n *testcluster.Node) string {
 	return now.Fence
 }
 
-// hungBackend: while it hangs, the server does not end by SIGINT, and WAL senders go on to serve
+// hungBackend: while a backend hangs, SIGINT does not stop the server, and WAL senders keep serving
 // SQL.
-func hungBackend(s *siege) {
-	s.must(s.w.AddReplication(s.index(s.leader)))
-	s.step(func(ctx context.Context) error { return s.w.Answered(ctx, &s.w.Acks, 100) })
+func hungBackend(s *faultRun) {
+	s.must(s.workload.AddReplication(s.index(s.leader)))
+	s.mustDo(func(ctx context.Context) error { return s.workload.Answered(ctx, &s.workload.Acks, 100) })
 	conn := s.connect(s.leader)
 	defer conn.Close(context.WithoutCancel(s.t.Context())) //nolint:errcheck // it hangs
-	pid := s.backend(conn)
+	pid := s.backendPID(conn)
 	s.must(syscall.Kill(pid, syscall.SIGSTOP))
-	s.step(s.leader.KillAgent)
-	s.serverGone(s.leader)
-	s.newLeader(s.leader)
+	s.mustDo(s.leader.KillAgent)
+	s.awaitServerExit(s.leader)
+	s.awaitNewLeader(s.leader)
 }
 
-// orphans: backends outlive their postmaster, commit, and answer. With the agent gone, the guard
-// sweeps them.
-func orphans(s *siege) {
+// orphanedBackends: backends outlive their postmaster and keep acknowledging commits. With the
+// agent gone, the guard kills them.
+func orphanedBackends(s *faultRun) {
 	s.query(s.leader, "create table if not exists looped (n int)")
 	loop := s.connect(s.leader)
 	defer loop.Close(context.WithoutCancel(s.t.Context())) //nolint:errcheck // its server was killed
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		_ = loop.Exec(context.WithoutCancel(s.t.Context()), "do $$ begin loop insert into looped values (1); commit; end loop; end $$").Close()
+		const sql = "do $$ begin loop insert into looped values (1); commit; end loop; end $$"
+		_ = loop.Exec(context.WithoutCancel(s.t.Context()), sql).Close()
 	}()
 	pipe := s.connect(s.leader)
 	defer pipe.Close(context.WithoutCancel(s.t.Context())) //nolint:errcheck // its server was killed
@@ -138,21 +139,21 @@ func orphans(s *siege) {
 		n := s.query(s.leader, "select count(*) from looped")
 		return n != "0", n + " rows"
 	})
-	s.step(s.leader.KillAgent)
-	s.fatal = s.w.Since()
+	s.mustDo(s.leader.KillAgent)
+	s.crashedAt = s.workload.Since()
 	s.must(s.leader.KillPostmaster())
 	began := time.Now()
-	s.serverGone(s.leader)
+	s.awaitServerExit(s.leader)
 	s.t.Logf("all processes were gone %v after their postmaster was killed", time.Since(began).Round(time.Millisecond))
 	<-done
 	s.t.Logf("the pipelining client was answered %d times", <-piped)
-	s.newLeader(s.leader)
+	s.awaitNewLeader(s.leader)
 }
 
-// pipeline sends statements without waiting for answers, for as long as it gets any. It returns how
-// many were answered.
+// pipeline sends statements without waiting for replies, until the replies stop. It returns the
+// number of replies.
 func pipeline(conn *pgconn.PgConn) (answered int) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	for {
 		p := conn.StartPipeline(ctx)
@@ -184,18 +185,18 @@ func pipeline(conn *pgconn.PgConn) (answered int) {
 	}
 }
 
-// stoppedPostmaster: it hears no signal but SIGKILL, and its backends go on until then.
-func stoppedPostmaster(s *siege) {
-	s.fatal = s.w.Since() + ttl
+// stoppedPostmaster: the postmaster reacts only to SIGKILL, and its backends continue until then.
+func stoppedPostmaster(s *faultRun) {
+	s.crashedAt = s.workload.Since() + ttl
 	pid, _ := s.leader.Postmaster()
 	s.must(syscall.Kill(pid, syscall.SIGSTOP))
-	s.step(s.leader.KillAgent)
-	s.serverGone(s.leader)
-	s.newLeader(s.leader)
+	s.mustDo(s.leader.KillAgent)
+	s.awaitServerExit(s.leader)
+	s.awaitNewLeader(s.leader)
 }
 
 // connect opens a connection that the caller closes.
-func (s *siege) connect(n *testcluster.Node) *pgconn.PgConn {
+func (s *faultRun) connect(n *testcluster.Node) *pgconn.PgConn {
 	s.t.Helper()
 	cfg, err := s.ConnConfig(n, "postgres")
 	s.must(err)
@@ -206,8 +207,8 @@ func (s *siege) connect(n *testcluster.Node) *pgconn.PgConn {
 	return conn
 }
 
-// backend is the process id of the server's end.
-func (s *siege) backend(conn *pgconn.PgConn) int {
+// backendPID returns the PID of the backend that serves conn.
+func (s *faultRun) backendPID(conn *pgconn.PgConn) int {
 	s.t.Helper()
 	ctx, cancel := s.ctx()
 	defer cancel()

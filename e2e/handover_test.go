@@ -12,34 +12,34 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-func handoverCluster(t *testing.T, o testcluster.Options) *cluster {
+func startHandoverCluster(t *testing.T, o testcluster.Options) *cluster {
 	t.Helper()
-	if !thorough() {
+	if !isThorough() {
 		t.Skip("switches over on a cluster of its own: set THOROUGH")
 	}
 	return startCluster(t, o)
 }
 
-// switchOver hands over under a writing client, which must lose nothing.
-func (c *cluster) switchOver(from, to *testcluster.Node) {
+// checkLosslessSwitchover switches over under a writing client, which must lose nothing.
+func (c *cluster) checkLosslessSwitchover(from, to *testcluster.Node) {
 	c.t.Helper()
 	rows := c.startLedger(from)
-	rows.settle()
+	rows.awaitProgress()
 	c.ctl("switchover", c.Scope, "--leader", from.Name, "--candidate", to.Name, "--force")
 	if got := c.query(to, "select pg_is_in_recovery()::text"); got != "false" {
 		c.t.Errorf("the switchover was reported, and %s is in recovery", to.Name)
 	}
-	rows.settle()
+	rows.awaitProgress()
 	if lost := rows.lost(to); len(lost) > 0 {
 		c.t.Errorf("rows were lost: %v", lost)
 	}
-	c.t.Logf("from %s to %s: %v without writes", from.Name, to.Name, rows.longer)
+	c.t.Logf("from %s to %s: %v without writes", from.Name, to.Name, rows.longestGap)
 }
 
 // A standby that reads nothing has a full socket, and its WAL sender holds up the last checkpoint.
 func TestSetupSwitchoverBesideSilentStandby(t *testing.T) {
-	c := handoverCluster(t, testcluster.Options{})
-	leader := c.healthy()
+	c := startHandoverCluster(t, testcluster.Options{})
+	leader := c.awaitHealthy()
 	candidate := c.standby(leader)
 	for _, n := range c.Nodes {
 		if n != leader && n != candidate {
@@ -52,7 +52,7 @@ func TestSetupSwitchoverBesideSilentStandby(t *testing.T) {
 	eventually(t, "the candidate has the WAL", func() (bool, string) {
 		return c.query(candidate, "select (pg_last_wal_receive_lsn() >= '"+end+"')::text") == "true", end
 	})
-	c.switchOver(leader, candidate)
+	c.checkLosslessSwitchover(leader, candidate)
 	if n := strings.Count(leader.Log(), "disconnecting a replication client"); n != 1 {
 		t.Errorf("%d clients were disconnected, want the silent one", n)
 	}
@@ -78,8 +78,8 @@ func TestSetupSwitchoverOverSlowLink(t *testing.T) {
 		testcluster.Set(cfg, "postgresql.parameters.archive_command", "true")
 		return cfg, nil
 	}
-	c := handoverCluster(t, testcluster.Options{Nodes: 2, Config: behindProxy})
-	first := c.healthy()
+	c := startHandoverCluster(t, testcluster.Options{Nodes: 2, Config: behindProxy})
+	first := c.awaitHealthy()
 	second := c.standby(first)
 	slow := func(leader *testcluster.Node) {
 		c.query(leader, "select pg_switch_wal()")
@@ -93,7 +93,7 @@ func TestSetupSwitchoverOverSlowLink(t *testing.T) {
 		}
 	}
 	slow(first)
-	c.switchOver(first, second)
+	c.checkLosslessSwitchover(first, second)
 	if !strings.Contains(first.Log(), "filled the last WAL segment") {
 		t.Error("all of the padding travelled during the outage")
 	}
@@ -102,7 +102,7 @@ func TestSetupSwitchoverOverSlowLink(t *testing.T) {
 	for _, link := range links {
 		link.SetDelay(0)
 	}
-	c.healthy()
+	c.awaitHealthy()
 	cfg := configs[second]
 	sql := "select pg_logical_emit_message(true, 'a', 'b'), pg_switch_wal(), pg_logical_emit_message(true, 'a', 'b')"
 	testcluster.Set(cfg, "postgresql.before_stop",
@@ -110,21 +110,21 @@ func TestSetupSwitchoverOverSlowLink(t *testing.T) {
 	c.must(second.WriteConfig(cfg))
 	c.must(second.Reload())
 	slow(second)
-	c.switchOver(second, first)
+	c.checkLosslessSwitchover(second, first)
 }
 
 func TestSetupSwitchoverToAsynchronousStandby(t *testing.T) {
-	c := handoverCluster(t, testcluster.Options{Dynamic: map[string]any{"synchronous_mode": true}})
-	leader := c.healthy()
+	c := startHandoverCluster(t, testcluster.Options{Dynamic: map[string]any{"synchronous_mode": true}})
+	leader := c.awaitHealthy()
 	var name string
 	eventually(t, "one standby is synchronous", func() (bool, string) {
-		name = c.query(leader,
-			"select coalesce(string_agg(application_name, ','), '') from pg_stat_replication where sync_state = 'async'")
+		name = c.query(leader, "select coalesce(string_agg(application_name, ','), '') "+
+			"from pg_stat_replication where sync_state = 'async'")
 		return name != "" && !strings.Contains(name, ","), name
 	})
 	for _, n := range c.Nodes {
 		if n.Name == name {
-			c.switchOver(leader, n)
+			c.checkLosslessSwitchover(leader, n)
 		}
 	}
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
-// haproxy runs Debian's HAProxy with a user's file; the end of the cluster ends it.
-func (c *cluster) haproxy(keep func(listener string) bool) *testcluster.HAProxy {
+// startHAProxy runs Debian's HAProxy with a user's file, until the cluster is closed.
+func (c *cluster) startHAProxy(keep func(listener string) bool) *testcluster.HAProxy {
 	c.t.Helper()
 	raw, err := os.ReadFile(filepath.Join("testdata", "haproxy.cfg"))
 	c.must(err)
@@ -41,40 +41,41 @@ func (c *cluster) haproxy(keep func(listener string) bool) *testcluster.HAProxy 
 func (c *cluster) psql(h *testcluster.HAProxy, listener, sql string) (string, error) {
 	ctx, cancel := c.ctx()
 	defer cancel()
-	out, code, err := c.Run(ctx, filepath.Join(c.PGBin, "psql"), "-XAtq", "-v", "ON_ERROR_STOP=1", "-d", c.through(h, listener), "-c", sql)
+	out, code, err := c.Run(ctx, filepath.Join(c.PGBin, "psql"),
+		"-XAtq", "-v", "ON_ERROR_STOP=1", "-d", c.listenerConnInfo(h, listener), "-c", sql)
 	if err == nil && code != 0 {
 		err = errors.New("exit " + strconv.Itoa(code) + ": " + out)
 	}
 	return strings.TrimSpace(out), err
 }
 
-func (c *cluster) through(h *testcluster.HAProxy, listener string) string {
+func (c *cluster) listenerConnInfo(h *testcluster.HAProxy, listener string) string {
 	return "host=" + c.Address + " port=" + strconv.Itoa(h.Ports[listener]) +
 		" user=postgres dbname=postgres connect_timeout=5 password='" + c.Password + "'"
 }
 
-const where = "select host(inet_server_addr()) || ':' || inet_server_port()"
+const serverAddressQuery = "select host(inet_server_addr()) || ':' || inet_server_port()"
 
-// leadsTo waits until a listener leads to n alone.
-func (c *cluster) leadsTo(h *testcluster.HAProxy, listener string, n *testcluster.Node) {
+// awaitRouteTo waits until a listener routes only to n.
+func (c *cluster) awaitRouteTo(h *testcluster.HAProxy, listener string, n *testcluster.Node) {
 	c.t.Helper()
-	c.routes(h, listener, "leads to "+n.Name, func(address string) bool { return address == n.PGAddress() })
+	c.awaitRoute(h, listener, "leads to "+n.Name, func(address string) bool { return address == n.PGAddress() })
 }
 
-// avoids waits until a listener leads to others than n.
-func (c *cluster) avoids(h *testcluster.HAProxy, listener string, n *testcluster.Node) {
+// awaitRouteNotTo waits until a listener routes only to servers other than n.
+func (c *cluster) awaitRouteNotTo(h *testcluster.HAProxy, listener string, n *testcluster.Node) {
 	c.t.Helper()
-	c.routes(h, listener, "avoids "+n.Name, func(address string) bool { return address != n.PGAddress() })
+	c.awaitRoute(h, listener, "avoids "+n.Name, func(address string) bool { return address != n.PGAddress() })
 }
 
-// routes waits until three connections in a row end as they should: HAProxy takes turns among the
-// servers that it has up, and for a moment after a switchover it has the former leader up as well
-// as the new one.
-func (c *cluster) routes(h *testcluster.HAProxy, listener, what string, right func(address string) bool) {
+// awaitRoute waits until three connections in a row reach the right server. HAProxy rotates among
+// the servers that are up, and just after a switchover that includes both the former and the new
+// leader.
+func (c *cluster) awaitRoute(h *testcluster.HAProxy, listener, what string, right func(address string) bool) {
 	c.t.Helper()
 	eventually(c.t, listener+" "+what, func() (bool, string) {
 		for range 3 {
-			got, err := c.psql(h, listener, where)
+			got, err := c.psql(h, listener, serverAddressQuery)
 			if err != nil {
 				return false, err.Error()
 			}
@@ -86,19 +87,19 @@ func (c *cluster) routes(h *testcluster.HAProxy, listener, what string, right fu
 	})
 }
 
-// TestHAProxy follows a switchover with every spelling that users have, and works through it with
-// psql and pgbench.
+// TestHAProxy follows a switchover with every form of health check that users configure, and runs
+// psql and pgbench through the proxy.
 func TestHAProxy(t *testing.T) {
 	c := startCluster(t, testcluster.Options{})
-	old := c.healthy()
-	h := c.haproxy(nil)
+	old := c.awaitHealthy()
+	h := c.startHAProxy(nil)
 	writers := []string{"pg_primary", "by_leader", "by_master"}
 	readers := []string{"pg_replicas", "standby"}
 	for _, w := range writers {
-		c.leadsTo(h, w, old)
+		c.awaitRouteTo(h, w, old)
 	}
 	for _, r := range readers {
-		c.avoids(h, r, old)
+		c.awaitRouteNotTo(h, r, old)
 	}
 	c.pgbench(h, "pg_primary", "-i", "-s", "1", "-q")
 	c.pgbench(h, "by_master", "-c", "2", "-t", "200")
@@ -108,13 +109,13 @@ func TestHAProxy(t *testing.T) {
 	})
 	c.pgbench(h, "pg_replicas", "-S", "-n", "-c", "2", "-t", "200")
 
-	c.step(func(ctx context.Context) error { return c.Switchover(ctx, old, c.standby(old)) })
-	leader := c.healthy()
+	c.mustDo(func(ctx context.Context) error { return c.Switchover(ctx, old, c.standby(old)) })
+	leader := c.awaitHealthy()
 	for _, w := range writers {
-		c.leadsTo(h, w, leader)
+		c.awaitRouteTo(h, w, leader)
 	}
 	for _, r := range readers {
-		c.avoids(h, r, leader)
+		c.awaitRouteNotTo(h, r, leader)
 	}
 	c.pgbench(h, "by_leader", "-c", "2", "-t", "200")
 	if out, err := c.psql(h, "pg_sync_replicas", "select 1"); err == nil {
@@ -127,7 +128,8 @@ func (c *cluster) pgbench(h *testcluster.HAProxy, listener string, args ...strin
 	c.t.Helper()
 	ctx, cancel := c.ctx()
 	defer cancel()
-	out, code, err := c.Run(ctx, append(append([]string{filepath.Join(c.PGBin, "pgbench")}, args...), c.through(h, listener))...)
+	command := append([]string{filepath.Join(c.PGBin, "pgbench")}, args...)
+	out, code, err := c.Run(ctx, append(command, c.listenerConnInfo(h, listener))...)
 	if err != nil || code != 0 {
 		c.t.Errorf("pgbench %v through %s: exit %d, %v\n%s", args, listener, code, err, out)
 	}

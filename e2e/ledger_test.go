@@ -21,10 +21,10 @@ type ledger struct {
 	stop context.CancelFunc
 	wg   sync.WaitGroup
 
-	mu     sync.Mutex
-	acked  []int
-	longer time.Duration // the longest time between two answers
-	failed []error
+	mu         sync.Mutex
+	acked      []int
+	longestGap time.Duration // the longest time between two acknowledgements
+	failed     []error
 }
 
 // startLedger begins to write, a row every 20 ms.
@@ -58,10 +58,10 @@ func (l *ledger) write(ctx context.Context, cfg *pgconn.Config) {
 			return
 		case <-tick.C:
 		}
-		err := l.row(ctx, &conn, cfg, n)
+		err := l.insertRow(ctx, &conn, cfg, n)
 		l.mu.Lock()
 		if err == nil {
-			l.acked, l.longer, last = append(l.acked, n), max(l.longer, time.Since(last)), time.Now()
+			l.acked, l.longestGap, last = append(l.acked, n), max(l.longestGap, time.Since(last)), time.Now()
 		} else if ctx.Err() == nil {
 			l.failed = append(l.failed, err)
 		}
@@ -69,7 +69,7 @@ func (l *ledger) write(ctx context.Context, cfg *pgconn.Config) {
 	}
 }
 
-func (l *ledger) row(ctx context.Context, conn **pgconn.PgConn, cfg *pgconn.Config, n int) error {
+func (l *ledger) insertRow(ctx context.Context, conn **pgconn.PgConn, cfg *pgconn.Config, n int) error {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	if *conn == nil {
@@ -93,8 +93,8 @@ func (l *ledger) finish() {
 	l.wg.Wait()
 }
 
-// settle waits until rows are acknowledged again.
-func (l *ledger) settle() {
+// awaitProgress waits until rows are acknowledged again.
+func (l *ledger) awaitProgress() {
 	l.c.t.Helper()
 	l.mu.Lock()
 	from := len(l.acked)
@@ -102,7 +102,8 @@ func (l *ledger) settle() {
 	eventually(l.c.t, "rows are acknowledged", func() (bool, string) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		return len(l.acked) > from+10, fmt.Sprintf("%d, %v", len(l.acked), errors.Join(l.failed[max(0, len(l.failed)-1):]...))
+		lastErr := errors.Join(l.failed[max(0, len(l.failed)-1):]...)
+		return len(l.acked) > from+10, fmt.Sprintf("%d, %v", len(l.acked), lastErr)
 	})
 }
 

@@ -17,47 +17,47 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
-// TestLifeCycle is the main job of the project, in one story, on each major.
+// TestLifeCycle takes one cluster through the main use cases, on each major version.
 func TestLifeCycle(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts agents, PostgreSQL and etcd: takes a while")
 	}
 	pgtest.RunAll(t, func(t *testing.T, binDir string) {
-		c := startCluster(t, testcluster.Options{PGBin: binDir, Dynamic: quick()})
-		story := slices.Concat([]chapter{
-			{"bootstrap and replicate", replicates},
+		c := startCluster(t, testcluster.Options{PGBin: binDir, Dynamic: shortTimeouts()})
+		phases := slices.Concat([]phase{
+			{"bootstrap and replicate", bootstrapsAndReplicates},
 			{"switchover", switchesOver},
 			{"agent stopped in order", handsOver},
-			{"a shadow follows", shadowed},
+			{"a shadow follows", shadowsAgree},
 			{"agent killed and started again", adoptsTheServer},
 			{"host lost, divergence, rewind", rewinds},
 			{"second agent of one name", refusesDuplicateName},
-		}, operating)
-		if thorough() {
-			story = append(story, recovering...)
+		}, operatorPhases)
+		if isThorough() {
+			phases = append(phases, crashPhases...)
 		}
-		c.tell(story)
+		c.runPhases(phases)
 	})
 }
 
-// replicated checks that a row written on the leader arrives everywhere.
-func (c *cluster) replicated(leader *testcluster.Node, table string) {
+// checkReplication checks that a row written on the leader arrives everywhere.
+func (c *cluster) checkReplication(leader *testcluster.Node, table string) {
 	c.t.Helper()
-	c.arrives(leader, table, c.Nodes...)
+	c.writeAndAwait(leader, table, c.Nodes...)
 }
 
-// arrives writes a row on the leader, and waits until other members have it.
-func (c *cluster) arrives(leader *testcluster.Node, table string, at ...*testcluster.Node) {
+// writeAndAwait writes a row on the leader, and waits until other members have it.
+func (c *cluster) writeAndAwait(leader *testcluster.Node, table string, at ...*testcluster.Node) {
 	c.t.Helper()
 	c.query(leader, "create table "+table+" as select 42 as answer")
 	for _, n := range at {
-		c.hasRow(n, table)
+		c.awaitRow(n, table)
 	}
 }
 
-// hasRow waits until a member has the row of a table that was just made.
-func (c *cluster) hasRow(n *testcluster.Node, table string) {
+// awaitRow waits until a member has the row of a table that was just made.
+func (c *cluster) awaitRow(n *testcluster.Node, table string) {
 	c.t.Helper()
 	eventually(c.t, n.Name+" has the row", func() (bool, string) {
 		ctx, cancel := c.ctx()
@@ -77,9 +77,9 @@ func errText(err error) string {
 	return err.Error()
 }
 
-func replicates(c *cluster) {
-	leader := c.healthy()
-	c.replicated(leader, "bootstrapped")
+func bootstrapsAndReplicates(c *cluster) {
+	leader := c.awaitHealthy()
+	c.checkReplication(leader, "bootstrapped")
 	table := c.ctl("list")
 	for _, n := range c.Nodes {
 		if !strings.Contains(table, n.Name) {
@@ -102,26 +102,27 @@ func replicates(c *cluster) {
 }
 
 func switchesOver(c *cluster) {
-	old := c.healthy()
+	old := c.awaitHealthy()
 	l := c.startLedger(old)
-	l.settle()
+	l.awaitProgress()
 	candidate := c.standby(old)
-	c.step(func(ctx context.Context) error { return c.Switchover(ctx, old, candidate) })
-	leader := c.healthy()
+	c.mustDo(func(ctx context.Context) error { return c.Switchover(ctx, old, candidate) })
+	leader := c.awaitHealthy()
 	if leader != candidate {
 		c.t.Errorf("%s leads, the candidate was %s", leader.Name, candidate.Name)
 	}
-	l.settle()
+	l.awaitProgress()
 	if missing := l.lost(leader); len(missing) > 0 {
 		c.t.Errorf("lost %d acknowledged rows: %v", len(missing), missing)
 	}
-	c.t.Logf("longest time between two answers: %v", l.longer)
-	c.replicated(leader, "switched")
-	c.namesCause("switchover", old, leader)
+	c.t.Logf("longest time between two answers: %v", l.longestGap)
+	c.checkReplication(leader, "switched")
+	c.checkReportedCause("switchover", old, leader)
 }
 
-// namesCause compares what the store and the members that are left tell with the table of causes.
-func (c *cluster) namesCause(fault string, hit, leader *testcluster.Node) {
+// checkReportedCause compares the cause that the store and the remaining members report with the
+// table of causes.
+func (c *cluster) checkReportedCause(fault string, hit, leader *testcluster.Node) {
 	c.t.Helper()
 	f, err := causes.Find(fault)
 	c.must(err)
@@ -136,13 +137,17 @@ func (c *cluster) namesCause(fault string, hit, leader *testcluster.Node) {
 	}
 }
 
-// shadowed runs shadows beside the leader and a standby until they agree with them, and ends them.
-// They never wanted anything else to be done.
-func shadowed(c *cluster) {
-	leader := c.healthy()
-	for n, says := range map[*testcluster.Node]string{leader: "the leader with the lock", c.standby(leader): "a secondary, and following a leader"} {
-		script := fmt.Sprintf(`%s %s --shadow 2>shadow.log & until grep -qs '%s' shadow.log; do sleep 0.1; done; kill $!; wait $!; echo "status $?"; cat shadow.log`,
-			c.Programs.Tanist(), n.ConfigFile, says)
+// shadowsAgree runs shadow agents beside the leader and a standby until they agree with them, and
+// stops them. A shadow must never have proposed a different action.
+func shadowsAgree(c *cluster) {
+	leader := c.awaitHealthy()
+	for n, want := range map[*testcluster.Node]string{
+		leader:            "the leader with the lock",
+		c.standby(leader): "a secondary, and following a leader",
+	} {
+		script := fmt.Sprintf(`%s %s --shadow 2>shadow.log & until grep -qs '%s' shadow.log; do sleep 0.1; done; `+
+			`kill $!; wait $!; echo "status $?"; cat shadow.log`,
+			c.Programs.Tanist(), n.ConfigFile, want)
 		ctx, cancel := c.ctx()
 		out, _, err := c.Run(ctx, "sh", "-c", script)
 		cancel()
@@ -153,17 +158,17 @@ func shadowed(c *cluster) {
 }
 
 func adoptsTheServer(c *cluster) {
-	leader := c.healthy()
+	leader := c.awaitHealthy()
 	before, _ := leader.Postmaster()
 	l := c.startLedger(leader)
-	l.settle()
-	c.step(leader.KillAgent)
-	l.settle()
+	l.awaitProgress()
+	c.mustDo(leader.KillAgent)
+	l.awaitProgress()
 	c.must(leader.Start())
-	if after := c.healthy(); after != leader {
+	if after := c.awaitHealthy(); after != leader {
 		c.t.Errorf("%s leads, %s did", after.Name, leader.Name)
 	}
-	l.settle()
+	l.awaitProgress()
 	if pid, ok := leader.Postmaster(); !ok || pid != before {
 		c.t.Errorf("the postmaster was %d and is %d, %v: it was not adopted", before, pid, ok)
 	}
@@ -173,15 +178,15 @@ func adoptsTheServer(c *cluster) {
 	if len(l.failed) > 0 {
 		c.t.Errorf("a client saw errors: %v", l.failed)
 	}
-	c.t.Logf("longest time between two answers: %v", l.longer)
+	c.t.Logf("longest time between two answers: %v", l.longestGap)
 }
 
 func handsOver(c *cluster) {
-	old := c.healthy()
+	old := c.awaitHealthy()
 	l := c.startLedger(old)
-	l.settle()
+	l.awaitProgress()
 	c.must(old.Terminate())
-	c.step(func(ctx context.Context) error {
+	c.mustDo(func(ctx context.Context) error {
 		code, err := old.Exit(ctx)
 		if code != 0 {
 			c.t.Errorf("an agent that is stopped in order exits with %d", code)
@@ -191,49 +196,50 @@ func handsOver(c *cluster) {
 	if _, up := old.Postmaster(); up {
 		c.t.Error("the agent has ended and its server runs")
 	}
-	leader := c.newLeader(old)
-	c.namesCause("leader-stopped", old, leader)
-	l.settle()
+	leader := c.awaitNewLeader(old)
+	c.checkReportedCause("leader-stopped", old, leader)
+	l.awaitProgress()
 	if missing := l.lost(leader); len(missing) > 0 {
 		c.t.Errorf("lost %d acknowledged rows: %v", len(missing), missing)
 	}
-	c.t.Logf("longest time between two answers: %v", l.longer)
+	c.t.Logf("longest time between two answers: %v", l.longestGap)
 	c.must(old.Start())
-	c.healthy()
+	c.awaitHealthy()
 }
 
 // rewinds loses the leader's host together with a commit that no standby has, and brings the host
 // back.
 func rewinds(c *cluster) {
-	old := c.healthy()
-	c.replicated(old, "before_the_loss")
+	old := c.awaitHealthy()
+	c.checkReplication(old, "before_the_loss")
 	c.query(old, "checkpoint")
 	if n, err := old.FreezeBackends("walsender"); n != 2 || err != nil {
 		c.t.Fatalf("%d WAL senders are frozen, want 2: %v", n, err)
 	}
 	c.query(old, "create table diverged as select 1")
-	c.step(old.KillHost)
+	c.mustDo(old.KillHost)
 	if left := old.Processes(); len(left) > 0 {
 		c.t.Fatalf("processes of the lost host live: %v", left)
 	}
-	leader := c.newLeader(old)
-	c.namesCause("leader-all-killed", old, leader)
-	c.replicatedOn(leader, old)
-	inode := fileID(c.t, filepath.Join(old.DataDir, "PG_VERSION"))
+	leader := c.awaitNewLeader(old)
+	c.checkReportedCause("leader-all-killed", old, leader)
+	c.checkReplicationWithout(leader, old)
+	inode := inodeOf(c.t, filepath.Join(old.DataDir, "PG_VERSION"))
 	c.must(old.Start())
-	if now := c.healthy(); now != leader {
+	if now := c.awaitHealthy(); now != leader {
 		c.t.Errorf("%s leads, %s did: the returning host took over", now.Name, leader.Name)
 	}
-	if got := c.query(old, "select to_regclass('diverged') is null and to_regclass('after_the_loss') is not null"); got != "true" {
+	const isRewound = "select to_regclass('diverged') is null and to_regclass('after_the_loss') is not null"
+	if c.query(old, isRewound) != "true" {
 		c.t.Error("the returning server has rows of its own past, or lacks those of the new leader")
 	}
-	if fileID(c.t, filepath.Join(old.DataDir, "PG_VERSION")) != inode {
-		c.t.Error("the data directory was cloned anew, not rewound")
+	if inodeOf(c.t, filepath.Join(old.DataDir, "PG_VERSION")) != inode {
+		c.t.Error("the data directory was cloned again, not rewound")
 	}
 }
 
-// replicatedOn checks replication while a host is down.
-func (c *cluster) replicatedOn(leader, down *testcluster.Node) {
+// checkReplicationWithout checks replication while a host is down.
+func (c *cluster) checkReplicationWithout(leader, down *testcluster.Node) {
 	c.t.Helper()
 	nodes := c.Nodes
 	defer func() { c.Nodes = nodes }()
@@ -243,10 +249,10 @@ func (c *cluster) replicatedOn(leader, down *testcluster.Node) {
 			c.Nodes = append(c.Nodes, n)
 		}
 	}
-	c.replicated(leader, "after_the_loss")
+	c.checkReplication(leader, "after_the_loss")
 }
 
-func fileID(t testing.TB, path string) uint64 {
+func inodeOf(t testing.TB, path string) uint64 {
 	t.Helper()
 	info, err := os.Stat(path)
 	if err != nil {
@@ -256,12 +262,12 @@ func fileID(t testing.TB, path string) uint64 {
 }
 
 func refusesDuplicateName(c *cluster) {
-	leader := c.healthy()
+	leader := c.awaitHealthy()
 	twin, err := c.AddNode(c.Nodes[0].Name)
 	c.must(err)
 	defer func() { c.Cluster.Nodes = c.Cluster.Nodes[:3] }()
 	c.must(twin.Start())
-	c.step(func(ctx context.Context) error {
+	c.mustDo(func(ctx context.Context) error {
 		code, err := twin.Exit(ctx)
 		if code == 0 {
 			c.t.Error("the second agent of one name exits with 0")

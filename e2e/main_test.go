@@ -20,18 +20,20 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
-// patience bounds every wait for the cluster. It is a safety net on a loaded machine, not a measure
-// of speed.
-const patience = 4 * time.Minute
+// waitTimeout bounds every wait for the cluster. It is a safety net on a loaded machine, not a
+// measure of speed.
+const waitTimeout = 4 * time.Minute
 
-// build compiles the programs once for all tests.
-var build = sync.OnceValues(func() (testcluster.Programs, error) { return testcluster.Build(context.Background()) })
+// buildOnce compiles the programs once for all tests.
+var buildOnce = sync.OnceValues(func() (testcluster.Programs, error) {
+	return testcluster.Build(context.Background())
+})
 
 func TestMain(m *testing.M) {
 	flag.Parse()
 	code := m.Run()
 	if !testing.Short() {
-		if p, err := build(); err == nil {
+		if p, err := buildOnce(); err == nil {
 			p.Remove()
 		}
 	}
@@ -48,24 +50,27 @@ type cluster struct {
 	t testing.TB
 }
 
-// programs builds what is tested, or skips.
-func programs(t testing.TB) testcluster.Programs {
+// configFunc returns the configuration of a node.
+type configFunc = func(*testcluster.Cluster, *testcluster.Node) (map[string]any, error)
+
+// builtPrograms builds the programs under test. With -short it skips the test.
+func builtPrograms(t testing.TB) testcluster.Programs {
 	t.Helper()
 	if testing.Short() {
 		t.Skip("starts agents, PostgreSQL and etcd: takes a while")
 	}
-	p, err := build()
+	p, err := buildOnce()
 	if err != nil {
 		t.Fatal(err)
 	}
 	return p
 }
 
-// newCluster makes a cluster; no agent runs yet. The end of the test ends everything, and shows the
-// logs if it failed.
+// newCluster creates a cluster without starting its agents. When the test ends, it stops everything
+// and, after a failure, shows the logs.
 func newCluster(t testing.TB, o testcluster.Options) *cluster {
 	t.Helper()
-	if built := programs(t); o.Programs.Dir == "" {
+	if built := builtPrograms(t); o.Programs.Dir == "" {
 		o.Programs = built
 	}
 	if o.PGBin == "" {
@@ -94,17 +99,18 @@ func newCluster(t testing.TB, o testcluster.Options) *cluster {
 	return c
 }
 
-// quick has the lowest timeouts, so that tests which wait for the end of a session are short.
-func quick() map[string]any {
+// shortTimeouts returns the lowest timeouts, so that tests that wait for a session to expire are
+// short.
+func shortTimeouts() map[string]any {
 	return map[string]any{"ttl": 5, "loop_wait": 1, "retry_timeout": 2, "tanist": map[string]any{"minimum_ttl": 5}}
 }
 
-// startCluster makes a cluster and starts all agents; it returns when everybody streams.
+// startCluster creates a cluster and starts all agents. It returns when all standbys stream.
 func startCluster(t testing.TB, o testcluster.Options) *cluster {
 	t.Helper()
 	c := newCluster(t, o)
 	c.must(c.StartAll())
-	c.healthy()
+	c.awaitHealthy()
 	return c
 }
 
@@ -126,11 +132,12 @@ func (c *cluster) must(err error) {
 }
 
 func (c *cluster) ctx() (context.Context, context.CancelFunc) {
-	return context.WithTimeoutCause(c.t.Context(), patience, fmt.Errorf("waited %v", patience))
+	return context.WithTimeoutCause(c.t.Context(), waitTimeout, fmt.Errorf("waited %v", waitTimeout))
 }
 
-// healthy waits until there is a leader and everybody else streams from it.
-func (c *cluster) healthy() *testcluster.Node {
+// awaitHealthy waits until there is a leader and all other members stream from it. It returns the
+// leader.
+func (c *cluster) awaitHealthy() *testcluster.Node {
 	c.t.Helper()
 	ctx, cancel := c.ctx()
 	defer cancel()
@@ -139,8 +146,8 @@ func (c *cluster) healthy() *testcluster.Node {
 	return leader
 }
 
-// newLeader waits for a leader that is not old.
-func (c *cluster) newLeader(old *testcluster.Node) *testcluster.Node {
+// awaitNewLeader waits for a leader that is not old.
+func (c *cluster) awaitNewLeader(old *testcluster.Node) *testcluster.Node {
 	c.t.Helper()
 	ctx, cancel := c.ctx()
 	defer cancel()
@@ -175,20 +182,21 @@ func (c *cluster) query(n *testcluster.Node, sql string, args ...any) string {
 	return strings.Join(lines, "\n")
 }
 
-// step runs one operation with the usual patience.
-func (c *cluster) step(f func(context.Context) error) {
+// mustDo runs one operation within waitTimeout. An error ends the test.
+func (c *cluster) mustDo(f func(context.Context) error) {
 	c.t.Helper()
 	ctx, cancel := c.ctx()
 	defer cancel()
 	c.must(f(ctx))
 }
 
-// eventually polls until ok is true; why it was not yet is told when patience ends.
+// eventually polls until ok returns true. After waitTimeout it fails with the last reason that ok
+// gave.
 func eventually(t testing.TB, what string, ok func() (bool, string)) {
 	t.Helper()
 	tick := time.NewTicker(100 * time.Millisecond)
 	defer tick.Stop()
-	deadline := time.After(patience)
+	deadline := time.After(waitTimeout)
 	for {
 		good, why := ok()
 		if good {
@@ -197,7 +205,7 @@ func eventually(t testing.TB, what string, ok func() (bool, string)) {
 		select {
 		case <-tick.C:
 		case <-deadline:
-			t.Fatalf("not within %v: %s; last seen: %s", patience, what, why)
+			t.Fatalf("not within %v: %s; last seen: %s", waitTimeout, what, why)
 		}
 	}
 }
@@ -215,8 +223,8 @@ func (c *cluster) ctl(args ...string) string {
 	return out
 }
 
-// refuses checks that a request is refused with this code, and that the answer has the text.
-func (c *cluster) refuses(n *testcluster.Node, path string, body any, code int, text string) {
+// checkRefused checks that a POST is refused with this status, and that the reply contains text.
+func (c *cluster) checkRefused(n *testcluster.Node, path string, body any, code int, text string) {
 	c.t.Helper()
 	got, reply, err := n.REST(c.t.Context(), http.MethodPost, path, body)
 	if err != nil || got != code || !strings.Contains(reply, text) {
@@ -224,8 +232,8 @@ func (c *cluster) refuses(n *testcluster.Node, path string, body any, code int, 
 	}
 }
 
-// ctlRefuses runs tanistctl, which must fail with the text.
-func (c *cluster) ctlRefuses(text string, args ...string) {
+// checkCtlFails runs tanistctl, which must fail with the text.
+func (c *cluster) checkCtlFails(text string, args ...string) {
 	c.t.Helper()
 	ctx, cancel := c.ctx()
 	defer cancel()

@@ -11,11 +11,11 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// TestHostCutOff drops every packet of the leader's host. A client on that host goes on for a
-// while; it must be stopped before the new leader accepts writes.
+// TestHostCutOff drops every packet of the leader's host. A client on that host keeps writing for a
+// while. It must be stopped before the new leader accepts writes.
 func TestHostCutOff(t *testing.T) {
-	c := startCluster(t, testcluster.Options{Layout: testcluster.Namespaces, Dynamic: quick()})
-	old := c.healthy()
+	c := startCluster(t, testcluster.Options{Layout: testcluster.Namespaces, Dynamic: shortTimeouts()})
+	old := c.awaitHealthy()
 	c.query(old, "create table inside (at timestamptz)")
 	cfg, err := c.ConnConfigInside(old, "postgres")
 	c.must(err)
@@ -30,7 +30,7 @@ func TestHostCutOff(t *testing.T) {
 		_, err := conn.Exec(ctx, "insert into inside values (clock_timestamp())")
 		return err != nil, "it still commits"
 	})
-	leader := c.newLeader(old)
+	leader := c.awaitNewLeader(old)
 	if fresh, err := pgx.ConnectConfig(t.Context(), cfg); err == nil {
 		var recovery bool
 		if err := fresh.QueryRow(t.Context(), "select pg_is_in_recovery()").Scan(&recovery); err == nil && !recovery {
@@ -39,7 +39,7 @@ func TestHostCutOff(t *testing.T) {
 		_ = fresh.Close(t.Context())
 	}
 	c.must(old.Heal())
-	if now := c.healthy(); now != leader {
+	if now := c.awaitHealthy(); now != leader {
 		t.Errorf("%s leads, %s did", now.Name, leader.Name)
 	}
 	if got := c.query(leader, "select count(*) from inside"); got != c.query(old, "select count(*) from inside") {
@@ -49,8 +49,8 @@ func TestHostCutOff(t *testing.T) {
 
 // TestStoreAway freezes etcd for less than a session and for longer.
 func TestStoreAway(t *testing.T) {
-	c := startCluster(t, testcluster.Options{Dynamic: quick()})
-	leader := c.healthy()
+	c := startCluster(t, testcluster.Options{Dynamic: shortTimeouts()})
+	leader := c.awaitHealthy()
 	c.query(leader, "create table while_away (at timestamptz)")
 	c.must(c.Etcd.Freeze())
 	eventually(t, "the leader stops before its authority ends", func() (bool, string) {
@@ -63,5 +63,5 @@ func TestStoreAway(t *testing.T) {
 		t.Errorf("without a store %v answers /primary with 200, %v", l, err)
 	}
 	c.must(c.Etcd.Thaw())
-	c.replicated(c.healthy(), "store_is_back")
+	c.checkReplication(c.awaitHealthy(), "store_is_back")
 }

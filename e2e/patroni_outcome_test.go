@@ -21,8 +21,9 @@ type outcome map[string]string
 // at returns a value, and "-" for none.
 func (o outcome) at(name string) string { return cmp.Or(o[name], "-") }
 
-// mustDiffer has the values that differ between any two clusters, and what stands in their place.
-var mustDiffer = []struct {
+// variableValues matches the values that differ between any two clusters, and gives a placeholder
+// for each.
+var variableValues = []struct {
 	name *regexp.Regexp
 	as   string
 }{
@@ -33,8 +34,8 @@ var mustDiffer = []struct {
 	{regexp.MustCompile(`/initialize$`), "SYSTEM"},
 }
 
-// look reads the outcome so far.
-func (s *stage) look() (outcome, error) {
+// observe reads the current outcome.
+func (s *scriptCluster) observe() (outcome, error) {
 	o := outcome{}
 	if !s.frozen {
 		if err := s.readKeys(o); err != nil {
@@ -53,7 +54,7 @@ func (s *stage) look() (outcome, error) {
 	return o, nil
 }
 
-func (s *stage) readKeys(o outcome) error {
+func (s *scriptCluster) readKeys(o outcome) error {
 	ctx, cancel := s.ctx()
 	defer cancel()
 	keys, err := s.Etcd.Below(ctx, "/service")
@@ -72,8 +73,9 @@ func (s *stage) readKeys(o outcome) error {
 	return err
 }
 
-// add takes a JSON value apart. A list of plain values stays whole, except for a line of /history.
-func (s *stage) add(o outcome, name string, value any) {
+// add flattens a JSON value into o. A list of plain values stays whole, except for a line of
+// /history.
+func (s *scriptCluster) add(o outcome, name string, value any) {
 	if fields, ok := value.(map[string]any); ok && len(fields) > 0 {
 		for field, v := range fields {
 			s.add(o, name+"."+field, v)
@@ -89,16 +91,16 @@ func (s *stage) add(o outcome, name string, value any) {
 	if value == nil {
 		value = "null"
 	}
-	o[name] = cmp.Or(s.withoutPlaces(fmt.Sprint(value)), `""`)
-	for _, m := range mustDiffer {
+	o[name] = cmp.Or(s.withPlaceholders(fmt.Sprint(value)), `""`)
+	for _, m := range variableValues {
 		if m.name.MatchString(name) && o[name] != "0" && o[name] != `""` {
 			o[name] = m.as
 		}
 	}
 }
 
-// withoutPlaces names the ports and the folder, which each cluster chooses for itself.
-func (s *stage) withoutPlaces(text string) string {
+// withPlaceholders replaces the ports and the folder, which differ for each cluster, with names.
+func (s *scriptCluster) withPlaceholders(text string) string {
 	pairs := []string{s.Dir, "DIR"}
 	for _, n := range s.Nodes {
 		if text == fmt.Sprint(n.PGPort) {
@@ -109,9 +111,9 @@ func (s *stage) withoutPlaces(text string) string {
 	return strings.NewReplacer(pairs...).Replace(text)
 }
 
-// readServer leaves out whether a logical slot is active: a copy is, while it is advanced. The
-// column failover exists from PostgreSQL 17 on.
-func (s *stage) readServer(o outcome, n *testcluster.Node) error {
+// readServer omits whether a logical slot is active, because a copy is active while it is advanced.
+// The column failover exists from PostgreSQL 17 on.
+func (s *scriptCluster) readServer(o outcome, n *testcluster.Node) error {
 	ctx, cancel := s.ctx()
 	defer cancel()
 	rows, err := s.SQL(ctx, n, `

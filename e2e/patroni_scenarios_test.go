@@ -21,7 +21,7 @@ import (
 var deliberateDifferences = map[string]struct {
 	lines    string // a pattern for lines of outcome.differences
 	anywhere bool   // otherwise only in scenarios that declare it, and there it must occur
-	manual   string // what docs/patroni.md says of it
+	manual   string // the text in docs/patroni.md that describes it
 }{
 	"own-keys": {`\w+/(tanist|events|news|left/n\d)\b.*: - \| .*`, true,
 		"also `tanist`, `events`, `left/NAME` and `news`"},
@@ -47,43 +47,43 @@ var deliberateDifferences = map[string]struct {
 		"is in neither `slots` nor `ignore_slots`"},
 }
 
-// sideBySide is a scenario of testdata/patroni. It continues with the cluster of the one before it
-// in its file. patroni_steps_test.go explains the steps.
-type sideBySide struct {
+// patroniScenario is a scenario of testdata/patroni. It continues with the cluster of the previous
+// one in its file. patroni_steps_test.go explains the steps.
+type patroniScenario struct {
 	name    string
 	since   int      // the first major of PostgreSQL that it applies to
-	differs []string // of deliberateDifferences
+	differs []string // keys of deliberateDifferences
 	steps   []string
 }
 
 // readScenarios returns the scenarios of each file.
-func readScenarios(t *testing.T) map[string][]*sideBySide {
+func readScenarios(t *testing.T) map[string][]*patroniScenario {
 	files, err := filepath.Glob("testdata/patroni/*.txt")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no scenarios: %v", err)
 	}
-	stories := map[string][]*sideBySide{}
+	byFile := map[string][]*patroniScenario{}
 	for _, file := range files {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
 		}
-		story, sc := strings.TrimSuffix(filepath.Base(file), ".txt"), (*sideBySide)(nil)
+		base, sc := strings.TrimSuffix(filepath.Base(file), ".txt"), (*patroniScenario)(nil)
 		for i, line := range strings.Split(string(text), "\n") {
 			line = strings.TrimSpace(line)
 			if name, ok := strings.CutPrefix(line, "scenario "); ok {
-				sc = &sideBySide{name: name}
-				stories[story] = append(stories[story], sc)
+				sc = &patroniScenario{name: name}
+				byFile[base] = append(byFile[base], sc)
 			} else if line != "" && line[0] != '#' && (sc == nil || !sc.add(line)) {
 				t.Fatalf("%s:%d: %q is no step of a scenario", file, i+1, line)
 			}
 		}
 	}
-	return stories
+	return byFile
 }
 
-// add reports whether it has understood the line.
-func (sc *sideBySide) add(line string) bool {
+// add parses a line of the scenario, and reports whether it is valid.
+func (sc *patroniScenario) add(line string) bool {
 	verb, args, _ := strings.Cut(line, " ")
 	switch verb {
 	case "since":
@@ -97,7 +97,7 @@ func (sc *sideBySide) add(line string) bool {
 		verb, _, _ = strings.Cut(args, " ")
 	}
 	sc.steps = append(sc.steps, line)
-	return stageActions[verb] != nil || stageConditions[verb] != nil
+	return scriptActions[verb] != nil || scriptConditions[verb] != nil
 }
 
 // TestPatroniDifferencesAreInTheManual needs no Patroni. It also checks the files of the scenarios.
@@ -116,39 +116,41 @@ func TestPatroniDifferencesAreInTheManual(t *testing.T) {
 
 // TestPatroniSideBySide plays each scenario on Patroni and on tanist, and compares the outcomes.
 func TestPatroniSideBySide(t *testing.T) {
-	patroni, stories := patroniPrograms(t), readScenarios(t)
+	patroni, byFile := patroniPrograms(t), readScenarios(t)
 	pgtest.RunAll(t, func(t *testing.T, binDir string) {
-		for _, name := range slices.Sorted(maps.Keys(stories)) {
+		for _, name := range slices.Sorted(maps.Keys(byFile)) {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
-				story := slices.DeleteFunc(slices.Clone(stories[name]), func(sc *sideBySide) bool {
+				scenarios := slices.DeleteFunc(slices.Clone(byFile[name]), func(sc *patroniScenario) bool {
 					return sc.since > pgtest.Major(t, binDir)
 				})
 				want := map[string]outcome{}
-				record := func(s *stage, sc *sideBySide) {
-					want[sc.name] = s.settle(func(outcome) bool { return true })
+				record := func(s *scriptCluster, sc *patroniScenario) {
+					want[sc.name] = s.awaitStable(func(outcome) bool { return true })
 				}
-				compare := func(s *stage, sc *sideBySide) {
-					got := s.settle(func(o outcome) bool { return len(sc.objections(want[sc.name], o)) == 0 })
-					for _, objection := range sc.objections(want[sc.name], got) {
-						s.t.Error(objection)
+				compare := func(s *scriptCluster, sc *patroniScenario) {
+					got := s.awaitStable(func(o outcome) bool { return len(sc.mismatches(want[sc.name], o)) == 0 })
+					for _, mismatch := range sc.mismatches(want[sc.name], got) {
+						s.t.Error(mismatch)
 					}
 				}
-				if playStory(t, "Patroni", patroni, binDir, story, record) {
-					playStory(t, "tanist", programs(t), binDir, story, compare)
+				if playScenarios(t, "Patroni", patroni, binDir, scenarios, record) {
+					playScenarios(t, "tanist", builtPrograms(t), binDir, scenarios, compare)
 				}
 			})
 		}
 	})
 }
 
-// playStory plays scenarios on a new cluster, and calls end after each. It stops at a step that
+// playScenarios plays scenarios on a new cluster, and calls end after each. It stops at a step that
 // fails, but not at an outcome that differs.
-func playStory(t *testing.T, side string, programs testcluster.Programs, binDir string, story []*sideBySide,
-	end func(*stage, *sideBySide)) bool {
+func playScenarios(
+	t *testing.T, side string, programs testcluster.Programs, binDir string,
+	scenarios []*patroniScenario, end func(*scriptCluster, *patroniScenario),
+) bool {
 	return t.Run(side, func(t *testing.T) {
-		s := newStage(t, programs, binDir)
-		for _, sc := range story {
+		s := newScriptCluster(t, programs, binDir)
+		for _, sc := range scenarios {
 			played := false
 			t.Run(sc.name, func(t *testing.T) {
 				s.cluster = &cluster{s.Cluster, t}
@@ -159,18 +161,18 @@ func playStory(t *testing.T, side string, programs testcluster.Programs, binDir 
 				end(s, sc)
 			})
 			if !played {
-				t.Fatal("the story ends here")
+				t.Fatal("the remaining phases depend on this one")
 			}
 		}
 	})
 }
 
-// settle returns an outcome that has not changed for some loops. One that is not good gets much
-// longer to change.
-func (s *stage) settle(good func(outcome) bool) (last outcome) {
+// awaitStable returns an outcome that has not changed for a few loops. It waits much longer if good
+// rejects the outcome.
+func (s *scriptCluster) awaitStable(good func(outcome) bool) (last outcome) {
 	var since time.Time
 	eventually(s.t, "the cluster comes to rest", func() (bool, string) {
-		now, err := s.look()
+		now, err := s.observe()
 		if err != nil {
 			last = nil
 			return false, err.Error()
@@ -180,13 +182,13 @@ func (s *stage) settle(good func(outcome) bool) (last outcome) {
 			last, since = now, time.Now()
 		}
 		rest := time.Since(since)
-		return rest > 4*stageLoop && good(last) || rest > 30*stageLoop, changes
+		return rest > 4*scriptLoopWait && good(last) || rest > 30*scriptLoopWait, changes
 	})
 	return last
 }
 
-// objections lists the differences that are not deliberate, and the declared ones that are absent.
-func (sc *sideBySide) objections(patroni, tanist outcome) (objections []string) {
+// mismatches lists the differences that are not deliberate, and the declared ones that are absent.
+func (sc *patroniScenario) mismatches(patroni, tanist outcome) (objections []string) {
 	lines := patroni.differences(tanist)
 	for name, d := range deliberateDifferences {
 		declared, before := slices.Contains(sc.differs, name), len(lines)

@@ -18,64 +18,64 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// stage is a cluster of Patroni or of tanist, on which the steps of testdata/patroni are played.
-type stage struct {
+// scriptCluster is a cluster of Patroni or of tanist that runs the steps of testdata/patroni.
+type scriptCluster struct {
 	*cluster
-	files  map[string]map[string]any // the configuration of each member
-	places map[string]string         // addresses and paths, which steps write as ${NAME}
-	frozen bool                      // the store is
-	writer *testcluster.Node         // of the last step write
-	mark   string                    // the position of that step
+	files     map[string]map[string]any // the configuration of each member
+	variables map[string]string         // addresses and paths, which steps write as ${NAME}
+	frozen    bool                      // whether the store is frozen
+	writer    *testcluster.Node         // the member of the last write step
+	mark      string                    // the WAL position of the last write step
 }
 
-// stageLoop is loop_wait on a stage.
-const stageLoop = time.Second
+// scriptLoopWait is the loop_wait of a scriptCluster.
+const scriptLoopWait = time.Second
 
-func newStage(t testing.TB, programs testcluster.Programs, binDir string) *stage {
-	s := &stage{files: map[string]map[string]any{}, places: map[string]string{}}
-	s.cluster = newCluster(t, testcluster.Options{Programs: programs, PGBin: binDir, Nodes: 4, Config: s.firstFile})
+func newScriptCluster(t testing.TB, programs testcluster.Programs, binDir string) *scriptCluster {
+	s := &scriptCluster{files: map[string]map[string]any{}, variables: map[string]string{}}
+	s.cluster = newCluster(t, testcluster.Options{Programs: programs, PGBin: binDir, Nodes: 4, Config: s.initialConfig})
 	archive, err := s.MakeDir("archive")
 	s.must(err)
-	s.places["archive"] = archive
+	s.variables["archive"] = archive
 	for _, n := range s.Nodes {
-		s.places[n.Name+".host"], s.places[n.Name+".port"] = n.Host, strconv.Itoa(n.PGPort)
-		s.places[n.Name+".api"], s.places[n.Name+".data"] = n.RESTAddress(), n.DataDir
+		s.variables[n.Name+".host"], s.variables[n.Name+".port"] = n.Host, strconv.Itoa(n.PGPort)
+		s.variables[n.Name+".api"], s.variables[n.Name+".data"] = n.RESTAddress(), n.DataDir
 	}
 	return s
 }
 
-func (s *stage) firstFile(c *testcluster.Cluster, n *testcluster.Node) (map[string]any, error) {
+func (s *scriptCluster) initialConfig(c *testcluster.Cluster, n *testcluster.Node) (map[string]any, error) {
 	cfg, err := testcluster.BaseConfig(c, n)
 	if err != nil {
 		return nil, err
 	}
-	testcluster.Set(cfg, "bootstrap.dcs.loop_wait", int(stageLoop.Seconds()))
+	testcluster.Set(cfg, "bootstrap.dcs.loop_wait", int(scriptLoopWait.Seconds()))
 	testcluster.Set(cfg, "bootstrap.dcs.postgresql.parameters.wal_level", "logical")
 	testcluster.Set(cfg, "bootstrap.dcs.postgresql.parameters.wal_receiver_status_interval", "1s")
 	s.files[n.Name] = cfg
 	return cfg, nil
 }
 
-// stageActions are the steps that do something. Each gets the rest of its line.
-var stageActions = map[string]func(s *stage, args string){
+// scriptActions are the steps that do something. Each gets the rest of its line.
+var scriptActions = map[string]func(s *scriptCluster, args string){
 	// start, stop, kill MEMBER...: kill ends the server, too.
-	"start": func(s *stage, args string) {
+	"start": func(s *scriptCluster, args string) {
 		for _, n := range s.members(args) {
 			s.must(n.Start())
 		}
 	},
-	"stop": func(s *stage, args string) {
+	"stop": func(s *scriptCluster, args string) {
 		for _, n := range s.members(args) {
-			s.step(n.Stop)
+			s.mustDo(n.Stop)
 		}
 	},
-	"kill": func(s *stage, args string) {
+	"kill": func(s *scriptCluster, args string) {
 		for _, n := range s.members(args) {
-			s.step(n.KillHost)
+			s.mustDo(n.KillHost)
 		}
 	},
 	// set MEMBER PATH YAML changes a member's file, and has a running agent read it.
-	"set": func(s *stage, args string) {
+	"set": func(s *scriptCluster, args string) {
 		n, args := s.member(args)
 		path, value, _ := strings.Cut(args, " ")
 		testcluster.Set(s.files[n.Name], path, s.yaml(value))
@@ -85,28 +85,28 @@ var stageActions = map[string]func(s *stage, args string){
 		}
 	},
 	// patch MEMBER YAML changes the dynamic configuration.
-	"patch": func(s *stage, args string) {
+	"patch": func(s *scriptCluster, args string) {
 		n, change := s.member(args)
-		s.answers(n, "/config", http.StatusOK) // a new cluster has a leader a moment earlier
+		s.awaitHealthCheck(n, "/config", http.StatusOK) // a new cluster has a leader a moment earlier
 		s.request(n, http.MethodPatch, "/config", "200", change)
 	},
 	// post MEMBER PATH STATUS YAML sends a request, whose answer must have that status.
-	"post": func(s *stage, args string) {
+	"post": func(s *scriptCluster, args string) {
 		n, args := s.member(args)
 		words := strings.SplitN(args, " ", 3)
 		s.request(n, http.MethodPost, words[0], words[1], words[2])
 	},
 	// ctl ARGUMENT... runs patronictl or tanistctl.
-	"ctl": func(s *stage, args string) { s.ctl(strings.Fields(args)...) },
+	"ctl": func(s *scriptCluster, args string) { s.ctl(strings.Fields(args)...) },
 	// sql MEMBER STATEMENT
-	"sql": func(s *stage, args string) { s.query(s.member(args)) },
+	"sql": func(s *scriptCluster, args string) { s.query(s.member(args)) },
 	// write MEMBER writes WAL, which the steps replayed and advanced wait for.
-	"write": func(s *stage, args string) {
+	"write": func(s *scriptCluster, args string) {
 		s.writer, _ = s.member(args)
 		s.mark = s.markWAL(s.writer)
 	},
 	// store freeze, store thaw
-	"store": func(s *stage, args string) {
+	"store": func(s *scriptCluster, args string) {
 		if s.frozen = args == "freeze"; s.frozen {
 			s.must(s.Store.Freeze())
 		} else {
@@ -115,42 +115,42 @@ var stageActions = map[string]func(s *stage, args string){
 	},
 }
 
-// stageConditions are the steps that wait until something is true. After the word keeps, it must
+// scriptConditions are the steps that wait until something is true. After the word keeps, it must
 // stay true for a while instead.
-var stageConditions = map[string]func(s *stage, args string) (ok bool, seen string){
+var scriptConditions = map[string]func(s *scriptCluster, args string) (ok bool, seen string){
 	// primary MEMBER, standby MEMBER
-	"primary": func(s *stage, args string) (bool, string) {
+	"primary": func(s *scriptCluster, args string) (bool, string) {
 		n, _ := s.member(args)
 		code := n.Says(s.t.Context(), "/primary")
 		return code == http.StatusOK, fmt.Sprint("status ", code)
 	},
-	"standby": func(s *stage, args string) (bool, string) {
+	"standby": func(s *scriptCluster, args string) (bool, string) {
 		n, _ := s.member(args)
-		got := s.value(n, "select pg_is_in_recovery()")
+		got := s.queryValue(n, "select pg_is_in_recovery()")
 		return got == "true", got
 	},
 	// streams MEMBER STANDBY...: these stream from the member, and no others.
-	"streams": func(s *stage, args string) (bool, string) {
+	"streams": func(s *scriptCluster, args string) (bool, string) {
 		n, want := s.member(args)
-		got := s.value(n, `select string_agg(application_name, ' ' order by application_name)
+		got := s.queryValue(n, `select string_agg(application_name, ' ' order by application_name)
 			from pg_stat_replication where state = 'streaming' and replay_lsn is not null`)
 		unready := func(m *testcluster.Node) bool { return m.Says(s.t.Context(), "/health") != http.StatusOK }
 		return got == want && !slices.ContainsFunc(s.members(want), unready), got
 	},
 	// has MEMBER SLOT..., lacks MEMBER SLOT...
-	"has": func(s *stage, args string) (bool, string) {
+	"has": func(s *scriptCluster, args string) (bool, string) {
 		n, slots := s.member(args)
 		got := s.slotsAmong(n, slots)
 		return len(strings.Fields(got)) == len(strings.Fields(slots)) && !strings.HasPrefix(got, failedQuery), got
 	},
-	"lacks": func(s *stage, args string) (bool, string) {
+	"lacks": func(s *scriptCluster, args string) (bool, string) {
 		got := s.slotsAmong(s.member(args))
 		return got == "", got
 	},
 	// replayed MEMBER...: they have what was written last.
-	"replayed": func(s *stage, args string) (bool, string) {
+	"replayed": func(s *scriptCluster, args string) (bool, string) {
 		for _, n := range s.members(args) {
-			if got := s.value(n, "select pg_last_wal_replay_lsn() >= '"+s.mark+"'"); got != "true" {
+			if got := s.queryValue(n, "select pg_last_wal_replay_lsn() >= '"+s.mark+"'"); got != "true" {
 				return false, n.Name + ": " + got
 			}
 		}
@@ -158,59 +158,59 @@ var stageConditions = map[string]func(s *stage, args string) (ok bool, seen stri
 	},
 	// advanced MEMBER SLOT...: they pass what was written last, while consumers read on the
 	// primary.
-	"advanced": func(s *stage, args string) (bool, string) {
+	"advanced": func(s *scriptCluster, args string) (bool, string) {
 		n, names := s.member(args)
 		slots := strings.Fields(names)
-		if err := s.consume(s.writer, slices.DeleteFunc(slices.Clone(slots), s.isMember)); err != nil {
+		if err := s.advanceSlots(s.writer, slices.DeleteFunc(slices.Clone(slots), s.isMember)); err != nil {
 			return false, err.Error()
 		}
 		return s.slotsPassed(n, s.mark, slots)
 	},
 	// key NAME VALUE, as in an outcome.
-	"key": func(s *stage, args string) (bool, string) {
+	"key": func(s *scriptCluster, args string) (bool, string) {
 		name, want, _ := strings.Cut(args, " ")
 		keys := outcome{}
 		if err := s.readKeys(keys); err != nil {
 			return false, err.Error()
 		}
-		return keys.at(name) == s.withoutPlaces(want), keys.at(name)
+		return keys.at(name) == s.withPlaceholders(want), keys.at(name)
 	},
 	// yields MEMBER VALUE QUERY
-	"yields": func(s *stage, args string) (bool, string) {
+	"yields": func(s *scriptCluster, args string) (bool, string) {
 		n, args := s.member(args)
 		want, sql, _ := strings.Cut(args, " ")
-		got := s.value(n, sql)
+		got := s.queryValue(n, sql)
 		return got == want, got
 	},
-	// answers MEMBER PATH TEXT: the answer has the text, blanks aside.
-	"answers": func(s *stage, args string) (bool, string) {
+	// answers MEMBER PATH TEXT: the reply contains the text, ignoring spaces.
+	"answers": func(s *scriptCluster, args string) (bool, string) {
 		n, args := s.member(args)
 		path, text, _ := strings.Cut(args, " ")
 		_, reply, err := n.REST(s.t.Context(), http.MethodGet, path, nil)
 		return strings.Contains(strings.ReplaceAll(reply, " ", ""), text), reply + errText(err)
 	},
 	// logs MEMBER TEXT
-	"logs": func(s *stage, args string) (bool, string) {
+	"logs": func(s *scriptCluster, args string) (bool, string) {
 		n, text := s.member(args)
 		return strings.Contains(n.Log(), text), "no such line"
 	},
 }
 
 // play takes one step.
-func (s *stage) play(step string) {
+func (s *scriptCluster) play(step string) {
 	s.t.Helper()
-	line, keeps := strings.CutPrefix(os.Expand(step, s.place), "keeps ")
+	line, keeps := strings.CutPrefix(os.Expand(step, s.variable), "keeps ")
 	verb, args, _ := strings.Cut(line, " ")
-	if act := stageActions[verb]; act != nil {
+	if act := scriptActions[verb]; act != nil {
 		act(s, args)
 		return
 	}
-	holds := func() (bool, string) { return stageConditions[verb](s, args) }
+	holds := func() (bool, string) { return scriptConditions[verb](s, args) }
 	if !keeps {
 		eventually(s.t, step, holds)
 		return
 	}
-	end := time.Now().Add(12 * stageLoop) // that nothing happens, no event tells
+	end := time.Now().Add(12 * scriptLoopWait) // no event signals that nothing happens
 	eventually(s.t, step, func() (bool, string) {
 		if ok, seen := holds(); !ok {
 			s.t.Fatalf("%s: seen: %s", step, seen)
@@ -219,17 +219,17 @@ func (s *stage) play(step string) {
 	})
 }
 
-func (s *stage) place(name string) string {
-	if s.places[name] == "" {
+func (s *scriptCluster) variable(name string) string {
+	if s.variables[name] == "" {
 		s.t.Fatalf("there is no ${%s}", name)
 	}
-	return s.places[name]
+	return s.variables[name]
 }
 
-func (s *stage) isMember(name string) bool { return s.files[name] != nil }
+func (s *scriptCluster) isMember(name string) bool { return s.files[name] != nil }
 
 // member takes the name of a member from the beginning of args.
-func (s *stage) member(args string) (n *testcluster.Node, rest string) {
+func (s *scriptCluster) member(args string) (n *testcluster.Node, rest string) {
 	name, rest, _ := strings.Cut(args, " ")
 	at := slices.IndexFunc(s.Nodes, func(n *testcluster.Node) bool { return n.Name == name })
 	if at < 0 {
@@ -238,7 +238,7 @@ func (s *stage) member(args string) (n *testcluster.Node, rest string) {
 	return s.Nodes[at], rest
 }
 
-func (s *stage) members(names string) (nodes []*testcluster.Node) {
+func (s *scriptCluster) members(names string) (nodes []*testcluster.Node) {
 	for name := range strings.FieldsSeq(names) {
 		n, _ := s.member(name)
 		nodes = append(nodes, n)
@@ -246,13 +246,13 @@ func (s *stage) members(names string) (nodes []*testcluster.Node) {
 	return nodes
 }
 
-func (s *stage) yaml(text string) (value any) {
+func (s *scriptCluster) yaml(text string) (value any) {
 	s.must(yaml.Unmarshal([]byte(text), &value))
 	return value
 }
 
-func (s *stage) request(n *testcluster.Node, method, path, status, body string) {
-	s.step(func(ctx context.Context) error {
+func (s *scriptCluster) request(n *testcluster.Node, method, path, status, body string) {
+	s.mustDo(func(ctx context.Context) error {
 		code, reply, err := n.Ask(ctx, method, path, s.yaml(body))
 		if err == nil && strconv.Itoa(code) != status {
 			err = fmt.Errorf("%s %s: %d %s, want %s", method, path, code, reply, status)
@@ -261,11 +261,11 @@ func (s *stage) request(n *testcluster.Node, method, path, status, body string) 
 	})
 }
 
-// failedQuery begins the value of a query that has failed.
+// failedQuery is the prefix of the value of a failed query.
 const failedQuery = "failed: "
 
-// value is the result of a query on a server that may be down.
-func (s *stage) value(n *testcluster.Node, sql string, args ...any) string {
+// queryValue is the result of a query on a server that may be down.
+func (s *scriptCluster) queryValue(n *testcluster.Node, sql string, args ...any) string {
 	ctx, cancel := s.ctx()
 	defer cancel()
 	rows, err := s.SQL(ctx, n, sql, args...)
@@ -276,7 +276,7 @@ func (s *stage) value(n *testcluster.Node, sql string, args ...any) string {
 }
 
 // slotsAmong returns those of the named slots that a server has.
-func (s *stage) slotsAmong(n *testcluster.Node, names string) string {
-	return s.value(n, `select slot_name from pg_replication_slots
+func (s *scriptCluster) slotsAmong(n *testcluster.Node, names string) string {
+	return s.queryValue(n, `select slot_name from pg_replication_slots
 		where slot_name = any($1) and not temporary and restart_lsn is not null`, strings.Fields(names))
 }

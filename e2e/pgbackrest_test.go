@@ -14,20 +14,20 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
-// TestPgBackRest makes a standby from a backup, and another cluster from the same one as of a point
-// in time, by pgBackRest and the methods that users have for it. In the end nobody has the data any
-// more but the archive.
+// TestPgBackRest uses pgBackRest, with the methods that users configure for it, to create a standby
+// from a backup and a second cluster at a point in time. Finally it restores the cluster when only
+// the repository has the data.
 func TestPgBackRest(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts agents, PostgreSQL and etcd: takes a while")
 	}
-	c := newCluster(t, testcluster.Options{Nodes: 1, Dynamic: quick()})
-	b := newBackups(c)
+	c := newCluster(t, testcluster.Options{Nodes: 1, Dynamic: shortTimeouts()})
+	b := newBackupRepo(c)
 	old := c.Nodes[0]
 	b.configure(old, nil)
 	c.must(old.Start())
-	leader := c.healthy()
+	leader := c.awaitHealthy()
 	b.run(old, "stanza-create")
 	c.query(leader, "create table kept as select 1 as n")
 	b.run(old, "--type=full", "--start-fast", "backup")
@@ -37,54 +37,59 @@ func TestPgBackRest(t *testing.T) {
 	c.query(leader, "select pg_switch_wal()")
 
 	ok := t.Run("a standby by the second method", func(t *testing.T) {
-		told := *c
-		told.t = t
+		sub := *c
+		sub.t = t
 		n, err := c.AddNode("n2")
 		c.must(err)
 		b.configure(n, map[string]any{"postgresql.create_replica_methods": []any{"broken", "pgbackrest", "basebackup"},
-			"postgresql.broken":     map[string]any{"command": "sh -c 'echo \"$@\" >&2; exit 3' sh", "colour": "red"},
-			"postgresql.pgbackrest": map[string]any{"command": b.command(n, "--delta", "restore"), "keep_data": true, "no_params": true, "no_leader": true},
+			"postgresql.broken": map[string]any{"command": "sh -c 'echo \"$@\" >&2; exit 3' sh", "colour": "red"},
+			"postgresql.pgbackrest": map[string]any{
+				"command": b.command(n, "--delta", "restore"), "keep_data": true, "no_params": true, "no_leader": true,
+			},
 		})
 		c.must(n.Start())
-		told.healthy()
-		told.replicated(leader, "after_the_restore")
-		said := n.Log()
-		for _, want := range []string{"--colour=red --scope=demo --role=replica --datadir=" + n.DataDir, "--connstring=", "exit status 3", "method=broken", "method=pgbackrest"} {
-			if !strings.Contains(said, want) {
-				t.Errorf("the log does not say %q:\n%s", want, said)
+		sub.awaitHealthy()
+		sub.checkReplication(leader, "after_the_restore")
+		output := n.Log()
+		for _, want := range []string{
+			"--colour=red --scope=demo --role=replica --datadir=" + n.DataDir,
+			"--connstring=", "exit status 3", "method=broken", "method=pgbackrest",
+		} {
+			if !strings.Contains(output, want) {
+				t.Errorf("the log does not say %q:\n%s", want, output)
 			}
 		}
 	})
 	if !ok {
-		t.Fatal("the story ends here")
+		t.Fatal("the remaining phases depend on this one")
 	}
-	t.Run("a new cluster as of a point in time", func(t *testing.T) { b.restoresTo(t, point) })
+	t.Run("a new cluster as of a point in time", func(t *testing.T) { b.checkRestoreTo(t, point) })
 	t.Run("nobody has the data", func(t *testing.T) {
-		told := *c
-		told.t = t
+		sub := *c
+		sub.t = t
 		n := c.Nodes[1]
-		told.step(leader.KillHost)
-		told.step(n.KillHost)
+		sub.mustDo(leader.KillHost)
+		sub.mustDo(n.KillHost)
 		for _, lost := range c.Nodes {
-			told.must(os.RemoveAll(lost.DataDir))
+			sub.must(os.RemoveAll(lost.DataDir))
 		}
-		told.must(n.Start())
-		now := told.newLeader(nil)
-		if got := told.query(now, "select n, to_regclass('late') is null from kept"); got != "1|true" {
+		sub.must(n.Start())
+		now := sub.awaitNewLeader(nil)
+		if got := sub.query(now, "select n, to_regclass('late') is null from kept"); got != "1|true" {
 			t.Errorf("after the restore: %q", got)
 		}
 	})
 }
 
-// backups are those of one cluster.
-type backups struct {
+// backupRepo is the pgBackRest repository of one cluster.
+type backupRepo struct {
 	*cluster
 	program, repository string
 }
 
-func newBackups(c *cluster) *backups {
+func newBackupRepo(c *cluster) *backupRepo {
 	c.t.Helper()
-	program := os.Getenv("PGBACKREST") // of another distribution, as the servers of PG_BINS are
+	program := os.Getenv("PGBACKREST") // from another distribution, like the servers of PG_BINS
 	if program == "" {
 		var err error
 		if program, err = exec.LookPath("pgbackrest"); err != nil {
@@ -93,16 +98,17 @@ func newBackups(c *cluster) *backups {
 	}
 	repository, err := c.Nodes[0].MakeDir("repository", 0o755)
 	c.must(err)
-	return &backups{cluster: c, program: program, repository: repository}
+	return &backupRepo{cluster: c, program: program, repository: repository}
 }
 
-// command is one of pgBackRest for the server of n.
-func (b *backups) command(n *testcluster.Node, args ...string) string {
-	return strings.Join(append([]string{b.program, "--config=" + filepath.Join(n.Dir, "pgbackrest.conf"), "--stanza=demo"}, args...), " ")
+// command returns a pgBackRest command line for the server of n.
+func (b *backupRepo) command(n *testcluster.Node, args ...string) string {
+	config := filepath.Join(n.Dir, "pgbackrest.conf")
+	return strings.Join(append([]string{b.program, "--config=" + config, "--stanza=demo"}, args...), " ")
 }
 
-// settings writes pgBackRest's own file for the server of n.
-func (b *backups) settings(n *testcluster.Node) {
+// writeConf writes pgBackRest's own file for the server of n.
+func (b *backupRepo) writeConf(n *testcluster.Node) {
 	b.t.Helper()
 	b.must(os.WriteFile(filepath.Join(n.Dir, "pgbackrest.conf"), fmt.Appendf(nil, `[global]
 repo1-path=%[1]s
@@ -122,15 +128,20 @@ pg1-user=postgres
 }
 
 // configure makes n archive to the repository, and read from it.
-func (b *backups) configure(n *testcluster.Node, more map[string]any) {
+func (b *backupRepo) configure(n *testcluster.Node, more map[string]any) {
 	b.t.Helper()
-	b.settings(n)
+	b.writeConf(n)
 	cfg, err := testcluster.BaseConfig(b.Cluster, n)
 	b.must(err)
 	for path, value := range map[string]any{
-		"postgresql.parameters.archive_mode": "on", "postgresql.parameters.archive_command": b.command(n, "archive-push", `"%p"`),
-		"postgresql.recovery_conf": map[string]any{"restore_command": b.command(n, "archive-get", "%f", `"%p"`)},
-		"postgresql.pg_hba":        []any{"local all all trust", "host all all 127.0.0.0/8 trust", "host replication all 127.0.0.0/8 trust"},
+		"postgresql.parameters.archive_mode":    "on",
+		"postgresql.parameters.archive_command": b.command(n, "archive-push", `"%p"`),
+		"postgresql.recovery_conf": map[string]any{
+			"restore_command": b.command(n, "archive-get", "%f", `"%p"`),
+		},
+		"postgresql.pg_hba": []any{
+			"local all all trust", "host all all 127.0.0.0/8 trust", "host replication all 127.0.0.0/8 trust",
+		},
 	} {
 		testcluster.Set(cfg, path, value)
 	}
@@ -141,7 +152,7 @@ func (b *backups) configure(n *testcluster.Node, more map[string]any) {
 }
 
 // run runs pgBackRest for the server of n.
-func (b *backups) run(n *testcluster.Node, args ...string) {
+func (b *backupRepo) run(n *testcluster.Node, args ...string) {
 	b.t.Helper()
 	ctx, cancel := b.ctx()
 	defer cancel()
@@ -151,20 +162,26 @@ func (b *backups) run(n *testcluster.Node, args ...string) {
 	}
 }
 
-// restoresTo founds another cluster from the backup.
-func (b *backups) restoresTo(t *testing.T, point string) {
-	c := newCluster(t, testcluster.Options{Nodes: 1, Scope: "restored", Dynamic: quick()})
+// checkRestoreTo bootstraps another cluster from the backup, at a point in time.
+func (b *backupRepo) checkRestoreTo(t *testing.T, point string) {
+	c := newCluster(t, testcluster.Options{Nodes: 1, Scope: "restored", Dynamic: shortTimeouts()})
 	n, other := c.Nodes[0], *b
 	other.cluster = c
 	other.configure(n, map[string]any{
-		// the backups of the first cluster would follow its timeline, else
+		// Otherwise the backups of the first cluster would follow this cluster's timeline.
 		"postgresql.parameters.archive_command": "true",
-		"bootstrap.method":                      "restore", "bootstrap.restore": map[string]any{
-			"command": other.command(n, "restore"), "no_params": true,
-			"recovery_conf": map[string]any{"recovery_target_time": point, "restore_command": other.command(n, "archive-get", "%f", `"%p"`)},
-		}})
+		"bootstrap.method":                      "restore",
+		"bootstrap.restore": map[string]any{
+			"command":   other.command(n, "restore"),
+			"no_params": true,
+			"recovery_conf": map[string]any{
+				"recovery_target_time": point,
+				"restore_command":      other.command(n, "archive-get", "%f", `"%p"`),
+			},
+		},
+	})
 	c.must(n.Start())
-	leader := c.healthy()
+	leader := c.awaitHealthy()
 	if got := c.query(leader, "select kept.n, late.n from kept, late"); got != "1|2" {
 		t.Errorf("rows as of that time: %q", got)
 	}

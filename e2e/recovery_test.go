@@ -11,9 +11,9 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// recovering is what becomes of a leader whose server crashes and does not come back at once, as
-// chapters of TestLifeCycle.
-var recovering = []chapter{
+// crashPhases are the phases of TestLifeCycle in which the leader's server crashes and does not
+// come back at once.
+var crashPhases = []phase{
 	{"no time for a restart in place", takesOverAtOnce},
 	{"a server that does not start", takesOverFromABrokenServer},
 }
@@ -21,42 +21,42 @@ var recovering = []chapter{
 // takesOverAtOnce: with primary_start_timeout 0 a standby leads after a crash. Patroni's older name
 // of the setting does the same.
 func takesOverAtOnce(c *cluster) {
-	old := c.healthy()
-	c.patch(old, map[string]any{"master_start_timeout": 0})
+	old := c.awaitHealthy()
+	c.patchConfig(old, map[string]any{"master_start_timeout": 0})
 	_, config, err := old.REST(c.t.Context(), http.MethodGet, "/config", nil)
 	if err != nil || !strings.Contains(config, `"master_start_timeout":0`) {
 		c.t.Errorf("GET /config does not have what was set: %s, %v", config, err)
 	}
-	c.replicated(old, "before_the_crash")
+	c.checkReplication(old, "before_the_crash")
 	c.must(old.KillPostmaster())
-	leader := c.newLeader(old)
-	c.patch(leader, map[string]any{"master_start_timeout": nil})
-	if now := c.healthy(); now != leader {
+	leader := c.awaitNewLeader(old)
+	c.patchConfig(leader, map[string]any{"master_start_timeout": nil})
+	if now := c.awaitHealthy(); now != leader {
 		c.t.Errorf("%s leads, %s did", now.Name, leader.Name)
 	}
 }
 
 // takesOverFromABrokenServer: the crashed server has a setting with which it cannot start. A
-// standby leads, and the user's command is told that this server was demoted.
+// standby leads, and the user's callback reports that this server was demoted.
 func takesOverFromABrokenServer(c *cluster) {
-	old := c.healthy()
-	told, err := old.WriteFile("told", "")
+	old := c.awaitHealthy()
+	callbackLog, err := old.WriteFile("callback.log", "")
 	c.must(err)
 	cfg, err := c.Config(c.Cluster, old)
 	c.must(err)
-	testcluster.Set(cfg, "postgresql.callbacks.on_role_change", `sh -c 'echo "$@" >> `+told+`' sh`)
+	testcluster.Set(cfg, "postgresql.callbacks.on_role_change", `sh -c 'echo "$@" >> `+callbackLog+`' sh`)
 	testcluster.Set(cfg, "postgresql.parameters.shared_preload_libraries", "not_installed")
 	c.must(old.WriteConfig(cfg))
 	c.must(old.Reload())
-	c.becomes(old, "waits for a restart", pending)
+	c.awaitStatus(old, "waits for a restart", hasPendingRestart)
 	c.must(old.KillPostmaster())
-	leader := c.newLeader(old)
-	eventually(c.t, "the command is told", func() (bool, string) {
-		raw, err := os.ReadFile(told)
+	leader := c.awaitNewLeader(old)
+	eventually(c.t, "the callback runs", func() (bool, string) {
+		raw, err := os.ReadFile(callbackLog)
 		return strings.Contains(string(raw), "on_role_change demoted "+c.Scope+"\n"), fmt.Sprint(string(raw), err)
 	})
-	c.tag(old, nil)
-	if now := c.healthy(); now != leader {
+	c.setTags(old, nil)
+	if now := c.awaitHealthy(); now != leader {
 		c.t.Errorf("%s leads, %s did", now.Name, leader.Name)
 	}
 }

@@ -11,15 +11,17 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// standbyOf makes a standby cluster; no agent runs yet. Its method "backup" copies that folder.
-func standbyOf(t *testing.T, nodes int, remote map[string]any, backup string) *cluster {
+// newStandbyCluster creates a standby cluster without starting its agents. Its method "backup"
+// copies the folder backup.
+func newStandbyCluster(t *testing.T, nodes int, remote map[string]any, backup string) *cluster {
 	t.Helper()
-	dynamic := quick()
+	dynamic := shortTimeouts()
 	dynamic["standby_cluster"] = remote
 	return newCluster(t, testcluster.Options{Nodes: nodes, Scope: "copy", Dynamic: dynamic,
 		Config: func(c *testcluster.Cluster, n *testcluster.Node) (map[string]any, error) {
 			cfg, err := testcluster.BaseConfig(c, n)
-			testcluster.Set(cfg, "postgresql.pg_hba", []any{"local all all trust", "host all,replication all 127.0.0.0/8 trust"})
+			testcluster.Set(cfg, "postgresql.pg_hba",
+				[]any{"local all all trust", "host all,replication all 127.0.0.0/8 trust"})
 			if backup != "" {
 				// the old name of no_leader
 				testcluster.Set(cfg, "postgresql.backup", map[string]any{"no_master": true, "no_params": true,
@@ -32,40 +34,41 @@ func standbyOf(t *testing.T, nodes int, remote map[string]any, backup string) *c
 // TestRemoteHosts lists both members of the other cluster, its standby first. The copy follows the
 // primary, and leaves no slot elsewhere.
 func TestRemoteHosts(t *testing.T) {
-	longForm(t)
-	main := startCluster(t, testcluster.Options{Nodes: 2, Dynamic: quick(),
+	thoroughOnly(t)
+	main := startCluster(t, testcluster.Options{Nodes: 2, Dynamic: shortTimeouts(),
 		Config: func(c *testcluster.Cluster, n *testcluster.Node) (map[string]any, error) {
 			n.PGPort = c.Nodes[0].PGPort
 			return testcluster.BaseConfig(c, n)
 		}})
-	first := main.healthy()
+	first := main.awaitHealthy()
 	second := main.standby(first)
-	c := standbyOf(t, 1, map[string]any{"host": second.Host + "," + first.Host, "port": first.PGPort, "primary_slot_name": "far"}, "")
+	remote := map[string]any{"host": second.Host + "," + first.Host, "port": first.PGPort, "primary_slot_name": "far"}
+	c := newStandbyCluster(t, 1, remote, "")
 	c.must(c.StartAll())
-	n := c.standbyLeader(nil)
-	c.arrives(first, "from_the_first", n)
+	n := c.awaitStandbyLeader(nil)
+	c.writeAndAwait(first, "from_the_first", n)
 	if main.query(second, countSlot("far")) != "0" {
 		t.Error("a slot was made on the remote standby, where it keeps WAL for ever")
 	}
 	main.ctl("switchover", "--candidate", second.Name, "--force")
-	c.arrives(main.newLeader(first), "from_the_second", n)
+	c.writeAndAwait(main.awaitNewLeader(first), "from_the_second", n)
 }
 
 // TestRemoteWithoutAgent copies a server that no agent runs, and whose configuration is outside of
 // its data directory, as on Debian. Then an agent takes that server over while it runs.
 func TestRemoteWithoutAgent(t *testing.T) {
-	longForm(t)
-	main := newCluster(t, testcluster.Options{Nodes: 2, Dynamic: quick()})
+	thoroughOnly(t)
+	main := newCluster(t, testcluster.Options{Nodes: 2, Dynamic: shortTimeouts()})
 	source := main.Nodes[0]
 	etc := main.startByHand(source)
-	c := standbyOf(t, 1, map[string]any{"host": source.Host, "port": source.PGPort}, "")
+	c := newStandbyCluster(t, 1, map[string]any{"host": source.Host, "port": source.PGPort}, "")
 	n := c.Nodes[0]
-	c.configure(n, map[string]any{"nofailover": true})
+	c.writeTags(n, map[string]any{"nofailover": true})
 	c.must(n.Start())
-	c.prints("nofailover", "explain", c.Scope, n.Name) // why it makes no first copy
-	c.tag(n, nil)
-	c.arrives(source, "before_the_agent", c.standbyLeader(nil))
-	c.step(n.Stop)
+	c.awaitCtlOutput("nofailover", "explain", c.Scope, n.Name) // why it makes no first copy
+	c.setTags(n, nil)
+	c.writeAndAwait(source, "before_the_agent", c.awaitStandbyLeader(nil))
+	c.mustDo(n.Stop)
 
 	before, _ := source.Postmaster()
 	cfg, err := testcluster.BaseConfig(main.Cluster, source)
@@ -73,9 +76,9 @@ func TestRemoteWithoutAgent(t *testing.T) {
 	testcluster.Set(cfg, "postgresql.config_dir", etc)
 	main.must(source.WriteConfig(cfg))
 	main.must(source.Start())
-	main.newLeader(nil)
+	main.awaitNewLeader(nil)
 	main.must(main.Nodes[1].Start())
-	main.hasTables("before_the_agent")
+	main.awaitTables("before_the_agent")
 	if now, _ := source.Postmaster(); now != before {
 		t.Error("the server was restarted")
 	}
@@ -90,8 +93,11 @@ func (c *cluster) startByHand(n *testcluster.Node) string {
 	c.run(c.PGBin+"/initdb", "--no-sync", "--username=postgres", n.DataDir)
 	for name, text := range map[string]string{
 		"pg_ident.conf": "",
-		"pg_hba.conf":   "local all all trust\nhost all all 127.0.0.0/8 trust\nhost replication all 127.0.0.0/8 trust\n",
-		"postgresql.conf": fmt.Sprintf("data_directory = '%s'\nlisten_addresses = '%s'\nport = %d\nunix_socket_directories = '%s'\n",
+		"pg_hba.conf": "local all all trust\n" +
+			"host all all 127.0.0.0/8 trust\n" +
+			"host replication all 127.0.0.0/8 trust\n",
+		"postgresql.conf": fmt.Sprintf(
+			"data_directory = '%s'\nlisten_addresses = '%s'\nport = %d\nunix_socket_directories = '%s'\n",
 			n.DataDir, n.Host, n.PGPort, n.SocketDir),
 	} {
 		c.must(os.Remove(filepath.Join(n.DataDir, name)))
@@ -103,18 +109,20 @@ func (c *cluster) startByHand(n *testcluster.Node) string {
 	return etc
 }
 
-// archivePair starts a cluster and a standby cluster that share nothing but an archive. Each has
-// one member.
-func archivePair(t *testing.T) (main, c *cluster) {
+// startArchivePair starts a cluster and a standby cluster that share nothing but an archive. Each
+// has one member.
+func startArchivePair(t *testing.T) (main, c *cluster) {
 	t.Helper()
-	main = startCluster(t, testcluster.Options{Nodes: 1, Config: archiving})
-	old := main.healthy()
-	c = standbyOf(t, 1, map[string]any{"restore_command": main.restoreCommand(), "create_replica_methods": []any{"backup"}},
-		main.baseBackup(old))
+	main = startCluster(t, testcluster.Options{Nodes: 1, Config: withArchive})
+	old := main.awaitHealthy()
+	remote := map[string]any{"restore_command": main.restoreCommand(), "create_replica_methods": []any{"backup"}}
+	c = newStandbyCluster(t, 1, remote, main.baseBackup(old))
 	c.must(c.StartAll())
-	n := c.standbyLeader(nil)
-	c.patch(n, parameters(map[string]any{"archive_mode": "on", "archive_command": "cp %p " + main.Dir + "/archive/%f"}))
-	c.becomes(n, "waits for a restart", pending)
+	n := c.awaitStandbyLeader(nil)
+	c.patchConfig(n, parameters(map[string]any{
+		"archive_mode": "on", "archive_command": "cp %p " + main.Dir + "/archive/%f",
+	}))
+	c.awaitStatus(n, "waits for a restart", hasPendingRestart)
 	c.ctl("restart", c.Scope, n.Name, "--force")
 	return main, c
 }
@@ -122,41 +130,41 @@ func archivePair(t *testing.T) (main, c *cluster) {
 // TestRemoteArchiveForked promotes before it demotes. The former primary says that it has diverged,
 // and its advice works.
 func TestRemoteArchiveForked(t *testing.T) {
-	longForm(t)
+	thoroughOnly(t)
 	t.Run("short", func(t *testing.T) { forkArchive(t, 1) })
 	t.Run("past the checkpoint", func(t *testing.T) { forkArchive(t, 4) })
 }
 
-// forkArchive lets the promoted cluster archive so many files. PostgreSQL prefers them to its own,
-// also for its last checkpoint.
+// forkArchive lets the promoted cluster archive the given number of files. The former primary
+// prefers them to its own WAL, even for its last checkpoint.
 func forkArchive(t *testing.T, files int) {
-	longForm(t)
-	main, c := archivePair(t)
+	thoroughOnly(t)
+	main, c := startArchivePair(t)
 	old, n := main.Nodes[0], c.Nodes[0]
 	c.ctl("promote-cluster", "--force")
-	c.arrives(c.healthy(), "later")
+	c.writeAndAwait(c.awaitHealthy(), "later")
 	for range files {
 		c.query(n, "select pg_logical_emit_message(false, 'x', 'y')")
 		c.archiveNow(n)
 	}
-	main.arrives(old, "lost")
-	main.patch(old, map[string]any{"standby_cluster": map[string]any{"restore_command": main.restoreCommand()}})
-	main.prints("set standby_cluster.host", "list")
-	main.prints("set standby_cluster.host", "explain", main.Scope, old.Name)
-	main.patch(old, map[string]any{"standby_cluster": map[string]any{"host": n.Host, "port": n.PGPort}})
-	main.yields(old, "later", tableNames)
+	main.writeAndAwait(old, "lost")
+	main.patchConfig(old, map[string]any{"standby_cluster": map[string]any{"restore_command": main.restoreCommand()}})
+	main.awaitCtlOutput("set standby_cluster.host", "list")
+	main.awaitCtlOutput("set standby_cluster.host", "explain", main.Scope, old.Name)
+	main.patchConfig(old, map[string]any{"standby_cluster": map[string]any{"host": n.Host, "port": n.PGPort}})
+	main.awaitQuery(old, "later", tableNamesQuery)
 }
 
 // TestRemoteArchiveSwap exchanges the roles of the two clusters.
 func TestRemoteArchiveSwap(t *testing.T) {
-	longForm(t)
-	main, c := archivePair(t)
+	thoroughOnly(t)
+	main, c := startArchivePair(t)
 	old, n := main.Nodes[0], c.Nodes[0]
-	main.arrives(old, "before")
+	main.writeAndAwait(old, "before")
 	main.ctl("demote-cluster", "--force", "--restore-command", main.restoreCommand())
-	c.holds(n, "before")
+	c.awaitTable(n, "before")
 	c.ctl("promote-cluster", "--force")
-	c.arrives(c.healthy(), "later")
+	c.writeAndAwait(c.awaitHealthy(), "later")
 	c.archiveNow(n)
-	main.yields(old, "before later", tableNames)
+	main.awaitQuery(old, "before later", tableNamesQuery)
 }

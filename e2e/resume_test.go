@@ -14,12 +14,12 @@ func TestOnlyMemberKeepsUnloggedTables(t *testing.T) {
 		t.Skip("a cluster")
 	}
 	t.Parallel()
-	c := startCluster(t, testcluster.Options{Nodes: 1, Dynamic: quick()})
-	n := c.healthy()
+	c := startCluster(t, testcluster.Options{Nodes: 1, Dynamic: shortTimeouts()})
+	n := c.awaitHealthy()
 	c.query(n, "create unlogged table scratch as select 1 as n")
-	c.step(n.Stop)
+	c.mustDo(n.Stop)
 	c.must(n.Start())
-	if rows := c.query(c.healthy(), "select count(*)::text from scratch"); rows != "1" {
+	if rows := c.query(c.awaitHealthy(), "select count(*)::text from scratch"); rows != "1" {
 		t.Errorf("the unlogged table has %s rows, want 1", rows)
 	}
 }

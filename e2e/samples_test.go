@@ -30,39 +30,65 @@ type sample struct {
 	settings map[string]string
 }
 
-// agreed are Patroni's values of such parameters, where the file says nothing.
-var agreed = map[string]string{
-	"wal_level": "replica", "hot_standby": "on", "wal_log_hints": "on", "max_worker_processes": "8", "max_prepared_transactions": "0",
-	"max_locks_per_transaction": "64", "track_commit_timestamp": "off", "wal_keep_size": "128MB", "max_connections": "100",
+// patroniDefaults are Patroni's values for those parameters, where the file sets none.
+var patroniDefaults = map[string]string{
+	"wal_level":                 "replica",
+	"hot_standby":               "on",
+	"wal_log_hints":             "on",
+	"max_worker_processes":      "8",
+	"max_prepared_transactions": "0",
+	"max_locks_per_transaction": "64",
+	"track_commit_timestamp":    "off",
+	"wal_keep_size":             "128MB",
+	"max_connections":           "100",
 }
 
-// replacement is one text in the file, which must be there, and what stands there in the test.
+// replacement is a text that must occur in the file, and the text that the test uses instead.
 type replacement struct{ what, old, new string }
 
 var samples = []sample{
-	{file: "app-cluster-node1.yml", names: []string{"node1", "node2", "node3"}, password: "super_secret",
-		sync: true, replace: appCluster,
-		settings: map[string]string{"max_connections": "200", "max_wal_senders": "10", "max_replication_slots": "10"}},
-	{file: "on-premises-node1.yml", names: []string{"node1", "node2", "node3"}, password: "postgres_secret", replace: onPremises,
-		settings: map[string]string{"max_wal_senders": "5", "max_replication_slots": "5", "archive_mode": "on", "archive_timeout": "30min", "password_encryption": "scram-sha-256"}},
-	{file: "three-regions-seoul.yml", names: []string{"pg-seoul-1", "pg-tokyo-1", "pg-singapore-1"}, password: "SecureSuperPass123!",
-		tls: true, sync: true, replace: threeRegions,
-		settings: map[string]string{"max_wal_senders": "10", "max_replication_slots": "10", "archive_mode": "on"}},
+	{
+		file:     "app-cluster-node1.yml",
+		names:    []string{"node1", "node2", "node3"},
+		password: "super_secret",
+		sync:     true,
+		replace:  appCluster,
+		settings: map[string]string{"max_connections": "200", "max_wal_senders": "10", "max_replication_slots": "10"},
+	},
+	{
+		file:     "on-premises-node1.yml",
+		names:    []string{"node1", "node2", "node3"},
+		password: "postgres_secret",
+		replace:  onPremises,
+		settings: map[string]string{
+			"max_wal_senders": "5", "max_replication_slots": "5",
+			"archive_mode": "on", "archive_timeout": "30min", "password_encryption": "scram-sha-256",
+		},
+	},
+	{
+		file:     "three-regions-seoul.yml",
+		names:    []string{"pg-seoul-1", "pg-tokyo-1", "pg-singapore-1"},
+		password: "SecureSuperPass123!",
+		tls:      true,
+		sync:     true,
+		replace:  threeRegions,
+		settings: map[string]string{"max_wal_senders": "10", "max_replication_slots": "10", "archive_mode": "on"},
+	},
 }
 
-// TestSamples starts three nodes from a file that a user has today; from each of them where there
-// is time (make test-majors).
+// TestSamples starts three nodes from a user's Patroni file. `make test-majors` tries every sample,
+// `make test` only the first.
 func TestSamples(t *testing.T) {
 	tried := samples
-	if !thorough() {
+	if !isThorough() {
 		tried = samples[:1]
 	}
 	for _, s := range tried {
 		t.Run(strings.TrimSuffix(s.file, ".yml"), func(t *testing.T) {
 			c := s.start(t)
-			leader := c.healthy()
-			c.replicated(leader, "from_a_sample")
-			s.hasSettings(c, leader)
+			leader := c.awaitHealthy()
+			c.checkReplication(leader, "from_a_sample")
+			s.checkSettings(c, leader)
 			table := c.ctl("list")
 			for _, name := range s.names {
 				if !strings.Contains(table, name) {
@@ -73,18 +99,18 @@ func TestSamples(t *testing.T) {
 				t.Errorf("a setting of the file is not honoured:\n%s", table)
 			}
 			s.switchover(c, leader)
-			c.replicated(c.healthy(), "after_a_switchover")
+			c.checkReplication(c.awaitHealthy(), "after_a_switchover")
 			if s.tls {
-				s.behindHAProxy(c)
+				s.checkBehindHAProxy(c)
 			}
 		})
 	}
 }
 
-// hasSettings asks the server for the parameters of the file.
-func (s sample) hasSettings(c *cluster, n *testcluster.Node) {
+// checkSettings checks that the server runs with the parameters of the file.
+func (s sample) checkSettings(c *cluster, n *testcluster.Node) {
 	c.t.Helper()
-	want := maps.Clone(agreed)
+	want := maps.Clone(patroniDefaults)
 	maps.Copy(want, s.settings)
 	for name, value := range want {
 		if got := c.query(n, "select current_setting('"+name+"')"); got != value {
@@ -93,7 +119,7 @@ func (s sample) hasSettings(c *cluster, n *testcluster.Node) {
 	}
 }
 
-// start makes the cluster, tells what was replaced, and starts the agents.
+// start creates the cluster, logs the replacements, and starts the agents.
 func (s sample) start(t *testing.T) *cluster {
 	t.Helper()
 	raw, err := os.ReadFile(filepath.Join("..", "config", "testdata", s.file))
@@ -101,7 +127,7 @@ func (s sample) start(t *testing.T) *cluster {
 		t.Fatal(err)
 	}
 	binDir := pgtest.BinDir(t)
-	var told []string
+	var replaced []string
 	o := testcluster.Options{PGBin: binDir, Servers: 3, Password: s.password,
 		Env: []string{"PATH=" + binDir + ":" + os.Getenv("PATH")}}
 	if s.tls {
@@ -120,19 +146,20 @@ func (s sample) start(t *testing.T) *cluster {
 			return "", err
 		}
 		text := string(raw)
-		for _, r := range append([]replacement{{"name", "name: " + s.names[0] + "\n", "name: " + n.Name + "\n"}}, list...) {
+		name := replacement{"name", "name: " + s.names[0] + "\n", "name: " + n.Name + "\n"}
+		for _, r := range append([]replacement{name}, list...) {
 			if !strings.Contains(text, r.old) {
 				return "", fmt.Errorf("%s does not contain %q", s.file, r.old)
 			}
 			text = strings.ReplaceAll(text, r.old, r.new)
 			if i == 0 {
-				told = append(told, fmt.Sprintf("%s: %q -> %q", r.what, r.old, r.new))
+				replaced = append(replaced, fmt.Sprintf("%s: %q -> %q", r.what, r.old, r.new))
 			}
 		}
 		return text, nil
 	}
 	c := newCluster(t, o)
-	t.Logf("replaced in %s:\n%s", s.file, strings.Join(told, "\n"))
+	t.Logf("replaced in %s:\n%s", s.file, strings.Join(replaced, "\n"))
 	c.must(c.StartAll())
 	return c
 }
@@ -215,18 +242,20 @@ func (s sample) switchover(c *cluster, leader *testcluster.Node) {
 			return false, "nobody answers /sync with 200"
 		})
 	}
-	c.step(func(ctx context.Context) error { return c.Switchover(ctx, leader, to) })
+	c.mustDo(func(ctx context.Context) error { return c.Switchover(ctx, leader, to) })
 }
 
-// behindHAProxy follows the leader with the listeners of the user's haproxy.cfg that check over
-// TLS.
-func (s sample) behindHAProxy(c *cluster) {
+// checkBehindHAProxy follows the leader with the listeners of the user's haproxy.cfg that check
+// over TLS.
+func (s sample) checkBehindHAProxy(c *cluster) {
 	c.t.Helper()
-	h := c.haproxy(func(listener string) bool { return strings.HasPrefix(listener, "pg_") || listener == "stats" })
-	old := c.healthy()
-	c.leadsTo(h, "pg_primary", old)
+	h := c.startHAProxy(func(listener string) bool {
+		return strings.HasPrefix(listener, "pg_") || listener == "stats"
+	})
+	old := c.awaitHealthy()
+	c.awaitRouteTo(h, "pg_primary", old)
 	s.switchover(c, old)
-	leader := c.healthy()
-	c.leadsTo(h, "pg_primary", leader)
-	c.avoids(h, "pg_replicas", leader)
+	leader := c.awaitHealthy()
+	c.awaitRouteTo(h, "pg_primary", leader)
+	c.awaitRouteNotTo(h, "pg_replicas", leader)
 }

@@ -14,9 +14,9 @@ import (
 // TestSettings runs a pair that replicates with client certificates, which pg_ident maps to the
 // role.
 func TestSettings(t *testing.T) {
-	longForm(t)
-	c := startCluster(t, testcluster.Options{Nodes: 1, Dynamic: quick(), Config: withClientCertificates})
-	c.tell([]chapter{
+	thoroughOnly(t)
+	c := startCluster(t, testcluster.Options{Nodes: 1, Dynamic: shortTimeouts(), Config: withClientCertificates})
+	c.runPhases([]phase{
 		{"list shows how far a clone is", showsProgress},
 		{"a renewed client certificate", usesRenewedCertificate},
 		{"an old name of a parameter", translatesOldName},
@@ -24,8 +24,9 @@ func TestSettings(t *testing.T) {
 	})
 }
 
-// certify writes the file that has the certificate and the key of a member, and returns its path.
-func certify(c *testcluster.Cluster, n *testcluster.Node, name string) (string, error) {
+// writeCertificate writes the file that has the certificate and the key of a member, and returns
+// its path.
+func writeCertificate(c *testcluster.Cluster, n *testcluster.Node, name string) (string, error) {
 	issued, err := c.Authority.Issue(name, n.Host)
 	if err != nil {
 		return "", err
@@ -37,7 +38,7 @@ func certify(c *testcluster.Cluster, n *testcluster.Node, name string) (string, 
 }
 
 func withClientCertificates(c *testcluster.Cluster, n *testcluster.Node) (map[string]any, error) {
-	pem, err := certify(c, n, "member-"+n.Name)
+	pem, err := writeCertificate(c, n, "member-"+n.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -45,9 +46,15 @@ func withClientCertificates(c *testcluster.Cluster, n *testcluster.Node) (map[st
 	for path, value := range map[string]any{
 		"parameters.ssl": "on", "parameters.ssl_ca_file": c.Authority.CA(),
 		"parameters.ssl_cert_file": pem, "parameters.ssl_key_file": pem,
-		"authentication.replication": map[string]any{"username": "replicator", "sslmode": "verify-full", "sslrootcert": c.Authority.CA(),
-			"sslcert": pem, "sslkey": pem},
-		"pg_hba":     []any{"local all all trust", "host all all 127.0.0.0/8 trust", "hostssl replication all 127.0.0.0/8 cert map=members"},
+		"authentication.replication": map[string]any{
+			"username": "replicator", "sslmode": "verify-full",
+			"sslrootcert": c.Authority.CA(), "sslcert": pem, "sslkey": pem,
+		},
+		"pg_hba": []any{
+			"local all all trust",
+			"host all all 127.0.0.0/8 trust",
+			"hostssl replication all 127.0.0.0/8 cert map=members",
+		},
 		"pg_ident":   []any{"members /^member- replicator"},
 		"basebackup": []any{map[string]any{"max-rate": "2M"}},
 	} {
@@ -60,35 +67,35 @@ func showsProgress(c *cluster) {
 	n, err := c.AddNode("n2")
 	c.must(err)
 	c.must(n.Start())
-	c.prints(" s left", "list")
-	c.healthy()
+	c.awaitCtlOutput(" s left", "list")
+	c.awaitHealthy()
 }
 
 // usesRenewedCertificate replaces the file of the leader's certificate. After a switchover it
 // streams with the new one.
 func usesRenewedCertificate(c *cluster) {
-	_, err := certify(c.Cluster, c.healthy(), "member-renewed")
+	_, err := writeCertificate(c.Cluster, c.awaitHealthy(), "member-renewed")
 	c.must(err)
-	leader, _ := c.swap()
-	c.yields(leader, "/CN=member-renewed", "select client_dn from pg_stat_ssl join pg_stat_replication using (pid)")
+	leader, _ := c.swapRoles()
+	c.awaitQuery(leader, "/CN=member-renewed", "select client_dn from pg_stat_ssl join pg_stat_replication using (pid)")
 }
 
 func translatesOldName(c *cluster) {
-	leader := c.healthy()
-	c.patch(leader, parameters(map[string]any{"wal_keep_segments": 20}))
-	c.yields(leader, "320MB", "show wal_keep_size")
-	c.step(func(ctx context.Context) error { return leader.WaitLog(ctx, "wal_keep_size") })
+	leader := c.awaitHealthy()
+	c.patchConfig(leader, parameters(map[string]any{"wal_keep_segments": 20}))
+	c.awaitQuery(leader, "320MB", "show wal_keep_size")
+	c.mustDo(func(ctx context.Context) error { return leader.WaitLog(ctx, "wal_keep_size") })
 }
 
 func dropsSlotOfAbsentMember(c *cluster) {
-	leader := c.healthy()
+	leader := c.awaitHealthy()
 	n := c.standby(leader)
-	c.step(n.Stop)
-	c.patch(leader, map[string]any{"slots": map[string]any{
+	c.mustDo(n.Stop)
+	c.patchConfig(leader, map[string]any{"slots": map[string]any{
 		"here":      map[string]any{"type": "physical", "cluster_type": "primary"},
 		"elsewhere": map[string]any{"type": "physical", "cluster_type": "standby"}}})
 	const names = "select string_agg(slot_name, ' ' order by slot_name) from pg_replication_slots"
-	c.yields(leader, "here "+n.Name, names)
-	c.patch(leader, map[string]any{"member_slots_ttl": "2s"})
-	c.yields(leader, "here", names)
+	c.awaitQuery(leader, "here "+n.Name, names)
+	c.patchConfig(leader, map[string]any{"member_slots_ttl": "2s"})
+	c.awaitQuery(leader, "here", names)
 }

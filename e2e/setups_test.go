@@ -14,9 +14,9 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
-func needSetups(t *testing.T) {
+func skipUnlessThorough(t *testing.T) {
 	t.Helper()
-	if !thorough() {
+	if !isThorough() {
 		t.Skip("waits for a failover with the default ttl: set THOROUGH=1")
 	}
 }
@@ -26,7 +26,7 @@ func needSetups(t *testing.T) {
 // data directory, where pg_rewind fails at them: a former leader is then cloned, and rewound only
 // with sockets elsewhere.
 func TestSetupOnPremises(t *testing.T) {
-	needSetups(t)
+	skipUnlessThorough(t)
 	if os.Getuid() != 0 {
 		t.Skip("needs root, to own the parent of the data directory")
 	}
@@ -50,32 +50,32 @@ func runOnPremises(t *testing.T, moveSockets bool) {
 		return list, errors.Join(errData, errArchive, err)
 	}
 	c := s.start(t)
-	old := c.healthy()
-	leader, rewound := c.losesLeader(old, func() {
+	old := c.awaitHealthy()
+	leader, rewound := c.loseAndRejoinLeader(old, func() {
 		// As after checkpoints on a busy server, pg_rewind has to fetch a file from the archive.
-		segment := c.archivesSegment(old)
+		segment := c.archiveSegment(old)
 		c.query(old, "checkpoint")
-		c.step(old.KillHost)
+		c.mustDo(old.KillHost)
 		c.must(os.Remove(filepath.Join(old.DataDir, "pg_wal", segment)))
 	})
 	if !rewound && (moveSockets || !strings.Contains(old.Log(), "set unix_socket_directories")) {
 		t.Error("the former leader was not rewound, and not because of a socket")
 	}
-	c.archivesSegment(leader)
+	c.archiveSegment(leader)
 
 	stale, err := old.WriteFile("data/patroni/old-copy", "")
 	c.must(err)
 	c.ctl("reinit", "postgres", old.Name, "--force", "--wait")
-	c.replicated(c.healthy(), "after_reinit")
+	c.checkReplication(c.awaitHealthy(), "after_reinit")
 	if _, err := os.Stat(stale); err == nil {
 		t.Error("reinit has left the old copy")
 	}
 	s.switchover(c, leader)
-	c.replicated(c.healthy(), "after_a_switchover")
+	c.checkReplication(c.awaitHealthy(), "after_a_switchover")
 }
 
-// archivesSegment ends the current WAL segment, and waits until it is in the node's archive.
-func (c *cluster) archivesSegment(n *testcluster.Node) (name string) {
+// archiveSegment ends the current WAL segment, and waits until it is in the node's archive.
+func (c *cluster) archiveSegment(n *testcluster.Node) (name string) {
 	c.t.Helper()
 	c.query(n, "select pg_logical_emit_message(true, 'test', 'something to archive')")
 	name = c.query(n, "select pg_walfile_name(pg_switch_wal())")
@@ -87,22 +87,22 @@ func (c *cluster) archivesSegment(n *testcluster.Node) (name string) {
 	return name
 }
 
-// losesLeader lets old commit what no standby gets, has lose end its host, and checks that it comes
-// back without that commit. It returns the new leader.
-func (c *cluster) losesLeader(old *testcluster.Node, lose func()) (leader *testcluster.Node, rewound bool) {
+// loseAndRejoinLeader lets old commit a row that no standby gets, and calls lose to kill its host.
+// It checks that old rejoins without that row, and returns the new leader.
+func (c *cluster) loseAndRejoinLeader(old *testcluster.Node, lose func()) (leader *testcluster.Node, rewound bool) {
 	c.t.Helper()
 	c.query(old, "checkpoint")
-	c.replicated(old, "before_the_loss")
+	c.checkReplication(old, "before_the_loss")
 	if n, err := old.FreezeBackends("walsender"); n != 2 || err != nil {
 		c.t.Fatalf("%d WAL senders are frozen, want 2: %v", n, err)
 	}
 	c.query(old, "create table diverged as select 1")
 	c.must(old.FreezeAgent()) // it must not publish a position that no standby is near
 	lose()
-	leader = c.newLeader(old)
-	c.replicatedOn(leader, old)
+	leader = c.awaitNewLeader(old)
+	c.checkReplicationWithout(leader, old)
 	c.must(old.Start())
-	c.replicated(c.healthy(), "after_the_return")
+	c.checkReplication(c.awaitHealthy(), "after_the_return")
 	if c.query(old, "select to_regclass('diverged') is null") != "true" {
 		c.t.Error("the former leader has kept rows of its own")
 	}
@@ -114,7 +114,7 @@ func (c *cluster) losesLeader(old *testcluster.Node, lose func()) (leader *testc
 // TestSetupOfTheReadme runs the README's file, with other addresses and paths, through the loss and
 // return of its leader.
 func TestSetupOfTheReadme(t *testing.T) {
-	needSetups(t)
+	skipUnlessThorough(t)
 	readme, err := os.ReadFile("../README.md")
 	if err != nil {
 		t.Fatal(err)
@@ -142,8 +142,8 @@ func TestSetupOfTheReadme(t *testing.T) {
 		).Replace(string(block[1])), nil
 	}
 	c := startCluster(t, o)
-	old := c.healthy()
-	if _, rewound := c.losesLeader(old, func() { c.step(old.KillHost) }); !rewound {
+	old := c.awaitHealthy()
+	if _, rewound := c.loseAndRejoinLeader(old, func() { c.mustDo(old.KillHost) }); !rewound {
 		t.Error("the former leader was not rewound")
 	}
 }

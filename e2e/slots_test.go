@@ -12,17 +12,17 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
-// longForm skips a test for which `make test` has no time.
-func longForm(t *testing.T) {
+// thoroughOnly skips a test that `make test` has no time for, and otherwise runs it in parallel.
+func thoroughOnly(t *testing.T) {
 	t.Helper()
-	if !thorough() {
+	if !isThorough() {
 		t.Skip("runs in make test-majors")
 	}
 	t.Parallel()
 }
 
-// yields waits until a query on n returns this one value.
-func (c *cluster) yields(n *testcluster.Node, want, sql string) {
+// awaitQuery waits until a query on n returns this one value.
+func (c *cluster) awaitQuery(n *testcluster.Node, want, sql string) {
 	c.t.Helper()
 	eventually(c.t, fmt.Sprintf("%s answers %q to: %s", n.Name, want, sql), func() (bool, string) {
 		ctx, cancel := c.ctx()
@@ -32,8 +32,8 @@ func (c *cluster) yields(n *testcluster.Node, want, sql string) {
 	})
 }
 
-// prints waits until the output of tanistctl has the text.
-func (c *cluster) prints(text string, args ...string) {
+// awaitCtlOutput waits until the output of tanistctl has the text.
+func (c *cluster) awaitCtlOutput(text string, args ...string) {
 	c.t.Helper()
 	eventually(c.t, fmt.Sprintf("tanistctl %v prints %q", args, text), func() (bool, string) {
 		ctx, cancel := c.ctx()
@@ -43,12 +43,12 @@ func (c *cluster) prints(text string, args ...string) {
 	})
 }
 
-// swap lets the other member of a pair lead.
-func (c *cluster) swap() (leader, former *testcluster.Node) {
+// swapRoles lets the other member of a pair lead.
+func (c *cluster) swapRoles() (leader, former *testcluster.Node) {
 	c.t.Helper()
-	former = c.healthy()
-	c.step(func(ctx context.Context) error { return c.Switchover(ctx, former, c.standby(former)) })
-	return c.healthy(), former
+	former = c.awaitHealthy()
+	c.mustDo(func(ctx context.Context) error { return c.Switchover(ctx, former, c.standby(former)) })
+	return c.awaitHealthy(), former
 }
 
 // nextWALFile makes a primary close its WAL file and remove those that nothing keeps.
@@ -60,16 +60,18 @@ func (c *cluster) nextWALFile(n *testcluster.Node) {
 
 // TestSlots follows replication slots through changes of the leader and of the configuration.
 func TestSlots(t *testing.T) {
-	longForm(t)
+	thoroughOnly(t)
 	pgtest.RunAll(t, func(t *testing.T, binDir string) {
-		c := startCluster(t, testcluster.Options{PGBin: binDir, Nodes: 2, Config: archiving})
-		c.patch(c.healthy(), parameters(map[string]any{"hot_standby_feedback": "on", "wal_receiver_status_interval": "1s"}))
-		c.tell([]chapter{
+		c := startCluster(t, testcluster.Options{PGBin: binDir, Nodes: 2, Config: withArchive})
+		c.patchConfig(c.awaitHealthy(), parameters(map[string]any{
+			"hot_standby_feedback": "on", "wal_receiver_status_interval": "1s",
+		}))
+		c.runPhases([]phase{
 			{"a logical slot outlasts a stop of the cluster", slotOutlastsStop},
-			{"a consumer misses nothing in a switchover", consumerGoesOn},
-			{"a former leader does not hold back vacuum", vacuumGoesOn},
+			{"a consumer misses nothing in a switchover", consumerMissesNothing},
+			{"a former leader does not hold back vacuum", vacuumIsNotHeldBack},
 			{"the configuration names another database", slotDiffers},
-			{"a slot of an earlier leader leaves the configuration", inheritedSlotGoes},
+			{"a slot of an earlier leader leaves the configuration", inheritedSlotIsDropped},
 			{"an application's failover slot", failoverSlotIsCopiedBack},
 			{"budget and ignore_slots", slotOverBudget},
 			{"a member's slot is invalidated", lostSlotComesBack},
@@ -82,7 +84,8 @@ func parameters(values map[string]any) map[string]any {
 }
 
 func logicalSlot(name, database string) map[string]any {
-	return map[string]any{"slots": map[string]any{name: map[string]any{"type": "logical", "database": database, "plugin": "test_decoding"}}}
+	slot := map[string]any{"type": "logical", "database": database, "plugin": "test_decoding"}
+	return map[string]any{"slots": map[string]any{name: slot}}
 }
 
 func countSlot(name string) string {
@@ -99,50 +102,53 @@ func (c *cluster) consumeUntil(leader *testcluster.Node, slot, count string) {
 // consumeUntilOn is consumeUntil for one of several standbys.
 func (c *cluster) consumeUntilOn(leader, standby *testcluster.Node, slot, count string) {
 	c.t.Helper()
-	c.yields(leader, "1", countSlot(slot))
+	c.awaitQuery(leader, "1", countSlot(slot))
 	major := pgtest.Major(c.t, c.PGBin)
 	eventually(c.t, "1 on the standby: "+count, func() (bool, string) {
 		if major >= 17 {
 			c.query(leader, "select pg_log_standby_snapshot()") // lets the slot's xmin move now, and not within 15 s
 		}
-		c.query(leader, "select pg_replication_slot_advance($1, pg_current_wal_lsn()), pg_current_xact_id()::text", slot)
+		c.query(leader,
+			"select pg_replication_slot_advance($1, pg_current_wal_lsn()), pg_current_xact_id()::text", slot)
 		rows, err := c.SQL(c.t.Context(), standby, count)
 		return err == nil && rows[0][0] == "1", fmt.Sprint(rows, err)
 	})
 }
 
-func consumerGoesOn(c *cluster) {
-	leader := c.healthy()
+func consumerMissesNothing(c *cluster) {
+	leader := c.awaitHealthy()
 	c.query(leader, "create table orders (id int)")
 	c.consumeUntil(leader, "feed", countSlot("feed"))
 	c.query(leader, "insert into orders values (1)")
-	leader, _ = c.swap()
+	leader, _ = c.swapRoles()
 	c.query(leader, "insert into orders values (2)")
-	c.yields(leader, "2", "select count(*) from pg_logical_slot_peek_changes('feed', null, null) where data like '%orders: INSERT%'")
+	c.awaitQuery(leader, "2",
+		"select count(*) from pg_logical_slot_peek_changes('feed', null, null) where data like '%orders: INSERT%'")
 	c.consumeUntil(leader, "feed", countSlot("feed"))
 }
 
-// vacuumGoesOn: a slot keeps the xmin of its last user, and hot_standby_feedback would pass that on
-// to the new leader for ever.
-func vacuumGoesOn(c *cluster) {
-	c.yields(c.standby(c.healthy()), "/", "select concat(xmin, '/', catalog_xmin) from pg_replication_slots where slot_type = 'physical'")
+// vacuumIsNotHeldBack: a slot keeps the xmin of its last user, and hot_standby_feedback would pass
+// that on to the new leader for ever.
+func vacuumIsNotHeldBack(c *cluster) {
+	c.awaitQuery(c.standby(c.awaitHealthy()), "/",
+		"select concat(xmin, '/', catalog_xmin) from pg_replication_slots where slot_type = 'physical'")
 }
 
 func slotDiffers(c *cluster) {
-	leader := c.healthy()
+	leader := c.awaitHealthy()
 	before, _ := c.standby(leader).Postmaster()
-	c.patch(leader, logicalSlot("feed", "template1"))
-	c.prints("the logical slot feed decodes database postgres", "explain", c.Scope, leader.Name)
-	c.yields(leader, "1", countSlot("feed")+" and database = 'postgres'")
+	c.patchConfig(leader, logicalSlot("feed", "template1"))
+	c.awaitCtlOutput("the logical slot feed decodes database postgres", "explain", c.Scope, leader.Name)
+	c.awaitQuery(leader, "1", countSlot("feed")+" and database = 'postgres'")
 	if now, _ := c.standby(leader).Postmaster(); now != before {
 		c.t.Error("the standby was restarted")
 	}
 }
 
-func inheritedSlotGoes(c *cluster) {
-	c.patch(c.healthy(), map[string]any{"slots": nil})
+func inheritedSlotIsDropped(c *cluster) {
+	c.patchConfig(c.awaitHealthy(), map[string]any{"slots": nil})
 	for _, n := range c.Nodes {
-		c.yields(n, "0", countSlot("feed"))
+		c.awaitQuery(n, "0", countSlot("feed"))
 	}
 }
 
@@ -152,62 +158,63 @@ func failoverSlotIsCopiedBack(c *cluster) {
 	if pgtest.Major(c.t, c.PGBin) < 17 {
 		c.t.Skip("failover slots came with PostgreSQL 17")
 	}
-	leader := c.healthy()
+	leader := c.awaitHealthy()
 	c.query(leader, "select pg_create_logical_replication_slot('app', 'test_decoding', failover => true)")
 	c.query(leader, "select pg_create_logical_replication_slot('local', 'test_decoding')")
-	c.patch(leader, parameters(map[string]any{"sync_replication_slots": "on"}))
+	c.patchConfig(leader, parameters(map[string]any{"sync_replication_slots": "on"}))
 	c.consumeUntil(leader, "app", countSlot("app")+" and synced")
-	leader, former := c.swap()
+	leader, former := c.swapRoles()
 	c.consumeUntil(leader, "app", countSlot("app")+" and synced")
 	c.query(former, "select pg_drop_replication_slot('local')") // it was left alone
 	c.query(leader, "select pg_drop_replication_slot('app')")
 }
 
 func slotOverBudget(c *cluster) {
-	leader, physical := c.healthy(), map[string]any{"type": "physical"}
-	c.patch(leader, map[string]any{"slots": map[string]any{"idle": physical, "spared": physical},
+	leader, physical := c.awaitHealthy(), map[string]any{"type": "physical"}
+	c.patchConfig(leader, map[string]any{"slots": map[string]any{"idle": physical, "spared": physical},
 		"ignore_slots": []any{map[string]any{"name": "spared"}}, "tanist": map[string]any{"slots_budget": "1MB"}})
-	c.yields(leader, "1", countSlot("spared"))
+	c.awaitQuery(leader, "1", countSlot("spared"))
 	c.nextWALFile(leader)
 	c.nextWALFile(leader)
-	c.prints("slots_budget", "list")
-	c.patch(leader, map[string]any{"slots": nil})
-	c.yields(leader, "0", countSlot("idle"))
+	c.awaitCtlOutput("slots_budget", "list")
+	c.patchConfig(leader, map[string]any{"slots": nil})
+	c.awaitQuery(leader, "0", countSlot("idle"))
 	c.query(leader, "select pg_drop_replication_slot('spared')")
 }
 
 // lostSlotComesBack: the standby catches up from the archive, and then streams through a new slot.
 func lostSlotComesBack(c *cluster) {
-	leader := c.healthy()
+	leader := c.awaitHealthy()
 	n := c.standby(leader)
-	c.patch(leader, parameters(map[string]any{"max_slot_wal_keep_size": "16MB", "wal_keep_size": "16MB"}))
-	c.yields(leader, "16MB", "show max_slot_wal_keep_size")
+	c.patchConfig(leader, parameters(map[string]any{"max_slot_wal_keep_size": "16MB", "wal_keep_size": "16MB"}))
+	c.awaitQuery(leader, "16MB", "show max_slot_wal_keep_size")
 	_, err := n.FreezeBackends("walreceiver")
 	c.must(err)
 	c.query(leader, "select pg_terminate_backend(pid) from pg_stat_replication")
 	for range 4 {
 		c.nextWALFile(leader)
 	}
-	c.step(func(ctx context.Context) error { return leader.WaitLog(ctx, "slot="+n.Name+" wal_status=lost") })
+	c.mustDo(func(ctx context.Context) error { return leader.WaitLog(ctx, "slot="+n.Name+" wal_status=lost") })
 	n.ThawBackends("walreceiver")
-	c.replicated(leader, "through_a_new_slot")
-	c.yields(leader, "1", countSlot(n.Name)+" and active and wal_status = 'reserved'")
+	c.checkReplication(leader, "through_a_new_slot")
+	c.awaitQuery(leader, "1", countSlot(n.Name)+" and active and wal_status = 'reserved'")
 }
 
-// slotOutlastsStop: the leader comes back as a standby, and is then elected. Nobody else has taken
-// the slot over.
+// slotOutlastsStop: the leader comes back as a standby, and is then elected. No other member has
+// taken the slot over.
 func slotOutlastsStop(c *cluster) {
-	leader := c.healthy()
-	c.patch(leader, logicalSlot("feed", "postgres"))
-	c.yields(leader, "1", countSlot("feed"))
-	c.arrives(leader, "unread")
-	c.step(c.standby(leader).Stop)
-	c.step(leader.Stop)
-	c.configure(leader, map[string]any{"nofailover": true})
+	leader := c.awaitHealthy()
+	c.patchConfig(leader, logicalSlot("feed", "postgres"))
+	c.awaitQuery(leader, "1", countSlot("feed"))
+	c.writeAndAwait(leader, "unread")
+	c.mustDo(c.standby(leader).Stop)
+	c.mustDo(leader.Stop)
+	c.writeTags(leader, map[string]any{"nofailover": true})
 	c.must(leader.Start())
-	c.yields(leader, "true", "select pg_is_in_recovery()")
-	c.tag(leader, nil)
-	c.newLeader(nil)
+	c.awaitQuery(leader, "true", "select pg_is_in_recovery()")
+	c.setTags(leader, nil)
+	c.awaitNewLeader(nil)
 	c.must(c.standby(leader).Start())
-	c.yields(leader, "1", "select count(*) from pg_logical_slot_peek_changes('feed', null, null) where data like '%unread: INSERT%'")
+	c.awaitQuery(leader, "1",
+		"select count(*) from pg_logical_slot_peek_changes('feed', null, null) where data like '%unread: INSERT%'")
 }

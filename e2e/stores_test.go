@@ -14,66 +14,66 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// storeTTL is the session of the leader in these stories: on each store long enough for it to
-// choose another leader on a busy machine.
+// storeTTL is the leader's session in these tests. It is long enough for each store to elect a new
+// leader of its own on a busy machine.
 const storeTTL = 10 * time.Second
 
-// storeStory is a cluster on one kind of store, with three servers of it.
-type storeStory struct {
-	*fortress
+// storeTest is a cluster on one kind of store, which has three servers.
+type storeTest struct {
+	*faultCluster
 	kind testcluster.Kind
 }
 
-// TestStores tells the same story on each kind of store: what the store goes through must never
-// give the primary a rival, nor cost it an acknowledged row, and costs it its place only if no
-// majority of the store is left.
+// TestStores runs the same phases on each kind of store. A fault of the store must never cause a
+// second primary or lose an acknowledged row. It may demote the primary only if the store has lost
+// its majority.
 func TestStores(t *testing.T) {
 	for _, kind := range testcluster.Kinds {
 		t.Run(string(kind), func(t *testing.T) {
 			t.Parallel()
-			st := startStoreStory(t, kind)
-			for _, chapter := range st.chapters() {
-				ok := t.Run(chapter.name, func(t *testing.T) {
-					if chapter.long && os.Getenv("CHAOS") == "" {
+			st := startStoreTest(t, kind)
+			for _, p := range st.phases() {
+				ok := t.Run(p.name, func(t *testing.T) {
+					if p.long && os.Getenv("CHAOS") == "" {
 						t.Skip("only in make chaos, as it takes minutes")
 					}
-					told := *st.cluster
-					told.t = t
-					chapter.tell(&storeStory{&fortress{cluster: &told}, kind})
+					sub := *st.cluster
+					sub.t = t
+					p.run(&storeTest{&faultCluster{cluster: &sub}, kind})
 				})
 				if !ok {
-					t.Fatal("the story ends here")
+					t.Fatal("the remaining phases depend on this one")
 				}
 			}
 		})
 	}
 }
 
-type storeChapter struct {
+type storePhase struct {
 	name string
-	long bool // told by make chaos alone
-	tell func(*storeStory)
+	long bool // runs only in make chaos
+	run  func(*storeTest)
 }
 
-func (st *storeStory) chapters() []storeChapter {
-	all := []storeChapter{
-		{"bootstrap and replicate", false, func(st *storeStory) { replicates(st.cluster) }},
-		{"a key of nobody", false, (*storeStory).keyOfNobody},
-		{"switchover", false, func(st *storeStory) { switchesOver(st.cluster) }},
-		{"session ended by hand", false, (*storeStory).sessionEnded},
-		{"store leader killed", false, (*storeStory).leaderKilled},
-		{"host lost", true, (*storeStory).hostLost},
-		{"store majority lost", false, (*storeStory).majorityLost},
+func (st *storeTest) phases() []storePhase {
+	all := []storePhase{
+		{"bootstrap and replicate", false, func(st *storeTest) { bootstrapsAndReplicates(st.cluster) }},
+		{"a key without a session", false, (*storeTest).keyWithoutSession},
+		{"switchover", false, func(st *storeTest) { switchesOver(st.cluster) }},
+		{"session ended by hand", false, (*storeTest).sessionEnded},
+		{"store leader killed", false, (*storeTest).storeLeaderKilled},
+		{"host lost", true, (*storeTest).hostLost},
+		{"store majority lost", false, (*storeTest).majorityLost},
 	}
 	if st.kind != testcluster.EmbedEtcdStore {
-		// The members of an embedded etcd are in the agents: where a majority of them is gone,
-		// failsafe mode ends with it.
-		all = append(all, storeChapter{"store majority lost in failsafe mode", true, (*storeStory).majorityLostFailsafe})
+		// An embedded etcd runs inside the agents, so losing its majority also ends failsafe mode.
+		all = append(all,
+			storePhase{"store majority lost in failsafe mode", true, (*storeTest).majorityLostFailsafe})
 	}
-	return append(all, storeChapter{"store wiped", false, (*storeStory).wiped})
+	return append(all, storePhase{"store wiped", false, (*storeTest).storeWiped})
 }
 
-func startStoreStory(t *testing.T, kind testcluster.Kind) *storeStory {
+func startStoreTest(t *testing.T, kind testcluster.Kind) *storeTest {
 	o := testcluster.Options{Kind: kind, Servers: 3, Nodes: 2, Dynamic: map[string]any{
 		"ttl": 10, "loop_wait": 1, "retry_timeout": 3, "tanist": map[string]any{"minimum_ttl": 10}}}
 	switch kind {
@@ -83,57 +83,59 @@ func startStoreStory(t *testing.T, kind testcluster.Kind) *storeStory {
 		o.ServersOf = testcluster.OneEach
 		o.Dynamic["ttl"] = 20 // a session has half of it
 	}
-	return &storeStory{&fortress{cluster: startCluster(t, o)}, kind}
+	return &storeTest{&faultCluster{cluster: startCluster(t, o)}, kind}
 }
 
-// keyOfNobody: what an operator puts by hand never expires; list says how to remove it, with the
-// store's own tool.
-func (st *storeStory) keyOfNobody() {
+// keyWithoutSession: a key that an operator puts by hand never expires. list shows how to remove it
+// with the store's own tool.
+func (st *storeTest) keyWithoutSession() {
 	key := st.Key("members/ghost")
-	st.step(func(ctx context.Context) error { return st.Store.Put(ctx, key, "{}") })
+	st.mustDo(func(ctx context.Context) error { return st.Store.Put(ctx, key, "{}") })
 	command := map[testcluster.Kind]string{
-		testcluster.EtcdStore: "etcdctl del " + key, testcluster.EmbedEtcdStore: "etcdctl del " + key,
-		testcluster.ConsulStore: "consul kv delete " + strings.TrimPrefix(key, "/"), testcluster.ZooKeeperStore: "zkCli.sh deleteall " + key,
+		testcluster.EtcdStore:      "etcdctl del " + key,
+		testcluster.EmbedEtcdStore: "etcdctl del " + key,
+		testcluster.ConsulStore:    "consul kv delete " + strings.TrimPrefix(key, "/"),
+		testcluster.ZooKeeperStore: "zkCli.sh deleteall " + key,
 	}[st.kind]
 	if table := st.ctl("list"); !strings.Contains(table, "no session") || !strings.Contains(table, "("+command+")") {
 		st.t.Errorf("tanistctl list does not say how to delete it (%s):\n%s", command, table)
 	}
-	st.step(func(ctx context.Context) error { return st.Store.Delete(ctx, key) })
+	st.mustDo(func(ctx context.Context) error { return st.Store.Delete(ctx, key) })
 	if table := st.ctl("list"); strings.Contains(table, "ghost") {
 		st.t.Errorf("tanistctl list still shows it:\n%s", table)
 	}
 }
 
-// sessionEnded: an operator ends the session of a healthy leader, and its keys go with it. It has
-// lost the leader key in that moment: it stops, and whoever leads next waits for that.
-func (st *storeStory) sessionEnded() {
-	s := st.begin()
+// sessionEnded: an operator ends the session of a healthy leader, which deletes its keys. The
+// leader must stop, and its successor must wait for that.
+func (st *storeTest) sessionEnded() {
+	s := st.beginRun()
 	held, err := st.Store.Get(st.t.Context(), st.Key("leader"))
 	if err != nil || held == nil || held.Session == "" {
 		st.t.Fatalf("the leader key: %+v, %v", held, err)
 	}
 	log := len(s.logOf(s.leader))
-	st.step(func(ctx context.Context) error { return st.Store.EndSession(ctx, held.Session) })
+	st.mustDo(func(ctx context.Context) error { return st.Store.EndSession(ctx, held.Session) })
 	eventually(st.t, s.leader.Name+" says why it stops", func() (bool, string) {
 		fresh := s.logOf(s.leader)[log:]
 		return strings.Contains(fresh, "rule=authority.lost"), fresh
 	})
-	s.lift()
+	s.recoverAndCheck()
 }
 
-// begin is a siege of this chapter.
-func (st *storeStory) begin() *siege { return st.siege(st.t.(*testing.T)) }
+// beginRun starts the clients for this phase.
+func (st *storeTest) beginRun() *faultRun { return st.startRun(st.t.(*testing.T)) }
 
-// leaderKilled: another server of the store takes over. The primary does not notice. (A primary
-// whose only way to the store was that server would.)
-func (st *storeStory) leaderKilled() {
+// storeLeaderKilled: another server of the store takes over. The primary does not notice, unless
+// that server was the only one that it connects to.
+func (st *storeTest) storeLeaderKilled() {
 	store, old := st.Store, st.storeLeader()
-	if primary := st.healthy(); slices.Equal(st.StoreHosts(primary), store.Addresses()[old:old+1]) {
-		st.step(func(ctx context.Context) error { return st.Switchover(ctx, primary, st.standby(primary)) })
+	if primary := st.awaitHealthy(); slices.Equal(st.StoreHosts(primary), store.Addresses()[old:old+1]) {
+		st.mustDo(func(ctx context.Context) error { return st.Switchover(ctx, primary, st.standby(primary)) })
 	}
-	s := st.begin()
+	s := st.beginRun()
 	pid, _ := s.leader.Postmaster()
-	st.step(func(ctx context.Context) error { return store.Kill(ctx, old) })
+	st.mustDo(func(ctx context.Context) error { return store.Kill(ctx, old) })
 	eventually(st.t, "another server leads the store", func() (bool, string) {
 		ctx, cancel := st.ctx()
 		defer cancel()
@@ -141,13 +143,13 @@ func (st *storeStory) leaderKilled() {
 		return err == nil && now != old, fmt.Sprint(now, err)
 	})
 	s.wait(storeTTL + time.Second) // a renewal that did not succeed would show by now
-	s.undisturbed(pid)
-	st.step(store.Start)
-	s.undisturbed(pid)
-	s.lift()
+	s.checkUndisturbed(pid)
+	st.mustDo(store.Start)
+	s.checkUndisturbed(pid)
+	s.recoverAndCheck()
 }
 
-func (st *storeStory) storeLeader() int {
+func (st *storeTest) storeLeader() int {
 	ctx, cancel := st.ctx()
 	defer cancel()
 	i, err := st.Store.Leader(ctx)
@@ -156,16 +158,16 @@ func (st *storeStory) storeLeader() int {
 }
 
 // hostLost: the primary's host is gone, and with it its member of the store if it has one.
-func (st *storeStory) hostLost() {
-	s := st.begin()
-	s.fatal = s.w.Since()
-	st.step(s.leader.KillHost)
-	st.newLeader(s.leader)
-	s.lift()
+func (st *storeTest) hostLost() {
+	s := st.beginRun()
+	s.crashedAt = s.workload.Since()
+	st.mustDo(s.leader.KillHost)
+	st.awaitNewLeader(s.leader)
+	s.recoverAndCheck()
 }
 
-// majority are two of three servers; the primary's agent is in none of them.
-func (st *storeStory) majority(primary *testcluster.Node) []int {
+// majority returns two of the three servers. Neither runs inside the primary's agent.
+func (st *storeTest) majority(primary *testcluster.Node) []int {
 	if st.kind != testcluster.EmbedEtcdStore {
 		return []int{1, 2}
 	}
@@ -179,11 +181,11 @@ func (st *storeStory) majority(primary *testcluster.Node) []int {
 }
 
 // majorityLost: without a majority nothing can be confirmed, so the primary stops before its
-// authority ends, and nobody takes its place.
-func (st *storeStory) majorityLost() {
-	s := st.begin()
-	fault := s.w.Since()
-	st.step(func(ctx context.Context) error { return st.Store.Kill(ctx, st.majority(s.leader)...) })
+// authority ends, and no member takes its place.
+func (st *storeTest) majorityLost() {
+	s := st.beginRun()
+	fault := s.workload.Since()
+	st.mustDo(func(ctx context.Context) error { return st.Store.Kill(ctx, st.majority(s.leader)...) })
 	eventually(st.t, "the primary stops", func() (bool, string) {
 		_, up := s.leader.Postmaster()
 		ctx, cancel := st.ctx()
@@ -192,13 +194,13 @@ func (st *storeStory) majorityLost() {
 		return err != nil, fmt.Sprint("it takes writes; postmaster: ", up)
 	})
 	s.wait(storeTTL)
-	back := s.w.Since()
+	back := s.workload.Since()
 	if now, err := st.Leader(st.t.Context()); err != nil || now != nil {
 		st.t.Errorf("without a store %v answers /primary with 200, %v", now, err)
 	}
-	st.step(st.Store.Start)
-	s.lift()
-	for _, a := range s.w.Acks {
+	st.mustDo(st.Store.Start)
+	s.recoverAndCheck()
+	for _, a := range s.workload.Acks {
 		if a.Sent > fault+storeTTL && a.Got < back {
 			st.t.Errorf("a row that was sent %v after the store was lost was acknowledged", a.Sent-fault)
 			break
@@ -206,68 +208,68 @@ func (st *storeStory) majorityLost() {
 	}
 }
 
-// majorityLostFailsafe: the primary goes on while all members accept it.
-func (st *storeStory) majorityLostFailsafe() {
-	st.failsafe()
-	s := st.begin()
+// majorityLostFailsafe: the primary continues while all members accept it.
+func (st *storeTest) majorityLostFailsafe() {
+	st.enableFailsafe()
+	s := st.beginRun()
 	pid, _ := s.leader.Postmaster()
-	st.step(func(ctx context.Context) error { return st.Store.Kill(ctx, st.majority(s.leader)...) })
+	st.mustDo(func(ctx context.Context) error { return st.Store.Kill(ctx, st.majority(s.leader)...) })
 	for _, n := range s.Nodes {
-		eventually(st.t, "failsafe mode is active on "+n.Name, func() (bool, string) { return s.active(n) })
+		eventually(st.t, "failsafe mode is active on "+n.Name, func() (bool, string) { return s.isFailsafeActive(n) })
 	}
 	s.wait(storeTTL + 2*time.Second)
-	s.undisturbed(pid)
-	st.step(st.Store.Start)
-	s.leadsInStore(s.leader)
-	s.undisturbed(pid)
-	s.lift()
+	s.checkUndisturbed(pid)
+	st.mustDo(st.Store.Start)
+	s.awaitLeaderKey(s.leader)
+	s.checkUndisturbed(pid)
+	s.recoverAndCheck()
 }
 
-// failsafe turns failsafe mode on.
-func (st *storeStory) failsafe() {
-	st.step(func(ctx context.Context) error { return st.PatchConfig(ctx, map[string]any{"failsafe_mode": true}) })
-	s := &siege{fortress: st.fortress}
-	s.listed()
+// enableFailsafe turns failsafe mode on.
+func (st *storeTest) enableFailsafe() {
+	st.mustDo(func(ctx context.Context) error { return st.PatchConfig(ctx, map[string]any{"failsafe_mode": true}) })
+	s := &faultRun{faultCluster: st.faultCluster}
+	s.awaitFailsafeList()
 }
 
-// wiped: the store comes back empty. The cluster writes down again what it knows; its primary
-// stays, in failsafe mode also where the store takes longer to start than an authority lasts.
-func (st *storeStory) wiped() {
-	st.failsafe()
-	st.step(func(ctx context.Context) error {
-		return st.PatchConfig(ctx, map[string]any{"postgresql": map[string]any{"parameters": map[string]any{"work_mem": "5MB"}}})
+// storeWiped: the store comes back empty, and the cluster restores its keys. The primary stays. In
+// failsafe mode it stays even if the store takes longer to start than the authority lasts.
+func (st *storeTest) storeWiped() {
+	st.enableFailsafe()
+	st.mustDo(func(ctx context.Context) error {
+		return st.PatchConfig(ctx, parameters(map[string]any{"work_mem": "5MB"}))
 	})
 	for _, n := range st.Nodes { // each knows what is to be restored
 		eventually(st.t, n.Name+" has the setting", func() (bool, string) {
 			return st.query(n, "show work_mem") == "5MB", "it has not"
 		})
 	}
-	s := st.begin()
+	s := st.beginRun()
 	pid, _ := s.leader.Postmaster()
 	id := st.query(s.leader, "select system_identifier from pg_control_system()")
 	const mark = "/before-the-wipe"
-	st.step(func(ctx context.Context) error { return st.Store.Put(ctx, mark, "here") })
-	st.step(func(ctx context.Context) error { return st.Store.Kill(ctx) })
+	st.mustDo(func(ctx context.Context) error { return st.Store.Put(ctx, mark, "here") })
+	st.mustDo(func(ctx context.Context) error { return st.Store.Kill(ctx) })
 	st.must(st.Store.Wipe())
-	st.step(st.Store.Start)
+	st.mustDo(st.Store.Start)
 	if kv, err := st.Store.Get(st.t.Context(), mark); err != nil || kv != nil {
 		st.t.Fatalf("the store was not wiped: %v, %v", kv, err)
 	}
-	st.restored("initialize", func(v string) bool { return v == id })
-	st.restored("config", func(v string) bool { return strings.Contains(v, `"work_mem":"5MB"`) })
+	st.awaitRestoredKey("initialize", func(v string) bool { return v == id })
+	st.awaitRestoredKey("config", func(v string) bool { return strings.Contains(v, `"work_mem":"5MB"`) })
 	if st.kind != testcluster.EmbedEtcdStore { // there the agents were killed with the store
-		st.step(func(ctx context.Context) error { return s.leader.WaitLog(ctx, "the store was wiped") })
-		s.leadsInStore(s.leader)
-		s.undisturbed(pid)
+		st.mustDo(func(ctx context.Context) error { return s.leader.WaitLog(ctx, "the store was wiped") })
+		s.awaitLeaderKey(s.leader)
+		s.checkUndisturbed(pid)
 	}
-	s.lift()
-	if got := st.query(st.healthy(), "show work_mem"); got != "5MB" {
+	s.recoverAndCheck()
+	if got := st.query(st.awaitHealthy(), "show work_mem"); got != "5MB" {
 		st.t.Errorf("work_mem is %s", got)
 	}
 }
 
-// restored waits until a key has a value again.
-func (st *storeStory) restored(key string, good func(string) bool) {
+// awaitRestoredKey waits until a key has a value again.
+func (st *storeTest) awaitRestoredKey(key string, good func(string) bool) {
 	st.t.Helper()
 	eventually(st.t, "the key "+key+" is back", func() (bool, string) {
 		kv, err := st.Store.Get(st.t.Context(), st.Key(key))

@@ -23,46 +23,46 @@ func TestSynchronous(t *testing.T) {
 		t.Skip("starts agents, PostgreSQL and etcd: takes a while")
 	}
 	pgtest.RunAll(t, func(t *testing.T, binDir string) {
-		dynamic := quick()
+		dynamic := shortTimeouts()
 		dynamic["synchronous_mode"] = true
 		c := startCluster(t, testcluster.Options{PGBin: binDir, Dynamic: dynamic})
-		c.tell(synchronousStory)
+		c.runPhases(synchronousPhases)
 	})
 }
 
-var synchronousStory = []chapter{
+var synchronousPhases = []phase{
 	{"a standby is synchronous", becomesSynchronous},
 	{"priorities", followsPriorities},
 	{"two synchronous standbys", waitsForTwo},
-	{"a standby shows nothing new", leavesSlowReplay},
-	{"a lowered synchronous_commit", tellsOfEarlyCommits},
-	{"names altered by hand", mendsAlteredNames},
+	{"a standby stops replaying", replacesSlowReplayer},
+	{"a lowered synchronous_commit", reportsEarlyCommits},
+	{"names altered by hand", resetsAlteredNames},
 	{"the synchronous standby stalls", replacesStalledStandby},
 	{"the synchronous standby is lost", losesSyncStandby},
-	{"the leader's server crashes", showsNothingUnsafe},
+	{"the leader's server crashes", hidesUnreplicatedRow},
 	{"a backend crashes, and no standby catches up", handsOverWhileClosed},
 	{"the synchronous standby is paused", pausesOneMember},
-	{"the leader is lost", losesNothing},
+	{"the leader is lost", failoverLosesNothing},
 	{"switchover to the synchronous standby", func(c *cluster) {
-		old, candidate := c.healthy(), c.syncStandby()
-		c.step(func(ctx context.Context) error { return c.Switchover(ctx, old, candidate) })
-		if now := c.healthy(); now != candidate {
+		old, candidate := c.awaitHealthy(), c.syncStandby()
+		c.mustDo(func(ctx context.Context) error { return c.Switchover(ctx, old, candidate) })
+		if now := c.awaitHealthy(); now != candidate {
 			c.t.Errorf("%s leads, the candidate was %s", now.Name, candidate.Name)
 		}
 	}},
-	{"strict mode", leadsStrictly},
+	{"strict mode", failsOverInStrictMode},
 	{"the leader is lost in maintenance mode", leadsAfterMaintenance},
 	{"no standby is left", servesAlone},
 	{"quorum mode", votesInQuorum},
 	{"asynchronous again", func(c *cluster) {
-		c.patch(c.healthy(), map[string]any{"synchronous_mode": nil})
-		c.syncKey("gone", func(v string) bool { return v == "" })
-		c.waitsFor(c.healthy(), "")
+		c.patchConfig(c.awaitHealthy(), map[string]any{"synchronous_mode": nil})
+		c.awaitSyncKey("gone", func(v string) bool { return v == "" })
+		c.awaitSyncNames(c.awaitHealthy(), "")
 	}},
 }
 
-// syncKey waits until /sync is as it is wanted.
-func (c *cluster) syncKey(what string, ok func(value string) bool) {
+// awaitSyncKey waits until the value of /sync satisfies ok.
+func (c *cluster) awaitSyncKey(what string, ok func(value string) bool) {
 	c.t.Helper()
 	eventually(c.t, "/sync: "+what, func() (bool, string) {
 		kv, err := c.Store.Get(c.t.Context(), c.Key("sync"))
@@ -78,7 +78,7 @@ func (c *cluster) syncKey(what string, ok func(value string) bool) {
 func (c *cluster) syncStandby() *testcluster.Node {
 	c.t.Helper()
 	var found *testcluster.Node
-	c.syncKey("a standby", func(v string) bool {
+	c.awaitSyncKey("a standby", func(v string) bool {
 		for _, n := range c.Nodes {
 			if strings.Contains(v, `"sync_standby":"`+n.Name+`"`) {
 				found = n
@@ -90,9 +90,10 @@ func (c *cluster) syncStandby() *testcluster.Node {
 }
 
 func becomesSynchronous(c *cluster) {
-	leader := c.healthy()
+	leader := c.awaitHealthy()
 	standby := c.syncStandby()
-	if got := c.query(leader, "select application_name from pg_stat_replication where sync_state = 'sync'"); got != standby.Name {
+	got := c.query(leader, "select application_name from pg_stat_replication where sync_state = 'sync'")
+	if got != standby.Name {
 		c.t.Errorf("the server waits for %q, and /sync names %s", got, standby.Name)
 	}
 	if table := c.ctl("list"); !strings.Contains(table, "Sync Standby") {
@@ -105,7 +106,7 @@ func becomesSynchronous(c *cluster) {
 
 // replacesStalledStandby freezes a WAL receiver. Its sender stays, as behind a cut link.
 func replacesStalledStandby(c *cluster) {
-	leader, standby := c.healthy(), c.syncStandby()
+	leader, standby := c.awaitHealthy(), c.syncStandby()
 	c.t.Cleanup(func() { standby.ThawBackends("walreceiver") })
 	if found, err := standby.FreezeBackends("walreceiver"); found != 1 || err != nil {
 		c.t.Fatalf("froze %d receivers of %s: %v", found, standby.Name, err)
@@ -117,28 +118,28 @@ func replacesStalledStandby(c *cluster) {
 	if got := c.query(leader, "select count(*) from pg_stat_replication where state = 'streaming'"); got != "2" {
 		c.t.Errorf("%s standbys stream: the commit has waited for wal_sender_timeout", got)
 	}
-	c.prints(standby.Name+" stopped confirming WAL", "list")
+	c.awaitCtlOutput(standby.Name+" stopped confirming WAL", "list")
 }
 
 func losesSyncStandby(c *cluster) {
-	leader := c.healthy()
+	leader := c.awaitHealthy()
 	standby := c.syncStandby()
 	l := c.startLedger(leader)
-	l.settle()
-	c.step(standby.KillHost)
-	l.settle()
+	l.awaitProgress()
+	c.mustDo(standby.KillHost)
+	l.awaitProgress()
 	if other := c.syncStandby(); other == standby {
 		c.t.Errorf("%s is still synchronous", other.Name)
 	}
-	c.t.Logf("longest time between two answers: %v", l.longer)
+	c.t.Logf("longest time between two answers: %v", l.longestGap)
 	c.must(standby.Start())
-	c.healthy()
-	c.answers(standby, "/async", http.StatusOK)
+	c.awaitHealthy()
+	c.awaitHealthCheck(standby, "/async", http.StatusOK)
 }
 
-// commitAlone freezes the WAL receivers, and leaves a commit to a new table waiting for them. It
-// returns the backend of that commit.
-func (c *cluster) commitAlone(leader *testcluster.Node, table string) (pid int, thaw func()) {
+// startUnconfirmedCommit freezes the WAL receivers, and leaves a commit to a new table waiting for
+// them. It returns the backend of that commit.
+func (c *cluster) startUnconfirmedCommit(leader *testcluster.Node, table string) (pid int, thaw func()) {
 	c.query(leader, "create table "+table+" (n int)")
 	a, b := c.standbys(leader)
 	thaw = func() { a.ThawBackends("walreceiver"); b.ThawBackends("walreceiver") }
@@ -148,7 +149,7 @@ func (c *cluster) commitAlone(leader *testcluster.Node, table string) (pid int, 
 			c.t.Fatalf("froze %d receivers of %s: %v", found, n.Name, err)
 		}
 	}
-	// it waits, and ends with the server
+	// This commit waits until the server stops.
 	go func() { _, _ = c.SQL(c.t.Context(), leader, "insert into "+table+" values (1)") }()
 	eventually(c.t, "the commit waits for a standby", func() (bool, string) {
 		got := c.query(leader, "select coalesce(max(pid), 0) from pg_stat_activity where wait_event = 'SyncRep'")
@@ -158,12 +159,12 @@ func (c *cluster) commitAlone(leader *testcluster.Node, table string) (pid int, 
 	return pid, thaw
 }
 
-// handsOverWhileClosed kills a backend whose commit no standby has. The server comes back closed,
-// and gives way to its standby.
+// handsOverWhileClosed kills a backend whose commit no standby has. The server comes back closed to
+// clients, and hands over to its standby.
 func handsOverWhileClosed(c *cluster) {
-	old, standby := c.healthy(), c.syncStandby()
-	c.patch(old, map[string]any{"tanist": map[string]any{"catch_up_timeout": 1}})
-	pid, thaw := c.commitAlone(old, "public.unshared")
+	old, standby := c.awaitHealthy(), c.syncStandby()
+	c.patchConfig(old, map[string]any{"tanist": map[string]any{"catch_up_timeout": 1}})
+	pid, thaw := c.startUnconfirmedCommit(old, "public.unshared")
 	c.must(syscall.Kill(pid, syscall.SIGKILL))
 	eventually(c.t, "the closed server is stopped", func() (bool, string) {
 		rows, err := c.SQL(c.t.Context(), old, "select n from public.unshared where not pg_is_in_recovery()")
@@ -173,37 +174,37 @@ func handsOverWhileClosed(c *cluster) {
 		return strings.Contains(old.Log(), "so that "+standby.Name+" can lead"), fmt.Sprint(err)
 	})
 	thaw()
-	if now := c.newLeader(old); now != standby {
+	if now := c.awaitNewLeader(old); now != standby {
 		c.t.Errorf("%s leads, the synchronous standby was %s", now.Name, standby.Name)
 	}
-	c.patch(c.healthy(), map[string]any{"tanist": map[string]any{"catch_up_timeout": nil}})
+	c.patchConfig(c.awaitHealthy(), map[string]any{"tanist": map[string]any{"catch_up_timeout": nil}})
 }
 
-// pausesOneMember stops the server of a paused member by hand: it stays down, and commits go on.
+// pausesOneMember stops the server of a paused member by hand. It stays down, and commits continue.
 func pausesOneMember(c *cluster) {
-	leader, paused := c.healthy(), c.syncStandby()
+	leader, paused := c.awaitHealthy(), c.syncStandby()
 	eventually(c.t, "the member is paused", func() (bool, string) {
 		out, code, err := c.Ctl(c.t.Context(), "pause", "--member", paused.Name)
 		return err == nil && code == 0, out
 	})
-	c.answers(paused, "/replica", http.StatusServiceUnavailable)
+	c.awaitHealthCheck(paused, "/replica", http.StatusServiceUnavailable)
 	c.must(paused.SignalServer(syscall.SIGINT))
-	c.step(func(ctx context.Context) error { return paused.WaitLog(ctx, "its server stays down") })
+	c.mustDo(func(ctx context.Context) error { return paused.WaitLog(ctx, "its server stays down") })
 	c.query(leader, "create table public.meanwhile (n int)")
 	if _, runs := paused.Postmaster(); runs || c.syncStandby() == paused {
 		c.t.Errorf("%s is paused, but runs (%v) or is synchronous", paused.Name, runs)
 	}
 	c.ctl("resume", "--member", paused.Name)
-	c.healthy()
-	c.answers(paused, "/replica", http.StatusOK)
+	c.awaitHealthy()
+	c.awaitHealthCheck(paused, "/replica", http.StatusOK)
 }
 
-// showsNothingUnsafe crashes the leader's server while it has a row that no standby has: nobody can
-// read that before one has.
-func showsNothingUnsafe(c *cluster) {
-	leader := c.healthy()
+// hidesUnreplicatedRow crashes the leader's server while it has a row that no standby has. No
+// client may read that row before a standby has it.
+func hidesUnreplicatedRow(c *cluster) {
+	leader := c.awaitHealthy()
 	c.syncStandby()
-	_, thaw := c.commitAlone(leader, "public.unsafe")
+	_, thaw := c.startUnconfirmedCommit(leader, "public.unsafe")
 	ctx, cancel := c.ctx()
 	defer cancel()
 	c.must(leader.KillPostmaster())
@@ -216,23 +217,23 @@ func showsNothingUnsafe(c *cluster) {
 		rows, err := c.SQL(ctx, leader, "select n from public.unsafe")
 		return len(rows) == 1, fmt.Sprint(rows, err)
 	})
-	if now := c.healthy(); now != leader {
+	if now := c.awaitHealthy(); now != leader {
 		c.t.Errorf("%s leads, it was %s", now.Name, leader.Name)
 	}
 }
 
-// losesNothing loses the leader's host.
-func losesNothing(c *cluster) {
-	old := c.healthy()
+// failoverLosesNothing loses the leader's host.
+func failoverLosesNothing(c *cluster) {
+	old := c.awaitHealthy()
 	l := c.startLedger(old)
-	l.settle()
-	c.step(func(ctx context.Context) error { return old.KillHost(ctx) })
-	leader := c.newLeader(old)
-	l.settle()
+	l.awaitProgress()
+	c.mustDo(func(ctx context.Context) error { return old.KillHost(ctx) })
+	leader := c.awaitNewLeader(old)
+	l.awaitProgress()
 	if missing := l.lost(leader); len(missing) > 0 {
 		c.t.Errorf("lost %d acknowledged rows: %v", len(missing), missing)
 	}
-	c.t.Logf("longest time between two answers: %v; %s leads", l.longer, leader.Name)
+	c.t.Logf("longest time between two answers: %v; %s leads", l.longestGap, leader.Name)
 	c.must(old.Start())
-	c.healthy()
+	c.awaitHealthy()
 }

@@ -16,36 +16,36 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
-// TestTopology is what the tags of members do in a cluster of four: who is copied from whom, who
-// streams from whom or from nobody, and who leads next. The situations are those of Patroni's own
-// acceptance tests.
+// TestTopology tests the members' tags in a cluster of four: the source of a clone, the upstream of
+// a stream, and the choice of the next leader. The situations are those of Patroni's own acceptance
+// tests.
 func TestTopology(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts agents, PostgreSQL and etcd: takes a while")
 	}
 	pgtest.RunAll(t, func(t *testing.T, binDir string) {
-		c := newCluster(t, testcluster.Options{PGBin: binDir, Nodes: 4, Config: archiving})
-		c.tell([]chapter{
+		c := newCluster(t, testcluster.Options{PGBin: binDir, Nodes: 4, Config: withArchive})
+		c.runPhases([]phase{
 			{"a leader alone", refusesToHandOver},
 			{"a standby of a standby", copiesFromAStandby},
 			{"a member without a stream", readsTheArchive},
 			{"a stream from a member that has none", streamsFromTheArchive},
-			{"nofailover and failover_priority contradict each other", heedsNoFailover},
+			{"nofailover and failover_priority contradict each other", nofailoverWins},
 			{"the higher priority leads", leadsByPriority},
 			{"priority 0 never leads", waitsForTheLeader},
 		})
 	})
 }
 
-// archiving is the configuration of a cluster with an archive that all hosts reach.
-func archiving(c *testcluster.Cluster, n *testcluster.Node) (map[string]any, error) {
+// withArchive is the configuration of a cluster with an archive that all hosts reach.
+func withArchive(c *testcluster.Cluster, n *testcluster.Node) (map[string]any, error) {
 	archive, err := c.MakeDir("archive")
 	if err != nil {
 		return nil, err
 	}
 	cfg, err := testcluster.BaseConfig(c, n)
-	dynamic := quick()
+	dynamic := shortTimeouts()
 	dynamic["postgresql"] = map[string]any{
 		"use_pg_rewind": true,
 		"parameters": map[string]any{"wal_level": "logical", "wal_log_hints": "on", "archive_mode": "on",
@@ -56,9 +56,9 @@ func archiving(c *testcluster.Cluster, n *testcluster.Node) (map[string]any, err
 	return cfg, err
 }
 
-// replicates waits until the replication of a member is in this state, in the words of its member
-// key and of GET /patroni.
-func (c *cluster) replicates(n *testcluster.Node, state string) {
+// awaitReplicationState waits until the replication of a member is in this state, in the words of
+// its member key and of GET /patroni.
+func (c *cluster) awaitReplicationState(n *testcluster.Node, state string) {
 	c.t.Helper()
 	eventually(c.t, n.Name+" is "+state, func() (bool, string) {
 		_, reply, err := n.REST(c.t.Context(), http.MethodGet, "/patroni", nil)
@@ -66,72 +66,73 @@ func (c *cluster) replicates(n *testcluster.Node, state string) {
 	})
 }
 
-// sends waits until exactly these members stream from n.
-func (c *cluster) sends(n *testcluster.Node, to ...*testcluster.Node) {
+// awaitStreamsTo waits until exactly these members stream from n.
+func (c *cluster) awaitStreamsTo(n *testcluster.Node, to ...*testcluster.Node) {
 	c.t.Helper()
 	var names []string
 	for _, m := range to {
 		names = append(names, m.Name)
 	}
 	want := strings.Join(names, "\n")
-	eventually(c.t, n.Name+" sends its log to {"+want+"}", func() (bool, string) {
+	eventually(c.t, n.Name+" sends its WAL to {"+want+"}", func() (bool, string) {
 		got := c.query(n, "select application_name from pg_stat_replication where state = 'streaming' order by 1")
 		return got == want, got
 	})
 }
 
-// slots are the names of the replication slots of a server.
-func (c *cluster) slots(n *testcluster.Node) []string {
+// slotNames are the names of the replication slots of a server.
+func (c *cluster) slotNames(n *testcluster.Node) []string {
 	c.t.Helper()
 	return strings.Fields(c.query(n, "select slot_name from pg_replication_slots order by 1"))
 }
 
-// refusesToHandOver: nobody else is there, and each way to ask for another leader says so.
+// refusesToHandOver: the leader is the only member, so every request for another leader is refused.
 func refusesToHandOver(c *cluster) {
 	leader := c.Nodes[0]
 	c.must(leader.Start())
-	c.healthy()
-	c.refuses(leader, "/reinitialize", map[string]any{"force": true}, http.StatusServiceUnavailable, "I am the leader, can not reinitialize")
-	c.refuses(leader, "/switchover", map[string]any{"leader": leader.Name}, http.StatusPreconditionFailed,
+	c.awaitHealthy()
+	c.checkRefused(leader, "/reinitialize", map[string]any{"force": true}, http.StatusServiceUnavailable,
+		"I am the leader, can not reinitialize")
+	c.checkRefused(leader, "/switchover", map[string]any{"leader": leader.Name}, http.StatusPreconditionFailed,
 		"switchover is not possible: cluster does not have members except leader")
-	c.refuses(leader, "/failover", nil, http.StatusBadRequest, "")
-	c.refuses(leader, "/failover", map[string]any{"foo": "bar"}, http.StatusBadRequest,
+	c.checkRefused(leader, "/failover", nil, http.StatusBadRequest, "")
+	c.checkRefused(leader, "/failover", map[string]any{"foo": "bar"}, http.StatusBadRequest,
 		"Failover could be performed only to a specific candidate")
-	c.ctlRefuses("No candidates found to switchover to", "switchover", c.Scope, "--primary", leader.Name, "--force")
+	c.checkCtlFails("No candidates found to switchover to", "switchover", c.Scope, "--primary", leader.Name, "--force")
 }
 
-// copiesFromAStandby: the third member is copied from the one that is there for it, and not from
-// the leader, and streams from it.
+// copiesFromAStandby: the third member clones from the standby with the clonefrom tag, not from the
+// leader, and streams from it.
 func copiesFromAStandby(c *cluster) {
 	leader, source, cascade, archived := c.Nodes[0], c.Nodes[1], c.Nodes[2], c.Nodes[3]
-	c.configure(source, map[string]any{"clonefrom": true})
+	c.writeTags(source, map[string]any{"clonefrom": true})
 	c.must(source.Start())
-	c.healthy()
+	c.awaitHealthy()
 	marker, err := source.WriteFile(filepath.Join(filepath.Base(source.DataDir), "marker"), "")
 	c.must(err)
 	defer os.Remove(marker)
-	c.configure(cascade, map[string]any{"replicatefrom": source.Name})
-	c.configure(archived, map[string]any{"nostream": true})
+	c.writeTags(cascade, map[string]any{"replicatefrom": source.Name})
+	c.writeTags(archived, map[string]any{"nostream": true})
 	c.must(cascade.Start())
 	c.must(archived.Start())
-	c.sends(source, cascade)
-	c.sends(leader, source)
+	c.awaitStreamsTo(source, cascade)
+	c.awaitStreamsTo(leader, source)
 	if _, err := os.Stat(filepath.Join(cascade.DataDir, "marker")); err != nil {
 		c.t.Errorf("%s was not copied from %s: %v", cascade.Name, source.Name, err)
 	}
-	if got := c.slots(source); !slices.Contains(got, cascade.Name) {
+	if got := c.slotNames(source); !slices.Contains(got, cascade.Name) {
 		c.t.Errorf("%s has the slots %v, and none for %s", source.Name, got, cascade.Name)
 	}
-	c.arrives(leader, "cascaded", source, cascade)
+	c.writeAndAwait(leader, "cascaded", source, cascade)
 }
 
 // readsTheArchive: what the leader has archived arrives at a member that does not stream.
 func readsTheArchive(c *cluster) {
-	leader, archived := c.healthyTree(), c.Nodes[3]
-	c.replicates(archived, "in archive recovery")
+	leader, archived := c.awaitAnyLeader(), c.Nodes[3]
+	c.awaitReplicationState(archived, "in archive recovery")
 	c.query(leader, "create table archived as select 42 as answer")
 	c.query(leader, "select pg_switch_wal()")
-	c.hasRow(archived, "archived")
+	c.awaitRow(archived, "archived")
 	if got := c.query(archived, "select count(*) from pg_stat_wal_receiver"); got != "0" {
 		c.t.Errorf("%s has a stream", archived.Name)
 	}
@@ -140,29 +141,29 @@ func readsTheArchive(c *cluster) {
 // streamsFromTheArchive puts a member below the one without a stream. Neither has the leader's
 // logical slot, whose copies need a stream from the leader.
 func streamsFromTheArchive(c *cluster) {
-	leader, cascade, archived := c.healthyTree(), c.Nodes[2], c.Nodes[3]
+	leader, cascade, archived := c.awaitAnyLeader(), c.Nodes[2], c.Nodes[3]
 	slot := map[string]any{"type": "logical", "database": "postgres", "plugin": "test_decoding"}
-	c.patch(leader, map[string]any{"slots": map[string]any{"permanent_logical": slot}})
+	c.patchConfig(leader, map[string]any{"slots": map[string]any{"permanent_logical": slot}})
 	eventually(c.t, "the leader has the slot", func() (bool, string) {
-		got := c.slots(leader)
+		got := c.slotNames(leader)
 		return slices.Contains(got, "permanent_logical"), strings.Join(got, " ")
 	})
-	c.tag(cascade, map[string]any{"replicatefrom": archived.Name})
+	c.setTags(cascade, map[string]any{"replicatefrom": archived.Name})
 	c.query(leader, "create table twice_removed as select 42 as answer")
 	c.query(leader, "select pg_switch_wal()")
-	c.sends(archived, cascade)
-	c.hasRow(cascade, "twice_removed")
+	c.awaitStreamsTo(archived, cascade)
+	c.awaitRow(cascade, "twice_removed")
 	for _, n := range []*testcluster.Node{archived, cascade} {
-		if got := c.slots(n); slices.Contains(got, "permanent_logical") {
+		if got := c.slotNames(n); slices.Contains(got, "permanent_logical") {
 			c.t.Errorf("%s has the slots %v", n.Name, got)
 		}
 	}
-	c.toldSlots(leader, archived)
+	c.awaitStatusSlots(leader, archived)
 }
 
-// toldSlots: /status has the positions of the leader's slots and of the leader itself, and names
-// each member whose slot the next leader has to make. A member without a stream is in neither list.
-func (c *cluster) toldSlots(leader, archived *testcluster.Node) {
+// awaitStatusSlots waits until /status has the positions of the leader and its slots, and names
+// each member whose slot the next leader must create. A member without a stream is in neither list.
+func (c *cluster) awaitStatusSlots(leader, archived *testcluster.Node) {
 	c.t.Helper()
 	eventually(c.t, "/status names the slots, and none for a member that does not stream", func() (bool, string) {
 		kv, err := c.Store.Get(c.t.Context(), c.Key("status"))
@@ -174,102 +175,107 @@ func (c *cluster) toldSlots(leader, archived *testcluster.Node) {
 			RetainSlots []string `json:"retain_slots"`
 		}
 		c.must(json.Unmarshal([]byte(kv.Value), &status))
-		_, told := status.Slots[archived.Name]
+		_, wrong := status.Slots[archived.Name]
 		for _, n := range c.Nodes {
-			told = told || slices.Contains(status.RetainSlots, n.Name) == (n == archived)
+			wrong = wrong || slices.Contains(status.RetainSlots, n.Name) == (n == archived)
 		}
-		return !told && status.Slots["permanent_logical"] > 0 && status.Slots[leader.Name] > 0, kv.Value
+		return !wrong && status.Slots["permanent_logical"] > 0 && status.Slots[leader.Name] > 0, kv.Value
 	})
 }
 
-// heedsNoFailover: where the two tags contradict each other, nofailover counts, and the agent says
-// so.
-func heedsNoFailover(c *cluster) {
-	leader, n := c.healthyTree(), c.Nodes[1]
-	c.patch(leader, map[string]any{"slots": nil})
+// nofailoverWins: if the two tags contradict each other, nofailover wins, and the agent logs the
+// conflict.
+func nofailoverWins(c *cluster) {
+	leader, n := c.awaitAnyLeader(), c.Nodes[1]
+	c.patchConfig(leader, map[string]any{"slots": nil})
 	for _, other := range c.Nodes {
-		c.tag(other, nil)
+		c.setTags(other, nil)
 	}
-	if now := c.healthy(); now != leader {
+	if now := c.awaitHealthy(); now != leader {
 		c.t.Errorf("%s leads, it was %s", now.Name, leader.Name)
 	}
-	c.tag(n, map[string]any{"nofailover": true, "failover_priority": 1})
-	c.published(n, `"failover_priority":1,"nofailover":true`)
-	c.refuses(leader, "/failover", map[string]any{"candidate": n.Name}, http.StatusPreconditionFailed,
+	c.setTags(n, map[string]any{"nofailover": true, "failover_priority": 1})
+	c.awaitPublishedTags(n, `"failover_priority":1,"nofailover":true`)
+	c.checkRefused(leader, "/failover", map[string]any{"candidate": n.Name}, http.StatusPreconditionFailed,
 		"no good candidates have been found")
-	c.tag(n, map[string]any{"nofailover": false, "failover_priority": 0})
-	c.published(n, `"failover_priority":0,"nofailover":false`)
-	for _, want := range []string{"nofailover: True and failover_priority: 1", "nofailover: False and failover_priority: 0"} {
+	c.setTags(n, map[string]any{"nofailover": false, "failover_priority": 0})
+	c.awaitPublishedTags(n, `"failover_priority":0,"nofailover":false`)
+	for _, want := range []string{
+		"nofailover: True and failover_priority: 1",
+		"nofailover: False and failover_priority: 0",
+	} {
 		if log := n.Log(); !strings.Contains(log, "Conflicting configuration between "+want) {
 			c.t.Errorf("nobody says that there is %s:\n%s", want, log)
 		}
 	}
-	c.step(func(ctx context.Context) error {
+	c.mustDo(func(ctx context.Context) error {
 		code, reply, err := leader.Ask(ctx, http.MethodPost, "/failover", map[string]any{"candidate": n.Name})
 		if code != http.StatusOK {
 			c.t.Errorf("a failover to a member with nofailover: false: %d %s", code, reply)
 		}
 		return err
 	})
-	if now := c.healthy(); now != n {
+	if now := c.awaitHealthy(); now != n {
 		c.t.Errorf("%s leads, the candidate was %s", now.Name, n.Name)
 	}
 }
 
-// leadsByPriority loses the leader's host. All others have as much log.
+// leadsByPriority loses the leader's host. All other members have the same WAL.
 func leadsByPriority(c *cluster) {
-	old := c.healthy()
+	old := c.awaitHealthy()
 	others := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *testcluster.Node) bool { return n == old })
 	for i, n := range others {
-		c.tag(n, map[string]any{"failover_priority": i + 1})
+		c.setTags(n, map[string]any{"failover_priority": i + 1})
 	}
 	for _, n := range others {
-		c.published(n, `"failover_priority":`)
+		c.awaitPublishedTags(n, `"failover_priority":`)
 	}
-	c.healthy()
+	c.awaitHealthy()
 	first := others[len(others)-1]
 	before := map[*testcluster.Node]int{}
 	for _, n := range c.Nodes {
 		before[n] = len(n.Log())
 	}
-	c.step(old.KillHost)
-	if now := c.newLeader(old); now != first {
+	c.mustDo(old.KillHost)
+	if now := c.awaitNewLeader(old); now != first {
 		c.t.Errorf("%s leads, %s has the highest priority", now.Name, first.Name)
 	}
-	// Patroni's others always log why they do not lead. Here all race at once, and a quick winner
-	// has the key before they have compared.
+	// With Patroni, the other members always log why they do not lead. Here all race at once, and a
+	// quick winner has the key before they have compared positions.
 	for _, n := range others[:len(others)-1] {
 		if log := n.Log()[before[n]:]; strings.Contains(log, "asking for the leader key") {
 			c.t.Errorf("%s has asked for the leader key:\n%s", n.Name, log)
 		}
 	}
-	c.tag(first, nil)
+	c.setTags(first, nil)
 }
 
-// waitsForTheLeader: nobody takes the place of a leader whose standbys all have priority 0.
+// waitsForTheLeader: no member replaces a leader whose standbys all have priority 0.
 func waitsForTheLeader(c *cluster) {
-	leader := c.healthy()
-	standbys := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *testcluster.Node) bool { return n == leader || !n.Running() })
+	leader := c.awaitHealthy()
+	standbys := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *testcluster.Node) bool {
+		return n == leader || !n.Running()
+	})
 	for _, n := range standbys {
-		c.tag(n, map[string]any{"failover_priority": 0})
+		c.setTags(n, map[string]any{"failover_priority": 0})
 	}
 	for _, n := range standbys {
-		c.published(n, `"failover_priority":0`)
+		c.awaitPublishedTags(n, `"failover_priority":0`)
 	}
-	c.step(leader.Stop)
+	c.mustDo(leader.Stop)
 	for _, n := range standbys {
-		c.step(func(ctx context.Context) error {
+		c.mustDo(func(ctx context.Context) error {
 			return n.WaitLog(ctx, "following a different leader because I am not allowed to promote")
 		})
 	}
 	c.must(leader.Start())
-	if now := c.newLeader(nil); now != leader {
+	if now := c.awaitNewLeader(nil); now != leader {
 		c.t.Errorf("%s leads, and may not", now.Name)
 	}
 }
 
-// published waits until the member key has these tags.
-func (c *cluster) published(n *testcluster.Node, tags string) {
+// awaitPublishedTags waits until the member key has these tags.
+func (c *cluster) awaitPublishedTags(n *testcluster.Node, tags string) {
 	c.t.Helper()
 	eventually(c.t, n.Name+" publishes "+tags, func() (bool, string) {
 		kv, err := c.Store.Get(c.t.Context(), c.Key("members/"+n.Name))
@@ -277,5 +283,6 @@ func (c *cluster) published(n *testcluster.Node, tags string) {
 	})
 }
 
-// healthyTree is healthy for a cluster whose members do not all stream from the leader.
-func (c *cluster) healthyTree() *testcluster.Node { return c.newLeader(nil) }
+// awaitAnyLeader replaces awaitHealthy for a cluster whose members do not all stream from the
+// leader.
+func (c *cluster) awaitAnyLeader() *testcluster.Node { return c.awaitNewLeader(nil) }

@@ -14,32 +14,32 @@ import (
 )
 
 // TestUpgradeNamespace upgrades a cluster whose files say `namespace: /`, which an earlier release
-// took for service. The first member of today's release refuses to lead a second cluster at the
-// root, and joins the others when its file names their place.
+// read as service. The first upgraded member refuses to lead a second cluster at the root. It joins
+// the others once its file names their namespace.
 func TestUpgradeNamespace(t *testing.T) {
 	dirs := filepath.SplitList(os.Getenv("TANIST_RELEASE"))
 	at := slices.IndexFunc(dirs, func(dir string) bool { return filepath.Base(dir) == "732c243" })
 	if at < 0 {
 		t.Skip("only in make test-upgrade with release 732c243: later ones keep these keys at the root")
 	}
-	present := programs(t)
+	present := builtPrograms(t)
 	release, err := present.Replace(dirs[at])
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(release.Remove)
-	in := func(namespace string) func(*testcluster.Cluster, *testcluster.Node) (map[string]any, error) {
+	in := func(namespace string) configFunc {
 		return func(c *testcluster.Cluster, n *testcluster.Node) (map[string]any, error) {
 			cfg, err := testcluster.BaseConfig(c, n)
 			testcluster.Set(cfg, "namespace", namespace)
 			return cfg, err
 		}
 	}
-	c := startCluster(t, testcluster.Options{Programs: release, Nodes: 2, Dynamic: quick(), Config: in("/")})
-	old := c.healthy()
+	c := startCluster(t, testcluster.Options{Programs: release, Nodes: 2, Dynamic: shortTimeouts(), Config: in("/")})
+	old := c.awaitHealthy()
 	first := c.standby(old)
 	upgrade := func(n *testcluster.Node, namespace string) {
-		c.step(n.Stop)
+		c.mustDo(n.Stop)
 		c.must(n.Install(present))
 		cfg, err := in(namespace)(c.Cluster, n)
 		c.must(err)
@@ -48,7 +48,7 @@ func TestUpgradeNamespace(t *testing.T) {
 	}
 
 	upgrade(first, "/")
-	c.step(func(ctx context.Context) error {
+	c.mustDo(func(ctx context.Context) error {
 		code, err := first.Exit(ctx)
 		if log := first.Log(); code != 1 || !strings.Contains(log, "set `namespace: service` on all members") {
 			t.Errorf("the member ended with %d:\n%s", code, log)
@@ -60,11 +60,11 @@ func TestUpgradeNamespace(t *testing.T) {
 	}
 
 	upgrade(first, "service")
-	if now := c.healthy(); now != old {
+	if now := c.awaitHealthy(); now != old {
 		t.Errorf("%s leads, it was %s", now.Name, old.Name)
 	}
 	upgrade(old, "service")
-	if now := c.healthy(); now != first {
+	if now := c.awaitHealthy(); now != first {
 		t.Errorf("%s leads after the upgrade of the last leader", now.Name)
 	}
 }

@@ -24,7 +24,7 @@ func TestUpgrade(t *testing.T) {
 }
 
 func upgradeFrom(t *testing.T, dir string) {
-	present := programs(t)
+	present := builtPrograms(t)
 	release, err := present.Replace(dir)
 	if err != nil {
 		t.Fatal(err)
@@ -32,53 +32,56 @@ func upgradeFrom(t *testing.T, dir string) {
 	t.Cleanup(release.Remove)
 	for _, kind := range testcluster.Kinds {
 		t.Run(string(kind), func(t *testing.T) {
-			o := testcluster.Options{Programs: release, Kind: kind, Servers: 3, Dynamic: map[string]any{"loop_wait": 2, "retry_timeout": 5}}
+			o := testcluster.Options{
+				Programs: release, Kind: kind, Servers: 3,
+				Dynamic: map[string]any{"loop_wait": 2, "retry_timeout": 5},
+			}
 			if kind == testcluster.ConsulStore {
 				o.ServersOf = testcluster.OneEach
 			}
-			f := &fortress{cluster: startCluster(t, o)}
-			s := f.siege(t)
-			(&upgrade{s, release, present}).tell()
-			s.lift()
+			f := &faultCluster{cluster: startCluster(t, o)}
+			s := f.startRun(t)
+			(&upgrade{s, release, present}).play()
+			s.recoverAndCheck()
 		})
 	}
 }
 
-// upgrade is a siege in which members change their programs.
+// upgrade is a faultRun in which members change their programs.
 type upgrade struct {
-	*siege
+	*faultRun
 	release, present testcluster.Programs
 }
 
-func (u *upgrade) tell() {
+func (u *upgrade) play() {
 	first, old := u.standby(u.leader), u.leader
-	u.change(first, u.present)
+	u.replacePrograms(first, u.present)
 	u.handOver("an earlier release to the present one", old, first)
 	u.handOver("the present release to an earlier one", first, old)
-	u.change(first, u.release)
-	u.change(first, u.present)
+	u.replacePrograms(first, u.release)
+	u.replacePrograms(first, u.present)
 	for _, n := range u.Nodes {
 		if n != first && n != old {
-			u.change(n, u.present)
+			u.replacePrograms(n, u.present)
 		}
 	}
 	u.takeOver(old)
 	u.handOver("members of the present release", old, first)
 }
 
-// change restarts a standby with other programs, in order.
-func (u *upgrade) change(n *testcluster.Node, to testcluster.Programs) {
+// replacePrograms restarts a standby cleanly with other programs.
+func (u *upgrade) replacePrograms(n *testcluster.Node, to testcluster.Programs) {
 	u.t.Helper()
 	u.must(n.Install(to))
-	u.step(n.Stop)
+	u.mustDo(n.Stop)
 	u.must(n.Start())
-	u.healthy()
+	u.awaitHealthy()
 }
 
 func (u *upgrade) handOver(what string, from, to *testcluster.Node) {
 	u.t.Helper()
-	u.step(func(ctx context.Context) error { return u.Switchover(ctx, from, to) })
-	if now := u.healthy(); now != to {
+	u.mustDo(func(ctx context.Context) error { return u.Switchover(ctx, from, to) })
+	if now := u.awaitHealthy(); now != to {
 		u.t.Fatalf("%s: %s leads after a switchover from %s to %s", what, now.Name, from.Name, to.Name)
 	}
 }
@@ -87,11 +90,11 @@ func (u *upgrade) handOver(what string, from, to *testcluster.Node) {
 func (u *upgrade) takeOver(leader *testcluster.Node) {
 	u.t.Helper()
 	pid, _ := leader.Postmaster()
-	guard := u.guardOf(leader)
+	guard := u.awaitGuard(leader)
 	u.must(leader.Install(u.present))
-	u.step(leader.KillAgent)
+	u.mustDo(leader.KillAgent)
 	u.must(leader.Start())
-	u.guardOf(leader, guard)
-	u.undisturbed(pid)
-	u.healthy()
+	u.awaitGuard(leader, guard)
+	u.checkUndisturbed(pid)
+	u.awaitHealthy()
 }

@@ -16,18 +16,19 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// device is the named pipe that stands in for a node's watchdog, and what its agent has told it.
-type device struct {
+// fakeWatchdog is a named pipe that stands in for a node's watchdog. It records what the agent
+// writes.
+type fakeWatchdog struct {
 	path string
 	file *os.File
 	done sync.WaitGroup
 
-	mu   sync.Mutex
-	told string
+	mu      sync.Mutex
+	written string
 }
 
-// newDevice makes the pipe and reads it until the test ends.
-func newDevice(t *testing.T, path string) *device {
+// newFakeWatchdog makes the pipe and reads it until the test ends.
+func newFakeWatchdog(t *testing.T, path string) *fakeWatchdog {
 	t.Helper()
 	if err := unix.Mkfifo(path, 0o666); err != nil {
 		t.Fatal(err)
@@ -39,13 +40,13 @@ func newDevice(t *testing.T, path string) *device {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d := &device{path: path, file: f}
+	d := &fakeWatchdog{path: path, file: f}
 	d.done.Go(func() {
 		buf := make([]byte, 4096)
 		for {
 			n, err := f.Read(buf)
 			d.mu.Lock()
-			d.told += string(buf[:n])
+			d.written += string(buf[:n])
 			d.mu.Unlock()
 			if err != nil {
 				return
@@ -56,46 +57,52 @@ func newDevice(t *testing.T, path string) *device {
 	return d
 }
 
-func (d *device) heard() string {
+func (d *fakeWatchdog) received() string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.told
+	return d.written
 }
 
-// says waits until all that the device was told, from the given place on, matches.
-func (d *device) says(c *cluster, what string, from int, pattern string) {
+// awaitWrites waits until everything written to the device, from the given offset on, matches
+// pattern.
+func (d *fakeWatchdog) awaitWrites(c *cluster, what string, from int, pattern string) {
 	c.t.Helper()
 	re := regexp.MustCompile("^(?:" + pattern + ")$")
 	eventually(c.t, what, func() (bool, string) {
-		told := d.heard()[from:]
-		return re.MatchString(told), told
+		written := d.received()[from:]
+		return re.MatchString(written), written
 	})
 }
 
-// TestWatchdog runs agents whose watchdog is required and is a named pipe: what they tell it is all
-// that a real device would be told.
+// TestWatchdog runs agents whose watchdog is required and is a named pipe. They write to it
+// everything that they would send to a real device.
 func TestWatchdog(t *testing.T) {
-	devices := map[*testcluster.Node]*device{}
+	devices := map[*testcluster.Node]*fakeWatchdog{}
 	c := newCluster(t, testcluster.Options{Nodes: 2,
-		Dynamic: map[string]any{"ttl": 10, "loop_wait": 2, "retry_timeout": 3, "tanist": map[string]any{"minimum_ttl": 5}},
+		Dynamic: map[string]any{
+			"ttl": 10, "loop_wait": 2, "retry_timeout": 3, "tanist": map[string]any{"minimum_ttl": 5},
+		},
 		Config: func(c *testcluster.Cluster, n *testcluster.Node) (map[string]any, error) {
 			cfg, err := testcluster.BaseConfig(c, n)
-			cfg["watchdog"] = map[string]any{"mode": "required", "driver": "testing", "safety_margin": 4, "device": filepath.Join(n.Dir, "watchdog")}
+			cfg["watchdog"] = map[string]any{
+				"mode": "required", "driver": "testing", "safety_margin": 4, "device": filepath.Join(n.Dir, "watchdog"),
+			}
 			return cfg, err
 		}})
 	for _, n := range c.Nodes {
-		devices[n] = newDevice(t, filepath.Join(n.Dir, "watchdog"))
+		devices[n] = newFakeWatchdog(t, filepath.Join(n.Dir, "watchdog"))
 	}
 	c.must(c.StartAll())
-	first := c.healthy()
+	first := c.awaitHealthy()
 	second := c.standby(first)
 	one, two := devices[first], devices[second]
 
-	one.says(c, "the leader's watchdog counts ttl less margin, and is kept alive", 0, `Ctimeout=6\n1{3,}`)
-	if told := two.heard(); told != "" {
-		t.Errorf("the standby's watchdog was told %q", told)
+	one.awaitWrites(c, "the leader's watchdog counts ttl less margin, and is kept alive", 0, `Ctimeout=6\n1{3,}`)
+	if written := two.received(); written != "" {
+		t.Errorf("the standby's watchdog received %q", written)
 	}
-	if out := c.ctl("explain", c.Scope, first.Name); !strings.Contains(out, "(testing), armed: the machine is reset 6s after it was last kept alive") {
+	out := c.ctl("explain", c.Scope, first.Name)
+	if !strings.Contains(out, "(testing), armed: the machine is reset 6s after it was last kept alive") {
 		t.Errorf("explain does not show the watchdog:\n%s", out)
 	}
 
@@ -104,18 +111,18 @@ func TestWatchdog(t *testing.T) {
 		return strings.Contains(out, "Watchdog: armed on "+first.Name), out
 	})
 
-	c.step(func(ctx context.Context) error { return c.PatchConfig(ctx, map[string]any{"ttl": 12}) })
-	one.says(c, "another ttl changes what it counts", 0, `Ctimeout=6\n1+Ctimeout=8\n1{2,}`)
+	c.mustDo(func(ctx context.Context) error { return c.PatchConfig(ctx, map[string]any{"ttl": 12}) })
+	one.awaitWrites(c, "another ttl changes what it counts", 0, `Ctimeout=6\n1+Ctimeout=8\n1{2,}`)
 
 	c.ctl("pause", "--wait")
-	one.says(c, "it is stopped in maintenance mode", 0, `Ctimeout=6\n1+Ctimeout=8\n1+V`)
-	paused := len(one.heard())
+	one.awaitWrites(c, "it is stopped in maintenance mode", 0, `Ctimeout=6\n1+Ctimeout=8\n1+V`)
+	paused := len(one.received())
 	c.ctl("resume", "--wait")
-	one.says(c, "it is armed again afterwards", paused, `Ctimeout=8\n1{2,}`)
+	one.awaitWrites(c, "it is armed again afterwards", paused, `Ctimeout=8\n1{2,}`)
 
-	c.step(func(ctx context.Context) error { return c.Switchover(ctx, first, second) })
-	one.says(c, "it is stopped when nothing can write any more", paused, `Ctimeout=8\n1+V`)
-	two.says(c, "the new leader's is armed", 0, `Ctimeout=8\n1{2,}`)
+	c.mustDo(func(ctx context.Context) error { return c.Switchover(ctx, first, second) })
+	one.awaitWrites(c, "it is stopped when nothing can write any more", paused, `Ctimeout=8\n1+V`)
+	two.awaitWrites(c, "the new leader's is armed", 0, `Ctimeout=8\n1{2,}`)
 
 	// A node that cannot arm it does not lead, and says so.
 	c.must(os.Remove(one.path))
@@ -123,7 +130,8 @@ func TestWatchdog(t *testing.T) {
 		_, reply, err := first.REST(t.Context(), "GET", "/patroni", nil)
 		return err == nil && strings.Contains(reply, `"watchdog_failed":true`), reply
 	})
-	if code, reply, err := second.REST(t.Context(), "POST", "/failover", map[string]any{"candidate": first.Name}); err != nil || code != 412 {
+	code, reply, err := second.REST(t.Context(), "POST", "/failover", map[string]any{"candidate": first.Name})
+	if err != nil || code != 412 {
 		t.Errorf("a failover to a node without its watchdog: %d %s %v", code, reply, err)
 	}
 	c.must(unix.Mkfifo(one.path, 0o666))
@@ -132,24 +140,23 @@ func TestWatchdog(t *testing.T) {
 	c.must(err)
 	defer again.Close()
 
-	// Nobody keeps it alive for an agent that is frozen. The guard ends the server, and the other
-	// node leads.
+	// A frozen agent sends no keepalives. The guard stops the server, and the other node leads.
 	c.must(second.FreezeAgent())
-	frozen := len(two.heard())
-	if leader := c.newLeader(second); leader != first {
+	frozen := len(two.received())
+	if leader := c.awaitNewLeader(second); leader != first {
 		t.Errorf("%s leads", leader.Name)
 	}
-	if told := two.heard()[frozen:]; told != "" {
-		t.Errorf("a frozen agent tells its watchdog %q", told)
+	if written := two.received()[frozen:]; written != "" {
+		t.Errorf("a frozen agent tells its watchdog %q", written)
 	}
 	c.must(second.ThawAgent())
-	two.says(c, "it is stopped once it is seen that nothing can write", frozen, `V`)
-	c.healthy()
+	two.awaitWrites(c, "it is stopped once it is seen that nothing can write", frozen, `V`)
+	c.awaitHealthy()
 
 	buf := make([]byte, 4096)
-	c.step(first.Stop)
+	c.mustDo(first.Stop)
 	n, err := again.Read(buf)
-	if told := string(buf[:n]); err != nil || !regexp.MustCompile(`^Ctimeout=8\n1+V$`).MatchString(told) {
-		t.Errorf("an agent that ends in order has told its watchdog %q, %v", told, err)
+	if written := string(buf[:n]); err != nil || !regexp.MustCompile(`^Ctimeout=8\n1+V$`).MatchString(written) {
+		t.Errorf("an agent that ends in order has sent its watchdog %q, %v", written, err)
 	}
 }

@@ -20,33 +20,35 @@ import (
 func TestWitness(t *testing.T) {
 	t.Parallel()
 	w := &witness{t: t, address: servertest.FreeAddress(t), peer: servertest.FreeAddress(t)}
-	dynamic := quick()
+	dynamic := shortTimeouts()
 	dynamic["ttl"] = storeTTL.Seconds()
-	c := newCluster(t, testcluster.Options{Kind: testcluster.EmbedEtcdStore, Nodes: 2, Dynamic: dynamic, Config: w.config})
+	c := newCluster(t, testcluster.Options{
+		Kind: testcluster.EmbedEtcdStore, Nodes: 2, Dynamic: dynamic, Config: w.config,
+	})
 	w.c = c
 	w.start()
 	c.must(c.StartAll())
-	leader := c.healthy()
-	calm(c)
+	leader := c.awaitHealthy()
+	checkNoWarnings(c)
 
 	pid, _ := leader.Postmaster()
-	w.lead() // so that its loss is the loss of etcd's leader, too
-	w.kill() // and its disk is lost
+	w.becomeEtcdLeader() // so that its loss is the loss of etcd's leader, too
+	w.kill()             // and its disk is lost
 	c.must(os.RemoveAll(w.dataDir()))
 	w.start()
-	eventually(t, "the witness has a vote again", w.votes)
+	eventually(t, "the witness has a vote again", w.allMembersVote)
 	if now, up := leader.Postmaster(); !up || now != pid {
 		t.Fatalf("the primary was restarted when the witness was replaced: %d, %v", now, up)
 	}
 
-	c.step(leader.KillHost)
-	next := c.newLeader(leader)
+	c.mustDo(leader.KillHost)
+	next := c.awaitNewLeader(leader)
 	c.query(next, "create table written_with_one_machine()")
 	c.must(leader.Start())
-	if now := c.healthy(); now != next {
+	if now := c.awaitHealthy(); now != next {
 		t.Fatalf("%s leads, not %s", now.Name, next.Name)
 	}
-	c.replicated(next, "after_the_loss")
+	c.checkReplication(next, "after_the_loss")
 }
 
 // witness is a third machine without PostgreSQL.
@@ -72,20 +74,32 @@ func (w *witness) config(c *testcluster.Cluster, n *testcluster.Node) (map[strin
 
 func (w *witness) dataDir() string { return filepath.Join(w.c.Dir, "witness-etcd") }
 
-// start starts it with the members that the first node has.
+// start starts the witness with the first node's list of members.
 func (w *witness) start() {
 	w.t.Helper()
 	cfg, err := w.config(w.c.Cluster, w.c.Nodes[0])
 	w.c.must(err)
+	etcd := cfg["embedetcd"].(map[string]any)
 	var members []string
-	for name, peer := range cfg["embedetcd"].(map[string]any)["initial_cluster"].(map[string]any) {
+	for name, peer := range etcd["initial_cluster"].(map[string]any) {
 		members = append(members, fmt.Sprintf("%s: %s", name, peer))
 	}
-	file, err := w.c.WriteFile("witness.yml", fmt.Sprintf("scope: %s\nname: witness\nembedetcd:\n  data_dir: %s\n  client_listen: %s\n  peer_listen: %s\n  hosts: [%s]\n  initial_cluster: {%s}\n",
-		w.c.Scope, w.dataDir(), w.address, w.peer, strings.Join(cfg["embedetcd"].(map[string]any)["hosts"].([]string), ", "), strings.Join(members, ", ")))
+	const format = `scope: %s
+name: witness
+embedetcd:
+  data_dir: %s
+  client_listen: %s
+  peer_listen: %s
+  hosts: [%s]
+  initial_cluster: {%s}
+`
+	hosts := strings.Join(etcd["hosts"].([]string), ", ")
+	text := fmt.Sprintf(format, w.c.Scope, w.dataDir(), w.address, w.peer, hosts, strings.Join(members, ", "))
+	file, err := w.c.WriteFile("witness.yml", text)
 	w.c.must(err)
 	w.pid = filepath.Join(w.c.Dir, "witness.pid")
-	_, w.exited, err = w.c.Spawn("witness", "sh", "-c", "echo $$ > "+w.pid+"; exec "+w.c.Programs.Tanist()+" witness "+file)
+	command := "echo $$ > " + w.pid + "; exec " + w.c.Programs.Tanist() + " witness " + file
+	_, w.exited, err = w.c.Spawn("witness", "sh", "-c", command)
 	w.c.must(err)
 	eventually(w.t, "the witness runs", func() (bool, string) {
 		raw, err := os.ReadFile(w.pid)
@@ -93,8 +107,8 @@ func (w *witness) start() {
 	})
 }
 
-// lead makes it the leader of etcd.
-func (w *witness) lead() {
+// becomeEtcdLeader makes it the leader of etcd.
+func (w *witness) becomeEtcdLeader() {
 	w.t.Helper()
 	store := w.c.Store.(*testcluster.EmbedEtcd)
 	eventually(w.t, "the witness leads etcd", func() (bool, string) {
@@ -105,15 +119,16 @@ func (w *witness) lead() {
 	})
 }
 
-// votes reports whether all three members take part and have a vote.
-func (w *witness) votes() (bool, string) {
+// allMembersVote reports whether all three members take part and have a vote.
+func (w *witness) allMembersVote() (bool, string) {
 	ctx, cancel := w.c.ctx()
 	defer cancel()
-	out, code, err := w.c.Ctl(ctx, "etcd", "members") // which has no answer while etcd has no leader
+	out, code, err := w.c.Ctl(ctx, "etcd", "members") // fails while etcd has no leader
 	if err != nil || code != 0 {
 		return false, fmt.Sprintf("%s (exit %d, %v)", out, code, err)
 	}
-	return strings.Count(out, "healthy") == 3 && strings.Contains(out, "witness") && !strings.Contains(out, "learner"), out
+	allHealthy := strings.Count(out, "healthy") == 3 && strings.Contains(out, "witness")
+	return allHealthy && !strings.Contains(out, "learner"), out
 }
 
 // kill ends it with SIGKILL.
@@ -121,7 +136,7 @@ func (w *witness) kill() {
 	w.t.Helper()
 	raw, err := os.ReadFile(w.pid)
 	w.c.must(err)
-	w.c.step(func(ctx context.Context) error {
+	w.c.mustDo(func(ctx context.Context) error {
 		return exec.CommandContext(ctx, "kill", "-KILL", strings.TrimSpace(string(raw))).Run()
 	})
 	<-w.exited

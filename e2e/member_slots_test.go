@@ -12,18 +12,20 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// TestAwayDuringFailover loses a standby, and then the leader. The log that the first one needs is
-// older than the failover, and the next leader has kept it: nothing is copied anew.
+// TestAwayDuringFailover loses a standby, and then the leader. The WAL that the standby needs is
+// older than the failover. The next leader has kept it, so no new clone is needed.
 func TestAwayDuringFailover(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("starts agents, PostgreSQL and etcd: takes a while")
 	}
-	dynamic := quick()
-	dynamic["postgresql"] = map[string]any{"parameters": map[string]any{"min_wal_size": "32MB", "max_wal_size": "48MB", "wal_keep_size": "16MB"}}
+	dynamic := shortTimeouts()
+	dynamic["postgresql"] = map[string]any{
+		"parameters": map[string]any{"min_wal_size": "32MB", "max_wal_size": "48MB", "wal_keep_size": "16MB"},
+	}
 	c := startCluster(t, testcluster.Options{Dynamic: dynamic})
-	leader := c.healthy()
-	c.replicated(leader, "before")
+	leader := c.awaitHealthy()
+	c.checkReplication(leader, "before")
 	var next, away *testcluster.Node
 	for _, n := range c.Nodes {
 		if n != leader {
@@ -32,42 +34,44 @@ func TestAwayDuringFailover(t *testing.T) {
 	}
 	slot := postgres.QuoteLiteral(postgres.SlotName(away.Name))
 	eventually(t, "the other standby has a slot for it", func() (bool, string) {
-		return c.query(next, "select count(*) from pg_replication_slots where slot_name = "+slot) == "1", "there is none"
+		count := c.query(next, "select count(*) from pg_replication_slots where slot_name = "+slot)
+		return count == "1", "there is none"
 	})
-	c.misled(next, away, leader)
-	data := fileID(t, filepath.Join(away.DataDir, "PG_VERSION"))
-	c.step(away.KillHost)
+	c.checkUpstreamIsRestored(next, away, leader)
+	data := inodeOf(t, filepath.Join(away.DataDir, "PG_VERSION"))
+	c.mustDo(away.KillHost)
 	for range 8 {
 		c.query(leader, "select pg_logical_emit_message(false, 'x', 'x')")
 		c.query(leader, "select pg_switch_wal()")
 	}
-	c.replicatedOn(leader, away)
+	c.checkReplicationWithout(leader, away)
 	c.query(leader, "checkpoint")
 	redo := c.query(leader, "select redo_lsn::text from pg_control_checkpoint()")
-	eventually(t, next.Name+" has let go of the log that nobody needs", func() (bool, string) {
+	eventually(t, next.Name+" has removed the WAL that no member needs", func() (bool, string) {
 		c.query(next, "checkpoint")
 		at := c.query(next, "select redo_lsn::text from pg_control_checkpoint() where redo_lsn >= '"+redo+"'")
 		return at != "", "its last checkpoint is older than " + redo
 	})
 
-	c.step(leader.KillHost)
-	if now := c.newLeader(leader); now != next {
+	c.mustDo(leader.KillHost)
+	if now := c.awaitNewLeader(leader); now != next {
 		t.Fatalf("%s leads", now.Name)
 	}
 	c.query(next, "checkpoint")
 	c.must(away.Start())
-	c.holds(away, "after_the_loss")
-	if fileID(t, filepath.Join(away.DataDir, "PG_VERSION")) != data {
-		t.Errorf("%s was copied anew:\n%s", away.Name, away.Log())
+	c.awaitTable(away, "after_the_loss")
+	if inodeOf(t, filepath.Join(away.DataDir, "PG_VERSION")) != data {
+		t.Errorf("%s was cloned again:\n%s", away.Name, away.Log())
 	}
 }
 
-// misled makes a standby stream from another one, as ALTER SYSTEM does, and waits until it streams
-// from the leader again.
-func (c *cluster) misled(n, by, leader *testcluster.Node) {
+// checkUpstreamIsRestored points a standby at another standby with ALTER SYSTEM, and waits until it
+// streams from the leader again.
+func (c *cluster) checkUpstreamIsRestored(n, by, leader *testcluster.Node) {
 	c.t.Helper()
 	from := func() string {
-		return c.query(n, "select sender_host || ':' || sender_port || ' ' || coalesce(slot_name, '') from pg_stat_wal_receiver")
+		return c.query(n,
+			"select sender_host || ':' || sender_port || ' ' || coalesce(slot_name, '') from pg_stat_wal_receiver")
 	}
 	right := from()
 	if want := leader.PGAddress() + " " + postgres.SlotName(n.Name); right != want {

@@ -14,19 +14,19 @@ import (
 // TestSetupFailingArchive has two members in strict synchronous mode and asynchronous pgBackRest,
 // whose repository goes away before a switchover.
 func TestSetupFailingArchive(t *testing.T) {
-	if !thorough() {
+	if !isThorough() {
 		t.Skip("takes a minute: set THOROUGH=1")
 	}
 	t.Parallel()
 	dynamic := map[string]any{"ttl": 20, "loop_wait": 1, "synchronous_mode": true, "synchronous_mode_strict": true}
 	c := newCluster(t, testcluster.Options{Nodes: 2, Dynamic: dynamic})
-	b := newBackups(c)
+	b := newBackupRepo(c)
 	for _, n := range c.Nodes {
 		push := b.command(n, "--archive-async", "--spool-path="+n.Dir, "archive-push", "%p")
 		b.configure(n, map[string]any{"postgresql.parameters.archive_command": push})
 	}
 	c.must(c.StartAll())
-	old := c.healthy()
+	old := c.awaitHealthy()
 	next := c.syncStandby()
 	b.run(old, "stanza-create")
 	archive := filepath.Join(b.repository, "archive")
@@ -38,17 +38,17 @@ func TestSetupFailingArchive(t *testing.T) {
 	}
 
 	c.ctl("switchover", "--candidate", next.Name, "--force")
-	c.replicated(c.healthy(), "while_the_archive_fails")
+	c.checkReplication(c.awaitHealthy(), "while_the_archive_fails")
 	notice := func(want bool) {
-		eventually(t, "list tells whether WAL waits", func() (bool, string) {
+		eventually(t, "list shows whether WAL waits", func() (bool, string) {
 			out := c.ctl("list")
 			return strings.Contains(out, "WAL of "+old.Name+" was not archived") == want, out
 		})
 	}
 	notice(true)
-	c.step(old.KillAgent)
+	c.mustDo(old.KillAgent)
 	c.must(old.Start())
-	c.healthy()
+	c.awaitHealthy()
 	c.must(os.Rename(archive+".away", archive))
 	eventually(t, "the archive has no hole", func() (bool, string) {
 		for _, name := range segments {
@@ -63,11 +63,11 @@ func TestSetupFailingArchive(t *testing.T) {
 
 // TestSetupDemotionWithoutArchive demotes a cluster whose archive_command is empty.
 func TestSetupDemotionWithoutArchive(t *testing.T) {
-	if !thorough() {
+	if !isThorough() {
 		t.Skip("starts a cluster of its own: set THOROUGH=1")
 	}
 	t.Parallel()
 	dynamic := map[string]any{"postgresql": map[string]any{"parameters": map[string]any{"archive_mode": "on"}}}
 	c := startCluster(t, testcluster.Options{Nodes: 1, Dynamic: dynamic})
-	c.ctlRefuses("the end of its WAL is not archived", "demote-cluster", "--restore-command", "false", "--force")
+	c.checkCtlFails("the end of its WAL is not archived", "demote-cluster", "--restore-command", "false", "--force")
 }

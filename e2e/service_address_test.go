@@ -21,40 +21,45 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgtest"
 )
 
-// TestServiceAddress lets the script of examples/serviceaddress move an address to whoever leads,
-// while the former leader is slow to let it go: at first because its script hangs, then because its
-// agent does. Clients know this address alone. They find the new leader all the same, and never
-// write to a server after they have written to its successor.
+// TestServiceAddress lets the script of examples/serviceaddress move an address to the leader,
+// while the former leader is slow to release it: first because its script hangs, then because its
+// agent does. Clients know only this address. They must still find the new leader, and never write
+// to a server after they have written to its successor.
 func TestServiceAddress(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, testcluster.Options{Layout: testcluster.Namespaces, Nodes: 2, Dynamic: quick(), Config: withServiceAddress,
-		Capabilities: []uintptr{unix.CAP_NET_ADMIN, unix.CAP_NET_RAW}})
+	c := newCluster(t, testcluster.Options{
+		Layout:       testcluster.Namespaces,
+		Nodes:        2,
+		Dynamic:      shortTimeouts(),
+		Config:       withServiceAddress,
+		Capabilities: []uintptr{unix.CAP_NET_ADMIN, unix.CAP_NET_RAW},
+	})
 	for program, packaged := range map[string]string{"arping": "iputils-arping", "pg_isready": "postgresql-client"} {
 		if _, err := exec.LookPath(program); err != nil {
 			pgtest.Missing(t, program+" (hint: install "+packaged+")")
 		}
 	}
 	c.must(c.StartAll())
-	first := c.healthy()
+	first := c.awaitHealthy()
 	second := c.standby(first)
 	clients := c.startClients()
-	clients.reach(first)
+	clients.awaitWriteTo(first)
 
 	slow, err := first.WriteFile("slow", "")
 	c.must(err)
-	c.step(func(ctx context.Context) error { return c.Switchover(ctx, first, second) })
-	clients.reach(second)
-	c.healthy()
-	c.keeps(first, true)
+	c.mustDo(func(ctx context.Context) error { return c.Switchover(ctx, first, second) })
+	clients.awaitWriteTo(second)
+	c.awaitHealthy()
+	c.awaitServiceAddress(first, true)
 	c.must(os.Remove(slow))
-	c.keeps(first, false)
+	c.awaitServiceAddress(first, false)
 
 	c.must(second.FreezeAgent())
-	clients.reach(first)
-	c.keeps(second, true)
+	clients.awaitWriteTo(first)
+	c.awaitServiceAddress(second, true)
 	c.must(second.ThawAgent())
-	c.keeps(second, false)
-	c.healthy()
+	c.awaitServiceAddress(second, false)
+	c.awaitHealthy()
 	if got, want := clients.finish(), []string{first.Name, second.Name, first.Name}; !slices.Equal(got, want) {
 		t.Errorf("clients wrote to %v, in this order; want %v", got, want)
 	}
@@ -72,15 +77,17 @@ func withServiceAddress(c *testcluster.Cluster, n *testcluster.Node) (map[string
 		return nil, err
 	}
 	const wait = `test "$4" = primary -a "$3" != on_stop || while test -e %s; do sleep 0.1; done`
-	slow := fmt.Sprintf(`sh -c '`+wait+`; exec sh %s "$@"' sh %s/24 eth0`, filepath.Join(n.Dir, "slow"), path, testcluster.ServiceAddress)
+	slow := fmt.Sprintf(`sh -c '`+wait+`; exec sh %s "$@"' sh %s/24 eth0`,
+		filepath.Join(n.Dir, "slow"), path, testcluster.ServiceAddress)
 	cfg, err := testcluster.BaseConfig(c, n)
 	testcluster.Set(cfg, "postgresql.listen", "*:5432")
-	testcluster.Set(cfg, "postgresql.callbacks", map[string]any{"on_start": slow, "on_stop": slow, "on_role_change": slow})
+	testcluster.Set(cfg, "postgresql.callbacks",
+		map[string]any{"on_start": slow, "on_stop": slow, "on_role_change": slow})
 	return cfg, err
 }
 
-// keeps waits until a host has the service address, or has it no more.
-func (c *cluster) keeps(n *testcluster.Node, want bool) {
+// awaitServiceAddress waits until a host has the service address, or has it no more.
+func (c *cluster) awaitServiceAddress(n *testcluster.Node, want bool) {
 	c.t.Helper()
 	eventually(c.t, fmt.Sprintf("%s has the address: %v", n.Name, want), func() (bool, string) {
 		has, err := n.Has(testcluster.ServiceAddress)
@@ -95,13 +102,13 @@ type clients struct {
 	wg   sync.WaitGroup
 
 	mu      sync.Mutex
-	servers []string // that have acknowledged rows, in their order; one that goes on stands there once
+	servers []string // those that acknowledged rows, in order, without consecutive repeats
 	last    error
 }
 
 func (c *cluster) startClients() *clients {
 	c.t.Helper()
-	c.query(c.healthy(), "create table written ()")
+	c.query(c.awaitHealthy(), "create table written ()")
 	cfg, err := c.ConnConfigAt(testcluster.ServiceAddress, 5432, "postgres")
 	c.must(err)
 	ctx, cancel := context.WithCancel(c.t.Context())
@@ -122,7 +129,7 @@ func (c *cluster) startClients() *clients {
 	return w
 }
 
-// write adds a row, and asks in the same breath who has taken it.
+// write inserts a row, and records which server took it.
 func (w *clients) write(ctx context.Context, cfg *pgconn.Config) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
@@ -130,7 +137,8 @@ func (w *clients) write(ctx context.Context, cfg *pgconn.Config) {
 	var rows []*pgconn.Result
 	if err == nil {
 		defer conn.Close(context.WithoutCancel(ctx))
-		rows, err = conn.Exec(ctx, "insert into written default values returning current_setting('data_directory')").ReadAll()
+		const insert = "insert into written default values returning current_setting('data_directory')"
+		rows, err = conn.Exec(ctx, insert).ReadAll()
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -144,8 +152,8 @@ func (w *clients) write(ctx context.Context, cfg *pgconn.Config) {
 	}
 }
 
-// reach waits until a server has taken a row.
-func (w *clients) reach(n *testcluster.Node) {
+// awaitWriteTo waits until a server has taken a row.
+func (w *clients) awaitWriteTo(n *testcluster.Node) {
 	w.c.t.Helper()
 	eventually(w.c.t, "clients write to "+n.Name, func() (bool, string) {
 		w.mu.Lock()

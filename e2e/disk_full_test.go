@@ -12,14 +12,14 @@ import (
 	"github.com/tanist-ha/tanist/internal/testing/testcluster"
 )
 
-// TestDiskFullAtPromote fills the disk of the only standby and then loses the leader: it cannot be
-// promoted, says why, loses nothing, and leads as soon as there is room.
+// TestDiskFullAtPromote fills the disk of the only standby and then loses the leader. The standby
+// cannot be promoted and reports why. It loses nothing, and leads as soon as there is room.
 func TestDiskFullAtPromote(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("mounting a small file system needs root")
 	}
-	c := startCluster(t, testcluster.Options{Nodes: 1, Dynamic: quick()})
-	old := c.healthy()
+	c := startCluster(t, testcluster.Options{Nodes: 1, Dynamic: shortTimeouts()})
+	old := c.awaitHealthy()
 	c.query(old, "create table kept as select generate_series(1, 1000) as i")
 	n, err := c.AddNode("n2")
 	c.must(err)
@@ -30,35 +30,36 @@ func TestDiskFullAtPromote(t *testing.T) {
 	c.must(err)
 	c.must(n.WriteConfig(cfg))
 	c.must(n.Start())
-	c.replicated(old, "before")
+	c.checkReplication(old, "before")
 
 	filler := filepath.Join(dir, "filler")
-	fill(t, filler)
-	c.step(old.KillHost)
+	fillDisk(t, filler)
+	c.mustDo(old.KillHost)
 	eventually(t, "it says that the disk is full", func() (bool, string) {
 		ctx, cancel := c.ctx()
 		defer cancel()
 		out, _, _ := c.Ctl(ctx, "explain", c.Scope, n.Name)
-		said := out + n.Log()
-		full := strings.Contains(said, "No space left on device") || strings.Contains(said, "no space left on device") ||
-			strings.Contains(said, "could not write init file") // a server that runs says no more to one that connects
-		return full, said
+		output := out + n.Log()
+		full := strings.Contains(output, "No space left on device") ||
+			strings.Contains(output, "no space left on device") ||
+			strings.Contains(output, "could not write init file") // all that a running server reports to a new client
+		return full, output
 	})
 	if !n.Running() {
 		t.Fatalf("the agent has ended:\n%s", n.Log())
 	}
 	c.must(os.Remove(filler))
-	if leader := c.newLeader(old); leader != n {
+	if leader := c.awaitNewLeader(old); leader != n {
 		t.Fatalf("%s leads", leader.Name)
 	}
 	if got := c.query(n, "select count(*) from kept"); got != "1000" {
 		t.Errorf("%s of 1000 rows are left", got)
 	}
-	c.plain(n.Log())
+	c.checkNoStackTrace(n.Log())
 }
 
-// fill writes a file until its file system is full.
-func fill(t *testing.T, path string) {
+// fillDisk writes a file until its file system is full.
+func fillDisk(t *testing.T, path string) {
 	t.Helper()
 	f, err := os.Create(path)
 	if err != nil {

@@ -23,7 +23,7 @@ func patroniPrograms(t *testing.T) testcluster.Programs {
 	if dir == "" {
 		t.Skip("only in make test-patroni, which is told where Patroni is")
 	}
-	patroni, err := programs(t).Patroni(dir)
+	patroni, err := builtPrograms(t).Patroni(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -31,44 +31,45 @@ func patroniPrograms(t *testing.T) testcluster.Programs {
 	return patroni
 }
 
-// TestPatroniMove takes the steps of docs/patroni.md, there and back, under a writing client and a
-// logical consumer. After each step all slots must be on all members, and advance there.
-func TestPatroniMove(t *testing.T) {
-	patroni, tanist := patroniPrograms(t), programs(t)
+// TestPatroniMigration follows the steps of docs/patroni.md, to tanist and back, under a writing
+// client and a logical consumer. After each step all slots must be on all members, and advance
+// there.
+func TestPatroniMigration(t *testing.T) {
+	patroni, tanist := patroniPrograms(t), builtPrograms(t)
 	pgtest.RunAll(t, func(t *testing.T, binDir string) {
-		m := startMove(t, testcluster.Options{Programs: patroni, PGBin: binDir, Nodes: 4, Config: moveConfig})
+		m := startMigration(t, testcluster.Options{Programs: patroni, PGBin: binDir, Nodes: 4, Config: migrationConfig})
 		n1, n2, n3, n4 := m.Nodes[0], m.Nodes[1], m.Nodes[2], m.Nodes[3]
-		m.change("tanist", tanist, n4, n3, n2)
+		m.replacePrograms("tanist", tanist, n4, n3, n2)
 		m.handOver(n2)
-		m.change("tanist", tanist, n1)
+		m.replacePrograms("tanist", tanist, n1)
 		m.addSlot("made_by_tanist")
 		m.handOver(n1)
 		if pgtest.Major(t, binDir) >= 17 {
 			m.clearFailoverFlag("made_by_tanist")
 		}
-		m.change("Patroni", patroni, n4, n3, n2)
+		m.replacePrograms("Patroni", patroni, n4, n3, n2)
 		m.handOver(n2)
-		m.change("Patroni", patroni, n1)
+		m.replacePrograms("Patroni", patroni, n1)
 		m.handOver(n1)
-		m.nothingIsLost()
+		m.checkNothingLost()
 	})
 }
 
-// moveTags has priorities in quotes, as templates write them. Read as numbers, they make n1 and n2
-// each other's synchronous standby.
-var moveTags = map[string]map[string]any{
+// migrationTags has priorities in quotes, as templates write them. Read as numbers, they make n1
+// and n2 each other's synchronous standby.
+var migrationTags = map[string]map[string]any{
 	"n1": {"sync_priority": "3", "failover_priority": "3"},
 	"n2": {"sync_priority": "2", "failover_priority": "2"},
 	"n3": {"sync_priority": "1", "failover_priority": "1"},
 	"n4": {"sync_priority": "0", "failover_priority": "1", "replicatefrom": "n3"},
 }
 
-func moveConfig(c *testcluster.Cluster, n *testcluster.Node) (map[string]any, error) {
+func migrationConfig(c *testcluster.Cluster, n *testcluster.Node) (map[string]any, error) {
 	cfg, err := testcluster.BaseConfig(c, n)
 	if err != nil {
 		return nil, err
 	}
-	cfg["tags"] = moveTags[n.Name]
+	cfg["tags"] = migrationTags[n.Name]
 	for path, value := range map[string]any{
 		"loop_wait": 2, "synchronous_mode": true,
 		"postgresql.parameters.wal_level":                    "logical",
@@ -81,123 +82,124 @@ func moveConfig(c *testcluster.Cluster, n *testcluster.Node) (map[string]any, er
 	return cfg, nil
 }
 
-// move is a cluster whose members change their program.
-type move struct {
+// migration is a cluster whose members switch between Patroni and tanist.
+type migration struct {
 	*cluster
-	leader   *testcluster.Node
-	ledger   *ledger
-	idle     []string // permanent slots without a consumer, which the test advances
-	consumed string   // the file that the consumer of the slot feed writes
+	leader       *testcluster.Node
+	ledger       *ledger
+	idleSlots    []string // permanent slots without a consumer, which the test advances
+	consumerFile string   // the file that the consumer of the slot feed writes
 }
 
-func startMove(t *testing.T, o testcluster.Options) *move {
-	m := &move{cluster: newCluster(t, o), idle: []string{"backup"}}
+func startMigration(t *testing.T, o testcluster.Options) *migration {
+	m := &migration{cluster: newCluster(t, o), idleSlots: []string{"backup"}}
 	m.leader = m.Nodes[0]
 	m.must(m.leader.Start())
-	m.yields(m.leader, "1", countSlot("feed")+" and confirmed_flush_lsn is not null")
+	m.awaitQuery(m.leader, "1", countSlot("feed")+" and confirmed_flush_lsn is not null")
 	for _, n := range m.Nodes[1:] {
 		m.must(n.Start())
 	}
 	m.startConsumer()
 	m.ledger = m.startLedger(m.leader)
-	m.sound("Patroni runs all members")
+	m.awaitWorking("Patroni runs all members")
 	return m
 }
 
 // startConsumer streams from the slot feed of whichever member is the primary.
-func (m *move) startConsumer() {
+func (m *migration) startConsumer() {
 	var hosts, ports string
 	for _, n := range m.Nodes {
 		hosts, ports = hosts+","+n.Host, ports+","+strconv.Itoa(n.PGPort)
 	}
-	m.consumed = m.file("consumed", "")
+	m.consumerFile = m.writeFile("consumed", "")
 	dsn := fmt.Sprintf("host=%s port=%s dbname=postgres user=postgres target_session_attrs=primary",
 		hosts[1:], ports[1:])
 	log, _, err := m.Spawn("consumer", m.PGBin+"/pg_recvlogical", "--start", "--slot=feed", "--dbname="+dsn,
-		"--file="+m.consumed, "--fsync-interval=1", "--status-interval=1")
+		"--file="+m.consumerFile, "--fsync-interval=1", "--status-interval=1")
 	m.must(err)
 	m.t.Cleanup(func() {
 		if m.t.Failed() {
-			said, err := os.ReadFile(log)
-			m.t.Logf("log of the consumer:\n%s%s", said, errText(err))
+			output, err := os.ReadFile(log)
+			m.t.Logf("log of the consumer:\n%s%s", output, errText(err))
 		}
 	})
 }
 
-// change gives standbys another program, one after the other.
-func (m *move) change(name string, to testcluster.Programs, standbys ...*testcluster.Node) {
+// replacePrograms restarts standbys with other programs, one at a time.
+func (m *migration) replacePrograms(name string, to testcluster.Programs, standbys ...*testcluster.Node) {
 	m.t.Helper()
 	for _, n := range standbys {
-		m.step(n.Stop)
+		m.mustDo(n.Stop)
 		m.must(n.Install(to))
 		m.must(n.Start())
-		m.sound(name + " runs " + n.Name)
+		m.awaitWorking(name + " runs " + n.Name)
 	}
 }
 
-func (m *move) handOver(to *testcluster.Node) {
+func (m *migration) handOver(to *testcluster.Node) {
 	m.t.Helper()
-	m.step(func(ctx context.Context) error { return m.Switchover(ctx, m.leader, to) })
+	m.mustDo(func(ctx context.Context) error { return m.Switchover(ctx, m.leader, to) })
 	m.leader = to
-	m.sound(to.Name + " leads")
+	m.awaitWorking(to.Name + " leads")
 }
 
-func (m *move) addSlot(name string) {
+func (m *migration) addSlot(name string) {
 	m.t.Helper()
-	m.patch(m.leader, logicalSlot(name, "postgres"))
-	m.yields(m.leader, "1", countSlot(name)+" and confirmed_flush_lsn is not null")
-	m.idle = append(m.idle, name)
-	m.sound("the slot " + name + " is added")
+	m.patchConfig(m.leader, logicalSlot(name, "postgres"))
+	m.awaitQuery(m.leader, "1", countSlot(name)+" and confirmed_flush_lsn is not null")
+	m.idleSlots = append(m.idleSlots, name)
+	m.awaitWorking("the slot " + name + " is added")
 }
 
-// clearFailoverFlag prepares a slot for the way back: Patroni does not look after failover slots.
-func (m *move) clearFailoverFlag(slot string) {
+// clearFailoverFlag prepares a slot for the return to Patroni, which does not manage failover
+// slots.
+func (m *migration) clearFailoverFlag(slot string) {
 	m.t.Helper()
 	m.run(m.PGBin+"/psql", "-h", m.leader.Host, "-p", strconv.Itoa(m.leader.PGPort),
 		"-d", "dbname=postgres replication=database", "-c", "ALTER_REPLICATION_SLOT "+slot+" (FAILOVER false)")
 	for _, n := range m.Nodes {
 		eventually(m.t, n.Name+" has "+slot+" without the flag", func() (bool, string) {
-			if err := m.consume(m.leader, m.idle); err != nil {
+			if err := m.advanceSlots(m.leader, m.idleSlots); err != nil {
 				return false, err.Error()
 			}
 			rows, err := m.SQL(m.t.Context(), n, countSlot(slot)+" and not failover")
 			return err == nil && rows[0][0] == "1", fmt.Sprint(rows, err)
 		})
 	}
-	m.sound(slot + " is no failover slot any more")
+	m.awaitWorking(slot + " is no failover slot any more")
 }
 
-// sound waits until the cluster works as it should, whichever programs run it.
-func (m *move) sound(after string) {
+// awaitWorking waits until the cluster works as it should, whichever programs run it.
+func (m *migration) awaitWorking(after string) {
 	m.t.Helper()
 	m.t.Log(after)
 	standby := m.standby(m.leader)
 	const senders = `select string_agg(application_name || ' ' || sync_state, ', ' order by application_name)
 		from pg_stat_replication where state = 'streaming' and application_name like 'n_'`
-	m.yields(m.leader, standby.Name+" sync, n3 async", senders)
-	m.yields(m.Nodes[2], "n4 async", senders)
-	m.syncKey("names "+standby.Name, regexp.MustCompile(`"sync_standby": ?"`+standby.Name+`"`).MatchString)
-	m.ledger.settle()
-	m.slotsAdvance()
-	if now := m.newLeader(nil); now != m.leader {
+	m.awaitQuery(m.leader, standby.Name+" sync, n3 async", senders)
+	m.awaitQuery(m.Nodes[2], "n4 async", senders)
+	m.awaitSyncKey("names "+standby.Name, regexp.MustCompile(`"sync_standby": ?"`+standby.Name+`"`).MatchString)
+	m.ledger.awaitProgress()
+	m.awaitSlotsAdvance()
+	if now := m.awaitNewLeader(nil); now != m.leader {
 		m.t.Fatalf("%s leads, want %s", now.Name, m.leader.Name)
 	}
 }
 
-// slotsAdvance waits until each member has the permanent slots and one for each other member, and
-// all of them have passed the present end of the WAL.
-func (m *move) slotsAdvance() {
+// awaitSlotsAdvance waits until each member has the permanent slots and one for each other member,
+// and all of them have passed the present end of the WAL.
+func (m *migration) awaitSlotsAdvance() {
 	m.t.Helper()
 	mark := m.markWAL(m.leader)
 	for _, n := range m.Nodes {
-		want := append([]string{"feed"}, m.idle...)
+		want := append([]string{"feed"}, m.idleSlots...)
 		for _, other := range m.Nodes {
 			if other != n {
 				want = append(want, other.Name)
 			}
 		}
 		eventually(m.t, "the slots of "+n.Name+" pass "+mark, func() (bool, string) {
-			if err := m.consume(m.leader, m.idle); err != nil {
+			if err := m.advanceSlots(m.leader, m.idleSlots); err != nil {
 				return false, err.Error()
 			}
 			return m.slotsPassed(n, mark, want)
@@ -205,8 +207,8 @@ func (m *move) slotsAdvance() {
 	}
 }
 
-// markWAL returns the end of a primary's WAL, and writes so much more that copies of members' slots
-// must pass it: tanist advances those in steps of one WAL file.
+// markWAL returns the end of a primary's WAL. It then writes enough WAL that the copies of members'
+// slots must pass that position: tanist advances them in steps of one WAL file.
 func (c *cluster) markWAL(primary *testcluster.Node) string {
 	c.t.Helper()
 	const write = "select pg_logical_emit_message(true, 'test', 'mark')"
@@ -218,8 +220,8 @@ func (c *cluster) markWAL(primary *testcluster.Node) string {
 	return mark
 }
 
-// consume advances slots of a primary to the end of its WAL, as their consumers would.
-func (c *cluster) consume(primary *testcluster.Node, slots []string) error {
+// advanceSlots advances slots of a primary to the end of its WAL, as their consumers would.
+func (c *cluster) advanceSlots(primary *testcluster.Node, slots []string) error {
 	ctx, cancel := c.ctx()
 	defer cancel()
 	_, err := c.SQL(ctx, primary, `select pg_replication_slot_advance(slot_name, pg_current_wal_flush_lsn())::text
@@ -240,10 +242,10 @@ func (c *cluster) slotsPassed(n *testcluster.Node, mark string, slots []string) 
 	return len(behind) == 0, fmt.Sprintf("%v are missing or behind; it has %v %s", behind, rows, errText(err))
 }
 
-// nothingIsLost looks for each acknowledged row on all members, and in what the consumer has got.
-func (m *move) nothingIsLost() {
+// checkNothingLost looks for each acknowledged row on all members and in the consumer's output.
+func (m *migration) checkNothingLost() {
 	m.ledger.finish()
-	m.arrives(m.leader, "the_end", m.Nodes...)
+	m.writeAndAwait(m.leader, "the_end", m.Nodes...)
 	for _, n := range m.Nodes {
 		if lost := m.ledger.lost(n); len(lost) > 0 {
 			m.t.Errorf("%s lacks the acknowledged rows %v", n.Name, lost)
@@ -251,7 +253,7 @@ func (m *move) nothingIsLost() {
 	}
 	var consumed string
 	eventually(m.t, "the consumer has the last row", func() (bool, string) {
-		raw, err := os.ReadFile(m.consumed)
+		raw, err := os.ReadFile(m.consumerFile)
 		consumed = string(raw)
 		return strings.Contains(consumed, "public.the_end: INSERT"), errText(err)
 	})
