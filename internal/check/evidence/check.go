@@ -12,12 +12,12 @@ import (
 	"strings"
 )
 
-// reference is how a document names a test: `package.TestName/subtest`, with the last element of
-// the package's import path.
-var reference = regexp.MustCompile("`([a-z0-9]+)\\.(Test[A-Za-z0-9_]+(?:/[^`]+)?)`")
+// testReference is how a document names a test: `package.TestName/subtest`, with the last element
+// of the package's import path.
+var testReference = regexp.MustCompile("`([a-z0-9]+)\\.(Test[A-Za-z0-9_]+(?:/[^`]+)?)`")
 
-// untested is what the last cell of a row says for which there is no test.
-const untested = "no test"
+// noTestMarker is the text in the last cell of a row that has no test.
+const noTestMarker = "no test"
 
 // result is how a test ended, over all runs of the record.
 type result struct{ passed, failed, skipped bool }
@@ -46,18 +46,20 @@ func check(record string, documents []string, out io.Writer) error {
 		}
 	}
 	if len(wrong) > 0 {
-		return fmt.Errorf("the documents claim more than the tests have shown (some tests need root; names are as in go test -v, with _ for spaces):\n  %s",
+		return fmt.Errorf("the documents claim more than the tests have shown "+
+			"(some tests need root; names are as in go test -v, with _ for spaces):\n  %s",
 			strings.Join(wrong, "\n  "))
 	}
-	fmt.Fprintf(out, "evidence: %d tests that documents name have passed; %d rows say that there is none\n", named, admitted)
-	for _, name := range skipped(results) {
+	fmt.Fprintf(out, "evidence: %d tests that documents name have passed; %d rows say that there is none\n",
+		named, admitted)
+	for _, name := range skippedTests(results) {
 		fmt.Fprintln(out, "evidence: skipped:", name)
 	}
 	return nil
 }
 
-// skipped lists the tests that were skipped, so that nobody takes what ran for the whole.
-func skipped(results map[string]map[string]result) []string {
+// skippedTests lists the tests that were skipped, so that a partial run does not look complete.
+func skippedTests(results map[string]map[string]result) []string {
 	var names []string
 	for pkg, tests := range results {
 		for name, r := range tests {
@@ -74,34 +76,35 @@ func skipped(results map[string]map[string]result) []string {
 // none.
 func checkText(text string, results map[string]map[string]result) (named, admitted int, wrong []string) {
 	seen := map[string]bool{}
-	for _, m := range reference.FindAllStringSubmatch(text, -1) {
+	for _, m := range testReference.FindAllStringSubmatch(text, -1) {
 		if name := m[1] + "." + m[2]; !seen[name] {
 			seen[name] = true
 			named++
-			if why := verdict(results[m[1]], m[2]); why != "" {
+			if why := evidenceProblem(results[m[1]], m[2]); why != "" {
 				wrong = append(wrong, name+" "+why)
 			}
 		}
 	}
 	for i, line := range strings.Split(text, "\n") {
-		cells, ok := row(line)
+		cells, ok := splitRow(line)
 		if !ok {
 			continue
 		}
 		switch last := cells[len(cells)-1]; {
-		case reference.MatchString(last):
-		case strings.Contains(last, untested):
+		case testReference.MatchString(last):
+		case strings.Contains(last, noTestMarker):
 			admitted++
 		default:
-			wrong = append(wrong, fmt.Sprintf("line %d: the last cell names no test, and does not say %q", i+1, untested))
+			wrong = append(wrong,
+				fmt.Sprintf("line %d: the last cell names no test, and does not say %q", i+1, noTestMarker))
 		}
 	}
 	return named, admitted, wrong
 }
 
-// row splits a row of a table of evidence: those begin with a bold word, and say in their last cell
-// which tests show them.
-func row(line string) ([]string, bool) {
+// splitRow returns the cells of a row of evidence. Such a row begins with a bold word, and its last
+// cell names the tests.
+func splitRow(line string) ([]string, bool) {
 	line, ok := strings.CutPrefix(strings.TrimSpace(line), "| **")
 	if !ok {
 		return nil, false
@@ -109,9 +112,9 @@ func row(line string) ([]string, bool) {
 	return strings.Split(strings.TrimSuffix(line, "|"), "|"), true
 }
 
-// verdict says what is wrong with a test as evidence; "": nothing. It has passed, in no run failed,
-// and no part of it was skipped.
-func verdict(results map[string]result, name string) string {
+// evidenceProblem explains why a test does not count as evidence. It returns "" if the test passed,
+// failed in no run, and skipped no subtest.
+func evidenceProblem(results map[string]result, name string) string {
 	r, ok := results[name]
 	switch {
 	case !ok:
@@ -129,7 +132,8 @@ func verdict(results map[string]result, name string) string {
 	return ""
 }
 
-// readRecord gives the results by the last element of the package's path and the test's name.
+// readRecord returns the results, keyed by the last element of the package's path and the test's
+// name.
 func readRecord(name string) (map[string]map[string]result, error) {
 	f, err := os.Open(name)
 	if err != nil {
@@ -147,7 +151,8 @@ func readRecord(name string) (map[string]map[string]result, error) {
 		if e.Test == "" {
 			continue
 		}
-		short := path.Base(e.Package) // packages of one name must all have passed a test of one name
+		// Packages with the same name share their results, so a test must pass in all of them.
+		short := path.Base(e.Package)
 		if results[short] == nil {
 			results[short] = map[string]result{}
 		}
@@ -165,8 +170,8 @@ func readRecord(name string) (map[string]map[string]result, error) {
 	return results, lines.Err()
 }
 
-// top is the name of the test function.
-func top(test string) string {
+// topLevelTest returns the name of the test function, without subtests.
+func topLevelTest(test string) string {
 	name, _, _ := strings.Cut(test, "/")
 	return name
 }

@@ -1,10 +1,15 @@
-// Evidence runs tests and remembers which of them passed, so that a document which names a test as
-// its proof can be held to it.
+// Evidence runs tests and records which of them passed. It then checks the documents that name
+// tests as their proof against that record.
 //
-//	evidence run RECORD [arguments of go test]   as go test, whose output it shows; what the tests did is added to the file RECORD
-//	evidence check RECORD DOCUMENT...            fails unless every test that the documents name has run, and passed, and skipped nothing
+//	evidence run RECORD [arguments of go test]
 //
-// `make test` does both. See package-level functions of this program for what a document may say.
+// runs go test, shows its output, and appends the results to the file RECORD.
+//
+//	evidence check RECORD DOCUMENT...
+//
+// fails unless every test that the documents name has run, has passed, and has skipped nothing.
+//
+// `make test` does both. check.go describes how a document names a test.
 package main
 
 import (
@@ -13,13 +18,13 @@ import (
 )
 
 func main() {
-	if err := command(os.Args[1:]); err != nil {
+	if err := runCommand(os.Args[1:]); err != nil {
 		fmt.Fprintln(os.Stderr, "evidence:", err)
 		os.Exit(1)
 	}
 }
 
-func command(args []string) error {
+func runCommand(args []string) error {
 	switch {
 	case len(args) > 2 && args[0] == "run":
 		return run(args[1], args[2:], os.Stdout)

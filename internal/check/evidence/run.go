@@ -12,7 +12,7 @@ import (
 	"strings"
 )
 
-// event is what `go test -json` says of a test, of a package (Test is "") or of a build.
+// event is a line of `go test -json` about a test, a package (Test is empty) or a build.
 type event struct {
 	Action     string
 	Package    string
@@ -21,8 +21,8 @@ type event struct {
 	ImportPath string // of a build
 }
 
-// run makes `go test` write its events, adds those that end a test to the record, and shows what go
-// test without -json would.
+// run runs `go test -json`, appends the events that end a test to the record, and prints what go
+// test would print without -json.
 func run(record string, args []string, out io.Writer) error {
 	f, err := os.OpenFile(record, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 	if err != nil {
@@ -40,7 +40,7 @@ func run(record string, args []string, out io.Writer) error {
 	}
 	err = copyEvents(events, f, newPrinter(out, slices.Contains(args, "-v")))
 	if err != nil {
-		_, _ = io.Copy(io.Discard, events) // its end comes first
+		_, _ = io.Copy(io.Discard, events) // let go test finish
 	}
 	if werr := cmd.Wait(); werr != nil {
 		return fmt.Errorf("go test: %w", werr)
@@ -72,7 +72,7 @@ func copyEvents(events io.Reader, record io.Writer, p *printer) error {
 		}
 		var e event
 		if json.Unmarshal(line, &e) != nil {
-			p.raw(string(line))
+			p.print(string(line))
 			continue
 		}
 		p.show(e)
@@ -86,38 +86,39 @@ func copyEvents(events io.Reader, record io.Writer, p *printer) error {
 
 // printer shows events as go test does: without -v only what failed, and a line for each package.
 type printer struct {
-	out     io.Writer
-	verbose bool
-	kept    map[[2]string][]string // of a package and a top-level test: its output so far
+	out      io.Writer
+	verbose  bool
+	buffered map[[2]string][]string // the output so far, by package and top-level test
 }
 
 func newPrinter(out io.Writer, verbose bool) *printer {
-	return &printer{out: out, verbose: verbose, kept: map[[2]string][]string{}}
+	return &printer{out: out, verbose: verbose, buffered: map[[2]string][]string{}}
 }
 
-func (p *printer) raw(text string) { fmt.Fprint(p.out, text) }
+func (p *printer) print(text string) { fmt.Fprint(p.out, text) }
 
 func (p *printer) show(e event) {
-	key := [2]string{e.Package, top(e.Test)}
+	key := [2]string{e.Package, topLevelTest(e.Test)}
 	switch {
 	case e.Action == "build-output", e.Action == "output" && (p.verbose || e.Test == "" && e.Output != "PASS\n"):
-		p.raw(e.Output)
+		p.print(e.Output)
 	case e.Action == "output":
-		p.kept[key] = append(p.kept[key], e.Output)
-	case e.Action == "fail" && e.Test == key[1]: // of a package, too: a panic leaves tests that never end
-		for k, lines := range p.kept {
+		p.buffered[key] = append(p.buffered[key], e.Output)
+	case e.Action == "fail" && e.Test == key[1]: // also a package: after a panic, some tests never end
+		for k, lines := range p.buffered {
 			if k[0] == e.Package && (e.Test == "" || k == key) {
-				p.raw(strings.Join(withSummary(lines), ""))
-				delete(p.kept, k)
+				p.print(strings.Join(withSummary(lines), ""))
+				delete(p.buffered, k)
 			}
 		}
 	case (e.Action == "pass" || e.Action == "skip") && e.Test == key[1]:
-		delete(p.kept, key)
+		delete(p.buffered, key)
 	}
 }
 
-// message matches the first line of what a test logs, unless it is the heading of a server's log.
-var message = regexp.MustCompile(`^\s+\w+\.go:\d+: .*[^:]\n$`)
+// testMessage matches the first line of what a test logs, unless it is the heading of a server's
+// log.
+var testMessage = regexp.MustCompile(`^\s+\w+\.go:\d+: .*[^:]\n$`)
 
 // withSummary repeats a test's last messages before each "--- FAIL" that follows long output.
 // Otherwise an excerpt would show the servers' logs, but not the reason for the failure.
@@ -126,7 +127,7 @@ func withSummary(lines []string) []string {
 	var out, messages []string
 	start := 0
 	for i, line := range lines {
-		if message.MatchString(line) {
+		if testMessage.MatchString(line) {
 			messages = append(messages, line)
 		}
 		if strings.HasPrefix(strings.TrimSpace(line), "--- FAIL") {

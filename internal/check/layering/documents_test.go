@@ -14,14 +14,14 @@ var (
 	scenarioName = regexp.MustCompile("`scenarios/([a-z0-9-]+)\\.txt`")
 )
 
-// A claim that names a test which is gone would be worth nothing.
+// Every test and scenario that a document names must exist.
 func TestDocumentsNameTestsThatExist(t *testing.T) {
 	have, named := map[string]bool{}, 0
 	var documents []string
 	eachFile(t, func(name string) {
 		switch {
 		case strings.HasSuffix(name, "_test.go"):
-			for _, m := range testFunction.FindAllStringSubmatch(read(t, name), -1) {
+			for _, m := range testFunction.FindAllStringSubmatch(readFile(t, name), -1) {
 				have[m[1]] = true
 			}
 		case strings.HasSuffix(name, ".md"):
@@ -29,7 +29,7 @@ func TestDocumentsNameTestsThatExist(t *testing.T) {
 		}
 	})
 	for _, d := range documents {
-		text := read(t, d)
+		text := readFile(t, d)
 		for _, m := range testName.FindAllStringSubmatch(text, -1) {
 			named++
 			if !have[m[1]] {
@@ -47,7 +47,7 @@ func TestDocumentsNameTestsThatExist(t *testing.T) {
 	}
 }
 
-func read(t *testing.T, name string) string {
+func readFile(t *testing.T, name string) string {
 	t.Helper()
 	raw, err := os.ReadFile(filepath.Join(root, name))
 	if err != nil {

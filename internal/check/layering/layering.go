@@ -8,8 +8,8 @@
 //     sub-packages, but never another adapter. Its parts, in its folder internal, may import each
 //     other. The packages agent and agent/patroni, commands, benchmarks, examples, test support
 //     (packages named ...test) and tests put adapters together.
-//  3. The files of ha that fold and decide use no package that waits, shares or looks at the
-//     outside, and no clock.
+//  3. The files of ha that update state and decide import no package that blocks, synchronizes or
+//     does I/O, and do not read the clock.
 //
 // The rules are functions over plain values; the test of this package reads the module and applies
 // them.
@@ -35,14 +35,18 @@ type Package struct {
 var roots = map[string][]string{
 	"ha": {
 		"dcs", "postgres", "ha/synchronous", "internal/input/document", "internal/cluster/slotloss", "internal/version",
-		"internal/output/isotime", "internal/cluster/tags", "ha/internal/rules", "ha/internal/state", "ha/internal/settings",
+		"internal/output/isotime", "internal/cluster/tags",
+		"ha/internal/rules", "ha/internal/state", "ha/internal/settings",
 	},
 	"ha/internal/rules": {
 		"dcs", "postgres", "ha/synchronous", "ha/internal/state", "ha/internal/settings", "internal/cluster/slotloss",
 		"internal/input/document", "internal/output/isotime", "internal/cluster/tags",
 	},
-	"ha/internal/state":         {"dcs", "postgres", "ha/synchronous", "ha/internal/settings", "internal/cluster/tags"},
-	"ha/internal/settings":      {"dcs", "postgres", "ha/synchronous", "internal/input/document", "internal/output/isotime", "internal/cluster/tags"},
+	"ha/internal/state": {"dcs", "postgres", "ha/synchronous", "ha/internal/settings", "internal/cluster/tags"},
+	"ha/internal/settings": {
+		"dcs", "postgres", "ha/synchronous",
+		"internal/input/document", "internal/output/isotime", "internal/cluster/tags",
+	},
 	"ha/synchronous":            {"dcs", "postgres"},
 	"dcs":                       nil,
 	"postgres":                  nil,
@@ -60,7 +64,7 @@ func CheckImports(packages []Package) []string {
 	var broken []string
 	for _, p := range packages {
 		for _, imported := range p.Imports {
-			if why := forbidden(p.Dir, imported); why != "" {
+			if why := whyForbidden(p.Dir, imported); why != "" {
 				broken = append(broken, fmt.Sprintf("%s imports %s: %s", p.Dir, imported, why))
 			}
 		}
@@ -69,14 +73,14 @@ func CheckImports(packages []Package) []string {
 	return broken
 }
 
-// forbidden says why the package in dir may not import imported, or "".
-func forbidden(dir, imported string) string {
+// whyForbidden explains why the package in dir may not import imported. It returns "" if it may.
+func whyForbidden(dir, imported string) string {
 	target, ours := strings.CutPrefix(imported, Module+"/")
 	if allowed, isRoot := roots[dir]; isRoot {
 		switch {
 		case ours && !slices.Contains(allowed, target):
 			return "a root imports only " + strings.Join(append([]string{"the standard library"}, allowed...), ", ")
-		case !ours && !standard(imported):
+		case !ours && !isStandardLibrary(imported):
 			return "a root imports nothing outside the standard library and this module's roots"
 		}
 		return ""
@@ -84,51 +88,52 @@ func forbidden(dir, imported string) string {
 	switch {
 	case !ours:
 		return ""
-	case dir == assembly && within("dcs", target) && target != "dcs":
+	case dir == agentPackage && isWithin("dcs", target) && target != "dcs":
 		return "the package agent links no store: its caller passes one"
-	case dir == assembly && target == "config":
+	case dir == agentPackage && target == "config":
 		return "the package agent reads no configuration files: its caller does"
-	case target == fileReader && !within("cmd", dir) && !within("examples", dir):
+	case target == fileAgentPackage && !isWithin("cmd", dir) && !isWithin("examples", dir):
 		return "only a command links all stores and the reader of files"
-	case freeToImport(dir):
+	case mayCombineAdapters(dir):
 		return ""
 	}
 	_, targetIsRoot := roots[target]
 	switch {
-	case targetIsRoot, within("internal", target), within(dir, target):
+	case targetIsRoot, isWithin("internal", target), isWithin(dir, target):
 		return ""
-	case within("cmd", target), within("examples", target):
+	case isWithin("cmd", target), isWithin("examples", target):
 		return "nothing imports a command or an example"
 	case strings.Contains(target, "/internal/"):
 		return "" // the compiler confines it to the folder above internal
-	case within("internal", dir):
+	case isWithin("internal", dir):
 		return "internal packages that libraries share import only the roots"
 	}
 	return "adapters do not import each other; let a command put them together"
 }
 
-// freeToImport reports whether dir is a place where adapters are put together.
-func freeToImport(dir string) bool {
-	return dir == assembly || dir == fileReader || within("cmd", dir) || within("bench", dir) || within("examples", dir) || strings.HasSuffix(path.Base(dir), "test") ||
-		slices.Contains(wiring, dir)
+// mayCombineAdapters reports whether dir is a place where adapters are put together.
+func mayCombineAdapters(dir string) bool {
+	return dir == agentPackage || dir == fileAgentPackage ||
+		isWithin("cmd", dir) || isWithin("bench", dir) || isWithin("examples", dir) ||
+		strings.HasSuffix(path.Base(dir), "test") || slices.Contains(wiringPackages, dir)
 }
 
-// assembly is the one importable package that puts adapters together. It links no store and no
+// agentPackage is the one importable package that puts adapters together. It links no store and no
 // reader of files: its caller does.
-const assembly = "agent"
+const agentPackage = "agent"
 
-// fileReader runs an agent by a configuration file. It links all stores.
-const fileReader = "agent/patroni"
+// fileAgentPackage runs an agent by a configuration file. It links all stores.
+const fileAgentPackage = "agent/patroni"
 
-// wiring lists the internal packages that serve the commands only.
-var wiring = []string{"internal/assembly/wire", "internal/assembly/etcdmember"}
+// wiringPackages lists the internal packages that serve the commands only.
+var wiringPackages = []string{"internal/assembly/wire", "internal/assembly/etcdmember"}
 
-// within reports whether dir is parent or lies below it.
-func within(parent, dir string) bool { return dir == parent || strings.HasPrefix(dir, parent+"/") }
+// isWithin reports whether dir is parent or lies below it.
+func isWithin(parent, dir string) bool { return dir == parent || strings.HasPrefix(dir, parent+"/") }
 
-// standard reports whether an import path belongs to the standard library: its first element has no
-// dot.
-func standard(imported string) bool {
+// isStandardLibrary reports whether an import path belongs to the standard library: its first
+// element has no dot.
+func isStandardLibrary(imported string) bool {
 	first, _, _ := strings.Cut(imported, "/")
 	return !strings.Contains(first, ".")
 }

@@ -16,9 +16,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// shell lists the files of ha that run, wait and talk to the outside. Every other file of ha must
-// be pure: a new file is, until somebody adds it here on purpose.
-var shell = []string{
+// impureFiles lists the files of ha that may start goroutines, block and do I/O. Every other file
+// of ha must be pure, including a new one until it is added here.
+var impureFiles = []string{
 	"ports.go", "status.go", "unfenced.go", // declare ports, whose methods take a context
 	// run the machine, turn outcomes into events, and log
 	"node.go", "submit.go", "publish.go", "perform.go", "decision_log.go", "node_log.go", "roles.go",
@@ -58,7 +58,7 @@ func TestModuleKeepsTheImportRules(t *testing.T) {
 func TestDecidingFilesArePure(t *testing.T) {
 	seen := 0
 	eachGoFile(t, func(dir, name string, file *ast.File, fset *token.FileSet) {
-		decides := within("ha/internal", dir) || dir == "ha" && !slices.Contains(shell, name)
+		decides := isWithin("ha/internal", dir) || dir == "ha" && !slices.Contains(impureFiles, name)
 		if !decides || strings.HasSuffix(name, "_test.go") {
 			return
 		}
@@ -77,7 +77,7 @@ func TestDecidingFilesArePure(t *testing.T) {
 	}
 }
 
-// The project must stand alone: nothing in it may lean on a folder beside the clone.
+// The project must be self-contained: no file may refer to a folder beside the clone.
 func TestNothingPointsOutsideTheClone(t *testing.T) {
 	needle := ".." + "/shared"
 	eachFile(t, func(name string) {
@@ -93,34 +93,72 @@ func TestNothingPointsOutsideTheClone(t *testing.T) {
 
 func TestCheckImports(t *testing.T) {
 	const m = Module + "/"
+	const (
+		adapters  = "adapters do not import each other; let a command put them together"
+		haImports = "a root imports only the standard library, dcs, postgres, ha/synchronous, " +
+			"internal/input/document, internal/cluster/slotloss, internal/version, " +
+			"internal/output/isotime, internal/cluster/tags, " +
+			"ha/internal/rules, ha/internal/state, ha/internal/settings"
+	)
 	for name, tc := range map[string]struct {
-		pkg  Package
-		want []string
+		pkg Package
+		why string // the reason why the first import is forbidden; empty if all are allowed
 	}{
-		"ha may import the other roots":       {Package{"ha", []string{"fmt", m + "dcs", m + "postgres"}}, nil},
-		"dcs may not import postgres":         {Package{"dcs", []string{m + "postgres"}}, []string{"dcs imports " + m + "postgres: a root imports only the standard library"}},
-		"ha may not import an adapter":        {Package{"ha", []string{m + "rest"}}, []string{"ha imports " + m + "rest: a root imports only the standard library, dcs, postgres, ha/synchronous, internal/input/document, internal/cluster/slotloss, internal/version, internal/output/isotime, internal/cluster/tags, ha/internal/rules, ha/internal/state, ha/internal/settings"}},
-		"a root may not import a library":     {Package{"postgres", []string{"golang.org/x/sys/unix"}}, []string{"postgres imports golang.org/x/sys/unix: a root imports nothing outside the standard library and this module's roots"}},
-		"an adapter may import roots and all": {Package{"dcs/etcd3", []string{m + "dcs", "go.etcd.io/etcd/client/v3", m + "internal/atomicfile"}}, nil},
-		"an adapter may import its children":  {Package{"rest", []string{m + "rest/restclient"}}, nil},
-		"parts of an adapter may":             {Package{"rest/internal/a", []string{m + "rest/internal/b"}}, nil},
-		"a part may not import its adapter":   {Package{"rest/internal/a", []string{m + "rest"}}, []string{"rest/internal/a imports " + m + "rest: adapters do not import each other; let a command put them together"}},
-		"adapters may not import each other":  {Package{"dcs/embedetcd", []string{m + "dcs/etcd3"}}, []string{"dcs/embedetcd imports " + m + "dcs/etcd3: adapters do not import each other; let a command put them together"}},
-		"a child may not import its parent":   {Package{"rest/restclient", []string{m + "rest"}}, []string{"rest/restclient imports " + m + "rest: adapters do not import each other; let a command put them together"}},
-		"a command puts adapters together":    {Package{"cmd/tanist", []string{m + "dcs/etcd3", m + "rest", m + "config"}}, nil},
-		"agent puts adapters together":        {Package{"agent", []string{m + "rest", m + "postgres/instance"}}, nil},
-		"agent links no store":                {Package{"agent", []string{m + "dcs/etcd3"}}, []string{"agent imports " + m + "dcs/etcd3: the package agent links no store: its caller passes one"}},
-		"agent reads no files":                {Package{"agent", []string{m + "config"}}, []string{"agent imports " + m + "config: the package agent reads no configuration files: its caller does"}},
-		"agent/patroni does both":             {Package{"agent/patroni", []string{m + "config", m + "dcs/consul", m + "agent"}}, nil},
-		"agent stays below it":                {Package{"agent", []string{m + "agent/patroni"}}, []string{"agent imports " + m + "agent/patroni: only a command links all stores and the reader of files"}},
-		"an example does too":                 {Package{"examples/agent", []string{m + "dcs/memory", m + "rest"}}, nil},
-		"a benchmark does too":                {Package{"bench/dcs", []string{m + "dcs/memory", m + "config"}}, nil},
-		"test support does too":               {Package{"ha/hatest", []string{m + "dcs/memory", m + "ha"}}, nil},
-		"nobody imports a command":            {Package{"rest", []string{m + "cmd/tanist"}}, []string{"rest imports " + m + "cmd/tanist: nothing imports a command or an example"}},
-		"shared internals stay leaves":        {Package{"internal/atomicfile", []string{m + "rest"}}, []string{"internal/atomicfile imports " + m + "rest: internal packages that libraries share import only the roots"}},
+		"ha may import the other roots": {Package{"ha", []string{"fmt", m + "dcs", m + "postgres"}}, ""},
+		"dcs may not import postgres": {
+			Package{"dcs", []string{m + "postgres"}},
+			"a root imports only the standard library",
+		},
+		"ha may not import an adapter": {Package{"ha", []string{m + "rest"}}, haImports},
+		"a root may not import a library": {
+			Package{"postgres", []string{"golang.org/x/sys/unix"}},
+			"a root imports nothing outside the standard library and this module's roots",
+		},
+		"an adapter may import roots, libraries and internal packages": {
+			Package{"dcs/etcd3", []string{m + "dcs", "go.etcd.io/etcd/client/v3", m + "internal/atomicfile"}}, "",
+		},
+		"an adapter may import its children": {Package{"rest", []string{m + "rest/restclient"}}, ""},
+		"parts may import each other":        {Package{"rest/internal/a", []string{m + "rest/internal/b"}}, ""},
+		"a part may not import its adapter":  {Package{"rest/internal/a", []string{m + "rest"}}, adapters},
+		"adapters may not import each other": {Package{"dcs/embedetcd", []string{m + "dcs/etcd3"}}, adapters},
+		"a child may not import its parent":  {Package{"rest/restclient", []string{m + "rest"}}, adapters},
+		"a command puts adapters together": {
+			Package{"cmd/tanist", []string{m + "dcs/etcd3", m + "rest", m + "config"}}, "",
+		},
+		"agent puts adapters together": {Package{"agent", []string{m + "rest", m + "postgres/instance"}}, ""},
+		"agent links no store": {
+			Package{"agent", []string{m + "dcs/etcd3"}},
+			"the package agent links no store: its caller passes one",
+		},
+		"agent reads no files": {
+			Package{"agent", []string{m + "config"}},
+			"the package agent reads no configuration files: its caller does",
+		},
+		"agent/patroni does both": {
+			Package{"agent/patroni", []string{m + "config", m + "dcs/consul", m + "agent"}}, "",
+		},
+		"agent may not import agent/patroni": {
+			Package{"agent", []string{m + "agent/patroni"}},
+			"only a command links all stores and the reader of files",
+		},
+		"an example combines adapters":   {Package{"examples/agent", []string{m + "dcs/memory", m + "rest"}}, ""},
+		"a benchmark combines adapters":  {Package{"bench/dcs", []string{m + "dcs/memory", m + "config"}}, ""},
+		"test support combines adapters": {Package{"ha/hatest", []string{m + "dcs/memory", m + "ha"}}, ""},
+		"nothing imports a command": {
+			Package{"rest", []string{m + "cmd/tanist"}},
+			"nothing imports a command or an example",
+		},
+		"shared internals stay leaves": {
+			Package{"internal/atomicfile", []string{m + "rest"}},
+			"internal packages that libraries share import only the roots",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if diff := cmp.Diff(tc.want, CheckImports([]Package{tc.pkg})); diff != "" {
+			var want []string
+			if tc.why != "" {
+				want = []string{tc.pkg.Dir + " imports " + tc.pkg.Imports[0] + ": " + tc.why}
+			}
+			if diff := cmp.Diff(want, CheckImports([]Package{tc.pkg})); diff != "" {
 				t.Errorf("want -, got +:\n%s", diff)
 			}
 		})
@@ -133,12 +171,30 @@ func TestCheckPure(t *testing.T) {
 		source string
 		want   []string
 	}{
-		"times as values":  {"package ha\nimport \"time\"\nfunc f(now time.Time) bool { return now.After(time.Time{}) }", nil},
-		"the clock":        {"package ha\nimport \"time\"\nfunc f() time.Time { return time.Now() }", []string{"f.go:3 uses time.Now" + tail}},
-		"the clock, as t":  {"package ha\nimport t \"time\"\nfunc f() { <-t.After(1) }", []string{"f.go:3 uses time.After" + tail}},
-		"context":          {"package ha\nimport \"context\"\nvar _ context.Context", []string{"f.go:2 uses context" + tail}},
-		"below net":        {"package ha\nimport \"net/http\"\nvar _ http.Handler", []string{"f.go:2 uses net/http" + tail}},
-		"sync and routine": {"package ha\nimport \"sync\"\nvar m sync.Mutex\nfunc f() { go f() }", []string{"f.go:2 uses sync" + tail, "f.go:4 uses a goroutine" + tail}},
+		"times as values": {
+			"package ha\nimport \"time\"\nfunc f(now time.Time) bool { return now.After(time.Time{}) }",
+			nil,
+		},
+		"the clock": {
+			"package ha\nimport \"time\"\nfunc f() time.Time { return time.Now() }",
+			[]string{"f.go:3 uses time.Now" + tail},
+		},
+		"the clock, as t": {
+			"package ha\nimport t \"time\"\nfunc f() { <-t.After(1) }",
+			[]string{"f.go:3 uses time.After" + tail},
+		},
+		"context": {
+			"package ha\nimport \"context\"\nvar _ context.Context",
+			[]string{"f.go:2 uses context" + tail},
+		},
+		"below net": {
+			"package ha\nimport \"net/http\"\nvar _ http.Handler",
+			[]string{"f.go:2 uses net/http" + tail},
+		},
+		"sync and a goroutine": {
+			"package ha\nimport \"sync\"\nvar m sync.Mutex\nfunc f() { go f() }",
+			[]string{"f.go:2 uses sync" + tail, "f.go:4 uses a goroutine" + tail},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			fset := token.NewFileSet()

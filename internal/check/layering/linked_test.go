@@ -7,19 +7,22 @@ import (
 	"testing"
 )
 
-// What an importer links, as the go command says it: rules about single imports do not show what
-// they add up to.
+// The import rules do not show transitive dependencies, so this test gets them from go list.
 func TestWhatAnImporterLinks(t *testing.T) {
 	for _, c := range []struct {
 		pkg     string
-		modules []string // that may be linked, beside the standard library and this one
+		modules []string // allowed in addition to the standard library and this module
 	}{
 		{"ha", nil},
 		{"dcs", nil},
 		{"postgres", nil},
-		{"agent", []string{"github.com/jackc/pgpassfile", "github.com/jackc/pgservicefile", "github.com/jackc/pgx/v5", "github.com/xdg-go/stringprep", "golang.org/x/sys", "golang.org/x/text"}},
+		{"agent", []string{
+			"github.com/jackc/pgpassfile", "github.com/jackc/pgservicefile", "github.com/jackc/pgx/v5",
+			"github.com/xdg-go/stringprep", "golang.org/x/sys", "golang.org/x/text",
+		}},
 	} {
-		cmd := exec.CommandContext(t.Context(), "go", "list", "-deps", "-f", "{{with .Module}}{{.Path}}{{end}}", Module+"/"+c.pkg)
+		const format = "{{with .Module}}{{.Path}}{{end}}"
+		cmd := exec.CommandContext(t.Context(), "go", "list", "-deps", "-f", format, Module+"/"+c.pkg)
 		cmd.Dir = root
 		out, err := cmd.Output()
 		if err != nil {
@@ -29,7 +32,7 @@ func TestWhatAnImporterLinks(t *testing.T) {
 		slices.Sort(linked)
 		for _, m := range slices.Compact(linked) {
 			if m != Module && !slices.Contains(c.modules, m) {
-				t.Errorf("who imports %s links %s", c.pkg, m)
+				t.Errorf("an importer of %s links %s", c.pkg, m)
 			}
 		}
 		if !slices.Contains(linked, Module) {

@@ -8,11 +8,11 @@ import (
 	"strconv"
 )
 
-// impure lists what the deciding files of ha may not import.
-var impure = []string{"context", "net", "os", "sync", "runtime", "syscall", "math/rand"}
+// impureImports lists what the deciding files of ha may not import.
+var impureImports = []string{"context", "net", "os", "sync", "runtime", "syscall", "math/rand"}
 
-// clock lists the functions of package time that read or wait for the clock.
-var clock = []string{"Now", "Since", "Until", "Sleep", "After", "AfterFunc", "Tick", "NewTimer", "NewTicker"}
+// clockFunctions lists the functions of package time that read or wait for the clock.
+var clockFunctions = []string{"Now", "Since", "Until", "Sleep", "After", "AfterFunc", "Tick", "NewTimer", "NewTicker"}
 
 // CheckPure returns a sentence for each use in file that breaks rule 3.
 func CheckPure(fset *token.FileSet, file *ast.File) []string {
@@ -25,7 +25,7 @@ func CheckPure(fset *token.FileSet, file *ast.File) []string {
 	timeName := ""
 	for _, spec := range file.Imports {
 		imported, _ := strconv.Unquote(spec.Path.Value)
-		if slices.ContainsFunc(impure, func(p string) bool { return within(p, imported) }) {
+		if slices.ContainsFunc(impureImports, func(p string) bool { return isWithin(p, imported) }) {
 			report(spec.Pos(), imported)
 		}
 		if imported == "time" {
@@ -40,7 +40,8 @@ func CheckPure(fset *token.FileSet, file *ast.File) []string {
 		case *ast.GoStmt:
 			report(n.Pos(), "a goroutine")
 		case *ast.SelectorExpr:
-			if x, ok := n.X.(*ast.Ident); ok && timeName != "" && x.Name == timeName && slices.Contains(clock, n.Sel.Name) {
+			x, ok := n.X.(*ast.Ident)
+			if ok && timeName != "" && x.Name == timeName && slices.Contains(clockFunctions, n.Sel.Name) {
 				report(n.Pos(), "time."+n.Sel.Name)
 			}
 		}
@@ -49,8 +50,8 @@ func CheckPure(fset *token.FileSet, file *ast.File) []string {
 	return broken
 }
 
-// CheckNow returns a sentence for each comparison with now that the rulebook does not hear of: when
-// its answer changes, nobody would ask the rule again.
+// CheckNow returns a sentence for each direct comparison with now. Such a comparison registers no
+// deadline, so the rule would not be evaluated again when its result changes.
 func CheckNow(fset *token.FileSet, file *ast.File) []string {
 	var broken []string
 	ast.Inspect(file, func(n ast.Node) bool {
@@ -64,7 +65,8 @@ func CheckNow(fset *token.FileSet, file *ast.File) []string {
 		}
 		if isNow(method.X) || len(call.Args) == 1 && isNow(call.Args[0]) {
 			at := fset.Position(n.Pos())
-			broken = append(broken, fmt.Sprintf("%s:%d compares a time with now: rules do that by View.before", at.Filename, at.Line))
+			broken = append(broken,
+				fmt.Sprintf("%s:%d compares a time with now: rules do that by View.before", at.Filename, at.Line))
 		}
 		return true
 	})

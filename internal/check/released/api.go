@@ -1,5 +1,5 @@
-// Package released holds the exported API of the last release, and says where the module breaks it:
-// whoever has built on that release must still compile.
+// Package released holds the exported API of the last release, and reports where the module breaks
+// it. Code that was written for that release must still compile.
 //
 // What may be added freely: names, fields, methods of types, and packages. What is replaced stays,
 // marked "Deprecated:", and an alias is as good as the type itself. An interface that others can
@@ -29,7 +29,7 @@ type API map[string]Entry
 // Entry is one exported name.
 type Entry struct {
 	Shape string
-	At    token.Pos // where it is declared; none in an API that was read from a file
+	At    token.Pos // the declaration; zero in an API that was read from a file
 }
 
 // Add lists what pkg exports.
@@ -37,59 +37,59 @@ func (a API) Add(pkg *types.Package) {
 	scope := pkg.Scope()
 	for _, name := range scope.Names() {
 		if o := scope.Lookup(name); o.Exported() {
-			a.object(pkg.Name()+"."+name, o)
+			a.addObject(pkg.Name()+"."+name, o)
 		}
 	}
 }
 
-func (a API) object(name string, o types.Object) {
+func (a API) addObject(name string, o types.Object) {
 	switch o := o.(type) {
 	case *types.Const:
-		shape := "const " + text(o.Type())
+		shape := "const " + formatType(o.Type())
 		if o.Val().Kind() == constant.String { // users store it, or send it
 			shape += " = " + o.Val().ExactString()
 		}
 		a[name] = Entry{shape, o.Pos()}
 	case *types.Var:
-		a[name] = Entry{"var " + text(o.Type()), o.Pos()}
+		a[name] = Entry{"var " + formatType(o.Type()), o.Pos()}
 	case *types.Func:
-		a[name] = Entry{text(o.Type()), o.Pos()}
+		a[name] = Entry{formatType(o.Type()), o.Pos()}
 	case *types.TypeName:
-		a.typeName(name, o)
+		a.addType(name, o)
 	}
 }
 
-func (a API) typeName(name string, o *types.TypeName) {
+func (a API) addType(name string, o *types.TypeName) {
 	t := types.Unalias(o.Type())
 	switch u := t.Underlying().(type) {
 	case *types.Struct:
 		a[name] = Entry{structShape(u), o.Pos()}
 		for f := range u.Fields() {
 			if f.Exported() {
-				a[name+"."+f.Name()] = Entry{"field " + text(f.Type()), f.Pos()}
+				a[name+"."+f.Name()] = Entry{"field " + formatType(f.Type()), f.Pos()}
 			}
 		}
 	case *types.Interface:
 		a[name] = Entry{interfaceShape(u), o.Pos()}
 	default:
-		a[name] = Entry{"type " + text(u), o.Pos()}
+		a[name] = Entry{"type " + formatType(u), o.Pos()}
 	}
 	own := types.NewMethodSet(t)
 	for m := range types.NewMethodSet(types.NewPointer(t)).Methods() {
-		a.method(name, m.Obj(), own.Lookup(m.Obj().Pkg(), m.Obj().Name()) == nil)
+		a.addMethod(name, m.Obj(), own.Lookup(m.Obj().Pkg(), m.Obj().Name()) == nil)
 	}
 	if types.IsInterface(t) {
 		for m := range own.Methods() {
-			a.method(name, m.Obj(), false)
+			a.addMethod(name, m.Obj(), false)
 		}
 	}
 }
 
-func (a API) method(of string, m types.Object, ofPointer bool) {
+func (a API) addMethod(of string, m types.Object, ofPointer bool) {
 	if !m.Exported() {
 		return
 	}
-	shape := "method " + text(m.Type())
+	shape := "method " + formatType(m.Type())
 	if ofPointer {
 		shape = "pointer " + shape
 	}
@@ -110,7 +110,7 @@ func structShape(t *types.Struct) string {
 	return plainStruct
 }
 
-const open = "interface for anybody:"
+const openInterface = "interface for anybody:"
 
 // interfaceShape lists the methods that an implementation needs. With one that is not exported,
 // there is none in other packages.
@@ -123,11 +123,11 @@ func interfaceShape(t *types.Interface) string {
 		names = append(names, m.Name())
 	}
 	slices.Sort(names)
-	return strings.Join(append([]string{open}, names...), " ")
+	return strings.Join(append([]string{openInterface}, names...), " ")
 }
 
-// text writes a type without the names of parameters, which nobody depends on.
-func text(t types.Type) string {
+// formatType writes a type without the names of parameters, which nobody depends on.
+func formatType(t types.Type) string {
 	s := types.TypeString(t, (*types.Package).Name)
 	expr, err := parser.ParseExpr(s)
 	if err != nil {
@@ -152,8 +152,8 @@ func text(t types.Type) string {
 	return strings.Join(strings.Fields(b.String()), " ")
 }
 
-// aliases are the types of pkg that have got another name, by their old one.
-func aliases(pkg *types.Package, known map[string]string) {
+// collectAliases adds the renamed types of pkg to known, which maps old names to new ones.
+func collectAliases(pkg *types.Package, known map[string]string) {
 	for _, name := range pkg.Scope().Names() {
 		o, ok := pkg.Scope().Lookup(name).(*types.TypeName)
 		if !ok || !o.IsAlias() {
@@ -165,11 +165,11 @@ func aliases(pkg *types.Package, known map[string]string) {
 	}
 }
 
-var qualified = regexp.MustCompile(`\b[a-z]\w*\.\w+`)
+var qualifiedName = regexp.MustCompile(`\b[a-z]\w*\.\w+`)
 
-// renamed writes a shape with the names that its types have now.
-func renamed(shape string, known map[string]string) string {
-	return qualified.ReplaceAllStringFunc(shape, func(name string) string {
+// withCurrentNames replaces the old type names in a shape with the current ones.
+func withCurrentNames(shape string, known map[string]string) string {
+	return qualifiedName.ReplaceAllStringFunc(shape, func(name string) string {
 		if now, ok := known[name]; ok {
 			return now
 		}

@@ -17,29 +17,31 @@ import (
 	"strings"
 )
 
-// Module is the API of a checkout as the compiler has it.
+// Module is the API of a checkout, read from the compiler's export data.
 type Module struct {
 	API
-	Aliases map[string]string // what has got another name, by the old one
+	Aliases map[string]string // the new names of renamed types, by old name
 	fset    *token.FileSet
-	folders map[string]string // of the packages, by their names
+	folders map[string]string // by package name
 }
 
-// Load reads the packages of the module in dir that others can import. They are compiled like those
-// of `go build`, so that they mostly are already.
+// Load reads the importable packages of the module in dir. They are compiled with the flags of `go
+// build`, so most are already in the build cache.
 func Load(dir string) (*Module, error) {
-	all, err := list(dir, "-f", `{{if ne .Name "main"}}{{.ImportPath}}{{end}}`, "./...")
+	all, err := goList(dir, "-f", `{{if ne .Name "main"}}{{.ImportPath}}{{end}}`, "./...")
 	if err != nil {
 		return nil, err
 	}
-	importable := slices.DeleteFunc(strings.Fields(string(all)), forUs.MatchString)
-	out, err := list(dir, append([]string{"-export", "-json=ImportPath,Name,Export,Module"}, importable...)...)
+	importable := slices.DeleteFunc(strings.Fields(string(all)), privatePackages.MatchString)
+	out, err := goList(dir, append([]string{"-export", "-json=ImportPath,Name,Export,Module"}, importable...)...)
 	if err != nil {
 		return nil, err
 	}
 	m := &Module{API{}, map[string]string{}, token.NewFileSet(), map[string]string{}}
 	files := map[string]string{}
-	compiled := importer.ForCompiler(m.fset, "gc", func(path string) (io.ReadCloser, error) { return os.Open(files[path]) })
+	compiled := importer.ForCompiler(m.fset, "gc", func(path string) (io.ReadCloser, error) {
+		return os.Open(files[path])
+	})
 	for d := json.NewDecoder(bytes.NewReader(out)); ; {
 		var p struct {
 			ImportPath, Name, Export string
@@ -64,10 +66,10 @@ func Load(dir string) (*Module, error) {
 	}
 }
 
-// forUs are packages that others cannot import, or have no reason to.
-var forUs = regexp.MustCompile(`/(internal|bench|examples|e2e)(/|$)`)
+// privatePackages matches the packages that others cannot import, or have no reason to.
+var privatePackages = regexp.MustCompile(`/(internal|bench|examples|e2e)(/|$)`)
 
-func list(dir string, args ...string) ([]byte, error) {
+func goList(dir string, args ...string) ([]byte, error) {
 	cmd := exec.Command("go", append([]string{"list"}, args...)...)
 	cmd.Dir, cmd.Env = dir, append(os.Environ(), "CGO_ENABLED=0")
 	var complaints bytes.Buffer
@@ -81,7 +83,7 @@ func list(dir string, args ...string) ([]byte, error) {
 
 func (m *Module) add(pkg *types.Package) {
 	m.Add(pkg)
-	aliases(pkg, m.Aliases)
+	collectAliases(pkg, m.Aliases)
 }
 
 // Where is the file that declares a name, or the folder that did.

@@ -12,17 +12,18 @@ import (
 	"testing"
 )
 
-var from = flag.String("released.from", "", "write api.txt anew, for the module in this folder: a checkout of the commit that is released")
+var releasedFrom = flag.String("released.from", "",
+	"rewrite api.txt for the module in this folder: a checkout of the released commit")
 
-const file = "api.txt"
+const apiFile = "api.txt"
 
 // TestAPI finds what would break the programs of others. Once the next release is out, its API
 // takes the place of this one (see the head of the file).
 func TestAPI(t *testing.T) {
-	if *from != "" {
-		write(t, *from)
+	if *releasedFrom != "" {
+		writeAPIFile(t, *releasedFrom)
 	}
-	raw, err := os.ReadFile(file)
+	raw, err := os.ReadFile(apiFile)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -32,14 +33,14 @@ func TestAPI(t *testing.T) {
 	}
 	before := Parse(string(raw))
 	if len(before) < 1000 {
-		t.Errorf("%s has %d names only", file, len(before))
+		t.Errorf("%s has %d names only", apiFile, len(before))
 	}
 	for _, sentence := range Compare(before, now.API, now.Aliases, now.Where) {
 		t.Error(sentence)
 	}
 }
 
-func write(t *testing.T, dir string) {
+func writeAPIFile(t *testing.T, dir string) {
 	m, err := Load(dir)
 	if err != nil {
 		t.Fatal(err)
@@ -48,14 +49,15 @@ func write(t *testing.T, dir string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	head := "# What was exported at " + strings.TrimSpace(string(commit)) + ", and has to stay. After a release: git worktree add /tmp/release TAG &&\n" +
+	head := "# What was exported at " + strings.TrimSpace(string(commit)) +
+		", and has to stay. After a release: git worktree add /tmp/release TAG &&\n" +
 		"# go test ./internal/check/released -args -released.from=/tmp/release\n"
-	if err := os.WriteFile(file, []byte(head+m.Format()), 0o644); err != nil {
+	if err := os.WriteFile(apiFile, []byte(head+m.Format()), 0o644); err != nil {
 		t.Fatal(err)
 	}
 }
 
-const asReleased = `package p
+const releasedSource = `package p
 type Kind string
 const First Kind = "first"
 const Most = 3
@@ -76,34 +78,55 @@ func Run(h Hook, each func(name string)) {}
 
 func TestCompare(t *testing.T) {
 	for name, tc := range map[string]struct{ old, new, want string }{
-		"nothing":                    {"", "", ""},
-		"a new function":             {"var Default", "func New() {}\nvar Default", ""},
-		"other names of parameters":  {"each func(name string)", "do func(string)", ""},
-		"a new field":                {"Size int;", "Size int; Width int;", ""},
-		"a new method of a type":     {"var Default", "func (v *View) Shrink() {}\nvar Default", ""},
-		"a new method of an event":   {"{ event() }", "{ event(); Name() string }", ""},
-		"a number that only we use":  {"Most = 3", "Most = 4", ""},
-		"a type that moved":          {"type Kind string", "type Sort string\ntype Kind = Sort", ""},
-		"a removed function":         {"func Run(h Hook, each func(name string)) {}", "", "p.Run was released and is gone"},
-		"a removed type":             {"type Event interface { event() }", "", "p.Event was released and is gone"},
-		"a changed signature":        {"Decide(now int,", "Decide(now int64,", "p.Decide was released as `func(int, *p.View) (int, error)` and is `func(int64, *p.View) (int, error)`"},
-		"a removed field":            {"Size int;", "", "p.View.Size was released and is gone"},
-		"a field of another type":    {"Size int;", "Size uint;", "p.View.Size was released as `field int` and is `field uint`"},
-		"a removed method":           {"func (v *View) Grow(by int) {}", "", "p.View.Grow was released and is gone"},
-		"a method of pointers":       {"(v View) Short", "(v *View) Short", "p.View.Short was released as `method func(int) string` and is `pointer method func(int) string`"},
-		"a new method of interfaces": {"; closer }", "; closer; Put(key string) }", "p.Store has a new method that implementations elsewhere lack (Put)"},
-		"an interface that closes":   {"; closer }", "; closer; put() }", "p.Store was released as `interface for anybody: Close Get` and is `interface`"},
+		"nothing":                   {"", "", ""},
+		"a new function":            {"var Default", "func New() {}\nvar Default", ""},
+		"other names of parameters": {"each func(name string)", "do func(string)", ""},
+		"a new field":               {"Size int;", "Size int; Width int;", ""},
+		"a new method of a type":    {"var Default", "func (v *View) Shrink() {}\nvar Default", ""},
+		"a new method of an event":  {"{ event() }", "{ event(); Name() string }", ""},
+		"a number that only we use": {"Most = 3", "Most = 4", ""},
+		"a type that moved":         {"type Kind string", "type Sort string\ntype Kind = Sort", ""},
+		"a removed function": {
+			"func Run(h Hook, each func(name string)) {}", "",
+			"p.Run was released and is gone",
+		},
+		"a removed type": {"type Event interface { event() }", "", "p.Event was released and is gone"},
+		"a changed signature": {
+			"Decide(now int,", "Decide(now int64,",
+			"p.Decide was released as `func(int, *p.View) (int, error)` and is `func(int64, *p.View) (int, error)`",
+		},
+		"a removed field": {"Size int;", "", "p.View.Size was released and is gone"},
+		"a field of another type": {
+			"Size int;", "Size uint;",
+			"p.View.Size was released as `field int` and is `field uint`",
+		},
+		"a removed method": {"func (v *View) Grow(by int) {}", "", "p.View.Grow was released and is gone"},
+		"a pointer receiver": {
+			"(v View) Short", "(v *View) Short",
+			"p.View.Short was released as `method func(int) string` and is `pointer method func(int) string`",
+		},
+		"a new interface method": {
+			"; closer }", "; closer; Put(key string) }",
+			"p.Store has a new method that implementations elsewhere lack (Put)",
+		},
+		"an interface is sealed": {
+			"; closer }", "; closer; put() }",
+			"p.Store was released as `interface for anybody: Close Get` and is `interface`",
+		},
 		"comparable from now on":     {"names []string", "names string", ""},
 		"a slice in a comparable":    {"hidden int", "hidden []int", "p.View was comparable and is not any more"},
 		"a map deep in a comparable": {"id int", "id map[int]int", "p.Key was comparable and is not any more"},
-		"a stored value":             {`"first"`, `"1st"`, `p.First was released as ` + "`const p.Kind = \"first\"` and is `const p.Kind = \"1st\"`"},
+		"a stored value": {
+			`"first"`, `"1st"`,
+			"p.First was released as `const p.Kind = \"first\"` and is `const p.Kind = \"1st\"`",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			before, now, known := API{}, API{}, map[string]string{}
-			before.Add(check(t, asReleased))
-			changed := check(t, strings.Replace(asReleased, tc.old, tc.new, 1))
+			before.Add(typeCheck(t, releasedSource))
+			changed := typeCheck(t, strings.Replace(releasedSource, tc.old, tc.new, 1))
 			now.Add(changed)
-			aliases(changed, known)
+			collectAliases(changed, known)
 			broken := Compare(Parse(before.Format()), now, known, func(string, token.Pos) string { return "here" })
 			switch {
 			case tc.want == "" && len(broken) > 0:
@@ -115,7 +138,7 @@ func TestCompare(t *testing.T) {
 	}
 }
 
-func check(t *testing.T, source string) *types.Package {
+func typeCheck(t *testing.T, source string) *types.Package {
 	t.Helper()
 	fset := token.NewFileSet()
 	f, err := parser.ParseFile(fset, "p.go", source, 0)
