@@ -52,7 +52,7 @@ test-sim: log := $(dir $(RECORD))sim.log
 test-sim:
 	@CI=true nice -n 5 $(EVIDENCE) run $(RECORD) -timeout 40m -count=1 -v $(SIM) >$(log) 2>&1; code=$$?; cat $(log); exit $$code
 
-# What a reader should not have to look for.
+# Static checks: formatting, go vet, the linters of .golangci.yml, import rules and the released API.
 check: vet lint
 
 # The quick part of it, which compiles everything.
@@ -61,10 +61,10 @@ vet:
 	if [ -n "$$unformatted" ]; then echo "gofmt would change:"; echo "$$unformatted"; exit 1; fi
 	$(GO) vet ./...
 
-# The rest of it.
+# The slow part. The first run builds golangci-lint, which takes minutes.
 lint:
 	$(GO) mod tidy -diff
-	nice $(GOTOOL) staticcheck ./...
+	nice $(GOTOOL) golangci-lint run ./...
 	$(GOTEST) ./internal/check/layering/
 	$(GOTEST) -run TestSize ./config # it cannot run under the race detector
 	$(GOTEST) -count=1 ./internal/check/released/ # what it reads is compiled, so that go would not see a change
