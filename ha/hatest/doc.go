@@ -33,31 +33,38 @@
 // where two of them meet. [StandbyCluster] copies a source cluster, and is promoted and demoted.
 // The rules that no profile reaches are listed, with the reasons, in testdata/unfired.txt.
 //
-// What is left out rests on the numbered assumptions of docs/guarantees.md: an agent is not hit
-// while its server may continue under a session that the store has ended early (A1) or while a new
-// guard takes the place of one that was killed or frozen (A4), and the guard of a machine that
-// thaws acts before the server answers (A3). Nothing fails in the moment between the end of
-// maintenance mode and the return of the fence (safety 9.4).
+// The faults that are left out follow from the numbered assumptions of docs/guarantees.md. An agent
+// is not hit while its server may continue under a session that the store has ended early (A1), or
+// while a new guard replaces one that was killed or frozen (A4). When a frozen machine resumes, its
+// guard acts before its server responds (A3). Nothing fails between the end of maintenance mode and
+// the return of the fence (safety 9.4).
 //
 // # Invariants
 //
-// After each event: at most one server may acknowledge commits; no guard fires that was told of a
-// later end, and none is disarmed while its server accepts writes; nothing half-made is started; no
-// key is released before /status says how far the WAL reached; no standby's WAL contradicts the WAL
-// that it streams from; a node does not demote because of an answer that the store never gave; no
-// guard ends a server in maintenance mode; a promoted server holds every row, acknowledged a while
-// ago, that a standby in its reach held when it decided to lead; no event causes an endless chain
-// of decisions. At the end: one leader, writable, everybody streams from it, no node waits, every
-// command is answered, and after a run with planned operations only no row is missing. While the
-// store alone is unreachable in failsafe mode, the primary stays writable. No agent does what
-// operators have forbidden or have ordered for later, and a crashed synchronous primary shows no
-// row that only it has.
+// After each event:
+//
+//   - At most one server may acknowledge commits.
+//   - No guard fires after it was sent a later deadline.
+//   - No guard is disarmed while its server accepts writes, or ends a server in maintenance mode.
+//   - No incomplete data directory is started.
+//   - No leader key is released before /status says how far the WAL reached.
+//   - No standby's WAL contradicts the WAL that it streams from.
+//   - No node demotes because of a reply that the store never gave.
+//   - A promoted server has every row that was acknowledged a while ago and that a reachable
+//     standby had when the node decided to lead.
+//   - No event causes an endless chain of decisions.
+//   - In failsafe mode, the primary stays writable while only the store is unreachable.
+//   - No agent does what operators have forbidden or have scheduled for later.
+//   - A crashed synchronous primary shows no row that only it has.
+//
+// At the end there is one writable leader, and all other members stream from it. No node waits, and
+// every command has had its reply. After a run with planned operations only, no row is missing.
 //
 // # Stories and situations
 //
-// Two small notations say in text what would be hundreds of lines of Go. A [Story] is a cluster
-// that is told what happens ("kill host a", "advance 40s") and answers with what followed; nothing
-// in it is left to chance. It is the way to try a custom failover rule: see examples/ownrule. A
-// [Situation] is what one node knows at one moment; with [FormatDecision] the answer of the rules
-// to it is text as well. The rules' own tests are files of both, in testdata.
+// Two small notations replace hundreds of lines of Go. A [Story] is a scripted cluster: it takes
+// commands ("kill host a", "advance 40s") and returns what followed, without any randomness. Use it
+// to try a custom failover rule, as examples/ownrule does. A [Situation] is what one node knows at
+// one moment, and [FormatDecision] prints what the rules decide in it. The rules' own tests are
+// files in both notations, in testdata.
 package hatest

@@ -20,7 +20,7 @@ func ExampleRun() {
 	// Output: the same history: true
 }
 
-// A story is a cluster that is told what happens.
+// A story is a cluster that follows a script.
 func ExampleStory() {
 	s := hatest.NewStory(hatest.Options{Nodes: 2})
 	for _, line := range []string{"start a", "advance 10s", "start b", "advance 30s", "status"} {
@@ -45,12 +45,12 @@ func ExampleParseSituation() {
 		local standby tl 2 lsn 0/90
 		vacant since -3s last b
 		member c replica running
-		peer c standby tl 2 lsn 0/95`)
+		peer c standby tl 2 lsn 0/85`)
 	if err != nil {
 		log.Fatal(err)
 	}
 	fmt.Print(hatest.FormatDecision(s.Now, ha.Decide(s.Now, &s.View)))
 	// Output:
-	// vacant.behind: Wal position of c is ahead of my wal position: it has 0/95 on timeline 2, this node 0/90 on timeline 2
-	//   next +1.51s
+	// vacant.acquire: no member is ahead: asking for the leader key
+	//   do acquire, reserving timeline 3
 }

@@ -10,12 +10,12 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgmodel"
 )
 
-// nextFault lets one thing go wrong, and asks for the next.
+// nextFault injects one fault, and schedules the next.
 func (w *World) nextFault() {
-	if !w.faulty {
+	if !w.faultsActive {
 		return
 	}
-	w.eng.After(w.profileFault(w.nodes[w.rng.IntN(len(w.nodes))]), w.nextFault)
+	w.clock.After(w.profileFault(w.nodes[w.rng.IntN(len(w.nodes))]), w.nextFault)
 }
 
 // profileFault plays one fault of the run's profile, and returns the time until the next.
@@ -23,13 +23,13 @@ func (w *World) profileFault(n *node) time.Duration {
 	switch w.opts.Profile {
 	case Planned:
 		w.plannedFault(n)
-		return w.bounded(5*time.Second, 60*time.Second)
+		return w.randDuration(5*time.Second, 60*time.Second)
 	case Combined:
 		return w.combinedFault(n)
 	case StandbyCluster:
 		return w.standbyClusterFault(n)
 	case Founding:
-		return w.foundingFault(n)
+		return w.bootstrapFault(n)
 	case Freezes:
 		return w.freezeFault(n)
 	case Failsafe:
@@ -43,7 +43,7 @@ func (w *World) profileFault(n *node) time.Duration {
 	case Terms:
 		return w.termsFault(n)
 	case Namesakes:
-		return w.namesakeFault(n)
+		return w.duplicateNameFault(n)
 	case Backends:
 		return w.backendFault(n)
 	case Operators:
@@ -57,7 +57,7 @@ func (w *World) profileFault(n *node) time.Duration {
 	case Watched:
 		w.watchdogFault(n)
 	case Odd:
-		w.oddFault(n)
+		w.unusualFault(n)
 	case Stuck:
 		w.stuckFault(n)
 	case Lingering:
@@ -65,19 +65,19 @@ func (w *World) profileFault(n *node) time.Duration {
 	case Wiped:
 		w.wipedFault(n)
 	case Resized:
-		w.resize()
-		w.fault(n)
+		w.changeMaxConnections()
+		w.ordinaryFault(n)
 	case Synchronous:
 		w.synchronousFault(n)
 	case Mixed:
 		w.mixedFault(n)
 	default:
-		w.fault(n)
+		w.ordinaryFault(n)
 	}
-	return w.bounded(500*time.Millisecond, 25*time.Second)
+	return w.randDuration(500*time.Millisecond, 25*time.Second)
 }
 
-// leaderOr is the node that leads, half of the time.
+// leaderOr returns the writable node half of the time, and n otherwise.
 func (w *World) leaderOr(n *node) *node {
 	if w.rng.IntN(2) == 0 {
 		for _, x := range w.nodes {
@@ -89,44 +89,66 @@ func (w *World) leaderOr(n *node) *node {
 	return n
 }
 
-func (w *World) fault(n *node) {
+// writableNode is the node that takes writes now, or nil.
+func (w *World) writableNode() *node {
+	for _, n := range w.nodes {
+		if n.server.Writable() {
+			return n
+		}
+	}
+	return nil
+}
+
+// cutAll cuts every link of n to other nodes, but not to the store.
+func (w *World) cutAll(n *node, d time.Duration) {
+	w.logf("%s cut off from the other nodes for %s", n.name, d)
+	for _, o := range w.nodes {
+		if o != n {
+			n.cut[o.name], o.cut[n.name] = true, true
+			w.clock.After(d, func() { n.cut[o.name], o.cut[n.name], n.reconnectedAt = false, false, w.clock.Now })
+		}
+	}
+}
+
+// ordinaryFault injects one of the faults that most profiles share.
+func (w *World) ordinaryFault(n *node) {
 	n = w.leaderOr(n)
-	n.touched = w.eng.Now
+	n.lastFaultAt = w.clock.Now
 	switch w.rng.IntN(14) {
 	case 0:
-		back := w.bounded(100*time.Millisecond, 50*time.Second)
-		if !n.spared() {
+		back := w.randDuration(100*time.Millisecond, 50*time.Second)
+		if !n.isExemptFromFaults() {
 			n.killAgent()
 			w.restartAgent(n, back)
 		}
 	case 1:
-		w.pause(n, w.bounded(time.Second, 60*time.Second))
+		w.pauseAgent(n, w.randDuration(time.Second, 60*time.Second))
 	case 2:
 		w.logf("%s postmaster killed", n.name)
 		n.crash()
 	case 3:
 		n.killHost()
-		w.restartAgent(n, w.bounded(time.Second, 60*time.Second))
+		w.restartAgent(n, w.randDuration(time.Second, 60*time.Second))
 	case 4:
-		w.cutStore(n, w.bounded(time.Second, 50*time.Second))
+		w.cutStore(n, w.randDuration(time.Second, 50*time.Second))
 	case 5:
-		w.cutPeers(n, w.bounded(time.Second, 50*time.Second))
+		w.cutPeers(n, w.randDuration(time.Second, 50*time.Second))
 	case 6:
-		w.isolate(n, w.bounded(time.Second, 60*time.Second))
+		w.isolate(n, w.randDuration(time.Second, 60*time.Second))
 	case 7:
-		w.outage(w.bounded(time.Second, 45*time.Second))
+		w.storeOutage(w.randDuration(time.Second, 45*time.Second))
 	case 8:
-		w.loss(w.bounded(time.Second, 40*time.Second))
+		w.loseMessages(w.randDuration(time.Second, 40*time.Second))
 	case 9:
 		n.server.Faults.Starts = w.rng.IntN(3)
 		n.server.Faults.Stops = w.rng.IntN(3)
 		n.server.Faults.Promotes = w.rng.IntN(3)
 		n.server.Faults.Rewinds = w.rng.IntN(3)
 	case 10:
-		n.server.Faults.Slow = w.bounded(0, 3*time.Second)
-		w.eng.After(w.bounded(time.Second, 60*time.Second), func() { n.server.Faults.Slow = 0 })
+		n.server.Faults.Slow = w.randDuration(0, 3*time.Second)
+		w.clock.After(w.randDuration(time.Second, 60*time.Second), func() { n.server.Faults.Slow = 0 })
 	case 11:
-		w.request(n)
+		w.requestHandover(n)
 	case 12:
 		w.stopAgent(n)
 	case 13:
@@ -135,41 +157,41 @@ func (w *World) fault(n *node) {
 }
 
 func (w *World) plannedFault(n *node) {
-	n.touched = w.eng.Now
+	n.lastFaultAt = w.clock.Now
 	switch w.rng.IntN(3) {
 	case 0:
 		w.stopAgent(w.leaderOr(n))
 	default:
-		w.request(n)
+		w.requestHandover(n)
 	}
 }
 
 // restartAgent starts the agent of n again in a while.
 func (w *World) restartAgent(n *node, d time.Duration) {
-	w.eng.After(d, func() {
-		if n.agent == nil && !n.gone {
-			n.touched = w.eng.Now
+	w.clock.After(d, func() {
+		if n.agent == nil && !n.isRemoved {
+			n.lastFaultAt = w.clock.Now
 			n.startAgent()
 		}
 	})
 }
 
-func (w *World) pause(n *node, d time.Duration) {
-	if n.agent == nil || n.frozen || n.spared() {
+func (w *World) pauseAgent(n *node, d time.Duration) {
+	if n.agent == nil || n.frozen || n.isExemptFromFaults() {
 		return
 	}
 	w.logf("%s agent paused for %s", n.name, d)
-	if until := w.eng.Now.Add(d); until.After(n.pausedUntil) { // a second pause does not end the first
+	if until := w.clock.Now.Add(d); until.After(n.pausedUntil) { // a second pause does not end the first
 		n.pausedUntil = until
 	}
 	a := n.agent
-	w.eng.After(d, func() { n.touched = w.eng.Now; a.deliver(ha.Tick{}) })
+	w.clock.After(d, func() { n.lastFaultAt = w.clock.Now; a.deliver(ha.Tick{}) })
 }
 
 func (w *World) cutStore(n *node, d time.Duration) {
 	w.logf("%s cut off from the store for %s", n.name, d)
 	n.storeCut = true
-	w.eng.After(d, func() { n.storeCut, n.touched, n.reachedStore = false, w.eng.Now, w.eng.Now })
+	w.clock.After(d, func() { n.storeCut, n.lastFaultAt, n.storeCutEndedAt = false, w.clock.Now, w.clock.Now })
 }
 
 // cutPeers cuts links of n to some other nodes, perhaps in one direction only.
@@ -180,11 +202,11 @@ func (w *World) cutPeers(n *node, d time.Duration) {
 		}
 		one, other := w.rng.IntN(2) == 0, w.rng.IntN(2) == 0
 		w.logf("%s to %s cut %v, back %v, for %s", n.name, o.name, one, other, d)
-		o.touched = w.eng.Now
+		o.lastFaultAt = w.clock.Now
 		n.cut[o.name], o.cut[n.name] = one, other
-		w.eng.After(d, func() {
+		w.clock.After(d, func() {
 			n.cut[o.name], o.cut[n.name] = false, false
-			n.touched, o.touched = w.eng.Now, w.eng.Now
+			n.lastFaultAt, o.lastFaultAt = w.clock.Now, w.clock.Now
 		})
 	}
 }
@@ -194,31 +216,31 @@ func (w *World) isolate(n *node, d time.Duration) {
 	for _, o := range w.nodes {
 		if o != n {
 			n.cut[o.name], o.cut[n.name] = true, true
-			w.eng.After(d, func() { n.cut[o.name], o.cut[n.name] = false, false; n.touched = w.eng.Now })
+			w.clock.After(d, func() { n.cut[o.name], o.cut[n.name] = false, false; n.lastFaultAt = w.clock.Now })
 		}
 	}
 }
 
-func (w *World) outage(d time.Duration) {
+func (w *World) storeOutage(d time.Duration) {
 	w.logf("the store is away for %s", d)
 	w.storeDown = true
-	w.eng.After(d, func() { w.storeDown = false; w.touchAll() })
+	w.clock.After(d, func() { w.storeDown = false; w.markAllFaulted() })
 }
 
-func (w *World) loss(d time.Duration) {
+func (w *World) loseMessages(d time.Duration) {
 	w.logf("messages are lost and late for %s", d)
-	w.lossy = true
-	w.eng.After(d, func() { w.lossy = false; w.touchAll() })
+	w.isLossy = true
+	w.clock.After(d, func() { w.isLossy = false; w.markAllFaulted() })
 }
 
-func (w *World) touchAll() {
+func (w *World) markAllFaulted() {
 	for _, n := range w.nodes {
-		n.touched = w.eng.Now
+		n.lastFaultAt = w.clock.Now
 	}
 }
 
-// request is an operator who asks for a switchover or failover.
-func (w *World) request(n *node) {
+// requestHandover simulates an operator who requests a switchover or a failover.
+func (w *World) requestHandover(n *node) {
 	c, err := w.cluster()
 	if err != nil || c.Leader == nil {
 		return
@@ -229,7 +251,7 @@ func (w *World) request(n *node) {
 	}
 	if w.opts.Profile != Planned && w.opts.Profile != Backends && w.rng.IntN(3) == 0 {
 		f = dcs.Failover{Candidate: n.name}
-		w.operatorUntil = w.eng.Now.Add(time.Minute)
+		w.manualFailoverUntil = w.clock.Now.Add(time.Minute)
 	}
 	if f.Candidate == c.Leader.Name {
 		return
@@ -242,13 +264,13 @@ func (w *World) request(n *node) {
 	_ = w.admin.PutFailover(context.Background(), prev, f)
 }
 
-// stopAgent ends an agent in order; it is started again later.
+// stopAgent shuts an agent down cleanly. It is started again later.
 func (w *World) stopAgent(n *node) {
 	if n.agent == nil {
 		return
 	}
 	w.logf("%s agent asked to end", n.name)
-	w.mustEnd(n.agent, w.eng.Now)
+	w.expectExit(n.agent, w.clock.Now)
 	n.agent.deliver(ha.ShutdownAsked{})
 }
 
@@ -259,40 +281,40 @@ func (w *World) endSession() {
 		if c, err := w.cluster(); err == nil && c.Leader != nil && c.Leader.Meta.Session == id {
 			// An early end together with an agent that cannot notice is a numbered assumption
 			// (safety 1.7).
-			blind := func(n *node) bool {
+			cannotNotice := func(n *node) bool {
 				// a namesake may hold the key
-				leads := n.name == c.Leader.Name || n.called == c.Leader.Name && n.server.PID() != 0
-				return leads && (n.agent == nil || n.storeCut || w.eng.Now.Before(n.pausedUntil))
+				leads := n.name == c.Leader.Name || n.memberName == c.Leader.Name && n.server.PID() != 0
+				return leads && (n.agent == nil || n.storeCut || w.clock.Now.Before(n.pausedUntil))
 			}
-			if slices.ContainsFunc(w.nodes, blind) || w.lossy || w.storeDown || w.refuses {
+			if slices.ContainsFunc(w.nodes, cannotNotice) || w.isLossy || w.storeDown || w.storeRefuses {
 				return
 			}
 		}
 		for _, n := range w.nodes {
 			if a := n.agent; a != nil && a.machine.View().Session.ID == id {
-				n.ended = id
+				n.endedSession = id
 			}
 		}
 		w.logf("the store ends session %s early", id)
-		w.touchAll()
+		w.markAllFaulted()
 		w.store.EndSession(id)
 	}
 }
 
-// heal ends all faults.
-func (w *World) heal() {
+// endFaults ends all faults.
+func (w *World) endFaults() {
 	w.logf("faults end")
-	w.healed = w.eng.Now
-	w.storeDown, w.lossy = false, false
-	w.removeNamesake()
-	w.settle()
-	w.resume()
+	w.healedAt = w.clock.Now
+	w.storeDown, w.isLossy = false, false
+	w.removeDuplicateNode()
+	w.endUnusualFaults()
+	w.endMaintenance()
 	w.resumeMembers()
-	w.touchAll()
+	w.markAllFaulted()
 	for _, n := range w.nodes {
-		n.storeCut, n.unarmed, n.server.Faults = false, 0, pgmodel.Faults{}
+		n.storeCut, n.guardStartFailures, n.server.Faults = false, 0, pgmodel.Faults{}
 		for _, g := range n.guards {
-			g.until = w.eng.Now
+			g.frozenUntil = w.clock.Now
 			g.thaw()
 		}
 		n.thaw()
@@ -300,11 +322,11 @@ func (w *World) heal() {
 		for _, o := range w.nodes {
 			n.cut[o.name] = false
 		}
-		if n.pausedUntil.After(w.eng.Now) {
-			n.backlogUntil, n.pausedUntil = n.pausedUntil, w.eng.Now
+		if n.pausedUntil.After(w.clock.Now) {
+			n.backlogUntil, n.pausedUntil = n.pausedUntil, w.clock.Now
 			n.agent.deliver(ha.Tick{})
 		}
-		if n.agent == nil && !n.gone {
+		if n.agent == nil && !n.isRemoved {
 			n.startAgent()
 		}
 	}

@@ -8,45 +8,47 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgmodel"
 )
 
-// guard is one guard process of a host: it ends its postmaster at a set time, whatever becomes of
-// the agent that has started it. While it is frozen, what it is told waits in its channel.
+// guard is one guard process of a host. It ends its postmaster at a deadline, whatever happens to
+// the agent that started it. While it is frozen, messages wait in its channel.
 type guard struct {
-	n     *node
-	id    int
-	by    *agent // who talks to it; nil: that agent is dead
-	dead  bool
-	until time.Time // frozen until then
-	inbox []func()  // its channel
+	n           *node
+	id          int
+	owner       *agent // the agent that controls it; nil if that agent is dead
+	dead        bool
+	frozenUntil time.Time // frozen until then
+	inbox       []func()  // its channel
 
 	armed      bool
-	target     int           // the postmaster's pid; 0: the one that is about to be started
+	target     int           // the postmaster's pid; 0 for the one that is about to be started
 	order      ha.FenceOrder // in the machine's own clock
-	newest     time.Time     // the latest T_fast that was put into its channel
-	newestKill time.Time     // its T_kill
-	newestFor  int           // its postmaster
+	newestFast time.Time     // the latest T_fast that was put into its channel
+	newestKill time.Time     // the T_kill of that order
+	newestPID  int           // the postmaster of that order
 	fired      bool
-	wake       time.Time // when its timer is set to; zero: it is not
+	wakeAt     time.Time // when its timer expires; zero if it is not set
 }
 
 // Times of guards.
 const (
-	handshake  = 200 * time.Millisecond // what an old guard is given to answer its successor
-	lookPeriod = 100 * time.Millisecond // between two looks at a server that makes its last checkpoint
+	// handshakeTimeout is how long an old guard has to reply to its successor.
+	handshakeTimeout = 200 * time.Millisecond
+	// shutdownPollInterval is how often a guard checks a server that writes its last checkpoint.
+	shutdownPollInterval = 100 * time.Millisecond
 )
 
-// frozen reports whether the guard runs no instruction now.
-func (g *guard) frozen() bool { return g.n.frozen || g.n.w.eng.Now.Before(g.until) }
+// isFrozen reports whether the guard runs no instruction now.
+func (g *guard) isFrozen() bool { return g.n.frozen || g.n.w.clock.Now.Before(g.frozenUntil) }
 
 // send puts a message into the channel; the guard takes it at once unless it is frozen.
 func (g *guard) send(message func()) {
 	g.inbox = append(g.inbox, message)
-	if !g.frozen() {
-		g.read()
+	if !g.isFrozen() {
+		g.drainInbox()
 	}
 }
 
-// read takes everything from the channel.
-func (g *guard) read() {
+// drainInbox takes everything from the channel.
+func (g *guard) drainInbox() {
 	for len(g.inbox) > 0 && !g.dead {
 		m := g.inbox[0]
 		g.inbox = g.inbox[1:]
@@ -54,43 +56,45 @@ func (g *guard) read() {
 	}
 }
 
-// thaw lets a guard go on that was frozen. It has a due timer and perhaps messages: it reads first.
+// thaw resumes a frozen guard. Its timer may have expired, but it reads its messages first.
 func (g *guard) thaw() {
-	if g.dead || g.frozen() {
+	if g.dead || g.isFrozen() {
 		return
 	}
 	if g.n.w.opts.Mutant.Guard != BlindGuard {
-		g.read()
+		g.drainInbox()
 	}
-	g.look()
-	g.read()
-	if g.armed && g.target != 0 && !g.lives() {
+	g.enforceDeadlines()
+	g.drainInbox()
+	if g.armed && g.target != 0 && !g.isTargetAlive() {
 		g.sweepDead()
 	}
 }
 
-// lives reports whether the postmaster that it guards runs.
-func (g *guard) lives() bool { return g.target != 0 && g.target == g.n.server.PID() }
+// isTargetAlive reports whether the postmaster that it guards runs.
+func (g *guard) isTargetAlive() bool { return g.target != 0 && g.target == g.n.server.PID() }
 
-// arm is what a guard does with an order; "" is the acknowledgement.
+// arm applies an order. It returns the reason for a refusal, or "" to acknowledge.
 func (g *guard) arm(pid int, o ha.FenceOrder) (refusal string) {
 	switch {
 	case g.fired:
 		return "the guard has fired"
-	case pid == 0 && g.lives():
+	case pid == 0 && g.isTargetAlive():
 		return "the postmaster that it guards is alive"
 	case pid != 0 && pid != g.n.server.PID():
 		return "there is no such postmaster"
 	}
 	if g.armed && pid == g.target { // each of its deadlines only ever grows
-		o.Fast, o.Quit, o.Kill = laterOf(o.Fast, g.order.Fast), laterOf(o.Quit, g.order.Quit), laterOf(o.Kill, g.order.Kill)
+		o.Fast = laterOf(o.Fast, g.order.Fast)
+		o.Quit = laterOf(o.Quit, g.order.Quit)
+		o.Kill = laterOf(o.Kill, g.order.Kill)
 	}
 	if pid != g.target && g.target != 0 {
 		g.n.server.Sweep()
-		g.newest = o.Fast
+		g.newestFast = o.Fast
 	}
 	g.armed, g.target, g.order = true, pid, o
-	g.set(o.Fast)
+	g.setTimer(o.Fast)
 	return ""
 }
 
@@ -101,38 +105,41 @@ func laterOf(a, b time.Time) time.Time {
 	return b
 }
 
-// disarm lets go of the server, or of what a dead one has left; false: it is called down, and
-// lives.
+// disarm stops guarding the server, or the leftovers of a dead one. It returns false if the caller
+// considers the server down although it runs.
 func (g *guard) disarm(running *postgres.Postmaster) bool {
 	s := g.n.server
-	if g.lives() && (running == nil || running.PID != g.target) {
+	if g.isTargetAlive() && (running == nil || running.PID != g.target) {
 		return false
 	}
-	if g.lives() && s.Writable() && !g.n.paused() {
+	if g.isTargetAlive() && s.Writable() && !g.n.inMaintenance() {
 		g.n.w.violate("the fence of %s is dismissed while its server takes writes", g.n.name)
 	}
-	if g.target != 0 && !g.lives() {
+	if g.target != 0 && !g.isTargetAlive() {
 		s.Sweep()
 	}
-	g.armed, g.target, g.newest = false, 0, time.Time{}
+	g.armed, g.target, g.newestFast = false, 0, time.Time{}
 	return true
 }
 
-// attach makes the postmaster that is being started the target; false: this guard is not armed for
-// that, or its time has come while nothing was started: an agent that was frozen in between comes
-// too late.
+// attach makes the postmaster that is being started the target. It returns false if the guard is
+// not armed for a start, or if its deadline has passed: an agent that was frozen in between is too
+// late.
 func (g *guard) attach(pid int) bool {
-	if g == nil || !g.n.w.eng.Now.Before(g.order.Fast) || g.dead || g.frozen() || !g.armed || g.fired || g.target != 0 {
+	if g == nil || !g.n.w.clock.Now.Before(g.order.Fast) {
+		return false
+	}
+	if g.dead || g.isFrozen() || !g.armed || g.fired || g.target != 0 {
 		return false
 	}
 	g.target = pid
 	return true
 }
 
-// targetDied sweeps what the postmaster has left. A guard that nobody talks to any more ends then.
+// targetDied sweeps what the postmaster has left. A guard without an agent then exits.
 func (g *guard) targetDied() {
-	g.n.w.eng.After(g.n.w.bounded(100*time.Microsecond, 2*time.Millisecond), func() {
-		if !g.dead && !g.frozen() { // else it looks when it goes on
+	g.n.w.clock.After(g.n.w.randDuration(100*time.Microsecond, 2*time.Millisecond), func() {
+		if !g.dead && !g.isFrozen() { // a frozen guard does this when it resumes
 			g.sweepDead()
 		}
 	})
@@ -142,38 +149,38 @@ func (g *guard) sweepDead() {
 	if g.n.server.PID() == 0 {
 		g.n.server.Sweep()
 	}
-	if g.by == nil || g.fired {
+	if g.owner == nil || g.fired {
 		g.dead = true
 	}
 }
 
-// set asks for a look at t, unless one is due earlier.
-func (g *guard) set(t time.Time) {
-	if !g.wake.IsZero() && !g.wake.After(t) {
+// setTimer schedules enforceDeadlines for t, unless it is scheduled earlier.
+func (g *guard) setTimer(t time.Time) {
+	if !g.wakeAt.IsZero() && !g.wakeAt.After(t) {
 		return
 	}
-	g.wake = t
-	g.n.w.eng.At(t, func() {
-		if !g.dead && g.wake.Equal(t) {
-			g.wake = time.Time{}
-			if !g.frozen() {
-				g.look()
+	g.wakeAt = t
+	g.n.w.clock.At(t, func() {
+		if !g.dead && g.wakeAt.Equal(t) {
+			g.wakeAt = time.Time{}
+			if !g.isFrozen() {
+				g.enforceDeadlines()
 			}
 		}
 	})
 }
 
-// look does what is due.
-func (g *guard) look() {
-	now, s := g.n.w.eng.Now, g.n.server
+// enforceDeadlines takes the step whose deadline has passed, and sets the timer for the next.
+func (g *guard) enforceDeadlines() {
+	now, s := g.n.w.clock.Now, g.n.server
 	switch {
-	case g.dead || !g.armed || !g.lives():
+	case g.dead || !g.armed || !g.isTargetAlive():
 	case now.Before(g.order.Fast):
-		g.set(g.order.Fast)
+		g.setTimer(g.order.Fast)
 	case !g.fired:
 		g.fire(now)
 	case !now.Before(g.order.Kill) && s.Stopping():
-		g.set(now.Add(lookPeriod)) // it only makes its checkpoint
+		g.setTimer(now.Add(shutdownPollInterval)) // it only makes its checkpoint
 		if now.Sub(g.order.Kill) >= pgmodel.PartingTime {
 			s.Release()
 		}
@@ -181,43 +188,44 @@ func (g *guard) look() {
 		g.n.w.logf("%s guard kills", g.n.name)
 		s.Kill()
 	case now.Before(g.order.Quit):
-		g.set(g.order.Quit)
+		g.setTimer(g.order.Quit)
 	default:
-		g.set(g.order.Kill)
+		g.setTimer(g.order.Kill)
 	}
 }
 
-// fire begins the ladder: the clients end, unless a backend hangs. A guard that was frozen past its
-// last step takes that one.
+// fire begins the escalation. Client sessions end, unless a backend hangs. A guard that was frozen
+// past its last deadline kills at once.
 func (g *guard) fire(now time.Time) {
 	w, s := g.n.w, g.n.server
-	if now.Before(g.newest) {
+	if now.Before(g.newestFast) {
 		w.violate("the guard of %s fires although it was told of a later end: nobody has done anything wrong", g.n.name)
 	}
-	if g.n.paused() && g.n.agent.machine.View().Order == nil && !g.overlooked() {
+	if g.n.inMaintenance() && g.n.agent.machine.View().Order == nil && !g.couldNotBeDismissed() {
 		w.violate("the guard of %s ends its server in maintenance mode", g.n.name)
 	}
 	g.fired = true
-	w.fenced++
+	w.guardsFired++
 	kill := !now.Before(g.order.Kill)
 	w.logf("%s guard fires (kill %v)", g.n.name, kill)
-	if a := g.by; a != nil {
-		w.eng.After(time.Millisecond, func() { a.deliver(ha.FenceLost{Loss: ha.FenceLoss{Cause: "it has fired", Fired: true}}) })
+	if a := g.owner; a != nil {
+		w.clock.After(time.Millisecond, func() {
+			a.deliver(ha.FenceLost{Loss: ha.FenceLoss{Cause: "it has fired", Fired: true}})
+		})
 	}
 	hung := w.rng.IntN(4) == 0
 	switch {
 	case kill, s.Starting():
 		s.Kill()
 	case hung && !s.Stopping():
-		g.set(g.order.Quit)
+		g.setTimer(g.order.Quit)
 	default:
 		s.Interrupt()
-		g.set(g.order.Quit)
+		g.setTimer(g.order.Quit)
 	}
 }
 
-// crash ends the postmaster as SIGKILL does. Its backends may live on, and go on answering their
-// clients.
+// crash ends the postmaster as SIGKILL does. Its backends may survive and keep serving clients.
 func (n *node) crash() {
 	orphans := n.server.Writable() && n.w.rng.IntN(2) == 0
 	n.server.Crash(orphans)
@@ -228,14 +236,15 @@ func (n *node) crash() {
 
 // fence is the agent's side of its guards.
 type fence struct {
-	a       *agent
-	guard   *guard    // that was told last; nil: none
-	spareAt time.Time // when an idle guard is ready to be armed
+	a            *agent
+	guard        *guard    // the guard that got the last order; nil if none
+	spareReadyAt time.Time // when an idle guard is ready to be armed
 }
 
-// arm tells a guard, a new one if the present one is gone, and answers. One that does not
-// acknowledge within half of the time is replaced. An old agent's guard of the same postmaster is
-// asked for what it knows, and dismissed once the new one has acknowledged.
+// arm sends an order to the guard, or to a new one if the current one is gone, and delivers the
+// result. A guard that does not acknowledge within half of the timeout is replaced. If an earlier
+// agent's guard watches the same postmaster, its deadlines are read, and it is dismissed once the
+// new guard has acknowledged.
 func (f *fence) arm(r ha.Request, o ha.FenceOrder) {
 	w := f.a.n.w
 	answered := false
@@ -251,41 +260,41 @@ func (f *fence) arm(r ha.Request, o ha.FenceOrder) {
 		f.a.deliver(e)
 	}
 	if w.opts.NoFence {
-		w.eng.After(time.Millisecond, func() { answer("") })
+		w.clock.After(time.Millisecond, func() { answer("") })
 		return
 	}
-	if n := f.a.n; n.unarmed > 0 && !n.server.Writable() && (f.guard == nil || !f.guard.armed) {
-		n.unarmed--
-		w.eng.After(time.Millisecond, func() { answer("the guard cannot be started") })
+	if n := f.a.n; n.guardStartFailures > 0 && !n.server.Writable() && (f.guard == nil || !f.guard.armed) {
+		n.guardStartFailures--
+		w.clock.After(time.Millisecond, func() { answer("the guard cannot be started") })
 		return
 	}
 	pid := 0
 	if o.Postmaster != nil {
 		pid = o.Postmaster.PID
 	}
-	told, delay := f.foreign(pid, f.a.inMachineTime(o))
+	order, delay := f.mergeOldGuards(pid, f.a.orderInWorldTime(o))
 	if f.guard == nil || f.guard.dead || f.guard.fired {
-		delay += f.renew()
+		delay += f.replaceGuard()
 	}
-	f.tell(f.guard, delay, pid, told, answer)
+	f.sendOrder(f.guard, delay, pid, order, answer)
 	first := f.guard
-	f.a.at(w.eng.Now.Add(r.Deadline.Sub(w.eng.Now)/2), func() {
+	f.a.at(w.clock.Now.Add(r.Deadline.Sub(w.clock.Now)/2), func() {
 		if !answered && f.guard == first {
-			f.tell(f.guard, f.renew(), pid, told, answer)
+			f.sendOrder(f.guard, f.replaceGuard(), pid, order, answer)
 		}
 	})
 	f.a.at(r.Deadline, func() { answer("no acknowledgement") })
 }
 
-// foreign asks the guard of an earlier agent: the later end of both counts. A frozen one costs the
-// time that it is given.
-func (f *fence) foreign(pid int, o ha.FenceOrder) (told ha.FenceOrder, delay time.Duration) {
-	delay = f.a.n.w.bounded(100*time.Microsecond, 2*time.Millisecond)
+// mergeOldGuards reads the deadlines of earlier agents' guards. The later deadline wins. A frozen
+// guard costs the handshake timeout.
+func (f *fence) mergeOldGuards(pid int, o ha.FenceOrder) (order ha.FenceOrder, delay time.Duration) {
+	delay = f.a.n.w.randDuration(100*time.Microsecond, 2*time.Millisecond)
 	for _, old := range f.a.n.guards {
 		switch {
-		case old.by == f.a || old.dead || !old.armed || pid == 0 || old.target != pid:
-		case old.frozen():
-			delay += handshake
+		case old.owner == f.a || old.dead || !old.armed || pid == 0 || old.target != pid:
+		case old.isFrozen():
+			delay += handshakeTimeout
 		case old.order.Kill.After(o.Kill):
 			o.Fast, o.Quit, o.Kill = old.order.Fast, old.order.Quit, old.order.Kill
 		}
@@ -293,44 +302,45 @@ func (f *fence) foreign(pid int, o ha.FenceOrder) (told ha.FenceOrder, delay tim
 	return o, delay
 }
 
-// renew takes another guard, and says when it is ready.
-func (f *fence) renew() time.Duration {
+// replaceGuard switches to a new guard, and returns the time until that is ready.
+func (f *fence) replaceGuard() time.Duration {
 	w := f.a.n.w
 	f.guard = f.a.n.newGuard(f.a)
-	ready := max(0, f.spareAt.Sub(w.eng.Now))
-	f.spareAt = w.eng.Now.Add(ready + w.bounded(5*time.Millisecond, 60*time.Millisecond))
+	ready := max(0, f.spareReadyAt.Sub(w.clock.Now))
+	f.spareReadyAt = w.clock.Now.Add(ready + w.randDuration(5*time.Millisecond, 60*time.Millisecond))
 	return ready
 }
 
-// tell puts the order into the channel of g, after a delay.
-func (f *fence) tell(g *guard, delay time.Duration, pid int, told ha.FenceOrder, answer func(problem string)) {
+// sendOrder puts the order into the channel of g, after a delay.
+func (f *fence) sendOrder(g *guard, delay time.Duration, pid int, order ha.FenceOrder, answer func(problem string)) {
 	w := f.a.n.w
-	w.eng.After(delay, func() {
+	w.clock.After(delay, func() {
 		if !f.a.alive() || g.dead {
 			answer("the guard is gone")
 			return
 		}
-		if told.Kill.After(g.newestKill) || g.newestFor != pid {
-			g.newest, g.newestKill, g.newestFor = told.Fast, told.Kill, pid // a later end may have less time to stop in
+		if order.Kill.After(g.newestKill) || g.newestPID != pid {
+			// A later T_kill may come with an earlier T_fast.
+			g.newestFast, g.newestKill, g.newestPID = order.Fast, order.Kill, pid
 		}
-		if then := f.a.afterArm; then != nil && g.frozen() {
+		if then := f.a.afterArm; then != nil && g.isFrozen() {
 			f.a.afterArm = nil
-			w.eng.After(0, then)
+			w.clock.After(0, then)
 		}
 		g.send(func() {
-			problem := g.arm(pid, told)
+			problem := g.arm(pid, order)
 			if problem == "" && f.guard == g {
 				f.dismissOthers(g, pid)
 			}
-			w.eng.After(w.bounded(50*time.Microsecond, time.Millisecond), func() { answer(problem) })
+			w.clock.After(w.randDuration(50*time.Microsecond, time.Millisecond), func() { answer(problem) })
 		})
 	})
 }
 
-// at lets f happen at t if the agent is alive then, or when it goes on if it is frozen then.
+// at runs f at t if the agent is alive then. If it is frozen, f runs when it resumes.
 func (a *agent) at(t time.Time, f func()) {
-	a.n.w.eng.At(t, func() {
-		switch now := a.n.w.eng.Now; {
+	a.n.w.clock.At(t, func() {
+		switch now := a.n.w.clock.Now; {
 		case !a.alive():
 		case now.Before(a.n.pausedUntil):
 			a.at(a.n.pausedUntil.Add(time.Microsecond), f)
@@ -340,17 +350,17 @@ func (a *agent) at(t time.Time, f func()) {
 	})
 }
 
-// dismissOthers ends the guards that g has replaced: it is armed.
+// dismissOthers ends the guards that g has replaced, now that g is armed.
 func (f *fence) dismissOthers(g *guard, pid int) {
 	for _, old := range f.a.n.guards {
-		if old != g && !old.dead && (old.by == f.a || (old.armed && old.target == pid)) {
+		if old != g && !old.dead && (old.owner == f.a || (old.armed && old.target == pid)) {
 			old.dead = true
 		}
 	}
-	f.a.n.weak = false
+	f.a.n.isUnguarded = false
 }
 
-// disarm tells the guard to let go.
+// disarm disarms the guard, and delivers the result.
 func (f *fence) disarm(r ha.Request) {
 	w, g := f.a.n.w, f.guard
 	answered := false
@@ -365,7 +375,7 @@ func (f *fence) disarm(r ha.Request) {
 		}
 		f.a.deliver(e)
 	}
-	w.eng.After(time.Millisecond, func() {
+	w.clock.After(time.Millisecond, func() {
 		if g == nil || g.dead || w.opts.NoFence {
 			answer(true)
 			return
@@ -374,7 +384,8 @@ func (f *fence) disarm(r ha.Request) {
 	})
 	f.a.at(r.Deadline, func() {
 		if !answered && g != nil {
-			g.dead = true // it is killed: there is nothing to guard, and whoever touches the server next sweeps
+			// Kill the guard. There is nothing to guard, and the next task sweeps.
+			g.dead = true
 			answer(true)
 		}
 	})
@@ -382,24 +393,24 @@ func (f *fence) disarm(r ha.Request) {
 
 // newGuard starts a guard process.
 func (n *node) newGuard(a *agent) *guard {
-	n.w.guards++
+	n.w.guardCount++
 	live := n.guards[:0]
 	for _, g := range n.guards {
 		if !g.dead {
 			live = append(live, g)
 		}
 	}
-	g := &guard{n: n, id: n.w.guards, by: a}
+	g := &guard{n: n, id: n.w.guardCount, owner: a}
 	n.guards = append(live, g)
 	return g
 }
 
-// orphanGuards lets the guards of an agent that has died know: an armed one stays as long as its
+// orphanGuards detaches the guards of an agent that has died. An armed guard stays as long as its
 // postmaster.
 func (n *node) orphanGuards(a *agent) {
 	for _, g := range n.guards {
-		if g.by == a {
-			g.by = nil
+		if g.owner == a {
+			g.owner = nil
 			g.dead = g.dead || !g.armed || g.target == 0
 		}
 	}
@@ -413,8 +424,8 @@ func (n *node) killGuard() {
 		return
 	}
 	n.w.logf("%s guard killed", n.name)
-	g.dead, n.weak = true, true
-	n.w.eng.After(n.w.bounded(200*time.Microsecond, time.Millisecond), func() {
+	g.dead, n.isUnguarded = true, true
+	n.w.clock.After(n.w.randDuration(200*time.Microsecond, time.Millisecond), func() {
 		a.deliver(ha.FenceLost{Loss: ha.FenceLoss{Cause: "the guard was killed"}})
 	})
 }
@@ -426,13 +437,13 @@ func (n *node) freezeGuard(d time.Duration) {
 		return
 	}
 	n.w.logf("%s guard frozen for %s", n.name, d)
-	g.until, n.weak, n.agent.afterArm = n.w.eng.Now.Add(d), true, nil
-	n.w.eng.At(g.until, g.thaw)
+	g.frozenUntil, n.isUnguarded, n.agent.afterArm = n.w.clock.Now.Add(d), true, nil
+	n.w.clock.At(g.frozenUntil, g.thaw)
 }
 
-// paused reports whether the node is in maintenance mode, as its agent sees it, or was a moment
-// ago: what that began is under way.
-func (n *node) paused() bool {
+// inMaintenance reports whether the node's agent is in maintenance mode, or was a moment ago, so
+// that actions from then may still be in progress.
+func (n *node) inMaintenance() bool {
 	if n.agent == nil {
 		return false
 	}
@@ -440,16 +451,16 @@ func (n *node) paused() bool {
 	return !p.Since.IsZero() || !p.Ended.IsZero() && n.agent.now().Sub(p.Ended) < time.Second
 }
 
-// overlooked reports whether the agent had no chance to dismiss this guard in maintenance mode: it
-// was frozen, or it is a new one that has not taken the leader key over. The guard then still acts
-// (C18).
-func (g *guard) overlooked() bool {
+// couldNotBeDismissed reports whether the agent had no chance to dismiss this guard in maintenance
+// mode: it was frozen, or it is a new one that has not taken the leader key over. The guard then
+// still acts (C18).
+func (g *guard) couldNotBeDismissed() bool {
 	n := g.n
 	v := n.agent.machine.View()
-	if g.by != n.agent {
-		return v.Lease.State != ha.LeaseHeld || n.agent.now().Sub(v.Lease.Since) < time.Second || n.justFrozen()
+	if g.owner != n.agent {
+		return v.Lease.State != ha.LeaseHeld || n.agent.now().Sub(v.Lease.Since) < time.Second || n.wasJustFrozen()
 	}
-	return n.justFrozen()
+	return n.wasJustFrozen()
 }
 
-func (n *node) justFrozen() bool { return n.w.eng.Now.Sub(n.pausedUntil) < time.Second }
+func (n *node) wasJustFrozen() bool { return n.w.clock.Now.Sub(n.pausedUntil) < time.Second }

@@ -11,20 +11,20 @@ import (
 // A node is the machine of its server ([pgmodel.Host]).
 
 func (n *node) Name() string                                    { return n.name }
-func (n *node) Now() time.Time                                  { return n.w.eng.Now }
+func (n *node) Now() time.Time                                  { return n.w.clock.Now }
 func (n *node) Frozen() bool                                    { return n.frozen }
-func (n *node) Between(least, most time.Duration) time.Duration { return n.w.bounded(least, most) }
+func (n *node) Between(least, most time.Duration) time.Duration { return n.w.randDuration(least, most) }
 
 // Reaches reports whether messages get to another node and back.
 func (n *node) Reaches(name string) bool {
 	return !n.cut[name] && (name == sourceHost || !n.w.node(name).cut[n.name])
 }
 
-// Later lets f, which the server does, happen in d, or when the host goes on if it is frozen then.
+// Later runs the server's action f after d. If the host is frozen then, f runs when it resumes.
 func (n *node) Later(d time.Duration, f func()) {
-	n.w.eng.After(d, func() {
+	n.w.clock.After(d, func() {
 		if n.frozen {
-			n.thawed = append(n.thawed, f)
+			n.afterThaw = append(n.afterThaw, f)
 			return
 		}
 		f()
@@ -35,8 +35,8 @@ func (n *node) Later(d time.Duration, f func()) {
 func (n *node) Ended(pid int) {
 	if a := n.agent; a != nil {
 		exit := postgres.Exit{Postmaster: postgres.Postmaster{PID: pid, Start: uint64(pid)}}
-		exit.Outside = pid == n.stoppedByHand
-		n.w.eng.After(time.Millisecond, func() { a.deliver(ha.Exited{Exit: exit}) })
+		exit.Outside = pid == n.manuallyStoppedPID
+		n.w.clock.After(time.Millisecond, func() { a.deliver(ha.Exited{Exit: exit}) })
 	}
 	for _, g := range n.guards {
 		if g.target == pid && !g.dead {
@@ -45,37 +45,37 @@ func (n *node) Ended(pid int) {
 	}
 }
 
-// Promoted is told by the server.
-func (n *node) Promoted() { n.w.promoted(n) }
+// Promoted is called by the server after its promotion.
+func (n *node) Promoted() { n.w.onPromoted(n) }
 
-// call is a task that an agent has asked for ([pgmodel.Caller]). Its events reach nobody if the
-// agent dies meanwhile.
-type call struct {
+// taskCaller is the agent's side of a task ([pgmodel.Caller]). Its events are dropped if the agent
+// dies meanwhile.
+type taskCaller struct {
 	a  *agent
 	id uint64 // of the request
 }
 
-// run begins a task on the agent's server.
-func (a *agent) run(r ha.Request, t postgres.Task) {
-	t.By = a.machineTime(t.By)
-	a.task = r.ID
-	a.job = a.n.server.Run(call{a, r.ID}, t)
+// runTask begins a task on the agent's server.
+func (a *agent) runTask(r ha.Request, t postgres.Task) {
+	t.By = a.toWorldTime(t.By)
+	a.taskID = r.ID
+	a.job = a.n.server.Run(taskCaller{a, r.ID}, t)
 }
 
-func (c call) At(t time.Time, f func()) { c.a.at(t, f) }
+func (c taskCaller) At(t time.Time, f func()) { c.a.at(t, f) }
 
 // Guard lets the agent's guard take a server that may write.
-func (c call) Guard(pid int) bool {
-	return c.a.n.w.opts.NoFence || c.a.n.patroni || c.a.fence.guard.attach(pid)
+func (c taskCaller) Guard(pid int) bool {
+	return c.a.n.w.opts.NoFence || c.a.n.isPatroni || c.a.fence.guard.attach(pid)
 }
 
-func (c call) Reached(p postgres.Phase) {
-	c.a.n.w.eng.After(100*time.Microsecond, func() { c.a.deliver(ha.TaskPhase{ID: c.id, Phase: p}) })
+func (c taskCaller) Reached(p postgres.Phase) {
+	c.a.n.w.clock.After(100*time.Microsecond, func() { c.a.deliver(ha.TaskPhase{ID: c.id, Phase: p}) })
 }
 
-func (c call) Done(o postgres.Outcome, err error) {
-	if c.a.task == c.id {
-		c.a.task = 0
+func (c taskCaller) Done(o postgres.Outcome, err error) {
+	if c.a.taskID == c.id {
+		c.a.taskID = 0
 	}
 	e := ha.TaskDone{ID: c.id, Outcome: o}
 	if err != nil {
@@ -85,9 +85,10 @@ func (c call) Done(o postgres.Outcome, err error) {
 		}
 	}
 	w := c.a.n.w
-	w.eng.After(time.Millisecond, func() { c.a.deliver(e) })
-	// told twice: whoever believes the second takes it for the end of another task
-	if w.plays(Freezes) && w.rng.IntN(6) == 0 {
-		w.eng.After(w.bounded(2*time.Millisecond, 3*time.Second), func() { c.a.deliver(e) })
+	w.clock.After(time.Millisecond, func() { c.a.deliver(e) })
+	// Deliver the event twice. An agent that trusts the duplicate takes it for the end of another
+	// task.
+	if w.hasProfile(Freezes) && w.rng.IntN(6) == 0 {
+		w.clock.After(w.randDuration(2*time.Millisecond, 3*time.Second), func() { c.a.deliver(e) })
 	}
 }

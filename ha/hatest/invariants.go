@@ -14,20 +14,21 @@ import (
 // violate notes the first broken invariant; the run ends there.
 func (w *World) violate(format string, args ...any) {
 	if w.violation == "" {
-		w.violation = fmt.Sprintf("at %.3f s: ", w.eng.Now.Sub(epoch).Seconds()) + fmt.Sprintf(format, args...)
+		w.violation = fmt.Sprintf("at %.3f s: ", w.clock.Now.Sub(epoch).Seconds()) + fmt.Sprintf(format, args...)
 		w.logf("VIOLATION %s", w.violation)
 	}
 }
 
-// check looks at what must hold after every event.
-func (w *World) check() {
+// checkInvariants checks what must hold after every event.
+func (w *World) checkInvariants() {
 	first := (*node)(nil)
 	for _, n := range w.nodes {
 		if !n.server.Writable() {
-			n.beside = n.beside && (n.frozen || !n.server.Observe().Standby) // a restart leaves it a primary
+			// a restart leaves it a primary
+			n.hasRivalPrimary = n.hasRivalPrimary && (n.frozen || !n.server.Observe().Standby)
 			continue
 		}
-		if first != nil && !mayBoth(first, n) {
+		if first != nil && !mayBothWrite(first, n) {
 			w.violate("two servers acknowledge commits: %s and %s", first.name, n.name)
 		}
 		first = n
@@ -36,35 +37,37 @@ func (w *World) check() {
 		if a := n.agent; a != nil {
 			w.checkDemotion(a)
 		}
-		if n.unshared != nil {
-			w.checkUnshared(n)
+		if n.unreplicatedRow != nil {
+			w.checkUnreplicatedRow(n)
 		}
 	}
 	w.checkFailsafe(first)
-	w.checkPause(first)
+	w.checkWriteOutage(first)
 }
 
-// calmDown is how long after the last fault what it led to may show.
-const calmDown = time.Minute
+// faultAftermath is how long after the last fault its effects may still show.
+const faultAftermath = time.Minute
 
-// checkDemotion holds a node to the store's word: it may not demote because the key is lost while
-// the key is there under its session, nor for want of a store that serves.
+// checkDemotion checks that a demotion agrees with the store. A node may not demote for a lost key
+// while its session holds the key, nor for an unreachable store while the store works.
 func (w *World) checkDemotion(a *agent) {
 	v := a.machine.View()
-	if a.rule == "authority.ending" && !w.healed.IsZero() && w.eng.Now.Sub(w.healed) > calmDown {
-		w.violate("%s demotes for want of the store, which has served everybody for %s: %s", a.n.name, w.eng.Now.Sub(w.healed), v.Lease.RenewProblem)
+	if a.rule == "authority.ending" && !w.healedAt.IsZero() && w.clock.Now.Sub(w.healedAt) > faultAftermath {
+		w.violate("%s demotes for want of the store, which has served everybody for %s: %s",
+			a.n.name, w.clock.Now.Sub(w.healedAt), v.Lease.RenewProblem)
 	}
 	if a.rule != "authority.lost" && v.Lease.State != ha.LeaseLost {
 		return
 	}
 	c, err := w.cluster()
-	if err == nil && c.Leader != nil && v.Session.ID != "" && c.Leader.Meta.Session == v.Session.ID && c.Leader.Name == a.n.called {
+	if err == nil && c.Leader != nil && v.Session.ID != "" &&
+		c.Leader.Meta.Session == v.Session.ID && c.Leader.Name == a.n.memberName {
 		w.violate("%s demotes as if it had lost the leader key, which is there: %s", a.n.name, v.Lease.Cause)
 	}
 }
 
-// checkRelease holds a hand-over to its order: with the leader key gone, /status says how far the
-// log reached.
+// checkRelease checks the order of a handover: once the leader key is gone, /status must say how
+// far the WAL reached.
 func (w *World) checkRelease(a *agent, e ha.Event) {
 	x, ok := e.(ha.Released)
 	h := a.machine.View().Handover
@@ -72,92 +75,102 @@ func (w *World) checkRelease(a *agent, e ha.Event) {
 		return
 	}
 	if c, err := w.cluster(); err == nil && c.Status.Optime < uint64(a.n.server.Checkpoint()) {
-		w.violate("%s has released the leader key, and /status ends at %s, before its shutdown checkpoint at %s", a.n.name, postgres.LSN(c.Status.Optime), a.n.server.Checkpoint())
+		w.violate("%s has released the leader key, and /status ends at %s, before its shutdown checkpoint at %s",
+			a.n.name, postgres.LSN(c.Status.Optime), a.n.server.Checkpoint())
 	}
 }
 
-// settled is how long before the decision to lead a row must have been acknowledged to count: an
-// answer may be two seconds old when it is weighed, and what was acknowledged after it was given
-// nobody has heard of.
-const settled = 3 * time.Second
+// rowSettleTime is how long before the decision to lead a row must have been acknowledged to count.
+// A peer's reply may be two seconds old when it is used, and says nothing about later rows.
+const rowSettleTime = 3 * time.Second
 
-// promoted looks at a server that has just been promoted: no standby in its reach may hold an
+// onPromoted checks a server that has just been promoted: no reachable standby may hold an
 // acknowledged row that it lacks, and none may be on a newer timeline, unless an operator named it
 // in a failover.
-func (w *World) promoted(n *node) {
+func (w *World) onPromoted(n *node) {
 	s, at := n.server, n.server.Position()
 	w.logf("%s promoted: timeline %d at %s", n.name, at.Timeline, at.LSN)
 	if n.agent != nil {
-		n.agent.found = nil
+		n.agent.clusterAtAcquire = nil
 	}
-	w.watchPromotion(n)
-	w.checkKept(n)
-	w.checkComplete(n)
-	w.excuseLeftBehind(n)
-	w.noteTwin(n)
-	if n.beside {
+	w.freezeAtPromotion(n)
+	w.checkGuaranteedRows(n)
+	w.checkHasRestartedRows(n)
+	w.allowLeftBehindRows(n)
+	w.detectDuplicateTimeline(n)
+	if n.hasRivalPrimary {
 		return
 	}
 	if c, err := w.cluster(); err == nil && c.Failover != nil && c.Failover.Leader == "" {
 		return
 	}
-	if w.eng.Now.Before(w.operatorUntil) {
+	if w.clock.Now.Before(w.manualFailoverUntil) {
 		return
 	}
 	a := n.agent
-	if a == nil || w.plays(Synchronous) { // there, who is ahead may have what was never acknowledged
-		return // it obeys a request of an agent that is gone: who was asked then is not known
+	// If the agent is gone, it is not known which peers it polled. In synchronous mode, a standby
+	// that is ahead may have rows that were never acknowledged.
+	if a == nil || w.hasProfile(Synchronous) {
+		return
 	}
-	for _, e := range a.electors {
+	for _, e := range a.standbysAtDecision {
 		for _, r := range e.log {
-			if r.Row > 0 && a.decided.Sub(w.rows[r.Row-1].at) > settled && !s.Has(r) && !s.LeftBehind(r) {
-				w.violate("%s was promoted and lacks row %d, acknowledged %.1f s ago, which %s had when it decided to lead", n.name, r.Row,
-					w.eng.Now.Sub(w.rows[r.Row-1].at).Seconds(), e.name)
+			if r.Row > 0 && a.decidedToLeadAt.Sub(w.rows[r.Row-1].at) > rowSettleTime && !s.Has(r) && !s.LeftBehind(r) {
+				w.violate("%s was promoted and lacks row %d, acknowledged %.1f s ago, "+
+					"which %s had when it decided to lead",
+					n.name, r.Row, w.clock.Now.Sub(w.rows[r.Row-1].at).Seconds(), e.name)
 				return
 			}
 		}
 	}
 }
 
-// elector is a standby that a node has to ask before it leads, and what that holds in that moment.
-type elector struct {
+// standbySnapshot is a standby that a node must poll before it leads, with its WAL at that moment.
+type standbySnapshot struct {
 	name string
 	log  []pgmodel.Record
 }
 
-// decides notes whom a node that is about to ask for the leader key must have heard. Who was cut
-// off, frozen or touched by a fault a moment ago need not have been heard, nor who may not lead,
-// nor a second agent of its own name, which has no member key to be found by.
-func (w *World) decides(a *agent) {
-	a.decided, a.electors = w.eng.Now, nil
+// snapshotStandbys records which standbys a node must have polled before it requests the leader
+// key. It leaves out those that were just cut off, frozen or hit by a fault, and those that may not
+// lead. It also leaves out a second agent of the same name, which has no member key to be found by.
+func (w *World) snapshotStandbys(a *agent) {
+	a.decidedToLeadAt, a.standbysAtDecision = w.clock.Now, nil
 	c, err := w.cluster()
 	for _, n := range w.nodes {
 		since, standby := n.server.StandbySince()
-		if n.called == a.n.called || n.agent == nil || n.noFailover || n.agent.machine.View().Settings.Tags.NoFailover || n.agent.machine.View().StandsAside(n.agent.now()) || !standby {
+		if n.memberName == a.n.memberName || n.agent == nil || n.noFailover {
 			continue
 		}
-		if w.apart(n, a.n) || !w.stable(n, a.n) || w.eng.Now.Sub(since) < settled || err == nil && len(c.Failsafe) > 0 && c.Failsafe[n.called] == "" {
+		if v := n.agent.machine.View(); v.Settings.Tags.NoFailover || v.StandsAside(n.agent.now()) || !standby {
 			continue
 		}
-		a.electors = append(a.electors, elector{n.name, n.server.Log()})
+		notInFailsafeKey := err == nil && len(c.Failsafe) > 0 && c.Failsafe[n.memberName] == ""
+		justStarted := w.clock.Now.Sub(since) < rowSettleTime
+		if w.areDisconnected(n, a.n) || !w.hadNoRecentFault(n, a.n) || justStarted || notInFailsafeKey {
+			continue
+		}
+		a.standbysAtDecision = append(a.standbysAtDecision, standbySnapshot{n.name, n.server.Log()})
 	}
 }
 
-// apart reports whether two nodes cannot talk, or could not a moment ago.
-func (w *World) apart(a, b *node) bool {
-	return a.cut[b.name] || b.cut[a.name] || a.storeCut || b.storeCut || w.eng.Now.Before(a.pausedUntil) || w.eng.Now.Before(b.pausedUntil)
+// areDisconnected reports whether two nodes cannot talk, or could not a moment ago.
+func (w *World) areDisconnected(a, b *node) bool {
+	return a.cut[b.name] || b.cut[a.name] || a.storeCut || b.storeCut ||
+		w.clock.Now.Before(a.pausedUntil) || w.clock.Now.Before(b.pausedUntil)
 }
 
-// stable reports whether nothing has happened to either node for a while, so that they must have
-// known of each other.
-func (w *World) stable(a, b *node) bool {
-	recent := func(t time.Time) bool { return w.eng.Now.Sub(t) <= 10*time.Second }
-	return !w.lossy && !slices.ContainsFunc([]time.Time{a.touched, b.touched, a.reconnected, b.reconnected}, recent)
+// hadNoRecentFault reports whether nothing has happened to either node for a while, so that they
+// must have known of each other.
+func (w *World) hadNoRecentFault(a, b *node) bool {
+	recent := func(t time.Time) bool { return w.clock.Now.Sub(t) <= 10*time.Second }
+	faults := []time.Time{a.lastFaultAt, b.lastFaultAt, a.reconnectedAt, b.reconnectedAt}
+	return !w.isLossy && !slices.ContainsFunc(faults, recent)
 }
 
-// unserved reports whether a standby waits to be reinitialized (A10), as up lacks a part of the log
-// that it needs, and its agent says so.
-func (n *node) unserved(up *pgmodel.Server) bool {
+// needsReinit reports whether a standby waits to be reinitialized (A10) because up lacks WAL that
+// it needs, and its agent reports that.
+func (n *node) needsReinit(up *pgmodel.Server) bool {
 	if n.agent == nil || !strings.Contains(n.agent.machine.Brief().Reason.Text, "tanistctl reinit") {
 		return false
 	}
@@ -165,21 +178,21 @@ func (n *node) unserved(up *pgmodel.Server) bool {
 	return n.server.Unserved(up) || rewindLacksWAL
 }
 
-// checkEnd looks at what must hold after three minutes without faults.
+// checkEnd checks what must hold after three minutes without faults.
 func (w *World) checkEnd() {
 	if w.followsSource() {
 		w.checkStandbyEnd()
 	} else {
 		w.checkPrimaryEnd()
 	}
-	if w.needsPerson == "" {
-		w.checkAnswered()
-		w.checkWaiting()
-		w.checkAtRest()
+	if w.needsOperator == "" {
+		w.checkCommandsAnswered()
+		w.checkNoCommitWaits()
+		w.checkAllIdle()
 	}
 }
 
-// checkPrimaryEnd looks for one writable leader, from which everybody streams.
+// checkPrimaryEnd checks that there is one writable leader, from which all others stream.
 func (w *World) checkPrimaryEnd() {
 	var leader *node
 	for _, n := range w.nodes {
@@ -187,31 +200,32 @@ func (w *World) checkPrimaryEnd() {
 			leader = n
 		}
 	}
-	if leader == nil && w.twoBranches() {
-		w.needsPerson = "two branches have acknowledged rows, one of them made by hand"
+	if leader == nil && w.hasConflictingBranches() {
+		w.needsOperator = "two branches have acknowledged rows, one of them made by hand"
 		return
 	}
 	if leader == nil {
-		w.violate("nobody is writable three minutes after the last fault: %s", w.situation())
+		w.violate("nobody is writable three minutes after the last fault: %s", w.describeNodes())
 		return
 	}
-	if c, err := w.cluster(); err == nil && (c.Leader == nil || c.Leader.Name != leader.called) {
+	if c, err := w.cluster(); err == nil && (c.Leader == nil || c.Leader.Name != leader.memberName) {
 		w.violate("%s is writable, and does not hold the leader key", leader.name)
 	}
-	if a := leader.agent; a == nil || !a.machine.View().Lease.Auth.Holds(w.eng.Now) {
+	if a := leader.agent; a == nil || !a.machine.View().Lease.Auth.Holds(w.clock.Now) {
 		w.violate("%s is writable without authority", leader.name)
 	}
 	for _, n := range w.nodes {
-		if n != leader && !n.gone && n.server.ReplayPaused() {
-			w.violate("the replay of %s is paused three minutes after the last fault: %s", n.name, w.situation())
+		if n != leader && !n.isRemoved && n.server.ReplayPaused() {
+			w.violate("the replay of %s is paused three minutes after the last fault: %s", n.name, w.describeNodes())
 		}
-		if n != leader && !n.gone && !n.server.StreamsFrom(leader.server) && !n.unserved(leader.server) {
-			w.violate("%s does not stream from %s three minutes after the last fault: %s", n.name, leader.name, w.situation())
+		if n != leader && !n.isRemoved && !n.server.StreamsFrom(leader.server) && !n.needsReinit(leader.server) {
+			w.violate("%s does not stream from %s three minutes after the last fault: %s",
+				n.name, leader.name, w.describeNodes())
 		}
 	}
 	if w.opts.Profile == Planned || w.opts.Profile == Backends {
 		for _, r := range w.rows {
-			if w.eng.Now.Sub(r.at) > settled && !r.leftBehind && !leader.server.HasRow(r.row) {
+			if w.clock.Now.Sub(r.at) > rowSettleTime && !r.leftBehind && !leader.server.HasRow(r.row) {
 				w.violate("row %d, acknowledged by %s, is lost although only planned acts happened", r.row, r.node.name)
 				return
 			}
@@ -219,8 +233,8 @@ func (w *World) checkPrimaryEnd() {
 	}
 }
 
-// situation says where everybody stands, for a violation.
-func (w *World) situation() string {
+// describeNodes describes the state of every node, for the text of a violation.
+func (w *World) describeNodes() string {
 	var b []byte
 	for _, n := range w.nodes {
 		b = fmt.Appendf(b, "[%s %s", n.name, n.server)

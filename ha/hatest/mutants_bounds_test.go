@@ -10,12 +10,13 @@ import (
 // boundMutants take a position for exact that is missing, or only a lower bound.
 var boundMutants = []mutant{
 	{"a lower bound counts as a vote", func(t *testing.T) Options {
-		o := misled(restarted, boundsAreExact, "vacant.asynchronous")(t)
+		o := withChangedView(restarted, boundsAreExact, "vacant.asynchronous")(t)
 		o.Config = restartedConfig(1)
 		return o
 	}},
-	{"a standby that replays its own WAL is not waited for", misled(restarted, boundsAreExact, "vacant.undecided")},
-	{"a standby that starts is not waited for", misled(restarted, startingHasNoData, "vacant.undecided")},
+	{"a standby that replays its own WAL is not waited for",
+		withChangedView(restarted, boundsAreExact, "vacant.undecided")},
+	{"a standby that starts is not waited for", withChangedView(restarted, startingHasNoData, "vacant.undecided")},
 }
 
 func boundsAreExact(_ time.Time, v *ha.View) {

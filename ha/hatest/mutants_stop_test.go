@@ -9,9 +9,13 @@ import (
 // stopMutants break what follows an orderly stop.
 var stopMutants = []mutant{
 	{"what is left to archive is forgotten", func(t *testing.T) Options {
-		return Options{Profile: Lingering, Rules: replaced(t, map[ha.RuleID]check{"follow.archive": passing})}
+		return Options{Profile: Lingering, Rules: replaceRules(t, map[ha.RuleID]ruleCheck{
+			"follow.archive": alwaysPass,
+		})}
 	}},
 	{"an agent does not end while the store is away", func(t *testing.T) Options {
-		return Options{Profile: Lingering, Rules: replaced(t, map[ha.RuleID]check{"handover.expired": passing})}
+		return Options{Profile: Lingering, Rules: replaceRules(t, map[ha.RuleID]ruleCheck{
+			"handover.expired": alwaysPass,
+		})}
 	}},
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// storeMutants are defects of what a node believes of its store, and of the grounds on which it
-// races.
+// storeMutants break a node's handling of the store's replies, and the preconditions of an
+// election.
 var storeMutants = []mutant{
 	{"keepalive and compare in two terms", func(*testing.T) Options { // safety 2.1
 		return Options{Profile: Terms, Mutant: Mutant{Store: StoreMutant{AnyTerm: true}}}
@@ -23,40 +23,54 @@ var storeMutants = []mutant{
 	}},
 	{"acquire on an old decision", func(t *testing.T) Options { // 3.6
 		return Options{Profile: Stale, Mutant: Mutant{Store: StoreMutant{AnyGrounds: true}},
-			Rules: replaced(t, map[ha.RuleID]check{"leader.late": passing})}
+			Rules: replaceRules(t, map[ha.RuleID]ruleCheck{"leader.late": alwaysPass})}
 	}},
-	// 2.2, where the store cannot compare the grounds of an acquire
+	// 2.2, where the store cannot compare the preconditions of an acquire
 	{"cache believed for an acquire", func(*testing.T) Options {
 		return Options{Profile: Cached, Mutant: Mutant{Store: StoreMutant{Cache: true, AnyGrounds: true}}}
 	}},
 	{"name taken for proof", func(t *testing.T) Options { // 1.6
-		return Options{Profile: Namesakes, Rules: replaced(t, map[ha.RuleID]check{"start.take-over": takenOverByName})}
+		return Options{Profile: Namesakes, Rules: replaceRules(t, map[ha.RuleID]ruleCheck{
+			"start.take-over": takenOverByName,
+		})}
 	}},
 	{"empty store is a vacancy", func(t *testing.T) Options { // 2.7
-		return Options{Profile: Wiped, Rules: replaced(t, map[ha.RuleID]check{"vacant.store-changed": passing, "vacant.not-founded": passing})}
+		return Options{Profile: Wiped, Rules: replaceRules(t, map[ha.RuleID]ruleCheck{
+			"vacant.store-changed": alwaysPass,
+			"vacant.not-founded":   alwaysPass,
+		})}
 	}},
 	{"wiped store ends the authority", func(*testing.T) Options { // 2.7
-		return Options{Profile: Wiped, Mutant: Mutant{View: nothingChanged}}
+		return Options{Profile: Wiped, Mutant: Mutant{View: forgetStoreChange}}
 	}},
 	{"own position read before the peers'", func(t *testing.T) Options { // 3.2
-		return Options{Profile: Branches, Rules: replaced(t, map[ha.RuleID]check{"vacant.own-position": passing})}
+		return Options{Profile: Branches, Rules: replaceRules(t, map[ha.RuleID]ruleCheck{
+			"vacant.own-position": alwaysPass,
+		})}
 	}},
 }
 
-// nothingChanged forgets that another store answers.
-func nothingChanged(v *ha.View) { v.Changed = ha.StoreChange{} }
+// forgetStoreChange forgets that the store was replaced.
+func forgetStoreChange(v *ha.View) { v.Changed = ha.StoreChange{} }
 
-// takenOverByName takes a leader key of our name for that of an earlier run of ours, whatever
-// session it has and whoever's address is beside it.
+// takenOverByName assumes that a leader key with this node's name is from an earlier run of its
+// agent, whatever its session and the address in the member key.
 func takenOverByName(now time.Time, v *ha.View) ha.Verdict {
 	l := v.Store.Cluster.Leader
 	switch {
-	case l == nil || l.Name != v.Self.Name || l.Meta.Session == v.Session.ID || v.TookOver || v.Lease.State != ha.LeaseNone:
-		return standard("start.take-over", now, v)
+	case l == nil || l.Name != v.Self.Name || l.Meta.Session == v.Session.ID,
+		v.TookOver || v.Lease.State != ha.LeaseNone:
+		return standardVerdict("start.take-over", now, v)
 	case v.Local.Obs.DataDir != postgres.DataDirReady || v.Session.ID == "" || v.Lanes[ha.LaneStore].ID != 0:
-		return standard("start.take-over", now, v)
+		return standardVerdict("start.take-over", now, v)
 	}
 	c := &v.Store.Cluster
-	e := dcs.Expect{Failsafe: c.FailsafeVersion, History: c.HistoryVersion, Reserved: c.Reserved.Version, IgnoreInitialize: true}
-	return ha.Act("mutant: it has our name", ha.AcquireKey{Request: dcs.Acquire{Expect: e, Takeover: l, Member: v.Store.Member}})
+	e := dcs.Expect{
+		Failsafe:         c.FailsafeVersion,
+		History:          c.HistoryVersion,
+		Reserved:         c.Reserved.Version,
+		IgnoreInitialize: true,
+	}
+	request := dcs.Acquire{Expect: e, Takeover: l, Member: v.Store.Member}
+	return ha.Act("mutant: it has our name", ha.AcquireKey{Request: request})
 }

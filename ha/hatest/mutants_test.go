@@ -23,34 +23,40 @@ var mutants = []mutant{
 		return Options{Profile: Late, Mutant: Mutant{Event: datedFromReply}}
 	}},
 	{"unknown taken for no", func(*testing.T) Options {
-		return Options{Mutant: Mutant{Event: unknownIsNo}}
+		return Options{Mutant: Mutant{Event: treatUnknownAsConflict}}
 	}},
 	{"race ignores the timeline", func(t *testing.T) Options {
-		return Options{Profile: Branches, Rules: replaced(t, map[ha.RuleID]check{
-			"vacant.behind": behindByLSN, "vacant.timeline": passing, "leader.late": passing})}
+		return Options{Profile: Branches, Rules: replaceRules(t, map[ha.RuleID]ruleCheck{
+			"vacant.behind": behindByLSN, "vacant.timeline": alwaysPass, "leader.late": alwaysPass})}
 	}},
 	{"key released though the server did not stop", func(t *testing.T) Options {
-		return Options{Profile: Stuck, Rules: replaced(t, map[ha.RuleID]check{
+		return Options{Profile: Stuck, Rules: replaceRules(t, map[ha.RuleID]ruleCheck{
 			"handover.stop-failed": releaseAnyway})}
 	}},
 	{"cluster opened before /initialize says which it is", func(t *testing.T) Options {
-		return Options{Profile: Founding, Rules: replaced(t, map[ha.RuleID]check{"found.write-system-id": passing, "leader.system-id": writtenLater})}
+		return Options{Profile: Founding, Rules: replaceRules(t, map[ha.RuleID]ruleCheck{
+			"found.write-system-id": alwaysPass,
+			"leader.system-id":      writeInitializeLate,
+		})}
 	}},
 	{"a standby that needs a restart is left paused", func(t *testing.T) Options {
-		return Options{Profile: Resized, Rules: replaced(t, map[ha.RuleID]check{
-			"follow.starved": passing, "vacant.starved": passing, "leader.starved": passing})}
+		return Options{Profile: Resized, Rules: replaceRules(t, map[ha.RuleID]ruleCheck{
+			"follow.starved": alwaysPass, "vacant.starved": alwaysPass, "leader.starved": alwaysPass})}
 	}},
 	{"a wait without a deadline never ends", func(t *testing.T) Options {
-		return Options{Profile: Planned, Rules: replaced(t, map[ha.RuleID]check{
-			"leader.failsafe": func(time.Time, *ha.View) ha.Verdict { return ha.Wait("mutant: waiting", time.Time{}) }})}
+		return Options{Profile: Planned, Rules: replaceRules(t, map[ha.RuleID]ruleCheck{
+			"leader.failsafe": func(time.Time, *ha.View) ha.Verdict {
+				return ha.Wait("mutant: waiting", time.Time{})
+			},
+		})}
 	}},
-	{"a standby cluster without data is not copied again", without(StandbyCluster, "empty.remote")},
+	{"a standby cluster without data is not copied again", withoutRules(StandbyCluster, "empty.remote")},
 	{"fence off", func(*testing.T) Options { return Options{NoFence: true} }},
 }
 
-// rare is where the search begins for a mutant that few seeds catch: at one that did. A changed
-// rule may move it; then the search just takes longer.
-var rare = map[string]uint64{
+// firstSeedToTry has, for each mutant that few seeds catch, a seed that once caught it. The search
+// starts there. If a rule changes and the seed no longer works, the search just takes longer.
+var firstSeedToTry = map[string]uint64{
 	"authority dated from the reply":                                       81,
 	"cluster opened before /initialize says which it is":                   22,
 	"a standby that needs a restart is left paused":                        11,
@@ -93,25 +99,25 @@ func TestMutants(t *testing.T) {
 		storeMutants, stopMutants, operatorMutants, boundMutants, syncMutants)
 	for _, m := range allMutants {
 		t.Run(m.name, func(t *testing.T) {
-			once(t, fmt.Sprintf("mutant %s, %d seeds", m.name, seeds()), func() tally {
-				catch(t, m)
+			playUnlessPassed(t, fmt.Sprintf("mutant %s, %d seeds", m.name, seedCount()), func() runStats {
+				catchMutant(t, m)
 				if t.Failed() {
-					return tally{Violations: 1}
+					return runStats{Violations: 1}
 				}
-				return tally{}
+				return runStats{}
 			})
 		})
 	}
 }
 
-func catch(t *testing.T, m mutant) {
+func catchMutant(t *testing.T, m mutant) {
 	o := m.options(t)
 	tried, caught := uint64(0), uint64(0)
-	why, from := "", max(rare[m.name], 1)
-	if seeds() > defaultSeeds {
+	why, from := "", max(firstSeedToTry[m.name], 1)
+	if seedCount() > defaultSeeds {
 		from = 1
 	}
-	sweep(from, mutantSeeds(), func(uint64) Options { return o }, func(seed uint64, r Result) bool {
+	runSeeds(from, mutantSeeds(), func(uint64) Options { return o }, func(seed uint64, r Result) bool {
 		tried++
 		if r.Violation != "" && (caught == 0 || seed < caught) {
 			caught, why = seed, r.Violation
@@ -123,19 +129,21 @@ func catch(t *testing.T, m mutant) {
 	}
 	fmt.Printf("mutant %q: caught by seed %d: %.160s\n", m.name, caught, why)
 	first, n := caught, uint64(1)
-	if seeds() > defaultSeeds {
+	if seedCount() > defaultSeeds {
 		first, n = 1, caught
 	}
-	sweep(first, n, func(uint64) Options { return Options{Profile: o.Profile, SlowAnswers: o.SlowAnswers, Config: o.Config} }, func(seed uint64, r Result) bool {
+	unchanged := func(uint64) Options {
+		return Options{Profile: o.Profile, SlowAnswers: o.SlowAnswers, Config: o.Config}
+	}
+	runSeeds(first, n, unchanged, func(seed uint64, r Result) bool {
 		if r.Violation != "" {
-			t.Errorf("the unchanged code does not pass seed %d: %s\n%s", seed, r.Violation, tail(r.Log))
+			t.Errorf("the unchanged code does not pass seed %d: %s\n%s", seed, r.Violation, lastLines(r.Log))
 		}
 		return r.Violation != ""
 	})
 }
 
-// datedFromReply dates authority from the moment in which its confirmation is looked at (safety
-// 1.2).
+// datedFromReply dates authority from the moment when its confirmation is processed (safety 1.2).
 func datedFromReply(now time.Time, e ha.Event) ha.Event {
 	switch x := e.(type) {
 	case ha.Renewed:
@@ -151,8 +159,8 @@ func datedFromReply(now time.Time, e ha.Event) ha.Event {
 	return e
 }
 
-// unknownIsNo takes a request of unknown fate for one that was refused (safety 1.4, 1.5).
-func unknownIsNo(_ time.Time, e ha.Event) ha.Event {
+// treatUnknownAsConflict treats a request with an unknown outcome as refused (safety 1.4, 1.5).
+func treatUnknownAsConflict(_ time.Time, e ha.Event) ha.Event {
 	no := func(f *ha.Fault) *ha.Fault {
 		if f.Is(ha.FaultUnknown) {
 			return &ha.Fault{Kind: ha.FaultConflict, Text: f.Text}
@@ -182,10 +190,10 @@ func unknownIsNo(_ time.Time, e ha.Event) ha.Event {
 	return e
 }
 
-type check = func(now time.Time, v *ha.View) ha.Verdict
+type ruleCheck = func(now time.Time, v *ha.View) ha.Verdict
 
-// replaced is the rulebook with some checks replaced.
-func replaced(t *testing.T, checks map[ha.RuleID]check) *ha.Rulebook {
+// replaceRules is the rulebook with some checks replaced.
+func replaceRules(t *testing.T, checks map[ha.RuleID]ruleCheck) *ha.Rulebook {
 	t.Helper()
 	rules := ha.StandardRules()
 	for id, c := range checks {
@@ -197,23 +205,23 @@ func replaced(t *testing.T, checks map[ha.RuleID]check) *ha.Rulebook {
 	return rules
 }
 
-// without is a mutant that lacks rules.
-func without(p Profile, ids ...ha.RuleID) func(*testing.T) Options {
+// withoutRules is a mutant that lacks rules.
+func withoutRules(p Profile, ids ...ha.RuleID) func(*testing.T) Options {
 	return func(t *testing.T) Options {
-		checks := map[ha.RuleID]check{}
+		checks := map[ha.RuleID]ruleCheck{}
 		for _, id := range ids {
-			checks[id] = passing
+			checks[id] = alwaysPass
 		}
-		return Options{Profile: p, Rules: replaced(t, checks)}
+		return Options{Profile: p, Rules: replaceRules(t, checks)}
 	}
 }
 
-// misled is a mutant whose rules of these ids decide on a changed copy of the view.
-func misled(p Profile, change func(now time.Time, v *ha.View), ids ...ha.RuleID) func(*testing.T) Options {
+// withChangedView is a mutant whose rules of these ids decide on a changed copy of the view.
+func withChangedView(p Profile, change func(now time.Time, v *ha.View), ids ...ha.RuleID) func(*testing.T) Options {
 	return func(t *testing.T) Options {
-		checks := map[ha.RuleID]check{}
+		checks := map[ha.RuleID]ruleCheck{}
 		for _, id := range ids {
-			original := rule(id).Check
+			original := standardRule(id).Check
 			checks[id] = func(now time.Time, v *ha.View) ha.Verdict {
 				changed := *v
 				change(now, &changed)
@@ -221,15 +229,15 @@ func misled(p Profile, change func(now time.Time, v *ha.View), ids ...ha.RuleID)
 				return original(now, &changed)
 			}
 		}
-		return Options{Profile: p, Rules: replaced(t, checks)}
+		return Options{Profile: p, Rules: replaceRules(t, checks)}
 	}
 }
 
-// altered is a mutant whose rule changes each action of type A that it begins.
-func altered[A ha.Action](p Profile, id ha.RuleID, change func(v *ha.View, a *A)) func(*testing.T) Options {
+// withChangedAction is a mutant whose rule changes each action of type A that it begins.
+func withChangedAction[A ha.Action](p Profile, id ha.RuleID, change func(v *ha.View, a *A)) func(*testing.T) Options {
 	return func(t *testing.T) Options {
-		return Options{Profile: p, Rules: replaced(t, map[ha.RuleID]check{id: func(now time.Time, v *ha.View) ha.Verdict {
-			d := standard(id, now, v)
+		alter := func(now time.Time, v *ha.View) ha.Verdict {
+			d := standardVerdict(id, now, v)
 			for i := range d.Do {
 				if a, ok := d.Do[i].(A); ok {
 					change(v, &a)
@@ -237,17 +245,19 @@ func altered[A ha.Action](p Profile, id ha.RuleID, change func(v *ha.View, a *A)
 				}
 			}
 			return d
-		}})}
+		}
+		return Options{Profile: p, Rules: replaceRules(t, map[ha.RuleID]ruleCheck{id: alter})}
 	}
 }
 
-func passing(time.Time, *ha.View) ha.Verdict { return ha.Pass("mutant") }
+func alwaysPass(time.Time, *ha.View) ha.Verdict { return ha.Pass("mutant") }
 
 // behindByLSN compares positions by their length alone (safety 3.2).
 func behindByLSN(_ time.Time, v *ha.View) ha.Verdict {
 	mine := v.Local.Obs.SQL.Position()
 	for name, p := range v.Peers {
-		if name != v.Self.Name && p.Answer.Reachable && !p.AskedAt.Before(v.Vacancy.Since) && p.Answer.Position.LSN > mine.LSN {
+		isFresh := p.Answer.Reachable && !p.AskedAt.Before(v.Vacancy.Since)
+		if name != v.Self.Name && isFresh && p.Answer.Position.LSN > mine.LSN {
 			return ha.Act("mutant: a longer log")
 		}
 	}
@@ -269,10 +279,12 @@ func releaseAnyway(_ time.Time, v *ha.View) ha.Verdict {
 	return ha.Act("mutant: the key is released", ha.ReleaseKey{Request: dcs.Release{Leader: v.Lease.Leader, Member: m}})
 }
 
-// writtenLater writes /initialize when nothing else is to be done, long after clients were let in.
-func writtenLater(_ time.Time, v *ha.View) ha.Verdict {
+// writeInitializeLate writes /initialize when nothing else is to be done, long after clients were
+// let in.
+func writeInitializeLate(_ time.Time, v *ha.View) ha.Verdict {
 	i := v.Store.Cluster.Initialize
-	if (i != nil && i.SystemID != "") || v.Task != nil || !v.Vacancy.LastSeen.IsZero() && v.Store.At.Sub(v.Lease.Since) < 10*time.Second {
+	isNewLeader := !v.Vacancy.LastSeen.IsZero() && v.Store.At.Sub(v.Lease.Since) < 10*time.Second
+	if (i != nil && i.SystemID != "") || v.Task != nil || isNewLeader {
 		return ha.Pass("mutant")
 	}
 	if v.Lanes[ha.LaneStore].ID != 0 || v.Local.Obs.Control == nil || v.Store.Urgent {

@@ -14,51 +14,54 @@ import (
 
 // node is one simulated host: an agent, which may be dead or paused, a server, and a guard.
 type node struct {
-	w      *World
-	name   string // of the host
-	called string // its agent's name
-	server *pgmodel.Server
-	guards []*guard // the processes, of this agent and of earlier ones
-	agent  *agent   // nil: killed
+	w          *World
+	name       string // of the host
+	memberName string // its agent's name
+	server     *pgmodel.Server
+	guards     []*guard // the processes, of this agent and of earlier ones
+	agent      *agent   // nil if killed
 
 	watchdog *watchdog
 
-	pausedUntil time.Time
-	frozen      bool     // the whole host
-	thawed      []func() // what its server does when it goes on
-	hitArming   bool     // its next agent dies when it tells its guard about a key that it took over
-	// the session that the store has ended early: its agent must be able to notice (safety 1.7)
-	ended         string
-	weak          bool            // its guard has been killed or frozen, and none was armed since
-	deposed       time.Time       // until then, a leader of the store that was deposed answers its keepalives
-	storeCut      bool            // no message to or from the store
-	frozenUntil   time.Time       // the planned end of its last freeze
-	reachedStore  time.Time       // the end of the last cut
-	cut           map[string]bool // no message to that node
-	reconnected   time.Time       // the end of the last cut of all its links
-	touched       time.Time       // the last fault that concerned it
-	noFailover    bool
-	unwritten     int       // so many of the next changes of its server's settings fail, for want of room
-	unarmed       int       // so many of the next guards cannot be started
-	stoppedByHand int       // the postmaster that somebody has stopped last
-	slowUntil     time.Time // its server receives nothing until then, and stays connected
-	// the planned end of a pause that was cut short: what the agent put off begins only then
-	backlogUntil time.Time
-	toldNames    string   // synchronous_standby_names, as its agent has set them last
-	byHand       []string // values that somebody has set since these were last in force
-	beside       bool     // its server takes writes, and so does another: somebody has promoted one by hand
-	patroni      bool     // it behaves as a member of Patroni does (see Mixed)
-	// the last row of its crashed primary, which no client may see before a standby has it
-	unshared *pgmodel.Record
-	config   []byte         // the dynamic configuration that its last agent has saved
-	gone     bool           // for good
-	from     string         // whom it shall stream from; "": the leader
-	tags     map[string]any // of the user's own
+	pausedUntil    time.Time
+	frozen         bool     // the whole host
+	afterThaw      []func() // what its server does when the host resumes
+	killAtTakeover bool     // kill the next agent when it arms its guard for a key that it took over
+	// endedSession is the session that the store has ended early. The agent must be able to notice
+	// that (safety 1.7).
+	endedSession       string
+	isUnguarded        bool            // its guard was killed or frozen, and none was armed since
+	deposedReplyUntil  time.Time       // until then, a deposed store leader answers its keepalives
+	storeCut           bool            // no message to or from the store
+	frozenUntil        time.Time       // the planned end of its last freeze
+	storeCutEndedAt    time.Time       // the end of the last cut from the store
+	cut                map[string]bool // no message to that node
+	reconnectedAt      time.Time       // the end of the last cut of all its links
+	lastFaultAt        time.Time       // the last fault that concerned it
+	noFailover         bool
+	configureFailures  int       // how many of the next configuration writes fail with a full disk
+	guardStartFailures int       // how many of the next guards cannot be started
+	manuallyStoppedPID int       // the last postmaster that an operator stopped
+	slowUntil          time.Time // its server receives nothing until then, and stays connected
+	// backlogUntil is the planned end of a pause that was cut short. The actions that the agent
+	// deferred begin only then.
+	backlogUntil    time.Time
+	agentSyncNames  string   // synchronous_standby_names as its agent last set it
+	manualSyncNames []string // values set by hand since the agent's value was last in effect
+	hasRivalPrimary bool     // its server and another are writable, after a manual promotion
+	isPatroni       bool     // it behaves as a member of Patroni does (see Mixed)
+	// unreplicatedRow is the last row of its crashed primary. No client may see it before a standby
+	// has it.
+	unreplicatedRow *pgmodel.Record
+	config          []byte         // the dynamic configuration that its last agent has saved
+	isRemoved       bool           // removed permanently
+	replicateFrom   string         // the node to stream from; empty for the leader
+	tags            map[string]any // of the user's own
 }
 
 // agent is one run of the agent: it starts with an empty view.
 type agent struct {
-	leftBehind bool // its promotion lost rows, and it has yet to say so
+	mustReportLoss bool // its promotion lost rows, and it has not reported that yet
 
 	n       *node
 	id      int
@@ -66,60 +69,71 @@ type agent struct {
 	backend *memory.Backend
 	client  *dcs.Client
 	lane    ha.StoreLane
-	wake    time.Time
+	wakeAt  time.Time
 	inbox   []ha.Event // came while it was paused
 	fence   *fence
-	// afterArm happens when the guard has been told something.
+	// afterArm runs once an order is in the channel of a frozen guard.
 	afterArm func()
 	cache    *dcs.Cluster // for the mutant that believes it
 
-	waits    map[ha.RuleID]waiting
-	idle     time.Time    // when it had nothing to do or to wait for last
-	decided  time.Time    // when it decided to ask for the leader key last
-	electors []elector    // whom it had to hear then
-	found    *dcs.Cluster // when it acquired the leader key for a server that had to be promoted; nil: it did not
-	hangs    struct {     // the request to the store that is not answered
+	waits              map[ha.RuleID]ruleWait
+	lastIdleAt         time.Time         // when it last had nothing to do or to wait for
+	decidedToLeadAt    time.Time         // when it last decided to request the leader key
+	standbysAtDecision []standbySnapshot // the standbys that it had to poll for that decision
+	clusterAtAcquire   *dcs.Cluster      // the store when it acquired the key for a standby; nil otherwise
+	hungRequest        struct {          // the store request that gets no reply
 		id  uint64
 		end func()
 	}
-	task uint64 // the request id of the running task; 0: none
-	job  *pgmodel.Job
+	taskID uint64 // the request id of the running task; 0 if none
+	job    *pgmodel.Job
 
-	asked   map[uint64]func(ha.Reply) // who waits for the answer to a command
-	ordered map[uint64]ha.Command     // by an operator, and not answered yet
+	replyHandlers   map[uint64]func(ha.Reply) // by command id
+	pendingCommands map[uint64]ha.Command     // operators' commands without a reply yet
 
 	rule      ha.RuleID // of its last decision
-	restartAt time.Time // for when it has accepted a scheduled restart last; zero: it has not, or that was withdrawn
+	restartAt time.Time // time of the last accepted scheduled restart; zero if none or withdrawn
 
-	rested   time.Time      // when it decided last, by its clock
-	hadOrder bool           // before the last step, which may have ended it
-	recorded bool           // the flight record has its beginning
-	told     ha.HistoryItem // what a story has told of it last
+	lastStepAt     time.Time      // when it last decided, by its own clock
+	hadOrder       bool           // before the last step, which may have ended the order
+	recordStarted  bool           // the flight record has its first checkpoint
+	lastLoggedItem ha.HistoryItem // the last item that a story has logged
 }
 
 // startAgent starts the agent with nothing in memory.
 func (n *node) startAgent() {
 	w := n.w
-	w.agents++
-	a := &agent{n: n, id: w.agents, waits: map[ha.RuleID]waiting{}, backend: w.store.Backend()}
-	a.client = dcs.NewClient(a.backend, dcs.Options{Scope: "sim", Name: n.called})
-	a.lane = ha.StoreLane{Store: a.client, Parse: n.parse}
-	self := ha.Self{Name: n.called, Scope: "sim", Version: "4.1.4", Release: "sim", StartID: fmt.Sprintf("%s-%d", n.name, a.id),
-		ConnURL: "postgres://" + n.name + ":5432/postgres", APIURL: "http://" + n.name + ":8008/patroni",
-		Started: a.now(), CanFound: w.mayFound(n), Fence: "guard", Fenced: true, Watchdog: n.watchdog.name()}
+	w.agentCount++
+	a := &agent{n: n, id: w.agentCount, waits: map[ha.RuleID]ruleWait{}, backend: w.store.Backend()}
+	a.client = dcs.NewClient(a.backend, dcs.Options{Scope: "sim", Name: n.memberName})
+	a.lane = ha.StoreLane{Store: a.client, Parse: n.parseSettings}
+	self := ha.Self{
+		Name:     n.memberName,
+		Scope:    "sim",
+		Version:  "4.1.4",
+		Release:  "sim",
+		StartID:  fmt.Sprintf("%s-%d", n.name, a.id),
+		ConnURL:  "postgres://" + n.name + ":5432/postgres",
+		APIURL:   "http://" + n.name + ":8008/patroni",
+		Started:  a.now(),
+		CanFound: w.mayBootstrap(n),
+		Fence:    "guard",
+		Fenced:   true,
+		Watchdog: n.watchdog.name(),
+	}
 	config := w.config
-	if n.config != nil && (w.plays(Combined) || w.plays(StandbyCluster)) {
+	if n.config != nil && (w.hasProfile(Combined) || w.hasProfile(StandbyCluster)) {
 		config = n.config
 	}
-	settings, _ := n.parse(config)
-	a.fence = &fence{a: a, spareAt: w.eng.Now.Add(w.bounded(20*time.Millisecond, 80*time.Millisecond))}
+	settings, _ := n.parseSettings(config)
+	a.fence = &fence{a: a, spareReadyAt: w.clock.Now.Add(w.randDuration(20*time.Millisecond, 80*time.Millisecond))}
 	rules := w.opts.Rules
-	if n.patroni {
+	if n.isPatroni {
 		self.Release, self.Fence, self.Fenced, rules = "", "", false, patroniRules()
 	}
 	a.machine = ha.NewMachine(self, settings, config, rules)
 	n.agent = a
-	if n.frozen { // it starts when its host goes on
+	if n.frozen { // it starts when its host resumes
 		n.pausedUntil = n.frozenUntil
 	}
 	w.logf("%s agent %d starts", n.name, a.id)
@@ -131,7 +145,7 @@ func (n *node) killAgent() {
 	if n.agent == nil {
 		return
 	}
-	n.w.collect(n.agent)
+	n.w.saveAgentState(n.agent)
 	n.w.logf("%s agent killed", n.name)
 	n.orphanGuards(n.agent)
 	n.agent = nil
@@ -144,8 +158,8 @@ func (n *node) killHost() {
 	for _, g := range n.guards {
 		g.dead = true
 	}
-	n.frozen, n.thawed = false, nil
-	n.watchdog.off()
+	n.frozen, n.afterThaw = false, nil
+	n.watchdog.turnOff()
 	if n.server.PID() != 0 {
 		n.w.logf("%s host killed", n.name)
 	}
@@ -161,7 +175,7 @@ func (a *agent) deliver(e ha.Event) {
 		return
 	}
 	w := a.n.w
-	if w.eng.Now.Before(a.n.pausedUntil) {
+	if w.clock.Now.Before(a.n.pausedUntil) {
 		a.inbox = append(a.inbox, e)
 		return
 	}
@@ -176,11 +190,11 @@ func (a *agent) deliver(e ha.Event) {
 	a.step(e)
 }
 
-// step is one step of the machine, and the begin of what it asks for.
+// step runs one step of the machine, and starts the requests that result.
 func (a *agent) step(e ha.Event) {
 	w := a.n.w
 	if w.opts.Mutant.Event != nil {
-		e = w.opts.Mutant.Event(w.eng.Now, e)
+		e = w.opts.Mutant.Event(w.clock.Now, e)
 	}
 	before := a.machine.Brief().Reason
 	overruns := a.machine.Overruns()
@@ -192,147 +206,148 @@ func (a *agent) step(e ha.Event) {
 		e = f(a.machine.View(), e)
 	}
 	w.checkPunctual(a)
-	a.rested, a.hadOrder = a.now(), a.machine.View().Order != nil
-	requests, next := a.machine.Step(a.rested, e)
+	a.lastStepAt, a.hadOrder = a.now(), a.machine.View().Order != nil
+	requests, next := a.machine.Step(a.lastStepAt, e)
 	a.rule = a.machine.Brief().Reason.Rule
 	if w.opts.Record != nil {
-		w.opts.Record(fmt.Sprintf("%s-%d", a.n.name, a.id), a.machine.Entry(w.eng.Now, e, requests, start))
+		w.opts.Record(fmt.Sprintf("%s-%d", a.n.name, a.id), a.machine.Entry(w.clock.Now, e, requests, start))
 	}
 	w.steps++
-	w.countSecond()
+	w.checkStepsPerSecond()
 	if _, tick := e.(ha.Tick); tick {
-		w.countNow(a)
+		w.checkStepsPerInstant(a)
 	}
-	w.decided(a, before)
+	w.logDecision(a, before)
 	w.checkWait(a)
 	if a.machine.Overruns() != overruns {
-		w.violate("%s does not come to rest after %T: %v: %s", a.n.name, e, a.machine.Chain(), a.machine.Brief().Reason.Text)
+		w.violate("%s does not come to rest after %T: %v: %s",
+			a.n.name, e, a.machine.Chain(), a.machine.Brief().Reason.Text)
 	}
 	for _, r := range requests {
 		if x, ok := r.Action.(ha.AcquireKey); ok && x.Request.Takeover == nil {
-			w.decides(a)
+			w.snapshotStandbys(a)
 			w.checkOwnPosition(a)
 		}
-		w.checkConduct(a, r.Action)
-		w.checkLeftBehindIsTold(a, r.Action)
-		r.Deadline = a.machineTime(r.Deadline)
-		w.sharpFault(a, r)
+		w.checkOperatorIntent(a, r.Action)
+		w.checkLossIsReported(a, r.Action)
+		r.Deadline = a.toWorldTime(r.Deadline)
+		w.faultAtAction(a, r)
 		if !a.alive() {
 			return
 		}
-		a.begin(r)
+		a.startRequest(r)
 		if !a.alive() {
 			return
 		}
 	}
-	a.sleepUntil(a.machineTime(next))
+	a.sleepUntil(a.toWorldTime(next))
 }
 
 // checkpoint is the beginning of the agent's flight record, before its first step.
 func (a *agent) checkpoint() *ha.Checkpoint {
-	if a.n.w.opts.Record == nil || a.recorded {
+	if a.n.w.opts.Record == nil || a.recordStarted {
 		return nil
 	}
-	a.recorded = true
+	a.recordStarted = true
 	return a.machine.Checkpoint()
 }
 
-// sleepUntil asks for a Tick.
+// sleepUntil schedules a Tick.
 func (a *agent) sleepUntil(t time.Time) {
-	if t.IsZero() || (!a.wake.IsZero() && !a.wake.After(t) && a.wake.After(a.n.w.eng.Now)) {
+	if t.IsZero() || (!a.wakeAt.IsZero() && !a.wakeAt.After(t) && a.wakeAt.After(a.n.w.clock.Now)) {
 		return
 	}
-	a.wake = t
-	a.n.w.eng.At(t, func() {
-		if a.alive() && a.wake.Equal(t) {
-			a.wake = time.Time{}
+	a.wakeAt = t
+	a.n.w.clock.At(t, func() {
+		if a.alive() && a.wakeAt.Equal(t) {
+			a.wakeAt = time.Time{}
 			a.deliver(ha.Tick{})
 		}
 	})
 }
 
-// begin carries out a request on the simulated world.
-func (a *agent) begin(r ha.Request) {
+// startRequest carries out a request on the simulated world.
+func (a *agent) startRequest(r ha.Request) {
 	w := a.n.w
-	if w.eng.Now.Before(a.n.pausedUntil) { // it was frozen between the decision and the deed
-		from := w.eng.Now
+	if w.clock.Now.Before(a.n.pausedUntil) { // it was frozen between the decision and the action
+		from := w.clock.Now
 		a.at(a.n.pausedUntil, func() {
 			if !r.Deadline.IsZero() {
-				r.Deadline = r.Deadline.Add(w.eng.Now.Sub(from)) // its timer starts with the deed
+				r.Deadline = r.Deadline.Add(w.clock.Now.Sub(from)) // the timer starts with the action
 			}
-			a.begin(r)
+			a.startRequest(r)
 		})
 		return
 	}
 	switch x := r.Action.(type) {
 	case ha.Observe:
-		w.eng.After(w.bounded(200*time.Microsecond, 3*time.Millisecond), func() {
+		w.clock.After(w.randDuration(200*time.Microsecond, 3*time.Millisecond), func() {
 			a.deliver(ha.Observed{ID: r.ID, Sent: r.Sent, Observation: a.n.observe()})
 		})
 	case ha.Configure:
 		a.configure(r, x)
 	case ha.EnsureSlots:
-		w.eng.After(time.Millisecond, func() { a.deliver(ha.SlotsEnsured{ID: r.ID}) })
+		w.clock.After(time.Millisecond, func() { a.deliver(ha.SlotsEnsured{ID: r.ID}) })
 	case ha.PollPeer:
-		w.poll(a, r, x.Member, 0)
+		w.pollPeer(a, r, x.Member, 0)
 	case ha.PromptPeer:
-		w.poll(a, r, x.Member, 0)
+		w.pollPeer(a, r, x.Member, 0)
 	case ha.AwaitPeer:
-		w.poll(a, r, x.Member, x.LSN)
+		w.pollPeer(a, r, x.Member, x.LSN)
 	case ha.ArmFence:
 		a.fence.arm(r, x.Order)
 	case ha.DisarmFence:
 		a.fence.disarm(r)
 	case ha.CheckWatchdog, ha.ArmWatchdog, ha.DisarmWatchdog:
-		a.n.watchdog.do(a, r)
+		a.n.watchdog.handle(a, r)
 	case ha.KillServer:
 		w.checkKill(a)
-		w.eng.After(time.Millisecond, a.n.server.Kill)
+		w.clock.After(time.Millisecond, a.n.server.Kill)
 	case ha.CancelTask:
-		if a.task == x.Task {
+		if a.taskID == x.Task {
 			a.job.Cancel()
 		}
 	case ha.GiveUpRequest:
-		if a.hangs.id == x.Request {
-			a.hangs.end()
+		if a.hungRequest.id == x.Request {
+			a.hungRequest.end()
 		}
 	case ha.RunTask:
-		a.run(r, x.Task)
+		a.runTask(r, x.Task)
 	case ha.Quit:
 		a.quit(x)
 	case ha.Reply:
-		a.replied(x)
+		a.dispatchReply(x)
 	case ha.AskFailsafe:
-		w.askFailsafe(a, r, x)
+		w.sendFailsafeRound(a, r, x)
 	default:
 		w.storeRequest(a, r)
 	}
 }
 
-// configure hands settings to the server. It fails while there is no room to write them.
+// configure passes settings to the server. It fails while the disk is full.
 func (a *agent) configure(r ha.Request, x ha.Configure) {
 	done := ha.Configured{ID: r.ID}
 	switch {
-	case a.n.unwritten > 0:
-		a.n.unwritten--
+	case a.n.configureFailures > 0:
+		a.n.configureFailures--
 		done.Fault = &ha.Fault{Kind: ha.FaultOther, Text: "no space left on device"}
 	case !x.Settings.KeepSyncNames:
 		names := x.Settings.Parameters["synchronous_standby_names"]
-		if adopted := names == a.n.server.SyncNames() && slices.Contains(a.n.byHand, names); !adopted {
-			a.n.toldNames = names
+		if adopted := names == a.n.server.SyncNames() && slices.Contains(a.n.manualSyncNames, names); !adopted {
+			a.n.agentSyncNames = names
 		}
 		a.n.server.SetSyncNames(names)
 	}
-	a.n.w.eng.After(time.Millisecond, func() { a.deliver(done) })
+	a.n.w.clock.After(time.Millisecond, func() { a.deliver(done) })
 }
 
 // quit ends the agent by its own decision.
 func (a *agent) quit(x ha.Quit) {
 	n := a.n
-	n.w.collect(a)
+	n.w.saveAgentState(a)
 	n.w.logf("%s agent ends %s", n.name, x.Problem)
 	n.orphanGuards(a)
-	n.watchdog.left(a)
+	n.watchdog.onAgentExit(a)
 	n.agent = nil
 	if x.Problem != "" && n.w.opts.Strict {
 		n.w.violate("%s ended by itself: %s", n.name, x.Problem)
@@ -340,8 +355,8 @@ func (a *agent) quit(x ha.Quit) {
 	if n.w.opts.Profile == scripted {
 		return // a story says when it starts again
 	}
-	n.w.eng.After(n.w.bounded(time.Second, 20*time.Second), func() {
-		if n.agent == nil && !n.gone {
+	n.w.clock.After(n.w.randDuration(time.Second, 20*time.Second), func() {
+		if n.agent == nil && !n.isRemoved {
 			n.startAgent()
 		}
 	})
@@ -349,10 +364,10 @@ func (a *agent) quit(x ha.Quit) {
 
 // storeRequest sends one operation to the store: lost, late or served.
 func (w *World) storeRequest(a *agent, r ha.Request) {
-	fate, delay := w.storeFate(a.n)
-	there, back := delay+w.held(a, r), w.replyDelay(r)
-	w.eng.After(there, func() {
-		r := w.onNewGrounds(r)
+	fate, delay := w.drawRequestOutcome(a.n)
+	there, back := delay+w.delayAcquire(a, r), w.replyDelay(r)
+	w.clock.After(there, func() {
+		r := w.refreshPreconditions(r)
 		once := func(r ha.Request) ha.Event {
 			if fate == memory.Served && (a.n.storeCut || w.storeDown) {
 				fate = memory.RequestLost
@@ -363,54 +378,55 @@ func (w *World) storeRequest(a *agent, r ha.Request) {
 					return memory.Served
 				}
 				first = false
-				if fate == memory.Served && w.eng.Now.Before(a.n.deposed) {
-					return w.refusal(op, memory.Deposed)
+				if fate == memory.Served && w.clock.Now.Before(a.n.deposedReplyUntil) {
+					return w.applyRefusal(op, memory.Deposed)
 				}
-				return w.refusal(op, fate)
+				return w.applyRefusal(op, fate)
 			})
-			ev := w.mixedView(a, w.cached(a, a.lane.Do(context.Background(), r)))
+			ev := w.stripTanistFields(a, w.serveFromCache(a, a.lane.Do(context.Background(), r)))
 			w.checkRelease(a, ev)
-			w.noteShortExit(a, ev)
-			w.checkGivenUp(a, ev)
-			w.released(a.n, ev)
+			w.recordEarlyExit(a, ev)
+			w.checkSyncKeyRestored(a, ev)
+			w.isolateAfterRelease(a.n, ev)
 			w.store.Tick()
 			w.scheduleExpiry()
-			w.ops++
+			w.storeOps++
 			return ev
 		}
 		answer := func(ev ha.Event) {
-			at := w.eng.Now.Add(back)
+			at := w.clock.Now.Add(back)
 			if fate != memory.Served && fate != memory.Refused && r.Deadline.After(at) {
 				at = r.Deadline
-				a.hangs.id, a.hangs.end = r.ID, func() { w.eng.After(0, func() { a.deliver(ev) }) }
+				a.hungRequest.id, a.hungRequest.end = r.ID, func() { w.clock.After(0, func() { a.deliver(ev) }) }
 			}
-			w.eng.At(at, func() { a.deliver(ev) })
+			w.clock.At(at, func() { a.deliver(ev) })
 		}
-		if w.prolongs(r) {
-			w.prolong(a, r, once, answer)
+		if w.needsSessionProof(r) {
+			w.extendSession(a, r, once, answer)
 			return
 		}
 		answer(once(r))
 	})
 }
 
-// countNow finds decisions that go round and round without any time passing.
-func (w *World) countNow(a *agent) {
-	if !w.instant.Equal(w.eng.Now) {
-		w.instant, w.stepsNow = w.eng.Now, 0
+// checkStepsPerInstant detects decisions that loop without any time passing.
+func (w *World) checkStepsPerInstant(a *agent) {
+	if !w.instant.Equal(w.clock.Now) {
+		w.instant, w.stepsInInstant = w.clock.Now, 0
 	}
-	if w.stepsNow++; w.stepsNow > 500 {
+	if w.stepsInInstant++; w.stepsInInstant > 500 {
 		d := a.machine.Decision()
-		w.violate("%s decides over and over at one moment: %s: %s (next %s)", a.n.name, d.Reason.Rule, d.Reason.Text, d.Next)
+		w.violate("%s decides over and over at one moment: %s: %s (next %s)",
+			a.n.name, d.Reason.Rule, d.Reason.Text, d.Next)
 	}
 }
 
 // maxStepsInSecond is a budget of decisions that no quiet or busy second comes near.
 const maxStepsInSecond = 3000
 
-// countSecond finds nodes that keep each other busy for nothing.
-func (w *World) countSecond() {
-	if s := w.eng.Now.Unix(); s != w.second {
+// checkStepsPerSecond detects nodes that keep each other busy for nothing.
+func (w *World) checkStepsPerSecond() {
+	if s := w.clock.Now.Unix(); s != w.second {
 		w.second, w.stepsInSecond = s, 0
 	}
 	if w.stepsInSecond++; w.stepsInSecond > maxStepsInSecond {

@@ -36,15 +36,15 @@ type Situation struct {
 
 // ParseSituation reads a situation. An error names the line.
 func ParseSituation(text string) (*Situation, error) {
-	s := newSituation()
+	s := newSituationBuilder()
 	for line := range strings.Lines(text) {
 		line, _, _ = strings.Cut(strings.TrimSpace(line), "#")
 		fields := strings.Fields(line)
 		if len(fields) == 0 {
 			continue
 		}
-		w := &words{noun: fields[0], rest: fields[1:], now: s.now}
-		read := nouns[w.noun]
+		w := &wordScanner{noun: fields[0], rest: fields[1:], now: s.now}
+		read := lineParsers[w.noun]
 		switch {
 		case read == nil:
 			return nil, fmt.Errorf("situation: %q: there is no noun %q", line, w.noun)
@@ -65,35 +65,69 @@ func ParseSituation(text string) (*Situation, error) {
 	return s.finish(), nil
 }
 
-// nouns are the first words of lines.
-var nouns = map[string]func(*situation, *words){
-	"me": readMe, "tags": readTags, "settings": readSettings, "store": readStore, "session": readSession, "lease": readLease,
-	"claim": readClaim, "initialize": readInitialize, "config": readConfig, "leader": readLeader, "member": readMember,
-	"vacant": readVacant, "changed": readChanged, "known": readKnown, "peer": readPeer, "failover": readFailover, "failed-request": readFailedRequest,
-	"history": readHistory, "reserved": readReserved, "optime": readOptime, "local": readLocal, "upstream": readUpstream,
-	"task": readTask, "last": readLast, "handover": readHandover, "rejoin": readRejoin, "fence": readFence, "busy": readBusy,
-	"shutdown": readShutdown, "command": readCommand, "failsafe": readFailsafe, "pause": readPause, "order": readOrder, "sync": readSync, "sync-before": readSyncBefore, "sender": readSender, "scheduled": readScheduled,
-	"led":      readLed,
-	"watchdog": readWatchdog, "slot": readSlot, "consumers-wait": readConsumersWait, "absent": readAbsent,
-	"adopted":          func(s *situation, w *words) { s.v.Adopted = true },
-	"took-over":        func(s *situation, w *words) { s.v.TookOver = true },
-	"killed":           func(s *situation, w *words) { s.v.Killed = w.time() },
-	"problem":          func(s *situation, w *words) { s.v.Problem = w.text() },
-	"promote-failures": func(s *situation, w *words) { s.v.PromoteFailures = w.number() },
+// lineParsers maps the first word of a line, its noun, to the function that parses the rest.
+var lineParsers = map[string]func(*situationBuilder, *wordScanner){
+	"me":               parseMe,
+	"tags":             parseTags,
+	"settings":         parseSettings,
+	"store":            parseStore,
+	"session":          parseSession,
+	"lease":            parseLease,
+	"claim":            parseClaim,
+	"initialize":       parseInitialize,
+	"config":           parseConfig,
+	"leader":           parseLeader,
+	"member":           parseMember,
+	"vacant":           parseVacant,
+	"changed":          parseChanged,
+	"known":            parseKnown,
+	"peer":             parsePeer,
+	"failover":         parseFailover,
+	"failed-request":   parseFailedRequest,
+	"history":          parseHistory,
+	"reserved":         parseReserved,
+	"optime":           parseOptime,
+	"local":            parseLocal,
+	"upstream":         parseUpstream,
+	"task":             parseTask,
+	"last":             parseLast,
+	"handover":         parseHandover,
+	"rejoin":           parseRejoin,
+	"fence":            parseFence,
+	"busy":             parseBusy,
+	"shutdown":         parseShutdown,
+	"command":          parseCommand,
+	"failsafe":         parseFailsafe,
+	"pause":            parsePause,
+	"order":            parseOrder,
+	"sync":             parseSync,
+	"sync-before":      parseSyncBefore,
+	"sender":           parseSender,
+	"scheduled":        parseScheduled,
+	"led":              parseLed,
+	"watchdog":         parseWatchdog,
+	"slot":             parseSlot,
+	"consumers-wait":   parseConsumersWait,
+	"absent":           parseAbsent,
+	"adopted":          func(s *situationBuilder, w *wordScanner) { s.v.Adopted = true },
+	"took-over":        func(s *situationBuilder, w *wordScanner) { s.v.TookOver = true },
+	"killed":           func(s *situationBuilder, w *wordScanner) { s.v.Killed = w.time() },
+	"problem":          func(s *situationBuilder, w *wordScanner) { s.v.Problem = w.restOfLine() },
+	"promote-failures": func(s *situationBuilder, w *wordScanner) { s.v.PromoteFailures = w.number() },
 	// TIME CAUSE: when this node asked for the leader key, and why nobody had it
-	"succeeds": func(s *situation, w *words) {
-		s.v.Succession = ha.Succession{Rule: "vacant.acquire", Asked: w.time(), Cause: w.text()}
+	"succeeds": func(s *situationBuilder, w *wordScanner) {
+		s.v.Succession = ha.Succession{Rule: "vacant.acquire", Asked: w.time(), Cause: w.restOfLine()}
 	},
-	"unpublished": func(s *situation, w *words) { s.unpublished = true },
+	"unpublished": func(s *situationBuilder, w *wordScanner) { s.unpublished = true },
 }
 
-// situation is one that is being read.
-type situation struct {
+// situationBuilder is a Situation while it is being parsed.
+type situationBuilder struct {
 	now         time.Time
 	v           ha.View
 	upstream    string // name of the server that ours is configured to stream from; "-": nobody
-	last        string // who led last
-	mine        bool   // the claim is ours
+	lastLeader  string // who led last
+	ownsClaim   bool   // the claim is ours
 	unpublished bool
 	forStart    bool // the fence guards the server that is about to be started
 }
@@ -104,39 +138,53 @@ const SystemID = "7000000000000000001"
 // ourSession is the id of our session in every situation that does not say otherwise.
 const ourSession = "s1"
 
-// newSituation is the quiet case.
-func newSituation() *situation {
+// newSituationBuilder starts from the defaults, in which nothing is going on.
+func newSituationBuilder() *situationBuilder {
 	now := epoch.Add(time.Hour)
-	s := &situation{now: now}
+	s := &situationBuilder{now: now}
 	v := &s.v
-	v.Settings = ha.Settings{TTL: 30 * time.Second, LoopWait: 10 * time.Second, RetryTimeout: 10 * time.Second,
-		MaximumLagOnFailover: 1 << 20, PrimaryStartTimeout: 5 * time.Minute, PrimaryRaceBackoff: 2 * time.Second, HandoverTimeout: 5 * time.Second,
-		Tags: ha.Tags{FailoverPriority: 1}, Postgres: postgres.Settings{UsePgRewind: true}}
+	v.Settings = ha.Settings{
+		TTL:                  30 * time.Second,
+		LoopWait:             10 * time.Second,
+		RetryTimeout:         10 * time.Second,
+		MaximumLagOnFailover: 1 << 20,
+		PrimaryStartTimeout:  5 * time.Minute,
+		PrimaryRaceBackoff:   2 * time.Second,
+		HandoverTimeout:      5 * time.Second,
+		Tags:                 ha.Tags{FailoverPriority: 1},
+		Postgres:             postgres.Settings{UsePgRewind: true},
+	}
 	v.AskedTTL = v.Settings.TTL
 	moment := now.Add(-100 * time.Millisecond)
 	v.Store = ha.StoreView{Known: true, Sent: moment, At: moment, Tried: moment, Answered: moment}
-	v.Store.Cluster = dcs.Cluster{Version: 100, Initialize: &dcs.Initialize{SystemID: SystemID, Entry: dcs.Meta{Version: 1, Created: 1}},
-		Config: &dcs.Config{Version: 2, Raw: []byte("{}")}}
+	v.Store.Cluster = dcs.Cluster{
+		Version:    100,
+		Initialize: &dcs.Initialize{SystemID: SystemID, Entry: dcs.Meta{Version: 1, Created: 1}},
+		Config:     &dcs.Config{Version: 2, Raw: []byte("{}")},
+	}
 	v.ConfigRaw = []byte("{}")
-	v.Session = ha.SessionView{ID: ourSession, TTL: 30 * time.Second, Kept: now.Add(-time.Second), Sent: now.Add(-time.Second), Proven: now.Add(-time.Second)}
+	renewed := now.Add(-time.Second)
+	v.Session = ha.SessionView{ID: ourSession, TTL: 30 * time.Second, Kept: renewed, Sent: renewed, Proven: renewed}
 	v.Configured.Version, v.Configured.Sent, v.Configured.Done = 1, 1, 1
-	s.ready(moment)
+	s.setLocalShutDown(moment)
 	return s
 }
 
-// ready makes the local server one that is down, in order, with data of the cluster.
-func (s *situation) ready(at time.Time) {
-	s.v.Local = ha.LocalView{Known: true, Sent: at, At: at, Obs: postgres.Observation{DataDir: postgres.DataDirReady,
-		Control: &postgres.Control{SystemID: SystemID, State: postgres.ControlShutDown, Timeline: 1, WALLogHints: true}}}
+// setLocalShutDown makes the local server one that was shut down cleanly and has the cluster's
+// data.
+func (s *situationBuilder) setLocalShutDown(at time.Time) {
+	control := &postgres.Control{SystemID: SystemID, State: postgres.ControlShutDown, Timeline: 1, WALLogHints: true}
+	obs := postgres.Observation{DataDir: postgres.DataDirReady, Control: control}
+	s.v.Local = ha.LocalView{Known: true, Sent: at, At: at, Obs: obs}
 }
 
-// finish draws together what several lines have said.
-func (s *situation) finish() *Situation {
+// finish fills in what depends on several lines.
+func (s *situationBuilder) finish() *Situation {
 	v := &s.v
 	c := &v.Store.Cluster
-	if s.last != "" {
-		v.Vacancy.LastName = s.last
-		v.Vacancy.Last = memberOf(c, s.last)
+	if s.lastLeader != "" {
+		v.Vacancy.LastName = s.lastLeader
+		v.Vacancy.Last = memberOf(c, s.lastLeader)
 	}
 	if s.upstream != "" {
 		v.Local.UpstreamSet = true
@@ -154,7 +202,7 @@ func (s *situation) finish() *Situation {
 	if f := &v.Fence; f.Armed && f.Order.Postmaster == nil && !s.forStart {
 		f.Order.Postmaster = v.Local.Obs.Postmaster
 	}
-	if s.mine {
+	if s.ownsClaim {
 		v.Initialize.Mine = c.Initialize
 	}
 	if v.Handover != nil && v.Handover.Why == ha.WhySwitchover && c.Failover != nil {
@@ -166,12 +214,12 @@ func (s *situation) finish() *Situation {
 	return &Situation{Now: s.now, View: s.v}
 }
 
-// publish makes the member key say what it should say: the rule that keeps it so is asked.
-func (s *situation) publish() {
+// publish brings the member key up to date, using the rule that maintains it.
+func (s *situationBuilder) publish() {
 	v := &s.v
 	store := v.Lanes[ha.LaneStore]
 	v.Lanes[ha.LaneStore] = ha.Flight{}
-	for _, r := range rule("pulse.publish").Check(s.now, v).Do {
+	for _, r := range standardRule("pulse.publish").Check(s.now, v).Do {
 		if p, ok := r.(ha.Publish); ok {
 			v.Store.Member, v.Store.MemberAt = p.Member, s.now.Add(-time.Second)
 		}
@@ -179,8 +227,8 @@ func (s *situation) publish() {
 	v.Lanes[ha.LaneStore] = store
 }
 
-// rule finds a standard rule.
-func rule(id ha.RuleID) ha.Rule {
+// standardRule finds a standard rule.
+func standardRule(id ha.RuleID) ha.Rule {
 	for _, section := range standardRules.Sections {
 		for _, r := range section.Rules {
 			if r.ID == id {
@@ -200,24 +248,24 @@ func memberOf(c *dcs.Cluster, name string) *dcs.Member {
 	return nil
 }
 
-// words are the words of one line after its noun.
-type words struct {
+// wordScanner reads the words of one line after its noun, and keeps the first error.
+type wordScanner struct {
 	noun string
 	rest []string
 	now  time.Time
 	err  error
 }
 
-func (w *words) fail(err error) {
+func (w *wordScanner) fail(err error) {
 	if w.err == nil {
 		w.err = err
 	}
 }
 
-func (w *words) more() bool { return w.err == nil && len(w.rest) > 0 }
+func (w *wordScanner) hasMore() bool { return w.err == nil && len(w.rest) > 0 }
 
 // next is the next word.
-func (w *words) next() string {
+func (w *wordScanner) next() string {
 	if len(w.rest) == 0 {
 		w.fail(fmt.Errorf("%s: a word is missing", w.noun))
 		return ""
@@ -227,20 +275,22 @@ func (w *words) next() string {
 	return x
 }
 
-// unknown refuses a word.
-func (w *words) unknown(x string) { w.fail(fmt.Errorf("%s does not know the word %q", w.noun, x)) }
+// failUnknownWord refuses a word.
+func (w *wordScanner) failUnknownWord(x string) {
+	w.fail(fmt.Errorf("%s does not know the word %q", w.noun, x))
+}
 
-// text is the rest of the line.
-func (w *words) text() string {
+// restOfLine is the rest of the line.
+func (w *wordScanner) restOfLine() string {
 	t := strings.Join(w.rest, " ")
 	w.rest = nil
 	return t
 }
 
 // time is a moment relative to now.
-func (w *words) time() time.Time { return w.now.Add(w.duration()) }
+func (w *wordScanner) time() time.Time { return w.now.Add(w.duration()) }
 
-func (w *words) duration() time.Duration {
+func (w *wordScanner) duration() time.Duration {
 	x := w.next()
 	d, err := time.ParseDuration(x)
 	if err != nil && w.err == nil {
@@ -249,7 +299,7 @@ func (w *words) duration() time.Duration {
 	return d
 }
 
-func (w *words) number() int {
+func (w *wordScanner) number() int {
 	x := w.next()
 	n, err := strconv.Atoi(x)
 	if err != nil && w.err == nil {
@@ -258,9 +308,9 @@ func (w *words) number() int {
 	return n
 }
 
-func (w *words) timeline() postgres.Timeline { return postgres.Timeline(w.number()) }
+func (w *wordScanner) timeline() postgres.Timeline { return postgres.Timeline(w.number()) }
 
-func (w *words) lsn() postgres.LSN {
+func (w *wordScanner) lsn() postgres.LSN {
 	l, err := postgres.ParseLSN(w.next())
 	if err != nil && w.err == nil {
 		w.fail(err)
@@ -269,9 +319,9 @@ func (w *words) lsn() postgres.LSN {
 }
 
 // switches reads timeline switches until the end of the line: 1@0/90 is the end of timeline 1.
-func (w *words) switches() postgres.History {
+func (w *wordScanner) switches() postgres.History {
 	var h postgres.History
-	for w.more() {
+	for w.hasMore() {
 		tl, at, ok := strings.Cut(w.next(), "@")
 		n, err := strconv.Atoi(tl)
 		l, err2 := postgres.ParseLSN(at)

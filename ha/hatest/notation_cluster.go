@@ -10,37 +10,37 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// readLeader: NAME [session ID | no-session]: who holds the leader key; none: nobody.
-func readLeader(s *situation, w *words) {
+// parseLeader: NAME [session ID | no-session]: who holds the leader key; none: nobody.
+func parseLeader(s *situationBuilder, w *wordScanner) {
 	name := w.next()
 	if name == "none" {
 		s.v.Store.Cluster.Leader = nil
 		return
 	}
 	l := &dcs.Leader{Name: name, Meta: dcs.Meta{Version: 10, Created: 10, Session: "s-" + name}}
-	for w.more() {
+	for w.hasMore() {
 		switch x := w.next(); x {
 		case "session":
 			l.Meta.Session = w.next()
 		case "no-session":
 			l.Meta.Session = ""
 		default:
-			w.unknown(x)
+			w.failUnknownWord(x)
 		}
 	}
 	s.v.Store.Cluster.Leader = l
 	s.v.Rejoin.Leader = l.Meta.Created
 }
 
-// readMember: NAME ROLE STATE [tl N] [lsn LSN] [session ID] [no-address] [ttl SECONDS]
+// parseMember: NAME ROLE STATE [tl N] [lsn LSN] [session ID] [no-address] [ttl SECONDS]
 // [checkpointing] [tanist] [unfenced] [heir NAME] [starved] [streaming|in-archive-recovery] [tag
 // NAME=VALUE]. A STATE has hyphens.
-func readMember(s *situation, w *words) {
+func parseMember(s *situationBuilder, w *wordScanner) {
 	name := w.next()
 	m := dcs.Member{Name: name, Meta: dcs.Meta{Version: 20, Created: 20, Session: "s-" + name}}
 	m.Data = dcs.MemberData{ConnURL: connURL(name), APIURL: apiURL(name), Role: dcs.Role(w.next()),
 		State: dcs.State(strings.ReplaceAll(w.next(), "-", " ")), Tags: map[string]any{}}
-	for w.more() {
+	for w.hasMore() {
 		switch x := w.next(); x {
 		case "tl":
 			m.Data.Timeline = uint32(w.number())
@@ -72,39 +72,39 @@ func readMember(s *situation, w *words) {
 				m.Data.Tags[k] = n
 			}
 		default:
-			w.unknown(x)
+			w.failUnknownWord(x)
 		}
 	}
 	s.v.Store.Cluster.Members = append(s.v.Store.Cluster.Members, m)
 }
 
-// readVacant: since TIME [last NAME] [ended] [moved TIME]: nobody leads, and we remember since
-// when, who did, whether in order, and when our log grew last.
-func readVacant(s *situation, w *words) {
+// parseVacant: since TIME [last NAME] [ended] [moved TIME]: there is no leader. The words say since
+// when, who led last, whether it ended cleanly, and when the local WAL last grew.
+func parseVacant(s *situationBuilder, w *wordScanner) {
 	s.v.Store.Cluster.Leader = nil
-	for w.more() {
+	for w.hasMore() {
 		switch x := w.next(); x {
 		case "since":
 			s.v.Vacancy.Since = w.time()
 		case "last":
-			s.last = w.next()
+			s.lastLeader = w.next()
 		case "moved":
 			s.v.Vacancy.Moved = w.time()
 		case "ended":
 			s.v.Vacancy.Ended = true
 		default:
-			w.unknown(x)
+			w.failUnknownWord(x)
 		}
 	}
 }
 
-// readChanged: TIME [leader NAME]... [knew NAME]... [failsafe NAME]... [back] [blind]: when it was
-// noticed that another store answers, and whom the old one knew.
-func readChanged(s *situation, w *words) {
+// parseChanged: TIME [leader NAME]... [knew NAME]... [failsafe NAME]... [back] [blind]: when the
+// node noticed that the store was replaced, and the members that the old store had.
+func parseChanged(s *situationBuilder, w *wordScanner) {
 	c := &s.v.Changed
 	c.Since, c.Why, c.Founded, c.StoreID = w.time(), "the store was wiped", true, "old"
 	s.v.Store.Cluster.StoreID, s.v.Store.Cluster.Leader = "new", nil
-	for w.more() {
+	for w.hasMore() {
 		switch x := w.next(); x {
 		case "blind":
 			c.Blind = true
@@ -123,45 +123,26 @@ func readChanged(s *situation, w *words) {
 			c.Known = append(c.Known, dcs.Member{Name: name, Meta: dcs.Meta{Session: "old-" + name},
 				Data: dcs.MemberData{ConnURL: connURL(name), APIURL: apiURL(name)}})
 		default:
-			w.unknown(x)
+			w.failUnknownWord(x)
 		}
 	}
 }
 
-// readKnown: NAME: a member when somebody led last, whose key may have expired since.
-func readKnown(s *situation, w *words) {
+// parseKnown: NAME: a member at the time of the last leader, whose key may have expired since.
+func parseKnown(s *situationBuilder, w *wordScanner) {
 	name := w.next()
-	s.v.Vacancy.Known = append(s.v.Vacancy.Known, dcs.Member{Name: name, Data: dcs.MemberData{ConnURL: connURL(name), APIURL: apiURL(name)}})
+	m := dcs.Member{Name: name, Data: dcs.MemberData{ConnURL: connURL(name), APIURL: apiURL(name)}}
+	s.v.Vacancy.Known = append(s.v.Vacancy.Known, m)
 }
 
-// readPeer is what a member has answered: NAME standby | primary | down | silent | asking, then [tl
-// N] [lsn LSN] [leads] [asked TIME] [at TIME] [start-id ID] [calls-itself SCOPE/NAME] [clone-failed
-// TIME]. An answer was asked for half a second ago unless asked says otherwise.
-func readPeer(s *situation, w *words) {
+// parsePeer is what a member has answered: NAME standby | primary | down | silent | asking, then
+// [tl N] [lsn LSN] [leads] [asked TIME] [at TIME] [start-id ID] [calls-itself SCOPE/NAME]
+// [clone-failed TIME]. An answer was asked for half a second ago unless asked says otherwise.
+func parsePeer(s *situationBuilder, w *wordScanner) {
 	name := w.next()
-	p := ha.PeerView{AskedAt: s.now.Add(-500 * time.Millisecond), At: s.now.Add(-490 * time.Millisecond)}
+	p := s.parsePeerKind(name, w)
 	a := &p.Answer
-	a.Name = name
-	switch kind := w.next(); kind {
-	case "standby", "primary":
-		a.Reachable, a.StartID, a.State, a.Role = true, name+"-1", dcs.StateRunning, dcs.RoleReplica
-		a.InRecovery, a.Writable = kind == "standby", kind == "primary"
-		a.Position = postgres.Position{Timeline: 1, LSN: 0x90}
-		if a.Writable {
-			a.Role = dcs.RolePrimary
-		}
-	case "down":
-		a.Reachable, a.StartID, a.State, a.Role = true, name+"-1", dcs.StateStopped, dcs.RoleDemoted
-	case "silent":
-		a.Problem, p.SilentSince = "timeout", p.AskedAt
-	case "asking":
-		p = ha.PeerView{Asking: 8, Sent: s.now.Add(-100 * time.Millisecond)}
-	case "unasked":
-		p = ha.PeerView{}
-	default:
-		w.unknown(kind)
-	}
-	for w.more() {
+	for w.hasMore() {
 		switch x := w.next(); x {
 		case "tl":
 			a.Position.Timeline = w.timeline()
@@ -213,7 +194,7 @@ func readPeer(s *situation, w *words) {
 		case "clone-failed":
 			p.CloneFailed = w.time()
 		default:
-			w.unknown(x)
+			w.failUnknownWord(x)
 		}
 	}
 	if s.v.Peers == nil {
@@ -222,14 +203,41 @@ func readPeer(s *situation, w *words) {
 	s.v.Peers[name] = p
 }
 
+// parsePeerKind parses the word after a peer's name, and returns the defaults for that kind.
+func (s *situationBuilder) parsePeerKind(name string, w *wordScanner) ha.PeerView {
+	p := ha.PeerView{AskedAt: s.now.Add(-500 * time.Millisecond), At: s.now.Add(-490 * time.Millisecond)}
+	a := &p.Answer
+	a.Name = name
+	switch kind := w.next(); kind {
+	case "standby", "primary":
+		a.Reachable, a.StartID, a.State, a.Role = true, name+"-1", dcs.StateRunning, dcs.RoleReplica
+		a.InRecovery, a.Writable = kind == "standby", kind == "primary"
+		a.Position = postgres.Position{Timeline: 1, LSN: 0x90}
+		if a.Writable {
+			a.Role = dcs.RolePrimary
+		}
+	case "down":
+		a.Reachable, a.StartID, a.State, a.Role = true, name+"-1", dcs.StateStopped, dcs.RoleDemoted
+	case "silent":
+		a.Problem, p.SilentSince = "timeout", p.AskedAt
+	case "asking":
+		p = ha.PeerView{Asking: 8, Sent: s.now.Add(-100 * time.Millisecond)}
+	case "unasked":
+		p = ha.PeerView{}
+	default:
+		w.failUnknownWord(kind)
+	}
+	return p
+}
+
 // failoverVersion is the version of the request in every situation.
 const failoverVersion = 50
 
-// readFailover: [leader NAME] [candidate NAME] [scheduled] [allow-slot-loss] [seen TIME]: what an
+// parseFailover: [leader NAME] [candidate NAME] [scheduled] [allow-slot-loss] [seen TIME]: what an
 // operator asks for.
-func readFailover(s *situation, w *words) {
+func parseFailover(s *situationBuilder, w *wordScanner) {
 	f := &dcs.Failover{Version: failoverVersion}
-	for w.more() {
+	for w.hasMore() {
 		switch x := w.next(); x {
 		case "leader":
 			f.Leader = w.next()
@@ -243,19 +251,19 @@ func readFailover(s *situation, w *words) {
 		case "seen":
 			s.v.RequestSeen = w.time()
 		default:
-			w.unknown(x)
+			w.failUnknownWord(x)
 		}
 	}
 	s.v.Store.Cluster.Failover = f
 }
 
-// readFailedRequest: TEXT: the request could not be done.
-func readFailedRequest(s *situation, w *words) {
-	s.v.FailedRequest, s.v.FailedWhy = failoverVersion, w.text()
+// parseFailedRequest: TEXT: the request could not be done.
+func parseFailedRequest(s *situationBuilder, w *wordScanner) {
+	s.v.FailedRequest, s.v.FailedWhy = failoverVersion, w.restOfLine()
 }
 
-// readInitialize: absent | empty [session ID] | a system identifier.
-func readInitialize(s *situation, w *words) {
+// parseInitialize: absent | empty [session ID] | a system identifier.
+func parseInitialize(s *situationBuilder, w *wordScanner) {
 	i := &dcs.Initialize{Entry: dcs.Meta{Version: 1, Created: 1}}
 	switch x := w.next(); x {
 	case "absent":
@@ -264,25 +272,25 @@ func readInitialize(s *situation, w *words) {
 	default:
 		i.SystemID = x
 	}
-	for w.more() && i != nil {
+	for w.hasMore() && i != nil {
 		if x := w.next(); x != "session" {
-			w.unknown(x)
+			w.failUnknownWord(x)
 		}
 		i.Entry.Session = w.next()
 	}
 	s.v.Store.Cluster.Initialize = i
 }
 
-// readConfig: absent: the store has no dynamic configuration.
-func readConfig(s *situation, w *words) {
+// parseConfig: absent: the store has no dynamic configuration.
+func parseConfig(s *situationBuilder, w *wordScanner) {
 	if x := w.next(); x != "absent" {
-		w.unknown(x)
+		w.failUnknownWord(x)
 	}
 	s.v.Store.Cluster.Config = nil
 }
 
-// readHistory: N@LSN ...: the switches in /history.
-func readHistory(s *situation, w *words) {
+// parseHistory: N@LSN ...: the switches in /history.
+func parseHistory(s *situationBuilder, w *wordScanner) {
 	for _, h := range w.switches() {
 		s.v.Store.Cluster.History = append(s.v.Store.Cluster.History,
 			dcs.HistoryLine{Timeline: uint32(h.Parent), LSN: uint64(h.LSN), Reason: h.Reason})
@@ -290,13 +298,17 @@ func readHistory(s *situation, w *words) {
 	s.v.Store.Cluster.HistoryVersion = 30
 }
 
-// readReserved: N: the highest timeline that a leader has reserved.
-func readReserved(s *situation, w *words) {
+// parseReserved: N: the highest timeline that a leader has reserved.
+func parseReserved(s *situationBuilder, w *wordScanner) {
 	s.v.Store.Cluster.Reserved = dcs.Reserved{Version: 40, Timeline: uint32(w.number())}
 }
 
-// readOptime: LSN: the leader's last known position.
-func readOptime(s *situation, w *words) { s.v.Store.Cluster.Status.Optime = uint64(w.lsn()) }
+// parseOptime: LSN: the leader's last known position.
+func parseOptime(s *situationBuilder, w *wordScanner) {
+	s.v.Store.Cluster.Status.Optime = uint64(w.lsn())
+}
 
-// readLed: NAME: the leader of the last event in the store.
-func readLed(s *situation, w *words) { s.v.Store.Cluster.Events = []dcs.Event{{Leader: w.next()}} }
+// parseLed: NAME: the leader of the last event in the store.
+func parseLed(s *situationBuilder, w *wordScanner) {
+	s.v.Store.Cluster.Events = []dcs.Event{{Leader: w.next()}}
+}

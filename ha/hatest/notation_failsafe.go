@@ -7,12 +7,12 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 )
 
-// readFailsafe: [on] [key NAME,NAME] [doubt NAME] [promise NAME TIME] [asking] [failed TIME TEXT]:
-// the mode, the members in the store's /failsafe, one whom a write of unknown fate may have added,
-// a promise that we have made, a round under way, and one that ended in vain.
-func readFailsafe(s *situation, w *words) {
+// parseFailsafe: [on] [key NAME,NAME] [doubt NAME] [promise NAME TIME] [asking] [failed TIME TEXT]:
+// the mode, the members in the store's /failsafe, a member that a write with an unknown outcome may
+// have added, a promise that this node has made, a round in progress, and a round that failed.
+func parseFailsafe(s *situationBuilder, w *wordScanner) {
 	f := &s.v.Failsafe
-	for w.more() {
+	for w.hasMore() {
 		switch x := w.next(); x {
 		case "on":
 			s.v.Settings.Failsafe = true
@@ -30,11 +30,12 @@ func readFailsafe(s *situation, w *words) {
 		case "slot": // NAME LSN: a replication slot there
 			f.Promise.Slots = map[string]uint64{w.next(): uint64(w.lsn())}
 		case "asking":
-			s.v.Lanes[ha.LaneFailsafe] = ha.Flight{ID: 9, Since: s.now.Add(-100 * time.Millisecond), Name: "ask failsafe"}
+			since := s.now.Add(-100 * time.Millisecond)
+			s.v.Lanes[ha.LaneFailsafe] = ha.Flight{ID: 9, Since: since, Name: "ask failsafe"}
 		case "failed":
-			f.Failed, f.Problem = w.time(), w.text()
+			f.Failed, f.Problem = w.time(), w.restOfLine()
 		default:
-			w.unknown(x)
+			w.failUnknownWord(x)
 		}
 	}
 }

@@ -10,22 +10,22 @@ import (
 // ourPostmaster is the server that runs here.
 var ourPostmaster = postgres.Postmaster{PID: 100, Start: 100}
 
-// readLocal: unknown | empty | unfinished TASK | foreign TEXT | unreadable TEXT | down | starting |
-// standby | primary, then [tl N] [control STATE] [control-tl N] [signal] [sysid ID] [runs] [silent]
-// [lsn LSN] [refuses] [history N@LSN ...] and [seen TIME] [stale] [disturbed TIME] [closed]
-// [held TIME] [streaming] [paused] [lacks TIME] [not-streaming TIME] [crashed TIME] [unswept]
-// [was-primary] [cloned] [start-failed N TIME] [stray-history] [promotion-asked] [asked]
+// parseLocal: unknown | empty | unfinished TASK | foreign TEXT | unreadable TEXT | down | starting
+// | standby | primary, then [tl N] [control STATE] [control-tl N] [signal] [sysid ID] [runs]
+// [silent] [lsn LSN] [refuses] [history N@LSN ...] and [seen TIME] [stale] [disturbed TIME]
+// [closed] [held TIME] [streaming] [paused] [lacks TIME] [not-streaming TIME] [crashed TIME]
+// [unswept] [was-primary] [cloned] [start-failed N TIME] [stray-history] [promotion-asked] [asked]
 // [never-consistent] [ails KIND TIME] [silent-since TIME] [relieved KIND TIME] [elsewhere TIME]
 // [unarchived N] [restores] [checkpoint LSN] [version N] [stalled TIME]. A STATE has hyphens.
-func readLocal(s *situation, w *words) {
+func parseLocal(s *situationBuilder, w *wordScanner) {
 	l := &s.v.Local
 	kind := w.next()
-	if !s.localKind(kind, w) {
+	if !s.parseLocalKind(kind, w) {
 		return
 	}
-	for w.more() {
+	for w.hasMore() {
 		x := w.next()
-		if s.localState(x, w) {
+		if s.parseLocalState(x, w) {
 			continue
 		}
 		switch x {
@@ -47,14 +47,15 @@ func readLocal(s *situation, w *words) {
 			l.Stalled = l.NotStreaming
 		case "crashed":
 			l.Crashed, l.WasPrimary = w.time(), true
-		case "halted": // TIME: when somebody else shut it down
+		case "halted": // TIME: when it was shut down outside the agent
 			l.Halted = w.time()
 		case "unswept":
 			l.Unswept = true
 		case "ails": // KIND TIME: since when
 			kind := postgres.AilmentKind(w.next())
-			l.Obs.Ails, l.Incapable = []postgres.Ailment{{Kind: kind, Cause: "it suffers from " + string(kind)}}, w.time()
-		case "elsewhere": // TIME: since when it streams from a server that it was not told to follow
+			l.Obs.Ails = []postgres.Ailment{{Kind: kind, Cause: "it suffers from " + string(kind)}}
+			l.Incapable = w.time()
+		case "elsewhere": // TIME: since when it streams from a server other than its upstream
 			l.Elsewhere = ha.Elsewhere{From: "old:5432 without a slot", Since: w.time()}
 		case "silent-since":
 			l.Silent = w.time()
@@ -77,13 +78,13 @@ func readLocal(s *situation, w *words) {
 		case "promotion-asked":
 			l.PromotionAsked = ourPostmaster
 		default:
-			w.unknown(x)
+			w.failUnknownWord(x)
 		}
 	}
 }
 
-// localKind sets the kind of the server; false: there is no more to say.
-func (s *situation) localKind(kind string, w *words) bool {
+// parseLocalKind sets the kind of the server. It returns false if no more words can follow.
+func (s *situationBuilder) parseLocalKind(kind string, w *wordScanner) bool {
 	l := &s.v.Local
 	o := &l.Obs
 	switch kind {
@@ -95,19 +96,19 @@ func (s *situation) localKind(kind string, w *words) bool {
 	case "unfinished":
 		o.DataDir, o.Control, o.Unfinished = postgres.DataDirUnfinished, nil, postgres.TaskKind(w.next())
 	case "foreign", "unreadable":
-		o.DataDir, o.Control, o.Problem = postgres.DataDir(kind), nil, w.text()
+		o.DataDir, o.Control, o.Problem = postgres.DataDir(kind), nil, w.restOfLine()
 		return false
 	case "down":
 	case "starting", "standby", "primary":
-		s.localRuns(kind)
+		s.setLocalRunning(kind)
 	default:
-		w.unknown(kind)
+		w.failUnknownWord(kind)
 	}
 	return true
 }
 
-// localRuns makes the server one that runs.
-func (s *situation) localRuns(kind string) {
+// setLocalRunning makes the server one that runs.
+func (s *situationBuilder) setLocalRunning(kind string) {
 	l := &s.v.Local
 	o := &l.Obs
 	pm := ourPostmaster
@@ -117,8 +118,9 @@ func (s *situation) localRuns(kind string) {
 		o.Accepting, o.SQLError = postgres.AcceptingStarting, "the database system is starting up"
 		return
 	}
-	o.Accepting, o.SQL = postgres.AcceptingYes, &postgres.SQLFacts{InRecovery: kind == "standby", Timeline: 1, ServerVersion: 150000}
-	s.localPosition(0x90)
+	o.Accepting = postgres.AcceptingYes
+	o.SQL = &postgres.SQLFacts{InRecovery: kind == "standby", Timeline: 1, ServerVersion: 150000}
+	s.setLocalPosition(0x90)
 	if kind == "primary" {
 		o.Control.State, l.WasPrimary = postgres.ControlInProduction, true
 	}
@@ -127,8 +129,8 @@ func (s *situation) localRuns(kind string) {
 // checkpointSize is the length of a checkpoint record.
 const checkpointSize = 100
 
-// localPosition sets how far the log reaches.
-func (s *situation) localPosition(lsn postgres.LSN) {
+// setLocalPosition sets how far the WAL reaches.
+func (s *situationBuilder) setLocalPosition(lsn postgres.LSN) {
 	o := &s.v.Local.Obs
 	switch {
 	case o.SQL != nil && o.SQL.InRecovery:
@@ -143,8 +145,8 @@ func (s *situation) localPosition(lsn postgres.LSN) {
 	}
 }
 
-// localState reads a word that concerns what was observed; false: it is another word.
-func (s *situation) localState(x string, w *words) bool {
+// parseLocalState parses a word about the observation. It returns false for any other word.
+func (s *situationBuilder) parseLocalState(x string, w *wordScanner) bool {
 	o := &s.v.Local.Obs
 	switch x {
 	case "checkpoint": // the last one in pg_control
@@ -162,9 +164,9 @@ func (s *situation) localState(x string, w *words) bool {
 	case "control-tl":
 		o.Control.Timeline = w.timeline()
 	case "lsn":
-		s.localPosition(w.lsn())
+		s.setLocalPosition(w.lsn())
 	case "control":
-		o.Control.State = controlState(w.next())
+		o.Control.State = parseControlState(w.next())
 	case "signal":
 		o.Standby = true
 	case "sysid":
@@ -183,7 +185,8 @@ func (s *situation) localState(x string, w *words) bool {
 	case "paused":
 		o.SQL.ReplayPaused = true
 	case "lacks":
-		s.v.Local.Starved, o.SQL.ReplayPaused, o.Lacks = w.time(), true, map[string][2]int{"max_connections": {100, 200}}
+		s.v.Local.Starved, o.SQL.ReplayPaused = w.time(), true
+		o.Lacks = map[string][2]int{"max_connections": {100, 200}}
 	case "refuses": // it lets clients in, but not the agent
 		o.SQL, o.SQLError, o.Refused = nil, "sorry, too many clients already", true
 	case "silent-stream": // it has replayed all, and its receiver gets nothing
@@ -198,8 +201,8 @@ func (s *situation) localState(x string, w *words) bool {
 	return true
 }
 
-// controlState reads a state of pg_control, with hyphens for spaces.
-func controlState(x string) postgres.ControlState {
+// parseControlState reads a state of pg_control, with hyphens for spaces.
+func parseControlState(x string) postgres.ControlState {
 	b := []byte(x)
 	for i := range b {
 		if b[i] == '-' {
@@ -209,19 +212,19 @@ func controlState(x string) postgres.ControlState {
 	return postgres.ControlState(b)
 }
 
-// readUpstream: NAME | none: whom our server was last configured to stream from by us.
-func readUpstream(s *situation, w *words) {
+// parseUpstream: NAME | none: the upstream that this agent last configured for its server.
+func parseUpstream(s *situationBuilder, w *wordScanner) {
 	if s.upstream = w.next(); s.upstream == "none" {
 		s.upstream = "-"
 	}
 }
 
-// readRejoin: lineage tl N lsn LSN [in-recovery] [sysid ID] [switches N@LSN ...] | [since TIME]
+// parseRejoin: lineage tl N lsn LSN [in-recovery] [sysid ID] [switches N@LSN ...] | [since TIME]
 // [asked TIME] [first TIME] [tries N] [gone LSN] [recovered] [restarts N] [rewinds N] [rewound N]
 // [failed TIME TEXT].
-func readRejoin(s *situation, w *words) {
+func parseRejoin(s *situationBuilder, w *wordScanner) {
 	r := &s.v.Rejoin
-	for w.more() {
+	for w.hasMore() {
 		switch x := w.next(); x {
 		case "lineage":
 			r.Lineage, r.At = &postgres.Lineage{SystemID: SystemID, Timeline: 1}, s.now.Add(-time.Second)
@@ -256,19 +259,19 @@ func readRejoin(s *situation, w *words) {
 		case "rewinds":
 			r.Rewinds = w.number()
 		case "failed":
-			r.Failed, r.Problem = w.time(), w.text()
+			r.Failed, r.Problem = w.time(), w.restOfLine()
 		default:
-			w.unknown(x)
+			w.failUnknownWord(x)
 		}
 	}
 }
 
-// readSlot: NAME [gone] [active] [logical] [ours] [named] [synced] [holds-rows] [lost] [extended]
+// parseSlot: NAME [gone] [active] [logical] [ours] [named] [synced] [holds-rows] [lost] [extended]
 // [at LSN] [confirmed LSN] [leader LSN] [retained] [failover] [decodes] [marked KIND] [old-mark
 // KIND] [leader-lost]: a replication slot of our server.
-func readSlot(s *situation, w *words) {
+func parseSlot(s *situationBuilder, w *wordScanner) {
 	x, gone := postgres.Slot{Name: w.next(), Physical: true, RestartLSN: 0x50, WALStatus: "reserved"}, false
-	for w.more() {
+	for w.hasMore() {
 		switch word := w.next(); word {
 		case "active":
 			x.Active = true
@@ -288,16 +291,16 @@ func readSlot(s *situation, w *words) {
 			x.RestartLSN = w.lsn()
 		case "confirmed":
 			x.Confirmed = w.lsn()
-		case "leader": // where its twin on the leader is
-			s.slotStatus(x.Name, uint64(w.lsn()))
+		case "leader": // the position of the same slot on the leader
+			s.setSlotStatus(x.Name, uint64(w.lsn()))
 		case "leader-restart": // from where its consumer on the leader needs WAL
-			s.slotStatus("restart:"+x.Name, uint64(w.lsn()))
+			s.setSlotStatus("restart:"+x.Name, uint64(w.lsn()))
 		case "marked": // synced or copied, by the present leader
-			s.slotStatus(w.next()+":"+x.Name, 10)
+			s.setSlotStatus(w.next()+":"+x.Name, 10)
 		case "old-mark": // by the leader before
-			s.slotStatus(w.next()+":"+x.Name, 5)
+			s.setSlotStatus(w.next()+":"+x.Name, 5)
 		case "leader-lost":
-			s.slotStatus("lost:"+x.Name, 0x50)
+			s.setSlotStatus("lost:"+x.Name, 0x50)
 		case "failover":
 			x.Failover = true
 		case "decodes": // as the setting "logical" says
@@ -307,7 +310,7 @@ func readSlot(s *situation, w *words) {
 		case "lost", "extended":
 			x.WALStatus = word
 		default:
-			w.unknown(word)
+			w.failUnknownWord(word)
 		}
 	}
 	if !gone {
@@ -315,11 +318,11 @@ func readSlot(s *situation, w *words) {
 	}
 }
 
-// readConsumersWait: SLOTS, with commas: synchronized_standby_slots as the server was told.
-func readConsumersWait(s *situation, w *words) { s.v.Configured.StandbySlots = w.next() }
+// parseConsumersWait: SLOTS, with commas: synchronized_standby_slots as configured.
+func parseConsumersWait(s *situationBuilder, w *wordScanner) { s.v.Configured.StandbySlots = w.next() }
 
-// slotStatus adds an entry to the slots of /status.
-func (s *situation) slotStatus(name string, value uint64) {
+// setSlotStatus adds an entry to the slots of /status.
+func (s *situationBuilder) setSlotStatus(name string, value uint64) {
 	status := &s.v.Store.Cluster.Status
 	if status.Slots == nil {
 		status.Slots = map[string]uint64{}
@@ -327,15 +330,15 @@ func (s *situation) slotStatus(name string, value uint64) {
 	status.Slots[name] = value
 }
 
-// readAbsent: SLOT TIME [from NAME]: a member whose key went then, by the name of its slot.
-func readAbsent(s *situation, w *words) {
+// parseAbsent: SLOT TIME [from NAME]: a member whose key vanished at TIME, by the name of its slot.
+func parseAbsent(s *situationBuilder, w *wordScanner) {
 	if s.v.AbsentSlots == nil {
 		s.v.AbsentSlots = map[string]ha.AbsentSlot{}
 	}
 	name, a := w.next(), ha.AbsentSlot{Since: w.time()}
-	if w.more() {
+	if w.hasMore() {
 		if x := w.next(); x != "from" {
-			w.unknown(x)
+			w.failUnknownWord(x)
 		}
 		a.From = w.next()
 	}

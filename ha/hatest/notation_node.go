@@ -10,12 +10,21 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// readMe: NAME [can-found] [unfenced] [started TIME].
-func readMe(s *situation, w *words) {
+// parseMe: NAME [can-found] [unfenced] [started TIME].
+func parseMe(s *situationBuilder, w *wordScanner) {
 	name := w.next()
-	s.v.Self = ha.Self{Name: name, Scope: "demo", Version: "4.1.4", StartID: name + "-1", Started: s.now.Add(-time.Hour), Fence: "guard", Fenced: true,
-		ConnURL: connURL(name), APIURL: apiURL(name)}
-	for w.more() {
+	s.v.Self = ha.Self{
+		Name:    name,
+		Scope:   "demo",
+		Version: "4.1.4",
+		StartID: name + "-1",
+		Started: s.now.Add(-time.Hour),
+		Fence:   "guard",
+		Fenced:  true,
+		ConnURL: connURL(name),
+		APIURL:  apiURL(name),
+	}
+	for w.hasMore() {
 		switch x := w.next(); x {
 		case "can-found":
 			s.v.Self.CanFound = true
@@ -24,7 +33,7 @@ func readMe(s *situation, w *words) {
 		case "started":
 			s.v.Self.Started = w.time()
 		default:
-			w.unknown(x)
+			w.failUnknownWord(x)
 		}
 	}
 }
@@ -32,9 +41,9 @@ func readMe(s *situation, w *words) {
 func connURL(name string) string { return "postgres://" + name + ":5432/postgres" }
 func apiURL(name string) string  { return "http://" + name + ":8008/patroni" }
 
-// readTags: [nofailover] [nostream] [priority N] [from NAME].
-func readTags(s *situation, w *words) {
-	for w.more() {
+// parseTags: [nofailover] [nostream] [priority N] [from NAME].
+func parseTags(s *situationBuilder, w *wordScanner) {
+	for w.hasMore() {
 		switch x := w.next(); x {
 		case "nofailover":
 			s.v.Settings.Tags.NoFailover = true
@@ -45,20 +54,20 @@ func readTags(s *situation, w *words) {
 		case "priority":
 			s.v.Settings.Tags.FailoverPriority = w.number()
 		default:
-			w.unknown(x)
+			w.failUnknownWord(x)
 		}
 	}
 }
 
-// readSettings: [ttl D] [loop D] [retry D] [lag BYTES] [handover D] [start-timeout D]
+// parseSettings: [ttl D] [loop D] [retry D] [lag BYTES] [handover D] [start-timeout D]
 // [check-timeline] [sync MODE] [strict] [sync-count N] [standby-cluster] [archive-only]
 // [remote-backup] [slots] [slots-ttl D] [ignore-slot NAME] [permanent NAME] [permanent-on
 // CLUSTERTYPE NAME] [logical NAME] [archive MODE] [no-rewind] [restores] [wipe] [unknown]
 // [paused-member NAME] restores: a backup can be had without a leader; wipe: a
-// diverged data directory may be removed; unknown: the server was not told them yet.
-func readSettings(s *situation, w *words) {
+// diverged data directory may be removed; unknown: they are not applied to the server yet.
+func parseSettings(s *situationBuilder, w *wordScanner) {
 	t := &s.v.Settings
-	for w.more() {
+	for w.hasMore() {
 		switch x := w.next(); x {
 		case "ttl":
 			t.TTL = w.duration()
@@ -102,14 +111,14 @@ func readSettings(s *situation, w *words) {
 		case "unknown":
 			s.v.Configured.Sent, s.v.Configured.Done = 0, 0
 		default:
-			readSlotSetting(t, x, w)
+			parseSlotSetting(t, x, w)
 		}
 	}
 }
 
-// readSlotSetting reads the word x of the settings if it is about slots. Any other word is an
+// parseSlotSetting reads the word x of the settings if it is about slots. Any other word is an
 // error.
-func readSlotSetting(t *ha.Settings, x string, w *words) {
+func parseSlotSetting(t *ha.Settings, x string, w *wordScanner) {
 	switch x {
 	case "slots":
 		t.Postgres.UseSlots = true
@@ -120,22 +129,24 @@ func readSlotSetting(t *ha.Settings, x string, w *words) {
 	case "permanent":
 		t.Slots.Permanent = append(t.Slots.Permanent, ha.PermanentSlot{NamedSlot: postgres.NamedSlot{Name: w.next()}})
 	case "logical": // a permanent slot, with the wal_level that it needs
-		t.Slots.Permanent = append(t.Slots.Permanent, ha.PermanentSlot{NamedSlot: postgres.NamedSlot{Name: w.next(), Database: "app", Plugin: "pgoutput"}})
+		slot := postgres.NamedSlot{Name: w.next(), Database: "app", Plugin: "pgoutput"}
+		t.Slots.Permanent = append(t.Slots.Permanent, ha.PermanentSlot{NamedSlot: slot})
 		t.Postgres.Controlled = map[string]string{"wal_level": "logical"}
 	case "standby-slots": // synchronized_standby_slots of the user
 		t.Postgres.Parameters = map[string]string{"synchronized_standby_slots": w.next()}
 	case "permanent-on":
 		kind := w.next()
-		t.Slots.Permanent = append(t.Slots.Permanent, ha.PermanentSlot{NamedSlot: postgres.NamedSlot{Name: w.next()}, ClusterType: kind})
+		slot := postgres.NamedSlot{Name: w.next()}
+		t.Slots.Permanent = append(t.Slots.Permanent, ha.PermanentSlot{NamedSlot: slot, ClusterType: kind})
 	default:
-		w.unknown(x)
+		w.failUnknownWord(x)
 	}
 }
 
-// readStore: [unknown] [read TIME] [stale] [urgent] [tried TIME] [failed TIME] [problem TEXT].
-func readStore(s *situation, w *words) {
+// parseStore: [unknown] [read TIME] [stale] [urgent] [tried TIME] [failed TIME] [problem TEXT].
+func parseStore(s *situationBuilder, w *wordScanner) {
 	t := &s.v.Store
-	for w.more() {
+	for w.hasMore() {
 		switch x := w.next(); x {
 		case "unknown":
 			*t = ha.StoreView{}
@@ -153,16 +164,16 @@ func readStore(s *situation, w *words) {
 		case "failed":
 			t.FailedAt = w.time()
 		case "problem":
-			t.Problem = w.text()
+			t.Problem = w.restOfLine()
 		default:
-			w.unknown(x)
+			w.failUnknownWord(x)
 		}
 	}
 }
 
-// readSession: none | [kept TIME] [failed TIME].
-func readSession(s *situation, w *words) {
-	for w.more() {
+// parseSession: none | [kept TIME] [failed TIME].
+func parseSession(s *situationBuilder, w *wordScanner) {
+	for w.hasMore() {
 		switch x := w.next(); x {
 		case "none":
 			s.v.Session = ha.SessionView{}
@@ -172,15 +183,15 @@ func readSession(s *situation, w *words) {
 		case "failed":
 			s.v.Session.Failed = w.time()
 		default:
-			w.unknown(x)
+			w.failUnknownWord(x)
 		}
 	}
 }
 
-// readLease: held | doubt | lost | promised, then [sent TIME] [by-failsafe TIME] [since TIME]
+// parseLease: held | doubt | lost | promised, then [sent TIME] [by-failsafe TIME] [since TIME]
 // [timeline N] [late TIME] [renew-failed TIME] [giving] [cause TEXT]. A lease that is held shows in
 // the store as well, unless a line for the leader comes later.
-func readLease(s *situation, w *words) {
+func parseLease(s *situationBuilder, w *wordScanner) {
 	l := &s.v.Lease
 	switch x := w.next(); x {
 	case "held", "doubt", "lost", "promised":
@@ -188,7 +199,7 @@ func readLease(s *situation, w *words) {
 	case "none":
 		l.State = ha.LeaseNone
 	default:
-		w.unknown(x)
+		w.failUnknownWord(x)
 	}
 	l.Since, l.Decided = s.now.Add(-time.Minute), s.now.Add(-time.Minute)
 	if l.State == ha.LeaseHeld {
@@ -199,7 +210,7 @@ func readLease(s *situation, w *words) {
 	if l.State == ha.LeasePromised {
 		l.Auth = ha.Authority{Sent: s.now.Add(-time.Second), TTL: s.v.Settings.TTL, ByFailsafe: true}
 	}
-	for w.more() {
+	for w.hasMore() {
 		switch x := w.next(); x {
 		case "sent":
 			l.Auth.Sent = w.time()
@@ -217,34 +228,34 @@ func readLease(s *situation, w *words) {
 		case "giving":
 			l.Giving = true
 		case "cause":
-			l.Cause = w.text()
+			l.Cause = w.restOfLine()
 		default:
-			w.unknown(x)
+			w.failUnknownWord(x)
 		}
 	}
 }
 
-// readClaim: [mine] [founded] [failed TIME].
-func readClaim(s *situation, w *words) {
-	for w.more() {
+// parseClaim: [mine] [founded] [failed TIME].
+func parseClaim(s *situationBuilder, w *wordScanner) {
+	for w.hasMore() {
 		switch x := w.next(); x {
 		case "mine":
-			s.mine = true
+			s.ownsClaim = true
 		case "founded":
 			s.v.Initialize.Founded = true
 		case "failed":
 			s.v.Initialize.Failed = w.time()
 		default:
-			w.unknown(x)
+			w.failUnknownWord(x)
 		}
 	}
 }
 
-// readTask: KIND [with NAME] [why WHY] [since TIME] [by TIME] [as-primary] [phase NAME] [says TEXT]
-// [cancelled TIME].
-func readTask(s *situation, w *words) {
+// parseTask: KIND [with NAME] [why WHY] [since TIME] [by TIME] [as-primary] [phase NAME] [says
+// TEXT] [cancelled TIME].
+func parseTask(s *situationBuilder, w *wordScanner) {
 	t := &ha.TaskView{ID: 7, Task: postgres.Task{Kind: postgres.TaskKind(w.next())}, Since: s.now.Add(-time.Second)}
-	for w.more() {
+	for w.hasMore() {
 		switch x := w.next(); x {
 		case "with":
 			t.Task.Upstream = &postgres.Upstream{Name: w.next()}
@@ -261,11 +272,11 @@ func readTask(s *situation, w *words) {
 				t.Phase = postgres.PhaseShutDown
 			}
 		case "says":
-			t.Text = w.text()
+			t.Text = w.restOfLine()
 		case "cancelled":
 			t.CancelledAt, t.Cancelled = w.time(), "not needed any more"
 		default:
-			w.unknown(x)
+			w.failUnknownWord(x)
 		}
 	}
 	if t.Phase != "" {
@@ -275,11 +286,11 @@ func readTask(s *situation, w *words) {
 	s.v.Lanes[ha.LanePostgres] = ha.Flight{ID: t.ID, Since: t.Since, Name: string(t.Task.Kind)}
 }
 
-// readLast is the task that ended last: KIND [why WHY] [at TIME] [as-primary] [failed TEXT |
+// parseLast is the task that ended last: KIND [why WHY] [at TIME] [as-primary] [failed TEXT |
 // refused TEXT].
-func readLast(s *situation, w *words) {
+func parseLast(s *situationBuilder, w *wordScanner) {
 	t := &ha.TaskResult{Task: postgres.Task{Kind: postgres.TaskKind(w.next())}, At: s.now.Add(-200 * time.Millisecond)}
-	for w.more() {
+	for w.hasMore() {
 		switch x := w.next(); x {
 		case "why":
 			t.Why = ha.Why(w.next())
@@ -288,11 +299,11 @@ func readLast(s *situation, w *words) {
 		case "as-primary":
 			t.Task.AsPrimary = true
 		case "refused":
-			t.Fault = &ha.Fault{Kind: ha.FaultRefused, Text: w.text()}
+			t.Fault = &ha.Fault{Kind: ha.FaultRefused, Text: w.restOfLine()}
 		case "failed":
-			t.Fault = &ha.Fault{Kind: ha.FaultOther, Text: w.text()}
+			t.Fault = &ha.Fault{Kind: ha.FaultOther, Text: w.restOfLine()}
 		default:
-			w.unknown(x)
+			w.failUnknownWord(x)
 		}
 	}
 	if s.v.LastTask = t; s.v.Results == nil {
@@ -301,11 +312,11 @@ func readLast(s *situation, w *words) {
 	s.v.Results[t.Task.Kind] = t
 }
 
-// readHandover: WHY [candidate NAME] [end LSN] [since TIME] [best LSN] [advanced TIME] [reached
+// parseHandover: WHY [candidate NAME] [end LSN] [since TIME] [best LSN] [advanced TIME] [reached
 // NAME] [released].
-func readHandover(s *situation, w *words) {
+func parseHandover(s *situationBuilder, w *wordScanner) {
 	h := &ha.Handover{Why: ha.Why(w.next())}
-	for w.more() {
+	for w.hasMore() {
 		switch x := w.next(); x {
 		case "candidate":
 			h.Candidate = w.next()
@@ -324,24 +335,24 @@ func readHandover(s *situation, w *words) {
 		case "slots":
 			h.Slots = w.next()
 		default:
-			w.unknown(x)
+			w.failUnknownWord(x)
 		}
 	}
 	s.v.Handover = h
 }
 
-// readFence: [armed] [told TIME] [kill TIME] [of-another | for-start] [dismissed] [failures N]
-// [unguarded TIME] and last failed TIME TEXT | lost TEXT. It was told just now, and of the server
-// that runs here, unless the words say otherwise. A server without a guard is so since just now.
-func readFence(s *situation, w *words) {
+// parseFence: [armed] [told TIME] [kill TIME] [of-another | for-start] [dismissed] [failures N]
+// [unguarded TIME] and last failed TIME TEXT | lost TEXT. By default the fence was armed just now,
+// for the local server. A server without a guard lost it just now.
+func parseFence(s *situationBuilder, w *wordScanner) {
 	f := &s.v.Fence
-	for w.more() {
+	for w.hasMore() {
 		switch x := w.next(); x {
 		case "armed":
 			f.Armed, f.Order.At, f.Order.Kill = true, s.now, s.now.Add(time.Minute)
 		case "told":
 			f.Order.At = w.time()
-		case "knows": // the latest end that it was told
+		case "knows": // the latest deadline that it was sent
 			f.Until = w.time()
 		case "kill":
 			f.Order.Kill = w.time()
@@ -356,40 +367,41 @@ func readFence(s *situation, w *words) {
 		case "unguarded":
 			f.Unguarded = w.time()
 		case "failed":
-			f.Failed, f.Problem = w.time(), w.text()
+			f.Failed, f.Problem = w.time(), w.restOfLine()
 		case "lost":
-			f.Lost = w.text()
+			f.Lost = w.restOfLine()
 		default:
-			w.unknown(x)
+			w.failUnknownWord(x)
 		}
 	}
 }
 
-// readBusy: the lanes on which something is under way: store [hangs], observe, fence, configure,
+// parseBusy: the lanes on which something is under way: store [hangs], observe, fence, configure,
 // slots, watchdog.
-func readBusy(s *situation, w *words) {
+func parseBusy(s *situationBuilder, w *wordScanner) {
 	lanes := map[string]ha.Lane{"store": ha.LaneStore, "observe": ha.LaneObserve, "fence": ha.LaneFence,
 		"configure": ha.LaneConfigure, "slots": ha.LaneSlots, "watchdog": ha.LaneWatchdog}
-	for w.more() {
+	for w.hasMore() {
 		x := w.next()
-		if x == "hangs" { // for a second, and news of the leader key came past it
-			s.v.Lanes[ha.LaneStore].Since, s.v.Store.LeaderHint = s.now.Add(-time.Second), s.now.Add(-10*time.Millisecond)
+		if x == "hangs" { // for a second, and the leader key changed during the request
+			s.v.Lanes[ha.LaneStore].Since = s.now.Add(-time.Second)
+			s.v.Store.LeaderHint = s.now.Add(-10 * time.Millisecond)
 			continue
 		}
 		lane, ok := lanes[x]
 		if !ok {
-			w.unknown(x)
+			w.failUnknownWord(x)
 		}
 		s.v.Lanes[lane] = ha.Flight{ID: 9, Since: s.now.Add(-100 * time.Millisecond), Name: x}
 	}
 }
 
-// readShutdown: TIME: the agent was asked to end then.
-func readShutdown(s *situation, w *words) { s.v.Shutdown = w.time() }
+// parseShutdown: TIME: the agent was asked to end then.
+func parseShutdown(s *situationBuilder, w *wordScanner) { s.v.Shutdown = w.time() }
 
-// readCommand: look | await LSN | failsafe NAME | restart [WORDS] | cancel-restart | reinitialize
+// parseCommand: look | await LSN | failsafe NAME | restart [WORDS] | cancel-restart | reinitialize
 // [force] [from-leader], then [at TIME].
-func readCommand(s *situation, w *words) {
+func parseCommand(s *situationBuilder, w *wordScanner) {
 	c := ha.PendingCommand{ID: 5, At: s.now}
 	switch x := w.next(); x {
 	case "look":
@@ -399,12 +411,12 @@ func readCommand(s *situation, w *words) {
 	case "failsafe":
 		c.Command = ha.Failsafe{Ask: ha.FailsafeAsk{Name: w.next()}}
 	case "restart":
-		c.Command = readRestart(w)
+		c.Command = parseRestart(w)
 	case "cancel-restart":
 		c.Command = ha.CancelRestart{}
 	case "reinitialize":
 		r := ha.Reinitialize{}
-		for w.more() {
+		for w.hasMore() {
 			switch x := w.next(); x {
 			case "force":
 				r.Force = true
@@ -413,14 +425,14 @@ func readCommand(s *situation, w *words) {
 			case "at":
 				c.At = w.time()
 			default:
-				w.unknown(x)
+				w.failUnknownWord(x)
 			}
 		}
 		c.Command = r
 	default:
-		w.unknown(x)
+		w.failUnknownWord(x)
 	}
-	for w.more() {
+	for w.hasMore() {
 		if x := w.next(); x != "at" {
 			w.fail(fmt.Errorf("want at TIME, not %s", x))
 		}

@@ -8,11 +8,11 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// readRestart: [role ROLE] [below VERSION] [pending] [timeout D] [in TIME]: a restart and its
+// parseRestart: [role ROLE] [below VERSION] [pending] [timeout D] [in TIME]: a restart and its
 // conditions.
-func readRestart(w *words) ha.Restart {
+func parseRestart(w *wordScanner) ha.Restart {
 	var r ha.Restart
-	for w.more() {
+	for w.hasMore() {
 		switch x := w.next(); x {
 		case "role":
 			r.If.Role = dcs.Role(w.next())
@@ -25,18 +25,22 @@ func readRestart(w *words) ha.Restart {
 		case "in":
 			r.At = w.time()
 		default:
-			w.unknown(x)
+			w.failUnknownWord(x)
 		}
 	}
 	return r
 }
 
-// readOrder: restart | reinitialize | switchover, then [since TIME] [awaited] [timeout D]
+// parseOrder: restart | reinitialize | switchover, then [since TIME] [awaited] [timeout D]
 // [from-leader] [of-this-server]. It began with another server than the one that runs, unless the
 // words say otherwise; awaited: by command 5.
-func readOrder(s *situation, w *words) {
-	o := &ha.Order{What: ha.OrderKind(w.next()), Since: s.now.Add(-time.Second), Before: postgres.Postmaster{PID: 99, Start: 99}}
-	for w.more() {
+func parseOrder(s *situationBuilder, w *wordScanner) {
+	o := &ha.Order{
+		What:   ha.OrderKind(w.next()),
+		Since:  s.now.Add(-time.Second),
+		Before: postgres.Postmaster{PID: 99, Start: 99},
+	}
+	for w.hasMore() {
 		switch x := w.next(); x {
 		case "since":
 			o.Since = w.time()
@@ -50,31 +54,31 @@ func readOrder(s *situation, w *words) {
 			o.Command = 5
 			s.v.Commands = append(s.v.Commands, ha.PendingCommand{ID: 5, Command: ha.Restart{}, At: s.now})
 		default:
-			w.unknown(x)
+			w.failUnknownWord(x)
 		}
 	}
 	s.v.Order = o
 }
 
-// readScheduled: the words of a restart; of-another before them: the server was restarted since.
-func readScheduled(s *situation, w *words) {
+// parseScheduled: the words of a restart; of-another before them: the server was restarted since.
+func parseScheduled(s *situationBuilder, w *wordScanner) {
 	pm := ourPostmaster
 	if len(w.rest) > 0 && w.rest[0] == "of-another" {
 		pm = postgres.Postmaster{PID: 99, Start: 99}
 		w.next()
 	}
-	s.v.Scheduled = &ha.ScheduledRestart{Restart: readRestart(w), Postmaster: pm}
+	s.v.Scheduled = &ha.ScheduledRestart{Restart: parseRestart(w), Postmaster: pm}
 }
 
-// readPause: [until TIME] [ended TIME] [new-agent]: maintenance mode is in force, or has ended;
+// parsePause: [until TIME] [ended TIME] [new-agent]: maintenance mode is in force, or has ended;
 // this agent has had a fence, unless it is new.
-func readPause(s *situation, w *words) {
+func parsePause(s *situationBuilder, w *wordScanner) {
 	s.v.Settings.Paused, s.v.Pause = true, ha.PauseView{Read: s.now.Add(-time.Minute), Since: s.now.Add(-time.Minute)}
 	s.v.Store.Cluster.Config.Raw = []byte(`{"pause":true}`)
 	if s.v.Fence.Order.At.IsZero() {
 		s.v.Fence.Order.At = s.now.Add(-time.Minute)
 	}
-	for w.more() {
+	for w.hasMore() {
 		switch x := w.next(); x {
 		case "until":
 			s.v.Settings.PausedUntil = w.time()
@@ -83,7 +87,7 @@ func readPause(s *situation, w *words) {
 		case "ended":
 			s.v.Settings.Paused, s.v.Pause = false, ha.PauseView{Ended: w.time()}
 		default:
-			w.unknown(x)
+			w.failUnknownWord(x)
 		}
 	}
 }

@@ -11,16 +11,16 @@ import (
 // syncVersion is that of /sync in every situation.
 const syncVersion = 60
 
-// readSync: LEADER [quorum N] [VOTER ...]: what /sync says.
-func readSync(s *situation, w *words) { s.v.Store.Cluster.Sync = syncOf(w) }
+// parseSync: LEADER [quorum N] [VOTER ...]: what /sync says.
+func parseSync(s *situationBuilder, w *wordScanner) { s.v.Store.Cluster.Sync = parseSyncKey(w) }
 
-// readSyncBefore: the same words: what it said before this node wrote it for its promotion.
-func readSyncBefore(s *situation, w *words) { s.v.Lease.SyncBefore = syncOf(w) }
+// parseSyncBefore: the same words: what it said before this node wrote it for its promotion.
+func parseSyncBefore(s *situationBuilder, w *wordScanner) { s.v.Lease.SyncBefore = parseSyncKey(w) }
 
-func syncOf(w *words) *dcs.Sync {
+func parseSyncKey(w *wordScanner) *dcs.Sync {
 	k := &dcs.Sync{Version: syncVersion, Leader: w.next()}
 	var voters []string
-	for w.more() {
+	for w.hasMore() {
 		if x := w.next(); x != "quorum" {
 			voters = append(voters, x)
 			continue
@@ -31,23 +31,23 @@ func syncOf(w *words) *dcs.Sync {
 	return k
 }
 
-// readSender: none | NAME [lsn LSN]: a standby that streams from our server. The line "names VALUE"
-// among them is synchronous_standby_names, which is ours and in force: sender names VALUE. With
-// "told" it is not in force yet.
-func readSender(s *situation, w *words) {
+// parseSender: none | NAME [lsn LSN]: a standby that streams from our server. The line "names
+// VALUE" among them is synchronous_standby_names, which is ours and in force: sender names VALUE.
+// With "told" it is not in force yet.
+func parseSender(s *situationBuilder, w *wordScanner) {
 	sql := s.v.Local.Obs.SQL
 	name := w.next()
 	if name == "told" {
-		s.v.Sync = ha.SyncView{Managed: true, Value: w.text()}
+		s.v.Sync = ha.SyncView{Managed: true, Value: w.restOfLine()}
 		return
 	}
 	if name == "names" {
-		sql.SynchronousStandbyNames, sql.SyncSettled = w.text(), true
+		sql.SynchronousStandbyNames, sql.SyncSettled = w.restOfLine(), true
 		s.v.Sync = ha.SyncView{Managed: true, Value: sql.SynchronousStandbyNames, Shown: true, InForce: true, At: 0x80}
 		return
 	}
 	x := postgres.Sender{Application: name, State: "streaming", Flush: sql.Flush}
-	for w.more() {
+	for w.hasMore() {
 		switch word := w.next(); word {
 		case "lsn":
 			x.Flush = w.lsn()
@@ -55,7 +55,7 @@ func readSender(s *situation, w *words) {
 			x.PID, x.SyncPriority, sql.CommitsWait = 200, 1, true
 			s.v.Standbys = map[string]ha.StandbyProgress{name: {Flush: x.Flush, Since: w.time(), Lacks: sql.Flush}}
 		default:
-			w.unknown(word)
+			w.failUnknownWord(word)
 		}
 	}
 	sql.Senders = append(sql.Senders, x)

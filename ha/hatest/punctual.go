@@ -15,15 +15,15 @@ func Overdue(rules *ha.Rulebook, since time.Time, d ha.Decision, v *ha.View) (la
 	if len(d.Do) > 0 || d.Next.IsZero() || !hi.After(lo) {
 		return ha.Decision{}, time.Time{}
 	}
-	another := func(at time.Time) bool {
+	decidesDifferently := func(at time.Time) bool {
 		late = rules.Decide(at, v)
 		return len(late.Do) > 0 || late.Reason.Rule != d.Reason.Rule
 	}
-	if !another(hi) {
+	if !decidesDifferently(hi) {
 		return ha.Decision{}, time.Time{}
 	}
 	for hi.Sub(lo) > grain {
-		if middle := lo.Add(hi.Sub(lo) / 2); another(middle) {
+		if middle := lo.Add(hi.Sub(lo) / 2); decidesDifferently(middle) {
 			hi = middle
 		} else {
 			lo = middle
@@ -32,14 +32,15 @@ func Overdue(rules *ha.Rulebook, since time.Time, d ha.Decision, v *ha.View) (la
 	return rules.Decide(hi, v), hi
 }
 
-// checkPunctual holds a node to look again when something is due.
+// checkPunctual checks that a node wakes up as soon as its decision would change.
 func (w *World) checkPunctual(a *agent) {
-	if !w.opts.Punctual || a.rested.IsZero() {
+	if !w.opts.Punctual || a.lastStepAt.IsZero() {
 		return
 	}
 	d := a.machine.Brief()
-	if late, due := Overdue(w.rules(), a.rested, d, a.machine.View()); late.Reason.Rule != "" {
-		w.violate("%s looks again %s after %s was due, at rest by %s: %s", a.n.name, d.Next.Sub(due), late.Reason.Rule, d.Reason.Rule, late.Reason.Text)
+	if late, due := Overdue(w.rules(), a.lastStepAt, d, a.machine.View()); late.Reason.Rule != "" {
+		w.violate("%s looks again %s after %s was due, at rest by %s: %s",
+			a.n.name, d.Next.Sub(due), late.Reason.Rule, d.Reason.Rule, late.Reason.Text)
 	}
 }
 

@@ -23,14 +23,14 @@ const (
 // Mutant is a deliberate defect: a simulator that does not find it proves nothing.
 type Mutant struct {
 	Name  string
-	Event func(now time.Time, e ha.Event) ha.Event // changes what a machine is told
+	Event func(now time.Time, e ha.Event) ha.Event // changes the events that a machine receives
 	// View changes what a machine knows, before each of its steps.
 	View func(v *ha.View)
-	// Believe changes what a machine is told, knowing what it knows.
+	// Believe is like Event, with access to the machine's view.
 	Believe func(v *ha.View, e ha.Event) ha.Event
-	// Clock is how far the agents' clocks are wrong after a time.
+	// Clock returns the error of the agents' clocks after the elapsed time.
 	Clock func(elapsed time.Duration) time.Duration
-	// Store breaks what stands between the agents and the store.
+	// Store breaks the layer between the agents and the store.
 	Store StoreMutant
 	// Guard breaks the guards.
 	Guard GuardMutant
@@ -39,22 +39,23 @@ type Mutant struct {
 // Options are the parameters of a run. The zero value of each but Seed means the default.
 type Options struct {
 	Seed uint64
-	// default 3; in the profiles Operators, Synchronous and Mixed 2 to 7, in Combined 1 to 7, by
-	// the seed
+	// Nodes defaults to 3. The seed chooses 2 to 7 in the profiles Operators, Synchronous and
+	// Mixed, and 1 to 7 in Combined.
 	Nodes            int
 	Faults           time.Duration // default 8 minutes
 	Calm             time.Duration // default 3 minutes
 	ReplicationDelay time.Duration // longest pause between two receptions; default 60 ms
 	Config           string        // dynamic configuration; default drawn from the seed
-	// of a store that keeps sessions as ZooKeeper does (see Touches); 0: of one that does not
+	// Tick is the tick of a store that keeps sessions as ZooKeeper does (see Touches). It is 0 for
+	// any other store.
 	Tick        time.Duration
 	Profile     Profile
 	Rules       *ha.Rulebook // default: the standard rules
 	Mutant      Mutant
 	NoFence     bool // guards do nothing
-	SlowAnswers bool // members answer a leader's question of failsafe mode after one to two seconds
+	SlowAnswers bool // members take one to two seconds to reply to a failsafe request
 	Strict      bool // an agent that ends by itself is a violation
-	Punctual    bool // a node that looks again too late is a violation; it costs half of the speed
+	Punctual    bool // a node that wakes up too late is a violation; this halves the speed
 	// Record, if set, is given the flight record of every agent; run tells the runs of agents
 	// apart.
 	Record func(run string, e ha.RecordEntry)
@@ -62,8 +63,9 @@ type Options struct {
 
 // Result is what a run has shown.
 type Result struct {
-	Violation string // "": none
-	// why the history ended in a state that the guarantees leave to an operator; "": it did not
+	Violation string // empty if none
+	// NeedsPerson says why the history ended in a state that the guarantees leave to an operator.
+	// It is empty otherwise.
 	NeedsPerson        string
 	Log                string // the whole history
 	Hash               string // of Log
@@ -73,13 +75,13 @@ type Result struct {
 	Rows               int
 }
 
-// Run plays one history.
-func Run(o Options) Result {
+// setDefaults fills in the options that are zero.
+func (o *Options) setDefaults() {
 	if o.Nodes == 0 {
 		o.Nodes = o.defaultNodes()
 	}
 	if o.Faults == 0 && o.Profile == Founding {
-		o.Faults = foundingTime
+		o.Faults = bootstrapFaultPeriod
 	}
 	if o.Faults == 0 {
 		o.Faults = 8 * time.Minute
@@ -90,13 +92,17 @@ func Run(o Options) Result {
 	if o.ReplicationDelay == 0 {
 		o.ReplicationDelay = 60 * time.Millisecond
 	}
-	configs := []string{`{"ttl":30,"loop_wait":10,"retry_timeout":10}`, `{"ttl":20,"loop_wait":3,"retry_timeout":5}`,
-		`{"ttl":5,"loop_wait":1,"retry_timeout":2}`, `{"ttl":30,"loop_wait":10,"retry_timeout":10,"primary_start_timeout":0}`}
+	configs := []string{
+		`{"ttl":30,"loop_wait":10,"retry_timeout":10}`,
+		`{"ttl":20,"loop_wait":3,"retry_timeout":5}`,
+		`{"ttl":5,"loop_wait":1,"retry_timeout":2}`,
+		`{"ttl":30,"loop_wait":10,"retry_timeout":10,"primary_start_timeout":0}`,
+	}
 	if o.Config == "" && (o.Profile == Stale || o.Profile == Elections || o.Profile == Cached || o.Profile == Mixed) {
 		o.Config = configs[0]
 	}
 	if o.Config == "" && o.Profile == Touches {
-		o.setTouches()
+		o.setZooKeeperTimes()
 	}
 	if o.Config == "" && o.Profile == restarted {
 		o.Config = restartedConfig(o.Seed)
@@ -113,24 +119,39 @@ func Run(o Options) Result {
 			o.Config = strings.Replace(o.Config, "}", `,"failsafe_mode":true}`, 1)
 		}
 	}
+}
+
+// Run plays one history.
+func Run(o Options) Result {
+	o.setDefaults()
 	var mix []feature
 	switch o.Profile {
 	case Combined:
 		mix, o.Config = drawMix(o.Seed, o.Config)
 	case StandbyCluster:
-		o.Config = string(edited([]byte(o.Config), followSource))
+		o.Config = string(editJSON([]byte(o.Config), followSource))
 	}
 	w := newWorld(o)
 	w.mix = mix
 	w.play()
 	for _, n := range w.nodes {
 		if n.agent != nil {
-			w.collect(n.agent)
+			w.saveAgentState(n.agent)
 		}
 	}
-	sum := sha256.Sum256([]byte(w.lines.String()))
-	return Result{Violation: w.violation, NeedsPerson: w.needsPerson, Log: w.lines.String(), Hash: hex.EncodeToString(sum[:8]), Rules: w.counts,
-		Steps: w.steps, Ops: w.ops, Fenced: w.fenced, Resets: w.resets, Rows: len(w.rows)}
+	sum := sha256.Sum256([]byte(w.log.String()))
+	return Result{
+		Violation:   w.violation,
+		NeedsPerson: w.needsOperator,
+		Log:         w.log.String(),
+		Hash:        hex.EncodeToString(sum[:8]),
+		Rules:       w.ruleCounts,
+		Steps:       w.steps,
+		Ops:         w.storeOps,
+		Fenced:      w.guardsFired,
+		Resets:      w.resets,
+		Rows:        len(w.rows),
+	}
 }
 
 // defaultNodes is the size of the cluster. Large ones are rare, as a history costs about the square
@@ -143,49 +164,49 @@ func (o *Options) defaultNodes() int {
 	case Namesakes:
 		return 4
 	case Operators, Synchronous, Mixed, Combined:
-		// a prime: each meets each configuration
+		// The length is a prime, so that each size meets each configuration.
 		sizes := [29]int{3, 3, 2, 3, 4, 3, 2, 5, 3, 2, 3, 3, 2, 6, 3, 2, 3, 4, 3, 2, 3, 3, 2, 7, 3, 2, 3, 2, 3}
 		return sizes[o.Seed%uint64(len(sizes))]
 	}
 	return 3
 }
 
-// play starts everybody, lets things go wrong, and then lets them heal.
+// play starts all nodes, injects faults, and then lets the cluster recover.
 func (w *World) play() {
 	w.logMix()
-	if w.plays(StandbyCluster) {
+	if w.hasProfile(StandbyCluster) {
 		w.source = newSource(w)
 	}
-	if w.plays(Combined) {
-		w.eng.After(0, w.supervise)
+	if w.hasProfile(Combined) {
+		w.clock.After(0, w.supervise)
 	}
 	for _, n := range w.nodes {
-		w.eng.After(w.bounded(0, 2*time.Second), n.startAgent)
-		w.eng.After(w.bounded(0, time.Second), func() { w.replicate(n) })
+		w.clock.After(w.randDuration(0, 2*time.Second), n.startAgent)
+		w.clock.After(w.randDuration(0, time.Second), func() { w.replicate(n) })
 	}
-	w.eng.After(time.Second, w.write)
+	w.clock.After(time.Second, w.writeRows)
 	end := epoch.Add(w.opts.Faults)
-	w.faulty = true
-	first := w.bounded(10*time.Second, 30*time.Second)
+	w.faultsActive = true
+	first := w.randDuration(10*time.Second, 30*time.Second)
 	if w.opts.Profile == Founding {
 		first /= 10
 	}
-	w.eng.After(first, w.nextFault)
-	w.until(end)
-	w.faulty = false
-	w.heal()
-	w.until(end.Add(w.opts.Calm))
-	if w.violation == "" && w.needsPerson == "" {
+	w.clock.After(first, w.nextFault)
+	w.runUntil(end)
+	w.faultsActive = false
+	w.endFaults()
+	w.runUntil(end.Add(w.opts.Calm))
+	if w.violation == "" && w.needsOperator == "" {
 		w.checkEnd()
 	}
 }
 
-// until lets events happen up to a time, or to the first violation.
-func (w *World) until(end time.Time) {
-	for w.violation == "" && w.needsPerson == "" && w.eng.Step(end) {
-		w.check()
+// runUntil lets events happen up to a time, or to the first violation.
+func (w *World) runUntil(end time.Time) {
+	for w.violation == "" && w.needsOperator == "" && w.clock.Step(end) {
+		w.checkInvariants()
 	}
 }
 
-// cluster reads the store behind everybody's back.
+// cluster reads the store directly, unaffected by faults.
 func (w *World) cluster() (dcs.Cluster, error) { return w.admin.Load(context.Background()) }

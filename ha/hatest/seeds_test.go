@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// TestSeeds plays thousands of histories of ten simulated minutes each, and holds every one to all
+// TestSeeds plays thousands of histories of ten simulated minutes each, and checks each against all
 // invariants. It prints which rules fired, because a simulation in which a rule never fires says
 // nothing about it.
 func TestSeeds(t *testing.T) {
@@ -25,12 +25,12 @@ func TestSeeds(t *testing.T) {
 	}
 	if *profileFlag != "" {
 		p := Profile(strings.TrimPrefix(*profileFlag, "everything"))
-		play(t, p, *firstFlag, seeds()).print(os.Stdout)
+		playProfile(t, p, *firstFlag, seedCount()).print(os.Stdout)
 		return
 	}
 	rules := histogram{}
 	for _, p := range profiles {
-		rules.add(play(t, p, *firstFlag, share(p)))
+		rules.add(playProfile(t, p, *firstFlag, seedsForProfile(p)))
 	}
 	rules.print(os.Stdout)
 }
@@ -42,29 +42,29 @@ var profiles = []Profile{
 	Operators, Synchronous, Mixed, restarted,
 }
 
-// share is how many seeds a profile gets. Combined and StandbyCluster have the ordinary faults too,
-// so they take their part from Everything.
-func share(p Profile) uint64 {
+// seedsForProfile is how many seeds a profile gets. Combined and StandbyCluster have the ordinary
+// faults too, so they take their part from Everything.
+func seedsForProfile(p Profile) uint64 {
 	switch p {
 	case Everything:
-		return seeds() * 3 / 4
+		return seedCount() * 3 / 4
 	case Combined:
-		return max(seeds()*3/20, 4)
+		return max(seedCount()*3/20, 4)
 	}
-	return max(seeds()/10, 4)
+	return max(seedCount()/10, 4)
 }
 
 // partSize is how many seeds are recorded as one.
 const partSize = 50
 
-// play runs n seeds of a profile in parts, fails for each violation, and says what was run.
-func play(t *testing.T, p Profile, first, n uint64) histogram {
+// playProfile runs n seeds of a profile in parts, fails for each violation, and says what was run.
+func playProfile(t *testing.T, p Profile, first, n uint64) histogram {
 	t.Helper()
 	name := "profile " + cmp.Or(string(p), "everything")
-	sum, start := tally{Rules: histogram{}}, time.Now()
+	sum, start := runStats{Rules: histogram{}}, time.Now()
 	for from := first; from < first+n && sum.Violations < 10; from += partSize {
 		size := min(partSize, first+n-from)
-		sum.add(once(t, fmt.Sprintf("%s, %d seeds from %d", name, size, from), func() tally {
+		sum.add(playUnlessPassed(t, fmt.Sprintf("%s, %d seeds from %d", name, size, from), func() runStats {
 			return playPart(t, name, p, from, size)
 		}))
 	}
@@ -76,28 +76,28 @@ func play(t *testing.T, p Profile, first, n uint64) histogram {
 	return sum.Rules
 }
 
-func playPart(t *testing.T, name string, p Profile, first, n uint64) tally {
+func playPart(t *testing.T, name string, p Profile, first, n uint64) runStats {
 	t.Helper()
-	part := tally{Rules: histogram{}}
-	sweep(first, n, func(uint64) Options { return Options{Profile: p} }, func(seed uint64, r Result) bool {
-		part.add(tally{Seeds: 1, Steps: r.Steps, Rows: r.Rows, Fenced: r.Fenced, Rules: r.Rules})
+	part := runStats{Rules: histogram{}}
+	runSeeds(first, n, func(uint64) Options { return Options{Profile: p} }, func(seed uint64, r Result) bool {
+		part.add(runStats{Seeds: 1, Steps: r.Steps, Rows: r.Rows, Fenced: r.Fenced, Rules: r.Rules})
 		if r.NeedsPerson != "" {
 			fmt.Printf("%s: seed %d ends with work for an operator: %s\n", name, seed, r.NeedsPerson)
 			part.Unfinished++
 		}
 		if r.Violation != "" {
 			part.Violations++
-			t.Errorf("%s: seed %d: %s\nits history ends with:\n%s", name, seed, r.Violation, tail(r.Log))
+			t.Errorf("%s: seed %d: %s\nits history ends with:\n%s", name, seed, r.Violation, lastLines(r.Log))
 		}
 		return part.Violations >= 10
 	})
 	return part
 }
 
-// TestSeedTwice shows that a seed is its history, byte for byte.
-func TestSeedTwice(t *testing.T) {
+// TestSameSeedSameHistory checks that a seed determines its history, byte for byte.
+func TestSameSeedSameHistory(t *testing.T) {
 	t.Parallel()
-	for seed := uint64(1); seed <= min(6, 1+seeds()/20); seed++ {
+	for seed := uint64(1); seed <= min(6, 1+seedCount()/20); seed++ {
 		for _, p := range []Profile{Combined, Late} {
 			one, two := Run(Options{Seed: seed, Profile: p}), Run(Options{Seed: seed, Profile: p})
 			if one.Log != two.Log || one.Hash != two.Hash {
@@ -128,7 +128,7 @@ func TestKnownSeeds(t *testing.T) {
 		}
 		t.Run(words[0], func(t *testing.T) {
 			if r := Run(Options{Seed: seed, Profile: Profile(profile)}); r.Violation+r.NeedsPerson != "" {
-				t.Errorf("%s\n%s", r.Violation+r.NeedsPerson, tail(r.Log))
+				t.Errorf("%s\n%s", r.Violation+r.NeedsPerson, lastLines(r.Log))
 			}
 		})
 	}

@@ -13,8 +13,7 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 )
 
-// Story is a simulated cluster that is told what happens, one line at a time, and answers with what
-// followed:
+// Story is a scripted cluster. It takes commands, one line at a time, and returns what followed:
 //
 //	s := hatest.NewStory(hatest.Options{Nodes: 3})
 //	s.Do("start a")
@@ -25,14 +24,14 @@ import (
 // accept writes, is checked here, too. Nothing is left to chance: each message and each task takes
 // the middle of the time that it might take. The commands are listed at Do.
 type Story struct {
-	w    *World
-	told int // how much of the log was returned
+	w             *World
+	returnedBytes int // how much of the log was returned
 }
 
-// midway is a source of numbers that are all in the middle.
-type midway struct{}
+// midpointSource is a rand.Source that always yields the middle of a range.
+type midpointSource struct{}
 
-func (midway) Uint64() uint64 { return 1<<63 | 1<<32 | 12345 }
+func (midpointSource) Uint64() uint64 { return 1<<63 | 1<<32 | 12345 }
 
 // NewStory makes the hosts, on which nothing runs yet. Of the options Nodes, Config, Rules,
 // ReplicationDelay and NoFence count.
@@ -48,20 +47,20 @@ func NewStory(o Options) *Story {
 	}
 	o.Profile = scripted
 	w := newWorld(o)
-	w.rng = rand.New(midway{})
+	w.rng = rand.New(midpointSource{})
 	for _, n := range w.nodes {
-		w.eng.After(0, func() { w.replicate(n) })
+		w.clock.After(0, func() { w.replicate(n) })
 	}
-	w.eng.After(time.Second, w.write)
+	w.clock.After(time.Second, w.writeRows)
 	return &Story{w: w}
 }
 
-// scripted is the profile of a story: its log has what a node decided for good, not each step on
-// the way.
+// scripted is the profile of a story. Its log has a node's final decisions, without the steps in
+// between.
 const scripted Profile = "scripted"
 
-// decided writes what an agent has decided into the log.
-func (w *World) decided(a *agent, before ha.Reason) {
+// logDecision writes what an agent has decided into the log.
+func (w *World) logDecision(a *agent, before ha.Reason) {
 	if w.opts.Profile != scripted {
 		if d := a.machine.Brief().Reason; d.Rule != before.Rule || d.Text != before.Text {
 			w.logf("%s %s: %s", a.n.name, d.Rule, d.Text)
@@ -70,13 +69,13 @@ func (w *World) decided(a *agent, before ha.Reason) {
 	}
 	h := a.machine.History()
 	from := len(h)
-	for from > 0 && h[from-1] != a.told {
+	for from > 0 && h[from-1] != a.lastLoggedItem {
 		from--
 	}
 	for _, x := range h[from:] {
-		a.told = x
+		a.lastLoggedItem = x
 		if x.Rule == "task.running" {
-			continue // what was begun was told
+			continue // the start of the task was logged already
 		}
 		w.logf("%s %s: %s", a.n.name, x.Rule, x.Sentence)
 	}
@@ -97,7 +96,7 @@ func (w *World) decided(a *agent, before ha.Reason) {
 //	end-session NODE      the store ends the node's session early
 //	delete KEY            an operator deletes a key of the cluster
 //	switchover NODE [NODE] and failover NODE: what an operator asks for
-//	promote NODE          somebody promotes the server by hand
+//	promote NODE          an operator promotes the server by hand
 //	fail starts|stops|promotes|pre_promotes|rewinds|configures NODE COUNT
 //	slow NODE TIME        starts, stops and clones take that much longer
 //	config JSON           an operator writes the dynamic configuration
@@ -108,12 +107,12 @@ func (w *World) decided(a *agent, before ha.Reason) {
 //	history               the list of timelines in the store
 //	explain NODE          why it does what it does
 func (s *Story) Do(line string) (string, error) {
-	w := &words{noun: line, rest: strings.Fields(line), now: s.w.eng.Now}
+	w := &wordScanner{noun: line, rest: strings.Fields(line), now: s.w.clock.Now}
 	if len(w.rest) == 0 {
 		return "", nil
 	}
 	command := w.next()
-	do := commands[command]
+	do := storyCommands[command]
 	if do == nil {
 		return "", fmt.Errorf("story: %q: there is no command %q", line, command)
 	}
@@ -124,44 +123,50 @@ func (s *Story) Do(line string) (string, error) {
 	if w.err != nil {
 		return "", fmt.Errorf("story: %q: %w", line, w.err)
 	}
-	return s.news() + out, nil
+	return s.unreadLog() + out, nil
 }
 
-// commands are the first words of lines.
-var commands = map[string]func(*Story, *words) string{
-	"start": tell(func(s *Story, w *words, n *node) {
+// storyCommands maps the first word of a line to its command.
+var storyCommands = map[string]func(*Story, *wordScanner) string{
+	"start": nodeCommand(func(s *Story, w *wordScanner, n *node) {
 		if n.agent == nil {
 			n.startAgent()
 		}
 	}),
-	"stop":    tell(func(s *Story, _ *words, n *node) { s.w.stopAgent(n) }),
-	"promote": tell(func(_ *Story, w *words, n *node) { w.fail(n.server.PromoteByHand()) }),
-	"pause":   tell(func(s *Story, w *words, n *node) { s.w.pause(n, w.duration()) }),
-	"slow":    tell(func(_ *Story, w *words, n *node) { n.server.Faults.Slow = w.duration() }),
-	"tag": tell(func(_ *Story, w *words, n *node) {
+	"stop":    nodeCommand(func(s *Story, _ *wordScanner, n *node) { s.w.stopAgent(n) }),
+	"promote": nodeCommand(func(_ *Story, w *wordScanner, n *node) { w.fail(n.server.PromoteByHand()) }),
+	"pause":   nodeCommand(func(s *Story, w *wordScanner, n *node) { s.w.pauseAgent(n, w.duration()) }),
+	"slow":    nodeCommand(func(_ *Story, w *wordScanner, n *node) { n.server.Faults.Slow = w.duration() }),
+	"tag": nodeCommand(func(_ *Story, w *wordScanner, n *node) {
 		if n.tags == nil {
 			n.tags = map[string]any{}
 		}
-		n.tags[w.next()] = tagValue(w.next())
+		n.tags[w.next()] = parseTagValue(w.next())
 		n.reload()
 	}),
-	"cut":        tell(func(s *Story, w *words, n *node) { s.link(w, n, true) }),
-	"mend":       tell(func(s *Story, w *words, n *node) { s.link(w, n, false) }),
-	"switchover": tell(func(s *Story, w *words, n *node) { s.ask(dcs.Failover{Leader: n.name, Candidate: w.text()}) }),
-	"failover":   tell(func(s *Story, _ *words, n *node) { s.ask(dcs.Failover{Candidate: n.name}) }),
-	"end-session": tell(func(s *Story, _ *words, n *node) {
+	"cut":  nodeCommand(func(s *Story, w *wordScanner, n *node) { s.setLinkCut(w, n, true) }),
+	"mend": nodeCommand(func(s *Story, w *wordScanner, n *node) { s.setLinkCut(w, n, false) }),
+	"switchover": nodeCommand(func(s *Story, w *wordScanner, n *node) {
+		s.putFailover(dcs.Failover{Leader: n.name, Candidate: w.restOfLine()})
+	}),
+	"failover": nodeCommand(func(s *Story, _ *wordScanner, n *node) { s.putFailover(dcs.Failover{Candidate: n.name}) }),
+	"end-session": nodeCommand(func(s *Story, _ *wordScanner, n *node) {
 		if n.agent != nil {
 			s.w.store.EndSession(n.agent.machine.View().Session.ID)
 		}
 	}),
-	"restart":      order(func(*words) ha.Command { return ha.Restart{} }),
-	"reinitialize": order(func(*words) ha.Command { return ha.Reinitialize{} }),
+	"restart":      agentCommand(func(*wordScanner) ha.Command { return ha.Restart{} }),
+	"reinitialize": agentCommand(func(*wordScanner) ha.Command { return ha.Reinitialize{} }),
 	"config":       storyConfig,
-	"kill":         storyKill, "freeze": storyFreeze, "fail": storyFail, "store": storyStore, "advance": storyAdvance,
-	"status":  func(s *Story, _ *words) string { return s.status() },
-	"history": func(s *Story, _ *words) string { return s.history() },
-	"explain": storyExplain,
-	"delete": func(s *Story, w *words) string {
+	"kill":         storyKill,
+	"freeze":       storyFreeze,
+	"fail":         storyFail,
+	"store":        storyStore,
+	"advance":      storyAdvance,
+	"status":       func(s *Story, _ *wordScanner) string { return s.status() },
+	"history":      func(s *Story, _ *wordScanner) string { return s.history() },
+	"explain":      storyExplain,
+	"delete": func(s *Story, w *wordScanner) string {
 		if key := w.next(); !s.w.store.Delete(s.w.admin.Prefix() + key) {
 			w.fail(fmt.Errorf("there is no key %s", key))
 		}
@@ -169,8 +174,8 @@ var commands = map[string]func(*Story, *words) string{
 	},
 }
 
-// tagValue reads a value as a configuration file would.
-func tagValue(text string) any {
+// parseTagValue reads a value as a configuration file would.
+func parseTagValue(text string) any {
 	if b, err := strconv.ParseBool(text); err == nil && len(text) > 1 {
 		return b
 	}
@@ -180,18 +185,18 @@ func tagValue(text string) any {
 	return text
 }
 
-// tell makes a command of what is done to one node.
-func tell(do func(*Story, *words, *node)) func(*Story, *words) string {
-	return func(s *Story, w *words) string {
-		if n := s.node(w); n != nil {
+// nodeCommand makes a story command whose first argument is a node.
+func nodeCommand(do func(*Story, *wordScanner, *node)) func(*Story, *wordScanner) string {
+	return func(s *Story, w *wordScanner) string {
+		if n := s.parseNode(w); n != nil {
 			do(s, w, n)
 		}
 		return ""
 	}
 }
 
-// node reads the name of one.
-func (s *Story) node(w *words) *node {
+// parseNode reads the name of a node.
+func (s *Story) parseNode(w *wordScanner) *node {
 	name := w.next()
 	n := s.w.node(name)
 	if n == nil {
@@ -200,12 +205,12 @@ func (s *Story) node(w *words) *node {
 	return n
 }
 
-func storyKill(s *Story, w *words) string {
+func storyKill(s *Story, w *wordScanner) string {
 	if len(w.rest) != 2 {
 		w.fail(errors.New("want kill agent|server|host|guard NODE"))
 		return ""
 	}
-	what, n := w.next(), s.node(w)
+	what, n := w.next(), s.parseNode(w)
 	if n == nil {
 		return ""
 	}
@@ -221,13 +226,13 @@ func storyKill(s *Story, w *words) string {
 			n.killGuard()
 		}
 	default:
-		w.unknown(what)
+		w.failUnknownWord(what)
 	}
 	return ""
 }
 
-func storyFreeze(s *Story, w *words) string {
-	what, n, d := w.next(), s.node(w), w.duration()
+func storyFreeze(s *Story, w *wordScanner) string {
+	what, n, d := w.next(), s.parseNode(w), w.duration()
 	switch {
 	case n == nil || w.err != nil:
 	case what == "host":
@@ -235,13 +240,13 @@ func storyFreeze(s *Story, w *words) string {
 	case what == "guard" && n.agent != nil:
 		n.freezeGuard(d)
 	default:
-		w.unknown(what)
+		w.failUnknownWord(what)
 	}
 	return ""
 }
 
-func storyFail(s *Story, w *words) string {
-	what, n, count := w.next(), s.node(w), w.number()
+func storyFail(s *Story, w *wordScanner) string {
+	what, n, count := w.next(), s.parseNode(w), w.number()
 	if n == nil {
 		return ""
 	}
@@ -255,16 +260,16 @@ func storyFail(s *Story, w *words) string {
 	case "rewinds":
 		n.server.Faults.Rewinds = count
 	case "configures":
-		n.unwritten = count
+		n.configureFailures = count
 	case "pre_promotes":
 		n.server.Faults.PrePromotes = count
 	default:
-		w.unknown(what)
+		w.failUnknownWord(what)
 	}
 	return ""
 }
 
-func storyStore(s *Story, w *words) string {
+func storyStore(s *Story, w *wordScanner) string {
 	switch x := w.next(); x {
 	case "down", "up":
 		s.w.storeDown = x == "down"
@@ -275,36 +280,36 @@ func storyStore(s *Story, w *words) string {
 	case "restore":
 		s.w.store.Restore(s.w.backup)
 	default:
-		w.unknown(x)
+		w.failUnknownWord(x)
 	}
 	return ""
 }
 
-// link cuts or mends the link between a node and the store or another node.
-func (s *Story) link(w *words, n *node, cut bool) {
+// setLinkCut cuts or mends the link between a node and the store or another node.
+func (s *Story) setLinkCut(w *wordScanner, n *node, cut bool) {
 	if len(w.rest) > 0 && w.rest[0] == "store" {
 		w.next()
 		n.storeCut = cut
 		return
 	}
-	if o := s.node(w); o != nil {
+	if o := s.parseNode(w); o != nil {
 		n.cut[o.name], o.cut[n.name] = cut, cut
 	}
 }
 
-// ask writes an operator's request.
-func (s *Story) ask(f dcs.Failover) {
+// putFailover writes an operator's request.
+func (s *Story) putFailover(f dcs.Failover) {
 	prev := dcs.Version(0)
 	if c, err := s.w.cluster(); err == nil && c.Failover != nil {
 		prev = c.Failover.Version
 	}
 	if f.Leader == "" {
-		s.w.operatorUntil = s.w.eng.Now.Add(time.Minute)
+		s.w.manualFailoverUntil = s.w.clock.Now.Add(time.Minute)
 	}
 	_ = s.w.admin.PutFailover(context.Background(), prev, f)
 }
 
-func storyAdvance(s *Story, w *words) string {
+func storyAdvance(s *Story, w *wordScanner) string {
 	d := w.duration()
 	if w.err == nil && d < 0 {
 		w.fail(errors.New("time does not go back"))
@@ -312,21 +317,21 @@ func storyAdvance(s *Story, w *words) string {
 	if w.err != nil {
 		return ""
 	}
-	for end := s.w.eng.Now.Add(d); s.w.eng.Step(end); {
-		s.w.check() // a story goes on after what should not have happened; it is told once
+	for end := s.w.clock.Now.Add(d); s.w.clock.Step(end); {
+		s.w.checkInvariants() // a story continues after a violation, which is logged once
 	}
-	out := s.news()
+	out := s.unreadLog()
 	if out == "" {
 		out = "nothing happens\n"
 	}
 	return out
 }
 
-// news is what was logged since the last time, with times in tenths of a second.
-func (s *Story) news() string {
-	all := s.w.lines.String()
-	news := all[s.told:]
-	s.told = len(all)
+// unreadLog is what was logged since the last time, with times in tenths of a second.
+func (s *Story) unreadLog() string {
+	all := s.w.log.String()
+	news := all[s.returnedBytes:]
+	s.returnedBytes = len(all)
 	var b strings.Builder
 	for line := range strings.Lines(news) {
 		at, text, _ := strings.Cut(strings.TrimLeft(line, " "), " ")
@@ -363,9 +368,9 @@ func (s *Story) describe(n *node) string {
 	switch {
 	case n.agent == nil:
 		what += "; no agent"
-	case s.w.eng.Now.Before(n.pausedUntil):
+	case s.w.clock.Now.Before(n.pausedUntil):
 		what += "; its agent is frozen"
-	case n.agent.machine.View().Lease.Auth.Holds(s.w.eng.Now):
+	case n.agent.machine.View().Lease.Auth.Holds(s.w.clock.Now):
 		what += "; has authority"
 	}
 	return what
@@ -386,8 +391,8 @@ func (s *Story) history() string {
 
 // storyExplain lists why an agent does what it does, and each rule of its situation that it passed
 // over.
-func storyExplain(s *Story, w *words) string {
-	n := s.node(w)
+func storyExplain(s *Story, w *wordScanner) string {
+	n := s.parseNode(w)
 	if n == nil || n.agent == nil {
 		return "no agent runs\n"
 	}

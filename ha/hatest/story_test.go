@@ -18,7 +18,7 @@ import (
 //	----
 //
 // The first block may have the arguments nodes=N and config=JSON. With -rewrite the answers are
-// written anew.
+// rewritten.
 func TestScenarios(t *testing.T) {
 	datadriven.Walk(t, "testdata/scenarios", func(t *testing.T, path string) {
 		t.Parallel()

@@ -29,7 +29,7 @@ var (
 const defaultSeeds = 120
 
 // mutantSeeds is how many seeds a mutant has at most to be caught. Most need one or two.
-func mutantSeeds() uint64 { return max(seeds(), 1000) }
+func mutantSeeds() uint64 { return max(seedCount(), 1000) }
 
 // TestMain lets the heap grow: a simulation makes little that lives long, and collecting it over
 // and over is a third of its time.
@@ -38,17 +38,18 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// seeds is how many seeds a sweep has; with -short only a few, as each costs a tenth of a second.
-func seeds() uint64 {
+// seedCount is how many seeds a sweep has; with -short only a few, as each costs a tenth of a
+// second.
+func seedCount() uint64 {
 	if testing.Short() {
 		return min(*seedsFlag, 10)
 	}
 	return *seedsFlag
 }
 
-// sweep runs seeds from first on, on all processors, until there were n or done says that it has
+// runSeeds runs seeds from first on, on all processors, until there were n or done says that it has
 // seen enough. done is called for one result at a time, in no particular order.
-func sweep(first, n uint64, options func(seed uint64) Options, done func(seed uint64, r Result) bool) {
+func runSeeds(first, n uint64, options func(seed uint64) Options, done func(seed uint64, r Result) bool) {
 	var wg sync.WaitGroup
 	var mu sync.Mutex
 	var next atomic.Uint64
@@ -76,8 +77,8 @@ func sweep(first, n uint64, options func(seed uint64) Options, done func(seed ui
 	wg.Wait()
 }
 
-// tail is the end of a history: what a person needs first to see what went wrong.
-func tail(log string) string {
+// lastLines is the end of a history: what a person needs first to see what went wrong.
+func lastLines(log string) string {
 	const lines = 60
 	all := strings.Split(strings.TrimRight(log, "\n"), "\n")
 	if len(all) > lines {

@@ -17,17 +17,18 @@ func TestSwitchoverToAsynchronousStandby(t *testing.T) {
 			t.Parallel()
 			whole := beginSwitchover(t, mode)
 			steps := whole.play(-1)
-			if got := whole.writer(); got != "c" || steps < 5 {
-				t.Fatalf("after %d steps %q takes writes, want c\n%s", steps, got, tail(whole.w.lines.String()))
+			if got := whole.writableName(); got != "c" || steps < 5 {
+				t.Fatalf("after %d steps %q takes writes, want c\n%s", steps, got, lastLines(whole.w.log.String()))
 			}
 			for step := range steps {
 				for _, what := range []string{"host", "agent"} {
 					s := beginSwitchover(t, mode)
 					s.play(step)
-					s.must("kill "+what+" a", "advance 22s") // the ttl, and a moment
-					if s.writer() == "" || s.w.violation != "" || len(s.w.kept) == 0 {
+					s.mustDo("kill "+what+" a", "advance 22s") // the ttl, and a moment
+					if s.writableName() == "" || s.w.violation != "" || len(s.w.guaranteedRows) == 0 {
 						t.Fatalf("%s killed at step %d: %q takes writes, %d rows were acknowledged; %s\n%s",
-							what, step, s.writer(), len(s.w.kept), s.w.violation, tail(s.w.lines.String()))
+							what, step, s.writableName(), len(s.w.guaranteedRows), s.w.violation,
+							lastLines(s.w.log.String()))
 					}
 				}
 			}
@@ -44,15 +45,15 @@ type switchoverStory struct {
 func beginSwitchover(t *testing.T, mode string) switchoverStory {
 	s := switchoverStory{NewStory(Options{Config: `{"ttl":20,"loop_wait":5,"retry_timeout":5,` + mode + `}`}), t}
 	s.w.opts.Profile = Synchronous // each promotion is checked for the acknowledged rows
-	s.must("start a", "advance 3s", "start b", "advance 5s", "start c", "advance 5s")
+	s.mustDo("start a", "advance 3s", "start b", "advance 5s", "start c", "advance 5s")
 	if voters := synchronous.KeyOf(s.w.syncKey()).Voters.String(); voters != "b" {
 		t.Fatalf("the synchronous standbys are %q", voters)
 	}
-	s.must("switchover a c")
+	s.mustDo("switchover a c")
 	return s
 }
 
-func (s switchoverStory) must(lines ...string) {
+func (s switchoverStory) mustDo(lines ...string) {
 	for _, line := range lines {
 		if _, err := s.Do(line); err != nil {
 			s.t.Fatal(err)
@@ -64,8 +65,8 @@ func (s switchoverStory) must(lines ...string) {
 // a change of /sync, of the leader's names, server, key or hand-over.
 func (s switchoverStory) play(limit int) (steps int) {
 	a, last := s.w.node("a"), ""
-	for end := s.w.eng.Now.Add(5 * time.Second); steps != limit && s.w.eng.Step(end); {
-		s.w.check()
+	for end := s.w.clock.Now.Add(5 * time.Second); steps != limit && s.w.clock.Step(end); {
+		s.w.checkInvariants()
 		v := a.agent.machine.View()
 		now := fmt.Sprint(synchronous.KeyOf(s.w.syncKey()), a.server.SyncNames(), a.server.WaitsFor(),
 			a.server.Writable(), v.Lease.State, v.Sync.InForce, v.Task != nil, v.Handover)
@@ -76,8 +77,8 @@ func (s switchoverStory) play(limit int) (steps int) {
 	return steps
 }
 
-// writer names the server that takes writes.
-func (s switchoverStory) writer() string {
+// writableName names the server that takes writes.
+func (s switchoverStory) writableName() string {
 	for _, n := range s.w.nodes {
 		if n.server.Writable() {
 			return n.name

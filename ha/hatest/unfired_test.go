@@ -9,20 +9,21 @@ import (
 	"github.com/tanist-ha/tanist/ha"
 )
 
-// censusSeeds is the size of the run that testdata/unfired.txt describes: one part of each profile,
-// and the rest of Combined.
-const censusSeeds = 2000
+// coverageSeeds is the size of the run that testdata/unfired.txt describes: one part of each
+// profile, and the rest of Combined.
+const coverageSeeds = 2000
 
-// TestUnfiredRules holds testdata/unfired.txt to the truth. The short form checks only its names.
+// TestUnfiredRules checks that testdata/unfired.txt is accurate. The short form checks only its
+// names.
 func TestUnfiredRules(t *testing.T) {
 	listed := readUnfired(t)
-	if seeds() < censusSeeds {
+	if seedCount() < coverageSeeds {
 		return
 	}
-	rules := play(t, Combined, 1, censusSeeds-partSize*uint64(len(profiles)-1))
+	rules := playProfile(t, Combined, 1, coverageSeeds-partSize*uint64(len(profiles)-1))
 	for _, p := range profiles {
 		if p != Combined {
-			rules.add(play(t, p, 1, partSize))
+			rules.add(playProfile(t, p, 1, partSize))
 		}
 	}
 	for _, id := range ha.StandardRules().IDs() {

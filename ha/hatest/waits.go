@@ -5,56 +5,56 @@ import (
 	"time"
 )
 
-// waitSlack is how much longer than it has said a wait may last: the node has to be woken, and a
-// look or a poll may be under way. A rule that decides again within that time still waits for the
-// same thing: polls come in between.
+// waitSlack is how far a wait may exceed its announced deadline: the node has to wake up, and an
+// observation or a poll may be in progress. A rule that decides again within that time still waits
+// for the same thing, because polls come in between.
 const waitSlack = 5 * time.Second
 
-// waiting is until when a rule waits at the latest, as it said first, and when it decided last.
-// Times are the node's.
-type waiting struct {
-	end, seen time.Time
-	vacancy   time.Time // a new one begins new waits
+// ruleWait is the deadline that a waiting rule first announced, and when the rule last decided.
+// Both are on the node's clock.
+type ruleWait struct {
+	deadline, lastDecidedAt time.Time
+	vacancy                 time.Time // a new one begins new waits
 }
 
-// checkWait holds a node to the end of its waits (safety 15): with the faults over, and what was
-// under way when they ended, none lasts longer than it has said when it began, whatever it says
-// meanwhile.
+// checkWait checks that a node's waits end (safety 15). Once the faults and their effects are over,
+// no wait outlasts the deadline that it first announced, whatever it announces later.
 func (w *World) checkWait(a *agent) {
 	d, now := a.machine.Brief(), a.now()
 	switch {
 	case d.Reason.Rule == "leader.idle" || d.Reason.Rule == "follow.idle":
-		a.idle, w.ran = w.eng.Now, true
+		a.lastIdleAt, w.isEstablished = w.clock.Now, true
 	case d.Reason.Rule == "none" || d.Reason.Text == "":
 		w.violate("%s waits, and does not say for what: %s", a.n.name, d.Reason.Rule)
 	case !d.Until.IsZero() && len(d.Do) == 0 && now.After(d.Until.Add(waitSlack)):
 		w.violate("%s waits %s beyond the end that it names: %s", a.n.name, now.Sub(d.Until), d.Reason.Rule)
 	}
-	if w.healed.IsZero() || d.Until.IsZero() {
+	if w.healedAt.IsZero() || d.Until.IsZero() {
 		return
 	}
 	first, ok := a.waits[d.Reason.Rule]
 	vacancy := a.machine.View().Vacancy.Since
 	switch {
 	case !ok || !first.vacancy.Equal(vacancy),
-		now.After(first.seen.Add(waitSlack)) || w.eng.Now.Before(w.healed.Add(waitSlack)):
-		first.end = d.Until
-	case now.After(first.end.Add(waitSlack)):
-		w.violate("%s waits longer than it has said, by %.1f s: %s: %s", a.n.name, now.Sub(first.end).Seconds(), d.Reason.Rule, d.Reason.Text)
+		now.After(first.lastDecidedAt.Add(waitSlack)) || w.clock.Now.Before(w.healedAt.Add(waitSlack)):
+		first.deadline = d.Until
+	case now.After(first.deadline.Add(waitSlack)):
+		w.violate("%s waits longer than it has said, by %.1f s: %s: %s",
+			a.n.name, now.Sub(first.deadline).Seconds(), d.Reason.Rule, d.Reason.Text)
 	}
-	first.seen, first.vacancy = now, vacancy
+	first.lastDecidedAt, first.vacancy = now, vacancy
 	a.waits[d.Reason.Rule] = first
 }
 
-// restTime is the last part of a history. A node that is never idle in it waits for good.
-const restTime = time.Minute
+// finalIdleWindow is the last part of a history. A node that is never idle in it waits forever.
+const finalIdleWindow = time.Minute
 
-// checkAtRest holds waits without a deadline to end with their cause (C12). With the faults over,
-// the only cause left is a standby that cannot be served, and that one has to name the command.
-func (w *World) checkAtRest() {
+// checkAllIdle checks that waits without a deadline end with their cause (C12). After the faults,
+// the only cause left is a standby that needs a reinit, and its agent must name that command.
+func (w *World) checkAllIdle() {
 	for _, n := range w.nodes {
 		a := n.agent
-		if a == nil || w.eng.Now.Sub(a.idle) < restTime {
+		if a == nil || w.clock.Now.Sub(a.lastIdleAt) < finalIdleWindow {
 			continue
 		}
 		if d := a.machine.Brief().Reason; !strings.Contains(d.Text, "tanistctl reinit") {

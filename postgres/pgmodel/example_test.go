@@ -34,7 +34,8 @@ func Example() {
 	run("b", postgres.Task{Kind: postgres.TaskStart})
 	fmt.Println("b, started alone, has", lab.Rows("b"))
 	run("b", postgres.Task{Kind: postgres.TaskPromote})
-	run("b", postgres.Task{Kind: postgres.TaskCheckpoint}) // pg_rewind compares the timelines of the latest checkpoints
+	// pg_rewind compares the timelines of the latest checkpoints.
+	run("b", postgres.Task{Kind: postgres.TaskCheckpoint})
 
 	run("a", postgres.Task{Kind: postgres.TaskRewind, Upstream: b})
 	run("a", postgres.Task{Kind: postgres.TaskStart, Upstream: b})

@@ -21,13 +21,15 @@ type Faults struct {
 	Slow           time.Duration // added to each start, stop, clone and rewind
 	Checkpoint     time.Duration // duration of the checkpoint at the start of a stop
 	LastCheckpoint time.Duration // duration of the checkpoint at its end
-	LatePromote    time.Duration // how long the startup process takes to obey
-	// so many of the newest records a standby has flushed and not replayed; a promotion replays
-	// them
+	LatePromote    time.Duration // how long the startup process takes to act on a promotion request
+	// Unapplied is how many of its newest records a standby has flushed but not replayed. A
+	// promotion replays them.
 	Unapplied int
-	// how long a restarted standby reports a lower bound of its position, and receives nothing
+	// Reread is how long a restarted standby reports a lower bound of its position, and receives
+	// nothing.
 	Reread time.Duration
-	// a replication client that nobody waits for does not read: it holds up the last checkpoint
+	// HungClient is an asynchronous replication client that does not read. It holds up the last
+	// checkpoint.
 	HungClient bool
 	Backlog    time.Duration // what the archiver still has to do when the server has shut down
 	// HungArchive is a restore_command that does not return. It holds up the start of a standby,
@@ -38,21 +40,21 @@ type Faults struct {
 // CatchUp completes work that was delayed by faults that are over.
 func (s *Server) CatchUp() {
 	s.Release()
-	if s.archives {
+	if s.isArchiving {
 		s.Kill()
 	}
 	s.unarchived = min(s.unarchived, archiveStep)
 }
 
-// EndBackends makes the server restart, as it does when one of its backends has died: the
-// postmaster ends all that is connected, standbys among them, and recovers from the WAL. Nothing is
-// lost. False: it runs no backends.
+// EndBackends makes the server restart, as it does when one of its backends has died. The
+// postmaster ends all connections, including those of standbys, and recovers from the WAL. Nothing
+// is lost. It returns false if the server runs no backends.
 func (s *Server) EndBackends() bool {
-	if !s.serves() || s.closed {
+	if !s.acceptsConnections() || s.closed {
 		return false
 	}
 	pid := s.pid
-	s.ready, s.anew, s.streaming, s.recovery, s.unconfirmed = false, true, false, recovery{}, 0
+	s.ready, s.inCrashRestart, s.streaming, s.recovery, s.unconfirmed = false, true, false, recovery{}, 0
 	s.links = deadLinks{}
 	if !s.inRecovery {
 		s.state = postgres.ControlCrashRecovery
@@ -65,10 +67,10 @@ func (s *Server) EndBackends() bool {
 		}
 	}
 	s.host.Later(takes, func() {
-		if s.pid != pid || !s.anew {
+		if s.pid != pid || !s.inCrashRestart {
 			return
 		}
-		s.ready, s.anew, s.readyAt = true, false, s.host.Now()
+		s.ready, s.inCrashRestart, s.readyAt = true, false, s.host.Now()
 		if !s.inRecovery {
 			s.writeCheckpoint()
 			s.state = postgres.ControlInProduction
@@ -78,11 +80,11 @@ func (s *Server) EndBackends() bool {
 }
 
 // Refuse lets the server refuse the logins of its agent, and nobody else's, or accept them again.
-func (s *Server) Refuse(yes bool) { s.refuses = yes }
+func (s *Server) Refuse(yes bool) { s.rejectsAgent = yes }
 
-// StopByHand is a clean shutdown by somebody at the machine.
+// StopByHand is a clean shutdown by an operator on the host.
 func (s *Server) StopByHand() {
-	if s.serves() {
+	if s.acceptsConnections() {
 		s.shutDown()
 	}
 	s.Kill()
@@ -92,7 +94,7 @@ func (s *Server) StopByHand() {
 // clients.
 func (s *Server) Crash(orphans bool) {
 	s.Kill()
-	s.orphans = orphans
+	s.hasOrphans = orphans
 }
 
 // PowerOff ends every process.
@@ -102,9 +104,9 @@ func (s *Server) PowerOff() {
 			o.loseLink()
 		}
 	}
-	s.orphans = false
+	s.hasOrphans = false
 	s.Kill()
-	s.links.off = true
+	s.links.poweredOff = true
 }
 
 // Interrupt is what SIGINT does: the clients end, and the server ends after its checkpoint.
@@ -116,16 +118,16 @@ func (s *Server) Interrupt() {
 	s.stopping = true
 	s.lastCheckpoint(func() {
 		s.shutDown()
-		s.part(pid)
+		s.exitAfterArchiving(pid)
 	})
 }
 
 // Sweep ends the backends that a dead postmaster has left.
 func (s *Server) Sweep() {
 	if !s.set.Unswept {
-		s.orphans = false
+		s.hasOrphans = false
 	}
 }
 
-// PromoteByHand makes a standby a primary at once, whoever leads.
+// PromoteByHand makes a standby a primary at once, even if another primary runs.
 func (s *Server) PromoteByHand() error { return s.promote(0) }

@@ -8,7 +8,7 @@ import (
 
 // Host is the machine that a server runs on.
 type Host interface {
-	// Name is what an upstream is called by its Host.
+	// Name is the name that [postgres.Upstream.Host] refers to.
 	Name() string
 	Now() time.Time
 	// Between picks a duration between two bounds, at random or as the simulation decides.
@@ -19,8 +19,9 @@ type Host interface {
 	Frozen() bool
 	// Reaches reports whether messages get to the named host and back.
 	Reaches(name string) bool
-	// Ended is told of a postmaster that has ended, Promoted that the server has begun a timeline.
+	// Ended is called when a postmaster has ended.
 	Ended(pid int)
+	// Promoted is called when the server has begun a new timeline.
 	Promoted()
 }
 
@@ -29,10 +30,11 @@ type Caller interface {
 	// At lets the caller do f at t, or when it continues if it is frozen then; never, if it is
 	// dead.
 	At(t time.Time, f func())
-	// Guard is asked before a server continues that may accept writes; false ends it.
+	// Guard is called when a server starts that may accept writes. If it returns false, the server
+	// is killed.
 	Guard(pid int) bool
-	// Reached is told of each phase, and Done, once, of the end. The server may continue
-	// afterwards.
+	// Reached is called for each phase. Done is called once, at the end of the task. The server may
+	// continue afterwards.
 	Reached(postgres.Phase)
 	Done(postgres.Outcome, error)
 }
@@ -42,13 +44,13 @@ type Set struct {
 	MaxConnections int // as configured: a server takes it when it starts
 	// Unswept is a deliberate defect: nobody ends the backends that a dead postmaster has left.
 	Unswept bool
-	// Broken is told of what no correct caller lets happen, and of contradictions in the model
+	// Broken is called for what no correct caller lets happen, and for contradictions in the model
 	// itself.
 	Broken func(format string, args ...any)
 
-	servers []*Server
-	pids    int
-	records int
+	servers      []*Server
+	lastPID      int
+	lastRecordID int
 }
 
 // Add makes a server with an empty data directory.
@@ -58,7 +60,7 @@ func (x *Set) Add(h Host) *Server {
 	return s
 }
 
-// server is the one on the named host; nil: there is none.
+// server returns the server on the named host, or nil if there is none.
 func (x *Set) server(host string) *Server {
 	for _, s := range x.servers {
 		if s.host.Name() == host {
@@ -70,6 +72,6 @@ func (x *Set) server(host string) *Server {
 
 // newPID is that of the next postmaster.
 func (x *Set) newPID() int {
-	x.pids++
-	return x.pids
+	x.lastPID++
+	return x.lastPID
 }

@@ -12,17 +12,25 @@ func (s *Server) Observe() postgres.Observation {
 	if s.sysid == "" { // a base backup brings pg_control last
 		return o
 	}
-	o.Control = &postgres.Control{SystemID: s.sysid, State: s.state, Timeline: s.controlTL, Checkpoint: s.checkpoint, WALLogHints: true,
-		Checksums: true, MaxConnections: s.room.needs,
-		MinRecoveryEnd: s.minRecovery.LSN, MinRecoveryTimeline: s.minRecovery.Timeline}
+	o.Control = &postgres.Control{
+		SystemID:            s.sysid,
+		State:               s.state,
+		Timeline:            s.controlTL,
+		Checkpoint:          s.checkpoint,
+		WALLogHints:         true,
+		Checksums:           true,
+		MaxConnections:      s.limits.required,
+		MinRecoveryEnd:      s.minRecovery.LSN,
+		MinRecoveryTimeline: s.minRecovery.Timeline,
+	}
 	if s.state == postgres.ControlShutDown || s.state == postgres.ControlShutDownInRecovery {
 		o.Control.CheckpointEnd = s.checkpoint + recordSize
 	}
-	o.History = s.files[s.controlTL]
-	o.Standby, o.Closed, o.NeverConsistent = s.standby, s.closed, s.incomplete
-	o.Held = s.shut
-	if newest := s.newestFile(); s.standby && newest > s.controlTL {
-		o.Target = &postgres.Lineage{Timeline: newest, History: s.files[newest]}
+	o.History = s.historyFiles[s.controlTL]
+	o.Standby, o.Closed, o.NeverConsistent = s.standby, s.closed, s.neverConsistent
+	o.Held = s.isHeld
+	if newest := s.newestHistoryFile(); s.standby && newest > s.controlTL {
+		o.Target = &postgres.Lineage{Timeline: newest, History: s.historyFiles[newest]}
 	}
 	if s.unarchived > 0 && (s.pid == 0 || s.inRecovery) {
 		o.Unarchived = 3
@@ -30,13 +38,14 @@ func (s *Server) Observe() postgres.Observation {
 	if s.pid == 0 {
 		return o
 	}
-	o.Postmaster, o.PromotionAsked = &postgres.Postmaster{PID: s.pid, Start: uint64(s.pid)}, s.asked == s.pid
+	o.Postmaster = &postgres.Postmaster{PID: s.pid, Start: uint64(s.pid)}
+	o.PromotionAsked = s.promoteRequestedPID == s.pid
 	if !s.ready || s.stopping {
 		o.Accepting, o.SQLError = postgres.AcceptingStarting, "the database system is starting up or shutting down"
 		return o
 	}
 	o.Accepting = postgres.AcceptingYes
-	if s.refuses {
+	if s.rejectsAgent {
 		o.Refused, o.SQLError, o.LockedOut = true, "no pg_hba.conf entry", "no pg_hba.conf entry"
 		return o
 	}
@@ -44,25 +53,31 @@ func (s *Server) Observe() postgres.Observation {
 	if s.inRecovery {
 		s.observeRecovery(o.SQL)
 	} else {
-		o.SQL.Flush = s.end()
+		o.SQL.Flush = s.walEnd()
 	}
-	s.observeRoom(&o)
+	s.observeLimits(&o)
 	s.observeSync(o.SQL)
 	o.SQL.Restores = s.inRecovery && s.Faults.HungArchive
 	return o
 }
 
-// lineage is what the server says of itself over the replication protocol.
+// lineage is what the server reports over the replication protocol.
 func (s *Server) lineage() (*postgres.Lineage, error) {
-	if !s.serves() || s.closed {
+	if !s.acceptsConnections() || s.closed {
 		return nil, errors.New("connection refused")
 	}
-	return &postgres.Lineage{SystemID: s.sysid, Timeline: s.tl, InRecovery: s.inRecovery, LSN: s.end(), History: s.history}, nil
+	return &postgres.Lineage{
+		SystemID:   s.sysid,
+		Timeline:   s.tl,
+		InRecovery: s.inRecovery,
+		LSN:        s.walEnd(),
+		History:    s.history,
+	}, nil
 }
 
-// newestFile is the highest timeline that has a history file.
-func (s *Server) newestFile() (newest postgres.Timeline) {
-	for t := range s.files {
+// newestHistoryFile is the highest timeline that has a history file.
+func (s *Server) newestHistoryFile() (newest postgres.Timeline) {
+	for t := range s.historyFiles {
 		newest = max(newest, t)
 	}
 	return newest

@@ -7,28 +7,28 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// start begins a postmaster; it lets clients in later, unless it finds that its log cannot be
-// replayed: then it is to end.
+// start launches a postmaster, which accepts connections later. If its WAL cannot be replayed,
+// start returns an error and the caller has to end the postmaster.
 func (s *Server) start(asPrimary bool, up *postgres.Upstream) error {
-	if s.copied && asPrimary {
+	if s.isFreshCopy && asPrimary {
 		return errors.New("the data directory can only be started as a standby")
 	}
-	if s.orphans {
+	if s.hasOrphans {
 		return errors.New("pre-existing shared memory block is still in use")
 	}
 	if s.dir != postgres.DataDirReady {
 		s.set.Broken("%s is started on a data directory that is %s", s.host.Name(), s.dir)
 	}
 	s.dropSkipped()
-	s.pid, s.ready, s.stopping, s.streaming, s.awaited = s.set.newPID(), false, false, false, nil
+	s.pid, s.ready, s.stopping, s.streaming, s.onConsistent = s.set.newPID(), false, false, false, nil
 	s.standby, s.inRecovery = !asPrimary, true
-	s.takeRoom(asPrimary)
+	s.loadMaxConnections(asPrimary)
 	s.readSyncNames()
 	s.startedAt, s.recovery, s.links = s.host.Now(), recovery{}, deadLinks{}
 	s.follow(up)
 	s.target = max(s.controlTL, s.minRecovery.Timeline)
 	if !asPrimary {
-		return s.aim()
+		return s.chooseTargetTimeline()
 	}
 	if s.state != postgres.ControlShutDown {
 		s.state = postgres.ControlCrashRecovery
@@ -44,16 +44,16 @@ func (s *Server) enterRecovery() {
 		s.checkpoint, s.controlTL, s.backup = s.backup.LSN, s.backup.Timeline, nil
 	}
 	if crashed {
-		s.minRecovery = postgres.Position{Timeline: s.tl, LSN: s.end()}
+		s.minRecovery = postgres.Position{Timeline: s.tl, LSN: s.walEnd()}
 	} else {
-		s.raiseMinimum(s.controlTL, s.checkpoint)
+		s.raiseMinRecovery(s.controlTL, s.checkpoint)
 	}
 	s.state = postgres.ControlArchiveRecovery
 }
 
-// started lets clients in.
-func (s *Server) started(asPrimary bool) {
-	s.ready, s.inRecovery, s.readyAt, s.copied, s.incomplete = true, !asPrimary, s.host.Now(), false, false
+// finishStart makes the server accept connections.
+func (s *Server) finishStart(asPrimary bool) {
+	s.ready, s.inRecovery, s.readyAt, s.isFreshCopy, s.neverConsistent = true, !asPrimary, s.host.Now(), false, false
 	if !asPrimary {
 		s.beginReread()
 		s.replay()
@@ -62,7 +62,7 @@ func (s *Server) started(asPrimary bool) {
 	if s.state != postgres.ControlShutDown {
 		s.writeCheckpoint() // crash recovery ends with one
 	}
-	s.tellRoom()
+	s.logMaxConnections()
 	s.state, s.unarchived = postgres.ControlInProduction, 0 // a primary archives what is left
 }
 
@@ -71,20 +71,20 @@ func (s *Server) Kill() {
 	if s.pid == 0 {
 		return
 	}
-	pid, gone := s.pid, s.gone
-	s.pid, s.ready, s.stopping, s.streaming, s.waiting, s.gone, s.awaited, s.anew = 0, false, false, false, nil, nil, nil, false
-	if s.archives {
-		s.unarchived, s.tried = s.backlogEnds.Sub(s.host.Now()), false
+	pid, gone := s.pid, s.onExit
+	s.pid, s.ready, s.stopping, s.streaming, s.inCrashRestart = 0, false, false, false, false
+	s.waitingRows, s.onExit, s.onConsistent = nil, nil, nil
+	if s.isArchiving {
+		s.unarchived, s.archiveAttempted = s.backlogEnds.Sub(s.host.Now()), false
 	}
-	s.held, s.archives, s.endedAt, s.unconfirmed = nil, false, s.host.Now(), 0
+	s.blockedCheckpoint, s.isArchiving, s.endedAt, s.unconfirmed = nil, false, s.host.Now(), 0
 	s.host.Ended(pid)
 	for _, f := range gone {
 		s.host.Later(time.Millisecond, f)
 	}
 }
 
-// shutDown is the moment in which an orderly stop has written its checkpoint; WAL senders still
-// drain.
+// shutDown writes the checkpoint of a clean shutdown. WAL senders still drain afterwards.
 func (s *Server) shutDown() postgres.LSN {
 	if s.inRecovery {
 		s.restartpoint()
@@ -93,13 +93,13 @@ func (s *Server) shutDown() postgres.LSN {
 	}
 	s.writeCheckpoint()
 	s.state = postgres.ControlShutDown
-	return s.end()
+	return s.walEnd()
 }
 
 // checkpointNow is the command CHECKPOINT.
 func (s *Server) checkpointNow() error {
 	switch {
-	case !s.serves():
+	case !s.acceptsConnections():
 		return errors.New("connection refused")
 	case s.inRecovery:
 		s.restartpoint()

@@ -21,18 +21,21 @@ func (s *Server) Receive() {
 	if s.unconfirmed != 0 && s.Acknowledges(s.unconfirmed) {
 		s.unconfirmed = 0
 	}
-	if s.pid == 0 || (!s.ready && s.awaited == nil) || !s.inRecovery || s.stopping || s.host.Frozen() || s.unread() > 0 {
+	if s.pid == 0 || (!s.ready && s.onConsistent == nil) || !s.inRecovery || s.stopping {
+		return
+	}
+	if s.host.Frozen() || s.recordsToReread() > 0 {
 		return
 	}
 	up := s.set.server(s.upstream)
 	reached := up != nil && s.host.Reaches(s.upstream)
 	switch {
-	case !s.streaming && !s.startsReceiver(reached && s.answers(up, false)):
+	case !s.streaming && !s.startsReceiver(reached && s.canConnectTo(up, false)):
 	case !reached:
 		s.loseLink()
 	case !up.host.Frozen():
-		s.pull(up)
-		s.proceed()
+		s.streamFrom(up)
+		s.openIfConsistent()
 	}
 }
 
@@ -41,50 +44,52 @@ func (s *Server) Receive() {
 func (s *Server) drain() {
 	for _, o := range s.set.servers {
 		if o.StreamsFrom(s) && o.pid != 0 && !o.stopping && o.host.Reaches(s.host.Name()) && !o.host.Frozen() {
-			o.pull(s)
+			o.streamFrom(s)
 		}
 	}
 }
 
-// feeds reports whether any standby streams from the server.
-func (s *Server) feeds() bool {
+// hasStreamingStandby reports whether any standby streams from the server.
+func (s *Server) hasStreamingStandby() bool {
 	return slices.ContainsFunc(s.set.servers, func(o *Server) bool { return o.StreamsFrom(s) })
 }
 
-// pull is what the WAL receiver gets now: all that the upstream has, if PostgreSQL lets it stream.
-func (s *Server) pull(up *Server) {
-	was := s.streaming
-	s.streaming = s.answers(up, was)
-	if !s.streaming || (was && s.tl == up.tl && s.end() == up.end()) {
+// streamFrom is what the WAL receiver gets now: all that the upstream has, if PostgreSQL lets it
+// stream.
+func (s *Server) streamFrom(up *Server) {
+	wasStreaming := s.streaming
+	s.streaming = s.canConnectTo(up, wasStreaming)
+	if !s.streaming || (wasStreaming && s.tl == up.tl && s.walEnd() == up.walEnd()) {
 		return // refused, or nothing is new, and what is here was compared when it came
 	}
 	for s.streaming {
-		ask := s.timelineAt(s.end())
-		if s.streaming = ask == up.tl || (ask < up.tl && s.fetchHistories(ask, up)); !s.streaming {
-			return // "highest timeline of the primary is behind recovery timeline", or a history file is missing there
+		requested := s.timelineAt(s.walEnd())
+		if s.streaming = requested == up.tl || (requested < up.tl && s.fetchHistories(requested, up)); !s.streaming {
+			// "highest timeline of the primary is behind recovery timeline", or the upstream lacks
+			// a history file.
+			return
 		}
-		if ask == up.tl {
-			// It asks for the segment that it is in from its begin on, and so it streams even if it
-			// is ahead.
-			if s.streaming = segment(s.end()) <= up.end() && up.keeps(s.end()); s.streaming {
-				s.receive(up, up.end())
+		if requested == up.tl {
+			// It requests its current segment from the start, so it streams even if it is ahead.
+			if s.streaming = segmentStart(s.walEnd()) <= up.walEnd() && up.hasWALFrom(s.walEnd()); s.streaming {
+				s.receive(up, up.walEnd())
 			}
 			return
 		}
-		point, ok := up.history.SwitchPoint(ask)
-		if s.streaming = ok && segment(s.end()) <= point && up.keeps(s.end()); !s.streaming {
+		point, ok := up.history.SwitchPoint(requested)
+		if s.streaming = ok && segmentStart(s.walEnd()) <= point && up.hasWALFrom(s.walEnd()); !s.streaming {
 			return // "not in this server's history", or "has already been removed"
 		}
-		if s.end() < point {
+		if s.walEnd() < point {
 			s.receive(up, point)
 		}
 		s.rescan()
-		s.streaming = s.timelineAt(s.end()) != ask
+		s.streaming = s.timelineAt(s.walEnd()) != requested
 	}
 }
 
-// answers reports whether a WAL receiver can connect to the upstream.
-func (s *Server) answers(up *Server, was bool) bool {
+// canConnectTo reports whether a WAL receiver can connect to the upstream.
+func (s *Server) canConnectTo(up *Server, wasStreaming bool) bool {
 	switch {
 	case s.host.Now().Before(s.retryAt):
 		return false
@@ -93,59 +98,59 @@ func (s *Server) answers(up *Server, was bool) bool {
 	case up.pid == 0 || up.dir != postgres.DataDirReady || up.sysid != s.sysid || up.closed:
 		return false
 	case up.stopping:
-		return was // an orderly stop goes on with who streams
+		return wasStreaming // a clean shutdown keeps serving the standbys that stream already
 	}
 	return up.ready
 }
 
-// fetchHistories copies the history files of all numbers from one to the upstream's timeline that
-// are not there yet. It fails at the first that the upstream lacks.
+// fetchHistories copies the missing history files, from timeline from up to the upstream's
+// timeline. It fails at the first one that the upstream lacks.
 func (s *Server) fetchHistories(from postgres.Timeline, up *Server) bool {
 	for t := max(from, 2); t <= up.tl; t++ {
-		if _, here := s.files[t]; here {
+		if _, here := s.historyFiles[t]; here {
 			continue
 		}
-		h, there := up.files[t]
+		h, there := up.historyFiles[t]
 		if !there {
 			return false
 		}
-		s.files[t] = h
+		s.historyFiles[t] = h
 	}
 	return true
 }
 
-// needsWhatIsGone reports whether the upstream lacks the WAL after t.End, or a history file that
+// needsRemovedWAL reports whether the upstream lacks the WAL after t.End, or a history file that
 // the receiver asks for first.
-func (s *Server) needsWhatIsGone(up *Server, t postgres.Task) bool {
+func (s *Server) needsRemovedWAL(up *Server, t postgres.Task) bool {
 	for tl := max(t.Timeline, 2); tl < up.tl; tl++ {
-		_, here := s.files[tl]
-		if _, there := up.files[tl]; !here && !there {
+		_, here := s.historyFiles[tl]
+		if _, there := up.historyFiles[tl]; !here && !there {
 			return true
 		}
 	}
-	return !up.keeps(t.End)
+	return !up.hasWALFrom(t.End)
 }
 
 // receive appends what the upstream has up to a position.
 func (s *Server) receive(up *Server, to postgres.LSN) {
-	i := len(up.log)
-	for i > 0 && up.log[i-1].lsn > s.end() {
+	i := len(up.wal)
+	for i > 0 && up.wal[i-1].lsn > s.walEnd() {
 		i--
 	}
-	for ; i < len(up.log) && up.log[i].lsn <= to; i++ {
-		s.log = append(s.log, up.log[i])
-		s.recovery.received = s.end() // what it is sent again does not move it
+	for ; i < len(up.wal) && up.wal[i].lsn <= to; i++ {
+		s.wal = append(s.wal, up.wal[i])
+		s.recovery.received = s.walEnd() // records that are sent again do not move it
 	}
-	s.arrive()
+	s.updateTimeline()
 	s.replay()
 	s.checkPrefix(up)
 }
 
-// proceed lets clients into a standby that starts, once it has replayed all that makes its data
-// consistent. Until then it asks its upstream for more, for ever.
-func (s *Server) proceed() {
-	if f := s.awaited; f != nil && s.end() >= s.minRecovery.LSN {
-		s.awaited = nil
+// openIfConsistent lets a starting standby accept connections once it has replayed enough to be
+// consistent. Until then it keeps requesting WAL from its upstream, without a timeout.
+func (s *Server) openIfConsistent() {
+	if f := s.onConsistent; f != nil && s.walEnd() >= s.minRecovery.LSN {
+		s.onConsistent = nil
 		f()
 	}
 }

@@ -12,12 +12,12 @@ import (
 
 // recovery is the state of the startup process.
 type recovery struct {
-	received   postgres.LSN // the receive position; 0: no receiver was started yet
+	received   postgres.LSN // the receive position; 0 if no receiver was started yet
 	replayed   postgres.LSN // the replay has reached this, whatever Faults.Unapplied says
-	pausedAt   postgres.LSN // where somebody has paused the replay; 0: nobody has
+	pausedAt   postgres.LSN // where PauseReplay has paused the replay; 0 if not paused
 	rereadEnds time.Time    // until when it replays the WAL that it had before its start
-	catchUpEnd time.Time    // when it has replayed enough to connect; zero: it is not about to
-	repoint    func()       // what it does with a new upstream when the pause ends; nil: nothing
+	catchUpEnd time.Time    // when it will have replayed enough to connect; zero if not catching up
+	repoint    func()       // switches to a new upstream when the pause ends; nil if none
 }
 
 // replayStep is the time in which a standby that is behind replays one record.
@@ -27,39 +27,39 @@ const replayStep = 50 * time.Millisecond
 // says.
 func (s *Server) beginReread() {
 	if s.recovery.rereadEnds = s.readyAt.Add(s.Faults.Reread); s.Faults.Reread > 0 {
-		s.recovery.replayed = s.end()
+		s.recovery.replayed = s.walEnd()
 	}
 }
 
-// unread is the number of records that a restarted standby has still to replay.
-func (s *Server) unread() int {
+// recordsToReread is the number of records that a restarted standby has still to replay.
+func (s *Server) recordsToReread() int {
 	if !s.inRecovery || !s.ready {
 		return 0
 	}
 	left := s.recovery.rereadEnds.Sub(s.host.Now())
-	return min(max(int((left+replayStep-1)/replayStep), 0), len(s.log)-1)
+	return min(max(int((left+replayStep-1)/replayStep), 0), len(s.wal)-1)
 }
 
-// applied is how far a standby has replayed what it has flushed.
-func (s *Server) applied() postgres.LSN {
+// replayPosition is how far a standby has replayed what it has flushed.
+func (s *Server) replayPosition() postgres.LSN {
 	switch n := s.Faults.Unapplied; {
 	case s.recovery.pausedAt != 0:
 		return s.recovery.pausedAt
-	case s.room.paused:
-		return s.room.replayed - recordSize
-	case n > 0 && n < len(s.log):
-		return max(s.log[len(s.log)-1-n].lsn, s.recovery.replayed)
+	case s.limits.paused:
+		return s.limits.replayed - recordSize
+	case n > 0 && n < len(s.wal):
+		return max(s.wal[len(s.wal)-1-n].lsn, s.recovery.replayed)
 	}
-	return s.end()
+	return s.walEnd()
 }
 
-func (s *Server) paused() bool { return s.room.paused || s.recovery.pausedAt != 0 }
+func (s *Server) isReplayPaused() bool { return s.limits.paused || s.recovery.pausedAt != 0 }
 
 // PauseReplay pauses the replay of a running standby, or resumes it. A restart ends the pause.
 func (s *Server) PauseReplay(yes bool) {
 	r := &s.recovery
 	if yes {
-		r.pausedAt = s.applied()
+		r.pausedAt = s.replayPosition()
 		return
 	}
 	if r.pausedAt = 0; r.repoint != nil {
@@ -71,7 +71,7 @@ func (s *Server) PauseReplay(yes bool) {
 
 // repoint gives a running standby another upstream. A paused one keeps the stream that it has.
 func (s *Server) repoint(up *postgres.Upstream) {
-	if s.paused() {
+	if s.isReplayPaused() {
 		s.recovery.repoint = func() { s.follow(up) }
 		return
 	}
@@ -81,38 +81,38 @@ func (s *Server) repoint(up *postgres.Upstream) {
 // startsReceiver reports whether a standby without a stream starts a WAL receiver now. The records
 // of Faults.Unapplied are replayed first, but only once the upstream answers: an election still
 // sees them.
-func (s *Server) startsReceiver(answers bool) bool {
+func (s *Server) startsReceiver(canConnect bool) bool {
 	r, now := &s.recovery, s.host.Now()
-	if s.upstream == "" || s.paused() || s.Faults.HungArchive {
+	if s.upstream == "" || s.isReplayPaused() || s.Faults.HungArchive {
 		return false
 	}
-	if s.applied() < s.end() {
-		if r.catchUpEnd.IsZero() && answers {
+	if s.replayPosition() < s.walEnd() {
+		if r.catchUpEnd.IsZero() && canConnect {
 			r.catchUpEnd = now.Add(time.Duration(s.Faults.Unapplied) * replayStep)
 		}
 		if r.catchUpEnd.IsZero() || now.Before(r.catchUpEnd) {
 			return false
 		}
 	}
-	r.replayed, r.catchUpEnd = s.end(), time.Time{}
+	r.replayed, r.catchUpEnd = s.walEnd(), time.Time{}
 	if r.received == 0 {
-		r.received = segment(s.end())
+		r.received = segmentStart(s.walEnd())
 	}
 	return true
 }
 
 // observeRecovery sets the facts of a running standby.
 func (s *Server) observeRecovery(f *postgres.SQLFacts) {
-	f.Received, f.Replayed, f.ReplayPaused = s.recovery.received, s.applied(), s.paused()
-	if n := s.unread(); n > 0 {
-		last := s.log[len(s.log)-1-n]
+	f.Received, f.Replayed, f.ReplayPaused = s.recovery.received, s.replayPosition(), s.isReplayPaused()
+	if n := s.recordsToReread(); n > 0 {
+		last := s.wal[len(s.wal)-1-n]
 		f.Timeline, f.Replayed, f.LowerBound = last.tl, last.lsn, true
-	} else if f.Received == 0 && f.Replayed < s.end() {
-		f.Stored = s.end()
+	} else if f.Received == 0 && f.Replayed < s.walEnd() {
+		f.Stored = s.walEnd()
 	}
 	if s.streaming || s.links.up != nil {
 		f.Receiver = &postgres.Receiver{Status: "streaming", Timeline: s.tl, Host: s.upstream, Port: 5432, Slot: s.slot}
 		f.Receiver.Silent = s.receiverIsSilent()
 	}
-	f.AwaitsWAL = f.Replayed == s.end() && !f.ReplayPaused && (f.Receiver != nil || !s.Faults.HungArchive)
+	f.AwaitsWAL = f.Replayed == s.walEnd() && !f.ReplayPaused && (f.Receiver != nil || !s.Faults.HungArchive)
 }

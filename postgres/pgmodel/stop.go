@@ -6,39 +6,39 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// Times of a stop, as of the real executor.
+// Timing of a stop, as in the real executor.
 const (
-	outsiderPatience = 500 * time.Millisecond // what a client that does not read is given
-	archiveStep      = time.Second            // how long a try to archive what is left takes at most
+	hungClientGracePeriod = 500 * time.Millisecond // grace period for a client that does not read
+	archiveStep           = time.Second            // longest duration of one attempt to archive
 )
 
 // PartingTime is how long WAL senders that are not waited for may run after the last checkpoint.
 const PartingTime = time.Second
 
 func (j *Job) stop() {
-	s, pid, due := j.s, j.s.pid, j.task.By
+	s, pid, deadline := j.s, j.s.pid, j.task.By
 	if pid == 0 {
 		s.Sweep()
 		j.after(time.Millisecond, 10*time.Millisecond, func() { j.done(postgres.Outcome{}) })
 		return
 	}
-	if once := 1; j.task.Leftovers && j.fails(&once, 10*time.Millisecond, "a server was started meanwhile") {
+	if once := 1; j.task.Leftovers && j.injectFailure(&once, 10*time.Millisecond, "a server was started meanwhile") {
 		return
 	}
-	if s.Faults.Hang && s.Faults.Stops > 0 && !due.IsZero() && j.task.Stop != postgres.StopImmediate {
+	if s.Faults.Hang && s.Faults.Stops > 0 && !deadline.IsZero() && j.task.Stop != postgres.StopImmediate {
 		s.Faults.Stops--
-		j.by.At(due, func() { s.quit(pid); j.done(postgres.Outcome{}) })
+		j.caller.At(deadline, func() { s.killIfCurrent(pid); j.done(postgres.Outcome{}) })
 		return
 	}
-	if due.IsZero() && j.fails(&s.Faults.Stops, 2*time.Second, "the server does not stop") {
+	if deadline.IsZero() && j.injectFailure(&s.Faults.Stops, 2*time.Second, "the server does not stop") {
 		return
 	}
 	if j.task.Stop == postgres.StopImmediate {
 		j.after(5*time.Millisecond, 50*time.Millisecond, func() { s.Kill(); j.done(postgres.Outcome{}) })
 		return
 	}
-	if !due.IsZero() {
-		j.by.At(due, func() {
+	if !deadline.IsZero() {
+		j.caller.At(deadline, func() {
 			if s.pid == pid {
 				s.Kill()
 				j.done(postgres.Outcome{})
@@ -54,29 +54,30 @@ func (j *Job) signal(pid int) {
 	if j.task.Checkpoint {
 		least = 20*time.Millisecond + j.s.Faults.Checkpoint/4
 	}
-	told := false
-	j.after(least, 4*least, func() { told = true; j.signalled(pid) })
+	signalled := false
+	j.after(least, 4*least, func() { signalled = true; j.onSignalled(pid) })
 	if j.task.Checkpoint {
-		j.ifGone(func() {
-			if !told { // it died while it made its checkpoint; a server that was told to stop ends otherwise
-				j.signalled(pid)
+		j.onPostmasterExit(func() {
+			// It died during the checkpoint. The end of a signalled server is handled in
+			// onSignalled.
+			if !signalled {
+				j.onSignalled(pid)
 			}
 		})
 	}
 }
 
-// signalled is the moment in which the clients end; the rest happens whether the caller lives or
-// not.
-func (j *Job) signalled(pid int) {
+// onSignalled disconnects the clients. The rest of the stop happens even if the caller dies.
+func (j *Job) onSignalled(pid int) {
 	s := j.s
 	switch {
-	case j.over:
+	case j.isDone:
 		return
 	case s.pid != pid:
 		j.done(postgres.Outcome{}) // it died while it made its checkpoint
 		return
-	case j.task.Checkpoint && j.startsAnew():
-		j.after(20*time.Millisecond, 200*time.Millisecond, func() { j.signalled(pid) })
+	case j.task.Checkpoint && j.waitsForCrashRestart():
+		j.after(20*time.Millisecond, 200*time.Millisecond, func() { j.onSignalled(pid) })
 		return
 	case !s.ready:
 		s.Kill() // a server that starts ends at once
@@ -84,10 +85,10 @@ func (j *Job) signalled(pid int) {
 		return
 	}
 	s.stopping, j.cancel = true, nil
-	j.by.Reached(postgres.Phase{Name: postgres.PhaseSignalled})
+	j.caller.Reached(postgres.Phase{Name: postgres.PhaseSignalled})
 	var ended postgres.Outcome
-	j.ifGone(func() { j.done(ended) })
-	j.letOutsidersGo()
+	j.onPostmasterExit(func() { j.done(ended) })
+	j.releaseHungClients()
 	s.lastCheckpoint(func() {
 		ended = postgres.Outcome{Clean: true, End: s.shutDown()}
 		j.drain(pid, ended.End)
@@ -102,7 +103,7 @@ func (s *Server) lastCheckpoint(done func()) {
 		s.state = postgres.ControlShuttingDown
 	}
 	takes := s.host.Between(20*time.Millisecond, 400*time.Millisecond) + s.Faults.Slow + s.Faults.LastCheckpoint
-	s.host.Later(takes, s.unheld(func() {
+	s.host.Later(takes, s.afterHungClient(func() {
 		if s.pid == pid {
 			done()
 		}
@@ -113,39 +114,39 @@ func (s *Server) lastCheckpoint(done func()) {
 // WAL senders are given.
 func (j *Job) drain(pid int, end postgres.LSN) {
 	s := j.s
-	j.by.Reached(postgres.Phase{Name: postgres.PhaseShutDown, LSN: end})
-	j.cancel = func() { j.by.At(s.host.Now().Add(PartingTime), func() { s.quit(pid) }) }
+	j.caller.Reached(postgres.Phase{Name: postgres.PhaseShutDown, LSN: end})
+	j.cancel = func() { j.caller.At(s.host.Now().Add(PartingTime), func() { s.killIfCurrent(pid) }) }
 	s.host.Later(s.host.Between(5*time.Millisecond, 300*time.Millisecond), func() {
 		if s.pid == pid {
 			s.drain()
-			s.part(pid)
+			s.exitAfterArchiving(pid)
 		}
 	})
 }
 
-// startsAnew reports whether the last checkpoint before a stop has to wait: for the server, and
-// then for a standby that streams from it.
-func (j *Job) startsAnew() bool {
+// waitsForCrashRestart reports whether the checkpoint before a stop has to wait, first for the
+// server's crash restart, and then for a standby to stream from it again.
+func (j *Job) waitsForCrashRestart() bool {
 	s, now := j.s, j.s.host.Now()
 	switch {
-	case s.anew && j.wait.IsZero():
-		j.wait = now.Add(10 * time.Second)
-	case s.anew:
-	case j.wait.IsZero() || s.feeds():
+	case s.inCrashRestart && j.restartDeadline.IsZero():
+		j.restartDeadline = now.Add(10 * time.Second)
+	case s.inCrashRestart:
+	case j.restartDeadline.IsZero() || s.hasStreamingStandby():
 		return false
 	default:
-		if soon := s.readyAt.Add(3 * time.Second); soon.Before(j.wait) {
-			j.wait = soon
+		if soon := s.readyAt.Add(3 * time.Second); soon.Before(j.restartDeadline) {
+			j.restartDeadline = soon
 		}
 	}
-	return now.Before(j.wait)
+	return now.Before(j.restartDeadline)
 }
 
-// unheld does f when no client that does not read stands in the way of the last checkpoint.
-func (s *Server) unheld(f func()) func() {
+// afterHungClient wraps f so that it waits while a hung client blocks the shutdown checkpoint.
+func (s *Server) afterHungClient(f func()) func() {
 	return func() {
 		if s.Faults.HungClient {
-			s.held = f
+			s.blockedCheckpoint = f
 			return
 		}
 		f()
@@ -154,32 +155,33 @@ func (s *Server) unheld(f func()) func() {
 
 // Release ends the WAL sender of the client that does not read.
 func (s *Server) Release() {
-	if f := s.held; f != nil {
-		s.held = nil
+	if f := s.blockedCheckpoint; f != nil {
+		s.blockedCheckpoint = nil
 		f()
 	}
 }
 
-// letOutsidersGo is what the executor does with such a client, if the caller lives, until the
-// server is down.
-func (j *Job) letOutsidersGo() {
+// releaseHungClients ends hung clients as the executor does. It repeats while the caller lives,
+// until the server is down.
+func (j *Job) releaseHungClients() {
 	if j.task.Patience == 0 {
 		return
 	}
-	j.at(j.s.host.Now().Add(outsiderPatience), func() {
+	j.at(j.s.host.Now().Add(hungClientGracePeriod), func() {
 		j.s.Release()
-		j.letOutsidersGo()
+		j.releaseHungClients()
 	})
 }
 
-// part lets the archiver of a server that has shut down work on, and ends the postmaster.
-func (s *Server) part(pid int) {
-	s.archives, s.backlogEnds = s.Faults.Backlog > 0, s.host.Now().Add(s.Faults.Backlog)
-	s.host.Later(s.Faults.Backlog, func() { s.quit(pid) })
+// exitAfterArchiving lets the archiver of a server that has shut down finish, and then ends the
+// postmaster.
+func (s *Server) exitAfterArchiving(pid int) {
+	s.isArchiving, s.backlogEnds = s.Faults.Backlog > 0, s.host.Now().Add(s.Faults.Backlog)
+	s.host.Later(s.Faults.Backlog, func() { s.killIfCurrent(pid) })
 }
 
-// quit ends the postmaster if it is still the same.
-func (s *Server) quit(pid int) {
+// killIfCurrent ends the postmaster if it is still the same.
+func (s *Server) killIfCurrent(pid int) {
 	if s.pid == pid {
 		s.Kill()
 	}
@@ -188,7 +190,7 @@ func (s *Server) quit(pid int) {
 // archive hands what a stopped server has left to the archive.
 func (j *Job) archive() {
 	s := j.s
-	s.tried = true
+	s.archiveAttempted = true
 	step := min(s.unarchived, archiveStep)
 	j.after(step, step+10*time.Millisecond, func() {
 		if s.unarchived -= step; s.unarchived > 0 {
@@ -200,9 +202,10 @@ func (j *Job) archive() {
 	})
 }
 
-// keepsArchive holds callers to try to archive what a primary has left before that may get lost.
-func (s *Server) keepsArchive(lost bool, how string) {
-	if lost && s.unarchived > 0 && !s.tried {
+// checkArchiveAttempted checks that the caller has tried to archive a primary's remaining WAL
+// before an action that may lose it.
+func (s *Server) checkArchiveAttempted(lost bool, how string) {
+	if lost && s.unarchived > 0 && !s.archiveAttempted {
 		s.set.Broken("%s is %s, and nobody has tried to archive what it had left", s.host.Name(), how)
 	}
 	if lost {

@@ -10,17 +10,18 @@ import (
 // syncNames is synchronous_standby_names: a server's processes read a new value one after the
 // other.
 type syncNames struct {
-	written string // in postgresql.conf
-	shown   string // to new sessions
-	force   string // by which commits wait
+	written   string // in postgresql.conf
+	shown     string // to new sessions
+	effective string // the value that commits wait for
 
-	names postgres.SyncNames // force, parsed
+	names postgres.SyncNames // effective, parsed
 }
 
-// enforce lets commits wait by the value that is shown. One that cannot be parsed names nobody.
+// enforce puts the shown value into effect for commits. A value that cannot be parsed names no
+// standby.
 func (n *syncNames) enforce() {
-	n.force = n.shown
-	n.names, _ = postgres.ParseSyncNames(n.force)
+	n.effective = n.shown
+	n.names, _ = postgres.ParseSyncNames(n.effective)
 }
 
 // reloadTime is the longest time in which all processes of a server have read a new value.
@@ -44,10 +45,10 @@ func (s *Server) SetSyncNames(value string) {
 // SyncNames is the value that new sessions are shown.
 func (s *Server) SyncNames() string { return s.sync.shown }
 
-// WaitsFor is the value by which commits wait.
-func (s *Server) WaitsFor() string { return s.sync.force }
+// WaitsFor is the value that is in effect for commits.
+func (s *Server) WaitsFor() string { return s.sync.effective }
 
-// readSyncNames is what a server does that starts.
+// readSyncNames loads the value at the start of the server.
 func (s *Server) readSyncNames() {
 	s.sync.shown = s.sync.written
 	s.sync.enforce()
@@ -78,7 +79,7 @@ func (s *Server) Acknowledges(l postgres.LSN) bool {
 // sendsTo reports whether the server has a WAL sender for o, and what o has confirmed to it.
 func (s *Server) sendsTo(o *Server) (flush, replay postgres.LSN, sends bool) {
 	if o != nil && o.pid != 0 && !o.stopping && o.StreamsFrom(s) {
-		return o.end(), o.applied(), true
+		return o.walEnd(), o.replayPosition(), true
 	}
 	for _, l := range s.links.down {
 		if l.peer == o {
@@ -91,10 +92,10 @@ func (s *Server) sendsTo(o *Server) (flush, replay postgres.LSN, sends bool) {
 // hungClient is the application name of the client of Faults.HungClient.
 const hungClient = "consumer"
 
-// observeSync is what an observation tells of WAL senders and synchronous replication.
+// observeSync sets the facts about WAL senders and synchronous replication.
 func (s *Server) observeSync(f *postgres.SQLFacts) {
-	f.SynchronousStandbyNames, f.SyncSettled = s.sync.shown, s.sync.shown == s.sync.force
-	f.CommitsWait = len(s.waiting) > 0 || s.unconfirmed != 0 && !s.Acknowledges(s.unconfirmed)
+	f.SynchronousStandbyNames, f.SyncSettled = s.sync.shown, s.sync.shown == s.sync.effective
+	f.CommitsWait = len(s.waitingRows) > 0 || s.unconfirmed != 0 && !s.Acknowledges(s.unconfirmed)
 	for _, o := range s.set.servers {
 		if flush, replay, sends := s.sendsTo(o); sends {
 			f.Senders = append(f.Senders, postgres.Sender{Application: o.host.Name(), Flush: flush, Replay: replay})
@@ -106,12 +107,13 @@ func (s *Server) observeSync(f *postgres.SQLFacts) {
 	for i := range f.Senders {
 		w := &f.Senders[i]
 		w.State, w.ClientAddr = "streaming", w.Application // a simulated host has the name of its member
-		w.SyncPriority, w.SyncState = s.rank(w.Application, f.Senders)
+		w.SyncPriority, w.SyncState = s.senderSyncState(w.Application, f.Senders)
 	}
 }
 
-// rank is the priority and the state that pg_stat_replication shows for one of the senders.
-func (s *Server) rank(name string, senders []postgres.Sender) (priority int, state string) {
+// senderSyncState is the priority and the state that pg_stat_replication shows for one of the
+// senders.
+func (s *Server) senderSyncState(name string, senders []postgres.Sender) (priority int, state string) {
 	names := s.sync.names
 	before := slices.Index(names.Names, name)
 	switch {

@@ -11,24 +11,27 @@ import (
 // processes would.
 type Job struct {
 	s      *Server
-	by     Caller
+	caller Caller
 	task   postgres.Task
-	over   bool
-	cancel func() // nil: it is too late for that
-	// until when the last checkpoint waits for a server that starts anew, and its standbys; zero:
-	// it does not
-	wait time.Time
+	isDone bool
+	cancel func() // nil once it is too late to cancel
+	// restartDeadline is until when the checkpoint before a stop waits for a crash restart and for
+	// the standbys to reconnect. It is zero if the job does not wait.
+	restartDeadline time.Time
 }
 
 // Run begins a task.
 func (s *Server) Run(by Caller, t postgres.Task) *Job {
-	j := &Job{s: s, by: by, task: t}
+	j := &Job{s: s, caller: by, task: t}
 	j.cancel = func() { j.fail(errors.New("cancelled")) }
 	switch t.Kind {
 	case postgres.TaskBootstrap:
 		j.bootstrap()
 	case postgres.TaskOpen:
-		j.after(2*time.Millisecond, 50*time.Millisecond, func() { s.closed, s.shut = false, false; j.done(postgres.Outcome{}) })
+		j.after(2*time.Millisecond, 50*time.Millisecond, func() {
+			s.closed, s.isHeld = false, false
+			j.done(postgres.Outcome{})
+		})
 	case postgres.TaskClone:
 		j.clone()
 	case postgres.TaskStart:
@@ -55,33 +58,33 @@ func (s *Server) Run(by Caller, t postgres.Task) *Job {
 	return j
 }
 
-// Cancel ends the task if that is possible still.
+// Cancel ends the task if that is still possible.
 func (j *Job) Cancel() {
-	if !j.over && j.cancel != nil {
+	if !j.isDone && j.cancel != nil {
 		j.cancel()
 	}
 }
 
-// at lets f happen at t, unless the job is over by then, or its caller is dead; later if that is
-// frozen.
+// at runs f at t, unless the job is over or its caller is dead by then. If the caller is frozen, f
+// runs when it resumes.
 func (j *Job) at(t time.Time, f func()) {
-	j.by.At(t, func() {
-		if !j.over {
+	j.caller.At(t, func() {
+		if !j.isDone {
 			f()
 		}
 	})
 }
 
-// after is at a time from now that chance chooses.
+// after is like at, with a random delay between least and most.
 func (j *Job) after(least, most time.Duration, f func()) {
 	j.at(j.s.host.Now().Add(j.s.host.Between(least, most)), f)
 }
 
-// ifGone ends the job in its own way as soon as the postmaster that it waits for has died, whoever
-// killed that.
-func (j *Job) ifGone(f func()) {
-	j.s.gone = append(j.s.gone, func() {
-		if !j.over {
+// onPostmasterExit runs f as soon as the postmaster has ended for any reason, unless the job is
+// over.
+func (j *Job) onPostmasterExit(f func()) {
+	j.s.onExit = append(j.s.onExit, func() {
+		if !j.isDone {
 			f()
 		}
 	})
@@ -92,18 +95,19 @@ func (j *Job) fail(err error)          { j.finish(postgres.Outcome{}, err) }
 
 // finish ends the job, by failure if err is not nil.
 func (j *Job) finish(o postgres.Outcome, err error) {
-	if j.over {
+	if j.isDone {
 		return
 	}
-	j.over = true
+	j.isDone = true
 	if err != nil {
 		o = postgres.Outcome{}
 	}
-	j.by.Done(o, err)
+	j.caller.Done(o, err)
 }
 
-// fails reports whether this task is one of those that fail: it does so after a while.
-func (j *Job) fails(left *int, after time.Duration, why string) bool {
+// injectFailure makes the task fail after a delay if *left is not zero, and counts *left down. It
+// reports whether it did.
+func (j *Job) injectFailure(left *int, after time.Duration, why string) bool {
 	if *left == 0 {
 		return false
 	}
@@ -137,10 +141,10 @@ func (j *Job) bootstrap() {
 	})
 }
 
-// wipe is not whole until it ends, as a clone is not; a rename is.
+// wipe leaves an unfinished data directory until it ends, as a clone does. A rename is atomic.
 func (j *Job) wipe() {
 	s := j.s
-	s.keepsArchive(!j.task.Rename, "wiped")
+	s.checkArchiveAttempted(!j.task.Rename, "wiped")
 	if !j.task.Rename && s.dir == postgres.DataDirReady {
 		s.dir, s.unfinished = postgres.DataDirUnfinished, postgres.TaskWipe
 	}
@@ -170,19 +174,19 @@ func (j *Job) start() {
 		j.fail(errors.New("a postmaster runs already"))
 		return
 	}
-	if j.fails(&s.Faults.Starts, time.Second, "could not start") {
+	if j.injectFailure(&s.Faults.Starts, time.Second, "could not start") {
 		return
 	}
 	s.Sweep()
-	s.keepsArchive(j.task.Upstream != nil, "started as a standby")
-	s.shut = j.task.Closed
+	s.checkArchiveAttempted(j.task.Upstream != nil, "started as a standby")
+	s.isHeld = j.task.Closed
 	err := s.start(j.task.AsPrimary, j.task.Upstream)
 	pid := s.pid
 	if pid == 0 {
 		j.fail(err)
 		return
 	}
-	if j.task.AsPrimary && !j.by.Guard(pid) {
+	if j.task.AsPrimary && !j.caller.Guard(pid) {
 		s.Kill()
 		j.fail(errors.New("the guard does not take the server"))
 		return
@@ -193,9 +197,9 @@ func (j *Job) start() {
 		}
 		j.fail(errors.New("cancelled"))
 	}
-	j.ifGone(func() { j.fail(errors.New("the postmaster ended")) })
+	j.onPostmasterExit(func() { j.fail(errors.New("the postmaster ended")) })
 	s.host.Later(s.host.Between(30*time.Millisecond, 800*time.Millisecond)+s.Faults.Slow, func() {
-		// The postmaster goes on by itself, whatever becomes of the caller.
+		// The postmaster continues by itself, whatever happens to the caller.
 		switch {
 		case s.pid != pid || s.stopping:
 			j.fail(errors.New("the postmaster ended"))
@@ -203,7 +207,7 @@ func (j *Job) start() {
 			s.Kill()
 			j.fail(err)
 		case j.task.AsPrimary:
-			s.started(true)
+			s.finishStart(true)
 			j.done(postgres.Outcome{})
 		default:
 			j.recoverAsStandby(pid)
@@ -221,8 +225,8 @@ func (j *Job) recoverAsStandby(pid int) {
 		s.host.Later(100*time.Millisecond, func() { j.recoverAsStandby(pid) })
 	default:
 		s.enterRecovery()
-		s.awaited = func() { s.started(false); j.done(postgres.Outcome{}) }
-		s.proceed()
+		s.onConsistent = func() { s.finishStart(false); j.done(postgres.Outcome{}) }
+		s.openIfConsistent()
 	}
 }
 
@@ -233,7 +237,7 @@ func (j *Job) promote() {
 		j.after(time.Millisecond, 100*time.Millisecond, func() { j.fail(postgres.ErrRefused) })
 		return
 	}
-	if j.fails(&s.Faults.Promotes, 500*time.Millisecond, "could not promote") {
+	if j.injectFailure(&s.Faults.Promotes, 500*time.Millisecond, "could not promote") {
 		return
 	}
 	j.after(time.Millisecond, 10*time.Millisecond, func() {
@@ -241,22 +245,23 @@ func (j *Job) promote() {
 			j.fail(err)
 			return
 		}
-		s.asked = pid
-		j.by.Reached(postgres.Phase{Name: postgres.PhaseSignalled})
-		j.ifGone(func() { j.fail(errors.New("the server ended before it was promoted")) })
-		s.host.Later(s.host.Between(10*time.Millisecond, 200*time.Millisecond)+s.Faults.Slow+s.Faults.LatePromote, func() { j.obey(pid) })
+		s.promoteRequestedPID = pid
+		j.caller.Reached(postgres.Phase{Name: postgres.PhaseSignalled})
+		j.onPostmasterExit(func() { j.fail(errors.New("the server ended before it was promoted")) })
+		delay := s.host.Between(10*time.Millisecond, 200*time.Millisecond) + s.Faults.Slow + s.Faults.LatePromote
+		s.host.Later(delay, func() { j.completePromotion(pid) })
 	})
 }
 
-// obey is the moment in which the startup process does what it was asked for, whatever has become
-// of the caller.
-func (j *Job) obey(pid int) {
+// completePromotion is the startup process acting on the request, whatever has happened to the
+// caller.
+func (j *Job) completePromotion(pid int) {
 	s := j.s
 	switch {
 	case pid == 0 || s.pid != pid || !s.inRecovery || s.stopping:
 		j.fail(errors.New("the server ended before it was promoted"))
 		return
-	case s.room.paused:
+	case s.limits.paused:
 		j.fail(errors.New("the replay is paused until a restart: max_connections is too small"))
 		return
 	}
@@ -264,7 +269,7 @@ func (j *Job) obey(pid int) {
 		j.fail(err)
 		return
 	}
-	j.by.Reached(postgres.Phase{Name: postgres.PhaseReady})
+	j.caller.Reached(postgres.Phase{Name: postgres.PhaseReady})
 	j.done(postgres.Outcome{})
 }
 
@@ -277,7 +282,7 @@ func (j *Job) lineage() {
 		}
 		l, err := up.lineage()
 		if err == nil && j.task.End != 0 {
-			l.Gone = j.s.needsWhatIsGone(up, j.task)
+			l.Gone = j.s.needsRemovedWAL(up, j.task)
 		}
 		j.finish(postgres.Outcome{Lineage: l}, err)
 	})
@@ -286,13 +291,13 @@ func (j *Job) lineage() {
 // follow points a running standby at its upstream.
 func (j *Job) follow() {
 	j.after(5*time.Millisecond, 50*time.Millisecond, func() {
-		if !j.s.serves() || !j.s.inRecovery {
+		if !j.s.acceptsConnections() || !j.s.inRecovery {
 			j.fail(errors.New("the server is not a running standby"))
 			return
 		}
-		j.s.keepsArchive(j.task.Upstream != nil, "given an upstream")
+		j.s.checkArchiveAttempted(j.task.Upstream != nil, "given an upstream")
 		j.s.repoint(j.task.Upstream)
-		j.s.shut = false
+		j.s.isHeld = false
 		j.done(postgres.Outcome{})
 	})
 }
@@ -304,10 +309,10 @@ func (j *Job) recover() {
 			return
 		}
 		j.s.Sweep()
-		end := j.s.end()
-		err := j.s.recoverSingle()
-		if j.s.end() > end { // it has completed a segment
-			j.s.unarchived, j.s.tried = max(j.s.unarchived, time.Millisecond), false
+		end := j.s.walEnd()
+		err := j.s.recoverSingleUser()
+		if j.s.walEnd() > end { // it has completed a segment
+			j.s.unarchived, j.s.archiveAttempted = max(j.s.unarchived, time.Millisecond), false
 		}
 		j.finish(postgres.Outcome{}, err)
 	})
@@ -316,16 +321,18 @@ func (j *Job) recover() {
 func (j *Job) rewind() {
 	s := j.s
 	if s.pid != 0 {
-		j.after(time.Millisecond, 10*time.Millisecond, func() { j.fail(errors.New("a server runs on the data directory")) })
+		j.after(time.Millisecond, 10*time.Millisecond, func() {
+			j.fail(errors.New("a server runs on the data directory"))
+		})
 		return
 	}
-	if j.fails(&s.Faults.Rewinds, 500*time.Millisecond, "pg_rewind failed before it changed anything") {
+	if j.injectFailure(&s.Faults.Rewinds, 500*time.Millisecond, "pg_rewind failed before it changed anything") {
 		return
 	}
 	j.after(100*time.Millisecond, 300*time.Millisecond, func() {
 		s.Sweep()
-		if err := s.recoverSingle(); err != nil {
-			s.dir, s.unfinished = postgres.DataDirUnfinished, postgres.TaskRewind // it is to be made anew
+		if err := s.recoverSingleUser(); err != nil {
+			s.dir, s.unfinished = postgres.DataDirUnfinished, postgres.TaskRewind // it needs a new clone
 			j.fail(err)
 			return
 		}
@@ -334,15 +341,15 @@ func (j *Job) rewind() {
 			j.fail(errors.New("pg_rewind cannot connect to a primary"))
 			return
 		}
-		s.keepsArchive(true, "rewound")
+		s.checkArchiveAttempted(true, "rewound")
 		s.dir, s.unfinished = postgres.DataDirUnfinished, postgres.TaskRewind
-		j.copy(up.end())
+		j.copyForRewind(up.walEnd())
 	})
 }
 
-// copy is the part of a rewind that changes the data directory. It brings the log as far as it was
-// when that began.
-func (j *Job) copy(end postgres.LSN) {
+// copyForRewind is the part of a rewind that changes the data directory. It copies the WAL up to
+// end, where the source was when the copy began.
+func (j *Job) copyForRewind(end postgres.LSN) {
 	s := j.s
 	j.after(100*time.Millisecond, 2*time.Second+s.Faults.Slow, func() {
 		up := j.primary()
@@ -352,7 +359,7 @@ func (j *Job) copy(end postgres.LSN) {
 		}
 		err := s.rewind(up, end)
 		s.dir, s.unfinished = postgres.DataDirReady, ""
-		if errors.Is(err, errNotKept) {
+		if errors.Is(err, errForkWALRemoved) {
 			s.dir, s.unfinished = postgres.DataDirUnfinished, postgres.TaskRewind
 		}
 		j.finish(postgres.Outcome{}, err)

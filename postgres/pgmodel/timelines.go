@@ -8,30 +8,30 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// aim chooses the timeline that a standby's recovery goes for, the newest one that it knows of, and
-// finds out whether what is here lies on the way to it. It may not: a data directory that has once
-// seen the history of a branch that left its own behind cannot be started any more. If only the end
-// of the log lies beyond the branch, PostgreSQL does not notice, and replays it: the log of its new
-// upstream is then put behind the wrong one.
-func (s *Server) aim() error {
+// chooseTargetTimeline sets a standby's recovery target to the newest timeline that it knows of,
+// and checks that its data lie on the path to it. They may not: a data directory that has the
+// history file of a branch that forked off before its own data cannot be started any more. If only
+// the end of the WAL lies beyond the fork, PostgreSQL does not notice and replays it. The WAL of
+// the new upstream is then appended to the wrong WAL.
+func (s *Server) chooseTargetTimeline() error {
 	checkpoint := postgres.Position{Timeline: s.controlTL, LSN: s.checkpoint}
 	if s.backup != nil {
 		checkpoint = *s.backup
 	}
-	s.target = s.newest(s.target)
+	s.target = s.newestTimelineAfter(s.target)
 	if at := s.timelineAt(checkpoint.LSN); at != checkpoint.Timeline {
 		return fmt.Errorf("requested timeline %d is not a child of this server's history", s.target)
 	}
 	if s.minRecovery.LSN != 0 && s.timelineAt(s.minRecovery.LSN-1) != s.minRecovery.Timeline {
 		return fmt.Errorf("requested timeline %d does not contain minimum recovery point", s.target)
 	}
-	for i, r := range s.log {
-		if _, passed := s.files[s.target].SwitchPoint(r.tl); !passed && r.tl != s.target {
-			s.log = s.log[:i:i] // it looks for files of the timelines on the way only
+	for i, r := range s.wal {
+		if _, passed := s.historyFiles[s.target].SwitchPoint(r.tl); !passed && r.tl != s.target {
+			s.wal = s.wal[:i:i] // it reads only the files of the timelines on the path
 			break
 		}
 	}
-	s.arrive()
+	s.updateTimeline()
 	s.dropUnreached()
 	return nil
 }
@@ -43,13 +43,15 @@ func (s *Server) dropUnreached() {
 	if reached >= s.target {
 		return
 	}
-	maps.DeleteFunc(s.files, func(t postgres.Timeline, _ postgres.History) bool { return t > reached && t <= s.target })
+	maps.DeleteFunc(s.historyFiles, func(t postgres.Timeline, _ postgres.History) bool {
+		return t > reached && t <= s.target
+	})
 	s.target = reached
 }
 
 // timelineAt is the timeline, on the way to the target, that a position belongs to.
 func (s *Server) timelineAt(l postgres.LSN) postgres.Timeline {
-	for _, sw := range s.files[s.target] {
+	for _, sw := range s.historyFiles[s.target] {
 		if l < sw.LSN {
 			return sw.Parent
 		}
@@ -57,66 +59,67 @@ func (s *Server) timelineAt(l postgres.LSN) postgres.Timeline {
 	return s.target
 }
 
-// rescan is what recovery does at the end of a timeline: it looks for newer ones, and goes for the
-// newest if that left the present one at or after the end of what was replayed. Else: "forked off
+// rescan is what recovery does at the end of a timeline. It switches to the newest timeline if that
+// forked off the current one at or after the replay position. Otherwise PostgreSQL logs "forked off
 // current database system timeline before current recovery point".
 func (s *Server) rescan() {
-	t := s.newest(s.target)
-	if point, child := s.files[t].SwitchPoint(s.target); child && point >= s.end() {
+	t := s.newestTimelineAfter(s.target)
+	if point, child := s.historyFiles[t].SwitchPoint(s.target); child && point >= s.walEnd() {
 		s.target = t
 	}
 }
 
-// newest is the last number after t of which, without a gap, there is a history file.
-func (s *Server) newest(t postgres.Timeline) postgres.Timeline {
+// newestTimelineAfter is the highest timeline from t on whose history files exist without a gap.
+func (s *Server) newestTimelineAfter(t postgres.Timeline) postgres.Timeline {
 	for {
-		if _, ok := s.files[t+1]; !ok {
+		if _, ok := s.historyFiles[t+1]; !ok {
 			return t
 		}
 		t++
 	}
 }
 
-// arrive notes the timeline of the end of the log.
-func (s *Server) arrive() {
+// updateTimeline sets tl and history from the end of the WAL.
+func (s *Server) updateTimeline() {
 	s.tl = 1
-	if n := len(s.log); n > 0 {
-		s.tl = s.log[n-1].tl
+	if n := len(s.wal); n > 0 {
+		s.tl = s.wal[n-1].tl
 	}
-	s.history = s.files[s.tl]
+	s.history = s.historyFiles[s.tl]
 }
 
-// checkReached refuses to promote a server that goes for a timeline which it has not reached, as
-// the real executor does.
+// checkReached refuses to promote a server that targets a timeline that it has not reached, as the
+// real executor does.
 func (s *Server) checkReached(end postgres.LSN) error {
-	for t, h := range s.files {
+	for t, h := range s.historyFiles {
 		if end != 0 && len(h) > 0 && h[len(h)-1].LSN > end {
-			delete(s.files, t)
-			s.astray = s.pid
+			delete(s.historyFiles, t)
+			s.unpromotablePID = s.pid
 		}
 	}
-	if s.astray != 0 && s.astray == s.pid {
-		return errors.New("pg_wal has the history of a timeline that was not reached: the server has to be restarted first")
+	if s.unpromotablePID != 0 && s.unpromotablePID == s.pid {
+		return errors.New(
+			"pg_wal has the history of a timeline that was not reached: the server has to be restarted first")
 	}
 	return nil
 }
 
-// reserve sees to it that the next promotion takes the number want, by empty history files of those
-// between.
+// reserve makes the next promotion take the number want, by creating empty history files for the
+// numbers in between.
 func (s *Server) reserve(want postgres.Timeline) error {
 	now := max(s.controlTL, s.minRecovery.Timeline)
 	if want <= now {
 		return fmt.Errorf("timeline %d cannot follow timeline %d", want, now)
 	}
-	for t, h := range s.files {
+	for t, h := range s.historyFiles {
 		if t >= want && len(h) > 0 {
 			return fmt.Errorf("pg_wal already has a history of timeline %d", t)
 		}
 	}
 	s.dropSkipped()
 	for t := now + 1; t < want; t++ {
-		if _, ok := s.files[t]; !ok {
-			s.files[t] = nil
+		if _, ok := s.historyFiles[t]; !ok {
+			s.historyFiles[t] = nil
 		}
 	}
 	return nil
@@ -125,12 +128,14 @@ func (s *Server) reserve(want postgres.Timeline) error {
 // dropSkipped removes the history files of skipped numbers that no real timeline has followed.
 func (s *Server) dropSkipped() {
 	last := postgres.Timeline(1)
-	for t, h := range s.files {
+	for t, h := range s.historyFiles {
 		if len(h) > 0 {
 			last = max(last, t)
 		}
 	}
-	maps.DeleteFunc(s.files, func(t postgres.Timeline, h postgres.History) bool { return len(h) == 0 && t > last })
+	maps.DeleteFunc(s.historyFiles, func(t postgres.Timeline, h postgres.History) bool {
+		return len(h) == 0 && t > last
+	})
 }
 
 // promote makes the standby a primary on a new timeline.
@@ -140,16 +145,16 @@ func (s *Server) promote(want postgres.Timeline) error {
 			return err
 		}
 	}
-	s.history = append(s.files[s.target][:len(s.files[s.target]):len(s.files[s.target])],
-		postgres.Switch{Parent: s.target, LSN: s.end(), Reason: "no recovery target specified"})
-	s.tl = s.newest(s.target) + 1
+	s.history = append(s.historyFiles[s.target][:len(s.historyFiles[s.target]):len(s.historyFiles[s.target])],
+		postgres.Switch{Parent: s.target, LSN: s.walEnd(), Reason: "no recovery target specified"})
+	s.tl = s.newestTimelineAfter(s.target) + 1
 	s.target = s.tl
-	s.files[s.tl] = s.history
+	s.historyFiles[s.tl] = s.history
 	s.inRecovery, s.standby, s.streaming, s.links.up = false, false, false, nil
 	s.write(recordOther)
-	s.minRecovery = postgres.Position{Timeline: s.tl, LSN: s.end()}
+	s.minRecovery = postgres.Position{Timeline: s.tl, LSN: s.walEnd()}
 	s.state = postgres.ControlInProduction
-	s.tellRoom()
+	s.logMaxConnections()
 	s.host.Promoted()
 	return nil
 }

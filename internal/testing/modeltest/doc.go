@@ -1,4 +1,4 @@
-// Package modeltest holds the PostgreSQL of the simulator, package pgmodel, to the real one.
+// Package modeltest checks the simulator's PostgreSQL, package pgmodel, against the real one.
 //
 // The simulator of package ha/hatest finds two primaries and lost rows in thousands of histories,
 // but only as far as its servers do what PostgreSQL does. So one script of random operations
@@ -9,9 +9,9 @@
 // whom, which rows are there, who is ahead of whom, and whether one may follow the other. Where
 // they differ PostgreSQL is right, and the model has to be changed.
 //
-// What PostgreSQL does of its own accord (restartpoints, lists of running transactions, hint bits)
-// the model is told of when it shows. It may show late: a record that a primary wrote after another
-// had been promoted away from it is met by the next rewind.
+// PostgreSQL does some work in the background (restartpoints, lists of running transactions, hint
+// bits). The test repeats it in the model when it becomes visible. That may be late: the next
+// rewind can reveal a record that a primary wrote after its standby was promoted.
 //
 // The script of a seed is made by the model alone. An operation after which a server would stream
 // from one that contradicts it, under the same timeline number, is left out: what follows then is
@@ -19,7 +19,7 @@
 //
 //	go test ./internal/testing/modeltest -run TestModel -v -args -model.seed=7 -model.ops=200
 //
-// TestStates compares every field of an observation, also in states that pass by themselves: a
+// TestStates compares every field of an observation, also in transient states: a
 // server that starts, recovers, stops, is promoted, connects, replays its own WAL, reads the
 // archive, is paused, has a dead link or a logical consumer. A FIFO, a frozen process or a listener
 // that does not answer holds the real server there. The table in facts_test.go says how each field

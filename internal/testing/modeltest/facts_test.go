@@ -15,27 +15,27 @@ import (
 	"github.com/tanist-ha/tanist/postgres"
 )
 
-// fact says how one field of postgres.Observation is checked. With neither show nor test, no rule
-// may read the field.
+// fact says how one field of postgres.Observation is checked. If it has neither format nor test, no
+// rule may read the field.
 type fact struct {
-	// show turns a value that is not zero into what must be the same on both sides.
-	show func(v reflect.Value, o *postgres.Observation) string
-	// stated: the model lacks the field, so the real server is held to what the story states.
+	// format turns a value that is not zero into what must be the same on both sides.
+	format func(v reflect.Value, o *postgres.Observation) string
+	// stated means that the model lacks the field, so the scenario states the expected value.
 	stated bool
 	// partial: the model sets the field in only some of the states in which a real server does.
 	partial bool
-	// test of package instance or e2e that checks the field on a real server, as the model lacks
-	// it.
+	// test names the test in package instance or e2e that checks the field on a real server,
+	// because the model lacks it.
 	test string
 }
 
 var (
-	exact = fact{show: func(v reflect.Value, _ *postgres.Observation) string { return fmt.Sprint(v) }}
-	// set is for values that mean nothing by themselves: process ids, times, messages.
-	set = fact{show: func(reflect.Value, *postgres.Observation) string { return "set" }}
-	// place compares a position with the end of the server's own WAL. TestModel compares the
-	// positions of different servers.
-	place = fact{show: func(v reflect.Value, o *postgres.Observation) string {
+	exact = fact{format: func(v reflect.Value, _ *postgres.Observation) string { return fmt.Sprint(v) }}
+	// nonZero is for values that mean nothing by themselves: process ids, times, messages.
+	nonZero = fact{format: func(reflect.Value, *postgres.Observation) string { return "set" }}
+	// relativePosition compares a position with the end of the server's own WAL. TestModel compares
+	// the positions of different servers.
+	relativePosition = fact{format: func(v reflect.Value, o *postgres.Observation) string {
 		switch at, end := postgres.LSN(v.Uint()), o.SQL.Position().LSN; {
 		case at < end:
 			return "behind"
@@ -44,7 +44,7 @@ var (
 		}
 		return "at the end"
 	}}
-	parents = fact{show: func(v reflect.Value, _ *postgres.Observation) string {
+	parentTimelines = fact{format: func(v reflect.Value, _ *postgres.Observation) string {
 		var all []postgres.Timeline
 		for _, sw := range v.Interface().(postgres.History) {
 			all = append(all, sw.Parent)
@@ -71,14 +71,14 @@ var facts = map[string]fact{
 	"PendingRestart":  exact,
 	"Lacks":           exact,
 	"NeverConsistent": exact,
-	"SQLError":        set,
-	"LockedOut":       set,
-	"Unarchived":      set,
-	"History":         parents,
+	"SQLError":        nonZero,
+	"LockedOut":       nonZero,
+	"Unarchived":      nonZero,
+	"History":         parentTimelines,
 
 	// The model has no real files, disks, roles or settings.
 	"Problem":        testedBy("TestServersOfOthers"),
-	"LogRoom":        stated(set),
+	"LogRoom":        stated(nonZero),
 	"EarlyCommits":   testedBy("TestSynchronous"),
 	"Older":          testedBy("TestSlowLogin"),
 	"StoppedOutside": testedBy("TestEndOfAnAdoptedServer"),
@@ -88,23 +88,23 @@ var facts = map[string]fact{
 	"Ails.Kind":      testedBy("TestPromotionNeedsTheWholeArchive"),
 	"Ails.Cause":     testedBy("TestPromotionNeedsTheWholeArchive"),
 
-	"Postmaster.PID":   set,
-	"Postmaster.Start": set,
+	"Postmaster.PID":   nonZero,
+	"Postmaster.Start": nonZero,
 
 	"Target.Timeline": exact,
-	"Target.History":  parents,
+	"Target.History":  parentTimelines,
 
-	"Control.SystemID":            set,
+	"Control.SystemID":            nonZero,
 	"Control.State":               exact,
 	"Control.Timeline":            exact,
-	"Control.Checkpoint":          set,
-	"Control.CheckpointEnd":       set,
-	"Control.MinRecoveryEnd":      set,
+	"Control.Checkpoint":          nonZero,
+	"Control.CheckpointEnd":       nonZero,
+	"Control.MinRecoveryEnd":      nonZero,
 	"Control.MinRecoveryTimeline": exact,
 	"Control.Checksums":           exact,
 	"Control.WALLogHints":         exact,
 	"Control.MaxConnections":      exact,
-	"Control.WALSegmentSize":      stated(set),
+	"Control.WALSegmentSize":      stated(nonZero),
 	// Package instance makes NeverConsistent and Lacks of these, and finds WAL files by them.
 	"Control.BackupStart":        unread,
 	"Control.BackupEnd":          unread,
@@ -117,20 +117,20 @@ var facts = map[string]fact{
 
 	"SQL.InRecovery":              exact,
 	"SQL.Timeline":                exact,
-	"SQL.Flush":                   place,
-	"SQL.Received":                place,
-	"SQL.Replayed":                place,
-	"SQL.Stored":                  place,
+	"SQL.Flush":                   relativePosition,
+	"SQL.Received":                relativePosition,
+	"SQL.Replayed":                relativePosition,
+	"SQL.Stored":                  relativePosition,
 	"SQL.LowerBound":              exact,
 	"SQL.ReplayPaused":            exact,
 	"SQL.AwaitsWAL":               exact,
 	"SQL.Restores":                exact,
-	"SQL.StartedAt":               set,
+	"SQL.StartedAt":               nonZero,
 	"SQL.SynchronousStandbyNames": exact,
 	"SQL.SyncSettled":             exact,
 	"SQL.CommitsWait":             exact,
 	"SQL.UpstreamChanged":         testedBy("TestChangesBehindTheAgent"),
-	"SQL.ServerVersion": stated(fact{show: func(v reflect.Value, _ *postgres.Observation) string {
+	"SQL.ServerVersion": stated(fact{format: func(v reflect.Value, _ *postgres.Observation) string {
 		return fmt.Sprint(v.Int() / 10000)
 	}}),
 	// These are shown to people, or become Ails.
@@ -150,26 +150,26 @@ var facts = map[string]fact{
 	"SQL.Receiver.Silent":   partial(exact),
 
 	"SQL.Senders.Application":  exact,
-	"SQL.Senders.ClientAddr":   set,
+	"SQL.Senders.ClientAddr":   nonZero,
 	"SQL.Senders.State":        exact,
 	"SQL.Senders.SyncState":    exact,
 	"SQL.Senders.SyncPriority": exact,
-	"SQL.Senders.Flush":        place,
-	"SQL.Senders.Replay":       place,
+	"SQL.Senders.Flush":        relativePosition,
+	"SQL.Senders.Replay":       relativePosition,
 	"SQL.Senders.PID":          testedBy("TestStalledConnectionIsReplaced"),
 
 	// The model has no slots.
 	"SQL.Slots.Name":       stated(exact),
 	"SQL.Slots.Physical":   stated(exact),
 	"SQL.Slots.Active":     stated(exact),
-	"SQL.Slots.RestartLSN": stated(set),
+	"SQL.Slots.RestartLSN": stated(nonZero),
 	"SQL.Slots.WALStatus":  stated(exact),
 	"SQL.Slots.Ours":       stated(exact),
 	"SQL.Slots.Named":      stated(exact),
 	"SQL.Slots.Database":   stated(exact),
 	"SQL.Slots.Plugin":     stated(exact),
-	"SQL.Slots.Confirmed":  stated(set),
-	"SQL.Slots.Left":       stated(set),
+	"SQL.Slots.Confirmed":  stated(nonZero),
+	"SQL.Slots.Left":       stated(nonZero),
 	"SQL.Slots.HoldsRows":  stated(exact),
 	"SQL.Slots.Failover":   stated(exact),
 	"SQL.Slots.Synced":     testedBy("TestSlots"),
@@ -181,8 +181,8 @@ var neverSet = []string{"Target.SystemID", "Target.InRecovery", "Target.LSN", "T
 // absent is shown for a field of a part that the observation lacks.
 const absent = "absent"
 
-// read shows a field. The values of a list are joined by commas.
-func read(o *postgres.Observation, path string) string {
+// formatField formats the field at path. The values of a list are joined by commas.
+func formatField(o *postgres.Observation, path string) string {
 	values := []reflect.Value{reflect.ValueOf(*o)}
 	for name := range strings.SplitSeq(path, ".") {
 		parts := values
@@ -203,7 +203,7 @@ func read(o *postgres.Observation, path string) string {
 	shown := make([]string, len(values))
 	for i, v := range values {
 		if !v.IsZero() && (v.Kind() != reflect.Slice || v.Len() > 0) {
-			shown[i] = facts[path].show(v, o)
+			shown[i] = facts[path].format(v, o)
 		}
 	}
 	return strings.Join(shown, ",")
@@ -241,7 +241,7 @@ func TestEveryFactIsListed(t *testing.T) {
 			t.Errorf("Observation.%s does not exist", path)
 		case f.test != "" && !hasTest(t, f.test):
 			t.Errorf("Observation.%s: there is no %s", path, f.test)
-		case f.test == "" && f.show == nil && selected[name]:
+		case f.test == "" && f.format == nil && selected[name]:
 			t.Errorf("Observation.%s is listed as unread, and package ha reads a field %s", path, name)
 		}
 	}

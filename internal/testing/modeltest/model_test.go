@@ -20,12 +20,13 @@ import (
 )
 
 var (
-	seedFlag  = flag.Uint64("model.seed", 5, "the first seed of a script; in the usual one, copies lack a part of their log")
+	seedFlag = flag.Uint64("model.seed", 5,
+		"the first seed of a script; with the default, some copies lack a part of their WAL")
 	seedsFlag = flag.Uint64("model.seeds", 1, "how many seeds")
 	fileFlag  = flag.String("model.script", "", "run the script in this file instead")
 	opsFlag   = flag.Int("model.ops", 200, "operations in the script of a seed")
 
-	patienceFlag = flag.Duration("model.patience", patience, "how long TestStates waits for a state")
+	waitTimeoutFlag = flag.Duration("model.patience", waitTimeout, "how long TestStates waits for a state")
 )
 
 func TestMain(m *testing.M) {
@@ -39,7 +40,7 @@ func TestModel(t *testing.T) {
 	}
 	t.Parallel()
 	if *fileFlag != "" {
-		pgtest.RunAll(t, func(t *testing.T, binDir string) { play(t, binDir, *fileFlag) })
+		pgtest.RunAll(t, func(t *testing.T, binDir string) { playScriptFile(t, binDir, *fileFlag) })
 		return
 	}
 	pgtest.RunAll(t, func(t *testing.T, binDir string) {
@@ -48,17 +49,17 @@ func TestModel(t *testing.T) {
 				t.Parallel() // most of the time it waits
 				start := time.Now()
 				p := newPair(t, binDir)
-				for _, o := range write(seed, *opsFlag) {
+				for _, o := range generateScript(seed, *opsFlag) {
 					p.step(o)
 				}
-				t.Logf("%d operations agree, %.1f s: %s", *opsFlag, time.Since(start).Seconds(), p.counts())
+				t.Logf("%d operations agree, %.1f s: %s", *opsFlag, time.Since(start).Seconds(), p.formatOpCounts())
 			})
 		}
 	})
 }
 
-// play runs a script from a file: one operation a line.
-func play(t *testing.T, binDir, file string) {
+// playScriptFile runs a script from a file: one operation a line.
+func playScriptFile(t *testing.T, binDir, file string) {
 	raw, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
@@ -68,7 +69,7 @@ func play(t *testing.T, binDir, file string) {
 		if line, _, _ = strings.Cut(line, "#"); strings.TrimSpace(line) == "" {
 			continue
 		}
-		o, err := parse(line)
+		o, err := parseOp(line)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -76,26 +77,36 @@ func play(t *testing.T, binDir, file string) {
 	}
 }
 
-// pair is a model beside its original.
+// pair is the model together with the real servers.
 type pair struct {
-	t      *testing.T
-	model  *pgmodel.Lab
-	real   *real
-	known  map[string]postgres.Position // where the real primaries were when both sides agreed last
-	waited map[int]bool                 // rows whose clients waited: a standby may show them or not
-	script []string
-	kinds  map[string]int
+	t                *testing.T
+	model            *pgmodel.Lab
+	real             *realServers
+	primaryPositions map[string]postgres.Position // positions of the real primaries when both sides last agreed
+	waited           map[int]bool                 // rows whose clients waited: a standby may show them or not
+	script           []string
+	opCounts         map[string]int
 }
 
 func newPair(t *testing.T, binDir string) *pair {
 	m := pgmodel.NewLab(3)
-	return &pair{t: t, model: m, real: newReal(t, binDir, m.Names()), known: map[string]postgres.Position{}, waited: map[int]bool{}, kinds: map[string]int{}}
+	return &pair{
+		t:                t,
+		model:            m,
+		real:             newRealServers(t, binDir, m.Names()),
+		primaryPositions: map[string]postgres.Position{},
+		waited:           map[int]bool{},
+		opCounts:         map[string]int{},
+	}
 }
 
-func (p *pair) counts() string {
+func (p *pair) formatOpCounts() string {
 	var b strings.Builder
-	for _, k := range []string{"write", "wait", "cancel", "terminate", "kill", "stop", "start", "promote", "follow", "rewind", "clone", "recover", "checkpoint"} {
-		fmt.Fprintf(&b, "%s %d ", k, p.kinds[k])
+	for _, k := range []string{
+		"write", "wait", "cancel", "terminate", "kill", "stop", "start",
+		"promote", "follow", "rewind", "clone", "recover", "checkpoint",
+	} {
+		fmt.Fprintf(&b, "%s %d ", k, p.opCounts[k])
 	}
 	return b.String()
 }
@@ -104,11 +115,11 @@ func (p *pair) counts() string {
 func (p *pair) step(o op) {
 	p.t.Helper()
 	kind, _, _ := strings.Cut(o.String(), " ")
-	p.kinds[kind]++
+	p.opCounts[kind]++
 	if o.wait {
 		p.waited[o.row] = true
 	}
-	p.overhear(p.real.glance(p.t.Context(), p.known), op{})
+	p.mirrorUnreplicatedRecords(p.real.observeOnly(p.t.Context(), p.primaryPositions), op{})
 	p.script = append(p.script, o.String())
 	ack, out, err := o.apply(p.model)
 	if err := p.model.Settle(); err != nil {
@@ -116,64 +127,67 @@ func (p *pair) step(o op) {
 	}
 	realAck, realOut, realErr := p.real.apply(o)
 	switch {
-	case (err == nil) != (realErr == nil), errors.Is(err, pgmodel.ErrEndless) != errors.Is(realErr, errInVain), errors.Is(realErr, context.DeadlineExceeded):
+	case (err == nil) != (realErr == nil),
+		errors.Is(err, pgmodel.ErrEndless) != errors.Is(realErr, errStartStuck),
+		errors.Is(realErr, context.DeadlineExceeded):
 		p.fail("model: %v; PostgreSQL: %v", err, realErr)
 	case ack != realAck:
 		p.fail("row acknowledged by the model: %v; by PostgreSQL: %v", ack, realAck)
 	case out.Clean != realOut.Clean:
 		p.fail("stopped in order: model %v, PostgreSQL %v", out.Clean, realOut.Clean)
 	}
-	p.agree(o)
+	p.awaitAgreement(o)
 }
 
-// stable is how long the real servers must look like the model's once who streams from whom may
-// have changed: a WAL receiver that is refused shows itself for a moment as one that streams.
-const stable = 200 * time.Millisecond
+// stablePeriod is how long the real servers must match the model after an operation that may change
+// who streams from whom. A WAL receiver that is refused appears to stream for a moment.
+const stablePeriod = 200 * time.Millisecond
 
-// agree waits until the real servers show what the model shows.
-func (p *pair) agree(o op) {
+// awaitAgreement waits until the real servers show what the model shows.
+func (p *pair) awaitAgreement(o op) {
 	p.t.Helper()
-	ctx, cancel := context.WithTimeout(p.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(p.t.Context(), waitTimeout)
 	defer cancel()
-	want, since, diff, same, story := shown(p.model), time.Time{}, "", 0, ""
+	want, since, diff, same, diffLog := observeModel(p.model), time.Time{}, "", 0, ""
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
 	for {
-		got := p.real.look(ctx)
+		got := p.real.observeAll(ctx)
 		if ctx.Err() == nil {
 			was := diff
 			diff = p.differences(want, got)
 			if same++; diff != was {
 				same = 0
-				story += fmt.Sprintf("%s %s\n", time.Now().Format("15:04:05.000"), diff)
+				diffLog += fmt.Sprintf("%s %s\n", time.Now().Format("15:04:05.000"), diff)
 			}
 		}
 		switch {
 		case diff == "" && since.IsZero():
 			since = time.Now()
-		case diff == "" && (o.quiet() || time.Since(since) >= stable):
-			p.absorb(want, got)
-			p.overhear(got, o)
-			p.remember(got)
+		case diff == "" && (o.keepsTopology() || time.Since(since) >= stablePeriod):
+			p.mirrorBackgroundWork(want, got)
+			p.mirrorUnreplicatedRecords(got, o)
+			p.recordPrimaryPositions(got)
 			return
-		case diff != "" && same >= lasting && (p.absorb(want, got) || p.overhear(got, o)):
-			want, since, diff = shown(p.model), time.Time{}, ""
+		case diff != "" && same >= minRepeatedDiffs &&
+			(p.mirrorBackgroundWork(want, got) || p.mirrorUnreplicatedRecords(got, o)):
+			want, since, diff = observeModel(p.model), time.Time{}, ""
 		case diff != "":
 			since = time.Time{}
 		}
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
-			p.fail("%s\nhow it went:\n%s", diff, story)
+			p.fail("%s\nhow it went:\n%s", diff, diffLog)
 		}
 	}
 }
 
-// differences between what the model and the real servers show, "" if there are none.
-func (p *pair) differences(want, got picture) string {
+// differences describes how the model and the real servers differ. It is empty if they agree.
+func (p *pair) differences(want, got clusterSnapshot) string {
 	var b strings.Builder
 	for _, x := range want.names() {
-		if diff := cmp.Diff(p.face(want[x]), p.face(got[x])); diff != "" {
+		if diff := cmp.Diff(p.comparable(want[x]), p.comparable(got[x])); diff != "" {
 			fmt.Fprintf(&b, "%s (-model +PostgreSQL):\n%s", x, diff)
 		}
 	}
@@ -185,31 +199,34 @@ func (p *pair) differences(want, got picture) string {
 			if x == y {
 				continue
 			}
-			if a, c := want.verdict(x, y), got.verdict(x, y); a != c {
-				fmt.Fprintf(&b, "may %s stream from %s? model: %s, PostgreSQL: %s\n%s", x, y, a, c, describe(want, got, x, y))
+			if a, c := want.divergence(x, y), got.divergence(x, y); a != c {
+				fmt.Fprintf(&b, "may %s stream from %s? model: %s, PostgreSQL: %s\n%s",
+					x, y, a, c, describePositions(want, got, x, y))
 			}
-			if a, c := want.order(x, y), got.order(x, y); x < y && a != c && !(a == "=" && p.looked(got, x, y)) {
-				fmt.Fprintf(&b, "%s and %s: model: %s, PostgreSQL: %s\n%s", x, y, a, c, describe(want, got, x, y))
+			a, c := want.comparePositions(x, y), got.comparePositions(x, y)
+			if x < y && a != c && !(a == "=" && p.differOnlyByObservations(got, x, y)) {
+				fmt.Fprintf(&b, "%s and %s: model: %s, PostgreSQL: %s\n%s",
+					x, y, a, c, describePositions(want, got, x, y))
 			}
 		}
 	}
 	return b.String()
 }
 
-// face is what both sides have to show of a server. Whether a standby shows a row whose client
-// waits, or waited, depends on when it was started: its first list of running transactions may say
-// that nothing so young is done, until the next one ends.
-func (p *pair) face(s seen) face {
+// comparable is what must be the same for a server on both sides. It leaves out a standby's rows
+// whose clients wait or waited. Whether those are visible depends on when the standby was started:
+// its first list of running transactions may hide such recent rows until the next transaction ends.
+func (p *pair) comparable(s serverSnapshot) comparableState {
 	if s.SQL != nil && s.SQL.InRecovery {
 		s.rows = slices.DeleteFunc(slices.Clone(s.rows), func(row int) bool { return p.waited[row] })
 	}
-	return s.face()
+	return s.comparable()
 }
 
-// describe tells what an order or a verdict was made of.
-func describe(want, got picture, x, y string) string {
+// describePositions prints the inputs of a comparison of positions, or of a divergence check.
+func describePositions(want, got clusterSnapshot, x, y string) string {
 	var b strings.Builder
-	for _, side := range []picture{want, got} {
+	for _, side := range []clusterSnapshot{want, got} {
 		for _, n := range []string{x, y} {
 			s, why, _ := postgres.StandingOf(side[n].Observation)
 			pos, _ := side[n].position()
@@ -226,12 +243,12 @@ func describe(want, got picture, x, y string) string {
 	return b.String()
 }
 
-// fail ends the test with the story so far.
+// fail ends the test, and prints the script so far and the servers' logs.
 func (p *pair) fail(format string, args ...any) {
 	p.t.Helper()
 	var logs strings.Builder
 	for _, name := range p.model.Names() {
-		fmt.Fprintf(&logs, "log of %s:\n%s\n", name, p.real.nodes[name].lastWords())
+		fmt.Fprintf(&logs, "log of %s:\n%s\n", name, p.real.nodes[name].logTail())
 	}
 	p.t.Fatalf("after operation %d (%s):\n%s\nthe script:\n%s\n%s", len(p.script), p.script[len(p.script)-1],
 		fmt.Sprintf(format, args...), strings.Join(p.script, "\n"), logs.String())

@@ -23,34 +23,35 @@ import (
 	"github.com/tanist-ha/tanist/postgres/pgxdriver"
 )
 
-// patience is a safety net on a loaded machine, not a measure.
-const patience = 4 * time.Minute
+// waitTimeout is a safety net for a loaded machine. Nothing is expected to take that long.
+const waitTimeout = 4 * time.Minute
 
-// real is a set of PostgreSQL servers, each driven by the code that drives them in production.
-type real struct {
-	t      testing.TB
-	nodes  map[string]*node
-	silent int // the port of silentUpstream
+// realServers is a set of PostgreSQL servers, each driven by the code that drives them in
+// production.
+type realServers struct {
+	t          testing.TB
+	nodes      map[string]*node
+	silentPort int // the port of silentUpstream
 }
 
 type node struct {
 	*instance.Instance
 	name, data, log, bin string
 	port                 int
-	conn                 postgres.Conn // of an ordinary client; nil: none yet
-	waits                []*wait
+	conn                 postgres.Conn // of an ordinary client; nil if none yet
+	waits                []*waitingClient
 	settings             postgres.Settings
 }
 
-func newReal(t testing.TB, binDir string, names []string) *real {
-	r := &real{t: t, nodes: map[string]*node{}}
+func newRealServers(t testing.TB, binDir string, names []string) *realServers {
+	r := &realServers{t: t, nodes: map[string]*node{}}
 	for _, name := range names {
 		r.add(binDir, name)
 	}
 	return r
 }
 
-func (r *real) add(binDir, name string) {
+func (r *realServers) add(binDir, name string) {
 	t := r.t
 	socket, err := os.MkdirTemp("", "s")
 	if err != nil {
@@ -59,15 +60,21 @@ func (r *real) add(binDir, name string) {
 	t.Cleanup(func() { _ = os.RemoveAll(socket) })
 	n := &node{name: name, data: filepath.Join(t.TempDir(), "data"), port: pgtest.FreePort(t), bin: binDir}
 	n.log = filepath.Join(filepath.Dir(n.data), name+".log")
-	n.settings = settings(socket)
+	n.settings = quietSettings(socket)
 	n.Instance, err = instance.New(instance.Config{
-		Name: name, Scope: "model", DataDir: n.data, BinDir: binDir, LogFile: n.log, ListenAddresses: "127.0.0.1", Port: n.port,
-		Superuser:   instance.Credentials{Username: "postgres"},
-		Replication: instance.Credentials{Username: "replicator"},
-		InitDB:      []string{"--encoding=UTF8", "--locale=C", "--auth=trust", "--data-checksums"},
-		Connector:   pgxdriver.Connector{},
-		Logger:      slog.New(slog.DiscardHandler),
-		Settings:    n.settings,
+		Name:            name,
+		Scope:           "model",
+		DataDir:         n.data,
+		BinDir:          binDir,
+		LogFile:         n.log,
+		ListenAddresses: "127.0.0.1",
+		Port:            n.port,
+		Superuser:       instance.Credentials{Username: "postgres"},
+		Replication:     instance.Credentials{Username: "replicator"},
+		InitDB:          []string{"--encoding=UTF8", "--locale=C", "--auth=trust", "--data-checksums"},
+		Connector:       pgxdriver.Connector{},
+		Logger:          slog.New(slog.DiscardHandler),
+		Settings:        n.settings,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -88,73 +95,95 @@ func (r *real) add(binDir, name string) {
 	})
 }
 
-// settings keep the servers from writing log records, or moving the minimum recovery point, of
-// their own accord.
-func settings(socketDir string) postgres.Settings {
+// quietSettings keep the servers from writing WAL records, or moving the minimum recovery point, in
+// the background.
+func quietSettings(socketDir string) postgres.Settings {
 	return postgres.Settings{
 		Parameters: map[string]string{
-			"unix_socket_directories": socketDir, "fsync": "off", "shared_buffers": "16MB", "autovacuum": "off",
-			"checkpoint_timeout": "1d", "max_wal_size": "10GB", "bgwriter_lru_maxpages": "0", "bgwriter_delay": "10s", "wal_keep_size": "4GB",
-			"wal_recycle": "off", "wal_init_zero": "off", "wal_retrieve_retry_interval": "50ms", "log_line_prefix": "%m %p ",
-			"log_checkpoints": "on", "log_min_messages": "log",
-			// Ordinary clients do not ask for it; those that do wait until somebody ends their
-			// wait.
-			"synchronous_standby_names": "nobody", "synchronous_commit": "local",
+			"unix_socket_directories":     socketDir,
+			"fsync":                       "off",
+			"shared_buffers":              "16MB",
+			"autovacuum":                  "off",
+			"checkpoint_timeout":          "1d",
+			"max_wal_size":                "10GB",
+			"bgwriter_lru_maxpages":       "0",
+			"bgwriter_delay":              "10s",
+			"wal_keep_size":               "4GB",
+			"wal_recycle":                 "off",
+			"wal_init_zero":               "off",
+			"wal_retrieve_retry_interval": "50ms",
+			"log_line_prefix":             "%m %p ",
+			"log_checkpoints":             "on",
+			"log_min_messages":            "log",
+			// Ordinary clients commit locally. Those that turn synchronous_commit on wait until the
+			// test ends their wait.
+			"synchronous_standby_names": "nobody",
+			"synchronous_commit":        "local",
 		},
 		Controlled: map[string]string{
-			"max_connections": "20", "wal_level": "replica", "hot_standby": "on", "wal_log_hints": "on", "max_wal_senders": "8",
+			"max_connections":       "20",
+			"wal_level":             "replica",
+			"hot_standby":           "on",
+			"wal_log_hints":         "on",
+			"max_wal_senders":       "8",
 			"max_replication_slots": "4",
 		},
-		HBA:         []string{"local all all trust", "host all all 127.0.0.1/32 trust", "host replication replicator 127.0.0.1/32 trust"},
+		HBA: []string{
+			"local all all trust",
+			"host all all 127.0.0.1/32 trust",
+			"host replication replicator 127.0.0.1/32 trust",
+		},
 		UsePgRewind: true,
 	}
 }
 
-// apply carries out an operation of the script. The start of a standby that is seen to get nowhere
-// is cancelled: errInVain.
-func (r *real) apply(o op) (acknowledged bool, out postgres.Outcome, err error) {
-	ctx, cancel := context.WithTimeout(r.t.Context(), patience)
+// apply carries out an operation of the script. It cancels the start of a standby that makes no
+// progress, with errStartStuck.
+func (r *realServers) apply(o op) (acknowledged bool, out postgres.Outcome, err error) {
+	ctx, cancel := context.WithTimeout(r.t.Context(), waitTimeout)
 	defer cancel()
-	n := r.nodes[o.on]
+	n := r.nodes[o.server]
 	if o.task.Kind == postgres.TaskStart && !o.task.AsPrimary {
-		var vain context.CancelCauseFunc
-		ctx, vain = context.WithCancelCause(ctx)
-		defer vain(nil)
-		go n.awaitInVain(ctx, n.logSize(), vain)
+		var cancelStuck context.CancelCauseFunc
+		ctx, cancelStuck = context.WithCancelCause(ctx)
+		defer cancelStuck(nil)
+		go n.cancelIfStuck(ctx, n.logSize(), cancelStuck)
 	}
 	switch {
 	case o.wait:
-		return false, out, n.wait(ctx, o.row)
+		return false, out, n.commitAndWait(ctx, o.row)
 	case o.row != 0:
 		return n.write(ctx, o.row) == nil, out, nil
-	case o.end != "":
-		acknowledged, err := n.endWaits(ctx, o.end)
+	case o.endWaits != "":
+		acknowledged, err := n.endWaits(ctx, o.endWaits)
 		return acknowledged, out, err
 	case o.kill:
 		err := n.killPostmaster(ctx)
-		return n.collect(ctx), out, err
+		return n.collectWaitResults(ctx), out, err
 	}
-	t := r.addressed(o.task)
-	if t.Kind != postgres.TaskOpen && t.Kind != postgres.TaskFollow && t.Kind != postgres.TaskCheckpoint && t.Kind != postgres.TaskPromote {
+	t := r.withRealAddress(o.task)
+	switch t.Kind {
+	case postgres.TaskOpen, postgres.TaskFollow, postgres.TaskCheckpoint, postgres.TaskPromote:
+	default:
 		n.disconnect()
 	}
 	out, err = n.Run(ctx, t, nil)
-	if next, ok := o.then(); ok && err == nil {
+	if next, ok := o.followUp(); ok && err == nil {
 		_, err = n.Run(ctx, next, nil)
 	}
 	if t.Kind == postgres.TaskStop && err == nil {
-		acknowledged = n.collect(ctx)
+		acknowledged = n.collectWaitResults(ctx)
 	}
 	return acknowledged, out, err
 }
 
-// addressed is a task with the real address of its upstream.
-func (r *real) addressed(t postgres.Task) postgres.Task {
+// withRealAddress is a task with the real address of its upstream.
+func (r *realServers) withRealAddress(t postgres.Task) postgres.Task {
 	if t.Upstream == nil {
 		return t
 	}
 	u := *t.Upstream
-	u.Host, u.Port = "127.0.0.1", r.silent
+	u.Host, u.Port = "127.0.0.1", r.silentPort
 	if u.Name != silentUpstream {
 		u.Port = r.nodes[u.Name].port
 	}
@@ -162,7 +191,7 @@ func (r *real) addressed(t postgres.Task) postgres.Task {
 	return t
 }
 
-// killPostmaster leaves its children to themselves, as the kernel does that is out of memory.
+// killPostmaster kills the postmaster but not its children, as the kernel's OOM killer does.
 func (n *node) killPostmaster(ctx context.Context) error {
 	o := n.Observe(ctx)
 	if o.Postmaster == nil {
@@ -184,29 +213,29 @@ func (n *node) killPostmaster(ctx context.Context) error {
 	}
 }
 
-// errInVain is the end of a start that has none.
-var errInVain = errors.New("the standby asks for the log in vain, and lets no clients in")
+// errStartStuck ends a start that would never complete.
+var errStartStuck = errors.New("the standby waits for WAL that does not come, and accepts no connections")
 
-// inVain is how often in a row a server has to say that it waits for the same piece of the log: as
-// often its WAL receiver has failed.
-const inVain = 5
+// stuckWaitCount is how often in a row a server must log that it waits for the same WAL before it
+// counts as stuck. Its WAL receiver has failed that many times.
+const stuckWaitCount = 5
 
 var (
-	waitsFor   = regexp.MustCompile(`waiting for WAL to become available at ([0-9A-F/]+)`)
-	consistent = []byte("consistent recovery state reached")
+	waitingForWAL = regexp.MustCompile(`waiting for WAL to become available at ([0-9A-F/]+)`)
+	consistent    = []byte("consistent recovery state reached")
 )
 
-// awaitInVain cancels when the server's log, from a size on, says that it waits for the same again
-// and again, and has not become consistent.
-func (n *node) awaitInVain(ctx context.Context, from int64, cancel context.CancelCauseFunc) {
+// cancelIfStuck calls cancel when the server's log, after offset from, shows that it keeps waiting
+// for the same WAL and has not become consistent.
+func (n *node) cancelIfStuck(ctx context.Context, from int64, cancel context.CancelCauseFunc) {
 	for ctx.Err() == nil {
 		raw, err := os.ReadFile(n.log)
 		if err != nil || int64(len(raw)) < from || bytes.Contains(raw[from:], consistent) {
 			return
 		}
-		found := waitsFor.FindAllStringSubmatch(string(raw[from:]), -1)
-		if last := len(found) - 1; last >= inVain-1 && found[last][1] == found[last-inVain+1][1] {
-			cancel(errInVain)
+		found := waitingForWAL.FindAllStringSubmatch(string(raw[from:]), -1)
+		if last := len(found) - 1; last >= stuckWaitCount-1 && found[last][1] == found[last-stuckWaitCount+1][1] {
+			cancel(errStartStuck)
 			return
 		}
 		select {
@@ -268,15 +297,15 @@ func (n *node) write(ctx context.Context, row int) error {
 	return err
 }
 
-// look sees all servers.
-func (r *real) look(ctx context.Context) picture {
-	p := picture{}
+// observeAll observes all servers.
+func (r *realServers) observeAll(ctx context.Context) clusterSnapshot {
+	p := clusterSnapshot{}
 	for name, n := range r.nodes {
-		s := seen{Observation: n.Observe(ctx)}
+		s := serverSnapshot{Observation: n.Observe(ctx)}
 		if s.SQL != nil {
 			s.rows = n.rows(ctx)
 			if v := s.SQL.Receiver; v != nil && v.Status == "streaming" {
-				s.source = r.at(v.Port)
+				s.source = r.nameAtPort(v.Port)
 			}
 			s.lineage = r.lineage(ctx, name)
 		}
@@ -285,8 +314,8 @@ func (r *real) look(ctx context.Context) picture {
 	return p
 }
 
-// at names the server on a port.
-func (r *real) at(port int) string {
+// nameAtPort names the server on a port.
+func (r *realServers) nameAtPort(port int) string {
 	for name, n := range r.nodes {
 		if n.port == port {
 			return name
@@ -310,8 +339,8 @@ func (n *node) rows(ctx context.Context) []int {
 	return rows
 }
 
-// lineage lets another server's agent ask name.
-func (r *real) lineage(ctx context.Context, name string) *postgres.Lineage {
+// lineage queries the lineage of the named server through another server's instance.
+func (r *realServers) lineage(ctx context.Context, name string) *postgres.Lineage {
 	for other, n := range r.nodes {
 		if other == name {
 			continue
@@ -329,8 +358,8 @@ func (r *real) lineage(ctx context.Context, name string) *postgres.Lineage {
 	return nil
 }
 
-// lastWords is the end of a server's log.
-func (n *node) lastWords() string {
+// logTail is the end of a server's log.
+func (n *node) logTail() string {
 	raw, err := os.ReadFile(n.log)
 	if err != nil {
 		return err.Error()

@@ -12,27 +12,27 @@ import (
 
 // op is one operation of a script: a row to write, a postmaster to kill, or a task.
 type op struct {
-	on   string // the server
-	row  int    // write it
-	wait bool   // its client waits for a synchronous standby that is not there
-	kill bool
-	end  string        // how such waits end: "cancel", or "terminate" for the whole backend
-	task postgres.Task // Upstream.Host names another server
+	server   string // the server
+	row      int    // write it
+	wait     bool   // its client waits for a synchronous standby that is not there
+	kill     bool
+	endWaits string        // how such waits end: "cancel", or "terminate" for the whole backend
+	task     postgres.Task // Upstream.Host names another server
 }
 
 // String is one line of a script: "promote b timeline 4".
 func (o op) String() string {
 	switch {
 	case o.wait:
-		return fmt.Sprintf("wait %s %d", o.on, o.row)
+		return fmt.Sprintf("wait %s %d", o.server, o.row)
 	case o.row != 0:
-		return fmt.Sprintf("write %s %d", o.on, o.row)
-	case o.end != "":
-		return o.end + " " + o.on
+		return fmt.Sprintf("write %s %d", o.server, o.row)
+	case o.endWaits != "":
+		return o.endWaits + " " + o.server
 	case o.kill:
-		return "kill " + o.on
+		return "kill " + o.server
 	}
-	words := []string{string(o.task.Kind), o.on}
+	words := []string{string(o.task.Kind), o.server}
 	if o.task.Kind == postgres.TaskStop {
 		words = append(words, string(o.task.Stop))
 	}
@@ -51,20 +51,20 @@ func (o op) String() string {
 	return strings.Join(words, " ")
 }
 
-// parse reads what String writes.
-func parse(line string) (op, error) {
+// parseOp reads what String writes.
+func parseOp(line string) (op, error) {
 	words := strings.Fields(line)
 	if len(words) < 2 {
 		return op{}, fmt.Errorf("%q: want an operation and a server", line)
 	}
-	o := op{on: words[1]}
+	o := op{server: words[1]}
 	switch words[0] {
 	case "write", "wait":
 		o.wait = words[0] == "wait"
 		_, err := fmt.Sscan(strings.Join(words[2:], " "), &o.row)
 		return o, err
 	case "cancel", "terminate":
-		o.end = words[0]
+		o.endWaits = words[0]
 		return o, nil
 	case "kill":
 		o.kill = true
@@ -95,8 +95,10 @@ func parse(line string) (op, error) {
 	return o, nil
 }
 
-// quiet says that the operation cannot change who streams from whom.
-func (o op) quiet() bool { return o.row != 0 || o.end != "" || o.task.Kind == postgres.TaskCheckpoint }
+// keepsTopology says that the operation cannot change who streams from whom.
+func (o op) keepsTopology() bool {
+	return o.row != 0 || o.endWaits != "" || o.task.Kind == postgres.TaskCheckpoint
+}
 
 func upstream(name string) *postgres.Upstream {
 	if name == "" {
@@ -109,31 +111,31 @@ func upstream(name string) *postgres.Upstream {
 func (o op) apply(m *pgmodel.Lab) (acknowledged bool, out postgres.Outcome, err error) {
 	switch {
 	case o.wait:
-		m.Wait(o.on, o.row)
+		m.Wait(o.server, o.row)
 		return false, out, nil
 	case o.row != 0:
-		return m.Write(o.on, o.row), out, nil
-	case o.end != "":
-		return m.EndWaits(o.on, o.end == "cancel"), out, nil
+		return m.Write(o.server, o.row), out, nil
+	case o.endWaits != "":
+		return m.EndWaits(o.server, o.endWaits == "cancel"), out, nil
 	case o.kill:
-		m.Kill(o.on)
+		m.Kill(o.server)
 		return false, out, nil
 	}
-	out, err = m.Run(o.on, o.task)
-	if next, ok := o.then(); ok && err == nil {
-		_, err = m.Run(o.on, next)
+	out, err = m.Run(o.server, o.task)
+	if next, ok := o.followUp(); ok && err == nil {
+		_, err = m.Run(o.server, next)
 	}
 	return false, out, err
 }
 
-// then is what belongs to the operation: the checkpoint that a promoted server makes anyhow, soon
-// or late.
-func (o op) then() (postgres.Task, bool) {
+// followUp is the task that completes the operation: the checkpoint that a promoted server makes
+// sooner or later anyway.
+func (o op) followUp() (postgres.Task, bool) {
 	return postgres.Task{Kind: postgres.TaskCheckpoint}, o.task.Kind == postgres.TaskPromote
 }
 
-// writer invents scripts.
-type writer struct {
+// scriptGenerator generates random scripts.
+type scriptGenerator struct {
 	rng    *rand.Rand
 	m      *pgmodel.Lab
 	script []op
@@ -142,10 +144,10 @@ type writer struct {
 	queue  []op              // what has to come next
 }
 
-// write makes a script of n operations.
-func write(seed uint64, n int) []op {
-	w := &writer{rng: rand.New(rand.NewPCG(seed, 0x6d6f64656c)), m: pgmodel.NewLab(3), newest: 1}
-	w.queue = founding()
+// generateScript makes a script of n operations.
+func generateScript(seed uint64, n int) []op {
+	w := &scriptGenerator{rng: rand.New(rand.NewPCG(seed, 0x6d6f64656c)), m: pgmodel.NewLab(3), newest: 1}
+	w.queue = bootstrapOps()
 	for len(w.script) < n {
 		o, ok := w.next()
 		if !ok {
@@ -153,7 +155,7 @@ func write(seed uint64, n int) []op {
 		}
 		_, _, err := o.apply(w.m)
 		if settled := w.m.Settle(); settled != nil {
-			w.rewrite() // undefined: leave it out
+			w.rebuildModel() // undefined: leave it out
 			continue
 		}
 		if err != nil {
@@ -164,18 +166,22 @@ func write(seed uint64, n int) []op {
 	return w.script
 }
 
-// founding is how each script begins: a primary a and its standbys b and c.
-func founding() []op {
-	ops := []op{{on: "a", task: postgres.Task{Kind: postgres.TaskBootstrap}}, {on: "a", task: postgres.Task{Kind: postgres.TaskOpen}}, {on: "a", row: 1}}
+// bootstrapOps is how each script begins: a primary a and its standbys b and c.
+func bootstrapOps() []op {
+	ops := []op{
+		{server: "a", task: postgres.Task{Kind: postgres.TaskBootstrap}},
+		{server: "a", task: postgres.Task{Kind: postgres.TaskOpen}},
+		{server: "a", row: 1},
+	}
 	for _, s := range []string{"b", "c"} {
-		ops = append(ops, op{on: s, task: postgres.Task{Kind: postgres.TaskClone, Upstream: upstream("a")}},
-			op{on: s, task: postgres.Task{Kind: postgres.TaskStart, Upstream: upstream("a")}})
+		ops = append(ops, op{server: s, task: postgres.Task{Kind: postgres.TaskClone, Upstream: upstream("a")}},
+			op{server: s, task: postgres.Task{Kind: postgres.TaskStart, Upstream: upstream("a")}})
 	}
 	return ops
 }
 
-// rewrite makes the model what it was after the last operation of the script.
-func (w *writer) rewrite() {
+// rebuildModel makes the model what it was after the last operation of the script.
+func (w *scriptGenerator) rebuildModel() {
 	w.m, w.queue = pgmodel.NewLab(3), nil
 	for _, o := range w.script {
 		_, _, _ = o.apply(w.m)
@@ -184,7 +190,7 @@ func (w *writer) rewrite() {
 }
 
 // next invents one operation.
-func (w *writer) next() (op, bool) {
+func (w *scriptGenerator) next() (op, bool) {
 	if len(w.queue) > 0 {
 		o := w.queue[0]
 		w.queue = w.queue[1:]
@@ -195,24 +201,24 @@ func (w *writer) next() (op, bool) {
 	o := w.m.Observe(name)
 	switch {
 	case w.rng.IntN(50) == 0:
-		return w.senseless(name), true
+		return w.unsuitableTask(name), true
 	case o.DataDir != postgres.DataDirReady:
 		return w.repair(name, postgres.TaskClone)
 	case o.Postmaster == nil:
-		return w.stopped(name, o)
+		return w.opForStopped(name, o)
 	case o.SQL.InRecovery:
-		return w.standby(name)
+		return w.opForStandby(name)
 	}
-	return w.primary(name), true
+	return w.opForPrimary(name), true
 }
 
 // others are the servers but one.
-func (w *writer) others(name string) []string {
+func (w *scriptGenerator) others(name string) []string {
 	return slices.DeleteFunc(w.m.Names(), func(n string) bool { return n == name })
 }
 
 // primaries are the servers that run as primaries.
-func (w *writer) primaries() []string {
+func (w *scriptGenerator) primaries() []string {
 	return slices.DeleteFunc(w.m.Names(), func(n string) bool {
 		o := w.m.Observe(n)
 		return o.SQL == nil || o.SQL.InRecovery
@@ -220,12 +226,12 @@ func (w *writer) primaries() []string {
 }
 
 // running are the other servers that run.
-func (w *writer) running(name string) []string {
+func (w *scriptGenerator) running(name string) []string {
 	return slices.DeleteFunc(w.others(name), func(n string) bool { return w.m.Observe(n).SQL == nil })
 }
 
-// leader is somebody to follow: mostly a primary, sometimes anybody, seldom nobody.
-func (w *writer) leader(name string) *postgres.Upstream {
+// pickUpstream picks a server to follow: mostly a primary, sometimes any server, rarely none.
+func (w *scriptGenerator) pickUpstream(name string) *postgres.Upstream {
 	others, primaries := w.others(name), slices.DeleteFunc(w.primaries(), func(n string) bool { return n == name })
 	switch n := w.rng.IntN(10); {
 	case n == 0:
@@ -236,41 +242,41 @@ func (w *writer) leader(name string) *postgres.Upstream {
 	return upstream(pick(w.rng, others))
 }
 
-func (w *writer) primary(name string) op {
+func (w *scriptGenerator) opForPrimary(name string) op {
 	stop := 12
 	if len(w.primaries()) > 1 {
 		stop = 30
 	}
 	switch n := w.rng.IntN(100); {
 	case n < stop:
-		return w.end(name)
+		return w.stopOrKill(name)
 	case n < stop+6:
-		return op{on: name, task: postgres.Task{Kind: postgres.TaskCheckpoint}}
+		return op{server: name, task: postgres.Task{Kind: postgres.TaskCheckpoint}}
 	case n < stop+12 && w.m.Waits(name) > 0:
-		return op{on: name, end: pick(w.rng, []string{"cancel", "cancel", "terminate"})}
+		return op{server: name, endWaits: pick(w.rng, []string{"cancel", "cancel", "terminate"})}
 	case n < stop+16:
 		w.rows++
-		return op{on: name, row: w.rows, wait: true}
+		return op{server: name, row: w.rows, wait: true}
 	}
 	w.rows++
-	return op{on: name, row: w.rows}
+	return op{server: name, row: w.rows}
 }
 
-// end lets a server end in one of four ways.
-func (w *writer) end(name string) op {
+// stopOrKill lets a server end in one of four ways.
+func (w *scriptGenerator) stopOrKill(name string) op {
 	t := postgres.Task{Kind: postgres.TaskStop, Stop: postgres.StopFast}
 	switch w.rng.IntN(5) {
 	case 0:
-		return op{on: name, kill: true}
+		return op{server: name, kill: true}
 	case 1:
 		t.Stop = postgres.StopImmediate
 	case 2:
 		t.Checkpoint = true
 	}
-	return op{on: name, task: t}
+	return op{server: name, task: t}
 }
 
-func (w *writer) standby(name string) (op, bool) {
+func (w *scriptGenerator) opForStandby(name string) (op, bool) {
 	promote := 2
 	if len(w.primaries()) == 0 {
 		promote = 30
@@ -279,18 +285,18 @@ func (w *writer) standby(name string) (op, bool) {
 	case n < promote:
 		return w.promote(name), true
 	case n < promote+25:
-		return op{on: name, task: postgres.Task{Kind: postgres.TaskFollow, Upstream: w.leader(name)}}, true
+		return op{server: name, task: postgres.Task{Kind: postgres.TaskFollow, Upstream: w.pickUpstream(name)}}, true
 	case n < promote+40:
-		return w.end(name), true
+		return w.stopOrKill(name), true
 	case n < promote+45:
-		return op{on: name, task: postgres.Task{Kind: postgres.TaskCheckpoint}}, true
+		return op{server: name, task: postgres.Task{Kind: postgres.TaskCheckpoint}}, true
 	}
 	return op{}, false
 }
 
 // promote takes a number of its own, as the rules do, or whatever comes next.
-func (w *writer) promote(name string) op {
-	o := op{on: name, task: postgres.Task{Kind: postgres.TaskPromote}}
+func (w *scriptGenerator) promote(name string) op {
+	o := op{server: name, task: postgres.Task{Kind: postgres.TaskPromote}}
 	if w.rng.IntN(5) != 0 {
 		w.newest += postgres.Timeline(1 + w.rng.IntN(3))
 		o.task.Timeline = w.newest
@@ -300,27 +306,27 @@ func (w *writer) promote(name string) op {
 	return o
 }
 
-func (w *writer) stopped(name string, o postgres.Observation) (op, bool) {
+func (w *scriptGenerator) opForStopped(name string, o postgres.Observation) (op, bool) {
 	wrote := o.Control.State == postgres.ControlInProduction || o.Control.State == postgres.ControlShutDown
 	switch n := w.rng.IntN(20); {
 	case n < 3 && wrote && len(w.primaries()) == 0:
-		return op{on: name, task: postgres.Task{Kind: postgres.TaskStart, AsPrimary: true}}, true
+		return op{server: name, task: postgres.Task{Kind: postgres.TaskStart, AsPrimary: true}}, true
 	case n < 5 && wrote:
-		return op{on: name, task: postgres.Task{Kind: postgres.TaskRecover}}, true
+		return op{server: name, task: postgres.Task{Kind: postgres.TaskRecover}}, true
 	case n < 6:
 		clone, ok := w.repair(name, postgres.TaskClone)
 		if ok {
 			w.queue = append([]op{clone}, w.queue...)
 		}
-		return op{on: name, task: postgres.Task{Kind: postgres.TaskWipe}}, ok
+		return op{server: name, task: postgres.Task{Kind: postgres.TaskWipe}}, ok
 	case n < 12:
 		return w.rewind(name, o)
 	}
-	return op{on: name, task: postgres.Task{Kind: postgres.TaskStart, Upstream: w.leader(name)}}, true
+	return op{server: name, task: postgres.Task{Kind: postgres.TaskStart, Upstream: w.pickUpstream(name)}}, true
 }
 
-// repair makes a server's data anew from a primary, and starts it.
-func (w *writer) repair(name string, kind postgres.TaskKind) (op, bool) {
+// repair clones or rewinds a server's data, usually from a primary, and then starts it.
+func (w *scriptGenerator) repair(name string, kind postgres.TaskKind) (op, bool) {
 	sources := w.primaries()
 	if kind == postgres.TaskClone && w.rng.IntN(3) == 0 {
 		sources = w.running(name)
@@ -329,19 +335,18 @@ func (w *writer) repair(name string, kind postgres.TaskKind) (op, bool) {
 		return op{}, false
 	}
 	up := upstream(pick(w.rng, sources))
-	w.queue = []op{{on: name, task: postgres.Task{Kind: postgres.TaskStart, Upstream: up}}}
-	return op{on: name, task: postgres.Task{Kind: kind, Upstream: up}}, true
+	w.queue = []op{{server: name, task: postgres.Task{Kind: postgres.TaskStart, Upstream: up}}}
+	return op{server: name, task: postgres.Task{Kind: kind, Upstream: up}}, true
 }
 
-// rewind is a repair of what pg_rewind can repair. As the rules do, it leaves a killed standby
-// alone that need not be rewound: crash recovery would write into its log what its upstream does
-// not have, under the same number.
-func (w *writer) rewind(name string, o postgres.Observation) (op, bool) {
+// rewind repairs what pg_rewind can repair. Like the rules, it skips a killed standby that needs no
+// rewind: crash recovery would write WAL that its upstream does not have, on the same timeline.
+func (w *scriptGenerator) rewind(name string, o postgres.Observation) (op, bool) {
 	r, ok := w.repair(name, postgres.TaskRewind)
 	if !ok {
 		return r, false
 	}
-	switch w.shown().verdict(name, r.task.Upstream.Host) {
+	switch w.observeModel().divergence(name, r.task.Upstream.Host) {
 	case string(postgres.DivergenceClone):
 		return r, false
 	case string(postgres.DivergenceNone):
@@ -350,15 +355,20 @@ func (w *writer) rewind(name string, o postgres.Observation) (op, bool) {
 	return r, true
 }
 
-// shown is what the model shows.
-func (w *writer) shown() picture { return shown(w.m) }
+// observeModel is what the model shows.
+func (w *scriptGenerator) observeModel() clusterSnapshot { return observeModel(w.m) }
 
-// senseless is a task that does not suit what the server is just doing.
-func (w *writer) senseless(name string) op {
-	kinds := []postgres.TaskKind{postgres.TaskStart, postgres.TaskStop, postgres.TaskPromote, postgres.TaskFollow, postgres.TaskRewind, postgres.TaskRecover, postgres.TaskCheckpoint}
+// unsuitableTask returns a task that does not suit the server's current state.
+func (w *scriptGenerator) unsuitableTask(name string) op {
+	kinds := []postgres.TaskKind{
+		postgres.TaskStart, postgres.TaskStop, postgres.TaskPromote, postgres.TaskFollow,
+		postgres.TaskRewind, postgres.TaskRecover, postgres.TaskCheckpoint,
+	}
 	o := w.m.Observe(name)
 	if o.Postmaster == nil {
-		kinds = []postgres.TaskKind{postgres.TaskStop, postgres.TaskPromote, postgres.TaskFollow, postgres.TaskCheckpoint}
+		kinds = []postgres.TaskKind{
+			postgres.TaskStop, postgres.TaskPromote, postgres.TaskFollow, postgres.TaskCheckpoint,
+		}
 	} else if o.SQL != nil && o.SQL.InRecovery {
 		kinds = []postgres.TaskKind{postgres.TaskStart, postgres.TaskRewind, postgres.TaskRecover}
 	}
@@ -366,14 +376,14 @@ func (w *writer) senseless(name string) op {
 	if t.Kind == postgres.TaskFollow || t.Kind == postgres.TaskRewind {
 		t.Upstream = upstream(pick(w.rng, w.others(name)))
 	}
-	return op{on: name, task: t}
+	return op{server: name, task: t}
 }
 
-// shown is what a model shows of all servers.
-func shown(m *pgmodel.Lab) picture {
-	w := picture{}
+// observeModel is what a model shows of all servers.
+func observeModel(m *pgmodel.Lab) clusterSnapshot {
+	w := clusterSnapshot{}
 	for _, name := range m.Names() {
-		s := seen{Observation: m.Observe(name)}
+		s := serverSnapshot{Observation: m.Observe(name)}
 		if s.SQL != nil {
 			s.rows, s.lineage = m.Rows(name), m.Lineage(name)
 			if v := s.SQL.Receiver; v != nil {

@@ -1,5 +1,5 @@
-// Package simclock is the time of a simulation: what happens next happens at once, and the clock
-// shows when it was due.
+// Package simclock is the clock of a simulation. It runs the next event at once, and shows the time
+// for which that event was scheduled.
 package simclock
 
 import "time"
@@ -7,64 +7,64 @@ import "time"
 // Epoch is when every simulated history begins.
 var Epoch = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// Clock is the queue of what happens next. Events at one time happen in the order in which they
-// were asked for.
+// Clock is a queue of scheduled events. Events with the same time run in the order in which they
+// were scheduled.
 //
-// It is the innermost loop of a simulation: the heap holds plain numbers, so that sorting it costs
-// no write barriers and no allocations, and what is to be done waits in a table beside it.
+// It is the innermost loop of a simulation. The heap holds plain numbers, so that sorting it costs
+// no write barriers and no allocations. The callbacks are kept in a separate table.
 type Clock struct {
-	Now   time.Time // set it to Epoch before anything is asked for
-	seq   uint64
-	queue []event
-	acts  []func()
-	free  []int32 // places in acts that are empty
+	Now       time.Time // set it to Epoch before scheduling anything
+	seq       uint64
+	queue     []event
+	callbacks []func()
+	free      []int32 // unused indexes in callbacks
 }
 
-// event is a time, in nanoseconds since Epoch, and the place of what happens then.
+// event is a time, in nanoseconds since Epoch, and the index of its callback.
 type event struct {
-	at  int64
-	seq uint64
-	act int32
+	at       int64
+	seq      uint64
+	callback int32
 }
 
 func (a event) before(b event) bool { return a.at < b.at || (a.at == b.at && a.seq < b.seq) }
 
-// At asks for do to happen at t, or now if t is past.
+// At schedules do for t, or for now if t is past.
 func (c *Clock) At(t time.Time, do func()) {
 	if t.Before(c.Now) {
 		t = c.Now
 	}
 	c.seq++
-	c.push(event{int64(t.Sub(Epoch)), c.seq, c.keep(do)})
+	c.push(event{int64(t.Sub(Epoch)), c.seq, c.storeCallback(do)})
 }
 
-// After asks for do to happen in d.
+// After schedules do for d from now.
 func (c *Clock) After(d time.Duration, do func()) { c.At(c.Now.Add(d), do) }
 
-// Step lets the next event happen; false if there is none before end.
+// Step runs the next event. If there is none up to end, it sets Now to end and returns false.
 func (c *Clock) Step(end time.Time) bool {
 	if len(c.queue) == 0 || c.queue[0].at > int64(end.Sub(Epoch)) {
 		c.Now = end
 		return false
 	}
 	x := c.pop()
-	do := c.acts[x.act]
-	c.acts[x.act], c.free = nil, append(c.free, x.act)
+	do := c.callbacks[x.callback]
+	c.callbacks[x.callback], c.free = nil, append(c.free, x.callback)
 	c.Now = Epoch.Add(time.Duration(x.at))
 	do()
 	return true
 }
 
-// keep puts do into the table and returns its place.
-func (c *Clock) keep(do func()) int32 {
+// storeCallback puts do into the table and returns its index.
+func (c *Clock) storeCallback(do func()) int32 {
 	if n := len(c.free); n > 0 {
 		i := c.free[n-1]
 		c.free = c.free[:n-1]
-		c.acts[i] = do
+		c.callbacks[i] = do
 		return i
 	}
-	c.acts = append(c.acts, do)
-	return int32(len(c.acts) - 1)
+	c.callbacks = append(c.callbacks, do)
+	return int32(len(c.callbacks) - 1)
 }
 
 // push adds an event to the heap.

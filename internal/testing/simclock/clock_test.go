@@ -29,8 +29,8 @@ func Example() {
 	// 2s nothing more
 }
 
-// Many events, asked for in no order, happen in the order of their times, and those of one time in
-// the order in which they were asked for.
+// Events run in the order of their times, and those with the same time in the order in which they
+// were scheduled.
 func TestOrder(t *testing.T) {
 	c := simclock.Clock{Now: simclock.Epoch}
 	type due struct{ second, asked int }

@@ -1,0 +1,70 @@
+package hatest
+
+import (
+	"slices"
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// A manual promotion can lead to two states that only an operator can resolve (C9 of the
+// guarantees). A history that reaches one of them ends there, and is counted.
+
+// manualPromotion is a promotion that reserved no timeline.
+type manualPromotion struct {
+	n    *node
+	at   postgres.Position
+	when time.Time
+}
+
+// detectDuplicateTimeline ends the history if n was promoted to the same timeline and position as a
+// manual promotion that it could not know about.
+func (w *World) detectDuplicateTimeline(n *node) {
+	for _, p := range w.manualPromotions {
+		if p.n != n && p.at == n.server.Position() && !w.couldKnowOf(n, p) {
+			w.needsOperator = p.n.name + " was promoted by hand, and " + n.name + " at the same position"
+		}
+	}
+}
+
+// couldKnowOf reports whether n has read about p, or whether the agent on p's node has observed p
+// and could publish it to n through the store.
+func (w *World) couldKnowOf(n *node, p manualPromotion) bool {
+	if n.agent == nil {
+		return false
+	}
+	couldPublish := p.n.agent != nil && !w.areDisconnected(n, p.n) && p.n.agent.machine.View().Local.Sent.After(p.when)
+	return slices.ContainsFunc(n.agent.machine.View().Store.Cluster.Members, func(m dcs.Member) bool {
+		timeline := max(uint64(m.Data.Timeline), m.Data.TanistTimeline)
+		return m.Name == p.n.memberName && (couldPublish || timeline >= uint64(p.at.Timeline))
+	})
+}
+
+// hasConflictingBranches reports whether the newest timeline was made by hand and lacks too much of
+// the last leader's WAL to lead.
+func (w *World) hasConflictingBranches() bool {
+	c, err := w.cluster()
+	return err == nil && slices.ContainsFunc(w.manualPromotions, func(p manualPromotion) bool {
+		at := p.n.server.Position()
+		newer := slices.ContainsFunc(w.nodes, func(n *node) bool {
+			return n.server.Position().Timeline > p.at.Timeline
+		})
+		return p.n.agent != nil && at.Timeline == p.at.Timeline && !newer &&
+			int64(c.Status.Optime)-int64(at.LSN) > p.n.agent.machine.View().Settings.MaximumLagOnFailover
+	})
+}
+
+// isOnContestedBranch reports whether n acknowledges as, or beside, a server that was promoted by
+// hand. Only one of the two branches survives, so nothing is promised for such rows (A5).
+func (w *World) isOnContestedBranch(n *node, key *dcs.Sync) bool {
+	rival := func(o *node) bool { return o != n && o.hasRivalPrimary }
+	return n.hasRivalPrimary && (key.Leader != n.memberName || slices.ContainsFunc(w.nodes, rival))
+}
+
+// stopByHand simulates an operator who runs pg_ctl stop on the host.
+func (n *node) stopByHand() {
+	n.w.logf("%s stopped by hand", n.name)
+	n.manuallyStoppedPID = n.server.PID()
+	n.server.StopByHand()
+}

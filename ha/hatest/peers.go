@@ -1,0 +1,120 @@
+package hatest
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/internal/cluster/restapi"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// pollPeer requests the status of another node's agent, at the address in its member key.
+func (w *World) pollPeer(a *agent, r ha.Request, m dcs.Member, lsn postgres.LSN) {
+	name, host := m.Name, hostOf(m)
+	latency := w.randDuration(300*time.Microsecond, 5*time.Millisecond)
+	lost := w.isLossy && w.rng.IntN(40) == 0
+	reply := func(answer ha.PeerAnswer) {
+		a.deliver(ha.PeerAnswered{ID: r.ID, Sent: r.Sent, Answer: answer, LSN: lsn})
+	}
+	var request func()
+	request = func() {
+		to := w.node(host)
+		if to == nil || to.agent == nil {
+			reply(ha.PeerAnswer{Name: name, Problem: "connection refused"})
+			return
+		}
+		if lost || a.n.cut[host] || to.cut[a.n.name] || w.clock.Now.Before(to.pausedUntil) {
+			w.clock.At(r.Deadline, func() { reply(ha.PeerAnswer{Name: name, Problem: "timeout"}) })
+			return
+		}
+		answer := to.statusReply()
+		// To reply, the peer observed its server, and so learns that it can connect again.
+		if to.agent.machine.View().Local.Obs.SQL == nil && answer.Position.LSN != 0 {
+			to.agent.deliver(ha.Commanded{Command: ha.Look{}})
+		}
+		if lsn != 0 && !to.isPatroni && answer.Position.LSN < lsn && w.clock.Now.Before(r.Sent.Add(time.Second)) {
+			w.clock.After(5*time.Millisecond, request)
+			return
+		}
+		w.clock.After(latency, func() { reply(answer) })
+	}
+	w.clock.After(latency, request)
+}
+
+// hostOf is the host of a member's address.
+func hostOf(m dcs.Member) string {
+	host, _, _ := strings.Cut(strings.TrimPrefix(m.Data.APIURL, "http://"), ":")
+	return host
+}
+
+// statusReply is what GET /patroni would return.
+func (n *node) statusReply() (p ha.PeerAnswer) {
+	o := n.server.Observe()
+	defer n.addPositionQuality(&p, o)
+	p = ha.PeerAnswer{
+		Name:      n.memberName,
+		Reachable: true,
+		StartID:   fmt.Sprintf("%s-%d", n.name, n.agent.id),
+		Role:      dcs.RoleReplica,
+		State:     dcs.StateRunning,
+	}
+	v := n.agent.machine.View()
+	p.WatchdogFailed = v.StandsAside(n.agent.now())
+	p.Leads = (v.Lease.State == ha.LeaseHeld || v.Lease.State == ha.LeasePromised) && v.Lease.Auth.Holds(n.agent.now())
+	p.FailsafeActive = p.Leads && v.Lease.Auth.ByFailsafe || n.agent.now().Before(v.Failsafe.Promise.Until)
+	if o.Control != nil {
+		p.SystemID = o.Control.SystemID
+	}
+	switch {
+	case o.SQL == nil:
+		p.State = stateWithoutSQL(v, &o)
+		if v.Local.WasPrimary && v.Lease.State == ha.LeaseHeld && !v.Local.Crashed.IsZero() {
+			p.Role = dcs.RolePrimary // it has crashed, and may start again in place
+		}
+		return p
+	case o.Closed:
+		p.InRecovery = true
+		return p
+	}
+	p.InRecovery, p.Position = o.SQL.InRecovery, o.SQL.Position()
+	p.Writable, p.NotStreaming = !o.SQL.InRecovery, o.SQL.InRecovery && o.SQL.Receiver == nil
+	if p.Writable {
+		p.Role = dcs.RolePrimary
+	}
+	return p
+}
+
+// stateWithoutSQL is what a member says of a server that answers no query.
+func stateWithoutSQL(v *ha.View, o *postgres.Observation) dcs.State {
+	switch {
+	case o.Refused:
+		return dcs.StateRunning
+	case o.DataDir == postgres.DataDirUnfinished:
+		return dcs.StateCreating
+	case v.Task != nil && v.Task.Task.Kind == postgres.TaskStop:
+		return dcs.StateStopping
+	case o.Postmaster != nil, v.Task != nil && v.Task.Task.Kind == postgres.TaskStart:
+		return dcs.StateStarting
+	case v.Local.StartFailures > 0:
+		return dcs.StateStartFailed
+	case !v.Local.Crashed.IsZero():
+		return dcs.StateCrashed
+	}
+	return dcs.StateStopped
+}
+
+// addPositionQuality adds to a reply how reliable its position is. Patroni does not report that.
+func (n *node) addPositionQuality(p *ha.PeerAnswer, o postgres.Observation) {
+	if n.isPatroni {
+		p.Unverified = p.NotStreaming && (o.SQL.Received == 0 || o.SQL.Received == o.SQL.Replayed)
+		return
+	}
+	state := restapi.WALStateOf(o)
+	p.LowerBound, p.NoData = state == restapi.WALLowerBound, state == restapi.WALNone
+	if !p.Leads {
+		p.GaveUp = n.agent.machine.View().GaveUp
+	}
+}

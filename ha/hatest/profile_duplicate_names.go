@@ -1,0 +1,50 @@
+package hatest
+
+import "time"
+
+// Namesakes is the profile of two agents with the same name on two hosts, each with a data
+// directory of the cluster and an address of its own: an operator has copied a configuration. While
+// one lives, the other is refused; when one dies, freezes or cannot be reached, the other starts,
+// and finds a member key and perhaps a leader key of its own name, while the first one's server may
+// still accept writes (safety 1.6).
+const Namesakes Profile = "namesakes"
+
+// duplicateNameFault takes out the running one of the two agents and starts the other soon after,
+// or injects an ordinary fault.
+func (w *World) duplicateNameFault(n *node) time.Duration {
+	one, other := w.nodes[0], w.nodes[len(w.nodes)-1]
+	if other.agent != nil && (one.agent == nil || other.server.PID() != 0 && w.rng.IntN(2) == 0) {
+		one, other = other, one
+	}
+	if one.agent == nil {
+		w.restartAgent(one, w.randDuration(0, time.Second))
+		return w.randDuration(time.Second, 5*time.Second)
+	}
+	one.lastFaultAt, other.lastFaultAt = w.clock.Now, w.clock.Now
+	soon := w.randDuration(time.Millisecond, 4*time.Second)
+	switch w.rng.IntN(6) {
+	case 0, 1, 2:
+		one.killAgent()
+		w.restartAgent(one, w.randDuration(20*time.Second, 100*time.Second))
+		w.restartAgent(other, soon)
+	case 3:
+		w.pauseAgent(one, w.randDuration(5*time.Second, 50*time.Second))
+		w.restartAgent(other, soon)
+	case 4:
+		w.isolate(one, w.randDuration(5*time.Second, 50*time.Second))
+		w.restartAgent(other, soon)
+	default:
+		w.ordinaryFault(n)
+	}
+	return w.randDuration(5*time.Second, 50*time.Second)
+}
+
+// removeDuplicateNode simulates the operator who notices, and removes one of the two permanently.
+func (w *World) removeDuplicateNode() {
+	if w.opts.Profile != Namesakes {
+		return
+	}
+	second := w.nodes[len(w.nodes)-1]
+	second.killHost()
+	second.isRemoved = true
+}

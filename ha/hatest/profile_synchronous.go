@@ -1,0 +1,328 @@
+package hatest
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha"
+	"github.com/tanist-ha/tanist/ha/synchronous"
+	"github.com/tanist-ha/tanist/postgres"
+)
+
+// Synchronous is the profile of synchronous replication: all faults, while the mode changes now and
+// then, and members are restarted or reinitialized. A row that was acknowledged is on every server
+// that is elected (an operator who names one may lose rows).
+const Synchronous Profile = "synchronous"
+
+// synchronousModes are what an operator may set.
+var synchronousModes = []map[string]any{
+	{"synchronous_mode": "on"},
+	{"synchronous_mode": "quorum"},
+	{"synchronous_mode": "on", "synchronous_mode_strict": true},
+	{"synchronous_mode": "quorum", "synchronous_mode_strict": true},
+	{"synchronous_mode": "on", "synchronous_node_count": 2},
+	{"synchronous_mode": "quorum", "synchronous_node_count": 2},
+	{},
+}
+
+func synchronousConfig(seed uint64, config string) string {
+	modes := synchronousModes[:len(synchronousModes)-1]
+	return string(editJSON([]byte(config), setMode(modes[seed/3%uint64(len(modes))])))
+}
+
+// setMode changes the mode of a dynamic configuration.
+func setMode(mode map[string]any) func(map[string]any) {
+	return func(doc map[string]any) {
+		maps.DeleteFunc(doc, func(key string, _ any) bool { return strings.HasPrefix(key, "synchronous_") })
+		maps.Copy(doc, mode)
+	}
+}
+
+func (w *World) synchronousFault(n *node) {
+	switch w.rng.IntN(16) {
+	case 0:
+		w.patchConfig(setMode(synchronousModes[w.rng.IntN(len(synchronousModes))]))
+	case 1:
+		w.sendCommand(w.leaderOr(n), ha.Restart{})
+	case 2:
+		w.sendCommand(n, ha.Reinitialize{Force: w.rng.IntN(2) == 0})
+	case 3:
+		for _, x := range w.nodes { // the user's command forbids the next promotions
+			x.server.Faults.PrePromotes = w.rng.IntN(3)
+		}
+		w.ordinaryFault(n)
+	case 4:
+		w.removeSyncNamesByHand(w.leaderOr(n))
+	case 5:
+		w.crashWhileCommitsWait()
+	case 6:
+		w.cancelWaits()
+	case 7:
+		n.server.Faults.Unapplied = w.rng.IntN(100)
+		n.server.Faults.Reread = time.Duration(n.server.Faults.Unapplied) * 100 * time.Millisecond
+		w.logf("%s replays %d records late", n.name, n.server.Faults.Unapplied)
+	case 8:
+		w.loseLeaderAheadOf(n)
+	default:
+		w.ordinaryFault(n)
+	}
+}
+
+// crashWhileCommitsWait kills the primary's postmaster while it has rows that no standby has. The
+// standbys may stay slow for longer than it waits for them.
+func (w *World) crashWhileCommitsWait() {
+	slow := w.clock.Now.Add(w.randDuration(2*time.Second, 50*time.Second))
+	for _, n := range w.nodes {
+		n.slowUntil = slow
+	}
+	w.clock.After(time.Second, func() {
+		if n := w.writableNode(); n != nil && w.faultsActive {
+			w.logf("%s postmaster killed while commits wait", n.name)
+			n.lastFaultAt = w.clock.Now
+			n.crash()
+		}
+	})
+}
+
+// loseLeaderAheadOf lets one standby fall behind. Then the leader's host fails, and that standby
+// cannot poll the others' positions. Sometimes the leader's agent is restarted meanwhile, without
+// the store.
+func (w *World) loseLeaderAheadOf(n *node) {
+	behind := w.randDuration(time.Second, 10*time.Second)
+	n.slowUntil = w.clock.Now.Add(behind)
+	if l := w.writableNode(); l != nil && !l.isExemptFromFaults() && w.rng.IntN(3) == 0 {
+		l.lastFaultAt = w.clock.Now
+		l.killAgent()
+		w.cutStore(l, behind)
+		w.restartAgent(l, 100*time.Millisecond)
+	}
+	w.clock.After(behind, func() {
+		if l := w.writableNode(); l != nil && w.faultsActive {
+			w.markAllFaulted()
+			l.killHost()
+			w.restartAgent(l, w.randDuration(time.Second, 60*time.Second))
+			w.cutAll(n, w.randDuration(time.Second, 50*time.Second))
+		}
+	})
+}
+
+// cancelWaits lets all clients cancel the wait of their commits. The rows stay in the primary's
+// WAL, and nothing is promised for them.
+func (w *World) cancelWaits() {
+	w.logf("%d waiting commits are cancelled", len(w.waitingCommits))
+	w.waitingCommits = nil
+}
+
+// recordUnreplicatedRow notes the last row of a crashed primary that is started again in
+// synchronous mode: the start makes it visible.
+func (w *World) recordUnreplicatedRow(n *node) {
+	c, err := w.cluster()
+	known, o := n.agent.machine.View().Store.Cluster.Sync, n.server.Observe()
+	if err != nil || c.Sync == nil || known == nil || known.Version != c.Sync.Version {
+		return
+	}
+	if c.Sync.Leader != n.memberName || synchronous.KeyOf(c.Sync).Copies() <= 0 ||
+		o.Standby || o.Control.State == postgres.ControlShutDown {
+		return
+	}
+	for _, r := range slices.Backward(n.server.Log()) {
+		if r.Row > 0 {
+			n.unreplicatedRow = &r
+			return
+		}
+	}
+}
+
+// checkUnreplicatedRow checks that such a server stays closed until a standby has that row, or
+// synchronous mode is off (safety section 8).
+func (w *World) checkUnreplicatedRow(n *node) {
+	shared := slices.ContainsFunc(w.nodes, func(o *node) bool { return o != n && o.server.Has(*n.unreplicatedRow) })
+	switch {
+	case shared || !n.server.Has(*n.unreplicatedRow) || n.agent != nil && !n.agent.machine.View().Settings.Sync.On():
+		n.unreplicatedRow = nil
+	case n.server.Writable() && !n.server.Orphaned():
+		w.violate("%s shows row %d after a crash, which no standby has", n.name, n.unreplicatedRow.Row)
+	}
+}
+
+// removeSyncNamesByHand simulates an operator who removes synchronous_standby_names while the
+// standbys are slow and commits wait, and restores it later. Then the host fails.
+func (w *World) removeSyncNamesByHand(n *node) {
+	was, slow := n.server.SyncNames(), w.clock.Now.Add(w.randDuration(0, 20*time.Second))
+	for _, x := range w.nodes {
+		x.slowUntil = slow
+	}
+	w.clock.After(w.randDuration(time.Second, 20*time.Second), func() {
+		if w.faultsActive {
+			n.lastFaultAt = w.clock.Now
+			n.killHost()
+			w.restartAgent(n, w.randDuration(time.Second, 60*time.Second))
+		}
+	})
+	w.logf("%s synchronous_standby_names removed by hand: %s", n.name, was)
+	n.setSyncNamesByHand("")
+	w.clock.After(w.randDuration(10*time.Millisecond, 5*time.Second), func() {
+		w.logf("%s synchronous_standby_names set by hand: %s", n.name, was)
+		n.setSyncNamesByHand(was) // the agent may have chosen other standbys by now
+	})
+}
+
+// setSyncNamesByHand changes synchronous_standby_names behind the agent's back.
+func (n *node) setSyncNamesByHand(names string) {
+	n.manualSyncNames = append(n.manualSyncNames, names)
+	n.server.SetSyncNames(names)
+}
+
+// usesManualSyncNames reports whether commits wait for the names that an operator has set, and not
+// for the agent's.
+func (n *node) usesManualSyncNames() bool {
+	names := n.server.WaitsFor()
+	if names == n.agentSyncNames && names == n.server.SyncNames() {
+		n.manualSyncNames = nil
+	}
+	return slices.Contains(n.manualSyncNames, names)
+}
+
+// waitingCommit is a commit whose client waits for the acknowledgement.
+type waitingCommit struct {
+	row  int
+	end  postgres.LSN
+	node *node
+	pid  int // of the postmaster
+	at   time.Time
+}
+
+func (w *World) addWaitingCommit(n *node, row int) {
+	if w.hasProfile(Synchronous) {
+		commit := waitingCommit{row, n.server.Position().LSN, n, n.server.PID(), w.clock.Now}
+		w.waitingCommits = append(w.waitingCommits, commit)
+	}
+}
+
+// observe is what the agent sees of its server. The world knows whether commits wait there.
+func (n *node) observe() postgres.Observation {
+	o := n.server.Observe()
+	if o.SQL != nil {
+		o.SQL.CommitsWait = slices.ContainsFunc(n.w.waitingCommits, func(x waitingCommit) bool { return x.node == n })
+	}
+	return o
+}
+
+// acknowledgeCommits acknowledges the commits that have reached enough standbys. Without /sync
+// nothing is guaranteed, not even for rows that were acknowledged before.
+func (w *World) acknowledgeCommits() {
+	if !w.hasProfile(Synchronous) {
+		return
+	}
+	key := w.syncKey()
+	if w.isOutdated(key) {
+		key = nil
+	}
+	if key == nil || w.guaranteedRows == nil || w.followsSource() {
+		w.guaranteedRows, w.unprotectedRows = map[int]bool{}, map[int]*node{}
+	}
+	promised := synchronous.KeyOf(key).Copies()
+	for row, by := range w.unprotectedRows {
+		// nobody else is elected from now on
+		if promised <= 0 && key != nil && key.Leader == by.memberName && by.server.Writable() {
+			w.guaranteedRows[row] = true
+			delete(w.unprotectedRows, row)
+		}
+	}
+	w.waitingCommits = slices.DeleteFunc(w.waitingCommits, func(x waitingCommit) bool {
+		switch s := x.node.server; {
+		case s.PID() != x.pid || !s.Writable():
+			return true // its client is disconnected
+		case !s.Acknowledges(x.end):
+			return false
+		}
+		switch {
+		case key == nil || w.isOnContestedBranch(x.node, key):
+		case x.node.usesManualSyncNames() && promised > 0:
+			w.unprotectedRows[x.row] = x.node
+		default:
+			w.guaranteedRows[x.row] = true
+		}
+		return true
+	})
+}
+
+// syncKey is /sync. It is needed for each commit, so it is read only after it has changed.
+func (w *World) syncKey() *dcs.Sync {
+	if !w.syncCached {
+		c, err := w.cluster()
+		w.sync, w.syncCached = c.Sync, err == nil
+	}
+	return w.sync
+}
+
+// checkGuaranteedRows checks that a promoted server has every row that was acknowledged.
+func (w *World) checkGuaranteedRows(n *node) {
+	clear(w.unprotectedRows)
+	if len(w.guaranteedRows) == 0 {
+		return
+	}
+	here := map[int]bool{}
+	for _, r := range n.server.Log() {
+		here[r.Row] = true
+	}
+	c, err := w.cluster()
+	isManualFailover := err == nil && c.Failover != nil && c.Failover.Leader == ""
+	forced := n.hasRivalPrimary || w.clock.Now.Before(w.manualFailoverUntil) || isManualFailover
+	for _, row := range slices.Sorted(maps.Keys(w.guaranteedRows)) {
+		if here[row] {
+			continue
+		}
+		if !forced {
+			w.violate("%s was promoted and lacks row %d, which %s had acknowledged %.1f s ago; /sync is %+v",
+				n.name, row, w.rows[row-1].node.name, w.clock.Now.Sub(w.rows[row-1].at).Seconds(), c.Sync)
+			return
+		}
+		delete(w.guaranteedRows, row)
+	}
+}
+
+// checkSyncKeyRestored checks that a leader that releases the key before its promotion leaves /sync
+// as it found it. Otherwise the other candidates could no longer lead.
+func (w *World) checkSyncKeyRestored(a *agent, e ha.Event) {
+	if sql := a.machine.View().Local.Obs.SQL; sql != nil && !sql.InRecovery {
+		a.clusterAtAcquire = nil // it was promoted; it may run as a standby again under the same key
+	}
+	_, acquired := e.(ha.Acquired)
+	_, released := e.(ha.Released)
+	if !w.hasProfile(Synchronous) || !acquired && !released {
+		return
+	}
+	o := a.n.server.Observe()
+	awaitsPromotion := !a.machine.View().Settings.StandbyCluster && o.Standby && o.SQL != nil && !o.PromotionAsked
+	c, err := w.cluster()
+	if err != nil {
+		return
+	}
+	switch x := e.(type) {
+	case ha.Acquired:
+		a.clusterAtAcquire = nil
+		if x.Fault == nil && awaitsPromotion {
+			a.clusterAtAcquire = &c
+		}
+	case ha.Released:
+		if x.Fault == nil && awaitsPromotion && a.clusterAtAcquire != nil &&
+			!synchronous.KeyOf(a.clusterAtAcquire.Sync).Equal(synchronous.KeyOf(c.Sync)) {
+			w.violate("%s has given the leader key up before its promotion, and /sync is %+v, which was %+v",
+				a.n.name, c.Sync, a.clusterAtAcquire.Sync)
+		}
+	}
+}
+
+// checkNoCommitWaits checks that commits are acknowledged again once the faults are over. It skips
+// a single member, which has no standby.
+func (w *World) checkNoCommitWaits() {
+	if len(w.nodes) > 1 && len(w.waitingCommits) > 0 && w.clock.Now.Sub(w.waitingCommits[0].at) > time.Minute {
+		oldest := w.waitingCommits[0]
+		w.violate("a commit on %s has waited for %.0f s, with the faults over: %s",
+			oldest.node.name, w.clock.Now.Sub(oldest.at).Seconds(), w.describeNodes())
+	}
+}

@@ -1,0 +1,55 @@
+package hatest
+
+import (
+	"context"
+
+	"github.com/tanist-ha/tanist/dcs"
+	"github.com/tanist-ha/tanist/ha"
+)
+
+// agentCommand makes a story command that sends a command to a node's agent, and logs the reply.
+func agentCommand(command func(*wordScanner) ha.Command) func(*Story, *wordScanner) string {
+	return nodeCommand(func(s *Story, w *wordScanner, n *node) { s.w.sendCommand(n, command(w)) })
+}
+
+// sendCommand hands a command to the agent of n. Its answer goes into the log.
+func (w *World) sendCommand(n *node, c ha.Command) {
+	a := n.agent
+	if a == nil {
+		w.logf("%s has no agent that could be asked", n.name)
+		return
+	}
+	w.failsafe.lastCommandID++
+	id := w.failsafe.lastCommandID
+	if a.replyHandlers == nil {
+		a.replyHandlers = map[uint64]func(ha.Reply){}
+	}
+	if a.pendingCommands == nil {
+		a.pendingCommands = map[uint64]ha.Command{}
+	}
+	a.pendingCommands[id] = c
+	pid := n.server.PID()
+	a.replyHandlers[id] = func(r ha.Reply) {
+		delete(a.pendingCommands, id)
+		if r.Refused != "" {
+			w.logf("%s answers: refused: %s", n.name, r.Refused)
+			return
+		}
+		w.logf("%s answers: done", n.name)
+		w.checkCommandDone(a, c, pid)
+	}
+	a.deliver(ha.Commanded{ID: id, Command: c})
+}
+
+// storyConfig writes the dynamic configuration.
+func storyConfig(s *Story, w *wordScanner) string {
+	var prev dcs.Version
+	if c, err := s.w.cluster(); err == nil && c.Config != nil {
+		prev = c.Config.Version
+	}
+	s.w.config = []byte(w.restOfLine()) // the agents keep a copy, which the next ones begin with
+	if err := s.w.admin.PutConfig(context.Background(), prev, s.w.config); err != nil {
+		w.fail(err)
+	}
+	return ""
+}
