@@ -77,7 +77,7 @@ var facts = map[string]fact{
 	"History":         parentTimelines,
 
 	// The model has no real files, disks, roles or settings.
-	"Problem":        testedBy("TestServersOfOthers"),
+	"Problem":        testedBy("TestServersManagedByOtherTools"),
 	"LogRoom":        stated(nonZero),
 	"EarlyCommits":   testedBy("TestSynchronous"),
 	"Older":          testedBy("TestSlowLogin"),
@@ -129,7 +129,7 @@ var facts = map[string]fact{
 	"SQL.SynchronousStandbyNames": exact,
 	"SQL.SyncSettled":             exact,
 	"SQL.CommitsWait":             exact,
-	"SQL.UpstreamChanged":         testedBy("TestChangesBehindTheAgent"),
+	"SQL.UpstreamChanged":         testedBy("TestOutsideChangesAreDetected"),
 	"SQL.ServerVersion": stated(fact{format: func(v reflect.Value, _ *postgres.Observation) string {
 		return fmt.Sprint(v.Int() / 10000)
 	}}),
