@@ -5,27 +5,54 @@ import (
 	"strings"
 )
 
-// renderDocs renders docs/rest.md from the tables of health checks and routes.
-func renderDocs() string {
-	var b strings.Builder
-	b.WriteString(`# The REST API
+// The prose of docs/rest.md. A raw string cannot hold a backtick, so ~ stands for one.
+const (
+	docsIntro = `# The REST API
 
-This page is made from the tables in package rest: change those, and run ` +
-		"`go test ./rest -run TestDocs -update`.\n" + `
+Each agent serves HTTP on ~restapi.listen~, with Patroni's paths. Load balancers use the health checks.
+Operators, tools and the other members use the remaining requests.
+
+    curl -i http://10.0.0.1:8008/primary    # 200 on the primary, 503 on the others
+    curl http://10.0.0.1:8008/cluster       # the members, with roles and lags
+
+See also [security](security.md#the-rest-api), the list of [metrics](metrics.md), and
+[how ~GET /events~ differs from ~tanistctl events~](operations.md#why-did-it-do-that).
+
 ## Health checks
 
-` + "For load balancers: GET, HEAD and OPTIONS. The answer is 200 or 503; " +
-		"GET adds the document of `/patroni`, HEAD and OPTIONS\n" +
-		"answer a status line and nothing else. Nothing is asked of PostgreSQL or the store, " +
-		"so the answers are quick when either is\n" +
-		"slow. The first row that matches decides; what matches none is 503. " +
-		"Most paths need only *contain* the word, so that\n" +
-		"`option httpchk OPTIONS/master` (the blank is missing) works in haproxy.cfg; " +
-		"those marked *exact* must be the whole path." + `
+A health check answers GET, HEAD and OPTIONS with 200 or 503. GET adds the document of ~/patroni~, while HEAD and
+OPTIONS get only a status line. A check sends no request to PostgreSQL or the store, so it is fast when they are slow.
+
+The first matching row applies, and a path that matches none gets 503. Most paths only need to *contain* the word, so
+~option httpchk OPTIONS/master~ (without the space) works in haproxy.cfg. Those marked *exact* must be the whole path.
 
 | path | 200 when | tags |
 | --- | --- | --- |
-`)
+`
+	docsBetweenTables = `
+Where *tags* says yes, ~?tag_NAME=VALUE~ requires a tag of the node. If you give several, all must match. The rows with
+sync, quorum and async also require that the store has answered within the last ttl.
+
+~/primary~ is stricter than Patroni's, which answers 200 as long as the leader key is held. Here the server must also be
+known to accept writes. So the answer is 503 after the postmaster has exited, during crash recovery or a promotion, and
+while a bootstrap keeps clients out. The answer does not change if a server admits clients but not the agent, because
+all connections are taken or the agent's password was changed. ~explain~ and the agent's log report that.
+
+## Everything else
+
+Only the first component of the path counts. Guarded requests need an address on the allowlist, a client certificate
+and a password, where those are [configured](security.md#the-rest-api).
+
+| request | guarded | answer |
+| --- | --- | --- |
+`
+	docsFooter = "\n<!-- Generated from the tables in package rest: go test ./rest -run TestDocs -update -->\n"
+)
+
+// renderDocs renders docs/rest.md from the tables of health checks and routes.
+func renderDocs() string {
+	var b strings.Builder
+	b.WriteString(withBackticks(docsIntro))
 	for _, e := range healthTable() {
 		paths := "`" + strings.Join(e.paths, "`, `") + "`"
 		if e.exact {
@@ -40,27 +67,7 @@ This page is made from the tables in package rest: change those, and run ` +
 		}
 		fmt.Fprintf(&b, "| %s | %s | %s |\n", paths, e.description, tags)
 	}
-	b.WriteString("\nWhere *tags* says yes, `?tag_NAME=VALUE` asks for a tag of the node (several: all must fit). " +
-		`The rows with sync, quorum
-and async also need a store that was heard of within the ttl.
-
-` + "`/primary` is stricter than Patroni's, which says 200 as long as the leader key is held: " +
-		"here the server must be known to\n" +
-		"accept writes as well. It is 503 after the postmaster's end, during a crash recovery and a promotion, " +
-		"and while a server that\n" +
-		"is being bootstrapped lets no client in. A server that lets clients in but not the agent, " +
-		"as all connections are taken or\n" +
-		"its password was changed, stays as it was; `explain` and the agent's log say so." + `
-
-## Everything else
-
-` + "The first component of the path counts, what follows it is ignored. " +
-		`Guarded requests need an address on the allow-list, a
-client certificate and a password, where those are configured.
-
-| request | guarded | answer |
-| --- | --- | --- |
-`)
+	b.WriteString(withBackticks(docsBetweenTables))
 	for _, r := range routeTable() {
 		guarded := ""
 		if r.guarded {
@@ -68,5 +75,8 @@ client certificate and a password, where those are configured.
 		}
 		fmt.Fprintf(&b, "| `%s /%s` | %s | %s |\n", r.method, r.name, guarded, r.description)
 	}
+	b.WriteString(docsFooter)
 	return b.String()
 }
+
+func withBackticks(text string) string { return strings.ReplaceAll(text, "~", "`") }
